@@ -15,20 +15,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// appliedService names the RPC service that replies once this process's copy of the directory state has reached a given
-// log index.
+// appliedService names an RPC that blocks until the receiver has applied the cluster's catalog up to a given log index.
 const appliedService = "applied"
 
-// endGroup shuts down a group that is being deleted: it commits the final command, bridge.End, in the group's log, and
-// then notifies the directory group. Using the log ensures that a majority of the group's current voters takes part,
-// even if the directory group's list of replicas is out of date.
+// endGroup shuts down a group that is being deleted. It commits a final command in the group's log, and then updates
+// the cluster's catalog. Committing reaches a majority of the current voters, even if the catalog lists outdated
+// replicas.
 func (c *Cluster) endGroup(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if _, err := n.Apply(ctx, []byte(bridge.End)); err != nil {
 		return err
 	}
 	if !hasEnded(n) {
-		// The shutdown entry was committed, but a wrapper around the state machine did not pass it on. The directory
-		// group's leader completes the deletion instead; see Cluster.collect.
+		// A wrapper around the state machine has swallowed the shutdown command. Cluster.collect will complete the
+		// deletion instead.
 		return nil
 	}
 	return c.reportEnded(ctx, id)
@@ -43,11 +42,11 @@ func (c *Cluster) reportEnded(ctx context.Context, id raft.GroupID) error {
 	return c.propose(ctx, directory.Command{Ended: []raft.GroupID{id}})
 }
 
-// collect runs on the leader of the directory group. It completes deletions that are stuck, and frees the names of
-// deleted groups for reuse; see [directory.Collector].
+// collect completes stuck deletions of groups, and frees their names for reuse. It runs on the leader of the cluster's
+// catalog; see [directory.Collector].
 func (c *Cluster) collect(ctx context.Context, _ *node.Node) {
-	// A process may resolve group names from its cache for trustTimeouts election timeouts. A deleted group's name
-	// stays reserved for one election timeout more, to allow for clock drift.
+	// Keep a deleted group's name reserved until all cached lookups of it have expired. The extra election timeout
+	// allows for clock drift.
 	collector := directory.Collector{
 		Patience: attemptTimeouts * c.timeout, Expiry: (trustTimeouts + 1) * c.timeout,
 	}
@@ -77,7 +76,7 @@ func (c *Cluster) collect(ctx context.Context, _ *node.Node) {
 	}
 }
 
-// poll asks every process whether its copy of the directory state has reached the log index of this process's copy.
+// poll asks every process whether its copy of the cluster's catalog has caught up with the local copy.
 func (c *Cluster) poll(ctx context.Context) (poll directory.Poll) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -94,8 +93,8 @@ func (c *Cluster) poll(ctx context.Context) (poll directory.Poll) {
 		if errs[i] != nil {
 			poll.Behind = append(poll.Behind, p.ID)
 		}
-		// Treat a silent process as permanently lost only if an operator has retired it. Any other silent process may
-		// still be serving requests behind a network partition.
+		// An unreachable process counts as lost only if an operator has taken it out of service for good. Otherwise it
+		// may still be serving behind a network partition.
 		if p.State == notice.Retired && slices.Contains(silent, p.ID) {
 			poll.Lost = append(poll.Lost, p.ID)
 		}

@@ -15,7 +15,7 @@ import (
 // [Node.Apply] asks the leader before it fails, and in a new group waits until the group's version has been recorded.
 func NeedsVersion(v uint32) ApplyOption { return func(a *applyOptions) { a.Version = v } }
 
-// ApplyVersion is [Session.Apply] for a command that needs a version, see [NeedsVersion].
+// ApplyVersion is [Session.Apply] for a command that needs state machine version v or later; see [NeedsVersion].
 func (s *Session) ApplyVersion(ctx context.Context, cmd []byte, v uint32) (Result, error) {
 	return s.apply(ctx, cmd, v)
 }

@@ -54,13 +54,12 @@ func (j *job) advance(ctx context.Context, s Step) (done bool, err error) {
 	return false, fmt.Errorf("unknown kind of step %q", s.Kind)
 }
 
-// move performs the next action of moving a replica between two processes. The actions are: add the new replica as a
-// learner, let it catch up, swap it for the old one in one joint change, and delete the old one's data.
+// move performs the next action of moving a replica: add a learner, let it catch up, swap it for the old replica in one
+// joint change, or delete the old data.
 //
-// Concurrent and delayed requests are safe, because each names the configuration index that it is based on. A
-// membership change fails if that index is outdated. A replica refuses to delete its data if it has stored a newer
-// configuration. The learner is promoted only after it has stored the current one, so a delayed request can't delete a
-// voter.
+// Concurrent and delayed requests are safe: each carries a configuration index, and a receiver with a newer
+// configuration rejects it. The learner must store the current configuration before its promotion, so a delayed request
+// can't delete a voter.
 func (j *job) move(ctx context.Context, g *balance.Group, from, to raft.PeerID) (bool, error) {
 	if !g.Has(from) && g.Has(to) {
 		return true, j.delete(ctx, g, from)
@@ -211,8 +210,8 @@ func (j *job) noteProgress(id raft.PeerID, c balance.CatchUp) bool {
 	return false
 }
 
-// delete deletes the group's data on the process id, unless that process is a member of the group. If the process is
-// down, its data is left for a later plan.
+// delete deletes the group's data on the given process, unless that process is a member of the group. A process that is
+// down is left for a later cleanup.
 func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) error {
 	if _, member := g.Member(id); member || j.processes[id] == nil || !j.processes[id].Managed {
 		return nil
@@ -225,11 +224,11 @@ func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) erro
 	return j.post(ctx, id, "placement/delete", q, &struct{}{})
 }
 
-// purge removes a leftover replica of a deleted group from a process.
+// purge makes a process delete its replica of a deleted group. The request has the highest possible term and index, so
+// that it is never rejected as outdated.
 //
-// A process normally does that itself when it learns of the deletion. It can't if it runs an old release, or if the
-// replica has not learned its group's unique ID yet. So purge sends the request that deletes a former member's data.
-// The request has the highest possible term and index, so that it is never rejected as outdated.
+// Processes normally clean up by themselves. Old releases don't, and neither do replicas that have not learned their
+// group's unique ID.
 func (j *job) purge(ctx context.Context, id raft.PeerID, life uint64) error {
 	if !j.notices.Deleted(j.group, life) {
 		return errors.New("no process that answers knows that the group is deleted")

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// requestTime bounds one request, so that a frozen process does not hold up a run. Copying a
-	// replica takes as many requests as it needs.
+	// requestTime is the timeout of one HTTP request, in case a process hangs. It does not limit copying a replica,
+	// which spans many requests.
 	requestTime = 20 * time.Second
 	// maxAnswerBytes is large enough for the report of a process with several hundred thousand groups.
 	maxAnswerBytes = 256 << 20
@@ -36,9 +36,9 @@ type survey struct {
 	processes   balance.Cluster
 	urls        map[raft.PeerID]*url.URL
 	unreachable []error
-	// notices lists the deleted groups and the drained processes, merged from the reports of all processes.
+	// notices lists the deleted groups, and the processes that accept no replicas. It is merged from all reports.
 	notices notice.Board
-	// repair is set if package cluster is running the plan as an automatic repair. Otherwise it is nil.
+	// repair is non-nil only during an automatic repair by package cluster.
 	repair *bridge.Repair
 }
 

@@ -34,8 +34,8 @@ type event struct {
 	by raft.PeerID
 	// result is the command's result, as text, on the first member that applied it.
 	result string
-	// restored is true if a snapshot that ends with this entry was restored. When the log is replayed to look for bugs,
-	// a snapshot is taken and restored at the same point.
+	// restored is true if a member restored a snapshot that ends at this entry. A replay of the log takes and restores
+	// a snapshot here too.
 	restored bool
 	// inSession is true if the command was applied in a client session.
 	inSession bool
@@ -110,7 +110,6 @@ func (j *journal) replaced() {
 	j.backup = true
 }
 
-// configured records a configuration that a member has applied.
 func (j *journal) configured(c raft.Configuration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -27,8 +27,8 @@ const (
 	// bootstrap the group; see statefulset.Permit.
 	ticketFile = "bootstrap-ticket"
 
-	// askPause is the delay before each request to Kubernetes. It must be at least a second, the resolution of pod
-	// deletion times; see statefulset.Facts.
+	// askPause is the delay before each request to Kubernetes. It must be at least a second, so that the reply shows
+	// all pods deleted in the same second as this one; see statefulset.Facts.
 	askPause = time.Second
 	// blindTime is how long a terminating pod waits before it stops without coordinating with the other pods. It
 	// applies if Kubernetes has never answered, or keeps answering that the StatefulSet is gone.
@@ -60,7 +60,7 @@ type pod struct {
 	// Only the goroutine that stops the process uses the following fields.
 	facts statefulset.Facts
 	told  time.Time // when the pod was asked to stop
-	// there is the last time that a request for the StatefulSet did not fail with statefulset.ErrGone.
+	// This is the last time at which the StatefulSet was not reported as gone.
 	there time.Time
 }
 
@@ -101,9 +101,8 @@ func (c *Config) newPod(k kubernetes, ordinal int) *pod {
 	}
 }
 
-// bootstrap runs on pod 0, and bootstraps the group if the pod can claim the one-time permit, which is stored in a
-// ConfigMap. A deployment tool may later reset that ConfigMap. So while the member runs, this method keeps claiming any
-// fresh permit, to prevent a second bootstrap.
+// bootstrap runs on pod 0, and bootstraps the group if it can claim a one-time permit in a ConfigMap. A deployment tool
+// may reset the permit, so the pod keeps reclaiming it to prevent a second bootstrap.
 func (p *pod) bootstrap(ctx context.Context, pilot *autopilot.Pilot) {
 	for logged := false; ; logged = true {
 		err := p.tryBootstrap(ctx, pilot.Bootstrap)
@@ -128,7 +127,8 @@ func (p *pod) tryBootstrap(ctx context.Context, order func(context.Context) erro
 		if err != nil {
 			return err
 		}
-		// Ignoring a read error is safe: at worst the pod can't prove its earlier claim, and does not bootstrap.
+		// Ignoring a read error is safe: at worst the pod can't prove its right to bootstrap the group, and does not do
+		// so.
 		stored, _ := os.ReadFile(file)
 		switch permit.Next(string(stored)) {
 		case statefulset.Join:
@@ -140,8 +140,8 @@ func (p *pod) tryBootstrap(ctx context.Context, order func(context.Context) erro
 			}
 			return os.Remove(file)
 		case statefulset.Claim:
-			// Generate a random token for the claim only if none is stored. An earlier request with the stored token
-			// may have timed out, and may still take effect.
+			// Reuse a stored token to claim the right to bootstrap. An earlier request with that token may still
+			// succeed, even if it timed out.
 			if len(stored) == 0 {
 				stored = []byte(rand.Text())
 				err = writeFile(file, stored)
@@ -156,8 +156,8 @@ func (p *pod) tryBootstrap(ctx context.Context, order func(context.Context) erro
 	}
 }
 
-// replaceBroken deletes the broken pods that stall a rollout, until ctx ends. Every pod does so, because any of them
-// may be the only one that runs. The more pods are ready, the less often each of them polls the API server.
+// replaceBroken deletes broken pods that stall a rollout, until ctx ends. It runs on every pod, since all others may be
+// down. The polling interval grows with the number of ready pods.
 func (p *pod) replaceBroken(ctx context.Context) {
 	for ready := 0; pause(ctx, time.Duration(max(1, ready))*replacePause); {
 		view, err := p.View(ctx)
@@ -184,8 +184,7 @@ func (p *pod) awaitTurn(ctx context.Context, pilot *autopilot.Pilot) {
 	p.facts.Leaving = action == statefulset.Leave
 }
 
-// leave hands the process's votes and replicas over to other pods if a scale-down is removing this pod. Otherwise it
-// does nothing.
+// leave moves this pod's group memberships to other pods, but only if a scale-down is removing this pod.
 func (p *pod) leave(r *running) {
 	if !p.facts.Leaving {
 		return
@@ -208,8 +207,8 @@ func (p *pod) leave(r *running) {
 	p.log.Info("service: this pod has left, and its volume is no longer needed")
 }
 
-// decideWhile polls Kubernetes for as long as statefulset.Decide returns the given action. It returns the first
-// different action, or Stop when ctx ends. While Kubernetes is unreachable, it decides from the last response.
+// decideWhile polls Kubernetes until statefulset.Decide chooses an action other than the given one, and returns it. It
+// returns Stop when ctx ends. While Kubernetes is unreachable, it uses the last response.
 func (p *pod) decideWhile(
 	ctx context.Context, same statefulset.Action, pilot *autopilot.Pilot,
 ) statefulset.Action {

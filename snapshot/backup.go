@@ -130,7 +130,6 @@ func readExportHead(r io.Reader) (*manifest, error) {
 	return m, failed("import", err)
 }
 
-// importFile reads the content of file i from r.
 func (w *writer) importFile(r io.Reader, i int) error {
 	info := &w.m.files[i]
 	name := path.Join(w.dir, contentName(i))

@@ -16,8 +16,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// pieceBytes is how much of a large file is written to the disk at a time. It is small because a sync of the log may
-// have to wait for one piece. It divides chunkBytes.
+// pieceBytes is the size of one disk write. It is small because a sync of the Raft log may have to wait for that write.
+// chunkBytes must be a multiple of it.
 const pieceBytes = 256 << 10
 
 // digest computes the checksums of a file from its content, which is added in order.
@@ -56,7 +56,6 @@ func (d *digest) matches(f *fileInfo) bool {
 		bytes.Equal(d.sha.Sum(nil), f.SHA256)
 }
 
-// chunkWriter writes a new file, chunk by chunk in order.
 type chunkWriter struct {
 	file vfs.File
 	sum  *digest
@@ -140,19 +139,19 @@ func (in *chunkReader) read(i int, into []byte) ([]byte, error) {
 	return into, nil
 }
 
-// mustCopy reports whether files are copied instead of linked.
+// mustCopy reports whether files must be copied into snapshots instead of hard-linked.
 func (f *Files) mustCopy() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.copyAll
 }
 
-// stopLinking makes the store copy all files from now on, because the sync of a linked one failed.
+// stopLinking makes the store copy files into snapshots instead of hard-linking them. It is called when the fsync of a
+// linked file fails. A second fsync of that file could succeed without writing the lost pages, whereas a copy is
+// written afresh.
 //
-// The state machine will add the same file to the next snapshot. If the file were linked again, its next sync would
-// succeed, although the kernel may have dropped the data that the failed sync did not write. A copy has its own
-// pages. A marker file in the store's directory preserves the decision across restarts. The marker need not be
-// synced, because a power loss also empties the page cache.
+// A marker file preserves the decision across restarts. It needs no fsync, because a power loss also empties the page
+// cache.
 func (f *Files) stopLinking(cause error) error {
 	f.mu.Lock()
 	f.copyAll = true

@@ -33,7 +33,7 @@ type installation struct {
 
 	inFlight map[chunkID]bool // the chunks that have been requested, and not received yet
 	retries  []chunkID        // the chunks that must be requested again
-	// The fields file and chunk form a cursor, at which the search for the next missing chunk resumes.
+	// The search for the next missing chunk resumes at this file and chunk number.
 	file       int
 	chunk      int
 	badReplies int

@@ -64,7 +64,6 @@ func readChunkID(b []byte) (id chunkID, err error) {
 	return id, nil
 }
 
-// encodeRequest returns the request for a chunk.
 func encodeRequest(id chunkID, cluster string, group raft.GroupID) []byte {
 	b := make([]byte, 4, requestHead+2+len(cluster)+len(group))
 	b = id.append(b)
@@ -74,7 +73,6 @@ func encodeRequest(id chunkID, cluster string, group raft.GroupID) []byte {
 	return b
 }
 
-// decodeRequest decodes what encodeRequest returned.
 func decodeRequest(b []byte) (id chunkID, cluster string, group raft.GroupID, err error) {
 	malformed := fmt.Errorf("snapshot: %w: a malformed request of %d bytes", raft.ErrCorrupt, len(b))
 	if len(b) < requestHead+2 || raft.Checksum(b[4:]) != binary.LittleEndian.Uint32(b) {
@@ -113,7 +111,7 @@ func encodeReply(r reply, b []byte) []byte {
 	return b
 }
 
-// decodeReply decodes what encodeReply returned. The data shares b's memory.
+// decodeReply decodes a reply. The result's data shares b's memory.
 func decodeReply(b []byte) (r reply, err error) {
 	if len(b) < replyHead || len(b) > MaxReplyBytes ||
 		raft.Checksum(b[4:]) != binary.LittleEndian.Uint32(b) {

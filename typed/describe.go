@@ -10,8 +10,8 @@ func (m *machine) TypedVersion() uint32 { return m.app.highestVersion() }
 // TypedState returns a pointer to the application's state.
 func (m *machine) TypedState() any { return m.state }
 
-// TypedAlarms returns the encoded command of each [Alarm]. A simulation has to propose them itself, because it runs no
-// alarm timers.
+// TypedAlarms returns the command that each timer ([Alarm]) proposes when it fires. Simulations run no timers, and
+// propose these commands directly.
 func (m *machine) TypedAlarms() (commands [][]byte) {
 	for _, a := range m.app.alarms {
 		commands = append(commands, a.Encode(struct{}{}))

@@ -9,15 +9,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A backup can be restored on hold, which means that the group runs no alarms, deliveries or background work. The hold
-// is part of the replicated state: it is a flag in the header of the backup, and of every later snapshot. The command
-// that [Release] sends clears the flag.
+// A group can be restored from a backup "on hold": it fires no timers, sends no events to consumers, and runs no
+// background work until [Release] is called. The flag is replicated, and is stored in the header of the backup and of
+// later snapshots.
 
-// Release resumes the side effects of a group that is on hold: its alarms fire, its events are delivered, and its
-// background work starts. Everything that has become due since the backup happens at once.
+// Release resumes a group that is on hold: its timers ([Alarm]) fire, its events are delivered, and its background work
+// starts. Everything that has become due since the backup happens at once.
 //
-// A group is on hold if it comes from a backup that was imported or restored with raftctl's flag --hold, or through
-// snapshot.HoldExport. Release changes nothing in any other group, so it is always safe to call again.
+// A group is on hold if its backup was imported or restored with raftctl's flag --hold, or through snapshot.HoldExport.
+// Otherwise Release does nothing, so it is always safe to call again.
 func Release(ctx context.Context, to Target) error {
 	r, err := to.Apply(ctx, []byte(bridge.Release))
 	if r.Value == errEnded {
@@ -29,17 +29,16 @@ func Release(ctx context.Context, to Target) error {
 // Held implements bridge.Holdable.
 func (a *actor) Held() bool { return a.held.Load() }
 
-// setHeld records whether the group's side effects are suspended. The caller holds the state's write lock, so that
-// alarms and deliveries see the flag and the state change together.
+// setHeld pauses or resumes the group's timers, event consumers and background work. The caller holds the state's write
+// lock, so that flag and state change atomically.
 func (m *machine) setHeld(held bool) {
 	if m.held.Store(held); !held && !m.AwaitsBackup() {
 		m.resumeBackground()
 	}
 }
 
-// skipHeldAlarm turns an alarm's command into a no-op while the group's side effects are suspended, and reports whether
-// it did. The leader proposes no alarms during that time. But an alarm that was already in flight may be applied after
-// the restore that suspended them.
+// skipHeldAlarm ignores a timer's command while timers are paused after a restore, and reports whether it did. Such a
+// command can still arrive if it was proposed before the restore.
 func (m *machine) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
 	if !m.Held() {
 		return nil, false
@@ -52,8 +51,8 @@ func (m *machine) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
 	return nil, false
 }
 
-// unlessHeld wraps a task of the leader, such as an alarm, so that it does nothing while the group's side effects are
-// suspended. The task needs no timer to resume: [Release] is a command, and every applied command wakes all tasks.
+// unlessHeld wraps a background task of the leader, so that it does nothing while the group is paused after a restore.
+// It need not poll: every applied command wakes all tasks, including the one that [Release] sends.
 func (a *actor) unlessHeld(w *worker, next step) step {
 	return func(ctx context.Context) (time.Duration, error) {
 		if a.Held() {
@@ -64,8 +63,8 @@ func (a *actor) unlessHeld(w *worker, next step) step {
 	}
 }
 
-// heldWarning returns a health warning if this member is the leader and the group's side effects are suspended.
-// Otherwise it returns nil.
+// heldWarning returns a health warning, on the leader only, while the group's background work is paused after a
+// restore.
 func (a *actor) heldWarning() []bridge.Warning {
 	if !a.Held() || a.member.Node().Status().Role != node.Leader {
 		return nil

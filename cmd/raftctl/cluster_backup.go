@@ -20,14 +20,14 @@ import (
 	store "github.com/jraft-go/jraft/snapshot"
 )
 
-// A cluster's backup is an ordinary multi-group archive, except that each group is stored under its user-visible name
-// instead of its ID. From those names, a restore can rebuild the cluster's catalog of groups on any set of machines.
+// A cluster's backup is an archive that stores each group under its user-visible name instead of its ID. From those
+// names, a restore can recreate the groups on any set of machines.
 
 // namedGroup identifies a group in a cluster's backups, which use the group's name instead of its ID.
 type namedGroup struct {
 	cluster string
 	name    raft.GroupID
-	// home is the cluster that runs the group now. With --from, it may differ from the cluster that the backup names.
+	// home is the cluster that runs the group now. The flag --from allows restoring another cluster's backup into it.
 	home string
 }
 
@@ -40,8 +40,8 @@ func (c *client) renameToName(b *backupfile.Backup) (io.Reader, error) {
 	return store.RenameExport(b, b.Cluster, c.named.name)
 }
 
-// renameToID rewrites a backup for upload, replacing the group's name by its current ID. A backup of the wrong group is
-// left unchanged, so that the member rejects it.
+// renameToID replaces the group name in a backup by the group's current ID, for uploading. Another group's backup is
+// left unchanged, so that the server rejects it.
 func (c *client) renameToID(b *backupfile.Backup, body io.ReadCloser) io.ReadCloser {
 	if b.Cluster != c.named.cluster || b.Group != c.named.name {
 		return body
@@ -51,7 +51,8 @@ func (c *client) renameToID(b *backupfile.Backup, body io.ReadCloser) io.ReadClo
 	})}
 }
 
-// lazyBody calls open only when it is read, so that an unread backup from a pipe can still be sent to another member.
+// lazyBody delays open until the first Read. A piped backup can be read only once, and an unread one can still be sent
+// to another member.
 type lazyBody struct {
 	io.Closer
 	open func() (io.Reader, error)
@@ -66,8 +67,8 @@ func (l *lazyBody) Read(p []byte) (int, error) {
 	return r.Read(p)
 }
 
-// toBackUp returns the groups to back up, by name. It also returns the names of unlisted groups, which some process has
-// on disk but the cluster's catalog lacks. Those are not backed up.
+// toBackUp returns the groups to back up, by name. Its second result names the groups that are skipped because they are
+// on disk, but not in the cluster's catalog.
 func (t *tool) toBackUp(
 	ctx context.Context, c *clusterClient, flags backupFlags,
 ) (groups map[raft.GroupID]adminjson.ClusterGroup, unlisted []raft.GroupID, err error) {
@@ -84,8 +85,8 @@ func (t *tool) toBackUp(
 		switch name := raft.GroupID(g.Name); g.State {
 		case adminjson.Deleting:
 		case adminjson.Creating:
-			// A restore creates a new group under a temporary name. Use that group only if no existing group has the
-			// real name. Such a group comes earlier in the list, so it would be in the map by now.
+			// A group that is being restored has a temporary name. If it replaces an existing group, back up the
+			// existing one, which is listed first and so is already in the map.
 			name = raft.GroupID(clusterdir.RealName(g.Name))
 			if _, old := groups[name]; !old && hasProblem(g, adminjson.Restoring) {
 				groups[name] = g
@@ -146,7 +147,7 @@ func (t *tool) downloadCluster(
 		case ctx.Err() != nil:
 			return backupfile.Fatal
 		case groups[name].State == adminjson.Creating: // it has no data yet
-		// Don't treat an unavailable group as deleted: the lookup may fail to find it although it exists.
+		// A lookup may miss an unavailable group, so don't conclude that the group was deleted.
 		case groups[name].State == health.Unavailable:
 		case isAbsent(err) || err == nil && now.Group != groups[name].Group:
 			fmt.Fprintf(t.messages, "%s was deleted meanwhile, and is not in the backup\n", name)

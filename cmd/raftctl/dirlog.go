@@ -95,7 +95,6 @@ func (t *tool) printRecord(r *logmanager.Record, shared bool) error {
 	return err
 }
 
-// explain returns a human-readable description of a log record.
 func explain(r *logmanager.Record) string {
 	switch r.Kind {
 	case logmanager.RecordEntry:
@@ -184,7 +183,7 @@ func explainChunk(data []byte) string {
 // excerptBytes is how many bytes of a command are shown.
 const excerptBytes = 60
 
-// excerpt shows text as text, and anything else as hexadecimal numbers.
+// excerpt formats the start of data: quoted if it is printable, and otherwise in hex.
 func excerpt(data []byte) string {
 	size, more := len(data), ""
 	if size > excerptBytes {

@@ -228,8 +228,7 @@ func (d *directory) usable() bool {
 	return d.report.LogError == nil && !d.report.LacksState && d.Last.Index > 0 && !d.Witness
 }
 
-// counts reports whether configuration c accepts votes from this data directory, which it does not if the voter's disk
-// was replaced. It returns true for a member that is not a voter in c.
+// counts returns false if d belongs to a voter of c whose vote is invalid, for example because its disk was replaced.
 func (d *directory) counts(c *raft.Configuration) bool {
 	return !c.IsVoter(d.ID) || c.Counts(d.ID, d.report.HardState.Incarnation)
 }
@@ -286,8 +285,8 @@ func (r *recovery) majorityOf(c *raft.Configuration) string {
 		n := 0
 		for _, d := range r.Directories {
 			voter := slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.ID == d.ID })
-			// Don't count a witness whose log starts beyond the end of the best full member's log. That witness would
-			// win the election, but lacks the entries in between, and so could not bring anyone up to date.
+			// Don't count a witness if there is a gap between the best full member's log and the witness's log. The
+			// witness would win the election, but could not bring anyone up to date.
 			gap := r.aheadOfSurvivor(d) && d.First > r.survivor.Last.Index+1
 			if voter && d.report.LogError == nil && d.counts(c) && !gap {
 				n++

@@ -53,45 +53,43 @@ var (
 
 // The functions below are the candidate's side of an election.
 
-// electable reports whether this member may campaign and lead. It must be a voter whose own vote counts, must have
-// the state of its state machine, and must not have priority NeverLeader. An interim leader is exempt from the last
-// two conditions; see interim_leader.go.
+// electable reports whether this member may campaign and lead. It must be a voter whose vote counts. A member without
+// state machine data, or with priority NeverLeader, may lead only as a last resort; see interim_leader.go.
 //
-// Until the newest configuration is committed, a voter of the previous configuration is also electable. Such a voter
-// may be needed, because a voter that lacks the newest configuration can't win without it (thesis §4.2.2).
+// A removed voter stays electable until its removal is committed, because it may be the only one that can win (thesis
+// §4.2.2).
 func (c *Core) electable() bool {
 	switch interim := c.mustLeadInterim(); {
 	// A member that has lost its configuration can't tell whether it has a quorum of votes.
 	case !c.knowsConfiguration():
 		return false
-	// A member that is being rebuilt after a disk loss must not campaign while it has only the group's initial
-	// configuration, which wrongly shows it as the sole voter.
+	// This member has lost its disk, and is catching up. Its outdated configuration wrongly shows it as the sole voter,
+	// so it must not campaign.
 	case c.foundedElsewhere():
 		return false
 	case c.stateless() && !interim:
 		return false
-	// This member's longer log may keep every other voter from winning the group's first election. To break the
-	// deadlock it may campaign, even though the configuration does not count its own vote yet. That is allowed in no
-	// other case.
+	// In a new group, this member's longer log may keep all other voters from winning. It must campaign to break the
+	// deadlock. This is the only case in which a member campaigns although its vote does not count.
 	case interim && c.blocksFounding():
 		return true
 	}
 	return c.electableIn(c.configuration()) || c.electableIn(c.previousConfiguration())
 }
 
-// previousConfiguration returns the configuration before the newest one. Once the newest one is known to be
-// committed, it returns the newest one.
+// previousConfiguration returns the configuration before an uncommitted membership change. Without such a change, the
+// result has the current members.
 func (c *Core) previousConfiguration() *raft.Configuration {
 	conf := c.configuration()
 	was := conf
 	for was.Index > c.box.Commit() && was.SameMembers(conf) {
-		// Step back past configurations with the same members. Every new leader appends one.
+		// Skip configuration entries that leave the members unchanged, like the one that each new leader appends.
 		was = c.tail.ConfigurationAt(was.Index - 1)
 	}
 	return was
 }
 
-// electableIn reports whether one configuration lets this member lead.
+// electableIn reports whether conf allows this member to lead.
 func (c *Core) electableIn(conf *raft.Configuration) bool {
 	p, _ := conf.Peer(c.o.ID)
 	return conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) &&
@@ -115,11 +113,10 @@ func (c *Core) requestPreVotes() {
 	c.recordVote(c.self(), true)
 }
 
-// campaign starts an election (§5.2). The vote requests are sent, and the member's own vote counts, once the new term
-// and the vote are durable. Writes finish in order, so by then the log that the requests describe is durable too.
+// campaign starts an election (§5.2). Requesting votes, and counting this member's vote, wait until the new term and
+// vote are durable. Writes finish in order, so the log is then durable too.
 //
-// transfer is true if the leader wants a successor. released is then the last heartbeat round whose lease the leader
-// has given up, so that voters need not wait for that lease to expire.
+// The arguments are set if the old leader has asked to be replaced; see Transfer and Released in [message.RequestVote].
 func (c *Core) campaign(transfer bool, released uint64) {
 	invariant.Check(c.role == PreCandidate && c.electable(), "a campaign follows a pre-vote",
 		uint64(c.role))
@@ -129,7 +126,7 @@ func (c *Core) campaign(transfer bool, released uint64) {
 	c.leaderless.removed = false
 	c.setRole(Candidate, "", nil)
 	c.restartElectionTimer()
-	// Keep the pre-vote replies. A group's first leader takes the voters' data directory IDs from them.
+	// Keep the pre-vote replies. They identify each voter's disk, which a group's first leader must record.
 	c.ballot, c.previousBallot = c.previousBallot, c.ballot
 	c.ballot.Reset()
 	c.pendingVoteSeq = c.termSeq
@@ -150,8 +147,8 @@ func (c *Core) challengeLeader() {
 	if unconfirmed || c.leaseForbidsVote(c.term()+1, k.released) {
 		return
 	}
-	// The leader is being replaced because it makes no progress. Treat that like a failed automatic transfer to it, so
-	// that this member backs off before it hands leadership back.
+	// The old leader is stuck. Record a failed leadership transfer to it, so that this member waits before handing
+	// leadership back.
 	if k.reason == leaderBlocked {
 		c.autoTransfer.to, c.autoTransfer.ledAt = c.leader, c.now
 	}
@@ -189,9 +186,8 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	// because a leader would not contact a removed member.
 	case b.Removed && c.follows():
 	case b.Removed && c.recoveredWithout() == from:
-		// A forced recovery has excluded this member. Keep collecting pre-votes anyway. A quorum of them would show
-		// that the excluded members could form a second group, and this member then stops permanently
-		// (forced_recovery.go).
+		// A forced recovery has removed this member. Keep collecting pre-votes to detect a split brain: if the removed
+		// members still form a quorum, this member stops permanently (forced_recovery.go).
 		c.leaderless.removed = true
 	case b.Removed:
 		// The voter says that this member was removed from the group. Until a leader contacts it, this member requests
@@ -199,8 +195,8 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 		c.leaderless.removed = true
 		c.setRole(Follower, "", nil)
 		c.restartElectionTimer()
-	// A member with priority NeverLeader does not count the reply. It requested pre-votes only to find out which voters
-	// are up; see interim_leader.go.
+	// Don't count the pre-vote. A member with priority NeverLeader asks only to learn which voters are up; see
+	// interim_leader.go.
 	case c.isLeaderlessNeverLeader():
 	case from == c.leader && !b.Granted && c.candidacy.reason != leaderBlocked:
 		c.detector.clearSuspicion(c.now) // the leader itself says that it still leads
@@ -245,8 +241,8 @@ func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
 	}
 }
 
-// won reports whether the current round of votes or pre-votes is won. In a group's first election, pre-votes win at
-// once only if they are unanimous. Whether a mere majority of them is enough is decided later, by endFoundingRound.
+// won reports whether this member has won the current vote or pre-vote. A group's first pre-vote must be unanimous
+// here; endFoundingRound may accept a majority later.
 func (c *Core) won() bool {
 	conf := c.configuration()
 	return c.ballot.Won(conf) && (conf.Founded() || c.ballot.Unanimous(conf) ||
@@ -282,8 +278,8 @@ func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
 	}
 }
 
-// voteFacts gathers the state that decides the answer to r. released comes from the vote request: it is the last
-// heartbeat round whose lease the old leader has given up, or 0.
+// voteFacts gathers the state needed to answer the vote request r. For the last argument, see
+// [message.RequestVote].Released.
 func (c *Core) voteFacts(r *voteRequest, released uint64) voteFacts {
 	v := voteFacts{
 		term: c.term(), votedFor: c.tail.HardState().Vote, last: c.tail.Last(),
@@ -343,8 +339,8 @@ func (c *Core) answerPreVote(r *voteRequest, no objections) {
 	})
 }
 
-// hearsLeader reports whether this member knows a healthy leader: one that was heard recently, is not suspected, and
-// is not blocked.
+// hearsLeader reports whether this member has recently heard from a leader, and believes it to be neither down nor
+// stuck.
 func (c *Core) hearsLeader() bool {
 	if c.role == Leader {
 		return !c.blocked()

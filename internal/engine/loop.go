@@ -29,8 +29,7 @@ type loop struct {
 
 	turns, served atomic.Uint64
 	waited        atomic.Int64
-	// due is when the event loop must next run, for measuring lag. It keeps its old value until the current iteration
-	// ends.
+	// due is when the event loop must next run. It is used to measure lag, and is updated only when an iteration ends.
 	due atomic.Int64
 
 	// Only the goroutine that is running an iteration of the event loop may use the remaining fields.
@@ -74,9 +73,8 @@ func (l *loop) serve() {
 		case <-l.engine.stopping:
 			return
 		}
-		// Yield, so that other goroutines can submit their commands before this iteration starts. Many callers often
-		// get their results at once, and submit again. Commands in the same iteration share one log write, and one
-		// message to each peer.
+		// Yield to improve batching: callers that have just received their results often submit again at once. Commands
+		// in the same iteration share one log write, and one message to each peer.
 		runtime.Gosched()
 		if l.acquire() {
 			l.turnAndRelease()
@@ -84,8 +82,8 @@ func (l *loop) serve() {
 	}
 }
 
-// acquire gives the event loop's own goroutine the exclusive right to run an iteration. It returns false if another
-// goroutine is running one. That goroutine wakes the caller when it has finished.
+// acquire tries to lock the event loop for one iteration, on behalf of the loop's own goroutine. If it fails, that
+// goroutine is woken when the lock is released.
 func (l *loop) acquire() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -159,7 +157,7 @@ func (l *loop) turn() {
 
 func (l *loop) noteDue() { l.due.Store(int64(l.shard.Deadline())) }
 
-// oldest returns the time at which the shard's oldest unfinished work became due. An idle shard returns a future time.
+// oldest returns when the event loop's oldest unfinished work became due. For an idle loop, it returns a future time.
 func (l *loop) oldest() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -17,7 +17,7 @@ type Operator struct {
 	Hints *[]raft.Peer
 }
 
-// Tuning is the options that can change while a member runs.
+// Tuning holds the options that can change while a member runs.
 type Tuning struct {
 	Timeouts  core.Timeouts
 	Retention core.Retention
@@ -33,9 +33,8 @@ type Reset struct {
 	until raft.Index // the index of the new configuration entry
 }
 
-// feedOperator passes the operator's requests to the Raft core. It must run after finished snapshots have been
-// reported. Otherwise an earlier snapshot would compact the log under retention limits that the operator set only
-// later.
+// feedOperator passes the operator's requests to the Raft core. Report finished snapshots to the core first, so that
+// new log retention limits apply only to later snapshots.
 func (m *Member[C]) feedOperator(now time.Duration, in *Operator) {
 	for ; len(in.Resets) > 0; in.Resets = in.Resets[1:] {
 		r := in.Resets[0]

@@ -52,8 +52,7 @@ type AdminTask struct {
 	// Number is the request's ID in the Raft core, which reports the outcome under the same ID.
 	Number  uint64
 	Request AdminRequest
-	// Withdrawn, if not nil, makes this task cancel a running membership change, and is the reason. If it is nil, the
-	// task starts a request.
+	// Withdrawn is the reason for canceling a membership change. It is nil if the task starts a request.
 	Withdrawn error
 }
 
@@ -88,11 +87,10 @@ func NewAdminServer(electionTimeout time.Duration) *AdminServer {
 	return &AdminServer{unit: adminUnit(electionTimeout)}
 }
 
-// Receive handles an admin request. A local caller gets its reply when the outcome is known. If that takes long, a
-// remote caller gets a Pending reply, and polls by sending the request again.
+// Receive handles an admin request, and replies when the outcome is known. A remote caller may get a Pending reply
+// instead, and then polls by resending the request.
 //
-// Only a new request needs authorization. Polling does not, because the request may have removed its own sender from
-// the group.
+// Polls need no authorization, because the request may have removed its sender from the group.
 func (s *AdminServer) Receive(now time.Duration, r AdminRequest, who AdminCaller) {
 	i := slices.IndexFunc(s.requests, func(q *trackedRequest) bool {
 		return q.ID == r.ID && q.From == r.From
@@ -142,7 +140,7 @@ func (c *adminCaller) reply(r AdminReply) {
 	c.AdminReplied(r)
 }
 
-// Withdraw reports that a local caller no longer waits for a request. The caller still gets a reply with the outcome.
+// Withdraw tries to cancel a local caller's request. The caller still gets a reply with the outcome.
 func (s *AdminServer) Withdraw(id uint64, cause error) {
 	for _, q := range s.requests {
 		if q.ID == id && q.From == "" {
@@ -232,8 +230,8 @@ func (s *AdminServer) Transferred(t *core.Transferred) {
 	s.decide(t.ID, AdminReply{To: t.To, Err: t.Err, Unknown: t.Unknown})
 }
 
-// decide replies to all callers that wait for a request. It caches the reply to a remote request, because the reply may
-// be lost and the request repeated.
+// decide sends a request's outcome to all waiting callers. Replies to other members are cached, in case they get lost
+// and the request is repeated.
 func (s *AdminServer) decide(number uint64, r AdminReply) {
 	i := slices.IndexFunc(s.requests, func(q *trackedRequest) bool { return q.number == number })
 	if i < 0 || s.requests[i].decided {

@@ -11,9 +11,9 @@ import (
 // index.
 const PaddingWindow = 4096
 
-// padding tracks the no-op entries that are appended before a restore, until the log reaches the backup's last index.
-// State machines use log indexes as ids and revisions, so commands after the restore must get higher indexes than any
-// in the backup. All releases of this library treat these entries as no-ops.
+// padding tracks the no-op entries that extend the log to a backup's last index before a restore. State machines use
+// log indexes as IDs and revisions, so later commands must not reuse an index from the backup. Older releases also
+// treat these entries as no-ops.
 type padding struct {
 	goal     raft.Index // the index of the last entry in the backup
 	reached  raft.Index // the highest index that is known to be committed
@@ -31,8 +31,8 @@ func (r *Restore) nextPadding() (p RestoreProposal, ok bool) {
 	return p, true
 }
 
-// settlePadding handles the outcome of a no-op entry that was proposed to extend the log up to the backup's last index.
-// Such entries are only counted, not tracked individually, because appending too many is harmless.
+// settlePadding handles the outcome of one of the no-op entries that extend the log before a restore. Counting them is
+// enough, because appending too many is harmless.
 func (r *Restore) settlePadding(now time.Duration, err error) {
 	r.padding.inFlight--
 	switch {

@@ -43,17 +43,15 @@ type SaveSchedule struct {
 	asked   bool // a caller waits for a snapshot
 	working bool // a snapshot is being taken
 
-	// wanted records who is waiting for a snapshot that includes the state machine's data. Without such a request, a
-	// state machine with its own storage gets snapshots that contain only metadata.
+	// wanted records who is waiting for a full snapshot, as opposed to one with only metadata.
 	wanted stateDemand
-	// taking records for whom the snapshot in progress must include the state machine's data: a local caller, another
-	// member, or nobody. It keeps its value until the next snapshot starts.
+	// taking records who, if anyone, needed the most recently started snapshot to include the state machine's data.
 	taking stateDemand
-	// noMark is the time until which automatic snapshots are suspended, or 0. It is set after taking a full snapshot
-	// for a follower, so that a metadata-only snapshot does not supersede that one before the download starts.
+	// noMark is when automatic snapshots may resume, or 0. They are paused to give a follower time to start downloading
+	// the newest snapshot; see offerTime.
 	noMark time.Duration
-	// offered is set when another member requests a snapshot. [SaveSchedule.Next], which knows the current time, clears
-	// the flag and stores the request's expiry time in neededUntil.
+	// offered is set when another member requests a snapshot. [SaveSchedule.Next] clears it, and starts the request's
+	// timeout.
 	offered     bool
 	neededUntil time.Duration
 
@@ -63,14 +61,14 @@ type SaveSchedule struct {
 	// quietUntil is when the backoff after a failed snapshot ends. Until then, only an explicit request
 	// ([SaveSchedule.Ask]) starts a snapshot.
 	quietUntil time.Duration
-	// No snapshot can be taken while a backup is being restored. To detect a stalled restore, these fields record its
-	// progress as of the last failed snapshot, and when that progress was first seen.
+	// These fields detect a stalled restore of a backup, which would block snapshots forever. They hold the restore's
+	// last known progress, and when it was first seen.
 	restore      apply.RestoringError
 	restoreSince time.Duration
 }
 
-// stateDemand records who needs a snapshot that includes the state machine's data. It matters for a state machine with
-// its own storage (fsm.Durable), whose snapshots normally contain only metadata.
+// stateDemand records who needs a full snapshot. By default, snapshots of a state machine with its own storage
+// (fsm.Durable) contain only metadata.
 type stateDemand struct {
 	caller bool // a local caller waits for the snapshot
 	member bool // another member needs to install the snapshot
@@ -82,9 +80,10 @@ type SaveStep uint8
 // The steps that [SaveSchedule.Next] returns.
 const (
 	// SaveWait means that no snapshot should start now. Call Next again after any event, or at [SaveSchedule.Deadline].
-	SaveWait   SaveStep = iota
-	SaveBegin           // take a snapshot, then call End
-	SaveExists          // the newest snapshot is up to date: return it to the waiting callers
+	SaveWait SaveStep = iota
+	// SaveBegin means that the caller must take a snapshot, and then call [SaveSchedule.End].
+	SaveBegin
+	SaveExists // the newest snapshot is up to date: return it to the waiting callers
 )
 
 const (
@@ -94,19 +93,18 @@ const (
 	minSaveBytes   = 64 << 20
 	firstSavePause = 250 * time.Millisecond
 	lastSavePause  = time.Minute
-	// minSaveInterval is the default interval between periodic snapshots. A large state gets a longer interval, which
-	// limits the average write rate to quietBytesPerSecond.
+	// minSaveInterval is the default time between snapshots. It is extended for a large state, to write at most
+	// quietBytesPerSecond on average.
 	//
-	// Even a group with few writes needs recent snapshots: a member that restarts without a quorum can read or export
-	// only the state in its snapshot.
+	// Even a quiet group needs recent snapshots: after a restart without a quorum, only the snapshot can be read or
+	// exported.
 	minSaveInterval     = 10 * time.Minute
 	quietBytesPerSecond = 256 << 10
 	// restorePatience is how long the restore of a backup may stall before it is aborted. A restore blocks snapshots,
 	// and would do so forever if the member that sends the backup has crashed.
 	restorePatience = 30 * time.Second
-	// offerTime is how long automatic snapshots are suspended after a full snapshot was taken for a follower, so that
-	// the follower can start downloading it. Otherwise a newer snapshot with only metadata could supersede it, and the
-	// follower would need another full snapshot.
+	// offerTime is how long a follower has to start downloading a full snapshot that was taken for it. Automatic
+	// snapshots pause meanwhile, because they could replace it with one that has only metadata.
 	offerTime = time.Minute
 	// needTime is the time after which a follower's request for a snapshot expires, unless the follower repeats it.
 	// Without the expiry, a snapshot that is too large for the disk would be retried forever, and fill the disk each
@@ -157,8 +155,8 @@ func (s *SaveSchedule) drawThresholds() {
 		s.entries = raft.Index(max(1, spread(int64(n))))
 	}
 	usual := max(s.newestBytes, minSaveBytes)
-	// The threshold normally grows with the size of the last snapshot. Use the minimum if the state machine has its own
-	// storage: its automatic snapshots contain only metadata, so they are cheap however large the last snapshot was.
+	// Use the lowest threshold if the state machine has its own storage. Its automatic snapshots contain only metadata,
+	// so they are always cheap.
 	if s.marks {
 		usual = minSaveBytes
 	}
@@ -195,8 +193,8 @@ func (s *SaveSchedule) CheckNewest(newest raft.Index) (damaged bool) {
 	return newest < s.covered
 }
 
-// Offer schedules a snapshot with the full state, for a follower to download. If such a snapshot is already in
-// progress, Offer schedules no second one. The follower repeats its request if it needs another.
+// Offer schedules a full snapshot for a follower to download, unless one is already in progress. A follower that needs
+// a newer one will ask again.
 func (s *SaveSchedule) Offer() {
 	s.offered = true
 	if s.working && s.WithState() {
@@ -263,8 +261,8 @@ func (s *SaveSchedule) Next(
 	}
 	next, later := s.wanted, stateDemand{}
 	if s.marks && s.taking.member && !s.wanted.caller && (s.asked || s.dueWithoutDemand(now)) {
-		// The last attempt was a full snapshot for another member, which may keep failing for lack of disk space.
-		// Postpone any retry, and take a small metadata-only snapshot first, so that the log can still be compacted.
+		// Take a metadata-only snapshot before retrying the full one that another member needs. The log can then be
+		// compacted even if full snapshots keep failing for lack of disk space.
 		next, later = stateDemand{}, s.wanted
 	}
 	s.asked, s.taking, s.wanted = false, next, later
@@ -281,9 +279,8 @@ func (s *SaveSchedule) Next(
 // the start if that was later.
 func (s *SaveSchedule) Uncovered() int64 { return max(s.bytes-s.coveredBytes, 0) }
 
-// Since measures how much the log has grown while a snapshot is being written. It takes the applied index and the total
-// applied bytes at the start of the snapshot, and returns the bytes applied since then. It also reports whether another
-// snapshot is already due, because of that growth or because the last snapshot is damaged.
+// Since returns how many bytes of entries were applied since a snapshot began, and whether the next snapshot is already
+// due. The arguments are the applied index and the total applied bytes when the snapshot began.
 func (s *SaveSchedule) Since(last raft.Index, bytes int64) (logged int64, overdue bool) {
 	logged = max(s.bytes-bytes, 0)
 	return logged, s.replace || s.size > 0 && logged >= s.size ||
@@ -293,10 +290,8 @@ func (s *SaveSchedule) Since(last raft.Index, bytes int64) (logged int64, overdu
 // Working reports whether a snapshot is being taken.
 func (s *SaveSchedule) Working() bool { return s.working }
 
-// End records the outcome of an attempt to take a snapshot, and returns the backoff before the next attempt.
-//
-// The second result is normally nil. If snapshots keep failing because the restore of a backup has stalled, it
-// identifies that restore, and the host must abort it.
+// End records the outcome of a snapshot attempt, and returns the backoff before the next one. A non-nil second result
+// identifies a stalled restore of a backup, which the caller must abort because it blocks snapshots.
 func (s *SaveSchedule) End(
 	now time.Duration, err error,
 ) (pause time.Duration, orphaned *apply.RestoringError) {
@@ -305,8 +300,7 @@ func (s *SaveSchedule) End(
 		s.wanted.member = true
 	}
 	switch {
-	// Don't reset the backoff despite this success. Another member still needs a full snapshot, and the attempts to
-	// take that one may keep failing.
+	// Keep the backoff despite this success. The full snapshot that another member still needs may keep failing.
 	case err == nil && s.wanted.member:
 	case err == nil:
 		s.pause = 0

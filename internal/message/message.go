@@ -7,14 +7,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// RequestVote asks for a vote (§5.2), or for a pre-vote if Pre is set (thesis §9.6). Transfer is set in a leadership
-// transfer. It tells voters not to reject the request just because they still hear from the current leader (thesis
-// §4.2.3).
+// RequestVote asks for a vote (§5.2), or for a pre-vote if Pre is set (thesis §9.6). Transfer marks a leadership
+// transfer, in which voters may vote although they still hear from the leader (thesis §4.2.3).
 type RequestVote struct {
 	Pre      bool
 	Transfer bool
-	// Released is set in a leadership transfer, and is the number of a heartbeat round. Voters normally refuse to vote
-	// while the old leader's lease lasts, but that leader has given up the leases from all rounds up to this one.
+	// Released lets voters in a leadership transfer vote without waiting for the old leader's lease to expire. The
+	// leader has given up the leases from all heartbeats up to this sequence number.
 	Released uint64
 	Last     raft.LogID // the candidate's last entry (§5.4.1)
 	Addr     string     // the candidate's address, which the voter may not know
@@ -102,7 +101,7 @@ type Heartbeat struct {
 	// KeepFrom is the first log index that a witness (a voter without a state machine) must not compact. It is 0 if the
 	// leader does not regard the receiver as a witness.
 	KeepFrom raft.Index
-	// WitnessRoom is sent to the full voters of a group that has a witness.
+	// WitnessRoom tells the other voters how much log space the group's witness has left.
 	WitnessRoom WitnessRoom
 }
 
@@ -122,9 +121,8 @@ type Acked struct {
 	Last raft.LogID
 }
 
-// Freshness lets a follower bound the staleness of its reads: every write that was acknowledged before the timestamp
-// Clock is in the log at or before Index. The timestamp is from the follower's own clock, echoed from an earlier
-// [HeartbeatReply]. It is 0 if there is none to echo.
+// Freshness lets a follower bound the staleness of its reads. The log up to Index contains every write acknowledged
+// before the time Clock. Clock echoes the follower's timestamp from an earlier [HeartbeatReply], or is 0.
 type Freshness struct {
 	Clock uint64
 	Index raft.Index
@@ -173,15 +171,15 @@ type WitnessLog struct{ Bytes, Limit int64 }
 // Full reports whether the entries that the witness retains have reached their size limit.
 func (w WitnessLog) Full() bool { return w.Limit > 0 && w.Bytes >= w.Limit }
 
-// WitnessRoom is a leader's view of how much the group can write before its witness reaches its limit. It is zero if
-// no witness among the voters has reported to the leader.
+// WitnessRoom is the leader's view of how much log space the group's witness has left. It is zero until a voting
+// witness has reported its usage.
 type WitnessRoom struct {
 	WitnessLog
 	// Filling is set if so many full voters are down or behind that the witness has to keep every new entry.
 	Filling bool
 }
 
-// Fits reports whether the witness could keep that many more bytes.
+// Fits reports whether the witness's log has room for the given number of bytes.
 func (r WitnessRoom) Fits(bytes int64) bool { return r.Limit == 0 || bytes < r.Limit-r.Bytes }
 
 // ReadIndex asks the leader for a read index (thesis §6.4). Every request has its own ID.
@@ -190,9 +188,8 @@ type ReadIndex struct {
 	// Lease allows a leader with a valid lease to answer without confirming its leadership with a quorum.
 	Lease bool
 
-	// Incarnation is the ID of the follower's data directory, and Received is the index up to which its log matches the
-	// leader's. They let the leader count this request like a [HeartbeatReply] towards the read's quorum. Releases
-	// before protocol revision 3 send 0.
+	// Incarnation and Received are as in [HeartbeatReply]. They let this request double as a heartbeat reply when the
+	// leader confirms its leadership for the read. Both are 0 before protocol revision 3.
 	Incarnation uint64
 	Received    raft.Index
 }
@@ -320,9 +317,8 @@ type InstallSnapshotReply struct {
 	Incarnation uint64
 }
 
-// TimeoutNow transfers leadership to an up-to-date follower, by making it start an election immediately (thesis §3.10).
-// The leader gives up the leases from all heartbeat rounds up to Round, so that voters need not wait for them to
-// expire.
+// TimeoutNow transfers leadership by making an up-to-date follower campaign immediately (thesis §3.10). It also cancels
+// the leader's read lease, up to heartbeat number Round, so that voters need not wait for it to expire.
 type TimeoutNow struct{ Round uint64 }
 
 // AskMembers asks a voter for its newest configuration. A member sends it when a peer that it does not know as a voter

@@ -25,7 +25,7 @@ type Config struct {
 	Script func(*Cluster)
 	// Budget is the number of events at which a run fails as endless. 0 means eventBudget.
 	Budget int
-	// Swarm, if not nil, replaces the parameters that the seed draws.
+	// Swarm, if not nil, replaces the random simulation parameters derived from Seed.
 	Swarm *swarm.Swarm
 	// User, if not nil, adds a user's state machine and commands to the run.
 	User *User
@@ -45,12 +45,13 @@ type Cluster struct {
 	Config
 	*timeline
 	// site holds the hosts that this group shares with others. It is nil if each member has its own machine.
-	site     *site
-	swarm    swarm.Swarm
-	members  []*member
-	links    []*link // indexed by from*len(members)+to
-	clients  []*client
-	ops      []*op // indexed by serial - 1
+	site    *site
+	swarm   swarm.Swarm
+	members []*member
+	links   []*link // indexed by from*len(members)+to
+	clients []*client
+	// ops holds the clients' operations. Operation number n is at index n-1.
+	ops      []*op
 	restores []*restore
 	history  *checkers.History
 	first    raft.Configuration
@@ -173,13 +174,12 @@ func (c *Cluster) build() {
 	}
 	if c.User != nil {
 		c.swarm.MakeRoom(c.User.Bytes)
-		// Don't simulate state machines that persist their own state. The state machine from Config.User is recreated
-		// empty at each restart.
+		// Don't simulate state machines with their own storage, because the user's state machine always restarts empty.
 		c.swarm.Databases = 0
 		// Apply entries one at a time, so that a panic in the user's state machine is reported for the exact entry.
 		c.swarm.Batchers = 0
-		// Keep the simulator from using gob for command results. Gob's type IDs are global to the process, so that
-		// could change the bytes that the state machine from Config.User encodes.
+		// Don't encode simulated results with gob. Its type IDs are process-wide, so using it here could change the gob
+		// output of the user's state machine.
 		c.swarm.Results.Varied = false
 	}
 	if c.Budget == 0 {
@@ -295,7 +295,6 @@ func (c *Cluster) safety() {
 	c.runUntil(c.swarm.Length)
 }
 
-// start starts the faults, the operator and the clients.
 func (c *Cluster) start() {
 	c.firing, c.serving = true, true
 	c.startFaults()

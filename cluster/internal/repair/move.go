@@ -52,7 +52,7 @@ func (r *round) execute(ctx context.Context, p balance.Plan) (failure error) {
 		}
 	})
 	if !reported {
-		// No step has reported progress, so any error comes from fetching the processes' status before the first step.
+		// No step of the plan has started, so any error comes from fetching the processes' status.
 		failure = err
 	}
 	return failure
@@ -64,10 +64,10 @@ func (r *round) deleted(g raft.GroupID) bool {
 
 var errCalledOff = errors.New("the plan is out of date")
 
-// proceed returns an error if the plan's next step for group g must be canceled. That is the case if g was deleted, or
-// if the repair round is being ended early and the step has not begun. Unlike canceling the context, this never
-// interrupts the move of a live group's replica. A step counts as begun once it has reported progress, which it must do
-// before it changes the group.
+// proceed returns an error to cancel the repair step for group g. A deleted group's step is always canceled. When the
+// repair ends early, only steps that have not started are canceled, so that no replica is left half moved.
+//
+// A step must report progress before it changes the group, because that marks it as started.
 func (r *round) proceed(g raft.GroupID) error {
 	if r.deleted(g) || r.closing.Load() && !r.board.underWay(g) {
 		return errCalledOff

@@ -7,11 +7,10 @@ import (
 	"github.com/jraft-go/jraft/internal/member"
 )
 
-// Members check their consistency by comparing digests of their state machines. These constants limit the load from
-// such checks.
+// These constants limit the load from consistency checks, in which members compare hashes of their state.
 //
-// Every member must capture its state at the same log index, so delaying a check that has begun would block commands.
-// The Host therefore limits how many checks its members may start.
+// A check can be delayed only before it starts. Afterwards a delay would block commands, because all members must
+// capture their state at the same log index.
 const (
 	// maxComparisons limits how many consistency checks (comparisons of state digests) started by this Host's members
 	// may run at once.
@@ -67,8 +66,8 @@ func (l *loop) paceComparisons() {
 	}
 }
 
-// takePermit acquires the Host's semaphore for consistency checks, and tells the member that it may start a check. It
-// releases the semaphore when the member withdraws the request, or after the timeout comparisonPatience.
+// takePermit acquires the Host's semaphore for consistency checks on behalf of this member. It holds the semaphore
+// until the member no longer needs it, but at most for comparisonPatience.
 func (r *Replica) takePermit(t *permitRequest) {
 	permits := r.host.comparisons.permits
 	select {

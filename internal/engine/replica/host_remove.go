@@ -71,13 +71,12 @@ func (h *Host) erase(id raft.GroupID) error {
 	return h.dataDir().RemoveGroup(id)
 }
 
-// noteRemovedFromGroup is a flag in the tombstone that an erased replica leaves in the shared log. It means that the
-// group has continued without this member. The flag is in the first byte of the tombstone's payload, and the group's
-// random ID (life ID) may follow.
+// noteRemovedFromGroup is a flag in the first byte of a deleted replica's tombstone. It means that the group continues
+// without this member. The group's unique ID may follow that byte.
 const noteRemovedFromGroup = 1
 
-// movedAway reports whether a group that was erased from this Host still exists on other Hosts, given the payload of
-// its tombstone in the log. It also returns the group's random ID (life ID), or 0 if that is unknown.
+// movedAway reports whether a locally deleted group still exists on other Hosts. The note argument is the payload of
+// its tombstone. The first result is the group's unique ID, or 0 if unknown.
 func (h *Host) movedAway(id raft.GroupID, note []byte) (life uint64, moved bool) {
 	if len(note) == 0 || note[0]&noteRemovedFromGroup == 0 {
 		return 0, false
@@ -120,8 +119,8 @@ func (h *Host) Life(id raft.GroupID) uint64 {
 	return c.Life
 }
 
-// storedLife returns a group's random ID (life ID). Unlike [Host.Life], it also searches the group's snapshots, so the
-// caller must have locked the group with [Host.claim].
+// storedLife returns the unique ID that a group got at bootstrap. Unlike [Host.Life], it also reads snapshots. The
+// caller must lock the group with [Host.claim].
 func (h *Host) storedLife(id raft.GroupID) uint64 {
 	life := h.Life(id)
 	if _, started := h.Group(id); life != 0 || started {
@@ -148,9 +147,8 @@ func (h *Host) loggedAsRemoved(id raft.GroupID) bool {
 	return err == nil && !member
 }
 
-// writeTombstone marks a group as removed in the log, and keeps retrying while the disk is full. Giving up would be
-// unsafe. The tombstone stays in the store's buffer, and would later erase the log of a member that had been restarted
-// in the meantime.
+// writeTombstone marks a group as removed in the log. It must keep retrying while the disk is full, because the failed
+// write stays buffered. If the group were restarted, that write would later erase its log.
 func (h *Host) writeTombstone(id raft.GroupID, note []byte) error {
 	for {
 		err := h.engine.AfterWrites(func() error { return h.store.Remove(id, note) })
@@ -167,8 +165,8 @@ func (h *Host) writeTombstone(id raft.GroupID, note []byte) error {
 
 const tombstonePause = 250 * time.Millisecond
 
-// checkTombstone prepares the start of a group whose replica was erased from this Host earlier, by deleting leftover
-// snapshots. It fails if the options would bootstrap the group again although it still exists on other Hosts.
+// checkTombstone prepares to recreate a replica that was deleted from this Host. It removes leftover snapshots, and
+// refuses to bootstrap a group that still exists on other Hosts.
 func (h *Host) checkTombstone(o *Options) error {
 	note, removed := h.store.Tombstone(o.Group)
 	if !removed {

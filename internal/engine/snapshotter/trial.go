@@ -17,8 +17,8 @@ import (
 // machine to check that it is readable. It tracks the backups to test, and blocks reads during a test.
 type trials struct {
 	mu sync.Mutex
-	// waiting holds the backup of each Restore call in progress, keyed by [apply.Trial].ID. A sync.Map would add to the
-	// compile time of every package that imports package node.
+	// waiting holds the backup of each Restore call in progress, keyed by [apply.Trial].ID. It is a plain map because
+	// sync.Map slows down users' builds.
 	waiting map[uint64]*candidate
 
 	// barrier blocks reads while a backup is being tested on the state machine, and is nil otherwise. The channel is
@@ -61,15 +61,15 @@ type candidate struct {
 	// mu is held while the backup is being test-restored, so that it is not deleted meanwhile.
 	mu     sync.Mutex
 	backup snapshot.Staged
-	// verdict caches the result of test-restoring the backup, because the log entries that trigger the test may be
-	// proposed more than once.
+	// verdict caches whether the state machine could load the backup, because that test may be requested more than
+	// once.
 	verdict *apply.Verdict
 	// retries counts how often the test restore of the backup was postponed because reads were in progress.
 	retries int
 }
 
-// discard deletes the local copy of a backup, after c.ctx has been canceled. If the state machine is still
-// test-restoring the backup, which may take long, the copy is deleted later in the background.
+// discard deletes the local copy of a backup. If the state machine is still reading the copy, it is deleted later in
+// the background. Cancel c.ctx first.
 func (s *Snapshotter) discard(c *candidate) {
 	remove := func() {
 		defer c.mu.Unlock()
@@ -145,9 +145,9 @@ func (s *Snapshotter) runTrial(
 // Options.ReadGrace.
 const readerPatience = 10
 
-// awaitReaders waits for running reads to finish before a backup is test-restored, and reports whether they did. A read
-// may itself be waiting for a command or for another read, and both are blocked at this point. To avoid that deadlock,
-// awaitReaders has a timeout, which doubles with each attempt.
+// awaitReaders waits for running reads to finish before a backup is tested, and returns false on a timeout. The timeout
+// prevents a deadlock: the test blocks commands and new reads, which a running read may be waiting for. It doubles with
+// each attempt.
 func (s *Snapshotter) awaitReaders(c *candidate) bool {
 	for range readerPatience << min(c.retries, 16) {
 		select {

@@ -19,11 +19,10 @@ func WithLookup(f func(ctx context.Context, host string) ([]net.IPAddr, error)) 
 	}
 }
 
-// lookupIP resolves a host name. It reports "not found" only if the name exists in no domain of the DNS search list.
+// lookupIP resolves a host name. Go's default resolver may report "not found" when the server for one search domain has
+// merely failed, so lookupIP confirms that result with StrictErrors.
 //
-// Go's default resolver may also report "not found" when the server for one search domain has merely failed. So
-// lookupIP confirms that result with a second lookup that sets StrictErrors. It can't use StrictErrors from the start,
-// because one broken domain, or a server that fails only for IPv6, would then fail every lookup.
+// The first lookup is not strict, because one broken domain or failing IPv6 queries would then fail every lookup.
 func lookupIP(ctx context.Context, host string) ([]net.IPAddr, error) {
 	usual := net.DefaultResolver
 	addrs, err := usual.LookupIPAddr(ctx, host)

@@ -57,9 +57,8 @@ func (p *peer) send(msgs []raft.Message) {
 	p.bulk.send(msgs, true)
 }
 
-// onSilence closes the connection of l, on which the peer has stopped answering pings. If that is the connection for
-// control messages, it also closes those for log entries and for calls. Their timeouts allow for large transfers, so
-// they would detect the dead peer much later.
+// onSilence closes l's connection after the peer has stopped answering pings. If l carries control messages, the peer's
+// other connections are closed too, because their longer timeouts would detect the failure much later.
 func (p *peer) onSilence(l *lane) {
 	l.end(errSilent)
 	if l == p.control {

@@ -9,10 +9,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Package health lets each member assess itself, and the leader its group. This file adds what no single member can
-// know: which members don't answer, and whether the reports are consistent. Both clusters and raftctl use it.
+// This file combines the members' health reports, for package cluster and raftctl. It finds what no single member can
+// know: which members don't answer, and whether the reports agree.
 
-// The kinds of problems of a member that has not reported on its group.
+// These constants say why a member's health report is missing.
 const (
 	// KindUnasked means that the member's process has not answered, or was never asked.
 	KindUnasked = "unasked"
@@ -46,7 +46,7 @@ func KnowsMore(a, b *adminjson.GroupRow) int {
 		cmp.Compare(b.Applied, a.Applied), cmp.Compare(b.Term, a.Term))
 }
 
-// Group is the input for the verdict on one group: the replicas' reports, and the caller's own findings.
+// Group is the input for assessing a group's health: the replicas' reports, and the problems that the caller has found.
 type Group struct {
 	Replicas []Replica
 	Best     Replica // the most up-to-date report, see KnowsMore
@@ -55,10 +55,9 @@ type Group struct {
 	// First and Last are problems that the caller has found itself. Judge lists First before the problems that the
 	// replicas report, and Last after them.
 	First, Last []adminjson.Finding
-	// Absent returns the finding for a member that is not in Replicas, or the zero finding if that is no problem.
+	// Absent returns the problem to report for a member that is not in Replicas, or the zero value to report none.
 	Absent func(raft.PeerID) adminjson.Finding
-	// Doubt, if set, lets the caller give its own reason why a member's health is uncertain. It returns the zero
-	// finding if there is none.
+	// Doubt is an optional callback that returns why a member's health is uncertain, or the zero value if it is not.
 	Doubt func(raft.PeerID) adminjson.Finding
 }
 
@@ -106,8 +105,8 @@ func (g *Group) faults() []adminjson.Finding {
 	return append(list, g.Last...)
 }
 
-// merge returns the findings of all replicas without duplicates. If several replicas report the same problem, a
-// member's own wording wins, and then the leader's.
+// merge lists the problems that the replicas report. Among duplicates, it prefers the affected member's report, and
+// then the leader's.
 func (g *Group) merge(of func(Replica) []adminjson.Finding) (list []adminjson.Finding) {
 	tell := func(r Replica, onlyOwn bool) {
 		earlier := list
@@ -125,8 +124,7 @@ func (g *Group) merge(of func(Replica) []adminjson.Finding) (list []adminjson.Fi
 	}
 	tell(g.Best, false)
 	for _, r := range g.Replicas {
-		// Skip replicas that claim to lead. The newest leader's findings are already merged, and those of a deposed
-		// leader are out of date.
+		// Skip leaders. The current leader's report was merged above, and a deposed leader's is out of date.
 		if !r.Stranger && !r.leads() {
 			tell(r, false)
 		}
@@ -140,8 +138,8 @@ func (g *Group) doubts() (list []adminjson.Finding) {
 		if g.Doubt != nil {
 			f = g.Doubt(id)
 		}
-		// The leader may not have noticed yet that a member has restarted. So check that the member itself reports the
-		// same term and leader as g.Best, the most up-to-date replica.
+		// Check that the member agrees with the most up-to-date replica on the term and the leader. It may have
+		// restarted without the leader noticing.
 		differs := slices.IndexFunc(g.Replicas, func(r Replica) bool {
 			return r.On == id && !r.Starting && (r.Term != g.Best.Term || r.Leader != g.Best.Leader)
 		})

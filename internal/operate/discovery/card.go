@@ -70,8 +70,8 @@ type Record struct {
 	// Joined shows that this machine was once a member, which lets a leader tell a removed machine from a new one. See
 	// removal.go.
 	Joined raft.Index `json:"joined,omitempty"` // the index of a committed configuration that lists this machine
-	// Dead lists the members that the autopilot has removed, newest first. Unlike members that an operator has removed,
-	// they may rejoin.
+	// Dead lists the members that were removed automatically, newest first. Unlike members that an operator has
+	// removed, they may rejoin.
 	Dead []Departure `json:"dead,omitempty"`
 }
 
@@ -96,25 +96,26 @@ type Card struct {
 	Addr    string `json:"addr"`
 	Witness bool   `json:"witness,omitempty"`
 	Expect  int    `json:"expect,omitempty"`
-	// Awaits is the expected number of initial voters while the machine waits for an operator's command to bootstrap.
-	// The field Expect, which normally carries that number, is 0 during the wait.
+	// Awaits is the expected number of initial voters. It is set instead of Expect while the machine waits for an
+	// operator's command to bootstrap.
 	Awaits  int  `json:"awaits,omitempty"`
 	Ordered bool `json:"ordered,omitempty"`
 
 	Terms uint32 `json:"terms,omitempty"`
 	To    string `json:"to,omitempty"` // in a request, the address that was dialed
 
-	Running bool   `json:"running,omitempty"` // the member has started, and may be added
+	// Running means that the sender's Raft node has started, and may be added to the group.
+	Running bool   `json:"running,omitempty"`
 	Leaving bool   `json:"leaving,omitempty"` // the member asks to be removed
 	HasLog  bool   `json:"has_log,omitempty"`
 	Leader  string `json:"leader,omitempty"` // the leader's address
 	Misses  string `json:"misses,omitempty"` // the address of a leader that the sender can't reach
 
-	Call []string `json:"call,omitempty"` // in a reply, further addresses that the caller should call
+	// Call, in a reply, lists more addresses for the requester to contact.
+	Call []string `json:"call,omitempty"`
 
-	// Lists and StaysOut are a leader's reply about the membership of the requesting machine. Lists is the index of a
-	// committed configuration that contains the machine. StaysOut is true if the machine was removed, and won't be
-	// added again.
+	// A leader sets these fields in its reply. Lists is the index of a committed configuration that contains the
+	// requester. StaysOut means that the requester was removed, and won't be added again.
 	Lists    raft.Index `json:"lists,omitempty"`
 	StaysOut bool       `json:"stays_out,omitempty"`
 

@@ -14,9 +14,9 @@ import (
 const version = 1
 
 type head struct {
-	// ID identifies the request. It is set in every call.
+	// ID identifies the relayed HTTP request, which may span several RPCs. Each of them sets it.
 	ID uint64 `json:"id,omitempty"`
-	// Method, URL, Type and Length are set in the first call of a request.
+	// Method, URL, Type and Length describe the relayed HTTP request, in its first message.
 	Method string `json:"method,omitempty"`
 	URL    string `json:"url,omitempty"`
 	Type   string `json:"type,omitempty"`

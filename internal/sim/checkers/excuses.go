@@ -8,41 +8,40 @@ type Excuse uint8
 // Each constant is a known limit for which tests relax a check or avoid a fault. Numbers such as I33 identify the
 // affected invariants in docs/internals/INVARIANTS.md.
 const (
-	// LostMajority allows a forced recovery to lose committed entries; see reset.go. Otherwise the simulator does not
-	// destroy the data of a majority (invariants I20, I25).
+	// LostMajority lets tests accept that a forced recovery loses committed entries; see reset.go. No other simulation
+	// destroys a majority's data (invariants I20, I25).
 	LostMajority Excuse = iota
 	// EarlyLoss keeps tests from destroying a voter until all initial voters have joined the new group.
 	EarlyLoss
 	// SecondFounding keeps the simulator from leaving a majority of the initial voters without data at once, because
 	// they would bootstrap a second group.
 	SecondFounding
-	// SecondLife makes the simulator erase the data of removed members after a downgrade. The group may get a new
-	// unique ID, which their data would not match.
+	// SecondLife makes the simulator wipe removed members after a library downgrade. The downgrade can change the
+	// group's unique ID, so they would appear to be from another group.
 	SecondLife
-	// UnnoticedRollback covers a member that was restarted from an old copy of its data. The simulator lets it talk
-	// only to a leader that can detect the missing entries.
+	// UnnoticedRollback restricts a simulated member that restarts from an old copy of its data: it may talk only to a
+	// leader that can detect the lost entries.
 	UnnoticedRollback
-	// DamagedState makes availability checks count a member with a damaged snapshot as unhealthy. The simulator damages
-	// only a minority (invariant I38).
+	// DamagedState lets tests count a member with a damaged snapshot as down. The simulator damages only a minority of
+	// the members (invariant I38).
 	DamagedState
-	// NobodyMayLead excuses a group from making progress if none of its healthy voters is allowed to become leader
-	// (invariants I33, I38, I92).
+	// NobodyMayLead lets tests accept a stalled group if no healthy voter is allowed to lead (invariants I33, I38,
+	// I92).
 	NobodyMayLead
 	// WitnessAtLimit allows a group to reject commands once the log that a witness keeps for a lagging voter has
 	// reached its size limit (invariant I38).
 	WitnessAtLimit
-	// UnfinishedChange excuses a group from making progress during a membership change, unless the healthy members are
-	// a quorum of both the old and the new voters (invariants I33, I38).
+	// UnfinishedChange lets tests accept a stalled group during a membership change, if the old or the new voters lack
+	// a healthy quorum (invariants I33, I38).
 	UnfinishedChange
-	// StrictMembers covers groups with the option StrictMembership. They must make progress only if every configuration
-	// that a member still uses has a healthy quorum. The simulator also keeps their removed machines running
-	// (invariants I33, I38).
+	// StrictMembers lets a group with the option StrictMembership stall if any member's configuration lacks a healthy
+	// quorum. The simulator also keeps such a group's removed machines running (invariants I33, I38).
 	StrictMembers
-	// StateWithheld ends a simulation early if the quorum depends on a voter that needs a snapshot, and the leader
-	// can't take one because it is restoring a backup (invariants I33, I38, I92).
+	// StateWithheld ends a simulation early if restoring a backup blocks a snapshot that the group needs to regain its
+	// quorum (invariants I33, I38, I92).
 	StateWithheld
-	// BelievedStranger keeps the simulated attacker from sending forged messages to a member that currently trusts
-	// non-members, such as a member without data (invariant I39).
+	// BelievedStranger exempts a member from simulated forged messages while it accepts messages from non-members, as
+	// it does when it has no data (invariant I39).
 	BelievedStranger
 	// HostileLearner allows extra elections, and more writes that need a retry, while a learner is malicious
 	// (invariants I34, I38, I39).
@@ -50,8 +49,8 @@ const (
 	// HiddenClockJump limits each machine to one clock fault at a time, because two faults could cancel out and go
 	// undetected (invariants I24, I43).
 	HiddenClockJump
-	// SlowHandover allows leadership to move late to the voter with the highest priority. The delay does not count
-	// toward the time to recover from faults (invariants I33, I94).
+	// SlowHandover lets tests accept a slow leadership transfer to the highest-priority voter. The delay does not count
+	// as recovery time (invariants I33, I94).
 	SlowHandover
 	// ForeignPace allows a group that speaks sofa-jraft's protocol to recover from faults more slowly than usual. The
 	// hard time limit still applies (invariant I33).
@@ -62,33 +61,32 @@ const (
 	// LateVerdict allows a group's reported health to be wrong for a while after a fault begins or ends (invariant
 	// I50).
 	LateVerdict
-	// LateBeat covers a heartbeat that arrives after its sending process has exited. For two election timeouts, further
-	// heartbeats from that machine need not prevent an election (invariant I34).
+	// LateBeat lets tests accept a needless election for two election timeouts after a delayed heartbeat arrives from a
+	// process that has exited (invariant I34).
 	LateBeat
-	// NoSleep allows an idle group to keep sending messages if one of its peers does not support quiescence (invariant
-	// I93).
+	// NoSleep lets tests accept that an idle group keeps sending heartbeats if a peer does not support pausing them
+	// (invariant I93).
 	NoSleep
-	// EarlyCopy covers a member that moves to a new address with a copy of its data. Tests restart the original only
-	// after all voters know of the move (invariant I74).
+	// EarlyCopy restricts tests that move a member by copying its data. They restart the original only after all voters
+	// know the new address (invariant I74).
 	EarlyCopy
-	// OldMajority allows members that a forced recovery has excluded to keep serving if they run an earlier release
-	// (invariant I75). It also allows cut-off processes to keep serving a deleted or replaced group, so that one group
-	// name has two histories.
+	// OldMajority lets tests accept two cases of split brain. Members on an old release may keep serving after a forced
+	// recovery has removed them (invariant I75). Partitioned processes may keep serving a deleted or replaced group.
 	OldMajority
-	// OlderRecovery records that forced recovery is tested only with the current release, both for the recovery itself
-	// and for all later leaders (invariant I75).
+	// OlderRecovery keeps tests from letting an old release of the library perform a forced recovery, or lead after one
+	// (invariant I75).
 	OlderRecovery
-	// UnseenReplica allows a drain, which moves all replicas off a process, to miss a group if that process has lost
+	// UnseenReplica lets tests accept that a group is missed when all replicas are moved off a process that has lost
 	// its disk.
 	UnseenReplica
-	// ManySilent lets a test retire dead machines as an operator would. The cluster does not repair itself if so many
-	// are unreachable that the cause may be a partition, and deleting or replacing a group may wait for them.
+	// ManySilent lets a test declare dead machines gone for good, as an operator would. Until then, they may block
+	// deleting or replacing a group. Many of them also look like a partition, which stops automatic repair.
 	ManySilent
 	// StaleAfterDeletion allows a process that has missed a group's deletion to serve stale reads of that group for a
 	// while.
 	StaleAfterDeletion
-	// OtherSide lets a test delete a replica that a forced recovery has excluded, as an operator would. The cluster
-	// does not delete such a replica by itself.
+	// OtherSide lets a test delete a replica left over from before a forced recovery. The cluster leaves that to the
+	// operator.
 	OtherSide
 	// UpgradeUnderWay lets a test finish a rolling upgrade before it retries a restore, because a group rejects a
 	// backup from a newer version.

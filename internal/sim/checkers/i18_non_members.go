@@ -45,8 +45,8 @@ func (h *History) nonMembers(s *step) {
 		msg := &s.out.Messages[i]
 		switch body := msg.Body.(type) {
 		case *message.RequestVote:
-			// Allow a pre-vote request that claims an empty log, because it is not a real campaign. A voter that has
-			// lost its disk sends such requests to ask a member that normally never leads to take over temporarily.
+			// Allow a pre-vote request with an empty log, because it is no real campaign. A voter that has lost its
+			// disk sends it to ask a witness or a NeverLeader voter to lead temporarily.
 			unlisted := body.Pre && body.Last == raft.LogID{}
 			voter := s.config.IsVoter(msg.To) || s.m.Configuration().IsVoter(msg.To)
 			newest := s.m.Configuration()
@@ -66,15 +66,14 @@ func (h *History) nonMembers(s *step) {
 // so that the peer learns of its removal.
 type removedPeer struct {
 	id raft.PeerID
-	// since is when the last membership change stopped being pending.
+	// since is when the most recent membership change ended.
 	since time.Duration
 	// expired is set once the leader must no longer send to the peer.
 	expired bool
 }
 
-// noteNeeded records evidence that a member that normally never leads, such as a witness, is needed as leader. The
-// evidence is a message from an electable voter: either a granted pre-vote, or a pre-vote request showing that the
-// voter's log is behind the member's.
+// noteNeeded records the two events that allow a witness or a NeverLeader voter to campaign as a last resort. Either a
+// normal voter grants it a pre-vote, or a normal voter with an older log asks it for one.
 func (h *History) noteNeeded(s *step) {
 	for _, msg := range s.received {
 		if !mayLead(s.config, msg.From) {
@@ -93,11 +92,10 @@ func (h *History) noteNeeded(s *step) {
 	}
 }
 
-// needed reports whether m may campaign even if it normally never leads, as with a witness. It may if it had to reject
-// an electable candidate whose log was behind, or if an electable voter has recently granted it a pre-vote.
+// needed reports whether m may campaign even as a witness or with priority NeverLeader. It may after rejecting a normal
+// voter for its older log, or soon after a normal voter has granted it a pre-vote.
 //
-// An overloaded member may act on a pre-vote up to 11 election timeouts late. The checker allows 15, in case the
-// member's clock is slow.
+// "Soon" is 15 election timeouts: up to 11 for an overloaded member, plus a margin for a slow clock.
 func (h *History) needed(m *Member) bool {
 	return m.blockingLife == m.Life ||
 		m.grantedAt != 0 && h.Now-m.Suspended-m.grantedAt < 15*h.timeoutOf(m)

@@ -67,8 +67,7 @@ func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 	w.wantedVersion = version
 	all := w.withPrograms(conf)
 	takesBack := len(all) >= 3 && w.draw.Chance(0.5)
-	// Sometimes put the leader in the middle of the upgrade order. The next leader then sees the remaining members
-	// change their versions during its own term.
+	// Sometimes upgrade the leader halfway through, so that the remaining members are upgraded under a new leader.
 	if l := w.awaitLeader(0); w.draw.Chance(0.5) && !l.isWitness() {
 		i := slices.Index(all, l)
 		all[i], all[len(all)/2] = all[len(all)/2], l
@@ -78,8 +77,7 @@ func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 			w.count("takes an upgrade back")
 			all[0].stop()
 			all[0].version--
-			// The stopped member is now downgraded, but the leader still remembers the newer version that it reported.
-			// Wait for that report to expire.
+			// Wait until the leader forgets the version that the stopped member reported before its downgrade.
 			w.pass(3 * election)
 		}
 		m.deploy(version)
@@ -111,7 +109,7 @@ func (w *world) awaitDescriptions(conf *raft.Configuration) {
 	}
 }
 
-// addOutdated tries to add a voter whose program is too old, and adds it after an upgrade.
+// addOutdated checks that a new voter is rejected until its application is upgraded to the group's version.
 func (w *world) addOutdated(conf *raft.Configuration) {
 	m := w.newMachine()
 	m.deploy(w.wantedVersion - 1)
@@ -217,8 +215,7 @@ func (m *machine) checkMetadata(before *raft.Configuration) {
 	}
 }
 
-// digest hashes the machine's state if the group is currently comparing its replicas. It passes the hash to the member
-// after a random delay.
+// digest hashes the state machine for a pending consistency check, and reports the hash after a random delay.
 func (m *machine) digest() {
 	d := message.Digest{Index: m.state.Configuration.Verification.Pending}
 	if d.Index <= m.digested || m.isWitness() {

@@ -194,8 +194,8 @@ func describeChunk(data []byte) (string, error) {
 	case c.Number == message.RestorePadding:
 		return "padding up to the index of a backup", nil
 	case c.Number == 0 && len(c.Data) == 0 && !c.Abandon, c.Number == 1 && c.Abandon:
-		// Before every restore, one member tests the backup. The test logs an empty chunk 0, and a chunk 1 with Abandon
-		// set. An entry that abandons a real restore differs in having the number 0.
+		// These two entries begin and end the test of a backup that precedes every restore. An abandoned real restore
+		// does not match, because its entry has Number 0.
 		return "one member tries a backup, which changes no state", nil
 	case c.Abandon:
 		return "the restore is abandoned", nil

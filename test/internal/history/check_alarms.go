@@ -8,16 +8,16 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// alarmsRing names the check of alarms, the replicated timers that some writes set. An alarm must fire at most once,
-// and never early, judged by both log timestamps and the machines' clocks. Without faults it must fire on time. If its
-// write was acknowledged, it must fire eventually, despite elections, replica moves and restores.
+// alarmsRing names the check of alarms, which are replicated timers. An alarm must never fire twice or early, by log
+// time or by machine clock. It may be late only after a fault. Once acknowledged, it must fire eventually.
 const alarmsRing = "alarms ring"
 
-// alarmSlack is how late an alarm may fire without faults. It allows for a replica move or a leadership transfer.
+// alarmSlack is how late a replicated timer may fire without faults. It allows for a replica move or a leadership
+// transfer.
 const alarmSlack = 3 * time.Second
 
-// checkAlarm is called for every event that a consumer receives. If the event reports a fired alarm (a replicated
-// timer), it checks that the alarm was really set, was not early, and was not late without a fault.
+// checkAlarm checks an event that reports a fired timer, and ignores other events. The timer must have been set, must
+// not be early, and may be late only after a fault.
 func (r *run) checkAlarm(e typed.Event[Event]) {
 	if e.Key != keys[rung] || r.rings[e.Value.ID] {
 		return
@@ -39,15 +39,15 @@ func (r *run) checkAlarm(e typed.Event[Event]) {
 	}
 }
 
-// mayBeCopied reports whether any restore or forced recovery has run since the write w began. If so, a timer that w has
-// set may fire late, because it may have been overdue already in the restored state.
+// mayBeCopied reports whether a restore or forced recovery has run since write w began. A timer set by w may then fire
+// late, because it may be restored after its deadline.
 func (r *run) mayBeCopied(w *call) bool {
 	return slices.ContainsFunc(names, func(name raft.GroupID) bool {
 		return len(r.judge.records[name].during(w.began, never, restoring, recovery)) > 0
 	})
 }
 
-// checkAlarmsHaveRung checks at the end of a history that each due alarm of the group has fired exactly once.
+// checkAlarmsHaveRung checks at the end of a test run that each of the group's due timers has fired exactly once.
 func (r *run) checkAlarmsHaveRung(name raft.GroupID) {
 	now := r.now()
 	due := filter(r.judge.records[name].acknowledged(&call{began: now, ended: now}),
@@ -58,7 +58,7 @@ func (r *run) checkAlarmsHaveRung(name raft.GroupID) {
 	var t Tail
 	var silent []int
 	if !r.await(verdictDelay, func() bool {
-		// Ignore the error: t then lists no fired alarms, so the wait continues.
+		// Ignore the error: the result is then empty, so polling continues.
 		t, _ = r.tail(name, r.anywhere(r.choices))
 		silent = filter(due, func(item int) bool { return !slices.Contains(t.Rung, item) })
 		return len(silent) == 0

@@ -16,13 +16,13 @@ type command struct {
 	alone bool
 	// group is the group that the command names, or nil.
 	group *group
-	// reopens lists the machines that this command may put back into use, even if they were drained of replicas before.
+	// reopens lists the machines on which this command may place replicas, even if an operator has emptied them.
 	reopens []*machine
 
-	// call records this command for the consistency checks of client calls. It is set only if the command addresses a
-	// cluster's group by name.
+	// call is this command's entry in the history of client calls. It is set only for commands on a named group of a
+	// self-managing cluster.
 	call *call
-	// ends lists the groups that the command deletes or replaces: those that have had the name in Command.Group.
+	// ends lists all groups that have ever had the name that this command deletes or replaces.
 	ends []*group
 }
 
@@ -49,7 +49,7 @@ func (r *run) drainTwo(d dice) bool {
 	return r.drain(d) && first
 }
 
-// commandInOutage halts some machines, and gives a command that can reach only the remaining machines.
+// commandInOutage halts some machines, and runs an operator's command while they are down.
 func (r *run) commandInOutage(d dice) bool {
 	for _, m := range filter(r.machines, func(m *machine) bool { return d.oneIn(2) && m.up }) {
 		r.halt(m, false)
@@ -61,7 +61,8 @@ func (r *run) commandInOutage(d dice) bool {
 	return given
 }
 
-// rebalance starts a rebalance over the running machines, with or without the drained machines.
+// rebalance starts to spread the replicas over the running machines. Sometimes it includes machines that an operator
+// has emptied.
 func (r *run) rebalance(d dice) bool {
 	all := d.oneIn(3)
 	named := filter(r.machines, func(m *machine) bool { return m.up && (all || !m.drained) })
@@ -101,8 +102,8 @@ func (r *run) startCommand(c Command, d dice) bool {
 	if d.oneIn(4) && !r.Directed {
 		c.Hesitation = d.upTo(8 * time.Second)
 	}
-	// By default, give the command the addresses of all machines. Like a real operator, include a lost machine until it
-	// has been drained.
+	// By default, give the command all machines. Like a real operator, omit a destroyed machine only once its replicas
+	// have been moved.
 	if c.Named == nil {
 		c.Named = ids(filter(r.machines, func(m *machine) bool { return !m.gone || !m.drained }))
 	}
@@ -134,7 +135,7 @@ func (r *run) begin(c Command) *command {
 	}
 	for _, g := range r.groups {
 		if g.alias == c.Group {
-			// Keep searching, because names are reused, and the last match is the newest group.
+			// Don't stop at the first match: group names are reused, and the newest group comes last.
 			own.group = g
 		}
 	}

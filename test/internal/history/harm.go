@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file decides whether a disk may be destroyed. It uses only the configurations that members store, and the
-// faults that the history has injected, but never the system's own health verdict.
+// This file decides whether a test may destroy a disk. It relies on the members' stored configurations and the injected
+// faults, never on the system's health reports.
 
 // holding is the state of a machine's replica of a group when the machine last ran.
 type holding struct {
@@ -114,8 +114,8 @@ func (r *run) endangeredGroup(running bool, victims ...*machine) *group {
 	return nil
 }
 
-// awaitSafeToLose waits until every group would keep a majority if the victim machines were destroyed. It returns false
-// on a timeout. That majority must also be running, except in a self-managing cluster ([Directed]).
+// awaitSafeToLose waits until every group would keep a majority without the given machines, and returns false on a
+// timeout. In a self-managing cluster, stopped voters count too.
 func (r *run) awaitSafeToLose(victims ...*machine) bool {
 	safe := func() bool {
 		return (r.Directed || time.Since(r.harmed) >= verdictDelay) && r.endangeredGroup(!r.Directed, victims...) == nil
@@ -127,7 +127,6 @@ func (r *run) awaitSafeToLose(victims ...*machine) bool {
 	return true
 }
 
-// wipe empties the disk of a halted machine.
 func (r *run) wipe(m *machine) {
 	r.logf("wipe %s", m.ID)
 	for _, g := range r.withDirectory(r.groups) {
@@ -137,15 +136,14 @@ func (r *run) wipe(m *machine) {
 	}
 	r.system.Wipe(m.ID)
 	m.wiped, m.mayRevert, m.holdings = true, false, nil
-	// A self-managing cluster treats a wiped machine as a new process, so forget that the machine was drained or
-	// retired.
+	// A self-managing cluster treats a wiped machine as new, so the machine may receive replicas again.
 	if r.Directed {
 		m.drained, m.retiredForSure, m.reopenedUntil = false, false, time.Now()
 	}
 }
 
-// Excuse records that the test run has relied on e, a known exception to a guarantee, if the exception applies. It
-// returns its boolean argument, so that it can be used in a condition.
+// Excuse returns its boolean argument. If that is true, it records that the test was relaxed because of e, a known
+// limit of the library.
 func (r *run) Excuse(e checkers.Excuse, applies bool) bool {
 	if applies {
 		r.Counts["excused: "+e.String()] = 1

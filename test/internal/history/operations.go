@@ -13,8 +13,8 @@ import (
 // step, and returns false if the current state does not allow it.
 type operation struct {
 	name string
-	// These weights set how often the operation is chosen for each kind of system: one that an operator manages
-	// (attended), one that an autopilot manages (unattended), and one with a directory group (directed).
+	// These weights set how often the operation is chosen for manually operated groups (attended), a single
+	// self-repairing group (unattended), and a self-managing cluster (directed).
 	attended, unattended, directed int
 	play                           func(*run, dice) bool
 }
@@ -66,8 +66,7 @@ var operations = []operation{
 
 const (
 	operationsPerHistory = 20
-	// kindsPerHistory is how many kinds of operations one test run draws for a [Directed] system. Each is performed
-	// twice.
+	// kindsPerHistory is how many kinds of operations one test run of a self-managing cluster uses. Each runs twice.
 	kindsPerHistory = 4
 	// maxMachines is the maximum number of machines that exist at the same time.
 	maxMachines = 7
@@ -99,8 +98,8 @@ func (o operation) weight(t Traits) int {
 func draw(d dice, t Traits) (list []operation) {
 	urn := []operation{operations[0]}
 	for _, o := range operations {
-		// Omit each kind of operation with probability 1/4. Kinds with o.attended == 0 apply only to Directed systems,
-		// and are skipped without consuming a random number.
+		// Omit each kind of operation with probability 1/4. Kinds that only self-managing clusters support are skipped
+		// without consuming a random number.
 		if o.attended > 0 && !d.oneIn(4) {
 			urn = append(urn, slices.Repeat([]operation{o}, o.weight(t))...)
 		}
@@ -111,9 +110,8 @@ func draw(d dice, t Traits) (list []operation) {
 	return list
 }
 
-// drawFew chooses the random sequence of operations for one test run of a [Directed] system. There are so many kinds of
-// operations that a run uses only a few. One kind is selected by the seed modulo the number of kinds, so that
-// consecutive seeds cover them all.
+// drawFew chooses the operations for one test run of a self-managing cluster. A run uses only a few of the many kinds.
+// One kind rotates with the seed, so that consecutive seeds cover them all.
 func drawFew(seed uint64, d dice, only []string) (list []operation) {
 	var urn []operation
 	for _, o := range operations {
@@ -230,7 +228,7 @@ func (r *run) loseMachine(d dice) bool {
 	return true
 }
 
-// loseZone destroys the machines of a zone, and later starts a new one there.
+// loseZone destroys all machines in a zone, and later adds one new machine there.
 func (r *run) loseZone(d dice) bool {
 	victims := r.zone(d)
 	if len(victims) == 0 || !r.awaitSafeToLose(victims...) {
@@ -245,8 +243,8 @@ func (r *run) loseZone(d dice) bool {
 }
 
 func (r *run) loseDisk(d dice) bool {
-	// Don't wipe a machine that the operator has removed from an autopilot's group. The autopilot would take it for a
-	// new machine.
+	// Don't wipe a machine that the operator has removed from a self-repairing group. It would look new, and be added
+	// again.
 	m := pick(d, filter(r.machines,
 		func(m *machine) bool { return m.up && !(r.Unattended && m.closed) }))
 	if m == nil || !r.awaitSafeToLose(m) {
@@ -258,8 +256,8 @@ func (r *run) loseDisk(d dice) bool {
 	return true
 }
 
-// readdress restarts machines with new addresses. With an autopilot, any number of machines may change at once.
-// Otherwise only one does, because each group needs a leader to commit the new address.
+// readdress restarts machines with new addresses. Only a self-repairing group copes with several at once. Other groups
+// must keep a leader to commit the new address.
 func (r *run) readdress(d dice) bool {
 	movers := filter(r.machines, func(m *machine) bool { return d.oneIn(2) && m.up })
 	if len(movers) == 0 {
@@ -281,7 +279,7 @@ func (r *run) readdress(d dice) bool {
 	return true
 }
 
-// upgrade restarts some machines with the new version, one after the other.
+// upgrade restarts some machines with the new version of the application, one at a time.
 func (r *run) upgrade(d dice) bool {
 	old := filter(r.machines,
 		func(m *machine) bool { return !d.oneIn(3) && m.up && m.Version == oldVersion })
@@ -330,8 +328,8 @@ func (r *run) create(d dice) bool {
 	}
 	d.Shuffle(len(founders), func(i, j int) { founders[i], founders[j] = founders[j], founders[i] })
 	founders = founders[:3]
-	// The name may have belonged to a deleted group. If one of the new initial voters once had a replica under this
-	// name, run the delete command again, to make sure that this machine knows that the old group is deleted.
+	// If a chosen machine had a replica of a deleted group with this name, repeat the deletion, in case the machine
+	// missed it.
 	if slices.ContainsFunc(founders, func(m *machine) bool { return r.left[replica{m.ID, name}] }) &&
 		r.execute(r.begin(Command{Verb: Delete, Group: name}), 0) != nil {
 		return false

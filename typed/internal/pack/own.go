@@ -14,8 +14,8 @@ import (
 type ownType struct {
 	// zero is the encoding of the zero value. It is nil if marshaling the zero value fails.
 	zero []byte
-	// zeroReturns is true if marshaling and unmarshaling the type's zero value yields the zero value again. A field
-	// that marshals to the same bytes can then safely be omitted.
+	// zeroReturns is true if the type's zero value survives a marshaling round trip. A field that encodes like the zero
+	// value can then be omitted.
 	zeroReturns bool
 	// zeroFails is true if UnmarshalBinary rejects the encoding of the zero value, as it does for a null uuid.NullUUID.
 	zeroFails bool
@@ -24,11 +24,9 @@ type ownType struct {
 	zeroDiffers bool
 	// wrapsTime is true if the type only wraps a time.Time, and has the same encoding.
 	wrapsTime bool
-	// hides is true if only the type's own marshaling methods can save all of its fields, for example because one is
-	// unexported. A custom codec that ignores those methods would lose data.
+	// hides is true if a codec would lose data, such as unexported fields, by ignoring the type's marshaling methods.
 	hides bool
-	// pins is true for a typed.Log, whose only field implements [Pinner]. Its content can be snapshotted now and
-	// encoded later.
+	// pins is true if a value can be snapshotted now and encoded later, as a typed.Log can; see [Pinner].
 	pins bool
 }
 
@@ -49,7 +47,7 @@ func holdsPinner(t reflect.Type) bool {
 // foreignMethods lists the marshaling methods that a user's custom codec may call to encode a value.
 var foreignMethods = []string{"MarshalJSON", "MarshalText", "GobEncode", "ProtoReflect"}
 
-// marshals reports whether t encodes itself.
+// marshals reports whether t has its own marshaling methods.
 func (c *compiler) marshals(t reflect.Type) bool {
 	p := reflect.PointerTo(t)
 	return p.Implements(reflect.TypeFor[encoding.BinaryMarshaler]()) &&
@@ -73,8 +71,8 @@ func (c *compiler) compileBinary(t reflect.Type, at place) (p *Type, err error) 
 	if c.callsUserCode = c.callsUserCode || c.Foreign || !holdsPinner(t); !c.Foreign {
 		p.own, err = probe(t), c.checkInherited(p, t, at, "MarshalBinary", "UnmarshalBinary")
 	} else {
-		// If t inherits its marshaling method from an embedded field, that method won't save t's other fields. Record
-		// those fields for a warning. Don't reject t, because the user's custom codec may not use that method at all.
+		// A marshaling method promoted from an embedded field won't save t's other fields. That deserves only a warning
+		// here, because the user's codec may never call the method.
 		methods := append(slices.Clone(foreignMethods), "MarshalBinary")
 		first := slices.IndexFunc(methods, func(m string) bool { return hasMethod(t, m) })
 		err = c.checkInherited(p, t, at, methods[first], "")
@@ -155,21 +153,19 @@ func catch(err *error) {
 	}
 }
 
-// Zeros selects whether the encoder omits a zero-valued struct field whose type has a MarshalBinary method. The choice
-// matters because an omitted field is decoded as the Go zero value, whereas UnmarshalBinary may produce something else.
-// For example, it may replace a nil *big.Int inside a decimal with a pointer to 0.
+// Zeros selects whether to omit zero-valued fields that have a MarshalBinary method. An omitted field decodes as the Go
+// zero value, but a written one may not: UnmarshalBinary may allocate a pointer, for example.
 type Zeros uint8
 
 const (
-	// KeepZero writes a field that has a MarshalBinary method even if the field is zero. It matches the behavior of an
-	// older release (6) of this library.
+	// KeepZero writes zero-valued fields that have a MarshalBinary method, as release 6 of this library did.
 	//
-	// To hash a state, use KeepZero or OmitBlank. Only these modes give the same bytes before and after the state is
-	// restored from a snapshot.
+	// To hash a state, use KeepZero or OmitBlank. Only they give the same bytes before and after a snapshot is
+	// restored.
 	KeepZero Zeros = iota
 	// OmitZero omits a field that has a MarshalBinary method if the field equals its type's zero value.
 	OmitZero
-	// OmitBlank omits a field that marshals itself if its MarshalBinary returns the same bytes as for the zero value.
+	// OmitBlank omits a field whose MarshalBinary output equals that of the zero value.
 	OmitBlank
 )
 
@@ -182,14 +178,13 @@ func (w *writer) field(t *Type, v reflect.Value) (omit bool) {
 	if own.form != formBinary || !v.IsZero() {
 		return w.value(t, v)
 	}
-	// The field is zero, and is normally omitted. But in a command's argument or result (!w.lasting), write it if its
-	// UnmarshalBinary has an effect, such as allocating a map. The receiver may rely on that effect, because all
-	// earlier releases wrote such fields.
+	// In a command's argument or result, keep a zero field whose UnmarshalBinary has an effect, such as allocating a
+	// map. Earlier releases wrote such fields, so applications may rely on that effect.
 	keep := w.ownZeros == KeepZero || w.ownZeros == OmitZero && !w.lasting && own.own.zeroDiffers
 	return !keep || own.own.zero == nil || w.value(t, v)
 }
 
-// marshaled writes a value that marshals itself, and reports whether it counts as zero.
+// marshaled encodes v with its MarshalBinary method, and reports whether v may be omitted as zero.
 func (w *writer) marshaled(own *ownType, v reflect.Value) (zero bool) {
 	if own.pins && w.draft != nil && w.pinned(v) {
 		return false
@@ -202,9 +197,8 @@ func (w *writer) marshaled(own *ownType, v reflect.Value) (zero bool) {
 	return (own.zeroReturns || w.ownZeros == OmitBlank) && own.isZero(b)
 }
 
-// pinned takes a snapshot of the typed.Log in v, and defers encoding it. The MessagePack type code must be written now,
-// although it depends on the encoded length. All lengths from 64 KiB up share one code, so pinned does nothing and
-// returns false if the encoding might be shorter.
+// pinned snapshots the typed.Log in v, to encode it later. It returns false if the encoding might be under 64 KiB. The
+// MessagePack type code must be written now, and below that size it depends on the length.
 func (w *writer) pinned(v reflect.Value) bool {
 	content := reflect.NewAt(v.Type().Field(0).Type, v.Addr().UnsafePointer())
 	least, encode := content.Interface().(Pinner).Pin()
@@ -225,7 +219,7 @@ func (w *writer) pinned(v reflect.Value) bool {
 
 func (o *ownType) isZero(data []byte) bool { return o.zero != nil && bytes.Equal(data, o.zero) }
 
-// marshaled reads a value that marshals itself.
+// marshaled decodes data into v with v's UnmarshalBinary method.
 func (r *reader) marshaled(own *ownType, v reflect.Value, data []byte) {
 	if own.zeroFails && own.isZero(data) && !r.literal {
 		return
