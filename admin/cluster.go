@@ -66,12 +66,13 @@ type clusterHandler struct {
 	handler
 	cluster *clusterhealth.Monitor
 	self    raft.PeerID
-	process http.Handler // this process's routes, for requests that are already authorized
+	// process serves already authorized requests about this process.
+	process http.Handler
 }
 
 const directoryPath = "/directory"
 
-// processMux returns the routes about this process. They do no authorization, because dispatch has done it.
+// processMux returns the HTTP routes about this process. Requests must be authorized before they reach these routes.
 func (h *clusterHandler) processMux() *http.ServeMux {
 	everybody := WithAuthorize(func(*http.Request) error { return nil })
 	ofGroups := newHandler(nil, []Option{everybody, WithReady(h.ready)})

@@ -35,8 +35,8 @@ type Options struct {
 	// Seeds are the transport addresses of some or all machines; each must belong to a single machine. A majority of
 	// them must agree to bootstrap the group. To join the group later, one seed is enough.
 	Seeds []string
-	// SeedName, instead of Seeds, is a host:port whose host resolves to the addresses of all machines, ready or not.
-	// All of them must agree to bootstrap the group, and there must be at least Expect of them.
+	// SeedName is an alternative to Seeds: a host:port whose host resolves to all machines, ready or not. Bootstrapping
+	// the group needs at least Expect machines, and all machines must agree.
 	SeedName string
 	// LookupHost resolves SeedName. Default: that of [net.DefaultResolver].
 	LookupHost func(ctx context.Context, host string) ([]string, error)
@@ -68,16 +68,15 @@ type Options struct {
 type Applicant struct {
 	ID   raft.PeerID // proven by a certificate if the transport uses TLS; otherwise only claimed
 	Addr string      // the address that the machine claims to have
-	// Removed is true if the applicant is a former member: it claims to have a log, but is not in the configuration.
-	// Only the leader, which has the final say on admission, sets this field.
+	// Removed is true if the applicant claims to have a log, but is no longer in the configuration. It is set only on
+	// the leader, which has the final say on admission.
 	//
-	// If Admit accepts it, a member that the autopilot has removed can rejoin. A member that an operator has removed
-	// can't.
+	// Admit can readmit members that the autopilot removed, but not those that an operator removed.
 	Removed bool
 }
 
-// AdmitAll is an [Options].Admit for a transport that only trusted machines can use, through mutual TLS or a firewall.
-// It also lets a member rejoin that the autopilot has removed as dead.
+// AdmitAll is an [Options].Admit that accepts every machine, even one that the autopilot has removed as dead. Use it
+// only if mutual TLS or a firewall keeps untrusted machines out.
 func AdmitAll(Applicant) error { return nil }
 
 const (
@@ -92,8 +91,7 @@ func (o Options) withDefaults(member *node.Options) Options {
 	o.Voters = cmp.Or(o.Voters, 3)
 	o.StableAfter = cmp.Or(o.StableAfter, 10*electionTimeout(member))
 	if member.Bootstrap == node.BootstrapNever && (!o.joins() || o.Expect < 0 || o.Expect > o.Voters) {
-		// Automatic bootstrapping is off, so tolerate an invalid Expect. With 0, this machine only joins an existing
-		// group.
+		// Automatic bootstrapping is off, so reset an invalid Expect instead of rejecting it.
 		o.Expect = 0
 	}
 	return o
@@ -146,8 +144,8 @@ func (o *Options) validate(member *node.Options) error {
 	return errors.Join(errs...)
 }
 
-// checkSeedName validates the host:port in o.SeedName without resolving it. The callback check validates the port. The
-// host's syntax is checked only if there is no custom LookupHost.
+// checkSeedName checks the syntax of o.SeedName, and uses the callback to validate the port. With a custom LookupHost,
+// any host name is allowed.
 func (o *Options) checkSeedName(check func(addr string) error) error {
 	host, port, err := net.SplitHostPort(o.SeedName)
 	if err != nil || host == "" {

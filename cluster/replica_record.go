@@ -8,20 +8,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// replicaRecord describes this process's replica of a Raft group, according to the locally cached directory state.
+// replicaRecord describes a local replica, according to this process's copy of the cluster's catalog of groups.
 type replicaRecord struct {
-	// Group is the directory group's record of the group, or zero if it has none.
+	// Group is the group's entry in the cluster's catalog, or zero if there is none.
 	directory.Group
 	// dead is true if the group was deleted. givenUp is true if its bootstrap was abandoned.
 	dead, givenUp bool
-	// otherLife is true if the local replica belongs to a different group than the one that the cluster has adopted
-	// under this group ID. The two were bootstrapped separately, so their random life IDs differ.
+	// otherLife is true if the local replica and the cluster's catalog use the same group ID for two separately
+	// bootstrapped groups.
 	otherLife bool
-	// claimable is true if this process should register the group with the directory group. That is the case if the
-	// group is unknown there and its name is free, or if it is recorded but not yet confirmed to serve requests.
+	// claimable is true if this process should register the group in the cluster's catalog. Either the group is
+	// unlisted and its name is free, or its entry is still unconfirmed.
 	claimable bool
-	// kept is true if the group was deleted, but this process has left the replica on disk for an operator. It stays
-	// true even if the directory group loses its record of the deletion.
+	// kept is true if the group was deleted, but this replica was left on disk for an operator. It stays true even if
+	// the cluster forgets the deletion.
 	kept bool
 }
 
@@ -48,8 +48,8 @@ func (c *Cluster) recordOf(id raft.GroupID) (st replicaRecord) {
 	return st
 }
 
-// hasData reports whether a replica stores a command or a snapshot. Only fully created groups get requests, so data
-// proves that the group's creation was completed, even if the directory group says otherwise.
+// hasData reports whether a replica stores a command or a snapshot. Such data proves that the group was fully created,
+// whatever the cluster's catalog says, because an unfinished group gets no requests.
 func (c *Cluster) hasData(n *node.Node) (bool, error) {
 	return bridge.InsideOf[*node.Node, node.ApplyOption, node.ReadOption](c.host).HasData(n)
 }

@@ -22,7 +22,7 @@ const (
 	opShaped = 3
 )
 
-// These bits encode the boolean fields of a groupCall, for the operation opShaped. Unknown bits are ignored.
+// These bits encode the boolean fields of a groupCall. Only opShaped requests carry them. Unknown bits are ignored.
 const (
 	flagFollowers = 1 << 0
 	flagPoll      = 1 << 1
@@ -30,8 +30,8 @@ const (
 	flagAwait     = 1 << 3
 )
 
-// routedErrors maps wire names to the sentinel errors that errors.Is recognizes across processes, in addition to those
-// of package rpc. A release ignores the names that it does not know.
+// routedErrors names the sentinel errors that keep matching errors.Is after being sent to another process. Package rpc
+// defines more. The receiver ignores unknown names.
 var routedErrors = map[string]error{"no-group": ErrNoGroup, "final": bridge.ErrFinal, "key-unused": bridge.ErrKeyUnused}
 
 // groupCall is a command or a query for a replica.
@@ -40,7 +40,7 @@ type groupCall struct {
 	group raft.GroupID
 	body  []byte // the command, or the argument of the query
 
-	// lineage is the group's original ID, which restores from a backup don't change. It is not sent over the wire.
+	// lineage is the group's original ID, from before any restore of a backup. It is not sent over the wire.
 	lineage raft.GroupID
 
 	command bridge.Command
@@ -53,18 +53,19 @@ type groupCall struct {
 	unless []byte
 	// shape describes the caller's definition of the query, so that the replica can check that its own is compatible.
 	shape []byte
-	// followers allows a follower to serve the query. Like the other boolean fields, it is encoded only if the shape
-	// field is not empty.
+	// followers allows a follower to serve the query. The boolean fields are sent only if groupCall.shape is set.
 	followers bool
 	// poll is true if the call is a long poll for events, rather than an ordinary query.
 	poll bool
-	// once makes a watch run its query a single time, instead of blocking until the reply changes; see route_watch.go.
-	once bool // if the reply is unchanged, return only the index that was read
-	// await asks the replica to run no query, and only to respond once it may have applied the index read.AtLeast.
+	// once makes the query return at once, instead of waiting for its result to change. If the result is unchanged, the
+	// reply has only the applied index; see route_watch.go.
+	once bool
+	// await makes the replica run no query, and just wait for the log index read.AtLeast. A response does not guarantee
+	// that the index is applied.
 	await bool
 }
 
-// waits reports whether the call is a watch or a poll, which blocks until something changes.
+// waits reports whether the call blocks until a query's result changes or an event arrives.
 func (call *groupCall) waits() bool { return len(call.unless) > 0 || call.poll }
 
 func (call *groupCall) opName() string {
@@ -158,7 +159,7 @@ func encodeDetour(to raft.PeerID, call []byte) []byte {
 	return append(rpc.AppendBytes(make([]byte, 0, 2+len(to)+len(call)), string(to)), call...)
 }
 
-// decodeDetour reverses encodeDetour. The call shares memory with b.
+// decodeDetour decodes a request to forward a call to another peer. The result shares memory with b.
 func decodeDetour(b []byte) (to raft.PeerID, call []byte, err error) {
 	r := rpc.Fields{Rest: b}
 	to = raft.PeerID(r.Bytes())
@@ -167,7 +168,7 @@ func decodeDetour(b []byte) (to raft.PeerID, call []byte, err error) {
 
 // groupAnswer is a replica's answer to a groupCall.
 type groupAnswer struct {
-	// index is the log index of a command. For a watched query whose reply is unchanged, it is the applied index at
+	// index is a command's log index. If a repeated query finds its result unchanged, index is the applied index at
 	// which the query ran.
 	index raft.Index
 	term  raft.Term

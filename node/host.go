@@ -25,12 +25,14 @@ type Host struct {
 	opts    HostOptions
 	runtime *replica.Host
 
-	ownCommands chan struct{} // a semaphore of size maxOwnCommands
-	calls       *bridge.Calls // counts the typed commands and queries of all members
+	// ownCommands is a semaphore that limits the commands that state machines propose by themselves.
+	ownCommands chan struct{}
+	// calls counts the commands and queries that all members serve through package typed.
+	calls *bridge.Calls
 }
 
-// adminHandle is embedded in Host to give package admin access to internals. Package admin uses it to record on disk
-// that a process is drained, or that a group is deleted.
+// adminHandle is embedded in Host so that package admin can record on disk that a process is out of service, or that a
+// group is deleted.
 type adminHandle = notice.Handle
 
 // NewHost opens the data directory, and starts no group: see [Host.Stored] and [Host.Start].

@@ -21,8 +21,8 @@ type Tuning struct {
 	Snapshot SnapshotPolicy
 }
 
-// Tuning returns the values that were last passed to [Node.Tune], or to [Start]. Fields that were zero are returned as
-// zero. So if you change only ElectionTimeout, the defaults that depend on it change too.
+// Tuning returns the values last passed to [Node.Tune] or [Start], without filling in defaults. If you change
+// ElectionTimeout and pass the result to Tune, the defaults are derived anew.
 func (n *Node) Tuning() Tuning { return Tuning(n.replica.Tuned().Given) }
 
 // Tune replaces this member's timeouts and snapshot policy until it stops. They are in effect when Tune returns; it

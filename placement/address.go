@@ -24,16 +24,15 @@ func (j *job) readdress(ctx context.Context, g *balance.Group, id raft.PeerID) (
 	return true, nil
 }
 
-// planned returns a predicate that reports whether the plan still has a step of the given kind whose To field is a
-// given process.
+// planned returns a function that reports whether a process is the target of a remaining step of the given kind.
 func (j *job) planned(kind string) func(raft.PeerID) bool {
 	return func(id raft.PeerID) bool {
 		return slices.ContainsFunc(j.steps, func(s Step) bool { return s.Kind == kind && s.To == id })
 	}
 }
 
-// storeAddresses reports whether the group's configuration has the current addresses of the moved members. If not, it
-// updates all of them in one change, because members may have swapped addresses.
+// storeAddresses writes the moved members' new addresses to the configuration. It uses a single change, because members
+// may have swapped addresses. It returns true if nothing needed updating.
 func (j *job) storeAddresses(
 	ctx context.Context, g *balance.Group, moved func(raft.PeerID) bool,
 ) (bool, error) {
@@ -51,9 +50,9 @@ func (j *job) storeAddresses(
 	return false, j.change(ctx, g, edits)
 }
 
-// locate repairs a group that has no leader because its members' addresses have changed. It tells each replica where
-// the others are, until they elect a leader. It then updates the configuration, but only for members that the leader
-// can't reach. An address that still works is kept, because it may be a DNS name.
+// locate repairs a group that has no leader because its members' addresses have changed. It sends all replicas the new
+// addresses until they elect a leader. It then replaces the unreachable addresses in the configuration. Working
+// addresses stay, because they may be DNS names.
 func (j *job) locate(ctx context.Context) (bool, error) {
 	g, err := j.inspect(ctx)
 	if err != nil {

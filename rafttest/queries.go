@@ -80,8 +80,8 @@ func (c *checker) queryWrites(*replayRun) string {
 	return ""
 }
 
-// writingQuery finds out which query modifies the state after c.log[:events] is applied, and returns a failure message
-// about it.
+// writingQuery replays the given number of log entries, and returns a failure message that names the query that then
+// modifies the state.
 func (c *checker) writingQuery(events int) string {
 	t, untouched := c.begin(), c.begin()
 	c.apply(t, 0, events, 1)
@@ -102,7 +102,7 @@ func (c *checker) writingQuery(events int) string {
 // answers the test's queries like one that replayed the log: right after the restore, and again after the remaining
 // entries.
 func (c *checker) losesAnswers(first *replayRun) string {
-	// Skip this check if the test uses WithState, because the test then defines which data must survive a restore.
+	// Skip the check if the test has used the WithState option to define which data a snapshot must preserve.
 	if len(c.queries) == 0 || c.state != nil {
 		return ""
 	}

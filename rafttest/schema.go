@@ -46,8 +46,8 @@ func checkSchema(now schema, file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w: restore the file from version control", file, err)
 	}
-	// If the application has its own Snapshot method, ignore newly added state fields, because the library does not
-	// encode them. Still check the fields that the old schema lists, because old snapshots may contain them.
+	// The application encodes its own snapshots, so ignore new state fields. Still check the old fields, because
+	// existing snapshots may contain them.
 	if now["snapshots"] == "own" {
 		maps.DeleteFunc(now, func(path, _ string) bool {
 			return roleOf(path) == inState && was[path] == ""

@@ -60,7 +60,7 @@ type historyNode struct {
 	refused bool
 }
 
-// follows reports whether the sequence of applied entries that ends at m includes the given entry.
+// follows reports whether the given node is m or one of m's ancestors.
 func (m *historyNode) follows(other *historyNode) bool {
 	for m != nil && m != other {
 		m = m.before
@@ -74,8 +74,8 @@ func newSimulation(s *settings, seed uint64) *simulation {
 	return r
 }
 
-// next advances by one entry in the tree of applied entries that all simulated members share. It returns the given
-// node's child for e, and creates that child if no member has applied e there yet.
+// next returns the history node that results from applying e after the given node. The first member to get there
+// creates the node.
 func (r *simulation) next(before *historyNode, e event) (m *historyNode, isNew bool) {
 	if m = before.after[e.Index]; m != nil {
 		return m, false
@@ -168,8 +168,8 @@ func (r *simulation) checker() *checker {
 		}
 	}
 	if r.failed == nil && r.mismatched != nil && !newest.follows(r.mismatched) {
-		// Members have returned different results for an entry, but the group was later rolled back to a backup without
-		// that entry. To diagnose the difference, check the log that ends at the entry instead of the final log.
+		// Restoring a backup has discarded the entry on which the members disagreed. To diagnose the disagreement,
+		// check the log that ends at that entry.
 		newest = r.mismatched
 	}
 	var log []event

@@ -96,7 +96,7 @@ func (c *Config) adjustedOptions(
 	return host, opts
 }
 
-// clusterOptions splits a completed Config into options for the Host, the cluster and each group.
+// clusterOptions splits c into options for the Host, the cluster and each group. c's defaults must be filled in.
 func (c *Config) clusterOptions() (node.HostOptions, cluster.Options) {
 	n, a := &c.Node, &c.Autopilot
 	host := node.HostOptions{

@@ -16,8 +16,8 @@ const cutoffTime = time.Second
 // do that, because the handler is inside Write.
 type cutoff struct {
 	mu sync.Mutex
-	// writing is true while the handler is inside a write that may block. Only then may another goroutine use the
-	// response, because net/http recycles a response when its handler returns.
+	// writing is true while the handler is inside a write. At any other time net/http may have recycled the response,
+	// so other goroutines must not use it.
 	writing bool
 	// hurried is nil until a shutdown cancels the streaming response. It is then set to the HTTP request, so that a
 	// blocked write can be interrupted by closing the request's connection.
@@ -63,8 +63,8 @@ func (r *response) scheduleCutoff() {
 	if request == nil || !r.cutoff.writing {
 		return
 	}
-	// In HTTP/1, close the connection directly. A write deadline is not enough, because closing a TLS connection after
-	// a timed-out write would block for five more seconds.
+	// Abort a blocked HTTP/1 write by closing the connection. With a write deadline instead, closing TLS afterwards
+	// would block for five more seconds.
 	closeAfter := cutoffTime
 	if request.ProtoMajor > 1 {
 		// Other requests may share the connection, so try to reset only this stream first. The reset can't be sent if

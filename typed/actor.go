@@ -12,30 +12,30 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// actor is the part of the state machine that starts work by itself: it fires alarms, sends events to consumers, and
-// runs [Background] functions. To save compile time it is not generic, so it handles the pointer to the user's state as
-// an interface value.
+// actor runs the state machine's timers, event delivery and [Background] functions. To save compile time it is not
+// generic, and passes the user's state as an interface value.
 type actor struct {
 	app *registry
-	// view calls f with the state locked for reading. It is [machine.view].
+	// view calls f with the state locked for reading.
 	view func(f func(state any)) error
 
-	// feeds holds the application's feeds. They are shared with other state machines, so [FeedOf.WithDelivery] copies a
-	// feed before changing it.
-	feeds    []*feed
-	readers  []readers // one element for each feed
-	backlogs []backlog // one element for each feed
+	// feeds holds the application's event streams. Other state machines share them, so copy one before changing it.
+	feeds []*feed
+	// readers tracks the waiting long polls of each event stream.
+	readers []readers
+	// backlogs tracks the undelivered events of each event stream.
+	backlogs []backlog
 	// lacked describes the event consumers that appear in the state, but that this program has not registered with
 	// [FeedOf.Deliver]. It is nil if there are none.
 	lacked atomic.Pointer[lackedDeliveries]
-	// refusing is positive while a deletion of the group waits for the remaining events to be delivered. The leader
-	// rejects the application's commands during that time. It is a counter because several deletions may wait at once.
+	// refusing counts the requests to delete the group that are waiting for its outgoing events to be delivered. While
+	// it is positive, the leader rejects application commands.
 	refusing atomic.Int32
 
 	// conf holds parts of the last applied configuration, for use without a lock. It is never nil.
 	conf atomic.Pointer[configurationView]
-	// held is true while alarms, event delivery and background work are suspended; see [Release]. It is written only
-	// under the state's write lock.
+	// held is true while timers, event delivery and background work are suspended; see [Release]. Changing it requires
+	// the state's write lock.
 	held atomic.Bool
 	// restored is the log index at which a backup was last restored, or 0. It is guarded by the state's lock.
 	restored raft.Index
@@ -54,10 +54,10 @@ func (a *actor) init(app *registry, view func(func(state any)) error) {
 	a.conf.Store(&configurationView{})
 }
 
-// leadership holds the tasks, such as alarms, that this member runs during one term as leader.
+// leadership holds the background tasks that this member runs during one term as leader.
 type leadership struct {
 	end context.CancelFunc
-	// workers has one worker for each of the leader's tasks, such as an alarm.
+	// workers run the leader's background tasks, one task each.
 	workers []*worker
 }
 
@@ -68,8 +68,7 @@ func (a *actor) group() string {
 	return a.name()
 }
 
-// now returns the timestamp that a new log entry would get, as far as this member knows. Without a member, it returns
-// the local clock's time.
+// now estimates the timestamp that a new log entry would get. If no Raft member is attached, it returns the local time.
 func (a *actor) now() time.Time {
 	if a.member == nil {
 		return time.Now().UTC()
@@ -107,7 +106,7 @@ func (a *actor) Lead(term raft.Term) {
 	a.wakeWorkers()
 }
 
-// wakeWorkers makes the leader's tasks, such as alarms, check the state for new work. It does nothing on a follower.
+// wakeWorkers makes the leader's background tasks check the state for new work. It does nothing on a follower.
 func (a *actor) wakeWorkers() {
 	if l := a.leading.Load(); l != nil {
 		for _, w := range l.workers {
@@ -116,7 +115,7 @@ func (a *actor) wakeWorkers() {
 	}
 }
 
-// These are the kinds of health warnings about alarms, event delivery and background work; see docs/FINDINGS.md.
+// These health warnings report late timers, undelivered events and failed background work; see docs/FINDINGS.md.
 const (
 	warnAlarm      = "alarm-late"
 	warnDelivery   = "delivery-behind"
@@ -146,19 +145,18 @@ func (a *actor) Warnings() (all []bridge.Warning) {
 // These timeouts are in units of the election timeout. Their sum bounds how long [QueryOf.Watch] and [FeedOf.Follow]
 // take to notice that their member is cut off from its group.
 const (
-	// quietTimeouts is how many election timeouts a watch or a poll waits for a state change before it checks that the
-	// member is still in contact with its group.
+	// quietTimeouts is how many election timeouts a reader waits for a state change before checking whether the member
+	// is cut off.
 	quietTimeouts = 3
 	// contactTimeouts is how many election timeouts a member may take to confirm that it is in contact with its group.
 	// That leaves time for one or two elections.
 	contactTimeouts = 5
 )
 
-// quiet returns how long a watch or a poll waits for a state change before it checks that the member is still in
-// contact with its group.
+// quiet returns how long a reader waits for a state change before checking whether the member is cut off.
 func (a *actor) quiet() time.Duration { return quietTimeouts * a.member.ElectionTimeout() }
 
-// checkContact returns an error unless the member keeps up with its group. It does not wake a quiescent group.
+// checkContact returns an error if the member is cut off or can't catch up. It does not wake an idle group.
 func (a *actor) checkContact(ctx context.Context) error {
 	if s := a.member.Node().Status(); s.Sleeping && s.Applied >= s.Commit {
 		return nil
@@ -166,8 +164,7 @@ func (a *actor) checkContact(ctx context.Context) error {
 	return a.catchUp(ctx, node.MaxStale(a.quiet()))
 }
 
-// catchUp calls Node.Read to wait until this member's state is up to date. It gives up after contactTimeouts election
-// timeouts.
+// catchUp waits until this member's state is up to date. It gives up after a few election timeouts.
 func (a *actor) catchUp(ctx context.Context, opts ...node.ReadOption) error {
 	patience := contactTimeouts * a.member.ElectionTimeout()
 	limited, cancel := context.WithTimeout(ctx, patience)

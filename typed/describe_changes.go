@@ -28,18 +28,18 @@ func (m *machine) TypedWatchMaps(f func(field string, key, value any, write bool
 	}
 }
 
-// TypedStoredCopy deep-copies a value by encoding and decoding it, just as a [Map] would; see [pack.StoredCopy]. value
-// must be a pointer that TypedWatchMaps has passed to its callback.
+// TypedStoredCopy deep-copies a [Map] value by encoding and decoding it; see [pack.StoredCopy]. The argument must be a
+// pointer obtained through TypedWatchMaps.
 func (m *machine) TypedStoredCopy(value any) (any, error) { return pack.StoredCopy(value) }
 
-// TypedRefused reports whether value, a result of Apply, means that the command's method returned an error.
+// TypedRefused reports whether a result of Apply encodes an error from the application's command handler.
 func (m *machine) TypedRefused(value any) bool {
 	reply, _ := value.([]byte)
 	return len(reply) > 0 && reply[0] == replyRefusal
 }
 
-// TypedStateSaver is like Snapshot, but omits the idempotency keys. Package rafttest uses it to check that a failed
-// command has changed nothing, and even a failed command stores its key.
+// TypedStateSaver is like Snapshot, but omits the idempotency keys, which even failed commands store. Package rafttest
+// uses it to check that a failed command has changed nothing else.
 func (m *machine) TypedStateSaver() (fsm.Saver, error) {
 	if m.app.state.savesItself {
 		return m.state.(snapshotter).Snapshot()

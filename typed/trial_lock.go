@@ -9,14 +9,12 @@ import (
 // ends. A slow query or command may hold the lock, and sync.RWMutex.Lock can't be canceled.
 type trialLock struct {
 	once sync.Once
-	// turn is a semaphore that lets only one dry run at a time hold or wait for the state machine's lock. A dry run
-	// that is canceled while waiting leaves a goroutine blocked on that lock. Without the semaphore, such goroutines
-	// would pile up while the state machine hangs.
+	// turn is a semaphore that lets only one caller at a time hold or wait for the state machine's lock. Without it,
+	// each canceled caller would leave a blocked goroutine behind while the state machine hangs.
 	turn chan struct{}
 }
 
-// run locks mu for writing, and calls the function trial. If ctx ends before the lock is acquired, run returns the
-// context's error instead.
+// run calls the function with mu locked for writing. It returns ctx's error if ctx ends before the lock is acquired.
 func (l *trialLock) run(ctx context.Context, mu *sync.RWMutex, trial func()) error {
 	l.once.Do(func() { l.turn = make(chan struct{}, 1) })
 	select {

@@ -23,8 +23,8 @@ func isAbsent(err error) bool {
 	return ok && f.absent
 }
 
-// unanswered returns the error for a request that reached no member of the group. The argument has the errors of the
-// unreachable addresses. It is nil if every process answered, but none has the group.
+// unanswered returns the error for a request that reached no member of the group. Pass the errors of the unreachable
+// processes, or nil if all processes answered.
 func (c *client) unanswered(silent error) error {
 	if silent != nil {
 		return noAnswer(silent)
@@ -83,8 +83,8 @@ func (c *client) askHost(ctx context.Context, addr string) (*host, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Reject a cluster's address. If raftctl treated it as a standalone process, a backup would miss the groups on the
-	// other processes.
+	// Reject a process that is part of a cluster. It has only some of the groups, so a backup of it would be
+	// incomplete.
 	if isCluster(addr, &s) {
 		return nil, failed(fmt.Errorf("%s is a process of a cluster, and was not the first to answer",
 			addr), "name only addresses of that cluster, and repeat the command")

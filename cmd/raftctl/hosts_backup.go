@@ -87,8 +87,8 @@ func (m *groupMeter) line(verb string, of int) func(context.Context) string {
 	}
 }
 
-// inContext converts err to a *failure with err's full message. If err wraps a *failure, the exit code and the other
-// fields are copied from that.
+// inContext converts err to a *failure with err's full message. It keeps the exit code and other fields of any *failure
+// that err wraps.
 func inContext(err error) *failure {
 	out := failure{Changed: "no", code: exitFailed}
 	if f, ok := errors.AsType[*failure](err); ok {
@@ -117,8 +117,7 @@ func (v *view) unheard() (names string, mayHide bool) {
 	}
 	missing := v.unasked()
 	names = join(missing, ", ")
-	// Some of the unreachable processes are not members of any known group, so their IDs are unknown. List addresses
-	// instead.
+	// List the unreachable processes by address, because some of their IDs are unknown.
 	if len(v.silent) > len(missing) {
 		names = strings.Join(slices.Sorted(maps.Keys(v.silent)), ", ")
 	}
@@ -179,8 +178,8 @@ func (t *tool) downloadAll(ctx context.Context, flags backupFlags, w io.Writer) 
 	return nil
 }
 
-// restoreAll restores the groups of an archive. If the archive is a file, restoreAll verifies it before changing any
-// group. A pipe can be read only once, so each member then verifies the backup that it receives.
+// restoreAll restores the groups of an archive. A file is verified before any group is changed. A pipe can be read only
+// once, so its content is verified only by the receiving members.
 func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, yes bool) error {
 	groups, err := b.choose(raft.GroupID(t.group), except)
 	if err != nil {
@@ -249,8 +248,8 @@ func (t *tool) verifyAll(
 	return nil
 }
 
-// uploadAll calls restore for each chosen group, and continues after failures. The caller sets prepared if it has
-// already modified the cluster, so that an error does not claim that nothing was changed.
+// uploadAll restores each chosen group, and continues after failures. Pass prepared=true if the cluster was already
+// modified, so that errors report this.
 func (t *tool) uploadAll(
 	ctx context.Context, b *backupInput, to map[raft.GroupID]*client, prepared bool,
 	restore func(*backupfile.Backup) error,

@@ -105,9 +105,8 @@ func (r *groupReport) row(m *adminjson.Member) []string {
 		cmp.Or(m.LastHeard, "-")}
 }
 
-// conclusion returns the summary lines that are printed below the table of members. The leader's count of tolerable
-// voter failures is omitted if it may be out of date, because the leader reports no problems but raftctl has found
-// some.
+// conclusion returns the summary lines below the table of members. It omits the leader's estimate of fault tolerance if
+// only raftctl sees problems, because the estimate may be stale.
 func (r *groupReport) conclusion() (lines []string) {
 	if h := r.Health; h != nil {
 		if unaware := h.OK && len(r.Problems) > 0; h.CanCommit && !unaware {
@@ -124,8 +123,7 @@ func (r *groupReport) conclusion() (lines []string) {
 	}
 	for _, f := range r.group.Warnings {
 		if f.Kind != health.Unreported || r.group.of(f.Member) == nil {
-			// The condition above skips the warning that the leader does not know a member's applied index, if raftctl
-			// has fetched that member's status itself.
+			// Show all warnings, except "applied index unknown" for a member whose status raftctl has fetched directly.
 			lines = append(lines, "warning: "+f.String())
 		}
 	}

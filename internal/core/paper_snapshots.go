@@ -31,7 +31,6 @@ func (c *Core) Saved(now time.Duration, meta raft.SnapshotMeta) {
 	c.compact()
 }
 
-// setSnapshot makes a snapshot the newest one.
 func (c *Core) setSnapshot(meta raft.SnapshotMeta) {
 	if last := c.snapshot.Last.Index; last > 0 && last < meta.Last.Index {
 		c.olderSnapshots = append(c.olderSnapshots, last)
@@ -43,13 +42,12 @@ func (c *Core) setSnapshot(meta raft.SnapshotMeta) {
 // Covered returns the last index of the newest snapshot.
 func (c *Core) Covered() raft.Index { return c.snapshot.Last.Index }
 
-// compact removes the entries that the newest snapshot covers, except for the last Options.TrailingEntries. It also
-// keeps the entries that a peer will need after installing a snapshot, so that the peer won't need a second one. Those
-// are limited to Options.CatchUpBytes, so that a slow peer can't fill this disk. On a full disk, neither exception
-// applies.
+// compact removes the entries that the newest snapshot covers. Unless the disk is full, it keeps the last
+// Options.TrailingEntries, and the entries that peers need after installing a snapshot. That saves those peers a second
+// install. Options.CatchUpBytes keeps a slow peer from filling this disk.
 func (c *Core) compact() {
-	// Don't compact beyond the applied index. If a snapshot from the leader arrived after the entries that it covers,
-	// it is not restored, and the state machine still has to apply those entries.
+	// Keep unapplied entries even if a snapshot covers them. A snapshot that arrives after its entries is not restored,
+	// so the state machine still needs the entries.
 	to := min(c.snapshot.Last.Index, c.tail.Durable(), c.applied)
 	older := c.compactableForOlder(to)
 	tail := to - min(to, raft.Index(c.o.TrailingEntries))
@@ -81,9 +79,8 @@ func (c *Core) compactableForOlder(to raft.Index) raft.Index {
 	return oldest
 }
 
-// keepForInstalls lowers the given compaction index, so that the log keeps the entries that peers need after installing
-// a snapshot. A peer stops holding back compaction once its match index reaches the parameter tail, because later
-// entries are kept anyway.
+// keepForInstalls lowers the given compaction index, to keep the entries that peers need after installing a snapshot.
+// It skips peers whose match index is >= tail, because later entries are kept anyway.
 func (c *Core) keepForInstalls(to, tail raft.Index) raft.Index {
 	// Entries up to this index are compacted even if a peer needs them, to stay within Options.CatchUpBytes.
 	least := raft.Index(0)
@@ -107,8 +104,8 @@ func (c *Core) keepForInstalls(to, tail raft.Index) raft.Index {
 	return max(to, least)
 }
 
-// largestInstall returns the size of the largest snapshot sent to a peer that is still catching up. Keeping up to that
-// many bytes of log pays off, because they are cheaper to send than another snapshot.
+// largestInstall returns the size of the largest snapshot sent to a peer that is still catching up. Up to this size,
+// sending log entries is cheaper than sending another snapshot.
 func (c *Core) largestInstall() (bytes int64) {
 	for _, p := range c.peers() {
 		if p.CatchingUp {
@@ -120,9 +117,8 @@ func (c *Core) largestInstall() (bytes int64) {
 
 // The following functions run on the leader, and make a follower install a snapshot.
 
-// startInstall tells a follower that needs compacted entries to download and install the newest snapshot. If there is
-// no suitable snapshot, the follower must wait for the next one. A snapshot is unsuitable if it predates a change of
-// the group's identity, or may contain state that diverged from the other members'.
+// startInstall tells a follower that needs compacted entries to install the newest snapshot. The follower must wait for
+// a fresh snapshot if the newest has an outdated group identity, or may contain diverged state.
 func (c *Core) startInstall(p *follower) {
 	if !c.mayBeSentState(p) {
 		return
@@ -140,35 +136,37 @@ func (c *Core) startInstall(p *follower) {
 	c.send(p.ID, &message.InstallSnapshot{Meta: c.snapshot})
 }
 
-// repeatInstall tells a follower again which snapshot to install, if that is due. The message may
-// have been lost, and the answer reports the progress.
+// repeatInstall periodically resends InstallSnapshot to a follower, in case the message was lost, and to poll its
+// progress.
 func (c *Core) repeatInstall(p *follower) {
 	if !p.InstallDue(c.now, c.o.HeartbeatInterval) {
 		return
 	}
 	if c.replacesInstall(p) && c.stuck(p) {
-		// Switch the stuck follower to the newest snapshot, because the entries after the old one may be compacted.
+		// The follower is stuck on an old snapshot. Send the newest, because the log may no longer reach back to the
+		// old one.
 		p.Install(c.now, c.snapshot)
 	}
 	p.InstallSent(c.now)
 	c.send(p.ID, &message.InstallSnapshot{Meta: p.Installing})
 }
 
-// replacesInstall reports whether a follower should abandon the snapshot that it is installing for a newer one. If the
-// newer snapshot has only metadata, the leader would first have to save its state again. In that case the follower
-// switches only if the entries after its snapshot are compacted.
+// replacesInstall reports whether a follower should abandon its snapshot download for a newer snapshot. Switching to a
+// metadata-only snapshot forces the leader to save its state again, so that happens only if the log no longer reaches
+// back to the old snapshot.
 func (c *Core) replacesInstall(p *follower) bool {
 	old := p.Installing.Last.Index
 	return c.snapshot.Last.Index > old && (!c.snapshot.Mark || old+1 < c.tail.First())
 }
 
-// onInstallSnapshotReply learns how far a follower is with installing a snapshot.
+// onInstallSnapshotReply handles a follower's report on its progress in installing a snapshot.
 func (c *Core) onInstallSnapshotReply(from raft.PeerID, b *message.InstallSnapshotReply) {
 	p := c.answering(from, b.Incarnation)
 	if p == nil {
 		return
 	}
-	// Take a new snapshot if the follower could not fetch the newest one, which is then damaged or has only metadata.
+	// The follower could not fetch the newest snapshot, so that snapshot is damaged or has only metadata. Take a new
+	// one.
 	if b.Failed && b.Last == c.snapshot.Last {
 		c.saveFor(p)
 	}
@@ -212,9 +210,9 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 		p, _ := m.Configuration.Peer(from)
 		addr = p.Addr
 	}
-	// Don't start the install until the current term is durable, or a crash could leave the snapshot on disk with an
-	// earlier term (see dispatchCommitted). Don't start while the disk hangs either, because the entries that follow
-	// each install would pile up in memory. The leader will repeat its InstallSnapshot.
+	// Start the install only once the current term is durable, or a crash could leave a snapshot newer than the stored
+	// term. Also wait while the disk hangs, or later entries would pile up in memory. The leader will resend
+	// InstallSnapshot.
 	if c.termDurable() && !c.writeStalled(c.o.ElectionTimeout) && !c.hangsAtBound() &&
 		(c.installing.From != from || c.installing.Addr != addr || c.installing.Meta.Last != m.Last) {
 		c.installing, c.installedBytes = Install{From: from, Addr: addr, Meta: *m}, 0
@@ -239,8 +237,8 @@ func (c *Core) answerInstalled(to raft.PeerID, last raft.LogID) {
 	}
 }
 
-// InstallProgress records how many bytes of the snapshot have been received so far. The caller repeats the call with an
-// unchanged count while it processes the snapshot's files, to show that the install is not stuck.
+// InstallProgress records how many bytes of the snapshot have arrived. Repeating the same count signals that the
+// install is busy processing files, and not stuck.
 func (c *Core) InstallProgress(now time.Duration, last raft.LogID, bytes int64) {
 	c.advance(now)
 	if c.installing.Meta.Last == last {
@@ -297,7 +295,7 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 	}
 }
 
-// abortInstall ends an install that is no longer needed.
+// abortInstall cancels the snapshot download in progress, if any.
 func (c *Core) abortInstall() {
 	if c.installing.From != "" {
 		c.installing, c.installedBytes = Install{}, 0

@@ -29,9 +29,8 @@ import (
 // added, or its disk was replaced. The other has lost its disk, and the part of the log that it has received so far
 // lists it as the only voter, so it has nobody to ask.
 
-// authorize reports whether the sender of a message may send it in its term. If not, the message is
-// refused. A message of an earlier term passes: it changes nothing, and is answered with the
-// current term.
+// authorize reports whether m's sender is allowed to send m, and drops m if not. Messages from earlier terms are
+// harmless and pass, so that their senders learn the current term.
 func (c *Core) authorize(m *raft.Message) bool {
 	if m.Term < c.term() {
 		return true
@@ -44,7 +43,8 @@ func (c *Core) authorize(m *raft.Message) bool {
 		switch leads := c.leader == m.From; {
 		case m.Term == c.term() && c.leader != "" && !leads: // a term has one leader (§5.2)
 			return c.dropMessage(m.From, "it claims to lead a term that has another leader")
-		case m.Term == c.term() && leads: // the leader may finish its transfer even after its own removal is committed
+		// Accept the current leader even if it was removed, so that it can finish transferring leadership.
+		case m.Term == c.term() && leads:
 		default:
 			if c.checkUnknownPeer(m); !c.acceptsAsVoter(m.From) {
 				return c.dropMessage(m.From, "it claims to lead, but is not a voter of the group")
@@ -61,8 +61,8 @@ func (c *Core) authorize(m *raft.Message) bool {
 		reach = c.term() + maxTermStep
 	}
 	if m.Term > reach {
-		// The message's term is too far ahead, so advance only by the maximum step. If the term is genuine, further
-		// messages from the sender close the gap.
+		// Cap the increase of the term, in case the message is faulty. If its term is genuine, later messages close the
+		// gap.
 		c.becomeFollower(reach, "", errHigherTerm)
 		return c.dropMessage(m.From, "its term is too far above the current one")
 	}
@@ -79,19 +79,16 @@ func (c *Core) mayRaiseTerm(from raft.PeerID) bool {
 }
 
 const (
-	// These limits keep a faulty message from exhausting the terms, which end at 1<<62 (package transport). A voter's
-	// message may raise the term to any value up to enoughTerms+maxTermStep. Beyond that value, or from a non-voter,
-	// one message raises the term by at most maxTermStep. A member that is further behind catches up over several
-	// messages. maxTermStep exceeds the jump in the term that [Core.ResetPeers] causes.
+	// These limits keep a faulty message from raising the term to its maximum, 1<<62. One message may add at most
+	// maxTermStep, which is enough for the jump that [Core.ResetPeers] causes. As an exception, a voter's message may
+	// set any term up to enoughTerms+maxTermStep.
 	enoughTerms = 1 << 61
 	maxTermStep = 1 << 24
 )
 
-// knownVoter reports whether a peer is a voter in the newest known configuration. Voters of the last committed
-// configuration count too, because an uncommitted change may be rolled back.
-//
-// The exception is a committed configuration that is several membership changes old. The commit index is then merely
-// out of date after a restart, and those voters may have been removed long ago.
+// knownVoter reports whether a peer is a voter in the newest known configuration. The last committed configuration
+// counts too, because an uncommitted change may be rolled back. But it is ignored if several changes follow it, which
+// shows that the commit index is stale after a restart.
 func (c *Core) knownVoter(id raft.PeerID) bool {
 	conf := c.configuration()
 	if newest, _ := c.newestKnown(); conf.IsVoter(id) || newest.IsVoter(id) {
@@ -105,8 +102,7 @@ func (c *Core) knownVoter(id raft.PeerID) bool {
 	return before.SameMembers(committed) && committed.IsVoter(id) && !c.predatesRecovery(id)
 }
 
-// isUnknownPeer reports whether this member can tell who the voters are, and a peer is not among
-// them.
+// isUnknownPeer reports whether id is not a known voter. It returns false if this member can't tell who the voters are.
 func (c *Core) isUnknownPeer(id raft.PeerID) bool {
 	conf := c.configuration()
 	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && c.voteStatus(c.o.ID).suspended()
@@ -127,8 +123,8 @@ type Refused struct {
 // maxRefused limits how many rejected messages, each with its sender and reason, are kept for the status.
 const maxRefused = 16
 
-// dropMessage counts a message that is ignored, and remembers its sender and the reason for the
-// status. It sends no answer, and returns false.
+// dropMessage records an ignored message's sender and reason, for display in the status. It sends no answer, and
+// returns false.
 func (c *Core) dropMessage(from raft.PeerID, why string) bool {
 	c.refusals++
 	if r := (Refused{from, why}); len(c.refused) < maxRefused && !slices.Contains(c.refused, r) {
@@ -151,15 +147,15 @@ func (c *Core) dropMessage(from raft.PeerID, why string) bool {
 //
 // After a forced recovery, a group never accepts an unknown peer from before the recovery: see forced_recovery.go.
 
-// peerCheck is the state of asking the known voters about a leader or candidate that is not in this member's
-// configuration. It is reset when a leader is heard, or when the answers show that the group does not need the unknown
-// peer.
+// peerCheck tracks this member's attempt to verify an unknown leader or candidate by asking the known voters. It is
+// reset on contact with a leader, or once the answers justify rejecting the peer.
 type peerCheck struct {
 	asked bool
-	// waited is how long this member has waited for the known voters to say whether an unknown leader or candidate is a
-	// member. It advances only while unknown peers keep sending requests.
+	// waited is the time spent waiting for the voters to verify an unknown leader or candidate. It advances only while
+	// unknown peers keep sending requests.
 	waited time.Duration
-	// answered lists the voters that have replied with their configuration. It omits voters whose disk was replaced.
+	// answered lists the voters that have sent their configuration. A reply from a voter that has lost its data does
+	// not count.
 	answered []raft.PeerID
 }
 
@@ -197,9 +193,8 @@ func (c *Core) acceptsUnknownPeer(id raft.PeerID) bool {
 	return !c.o.StrictMembership || !c.wasCurrent && (c.neverVoted() || c.namedByOperator(id))
 }
 
-// neverVoted reports whether this member's vote has never counted, because none of its configurations records its
-// current data directory. Such a member may still be receiving old entries, so its configuration may be long out of
-// date.
+// neverVoted reports whether no configuration records this member's current disk, so that its vote has never counted.
+// Such a member may still be catching up, and have a very old configuration.
 func (c *Core) neverVoted() bool {
 	listed := func(k *raft.Configuration) bool {
 		return sameDataDir(c.incarnation(), k.Incarnation(c.o.ID))
@@ -214,7 +209,7 @@ func (c *Core) namedByOperator(id raft.PeerID) bool {
 	return given.IsVoter(id) && given.Origin != c.configuration().Origin && !c.everVoter(id)
 }
 
-// everVoter reports whether a configuration that this member holds has the peer as a voter.
+// everVoter reports whether id is a voter in any configuration that this member still stores.
 func (c *Core) everVoter(id raft.PeerID) bool {
 	return c.newestConfiguration(func(k *raft.Configuration) bool { return k.IsVoter(id) }) != nil
 }
@@ -228,8 +223,8 @@ func (c *Core) checkUnknownPeer(m *raft.Message) {
 	}
 	vote, _ := m.Body.(*message.RequestVote)
 	pause := c.o.HeartbeatInterval
-	// If this member was itself removed, ask the voters about the unknown candidate only rarely. Otherwise two removed
-	// members would keep the voters busy with questions about each other.
+	// A removed member asks about unknown candidates less often. Otherwise two removed members would flood the voters
+	// with questions about each other.
 	if vote != nil && (c.removed() || c.leftOut()) {
 		pause = c.times.removedPause
 	}
@@ -241,8 +236,8 @@ func (c *Core) checkUnknownPeer(m *raft.Message) {
 	}
 }
 
-// askMembers asks the known voters for their configurations. While this member has a leader, it asks only for a newer
-// configuration.
+// askMembers asks the known voters for their configurations. If this member has a leader, only voters with a newer
+// configuration reply.
 func (c *Core) askMembers() {
 	question := &message.AskMembers{Addr: c.o.Addr}
 	if c.isMember() {
@@ -251,9 +246,8 @@ func (c *Core) askMembers() {
 	switch d := &c.peerCheck; {
 	case c.heardLately():
 		question.Newest = c.configuration().Index
-	// The voters were asked before, so add the time since then to the total wait for their answers. Add at most two
-	// election timeouts. In a longer gap this member was not asking, because it was paused or the unknown peer was
-	// silent.
+	// Add the time since the last request to the total wait. Cap the addition, because a long gap means that this
+	// member had stopped asking.
 	case d.asked:
 		d.waited += min(c.now-c.askedAt, 2*c.o.ElectionTimeout)
 	default:
@@ -270,8 +264,8 @@ func (c *Core) askMembers() {
 	}
 }
 
-// onAskMembers sends this member's configuration to any peer that asks, even a removed peer. A removed peer may be
-// about to be added again, and would otherwise not know the members that add it.
+// onAskMembers sends this member's configuration to any peer that asks. Even a removed peer gets it, because that peer
+// must recognize the current voters in order to rejoin.
 func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
 	conf, last := c.configuration(), c.tail.Last()
 	if conf.Index > b.Newest && c.knowsConfiguration() {
@@ -293,8 +287,8 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	}
 	_, known := c.newestKnown()
 	sent := raft.LogID{Term: b.Last.Term, Index: b.Configuration.Index}
-	// The sender runs an older release, which does not send the term of its configuration, so compare by index alone.
-	// Ignore an answer with a lower index, because without the term it could be either older or newer.
+	// Older releases don't send their configuration's term, so compare by index alone. Ignore a lower index: that
+	// configuration could be either older or newer.
 	if b.Last.Index == 0 {
 		if sent.Term = known.Term; sent.Less(known) {
 			return
@@ -306,9 +300,8 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	c.countAnswer(raft.Incarnation{ID: m.From, Number: m.Envelope.Incarnation}, b.Led)
 }
 
-// countAnswer records a voter's answer about a leader or candidate that is missing from this member's configuration. If
-// the voter has a leader (led is true), or a quorum knows no newer configuration, the group does not need the unknown
-// peer. This member then resets its wait for answers, and keeps refusing the peer.
+// countAnswer records a voter's answer about an unknown leader or candidate. The check ends, and the unknown peer stays
+// rejected, once a voter reports having a leader or a quorum reports no newer configuration.
 func (c *Core) countAnswer(from raft.Incarnation, led bool) {
 	d := &c.peerCheck
 	newest, _ := c.newestKnown()

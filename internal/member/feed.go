@@ -138,7 +138,7 @@ func (m *Member[C]) feedCommands(now time.Duration, in *Inputs[C]) {
 	in.proposals = emptied(in.proposals)
 }
 
-// feedAdmin passes new admin requests to the admin server, and then the server's tasks to the core.
+// feedAdmin queues new admin requests, and starts those that are ready to run on the Raft core.
 func (m *Member[C]) feedAdmin(now time.Duration, in *Inputs[C]) {
 	for i := range in.Admin {
 		if a := &in.Admin[i]; a.Withdrawn != nil {

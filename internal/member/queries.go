@@ -36,7 +36,7 @@ func (m *Member[C]) Timeouts() core.Timeouts { return m.core.Timeouts() }
 // Address returns the network address of a peer.
 func (m *Member[C]) Address(id raft.PeerID) (addr string, known bool) { return m.core.Address(id) }
 
-// Settled returns the first index of the log, and the last one that is committed and durable.
+// Settled returns the range of log indexes that are both committed and durable.
 func (m *Member[C]) Settled() (first, last raft.Index) { return m.core.Settled() }
 
 // DiskFull reports whether the log has too little free space to accept commands.
@@ -55,8 +55,8 @@ func (m *Member[C]) Compared() raft.Index { return m.core.Compared() }
 // Sizes returns the core's current size counters. See [core.Sizes].
 func (m *Member[C]) Sizes() core.Sizes { return m.core.Sizes() }
 
-// Unplaced looks up a proposed command by its ID. Call it only from the [Hooks].Output callback, for a command listed
-// in that output's Placed field. Afterwards the command is tracked by its log position, and the ID is invalid.
+// Unplaced looks up a proposed command by its ID. Call it only from the [Hooks].Output callback that reports the
+// command's log position. The ID is invalid afterwards.
 func (m *Member[C]) Unplaced(id uint64) C { return m.commands.Unplaced(id) }
 
 // Footprint adds the memory that the member's event loop uses most to the list l, so that the caller can prefetch it

@@ -2,13 +2,11 @@ package message
 
 import "github.com/jraft-go/jraft/raft"
 
-// Hello tells a peer why its message was ignored. The Mismatched field means that the two members belong to different
-// groups. The Recovery field identifies a committed forced recovery (ResetPeers) that the peer has missed.
+// Hello tells a peer why its message was ignored: the peer belongs to another group (Mismatched), or has missed a
+// committed ResetPeers (Recovery).
 //
-// A follower sends an empty Hello for two other purposes. One is to request a heartbeat in an idle group that has
-// stopped its heartbeats. The other is to announce its protocol version, which every message's envelope carries. The
-// leader includes the group's random ID (Configuration.Life) in messages only once it knows that the follower supports
-// it.
+// A follower also sends an empty Hello to request a heartbeat from an idle leader, or to announce its protocol version.
+// The leader needs that version to know whether its messages may include the group's random ID.
 type Hello struct {
 	Mismatched bool
 	Recovery   raft.LogID

@@ -10,12 +10,12 @@ import (
 // Report carries a follower's metadata, such as its application version, labels and state hash, to the leader. It
 // accompanies a heartbeat reply, but only when the leader needs an update.
 type Report struct {
-	// Round is the number of the heartbeat that this report answers. The leader uses it to order reports and to tell
-	// their age. An unsolicited report has Round 0, and carries only Schema.
+	// Round is the number of the heartbeat that this report answers, which tells the leader the report's age. In an
+	// unsolicited report it is 0, and only the Schema field is set.
 	Round   uint64
 	Version uint32
-	// Withheld delays an upgrade, so that the sender can still be downgraded: the leader must not raise the group's
-	// application version above Version - Withheld.
+	// Withheld caps the group's state machine version at Version - Withheld, so that the sender's program can still be
+	// rolled back.
 	Withheld uint32
 	Labels   map[string]string
 	Digest   Digest
@@ -27,8 +27,7 @@ type Report struct {
 	Schema string
 }
 
-// Allows returns the highest application version that the reporting follower accepts. The leader must not upgrade the
-// group beyond it.
+// Allows returns the highest state machine version to which this follower lets the leader upgrade the group.
 func (r *Report) Allows() uint32 { return r.Version - min(r.Withheld, r.Version) }
 
 // Bulk implements [raft.Body].

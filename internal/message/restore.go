@@ -15,11 +15,8 @@ type RestoreChunk struct {
 	ID uint64 // identifies the restore; chosen at random
 	// Number is the chunk's position in the backup, starting at 0.
 	Number uint32
-	// Last marks the final chunk of a backup. In that chunk, the fields Bytes and Sum hold the size and the checksum of
-	// the whole backup.
-	//
-	// A backup always has at least two chunks. If a single chunk could both begin and finish a restore, a duplicate of
-	// it would restore the backup a second time.
+	// Last marks the final chunk, in which Bytes and Sum are the size and checksum of the whole backup. The first chunk
+	// is never the last, or a duplicate of it would repeat the restore.
 	Last  bool
 	Bytes uint64
 	Sum   uint32

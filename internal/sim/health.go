@@ -35,8 +35,8 @@ type claim struct {
 	about raft.PeerID
 }
 
-// dispute tracks how long the leader's health report v has contained the error k. Reports may lag behind reality, so
-// the run fails only if the error persists for longer than verdictDelay.
+// dispute fails the simulation if the leader's health report stays wrong in the same way for longer than verdictDelay.
+// Brief errors are allowed, because reports lag behind reality.
 func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
 	since, disputed := c.disputed[k]
 	switch {
@@ -50,11 +50,8 @@ func (c *Cluster) dispute(k claim, wrong bool, v *health.Verdict) {
 	}
 }
 
-// checkVerdict checks that leader l's health report lists the faulty members, and that its CanCommit field matches the
-// outcome of a test write.
-//
-// A write may be committed but still unanswered, because l is slow to apply entries. CanCommit may then be true,
-// provided that the report lists l as lagging.
+// checkVerdict checks that leader l's health report lists the faulty members, and correctly predicts whether a test
+// write succeeds. A committed but unanswered write is tolerated if the report says that l is slow to apply entries.
 func (c *Cluster) checkVerdict(l *member, fate checkers.Fate, applies bool) {
 	if l != c.leader() {
 		clear(c.disputed)
@@ -77,9 +74,8 @@ func (c *Cluster) checkVerdict(l *member, fate checkers.Fate, applies bool) {
 			working++
 		}
 	}
-	// Check that the health report does not overstate v.Spare, the number of further voter failures that the group can
-	// survive. Track this error separately for each number of working voters, so that the leader gets time to notice
-	// each new fault.
+	// The health report must not overstate how many more voter failures the group can survive. Restart the grace period
+	// whenever the number of working voters changes, so that the leader has time to notice.
 	tooMany := v.Spare > 0 && working-v.Spare <= len(conf.Voters)/2
 	for n := range len(c.members) + 1 {
 		c.dispute(claim{fmt.Sprintf("has too many voters to spare, with %d working, at", n), l.ID},

@@ -60,9 +60,8 @@ func (m *member) emptyAs(witness bool, first raft.Configuration, e *episode) {
 	m.disk.Replace(first)
 }
 
-// emptyRemoved wipes or stops the removed members after a downgrade, as docs/ASSUMPTIONS.md requires of operators. A
-// downgrade can erase the group's random ID, and the next upgrade assigns a new one. A removed member that kept the old
-// ID would then seem to belong to another group.
+// emptyRemoved wipes or stops the removed members after a library downgrade, as docs/ASSUMPTIONS.md requires. The next
+// upgrade may give the group a new random ID, and those members would then seem to belong to another group.
 func (c *Cluster) emptyRemoved() {
 	l := c.leader()
 	if l == nil || c.history.Members().Life != 0 {
@@ -84,7 +83,7 @@ func (c *Cluster) emptyRemoved() {
 	}
 }
 
-// survivesLossOf reports whether the other members form a quorum without m's data, also after they restart.
+// survivesLossOf reports whether the group keeps a quorum if m loses its data, even if the others restart.
 func (c *Cluster) survivesLossOf(m *member) bool {
 	h := c.history
 	blank, unaware := 1, false // blank counts the initial voters without data, including m
@@ -98,8 +97,8 @@ func (c *Cluster) survivesLossOf(m *member) bool {
 		return false
 	}
 	for _, x := range c.members {
-		// The target voters of each pending membership change must also have a majority without m, because the change
-		// may take effect soon.
+		// A pending membership change may take effect soon, so its new voters must also keep a majority if m loses its
+		// disk.
 		for _, voters := range x.Asked() {
 			if h.Excuse(checkers.UnfinishedChange, !c.majorityKeepsDirectories(x, voters, m)) {
 				return false
@@ -119,8 +118,8 @@ func (m *member) undamaged() bool {
 	return !m.c.history.Excuse(checkers.DamagedState, m.snapshots.Damaged())
 }
 
-// majorityKeepsDirectories reports whether a majority of the given voters would have intact data if the member in the
-// last argument lost its disk. A voter is not intact if its disk was replaced without the leader noticing.
+// majorityKeepsDirectories reports whether a majority of the voters would still have their data if the given member
+// lost its disk. A disk that was replaced without the leader noticing counts as lost.
 func (c *Cluster) majorityKeepsDirectories(leader *member, voters []raft.Peer,
 	without *member) bool {
 	return checkers.Majority(voters, func(id raft.PeerID) bool {
@@ -134,8 +133,8 @@ func (c *Cluster) majorityKeepsDirectories(leader *member, voters []raft.Peer,
 	})
 }
 
-// allVotersListed reports whether all voters that lost their disks have caught up and can vote again. That is so once
-// the leader's configuration is committed, and has the ID of each surviving voter's current data directory.
+// allVotersListed reports whether all voters that lost their disks can vote again, which requires a committed
+// configuration with their new disk IDs.
 func (c *Cluster) allVotersListed() bool {
 	l := c.leader()
 	if l == nil || l.Status.Configuration.Index > l.Status.Committed {

@@ -37,8 +37,8 @@ func (c *Cluster) isQuorum(k *raft.Configuration, left func(*member) bool) bool 
 	return checkers.Quorum(k, counts) && checkers.Majority(k.Voters, counts)
 }
 
-// counts reports whether a voter satisfies the predicate and can count toward a quorum of k. A voter can't count if it
-// is permanently stopped, or has lost the data that it had when k was created.
+// counts reports whether a voter satisfies the predicate and can vote in configuration k. It can't if it is permanently
+// stopped, or has lost its data since k was created.
 func (c *Cluster) counts(k *raft.Configuration, id raft.PeerID, left func(*member) bool) bool {
 	m := c.member(id)
 	return left(m) && !m.gone && (c.forgetful == nil || m != c.forgetful.m) &&
@@ -58,7 +58,7 @@ func (c *Cluster) canLead(left func(*member) bool) bool {
 	return true
 }
 
-// upcoming returns the configurations that are not committed, and still may be.
+// upcoming returns the uncommitted configurations that may yet be committed.
 func (c *Cluster) upcoming() (list []*raft.Configuration) {
 	for _, m := range c.members {
 		list = append(list, c.history.Uncommitted(m.Member)...)
@@ -77,8 +77,8 @@ func (c *Cluster) configurationsInUse() (list []*raft.Configuration) {
 	return slices.DeleteFunc(list, func(k *raft.Configuration) bool { return len(k.Voters) == 0 })
 }
 
-// hasState reports whether the member's state machine is intact. It returns false if a damaged snapshot has cost the
-// member its state, or may do so at its next start.
+// hasState returns false if the member has lost its state because of a damaged snapshot, or may lose it at the next
+// start.
 func (m *member) hasState() bool {
 	lacks := m.up() && m.Status.LacksState || !m.up() && m.snapshots.Damaged()
 	return !m.c.history.Excuse(checkers.DamagedState, lacks)
@@ -89,8 +89,8 @@ func (c *Cluster) worksWithout(gone *member) bool {
 	return c.suffice(func(m *member) bool { return m != gone && m.hasState() })
 }
 
-// retire permanently stops the machines that were removed from the group, if Membership.Retires is set. That makes
-// recovery harder, because lagging members can no longer ask those machines for the current voters.
+// retire permanently stops the removed machines, in simulations that enable this. That makes recovery harder, because
+// lagging members can't learn the current voters from them.
 func (c *Cluster) retire() {
 	if !c.swarm.Membership.Retires || c.history.Excuse(checkers.StrictMembers, c.strict()) {
 		return

@@ -37,8 +37,8 @@ func (m *Loop) record(id raft.GroupID) (g directory.Group) {
 	return g
 }
 
-// reassign updates the replica lists in the cluster's catalog, by which requests are routed, to match the groups'
-// committed configurations. The catalog ignores an update that is outdated, or whose group has been deleted.
+// reassign copies the groups' committed member lists into the cluster's catalog, which is used to route requests. The
+// catalog ignores outdated lists and deleted groups.
 func (m *Loop) reassign(ctx context.Context, views []balance.Group) error {
 	var all []directory.Assignment
 	for _, view := range views {
@@ -89,8 +89,8 @@ func (m *moved) take() (groups map[raft.GroupID]raft.PeerID) {
 	return groups
 }
 
-// followMoves starts a goroutine that records completed replica moves in the cluster's catalog. That keeps request
-// routing current during a repair round, which may take hours. The next round corrects any update that is missed.
+// followMoves updates the routing table in the background as replicas move, because a round of moves may take hours.
+// The next round makes up for missed updates.
 func (r *round) followMoves(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var follower sync.WaitGroup
@@ -110,7 +110,7 @@ func (r *round) followMoves(ctx context.Context) (stop func()) {
 	}
 }
 
-// follow asks a member of each group for its committed configuration, and records it.
+// follow fetches each group's committed configuration from a member, and updates the routing table.
 func (r *round) follow(ctx context.Context, members map[raft.GroupID]raft.PeerID) {
 	var views []balance.Group
 	for id, member := range members {
@@ -118,8 +118,8 @@ func (r *round) follow(ctx context.Context, members map[raft.GroupID]raft.PeerID
 		err := r.ask(ctx, http.MethodPost, member, "/placement/inspect",
 			url.Values{"group": {string(id)}}, &view)
 		if err == nil && view.Has(member) && !view.Changing {
-			// Use the term that the catalog already has. A follower may report a new term with an old configuration,
-			// which would then wrongly appear to be the latest.
+			// Keep the previously recorded term. A follower may report an old configuration with a new term, which
+			// would make that configuration look like the latest.
 			view.Term = r.record(id).Term
 			views = append(views, view)
 		}

@@ -12,13 +12,13 @@ import (
 // Receiver tracks the batches forwarded to a leader during its term. It appends each batch at most once, in sequence
 // order.
 type Receiver struct {
-	// members is ordered by how long each has waited for capacity, longest first.
+	// members lists the followers that have forwarded commands, the longest waiting first.
 	members []*member
 	past    pastSenders
 }
 
-// pastSenders holds the last batch number of each Sender whose replies were discarded. Duplicates of its batches may
-// arrive until the term ends.
+// pastSenders holds the last batch number of each follower process whose cached replies were evicted. It detects
+// duplicate batches, which may arrive until the term ends.
 type pastSenders map[senderID]uint64
 
 type senderID struct {
@@ -26,8 +26,8 @@ type senderID struct {
 	sender uint64
 }
 
-// maxPastSenders limits how many former follower processes a leader remembers in order to detect duplicate batches.
-// That bounds the memory to a few megabytes. A leader that reaches the limit steps down.
+// maxPastSenders limits the leader's table for detecting duplicate forwarded commands to a few megabytes. A follower's
+// restart can add an entry. A leader that reaches the limit steps down.
 const maxPastSenders = 1 << 16
 
 // [Receiver.Receive] returns these errors when it rejects a batch of forwarded commands.
@@ -36,8 +36,8 @@ var (
 	ErrTooManySenders = errors.New("too many processes have forwarded commands in this term")
 )
 
-// add records the number of the last batch that was appended from each of a follower's processes. The leader can then
-// discard its cached replies (starts), and still detect duplicate batches.
+// add saves the last batch number from each list of cached replies, so that the leader can evict the lists and still
+// detect duplicate batches.
 func (p *pastSenders) add(member raft.PeerID, starts []batchReplies) {
 	if *p == nil {
 		*p = pastSenders{}
@@ -52,9 +52,11 @@ func (p *pastSenders) add(member raft.PeerID, starts []batchReplies) {
 // returns nil if the batch has to wait.
 type Append func(from raft.PeerID, b *message.Propose) *message.ProposeReply
 
-// Receive handles a batch of commands that a follower has forwarded, and appends new batches in sequence order. A
-// message without commands asks whether an earlier batch has arrived. Receive returns the cached reply if the batch was
-// already appended, and a reply without results if the batch in question never arrived.
+// Receive appends a follower's forwarded batches of commands to the log, in sequence order. For a duplicate, it returns
+// the cached reply.
+//
+// A message without commands asks whether a batch has arrived. If the batch was lost, Receive returns a reply without
+// results.
 func (r *Receiver) Receive(
 	from raft.PeerID, b *message.Propose, conf *raft.Configuration, windowBytes int, log Append,
 ) (*message.ProposeReply, error) {
@@ -81,7 +83,7 @@ func (r *Receiver) Receive(
 	return nil, nil
 }
 
-// take appends a member's waiting batches that are next in order, while there is room.
+// take appends a follower's queued command batches to the log, in order, while there is room.
 func (r *Receiver) take(m *member, log Append) (took bool) {
 	for {
 		at := slices.IndexFunc(m.waiting, m.isNext)
@@ -93,7 +95,8 @@ func (r *Receiver) take(m *member, log Append) (took bool) {
 		if reply == nil {
 			return took
 		}
-		m.waiting = slices.Delete(m.waiting, 0, at+1) // the sender has abandoned the earlier batches
+		// Dequeue this batch, and any earlier ones, which the follower has given up on.
+		m.waiting = slices.Delete(m.waiting, 0, at+1)
 		m.remember(b, reply, &r.past)
 		took = true
 	}
@@ -114,7 +117,7 @@ func (r *Receiver) TakeWaiting(conf *raft.Configuration, log Append) {
 	}
 }
 
-// Waiting reports whether a batch is next in sequence, and waits only for capacity.
+// Waiting reports whether a forwarded batch of commands could be appended as soon as the leader has room.
 func (r *Receiver) Waiting(conf *raft.Configuration) bool {
 	return slices.ContainsFunc(r.members, func(m *member) bool {
 		_, listed := conf.Peer(m.id)
@@ -122,14 +125,13 @@ func (r *Receiver) Waiting(conf *raft.Configuration) bool {
 	})
 }
 
-// Idle reports whether no batch waits at all.
+// Idle reports whether no forwarded commands are queued.
 func (r *Receiver) Idle() bool {
 	return !slices.ContainsFunc(r.members, func(m *member) bool { return len(m.waiting) > 0 })
 }
 
-// member returns the record of a follower's forwarded batches, and creates it if necessary. Records of removed members
-// are kept until there are twice as many records as members, because a member may be added again and ask about its
-// earlier batches.
+// member finds or creates the record of a follower's forwarded commands. Records of removed followers are evicted
+// lazily, because a follower may rejoin and ask about its earlier commands.
 func (r *Receiver) member(id raft.PeerID, conf *raft.Configuration) *member {
 	if at := slices.IndexFunc(r.members, func(m *member) bool { return m.id == id }); at >= 0 {
 		return r.members[at]
@@ -148,7 +150,7 @@ func (r *Receiver) member(id raft.PeerID, conf *raft.Configuration) *member {
 	return m
 }
 
-// Sizes counts what a Receiver remembers.
+// Sizes counts the records of each kind that a Receiver stores.
 type Sizes struct{ Members, Starts, Replies, Waiting int }
 
 // Sizes returns how many records of each kind the Receiver stores, summed over all members.
@@ -173,24 +175,23 @@ func (r *Receiver) Shrink() {
 // member is a leader's record of the command batches that one follower has forwarded in this term.
 type member struct {
 	id raft.PeerID
-	// starts holds one list of replies for each time that the follower was started, the most recently used list last.
-	// The older lists are needed because batches from before a restart may still arrive, in any order.
+	// starts caches the replies to the follower, with a new list after each of its restarts. The most recently used
+	// list is last. Old lists are kept because requests from before a restart may arrive late.
 	starts []batchReplies
-	// waiting holds one Sender's batches, ordered by Seq, that wait for capacity or for an earlier batch.
+	// waiting queues the command batches that can't be appended yet, ordered by Seq. All come from the same process.
 	waiting []*message.Propose
 }
 
-// batchReplies holds the replies to one Sender's last batches, ordered by Seq. It has every reply that the sender may
-// still ask for, and is never empty.
+// batchReplies caches the replies that one follower process may still ask the leader to resend. It is ordered by Seq,
+// and never empty.
 type batchReplies []keptReply
 
-// MaxStarts limits the leader's cache of replies to forwarded batches. For each follower, the cache covers at most this
-// many starts of the follower's process.
+// MaxStarts limits how many lists of cached replies a leader keeps per follower. Each restart of the follower begins a
+// new list.
 const MaxStarts = 64
 
-// maxUnanswered limits the total number of commands in the replies that a leader keeps for one Sender. Beyond the
-// limit, the older replies are dropped. A correct follower never reaches it, because it has at most half as many
-// commands pending.
+// maxUnanswered limits how many command results a leader caches for one follower process. Beyond the limit, older
+// results are dropped. A correct follower needs at most half as many.
 const maxUnanswered = 1 << 16
 
 // start looks up a follower process by its random ID, sender. It returns the index of that process's cached replies in
@@ -204,7 +205,7 @@ func (m *member) start(sender uint64) (at int, taken uint64) {
 	return -1, 0
 }
 
-// isNext reports whether no other batch has to be appended before b.
+// isNext reports whether the forwarded batch b is next in line to be appended.
 func (m *member) isNext(b *message.Propose) bool {
 	_, taken := m.start(b.Sender)
 	return b.Unanswered == 0 || b.Seq == taken+1
@@ -226,15 +227,15 @@ func (m *member) hold(b *message.Propose, windowBytes int) {
 	m.waiting = slices.Delete(m.waiting, n, len(m.waiting))
 }
 
-// holds reports whether the batch that a follower asks about is in the leader's queue, so that it need not be resent. A
-// batch does not count if it is stuck behind a missing batch that the follower will never resend.
+// holds reports whether the leader has queued the given batch of commands, so that the follower need not resend it. It
+// returns false if the batch waits for an abandoned predecessor.
 func (m *member) holds(asked *message.Propose) bool {
 	return slices.ContainsFunc(m.waiting, func(w *message.Propose) bool {
 		return w.Sender == asked.Sender && w.Seq == asked.Seq && (asked.Unanswered > 0 || m.isNext(w))
 	})
 }
 
-// remember stores the reply to b, and drops the replies that the sender had received when it sent b.
+// remember caches the reply to the forwarded batch b, and evicts the replies that b acknowledges.
 func (m *member) remember(b *message.Propose, reply *message.ProposeReply, past *pastSenders) {
 	var list batchReplies
 	if at, _ := m.start(b.Sender); at >= 0 {
@@ -255,7 +256,7 @@ func (m *member) remember(b *message.Propose, reply *message.ProposeReply, past 
 	m.starts = append(m.starts, append(list, keepReply(reply)))
 }
 
-// Bytes returns the size of the frames of a batch.
+// Bytes returns the size of the commands in b, including their log entry headers.
 func Bytes(b *message.Propose) (bytes int) {
 	for i := range b.Commands {
 		bytes += raft.FrameHead + len(b.Commands[i].Data)

@@ -21,8 +21,8 @@ type HostReport struct {
 	// LogError, if not nil, is why the Host can't start with this log. Groups then lists only the groups that have a
 	// snapshot.
 	LogError error
-	// NoticesError is the error from reading the file that lists deleted groups and drained processes. If it is not
-	// nil, the Host can't start.
+	// NoticesError is the error from reading the file that lists deleted groups and processes taken out of service.
+	// Such an error keeps the Host from starting.
 	NoticesError error
 	Usage        logmanager.Usage
 	Groups       []*Report // sorted by id
@@ -67,7 +67,7 @@ func InspectHost(
 	return h, nil
 }
 
-// openShared sets d.Member to the Host that owns the directory, and opens its log.
+// openShared opens the log that a Host's groups share, and stores that Host's identity in d.Member.
 func (d *Dir) openShared() (_ *logmanager.Shared, err error) {
 	dir := filepath.Join(d.Path, logDir)
 	if d.Member.Cluster, d.Member.ID, err = logmanager.OwnerOf(dir); err != nil {
@@ -90,7 +90,7 @@ func (d Dir) folderOf(g raft.GroupID) Dir {
 	return d
 }
 
-// groupsWithSnapshots lists the groups that have snapshots, and sets the cluster in d.Member. It does not need the log.
+// groupsWithSnapshots lists the groups that have snapshots, without reading the log. It also sets d.Member.Cluster.
 func (d *Dir) groupsWithSnapshots() (groups []raft.GroupID, err error) {
 	folders, err := os.ReadDir(filepath.Join(d.Path, groupsDir))
 	for _, f := range folders {

@@ -54,7 +54,6 @@ func (c *call) complete() {
 // Abandoned reports whether the caller has stopped waiting.
 func (c *call) Abandoned() bool { return c.state.Load() == callAbandoned }
 
-// reset prepares c for reuse.
 func (c *call) reset() { c.state.Store(callWaiting) }
 
 // readCall is a pending read request, on which its caller blocks until the state machine may be read.

@@ -19,9 +19,8 @@ import (
 // group must not block the others either. It may never learn that a peer was upgraded, so the Host accepts that
 // information from any group.
 
-// startPatience is how many election timeouts a Host waits for the application to start another of the groups on its
-// disk. Meanwhile the Host delays state machine upgrades, because an unstarted group may have peers that still run the
-// old program.
+// startPatience is how many election timeouts a Host waits for the next group on its disk to be started. Meanwhile it
+// delays state machine upgrades, because that group's peers may still run the old program.
 const startPatience = 10
 
 // upgrades tracks the progress of a rolling upgrade, as the groups of one Host see it.
@@ -33,31 +32,28 @@ type upgrades struct {
 	minVoters atomic.Int64
 
 	mu sync.Mutex
-	// gaps holds the groups' current reports on whether their peers are upgraded, with the number of groups that make
-	// each report.
+	// gaps counts how many groups currently report each peer as running an old or a new program version.
 	gaps map[versionGap]int
 	// upgraded is the set of peer processes that are known to run the new version. It is stored separately, because a
 	// group stops reporting on its peers once its own upgrade is complete.
 	upgraded  map[program]bool
 	unstarted map[raft.GroupID]bool
-	// giveUp fires when the Host has waited too long for the remaining groups on its disk to be started. Upgrades then
-	// proceed without them.
+	// giveUp fires when state machine upgrades should stop waiting for all groups on disk to be started.
 	giveUp *time.Timer
 }
 
-// versionGap is a group's report on whether one of its peers runs the new state machine version. A group makes such
-// reports while it still uses an older version than the local program supports.
+// versionGap says whether a peer runs the new state machine version. Each group reports this until it has switched to
+// that version.
 type versionGap struct {
 	program
 	// upgraded is true if the peer runs the new version, and false if the group is still waiting for the peer's
 	// upgrade.
 	upgraded bool
-	// has is the state machine version that the group uses now. It is set only if the peer is not upgraded yet.
+	// has is the group's current state machine version. It is set only while the peer runs an old program.
 	has uint32
 }
 
-// program identifies a peer process, and the state machine version that the peer must run for a rolling upgrade to
-// finish.
+// program pairs a peer with the state machine version that a rolling upgrade is installing on it.
 type program struct {
 	peer raft.PeerID
 	runs uint32
@@ -67,8 +63,8 @@ type program struct {
 // members' event loops read it without a lock.
 type versionLimits struct {
 	starting bool
-	// lowest has an entry for each target version (Options.Version) for which some groups still await a peer's upgrade.
-	// The value is the lowest current version among those groups.
+	// lowest maps the target version of a rolling upgrade to the lowest state machine version among the groups that
+	// still have outdated peers.
 	lowest map[uint32]uint32
 }
 
@@ -102,7 +98,7 @@ func (l *loop) withheldVersions() uint32 {
 	runs := l.replica.opts.Version
 	limit, limited := limits.lowest[runs]
 	switch {
-	// Don't restrict a new group to version 0, because it needs an initial state machine version.
+	// A new group must be able to set its first state machine version, so ignore a limit of 0.
 	case l.beganEmpty && limit == 0:
 		return 0
 	case limits.starting && !l.beganEmpty:
@@ -131,12 +127,10 @@ func (l *loop) lacksVotersToUpgrade() bool {
 	return !isNew && len(conf.Voters) < needed
 }
 
-// gapsIn reports which peers run the local program's state machine version, while the group still uses an older
-// version.
+// gapsIn reports which peers run the new state machine version during a rolling upgrade.
 //
-// Two kinds of member can't learn of upgrades, and must not block the Host's other groups forever. A removed member
-// reports nothing. A member that has long had no leader omits each peer whose process is running, on the assumption
-// that the group's replica in that process has failed.
+// Stale reports would keep the Host's other groups from upgrading. So a removed member reports nothing, and a member
+// that has long had no leader reports only on processes that are down.
 func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	r := l.replica
 	o, conf := &r.opts, &s.Configuration
@@ -145,9 +139,8 @@ func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	}
 	broken := s.leaderless != nil && s.at-s.leaderless.since >= startPatience*s.electionTimeout
 	for _, p := range conf.Members() {
-		// Start process-level heartbeats with the peer, to learn whether it is running. Normally a leader starts them,
-		// but this group has none. A nonzero conf.Life shows that all members run a release that understands these
-		// heartbeats.
+		// Start process-level heartbeats to learn whether the peer is up, since there is no leader to start them. Skip
+		// this if conf.Life is 0: the peer's release may be too old for them.
 		if broken && r.links != nil && p.ID != o.ID && conf.Life != 0 {
 			r.links.Greet(p)
 		}
@@ -162,8 +155,7 @@ func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	return gaps
 }
 
-// noteGaps reports to the Host which of this group's peers are upgraded and which are not. It does nothing if the
-// report is unchanged.
+// noteGaps tells the Host which of this group's peers run the new program version, if that has changed.
 func (l *loop) noteGaps(gaps []versionGap) {
 	h, was := l.replica.host, l.gaps
 	if h.upgrades.limits.Load() == nil || l.gapsNoted && slices.Equal(was, gaps) {
@@ -183,17 +175,15 @@ func (l *loop) noteGaps(gaps []versionGap) {
 		}
 		for _, gap := range gaps {
 			if u.gaps[gap]++; !gap.upgraded && !slices.Contains(was, gap) {
-				// The peer is newly reported as running an old version. It may have been rolled back, so forget any
-				// earlier upgrade.
+				// The peer may have been rolled back, so forget that it once ran the new version.
 				delete(u.upgraded, gap.program)
 			}
 		}
 	})
 }
 
-// forgetGaps withdraws a stopped member's reports on outdated peers, so that they no longer block the upgrades of other
-// groups. If the whole Host is stopping, it keeps the reports, so that those groups don't upgrade just before they
-// stop.
+// forgetGaps keeps a stopped member from blocking the state machine upgrades of other groups. It does nothing while the
+// whole Host is stopping, so that a shutdown triggers no upgrades.
 func (l *loop) forgetGaps() {
 	h := l.replica.host
 	h.mu.RLock()

@@ -77,8 +77,8 @@ func (in *inbox) accept(add func(*work)) error {
 	return nil
 }
 
-// serve calls a function that queues input. If the member is running and its event loop is idle, serve then processes
-// that input in the calling goroutine. See [engine.Slot.Serve].
+// serve runs the callback, which queues input. If the member's event loop is started but idle, the calling goroutine
+// then processes that input. See [engine.Slot.Serve].
 func (in *inbox) serve(input func()) {
 	in.mu.Lock()
 	slot := in.slot

@@ -18,8 +18,8 @@ type logged struct {
 	relocated       []raft.Peer
 	// refused is how many of the rejected messages in core.Status.Refused have been logged.
 	refused int
-	// noVote holds the voters whose votes don't count because they have lost their log. The value is the ID of the
-	// voter's data directory (its incarnation) in the configuration at the time of the warning.
+	// noVote holds the voters that were logged as having lost their data. Each value is the disk ID that the
+	// configuration had for the voter at that time.
 	noVote map[raft.PeerID]uint64
 	// awaited lists the voters that were last logged as holding up the group's first election.
 	awaited    []raft.PeerID
@@ -44,8 +44,8 @@ func (l *loop) report(before, s *View, refused []core.Refused) {
 			"voter could win an election", "error", s.Blocked)
 	}
 	l.reportVotes(s)
-	// Warn about voters that hold up the group's first election only after an election timeout. A short delay is
-	// normal: voters start a moment apart, and a competing candidate may end the first round of pre-votes early.
+	// Wait one election timeout before warning that the first election is stalled. Short delays are normal, because
+	// voters start at different times and candidates compete.
 	overdue := s.leaderless != nil && s.at-s.leaderless.since >= s.electionTimeout
 	if overdue && len(s.Awaited) > 0 && !slices.Equal(s.Awaited, l.logged.awaited) {
 		l.logged.awaited = s.Awaited
@@ -116,8 +116,8 @@ func (l *loop) reportVotes(s *View) {
 			continue
 		}
 		delete(l.logged.noVote, id)
-		// The voter has regained its vote only if the configuration records a new ID for its data directory. Its
-		// absence from s.NoVote is no proof, because that list is also cleared when this member changes its role.
+		// A voter that lost its log can vote again once the configuration has its new disk ID. Don't rely on s.NoVote,
+		// which a role change also clears.
 		if now := s.Configuration.Incarnation(id); now != 0 && now != before {
 			log.Info("raft: the vote of a voter that had lost its log counts again", "member", id)
 		}

@@ -104,8 +104,8 @@ func (w *waiter) outcome(o raft.Outcome, cause error) raft.Outcome {
 	return o
 }
 
-// refuse fails the command w. Any goroutine may call it, except the one that applies entries. If the command has a
-// Submit callback, the callback runs in a separate goroutine, because user code must not delay the event loop.
+// refuse fails the command w. Don't call it from the goroutine that applies entries. The user's callback, if any, runs
+// in a separate goroutine, so that it can't delay the event loop.
 func (r *Replica) refuse(w *waiter, outcome raft.Outcome, cause error) {
 	err := r.Wrap("apply", w.outcome(outcome, cause), cause)
 	if w.done != nil {

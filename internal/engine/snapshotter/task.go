@@ -19,7 +19,7 @@ type task struct {
 	running bool
 	ended   sync.WaitGroup
 
-	// at is when the task is scheduled to run. alarms.mu guards it.
+	// at is when the task is scheduled to run. It is guarded by the scheduler's mutex, alarms.mu.
 	at time.Time
 	// place is the task's index in the heap of scheduled tasks, plus one. It is 0 if the task is not scheduled.
 	// alarms.mu guards it.

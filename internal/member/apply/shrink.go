@@ -23,8 +23,8 @@ func (r *Runner) Shrink() {
 	r.wakeUp()
 }
 
-// shrink frees the runner's reusable buffers. It discards r.current, so all waiters in that batch must already have
-// their results.
+// shrink frees the runner's reusable buffers, including the current batch. All results of that batch must already be
+// delivered.
 func (r *Runner) shrink() {
 	r.applier.Shrink()
 	r.mu.Lock()

@@ -24,8 +24,8 @@ type outbound struct {
 	// The following fields are guarded by the mutex l.writing.
 	used       bool // the stream has carried a message since the last ping
 	unfinished bool // TrySend has written only part of a frame
-	// compressor is nil unless this stream is the one for log entries and commands, and both ends have agreed on
-	// compression.
+	// compressor is nil unless both ends have agreed on compression. Only streams that carry log entries and commands
+	// use it.
 	compressor *frameCompressor
 }
 
@@ -63,8 +63,8 @@ func (l *lane) dial(ctx context.Context) (*outbound, error) {
 	return s, nil
 }
 
-// prepare downgrades a frame to the protocol revision that was negotiated on this connection. The messages may ask for
-// a newer revision if the peer has just restarted with an older release, because their senders don't know that yet.
+// prepare downgrades a frame's messages to this connection's protocol revision. Their senders may not know yet that the
+// peer has restarted with an older release.
 func (s *outbound) prepare(f *Outgoing) {
 	for i := range f.Msgs {
 		e := &f.Msgs[i].Envelope
@@ -141,7 +141,8 @@ type renewal struct {
 	l *lane
 	// expires is when a certificate of the connection that is being replaced expires.
 	expires time.Time
-	due     *time.Timer // fires when it is time to dial the replacement
+	// due fires when it is time to dial a new connection, before the old one's certificate expires.
+	due *time.Timer
 	// made receives the new connection, or nil if dialing failed. The channel itself is nil except while dialing.
 	made   chan *outbound
 	cancel context.CancelFunc

@@ -6,7 +6,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// queue has the messages that wait for one stream. It is bounded in bytes.
+// queue buffers the outgoing messages of one stream, up to a limit in bytes.
 type queue struct {
 	maxBytes int
 	wake     chan struct{} // signals that messages have been queued
@@ -50,8 +50,8 @@ func (q *queue) signal() {
 	}
 }
 
-// take removes messages of up to limit bytes, but at least one, and appends them to msgs. It
-// returns their size.
+// take moves queued messages to msgs, and returns their total size. The total stays within the byte limit, unless the
+// first message alone exceeds it.
 func (q *queue) take(msgs []raft.Message, limit int) ([]raft.Message, int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -89,7 +89,6 @@ func (q *queue) drain() int {
 	return n
 }
 
-// size returns the total size of the queued messages.
 func (q *queue) size() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()

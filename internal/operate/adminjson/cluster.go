@@ -20,11 +20,11 @@ type Cluster struct {
 	Repair    Repair           `json:"repair"`
 }
 
-// ClusterHealth summarizes the health of a cluster. A problem or warning that concerns no group has a Groups count of
-// 0.
+// ClusterHealth summarizes the health of a cluster. Each problem or warning has a count of affected groups, which may
+// be 0.
 type ClusterHealth struct {
 	OK bool `json:"ok"`
-	// Spare is how many more voters may fail in the weakest group, including the directory group.
+	// Spare is how many more voter failures every group can survive, including the cluster's metadata group.
 	Spare    int            `json:"spare"`
 	Groups   map[string]int `json:"groups"` // the number of groups in each state
 	Problems []HostFinding  `json:"problems,omitempty"`
@@ -33,8 +33,8 @@ type ClusterHealth struct {
 
 // Directory describes the group that records the processes and groups of a cluster.
 type Directory struct {
-	// Quorum is true if a majority of the directory group has just confirmed the lists of processes and groups.
-	// Otherwise the lists come from a local copy that may be stale.
+	// Quorum is true if the lists of processes and groups were just confirmed by a quorum read. Otherwise they may be
+	// stale.
 	Quorum bool          `json:"quorum"`
 	Leader raft.PeerID   `json:"leader,omitempty"`
 	Voters []raft.PeerID `json:"voters,omitempty"`
@@ -67,11 +67,13 @@ const (
 
 // Repair is the status of a cluster's automatic repair and balancing.
 type Repair struct {
-	Paused  bool   `json:"paused"`
-	Waiting string `json:"waiting,omitempty"` // why repair is waiting
-	Moves   []Move `json:"moves"`             // the moves in progress
-	Pending int    `json:"pending"`           // the number of planned moves that have not begun
-	// Obstacle says why the last repair pass could not make one of its moves.
+	Paused bool `json:"paused"`
+	// Waiting says why the cluster's automatic repair is on hold.
+	Waiting string `json:"waiting,omitempty"`
+	Moves   []Move `json:"moves"` // the moves in progress
+	// Pending counts the planned replica or leader moves that have not begun.
+	Pending int `json:"pending"`
+	// Obstacle says why the last automatic repair failed to move a replica or a leader.
 	Obstacle string `json:"obstacle,omitempty"`
 }
 
@@ -87,7 +89,7 @@ type Move struct {
 
 // ClusterGroups is one page of the answer to GET /cluster/groups.
 type ClusterGroups struct {
-	// Quorum is true if a majority of the directory group has just confirmed the list. Otherwise the list may be stale.
+	// Quorum is true if the list of groups was just confirmed by a quorum read. Otherwise it may be stale.
 	Quorum bool           `json:"quorum"`
 	Total  int            `json:"total"`          // the number of matching groups on all pages
 	Next   string         `json:"next,omitempty"` // empty on the last page
@@ -96,11 +98,12 @@ type ClusterGroups struct {
 	Stages bool `json:"stages,omitempty"`
 }
 
-// ClusterGroup combines the reports of all replicas of a group. The responses of /cluster/group and /cluster/create
-// contain only what the directory group stores: the name, the ID and the replicas.
+// ClusterGroup combines the reports of all replicas of a group. /cluster/group and /cluster/create fill in only the
+// name, the ID and the replicas.
 type ClusterGroup struct {
-	Name     string        `json:"name"`
-	Group    raft.GroupID  `json:"group"` // a reused name gets a new ID
+	Name string `json:"name"`
+	// Group is the group's ID. Recreating a group under the same name gives it a new ID.
+	Group    raft.GroupID  `json:"group"`
 	Replicas []raft.PeerID `json:"replicas,omitempty"`
 
 	State    string        `json:"state,omitempty"` // a node.GroupState, Creating, Deleting or Unlisted
@@ -118,10 +121,10 @@ type Done struct {
 	Done bool `json:"done"`
 }
 
-// Restoring is the Kind of the finding for a group that stays in the state Creating until its backup is restored.
+// Restoring is the kind of health report item for a new group that is waiting for its backup to be restored.
 const Restoring = "restoring"
 
-// The states that only the groups of a cluster have.
+// A group in a cluster can have these states, in addition to those of node.GroupState.
 const (
 	Creating = "creating"
 	Deleting = "deleting"

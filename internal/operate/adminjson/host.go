@@ -6,7 +6,7 @@ import "github.com/jraft-go/jraft/raft"
 type HostStatus struct {
 	Process
 	Health HostHealth `json:"health"`
-	// Clustered is true if the process belongs to a cluster with a directory group, and so serves /cluster.
+	// Clustered is true if package cluster runs the process, which then serves /cluster.
 	Clustered bool `json:"clustered,omitempty"`
 }
 
@@ -42,7 +42,7 @@ type HostHealth struct {
 	Warnings  []HostFinding  `json:"warnings,omitempty"`
 }
 
-// HostFinding is a finding that several groups share.
+// HostFinding is a health problem or warning that several groups share.
 type HostFinding struct {
 	Finding
 	Groups   int            `json:"groups"`

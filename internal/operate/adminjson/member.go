@@ -25,14 +25,14 @@ type Status struct {
 	ReadTime string      `json:"read_time,omitempty"`
 	Membership
 	Health *Health `json:"health"` // nil if the member's release reports no health verdict
-	// Undelivered is the number of unsent events in this member's state. An event counts once for each consumer that
-	// has yet to receive it.
+	// Undelivered counts the events that the state machine has emitted but not yet delivered, once per consumer.
 	Undelivered uint64 `json:"undelivered,omitempty"`
 
 	// The remaining fields are set by admin.PilotHandler.
 	Autopilot string `json:"autopilot,omitempty"` // what the autopilot is doing or waiting for
 	Starting  bool   `json:"starting,omitempty"`  // the member does not run yet
-	Seeking   bool   `json:"seeking,omitempty"`   // the machine knows of no group
+	// Seeking is true while the machine has found no group to join.
+	Seeking bool `json:"seeking,omitempty"`
 }
 
 // Hex formats a 64-bit ID as a hexadecimal string, because JavaScript would round it as a JSON number. It returns ""
@@ -60,8 +60,8 @@ type Snapshot struct {
 	Bytes int64      `json:"bytes"`
 }
 
-// Membership is the answer of /members. Changes and transfers in progress are only known to the
-// leader.
+// Membership is the response of /members. Only the leader reports membership changes and leadership transfers in
+// progress.
 type Membership struct {
 	Leader     raft.PeerID   `json:"leader,omitempty"`
 	Index      raft.Index    `json:"configuration_index"`
@@ -81,10 +81,11 @@ type Membership struct {
 
 // Member is one member of a [Membership].
 type Member struct {
-	ID       raft.PeerID `json:"id"`
-	Addr     string      `json:"addr"`
-	Role     string      `json:"role"` // voter, learner, or leaving voter while the members change
-	Priority int         `json:"priority,omitempty"`
+	ID   raft.PeerID `json:"id"`
+	Addr string      `json:"addr"`
+	// Role is "voter", "learner" or, during a membership change, "leaving voter".
+	Role     string `json:"role"`
+	Priority int    `json:"priority,omitempty"`
 	// Witness is true if the member is a witness, which has no state machine. Its Priority is reported as 0.
 	Witness bool `json:"witness,omitempty"`
 	// The remaining fields describe the member's progress. A leader reports them for all members, and a follower only

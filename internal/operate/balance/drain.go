@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Drain plans to move all replicas off a process, and to mark it as drained or retired. The first step stores the drain
-// record, so that no replica arrives while the others leave.
+// Drain plans to move all replicas off a process. The first step closes the process to new replicas, so that none
+// arrives while the others leave.
 func (c Cluster) Drain(id raft.PeerID, state notice.State) Plan {
 	p := c.newPlanner()
 	if now := c.Notices().State(id); now != state && now != notice.Retired && c.KeepsNotices() {
@@ -33,7 +33,7 @@ func (c Cluster) Drain(id raft.PeerID, state notice.State) Plan {
 	return plan
 }
 
-// resume ends the drain of a process, if there is one.
+// resume lets a temporarily emptied process receive replicas again.
 func (p *planner) resume(id raft.PeerID) {
 	if was := p.Cluster[id]; was != nil && was.State == notice.Drained {
 		active := *was
@@ -42,8 +42,8 @@ func (p *planner) resume(id raft.PeerID) {
 	}
 }
 
-// Remaining returns the groups that a drain has yet to remove from the process. Either the process is still a member of
-// the group, or it stores a leftover replica and accepts requests to delete replicas.
+// Remaining returns the groups that must still leave the process for it to be empty. Leftover replicas count too, if
+// the process accepts requests to delete them.
 func (c Cluster) Remaining(id raft.PeerID) (ids []raft.GroupID) {
 	p := c.newPlanner()
 	p.purge(id)
@@ -58,7 +58,7 @@ func (c Cluster) Remaining(id raft.PeerID) (ids []raft.GroupID) {
 	return ids
 }
 
-// Knows reports whether the process has answered, or is named by a group or a drain record.
+// Knows reports whether the process has answered, belongs to a group, or is recorded as out of service.
 func (c Cluster) Knows(id raft.PeerID) bool {
 	return id != "" &&
 		(c[id] != nil || c.Notices().State(id) != notice.Active || len(c.Remaining(id)) > 0)

@@ -1,8 +1,8 @@
-// Package clusterhealth computes the health verdict on a cluster that its web page, raftctl and its metrics show. Any
-// process can compute it: it asks all others for the status of their replicas, and compares the reports with its copy
-// of the directory group's state. That needs no quorum, and wakes no group.
+// Package clusterhealth computes a cluster's health for the web page, raftctl and metrics. A process asks all others
+// for the status of their replicas, and compares the answers with its cached catalog of groups. That needs no quorum,
+// and wakes no idle group.
 //
-// It is also where package admin and package cluster meet, so that neither imports the other.
+// The package also connects packages admin and cluster, so that neither imports the other.
 package clusterhealth
 
 import (
@@ -15,31 +15,30 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ErrRefused is wrapped by the error of a command that the directory group has rejected.
+// ErrRefused is wrapped by the error for a rejected change to the cluster's metadata.
 var ErrRefused = errors.New("the directory refuses")
 
 // Cluster is the interface through which operator requests reach one process of a cluster.
 type Cluster interface {
 	// Host returns the Host that runs the groups.
 	Host() *node.Host
-	// Pilot returns the autopilot that runs the directory group's member.
+	// Pilot returns the autopilot of the Raft group that stores the cluster's metadata.
 	Pilot() *autopilot.Pilot
 	// Call sends a message to [Monitor.Answer] of another process.
 	Call(ctx context.Context, to raft.PeerID, message []byte) ([]byte, error)
 
-	// Sync brings the local copy of the directory group's state up to date. It needs a quorum.
+	// Sync updates the local copy of the cluster's metadata. It needs a quorum.
 	Sync(ctx context.Context) error
-	// Lists reports whether the process is registered in the directory group, according to the locally cached state.
+	// Lists reports whether the process belongs to the cluster, according to locally cached metadata.
 	Lists(id raft.PeerID) bool
-	// Stray describes a group that some process stores, but that the cluster's catalog does not list. It returns the
-	// name under which the group would be listed, and whether the group is known to be deleted.
+	// Stray returns the name of a group that is on some disk but missing from the cluster's catalog. It also reports
+	// whether the group is known to be deleted.
 	Stray(id raft.GroupID) (name string, deleted bool)
 	// Keeps reports whether the local replica of a deleted group is kept until an operator discards it.
 	Keeps(id raft.GroupID) bool
-	// Intent returns the desired state of the cluster, from this process's cached copy of the directory group's state.
+	// Intent returns the desired state of the cluster, from this process's cache.
 	Intent() Intent
-	// Lookup returns the named group from the locally cached directory state. It returns false unless the group is
-	// ready for requests.
+	// Lookup finds a group by name in the local cache. It returns false unless the group is ready for requests.
 	Lookup(name string) (adminjson.ClusterGroup, bool)
 	// Ready returns why this process is not ready, or nil.
 	Ready(ctx context.Context) error
@@ -60,15 +59,14 @@ type Cluster interface {
 	// Stage bootstraps the hidden group into which a backup of the named group will be restored. last is the backup's
 	// last log index.
 	Stage(ctx context.Context, name string, last raft.Index) (adminjson.ClusterGroup, error)
-	// AwaitsBackup reports whether the replica belongs to a group that was created for a restore, and has not applied
-	// the backup yet.
+	// AwaitsBackup reports whether the replica was created to receive a backup, and has not applied it yet.
 	AwaitsBackup(replica *node.Node) bool
-	// Restored is called after a backup was restored into a group. If that is a hidden group created by Stage, it now
+	// Restored is called after a backup was restored into a group. A group that was hidden during the restore now
 	// becomes visible under its real name.
 	Restored(ctx context.Context, id raft.GroupID) error
-	// Adopt registers a running group in the directory group, as its leader describes it.
+	// Adopt adds a running group to the cluster's catalog, using its leader's report.
 	Adopt(ctx context.Context, leader adminjson.GroupRow) error
-	// Drain requests that all replicas move off a process. With retire, the drain is permanent.
+	// Drain requests that all replicas move off a process. If retire is true, it never gets replicas again.
 	Drain(ctx context.Context, id raft.PeerID, retire bool) error
 	// DrainLeaders keeps the leaders of groups off a process.
 	DrainLeaders(ctx context.Context, id raft.PeerID) error
@@ -78,17 +76,16 @@ type Cluster interface {
 	Pause(ctx context.Context, paused bool) error
 }
 
-// Intent is the desired state of the cluster, as the directory group stores it. The caller may modify it.
+// Intent is a copy of the cluster's desired state. The caller may modify it.
 type Intent struct {
 	Replicas int // the number of replicas per group
 	Paused   bool
-	// Processes lists the registered processes. Their State and their counts of replicas and leaders are not filled in.
+	// Processes lists the cluster's processes. The fields State, Replicas and Leaders are not filled in.
 	Processes []adminjson.ClusterProcess
 	// Groups lists the registered groups. Only the fields Name, Group and Replicas are filled in, plus State for a
 	// group that is being created or deleted.
 	Groups []adminjson.ClusterGroup
-	// Returned lists the group names with an unfinished restore under which an existing group has reappeared, and was
-	// registered after the restore began.
+	// Returned lists the names of groups that have reappeared while a restore of their backup is still unfinished.
 	Returned []string
 }
 
@@ -111,7 +108,7 @@ type Handle struct{ held *Monitor }
 
 func (h Handle) monitor() *Monitor { return h.held }
 
-// Holder is whatever embeds a [Handle].
+// Holder is implemented by any type that embeds a [Handle].
 type Holder interface{ monitor() *Monitor }
 
 // Wrap returns the Handle of a Monitor.

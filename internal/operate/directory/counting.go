@@ -7,11 +7,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// In format version 1, the deletion of a group is complete once too few of its replicas remain to form a majority. This
-// file implements that rule. It is needed to replay old logs, and while any process still runs version 1.
+// This file implements the legacy way to delete a group (format version 1): the deletion is complete once too few
+// replicas remain to form a majority. It is needed to replay old logs, and while any process runs version 1.
 
-// Counted reports whether the group is being deleted as in format version 1, which counts the remaining replicas until
-// they can't form a majority.
+// Counted reports whether the group is being deleted by the legacy method, which waits until too few replicas remain to
+// form a majority.
 func (g Group) Counted() bool { return g.Phase == Deleting && !g.ByLog }
 
 func (s *State) enlist(r *Replica, ch *Changes) error {

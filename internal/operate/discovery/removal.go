@@ -15,10 +15,10 @@ import (
 // After each membership change, every follower merges its departure records with the leader's. Losing the records is
 // safe: at worst, a machine that could have rejoined stays out.
 
-// A member can request its own removal, in its discovery requests to the leader. The leader then saves a [Departure]
-// record, which lets the machine rejoin when it is started again.
+// A member can ask the leader to remove it. The leader then saves a [Departure] record, which lets the machine rejoin
+// after a restart.
 
-// Leave makes the member request its removal from now on. It stops applying for membership.
+// Leave makes this machine ask to be removed from the group, and stop asking to join.
 func (a *Agent) Leave() { a.leaving = true }
 
 // Leaves reports whether a member has lately asked to be removed.
@@ -27,8 +27,8 @@ func (a *Agent) Leaves(id raft.PeerID) bool {
 	return asked || id == a.o.Self.ID && a.leaving
 }
 
-// noteLeaving records whether the sender of c asks to be removed. It ignores a sender that is not at the member's
-// configured address, which might be running on a copy of the member's data directory.
+// noteLeaving records whether the peer that sent c wants to be removed. It ignores a peer at an unexpected address,
+// which might be a clone of the real member.
 func (a *Agent) noteLeaving(c *Card) {
 	switch {
 	case !a.listed(c.Peer()):
@@ -41,7 +41,8 @@ func (a *Agent) noteLeaving(c *Card) {
 	}
 }
 
-// Departure records that the autopilot removed a dead or leaving member from the configuration at Index.
+// Departure records that the autopilot removed a member that was dead or asked to leave. Index identifies the
+// configuration that it left.
 type Departure struct {
 	ID    raft.PeerID `json:"id"`
 	Index raft.Index  `json:"index"`
@@ -50,8 +51,8 @@ type Departure struct {
 // maxDepartures limits how many removed members a machine remembers in Record.Dead. The oldest are dropped.
 const maxDepartures = 128
 
-// NoteDead durably records that the autopilot is about to remove these members from the configuration at index. The
-// record lets them rejoin later, so NoteDead must succeed before the leader removes them.
+// NoteDead durably records that the autopilot is about to remove these members. It must succeed before the removal,
+// because they can't rejoin without the record.
 func (a *Agent) NoteDead(dead []raft.Peer, index raft.Index) error {
 	var list []Departure
 	for _, p := range dead {
@@ -60,8 +61,8 @@ func (a *Agent) NoteDead(dead []raft.Peer, index raft.Index) error {
 	return a.saveMembership(list, 0)
 }
 
-// saveMembership merges the removed members in dead into Record.Dead, and raises Record.Joined to at least joined. It
-// writes the record to disk if it has changed.
+// saveMembership merges its arguments into Record.Dead and Record.Joined, keeping the highest indexes. It writes any
+// change to disk.
 func (a *Agent) saveMembership(dead []Departure, joined raft.Index) error {
 	r := a.record
 	r.Joined, r.Dead = max(r.Joined, joined), nil
@@ -81,8 +82,8 @@ func (a *Agent) saveMembership(dead []Departure, joined raft.Index) error {
 	return a.save(r)
 }
 
-// departuresOf returns the member removals that the sender of c has recorded. It returns nil if the sender may belong
-// to a different group of the same name, whose log indexes mean nothing here.
+// departuresOf returns the member removals that a peer reports in c. It returns nil if the peer may belong to another
+// group, whose log indexes mean nothing here.
 func (a *Agent) departuresOf(c *Card) []Departure {
 	if c.Life != a.record.Life {
 		return nil
@@ -90,8 +91,8 @@ func (a *Agent) departuresOf(c *Card) []Departure {
 	return c.Dead
 }
 
-// listing returns the index of the current configuration, as proof that id is a member. It returns 0 unless the local
-// member is the leader, and its configuration contains id, is committed, and is not joint.
+// listing returns the index of the current configuration if id is a member of it, and otherwise 0. It also returns 0 on
+// a non-leader, and while the configuration is joint or uncommitted.
 func (a *Agent) listing(id raft.PeerID) raft.Index {
 	if !a.leads() {
 		return 0
@@ -103,9 +104,8 @@ func (a *Agent) listing(id raft.PeerID) raft.Index {
 	return conf.Index
 }
 
-// ownListing returns the index of a committed configuration that contains this member, or 0 if it can't tell without
-// asking a leader. A member whose log contains its own removal must have been a member at some point, so it gets the
-// lowest index, 1.
+// ownListing returns a log index that shows when this machine was a member, or 0 if it must ask the leader. A removed
+// member returns 1, which means "at some point".
 func (a *Agent) ownListing() raft.Index {
 	if _, member := a.member.Configuration.Peer(a.o.Self.ID); !member && a.member.Removed {
 		return 1
@@ -113,8 +113,7 @@ func (a *Agent) ownListing() raft.Index {
 	return a.listing(a.o.Self.ID)
 }
 
-// staysOut reports whether the sender of c is a removed member that may not rejoin. Only the leader decides that, so it
-// returns false on other members.
+// staysOut reports whether c comes from a removed member that may not rejoin. Only the leader ever returns true.
 func (a *Agent) staysOut(c *Card) bool {
 	if !a.leads() || c.Joined == 0 {
 		return false

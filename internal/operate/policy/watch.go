@@ -16,7 +16,7 @@ const (
 	LearnerLabel = "learner"
 )
 
-// Look is a member's status and verdict at one moment.
+// Look is a member's status and health report at one moment.
 type Look struct {
 	ID            raft.PeerID
 	Term          raft.Term
@@ -25,9 +25,8 @@ type Look struct {
 	Moved         []raft.Peer // the members that answer at new addresses, with those addresses
 }
 
-// commitsChanges reports whether the member is a leader that can commit a membership change. That is true even if the
-// witness's log has filled up while a voter is down. The leader then rejects only application commands, and must still
-// be able to replace that voter.
+// commitsChanges reports whether the member is a leader that can commit a membership change. A witness whose log is
+// full blocks only application commands, so that a failed voter can still be replaced.
 func (l *Look) commitsChanges() bool {
 	full := func(f health.Finding) bool { return f.Kind == health.WitnessFull }
 	v := &l.Verdict
@@ -47,9 +46,9 @@ func (l *Look) Hindrance() string {
 	return "no change is made until the one in progress has ended"
 }
 
-// Watch measures how long members have been healthy or silent. It counts calls of See instead of reading a clock, so a
-// frozen leader blames nobody for the pause. It resets in each term, and whenever the leader can't commit, because then
-// the leader itself may be cut off.
+// Watch measures how long members have been healthy or unreachable. It counts calls of [Watch.See] instead of reading a
+// clock, so that a pause of the leader adds no time. It resets in each term, and when the leader can't commit and so
+// may itself be cut off.
 type Watch struct {
 	Interval time.Duration // the minimum time between calls of See
 
@@ -91,8 +90,8 @@ func (w *Watch) See(l *Look) (g Group, ok bool) {
 	return g, !l.Configuration.Joint() && !has(v, "", health.Changing)
 }
 
-// Tried must be called for each attempted step. It resets the healthy time of the learners that the step promotes, so
-// that other learners are tried first if the promotion has failed.
+// Tried must be called after each attempted membership change. It resets the healthy time of the learners in s.Promote,
+// so that a retry prefers other learners.
 func (w *Watch) Tried(s Step) {
 	for _, p := range s.Promote {
 		delete(w.members, p.ID)

@@ -52,7 +52,7 @@ func (h *History) followerCommit(s *step) {
 		"m%d commits %d, its leader has proved only %d", s.m.Index, s.after.Committed, allowed)
 }
 
-// proof is the index up to which the leader of a term has proven to a member that their logs match.
+// proof records up to which index a follower's log is known to match the leader's in one term.
 type proof struct {
 	term raft.Term
 	upTo raft.Index

@@ -22,13 +22,13 @@ const (
 // waitLimit is the timeout of await. It is several times as long as any recovery takes.
 const waitLimit = 60 * election
 
-// position identifies a log entry even if operator mistakes have forked the group. It combines the log index with the
-// life ID, the random ID that a group gets each time it is bootstrapped.
+// position identifies a log entry even if the group has forked. It combines the log index with the random ID that the
+// group got at bootstrap.
 type position struct {
 	life  uint64
 	index raft.Index
-	// recovered is true for the log of a group that was forcibly recovered with ResetPeers. The excluded majority may
-	// have other entries at the same indexes.
+	// recovered is true if a minority continued this log with ResetPeers. The other voters may have different entries
+	// at the same indexes.
 	recovered bool
 }
 
@@ -77,8 +77,8 @@ func (w *world) checkErased(m *machine, removed []uint64) {
 	}
 }
 
-// checkUnited checks that m rejects no peer as belonging to another group, once all machines have joined the same group
-// (invariant I49). That must hold even if the group's random ID has changed, as it can after a downgrade.
+// checkUnited checks that m never mistakes a peer of its own group for an outsider (invariant I49), even if a downgrade
+// has changed the group's random ID. It applies once all machines are in one group.
 func (w *world) checkUnited(m *machine) {
 	if w.united {
 		refused := m.member.Status().MismatchedPeers
@@ -97,8 +97,7 @@ func (w *world) awaitLeader(life uint64) *machine {
 	return w.leader(life)
 }
 
-// awaitWhole waits until the group has fully recovered: every voter counts toward the quorum, and applies new commands.
-// It returns the leader's configuration.
+// awaitWhole waits until every voter can vote again and applies new commands. It returns the leader's configuration.
 func (w *world) awaitWhole(life uint64) (conf raft.Configuration) {
 	var command uint64
 	w.await(makesProgress, "every voter counts, and applies commands", func() bool {
@@ -152,23 +151,22 @@ func (w *world) recover(before *raft.Configuration) bool {
 	return true
 }
 
-// unexplained reports whether m is a voter with intact data whose status fails to explain why the group has no leader.
-// A valid explanation lists peers that belong to another group, or voters that have lost their data.
+// unexplained reports whether m is an intact voter whose status gives no reason for the lack of a leader. Valid reasons
+// are peers from another group, and voters that have lost their data.
 func (m *machine) unexplained() bool {
 	s := m.member.Status()
 	return s.Configuration.Founded() && s.Role != core.Learner &&
 		len(s.MismatchedPeers)+len(s.NoVote) == 0
 }
 
-// rebuildOthers repairs a group that has split into several. The argument is the random ID of the group to keep. Voters
-// of that group that have joined another group are wiped and restarted. All machines that are not its voters are
-// stopped permanently.
+// rebuildOthers repairs a forked group by keeping only the fork with the given ID. It wipes and restarts that fork's
+// voters that have joined another fork, and permanently stops all non-voters.
 func (w *world) rebuildOthers(life uint64) {
 	conf := w.awaitLeader(life).member.Status().Configuration
 	for _, m := range w.running() {
 		if !conf.IsVoter(m.ID) {
-			// A sole voter that has bootstrapped a second group must stop serving when a voter of the old group
-			// requests its vote. Learners and empty machines request no votes, so they may go unnoticed.
+			// An accidentally bootstrapped one-voter group must stop serving when the original group requests its vote.
+			// Learners and empty machines never send that request.
 			asksForVotes := m.life() != 0 && m.situation.Role != core.Learner
 			w.check(len(conf.Voters) > 1 || !asksForVotes, namesCause,
 				"a lone founder serves beside its old group")

@@ -59,8 +59,8 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 		silent := f.Now() - l.answered[p.ID]
 		f.check(silent >= f.policy.DeadAfter, doesNoHarm, "%v, but it answered %v ago", s, silent)
 	}
-	// The remaining checks assume that the leader knows which machines have failed. Skip them during and shortly after
-	// faults, when it may not know yet.
+	// Skip the remaining checks during and shortly after faults, because the leader may not know yet which machines
+	// have failed.
 	if f.Excuse(checkers.LateVerdict, f.stormy || f.Now() < f.quietAt) {
 		return
 	}

@@ -123,7 +123,7 @@ func (m *machine) cutOff(d time.Duration) {
 	m.cutUntil = m.w.Now() + d
 }
 
-// write proposes a new command, and returns it.
+// write proposes a new unique number as a command, and returns the number.
 func (m *machine) write() uint64 {
 	m.w.serial++
 	p := core.Proposal{ID: m.w.serial, Data: binary.BigEndian.AppendUint64(nil, m.w.serial)}

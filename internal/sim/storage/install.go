@@ -21,8 +21,7 @@ type install struct {
 	// onDisk is the store's handle for the partly downloaded snapshot. It is nil until that has been opened.
 	onDisk    snapshot.Installation
 	published raft.SnapshotMeta
-	// wakeAt is the deadline of the snapshot download's pending timer. It is a time on the accelerated
-	// [Snapshots.scheduleClock].
+	// wakeAt is when the snapshot download's timer fires, as measured by [Snapshots.scheduleClock].
 	wakeAt time.Duration
 	// gone is set once the source has replied that it does not have the snapshot.
 	gone bool

@@ -15,15 +15,14 @@ func (v View) broken(now time.Time) []int {
 
 func lasted(since, now time.Time) bool { return !since.IsZero() && now.Sub(since) >= patience }
 
-// ToReplace returns the ordinals of the broken (long unready) pods that must be deleted to unblock a rollout.
+// ToReplace returns the ordinals of the outdated, long-unready pods that must be deleted to unblock a rollout.
+// Kubernetes then recreates them from the newest revision.
 //
-// Kubernetes replaces pods from the highest ordinal down, and waits until each new pod is ready. No pod becomes ready
-// while a majority is broken. Even one broken pod stalls the rollout, because [Decide] lets no other pod stop. So the
-// running pods delete the broken pods of older revisions, and Kubernetes recreates them from the newest revision. A
-// deleted pod that is still running stops only when Decide allows it.
+// One such pod stalls a rollout, because [Decide] lets no other pod stop. If they are a majority, no new pod becomes
+// ready, and Kubernetes waits forever. Deleting a running pod is safe, because it stops only when Decide allows it.
 //
-// The newest revision may itself be faulty, and an old pod may still recover. So ToReplace picks only one pod, until a
-// pod of the newest revision has kept running for some time.
+// The newest revision may be faulty too, and an old pod may still recover. So only one pod is replaced until the newest
+// revision has run for some time.
 func (v View) ToReplace(now time.Time) []int {
 	broken := slices.DeleteFunc(v.broken(now), func(i int) bool { return !v.Pods[i].Outdated })
 	var tried, proven bool
@@ -33,8 +32,8 @@ func (v View) ToReplace(now time.Time) []int {
 		}
 	}
 	if !proven {
-		// Try the newest revision on only one pod. A missing pod counts as that attempt, because Kubernetes is about to
-		// create it from the newest revision.
+		// The newest revision may be faulty, so try it on only one pod. If a pod is missing, Kubernetes is already
+		// about to do that.
 		if tried || len(v.Pods) < v.Replicas || len(broken) == 0 {
 			return nil
 		}
@@ -43,8 +42,8 @@ func (v View) ToReplace(now time.Time) []int {
 	return slices.DeleteFunc(broken, func(i int) bool { return !v.Pods[i].Deleted.IsZero() })
 }
 
-// ToReplaceByHand returns the ordinals of the long-unready pods that an operator should be advised to delete. While any
-// pod is ready, it returns at most one, because the quorum may depend on the votes of unready pods.
+// ToReplaceByHand returns the ordinals of the long-unready pods that an operator should delete. While any pod is ready,
+// it returns at most one, because unready pods may still be part of the quorum.
 func (v View) ToReplaceByHand(now time.Time) []int {
 	broken := v.broken(now)
 	if len(broken) > 1 && len(v.Ready()) > 0 {

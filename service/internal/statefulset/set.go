@@ -25,7 +25,7 @@ const (
 	// AccountDir is where Kubernetes puts the files of a pod's service account.
 	AccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
 
-	// maxPods equals the maximum number of processes in a cluster.
+	// maxPods matches this library's limit on the processes in a cluster.
 	maxPods        = 256
 	requestTime    = 5 * time.Second
 	maxAnswerBytes = 32 << 20
@@ -36,8 +36,8 @@ const (
 	revisionLabel = "controller-revision-hash"
 )
 
-// ErrGone means that the StatefulSet is deleted, or that the pod may not read it: the pod's permissions are deleted
-// together with the set. An API server that is starting may also deny access briefly.
+// ErrGone means that the StatefulSet is deleted, or that access is denied. Deleting the set also deletes the pod's
+// permissions, so the two look alike. A starting API server may deny access briefly too.
 var ErrGone = errors.New("the StatefulSet is deleted, or this pod may not read it")
 
 var (
@@ -93,8 +93,8 @@ func (s *Set) ordinal(pod string) (int, bool) {
 	return i, err == nil && i >= 0 && i < maxPods && pod == s.podName(i)
 }
 
-// Members returns the member IDs that a TLS peer may use. The peer may act as any pod whose host name matches its
-// certificate, so all pods can share one wildcard certificate.
+// Members returns the member IDs that a TLS peer may use: those of all pods whose host names match its certificate.
+// Wildcard certificates are allowed.
 func (s *Set) Members(state tls.ConnectionState) (ids []raft.PeerID, _ error) {
 	if len(state.VerifiedChains) == 0 {
 		return nil, errors.New("it is not verified")
@@ -250,8 +250,8 @@ func (s *Set) Delete(ctx context.Context, ordinal int, p Pod) (deleted bool, _ e
 	return err == nil, err
 }
 
-// DeleteCommand returns a kubectl command with which an operator can delete the given pods. Its short grace period
-// keeps them from delaying their shutdown until the other pods are ready.
+// DeleteCommand returns a kubectl command that deletes the given pods. It sets a short grace period, because a stopping
+// pod otherwise waits for the other pods to be ready.
 func (s *Set) DeleteCommand(ordinals ...int) string {
 	command := "kubectl delete pod --namespace " + s.namespace + " --grace-period=30"
 	for _, i := range ordinals {
@@ -288,8 +288,8 @@ func (s *Set) Permit(ctx context.Context) (Permit, error) {
 	return Permit{m.Data.Ticket, m.Data.Withheld != "", m.Metadata.ResourceVersion}, err
 }
 
-// Claim takes the right to bootstrap the group, by writing the pod's random ticket to the permit's ConfigMap. It fails
-// if the ConfigMap has changed since p was read.
+// Claim takes the right to bootstrap the group, by writing this pod's random token to a shared ConfigMap. It fails if
+// the ConfigMap has changed since p was read.
 func (s *Set) Claim(ctx context.Context, p Permit, ticket string) error {
 	var m configMap
 	m.Metadata.ResourceVersion, m.Data.Ticket = p.version, ticket
@@ -298,7 +298,7 @@ func (s *Set) Claim(ctx context.Context, p Permit, ticket string) error {
 	return err
 }
 
-// call sends one request about an object of the pod's namespace, or with an empty path about the namespace itself.
+// call sends one Kubernetes API request. The path is relative to the pod's namespace, and may be empty.
 func call[T any](ctx context.Context, s *Set, method, api, path string, body []byte) (T, error) {
 	var answer T
 	token, err := os.ReadFile(filepath.Join(s.account, "token")) // read each time: the token is rotated hourly

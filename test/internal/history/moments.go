@@ -51,8 +51,8 @@ func (r *run) strikeMove(d dice) bool {
 	}
 }
 
-// comeBack stops machine m until another machine has replaced it as a voter of g. It then drains the replacement, and
-// restarts m, which still has its old replica.
+// comeBack stops machine m until it has been replaced as a voter of g. It then orders all replicas off the replacement,
+// and restarts m with its stale replica.
 func (r *run) comeBack(g *group, m *machine, d dice) bool {
 	before := g.conf.Voters
 	r.halt(m, false)
@@ -66,8 +66,8 @@ func (r *run) comeBack(g *group, m *machine, d dice) bool {
 	return true
 }
 
-// strike kills or cuts off a group's leader, its followers or the directory group's leader, and often deletes the
-// group at the same time.
+// strike kills or disconnects g's leader, g's followers, or the leader that manages the cluster. It often deletes g at
+// the same time.
 func (r *run) strike(g *group, d dice) {
 	r.target = g
 	leader, planner := r.leaderOf(g), r.leaderOf(r.directory)
@@ -110,8 +110,8 @@ func (r *run) missReuse(d dice) bool {
 	return true
 }
 
-// strandMajority cuts most voters of a group off from the directory group until they count as dead, and deletes the
-// group. It also drains those voters, because repair would otherwise suspect a partition.
+// strandMajority disconnects most voters of a group until they count as dead, and deletes the group. It also marks them
+// as out of service, or the cluster would suspect a partition and suspend repairs.
 func (r *run) strandMajority(d dice) bool {
 	if !r.settle() {
 		return false
@@ -172,7 +172,7 @@ func (r *run) pauseRepair(d dice) bool {
 	return r.retryCommand(Command{Verb: Pause}, 1, d)
 }
 
-// leaderOf returns the machine that leads g, which may be the directory group. It returns nil if there is no leader.
+// leaderOf returns the machine that leads g, or nil.
 func (r *run) leaderOf(g *group) *machine {
 	if n := r.leader(g); n != nil {
 		return r.machine(n.Status().ID)

@@ -107,14 +107,13 @@ func (r *run) freeze(d dice) bool {
 	})
 	r.pause(late / 2)
 	r.healLinks()
-	// Treat the machine as disturbed until its last delayed message has arrived.
+	// The fault lasts until the machine's last delayed message has arrived.
 	m.changed = m.changed.Add(late)
 	return true
 }
 
-// cutOneLink cuts one network link of a healthy cluster, and checks that every machine still serves every group, even a
-// machine that joins meanwhile. It prefers a link from the leader of the cluster's catalog (the directory group) to
-// another group's leader or to a new machine.
+// cutOneLink cuts one network link of a healthy cluster, and checks that every machine, even a newly joined one, still
+// serves every group. It prefers the links of leaders and new machines.
 func (r *run) cutOneLink(d dice) bool {
 	if !r.settle() {
 		return false

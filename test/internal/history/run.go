@@ -39,8 +39,8 @@ type run struct {
 	system System
 	began  time.Time
 
-	// directed is the system under test, if it implements [Directed]. The following fields, up to run.effects, are used
-	// only in that case.
+	// directed is the system under test if that is a self-managing cluster, and otherwise nil. The fields from here to
+	// run.effects apply only to such a cluster.
 	directed  Directed
 	directory *group
 	// byID maps group IDs to groups. It includes the groups that the test has not matched to a client-visible name.
@@ -48,9 +48,9 @@ type run struct {
 	judge judge
 	// latest is the most recent result of run.now, which uses it to return strictly increasing times.
 	latest time.Duration
-	// choices makes the clients' random choices.
+	// choices is the clients' source of randomness.
 	choices dice
-	// arrived maps each number that a client has written to the group that applied the write.
+	// arrived maps each client write, identified by its number, to the group that applied it.
 	arrived map[int]*group
 	// commandsToRetry holds the create, delete and restore commands that have failed, and must be repeated.
 	commandsToRetry []Command
@@ -62,25 +62,23 @@ type run struct {
 	// target and victim are the group and the voter that faults currently focus on; see pickTarget.
 	target *group
 	victim *machine
-	// settling is true while the test waits for repairs in the middle of a run; see run.settle. The checks then don't
-	// require voters to be spread over the zones.
+	// settling is true while the test pauses mid-run for the cluster to recover. Voters need not be spread over the
+	// zones during that time.
 	settling bool
-	// paused is true if repair may be paused.
+	// paused is true if the cluster's automatic repair might currently be paused.
 	paused bool
 	// failing is the replica that will panic at its next command.
 	failing  replica
 	panicked map[replica]bool
-	// broken is the group whose members are all made to panic, or nil. They panic when they apply the write of the
-	// number in run.poison.
+	// broken is the group whose members all panic when they apply the value run.poison, or nil.
 	broken *group
 	poison int
-	// hangs makes the members of the group run.broken block in Apply before they panic. They block until their machine
-	// stops, or run.broken is cleared.
+	// hangs makes Apply block before an injected panic, until the machine stops or run.broken is cleared.
 	hangs bool
 
 	receiver dice
-	// delivered holds the IDs of the events that the receiver has accepted. rings holds the IDs of the events from
-	// fired alarms that the test has seen.
+	// delivered holds the IDs of the state machine events that the test's consumer has accepted. rings holds the IDs of
+	// the timer events seen so far.
 	delivered, rings map[uint64]bool
 	effects          effects
 
@@ -89,7 +87,7 @@ type run struct {
 	states   map[replica]*state
 	// left is the set of replicas that the system has deleted at any time in this run.
 	left map[replica]bool
-	// addresses is the number of addresses that were assigned.
+	// addresses counts the network addresses assigned so far.
 	addresses int
 	badLinks  bool
 	flawed    map[[2]*machine]transport.Link // the links that have faults
@@ -113,16 +111,14 @@ type replica struct {
 	group raft.GroupID
 }
 
-// machine is the real state of a machine, which the system under test may not know.
+// machine is the test's record of a machine's true state.
 type machine struct {
 	Machine
 	up, cut, gone bool
-	// wiped is true if the machine's disk was ever wiped.
-	wiped bool
+	wiped         bool
 	// changed is when the machine last booted, halted, was cut off or was reconnected.
 	changed time.Time
-	// restarts counts how often the machine was stopped recently. It is reset once the machine has run without faults
-	// for DeadAfter plus verdictDelay.
+	// restarts counts the machine's recent stops. It is reset after a long enough period without faults.
 	restarts int
 
 	frozenUntil time.Time
@@ -130,14 +126,15 @@ type machine struct {
 	troubled bool
 	holdings map[*group]holding
 
-	// closed is true once the operator has asked to drain the machine, temporarily or permanently. retired is true once
-	// a permanent drain was requested. Both are set even if the command fails.
+	// closed is true once the operator has tried to move all replicas off the machine, successfully or not. retired is
+	// true if that was meant to be permanent.
 	closed, retired bool
-	// drained is true if a drain has succeeded, and no command that ends the drain has been given since.
+	// drained is true after a successful command to move all replicas off the machine, until a command allows them
+	// back.
 	drained bool
-	// retiredForSure is true once a command to retire (permanently drain) the machine has succeeded.
+	// retiredForSure is true once a command to take the machine out of service permanently has succeeded.
 	retiredForSure bool
-	// reopenedUntil is the latest time at which a command that ends the machine's drain may take effect.
+	// reopenedUntil is the latest time at which a command to allow replicas back on the machine may take effect.
 	reopenedUntil time.Time
 
 	// upgraded is true if the machine has ever run the new version.
@@ -150,8 +147,8 @@ type machine struct {
 // same name gets a new record.
 type group struct {
 	name raft.GroupID
-	// alias is the name by which operators and clients address the group. It equals the Raft group ID, except in a
-	// [Directed] system, which chooses its own IDs.
+	// alias is the name by which operators and clients address the group. It equals the group ID, unless the system
+	// under test generates its own IDs.
 	alias raft.GroupID
 	// tag is prepended to every command written to this group, so that the commands of different groups can be told
 	// apart.
@@ -159,14 +156,14 @@ type group struct {
 	// conf is the newest committed configuration.
 	conf raft.Configuration
 
-	// doomed is true if the group is allowed to disappear, normally because its deletion was requested. In a [Directed]
-	// system it is also true after a bootstrap, a restore or a recovery, until a client's write proves that a name
-	// leads to this group.
+	// doomed is true if the group is allowed to disappear, normally because its deletion was requested. In a
+	// self-managing cluster, a new, restored or recovered group may also disappear until a client's write has reached
+	// it by name.
 	doomed bool
-	// deleted is true once the deletion has succeeded.
+	// deleted is true once a command to delete the group has succeeded.
 	deleted bool
-	// missed is true if the group may have kept running after its deletion, because most of its voters were on retired
-	// machines that could not be reached.
+	// missed is true if the group may have outlived its deletion, because most of its voters were on unreachable,
+	// decommissioned machines.
 	missed bool
 	// lateWrites are the writes that the group has acknowledged although they began after its deletion.
 	lateWrites []*call
@@ -175,14 +172,13 @@ type group struct {
 	acknowledged []string
 	// refused are the commands that had the outcome raft.NotAppended.
 	refused []string
-	// undecidedSince is the earliest time at which the group's uncommitted membership change can have been proposed. It
-	// is zero if no such change is known; see noteUndecided.
+	// undecidedSince is a lower bound on when the group's uncommitted membership change was proposed, or zero if none
+	// is known.
 	undecidedSince time.Time
 }
 
-// Play runs a random sequence of faults and operator actions, determined by seed, against the system that open returns.
-// Call it under a virtual clock. For a [Directed] system, the optional last arguments restrict the run to the
-// operations with those names.
+// Play runs a seeded random sequence of faults and operator actions against the system that open returns. Call it under
+// a virtual clock. The optional names select which operations to run, if the system implements [Directed].
 func Play(seed uint64, open func(Program) System, only ...string) Result {
 	r := newRun(seed, open)
 	r.mu.Lock()
@@ -313,7 +309,7 @@ func (r *run) spawn(f func()) {
 
 func (r *run) pause(d time.Duration) { r.unlocked(func() { <-time.After(d) }) }
 
-// await reports whether a condition holds within some time.
+// await polls the condition, and reports whether it became true within the limit.
 func (r *run) await(limit time.Duration, holds func() bool) bool {
 	for end := time.Now().Add(limit); !holds(); r.pause(250 * time.Millisecond) {
 		if time.Now().After(end) {

@@ -11,9 +11,8 @@ import (
 // what counts as a step.
 type Stepped interface {
 	Directed
-	// CrashAt schedules a simulated crash of the victim machine, the given number of steps from now (1 is the next
-	// step). When the crash happens, the returned channel receives a description of that step. Passing 0 cancels a
-	// scheduled crash.
+	// CrashAt schedules a crash of a machine at the given step, where 1 is the next step and 0 cancels the crash. The
+	// channel receives a description of the step at which it crashed.
 	CrashAt(victim raft.PeerID, step int) <-chan string
 }
 
@@ -23,8 +22,8 @@ type Crash struct {
 	// Verb is the command to run: Create, Delete or Drain. Drain is used to make the cluster move a replica.
 	Verb Verb
 	Step int
-	// Own is true if the command is sent through, or drains, the leader that will be killed. Otherwise the command uses
-	// another machine.
+	// Own is true if the command involves the machine that will be killed, either as its entry point or as the machine
+	// to empty.
 	Own bool
 	// If Returns is set, the killed leader restarts before the cluster declares it dead. Otherwise it never comes back.
 	Returns bool
@@ -96,6 +95,6 @@ func (r *run) crash(c Crash, d dice) {
 	r.pause(d.upTo(8 * time.Second))
 }
 
-// aftermath is how long a scheduled crash stays armed after the command has returned, so that it can also hit the
-// system's background cleanup.
+// aftermath is how long a scheduled crash may still happen after the operator's command has returned, so that it can
+// hit background cleanup too.
 const aftermath = 2 * time.Second
