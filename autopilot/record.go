@@ -54,9 +54,8 @@ func saveRecord(dir string, r discovery.Record) error {
 	return files.SyncDir(dir)
 }
 
-// hasLog reports whether the member already has a Raft log, for instance because it ran without an autopilot before, or
-// was imported from a backup. It also returns true if the log is unreadable, so that node.Start gets to repair the log
-// or report the problem.
+// hasLog reports whether the member already has a Raft log, such as one imported from a backup. An unreadable log
+// counts too, so that node.Start can repair it or report the problem.
 func hasLog(o *node.Options) bool {
 	store := o.Store
 	if store == nil {

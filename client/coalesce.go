@@ -10,22 +10,21 @@ import (
 	"time"
 )
 
-// maxPending is the number of buffered bytes at which Write starts to block. It passes the socket's backpressure on to
-// the writer, and is large enough that the cost of a system call no longer matters.
+// maxPending is the number of buffered bytes at which Write blocks, to apply backpressure. A batch of this size is
+// large enough to amortize a system call.
 const maxPending = 64 << 10
 
-// writeBuffers has the unused write buffers of all connections, so that an idle connection keeps none.
+// writeBuffers is shared by all connections, so that an idle connection needs no buffer.
 var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// coalescingConn is a connection below TLS that lets concurrent HTTP/2 requests share their writes to the socket.
-// Package net/http flushes the headers and the body of each request separately, and each flush would cost a system call
-// here and another in the server.
+// coalescingConn batches the socket writes of concurrent HTTP/2 requests, below the TLS layer. It saves system calls at
+// both ends, because net/http flushes each request's headers and body separately.
 //
-// After [coalescingConn.start], Write only appends to a buffer. A goroutine sends that buffer as soon as the other
-// runnable goroutines have run. No write waits for a timer.
+// After [coalescingConn.start], Write only appends to a buffer. A goroutine yields to other writers, and then sends the
+// buffer. There is no timer.
 //
-// Close discards buffered bytes. A tls.Conn loses nothing by that: before it closes, it sets a write deadline and
-// writes a final alert, and such a write returns only when the buffer has been sent.
+// Close discards buffered bytes. That is safe under a tls.Conn, which first writes its closing alert with a deadline. A
+// write with a deadline waits until the buffer has been sent.
 type coalescingConn struct {
 	net.Conn
 
@@ -49,7 +48,7 @@ func newCoalescingConn(socket net.Conn) *coalescingConn {
 	return c
 }
 
-// start makes later writes share system calls. It may be called repeatedly.
+// start turns on write buffering. It is idempotent.
 func (c *coalescingConn) start() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

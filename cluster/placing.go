@@ -12,15 +12,14 @@ import (
 )
 
 const (
-	// foundingTimeouts is how many election timeouts the first attempt to bootstrap a group may take. After that, the
-	// bootstrap is retried with a new group ID and new initial voters. The limit leaves room for the four timeouts that
-	// a group's first election waits for an initial voter that is down.
+	// foundingTimeouts limits the first attempt to bootstrap a group, in election timeouts. A retry gets a new group ID
+	// and new voters. The limit is generous because a voter that is down delays the first election by four timeouts.
 	foundingTimeouts = 12
 	// maxFoundings limits concurrent bootstraps, so that a burst of creations does not time out.
 	maxFoundings = 128
 )
 
-// placer holds the state with which the directory group's leader assigns IDs and initial voters to new groups.
+// placer assigns IDs and initial voters to new groups. It is the state of [Cluster.placeGroups].
 type placer struct {
 	*Cluster
 	member *node.Node
@@ -36,7 +35,8 @@ type attempt struct {
 	patience time.Duration
 }
 
-// placeGroups assigns IDs and initial voters to new groups. It runs on the leader of the directory group.
+// placeGroups assigns IDs and initial voters to new groups. It runs on the leader of the Raft group that stores the
+// cluster's catalog.
 func (c *Cluster) placeGroups(ctx context.Context, member *node.Node) {
 	p := placer{Cluster: c, member: member}
 	for ctx.Err() == nil {
@@ -72,8 +72,8 @@ func (p *placer) working() map[raft.PeerID]bool {
 	return works
 }
 
-// due returns the groups that need initial voters now, and whether any creation is unfinished. It returns at most
-// maxFoundings groups.
+// due returns up to maxFoundings groups that need initial voters now. It also reports whether any group is still being
+// created.
 func (p *placer) due(
 	s *directory.State, works map[raft.PeerID]bool,
 ) (due []directory.Group, unfinished bool) {
@@ -105,8 +105,8 @@ func (p *placer) due(
 	return due[:min(len(due), maxFoundings)], len(tries)+len(due) > 0
 }
 
-// mayFound reports whether the bootstrap of g can still succeed. That takes a majority of its initial voters that are
-// healthy, and have not restarted since they were chosen.
+// mayFound reports whether the bootstrap of g can still succeed. A majority of its initial voters must be healthy, and
+// must not have restarted since they were chosen.
 func mayFound(s *directory.State, g directory.Group, works map[raft.PeerID]bool) bool {
 	able := 0
 	for _, f := range g.Founders {
@@ -123,8 +123,8 @@ func (p *placer) plan(
 	if len(due) == 0 {
 		return place
 	}
-	// A crashing process has the fewest replicas, so it would otherwise get every new group. It counts as working only
-	// if no group can be created without it.
+	// Use a process that keeps crashing only as a last resort. Otherwise it would get every new group, because it has
+	// the fewest replicas.
 	crashing := p.repairLoop.Status().Crashing
 	steady := directory.NewPlacer(s, func(id raft.PeerID) bool { return works[id] && !slices.Contains(crashing, id) })
 	fallback := directory.NewPlacer(s, func(id raft.PeerID) bool { return works[id] })
@@ -139,9 +139,8 @@ func (p *placer) plan(
 		place.Groups = append(place.Groups,
 			directory.Placement{Name: g.Name, Was: g.Changed, Founders: founders})
 	}
-	// Group IDs are built from a random tag and a counter. Choose a new tag if the replicated counter differs from this
-	// leader's. The replicated state may have been restored to an earlier point, so continuing from its counter could
-	// reissue IDs that are in use.
+	// A group ID consists of a random tag and a counter. Switch to a new tag if the replicated counter differs from the
+	// local one. A restore may have rewound the counter, and IDs must never be issued twice.
 	if last := p.series.Last; last == 0 || last != s.Issued(p.series.Tag) ||
 		last+maxFoundings > directory.MaxInSeries {
 		p.series = directory.Series{Tag: newTag(s)}

@@ -35,17 +35,20 @@ type stream struct {
 
 	// The fields below belong to the goroutine that writes.
 
-	segments  []*segment // oldest first; the last one is written to
-	end       int64      // where the next append goes in the last segment
-	opening   int64      // the size of the last segment's header and first batch
-	sequence  uint64     // the sequence number of the last batch
-	clean     bool       // the last batch records a clean shutdown
-	failed    error      // if not nil, every write fails with this error
-	done      step       // the progress of the current Write, kept for a retry after ErrAgain
-	mayRetire bool       // the first segment may no longer be needed
+	segments []*segment // oldest first; the last one is written to
+	end      int64      // where the next append goes in the last segment
+	// opening is the size of the header and checkpoint at the start of the newest segment.
+	opening  int64
+	sequence uint64 // the sequence number of the last batch
+	clean    bool   // the last batch records a clean shutdown
+	failed   error  // if not nil, every write fails with this error
+	// done records how far the current Write got, so that it can resume after a temporary error (ErrAgain).
+	done step
+	// mayRetire is set if the oldest segment may have become deletable.
+	mayRetire bool
 	direct    direct
 
-	// buf collects the batches of the next append.
+	// buf collects the encoded records for the next write to the segment file.
 	buf []byte
 	// batchStart is the offset in buf of the batch that is being built, or -1 if there is no such batch.
 	batchStart      int
@@ -57,8 +60,8 @@ type stream struct {
 type content interface {
 	// add encodes w into the write buffer. On a retry after ErrAgain, it skips the parts that are already encoded.
 	add(w *Write) error
-	// addOpening adds a new segment's first batch, a checkpoint of all groups, to the write buffer. openingBytes
-	// returns an upper bound for its size.
+	// addOpening buffers the checkpoint of all groups with which each segment begins. openingBytes returns an upper
+	// bound for the checkpoint's size.
 	addOpening()
 	openingBytes() int64
 	// publish makes the added records visible to readers. They are durable by now.
@@ -70,8 +73,8 @@ type content interface {
 	// replayAll rebuilds the in-memory state by replaying the segments with the given numbers.
 	replayAll(numbers []uint64) (streamEnd, error)
 	replay(seg *segment, h *batch, payload []byte) error
-	// isolate is called when replay finds a batch with a corrupt payload that is not a torn write. It reports whether
-	// the damage is confined to one group, so that replay can continue.
+	// isolate reports whether a corrupt batch affects only one group, so that replay can continue. It is not called for
+	// a torn write.
 	isolate(seg *segment, h *batch, payload []byte) bool
 }
 
@@ -129,8 +132,8 @@ func (s *stream) close() error {
 	}
 	var err error
 	if s.failed == nil {
-		// A recycled segment file may still contain old data. Zero that data before recording the clean shutdown,
-		// because after a clean shutdown the next start assumes that the zeros are on disk.
+		// Zero any old data in a recycled segment file before recording a clean shutdown. After a clean shutdown, the
+		// next start assumes that this was done.
 		err = s.clearStale()
 	}
 	if s.failed == nil && !s.clean && s.sequence > 0 && (err == nil || errors.Is(err, ErrAgain)) {

@@ -16,8 +16,8 @@ type HostStatus struct {
 	Cluster string
 	Addr    string // the transport's address
 
-	// Drained is set if an operator has drained this process, so package placement gives it no replicas. Start no new
-	// group on it. Retired is set if the drain is permanent.
+	// Drained is set if an operator has asked to move all replicas off this process. Package placement then puts none
+	// here, and you should start no new group here. Retired is set if that request is permanent.
 	Drained, Retired bool
 
 	// Each group of the Host is counted in exactly one of Running, Failed and Unstarted.
@@ -33,7 +33,8 @@ type HostStatus struct {
 	Leaderless int
 	Sleeping   int
 
-	PendingBytes int64 // the sum over all groups, see [Status]
+	// PendingBytes is the size of the unfinished commands of all groups; see [Status].
+	PendingBytes int64
 	PendingReads int
 	// Lag measures overload: it is how long the Host's oldest unfinished task has been waiting for the CPU or the disk.
 	Lag time.Duration

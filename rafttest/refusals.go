@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// maxComparedBytes limits the work of findChangesBeforeErrors, which encodes the whole state before and after each
-// failed command. The check stops once it has compared this many bytes, because it would be too slow for a large state
-// and thousands of failures.
+// maxComparedBytes limits how much state findChangesBeforeErrors compares in total. It encodes the whole state twice
+// per failed command, which is too slow for a large state and many failures.
 const maxComparedBytes = 32 << 20
 
 // findChangesBeforeErrors records a warning for each command that modifies the state and then returns an error.

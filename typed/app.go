@@ -34,7 +34,7 @@ type registry struct {
 	// The following fields are modified only inside [registry.add], under mu, and never once a state machine exists.
 	alarms []*CommandOf[struct{}, struct{}]
 	feeds  []*feed
-	// duties lists the tasks that the leader runs, such as alarms. The tasks of a feed are not included; see
+	// duties lists the leader's background tasks, such as firing timers. The tasks of a [Feed] are kept separately, in
 	// [feed.duties].
 	duties     []duty
 	logs       []unfedLog
@@ -49,9 +49,8 @@ type method struct {
 	number int
 	since  uint32
 	errors map[string]error // the sentinels declared with [Errors], keyed by text
-	// run decodes arg, calls the user's function on the state, and returns the encoded reply. It fails only if arg
-	// can't be decoded. If localTimes is true, types that wrap a time.Time are decoded in the local time zone, for
-	// compatibility with old members; see [machine.followZones].
+	// run calls the user's function, and returns the encoded reply. It fails only if arg can't be decoded. localTimes
+	// makes it decode wrappers of time.Time in the local zone, as older releases do; see [machine.followZones].
 	run func(state any, e raft.Entry, arg []byte, localTimes bool) ([]byte, error)
 	// args and results encode the argument and the result.
 	args, results coder
@@ -62,12 +61,12 @@ type method struct {
 	replaces []predecessor
 	fallback *fallback // set by [Fallback], or nil
 	panics   panicLog
-	// alarm is true for a command that was registered by [Alarm].
+	// alarm is true if the command fires a timer that was registered with [Alarm].
 	alarm bool
 	// timed is true for a query that was registered by [TimedQuery].
 	timed bool
-	// feed is set only for the internal query that reads the events of a [Feed]. It is that feed's index in
-	// registry.feeds, plus 1.
+	// feed is the 1-based index in registry.feeds of the [Feed] that this built-in query reads. It is 0 for all other
+	// methods.
 	feed int
 }
 

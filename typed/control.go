@@ -9,31 +9,29 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// These are the names of the commands that release 8 of this library added to every application. Each member publishes
-// the list of commands that it knows, so these names also reveal whether it runs release 8 or later. The leader rejects
-// these commands while any member runs an older release.
+// These are the names of the built-in commands, added in release 8 of this library. The leader rejects them while any
+// member runs an older release. A member shows that it is new enough by advertising these names.
 const (
-	// releaseName is the command that [Release] sends to resume alarms, deliveries and background work. It has no
-	// argument.
+	// releaseName is the command that [Release] sends, so that a restored group resumes its timers, outgoing events and
+	// background work. It has no argument.
 	releaseName = bridge.ReleaseName
-	// trimName is the command that drops old events from a [Log] without a [Feed]. Its argument is the Log's field
-	// path; see [unfedLog].
+	// trimName is the command that drops old events from a [Log] that no [Feed] reads. Its argument names the Log's
+	// field in the state; see [unfedLog].
 	trimName = "\xc1trim"
 )
 
 func isControl(name []byte) bool { return string(name) == releaseName || string(name) == trimName }
 
-// controlTypes lists the library's built-in commands. Each member includes them when it announces to the group which
-// commands it can decode.
+// controlTypes lists the library's built-in commands, which each member advertises along with the application's
+// commands.
 var controlTypes = []pack.Named{{Name: releaseName}, {Name: trimName}}
 
-// knowsControl reports whether the member that published s runs release 8 or later of this library, and so knows
-// built-in commands such as [Release]. A nil s stands for a schema that is too new to decode, so the result is true.
+// knowsControl reports whether the schema includes the built-in commands, which release 8 of this library added. It is
+// true for nil, which stands for a schema too new to decode.
 func (s *schema) knowsControl() bool { return s == nil || s.outline.Has([]byte(releaseName)) }
 
-// applyOwn applies c if the library handles it without calling the application, and otherwise returns false. The
-// library handles its built-in commands. While alarms are suspended, it also treats the command of an [Alarm] as a
-// no-op.
+// applyOwn applies the commands that don't reach the application: built-in commands, and timer commands ([Alarm]) while
+// timers are suspended. For all others it returns false.
 func (m *machine) applyOwn(c *envelope) (reply []byte, ok bool) {
 	switch string(c.name) {
 	case releaseName:
@@ -46,14 +44,12 @@ func (m *machine) applyOwn(c *envelope) (reply []byte, ok bool) {
 	return []byte{replyResult}, true
 }
 
-// admitControl rejects one of the library's built-in commands unless every member is known to be new enough to apply
-// it. The usual check against each member's announced list of commands is not enough, because members on release 6 of
-// this library announce no list.
+// admitControl rejects a built-in command unless every member is known to support it. Checking the members' schemas is
+// not enough, because release 6 of this library publishes none.
 func (m *machine) admitControl(c *envelope) error {
 	if string(c.name) == releaseName && m.Held() {
-		// Always allow [Release] in a group whose side effects are suspended. The command can't harm a member that is
-		// too old to know it. Such a member has already stopped, because it can't read the snapshot of a suspended
-		// group.
+		// Always allow [Release] to resume a suspended group. Any member too old to apply the command has already
+		// stopped, because it can't read a suspended group's snapshot.
 		return nil
 	}
 	return m.conf.Load().checkUpgraded()

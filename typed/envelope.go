@@ -27,14 +27,15 @@ const (
 	// flagExpiry marks a command with an [ExpiringKey], and the snapshots of a group that has ever applied such a
 	// command.
 	flagExpiry = 1 << 3
-	// flagRefused marks a command that failed in the dry run before its proposal. The entry contains the reply.
+	// flagRefused marks a command that failed a dry run before it was proposed. The entry contains the error reply.
 	flagRefused = 1 << 4
 	// flagOwnSnapshot marks a snapshot written by the state's own Snapshot method.
 	flagOwnSnapshot = 1 << 1
 	// flagStaged marks the snapshot of a new group that still waits for a backup to be restored into it; see
 	// bridge.Staged.
 	flagStaged = 1 << 2
-	// flagHeld marks the snapshot of a group whose side effects are suspended until [Release].
+	// flagHeld marks the snapshot of a group whose timers, outgoing events and background work are suspended until
+	// [Release] is called.
 	flagHeld = format.TypedHeld
 	// flagInFile marks a snapshot whose main stream has only a header. The actual data is in an attached file, whose
 	// name is format.TypedFile.
@@ -56,8 +57,8 @@ type envelope struct {
 	limits limits
 	arg    []byte
 
-	// refusal is an encoded error reply, or nil. A member test-runs an [Atomic] command before proposing it, and sets
-	// refusal if that run fails. Applying the entry then returns this reply without running the command again.
+	// refusal is the encoded error from the dry run of an [Atomic] command, or nil. If it is set, applying the entry
+	// returns this error without running the command again.
 	refusal []byte
 
 	// expires is when the idempotency key expires, in Unix milliseconds, or 0 if the caller has set no expiry.

@@ -21,26 +21,24 @@ var ErrUndelivered = bridge.ErrUndelivered
 type backlog struct {
 	// waiting counts the undelivered events. An event counts once for each consumer that has yet to receive it.
 	waiting atomic.Uint64
-	// full is the error that the leader returns for commands that append events, while some consumer has too many
-	// undelivered events. At other times it is nil.
+	// full is non-nil while some consumer has too many undelivered events. The leader rejects commands that append
+	// events with this error.
 	full atomic.Pointer[error]
-	// appenders is the set of commands (*method) that are known to append events to the feed. While too many events are
-	// undelivered, the leader rejects only these commands, so others can still call [Log.SetLimit] to make room. The
-	// set is empty after a restart, and a command is added when this member first sees it append an event.
+	// appenders is the set of commands (*method) that have appended events to the feed since this member started. A
+	// full backlog blocks only these commands, so that others can still make room with [Log.SetLimit].
 	appenders sync.Map
 }
 
-// lackedDeliveries describes the event consumers that the replicated state lists, but that this binary has not
-// registered with [FeedOf.Deliver]. Their events still count as undelivered, because the member can't tell whether the
-// consumers are obsolete or belong to a newer release.
+// lackedDeliveries describes event consumers that are in the replicated state, but have no [FeedOf.Deliver] callback in
+// this binary. Their events still count as undelivered, because a newer release may have the callback.
 type lackedDeliveries struct {
 	// names lists the consumers that have undelivered events, but no [FeedOf.Deliver] callback in this binary.
 	names   []string
 	waiting uint64
 }
 
-// add adds to d each consumer that l lists but this binary has not registered. The second argument lists the registered
-// consumers. Like append, add accepts a nil d and returns the result.
+// add records the consumers of l that this binary has not registered. Like append, it accepts a nil d and returns the
+// result.
 func (d *lackedDeliveries) add(l *eventLog, known []destination) *lackedDeliveries {
 	for _, p := range l.deliveries {
 		if indexOfDelivery(known, p.name) >= 0 {
@@ -56,8 +54,8 @@ func (d *lackedDeliveries) add(l *eventLog, known []destination) *lackedDeliveri
 	return d
 }
 
-// noteAppends remembers which feeds the command that was just applied has appended events to. The leader rejects
-// further calls of that command while such a feed has too many undelivered events.
+// noteAppends records the feeds to which a command has just appended events. The leader rejects that command whenever
+// one of these feeds is full.
 func (a *actor) noteAppends(state any, command *method, entry raft.Index) {
 	for i, f := range a.feeds {
 		if len(f.deliveries) == 0 {
@@ -84,8 +82,8 @@ func (a *actor) feedsChanged(state any) {
 		for _, d := range f.deliveries {
 			p, _ := l.progressOf(d.name)
 			waiting += l.count() - p.count
-			// Reject further events once the backlog is full. Skip this in a simulation, where no member delivers
-			// events and the backlog would never shrink.
+			// Reject further events once the backlog is full, except in a simulation (a.member is nil), where it would
+			// never shrink.
 			if l.backlogShare(p) >= 1 && a.member != nil {
 				full = new(a.fullBacklog(f, p.name, l.count()-p.count))
 			}
@@ -102,8 +100,8 @@ func (a *actor) feedsChanged(state any) {
 	a.lacked.Store(lacked)
 }
 
-// releaseActs is a warning in the error messages of a group that was restored from a backup with its side effects
-// suspended. Calling [Release] on such a copy may repeat side effects that the original group has already performed.
+// releaseActs is the warning in error messages that calling [Release] on a restored copy of a group may repeat the
+// original's side effects.
 const releaseActs = "a release would deliver the events and ring overdue alarms, even if the original group has done so already"
 
 func (a *actor) fullBacklog(f *feed, delivery string, events uint64) error {
@@ -135,7 +133,7 @@ func (m *machine) admit(c *envelope) error {
 	return nil
 }
 
-// MayDeliver implements bridge.Delivering.
+// MayDeliver reports whether the group may have events to send to consumers. It implements bridge.Delivering.
 func (a *actor) MayDeliver() bool { return len(a.feeds) > 0 || a.lacked.Load() != nil }
 
 // Undelivered implements bridge.Delivering.
@@ -167,8 +165,8 @@ func (m *machine) AwaitDeliveries(ctx context.Context, discard string) (waiting 
 	}
 }
 
-// explainWaiting returns the message for an operator whose attempt to delete the group is blocked by undelivered
-// events. The argument discard is the advice on how to delete the group anyway.
+// explainWaiting tells an operator that undelivered events block the group's deletion. The last argument says how to
+// force the deletion.
 func (m *machine) explainWaiting(events uint64, discard string) string {
 	switch lacked := m.lacked.Load(); {
 	case m.Held():

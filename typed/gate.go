@@ -26,8 +26,8 @@ type schema struct {
 	data string
 	// flags says how the member encodes snapshots. It may contain flagOwnCodec and flagOwnSnapshot.
 	flags byte
-	// outline maps names to types. A command's name maps to its argument type, "" to the state's type, and
-	// eventsName(feed) to the feed's event type.
+	// outline holds the types of the command arguments (keyed by command name), the state (keyed by ""), and the events
+	// (keyed by eventsName).
 	outline *pack.Outline
 }
 
@@ -110,8 +110,8 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 	return all.own.data, func(cmd []byte, data string, version uint32) error {
 		if len(cmd) == 0 || string(cmd) == bridge.End ||
 			wrapped && !bytes.HasPrefix(cmd, []byte(commandMagic)) {
-			// There is nothing to check in an empty command, in the command that deletes the group, or in a command
-			// meant for a state machine that wraps this one.
+			// Accept commands that this package did not encode: empty ones, the group's deletion, and those of a
+			// wrapping state machine.
 			return nil
 		}
 		c, err := decodeEnvelope(cmd)
@@ -126,16 +126,15 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 		}
 		s := all.find(data)
 		if c.expires != 0 && !s.knowsControl() {
-			// Reject the command, because a member is too old to decode its [ExpiringKey]. In a group that already uses
-			// such keys, this happens just after that member was downgraded.
+			// The member is too old to decode a command with an [ExpiringKey], for example because it was just
+			// downgraded.
 			return errNoExpiry
 		}
 		if s != nil && c.atomic && !s.isAtomic() {
 			return notAtomicError(s == all.own)
 		}
-		// Skip the remaining checks in two cases. If s is nil, the member's schema is in a newer format that this
-		// program can't read. If the command needs a higher version than the group has, it is harmless: every member
-		// returns an error without running it.
+		// A nil schema is too new for this program to check against. A command that needs a higher application version
+		// than the group's needs no check, because no member will run it.
 		if s == nil || c.since > uint64(version) {
 			return nil
 		}
@@ -162,8 +161,8 @@ func (r *registry) checkCommand(s *schema, c *envelope) (err error) {
 	switch own := r.commands[string(c.name)]; {
 	case !c.ownCodec:
 		err = s.outline.Check(c.name, c.arg)
-	// The leader lacks the command or its custom codec, so it can't check the argument for another member. No error is
-	// needed here: the leader also calls checkCommand for itself, and that call rejects the command.
+	// The leader lacks the command or its codec, so it can't check the argument. The command is still rejected, when it
+	// is checked against the leader's schema.
 	case own == nil || r.codec == nil:
 	case s == r.schemas.own:
 		err = own.args.checkForeign(nil, c.name, c.arg)

@@ -8,17 +8,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// failureWithKey adds [bridge.ErrKeyUnchecked] to the error of a rejected command that has an idempotency key. That
-// warns the caller that an earlier call with the same key may have been applied, although this call has the outcome
-// [raft.NotAppended].
-//
-// Most rejections need the warning, because they happen before the key is looked up. The others are returned unchanged.
+// failureWithKey adds [bridge.ErrKeyUnchecked] to err if a command was rejected before its idempotency key was looked
+// up. That warns the caller that an earlier call with the same key may have been applied.
 func failureWithKey(err error) error {
 	if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, ErrKeyReused) || errors.Is(err, bridge.ErrKeyUnused) {
 		return err
 	}
 	refusal, ok := err.(*raft.Error)
-	// err may not be a *raft.Error if the user's own [Target] implementation has wrapped it.
+	// A custom [Target] may have wrapped the *raft.Error.
 	if !ok {
 		return fmt.Errorf("%w; %w", err, bridge.ErrKeyUnchecked)
 	}

@@ -52,15 +52,14 @@ func recode[A, B any](from, to coder, convert func(A) (B, bool)) func([]byte) ([
 	}
 }
 
-// predecessor holds the arguments of [Replaces] or [Fallback] in non-generic form.
+// predecessor describes an old command that a new one replaces; see [Replaces] and [Fallback].
 type predecessor struct {
 	*method
-	// from is the type that the user's conversion function accepts. It must be the argument type of the command that
-	// has the [Replaces] or [Fallback] option.
+	// from is the input type of the user's conversion function. It must be the new command's argument type.
 	from    reflect.Type
 	convert func(arg []byte) ([]byte, bool)
-	// convertResult converts an encoded result of the replaced command into the result type of the command that
-	// replaces it. It is set by [Fallback], but not by [Replaces].
+	// convertResult converts the old command's encoded result to the new command's result type. Only [Fallback] sets
+	// it.
 	convertResult func(result []byte) ([]byte, bool)
 }
 
@@ -78,10 +77,8 @@ func (m *method) inherit(list []predecessor) error {
 	return nil
 }
 
-// inheritedReply returns the stored reply for a request that was applied as an old command, and is now retried as its
-// replacement m; see [Replaces]. It returns nil if the idempotency key belongs to a different request.
-//
-// Members on different releases may get different answers here. That is safe, because the state is not changed.
+// inheritedReply returns the stored reply if this request was already applied as an older command that m [Replaces].
+// Otherwise it returns nil. The answer may differ between releases, which is safe because no state changes.
 func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 	if m == nil {
 		return nil
@@ -119,9 +116,8 @@ func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 	return nil
 }
 
-// withZeros re-encodes arg in the format of release 6 of this library, which writes some zero fields that are now
-// omitted; see [pack.KeepZero]. A retry is matched with its first attempt by a hash of the encoded argument, and that
-// attempt may have used the old format.
+// withZeros re-encodes arg as release 6 of this library did, with some zero fields included; see [pack.KeepZero].
+// Retries are recognized by a hash of the encoding, and the first attempt may have come from that release.
 func (m *method) withZeros(arg []byte) ([]byte, bool) {
 	if m.app.codec != nil || m.args.packed.ReadsBack() {
 		return nil, false

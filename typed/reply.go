@@ -18,8 +18,8 @@ var (
 	// has run, so raft.OutcomeOf returns raft.Committed.
 	ErrRefused = errors.New("refused by the application")
 	// ErrKeyReused means that the [Key] was already used for a different command or argument. This call has applied
-	// nothing. Still, don't repeat it with a new key: an earlier release of the application may have applied the same
-	// request as a different command or argument. See [Replaces].
+	// nothing. Don't retry with a new key: the first use may have been this same request, sent in another form by an
+	// older release of the application. See [Replaces].
 	ErrKeyReused = errors.New("the key was used for another command or argument, which has run")
 )
 
@@ -29,10 +29,10 @@ var (
 // Replies are kept as bytes for two reasons: a retry gets exactly the same result as the first call, and no result
 // shares memory with the state.
 const (
-	// replyResult means that the method has succeeded. The encoded result follows.
+	// replyResult means that the command or query has succeeded. The encoded result follows.
 	replyResult = 0
-	// replyRefusal means that the method has returned an error. The error's text follows, and then the texts of the
-	// sentinel errors that it wraps, each with a length prefix.
+	// replyRefusal means that the command or query has returned an error. Length-prefixed strings follow: the error's
+	// text, then the text of each sentinel that it wraps.
 	replyRefusal = 1
 	// replyLost means that the command or query has run, but its result is unavailable, for example because it can't be
 	// encoded. The rest of the reply is the reason, as text.
@@ -52,9 +52,8 @@ const (
 	replyNeedsExpiry = 9
 )
 
-// beforeWait is the separator before the retry delay in the error message for a full table of idempotency keys. The
-// caller parses the delay out of that message. A binary field would not work, because earlier releases show the whole
-// reply to the user.
+// beforeWait precedes the retry delay in the error message for a full idempotency key table. The delay is sent as text
+// for the caller to parse, because older releases show the whole reply to the user.
 const beforeWait = " retry in "
 
 func textReply(kind byte, format string, args ...any) []byte {
@@ -82,8 +81,8 @@ func (m *method) refusalReply(err error) []byte {
 // operation holds the parts of a [raft.Error] that differ between commands and queries.
 type operation struct {
 	name string
-	// done is the outcome to report if the user's function has run: Committed for a command, and NotAppended for a
-	// query.
+	// done is the outcome after the user's function has run. It is Committed for a command, and NotAppended for a
+	// query, which has no log entry.
 	done raft.Outcome
 }
 
@@ -103,15 +102,14 @@ type finalError struct {
 func (e finalError) Error() string { return fmt.Sprintf("%q: %v", e.method, e.cause) }
 func (e finalError) Unwrap() error { return e.cause }
 
-// Is makes errors.Is(e, [bridge.ErrFinal]) true, which tells callers not to retry. The exception is a cause that
-// affects only one member, such as overload, because a retry elsewhere or later may then succeed.
+// Is matches [bridge.ErrFinal], which tells callers not to retry. It does not match if the cause is local to one
+// member, such as overload, because a retry may then succeed.
 func (e finalError) Is(target error) bool {
 	return target == bridge.ErrFinal &&
 		!slices.ContainsFunc(memberConditions, func(condition error) bool { return errors.Is(e.cause, condition) })
 }
 
-// memberConditions lists the errors that are specific to one member, so that a retry elsewhere may succeed. The member
-// is a witness, is overloaded, is not upgraded yet, or has stopped.
+// memberConditions lists the errors that are specific to one member, so that a retry on another member may succeed.
 var memberConditions = []error{raft.ErrNotLeader, raft.ErrBusy, raft.ErrVersion, raft.ErrStopped, raft.ErrFailed}
 
 // decodeReply decodes the reply to a command or a query. If the call has succeeded, it stores the returned value in
@@ -168,7 +166,7 @@ func (e reusedError) Error() string {
 	return strings.TrimSuffix(e.error.Error(), "; "+raft.NotAppended.String())
 }
 
-// refusal is an error that a method has returned.
+// refusal is an error returned by the application's command or query function.
 type refusal struct {
 	op        operation
 	text      string

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// copier makes deep copies of the values of one type. State fields with the tag `codec:",small"` are copied before each
-// command, so that the command can be rolled back. A nil *copier means that plain assignment is already a deep copy.
+// copier deep-copies values of one type, so that a command's changes can be rolled back. It is used for state fields
+// tagged `codec:",small"`. A nil *copier means that plain assignment suffices.
 type copier struct {
 	// elem copies the elements of a pointer, slice, array or map.
 	elem   *copier
@@ -47,7 +47,7 @@ func marshalsItself(t reflect.Type) bool {
 	return reflect.PointerTo(t).Implements(reflect.TypeFor[binaryMarshaler]())
 }
 
-// newCopier returns the copier of a type, or an error if it can't be copied. open holds the enclosing types, to detect
+// newCopier returns the copier for t, or an error if t can't be copied. The map holds the enclosing types, to detect
 // recursion.
 func newCopier(t reflect.Type, path string, open map[reflect.Type]*copier) (c *copier, err error) {
 	if outer := open[t]; outer != nil {

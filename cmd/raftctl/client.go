@@ -28,8 +28,8 @@ const (
 
 	dialTime = 2 * time.Second // the timeout for a connection, before the next address is tried
 	readTime = 3 * time.Second // the timeout for a status request
-	// answerTime is how long a member may take to reject an upload before raftctl sends the body. It is longer than the
-	// member's wait for a leader.
+	// answerTime is how long an upload waits for "100 Continue". It gives the server time to wait for a leader, and
+	// still reject the upload before the body is sent.
 	answerTime = 10 * time.Second
 
 	// idleConnections is how many idle connections are kept to each server. A backup of many groups needs several,
@@ -44,17 +44,17 @@ type client struct {
 	// group selects one group in a process that runs many. It is empty if requests are for the whole process, or if the
 	// process runs only one group.
 	group string
-	// named has the cluster and the name under which the group appears in backups. It is nil unless package cluster
-	// manages the group.
+	// named identifies the group in backups, by cluster and group name. It is nil unless package cluster manages the
+	// group.
 	named  *namedGroup
 	header string
 	// ca is the path of the file with the CA certificates to trust for HTTPS.
 	ca       string
 	timeout  time.Duration
-	deadline time.Time // when the timeout ends
+	deadline time.Time
 	http     *http.Client
-	// guide is the most up-to-date status received from any member. It lists the admin URLs that the members advertise,
-	// so "raftctl top" keeps working even if all addresses on the command line stop answering.
+	// guide is the newest status received from any member. "raftctl top" falls back to the admin URLs in it if the
+	// addresses on the command line stop answering.
 	guide *replica
 
 	// diverged is the --diverged flag. It allows taking a backup from a member whose state differs from the majority's.

@@ -23,7 +23,7 @@ type groupFilter struct {
 	problems               bool
 }
 
-// check returns an error if the filter names a state that neither a Host's groups nor a cluster's groups can have.
+// check returns an error if the filter names an unknown group state.
 func (f *groupFilter) check() error {
 	return health.CheckStates(slices.DeleteFunc(slices.Clone(f.states),
 		func(state string) bool { return slices.Contains(clusterhealth.States, state) }))
@@ -47,8 +47,8 @@ type groupList struct {
 	noAnswers []string
 }
 
-// listedGroup is one row in the output of "raftctl groups". It describes a whole group rather than one replica, so its
-// Role is empty. It redeclares four fields of GroupRow, so that the JSON includes them even if they are zero.
+// listedGroup is one row of "raftctl groups". Role is empty, because only a replica has a role. Four fields shadow
+// those of GroupRow, so that the JSON includes their zero values.
 type listedGroup struct {
 	adminjson.GroupRow
 	Term    raft.Term     `json:"term"`

@@ -29,7 +29,7 @@ type Named interface {
 	SetGroupName(name func() string)
 }
 
-// Warning is a node.Finding about a whole group.
+// Warning describes a health problem of a group. It is reported as a node.Finding.
 type Warning struct{ Kind, Text string }
 
 // Member gives a state machine (an [Actor]) access to the Raft member that runs it, including internals that node.Node
@@ -49,7 +49,7 @@ type Member[N any] interface {
 	Life() context.Context
 	// Go runs f in a goroutine that Stop waits for. It does nothing if the member has stopped.
 	Go(f func())
-	// Pace blocks until the state machine may propose a command of its own, such as an alarm's. It limits how many such
-	// commands are in flight across all groups of a Host. Call done when the command has finished.
+	// Pace blocks until the state machine may propose a background command, for example to fire a timer. A Host limits
+	// how many of these are in flight across all groups. Call done when the command has finished.
 	Pace(ctx context.Context) (done func(), err error)
 }

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 )
 
-// Counting is a state machine of package typed, which counts the calls of its commands and queries.
+// Counting is implemented by package typed's state machine, to count its commands and queries.
 type Counting interface {
 	// CountIn makes the state machine count its commands and queries in the given Calls. It is called before the member
 	// starts.
@@ -25,8 +25,7 @@ type CallCounters struct {
 	Calls, Refusals, Panics atomic.Uint64
 	Nanoseconds             atomic.Int64
 
-	// The padding fills a cache line. That avoids false sharing, because different goroutines count commands and
-	// queries.
+	// Pad to a cache line, to avoid false sharing between the goroutines that count commands and queries.
 	_ [32]byte
 }
 
@@ -59,8 +58,8 @@ func (c *Calls) CountersOf(methods []Method) []CallCounters {
 	return c.tables[key].counters
 }
 
-// Each calls visit for all counters. A method is visited more than once if several applications have it. Its name is
-// converted to valid UTF-8, which a metric label requires.
+// Each calls visit for every command and query of every application, so a name may repeat. Names are converted to valid
+// UTF-8, as metric labels require.
 func (c *Calls) Each(visit func(Method, *CallCounters)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,9 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Drains holds callbacks from package autopilot into package cluster. The autopilot manages the membership of the
-// cluster's metadata group. It invokes the callbacks through [Drained], [NeedsLeader] and [Met], for example to ask
-// whether a process is being emptied of replicas and so should not vote.
+// Drains holds the callbacks with which package autopilot calls package cluster: [Drained], [NeedsLeader] and [Met].
+// For example, the autopilot asks whether a process is being emptied of replicas, and so should not vote.
 //
 // Drains has no exported method, so the autopilot can embed it without adding to its public API.
 type Drains struct {
@@ -35,9 +34,8 @@ func Drained(h DrainsHolder, id raft.PeerID) bool {
 // SetNeedsLeader sets the function that [NeedsLeader] calls.
 func SetNeedsLeader(h DrainsHolder, f func() bool) { h.drains().needsLeader.Store(&f) }
 
-// NeedsLeader reports whether this process is blocked until it reaches the leader of the directory group, the Raft
-// group that stores a cluster's catalog. The second result reports whether h manages that group at all. If not, both
-// results are false.
+// NeedsLeader reports whether this process is waiting for the leader of the Raft group that stores the cluster's
+// catalog. The second result is false if h does not manage that group.
 func NeedsLeader(h DrainsHolder) (needs, directory bool) {
 	f := h.drains().needsLeader.Load()
 	return f != nil && (*f)(), f != nil
@@ -47,8 +45,7 @@ func NeedsLeader(h DrainsHolder) (needs, directory bool) {
 // block.
 func SetMet(h DrainsHolder, f func(raft.PeerID)) { h.drains().met.Store(&f) }
 
-// Met calls the callback set by [SetMet], if any, to announce that peer discovery has exchanged a message with the peer
-// id.
+// Met announces that discovery has exchanged a message with the given peer. It calls the [SetMet] callback, if any.
 func Met(h DrainsHolder, id raft.PeerID) {
 	if f := h.drains().met.Load(); f != nil {
 		(*f)(id)

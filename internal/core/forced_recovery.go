@@ -12,18 +12,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Forced recovery brings back a group that has lost its quorum for good. An operator names the new voters on a
-// survivor ([Core.ResetPeers], called a reset below), which excludes the other voters.
+// Forced recovery revives a group that has lost its quorum for good, and so can't even commit a membership change. An
+// operator calls [Core.ResetPeers] on a survivor to name the new voters. All other voters are excluded.
 //
-// Without it such a group could never commit again, not even a change of its membership.
-//
-// It breaks a rule of the paper on purpose: a configuration is appended without a leader or a quorum, so committed
-// entries may be lost. The rest of this file limits the damage. It changes how logs are compared in the next
-// election, and stops the members that were excluded if they return.
+// This deliberately breaks Raft's rules: a configuration is appended without a leader or a quorum, so committed entries
+// may be lost. To limit the damage, this file changes how logs are compared in the next election, and stops excluded
+// members that return.
 
-// ResetSkip is the maximum of the random amount by which a forced recovery raises the term. The excluded members may
-// still be running, and using the next few terms. If both sides wrote different entries with the same term and index,
-// their logs would differ unnoticed (Log Matching, §5.3).
+// ResetSkip bounds the random jump in the term at a forced recovery. The jump avoids the next few terms, which the
+// excluded members may still use. Otherwise two different entries could get the same term and index (Log Matching,
+// §5.3).
 const ResetSkip = 1 << 20
 
 // ResetPeers forcibly replaces the membership with the given voters, without asking any other member. It is for a group
@@ -47,8 +45,8 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	voters = message.AsVoters(c.configuration(), voters)
 	next := raft.Configuration{Voters: voters, Origin: c.configuration().Origin, Life: c.life()}
 	message.CopyMetadata(&next, c.configuration())
-	// Forget which members' state machines had diverged. By recovering from this member, the operator has declared its
-	// state correct.
+	// Clear the record of diverged replicas. The operator chose to recover from this member, so its state counts as
+	// correct.
 	next.Verification = raft.Verification{}
 	if err := next.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
@@ -80,32 +78,31 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	err := c.tail.Append(e)
 	invariant.Check(err == nil, "a valid configuration is well formed", uint64(e.Index))
 	c.electAfter(0)
-	// Run the next election like a new group's first election, which waits for all voters. Like an initial
-	// configuration, the forced one lacks the data directory IDs that would reveal a voter that has lost its disk.
+	// Make the next election wait for all voters, as in a new group. The forced configuration does not record the
+	// voters' disk IDs yet, so a voter with a wiped disk would go undetected.
 	c.founding = c.newFounding()
 	// Discard the read index for bounded-staleness reads, which may refer to entries that the recovery loses.
 	c.fresh = Fresh{}
 	return nil
 }
 
-// The code below avoids data loss when ResetPeers was not needed, because the new voters include a quorum of the former
-// ones. The entry that ResetPeers appends has the highest term, so this member would win the election even against a
-// voter with more committed entries.
+// The code below avoids data loss if an operator calls ResetPeers although a quorum has survived. ResetPeers appends an
+// entry with the highest term, which would let this member beat a voter with more committed entries.
 //
-// So at first the member leaves that entry out when logs are compared, both as a candidate and as a voter. A voter with
-// a longer log can then win, and overwrite the entry. This is safe, because the entry's term had no leader, so the
-// entry can be committed only together with a later one (§5.4.2).
+// So at first the member ignores that entry when it campaigns or votes. A voter with a longer log can then win, and
+// overwrite the entry. This is safe: the entry's term had no leader, so it can be committed only together with a later
+// entry (§5.4.2).
 //
-// That election may fail, for instance because some voters have lost their disks. So the entry counts again
-// resetPatience election timeouts after the member was first refused a pre-vote.
+// Possibly nobody wins, for instance because voters have lost their disks. So the first refused pre-vote starts a timer
+// (resetPatience). When it expires, the entry counts again.
 
-// resetPatience is how many election timeouts a member waits, after a forced recovery, for a voter with a longer log to
-// win an election, which would avoid losing entries. It allows for several elections.
+// resetPatience is how long a member lets voters with longer logs win elections after its forced recovery, to avoid
+// losing entries. It is in election timeouts, and allows for several elections.
 const resetPatience = 10
 
-// lastBeforeRecovery returns the entry by which this member's log is compared in an election, normally the last one.
-// For a while after ResetPeers it returns the entry before the forced configuration, provided that a quorum of the
-// former voters remains. A voter with a longer log can then still win, so that no entries are lost.
+// lastBeforeRecovery returns the last log entry for the purpose of elections. Shortly after ResetPeers it skips the
+// forced configuration entry, if a quorum of the old voters remains. That lets a voter with a longer log win, so no
+// entries are lost.
 func (c *Core) lastBeforeRecovery() raft.LogID {
 	last, refusedAt := c.tail.Last(), c.founding.refusedAt
 	if c.founded() || refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout {
@@ -142,7 +139,7 @@ func (c *Core) lastBeforeRecovery() raft.LogID {
 
 var errGivenUp = errors.New("this member was given up in a recovery")
 
-// recoveryNews is a voter's report of a forced recovery. It is zero if there was none.
+// recoveryNews records that a voter has told this member of a forced recovery. The zero value means no report.
 type recoveryNews struct {
 	from  raft.PeerID
 	entry raft.LogID
@@ -154,18 +151,16 @@ type recoveryNews struct {
 // givenUp reports whether this member has stopped for good, because a forced recovery excluded it.
 func (c *Core) givenUp() bool { return c.incarnation() == message.GivenUpIncarnation }
 
-// predatesRecovery reports whether a peer may have missed this group's last forced recovery. A peer that knows of the
-// recovery includes the recovery's term in its messages. Older releases never do, so they always seem to have missed
-// it, and a known voter must confirm their membership.
+// predatesRecovery reports whether a peer may have missed the last forced recovery, because its messages lack the
+// recovery's term. Older releases never send that term, so a known voter must confirm that such a peer is a member.
 func (c *Core) predatesRecovery(id raft.PeerID) bool {
 	term, s := c.configuration().Recovery.Term, c.peerRevision(id)
 	return term != 0 && c.founded() && c.revision() >= envelope.Revision2 &&
 		(s == nil || s.recovered < term)
 }
 
-// leftOutOfOldRecovery reports whether the log shows that a forced recovery has excluded a peer: a forced configuration
-// follows the last one that includes the peer. It is the fallback for an empty Configuration.Recovery, a field that
-// older releases neither set nor preserve.
+// leftOutOfOldRecovery reports whether a forced recovery has excluded the peer, judging by the configurations in the
+// log. It is needed because older releases neither set nor preserve Configuration.Recovery.
 func (c *Core) leftOutOfOldRecovery(id raft.PeerID) bool {
 	if c.configuration().Recovery.Term != 0 {
 		return false
@@ -202,11 +197,9 @@ func (c *Core) onRecovery(m *raft.Message, entry raft.LogID) {
 	}
 }
 
-// recoveredWithout checks whether this member has missed a forced recovery. It returns the voter that recently reported
-// the recovery, or "" if none was missed.
-//
-// It searches the log for the entry that the recovery appended. Configuration.Recovery would be unreliable, because a
-// leader of an older release clears that field.
+// recoveredWithout returns the voter that recently reported a forced recovery, if this member's log lacks the
+// recovery's entry. Otherwise it returns "". It can't rely on Configuration.Recovery, which leaders of older releases
+// clear.
 func (c *Core) recoveredWithout() raft.PeerID {
 	news := &c.leaderless.recovery
 	if news.from == "" || c.now-news.heardAt >= c.times.recovery {
@@ -224,7 +217,7 @@ func (c *Core) recoveredWithout() raft.PeerID {
 	return news.from
 }
 
-// leftOutBy returns the voter that has reported a forced recovery which excluded this member, or "".
+// leftOutBy returns the voter that said that a forced recovery excluded this member, or "" if none did.
 func (c *Core) leftOutBy() raft.PeerID {
 	if c.leaderless.recovery.named {
 		return ""
@@ -232,12 +225,11 @@ func (c *Core) leftOutBy() raft.PeerID {
 	return c.recoveredWithout()
 }
 
-// stopIfLeftOutOfRecovery prevents a split brain after a forced recovery. It returns true if this member must not lead:
-// it has missed the recovery, and could lead a quorum of the old voters. backs reports whether a voter accepts this
-// member as leader.
+// stopIfLeftOutOfRecovery prevents a split brain. It returns true if this member has missed a forced recovery, yet a
+// quorum of the old voters would follow it. The callback reports whether a voter would.
 //
-// The member is then stopped permanently, unless it is only a candidate and belongs to the recovered group, which may
-// need its vote.
+// Such a member must not lead, and is stopped permanently. Only a candidate that belongs to the recovered group keeps
+// running, because its vote may be needed.
 func (c *Core) stopIfLeftOutOfRecovery(backs func(raft.PeerID) bool) bool {
 	teller := c.recoveredWithout()
 	other := func(id raft.PeerID) bool { return id != teller && backs(id) }
@@ -262,9 +254,8 @@ func (c *Core) backsCandidacy(id raft.PeerID) bool {
 	return granted && (n == message.GivenUpIncarnation || c.configuration().Counts(id, n))
 }
 
-// receiveGivenUp handles all messages on a member that has stopped because a forced recovery excluded it. The member
-// only grants pre-votes. An excluded member stops when it wins a quorum of pre-votes, so without these grants the
-// remaining ones might never stop.
+// receiveGivenUp handles messages after this member has stopped because a forced recovery excluded it. It still grants
+// pre-votes, because the other excluded members stop only once they win a pre-vote.
 func (c *Core) receiveGivenUp(m *raft.Message) {
 	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.configuration().IsVoter(m.From) {
 		c.sendTerm(m.From, 0, &message.RequestVoteReply{Pre: true, Granted: true, Asked: m.Term})

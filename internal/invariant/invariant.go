@@ -4,8 +4,8 @@ package invariant
 
 import "fmt"
 
-// Violation is the panic value of a failed check. The host of a member recovers it and stops that
-// member alone. The simulator recovers it and reports the seed.
+// Violation is the panic value of a failed [Check]. In production it stops only the affected member. The simulator
+// reports it with the seed.
 type Violation struct {
 	What string
 	Vals []uint64
@@ -16,7 +16,7 @@ func (v *Violation) Error() string {
 	return fmt.Sprintf("invariant broken: %s %v", v.What, v.Vals)
 }
 
-// Check panics with a [*Violation] unless ok is true. The parameter what states the invariant, and vals are the values
+// Check panics with a [*Violation] unless ok is true. The other arguments describe the invariant and the values
 // involved. Check allocates nothing if ok is true.
 func Check(ok bool, what string, vals ...uint64) {
 	if !ok {

@@ -102,8 +102,8 @@ func (m *Member[C]) feedReads(now time.Duration, in *Inputs[C]) {
 	if leased < len(all) {
 		byQuorum = m.reads.add(all[leased:])
 	}
-	// Empty the input queue before calling the Raft core. The reads are now in m.reads too, so they would be failed
-	// twice if the core panicked.
+	// The reads have moved to m.reads. Clear the input queue now, so that a panic in the Raft core can't fail them
+	// twice.
 	in.Reads = emptied(all)
 	if leased > 0 {
 		m.core.ReadAfterLeaseMiss(now, byLease)

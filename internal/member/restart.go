@@ -16,8 +16,8 @@ import (
 type Recovered struct {
 	// Kept is the last index that a durable state machine already had in its own storage. See fsm.Durable.
 	Kept raft.Index
-	// Snapshot is the newest usable snapshot. The state machine was restored from it, unless the state machine's own
-	// storage was at least as recent.
+	// Snapshot is the newest usable snapshot. It was restored, unless the state machine had already persisted its
+	// contents.
 	Snapshot raft.SnapshotMeta
 	// Damaged is the newest snapshot that was skipped as unusable. Its last entry and configuration are still known.
 	Damaged raft.SnapshotMeta
@@ -59,8 +59,8 @@ func Recover(
 	return r, errors.Join(err, reader.Close())
 }
 
-// openVerified opens a snapshot after verifying every part that the applier will read, so that a restore can't stop
-// halfway at damaged data. The state may be large, so it is verified only if it is needed.
+// openVerified verifies and opens a snapshot, so that a restore can't fail halfway on damaged data. The state machine's
+// data may be large, so it is verified only if it will be restored.
 func openVerified(
 	a *apply.Applier, store snapshot.Store, meta raft.SnapshotMeta,
 ) (snapshot.Reader, error) {
@@ -87,9 +87,8 @@ func openVerified(
 // Starting would be unsafe, because the group could commit different commands at those indexes.
 func checkNotAhead(log *logmanager.Stored, r Recovered) error {
 	last := max(log.Last.Index, r.Snapshot.Last.Index)
-	// Check that r.Kept, the index of the state machine's last command, is not a configuration entry in this log. If it
-	// is, the state machine's data comes from a different log. That can happen after importing a backup, which starts a
-	// new log with a configuration entry.
+	// r.Kept is the index of the last command that the state machine has persisted. If the log has a configuration
+	// entry there, the log must have been replaced, for example by importing a backup.
 	isCommand := r.Kept <= max(r.Snapshot.Last.Index, r.Damaged.Last.Index) ||
 		!slices.ContainsFunc(log.Configurations, func(e raft.Entry) bool { return e.Index == r.Kept })
 	if r.Kept <= last && isCommand {

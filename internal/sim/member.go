@@ -30,7 +30,7 @@ type member struct {
 	cause error
 
 	addr string
-	// formerAddr is the member's previous address, if messages to it are forwarded.
+	// formerAddr is an old address that still reaches the member, or "".
 	formerAddr string
 	// gone is set if the member never comes back.
 	gone bool
@@ -42,20 +42,19 @@ type member struct {
 	// translator converts messages to and from another Raft library's protocol. It is nil unless Config.Protocol is
 	// set.
 	translator Translator
-	// reportsNothing is set if the member speaks protocol revision 0, and so reports neither its applied index nor
-	// its wall clock. everReportedNothing is set if that was so at any start.
+	// reportsNothing is set if the member runs the oldest protocol version, which sends no applied index or wall clock.
+	// everReportedNothing stays set across restarts.
 	reportsNothing, everReportedNothing bool
-	// revision is the newest protocol revision that the member has spoken since its last start.
+	// revision is the highest protocol version that the member has used since its last start.
 	revision envelope.Revision
-	// keepsRelease prevents simulated upgrades and downgrades at a restart, which would change whether the member
-	// supports relaying entries through a witness.
+	// keepsRelease stops a restart from randomly switching the member between library releases with and without entry
+	// forwarding by witnesses.
 	keepsRelease bool
 	// committedAtElection is the commit index that a witness had when it last became leader. It is 0 if the witness has
 	// not led since its start.
 	committedAtElection raft.Index
-	// checkpoint simulates a witness's checkpoint file, and checkpointAt is when it was written. It deliberately
-	// survives faults that erase or roll back the log, to model an operator who replaces only part of the data
-	// directory.
+	// checkpoint simulates a witness's checkpoint file, written at checkpointAt. It survives injected log losses, as if
+	// an operator had replaced only part of the data directory.
 	checkpoint   core.WitnessCheckpoint
 	checkpointAt time.Duration
 
@@ -66,7 +65,7 @@ type member struct {
 	timer time.Duration
 
 	paused bool
-	// deferred holds the events that arrived during a pause, and deferredCalls the users' calls.
+	// deferred and deferredCalls queue the events and API calls that arrive while the process is paused.
 	deferred      []func()
 	deferredCalls []func()
 
@@ -76,7 +75,7 @@ type member struct {
 
 	applyQueue apply.Work
 	applying   bool
-	// hung is set while the state machine does not return.
+	// hung is set while the simulated state machine is stuck in a call.
 	hung bool
 
 	// readers holds the local reads that began while the member's process was paused. They run when it resumes.
@@ -86,7 +85,7 @@ type member struct {
 	// change a run's other random choices.
 	leaseDraw *swarm.Stream
 
-	// open holds the operations that have no outcome yet.
+	// open holds the client requests that are still unanswered.
 	open []*op
 }
 
@@ -135,9 +134,8 @@ func (m *member) clock() time.Duration {
 	return m.offset + time.Duration(float64(m.awake())*m.rate)
 }
 
-// wallClock returns the time on the member's wall clock, which may be wrong by milliseconds or by hours. It advances at
-// the rate of the monotonic clock, but in half of the simulation runs it also jumps periodically. In runs with leases,
-// it jumps only through injected faults; see clocks.go.
+// wallClock returns the member's wall-clock time, which may be off by hours. In half of the simulation runs without
+// leases, it also jumps periodically. With leases, only injected faults make it jump; see clocks.go.
 func (m *member) wallClock() time.Time {
 	if h := m.host; h != nil && m != h.timekeeper() {
 		return h.timekeeper().wallClock()
@@ -186,7 +184,7 @@ func (m *member) at(t time.Duration, f func()) {
 	})
 }
 
-// boot opens the stores and starts the core on what they hold.
+// boot starts the member from its stored log and snapshots.
 func (m *member) boot() {
 	if m.host == nil {
 		m.offset = m.draw.Between(time.Millisecond, time.Hour)
@@ -225,7 +223,7 @@ func (m *member) boot() {
 		m.cause = err
 		m.snapshots.Refuse(&stored, newest, err)
 		m.leaveSeat()
-		// If fault injection ended during this restart, repair the member's snapshots and try again.
+		// The start has failed. If the fault injection phase is over, repair the snapshots and try again.
 		if !m.c.firing {
 			m.snapshots.Repair()
 			m.restartAfter(0)
@@ -254,7 +252,6 @@ func (m *member) boot() {
 	m.takeTurn()
 }
 
-// options returns the core's options for the member's current start.
 func (m *member) options() core.Options {
 	o := m.c.swarm.Limits
 	o.ID = m.ID
@@ -278,8 +275,8 @@ func (m *member) options() core.Options {
 		o.Checkpoint = m.checkpoint
 	}
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
-	// A member that bootstrapped alone abandons its group if a peer claims that the group already existed. Turn that
-	// off in runs with an attacker, who could fake the claim.
+	// A sole initial voter abandons its group if a peer claims that the group is a duplicate. Turn that off if a
+	// simulated attacker could fake the claim.
 	o.NeverFounds = m.c.swarm.Hostile.On && len(m.c.first.Voters) == 1
 	return o
 }
@@ -302,14 +299,13 @@ func (m *member) halt() {
 	m.leaveSeat()
 }
 
-// send encodes a message and puts it on its link.
+// send sends a message over the simulated network.
 func (m *member) send(msg *raft.Message) {
 	to := m.resolve(msg)
 	m.c.check(m.c.member(msg.To) != nil && msg.To != m.ID, "I18 non-members", "m%d sends to %q",
 		m.Index, msg.To)
 	if to == m {
-		// Drop a message that would loop back to its sender. That happens if a simulated attacker has announced the
-		// sender's address as its own.
+		// Drop a message that would loop back to m. That happens if a simulated attacker has claimed m's address.
 		to = nil
 	}
 	m.c.check(msg.From == m.ID && msg.Group == m.c.swarm.Limits.Group && msg.Cluster == "sim",

@@ -16,8 +16,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Open opens the file, which it creates if necessary, and locks it. It migrates a file of format
-// version 1, which the program that wrote it can't read afterwards.
+// Open opens or creates the file, and locks it. A file of format version 1 is migrated, after which the release that
+// wrote it can no longer read it.
 //
 // If another process keeps the lock for more than a second, the error says so. Other errors wrap
 // [raft.ErrWrongCluster], [raft.ErrFormat], [raft.ErrCorrupt] or [raft.ErrDiskFull].
@@ -57,8 +57,8 @@ func openOn(files vfs.FS, path string, o Options) (*Store, error) {
 	return s, nil
 }
 
-// claim stores the format version and the owner's cluster and peer ID in a new file. In an existing file it verifies
-// them, and migrates an older format.
+// claim writes the format version, cluster name and peer ID to a new file. In an existing file it verifies them, and
+// migrates an older format.
 func claim(tx *bbolt.Tx, path string, o Options, fresh bool) error {
 	owner := []byte(o.Cluster + "/" + string(o.Peer))
 	meta := tx.Bucket(metaBucket)
@@ -88,8 +88,7 @@ func claim(tx *bbolt.Tx, path string, o Options, fresh bool) error {
 	return checkRecords(tx)
 }
 
-// addRecordBucket creates the empty bucket for the groups' metadata records. It also stores the format version, and 0
-// as the total of the records' checksums.
+// addRecordBucket creates the bucket for per-group metadata, initializes its checksum, and stores the format version.
 func addRecordBucket(tx *bbolt.Tx) error {
 	meta := tx.Bucket(metaBucket)
 	_, err := tx.CreateBucket(groupsBucket)

@@ -19,17 +19,17 @@ import (
 const Group raft.GroupID = "jraft.beat"
 
 const (
-	// stalledAfter is how many election timeouts a process's queued work may make no progress before the process counts
-	// as stalled. A group's leader uses the same limit to decide that it is stuck.
+	// stalledAfter is the number of election timeouts without progress after which a process counts as stalled. Leaders
+	// use the same limit to detect that they are stuck.
 	stalledAfter = 5
 	// forgetAfter is the number of election timeouts after which a silent peer that no group needs is dropped.
 	forgetAfter = 60
-	// maxPeers is the table size at which heartbeats from unknown peers are ignored. The groups' own peers are always
-	// added, because their configurations limit their number.
+	// maxPeers limits the table's growth: at this size, heartbeats from unknown peers are ignored. Peers in a group's
+	// configuration are exempt, as their number is already bounded.
 	maxPeers = 1024
 )
 
-// Options are the settings of a process.
+// Options configures a [Table] with the local process's identity and timeouts.
 type Options struct {
 	Cluster string
 	ID      raft.PeerID
@@ -80,8 +80,8 @@ type Table struct {
 	// lag is the longest recent queueing delay in this process's event loops and disk.
 	lag time.Duration
 
-	// oldest is when the oldest unfinished work in this process was queued. advancedAt is when that time last moved
-	// forward, which shows that the process makes progress.
+	// oldest is when the oldest unfinished work in this process was queued. advancedAt is when t.oldest last increased,
+	// which is a sign of progress.
 	oldest, advancedAt time.Duration
 
 	// joined is set if the peers have yet to be told that a new member has started here; see [Links.Announce].
@@ -127,7 +127,6 @@ func (t *Table) index() {
 	t.byID.Store(&byID)
 }
 
-// ensurePeer returns a peer, which it adds if it is new.
 func (t *Table) ensurePeer(id raft.PeerID) *peer {
 	at, found := slices.BinarySearchFunc(t.peers, id, func(p *peer, id raft.PeerID) int {
 		return cmp.Compare(p.id, id)
@@ -160,7 +159,7 @@ func (t *Table) Deadline() time.Duration {
 	return max(at, t.now)
 }
 
-// Tick reports that time has passed, and fills out with what must be done.
+// Tick advances the time, and stores the heartbeats to send and the groups to wake in *out.
 func (t *Table) Tick(now time.Duration, wall time.Time, l Levels, out *Output) {
 	t.lock(now)
 	defer t.mu.Unlock()
@@ -214,8 +213,8 @@ func (t *Table) forgetPeers() {
 	}
 }
 
-// sendHeartbeat sends a heartbeat and, once in an election timeout, a ping on the stream for
-// entries.
+// sendHeartbeat sends a heartbeat to p. Log entries travel on a separate stream, so it also pings that stream once per
+// election timeout.
 func (t *Table) sendHeartbeat(p *peer, wall time.Time, out *Output) {
 	send := func(body raft.Body) {
 		out.Messages = append(out.Messages, Outgoing{p.addr, raft.Message{
@@ -241,8 +240,8 @@ func (t *Table) sendHeartbeat(p *peer, wall time.Time, out *Output) {
 	}
 	send(b)
 	if p.link.Up && t.now >= p.pingAt {
-		// Ping once per election timeout, but with every heartbeat while the link is new. The first pings may not
-		// count, because each side resets its ping times when it sees the link come up.
+		// Ping only once per election timeout, unless the link is new. A new link is pinged with every heartbeat,
+		// because each side forgets earlier pings when it sees the link come up.
 		if t.now-p.link.Since >= t.o.ElectionTimeout {
 			p.pingAt = t.now + t.o.ElectionTimeout
 		}

@@ -8,30 +8,31 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Review runs on the leader, and updates the configuration from the metadata that the members report.
+// Review is the leader's state for copying the members' metadata, such as their versions, into the configuration.
 type Review struct {
-	// index identifies the pending state comparison, and since is when this leader first saw it.
+	// index is the log index at which the members are comparing their state machines. r.since is when this leader first
+	// saw that comparison.
 	index raft.Index
 	since time.Duration
-	// until is when the leader stops waiting for the remaining digests. It is 0 until a majority has answered.
+	// until is when the leader stops waiting for the members' state machine hashes. It is 0 until a majority has sent
+	// one.
 	until time.Duration
 }
 
 // Evidence is the input from which [Review.Revise] updates the metadata in a configuration.
 type Evidence struct {
 	Now time.Duration
-	// Reports holds the recent report of the leader, and of every peer that receives the log. The value is nil for a
-	// peer that has sent none.
+	// Reports holds the metadata recently reported by the leader and each peer that it replicates to. The value is nil
+	// if a peer has sent none.
 	Reports map[raft.PeerID]*message.Report
-	// Expected lists the members whose state digests the leader waits for, because they seem to be up and to run a
-	// release that sends digests.
+	// Expected lists the members from which the leader expects a state machine hash. They seem to be up, and are new
+	// enough to send one.
 	Expected []raft.PeerID
 
 	Commit, Last raft.Index
-	// ComparisonDue is set if a periodic state comparison is due.
+	// ComparisonDue is set if it is time for the periodic comparison of the members' state machines.
 	ComparisonDue bool
-	// Patience is the minimum time that the leader waits for the remaining members' state machine digests, once a
-	// majority has sent theirs.
+	// Patience is the minimum time that the leader waits for more state machine hashes after a majority has answered.
 	Patience time.Duration
 	// MaxBytes is the size limit of the encoded configuration; see [MaxBytes].
 	MaxBytes int
@@ -43,11 +44,11 @@ func (r *Review) Revise(next *raft.Configuration, h *Evidence) bool {
 	return described || raised || verified
 }
 
-// describe copies each member's reported version and labels into next, and reports whether anything has changed. It
-// leaves out new labels if the configuration would exceed half of its size limit, so that there is still space to add
-// members.
+// describe copies each member's reported version and labels into next, and reports whether anything has changed. New
+// labels may fill the configuration only to half its size limit, which leaves space to add members.
 func describe(next *raft.Configuration, h *Evidence) (changed bool) {
-	schemas := next.Schemas // schemas have their own size budget
+	// Leave the schemas out of the size check below, because they have a separate limit.
+	schemas := next.Schemas
 	next.Schemas = nil
 	defer func() { next.Schemas = schemas }()
 	for _, p := range next.Members() {
@@ -68,7 +69,7 @@ func describe(next *raft.Configuration, h *Evidence) (changed bool) {
 	return changed
 }
 
-// setDescription replaces the description of a member. An empty one is not listed.
+// setDescription stores a member's version and labels in conf, or removes its record if it has neither.
 func setDescription(conf *raft.Configuration, d raft.Description) {
 	conf.Descriptions = slices.DeleteFunc(conf.Descriptions,
 		func(old raft.Description) bool { return old.ID == d.ID })

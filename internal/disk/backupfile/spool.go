@@ -12,8 +12,9 @@ import (
 // spool stores files from an archive in a temporary tar file, so that they can be read later. It grows only as data
 // actually arrives. The zero value is an empty spool.
 type spool struct {
-	f     *os.File
-	named bool // close must remove the file, because Windows can't remove an open file
+	f *os.File
+	// named is true if the file could not be unlinked while open, as on Windows. It is then removed after closing.
+	named bool
 	w     *tar.Writer
 	r     *tar.Reader
 }

@@ -22,13 +22,13 @@ import (
 const (
 	// janitorRounds is how many election timeouts the cleanup goroutine sleeps between two checks for deleted groups.
 	janitorRounds = 2
-	// maxAsked limits the deletion records in one request, so that it fits into transport.MaxRequestBytes.
+	// maxAsked limits how many groups one request asks about, to stay within transport.MaxRequestBytes.
 	maxAsked = 256
 )
 
-// Hosts send each other two kinds of requests about deleted groups: a query and a notification. A request is addressed
-// to liveness.Group. Its first byte is the kind, and the rest is a list of deletions (a notice.Board). The reply lists
-// those deletions that the receiver has recorded.
+// These are the first byte of a request between Hosts, which either asks whether groups were deleted or announces that
+// they were. The list of groups follows, as a notice.Board. The reply lists those that the receiver knows to be
+// deleted.
 const (
 	askNotices  = '?'
 	tellNotices = '!'
@@ -69,9 +69,9 @@ func (h *Host) tryDiscard(ctx context.Context, id raft.GroupID) {
 	}
 }
 
-// markDirty makes the cleanup goroutine check all replicas for deleted groups in its next round. Without it the round
-// is skipped, so that idle groups cost nothing. Call it after a change to a replica's status or [Replica.GroupLife], to
-// the set of replicas, or to the recorded deletions.
+// markDirty schedules a scan for replicas of deleted groups. Scans run only on demand, so that idle groups cost
+// nothing. Call it after a change to the set of replicas, the recorded deletions, or a replica's status or
+// [Replica.GroupLife].
 func (h *Host) markDirty() {
 	// Write the flag only if it changes, because all event loops share its cache line.
 	if !h.dirty.Load() {
@@ -79,7 +79,7 @@ func (h *Host) markDirty() {
 	}
 }
 
-// Dirty reports whether the cleanup goroutine will check all replicas for deleted groups in its next round.
+// Dirty reports whether a scan for replicas of deleted groups is scheduled.
 func (h *Host) Dirty() bool { return h.dirty.Load() }
 
 func (h *Host) runCleanupRound(ctx context.Context) {
@@ -93,7 +93,7 @@ func (h *Host) runCleanupRound(ctx context.Context) {
 		case r.Deleted():
 			// Schedule another cleanup round, in case this one fails to erase the replica.
 			h.markDirty()
-			// Skip a group that is locked. An earlier attempt to erase it may still be waiting for the state machine.
+			// Skip the group if another operation has locked it, such as an earlier deletion that has not finished.
 			if !h.claimed(r.opts.Group) {
 				h.tryDiscard(ctx, r.opts.Group)
 			}
@@ -106,7 +106,7 @@ func (h *Host) runCleanupRound(ctx context.Context) {
 	}
 	var calls sync.WaitGroup
 	for p, all := range questions {
-		// Schedule another cleanup round, to keep asking about the deletion for as long as these voters are silent.
+		// Schedule another scan. While a voter is silent, keep asking its Host whether the group was deleted.
 		h.markDirty()
 		calls.Go(func() {
 			for some := range slices.Chunk(all, maxAsked) {
@@ -149,8 +149,7 @@ func (h *Host) reportEarlyDeletions() {
 	}
 }
 
-// silentVoters returns the voters that this member expects to hear from, but does not. It is cheap for a healthy
-// member.
+// silentVoters returns the voters with which this member has lost contact. It is cheap for a healthy member.
 func (r *Replica) silentVoters() (missed []raft.Peer) {
 	s := r.view.Load()
 	c := &s.Configuration
@@ -184,8 +183,8 @@ func (h *Host) applyReportedDeletions(ctx context.Context, from raft.PeerID, cla
 	if records.Empty() {
 		return nil
 	}
-	// Renumber the peer's deletion records. Records are evicted by sequence number, so a huge number from the peer
-	// could make all other records look too old.
+	// Don't trust the peer's sequence numbers. They determine which deletion records are evicted as too old, so a huge
+	// number could evict all others.
 	seq := h.Board().Next()
 	for i := range records.Deletions {
 		records.Deletions[i].Seq = seq
@@ -193,8 +192,8 @@ func (h *Host) applyReportedDeletions(ctx context.Context, from raft.PeerID, cla
 	return h.post(ctx, records)
 }
 
-// exchange asks a peer's Host whether the groups in b are deleted, or tells it that they are, depending on the kind. It
-// returns the deletions that the peer has recorded.
+// exchange sends a query or a notification about deleted groups to a peer. It returns the deletions that the peer has
+// recorded.
 func (h *Host) exchange(
 	ctx context.Context, to raft.Peer, kind byte, b notice.Board,
 ) (notice.Board, error) {

@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// livenessLoop exchanges heartbeats between a Host and its peers. It has a goroutine of its own: a
-// process whose shards are busy must not seem dead.
+// livenessLoop exchanges heartbeats between a Host and its peers. It has its own goroutine, so that busy event loops
+// don't make the process seem dead.
 type livenessLoop struct {
 	host  *Host
 	table *liveness.Table
@@ -119,16 +119,14 @@ func (b *livenessLoop) StreamReset(from raft.PeerID) {
 // Delivering implements transport.ProgressWatcher.
 func (b *livenessLoop) Delivering(to raft.PeerID) { b.table.Delivering(b.now(), to) }
 
-// closeLinks stops the Host's process-level heartbeats from covering this member, so that its peers notice that it has
-// stopped.
+// closeLinks removes this member from its Host's heartbeats, so that peers notice that the member has stopped.
 func (r *Replica) closeLinks() {
 	if r.links != nil {
 		r.links.Close()
 	}
 }
 
-// stalledFor returns how far the Host's event loops or disk are lagging, if they are so slow that the Host should not
-// lead any group. Otherwise it returns 0.
+// stalledFor returns the queueing delay of the Host's event loops or disk if they have stalled, and otherwise 0.
 func (r *Replica) stalledFor() time.Duration {
 	if r.links == nil || !r.links.Self().Stalled {
 		return 0

@@ -34,8 +34,8 @@ type loop struct {
 	initial *logmanager.Write
 	// leaderless tracks the current period without a leader. It is nil while a leader is known.
 	leaderless *leaderless
-	// permitRequest is this member's request for the Host's permission to compare the replicas' states. It is nil
-	// unless a request is pending or granted.
+	// permitRequest is the pending or granted request to start a replica consistency check, or nil. The Host limits how
+	// many checks run at once.
 	permitRequest  *permitRequest
 	memory         memory
 	beganEmpty     bool // the member was started without data
@@ -56,7 +56,7 @@ type loop struct {
 
 	// The remaining fields are rarely used: the event loop does not access them in the steady state.
 	connected []raft.Peer // the peers that the transport was last asked to stay connected to
-	// gaps is the last report to the Host on which peers run the new state machine version.
+	// gaps lists which peers do and don't run the local state machine version, as last reported to the Host.
 	gaps            []versionGap
 	gapsNoted       bool
 	logged          logged
@@ -76,14 +76,14 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 		return shard.Never, nil
 	}
 	defer r.lock.endTurn()
-	// Enable all wake-ups before reading any input. Otherwise progress that happens right after the read could go
-	// unnoticed.
+	// Ask to be woken by every finished log write and applied entry. Do so before reading the inputs, so that no
+	// wake-up is lost.
 	l.member.Awaits.All()
 	if l.initial != nil && !l.beginLog() {
 		return shard.Never, r.ended()
 	}
-	// Read the latest durable write first, and check for failure second. A rejected log write fails the member, so in
-	// this order the member never acts on a write that followed a rejected write.
+	// Load the log's write progress before checking whether the member has failed. In the opposite order, the progress
+	// could extend past a write that failed in between.
 	written := l.slot.Written()
 	if err := r.ended(); err != nil {
 		return 0, err
@@ -144,13 +144,13 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	}
 	l.finishTune()
 	if l.member.Tick(now) || saved || l.replica.links != nil {
-		// Mark the published status as outdated. A timeout, a new snapshot or a heartbeat between processes can change
-		// it even if the Raft core produces no output.
+		// The status may have changed even without output from the Raft core: by a timeout, a new snapshot or another
+		// Host's heartbeat.
 		l.stale = true
 	}
 	l.statusUrgent = l.statusUrgent || saved
-	// Publish the index of the last finished comparison of the replicas' states before the applier gets new entries.
-	// The applier uses it to avoid hashing the state when it replays old comparisons.
+	// Before the applier gets new entries, tell it the index of the last finished consistency check. It then skips
+	// hashing the state for checks that are already over.
 	l.replica.verifier.compared.Store(uint64(l.member.Compared()))
 	for l.member.Dispatch(now, out) {
 		l.stale = true
@@ -160,8 +160,8 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	return nil
 }
 
-// levels samples the member's inputs that are current values rather than queued events, such as whether a snapshot is
-// being saved. Other goroutines update those values.
+// levels polls the inputs that other goroutines update in place instead of queueing, such as whether a snapshot is
+// being saved.
 func (l *loop) levels() member.Levels {
 	r := l.replica
 	verifying := r.verifier.load()

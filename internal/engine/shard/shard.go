@@ -33,8 +33,8 @@ type Member interface {
 	// Turn processes the member's inputs and timeouts, dispatches its output, and returns its next deadline. The
 	// argument is scratch space that all members share.
 	//
-	// The member must read the clock itself, after it has taken its inputs. Otherwise a follower could time a leader
-	// lease from a moment before the leader sent the heartbeat that requested it.
+	// Turn must read the clock after it has taken its inputs. Otherwise a heartbeat could seem to arrive before it was
+	// sent, and a follower would consider the leader's lease expired too early.
 	Turn(out *core.Output) (deadline time.Duration, err error)
 	// Left is called when the member was removed from the shard, because Turn returned err or panicked.
 	Left(err error)
@@ -172,7 +172,7 @@ func (s *Shard[M]) serve(m M) (deadline time.Duration, err error) {
 // HasWrites reports whether any writes are waiting for [Shard.TakeWrites].
 func (s *Shard[M]) HasWrites() bool { return len(s.writes.Writes) > 0 }
 
-// TakeWrites moves the writes since the last call to the end of b.
+// TakeWrites moves the shard's pending log writes to the end of b.
 func (s *Shard[M]) TakeWrites(b *Batch[M]) { b.Take(&s.writes) }
 
 // TakeMessages calls send once for each address that has queued messages. send must not retain the slice.

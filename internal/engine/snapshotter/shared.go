@@ -10,8 +10,8 @@ const (
 	// maxSaves limits how many snapshots a Host takes at once. Each snapshot holds a state in memory, and its syncs
 	// compete with the log's syncs.
 	maxSaves = 4
-	// maxInstalls limits a Host's concurrent installs. It leaves capacity for admin requests: three installs have up to
-	// 12 requests in flight, and by default a process serves 16 at once.
+	// maxInstalls limits how many snapshots a Host downloads at once. Three downloads use up to 12 of the sender's
+	// default 16 request slots, which leaves room for admin requests.
 	maxInstalls = 3
 )
 
@@ -20,11 +20,11 @@ const (
 type Shared struct {
 	saves, installs, verifications budget
 
-	// sent and received limit the bytes that all members together transfer.
+	// These limit the total rate at which the Host sends and receives snapshot data.
 	sent, received *limiter
-	// These pacers slow snapshots down when they delay writes. savePacer and receivePacer react to the latency of log
-	// syncs, because snapshots and the log share a disk. sendPacer reacts to the commit latency of the groups that this
-	// Host leads, because outgoing snapshots also compete with replication for the network.
+	// These pacers throttle snapshots that delay writes. Saving and receiving compete with the log for the disk, so
+	// they slow down when log syncs get slow. Sending also competes for the network, so it slows down when commits get
+	// slow.
 	savePacer, receivePacer, sendPacer *pacer
 
 	replies sync.Pool    // holds reply buffers, as *[]byte

@@ -3,9 +3,9 @@ package apply
 import "github.com/jraft-go/jraft/raft"
 
 const (
-	// keptResults limits how many recent results are cached. A follower may apply a forwarded command before the
-	// leader's reply says which entry it is, and must then look the result up. The limit is high because a busy
-	// follower may apply a whole replication window of small entries before that reply arrives.
+	// keptResults limits how many recent results are cached. A follower needs the cache because it may apply a
+	// forwarded command before it learns the command's index from the leader. The limit covers a full replication
+	// window of small entries.
 	keptResults = 1 << 15
 	// firstResults is the initial size of the ring buffer that caches recent results.
 	firstResults = 1 << 4
@@ -22,7 +22,8 @@ type history struct {
 	ring []kept
 	// lo and hi are the first and the last log index whose result is cached. The cache is empty if lo > hi.
 	lo, hi raft.Index
-	runs   []run // the terms of recent entries, oldest first; at most keptRuns
+	// runs records the index at which each recent term begins, oldest first. It has at most keptRuns elements.
+	runs []run
 }
 
 type kept struct {
@@ -104,19 +105,17 @@ func (h *history) jump(next raft.Index, last raft.LogID) {
 	h.begin(run{last.Index, last.Term})
 }
 
-// lookup returns the cached result of the given entry. It returns false if the result was evicted, or if a different
-// entry was applied at that index. It also returns the term of the entry that was actually applied at that index, or 0
-// if the term is unknown.
+// lookup returns the cached result of the given entry, or false if it was evicted or another entry took that index. The
+// last result is the term applied at that index, or 0 if unknown.
 func (h *history) lookup(at raft.LogID) (value any, known bool, term raft.Term) {
 	for i, r := range h.runs {
 		if r.first > at.Index {
 			break
 		}
 		term = r.term
-		// Term 0 means that a snapshot replaced the entry, so its term is unknown. If at.Term is at least the
-		// snapshot's last term, return the snapshot's term instead, because the caller then draws the right conclusion.
-		// Equal terms mean that the snapshot includes the requested entry (§5.3, Log Matching). A higher at.Term means
-		// that it can't.
+		// The entry's term is unknown (0) if a snapshot has replaced it. The snapshot's last term can still show
+		// whether the requested entry was applied: yes if it equals at.Term (§5.3, Log Matching), and no if it is
+		// lower. In those two cases, return the snapshot's term.
 		if term == 0 && i+1 < len(h.runs) && h.runs[i+1].term <= at.Term {
 			term = h.runs[i+1].term
 		}

@@ -22,18 +22,19 @@ type Runner struct {
 	// already running or scheduled on the worker pool.
 	wakeUps atomic.Int64
 
-	// notified counts the waiters in the current batch that the applier has begun to notify. Waiters are notified in
-	// order, so the count tells [Runner.Stop] which of them are left. Stop stores the special value takenByStop, which
-	// prevents further notifications.
+	// notified counts the callers in the current batch that are getting or have got their result. They are served in
+	// order, so [Runner.Stop] can tell which remain. Stop sets it to takenByStop to prevent further results.
 	notified atomic.Int64
 
 	mu      sync.Mutex
 	queue   Work
-	current Work             // the work that is being applied
-	pin     func(Cut, error) // the callback of a pending call of Pin, or nil
+	current Work // the work that is being applied
+	// pin is the callback of the pending snapshot request ([Runner.Pin]), or nil.
+	pin func(Cut, error)
 	// state is true if the pending [Runner.Pin] request needs the full state, and not only metadata.
-	state   bool
-	shrinks bool // Shrink was requested
+	state bool
+	// shrinks is set if [Runner.Shrink] has asked to free the buffers.
+	shrinks bool
 
 	// stopped is set by Stop. The applier checks it before each entry, which is cheaper than polling the stop channel.
 	stopped atomic.Bool
@@ -46,8 +47,8 @@ type Runner struct {
 
 const takenByStop = -1
 
-// Start runs an applier in a new goroutine. It calls report after each batch of work, and failed once if the state
-// machine fails. Neither function may block.
+// Start runs an applier in a new goroutine. It calls report() after each batch of work. If the state machine fails, it
+// calls failed(err) once. Neither may block.
 func Start(a *Applier, report func(), failed func(error)) *Runner {
 	r := newRunner(a, report, failed)
 	go r.run()
@@ -85,9 +86,8 @@ func (r *Runner) wakeUp() {
 	}
 }
 
-// Pin requests a point-in-time view of the state, from which a snapshot can be written. The applier's goroutine passes
-// the view to the callback between two batches of work. If the runner ends first, the callback is never called. Only
-// one request may be pending. See [Applier.Pin] for withState.
+// Pin requests a point-in-time view of the state for a snapshot; see [Applier.Pin]. The callback runs on the applier's
+// goroutine between two batches, or never if the runner ends first. Only one request may be pending.
 func (r *Runner) Pin(withState bool, take func(Cut, error)) {
 	r.mu.Lock()
 	r.pin, r.state = take, withState
@@ -95,9 +95,8 @@ func (r *Runner) Pin(withState bool, take func(Cut, error)) {
 	r.wakeUp()
 }
 
-// PinDuring lets the applier's goroutine wait for a function f that takes a snapshot. Calling f directly would
-// deadlock, because the same goroutine must serve the snapshot request ([Runner.Pin]). So PinDuring runs f in another
-// goroutine, and serves such requests until f returns. Call it only from the applier's goroutine, while testing a
+// PinDuring runs f in another goroutine, and serves snapshot requests ([Runner.Pin]) until f returns. That lets f take
+// a snapshot without deadlocking the applier. Call it only from the applier's goroutine, during the test restore of a
 // backup ([Trial]).
 func (r *Runner) PinDuring(f func()) {
 	done := make(chan struct{})
@@ -105,8 +104,7 @@ func (r *Runner) PinDuring(f func()) {
 		defer close(done)
 		f()
 	}()
-	// Wake the runner again on return. The loop below may swallow a wake-up that was sent for newly queued entries,
-	// which would otherwise stay unapplied.
+	// The loop below may consume a wake-up meant for new entries. Send another on return, so that they get applied.
 	defer r.wakeUp()
 	for {
 		r.takePin()
@@ -224,8 +222,8 @@ func (r *Runner) reportFault() {
 	}
 }
 
-// abandon reports a fatal error and fails the waiters of the unfinished work. It is called after user code has called
-// runtime.Goexit, or after a panic in this package.
+// abandon reports a fatal error, and fails the callers that still wait for the current batch. It runs after a
+// runtime.Goexit in user code, or a panic in this package.
 func (r *Runner) abandon(now *Work, panicked any) {
 	a := r.applier
 	if a.fault == nil {
@@ -241,15 +239,14 @@ func (r *Runner) finish() {
 	<-r.stop
 	w, _ := r.swap()
 	w.Leads = r.applier.leads
-	// Close the snapshots that are still queued in w. The runner is stopped, so Do applies no entries and notifies no
-	// waiters.
+	// The runner has stopped, so this call applies nothing. It only closes the snapshots that are still queued.
 	w.Do(haltable{r.applier})
 	_ = r.applier.Lead(0, r.cause)
 	r.applier.discard()
 }
 
-// swap removes and returns all queued work, and reports whether Shrink was requested. The emptied queue reuses the
-// slices of the previous batch.
+// swap dequeues all work, and reports whether [Runner.Shrink] has asked to free the buffers. The queue reuses the
+// previous batch's slices.
 func (r *Runner) swap() (w Work, shrinks bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

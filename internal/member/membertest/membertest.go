@@ -64,8 +64,8 @@ func (m *Member) feed(now time.Duration) {
 
 // Take stores the member's next output in o, and reports whether there is one.
 //
-// When there is none, Take asserts that the member's optimizations have hidden no work. It polls the Raft core once
-// more, and delivers any progress for which [member.Awaits] suppressed the wake-up. Neither step may produce output.
+// If there is none, Take checks for missed work. It runs the member again, including for the wake-ups that
+// [member.Awaits] suppressed, and asserts that there is still no output.
 func (m *Member) Take(now time.Duration, o *core.Output) bool {
 	if m.turning {
 		if m.Dispatch(now, o) {
@@ -83,8 +83,7 @@ func (m *Member) Take(now time.Duration, o *core.Output) bool {
 	awaited := written && m.Awaits.Written() || m.applied && m.Awaits.Applied()
 	deadline := m.Deadline()
 	m.feed(now)
-	// The member may have new output if it had asked to be woken by this log write or applied entry, if time has
-	// passed, or if a timeout is due. In all other cases, assert below that it has none.
+	// New output is legitimate only if the member was waiting for this input, time has passed, or a timeout is due.
 	if awaited || now > m.endedAt || now >= deadline {
 		return m.Take(now, o)
 	}
@@ -117,7 +116,7 @@ func (m *Member) Tick(now time.Duration) {
 	m.Member.Tick(now)
 }
 
-// Receive delivers a message.
+// Receive passes a peer's message to the member.
 func (m *Member) Receive(now time.Duration, msg raft.Message) {
 	m.in.Messages = append(m.in.Messages, msg)
 	m.feed(now)
@@ -147,13 +146,13 @@ func (m *Member) Fetched(now time.Duration, f core.Fetch, entries []raft.Entry) 
 	m.feed(now)
 }
 
-// Saved reports a snapshot of the member's own state.
+// Saved tells the member that a local snapshot has been saved.
 func (m *Member) Saved(now time.Duration, meta raft.SnapshotMeta) {
 	m.in.AddSaved(meta)
 	m.feed(now)
 }
 
-// Installed reports that another member's snapshot was received, or is not available.
+// Installed tells the member that a snapshot download has ended. The last argument says whether it succeeded.
 func (m *Member) Installed(now time.Duration, meta raft.SnapshotMeta, available bool) {
 	end := member.InstallEnd{Meta: meta}
 	if available {

@@ -44,8 +44,8 @@ func ExplainTLS(err error) error {
 	return err
 }
 
-// connectionEnded reports whether a handshake failed because the connection ended or timed out, and not because of what
-// was received. A TLS alert is also a net.OpError, but its Op is neither "read" nor "write".
+// connectionEnded reports whether a handshake failed because the connection closed or timed out. It returns false for
+// invalid data and for TLS alerts, whose net.OpError.Op is neither "read" nor "write".
 func connectionEnded(err error) bool {
 	var op *net.OpError
 	if errors.As(err, &op) {

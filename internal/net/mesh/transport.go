@@ -18,13 +18,14 @@ import (
 // Transport implements [transport.Transport], except for the I/O, which it leaves to a [Carrier]. All methods may be
 // called concurrently.
 type Transport struct {
-	o             *Options
-	carrier       Carrier
-	addr          string
-	connections   *connTable
-	registry      transport.Registry
-	firstGroup    atomic.Pointer[raft.GroupID] // the first group that was registered
-	severalGroups atomic.Bool                  // more than one group has been registered at some time
+	o           *Options
+	carrier     Carrier
+	addr        string
+	connections *connTable
+	registry    transport.Registry
+	firstGroup  atomic.Pointer[raft.GroupID] // the first group that was registered
+	// severalGroups is set for good once a second group is registered.
+	severalGroups atomic.Bool
 	// peers maps each address, as a string, to its *peer.
 	peers             sync.Map
 	controlStreams    controlStreams
@@ -33,7 +34,8 @@ type Transport struct {
 	badConnections    atomic.Uint64
 	warnedConnection  sync.Once
 	warnedConnections sync.Once
-	// retries counts the recent requests to reconnect to all peers at once, so that retrySoon can coalesce them.
+	// retries counts the recent calls of retrySoon, so that a burst of calls can share one reset of the reconnect
+	// backoff.
 	retries     atomic.Int64
 	listenerErr atomic.Pointer[error]
 
@@ -192,8 +194,8 @@ func (t *Transport) Unregister(group raft.GroupID) {
 // retryPause is the minimum time between two resets of the reconnect backoff of all peers.
 const retryPause = 250 * time.Millisecond
 
-// retrySoon ends the back-off of the connections to all peers, so that a new member can connect at once. Many groups
-// may start or stop together, so retrySoon ends the back-off at most once in each retryPause.
+// retrySoon resets the reconnect backoff of all peers, so that a new member can connect at once. It does so at most
+// once per retryPause, because many groups may start or stop together.
 func (t *Transport) retrySoon() {
 	if t.retries.Add(1) > 1 {
 		return

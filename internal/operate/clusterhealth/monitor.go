@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// SyncTime is how long an operator's request waits for a quorum of the directory group, before it is answered from
-	// the local copy.
+	// SyncTime is how long an operator's request waits for an up-to-date cluster catalog. After that, the possibly
+	// stale local copy is used.
 	SyncTime = 2 * time.Second
 	// reportTime is how long the other processes have to answer.
 	reportTime = 3 * time.Second
@@ -30,7 +30,7 @@ const (
 	reportPath = "/cluster/report" // served only to other processes
 )
 
-// Monitor serves operator requests in one process of a cluster.
+// Monitor collects health reports from a cluster's processes, and relays admin requests to them.
 type Monitor struct {
 	Cluster
 	server *relay.Server
@@ -82,9 +82,8 @@ func (o *Monitor) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Look returns the health of the cluster. It reuses the cached view if that was requested after the given time, and
-// otherwise queries all processes. So concurrent callers share one set of requests. The caller must not modify the
-// result.
+// Look returns the health of the cluster. It queries all processes unless the cached result is newer than the given
+// time, so concurrent callers share the work. The caller must not modify the result.
 func (o *Monitor) Look(ctx context.Context, since time.Time) (*View, error) {
 	select {
 	case o.gathering <- struct{}{}:
@@ -103,7 +102,7 @@ func (o *Monitor) Look(ctx context.Context, since time.Time) (*View, error) {
 	return o.last, nil
 }
 
-// Confirm reports whether the local copy of the directory group's state could be updated within [SyncTime].
+// Confirm updates the local copy of the cluster's catalog, and reports whether it succeeded within [SyncTime].
 func (o *Monitor) Confirm(ctx context.Context) bool {
 	if o.Pilot().Node() == nil {
 		return false

@@ -39,9 +39,8 @@ func (s *State) Resolve(name string) Group {
 	return Group{}
 }
 
-// Stage begins a restore. For each name, it creates a hidden group that will receive the backup, and discards the
-// hidden group of any earlier attempt. If the field First is 0, Stage only reserves the names, so that clients can't
-// create them.
+// Stage is the command that begins a restore. For each name, it creates a hidden group to receive the backup, replacing
+// that of any earlier attempt. If Stage.First is 0, it only reserves the names, so that clients can't create them.
 type Stage struct {
 	Names []string `json:"names"`
 	// First is the index at which the logs of the new groups begin.
@@ -85,16 +84,16 @@ func (s *State) stage(c *Stage, ch *Changes) error {
 		} else if exists {
 			s.end(before, ch)
 		}
-		// Carry over the fields First and Origin from any earlier restore attempt. They were derived from the group
-		// that the restore replaces, which may have been deleted by now.
+		// Keep the first log index and the original group ID from any earlier restore attempt. They came from the group
+		// being replaced, which may be gone by now.
 		s.change(Group{Name: StagedName(name), Phase: Placing, Created: s.Index,
 			First: max(c.First, before.First), Origin: before.Origin}, ch)
 	}
 	return nil
 }
 
-// activate completes a restore by renaming the hidden group that has received the backup. If the old group still has
-// the name, activate begins to delete the old group, and the command must be repeated once the name is free.
+// activate completes a restore by giving the restored group its real name. It first starts deleting any old group of
+// that name. It returns ErrDeleting until the name is free, so the caller must retry.
 func (s *State) activate(id raft.GroupID, ch *Changes) error {
 	g, _ := s.GroupByID(id)
 	if g.Phase != Ready {

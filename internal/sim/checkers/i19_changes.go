@@ -9,11 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// askedFor checks invariant I19: a leader changes the membership only if a caller has requested the change and is still
-// waiting for the answer. That is a rule of our API, not of §6.
-//
-// Each configuration that a leader appends must match an open request. Leaving a joint configuration is exempt, because
-// a former leader may have begun that change.
+// askedFor checks that each configuration that a leader appends matches a pending request (invariant I19). That is a
+// rule of our API, not of §6. Leaving a joint configuration is exempt, because a former leader may have begun that
+// change.
 func (h *History) askedFor(s *step, before, next *raft.Configuration) {
 	goal := settled(next)
 	h.Check(h.wanted(goal), "I19 changes are requested", "m%d appends %v, and nobody asked for it",
@@ -32,8 +30,8 @@ func (h *History) askedFor(s *step, before, next *raft.Configuration) {
 		}
 	}
 	if len(waiting) == 0 {
-		// The leader has appended the configuration and answered all requests for it in one event loop iteration.
-		// Assume that it appended first, while the requests were still waiting.
+		// All matching requests were answered in the same step that appended the configuration. Assume that the append
+		// came first.
 		waiting = all
 	}
 	for _, r := range waiting {
@@ -63,7 +61,7 @@ type Request struct {
 	Led      bool
 	Answered bool
 	Err      error
-	// appended is set once a configuration was appended for the request.
+	// appended is set once the leader has appended the requested configuration.
 	appended bool
 	// call is the user's API call that caused this request. It is nil if the simulator submitted the request directly.
 	call *Call
@@ -99,8 +97,8 @@ func (h *History) newRequest(m *Member, now *core.Status) *Request {
 	return r
 }
 
-// Founded registers entry 1 of m's log as the bootstrap configuration. That exempts the entry from the checks that a
-// leader appended it and that a caller requested it.
+// Founded records entry 1 of m's log as the bootstrap configuration, so that the checkers accept it although no leader
+// appended it and no caller requested it.
 func (h *History) Founded(m *Member) {
 	h.chains[raft.LogID{Index: 1}] = m.Durable.chain(1)
 	h.targets = append(h.targets, m.OnDisk().Clone())
@@ -121,9 +119,8 @@ func (h *History) wanted(c *raft.Configuration) bool {
 	return slices.ContainsFunc(h.targets, func(t raft.Configuration) bool { return t.SameMembers(c) })
 }
 
-// checkIfIndex checks the precondition of a compare-and-swap membership change: every configuration since log index
-// r.IfIndex must have had the same members. Comparing only the latest one would miss a change that was made and then
-// reverted.
+// checkIfIndex checks a compare-and-swap membership change: the members must not have changed since log index
+// r.IfIndex. It looks at every configuration since then, to catch a change that was reverted.
 func (h *History) checkIfIndex(s *step, r *Request, before *raft.Configuration) {
 	if r.IfIndex == 0 {
 		return
@@ -223,9 +220,8 @@ func (h *History) handsOver(s *step) {
 		}), name,
 			"m%d transfers leadership to %s, whose disk lacks entries up to %d", s.m.Index, msg.To, last)
 	}
-	// Check that the leader appended no command during a leadership transfer. One event loop iteration may cancel a
-	// transfer, append commands, and start another transfer to the same voter. That is legal, so check each interval
-	// between transfer requests separately.
+	// Check that the leader appended no command during a leadership transfer. Check each transfer separately: one step
+	// may legally cancel a transfer, append commands, and start another to the same voter.
 	from, rest := transferStateOf(&s.before), append(s.m.transferStates, transferStateOf(&s.after))
 	s.m.transferStates = nil
 	for _, until := range rest {

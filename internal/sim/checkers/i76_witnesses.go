@@ -30,11 +30,12 @@ func (h *History) witnesses(s *step) {
 	h.leadsBriefly(s)
 }
 
-// majoritiesRebuild checks invariant I76: every majority of voters with intact disks can rebuild the committed state.
+// majoritiesRebuild checks that every majority of voters with intact disks can rebuild the committed state (invariant
+// I76).
 //
-// A witness is a voter without a state machine, so its snapshots can't replace the entries that it compacts. Every
-// majority must therefore include a regular voter that has those entries, in its log or in a snapshot. In a joint
-// configuration, a majority of only the old voters is exempt, because it can't decide anything.
+// A witness has no state machine, so it keeps nothing of the entries that it compacts. Every majority therefore needs a
+// regular voter that has them. In a joint configuration, a majority of only the old voters is exempt, because it can't
+// decide anything.
 func (h *History) majoritiesRebuild(k *raft.Configuration) {
 	for _, w := range h.members {
 		if !w.Witness || !h.keptData(k, w) {
@@ -42,8 +43,8 @@ func (h *History) majoritiesRebuild(k *raft.Configuration) {
 		}
 		base := w.Current.base
 		if i := w.newestSnapshot; i > 0 && w.Durable.chain(i) != h.committed[i-1].chain {
-			// Treat the entries up to the witness's snapshot as already compacted. Its log does not match that
-			// snapshot, so a restart would discard them.
+			// The witness's log does not match its snapshot, so a restart would discard the entries up to i. Count them
+			// as compacted already.
 			base = max(base, i)
 		}
 		cutOff := func(id raft.PeerID) bool {
@@ -58,8 +59,8 @@ func (h *History) majoritiesRebuild(k *raft.Configuration) {
 	}
 }
 
-// keptData reports whether voter m has lost no data: its data directory has the ID that configuration k records, and
-// has lost no acknowledged entries.
+// keptData reports whether voter m still has the disk that configuration k records for it, and all entries that it has
+// acknowledged.
 func (h *History) keptData(k *raft.Configuration, m *Member) bool {
 	incarnation := m.Durable.Hard.Incarnation
 	return incarnation != 0 && Same(incarnation, Listed(k, m.ID)) && !h.forgot(m.ID, incarnation)
@@ -110,8 +111,8 @@ func proposed(e raft.Entry) bool {
 	return e.Kind != raft.EntryConfiguration && e.Kind != raft.EntryNoop
 }
 
-// limited reports whether a leader must refuse to append e while a witness's log is full. That holds for all proposed
-// entries, except one that aborts the restore of a backup.
+// limited reports whether a leader must reject e while a witness's log is full. The only proposal still allowed is
+// aborting a backup restore.
 func limited(e raft.Entry) bool {
 	c, err := message.DecodeRestoreChunk(e.Data)
 	return proposed(e) && (e.Kind != raft.EntryRestore || err != nil || !c.Abandon || c.Number != 0)
@@ -123,8 +124,8 @@ func InEveryMajority(voters []raft.Peer, such func(raft.PeerID) bool) bool {
 	return !Majority(voters, func(id raft.PeerID) bool { return !such(id) })
 }
 
-// StoredInEveryMajority returns the highest committed index that any majority could recover without a witness's log.
-// That is, every majority includes a regular voter that has the entry on disk and has lost no data.
+// StoredInEveryMajority returns the highest committed index that every majority has on the intact disk of at least one
+// non-witness voter.
 func (h *History) StoredInEveryMajority() raft.Index {
 	k, i := h.Members(), h.Commit()
 	has := func(id raft.PeerID) bool {
@@ -161,9 +162,8 @@ func (h *History) relaysAreTrue(m *Member, msg *raft.Message) {
 // of 256 KiB, and can be off by that much at each end of the range.
 const sizeError = 2 * 256 << 10
 
-// reportsItsLog checks the log size that a witness reports in a heartbeat reply (invariant I78). The size must include
-// all entries that the witness can't discard yet. A witness may discard an entry once at least half of the voters are
-// non-witnesses that have stored it.
+// reportsItsLog checks that a witness does not underreport its log size in a heartbeat reply (invariant I78). It must
+// count each entry until every majority includes a regular voter that has stored the entry.
 func (h *History) reportsItsLog(m *Member, msg *raft.Message) {
 	b, ok := msg.Body.(*message.HeartbeatReply)
 	// Check only a witness's heartbeat replies. Skip those with Round 0, which only report a term and carry no log
@@ -187,7 +187,7 @@ func (h *History) reportsItsLog(m *Member, msg *raft.Message) {
 		"m%d keeps %d bytes for full voters, and reports %+v", m.Index, keeps, b.Witness)
 }
 
-// witnessReport is the newest heartbeat reply that a leader has received from a witness among its voters.
+// witnessReport records the leader's latest heartbeat reply from a voting witness.
 type witnessReport struct {
 	from  raft.PeerID
 	term  raft.Term
@@ -198,9 +198,8 @@ type witnessReport struct {
 	match raft.Index
 }
 
-// stopsAtLimit checks that a leader accepts no command while a witness reports that its log is full (invariant I78).
-// The exception is when enough regular voters have stored the witness's committed entries, so that the witness can
-// discard them to make room.
+// stopsAtLimit checks that a leader accepts no command while a witness reports a full log (invariant I78). A witness
+// that can already make room is ignored: enough regular voters have stored its committed entries.
 func (h *History) stopsAtLimit(s *step) {
 	k, last := s.m.Configuration(), s.m.witnessReport
 	for _, msg := range s.received {
@@ -226,8 +225,8 @@ func (h *History) stopsAtLimit(s *step) {
 	}), bounded, "m%d takes a command although the witness %s is at its limit", s.m.Index, last.from)
 }
 
-// leadsBriefly checks that a witness that is leader starts a leadership transfer as soon as an electable voter has
-// acknowledged the witness's whole log (invariant I78).
+// leadsBriefly checks that a witness starts to transfer its leadership as soon as an electable voter has caught up
+// (invariant I78).
 func (h *History) leadsBriefly(s *step) {
 	k := s.m.Configuration()
 	if !s.m.Witness || !s.leads() || k != s.config || k.Joint() {

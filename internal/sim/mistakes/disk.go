@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// snapshot is a state: the commands that were applied, in order.
+// snapshot is a simulated snapshot. Its data is the list of applied commands.
 type snapshot struct {
 	raft.SnapshotMeta
 	commands []uint64

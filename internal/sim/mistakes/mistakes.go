@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// mistake is an operator error to inject into a healthy group. The commit field is the function that injects it. That
-// function gets the group's configuration, and updates it in place if it changes the membership.
+// mistake is an operator error to inject into a healthy group. Its function injects the error, and records any
+// membership change in the given configuration.
 type mistake struct {
 	name   string
 	commit func(*world, *raft.Configuration)
@@ -76,8 +76,8 @@ func (w *world) bootstrapAgain(conf *raft.Configuration) {
 	w.storm(20)
 }
 
-// replaceAll tests a voter whose log lists only peers that no longer exist. It moves the group to new machines, and
-// wipes one voter's disk. It then disconnects that voter when it has received only the start of the log.
+// replaceAll tests a voter whose log lists only peers that no longer exist. It moves the group to new machines, wipes
+// one voter, and lets that voter receive only the start of the log.
 func (w *world) replaceAll(conf *raft.Configuration) {
 	w.pass(4 * election)
 	w.replace(conf, conf.Voters, 3)
@@ -109,8 +109,8 @@ func (w *world) replace(conf *raft.Configuration, old []raft.Peer, n int) {
 	*conf = w.awaitWhole(0)
 }
 
-// moveWrongly changes voters' addresses in the configuration to unused addresses, or to each other's, possibly while a
-// voter is down. Whether or not the leader rejects that change, the operator must be able to undo it.
+// moveWrongly gives some voters wrong addresses in the configuration, possibly while a voter is down. It then checks
+// that the operator can restore the right addresses.
 func (w *world) moveWrongly(conf *raft.Configuration) {
 	if len(conf.Voters) > 2 && w.draw.Chance(0.5) {
 		w.shuffled(conf.Voters)[0].stop()

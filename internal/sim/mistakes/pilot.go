@@ -22,7 +22,7 @@ type pilot struct {
 	agent *discovery.Agent
 	watch policy.Watch
 
-	// orderedUntil is when the operator's instruction that this machine should bootstrap the group expires.
+	// orderedUntil is the expiry time of an operator's request to bootstrap the group on this machine.
 	orderedUntil time.Duration
 }
 
@@ -38,7 +38,7 @@ func (f *fleet) boot(m *machine) {
 			return nil
 		},
 	}
-	// This file ignores the discovery agent's storage errors, because the simulated o.Save never fails.
+	// Errors from the agent are ignored in this file, because its simulated storage never fails.
 	p.agent, _ = discovery.New(o, m.disk.record)
 	m.pilot = p
 	p.round()

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// RunWitness is like [RunPrograms] for a group with a witness. A witness has no state machine, so the group must not
-// wait for it to upgrade the application version, or include it when comparing the replicas' states.
+// RunWitness is [RunPrograms] for a group with a witness. It checks that application upgrades and consistency checks
+// ignore the witness, which has no state machine.
 func RunWitness(env Env) map[string]int {
 	w := newWorld(env)
 	w.needs, w.snapshots = map[uint64]uint32{}, false
@@ -24,8 +24,8 @@ func RunWitness(env Env) map[string]int {
 		w.count("rolls out a version beside a witness")
 		w.rollOut(&conf, version)
 	}
-	// Check that the witness can restart although it was never upgraded to the group's application version. It applies
-	// no commands, so its version does not matter.
+	// Restart the witness, which still runs the old application version. That must work, because it applies no
+	// commands.
 	w.machines[full].restart()
 	if full > 2 {
 		w.tamper(&conf)

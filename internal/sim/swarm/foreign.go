@@ -16,7 +16,8 @@ func (w *Swarm) MakeForeign() {
 	} {
 		w.On[c] = false
 	}
-	// Send most client requests to the leader, because followers can't forward commands in another library's protocol.
+	// Send most client requests to the leader, because followers can't forward them in a group shared with another Raft
+	// library.
 	w.FollowLeader = max(w.FollowLeader, 0.7)
 }
 

@@ -6,8 +6,8 @@ import "github.com/jraft-go/jraft/raft"
 // a witness's log is set separately, in Swarm.Limits.CatchUpBytes.
 type Witnesses struct {
 	Machines uint // bit mask of the machines that start as witnesses
-	// Aimed is the probability that a membership change replaces a voter with a spare machine of the same kind, witness
-	// or regular, instead of being fully random. If there is no voter of that kind, the spare is only added.
+	// Aimed is the probability that a membership change is a like-for-like replacement (a witness for a witness, or a
+	// regular voter for a regular voter) instead of a random change.
 	Aimed float64
 	// Mistaken is the probability that the operator confuses a witness with a regular member, when adding a machine or
 	// restarting it with an empty disk.
@@ -32,7 +32,8 @@ func (w *Swarm) DrawWitnesses(seed uint64) {
 	if later := r.Chance(0.3); !later || !m.Changes {
 		w.Members++
 	}
-	if m.Changes { // keep at least one spare witness and one spare full member
+	// Membership changes need unused machines to add: at least one witness and one regular member.
+	if m.Changes {
 		m.Spares = max(min(m.Spares, maxMachines-w.Members), 3)
 		w.Witnesses.Machines |= 1 << (w.Members + m.Spares - 1)
 	}

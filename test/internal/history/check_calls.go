@@ -9,9 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file checks the responses that a cluster's clients get, only by comparing them with each other. A group's state
-// is a list to which each write appends a unique item, so a response shows which writes came before it. Violations are
-// reported under the names below, or as [nothingIsLost] or [doneIsTrue].
+// This file checks the clients' responses against each other. Each write appends a unique item to a list, so a response
+// shows which writes came before it. The constants name checks in failure reports.
 const (
 	// noIsTrue names the check that a process never answers "no such group" for a group that exists, however far the
 	// process lags behind.
@@ -102,16 +101,16 @@ func (j *judge) recovered(r record, from, to time.Duration) bool {
 	return j.Excuse(checkers.LostMajority, len(r.during(from, to, recovery)) > 0)
 }
 
-// restores reports whether a restore in the given time range could explain the observed items. For that, they must
-// start with all items that were acknowledged before the backup was taken.
+// restores reports whether a backup restored in the given time range could explain the list of writes that a client
+// saw. The list must start with all writes acknowledged before that backup.
 func (j *judge) restores(r record, from, to time.Duration, items []int) bool {
 	return slices.ContainsFunc(r.during(from, to, restoring), func(c *call) bool {
 		return extends(items, j.records[c.source.name].acknowledged(c.source))
 	})
 }
 
-// checkKept checks that no write was lost between two calls: the later call (b) must return every item that the earlier
-// call (a) returned. Here and in the checks below, the earlier call has succeeded before the later call began.
+// checkKept checks that no write was lost: call b must see every write that call a saw. Here and in the checks below,
+// call a succeeded before call b began.
 
 func (j *judge) checkKept(r record, a, b *call) {
 	if extends(b.items, a.items) ||

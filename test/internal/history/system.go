@@ -23,10 +23,10 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// System is a deployment under test. Its members have an election timeout of one second. Do, Member
-// and Holds are called concurrently with all methods.
+// System is a deployment under test. Its election timeout is one second. The methods Do, Member and Holds must be safe
+// to call concurrently with any method.
 type System interface {
-	// Traits is asked once, before the first machine boots.
+	// Traits describes the system's capabilities. It is called once, before the first machine boots.
 	Traits() Traits
 	// Network returns the simulated network between the members, so that the test can delay and cut its links.
 	Network() *transport.Network
@@ -46,16 +46,15 @@ type System interface {
 	Member(raft.PeerID, raft.GroupID) *node.Node
 	// Holds reports whether the given machine is running and stores data of the given group.
 	Holds(raft.PeerID, raft.GroupID) bool
-	// Obstacle returns a running machine's explanation of what is blocking automatic repair, or "" if it gives none. It
-	// is used if [Traits].Unattended is set.
+	// Obstacle asks a running machine why automatic repair is blocked. It returns "" if the machine gives no reason.
+	// Only systems with [Traits].Unattended are asked.
 	Obstacle(raft.PeerID) string
 }
 
-// Traits says which operations a system supports, and which state it must reach.
+// Traits describes the capabilities and the expected behavior of a system under test.
 type Traits struct {
-	// Unattended is true if the system is a single group that every machine joins, and that repairs itself without an
-	// operator. Such a system supports only the Drain command. If neither this field nor Directed is set, the system
-	// has several groups, which change only on an operator's command.
+	// Unattended is true if all machines form a single group that repairs itself. Its only operator command is [Drain].
+	// A system that sets neither Unattended nor Directed has several manually managed groups.
 	Unattended bool
 	// Directed is true if the system is a cluster that places and repairs its groups by itself. It must then implement
 	// [Directed].
@@ -97,7 +96,7 @@ const (
 	Move      Verb = "move-replica"
 	// Create creates a group. The request goes to the machine in Command.From.
 	Create Verb = "create-group"
-	// Delete deletes a group. In a cluster ([Directed]), the request goes to the machine in Command.From.
+	// Delete deletes a group. In a self-managing cluster ([Directed]), the request goes to the machine in Command.From.
 	Delete Verb = "delete-group"
 	// DeleteByAPI deletes a group by calling the Go API on the machine in Command.From.
 	DeleteByAPI Verb = "Node.DeleteGroup"
@@ -113,28 +112,29 @@ const (
 	Discard Verb = "Host.Remove"
 )
 
-// Command is what an operator asks for.
+// Command is an operator's request to the system under test.
 type Command struct {
 	Verb     Verb
 	Group    raft.GroupID
 	From, To raft.PeerID
-	Named    []raft.PeerID // the machines that the operator talks to
-	// Hesitation is how long the command waits between computing its changes and making them. The system may change in
-	// the meantime.
+	// Named lists the machines to which the operator sends requests.
+	Named []raft.PeerID
+	// Hesitation is the delay between planning the command's changes and making them, during which the plan may become
+	// stale.
 	Hesitation time.Duration
 	// Flaky makes some requests and answers get lost, and some requests arrive up to [MaxDelay] late.
 	Flaky bool
 	// Seed is the random seed for the message losses and delays that the Flaky field enables.
 	Seed uint64
 
-	Replica raft.GroupID // the group ID of the replica to discard
-	Backup  []byte       // the backup to restore
-	// source is the recorded client call that took the backup to restore.
+	// Replica is the group whose replica a [Discard] command removes.
+	Replica raft.GroupID
+	Backup  []byte // the backup to restore
+	// source is the client call that produced Command.Backup.
 	source *call
 
-	// Hold makes a restore suspend the group's timers and event deliveries. Deliver makes the deletion of a cluster's
-	// group wait until its pending events are delivered, instead of discarding them. Both are cleared when a failed
-	// command is retried.
+	// If Hold is set, a restored group fires no timers and sends no events. If Deliver is set, deleting a group first
+	// waits until its events have been sent. A retry clears both.
 	Hold, Deliver bool
 }
 
