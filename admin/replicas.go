@@ -49,7 +49,7 @@ type replicaManager struct {
 	busy    map[raft.GroupID]chan struct{} // per-group locks; each channel is closed on unlock
 }
 
-// requestBasis identifies the committed configuration on which a placement request is based.
+// requestBasis identifies the committed configuration that the sender saw when it asked to start or delete a replica.
 type requestBasis struct {
 	group raft.GroupID
 	life  uint64
@@ -138,8 +138,8 @@ func (k *replicaManager) replica(b requestBasis, voters []raft.Peer) (n *node.No
 // far.
 const catchUpTime = time.Second
 
-// start serves /placement/start. It starts a replica, and reports whether the replica has caught up to the
-// configuration index given in the request.
+// start serves /placement/start. It starts a replica, and reports whether the replica has caught up to the request's
+// log index.
 func (k *replicaManager) start(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	b, err := k.parseBasis(r.Form)
 	if err != nil {
@@ -219,13 +219,13 @@ func (k *replicaManager) delete(ctx context.Context, _ http.ResponseWriter, r *h
 	}
 }
 
-// checkObsolete returns an error if it is unsafe to delete the local replica. The replica may have been added to the
-// group again since the deletion was planned. Or a forced recovery may have excluded it, in which case it may have
-// writes that the group lacks.
+// checkObsolete returns an error if the local replica may still be needed. It may have rejoined the group since its
+// deletion was planned. Or it may have writes that the group lost when an operator recovered the quorum without it.
 func (k *replicaManager) checkObsolete(ctx context.Context, b requestBasis) error {
-	n, err := k.replica(b, nil) // only a running replica reports its configuration
+	// Start the replica if necessary, to read its configuration.
+	n, err := k.replica(b, nil)
 	if errors.Is(err, raft.ErrCorrupt) {
-		// Allow the deletion: a replica that is too corrupt to start can't have rejoined its group.
+		// Allow the deletion. The replica can't start, so it can't have rejoined its group since its removal.
 		return nil
 	} else if err != nil {
 		return err
@@ -242,8 +242,8 @@ func (k *replicaManager) checkObsolete(ctx context.Context, b requestBasis) erro
 	if b.recovery != "" && b.recovery != balance.RecoveryOf(c) && s.Last > 0 {
 		return badRequest(fmt.Errorf("this process keeps %w", balance.ErrOtherSide))
 	}
-	// Keep the replica if its own configuration shows that the delete request b is outdated. A log that ends before the
-	// request's term can't have a newer configuration, provided that no forced recovery lies between them.
+	// Reject the deletion if the replica's configuration supersedes the one in request b. That is impossible if its log
+	// ends before b.term, unless an operator has forced a new configuration.
 	_, member := c.Peer(s.ID)
 	if s.LastTerm >= b.term && (c.Index > b.index || c.Index == b.index && member) {
 		return &refusal{fmt.Errorf("the replica is kept, because it has the configuration %v", c),
@@ -252,7 +252,7 @@ func (k *replicaManager) checkObsolete(ctx context.Context, b requestBasis) erro
 	return nil
 }
 
-// worksAsMember reports whether a replica is still a member after a linearizable read.
+// worksAsMember reports whether n is still in its group. A linearizable read ensures that n's configuration is current.
 func worksAsMember(ctx context.Context, n *node.Node) bool {
 	follows := func() bool {
 		s := n.Status()

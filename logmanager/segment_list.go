@@ -9,8 +9,8 @@ import (
 // list returns the sorted numbers of the segment files, and checks that they are consecutive. It also deletes unused
 // preallocated segments.
 //
-// The loss of the oldest segments looks like compaction here. The member detects it later, as a gap between its
-// snapshot and its log.
+// It can't tell whether the oldest segments were lost or compacted. A loss shows up later, as a gap between snapshot
+// and log.
 func (s *stream) list() (numbers []uint64, err error) {
 	names, err := s.files.List(s.dir)
 	if err != nil {
@@ -59,8 +59,8 @@ func (s *stream) missing(number uint64) error {
 	return corrupt(name, 0, "the file is missing, but others of the log exist")
 }
 
-// retireAgain resumes a deletion of old segments that a restart has interrupted. It queues every segment with number <
-// first. The files are deleted only after the rest of the log has been verified.
+// retireAgain finishes a compaction that a restart interrupted. It queues the obsolete segments, which are deleted once
+// the rest of the log is verified.
 func (s *stream) retireAgain(names []string, first uint64) {
 	var list []*segment
 	for _, name := range names {

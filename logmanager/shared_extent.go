@@ -5,15 +5,14 @@ import (
 	"sort"
 )
 
-// extent says where a range of one group's consecutive entries is stored in a segment. The range ends before the first
-// entry of the group's next extent. On disk, truncated entries may follow it.
+// extent locates a range of one group's consecutive entries in a segment file. The range ends at the first index of the
+// group's next extent, even if truncated entries follow on disk.
 //
-// In the Shared store, an extent points directly at entries that are adjacent on disk. In the Segments store, whose
-// index is sparse (dialect.spanBytes), it points at a batch header from which readers scan forward for the group's
-// entries.
+// In a [Shared] store, it points directly at the entries. In a [Segments] store, it points at a batch header from which
+// readers scan forward.
 //
-// With many groups there is nearly one extent per entry. To save memory, the fields store only the low bits of their
-// values, which is enough for a log of 256 TiB.
+// There can be nearly one extent per entry, so the fields keep only their low bits to save memory. That suffices for a
+// log of 256 TiB.
 type extent struct {
 	// first is the Raft index of the first entry in this range.
 	first low48

@@ -26,8 +26,8 @@ func (s *Shared) Read(
 				lo, l.base.Index+1, raft.ErrCompacted)
 		}
 		r := reader{maxBytes: maxBytes, next: lo, hi: min(hi, l.last.Index), entries: dst}
-		// Prefetch the entries, which may be scattered. With a sparse index (spanBytes > 0) that is unnecessary,
-		// because the file is scanned sequentially.
+		// Prefetch the entries, which may be scattered on disk. A store with spanBytes > 0 reads sequentially, and
+		// needs no prefetch.
 		if lo < r.hi && s.dialect.spanBytes == 0 {
 			s.prefetch(&l, segments, lo, r.hi, &budget{maxBytes, prefetchExtents})
 		}
@@ -49,7 +49,7 @@ const prefetchExtents = 4096
 // prefetch asks the OS to read ahead the entries from lo to hi, because a disk serves scattered reads much faster if it
 // gets them all at once. It does so only for segments written with direct I/O, whose data is not in the page cache.
 func (s *Shared) prefetch(l *groupLog, segments []*segment, lo, hi raft.Index, left *budget) {
-	// Remember the segment and end offset of the previous prefetch request, to avoid requesting a range twice.
+	// Track where the previous prefetch ended, to avoid requesting a range twice.
 	var last *segment
 	var covered int64
 	for n := l.extentOf(lo); l.firstOf(n) <= hi && !left.spent(); n++ {
@@ -70,7 +70,7 @@ func (s *Shared) prefetch(l *groupLog, segments []*segment, lo, hi raft.Index, l
 	}
 }
 
-// collect reads the entries from r.next to r.hi into r, until r is full.
+// collect reads the entries from r.next to r.hi, stopping early at r's size limit.
 func (s *Shared) collect(r *reader, l *groupLog, segments []*segment) error {
 	for r.next <= r.hi && !r.full {
 		n := l.extentOf(r.next)
@@ -95,15 +95,14 @@ func (s *Shared) collect(r *reader, l *groupLog, segments []*segment) error {
 	return nil
 }
 
-// span reads the entries of l.extents[n] when the in-memory index is sparse. Such an index has only a starting offset,
-// so span scans the file from there.
+// span reads the entries of l.extents[n] by scanning the file. It is for stores that don't index exact byte ranges.
 func (r *reader) span(l *groupLog, n int) error {
 	r.minRead = windowBytes
 	return r.batches(l.number, l.extents[n].offset(r.segment), min(r.hi, l.firstOf(n+1)-1))
 }
 
-// extents reads the group's entries from the current segment, starting at l.extents[n]. It is used when the in-memory
-// index has the exact byte ranges of the entries, so that no scanning is needed.
+// extents reads entries from the current segment, starting at l.extents[n]. It is for stores that index exact byte
+// ranges.
 func (r *reader) extents(l *groupLog, n int) error {
 	var covered int64
 	for ; r.next <= r.hi && !r.full && l.extents[n].isIn(r.segment); n++ {
@@ -122,8 +121,8 @@ func (r *reader) extents(l *groupLog, n int) error {
 	return nil
 }
 
-// readEnd merges the byte range l.extents[n] with the ranges that closely follow it in seg, so that one read can fetch
-// them all. It stops at entry hi, and returns the offset at which that read ends.
+// readEnd returns the end offset of a single read that covers the byte range l.extents[n] and the nearby ranges after
+// it, up to entry hi.
 func (l *groupLog) readEnd(seg *segment, n int, hi raft.Index) int64 {
 	first := l.extents[n].offset(seg)
 	end := first + l.bytesOf(n)

@@ -21,6 +21,6 @@ func (t *Tail) Evict(i raft.Index) {
 	}
 }
 
-// maxIdleInflight is the largest capacity that Evict lets the empty list of in-flight writes keep. The list grows
-// beyond it only when the disk falls behind.
+// maxIdleInflight is the capacity above which Evict frees an empty Tail.inflight slice. The slice grows that large only
+// when the disk falls behind.
 const maxIdleInflight = 16

@@ -110,8 +110,8 @@ func (h *Host) membersOf(groups []raft.GroupID) (map[raft.GroupID]*Node, error) 
 	return members, nil
 }
 
-// needLeader waits for a leader, but only for about as long as an election takes. Otherwise a group without a quorum
-// would block all groups after it.
+// needLeader waits for a leader for about as long as an election takes. The limit keeps one leaderless group from
+// blocking an operation on all groups.
 func (n *Node) needLeader(ctx context.Context) error {
 	wait, cancel := context.WithTimeout(ctx, 2*health.Patience*n.replica.ElectionTimeout())
 	defer cancel()

@@ -19,14 +19,14 @@ import (
 var errNoNotices = errors.New("all processes that answer run a release that can't store drains and deletions; " +
 	"upgrade them first")
 
-// addNotices adds records of deleted groups and drained processes to s, in memory only.
+// addNotices records, in memory only, that groups are deleted or processes are out of service.
 func (s *survey) addNotices(records notice.Board) {
 	s.notices = s.notices.Merge(records)
 	s.processes.Heed(s.notices)
 }
 
-// publish brings each process's list of deleted groups and drained processes up to date, so that the list survives the
-// loss of any process. It returns the result per process, and omits those whose release is too old to store the list.
+// publish tells every process which groups are deleted and which processes are out of service, so that no single
+// failure loses these facts. It returns each process's result, omitting releases too old to store them.
 func (s *survey) publish(ctx context.Context) map[raft.PeerID]error {
 	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(s.processes)),
 		func(id raft.PeerID) bool { return s.processes[id].Notices == nil })
@@ -66,16 +66,16 @@ func (s *survey) postNotices(ctx context.Context, to raft.PeerID, b notice.Board
 	return nil
 }
 
-// stateSteps maps the step kinds drain, retire and resume to the state in which they leave a process.
+// stateSteps maps each plan step that takes a process out of or back into service to the resulting state.
 var stateSteps = map[string]notice.State{
 	balance.StepDrain: notice.Drained, balance.StepRetire: notice.Retired,
 	balance.StepResume: notice.Active,
 }
 
-// setState marks a process as active, drained or retired, and sends the new state to all processes.
+// setState tells all processes whether the given process may hold replicas.
 //
-// It succeeds if the affected process stores the state. If that process is unreachable or runs an old release, any
-// other process will do, because planning merges the records of all processes.
+// That process must store the state. If it is unreachable or runs an old release, any other process suffices, because
+// the planner merges the records of all processes.
 func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.State) error {
 	records := notice.Board{Processes: []notice.Process{{ID: id, State: state, Seq: s.notices.Next()}}}
 	if err := records.Validate(); err != nil {
@@ -99,8 +99,8 @@ func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.Stat
 	return failure
 }
 
-// deleteGroup tells all processes to record that a group is deleted. It changes nothing if the voters that would miss
-// the deletion could still form a quorum.
+// deleteGroup tells all processes to record that a group is deleted. It refuses if the voters that can't be told could
+// still form a quorum.
 func (s *survey) deleteGroup(ctx context.Context, g raft.GroupID, life uint64) error {
 	records := notice.Board{Deletions: []notice.Deletion{{Group: g, Life: life, Seq: s.notices.Next()}}}
 	if err := records.Validate(); err != nil {
@@ -134,8 +134,8 @@ func (s *survey) deleteGroup(ctx context.Context, g raft.GroupID, life uint64) e
 	return err
 }
 
-// confirm checks that a drained process has no replicas left. It surveys all processes again, because a replica may
-// have arrived since the plan was made.
+// confirm checks that all replicas have been moved off a process. It queries the cluster again, because a replica may
+// have been added since planning.
 func (c Cluster) confirm(ctx context.Context, id raft.PeerID) error {
 	s, err := c.survey(ctx)
 	if err != nil {

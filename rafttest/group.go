@@ -33,8 +33,8 @@ type Group struct {
 	journal journal
 	queries queries
 	panics  refusedPanics
-	// delayed replays the log when the test ends, after decades of virtual time, to detect a dependence on the clock.
-	// SameState sets it. It may be nil.
+	// delayed, if set by SameState, detects state machines that read the clock. It replays the log at the end of the
+	// test, at a much later fake time.
 	delayed    *delayedReplay
 	canSetZone bool
 	// applied are the commands that the test has passed to Apply.
@@ -142,9 +142,8 @@ func inBubble(t testing.TB) (yes bool) {
 	defer func() { _ = recover() }() // synctest.Wait panics outside a bubble
 	synctest.Wait()
 	yes = true
-	// Check that t is the one that synctest.Test passes to its callback. With any other t, Cleanup would stop the
-	// members too late, after the bubble has ended. The right t is recognized by a panic in Deadline. That panic is
-	// recovered above, so the function returns true.
+	// t must come from synctest.Test, or Cleanup would stop the members too late. Such a t panics in Deadline, so the
+	// function recovers and returns true.
 	if t, ok := t.(interface{ Deadline() (time.Time, bool) }); ok {
 		_, outside := t.Deadline()
 		yes = !outside
@@ -273,7 +272,7 @@ func (g *Group) fail(format string, args ...any) {
 	g.t.Fatal("rafttest: " + fmt.Sprintf(format, args...) + g.replay)
 }
 
-// stop stops all members, so that none of their goroutines stays in the bubble, and runs the final checks.
+// stop runs the final checks after stopping all members, because synctest requires every goroutine to exit.
 func (g *Group) stop() {
 	running := g.running()
 	for _, m := range running {

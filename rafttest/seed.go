@@ -25,8 +25,7 @@ func envNumber(name string) uint64 {
 	return n
 }
 
-// replay returns a line with the "go test" command that reproduces a failure. The last argument contains the
-// environment settings to put in front of that command.
+// replay returns the "go test" command that reproduces a failure, prefixed with the given environment variables.
 func replay(t testing.TB, seed uint64, variables string) string {
 	return fmt.Sprintf("\nseed %d; replay: %sgo test -run '^%s$'", seed, variables,
 		strings.ReplaceAll(t.Name(), "/", "$/^"))

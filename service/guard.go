@@ -34,8 +34,8 @@ func (s *Server) newGuard() guard {
 		}
 		return guard{authorize: c.checkPassword}
 	}
-	// A service without a password listens only on loopback. A local proxy could still forward remote requests without
-	// adding any header, so also check which OS user has opened the connection.
+	// Without a password, the service listens only on loopback. A local proxy could still relay remote requests
+	// unnoticed, so also check the client's OS user.
 	check := c.checkUser
 	if err := owner.Available(s.listener.Addr().(*net.TCPAddr).AddrPort()); err != nil {
 		check = c.checkLocal
@@ -57,8 +57,8 @@ func (c *Config) checkPassword(r *http.Request) error {
 	return nil
 }
 
-// hasPassword reports whether r carries the password. It also accepts the password without the newline or the quotes
-// that may have come with it from a file.
+// hasPassword reports whether r carries the password. The client may omit quotes or a newline around the configured
+// password, which often come from a file.
 func hasPassword(r *http.Request, password string) bool {
 	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {

@@ -114,8 +114,8 @@ var (
 	strayInPath = regexp.MustCompile(`^["'“‘=]|^--|["'”’]$|\s#|\pC`)
 )
 
-// readPath cleans and validates the path of a directory. A member creates its directory, so a typo would silently put
-// the data elsewhere. An existing path is accepted as written, because it may already have the data.
+// readPath cleans a directory's path, and rejects likely typos, which would silently create a new directory. An
+// existing path is accepted as written, because it may already hold data.
 func readPath(text string) (string, error) {
 	exists := func(path string) bool {
 		_, err := os.Stat(path)
@@ -171,7 +171,7 @@ func (l *commandLine) rest() []string {
 	return l.set.Args()
 }
 
-// check returns an error if the unparsed words look like settings of the service.
+// check returns an error if the arguments left over after parsing look like mistyped flags or flag values.
 func (l *commandLine) check() error {
 	rest := l.rest()
 	if len(rest) == 0 {

@@ -11,9 +11,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// This file schedules automatic checks that all members have the same state. Package service enables them. Every member
-// starts a timer at the first state change after a check. The first timer to fire starts the next check, which cancels
-// the other timers. So an idle group stays quiescent, and a leader change does not postpone a check.
+// This file schedules automatic checks that all members have the same state. Package service enables them. Only a state
+// change starts the timer for a check, so an idle group stays idle. Every member runs a timer, so a leader change
+// delays nothing. The first timer to fire starts the check, which cancels the others.
 
 // maxComparedPause limits the cost of the automatic check for diverged states. The check is skipped if capturing the
 // state would block commands for longer than this. All members capture their states at the same entry, so the whole
@@ -52,14 +52,13 @@ type comparer struct {
 	pause time.Duration // how long the last snapshot or digest blocked commands
 	// ownDigest is how long the last call of the user's Digest method blocked commands.
 	ownDigest time.Duration
-	// restored is true if c.pause, the time for which a snapshot blocks commands, has not been measured since the last
-	// restore. Until it is, c.pause holds the duration of that restore, as an upper bound.
+	// restored is true while c.pause is only an upper bound, taken from the duration of the last restore. The next
+	// snapshot measures how long commands are really blocked.
 	restored bool
 }
 
-// CompareAfterChanges enables the automatic check for diverged states. The argument is the average delay between a
-// state change and the check; each member's delay is within 50% of it. Package service calls this method through a type
-// assertion before the member starts.
+// CompareAfterChanges makes the members compare their states after a change, with the given delay ±50%. Package service
+// calls it through a type assertion before the member starts.
 func (m *machine) CompareAfterChanges(about time.Duration) { m.comparer.about = about }
 
 // Started implements bridge.Actor.
@@ -75,8 +74,7 @@ func (m *machine) Started() {
 	}
 }
 
-// update calls change under c.mu. It then starts the timer for the next comparison of the members' states if a
-// comparison is needed, and otherwise stops the timer.
+// update runs the callback under c.mu, and then starts or stops the timer for the next state comparison as needed.
 func (c *comparer) update(change func()) {
 	if c.about == 0 {
 		return
@@ -157,9 +155,8 @@ func (m *machine) compare() {
 	}
 }
 
-// hasUnstableEncoding reports whether the user's codec or marshaling methods can encode the same state as different
-// bytes, as encoding/gob does with a map. Members with equal states would then compute different hashes, and seem to
-// have diverged.
+// hasUnstableEncoding reports whether the user's encoding is nondeterministic, as gob's is for maps. Members with equal
+// states would then get different hashes, and seem to have diverged.
 func (m *machine) hasUnstableEncoding(ctx context.Context) (found bool) {
 	t := &m.app.state
 	if t.savesItself || t.own == nil && t.packed.ReadsBack() {
@@ -188,7 +185,7 @@ func (m *machine) hasUnstableEncoding(ctx context.Context) (found bool) {
 	return false
 }
 
-// decodedCopy copies the state by encoding and decoding it. The entries of [Map] fields are left out.
+// decodedCopy copies the state, except the contents of any [Map], by encoding and decoding it.
 func (m *machine) decodedCopy(ctx context.Context) (any, error) {
 	t, copied := &m.app.state, m.app.state.zero()
 	state, err := m.encode(pack.OmitZero)

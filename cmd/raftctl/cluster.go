@@ -64,7 +64,7 @@ func (c *client) askForCluster(ctx context.Context) (found *clusterClient, silen
 	return nil, silent
 }
 
-// isCluster reports whether an address stands for a whole cluster, and not for one of its Hosts.
+// isCluster reports whether addr is the admin URL of a whole cluster. A URL ending in /~ID selects one process.
 func isCluster(addr string, s *adminjson.HostStatus) bool {
 	return s.Clustered && !strings.HasPrefix(path.Base(addr), "~")
 }
@@ -93,8 +93,7 @@ func (c *client) forPaths(addr string, paths ...string) *client {
 	return one
 }
 
-// directories returns a client that uses c's addresses to reach the directory group, which stores the cluster's catalog
-// of groups.
+// directories returns a client for the Raft group that stores the cluster's list of groups.
 func (c *client) directories() *client {
 	all := c.forPaths("")
 	for _, addr := range c.addrs {
@@ -104,15 +103,15 @@ func (c *client) directories() *client {
 	return all
 }
 
-// clusterOfDirectory derives the cluster's admin URL from the URL of r. ok is false unless r is a replica of the
-// directory group, which stores the cluster's catalog.
+// clusterOfDirectory derives the cluster's admin URL from r's URL. ok is false unless r belongs to the Raft group that
+// stores the cluster's list of groups.
 func clusterOfDirectory(r *replica) (addr string, ok bool) {
 	addr, ok = strings.CutSuffix(r.host.addr, "/directory")
 	return strings.TrimSuffix(addr, "/~"+string(r.host.ID)), ok && r.Group == clusterdir.GroupID
 }
 
-// awaitsBootstrap reports whether all members that answer are waiting to be bootstrapped. It polls for up to
-// answerTime, because a member that has just started does not know yet.
+// awaitsBootstrap reports whether all reachable members are waiting to be bootstrapped. It polls, because a member
+// needs a moment after startup to find that out.
 func (c *client) awaitsBootstrap(ctx context.Context) (bool, error) {
 	for end := time.Now().Add(answerTime); ; {
 		v, err := c.look(ctx)
@@ -126,7 +125,7 @@ func (c *client) awaitsBootstrap(ctx context.Context) (bool, error) {
 	}
 }
 
-// replicasOf returns a client for a group, which asks its leader first.
+// replicasOf returns a client for g's replicas. The client tries the leader first.
 func (c *clusterClient) replicasOf(g adminjson.ClusterGroup) *client {
 	var paths []string
 	if g.Leader != "" {
@@ -202,7 +201,7 @@ func (c *clusterClient) create(ctx context.Context, name string) (adminjson.Clus
 // the --group flag is resolved before they run.
 const resolvesGroup = "resolves-group"
 
-// prepare connects the client for a command.
+// prepare sets up the client before cmd runs, and resolves --group unless cmd does so itself.
 func (c *client) prepare(cmd *cobra.Command) error {
 	if err := c.connect(); err != nil || cmd.Annotations[resolvesGroup] != "" {
 		return err

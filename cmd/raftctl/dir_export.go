@@ -28,7 +28,7 @@ func (t *tool) reportLeftOut(dir string, d *directory) {
 	}
 }
 
-// countAfter counts the commands and the complete restores in a group's log that follow an entry.
+// countAfter counts the commands and the completed backup restores in a group's log after the given index.
 func countAfter(dir string, group raft.GroupID, index raft.Index) (commands, restores int, err error) {
 	d, err := datadir.OpenStopped(dir, func([]raft.GroupID) (raft.GroupID, error) { return group, nil }, nil)
 	if err != nil {

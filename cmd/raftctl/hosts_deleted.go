@@ -26,8 +26,8 @@ func (c *client) reports(ctx context.Context, v *view) balance.Cluster {
 	return all
 }
 
-// dropDeleted removes the replicas of deleted groups from v, and returns the IDs of those groups. It also returns a
-// function with which the caller can check later whether one of the remaining groups has been deleted in the meantime.
+// dropDeleted removes deleted groups from v, and returns their IDs. The returned function reports whether a remaining
+// group has been deleted since.
 func (c *client) dropDeleted(
 	ctx context.Context, v *view,
 ) (dropped []raft.GroupID, gone func(raft.GroupID) bool) {

@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Package clusterhealth merges the reports of a group's replicas. This file adds what only raftctl knows: which
-// addresses it has asked, and the details of each status.
+// This file assesses the health of groups. It extends package clusterhealth with facts that only raftctl has, such as
+// which addresses were queried.
 
 type finding = adminjson.Finding
 
@@ -24,7 +24,8 @@ func found(id raft.PeerID, kind, format string, args ...any) finding {
 // evidence has the thresholds that a member must meet before raftctl considers it working. The zero value requires
 // nothing.
 type evidence struct {
-	// applied is the minimum applied index for each group. It is checked for the members that answer raftctl directly.
+	// applied is, for each group, the index that a member must have applied. Only members that answer raftctl are
+	// checked.
 	applied map[raft.GroupID]raft.Index
 	// since applies to members that raftctl has no answer from. Such a member counts as working only if the leader has
 	// heard from it after this time.
@@ -61,9 +62,8 @@ func (v *view) judge(wanted evidence) {
 	}
 }
 
-// mismatchedReplicas reports each replica that belongs to a different group, or that competes with the leader. Unless v
-// has the replicas' full statuses, it reports any second leader, because it can't rule out a separate group of the same
-// name.
+// mismatchedReplicas reports replicas that belong to a different group, and rival leaders. Without detailed statuses,
+// any second leader is reported, because it might lead a separate group of the same name.
 func (v *view) mismatchedReplicas(g *hostedGroup) (list []finding) {
 	if v.detailed {
 		list = g.competingLeaders()
@@ -81,9 +81,8 @@ func (v *view) mismatchedReplicas(g *hostedGroup) (list []finding) {
 	return list
 }
 
-// absent returns the problem to report for a member that has sent no status for its group. When raftctl examines a
-// single group, absent returns the zero value, because the leader's status already shows when it last heard from each
-// member.
+// absent returns the problem to report for a member that has sent no status. The detailed view of one group needs none,
+// because it shows when the leader last heard from each member.
 func (v *view) absent(id raft.PeerID) finding {
 	switch {
 	case v.detailed:
@@ -148,7 +147,7 @@ func (g *hostedGroup) witnessHasLog() bool {
 // leader has not heard from it recently. Otherwise it returns the zero value.
 func (v *view) doubt(g *hostedGroup, id raft.PeerID, wanted evidence) finding {
 	switch r := g.of(id); {
-	// Check the applied index in the member's own status, because some members don't report that index to the leader.
+	// Use the applied index from the member's status, because the leader does not always know it.
 	case r != nil && r.Applied < wanted.applied[g.Group]:
 		return found(id, health.Unconfirmed, "has applied %d of %d entries: wait until it has caught up",
 			r.Applied, g.committed())
@@ -164,8 +163,8 @@ func (v *view) doubt(g *hostedGroup, id raft.PeerID, wanted evidence) finding {
 	return finding{}
 }
 
-// waitingMayHelp reports whether polling again could clear all problems. That requires that every address answers, and
-// that nothing is wrong except that some members have not yet been seen working.
+// waitingMayHelp reports whether polling again is worthwhile: every address answers, and the only problems are members
+// whose health is not yet confirmed.
 func (v *view) waitingMayHelp() bool {
 	return len(v.silent) == 0 && !slices.ContainsFunc(v.groups, func(g *hostedGroup) bool {
 		return len(g.Problems) > 0 && g.Problems[0].Kind != health.Unconfirmed

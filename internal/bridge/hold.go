@@ -6,13 +6,13 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 )
 
-// VersionHold lets a state machine that embeds it freeze the group's application version (raft.Configuration.Version),
-// which normally rises once all members are upgraded. Announcing a lower node.Options.Version would not work instead:
-// the member would stop if the group were already past that version.
+// VersionHold, embedded in a state machine, can keep raft.Configuration.Version from rising after all members get a
+// newer program. Lowering node.Options.Version is no alternative, because a member stops if its version is below the
+// group's.
 type VersionHold struct{ held atomic.Bool }
 
-// HoldVersion freezes the group's application version (raft.Configuration.Version). While this member runs, the version
-// does not rise, even if all members are upgraded.
+// HoldVersion keeps raft.Configuration.Version from rising while this member runs, even if all members have a newer
+// program.
 func (h *VersionHold) HoldVersion() { h.held.Store(true) }
 
 func (h *VersionHold) hold() *VersionHold { return h }

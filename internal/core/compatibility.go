@@ -11,23 +11,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file lets a member work with earlier releases and with other Raft libraries, so that a group can be upgraded or
-// migrated one member at a time. It also supports keeping the data readable by another library, so that a migration can
-// be reversed.
-//
-// It changes no rule of the Raft paper. It only turns off this library's extensions where another member would not
-// understand them.
+// This file lets a member work with earlier releases and with other Raft libraries, so that a group can be upgraded,
+// migrated or migrated back one member at a time. It changes no Raft rule. It only disables features that the other
+// side would not understand.
 
-// Earlier releases. Every message states the protocol revision that its sender understands, and a new format is sent
-// or written only when its readers understand it. A peer may be downgraded at any restart. So only its latest message
-// counts, and only for a while: a silent peer is addressed in revision 0, which every release reads.
+// Compatibility with earlier releases: every message states its sender's protocol revision, and a new format is used
+// only if its readers understand it. A peer may be downgraded at any restart, so only its latest message counts. A peer
+// that stays silent is sent revision 0, which every release reads.
 
 // peerRevision records the newest protocol revision that a peer understands, according to its last message.
 type peerRevision struct {
 	id          raft.PeerID
 	understands envelope.Revision
 	heardAt     time.Duration
-	// recovered is the term of the last forced recovery that the peer knows of; see predatesRecovery.
+	// recovered is the term of the last recovery from a lost quorum that the peer knows of; see predatesRecovery.
 	recovered raft.Term
 }
 
@@ -65,8 +62,8 @@ func (c *Core) understands(id raft.PeerID, r envelope.Revision) bool {
 	return c.sharedRevision(id) >= r
 }
 
-// allUnderstand reports whether this member leads, and it and every peer that receives the log understand protocol
-// revision r.
+// allUnderstand reports whether this leader and all its followers understand protocol revision r. It is false on a
+// non-leader.
 func (c *Core) allUnderstand(r envelope.Revision) bool {
 	for _, p := range c.peers() {
 		if !c.understands(p.ID, r) {
@@ -79,14 +76,14 @@ func (c *Core) allUnderstand(r envelope.Revision) bool {
 // noteRevision records the protocol revision that the sender of m understands.
 func (c *Core) noteRevision(m *raft.Message) {
 	if c.revision() == envelope.Revision0 {
-		// This member is set to behave like an old release (protocol revision 0), which can't read the envelope.
+		// Ignore the message's header, to behave like an old release that can't read it.
 		m.Envelope = envelope.Envelope{}
 	}
 	switch m.Body.(type) {
 	case *message.Propose, *message.ProposeReply, *message.Relay:
 		if m.Envelope.Revision == envelope.Revision0 {
-			// Keep the recorded protocol revision of the sender. A Propose, ProposeReply or Relay in the oldest format
-			// does not say which revisions its sender understands.
+			// In the oldest format, these messages don't state the sender's protocol revision, so keep the revision
+			// recorded earlier.
 			return
 		}
 	}
@@ -101,9 +98,8 @@ func (c *Core) noteRevision(m *raft.Message) {
 	}
 }
 
-// fillsMessage reports whether the entries are so large that their message has no space for the envelope, the header
-// with the protocol revision and the group's identity. This can happen because the size limits for commands and batches
-// predate that header, and can't be lowered.
+// fillsMessage reports whether the entries leave no room in their message for the envelope header. That can happen
+// because the size limits for entries predate the header, and can't be lowered.
 func (c *Core) fillsMessage(entries []raft.Entry) bool {
 	bytes := envelope.MaxBytes
 	for i := range entries {
@@ -123,8 +119,8 @@ func addressID(conf *raft.Configuration) raft.PeerID {
 	return ""
 }
 
-// checkIDs rejects a membership change that adds a member ID containing ':', '[' or ']' while some member may run an
-// old release, which can't decode such IDs. It skips the check if the group already has such an ID.
+// checkIDs rejects the group's first member ID with ':', '[' or ']' while any member may run an old release. Old
+// releases can't decode such IDs.
 func (c *Core) checkIDs(from, to *raft.Configuration) error {
 	id := addressID(to)
 	if id == "" || addressID(from) != "" {
@@ -156,13 +152,13 @@ func (c *Core) checkIDs(from, to *raft.Configuration) error {
 //
 // Other features need no special case: the transport drops the messages and fields that the protocol lacks.
 
-// errForeign rejects client sessions and backups in a group with members of another Raft library, which can't read
-// their entries.
+// errForeign rejects client sessions and backup restores if some members run another Raft library, which can't read
+// such log entries.
 var errForeign = fmt.Errorf("%w: in a group with members of another library the log has neither "+
 	"sessions nor backups", raft.ErrNotAllowed)
 
-// errForeignLost returns the startup error for a member that has lost state because its newest snapshot is damaged. In
-// a group with members of another Raft library, it can't request a replacement.
+// errForeignLost returns the startup error for a damaged snapshot when peers run another Raft library, and so can't be
+// asked for a new snapshot.
 func errForeignLost(usable, first raft.Index) error {
 	return fmt.Errorf("%w: the newest snapshot is damaged or missing: the state is lost after entry "+
 		"%d, and the log begins with entry %d; put the snapshot back from a copy of the directory, or "+
@@ -170,7 +166,7 @@ func errForeignLost(usable, first raft.Index) error {
 		usable, first)
 }
 
-// checkForeign returns an error if members of another library could not handle the change between two configurations.
+// checkForeign rejects a membership change that members running another Raft library could not handle.
 func (c *Core) checkForeign(from, to *raft.Configuration) error {
 	for _, p := range to.Members() {
 		if c.o.CheckPeer == nil {
@@ -206,9 +202,8 @@ var errPortable = fmt.Errorf("%w: this group keeps its data in the format of ano
 
 func (c *Core) portable() bool { return c.configuration().Life == message.PortableLife }
 
-// foundsPortable reports whether the group is stored in another Raft library's format, and has yet to elect its first
-// leader. It checks the length of the log, because the usual test, [Core.founded], is true for such a group from the
-// start.
+// foundsPortable reports whether the group uses another Raft library's storage format and has never had a leader.
+// [Core.founded] can't tell, because it is always true for that format.
 func (c *Core) foundsPortable() bool { return c.portable() && c.tail.Last().Index == 1 }
 
 // checkPortable rejects a change of more than one voter if the group is stored in another Raft library's format. That

@@ -44,7 +44,7 @@ type Core struct {
 	// previousBallot holds the answers from the preceding round of pre-votes.
 	previousBallot ballotbox.Ballot
 
-	// termSeq is the number of the write that makes the current term durable.
+	// termSeq is the sequence number of the disk write that stores the current term.
 	termSeq uint64
 	// heldMessages are waiting for writes to become durable, in write order.
 	heldMessages []heldMessage
@@ -55,8 +55,8 @@ type Core struct {
 	// dispatched is the last index that was passed to the state machine.
 	dispatched raft.Index
 	applied    raft.Index
-	// applying lists the dispatched entries that are not yet applied, oldest first. applyingBytes is their total
-	// size.
+	// applying lists the entries that the state machine has been given but has not applied, oldest first. applyingBytes
+	// is their size.
 	applying      []span
 	applyingBytes int
 	// appliedAt is when the applied index last rose, or when the idle state machine last got work.
@@ -64,14 +64,12 @@ type Core struct {
 
 	// snapshot is this member's newest snapshot, or zero if it has none.
 	snapshot raft.SnapshotMeta
-	// olderSnapshots holds the last indexes of the other retained snapshots, oldest first.
+	// olderSnapshots holds the last index of each retained snapshot except the newest, oldest first.
 	olderSnapshots []raft.Index
-	// installing is the snapshot install in progress, or zero.
-	installing Install
+	installing     Install
 	// installedBytes is how much of the snapshot being installed has been received.
 	installedBytes int64
-	// installWorked is set if [Core.InstallProgress] was called since this member last reported the progress of its
-	// snapshot install to the leader.
+	// installWorked is set if the snapshot install has made progress since the last report to the leader.
 	installWorked bool
 
 	// lastReadIndexID is the ID of the last ReadIndex request. It begins at a random value after each start.
@@ -101,9 +99,9 @@ type span struct {
 	bytes int
 }
 
-// New returns a member that has just started. s is the content of its log store. Its state machine was restored from
-// snapshot, the newest durable and valid one, which is zero if there is none. The log may begin after that snapshot;
-// see [Core.lacksState].
+// New creates a member from s, the content of its log store. The state machine must already be restored from the given
+// snapshot, which is the newest valid one on disk, or zero. There may be a gap between snapshot and log; see
+// [Core.lacksState].
 func New(
 	o Options, now time.Duration, s logmanager.Stored, snapshot raft.SnapshotMeta,
 ) (*Core, error) {
@@ -133,8 +131,8 @@ func New(
 		lastReadIndexID: o.StartNonce,
 	}
 	if snapshot.Last.Index > 0 && o.KeepSnapshots > 1 {
-		// Older snapshots may exist on disk, but their indexes are unknown. Assume one at the start of the log, so that
-		// compaction keeps the entries that they need.
+		// Compaction must keep the entries that follow any older snapshot on disk. Those snapshots' indexes are
+		// unknown, so assume the start of the log.
 		c.olderSnapshots = append(c.olderSnapshots, tail.First()-1)
 	}
 	c.box.Learn(max(start.Last.Index, min(o.Kept, tail.Last().Index)))
@@ -195,8 +193,6 @@ func (c *Core) checkInvariants() {
 	}
 }
 
-// The state of each role, and changes of role.
-
 // roleState is the state that lasts while the role and the leader stay the same. setRole replaces the whole struct,
 // so that nothing from the old role survives.
 type roleState struct {
@@ -210,43 +206,41 @@ type roleState struct {
 	// invited is set if this candidate or leader campaigned because the previous leader sent TimeoutNow.
 	invited bool
 
-	// reads holds the linearizable reads that wait for a read index. Like pendingBytes, it is used by both leaders and
-	// followers.
+	// reads holds the linearizable reads that wait for a read index, on a leader or a follower.
 	reads reads
 	// pendingBytes is the size of the commands that count against Options.MaxPendingBytes.
 	pendingBytes int64
 
 	// The remaining fields are used while another member leads.
 	forwards forward.Sender
-	// support records whether this follower relies on heartbeats between processes instead of the group's own; see
-	// quiescence.go.
+	// support records whether this follower monitors its leader by per-process heartbeats instead of Raft heartbeats;
+	// see quiescence.go.
 	support leaderSupport
 	// leaderCommit is the highest commit index in the leader's heartbeats and read index replies.
 	leaderCommit raft.Index
 	// appendCommit is the highest commit index in the leader's AppendEntries. It may be beyond the local log.
 	appendCommit raft.Index
-	// reportAt is the earliest time for the next metadata report to the leader.
+	// reportAt is the earliest time to send the leader this member's version and labels again.
 	reportAt time.Duration
 	// toldSchema is set once this member has told the current leader which commands it can decode (Options.Schema).
 	toldSchema bool
-	// toldWitness is set once this leader has shown that it knows this member is a witness.
+	// toldWitness is set once the current leader has recognized this member as a witness.
 	toldWitness bool
 	// toldRoom is how full the witness's log is, according to the leader's last heartbeat.
 	toldRoom message.WitnessRoom
 }
 
-// leadership is the state that a member keeps while it leads.
 type leadership struct {
 	since time.Duration
 	// peers has a record for every peer that receives the log; see syncFollowers.
 	peers []*follower
 	// heartbeatAt is when the next heartbeat round is due.
 	heartbeatAt time.Duration
-	// checkAt is when the next check-quorum is due. Reads don't postpone it.
+	// checkAt is when the leader next checks that a quorum still responds. Reads don't postpone the check.
 	checkAt time.Duration
 	// round identifies the latest heartbeat round by the time when it began.
 	round uint64
-	// lastProbe is the highest probe number sent to any peer.
+	// lastProbe is the highest sequence number of any AppendEntries sent to probe where a peer's log matches.
 	lastProbe uint32
 	freshness freshnessRound
 
@@ -255,16 +249,15 @@ type leadership struct {
 	// seesDelivery is set once the transport has reported progress on a large message; see [Core.Delivering].
 	seesDelivery bool
 
-	// earlierLifeEnd is the index at which the log switches from an earlier life ID (the random ID chosen at bootstrap)
-	// to the current one, or 0; see group_identity.go. The leader sends only entries after this index, and only
-	// snapshots that cover it.
+	// earlierLifeEnd is the log index at which the group's random bootstrap ID was replaced, or 0; see
+	// group_identity.go. The leader sends only later entries, and only snapshots that cover this index.
 	earlierLifeEnd raft.Index
 
-	// released is the heartbeat round in which this leader last gave up its lease. Replies to that round or earlier
-	// ones can't renew the lease; see releaseLease.
+	// released is the last heartbeat round whose replies can't renew the lease, because the leader gave the lease up;
+	// see releaseLease.
 	released uint64
-	// beforeTimeoutChange holds the lease duration to assume for heartbeats that were first sent before the election
-	// timeout was last changed.
+	// beforeTimeoutChange is the lease duration for heartbeat rounds that predate the last change of the election
+	// timeout.
 	beforeTimeoutChange earlierLease
 
 	// committedAt is when the commit index last rose.
@@ -279,13 +272,13 @@ type leadership struct {
 
 	// change is the membership change in progress, or nil.
 	change *change
-	// drained is set if a membership change was delaying new commands when resumeCommands last checked; see witness.go.
+	// drained is set while a membership change delays new commands. resumeCommands uses it to detect the end of the
+	// delay.
 	drained  bool
 	leavers  []leaver
 	transfer transfer
 
-	// reviewAt is the earliest time at which the leader next checks the metadata that members have reported, such as
-	// versions and labels. The check runs with the first heartbeats after that time.
+	// reviewAt is the earliest time for the leader's next check of the members' reported versions and labels.
 	reviewAt time.Duration
 	review   metadata.Review
 	deferral deferral
@@ -330,7 +323,7 @@ func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 		return
 	}
 	if c.leader != "" && c.leader != leader {
-		// The old leader may never be heard again, so this member may never learn the outcome of its commands.
+		// With the old leader gone, this member may never learn whether the pending commands were committed.
 		c.markOutcomesUnknown()
 	}
 	if c.role == Candidate {
@@ -355,8 +348,8 @@ func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 	c.settleHandovers()
 }
 
-// endLeadership resolves the pending membership change and leadership transfer when a leader steps down. The error
-// obstacle, if not nil, is why the leader could make no progress.
+// endLeadership resolves any pending membership change or leadership transfer when a leader steps down. If the leader
+// was stuck, the argument obstacle says why.
 func (c *Core) endLeadership(l *leadership, obstacle, cause error) {
 	c.out.Cause = cmp.Or(obstacle, cause)
 	c.box.Retire()
@@ -396,20 +389,17 @@ func (c *Core) follows() bool { return c.leader != "" && c.role != Leader }
 // The rest of this file manages the leader's state for each follower. The paper's nextIndex and matchIndex are in
 // [replicator.Progress].
 
-// follower is a leader's record of a peer that receives its log. syncFollowers creates and drops these records, so a
-// peer that is added again starts afresh.
-//
-// The peer's forwarded commands are tracked elsewhere, because that record must outlast its membership; see
-// forwarding.go.
+// follower is the leader's replication state for one peer. It is discarded when the peer is removed. Forwarded commands
+// must be remembered for longer, so forwarding.go tracks them separately.
 type follower struct {
 	// This first group of fields is valid only as long as the peer keeps its disk. [Core.startOver] resets them.
 	replicator.Progress
 	catchUp catchUp
-	// toldAhead is the last commit index that was sent to the peer without waiting for it to acknowledge that entry;
-	// see announceAtOnce.
+	// toldAhead is the last commit index that was sent before the peer had acknowledged entries up to it; see
+	// announceAtOnce.
 	toldAhead raft.Index
-	// lacked is used while a witness leads. It is an index that was committed before the election but that the peer did
-	// not have, or 0. Once the peer stores that entry, the witness may discard it; see witness_relay.go.
+	// lacked is set only on a witness that leads. It is the commit index at the election, if the peer's log was behind
+	// it. The witness may discard entries up to it once the peer has them; see witness_relay.go.
 	lacked raft.Index
 	// seen measures the peer's progress. It is reset to nil when the peer goes silent.
 	seen *observe.Follower
@@ -420,11 +410,11 @@ type follower struct {
 	support followerSupport
 	// report is the peer's latest report about itself, such as its version and labels.
 	report *message.Report
-	// schema describes the commands that the peer says it can decode. It is cleared once it is stored in a
-	// configuration entry.
+	// schema describes the commands that the peer can decode. The leader keeps it only until a configuration entry
+	// records it.
 	schema  string
 	witness message.WitnessLog
-	// waits is set if the peer has requested a heartbeat, which is sent with the next output.
+	// waits is set if the peer has requested a heartbeat that has not been sent yet.
 	waits bool
 }
 
@@ -437,8 +427,7 @@ func (c *Core) newFollower(id raft.PeerID) *follower {
 	return p
 }
 
-// startOver resets the leader's knowledge of a follower's log. It preserves p.Forgetful, the record that the follower
-// has lost acknowledged entries.
+// startOver resets a follower's replication progress, but remembers whether the follower has lost acknowledged entries.
 func (c *Core) startOver(p *follower) {
 	forgetful := p.Forgetful
 	p.Progress = *replicator.New(p.ID, c.tail.Last().Index, c.o.Replication, c.times.repeat, c.now)

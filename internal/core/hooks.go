@@ -13,15 +13,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file connects the features beyond the Raft paper, called extensions, to the basic algorithm. It has their state,
-// and the hooks that run at startup, around each message, with each heartbeat, and when output is collected. The order
-// of the calls within a hook matters.
+// This file has the state of the features beyond the Raft paper ("extensions"), and the hooks through which basic Raft
+// calls them. The order of the calls within a hook matters.
 //
-// Voting and log replication have no hooks. Where an extension changes a safety condition, such as whose vote counts,
-// the code that checks the condition calls the extension directly.
+// Voting and log replication have no hooks. They call an extension directly where it changes a safety rule, such as
+// whose vote counts.
 
-// extensions holds the state of the features that go beyond the Raft paper. It survives a change of role. State that
-// must be reset with the role is in the types roleState, leadership and follower.
+// extensions holds the state of the features beyond the Raft paper. Unlike roleState, it survives a change of role.
 type extensions struct {
 	times times
 
@@ -35,10 +33,10 @@ type extensions struct {
 	autoTransfer autoTransfer
 	blockage     blockage
 
-	// promise is this member's commitment to vote for nobody but the leader for a time. The leader's lease depends on
-	// it; see lease_reads.go.
+	// promise records how long this member must refuse other candidates, to protect the leader's lease; see
+	// lease_reads.go.
 	promise leasePromise
-	// leaseSeq is the sequence number of the disk write which records that this member grants a lease to its leader.
+	// leaseSeq is the sequence number of the disk write that persists the lease granted to the leader.
 	leaseSeq uint64
 	// workWantsLease is set if the application has a task that may run only under a leader lease (WhileLeading).
 	// workRuns is set while such a task runs.
@@ -52,34 +50,32 @@ type extensions struct {
 	wall   clock.Wall
 	clocks clock.Group
 
-	// hosted is the state for running in a node.Host, a process with many groups. It is zero elsewhere; see
-	// quiescence.go.
+	// hosted is used only if this member shares its process with other groups (node.Host); see quiescence.go.
 	hosted hosted
 
 	// waiting queues the proposals that can't be accepted yet; see forwarding.go.
 	waiting waitingProposals
-	// lastForward is the number of the last batch forwarded to a leader.
+	// lastForward is the sequence number of the last batch of commands forwarded to a leader.
 	lastForward uint64
 
 	// room tracks the free space in the log; see full_disk.go.
 	room room
 	// diskWasFull is set if the disk was full when the previous [Output] was built.
 	diskWasFull bool
-	// unsavedFrom is nonzero while a snapshot is being saved, or after saving has failed. It is the applied index at
-	// which saving began; see [Core.Unsaved].
+	// unsavedFrom is the applied index at which an unfinished or failed snapshot was begun, or 0; see [Core.Unsaved].
 	unsavedFrom raft.Index
 
 	saving bool
 	// saveAgainAt is the earliest time at which this leader takes another snapshot because a follower needs one.
 	saveAgainAt time.Duration
-	// baseLost is set if the configuration in effect at the log's first entry is unknown, because no readable snapshot
-	// contains it; see damaged_snapshot.go.
+	// baseLost is set if the membership at the start of the log is unknown, because no readable snapshot has it; see
+	// damaged_snapshot.go.
 	baseLost bool
 
-	// mismatches lists the peers from other groups of the same name; see group_identity.go.
+	// mismatches lists peers from a separately bootstrapped group with this group's name; see group_identity.go.
 	mismatches []mismatch
-	// coveredLives holds the life IDs (random IDs chosen at bootstrap) of the configuration entries that were both in
-	// the log and covered by the snapshot at startup; see recallLives.
+	// coveredLives holds the group's random bootstrap IDs, as found at startup in log entries that the snapshot covers;
+	// see recallLives.
 	coveredLives []lifeAt
 	founding     founding
 
@@ -87,8 +83,8 @@ type extensions struct {
 	// rolledBack is set if, at any time since the start, the log lacked entries that this member had acknowledged.
 	rolledBack bool
 
-	// When a peer that is not a known voter tries to lead, this member asks the voters for their configurations. The
-	// field peerCheck tracks that query, and the field told holds the newest answer; see unknown_peers.go.
+	// peerCheck tracks a request for the voters' configurations, sent when an unknown peer tries to lead. The next
+	// field holds the newest answer; see unknown_peers.go.
 	peerCheck peerCheck
 	told      toldConfiguration
 	// askedAt is when this member last asked the voters for their configurations, or 0. It rate-limits those requests.
@@ -107,8 +103,8 @@ type extensions struct {
 	refused  []Refused
 	refusals uint64
 
-	// droppable is the index up to which the group's witness may discard its log; see witness.go and witness_relay.go.
-	// On other voters, it is the highest value that this member has sent to the witness while leading.
+	// droppable is the index up to which the witness may discard its log. A non-witness stores the highest such index
+	// that it has sent as leader. See witness.go and witness_relay.go.
 	droppable raft.Index
 	relay     relay
 
@@ -124,8 +120,7 @@ type extensions struct {
 	// member_metadata.go.
 	metadata   metadata.Own
 	divergence divergenceCache
-	// arrivedAt is the commit index at which this member first caught up with a leader after starting, or 0 until then;
-	// see [Core.arriving].
+	// arrivedAt is the commit index at which this member first caught up after startup, or 0; see [Core.arriving].
 	arrivedAt raft.Index
 
 	// observer measures this member's progress for the status.
@@ -143,8 +138,7 @@ func (c *Core) startExtensions(s *logmanager.Stored) error {
 		promise: rememberedPromise(now, s.HardState),
 	}
 	c.recallLives(s.Configurations)
-	// If the log has an entry that changes the group's life ID (the random ID chosen at bootstrap), that entry is
-	// always committed.
+	// An entry that replaces the group's random bootstrap ID is always committed, so advance the commit index to it.
 	c.box.Learn(c.earlierLifeEnd())
 	c.wasMember = o.wasMember(s, c.snapshot)
 	c.founding = c.newFounding()
@@ -212,8 +206,8 @@ func (c *Core) otherDeadline() time.Duration {
 // before sending entries, so that entries appended here go out in the same messages.
 func (c *Core) beforeEntriesLeave() {
 	if c.leading != nil {
-		// Before sending entries, drop the removed peers whose grace period is over. It may have expired while this
-		// process was paused.
+		// Stop replicating to removed peers whose grace period has expired. Check before sending, because this process
+		// may have been paused.
 		c.releaseLeavers()
 	}
 	c.checkBacklog()
@@ -230,8 +224,8 @@ func (c *Core) beforeEntriesLeave() {
 	c.advanceTransfer()
 }
 
-// afterEntriesLeave is called by [Core.Take] after entries are sent. It sends the remaining messages, and decides
-// whether the group is idle enough to stop its heartbeats.
+// afterEntriesLeave sends the messages that must follow the log entries in [Core.Take]. It also stops the heartbeats of
+// an idle group.
 func (c *Core) afterEntriesLeave() {
 	if c.leading != nil {
 		c.announceCommit()
@@ -240,8 +234,8 @@ func (c *Core) afterEntriesLeave() {
 	c.sendBatches()
 }
 
-// extendOutput adds the read lease to the output, and requests disk space if the disk has just become full. It reports
-// whether Output.Readable differs from the previous output's.
+// extendOutput sets Output.Readable, which includes the read lease, and reports whether it has changed. It also
+// requests space if the disk has just filled up.
 func (c *Core) extendOutput() bool {
 	c.out.Readable = Readable{c.leaseEnd(), c.box.Commit(), c.fresh, c.wall.OffsetSinceJump()}
 	readableChanged := c.out.Readable != c.lastReadable
@@ -252,10 +246,8 @@ func (c *Core) extendOutput() bool {
 	return readableChanged
 }
 
-// The following hooks run for each incoming message.
-
-// screenMessage reports whether the rules of Figure 2 should handle m. The message must come from this group, belong
-// to a term, and be allowed from its sender.
+// screenMessage reports whether m should be passed to the basic Raft rules. It must come from an authorized sender in
+// this group, and have a term.
 func (c *Core) screenMessage(m *raft.Message) bool {
 	if !c.openEnvelope(m) {
 		return false
@@ -325,7 +317,6 @@ func (c *Core) receiveInAnyTerm(m *raft.Message) bool {
 	return true
 }
 
-// beforeMessage runs before a message of the current term is handled.
 func (c *Core) beforeMessage(m *raft.Message) {
 	c.dropTentativeLife(m)
 	if b, ok := m.Body.(*message.Heartbeat); ok {
@@ -333,8 +324,8 @@ func (c *Core) beforeMessage(m *raft.Message) {
 	}
 }
 
-// afterMessage runs after a message of the current term was handled. It also handles the kinds of
-// messages that only extensions send.
+// afterMessage runs after basic Raft has seen a message of the current term. It handles the message types that the
+// paper lacks.
 func (c *Core) afterMessage(m *raft.Message) {
 	switch b := m.Body.(type) {
 	case *message.Propose:
@@ -353,7 +344,7 @@ func (c *Core) afterMessage(m *raft.Message) {
 	c.observeMessage(m)
 }
 
-// The following hooks handle a heartbeat and its reply. They are listed in the order in which they run.
+// The heartbeat hooks below are listed in the order in which they run.
 
 // extendHeartbeat fills in the fields of an outgoing heartbeat that basic Raft does not have, such as those for leases
 // and witnesses.
@@ -373,7 +364,7 @@ func (c *Core) extendHeartbeat(p *follower, heartbeat *message.Heartbeat) {
 	c.waiveRenewal(p)
 	heartbeat.Renew = c.voteStatus(p.ID) == mustRenew
 	if !p.HasReplied || c.now-p.LastReply >= c.times.repeat {
-		// Include this leader's address, because the follower may be silent for not knowing where to reply.
+		// The follower is silent, perhaps because it lacks this leader's address, so include the address.
 		heartbeat.Addr, _ = c.Address(c.o.ID)
 	}
 }
@@ -381,8 +372,8 @@ func (c *Core) extendHeartbeat(p *follower, heartbeat *message.Heartbeat) {
 // onHeartbeatExtensions handles the heartbeat fields that basic Raft does not have, such as those for leases and
 // witnesses. It returns a partly filled reply, which the caller completes and sends.
 func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatReply {
-	// A leader that sees that this member has lost acknowledged entries asks it to take a new incarnation (data
-	// directory ID). Comply even if the log has caught up since, because recorded votes may have been lost too.
+	// The leader has noticed that this member lost acknowledged entries, and asks it to take a new data directory ID.
+	// Do so even if the log has caught up, because a stored vote may have been lost too.
 	if b.Renew && sameDataDir(c.incarnation(), b.Acked.Incarnation) && !c.o.Foreign {
 		c.renewIncarnation()
 		c.rolledBack = true
@@ -404,8 +395,8 @@ func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatRep
 	}
 }
 
-// beforeHeartbeatReply records the follower's status from its heartbeat reply. It must run before the match index is
-// counted toward a commit, because the reply may reveal that the follower has lost its disk.
+// beforeHeartbeatReply records the follower's status. It must run before the commit index is advanced, because the
+// reply may reveal that the follower has lost its disk.
 func (c *Core) beforeHeartbeatReply(p *follower, b *message.HeartbeatReply) {
 	c.noteReply(p, b.Incarnation)
 	p.DiskFull, p.NoRoom, p.Clock = b.DiskFull, b.NoRoom, b.Clock
@@ -423,8 +414,7 @@ func (c *Core) afterHeartbeatReply(p *follower, b *message.HeartbeatReply) bool 
 	}
 	if c.waiveRenewal(p); c.voteStatus(p.ID) == mustRenew {
 		if news {
-			// Tell the follower at once that it has lost acknowledged entries, because this leader may not lead much
-			// longer.
+			// The follower has lost acknowledged entries. Notify it now, while this member still leads.
 			c.sendHeartbeat(p)
 		}
 		return false

@@ -24,18 +24,18 @@ import (
 // A voter that is down causes neither case. A single granted pre-vote is not enough, because a voter that does campaign
 // also grants pre-votes between its attempts.
 
-// grants holds the first and the last time at which an electable voter granted this member a pre-vote instead of
-// campaigning itself. It is zero if that has not happened.
+// grants records when this member first and last got a pre-vote from a voter that could have campaigned itself, or is
+// zero.
 type grants struct{ first, last time.Duration }
 
-// noteRefusedCandidate is called when this member refuses a candidate whose log is shorter. If this member is not
-// allowed to lead, for example because of its priority NeverLeader, then neither of the two can win. So the member
-// records the time, and may later lead temporarily to send the candidate the missing entries.
+// noteRefusedCandidate records that this member has refused a candidate with a shorter log. If this member can't
+// campaign, for example with priority NeverLeader, neither can win. It may then lead temporarily, to supply the missing
+// entries.
 func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	conf := c.configuration()
 	self, member := conf.Peer(c.o.ID)
-	// This member is being removed, but elections may still need it. Look up its priority in the previous
-	// configuration.
+	// A member that is being removed may still be needed in elections. Only the previous configuration has its
+	// priority.
 	if !member {
 		self, _ = c.previousConfiguration().Peer(c.o.ID)
 	}
@@ -70,8 +70,8 @@ func (c *Core) mustLeadInterim() bool {
 			c.now-l.grants.last < c.grantLife()
 }
 
-// grantLife returns how long this member assumes that a voter is still up after that voter has granted it a pre-vote.
-// The period must last until the election timer fires again, so it grows under overload.
+// grantLife returns how long a granted pre-vote counts as proof that the voter is up. It must last until the next
+// election timeout, so it grows when overload delays timers.
 func (c *Core) grantLife() time.Duration { return c.times.interimLeader + 2*c.timerSlack() }
 
 // lastPriorityDelay returns the longest time that any voter delays its campaign in favor of voters with a higher
@@ -80,11 +80,10 @@ func (c *Core) lastPriorityDelay() time.Duration {
 	return time.Duration(c.ranking().priorityCount()) * c.o.ElectionTimeout
 }
 
-// isLeaderlessNeverLeader reports whether this member has no leader, and only its configured priority NeverLeader keeps
-// it from campaigning. Such a member leads temporarily if no other voter campaigns.
+// isLeaderlessNeverLeader reports whether there is no leader, and only the configured priority NeverLeader keeps this
+// member from campaigning. A priority lowered because of a diverged state does not count.
 //
-// Only the configured priority counts, not a demotion for a diverged state machine. The result is false in a group with
-// members of another Raft library, because their election timing is unknown.
+// It is false if peers run another Raft library, whose election timing is unknown.
 func (c *Core) isLeaderlessNeverLeader() bool {
 	conf := c.configuration()
 	self, _ := conf.Peer(c.o.ID)
@@ -92,9 +91,9 @@ func (c *Core) isLeaderlessNeverLeader() bool {
 		conf.IsVoter(c.o.ID) && conf.Counts(c.o.ID, c.incarnation()) && !c.lacksState() && !c.o.Foreign
 }
 
-// lookForIdleVoters runs on a member with priority NeverLeader when no leader has emerged, although every voter has had
-// time to campaign. It sends pre-vote requests merely to learn whether the voters that should campaign are up.
-// noteIdleVoter records the replies, which don't count as pre-votes.
+// lookForIdleVoters lets a member with priority NeverLeader find voters that are up but fail to campaign. Once all have
+// had time to campaign, it probes them with pre-vote requests. The replies go to noteIdleVoter, and don't count as
+// pre-votes.
 func (c *Core) lookForIdleVoters() {
 	if !c.isLeaderlessNeverLeader() {
 		return
@@ -111,9 +110,8 @@ func (c *Core) lookForIdleVoters() {
 	})
 }
 
-// noteIdleVoter records that a voter that could lead has granted this member a pre-vote. The grant shows that the voter
-// is up, has no leader, and has no newer log. If such grants keep coming and nobody campaigns, this member campaigns
-// despite its priority NeverLeader.
+// noteIdleVoter records a pre-vote from a voter that could campaign itself. That voter is evidently up, leaderless, and
+// not ahead of this member. If this persists, this member campaigns despite its priority NeverLeader.
 func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g := &c.leaderless.grants
 	if !c.ranking().letsLead(id) || g.first == 0 && !c.isLeaderlessNeverLeader() {
@@ -125,22 +123,19 @@ func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g.last = c.now
 }
 
-// noteGrantedCandidate is called when this member grants a pre-vote. If the candidate is allowed to lead, this member
-// restarts its wait to become a temporary leader. A regular candidate is now campaigning, and if that one can't win,
-// this member would do no better.
+// noteGrantedCandidate is called after granting a pre-vote. If the candidate is eligible to lead, this member postpones
+// stepping in as a temporary leader, because it would have no better chance.
 func (c *Core) noteGrantedCandidate(id raft.PeerID) {
 	if c.ranking().letsLead(id) {
 		c.leaderless.grants = grants{}
 	}
 }
 
-// askForInterimLeader breaks a deadlock. A voter whose disk was replaced can't campaign until a leader has restored its
-// vote, but all other voters may have priority NeverLeader. So the voter requests pre-votes as if its log were empty.
-// The others refuse, and refusing a shorter log makes them lead temporarily despite their priority; see
-// noteRefusedCandidate.
+// askForInterimLeader prompts voters with priority NeverLeader to lead temporarily. It requests pre-votes as if this
+// member's log were empty, because they campaign after refusing a shorter log; see noteRefusedCandidate.
 //
-// A voter that can't campaign because its state machine is marked as diverged also sends these requests. The others may
-// have a newer configuration without the mark.
+// This avoids a deadlock when this voter can't campaign without a leader's help. After a disk loss, a leader must
+// restore its vote. If its state is marked as diverged, a leader may have a newer configuration that clears the mark.
 func (c *Core) askForInterimLeader() {
 	conf := c.configuration()
 	p, _ := conf.Peer(c.o.ID)

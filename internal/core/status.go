@@ -11,11 +11,8 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// This file builds the status that a member reports to operators and health checks, and passes progress measurements to
-// package observe. The measurements reveal problems such as a follower that has stopped applying entries. The file also
-// sends pings, which are empty messages that test the connections of an idle group.
-//
-// The Raft protocol does not depend on any of this.
+// This file builds a member's status for operators and health checks. It also measures replication progress, and pings
+// idle connections. The Raft protocol depends on none of this.
 
 // Status is a copy of what a member knows of itself and, while it leads, of the others.
 type Status struct {
@@ -23,16 +20,16 @@ type Status struct {
 	Vote raft.PeerID
 	// Incarnation identifies this member's data directory.
 	Incarnation uint64
-	// WasCurrent is set once the log has reached a leader's commit index since this member started.
+	// WasCurrent is set if this member has caught up with a leader at least once since startup.
 	WasCurrent bool
-	// ChecksUnknownPeer is set if a peer that is not a known voter has tried to lead, and this member has asked the
-	// voters about it. Hearing from a leader clears it.
+	// ChecksUnknownPeer is set once this member has asked the voters about an unknown peer that tries to lead. Contact
+	// with a leader clears the flag.
 	ChecksUnknownPeer bool
 	// AcceptedUnknown is the last peer that this member accepted as a leader or candidate without being able to confirm
 	// that the peer is a voter.
 	AcceptedUnknown raft.PeerID
-	// Superseded is set if this member bootstrapped a duplicate of an existing group, and abandoned the duplicate after
-	// hearing from the original.
+	// Superseded is set if this member bootstrapped a group, and abandoned it on learning that the group already
+	// existed.
 	Superseded bool
 	// Relocated lists the members that answer at addresses other than the configured ones.
 	Relocated []raft.Peer
@@ -44,7 +41,7 @@ type Status struct {
 	Committed  raft.Index
 	// LeaderCommit is the highest commit index that the leader has sent, and at least Committed.
 	LeaderCommit raft.Index
-	// LeaderHeardAt is when this member last heard from another leader, or 0.
+	// LeaderHeardAt is when this member last heard from a leader other than itself, or 0.
 	LeaderHeardAt time.Duration
 	Applied       raft.Index
 	// Configuration is shared, and must not be modified.
@@ -54,15 +51,15 @@ type Status struct {
 	// Installing is the snapshot being received from the leader, or zero. InstalledBytes of it have arrived.
 	Installing     raft.SnapshotMeta
 	InstalledBytes int64
-	// LacksState is set if the state machine can't be rebuilt locally, because a snapshot is damaged and its entries
-	// are compacted; see [Core.lacksState].
+	// LacksState is set if a snapshot is damaged, and the log no longer has the entries to rebuild the state; see
+	// [Core.lacksState].
 	LacksState bool
 	// Peers lists, on a leader, every peer that receives the log.
 	Peers []PeerStatus
 	// PendingBytes is the size of the commands that are not yet durable and applied.
 	PendingBytes int64
 	PendingReads int
-	// Changing is the target of this leader's membership change, or nil.
+	// Changing is the configuration that this leader is changing to, or nil.
 	Changing *raft.Configuration
 	// Transferring is the target of this leader's transfer, or empty.
 	Transferring raft.PeerID
@@ -72,8 +69,8 @@ type Status struct {
 	Awaited []raft.PeerID
 	// ConfigurationLost is set if Configuration may be outdated; see [Core.knowsConfiguration].
 	ConfigurationLost bool
-	// AwaitsAll is set if the group's first election can't succeed until every voter in Awaited answers. That happens
-	// if too many other voters have no data, because they may have lost a log that only an awaited voter still has.
+	// AwaitsAll is set if the first election must wait for every voter in Awaited. Too many of the other voters have no
+	// data, so an awaited voter might have the only copy of an existing log.
 	AwaitsAll bool
 	// MismatchedPeers lists the peers from another group of the same name; see group_identity.go.
 	MismatchedPeers []raft.PeerID
@@ -89,8 +86,8 @@ type Status struct {
 	CachedBytes int
 	// DiskFull is set if the log has no space for commands.
 	DiskFull bool
-	// Backlogged is set if DiskFull is reported because the group has reached its limit of uncompacted entries, rather
-	// than because the disk is out of space; see full_disk.go.
+	// Backlogged is set if the cause of DiskFull is the limit on uncompacted entries, not a lack of disk space; see
+	// full_disk.go.
 	Backlogged bool
 	// Asleep is set if this member is idle, and neither sends nor expects heartbeats; see [Core.Asleep].
 	Asleep bool
@@ -105,14 +102,14 @@ type Status struct {
 	// Checkpoint records which entries a witness may discard. The caller saves it, and passes it in Options.Checkpoint
 	// after a restart.
 	Checkpoint WitnessCheckpoint
-	// WitnessRoom says how much the group can write before the witness's log is full. It is set on the leader, and on
-	// non-witness voters whose leader supports protocol revision 4.
+	// WitnessRoom is the space left in the witness's log. The leader knows it, and since protocol revision 4 tells the
+	// non-witness voters.
 	WitnessRoom message.WitnessRoom
 
-	// GivenUp is set if a forced recovery has stopped this member for good; see forced_recovery.go.
+	// GivenUp is set if a recovery from a lost quorum has stopped this member for good; see forced_recovery.go.
 	GivenUp bool
-	// RecoveredWithout is the ID of a voter, if any, which says that an operator has recovered the group from a lost
-	// quorum and left this member out.
+	// RecoveredWithout is set if an operator has recovered the group from a lost quorum without this member. It names
+	// the voter that said so.
 	RecoveredWithout raft.PeerID
 }
 
@@ -135,8 +132,8 @@ type PeerStatus struct {
 	// NoVote is set if the peer's vote does not currently count, for example because it has lost its disk and not yet
 	// caught up.
 	NoVote bool
-	// LostLog is set if the peer has lost entries that it acknowledged. It is cleared when the peer reacts by taking a
-	// new Incarnation (data directory ID).
+	// LostLog is set if the peer has lost acknowledged entries, and has not yet taken a new data directory ID in
+	// response.
 	LostLog bool
 
 	// Snapshot is the snapshot that the peer is installing. SnapshotBytes of it have arrived.
@@ -146,8 +143,8 @@ type PeerStatus struct {
 
 	// Witness is the log size and limit that the peer last reported. It is zero unless the peer is a witness.
 	Witness message.WitnessLog
-	// Misfit is set if the peer runs as a witness but is configured as a full member, or the reverse, or if its release
-	// is too old for a group with a witness. The field Hindrance says which.
+	// Misfit is set if the peer and the configuration disagree on whether it is a witness, or if its release is too old
+	// for the group's witness. Hindrance says which.
 	Misfit bool
 }
 
@@ -207,9 +204,8 @@ func (c *Core) Status() Status {
 	return s
 }
 
-// Summary lets a caller detect important changes without building a whole [Status], which allocates. As long as the
-// Summary stays the same and its field Stable is set, only indexes, times and counts change in the Status, so there is
-// nothing to log or to publish as an event.
+// Summary detects important changes in [Status] without allocating. If two Summaries are equal and have Stable set,
+// only indexes, times and counts have changed, so there is nothing to log or publish.
 type Summary struct {
 	// Stable is false if there is no leader, or if there is a problem or an operation that only the full [Status] can
 	// describe. All other fields are then zero.
@@ -225,8 +221,7 @@ type Summary struct {
 	AcceptedUnknown raft.PeerID
 	RolledBack      bool
 	// Silent and Absent are bit sets, indexed like Status.Peers. Silent marks peers that have not replied for an
-	// election timeout. Absent marks peers known to be down, whose agreement an idle group does not need to stop its
-	// heartbeats.
+	// election timeout. Absent marks peers known to be down.
 	Silent, Absent uint64
 }
 
@@ -293,8 +288,6 @@ func (c *Core) SeesWrongClock() bool {
 	return agreed.OwnSkew() != 0 || agreed.LogAhead() != 0 && !c.o.Foreign
 }
 
-// The following code measures replication progress for health checks.
-
 // SilentAfter is the number of election timeouts without a reply after which a follower counts as down.
 const SilentAfter = 2
 
@@ -319,15 +312,15 @@ type Observations struct {
 // PeerObservations holds a leader's measurements of one follower. They start afresh whenever the follower has been
 // unresponsive for a while.
 type PeerObservations struct {
-	// Applied is the follower's applied index, or 0 if it reports none. In that case the fields Apply and Forwards are
-	// meaningless.
+	// Applied is the follower's applied index, or 0 if unreported. The fields Apply and Forwards are valid only if it
+	// is nonzero.
 	Applied raft.Index
 	// Log is how far the follower's durable log lags behind the leader's.
 	Log observe.Lag
 	// Apply is how far the follower's state machine lags behind the commit index.
 	Apply observe.Lag
-	// Entries records when the follower last acknowledged new entries or a ping. Forwards records when forwarded
-	// commands or a ping last arrived from the follower.
+	// Entries records when the follower last acknowledged entries, and Forwards when it last forwarded commands. Pings
+	// count as such traffic.
 	Entries, Forwards observe.Stream
 	// Skew is how far the follower's wall clock is ahead of the time that the voters agree on. It is 0 if the
 	// difference is unknown or within the tolerance.
@@ -341,7 +334,7 @@ type PeerObservations struct {
 	HostHasRoom bool
 }
 
-// isPing reports whether b is an empty batch that only tests the stream from its sender.
+// isPing reports whether b is an empty proposal, sent only to test the connection.
 func isPing(b *message.Propose) bool { return b.Sender == 0 && b.Seq == 0 && len(b.Commands) == 0 }
 
 // observed returns the follower's progress measurements, and starts new ones if there are none.
@@ -394,8 +387,8 @@ func (c *Core) observeMessage(m *raft.Message) {
 func (c *Core) observeFollower(p *follower) {
 	seen, last := p.observed(c.now), c.tail.Last()
 	if c.hasVotingWitness() {
-		// Don't take a higher match index as proof that this leader's AppendEntries arrive, because the follower may
-		// have got the entries from the witness.
+		// The follower may have got entries from the witness, so its match index does not prove that the leader's
+		// messages reach it.
 		seen.Bypassed(p.Match)
 	}
 	seen.Measure(c.now, &p.Progress, c.observedLog())
@@ -405,8 +398,8 @@ func (c *Core) observeFollower(p *follower) {
 	}
 }
 
-// observeLink updates a follower's connection health from the pings that its process and this one exchange for all
-// their groups. It returns false if those pings can't be used for this follower.
+// observeLink updates a follower's connection health from the pings between the two processes. It returns false if
+// those pings are not usable.
 func (c *Core) observeLink(p *follower) bool {
 	if c.o.Links == nil || p.seen == nil || !p.support.live {
 		return false
@@ -419,7 +412,7 @@ func (c *Core) observeLink(p *follower) bool {
 	return true
 }
 
-// observeSleep keeps the time in which the group was idle, and sent no heartbeats, from counting as lag.
+// observeSleep excludes an idle period without heartbeats from the lag measurements.
 func (c *Core) observeSleep() {
 	c.observer.In(c.term()).Skip(c.now)
 	for _, p := range c.peers() {

@@ -17,10 +17,9 @@ type Command interface {
 	Refused(o raft.Outcome, cause error)
 }
 
-// Commands tracks the commands that were proposed on this member and have no outcome yet. A command is "unplaced" until
-// the core reports its index and term, which for a forwarded command requires a reply from the leader. It is then
-// "placed", and waits until the entry at that index is applied. The command is committed if that entry also has the
-// same term (§5.4.3, State Machine Safety).
+// Commands tracks the commands proposed on this member until their outcome is known. A command first waits for the
+// leader to assign its index and term, and then for that index to be applied. It is committed if the applied entry has
+// the same term (§5.4.3, State Machine Safety).
 type Commands[C Command] struct {
 	unplaced queue[C]
 	placed   places[C]
@@ -34,7 +33,7 @@ func (c *Commands[C]) StartAt(i raft.Index) { c.dispatched = i }
 // Propose adds a command. The returned id identifies it to the core.
 func (c *Commands[C]) Propose(one C) (id uint64) { return c.unplaced.add(one) }
 
-// Unplaced returns the command with the given id, whose log position must still be unknown.
+// Unplaced looks up a command that is still waiting to learn its log index.
 func (c *Commands[C]) Unplaced(id uint64) C { return c.unplaced.get(id) }
 
 // OnOutput updates the pending commands from an output of the core. It adds the entries to apply, and their waiters, to
@@ -43,8 +42,7 @@ func (c *Commands[C]) OnOutput(o *core.Output, w *apply.Work) {
 	for i := range o.Placed {
 		c.onPlaced(&o.Placed[i], w)
 	}
-	// Fail the uncommitted commands of the term o.OutcomeUnknown and earlier terms, because this member may never learn
-	// whether they commit.
+	// This member may never learn the outcome of uncommitted commands with term <= o.OutcomeUnknown, so fail them.
 	if o.OutcomeUnknown != 0 {
 		for _, one := range c.placed.removeUncommitted(o.OutcomeUnknown, o.Committed) {
 			one.Refused(raft.Unknown, raft.ErrLeadershipLost)
@@ -58,8 +56,8 @@ func (c *Commands[C]) OnOutput(o *core.Output, w *apply.Work) {
 	if o.Restore != nil {
 		c.onInstalled(o.Restore.Last)
 	}
-	// Have the applier cache results while any command's log position is unknown. A forwarded command may be applied
-	// before the leader's reply says which entry it is.
+	// A forwarded command may be applied before the leader's reply reveals its log index. So cache results while any
+	// command's index is unknown.
 	w.Keep = c.unplaced.len() > 0
 }
 
@@ -77,8 +75,8 @@ func (c *Commands[C]) onPlaced(p *core.Placed, w *apply.Work) {
 	}
 }
 
-// waiterOf removes and returns the pending command that was appended as the given committed entry, or nil if there is
-// none. It fails other pending commands with the same index, because their entries were overwritten.
+// waiterOf removes and returns the command that waits for the given committed entry, or nil. Other commands at that
+// index were overwritten, so it fails them.
 func (c *Commands[C]) waiterOf(id raft.LogID) (found apply.Waiter) {
 	for {
 		at, one, ok := c.placed.next(id.Index)
@@ -93,9 +91,9 @@ func (c *Commands[C]) waiterOf(id raft.LogID) (found apply.Waiter) {
 	}
 }
 
-// onInstalled fails the pending commands at the indexes that an installed snapshot covers, because this member will
-// never see their results. If a command has the same term as the snapshot's last entry, its error says that it was
-// committed (§5.3, Log Matching). If it has an earlier term, its outcome is unknown.
+// onInstalled fails the pending commands that an installed snapshot covers, because a snapshot has no results. Commands
+// from the snapshot's last term are reported as committed (§5.3, Log Matching), and older ones as having an unknown
+// outcome.
 func (c *Commands[C]) onInstalled(last raft.LogID) {
 	for {
 		at, one, ok := c.placed.next(last.Index)
@@ -118,7 +116,7 @@ func (c *Commands[C]) onInstalled(last raft.LogID) {
 	c.dispatched = last.Index
 }
 
-// End refuses all commands, because the member stops.
+// End fails all pending commands when the member stops.
 func (c *Commands[C]) End(cause error) {
 	for _, one := range append(c.placed.drain(), c.unplaced.drain()...) {
 		one.Refused(raft.Unknown, cause)

@@ -39,15 +39,14 @@ type Storage struct {
 	Installed  []InstallEnd
 }
 
-// AddSaved records a durable snapshot of the member's own state.
+// AddSaved records that this member has finished writing a snapshot.
 func (s *Storage) AddSaved(meta raft.SnapshotMeta) {
 	if meta.Last.Index >= s.Saved.Last.Index {
 		s.Saved = meta
 	}
 }
 
-// Levels are the member's inputs that are current values, such as free disk space, rather than events. The host passes
-// them to every call of [Member.Feed].
+// Levels holds a member's gauge-like inputs, such as free disk space. They are passed to every call of [Member.Feed].
 type Levels struct {
 	// Room is the free space for the log, in bytes. It must account for every write that the host reports as durable,
 	// so the host must first read the write progress (Storage.Written), and then the free space.
@@ -64,20 +63,19 @@ type Levels struct {
 	// Working is set while the application is running a task that only the leader may run (see [Tenure]).
 	Working   bool
 	Verifying Verifying
-	// WithheldVersions delays upgrades, so that a downgrade stays possible. If this program has application version V,
-	// the group is upgraded at most to V - WithheldVersions. See [core.Core.WithholdVersions].
+	// WithheldVersions keeps the group from adopting this many of the application's newest versions, so that the
+	// program can still be rolled back. See [core.Core.WithholdVersions].
 	WithheldVersions uint32
 }
 
 // Verifying holds the inputs for the consistency check that compares the states of the members.
 type Verifying struct {
-	// After is nonzero while a caller waits for a consistency check. The members must then compare hashes of their
-	// states at some log index greater than After.
+	// After, if nonzero, asks the members to compare hashes of their states at some higher log index.
 	After raft.Index
 	// Digest is the newest digest of this member's state. See [apply.Applier].Compare.
 	Digest message.Digest
-	// Paced is set if the process limits how many of its groups run a consistency check at the same time. This member
-	// may then start a check only while the Permits field is nonzero.
+	// Paced is set if the process limits how many groups compare their replicas' states at once. Starting a comparison
+	// then requires Permits > 0.
 	Paced   bool
 	Permits int
 }
@@ -93,14 +91,14 @@ type Proposer interface {
 	Proposal(now time.Duration) (core.Proposal, bool)
 }
 
-// Fetched is the answer to a [core.Fetch].
+// Fetched holds the log entries that were read from disk for a [core.Fetch].
 type Fetched struct {
 	core.Fetch
 	Entries []raft.Entry
 	Err     error
 }
 
-// InstallProgress is how much of a snapshot was received.
+// InstallProgress reports how many bytes of a snapshot have arrived.
 type InstallProgress struct {
 	Last  raft.LogID // identifies the snapshot
 	Bytes int64
@@ -109,8 +107,8 @@ type InstallProgress struct {
 // InstallEnd reports that a snapshot was received completely, or that its source no longer has it.
 type InstallEnd struct {
 	Meta raft.SnapshotMeta
-	// Reader reads the downloaded snapshot, and protects it from deletion while open. It is nil if the download failed
-	// because the other member no longer has the snapshot.
+	// Reader reads the downloaded snapshot, and prevents its deletion while open. It is nil if the sender no longer had
+	// the snapshot.
 	Reader snapshot.Reader
 }
 
@@ -131,7 +129,7 @@ type StreamEvent struct {
 	peer  raft.PeerID
 }
 
-// StreamInput is a kind of [StreamEvent].
+// StreamInput says what happened to the connection in a [StreamEvent].
 type StreamInput uint8
 
 // These are the events that the transport reports about its connection to a peer. See [core.Core.StreamBroken],

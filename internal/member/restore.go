@@ -9,18 +9,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Restore replaces the state of a running group with a backup, by sending the backup through the log. The host proposes
-// the entries that Next returns, and reports each outcome with Settled. There are three phases.
+// Restore replaces a running group's state with a backup, which it sends through the log. The caller proposes the
+// entries that Next returns, and passes each outcome to Settled.
 //
-// First, this member tests whether its state machine can read the backup ([apply.Trial]). The test is triggered by a
-// pair of log entries, which are proposed again if a command lands between them.
+// First, this member tests that its state machine can read the backup ([apply.Trial]). Two log entries trigger the
+// test. They are retried if a command lands between them.
 //
-// Second, no-op entries extend the log up to the backup's last index, so that the restored state never sees an index
+// Second, no-op entries extend the log to the backup's last index, so that the restored state never sees an index
 // twice. See [padding].
 //
-// Third, the backup is sent in chunks, which every member collects in temporary storage. If a chunk's outcome is
-// unknown, sending resumes from that chunk, and members ignore the duplicates. The final chunk makes the members
-// replace their state, so it is sent only after all other chunks are confirmed.
+// Third, the backup is sent in chunks. Chunks with an unknown outcome are resent, and members ignore duplicates. The
+// final chunk replaces the state, so it is sent only after all others are confirmed.
 type Restore struct {
 	id    uint64
 	size  int64
@@ -37,8 +36,8 @@ type Restore struct {
 	inFlight []sentChunk   // oldest first
 	pause    time.Duration // the backoff before the next resend
 
-	// resend is set when proposing a chunk has failed temporarily. Once nothing is in flight and the time resendAt has
-	// passed, sending resumes at the first unconfirmed chunk.
+	// resend is set after a transient failure. The unconfirmed backup chunks are sent again after resendAt, once none
+	// is in flight.
 	resend   bool
 	resendAt time.Duration
 
@@ -68,8 +67,8 @@ const (
 	lastRestorePause  = time.Second
 )
 
-// NewRestore starts restoring a backup. The id identifies the restore, and must be random. The other arguments are the
-// backup's last log index, its size in bytes, its CRC-32C, and the maximum size of a chunk.
+// NewRestore starts restoring a backup with the given last log index, size and CRC-32C. The id must be random. The last
+// argument is the maximum chunk size.
 func NewRestore(id uint64, last raft.Index, size int64, sum uint32, chunk int) *Restore {
 	return &Restore{
 		id: id, size: size, sum: sum, chunk: int64(chunk), pause: firstRestorePause,
@@ -77,12 +76,10 @@ func NewRestore(id uint64, last raft.Index, size int64, sum uint32, chunk int) *
 	}
 }
 
-// TrialID returns the ID of the test restore ([apply.Trial]) that checks the backup on one member before it is sent to
-// the others.
+// TrialID returns the ID of the dry run ([apply.Trial]) that first tests the backup on one member.
 func (r *Restore) TrialID() uint64 { return ^r.id }
 
-// Pending returns the ID that the host must put into a log entry to abort this restore. The initial test of the backup
-// and the real transfer use different IDs, so the result depends on the current phase.
+// Pending returns the ID with which to abort the current phase of the restore: the dry run or the real transfer.
 func (r *Restore) Pending() uint64 {
 	if r.tried {
 		return r.id
@@ -186,8 +183,8 @@ func (r *Restore) Settled(now time.Duration, number uint32, at raft.Index, resul
 	}
 }
 
-// settleTrial handles the outcome of a proposed entry while the backup is being tested on this member ([apply.Trial]).
-// The test uses two entries, and the result of the second says whether the backup is readable.
+// settleTrial handles the outcome of either of the two log entries of the restore's dry run ([apply.Trial]). The second
+// one's result says whether the backup is readable.
 func (r *Restore) settleTrial(now time.Duration, s *sentChunk) {
 	verdict, _ := s.result.(*apply.Verdict)
 	switch {
@@ -218,8 +215,7 @@ func (r *Restore) stagingError(s *sentChunk) error {
 		r.ending = false
 		return s.err
 	case refused != nil && !errors.Is(refused, apply.ErrRestoreEnded):
-		// The backup was rejected as invalid. Any earlier attempt would have been rejected too, so it is now certain
-		// that the restore had no effect.
+		// The backup is invalid, so no earlier attempt to restore it can have succeeded either.
 		r.lost = false
 	}
 	r.ending = false
@@ -248,9 +244,8 @@ func (r *Restore) End(cause error) {
 	}
 }
 
-// Outcome returns the outcome once the restore is over. [raft.NotAppended] means that no member's state was replaced.
-// After any error, the host must propose a RestoreChunk with its Abandon flag set, so that the members discard the
-// partial backup.
+// Outcome returns the result of a finished restore. [raft.NotAppended] means that no state was replaced. After an
+// error, the caller must propose a RestoreChunk with Abandon set, so that members discard the partial backup.
 func (r *Restore) Outcome() (o raft.Outcome, err error, over bool) {
 	return r.outcome, r.err, r.over
 }

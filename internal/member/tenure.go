@@ -7,19 +7,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Tenure is a period in which the application may run tasks that only the leader may run. During a tenure, the member
-// has a leader lease, and has applied everything that earlier leaders acknowledged. The zero value means that the tasks
-// may not run.
+// Tenure is a period in which the application may run leader-only tasks: the member has a leader lease, and has applied
+// all writes of earlier leaders. The zero value forbids the tasks.
 //
-// A stalled event loop may report the expiry of the lease too late. So the host must stop the tasks at Tenure.End
-// without being told, and must check [Readable.Lease] before starting one.
+// A stalled event loop may report the lease's expiry late. So the caller must stop the tasks at End by itself, and
+// check [Readable.Lease] before starting one.
 type Tenure struct {
 	Term raft.Term
 	// End is when the leader's lease expires, unless it is renewed.
 	End time.Duration
 }
 
-// tenure holds the state for deciding when the application may run its leader-only tasks. See [Tenure].
+// tenure tracks when the application may run its leader-only tasks. See [Tenure].
 type tenure struct {
 	reported Tenure    // the value last passed to Host.SetTenure
 	term     raft.Term // the last term in which the member had a lease

@@ -17,11 +17,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// hosting holds the extra state of a member that shares its machine with members of other groups.
+// hosting is a simulated member's state for sharing a machine with other groups.
 type hosting struct {
 	// host is nil if the member has its own machine.
 	host *host
-	// label is the member's group, for the trace.
+	// label is the group name shown in the simulation's trace.
 	label raft.GroupID
 	seat  *shard.Seat[*member]
 	links *liveness.Links
@@ -35,17 +35,16 @@ type hosting struct {
 
 	// turnAt is when the member's event loop last ran, on the member's own clock.
 	turnAt time.Duration
-	// heardAt is when the member last received a message from its group. For a sole voter, which needs no messages, the
-	// checks set it to the current time.
+	// heardAt is when the member last received a message from its group. A sole voter always counts as having just
+	// received one.
 	heardAt time.Duration
 	// sentAt is when the member last sent a message to a peer that was running and free of faults.
 	sentAt time.Duration
-	// misledFor counts the consecutive election timeouts for which the member has stayed quiescent without noticing
-	// that its leader has stopped or been replaced.
+	// misledFor is for how many election timeouts this idle member has failed to notice that its leader is gone.
 	misledFor int
 }
 
-// bug is a defect that is injected into one member, and must not affect any other.
+// bug is a defect injected into one member, to test that other members are unaffected.
 type bug int
 
 const (
@@ -58,8 +57,7 @@ const (
 // takeSeat registers a starting member with its host's shared event loop and failure detector.
 func (m *member) takeSeat(o *core.Options) {
 	m.seat = m.host.shard.Add(m)
-	// If one of the initial voters has lost its data, sometimes restart it with the peer list from the original
-	// bootstrap.
+	// Sometimes give an initial voter that has lost its data the original bootstrap peer list.
 	if m.Index < m.c.swarm.Members && m.LostBefore() && m.draw.Chance(0.5) {
 		o.Peers = m.c.first
 	}
@@ -149,8 +147,8 @@ func (m *member) sendShared(msg *raft.Message) {
 	m.seat.Send([]raft.Message{*msg}, m.machine)
 }
 
-// digest hashes the member's state, so that the group can check that its replicas agree. It reports the hash after a
-// random delay, to test that the check completes even if the group has become quiescent meanwhile.
+// digest hashes the member's state for comparison with the other replicas. It delays the result randomly, to test that
+// the comparison completes even if the group has gone idle.
 func (m *member) digest(at raft.Index, pin apply.PinDigest) {
 	d := message.Digest{Index: at}
 	if pin != nil {

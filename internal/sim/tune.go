@@ -30,7 +30,7 @@ func (c *Cluster) firstTuning() tuning {
 	}
 }
 
-// tuneSome changes the timeouts and the snapshot policy of one member, or of all members.
+// tuneSome gives one member, or all members, random timeouts and snapshot settings.
 func (c *Cluster) tuneSome(e *episode) {
 	t, u := c.firstTuning(), &e.sides
 	// Change timeouts only if each member has its own machine. A node.Host that runs several groups has fixed timeouts.
@@ -73,8 +73,7 @@ func (m *member) retune(t tuning) {
 		return
 	}
 	set := func() {
-		// If the member was paused, this closure may run after fault injection has ended. In that case restore the
-		// initial settings instead of applying t.
+		// A paused member may get here after fault injection has ended, when it must use its initial settings.
 		if !m.c.firing {
 			t = m.c.firstTuning()
 		}

@@ -11,10 +11,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// bbolt's pages have no checksums, and bbolt trusts a corrupt page. bbolt may then fall back to an older state of the
-// whole file, or reuse pages that are not free. It may also access memory outside the file, a failure that recover
-// can't catch. So the structure of the file is checked before bbolt opens it. The content has its own checksums; see
-// [record].
+// This file validates a database's structure before bbolt opens it, because bbolt does not detect corrupt pages. It
+// could revert to an older state, overwrite live pages, or crash the process with a memory fault. The stored values
+// have separate checksums; see [record].
 
 // The layout of bbolt's pages. Numbers are in the byte order of the machine.
 const (
@@ -82,9 +81,9 @@ func damage(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", raft.ErrCorrupt, fmt.Sprintf(format, args...))
 }
 
-// newestMeta returns the newer one of the two meta pages. Each transaction writes one of them, in a single sector, so
-// both are valid at any time, also after a crash. A damaged meta page is an error here, because bbolt would silently
-// use the other page, and could lose the last transaction.
+// newestMeta returns the newer of bbolt's two meta pages. It fails if either is damaged, because bbolt would silently
+// use the other, and could lose the last transaction. A crash can't cause such damage, since the data fits in one
+// sector.
 func (c *checker) newestMeta(size int64) ([]byte, error) {
 	var metas [2][]byte
 	c.pageSize = 0

@@ -8,42 +8,38 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file checks that two Hosts agree on which groups rely on the Host-to-Host heartbeats instead of their own. Each
-// Host hashes the name and term of every such group, and sends the XOR of the hashes as a digest. If the digests
-// differ, the Hosts split the groups into 256 buckets and send one digest per bucket, to find the groups on which they
-// disagree.
+// Groups can replace their Raft heartbeats with one shared heartbeat between two Hosts. This file checks that both
+// Hosts agree on which groups do so. They compare a digest: the XOR of the hashes of each group's name and term. On a
+// mismatch, they compare digests of 256 buckets to find the groups.
 
-// Two Hosts each keep a list of the groups that rely on the heartbeats between them. These constants say how long the
-// lists may differ before the affected groups must check on their peers, with one round of their own heartbeats. Brief
-// differences are normal, because the Hosts record a change at different times.
+// These constants limit how long two Hosts may disagree on which groups use their shared heartbeat. After that, the
+// affected groups fall back to a round of Raft heartbeats. Brief disagreement is normal, because the Hosts record a
+// change at different times.
 const (
-	// singleAfter applies when two Hosts' lists of their shared groups differ in one identifiable group. After this
-	// many heartbeat intervals, that group must check on its peer with a heartbeat of its own.
+	// singleAfter is how many heartbeat intervals two Hosts' checksums may differ by exactly one group before that
+	// group must recheck its peer with a Raft heartbeat.
 	singleAfter = 2
-	// bucketAfter applies when two Hosts' lists of their shared groups differ somewhere in a hash bucket. After this
-	// many election timeouts, every group in the bucket must check on its peer. The delay lets the cheaper check of a
-	// single group (singleAfter) finish first.
+	// bucketAfter is how many election timeouts two Hosts' checksums of a bucket of groups may differ before all those
+	// groups must exchange Raft heartbeats. It exceeds singleAfter, so that the cheaper check of one group comes first.
 	bucketAfter = 3
 )
 
-// digest is a checksum over the groups that have replaced their own heartbeats by those between this Host and one peer
-// Host. The two Hosts compare digests to verify that they list the same groups.
+// digest is a checksum of the groups that use the shared heartbeat between two Hosts. The Hosts compare digests to
+// verify that they list the same groups.
 type digest struct {
 	sum     uint32
 	buckets [message.DigestBuckets]uint32
-	// differs has one element per hash bucket of group names, and tracks any mismatch between this Host's checksum of
-	// the bucket and the peer's. It is nil while all checksums match.
+	// differs tracks, for each bucket of groups, any mismatch between the local checksum and the peer's. It is nil
+	// while all match.
 	differs *[message.DigestBuckets]difference
 }
 
-// difference tracks a mismatch between two Hosts' checksums over the groups in one hash bucket. The field "by" is the
-// XOR of the two checksums.
+// difference tracks a mismatch between two Hosts' checksums of one bucket of groups. Its first field is their XOR.
 type difference struct {
 	by uint32
-	// since is when the checksum mismatch began. It is reset whenever all groups in the hash bucket are told to check
-	// on their peers.
+	// since is when the checksum mismatch began, or last triggered a recheck of all groups in the bucket.
 	since time.Duration
-	// bySince is when the field "by" last changed, or when the mismatch was last acted on.
+	// bySince is when the XOR of the two checksums last changed, or last triggered a recheck.
 	bySince time.Duration
 }
 
@@ -53,9 +49,8 @@ func (d *digest) toggle(l *Links, term raft.Term) {
 	d.buckets[l.bucket()] ^= l.supportHash(term)
 }
 
-// compare checks that this Host and a peer list the same groups as relying on the heartbeats between them. It uses the
-// checksum in the peer's heartbeat b. If a mismatch persists, the affected groups must check on their peers with
-// heartbeats of their own.
+// compare checks, by the checksum in b, that this Host and p agree on which groups use their shared heartbeat. If a
+// mismatch persists, the affected groups must exchange Raft heartbeats.
 func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	d := &p.digest
 	if b.Digest == d.sum || !p.link.Up {
@@ -63,16 +58,16 @@ func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 		return
 	}
 	if b.Buckets == nil {
-		// The overall checksums differ, but don't show which groups are affected. Wait for the per-bucket checksums,
-		// which the peer sends once it notices the mismatch.
+		// Wait for the peer's per-bucket checksums, which show which groups differ. The peer sends them once it notices
+		// the mismatch.
 		return
 	}
 	if d.differs == nil {
 		d.differs = new([message.DigestBuckets]difference)
 	}
 	queues := 2 * p.link.Lag
-	// Tolerate a checksum mismatch for longer if this process is overloaded, because the update that resolves it may
-	// still be queued. If the process is stalled, waiting would not help.
+	// Extend the wait by this process's queueing delay, because a queued update may fix the checksum mismatch. That is
+	// pointless if the process is stuck.
 	if !t.Self().Stalled {
 		queues += 2 * t.lag
 	}
@@ -97,8 +92,8 @@ func (t *Table) compare(p *peer, b *message.HostHeartbeat) {
 	}
 }
 
-// requestRecheck makes the given groups verify, with a Raft heartbeat, that their member in process p is still running.
-// It skips the groups that don't rely on p's process-level heartbeats.
+// requestRecheck makes groups confirm by a Raft heartbeat that their member on p still runs. It affects only groups
+// that rely on per-process heartbeats with p.
 func (t *Table) requestRecheck(p *peer, groups []*Links) {
 	for _, l := range groups {
 		if watch := l.watch(p.id); watch != nil && watch.Term != 0 {

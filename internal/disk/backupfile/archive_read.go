@@ -87,7 +87,6 @@ func (a *Archive) readContents(r io.Reader) error {
 	return nil
 }
 
-// file is a file in an archive.
 type file struct {
 	*bufio.Reader
 	name string // without its directory

@@ -82,8 +82,7 @@ func (e *editor) writeOrUndo(
 // extended header, so its data begins at this offset.
 const tarHeaderBytes = 512
 
-// roomForMissing pads the archive's JSON table of contents, so that the table can grow when it is rewritten in place to
-// list the groups whose backups have failed.
+// roomForMissing pads the archive's table of contents, so that a list of failed backups can later be added in place.
 const roomForMissing = "                                "
 
 // correctContents overwrites the table of contents in place with the corrected version, padded with spaces.

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// handler returns the transport handler for this member. If the Host runs many groups, package liveness watches the
-// connections for all of them, so the handler lacks the optional callbacks such as StreamBroken.
+// handler returns this member's transport handler. In a Host with many groups it omits the connection callbacks,
+// because package liveness monitors the connections.
 func (r *Replica) handler() transport.Handler {
 	if r.links == nil {
 		return handler{r}
@@ -17,8 +17,8 @@ func (r *Replica) handler() transport.Handler {
 	return hostedHandler{r}
 }
 
-// hostedHandler is a [handler] without the optional connection callbacks, such as StreamBroken. It contains only a
-// pointer, so an interface stores it directly, which saves a cache miss for each message.
+// hostedHandler is a [handler] without the connection callbacks, such as StreamBroken. Keep it a single pointer: that
+// saves a cache miss in each interface call.
 type hostedHandler handler
 
 // Receive implements transport.Handler.

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// shedding rate-limits the requests for groups to compact the shared log. It needs a lock, because the log writer makes
-// the requests, while the event loops report their completion.
+// shedding rate-limits requests that groups compact their part of the shared log. Both the log writer and the event
+// loops use it, hence the lock.
 type shedding struct {
 	mu sync.Mutex
 	shard.Shedding

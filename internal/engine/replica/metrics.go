@@ -59,8 +59,7 @@ func (m *metrics) load(h *Host) Metrics {
 	return out
 }
 
-// metrics holds the counters that [Replica.Metrics] reads. Each is written by only one goroutine, except for the
-// counters of failed commands.
+// metrics holds the counters for [Replica.Metrics]. Only the failure counters have concurrent writers.
 type metrics struct {
 	commit, apply, read, snapshot histogram
 
@@ -85,11 +84,12 @@ var bucketBounds = [...]time.Duration{
 
 // histogram counts durations without a lock.
 type histogram struct {
-	sum    atomic.Int64                         // nanoseconds
-	counts [len(bucketBounds) + 1]atomic.Uint64 // not cumulative; the last is the overflow bucket
+	sum atomic.Int64 // nanoseconds
+	// counts has a non-cumulative count per bucket. The last bucket has no upper bound.
+	counts [len(bucketBounds) + 1]atomic.Uint64
 }
 
-// add records the duration took the given number of times.
+// add records one or more samples of the same duration.
 func (h *histogram) add(took time.Duration, times int) {
 	i := 0
 	for i < len(bucketBounds) && took > bucketBounds[i] {
@@ -116,7 +116,6 @@ func (m *metrics) noteCommitted(now time.Duration, w *apply.Work) {
 	since, times := time.Duration(0), 0
 	note := func(one apply.Waiter) {
 		w, ok := one.(*waiter)
-		// Skip an entry for which no local caller is waiting.
 		if !ok {
 			return
 		}
@@ -167,7 +166,6 @@ var failureCauses = [...]struct {
 	{"other", nil},
 }
 
-// noteFailed counts a command that ended with an error.
 func (m *metrics) noteFailed(err error) {
 	for i := range failureCauses {
 		for _, cause := range failureCauses[i].errs {

@@ -15,8 +15,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Verify makes the members compare digests of their states at some log index above the given one, and waits for the
-// result. It polls once per heartbeat interval, because the digests travel with the heartbeat replies.
+// Verify makes the members compare hashes of their states at a log index above the given one. It polls for the result
+// once per heartbeat interval, because heartbeat replies carry the hashes.
 func (r *Replica) Verify(ctx context.Context, after raft.Index) (raft.Verification, error) {
 	r.verifier.update(r, func(v *member.Verifying) { v.After = max(v.After, after) })
 	tick := time.NewTicker(r.heartbeatInterval())
@@ -51,8 +51,8 @@ type verifier struct {
 	mu    sync.Mutex
 	level atomic.Pointer[member.Verifying]
 
-	// compared is the log index of the last consistency check whose result is already in the log. When the log is
-	// replayed, checks up to this index are skipped.
+	// compared is the log index at which the members last finished comparing their states. Log replay skips comparisons
+	// up to this index.
 	compared atomic.Uint64
 
 	// cancel aborts the latest computation of a state digest. Only the goroutine that applies entries uses it.

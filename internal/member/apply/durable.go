@@ -11,9 +11,9 @@ import (
 var ErrCatchingUp = fmt.Errorf("%w: this member has just started, and still reads the entries "+
 	"that its state machine has already; try again later", raft.ErrBusy)
 
-// Begin asks a [fsm.Durable] state machine up to which index it has applied the log. Those entries are not passed to it
-// again, but the applier still replays them to rebuild its own state, such as the sessions. Begin must be called before
-// any other method. For other state machines it does nothing.
+// Begin returns the index that a [fsm.Durable] state machine has already applied, or 0 for other state machines.
+// Entries up to that index are replayed only to rebuild the Applier's state, such as client sessions. Call Begin before
+// any other method.
 func (a *Applier) Begin() (kept raft.Index, err error) {
 	if a.durable == nil {
 		return 0, nil
@@ -41,9 +41,8 @@ func (a *Applier) Lacks(meta raft.SnapshotMeta) bool {
 // NeedsState reports whether restoring the snapshot requires reading its state machine data. If not, [Applier.Restore]
 // loads only the configuration and the client sessions.
 func (a *Applier) NeedsState(meta raft.SnapshotMeta) bool {
-	// Distrust the state machine if its index (a.kept) lies between the snapshot's last command (meta.State) and last
-	// entry (meta.Last). No command has such an index. The member may have crashed while testing a backup ([Trial]),
-	// and left the backup's data in the state machine.
+	// No command lies between meta.State and meta.Last, so a state machine that reports such an index can't be trusted.
+	// It may hold leftover data from a crash during a test restore of a backup ([Trial]).
 	doubtful := !meta.Mark && meta.State < a.kept && a.kept < meta.Last.Index
 	return !a.witness && (a.durable == nil || meta.State > a.kept || doubtful)
 }

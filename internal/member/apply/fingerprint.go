@@ -20,8 +20,8 @@ type fingerprint struct {
 	// be in concurrent use.
 	guarded bool
 	huge    bool // the value exceeds the limits, so sum is meaningless
-	// varied is true if one lossless gob round trip of this value proves nothing about other values of its type. It is
-	// false only for simple types: booleans, integers and strings, in exported fields of types without methods.
+	// varied is true if gob might preserve some values of this type but not others. It is false only for booleans,
+	// integers and strings in exported fields of types without methods.
 	varied bool
 }
 

@@ -10,12 +10,10 @@ import (
 // longer than most commands.
 const linger = 100 * time.Millisecond
 
-// Workers is a pool of goroutines that the runners of many groups share. Its size has no limit, so that a stuck state
-// machine blocks no other state machine. Yet a few workers are enough for thousands of quick state machines, because a
-// worker moves from one runner to the next, and only one worker is woken at a time.
+// Workers is a goroutine pool that runs the state machines of many groups. It is unbounded, so that a stuck state
+// machine blocks no other. It normally stays small, because workers are reused, and are woken one at a time.
 //
-// Invariant: while a runner is in the queue, some worker has been woken or started, and has not yet looked at the
-// queue.
+// Invariant: while the queue is not empty, some worker is about to check it.
 type Workers struct {
 	mu          sync.Mutex
 	first, last *Runner // the queue, linked by Runner.next
@@ -31,19 +29,19 @@ type Workers struct {
 	timer *time.Timer
 }
 
-// NewWorkers returns a pool for the runners of one process. It starts no goroutine until there is work.
+// NewWorkers returns a pool that runs a process's state machines. It starts goroutines on demand.
 func NewWorkers() *Workers { return &Workers{} }
 
-// Start is like the function [Start], but the runner has a goroutine only while it has work. Each call of the state
-// machine happens before the next one, in the sense of the Go memory model.
+// Start is like the function [Start], but borrows a goroutine from the pool whenever there is work. Successive calls of
+// the state machine are still ordered by happens-before.
 func (w *Workers) Start(a *Applier, report func(), failed func(error)) *Runner {
 	r := newRunner(a, report, failed)
 	r.workers = w
 	return r
 }
 
-// Close makes workers exit as soon as they are idle. It does not wait for them. Runners remain usable, because the pool
-// still starts workers on demand.
+// Close makes workers exit as soon as they are idle, without waiting for them. The pool still starts workers for later
+// work.
 func (w *Workers) Close() {
 	w.mu.Lock()
 	w.closed = true
@@ -80,8 +78,8 @@ func (w *Workers) call() {
 	w.idle, w.surplus = w.idle[:newest], min(w.surplus, newest)
 }
 
-// work is the main loop of a worker goroutine. The pool must not assume that a busy worker will ever take more work,
-// because a state machine may kill the goroutine with runtime.Goexit.
+// work is a worker's main loop. The pool never counts on a busy worker to return, because a state machine may call
+// runtime.Goexit.
 func (w *Workers) work() {
 	wake := make(chan struct{}, 1)
 	for called := true; called; _, called = <-wake {
@@ -91,7 +89,7 @@ func (w *Workers) work() {
 	}
 }
 
-// take returns the next runner, or nil if the worker must wait on its wake channel.
+// take dequeues a Runner. If the queue is empty it returns nil, and the worker must wait on its wake channel.
 func (w *Workers) take(wake chan struct{}, called bool) *Runner {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -40,8 +40,7 @@ type Options struct {
 	errs            []error // errors about invalid options, which New returns
 }
 
-// Convert converts opt to the Option type of a public transport. It lets this module pass options that the public
-// package does not export.
+// Convert wraps an internal option as an Option of a public transport package, which need not export it.
 func Convert[O ~func(T), T interface{ Apply(Option) }](opt Option) O {
 	return func(options T) { options.Apply(opt) }
 }
@@ -63,8 +62,7 @@ type Times struct {
 	// Idle is how long a stream may carry no messages before it is closed. Streams to peers that were passed to
 	// KeepConnected stay open.
 	Idle time.Duration
-	// Orphan is how long the receiver keeps a stream open while neither pings nor bulk data, such as log entries,
-	// arrive.
+	// Orphan is how long the receiver waits for a ping or bulk data, such as log entries, before it closes a stream.
 	Orphan      time.Duration
 	Call        time.Duration // limits one call, including the reading of its reply
 	Request     time.Duration // limits how long a request may take to arrive after its headers
@@ -134,12 +132,13 @@ func WithTLS(server, client *tls.Config) Option {
 	return func(o *Options) {
 		o.Require(server != nil && client != nil,
 			"WithTLS needs a server and a client configuration; leave the option out to go without TLS")
-		forServer, forClient := server.Clone(), client.Clone() // nil stays nil
+		// Clone is safe to call on a nil configuration.
+		forServer, forClient := server.Clone(), client.Clone()
 		o.TLS = func() (*tls.Config, *tls.Config, error) { return forServer, forClient, nil }
 	}
 }
 
-// WithTLSFunc is [WithTLS] with configurations that may change, roots included.
+// WithTLSFunc is like [WithTLS], but lets the certificates and root CAs change at run time.
 func WithTLSFunc(current func() (server, client *tls.Config, err error)) Option {
 	return func(o *Options) {
 		o.Require(current != nil, "WithTLSFunc needs a function; leave the option out to go without TLS")

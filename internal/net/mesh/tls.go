@@ -53,8 +53,8 @@ func (f TLSSource) Server(protocols ...string) *tls.Config {
 	}
 }
 
-// requireCertificate returns a copy of c that requires a verified certificate from each client. It skips the
-// verification by crypto/tls only if the application verifies certificates itself, as with SPIFFE.
+// requireCertificate returns a copy of c that requires client certificates. crypto/tls verifies them, unless the
+// application has chosen to do that itself, as with SPIFFE.
 func requireCertificate(c *tls.Config) *tls.Config {
 	c = c.Clone()
 	verifies := c.VerifyPeerCertificate != nil || c.VerifyConnection != nil

@@ -15,7 +15,7 @@ type Goal struct {
 	// Voters maps each group to the number of voters that it should have. Groups that are not in the map are left
 	// alone.
 	Voters map[raft.GroupID]int
-	// States has the processes that are drained or retired. They lose their replicas.
+	// States has the processes that are being taken out of service. Their replicas must move elsewhere.
 	States map[raft.PeerID]notice.State
 	// Dead lists the processes that are considered dead. A replica on such a process is replaced only if its group's
 	// leader can't reach it either.
@@ -47,18 +47,18 @@ const (
 var errCrashesMost = errors.New("at least half of its voters are on processes that keep crashing. It is not " +
 	"moved, because it may be the cause: see their logs, and drain them if it is not")
 
-// mayCauseCrashes reports whether several of a group's voters, and at least half of them, are on crashing processes.
-// Moving such a group could crash one process after another.
+// mayCauseCrashes reports whether g may be crashing its processes: at least two, and at least half, of its voters are
+// on crashing ones. Moving g could spread the crashes.
 func (goal Goal) mayCauseCrashes(g *group) bool {
 	crashing := filter(g.Voters(), func(m Member) bool { return slices.Contains(goal.Crashing, m.ID) })
 	return len(crashing) > 1 && 2*len(crashing) >= len(g.Voters())
 }
 
-// Repair plans the next steps towards a goal. Groups that lack a voter come first, followed by groups that need a
-// leadership transfer.
+// Repair plans the next steps towards the cluster's desired state. Missing voters come first, then leadership
+// transfers.
 //
-// One plan may not reach the goal: it removes at most one replica from each group, and does not rebalance while any
-// group needs repair. Execute the plan and call Repair again, until the plan is empty.
+// A plan removes at most one replica per group, and does not rebalance while any group needs repair. So execute the
+// plan and call Repair again, until the plan is empty.
 func (c Cluster) Repair(goal Goal) Plan {
 	p := c.newPlanner()
 	p.followGoal(goal)
@@ -78,8 +78,8 @@ func (c Cluster) Repair(goal Goal) Plan {
 		case goal.mayCauseCrashes(g) && from == "":
 			g.skipped = errCrashesMost
 		case urgency[g] == 0 && p.shouldTransfer(g) && (from == g.Leader || g.CheckHealth(g.Leader) == nil):
-			// Transfer the leadership first, because that is quick and needs no spare process. If a replica must move
-			// as well, the next plan moves it.
+			// Transfer leadership first: unlike moving a replica, it is quick and needs no additional process. Any move
+			// is left to the next plan.
 			urgency[g], even, whole = handsOver, false, append(whole, g)
 		case from != "":
 			p.replace(g, from, goal.Unusable[Voter{g.ID, from}])
@@ -137,9 +137,9 @@ func (p *planner) followGoal(goal Goal) {
 	}
 }
 
-// trustAddresses marks a member's address in a group's configuration as stale if the member's process advertises a
-// different one. This is safe because package cluster uses only advertised addresses. Waiting for a leader to report
-// the member as down would not work, because replicas find a process at its new address by themselves.
+// trustAddresses marks a member's configured address as stale if its process advertises another. This is safe because
+// package cluster configures only advertised addresses. The move would otherwise go unnoticed: peers find the new
+// address themselves, so the member never appears down.
 func (p *planner) trustAddresses() {
 	for _, g := range p.groups {
 		for _, m := range filter(g.Members, p.advertisesOtherAddr) {
@@ -165,9 +165,8 @@ func (p *planner) nextToRemove(g *group, goal Goal) (next raft.PeerID) {
 	return next
 }
 
-// replace plans to replace g's replica on the given process. Normally the new replica joins before the old one is
-// removed. The order is reversed in two cases: if the target process now has the old voter's address, or if the old
-// replica has failed and can be rebuilt only on the same process.
+// replace plans to replace g's replica on the given process. It normally adds the new replica first. It removes first
+// if both would have the same address, or if a failed replica must be rebuilt in place.
 func (p *planner) replace(g *group, from raft.PeerID, overdue bool) {
 	removable := func(id raft.PeerID) bool {
 		m, _ := g.Member(id)
@@ -225,8 +224,8 @@ func (g *group) failure() error {
 		len(broken), len(g.Voters()))
 }
 
-// Settled returns the groups whose member lists are reliable, as their leaders report them. It omits groups that are
-// changing members, or whose replicas have forked into separate groups.
+// Settled returns the groups as their leaders report them. It omits a group during a membership change or a split
+// brain, when its member list is unreliable.
 func (c Cluster) Settled() (groups []Group) {
 	for _, g := range filter(c.newPlanner().groups, (*group).membersKnown) {
 		groups = append(groups, g.Group)

@@ -27,7 +27,7 @@ func (v *View) Adoptable(ids []string) (leaders []adminjson.GroupRow, err error)
 			return nil, fmt.Errorf("no process that answers has the group %q", id)
 		case g.State != adminjson.Unlisted:
 			continue
-		// Reject an invalid name, because the cluster could not restore a backup of such a group.
+		// A group with an invalid name could not be restored from a backup, so reject it.
 		case directory.CheckName(g.Name) != nil:
 			return nil, fmt.Errorf("group %s can't be adopted: %w", id, directory.CheckName(g.Name))
 		case taken && groups[string(holder)].State == adminjson.Unlisted:

@@ -10,14 +10,15 @@ import (
 // report is what a process says about its replicas. Other releases read it, so like the JSON of
 // package admin it may only gain fields.
 type report struct {
-	ID           raft.PeerID          `json:"id"`
-	Fault        string               `json:"fault,omitempty"`
-	Replicas     int                  `json:"replicas"`            // the configured number of replicas per group
-	Directory    *adminjson.GroupRow  `json:"directory,omitempty"` // nil if the directory group's member does not run
+	ID       raft.PeerID `json:"id"`
+	Fault    string      `json:"fault,omitempty"`
+	Replicas int         `json:"replicas"` // the configured number of replicas per group
+	// Directory describes the local replica of the cluster's catalog of groups. It is nil if that replica is not
+	// running.
+	Directory    *adminjson.GroupRow  `json:"directory,omitempty"`
 	RepairStatus *RepairStatus        `json:"mending,omitempty"`
 	Groups       []adminjson.GroupRow `json:"groups"`
-	// Empty lists the groups that were created to receive a backup, but have none anywhere in their log. It includes
-	// only groups that this process leads.
+	// Empty lists the groups led by this process that were created for a restore, and still wait for their backup.
 	Empty []raft.GroupID `json:"empty,omitempty"`
 	// Kept lists the deleted groups whose replicas this process leaves on disk until an operator discards them. They
 	// don't appear in the Groups field.
@@ -50,7 +51,7 @@ func (o *Monitor) report() *report {
 	return r
 }
 
-// Unstarted returns the verdict on a replica that a process stores, and does not run.
+// Unstarted returns the health of a replica that is on disk but not running.
 func Unstarted(id raft.PeerID) node.Health {
 	return node.Health{Problems: []node.Finding{node.Finding(health.NotStarted(id))}}
 }
@@ -81,7 +82,7 @@ func Row(g raft.GroupID, s *node.Status, v node.Health) adminjson.GroupRow {
 	return row
 }
 
-// Findings converts findings to their JSON form.
+// Findings converts health problems or warnings to their JSON form.
 func Findings(list []node.Finding) (out []adminjson.Finding) {
 	for _, f := range list {
 		out = append(out, adminjson.Finding(f))

@@ -5,16 +5,14 @@ import (
 	"slices"
 )
 
-// Only the leader can add a machine to the group, so a broken link between the two could keep the machine out forever.
-// A machine that can't reach the leader therefore reports that to the other members, so that they can transfer
-// leadership to another voter.
+// Only the leader can add a machine to the group, so a machine that can't reach the leader might never join. It
+// therefore tells the other members, which can then transfer leadership to another voter.
 
-// missedRounds is how long a leader must be unreachable before a machine reports that.
+// missedRounds is how many discovery rounds a machine waits before it reports the leader as unreachable.
 const missedRounds = RoundsPerTimeout
 
-// noteMissed sets a.missedLeader if the replies of a round name a leader that this machine can't reach. Either that
-// leader has not replied itself, or its Raft messages don't arrive: it has added the local member, which still knows no
-// leader.
+// noteMissed records in a.missedLeader a leader that peers report, but that this machine can't reach. A leader counts
+// as unreachable if it has not replied, or if its Raft messages don't arrive although it has added this member.
 func (a *Agent) noteMissed(replies map[string]Card) {
 	var leader string
 	if m := a.member; m != nil && m.NeedsLeader && !a.leads() && !a.keptOut {

@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A witness votes but has no state machine, so it never replaces a full member as a voter. Nor does a full member
-// replace a witness that is only temporarily down, because the autopilot would never swap them back. A mere restart of
-// the witness would then cost the group its tie-breaking vote at a separate site.
+// A witness has no state machine, so it never replaces a regular voter. A witness that is only briefly down is not
+// replaced by a regular member either. That swap would never be undone, so a mere restart would cost the group its
+// tie-breaker at a separate site.
 
 func isWitness(m Member) bool { return m.Priority == raft.Witness }
 
@@ -22,9 +22,8 @@ func (p *planner) replacementsFor(out Member) []Member {
 	return filter(p.candidates, func(in Member) bool { return isWitness(in) == witness })
 }
 
-// possible reports whether the Raft core would accept the step. If the new voters include a witness, at least two of
-// them must be healthy and not witnesses. Every majority must also contain one such voter, so that it has the whole
-// log.
+// possible reports whether the Raft core would accept the membership change. A group with a witness needs at least two
+// healthy non-witness voters. Every majority must include one, because a witness lacks the full log.
 func (p *planner) possible(s Step) bool {
 	next := p.after(s)
 	same := len(next) == len(p.voters) && len(s.Promote)+len(s.AddVoter) == 0
@@ -35,8 +34,8 @@ func (p *planner) possible(s Step) bool {
 	return len(current) >= 2 && len(next)-len(current) <= len(next)/2
 }
 
-// evict plans to remove a dead member whose address is now used by a, a machine that asks to join. If that would leave
-// a group with a witness too few other voters, the same change adds the new machine as a voter.
+// evict plans to remove a dead member whose address a joining machine has taken. If too few non-witness voters would
+// remain, the same change makes the new machine a voter.
 func (p *planner) evict(dead Member, a raft.Peer) []Step {
 	s := Step{
 		Remove: peers(dead), Why: fmt.Sprintf("%s, and %s runs at its address", describeSilence(dead), a.ID),
@@ -50,8 +49,8 @@ func (p *planner) evict(dead Member, a raft.Peer) []Step {
 	return []Step{s}
 }
 
-// delaysWitness reports whether a joining machine must wait because it would be the group's first witness, and some
-// member is not responding. The leader must first hear from every member that its release supports witnesses.
+// delaysWitness reports whether the group's first witness must wait to join because a member is unresponsive. Every
+// member must first confirm that its release supports witnesses.
 func (p *planner) delaysWitness(a raft.Peer) bool {
 	return a.Priority == raft.Witness && !slices.ContainsFunc(p.Members, isWitness) &&
 		slices.ContainsFunc(p.Members, func(m Member) bool { return m.SilentFor > 0 })

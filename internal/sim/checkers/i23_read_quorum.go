@@ -8,12 +8,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// readQuorum checks that a leader without a lease confirms its leadership with a quorum before it gives a follower a
-// read index (invariant I23, thesis §6.4). Checking only the values read would seldom catch such a bug, because a stale
-// read also requires a second leader.
+// readQuorum checks that a leader without a lease hears from a quorum before it gives a follower a read index (I23,
+// thesis §6.4). Skipping that step rarely causes a stale read, so checking the values read is not enough.
 //
-// A voter counts toward the quorum if it sent the read request, or answered a heartbeat sent after that request. A
-// voter that has lost its data does not count.
+// The quorum may include the requester, and voters that answered a heartbeat sent after the request. Voters that have
+// lost their data don't count.
 func (h *History) readQuorum(s *step) {
 	for _, msg := range s.received {
 		b, ok := msg.Body.(*message.HeartbeatReply)
@@ -64,8 +63,7 @@ type readRequestID struct {
 	id   uint64
 }
 
-// readRequest records the follower's last index and the leader's heartbeat round at the time when the follower first
-// sent a read index request.
+// readRequest records the state at the moment when a follower first sent a read index request.
 type readRequest struct {
 	from raft.Incarnation
 	// last is the follower's last log index when it sent the request.
@@ -98,9 +96,8 @@ func (r *rounds) noteRequest(m *Member, id uint64) {
 func (h *History) confirmed(s *step, r *rounds, q readRequest) {
 	quorum := func(c *raft.Configuration, withAsker bool) bool {
 		return Quorum(c, func(id raft.PeerID) bool {
-			// listed reports whether n is the data directory that c records for this voter. A member that moves gets a
-			// new directory ID, so that a copy left at its old address can't vote. Either n or c may have the newer ID,
-			// so compare both ways.
+			// listed reports whether n is the data directory ID that c records for this voter. An ID can be replaced by
+			// a successor, and either side may have the newer one, so compare both ways.
 			listed := func(n raft.Incarnation) bool {
 				return n.ID == id && (Same(n.Number, Listed(c, id)) || Same(Listed(c, id), n.Number))
 			}
@@ -123,8 +120,8 @@ func (h *History) confirmed(s *step, r *rounds, q readRequest) {
 	h.ReadsAtOnce++
 }
 
-// matchOf returns the leader's match index for a follower. It returns 0 if that index was recorded for another data
-// directory of the follower, such as one that has since been wiped.
+// matchOf returns the leader's match index for a follower, or 0 if the leader knows the follower by a different data
+// directory ID.
 func matchOf(leader *core.Status, of raft.Incarnation) raft.Index {
 	for i := range leader.Peers {
 		if p := &leader.Peers[i]; p.ID == of.ID && p.Incarnation == of.Number {

@@ -1,10 +1,7 @@
 package checkers
 
-// leases checks invariant I24 (thesis §6.4.1): while a leader holds a lease, no other member leads in a later term. A
-// leader of an earlier term is harmless.
-//
-// Each lease is checked against its holder's own clocks, as it is for a lease read. So a lease can expire even while
-// its holder is paused.
+// leases checks that while a leader holds a lease, no other member leads in a later term (I24, thesis §6.4.1). As in a
+// real read, the holder's clocks decide when the lease expires. It can expire while the holder is paused.
 func (h *History) leases(s *step) {
 	const name = "I24 leases"
 	if s.becomesLeader() {

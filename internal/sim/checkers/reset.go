@@ -6,16 +6,14 @@ import "github.com/jraft-go/jraft/raft"
 type reset struct {
 	m      *Member
 	target raft.Configuration
-	// kept is the index of the last committed entry that survived the forced recovery.
+	// kept is the index of the last committed entry that survived ResetPeers.
 	kept raft.Index
 }
 
-// Reset records that an operator has forced a new configuration on member m with ResetPeers. Committed entries that m
-// lacks are lost. Reset checks that no surviving voter has them, and drops them from the history, so that later checks
-// don't expect them.
+// Reset records that an operator has forced a configuration on m with ResetPeers. Committed entries that m lacks are
+// lost: Reset checks that no surviving voter has them, and drops them from the history.
 //
-// The forced configuration is exempt from two rules: that a leader must append it, and that its quorums must overlap
-// the previous ones.
+// The forced configuration need not come from a leader, and its quorums need not overlap the old ones.
 func (h *History) Reset(m *Member, target *raft.Configuration) {
 	kept := min(m.Current.Last(), h.Commit())
 	for kept > 0 && m.Current.chain(kept) != h.committed[kept-1].chain {
@@ -48,12 +46,11 @@ func (h *History) Reset(m *Member, target *raft.Configuration) {
 		}
 	}
 	h.sessionCommands.now = h.StateAt(kept).sessions
-	// Forget which session commands have taken effect. The recovery may have discarded their entries, so a retry may
-	// apply them again.
+	// ResetPeers may have discarded applied commands, so a client's retry may legitimately apply them again.
 	clear(h.sessionCommands.effect)
 }
 
-// resets reports whether e is the configuration entry of the member's forced recovery.
+// resets reports whether e is the configuration entry that ResetPeers forced on m.
 func (h *History) resets(m *Member, e *raft.Entry) bool {
 	if h.reset == nil || h.reset.m != m || e.Kind != raft.EntryConfiguration {
 		return false
@@ -62,7 +59,7 @@ func (h *History) resets(m *Member, e *raft.Entry) bool {
 	return err == nil && conf.SameMembers(&h.reset.target)
 }
 
-// replaced reports whether ResetPeers forced the given configuration on the group at some point after log index i.
+// replaced reports whether ResetPeers imposed the given configuration after log index i.
 func (h *History) replaced(i raft.Index, by *raft.Configuration) bool {
 	return h.reset != nil && i <= h.reset.kept && by.SameMembers(&h.reset.target)
 }

@@ -1,9 +1,9 @@
 package record
 
-// Batches counts the calls of ApplyBatch in a run.
+// Batches counts the calls of the state machines' ApplyBatch in one simulation.
 type Batches struct {
 	Applied int
-	// WithSessions counts the batches of several commands that include a session command.
+	// WithSessions counts the multi-command batches in which some command uses a client session.
 	WithSessions int
 	Failed       int
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// membersRun names the check that members don't fail unexpectedly. Only two failures are allowed: a panic that the test
-// has injected, and a refusal to start because the program is too old for a group. That refusal is not allowed after a
-// safe downgrade, in which the machine has always shared a group with a machine that was never upgraded.
+// membersRun names the check that members don't fail unexpectedly. It allows injected panics, and a version error after
+// an unsafe downgrade. A downgrade is safe if the machine has always shared a group with one that never ran the new
+// program.
 const membersRun = "members run"
 
-// trackUpgrades records which machines can no longer be downgraded safely to the old version. It is called when a
-// machine is upgraded, when a group is deleted, and for each committed configuration.
+// trackUpgrades records which machines can no longer safely return to the old application version. It runs after each
+// upgrade, group deletion and committed configuration.
 func (r *run) trackUpgrades(changed *group, before *raft.Configuration) {
 	lags := func(p raft.Peer) bool { return !r.machine(p.ID).upgraded }
 	for _, m := range r.machines {

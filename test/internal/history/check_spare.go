@@ -9,18 +9,16 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// spareIsKept names the check that the system never reduces a group's fault tolerance on its own. A committed change of
-// voters must not lower the number of working voters beyond a majority, and must not concentrate working voters in one
-// zone. The system also must not delete a voter's data.
+// spareIsKept names the check that automatic changes never reduce a group's fault tolerance. They must not lower the
+// number of voter failures that it can survive, concentrate working voters in one zone, or delete a voter's data.
+// Removals that an operator requests from the autopilot are exempt.
 //
-// The check uses the machines' true state, which the system learns only with a delay. So a machine that has just failed
-// or recovered counts as up or down, whichever justifies the change. Removals that an operator has requested from an
-// autopilot are exempt.
+// Failure detection takes time. So a machine that has just failed or recovered counts as up or down, whichever
+// justifies the change.
 const spareIsKept = "spare is kept"
 
-// noteUndecided records since when each group has had an uncommitted membership change. It is called before each test
-// operation. The checks must use the machines' state at the time when the change was proposed, because a fault can
-// delay the commit indefinitely.
+// noteUndecided runs before each test operation, and records when uncommitted membership changes began. A change is
+// judged by the machines' health at that time, because a fault can delay its commit indefinitely.
 func (r *run) noteUndecided() {
 	for _, g := range r.live() {
 		if !slices.ContainsFunc(r.machines, func(m *machine) bool {
@@ -43,8 +41,7 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 	}
 	for _, p := range g.conf.Members() {
 		if was, ok := before.Peer(p.ID); ok && was.Addr != p.Addr {
-			// Treat the machine as just recovered, because the other members can reach it only now that its new address
-			// is committed.
+			// The machine was unreachable until its new address was committed, so treat it as just recovered.
 			r.markChanged(r.machine(p.ID))
 		}
 	}
@@ -82,7 +79,7 @@ func (r *run) isCutFrom(m *machine, voters []raft.Peer) bool {
 	})
 }
 
-// surelyWorks reports whether a voter has been free of faults since the given time, and has sound links to the other
+// surelyWorks reports whether a voter has had no fault since the given time, and has working network links to the other
 // voters.
 func (r *run) surelyWorks(g *group, c *raft.Configuration, p raft.Peer, since time.Time) bool {
 	m, s, n := r.machine(p.ID), r.states[replica{p.ID, g.name}], r.system.Member(p.ID, g.name)

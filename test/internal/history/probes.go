@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// probeIsTrue names the check that a cluster's readiness probe is enough to drive a rolling restart. The operations in
-// this file take the next machine down as soon as all machines report ready. No group may lose its majority as a
-// result, and all machines must become ready in time.
+// probeIsTrue names the check that readiness probes can safely pace a rolling restart. The test stops the next machine
+// as soon as all report ready. No group may lose its majority, and all machines must become ready in time.
 const probeIsTrue = "the probe is true"
 
 // awaitProbes returns at the first moment when all machines are ready.

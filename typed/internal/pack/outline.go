@@ -11,8 +11,8 @@ import (
 // Outline describes a set of named types, so that another member can tell which encoded values this program can decode.
 // It is small enough to send, because it has only a hash of each name. Its format is in docs/internals/FORMAT.md.
 type Outline struct {
-	// parts lists all types in the schema. The primitive types come first. They are followed by a synthetic struct that
-	// maps each top-level name to its type, and then by all other composite types.
+	// parts lists the schema's types: first the primitives, then a root struct with one field per named type, then the
+	// other composite types.
 	parts []part
 }
 
@@ -29,9 +29,8 @@ type outlinedField struct {
 	part int
 }
 
-// These codes identify the kinds of types in a schema ([Outline]). Codes below plainParts are primitive types. A
-// primitive type's index in Outline.parts always equals its code, so primitive types are omitted when the schema is
-// encoded.
+// These codes identify the kinds of types in an [Outline]. Codes below plainParts are primitives. Their index in
+// Outline.parts equals their code, so they need not be encoded.
 const (
 	partAny  = 0 // any value is accepted
 	partBool = 1
@@ -254,7 +253,7 @@ func DecodeOutline(b []byte) (*Outline, error) {
 	return o, nil
 }
 
-// Has reports whether the outline has a type with the given name.
+// Has reports whether the schema o has a type with the given name.
 func (o *Outline) Has(name []byte) bool { return o.parts[plainParts].field(hashName(name)) != nil }
 
 // Check looks up a type by name in the schema o, and returns an error if [Type.Decode] could not decode the given bytes
@@ -267,8 +266,7 @@ func (o *Outline) checkNamed(name []byte, r reader) error {
 		return fmt.Errorf("there is no %q", name)
 	}
 	if f.part == partAny {
-		// The schema accepts any value under this name. Don't parse the bytes, because they may come from a custom
-		// codec and not be MessagePack.
+		// Any value is allowed here. Don't parse it, because a custom codec may not produce MessagePack.
 		return nil
 	}
 	o.check(&r, &o.parts[f.part])
@@ -290,8 +288,8 @@ func (o *Outline) check(r *reader, p *part) {
 	r.depth--
 }
 
-// fits reports whether an encoded value could be decoded as the type p. The item is the value's MessagePack header,
-// which was already read. The elements of a list or map are still to be read from r.
+// fits reports whether a MessagePack value can be decoded as type p. The last argument is the value's header. Any list
+// or map elements are read from r.
 func (o *Outline) fits(r *reader, p *part, it item) bool {
 	switch c, n := p.code, it.number; it.form {
 	case formPointer:
@@ -350,14 +348,13 @@ func (o *Outline) checkField(r *reader, p *part) {
 	}
 }
 
-// LacksField looks up a type by name in two schemas. It reports whether the other schema's version of the type has a
-// field, at any depth, that o's version lacks.
+// LacksField reports whether the named type has a field, at any depth, in the other schema but not in o.
 func (o *Outline) LacksField(name []byte, other *Outline) bool {
 	return !o.matches(name, other, func(_, _ *part) bool { return true })
 }
 
-// Holds looks up a type by name in two schemas. It reports whether o's version of the type can represent every value of
-// the other version, as far as the schemas show. For example, o's version may have additional fields or wider integers.
+// Holds reports whether the named type, as o defines it, can represent every value that the other schema allows for it.
+// For example, o may add fields or widen integers.
 func (o *Outline) Holds(name []byte, other *Outline) bool {
 	return o.matches(name, other, func(a, b *part) bool {
 		switch ours, theirs := a.code, b.code; {
@@ -373,8 +370,8 @@ func (o *Outline) Holds(name []byte, other *Outline) bool {
 	})
 }
 
-// matches looks up a type by name in two schemas, and walks both versions of it in parallel. It returns false if o's
-// version lacks a field of the other version, or if the callback rejects a pair of corresponding types.
+// matches recursively compares the named type's definitions in two schemas. It returns false if a field is missing from
+// o, or if the callback rejects a pair of corresponding types.
 func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *part) bool) bool {
 	hash := hashName(name)
 	ours, theirs := o.parts[plainParts].field(hash), other.parts[plainParts].field(hash)
@@ -405,8 +402,8 @@ func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *
 				left = append(left, pair{same.part, f.part})
 			}
 		default:
-			// Compare the key types and the element types next. For a type without keys or elements, these fields are 0
-			// (partAny), which matches everything.
+			// Queue the key and element types for comparison. Where there are none, the fields are 0 (partAny), which
+			// always matches.
 			left = append(left, pair{a.key, b.key}, pair{a.elem, b.elem})
 		}
 	}
