@@ -152,7 +152,8 @@ type handler struct {
 	replicas  Replicas
 	autopilot func() string // reports what the autopilot is doing; nil without one
 
-	restored func(context.Context, raft.GroupID) error // completes a restore; may be nil
+	// restored, if set, is called after a backup has been restored.
+	restored func(context.Context, raft.GroupID) error
 }
 
 func readOnly(r *http.Request) error {

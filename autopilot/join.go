@@ -23,9 +23,8 @@ import (
 )
 
 const (
-	// callPauses is the timeout for discovery requests, as a multiple of the interval between discovery rounds. It must
-	// be short, because a hanging request delays the next round. If the leader is slow to contact a seed machine that
-	// has no data, that machine may bootstrap a second group.
+	// callPauses is the timeout of a discovery request, measured in discovery rounds. It is short because a hanging
+	// request delays the leader's contact with new machines, which might then bootstrap a second group.
 	callPauses = 2 * discovery.RoundsPerTimeout
 
 	lookupTime  = 15 * time.Second // enough to fall back to another name server
@@ -34,8 +33,7 @@ const (
 	// maxReasons limits how many errors Pilot.Doing lists to explain why this machine can't join.
 	maxReasons = 4
 
-	// handoverPauses rate-limits a member's requests to transfer leadership. It is the minimum time between two
-	// requests, as a multiple of the interval between discovery rounds.
+	// handoverPauses is the minimum time between two requests to transfer leadership, measured in discovery rounds.
 	handoverPauses = 10 * discovery.RoundsPerTimeout
 )
 
@@ -48,17 +46,19 @@ type joiner struct {
 	pause  time.Duration // the time between two discovery rounds
 	node   atomic.Pointer[node.Node]
 
-	seeking atomic.Bool            // it is not yet decided whether this machine bootstraps or joins
-	orders  atomic.Int32           // the number of waiting calls of Pilot.Bootstrap
+	// seeking is true until this machine has decided whether to bootstrap a group or join one.
+	seeking atomic.Bool
+	// orders counts the calls of Pilot.Bootstrap in progress.
+	orders  atomic.Int32
 	outside atomic.Pointer[string] // why this machine is not in its group, or nil if it is
 
-	// The next three fields are used to transfer leadership when a joining machine can't reach the leader. Only package
-	// cluster enables this feature.
+	// The next three fields let package cluster replace a leader that a joining machine can't reach.
 	drains     *drainsHandle
 	missed     atomic.Pointer[raft.Peer] // the leader that another machine has reported as unreachable
 	handedOver time.Time
 
-	outSince time.Time // since when this machine has known no leader
+	// outSince is when this machine began to look for a leader.
+	outSince time.Time
 	// warnAfter is how long this machine must have been without a leader before it logs the next warning.
 	warnAfter time.Duration
 
@@ -81,8 +81,7 @@ func (j *joiner) start(ctx context.Context) (*node.Node, error) {
 	}
 	var n *node.Node
 	if m.Peers, err = j.settle(ctx); err == nil {
-		// Discovery returns peers only if this machine is to bootstrap the group. Without peers, this setting has no
-		// effect.
+		// A machine that joins an existing group has an empty m.Peers, so it won't bootstrap despite this mode.
 		m.Bootstrap = node.BootstrapIfEmpty
 		j.mu.Lock()
 		m.Origin = cmp.Or(m.Origin, j.agent.Origin())
@@ -96,8 +95,8 @@ func (j *joiner) start(ctx context.Context) (*node.Node, error) {
 	return n, err
 }
 
-// resume restarts a member of an existing group. It calls node.Start before it starts peer discovery, so that discovery
-// never runs on another member's data directory, which node.Start rejects.
+// resume restarts a member of an existing group. Peer discovery starts only after node.Start has checked that the data
+// directory belongs to this member.
 func (j *joiner) resume(ctx context.Context, r discovery.Record) (*node.Node, error) {
 	m := j.member
 	m.Origin = cmp.Or(m.Origin, r.Origin)
@@ -201,8 +200,8 @@ func (j *joiner) keepInTouch(ctx context.Context) {
 	j.handOver(ctx)
 }
 
-// handOver requests a leadership transfer if a joining machine has told this member that it can't reach the leader. The
-// machine evidently can reach this member, so this member proposes itself as the new leader if it is a voter.
+// handOver requests a leadership transfer if a joining machine can reach this member, but not the leader. If this
+// member is a voter, it asks to become the leader itself.
 func (j *joiner) handOver(ctx context.Context) {
 	missed, n := j.missed.Swap(nil), j.node.Load()
 	if missed == nil || time.Since(j.handedOver) < handoverPauses*j.pause {
@@ -258,8 +257,8 @@ func (j *joiner) noteOutside(why error) {
 	}
 }
 
-// observe passes the member's current Raft status to the discovery protocol. idle is true if the member follows a
-// leader, and so need not contact the seed machines.
+// observe passes the member's Raft status to peer discovery. idle is true if the member follows a leader, and need not
+// search for its group.
 func (j *joiner) observe() (idle bool, err error) {
 	n := j.node.Load()
 	if n == nil {

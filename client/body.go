@@ -7,17 +7,17 @@ import (
 	"sync"
 )
 
-// requestBody gives each attempt the body of a request from its start, as long as that is possible.
+// requestBody wraps the body of an HTTP request, and rewinds it for retries where possible.
 type requestBody struct {
 	// current is the body for the next attempt, or nil if the request has none.
 	current io.ReadCloser
 	// length is the body's size, or 0 if that is unknown.
 	length int64
 	get    func() (io.ReadCloser, error)
-	// stream is set for a body without GetBody.
+	// stream wraps a body that can be read only once. It is nil if the request has GetBody.
 	stream *stream
-	// unsent is true until the current body is handed to an attempt. An attempt closes its body, but an unsent body
-	// must be closed by the release method.
+	// unsent is true until the current body is passed to the HTTP transport. Until then, requestBody is responsible for
+	// closing it.
 	unsent bool
 }
 
@@ -77,8 +77,8 @@ func (b *requestBody) release() {
 	}
 }
 
-// stream is a body that can be read only once. It is lent to one attempt after the other, until an attempt begins to
-// read it. An attempt may read and close its body in another goroutine, even after its RoundTrip has returned.
+// stream is a request body that can be read only once, so a retry is possible only until reading begins. The HTTP
+// transport may read and close it concurrently, even after RoundTrip has returned.
 type stream struct {
 	source io.ReadCloser
 

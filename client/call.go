@@ -39,9 +39,8 @@ type call struct {
 	attempts  int
 	// maybeApplied says that the request is a write, and that one of its attempts may have been applied.
 	maybeApplied bool
-	// initialDoubt is the reason, if any, why an earlier request may already have applied this write, such as an
-	// idempotency key that the caller supplied. It affects how failures are reported, but does not set the
-	// Idempotency-Retry header.
+	// initialDoubt says why this write may have been applied before the first attempt: for example, the caller may be
+	// reusing an idempotency key. It affects error reporting, not the request's headers.
 	initialDoubt doubt
 }
 
@@ -80,16 +79,15 @@ func (c *call) setKey() {
 	c.keyed = true
 	c.header.Set(keyHeader, secure.Text())
 	if now, known := c.t.clock.now(); known && c.body.isAtMost(maxExpiringBody) {
-		// Add two seconds for rounding. The current time is estimated from the members' Date headers, and both those
-		// and the expiry header are truncated to whole seconds.
+		// Add two seconds, because the current time (from Date headers) and the expiry time are each rounded down to a
+		// whole second.
 		expires := now.Add(max(c.t.retryFor(), 0)).Add(c.t.attemptTimeout() + 2*time.Second)
 		c.header.Set(expiresHeader, expires.UTC().Format(http.TimeFormat))
 	}
 }
 
-// withKeyOfRedirect returns r, unless r is a write that follows a redirect. Then it returns a copy of r with the
-// idempotency key of the redirected request. An http.Client builds r from the caller's original request, which lacks
-// that key, and with a new key the write could be applied twice.
+// withKeyOfRedirect preserves a write's idempotency key across an HTTP redirect, so that the write can't be applied
+// twice. http.Client would drop the key, because it copies only the caller's original headers.
 func withKeyOfRedirect(r *http.Request) *http.Request {
 	if r.Response == nil || r.Response.Request == nil || !isWrite(r) {
 		return r
@@ -150,15 +148,16 @@ func (c *call) run() (*http.Response, error) {
 	}
 }
 
-// followsKey is the context key under which a reconnecting stream stores the URL of the member that it last used. The
-// new request tries the other members first.
+// followsKey is a context key for reconnecting a broken response stream. Its value is the URL of the previous member,
+// which is tried last.
 type followsKey struct{}
 
-// firstMember returns the member for the first attempt.
+// firstMember returns the index of the member to try first.
 func (c *call) firstMember() int {
 	members := c.t.members
 	if named := members.find(c.request.URL); named >= 0 && c.request.Response != nil {
-		return named // a redirect has named this member
+		// The request follows an HTTP redirect to this member.
+		return named
 	}
 	if c.write {
 		if leader, ok := c.t.leader.pick(); ok {
@@ -172,9 +171,8 @@ func (c *call) firstMember() int {
 	return members.choose(from, c.notBefore, time.Now())
 }
 
-// isLate reports whether it is too late to start another attempt. It checks the wall clock as well as the monotonic
-// clock, which may stop while the machine is suspended. Otherwise a retry could be sent after the service has forgotten
-// its idempotency key.
+// isLate reports whether it is too late to retry, since the service remembers idempotency keys only for a while. It
+// also checks the wall clock, because the monotonic clock may stop while the machine is suspended.
 func (c *call) isLate() bool {
 	now := time.Now()
 	return now.After(c.lastStart) || now.Round(0).After(c.lastStart.Round(0))
@@ -196,8 +194,8 @@ func (c *call) finish(o outcome) (*http.Response, error) {
 
 func (c *call) fail(cause error) *failure {
 	if c.doubt() != noDoubt && errors.Is(cause, ErrNotApplied) {
-		// This request may have been applied, so its error must not match ErrNotApplied. The cause can only have that
-		// error from another request, for example through a canceled context. Keep just the text.
+		// This request may have been applied, so keep only the error's text. The ErrNotApplied in it comes from another
+		// request, for example as the cause of a canceled context.
 		cause = errors.New(cause.Error())
 	}
 	return &failure{cause: cause, attempts: c.attempts, doubt: c.doubt()}

@@ -18,13 +18,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The directory group is the Raft group that stores the cluster's catalog of groups. Every process runs a member of it,
-// and the autopilot chooses which members vote. The member shares the transport of the process's Host, but runs outside
-// the Host. This keeps the placement planner from treating it as an application group. It also keeps the heartbeats
-// running when the group is idle, so the leader always knows which processes are alive.
+// The directory group is the Raft group that stores the cluster's catalog of processes and groups. Every process is a
+// member, and the autopilot chooses the voters.
+//
+// It shares the transport of the node.Host that runs the application's groups, but is not run by that Host. So it is
+// never rebalanced, and it sends heartbeats even when idle. These show its leader which processes are alive.
 
 const (
-	// attemptTimeouts is the timeout of one request to the directory group, in election timeouts.
+	// attemptTimeouts limits one attempt to read or update the cluster's catalog, in election timeouts.
 	attemptTimeouts = 5
 	// retriesPerTimeout is how often a failed request is retried within one election timeout.
 	retriesPerTimeout = 10
@@ -82,8 +83,8 @@ func (c *Cluster) launchDirectory() error {
 	return nil
 }
 
-// bootstrapMode returns the bootstrap mode for the directory group. It returns BootstrapNever if this process already
-// stores groups of a cluster, because that cluster's directory group may still exist on a process that starts later.
+// bootstrapMode decides whether this process may create a new cluster catalog. It must not if it already stores groups
+// of a cluster, because the old catalog may survive on a process that has yet to start.
 func (c *Cluster) bootstrapMode() node.BootstrapMode {
 	for id := range c.host.Stored() {
 		if directory.Made(id) {
@@ -104,7 +105,7 @@ func (c *Cluster) admit(a autopilot.Applicant, conf raft.Configuration) error {
 var errTooManyProcesses = errors.New("the cluster has 256 processes, which is the limit; stop " +
 	"one and wait for Options.DeadAfter, or start another cluster")
 
-// member returns this process's member of the directory group. It waits until that member runs.
+// member waits for the local Raft node that replicates the cluster's catalog to start, and returns it.
 func (c *Cluster) member(ctx context.Context) (*node.Node, error) {
 	select {
 	case <-c.launched:
@@ -118,7 +119,7 @@ func (c *Cluster) member(ctx context.Context) (*node.Node, error) {
 	}
 }
 
-// ask retries a request to the directory group until it succeeds or fails permanently, or ctx ends.
+// ask retries f, a read or update of the cluster's catalog, until it succeeds or fails permanently, or ctx ends.
 func (c *Cluster) ask(ctx context.Context, f func(context.Context, *node.Node) error) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -142,9 +143,9 @@ func (c *Cluster) ask(ctx context.Context, f func(context.Context, *node.Node) e
 	}
 }
 
-// propose replicates a command in the directory group, perhaps more than once, and returns when the local copy has
-// applied it. After any error but a rejection from package directory, the outcome is unknown. The error wraps
-// [raft.ErrVersion] if the command has to wait until all processes are upgraded.
+// propose commits a change to the cluster's catalog, perhaps more than once, and waits until it is applied locally.
+// After an error the outcome is unknown, unless the catalog rejected the change. [raft.ErrVersion] means that some
+// process needs a newer release of this library.
 func (c *Cluster) propose(ctx context.Context, cmd directory.Command) error {
 	if err := cmd.Check(); err != nil {
 		return err
@@ -161,8 +162,8 @@ func (c *Cluster) proposeOnce(
 	ctx context.Context, n *node.Node, cmd directory.Command,
 ) (refusal, err error) {
 	cmd = cmd.For(c.dir.version.Load())
-	// needs is the version that the directory group must have to accept cmd. It is 0 for commands of format version 1,
-	// and otherwise equals the command's format version.
+	// Commands in a newer format need all members to support that format. Format 1 is always supported, so it needs no
+	// check.
 	var needs uint32
 	if cmd.Version() > 1 {
 		needs = cmd.Version()
@@ -175,11 +176,11 @@ func (c *Cluster) proposeOnce(
 	return refusal, err
 }
 
-// upgraded reports whether all processes run this release, and can no longer roll back. It reads only local state, so
-// it may lag.
+// upgraded reports whether the cluster's catalog has irreversibly switched to the newest format. It reads local state,
+// which may lag.
 func (c *Cluster) upgraded() bool { return c.dir.version.Load() >= directory.Version }
 
-// await waits until the local copy satisfies a condition. If ctx ends first, it returns the context's cause.
+// await waits until the local copy of the cluster's catalog satisfies a condition, or ctx ends.
 func (c *Cluster) await(ctx context.Context, holds func(*directory.State) bool) error {
 	for {
 		changed, ok := c.dir.changed(), false
@@ -214,17 +215,15 @@ func (c *Cluster) awaitGroup(
 	}
 }
 
-// whileLeading calls f each time this process becomes the directory group's leader, after bringing the local directory
-// state up to date. f's context is canceled only shortly after the leadership ends, so f may briefly run on both the
-// old and the new leader.
+// whileLeading calls f whenever this process starts to lead the Raft group that stores the cluster's catalog, once its
+// copy is up to date. f is canceled shortly after leadership ends, so it may briefly run on two processes.
 func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {
 	c.spawn(func() {
 		n, err := c.member(c.life)
 		if err != nil {
 			return
 		}
-		// term is the term in which this process leads and has started the callback f. It is 0 while the process does
-		// not lead.
+		// term is the term in which this process leads, or 0 if it does not lead.
 		var term raft.Term
 		stop := func() {}
 		for e := range n.Events(c.life) {
@@ -250,8 +249,7 @@ func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {
 	})
 }
 
-// keepRegistered registers this process with the directory group after startup, and again whenever the directory group
-// removes the process's record.
+// keepRegistered adds this process to the cluster's catalog at startup, and again whenever it is removed.
 func (c *Cluster) keepRegistered() {
 	keeper := notice.Unwrap(c.host)
 	self := directory.Process{
@@ -268,17 +266,17 @@ func (c *Cluster) keepRegistered() {
 	c.awaitClaims()
 	c.awaitMet()
 	for warned := false; c.await(c.life, missing) == nil; {
-		// Register with the drain state from the local disk, so that a drained process stays drained even if the
-		// directory group has lost its record.
+		// The local disk records whether this process was taken out of service. Send that state, in case the cluster's
+		// catalog has lost it.
 		self.State = keeper.Board().State(self.ID)
 		empty, upgraded := c.isNew(), c.upgraded()
 		err := c.propose(c.life, directory.Command{
 			Join: &directory.Join{Process: self, Limit: directory.MaxProcesses, Empty: empty},
 		})
 		if err == nil && empty && !upgraded && c.drained(self.ID) {
-			// A drained process that rejoins with an empty disk should become active again. A directory group in format
-			// version 1 doesn't do that by itself, so send a separate command. The command is rejected if the process
-			// is retired, which is permanent.
+			// This process was out of service, but has rejoined with an empty disk, so put it back into service. The
+			// old catalog format needs a separate command for that. The command fails harmlessly if the process was
+			// removed permanently.
 			active := &directory.SetState{ID: self.ID, State: notice.Active}
 			_ = c.propose(c.life, directory.Command{SetState: active})
 		}
@@ -286,7 +284,7 @@ func (c *Cluster) keepRegistered() {
 			warned = true
 			c.log.Error("cluster: this process can't join", "error", errTooManyProcesses)
 		} else if err != nil && !errors.Is(err, directory.ErrFull) {
-			// Give up, because this process's member of the directory group has stopped.
+			// Give up: the local Raft node that replicates the cluster's catalog has stopped.
 			return
 		}
 		if !sleep(c.life, attemptTimeouts*c.timeout) {

@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// roster implements [rpc.Roster] with the local copy of the directory group's state.
+// roster implements [rpc.Roster] with the local copy of the cluster's process list.
 type roster struct{ *Cluster }
 
 // Peers implements [rpc.Roster].
@@ -34,8 +34,8 @@ func (roster) LegacyForward(to raft.PeerID, service string, body []byte) (string
 	switch service {
 	case groupService, watchService:
 	case rpc.PingService:
-		// Release 7 can't forward a ping, so send a query for the directory group instead. That group runs outside the
-		// Host, so a live process rejects the query at once, which serves as the ping's answer.
+		// Release 7 of this library can't forward pings. Instead, query a group that never serves queries: the
+		// immediate rejection shows that the process is alive.
 		body = (&groupCall{op: opQuery, group: directory.GroupID}).encode()
 	default:
 		return "", nil, false

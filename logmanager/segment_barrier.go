@@ -6,25 +6,22 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file keeps an old segment from being deleted while a truncation record in a newer segment depends on it.
+// This file keeps an old log segment from being deleted while a truncation record in a newer segment depends on it.
 //
-// Replay can normally start at any segment, because each begins with a checkpoint that has the term and index of every
-// group's last entry. But suppose that a later record truncates the log to before that entry. In format version 1, the
-// record has only an index (dialect.cutsByIndex). Replay then needs the older segment to find the term of the new last
-// entry.
+// Replay can normally start at any segment, because each begins with the term and index of every group's last entry.
+// But in format version 1, a truncation record has only an index. Replay may need an older segment to find the term at
+// that index.
 
-// barrier records that one segment can't be replayed without an older one. Segment number b.upTo has a truncation or
-// reset record that removes entries as far back as segment number b.after. So no segment in (b.after, b.upTo] may
-// become the oldest of the log.
+// barrier is a range of segment numbers, (b.after, b.upTo], at which log replay can't start. Segment b.upTo truncates
+// the log back into segment b.after, which replay therefore needs.
 type barrier struct{ after, upTo uint64 }
 
 // barriers lists the ranges of segments that can't be replayed without an older segment. It is sorted by the end of the
 // range.
 type barriers []barrier
 
-// addBarrier must be called before a truncation or reset shortens g's log to the given index, which must be at least
-// g.base.Index. In format version 1, replaying that operation needs the segment with the first removed entry.
-// addBarrier keeps that segment from being deleted before the current one.
+// addBarrier must be called before g's log is cut back to the given index, which must be at least g.base.Index. It
+// protects the segment with the first removed entry from deletion, because format version 1 needs it to replay the cut.
 func (s *Shared) addBarrier(g *sharedGroup, last raft.Index) {
 	if !s.dialect.cutsByIndex || last >= g.last.Index {
 		return
@@ -34,8 +31,8 @@ func (s *Shared) addBarrier(g *sharedGroup, last raft.Index) {
 	}
 }
 
-// before returns the highest segment number, at most n, from which the log can be replayed without any older segment.
-// One backward pass is enough, because the list is sorted and n only decreases.
+// before returns the highest segment number, at most n, at which log replay can start. The list is sorted, so one
+// backward pass is enough.
 func (all barriers) before(n uint64) uint64 {
 	for _, b := range slices.Backward(all) {
 		if b.after < n && n <= b.upTo {
@@ -45,8 +42,7 @@ func (all barriers) before(n uint64) uint64 {
 	return n
 }
 
-// from returns the dependencies between segments (barriers) that remain once the given segment is the oldest of the
-// log.
+// from drops the barriers that end at or before the given segment number.
 func (all barriers) from(first uint64) barriers {
 	return slices.DeleteFunc(all, func(b barrier) bool { return b.upTo <= first })
 }

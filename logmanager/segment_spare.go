@@ -25,15 +25,15 @@ type spares struct {
 
 	// room estimates how many bytes of disk space are available for further segments; see Segments.Room.
 	room atomic.Int64
-	// copyRoom limits the free space that the store reports on a nearly full copy-on-write file system. Preallocation
-	// does not help there, because even overwrites need new blocks. Otherwise copyRoom is math.MaxInt64.
+	// copyRoom is the usable free space on a nearly full copy-on-write file system, and math.MaxInt64 elsewhere. It
+	// excludes preallocated files, because overwriting them needs new blocks.
 	copyRoom atomic.Int64
 	// reusing is true if the files of obsolete segments are recycled instead of deleted. That is done only with direct
 	// I/O.
 	reusing atomic.Bool
 
-	// freeLater queues a removed file to be truncated and closed, or returns false if the queue is full. It is nil in
-	// a store without background goroutines.
+	// freeLater queues a deleted file to be truncated and closed in the background. It returns false if the queue is
+	// full. The field is nil if the store has no goroutines.
 	freeLater func(vfs.File) bool
 }
 
@@ -42,12 +42,11 @@ func (p *spares) init(m segmentMaker) {
 	p.measure(nil)
 }
 
-// measure estimates the disk space that is available for new segments, and stores it in p.room. It counts only half of
-// the free space, because other programs use the disk too. The estimate is at least the size of the preallocated next
-// segment.
+// measure updates p.room, the estimated disk space for new segments. It leaves half of the free space to other
+// programs.
 //
-// cause is the error of the preceding write, if any. After ErrNoSpace the free space counts as 0, because the file
-// system may report free space although a quota is exhausted.
+// cause is the error of the last write, if any. ErrNoSpace overrides the reported free space, which may not reflect
+// quotas.
 func (p *spares) measure(cause error) {
 	room := p.maker.free()
 	if room != math.MaxInt64 { // math.MaxInt64 means unknown

@@ -33,8 +33,8 @@ type Metrics struct {
 	// "leadership-lost", "timeout", "canceled", "stopped" and "other". All keys are always there.
 	FailedCommands map[string]uint64
 
-	// SinceSnapshot is the size of the entries that were applied since the newest snapshot, or since
-	// the start if that was later. Each new snapshot should make it fall.
+	// SinceSnapshot is the size of the entries applied since the last snapshot or the member's start, whichever is
+	// later. It should drop with each snapshot.
 	SinceSnapshot int64
 	// LogRoom estimates how many more bytes of entries the disk can take. It is less than the free space, because the
 	// log preallocates its files. It is -1 if the store reports no limit.
@@ -56,9 +56,10 @@ type Metrics struct {
 
 // Histogram is a distribution of durations.
 type Histogram struct {
-	Count   uint64        // the number of measurements
-	Sum     time.Duration // their total duration
-	Buckets []Bucket      // sorted by Max; all histograms have the same bounds
+	Count uint64 // the number of measurements
+	// Sum is the total of all measured durations.
+	Sum     time.Duration
+	Buckets []Bucket // sorted by Max; all histograms have the same bounds
 }
 
 // Bucket counts the measurements of at most Max, including those in the preceding buckets.

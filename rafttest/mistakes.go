@@ -64,14 +64,14 @@ func (c *checker) changesResults(first *replayRun) string {
 	return ""
 }
 
-// sharesState detects state that is shared between state machines. It compares two new machines, one created before
-// and one after another machine applied the log.
+// sharesState checks that applying the log to one state machine does not change the initial state of the next one
+// created.
 func (c *checker) sharesState(first *replayRun) string {
 	return leakedState(first.begun, c.begin().begun)
 }
 
-// beginsWithState detects state that leaks into new state machines, for example through a global variable. It compares
-// two new state machines: one created before the members started, and one after they applied the log.
+// beginsWithState checks that running the test's members has not changed the initial state of new state machines, for
+// example through a global variable.
 func (c *checker) beginsWithState(first *replayRun) string { return leakedState(c.empty, first.begun) }
 
 func leakedState(before, now string) string {
@@ -133,9 +133,8 @@ func (c *checker) dependsOnBatches(first *replayRun) string {
 	return ""
 }
 
-// snapshotPoints returns the positions in c.log at which to test taking and restoring a snapshot. Position n means
-// after the first n entries. It spreads up to 8 positions evenly over the applied entries, and adds the positions at
-// which the test has restored a snapshot before.
+// snapshotPoints returns the log lengths at which to test a snapshot and restore: up to 8 evenly spaced ones, plus
+// those at which the test has restored a snapshot before.
 func (c *checker) snapshotPoints() (all []int) {
 	const most = 8
 	for i := range most {
@@ -151,9 +150,8 @@ func (c *checker) snapshotPoints() (all []int) {
 	return slices.DeleteFunc(all, func(n int) bool { return n == 0 })
 }
 
-// changesWhileSaving detects a snapshot (an fsm.Saver) that shares memory with the live state. It takes each snapshot
-// twice, writes one at once and the other after applying more entries, and compares the two. It keeps the snapshots in
-// c.saved, where the checks of Restore use them.
+// changesWhileSaving detects a snapshot that shares memory with the live state. It compares a snapshot written at once
+// with one written after more entries were applied. It also fills c.saved for later checks.
 func (c *checker) changesWhileSaving(first *replayRun) string {
 	early, late := c.begin(), c.begin()
 	done := 0
@@ -219,9 +217,9 @@ func (c *checker) keepsState(first *replayRun) string {
 	})
 }
 
-// restoresBadly checks that restoring a snapshot and applying the remaining entries has the same outcome as applying
-// the whole log. It returns a failure message, or "". If the bool argument is true, each snapshot is restored into a
-// non-empty state machine, to catch a Restore that keeps old data.
+// restoresBadly checks that a snapshot plus the remaining entries gives the same outcome as the whole log. It returns a
+// failure message, or "". With used=true it restores into a non-empty state machine, to catch a Restore that keeps old
+// data.
 func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int) string) string {
 	for _, cut := range c.snapshotPoints() {
 		t := c.begin()
@@ -236,8 +234,8 @@ func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int
 		c.apply(t, c.numApplied, len(c.log), 1)
 		t.state = c.stateOf(t.machine)
 		if d := cmp.Or(c.differ(first, t, cut), before); d != "" {
-			// Remember that restoring a snapshot at this entry exposes the bug. The log is later shortened to a minimal
-			// example, and each attempt must test a restore at the same entry.
+			// Mark the entry, so that a restore is still tested here when the failing log is shrunk to a minimal
+			// example.
 			c.log[cut-1].restored = true
 			return fmt.Sprintf("restored from the snapshot at %s, the rest of the log gives different "+
 				"results: %s\n%s%s", c.event(cut-1), d, advice(cut), c.wrongFieldHint(cut, used))
@@ -246,11 +244,10 @@ func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int
 	return ""
 }
 
-// differsBeforeRepeats describes how t, which was restored from a snapshot, differs from a state machine that has
-// replayed the log. It returns "" if they are equal. The checker pads the log with repeats of earlier commands. Call
-// this method before applying those, because they could overwrite the difference.
+// differsBeforeRepeats describes how the restored state machine t differs from a replay of the log, or returns "". Call
+// it before applying the extra commands at the end of c.log, which could overwrite the difference.
 //
-// Only state machines of package typed are checked. Others may delete expired data lazily, and so differ harmlessly.
+// It checks only state machines of package typed. Others may differ harmlessly, by deleting expired data lazily.
 func (c *checker) differsBeforeRepeats(t *replayRun) string {
 	if _, typed := t.machine.(typedMachine); !typed || c.state != nil {
 		return ""
@@ -329,11 +326,8 @@ func (c *checker) sameMembers() string {
 	return c.compare(t, "that of "+string(c.members[0].id))
 }
 
-// compare checks each member's state against the expected replay of the log. It describes the first difference, or
-// returns "".
-//
-// It restores each member's snapshot into a new state machine, and applies the test commands at the end of c.log before
-// comparing. A state machine that deletes expired data lazily thus gets the chance to do so.
+// compare describes the first member whose state differs from the expected one, or returns "". It first applies a few
+// extra commands to a copy of each state, because a state machine may delete expired data lazily.
 func (c *checker) compare(want *replayRun, whose string) string {
 	for _, m := range c.members {
 		t := c.begin()

@@ -26,9 +26,8 @@ func text(v any) string {
 	return strings.Join(w.lines, "\n")
 }
 
-// leaves flattens v into a map from field path, such as .accounts["ann"].balance, to the formatted value. It differs
-// from the function [text] in two ways: it includes empty elements, such as the members of a set, and it summarizes a
-// typed.Log as a single value.
+// leaves flattens v into a map from field path, such as .accounts["ann"].balance, to formatted value. Empty elements,
+// as in a set, are included. A typed.Log counts as one value.
 func leaves(v any) map[string]string {
 	w := &textWriter{seen: map[reference]bool{}, leaves: map[string]string{}}
 	w.value("", reflect.ValueOf(v))
@@ -81,8 +80,8 @@ func (w *textWriter) add(path string, v any) {
 	w.lines = append(w.lines, path+fmt.Sprint(v))
 }
 
-// element formats one value of a map or list. An empty value, as in a map[K]struct{}, normally produces no output. If
-// w.leaves is set, such a value is recorded as "present", so that its key still shows up.
+// element formats one value of a map or list. In w.leaves, an empty value such as struct{} is recorded as "present", so
+// that its key is not lost.
 func (w *textWriter) element(path string, v reflect.Value) {
 	lines := len(w.lines)
 	if w.value(path, v); w.leaves != nil && len(w.lines) == lines && lines <= maxLines {

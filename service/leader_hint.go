@@ -10,12 +10,12 @@ import (
 // preferredHeader is the response header with which a leader asks package client to send writes directly to it.
 const preferredHeader = "Raft-Preferred"
 
-// maxPreferredWrites is the number of concurrent writes above which a leader stops asking clients to send writes
-// directly to it. Under such a load, followers forward writes in large, cheap batches, so it is better to spread the
-// cost of HTTP and TLS over all machines.
+// maxPreferredWrites is the number of concurrent writes above which a leader stops asking clients to contact it
+// directly. Going through followers is then cheaper: they share the cost of HTTP and TLS, and forward in large batches.
 const maxPreferredWrites = 128
 
-// withLeaderHint adds [preferredHeader] to the responses to writes while n leads and is neither busy nor shutting down.
+// withLeaderHint adds a response header that asks clients to send writes to n, if n leads and is neither busy nor
+// shutting down.
 func (s *Server) withLeaderHint(n *node.Node, routes http.Handler) http.Handler {
 	var writes atomic.Int64
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

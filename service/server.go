@@ -23,12 +23,14 @@ import (
 
 const (
 	adminPath = "/raft"
-	// nameHeader tells the web page the name of the service.
+	// nameHeader is the HTTP header that gives the service's name to the admin web page.
 	nameHeader = "Raft-Service"
 
 	headerTime = 10 * time.Second
-	idleTime   = 11 * time.Minute // longer than load balancers keep idle connections, so that they close first
-	finishTime = 5 * time.Second  // shutdown waits for open requests this much beyond Config.RequestTimeout
+	// idleTime exceeds the idle timeout of load balancers, so that they close a connection before the server does.
+	idleTime = 11 * time.Minute
+	// finishTime is how long shutdown waits for open requests, in addition to Config.RequestTimeout.
+	finishTime = 5 * time.Second
 	stopTime   = 10 * time.Second // time to transfer leadership and close the stores
 )
 
@@ -63,11 +65,12 @@ type Server struct {
 	admin, routes atomic.Pointer[http.Handler] // nil until they are set
 	metrics       atomic.Pointer[http.Handler] // nil without Config.Metrics
 	draining      atomic.Bool
-	streams       context.Context // ends when the server takes no more requests
-	endStreams    context.CancelFunc
+	// streams is canceled at shutdown, to end streaming responses.
+	streams    context.Context
+	endStreams context.CancelFunc
 
 	ended chan struct{} // closed when the server accepts no more connections
-	// cause is the error with which the HTTP server stopped. It is set before the channel above is closed.
+	// cause is the error with which the HTTP server stopped. It is set before s.ended is closed.
 	cause error
 }
 
@@ -217,8 +220,8 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		w.body = &requestBody{ReadCloser: r.Body, announced: r.ContentLength, limit: limit,
 			cancel: cancel}
 		ends.body = w.body
-		// Wrap the body in a MaxBytesReader that has no real limit. Otherwise Request.ParseForm applies its own lower
-		// limit, and fails with an error that can't be identified.
+		// Wrapping the body in a MaxBytesReader disables the built-in size limit of Request.ParseForm, whose error
+		// can't be matched. w.body enforces the real limit.
 		r.Body = http.MaxBytesReader(nil, w.body, math.MaxInt64)
 	}
 	(*h).ServeHTTP(w, r)

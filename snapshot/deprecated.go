@@ -62,6 +62,7 @@ func (r reception) Lost(request []byte)             { r.Retry(request) }
 func (r reception) Total() int64                    { return r.meta.Bytes }
 
 func (r reception) Abandon() error {
-	r.diskFailed = true // makes Close remove the chunks
+	// Pretend that the disk failed, so that Close deletes the received chunks.
+	r.diskFailed = true
 	return r.Close()
 }

@@ -2,8 +2,8 @@ package typed
 
 import "github.com/jraft-go/jraft/raft"
 
-// An [Atomic] application does a dry run (a trial) of each command before proposing it. The methods in this file let
-// package rafttest see the panics in those dry runs.
+// With the [Atomic] option, each command gets a dry run before it is proposed. This file exposes panics in those dry
+// runs to package rafttest.
 
 // panicError is the error for a command that was rejected because it panicked in the dry run before its proposal.
 type panicError struct {
@@ -16,9 +16,8 @@ func (e panicError) Unwrap() error { return e.error }
 // TypedPanic returns the value with which the command has panicked, as quoted text, and the stack trace.
 func (e panicError) TypedPanic() (value string, stack []byte) { return e.found.value, e.found.stack }
 
-// TypedTrial runs the command in e and rolls it back. If the command panics, TypedTrial returns the panic's value and
-// stack; otherwise the stack is nil. A real member makes this test before each proposal. Package rafttest calls
-// TypedTrial when it drives a state machine without a member.
+// TypedTrial runs the command in e and rolls it back, so that package rafttest can imitate a member's dry run before a
+// proposal. It returns the value and stack of a panic, or a nil stack if there was none.
 func (m *machine) TypedTrial(e raft.Entry) (value string, stack []byte) {
 	c, command := m.lookUp(e.Data)
 	if command == nil || c.refusal != nil || !m.NeedsTrial(e.Data) {

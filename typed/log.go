@@ -28,7 +28,7 @@ import (
 // events have a field that T lacks. To remove a field, see [Log.Rewrite].
 type Log[T any] struct{ events eventLog }
 
-// Append adds an event with a copy of value. Call it from a command or an alarm, and pass the entry that is being
+// Append adds an event with a copy of value. Call it from a command or an [Alarm] callback, and pass the entry being
 // applied. The key lets readers filter events by prefix, and may be empty. Append panics if value can't be encoded, for
 // example because it is cyclic.
 func (l *Log[T]) Append(e raft.Entry, key string, value T) {
@@ -49,14 +49,14 @@ func (l *Log[T]) Append(e raft.Entry, key string, value T) {
 // pass it to [FeedOf.Follow], and misses no event that was appended after the query.
 func (l *Log[T]) End() Cursor { return l.events.end().cursor() }
 
-// SetLimit sets how many bytes of events the log keeps; 0 selects the default. The limit is part of the state, so call
-// SetLimit from a command. If that command never appends events, it is accepted even while the log is full of
-// undelivered events, and can be used to make room.
+// SetLimit sets how many bytes of events the log keeps; 0 selects the default. Call it from a command, because the
+// limit is replicated state. To enlarge a log that is full of undelivered events, use a command that never appends
+// events: such commands are still accepted.
 func (l *Log[T]) SetLimit(bytes int) { l.events.limit = uint64(max(bytes, 0)) }
 
-// Rewrite calls f for each event that the log still has, and stores the value that f leaves. Call it from a command, to
-// move the data of a field that a later release removes from T. Cursors stay valid, and no event is delivered again.
-// Rewrite panics if a value can't be decoded, or can't be encoded again.
+// Rewrite lets f modify each event in the log. Call it from a command, to migrate the data of a field before you remove
+// that field from T. Cursors stay valid, and no event is delivered again. Rewrite panics if a value can't be decoded or
+// re-encoded.
 func (l *Log[T]) Rewrite(f func(key string, value *T)) {
 	t, err := eventType[T]()
 	next := l.events
@@ -87,9 +87,8 @@ func (l *Log[T]) UnmarshalBinary(b []byte) error {
 	if err != nil {
 		return err
 	}
-	// Check that the stored events match the structure of T. The check runs none of T's unmarshaling methods, so it
-	// always accepts events that were written with the same T. Skip it if T can't be encoded, because Append can't have
-	// stored such a T.
+	// Check that the stored events match the structure of T. T's unmarshaling methods don't run, so they can't reject
+	// valid events. A T that can't be encoded has no events to check.
 	if t, unfit := eventType[T](); unfit == nil {
 		if err := events.check(t.outline, nil); err != nil {
 			return fmt.Errorf("%w; keep the earlier form of the type until Log.Rewrite has converted the events", err)
@@ -102,15 +101,14 @@ func (l *Log[T]) UnmarshalBinary(b []byte) error {
 // valueType holds the encoder and the description of T, the event type of a [Log].
 type valueType struct {
 	packed *pack.Type
-	// outline describes the event type, so that encoded events can be validated without decoding them. An Outline maps
-	// names to types; this one has a single type, named "".
+	// outline describes the event type, under the name "". It is used to validate events without decoding them.
 	outline *pack.Outline
 }
 
 // eventTypes caches the encoder of each event type. It maps a reflect.Type to a *valueType.
 var eventTypes sync.Map
 
-// eventType returns the compiled encoding of the event type T, or an error if encoding and decoding could change a T.
+// eventType returns the codec for events of type T, or an error if T can't be encoded losslessly.
 func eventType[T any]() (*valueType, error) {
 	goType := reflect.TypeFor[T]()
 	if t, known := eventTypes.Load(goType); known {
@@ -156,8 +154,8 @@ const (
 	// backlogFactor bounds the undelivered events of a [Log]. When their size reaches backlogFactor times the Log's
 	// size limit, commands that append events are rejected.
 	backlogFactor = 8
-	// untendedFactor is a hard cap on a Log's size, as a multiple of its limit. It matters only when no leader trims
-	// the Log: in a simulation, or while the group's side effects are suspended.
+	// untendedFactor caps a Log's size, as a multiple of its limit. It matters only when no leader trims the Log, for
+	// example in a simulation.
 	untendedFactor = 4 * backlogFactor
 )
 
@@ -211,7 +209,7 @@ func (l *eventLog) has(p position) bool {
 	return l.dropped.count <= p.count && p.count <= l.count() && l.at(p.count) == p
 }
 
-// after returns the events after event number count. The numbering starts at 1, and includes dropped events.
+// after returns all events except the first count that were ever appended.
 func (l *eventLog) after(count uint64) []storedEvent { return l.events[count-l.dropped.count:] }
 
 // bytesUpTo returns the size of the first count events.
@@ -234,10 +232,8 @@ func (l *eventLog) backlogShare(p progress) float64 {
 	return float64(l.bytesAfter(p.count)) / backlogFactor / float64(l.maxBytes())
 }
 
-// add appends an event. As a last resort it drops old events, but only if the log is far above its size limit.
-//
-// Normally old events are dropped by a separate command that the leader proposes. Using a command ensures that all
-// members drop the same events, even if their binaries have registered different consumers.
+// add appends an event. It drops old events only if the log is far above its limit. Normal trimming is a replicated
+// command, so that members drop the same events even if they have registered different consumers.
 func (l *eventLog) add(e storedEvent) {
 	l.push(e)
 	l.trim(untendedFactor * min(max(l.maxBytes(), defaultLogBytes), math.MaxUint64/untendedFactor))
@@ -264,8 +260,8 @@ func (l *eventLog) surplus(bytes uint64) (count uint64) {
 	}))
 }
 
-// trim drops the oldest events until the log fits into the given size. It keeps events that are still needed; see
-// [eventLog.surplus].
+// trim drops the oldest events until the log fits the given size. It keeps undelivered events, and those of the latest
+// command.
 func (l *eventLog) trim(bytes uint64) {
 	count, before := l.surplus(bytes), l.droppedBytes
 	l.dropped, l.droppedBytes, l.events = l.at(count), l.bytesUpTo(count), l.after(count)
@@ -291,9 +287,8 @@ func (l *eventLog) findDelivery(name string) (int, bool) {
 	})
 }
 
-// delivered records that the named consumer has received all events up to the position upTo, and adds the consumer if
-// it is new. A position that is not in the log is ignored. In that case a restored backup has replaced the events, and
-// the consumer may not have received the restored ones.
+// delivered records that the named consumer, which may be new, has received all events up to upTo. An unknown position
+// is ignored, because it refers to events that a restored backup has since replaced.
 func (l *eventLog) delivered(name string, upTo position) {
 	p, _ := l.progressOf(name)
 	if l.has(upTo) {

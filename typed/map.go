@@ -61,8 +61,8 @@ func (m *Map[K, V]) Set(key K, value V) { m.table.Set(&key, &value) }
 func (m *Map[K, V]) Update(key K, change func(value *V) error) error {
 	var value V
 	before := m.table.Stored(&key)
-	// Read with Peek, which package rafttest does not track. If the callback fails, its changes are discarded on
-	// purpose. With Get, rafttest would report them as a forgotten Set.
+	// Use Peek, because package rafttest reports values from Get that are modified but never stored. Update does that
+	// on purpose if the callback fails.
 	m.table.Peek(&key, &value)
 	if err := change(&value); err != nil {
 		return err

@@ -6,10 +6,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file keeps time zones compatible with release 6 of this library. That release decodes types that wrap a
-// time.Time into the local time zone, whereas later releases use a fixed UTC offset. Date arithmetic can differ between
-// the two, which would make members diverge. So all members use the local zone as long as the applied configuration has
-// a voter that may run release 6.
+// Release 6 of this library decodes types that wrap a time.Time in the local time zone, and later releases use a fixed
+// UTC offset. Mixing the two could make members diverge. So all members use the local zone while any voter may run
+// release 6.
 
 // followZones updates m.localTimes for a new configuration. Release 6 of this library decodes types that wrap a
 // time.Time into the local time zone. While any voter may run that release, this member does the same, so that their
@@ -22,14 +21,12 @@ func (m *machine) followZones(c *raft.Configuration) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.localTimes = local
-		// Apply the new time zone rule to the times that are already in the state. Otherwise this member would differ
-		// from one that restores the same state from a snapshot.
+		// Convert the time zones of values already in the state, to match a member that decodes them from a snapshot.
 		m.app.state.setLocalTimes(m.state, local)
 	}
 }
 
-// hasSchema reports whether a member has published a schema, which shows that it runs release 7 or later of this
-// library.
+// hasSchema reports whether a member has announced which commands it supports, as this library does since release 7.
 func hasSchema(c *raft.Configuration, id raft.PeerID) bool {
 	return slices.ContainsFunc(c.Schemas, func(s raft.Schema) bool {
 		return slices.Contains(s.Members, id)

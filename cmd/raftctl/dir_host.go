@@ -113,7 +113,7 @@ func (t *tool) inspectAny(dir string, all bool) (fmt.Stringer, []damage, error) 
 	return d, d.Damage, nil
 }
 
-// String has a line for each group. The summary comes last, where it stays on the screen.
+// String formats one line per group. The summary comes last, so that it doesn't scroll away.
 func (h *hostDirectory) String() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)

@@ -118,8 +118,9 @@ type failure struct {
 	code    int
 	// local is true if the failure is specific to the address that was tried, so the request may succeed at another
 	// address.
-	local  bool
-	absent bool // the process at that address does not have the group
+	local bool
+	// absent is true if the contacted process does not have the group.
+	absent bool
 	// partly is true if only a part of the change was made. The error's text says which part.
 	partly bool
 }

@@ -46,8 +46,8 @@ func (r *request) unconfirmed(err error) error {
 	return &failure{Text: err.Error(), Changed: "maybe", Next: next, code: exitUnknown}
 }
 
-// call posts a request, and decodes the JSON response. The confirms callback must then accept the response: status 200
-// alone proves nothing, because it could come from an unrelated server.
+// call posts a request, decodes the JSON response, and validates it with the callback. Status 200 alone could come from
+// an unrelated server.
 func call[T any](
 	ctx context.Context, c *client, r request, confirms func(T) bool,
 ) (answer T, raw json.RawMessage, err error) {
@@ -64,7 +64,7 @@ func call[T any](
 	return answer, raw, err
 }
 
-// limit starts the clock of --timeout.
+// limit returns a context that expires shortly after --timeout.
 func (c *client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
 	timeout := cmp.Or(c.timeout, defaultTimeout)
 	c.deadline = time.Now().Add(timeout)
@@ -125,7 +125,8 @@ func (c *client) postToNamed(ctx context.Context, r request) (io.ReadCloser, err
 		if f.Changed != "no" || !f.local {
 			return nil, f
 		}
-		if refused == nil || s != nil { // prefer the error of a member to the error of a proxy
+		// Prefer an error from an address that returned a Raft status. Other errors may come from a proxy.
+		if refused == nil || s != nil {
 			refused = f
 		}
 	}
@@ -135,13 +136,10 @@ func (c *client) postToNamed(ctx context.Context, r request) (io.ReadCloser, err
 	return nil, c.unanswered(silent)
 }
 
-// probe fetches the status at addr, to check that the process responds before a request is sent there. A frozen process
-// might execute the request later, so raftctl could not safely try another member.
+// probe fetches the status at addr, to avoid sending a request to a frozen process. Such a request might still run
+// later, so it could not be retried elsewhere. The argument left counts the untried addresses.
 //
-// It returns an error if the status request times out, or if the process runs many groups and --group names none of
-// them. After any other failure it returns nil, nil.
-//
-// left is the number of addresses still to try, which share the remaining time.
+// Only a timeout, or a missing or wrong --group, is an error. Other failures return nil, nil.
 func (c *client) probe(ctx context.Context, addr string, left int) (*status, error) {
 	wait := readTime
 	if left == 1 {

@@ -20,7 +20,8 @@ type view struct {
 	// detailed is true if raftctl has queried a single group, and has each replica's full status rather than a summary.
 	detailed bool
 	hosts    []*host
-	silent   map[string]string // the addresses without an answer, and why
+	// silent maps each address that did not answer to its error message.
+	silent map[string]string
 	// notes are informational messages about addresses that raftctl could not use. They don't count as health problems.
 	notes  []string
 	groups []*hostedGroup // sorted by ID
@@ -36,7 +37,7 @@ type host struct {
 	replicas []*replica
 }
 
-// replica is what one process says about one group.
+// replica is the status of one group, as reported by one process.
 type replica struct {
 	adminjson.GroupRow
 	host *host
@@ -83,8 +84,8 @@ func (c *client) look(ctx context.Context) (*view, error) {
 	return v, nil
 }
 
-// askMember fetches a member's status. It returns nil, nil if the process at addr does not have the group. If that
-// process should be a member, the leader's status reports the problem.
+// askMember fetches a member's status, or returns nil, nil if the process does not have the group. That is no error,
+// because the leader reports any missing member.
 func (c *client) askMember(ctx context.Context, addr string) (*host, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
@@ -113,15 +114,14 @@ func (c *client) lookAtHosts(ctx context.Context) (*view, error) {
 	return v, nil
 }
 
-// merge collects the processes' reports by group, and computes each group's health verdict.
+// merge sorts the processes' responses by group, and evaluates each group's health.
 func (v *view) merge() {
 	byGroup := map[raft.GroupID][]*replica{}
 	for _, h := range v.hosts {
 		for _, r := range h.replicas {
 			id := r.Group
 			if v.detailed {
-				// Only one group was queried, so put all responses under one key. A response from a different group is
-				// then reported as a mismatch.
+				// All responses should be for the same group. Keep them together, so that a wrong group ID is detected.
 				id = ""
 			}
 			r.host, byGroup[id] = h, append(byGroup[id], r)
@@ -141,9 +141,8 @@ const (
 	confirmPause = 100 * time.Millisecond
 )
 
-// surveyFrom completes a health check, given the results of [client.look]. If the processes run many groups and --group
-// is not set, it queries all groups. It polls for up to confirmTime until every member is known to work, and reports
-// the remaining members as problems.
+// surveyFrom completes a health check, starting from the statuses and error that [client.look] returned. It polls until
+// all members are known to work, for up to confirmTime. Without --group, it checks all groups.
 func (c *client) surveyFrom(ctx context.Context, v *view, err error) (*view, error) {
 	look := c.look
 	if errors.Is(err, errHost) {

@@ -2,19 +2,16 @@ package bridge
 
 import "errors"
 
-// ErrFinal marks the failure of a call that would fail in the same way if it were repeated, on any member and at any
-// time, until the program or the request is corrected. A cluster does not try another replica after such a failure, and
-// service.Reply does not ask the client to repeat the request. The mark is preserved when the error is sent to another
-// process.
+// ErrFinal marks an error as permanent: the same request would fail on any member at any time. So a cluster tries no
+// other replica, and service.Reply does not ask the client to retry. errors.Is matches it across processes.
 var ErrFinal = errors.New("a retry would fail in the same way")
 
 // Final wraps err so that it also matches [ErrFinal], which means that retrying is useless. The error's text is
 // unchanged. Final returns nil if err is nil.
 func Final(err error) error { return withMark(err, ErrFinal) }
 
-// ErrKeyUnused is added to the error of a rejected command when an up-to-date state shows that its idempotency key is
-// unused. It proves that no earlier attempt was applied either. Without it, the client must not be told that nothing
-// has changed. errors.Is still finds it after the error was sent to another process.
+// ErrKeyUnused marks a rejected command whose idempotency key is known to be unused, so no earlier attempt was applied
+// either. Only then may the client be told that nothing has changed. errors.Is matches it across processes.
 var ErrKeyUnused = errors.New("no command has run with the key")
 
 // KeyUnused wraps err so that it also matches [ErrKeyUnused]. The error's text is unchanged. KeyUnused returns nil if
@@ -38,8 +35,8 @@ type marked struct {
 	mark error
 }
 
-// Unwrap is for [errors.Is].
+// Unwrap returns the original error.
 func (m *marked) Unwrap() error { return m.error }
 
-// Is is for [errors.Is].
+// Is makes [errors.Is] match the sentinel m.mark.
 func (m *marked) Is(target error) bool { return target == m.mark }

@@ -12,14 +12,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Forwarding lets a follower take commands. It sends them to the leader in numbered batches, so
-// that each is appended at most once and in order. Package forward has the rules, and this file
-// connects it to the log and the network.
+// A follower forwards commands to the leader, instead of redirecting the client as in the paper (§8). So callers never
+// have to find the leader.
 //
-// Without it every caller would have to find the leader, and find it again after each election.
-//
-// It changes one decision of the paper: a follower passes a command on instead of redirecting the
-// client (§8).
+// Commands travel in numbered batches, so that each is appended at most once and in order. Package forward implements
+// the protocol, and this file connects it to the log and the network.
 
 // The functions below run on a follower, and forward its commands to the leader.
 
@@ -99,17 +96,19 @@ func (c *Core) placeForwarded(o forward.Outcome) { c.out.Placed = append(c.out.P
 
 // The functions below run on the leader, and append the commands that followers forward.
 
-// onPropose handles a follower's forwarded batch, which it appends at most once, or a query about an earlier batch.
+// onPropose appends a follower's batch of commands, at most once. It also answers queries about earlier batches.
 func (c *Core) onPropose(from raft.PeerID, b *message.Propose) {
 	conf := c.configuration()
 	if _, member := conf.Peer(from); c.role != Leader || !member {
-		return // don't send a refusal: this member may have appended the batch while it led this term
+		// Don't reply. A rejection could be wrong, because this member may have appended these commands earlier in the
+		// term.
+		return
 	}
 	window := c.o.Replication.WindowBytes
 	switch reply, err := c.leading.forwarded.Receive(from, b, conf, window, c.appendForwarded); {
 	case errors.Is(err, forward.ErrTooManySenders):
-		// The table that detects duplicate batches is full, and only a new term empties it, so step down. Limit how
-		// often, because a faulty learner could fill the table with invented sender IDs to force elections.
+		// The table that deduplicates forwarded commands is full. Step down, because only a new term clears it. This is
+		// rate-limited, so that a faulty learner can't force constant elections by filling the table.
 		if c.now >= c.outsiderTermAt {
 			c.outsiderTermAt = c.now + c.times.outsiderTerm
 			c.becomeFollower(c.term(), "", err)
@@ -128,15 +127,14 @@ func (c *Core) takeWaiting() {
 	}
 }
 
-// roomForBatch reports whether a forwarded batch can be answered now. Under overload the batch waits. If it were
-// refused, the follower would send the next one at once, and most traffic would be wasted. Waiting makes the follower
-// refuse commands at their source.
+// roomForBatch reports whether the leader can process a follower's batch of commands now. An overloaded leader delays
+// the batch to apply backpressure. A rejection would only make the follower send the next batch at once.
 func (c *Core) roomForBatch(b *message.Propose) bool {
 	if c.delaysCommands() || c.waiting.overtaken {
 		return false
 	}
 	return c.pendingBytes == 0 || c.pendingBytes+int64(forward.Bytes(b)) <= c.o.MaxPendingBytes ||
-		// During a leadership transfer the batch need not wait: its commands are refused, and can be retried elsewhere.
+		// During a leadership transfer, forwarded commands are rejected anyway, so don't delay them.
 		c.leading.transfer.to != ""
 }
 
@@ -176,9 +174,8 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 	return reply
 }
 
-// waitingProposals holds, in order, this member's own proposals that can't be accepted yet. They wait until a new
-// group accepts commands, or until they fit within MaxPendingBytes. They alternate with forwarded batches, so that
-// neither kind starves the other.
+// waitingProposals queues local proposals that can't be accepted yet, for example because MaxPendingBytes is reached.
+// They take turns with commands forwarded by followers, so that neither kind starves.
 type waitingProposals struct {
 	proposals []Proposal
 	bytes     int64
@@ -254,8 +251,8 @@ const notDue = never
 // repeatTime returns when a request to the leader that is sent now counts as overdue.
 func (c *Core) repeatTime() time.Duration { return c.now + c.times.repeat + c.timerSlack() }
 
-// requestDeadline returns when the next pipelined request must be sent or repeated. A request with none in flight
-// before it needs no timer, because it is sent with the next output.
+// requestDeadline returns when to send or resend the next read or forwarded command. The timer is needed only while
+// requests are in flight; otherwise a new request is sent at once.
 func (c *Core) requestDeadline() time.Duration {
 	at := min(c.reads.byQuorum.deadline(), c.reads.byLease.deadline())
 	if len(c.reads.inRound) > 0 {

@@ -22,8 +22,8 @@ type Change struct {
 	// ID is chosen by the caller, and must be unique among undecided changes.
 	ID    uint64
 	Edits []message.Edit
-	// IfIndex, if nonzero, is the index of the configuration that the edits apply to. The change is refused if the
-	// configuration has changed since, unless this same change caused that.
+	// IfIndex, if nonzero, is the log index of the expected configuration. The request is rejected if a different
+	// change has been made since.
 	IfIndex raft.Index
 }
 
@@ -34,8 +34,7 @@ type Changed struct {
 	// against which the caller can retry.
 	Configuration raft.Configuration
 	Err           error
-	// Unknown is set with Err if a configuration was appended for the change, so that the next leader may commit it.
-	// Otherwise Err means that nothing was changed.
+	// Unknown is true if the change may still be committed despite Err. Otherwise Err means that nothing was changed.
 	Unknown bool
 }
 
@@ -50,8 +49,8 @@ type change struct {
 	since   time.Duration
 	// appended is set once a configuration for the change is in the log.
 	appended bool
-	// drains is set while the leader delays new commands, so that the new voters can receive the whole log. That is
-	// required if the new configuration has a witness; see witness.go.
+	// drains is true while the leader delays new commands until the new voters have the whole log. A group with a
+	// witness needs this, because a witness has no snapshot to send to lagging voters; see witness.go.
 	drains bool
 
 	addresses addressCheck
@@ -101,7 +100,7 @@ func (c *Core) beginChange(ch *Change) error {
 	case l == nil:
 		return raft.ErrNotLeader
 	case l.transfer.until != 0 || !c.votes() || c.o.Witness:
-		// A transfer is running or imminent: a leader that is a witness, or has no vote, always hands over leadership.
+		// A witness or non-voter leads only until it can transfer leadership, so treat it as already transferring.
 		return raft.ErrTransferring
 	}
 	if ch.IfIndex != 0 && !c.unchangedSince(ch.IfIndex) && !c.repeats(ch) {
@@ -148,8 +147,8 @@ func leadsTo(conf, target *raft.Configuration) bool {
 	return next.SameMembers(target)
 }
 
-// unchangedSince reports whether the membership has stayed the same since the configuration at index i. Copies that
-// new leaders appended don't count as changes, but a change that was later reverted does.
+// unchangedSince reports whether every configuration entry from index i onward has the same members. New leaders may
+// append such identical entries.
 func (c *Core) unchangedSince(i raft.Index) bool {
 	conf := c.configuration()
 	now := conf
@@ -159,8 +158,8 @@ func (c *Core) unchangedSince(i raft.Index) bool {
 	return now.Index == i && now.SameMembers(conf)
 }
 
-// repeats reports whether ch is a retry of the latest membership change, which may still be in its joint phase. It
-// checks that ch's own edits are the only change since the configuration at ch.IfIndex.
+// repeats reports whether ch is a retry: its edits are the only membership change since index ch.IfIndex. That change
+// may still be in its joint phase.
 func (c *Core) repeats(ch *Change) bool {
 	was := c.tail.ConfigurationAt(ch.IfIndex)
 	target, err := message.ApplyEdits(was, ch.Edits)
@@ -177,8 +176,8 @@ func (c *Core) repeats(ch *Change) bool {
 	return before.Index == was.Index
 }
 
-// AbandonChange is for a caller that no longer waits for its change. The change is withdrawn if
-// nothing was appended for it and no other caller waits.
+// AbandonChange ends one caller's wait for a membership change. The change is canceled unless it is already in the log
+// or another caller waits for it.
 func (c *Core) AbandonChange(now time.Duration, id uint64, cause error) {
 	c.advance(now)
 	if c.leading == nil {
@@ -203,9 +202,9 @@ func (c *Core) AbandonChange(now time.Duration, id uint64, cause error) {
 	}
 }
 
-// advanceChange takes the next step of a membership change, including a change that an earlier leader began. At most
-// one configuration is uncommitted at a time. No change is appended before an entry of the leader's own term is
-// committed, which avoids the 2015 bug in single-server changes.
+// advanceChange takes the next step of a membership change, even one that an earlier leader began. At most one
+// configuration may be uncommitted. So the leader first commits an entry of its own term, which rules out competing
+// changes from earlier terms.
 func (c *Core) advanceChange() {
 	l, conf := c.leading, c.configuration()
 	if l == nil || !c.box.OwnTermCommitted() || conf.Index > c.box.Commit() {
@@ -313,8 +312,8 @@ func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 	return done, nil
 }
 
-// caughtUp reports whether a peer keeps up with the log and has the current configuration, so that it is useful as a
-// voter at once. It is false while the peer's data directory is known to have lost acknowledged entries.
+// caughtUp reports whether a peer is ready to be a voter: it keeps up with the log, has the current configuration, and
+// is not missing entries that it acknowledged.
 func (c *Core) caughtUp(p *follower) bool {
 	return !p.LostLog() && p.State == replicator.Replicate && c.runsAsIntended(p) &&
 		p.Match >= c.configuration().Index && c.keepsPace(&p.catchUp)
@@ -332,9 +331,8 @@ func (c *Core) checkJoiner(j *joiner, k *catchUp) error {
 	return nil
 }
 
-// awaitNewVoters reports whether a majority of the new voters is answering, and has not lost its log. Once the joint
-// configuration is appended, nothing can be committed without them, not even a reversal. It returns an error if too
-// few have answered for too long.
+// awaitNewVoters reports whether a majority of the new voters are reachable and have intact logs. Without them, the
+// joint configuration would block all commits, and could not be undone. It fails if the wait takes too long.
 func (c *Core) awaitNewVoters(ch *change) (ready bool, err error) {
 	l := c.leading
 	if ch.askedIn == 0 {
@@ -386,8 +384,7 @@ func (c *Core) appendConfiguration(next raft.Configuration) {
 	}
 	c.appendEntries(raft.EntryConfiguration, [][]byte{raft.EncodeConfiguration(next)})
 	c.syncFollowers()
-	// The commit index is not recomputed here, although a smaller quorum might let it advance. That happens once the
-	// new configuration entry is on disk.
+	// A smaller quorum may advance the commit index, but that is checked only once the new configuration is on disk.
 }
 
 // endChange ends the change in progress with the same result for all callers.
@@ -471,9 +468,8 @@ func (c *Core) releaseLeavers() {
 
 // The functions below determine whether a member was removed from the group.
 
-// removed reports whether this member was removed from the group. Either a voter has said so, or the newest
-// configuration is committed and no longer includes this member. A log without any configuration does not mean removal,
-// because the leader is about to send one.
+// removed reports whether this member was removed from the group, according to a voter or to its own newest
+// configuration, once committed. A member that is still waiting for a configuration does not count as removed.
 func (c *Core) removed() bool {
 	i := c.configuration().Index
 	return c.leaderless.removed || c.wasMember && !c.isMember() && i > 0 && i <= c.box.Commit()
@@ -500,9 +496,8 @@ func (o *Options) wasMember(s *logmanager.Stored, usable raft.SnapshotMeta) bool
 	})
 }
 
-// hasRemoved reports whether a peer is known to be removed. The committed configuration must lack the peer. In
-// addition, the peer's log must not be ahead of the committed entries, because it could then contain a newer
-// configuration. last is the peer's last entry.
+// hasRemoved reports whether the committed configuration shows that a peer was removed. It returns false if the peer's
+// last entry is newer than the last committed one, because the peer may know a newer configuration.
 func (c *Core) hasRemoved(id raft.PeerID, last raft.LogID) bool {
 	conf, commit := c.configuration(), c.box.Commit()
 	if _, member := conf.Peer(id); member || conf.Index == 0 || conf.Index > commit || c.lacksState() {

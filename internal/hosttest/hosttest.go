@@ -105,7 +105,7 @@ func (c *Cluster) Member(id raft.PeerID, g raft.GroupID) *node.Node {
 	return n
 }
 
-// Apply applies a command.
+// Apply commits a command to group g through the given Host, or fails the test.
 func (c *Cluster) Apply(id raft.PeerID, g raft.GroupID, command string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)

@@ -7,7 +7,7 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/record"
 )
 
-// timeline is the virtual time of a run, and what happens in it. All groups of the run share it.
+// timeline holds the virtual clock and the event queue that all groups of a simulation share.
 type timeline struct {
 	now   time.Duration
 	queue eventQueue
@@ -18,8 +18,9 @@ type timeline struct {
 
 // event is something that happens at a virtual time.
 type event struct {
-	at  time.Duration
-	seq uint64 // breaks ties, so that the order never depends on a map or on an address
+	at time.Duration
+	// seq orders simultaneous events deterministically.
+	seq uint64
 	run func()
 }
 

@@ -59,9 +59,8 @@ func (m *member) switchOff() {
 	m.Life++
 }
 
-// repairMembership acts as the operator after the faults have ended. It waits for membership changes in progress,
-// corrects addresses, removes lost members, and makes one more change as a test. Finally it waits until a voter with
-// the highest priority leads, and returns the duration of that last wait.
+// repairMembership acts as the operator after fault injection ends: it corrects addresses, removes lost members, and
+// tests one more membership change. It returns how long a voter of the highest priority then takes to become leader.
 func (c *Cluster) repairMembership() time.Duration {
 	if !c.swarm.Membership.Changes {
 		return 0
@@ -203,8 +202,8 @@ func (c *Cluster) checkRemoved() {
 	}
 }
 
-// countChanges updates two statistics if m is the leader: how often it found that a voter had lost its disk, and how
-// often it completed a joint configuration that an earlier leader began.
+// countChanges updates the statistics on lost disks that leader m has detected, and on membership changes that it has
+// completed for an earlier leader.
 func (m *member) countChanges(before *core.Status) {
 	n, s := &m.c.report.Membership, &m.Status
 	if s.Role != core.Leader {

@@ -13,8 +13,8 @@ const staysInformed = "I99 a resting leader stays informed"
 // informedWithin is the number of election timeouts within which a leader must learn a follower's applied index.
 const informedWithin = 3
 
-// drawPause returns a random pause between two writes, of up to one election timeout. That load is light enough for the
-// leader to send heartbeats less often, but rarely lets the group become quiescent.
+// drawPause returns a random pause between two writes. It is long enough for the leader to slow its heartbeats, but
+// usually too short for it to stop them.
 func (s *site) drawPause() time.Duration { return s.draw.Between(s.election/4, s.election) }
 
 // trickle makes a group write one command at a time, for as long as its clients run.
@@ -35,15 +35,15 @@ func (m *member) defersRound() bool {
 		m.machine.Deadline()-m.clock() > m.host.s.election
 }
 
-// application is a member's applied index at one time.
+// application is a timestamped sample of a member's applied index.
 type application struct {
 	at    time.Duration
 	by    raft.PeerID
 	index raft.Index
 }
 
-// checkSparseWrites sends spaced-out writes to a healthy group, which usually makes the leader postpone its heartbeats.
-// It checks that the leader still learns its followers' applied indexes in time (invariant I99).
+// checkSparseWrites checks that a leader learns its followers' applied indexes in time, even when infrequent writes
+// make it slow its heartbeats (invariant I99).
 func (s *site) checkSparseWrites(g *Cluster, writes int) {
 	var applied []application
 	for range writes {
@@ -63,8 +63,7 @@ func (s *site) checkSparseWrites(g *Cluster, writes int) {
 	}
 }
 
-// checkInformed checks that leader m's view of each follower's applied index is at most a few election timeouts out of
-// date. The argument holds samples of the true applied indexes.
+// checkInformed checks that leader m has learned each of the sampled applied indexes within a few election timeouts.
 func (m *member) checkInformed(applied []application) {
 	f := m.machine.Facts()
 	limit := informedWithin*f.ElectionTimeout + 4*m.c.roundTime()

@@ -29,13 +29,13 @@ const (
 	// kindFarewell announces that the sender of the batch is shutting down.
 	kindFarewell = 8
 
-	// kindStamp numbers a batch, so that the receiver can detect duplicates; see stamp.go.
+	// kindStamp numbers a batch of frames, so that the receiver can detect duplicates; see stamp.go.
 	kindStamp = 9 // the first frame of a batch
 	// kindToken is the first frame of an acknowledgement. Its id field is a short-lived token, which the peer must echo
 	// in later batches to prove that they are recent.
 	kindToken = 10
-	// kindStale, in an acknowledgement, says that the batch was ignored because its token had expired. The frame's id
-	// field is the receiver's uptime in nanoseconds.
+	// kindStale tells a sender that its batch was ignored as possibly too old; see kindToken. The frame's id field is
+	// the receiver's uptime in nanoseconds.
 	kindStale = 11
 
 	// kindOneWay, in an acknowledgement, reports a one-way network failure: the batch has arrived, but batches in the
@@ -45,11 +45,11 @@ const (
 
 const (
 	maxServiceBytes = 64
-	// frameOverhead is the most that a frame takes beside its data.
+	// frameOverhead is the maximum size of a frame's header.
 	frameOverhead = 1 + 8 + 1 + maxServiceBytes + 3*binary.MaxVarintLen32
 )
 
-// batch is the body of a transport call, or of its acknowledgement.
+// batch is a list of frames that are sent in one transport request or response.
 type batch struct {
 	addr   string // the sender's address, to which replies go
 	frames []frame
@@ -116,7 +116,7 @@ type assembly struct {
 	missing int
 }
 
-// add copies a part, and reports whether it was the last one.
+// add copies f's data into the body, and reports whether the body is complete.
 func (a *assembly) add(f *frame) bool {
 	if a.body == nil {
 		a.body, a.missing = make([]byte, f.total), f.total

@@ -28,12 +28,11 @@ type Group struct {
 	log reading
 }
 
-// While the entries' timestamps are ahead of the wall clocks, they advance more slowly than real time, by 1/slewShare.
-// A timeout measured with these timestamps then takes a ninth longer, but never expires early. Timestamps that are one
-// hour ahead are correct again after ten hours.
+// slewShare corrects log timestamps that are ahead of the wall clocks: they run slow by 1/slewShare until the clocks
+// catch up. Timeouts based on these timestamps may expire late, but never early.
 const slewShare = 10
 
-// reading is what a clock showed at a monotonic time of this member.
+// reading pairs a wall clock time with the local monotonic time at which it was recorded.
 type reading struct {
 	shown time.Time
 	at    time.Duration
@@ -64,7 +63,7 @@ func (g *Group) Knows(peer raft.PeerID) bool {
 	return known
 }
 
-// Read replaces the reading of a peer's clock. wall is encoded as in a message, and is ignored if it is 0.
+// Read stores a peer's wall clock time, given as by [raft.EncodeTime]. It ignores the value 0.
 func (g *Group) Read(now time.Duration, peer raft.PeerID, wall uint64) {
 	if shown, _ := raft.DecodeTime(wall); !shown.IsZero() {
 		if g.peers == nil {
@@ -88,11 +87,11 @@ type Agreement struct {
 	maxSkew time.Duration
 }
 
-// Agreement computes the median of this member's wall clock and the known clocks of the other voters. maxDelay is the
-// longest time that a clock reading may have been in transit.
+// Agreement computes the median of the local wall clock and the voters' reported clocks. maxDelay bounds the network
+// delay of a report.
 //
-// Of two middle values it takes the later one, unless that is far ahead of the log's latest timestamp. It then takes
-// the earlier one, because the log's time can later be moved forward, but never back.
+// With an even number of clocks, it prefers the later middle value. If that would make the log's timestamps jump
+// forward, it uses the earlier one, because a jump can't be undone.
 func (g *Group) Agreement(
 	now time.Duration, own time.Time, conf *raft.Configuration, maxDelay time.Duration,
 ) Agreement {
@@ -140,8 +139,8 @@ func (a *Agreement) LogAhead() time.Duration {
 	return 0
 }
 
-// EntryTime returns the timestamp for the entries that a leader appends now. It never returns a time that encodes as 0
-// ("no timestamp"), because the header of every new entry must have its full size, [raft.FrameHead].
+// EntryTime returns the timestamp for the entries that a leader appends now. It never encodes as 0, which means "no
+// timestamp" and would make an entry's header shorter than the expected [raft.FrameHead].
 func (a *Agreement) EntryTime() time.Time {
 	at := a.own
 	if a.OwnSkew() != 0 {

@@ -23,8 +23,8 @@ func (r *Replica) WhileLeading(
 		if err != nil {
 			return r.Wrap("lead", raft.NotAppended, err)
 		}
-		// Confirm the leader lease with a read. If the machine was suspended, a read notices the expired lease sooner
-		// than the event loop does. A read also waits while a backup is being tested on the state machine.
+		// Confirm the leader lease with a read, because the event loop is slower to notice an expiry after the machine
+		// was suspended. The read also waits while the state machine is busy validating a backup.
 		if _, err := r.Read(ctx, ReadOptions{Mode: Lease}); err != nil {
 			return r.Wrap("lead", raft.NotAppended, errors.Unwrap(err))
 		}
@@ -41,7 +41,7 @@ func (r *Replica) WhileLeading(
 // (see [member.Tenure]). It returns the term.
 func (r *Replica) awaitTenure(ctx context.Context) (raft.Term, error) {
 	for {
-		// Watch the leader, because this channel is also closed when this member is removed from the group.
+		// Wake up if this member is removed from the group. A removal is signaled like a change of leader.
 		_, woken := r.leader.watch()
 		if err := r.CheckMember(); err != nil {
 			return 0, err

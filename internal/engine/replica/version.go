@@ -16,9 +16,8 @@ func (r *Replica) catchUpOnVersion(ctx context.Context, needs uint32) bool {
 	return true
 }
 
-// awaitFirstVersion waits for a new group to agree on its first application version, which takes a few heartbeats. That
-// never happens if some member has no version configured. So all calls share a single deadline, and return immediately
-// once it has passed.
+// awaitFirstVersion waits for a new group to agree on its first application version. The group never agrees if a member
+// has no version configured. To avoid delaying every command in that case, all calls share one deadline.
 func (r *Replica) awaitFirstVersion(ctx context.Context, needs uint32) {
 	r.firstVersionBy.CompareAndSwap(0, int64(r.now()+2*r.ElectionTimeout()))
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(r.firstVersionBy.Load())-r.now())
@@ -36,11 +35,8 @@ func (r *Replica) awaitFirstVersion(ctx context.Context, needs uint32) {
 	}
 }
 
-// awaitSchemas pauses after a command was rejected because some member's program does not support it, and reports
-// whether to retry. That member may just have been upgraded, and be about to announce the commands that it supports
-// (its schema).
-//
-// The first call sets *until to one election timeout from now. Retries end at that time.
+// awaitSchemas pauses before retrying a command that some member does not support, because that member may be about to
+// announce a newer binary. It reports whether to retry. The first call stores the deadline for retries in *until.
 func (r *Replica) awaitSchemas(ctx context.Context, until *time.Duration) bool {
 	if *until == 0 {
 		*until = r.now() + r.ElectionTimeout()

@@ -22,7 +22,8 @@ type View struct {
 	electionTimeout time.Duration
 	// unreachable[i] is the transport's connection error for Peers[i]. The slice is nil if all peers answer.
 	unreachable []error
-	connected   []raft.Peer // the voters to which the transport tries to stay connected
+	// connected lists the voters to which the transport keeps connections open.
+	connected []raft.Peer
 	// leaderless tracks the current period without a leader. It is nil while a leader is known.
 	leaderless *leaderless
 }

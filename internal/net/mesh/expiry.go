@@ -48,9 +48,8 @@ func (t *Transport) watchCertificate() {
 	}
 }
 
-// expiryProblem returns a warning if this process's certificate chain expires soon, and "" otherwise. Its arguments are
-// the leaf, and the chain's first certificate to expire. The warning is due once that certificate is in the last
-// quarter of its validity period.
+// expiryProblem returns a warning once a certificate is in the last quarter of its validity, and "" before. Pass this
+// process's leaf certificate, and the certificate in its chain that expires first.
 func expiryProblem(own, limit *x509.Certificate) string {
 	which := "the certificate of this process"
 	if !limit.Equal(own) {

@@ -14,8 +14,8 @@ import (
 // ErrNoGroup is returned when a plan is requested for a group that no process knows.
 var ErrNoGroup = errors.New("no process that answers has the group")
 
-// DeleteGroup plans to delete a group permanently, or to finish an interrupted deletion. The first step stores the
-// deletion record, so that the deletion completes even if later steps fail.
+// DeleteGroup plans to delete a group permanently, or to finish an interrupted deletion. The first step durably marks
+// the group as deleted, so the deletion completes even if later steps fail.
 func (c Cluster) DeleteGroup(id raft.GroupID) (Plan, error) {
 	p, notices := c.newPlanner(), c.Notices()
 	p.deleted = filter(p.deleted, func(s Step) bool { return s.Group == id })
@@ -54,9 +54,8 @@ func (c Cluster) DeleteGroup(id raft.GroupID) (Plan, error) {
 	return p.plan(), nil
 }
 
-// lives finds the groups named id that have not been deleted. It returns their life IDs, which distinguish groups of
-// the same name, and the processes that store their replicas. If no process stores a replica, the life IDs come from
-// the tombstones that moved replicas have left behind.
+// lives returns the random IDs of all undeleted groups with the given name, and the processes that store their
+// replicas. If there are no replicas, it returns the IDs remembered by processes that used to have one.
 func (c Cluster) lives(id raft.GroupID, b notice.Board) (lives []uint64, holders []raft.PeerID) {
 	var moved []uint64
 	for _, p := range slices.Sorted(maps.Keys(c)) {
@@ -79,14 +78,12 @@ func (c Cluster) lives(id raft.GroupID, b notice.Board) (lives []uint64, holders
 	case len(lives) == 1:
 		return []uint64{notice.NoLife}, holders
 	}
-	// Drop the 0. It is not a separate group, but comes from a new replica that has not learned its group's life ID
-	// yet.
+	// Drop the ID 0, which comes from a new replica that has not learned its group's random ID yet.
 	return lives[1:], holders
 }
 
-// checkVanished is called before deleting a group that has moved away from all the processes that answered. It returns
-// an error if the group may be running on other processes. They would not learn of the deletion until a later plan, and
-// would keep serving the group.
+// checkVanished returns an error if a group that is to be deleted may have moved to processes that have not answered.
+// They would miss the deletion, and keep serving the group.
 func (p *planner) checkVanished() error {
 	for _, l := range p.loads {
 		if p.Cluster[l.ID] == nil {
@@ -101,12 +98,9 @@ func (p *planner) checkVanished() error {
 	return nil
 }
 
-// assignOrphans makes empty leftover replicas of deleted groups eligible for removal. A move leaves such a replica if
-// its target process restarts before it receives the first entry.
-//
-// Deletion records identify a group by name and by a random life ID. An empty replica knows neither that ID nor any
-// voters to ask, so nothing would ever remove it. assignOrphans gives it the deleted group's life ID, unless a new
-// group uses the name.
+// assignOrphans labels empty leftover replicas with the random ID of the deleted group of the same name, so that they
+// get removed. An interrupted move can leave a replica that never learned that ID, and has no peers to ask. Names that
+// a new group uses are skipped.
 func (c Cluster) assignOrphans(b notice.Board) {
 	orphans, used := map[*Group]*Process{}, map[raft.GroupID]bool{}
 	for _, p := range c { // order: irrelevant, because the loop only fills maps
@@ -151,8 +145,8 @@ func (c Cluster) TakesDeletions(id raft.PeerID) bool {
 	return c[id] != nil && c[id].Notices != nil && c[id].Managed
 }
 
-// CheckDeletion returns an error if a group could keep running despite its deletion, because the voters that don't
-// store the deletion record form a majority. The life argument distinguishes the group from others of the same name.
+// CheckDeletion returns an error if a majority of a group's voters could miss its deletion and keep running. The group
+// is identified by its name (id) and its random ID (life).
 func (c Cluster) CheckDeletion(id raft.GroupID, life uint64, stores func(raft.PeerID) bool) error {
 	const needs = "they must answer, use admin.WithReplicas, and run a release that deletes groups"
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(c)), stores) {
@@ -169,8 +163,8 @@ func (c Cluster) CheckDeletion(id raft.GroupID, life uint64, stores func(raft.Pe
 	for _, m := range filter(newest.Voters(), func(m Member) bool { return !stores(m.ID) }) {
 		others = append(others, m.ID)
 	}
-	// Fail if the voters without the deletion record could form a majority. During a membership change, the report does
-	// not separate old voters from new ones, so assume that any two could.
+	// Fail if the voters that miss the deletion could form a majority. During a membership change the quorums are
+	// unknown here, so assume that any two voters could.
 	if 2*len(others) > len(newest.Voters()) || newest.Changing && len(others) > 1 {
 		return fmt.Errorf("the voters %v could go on without the others: %s", others, needs)
 	}
@@ -184,9 +178,8 @@ func (p *planner) purge(only raft.PeerID) {
 	})...)
 }
 
-// majorityLacksReplica reports whether so many voters report having no replica of g that the others can't form a
-// majority. The replicas were either removed on purpose with Host.Remove, or lost with their disks. Only an operator
-// can tell which, and the remaining replicas may hold the last copy of the data.
+// majorityLacksReplica reports whether g has no quorum because too many voters report having no replica. Only an
+// operator can tell whether that is deliberate or due to lost disks, so the remaining replicas must be kept.
 func (p *planner) majorityLacksReplica(g *group) bool {
 	lost := p.missing(g)
 	voters := g.Voters()

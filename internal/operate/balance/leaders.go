@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// electable returns the voters that may become the leader. These have the highest priority, because any other leader
-// would transfer its leadership to them. Drained processes and those in noLeaders are the last choice.
+// electable returns the candidates for leading g. Only voters of the highest priority qualify, because others would
+// pass leadership on. Processes that are out of service or in p.noLeaders are a last resort.
 func (p *planner) electable(g *group, except raft.PeerID) (ids []raft.PeerID) {
 	voters := g.Voters()
 	top := 0
@@ -70,8 +70,8 @@ func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
 	}
 }
 
-// transferGraph is the graph of possible leadership transfers. A busy process may share no group with an idle one, so
-// leadership is shifted along paths, as in a bipartite matching.
+// transferGraph is the graph of possible leadership transfers between processes. If a busy and an idle process share no
+// group, a chain of transfers can still shift load between them.
 type transferGraph struct {
 	*planner
 	except raft.PeerID
@@ -98,13 +98,12 @@ func (h *transferGraph) offer(at pair) *group {
 	return nil
 }
 
-// shiftOne looks for a chain of leadership transfers from one process to another that leads at least two fewer groups.
-// It tries the busiest process first, plans the first chain that it finds, and reports whether it found one.
+// shiftOne plans one chain of leadership transfers that improves the balance, and reports whether it found one. The
+// first process must lead at least two more groups than the last.
 func (h *transferGraph) shiftOne() bool {
 	order := h.ascending(h.leaders)
-	// Run a breadth-first search from each process, busiest first. via maps each visited process to its predecessor.
-	// The searches share it, because a process that was a dead end for one search is also a dead end for the later
-	// ones.
+	// Search breadth-first from each process, busiest first. All searches share this map of predecessors, so that dead
+	// ends are visited only once.
 	via := map[raft.PeerID]raft.PeerID{}
 	for _, source := range slices.Backward(order) {
 		if via[source] != "" {

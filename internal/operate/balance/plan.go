@@ -23,12 +23,11 @@ const (
 	// These steps need no leader.
 	StepDeleteGroup = "delete-group"
 	StepPurge       = "purge"
-	// StepRemove removes a voter before its replacement has joined. Only self-repairing clusters use it; see
-	// planner.replace.
+	// StepRemove removes a voter before its replacement has joined. Only automatic repair uses it; see planner.replace.
 	StepRemove = "remove"
 	StepLocate = "locate"
 
-	// These steps apply to a process, and have no group.
+	// These kinds of plan steps change a whole process, so Step.Group is empty.
 	StepDrain   = "drain"
 	StepRetire  = "retire"
 	StepResume  = "resume"
@@ -70,8 +69,8 @@ type Plan struct {
 	Repairs bool
 }
 
-// Rebalance evens out the numbers of leaders. If replicas is true, it first ends all drains, spreads the voters over
-// the zones, and evens out the numbers of replicas.
+// Rebalance plans to spread leaders evenly over the processes. If replicas is true, it first spreads replicas over
+// zones and processes, and returns temporarily emptied processes to service.
 func (c Cluster) Rebalance(replicas bool) Plan {
 	p := c.newPlanner()
 	groups := p.changeable(p.groups, "")
@@ -92,7 +91,7 @@ func (c Cluster) Rebalance(replicas bool) Plan {
 	return p.plan()
 }
 
-// DrainLeaders takes all leaders off a process.
+// DrainLeaders plans a leadership transfer for every group that the process leads.
 func (c Cluster) DrainLeaders(id raft.PeerID) Plan {
 	p := c.newPlanner()
 	p.spreadLeaders(p.changeable(filter(p.groups, func(g *group) bool { return g.Leader == id }), id), id)
@@ -119,7 +118,7 @@ func (p *planner) grow(g *group, voters int) {
 	}
 }
 
-// Move moves one replica, or finishes doing so.
+// Move plans to move a group's replica to another process, or to finish an interrupted move.
 func (c Cluster) Move(id raft.GroupID, from, to raft.PeerID) (Plan, error) {
 	p := c.newPlanner()
 	g := p.find(id)
@@ -155,8 +154,7 @@ type group struct {
 	// views.split.
 	forked         bool
 	originalLeader raft.PeerID
-	// displaced is true if the plan moves the current leader's replica to another process. Any voter may then become
-	// the next leader.
+	// displaced is true if the plan moves the leader's replica to another process, so the next leader is unpredictable.
 	displaced bool
 	holders   []raft.PeerID // the processes that have a replica, members or not
 	steps     []Step
@@ -173,21 +171,22 @@ func (g *group) add(kind string, from, to raft.PeerID) {
 
 type planner struct {
 	Cluster
-	ids               []raft.PeerID // the processes, sorted
-	groups            []*group      // sorted by ID
+	// ids lists the processes in sorted order.
+	ids               []raft.PeerID
+	groups            []*group // sorted by ID
 	replicas, leaders map[raft.PeerID]int
 	stored            map[raft.PeerID]int // the peak number of replicas on each process while the plan runs
 	loads             []Load
-	initialSteps      []Step // run before the steps of the groups
-	staleAddresses    map[address]bool
+	// initialSteps come first in the plan, before the per-group steps.
+	initialSteps   []Step
+	staleAddresses map[address]bool
 	// deleted holds the steps that erase leftover replicas of deleted groups.
 	deleted []Step
-	// inCluster is true when planning for the automatic repair of package cluster, and false for Hosts that an operator
-	// manages. It mainly selects which commands the error messages recommend.
+	// inCluster is true if package cluster requested the plan, and false if an operator did. It mainly affects the
+	// advice in error messages.
 	inCluster bool
 
-	// noLeaders lists the processes that should not lead any group: those in Goal.NoLeaders, and those whose replicas
-	// are to be moved away.
+	// noLeaders lists the processes that should not lead any group, by request or because they are being emptied.
 	noLeaders []raft.PeerID
 }
 
@@ -240,8 +239,8 @@ var errForked = errors.New("its replicas belong to different groups of the same 
 var ErrWitness = errors.New("it has a witness, and placement moves only full members: " +
 	"replace the witness with one, or change this group's members by hand")
 
-// changeable returns the groups that may be changed, and records why the others are skipped. A group with a transient
-// problem ([ErrUnsettled]) counts as changeable, because the plan's executor waits for such problems to pass.
+// changeable returns the groups that the plan may change, and records why the others are skipped. It ignores transient
+// problems ([ErrUnsettled]), which are waited out when the plan runs.
 func (p *planner) changeable(groups []*group, leaving raft.PeerID) []*group {
 	return filter(groups, func(g *group) bool {
 		lost := filter(p.missing(g), func(id raft.PeerID) bool { return id != leaving })
@@ -273,8 +272,8 @@ func (p *planner) changeable(groups []*group, leaving raft.PeerID) []*group {
 	})
 }
 
-// planCleanup plans the steps that clean up after interrupted moves and lost disks. If a process ID is given, it cleans
-// up only on that process.
+// planCleanup plans to clean up after interrupted replica moves and lost disks. A non-empty process ID limits the
+// cleanup to that process.
 func (p *planner) planCleanup(g *group, only raft.PeerID) {
 	if !g.membersKnown() {
 		return

@@ -25,8 +25,8 @@ func (p *planner) move(g *group, from, to raft.PeerID) {
 	}
 }
 
-// join adds a member to the planned group, and updates the counts. It first cancels a move to any other target, because
-// a group has one incoming learner at a time.
+// join adds m to g in the plan. A group adds only one replica at a time, so join first cancels any unfinished move to
+// another process.
 func (p *planner) join(g *group, m Member) {
 	if id := g.Incoming(); id != "" && id != m.ID {
 		p.cancel(g)
@@ -58,8 +58,8 @@ func (p *planner) evict(g *group, from raft.PeerID) bool {
 	return ok
 }
 
-// checkRoom returns errFull if the target has reached MaxGroups. Replicas that are to leave still count, because their
-// moves may come later, or fail.
+// checkRoom returns errFull if the target process has reached MaxGroups. Planned moves away from it free no room,
+// because they may run later or fail.
 func (p *planner) checkRoom(g *group, to raft.PeerID) error {
 	own := p.Cluster[to]
 	if own != nil && own.MaxGroups > 0 && p.stored[to] >= own.MaxGroups &&
@@ -109,8 +109,7 @@ func (c Cluster) best(
 	}), true
 }
 
-// whyNoTarget returns an error that lists each reason for rejecting a target once, with the first process it applies
-// to.
+// whyNoTarget explains why no process can take a replica of g. It names one process for each distinct reason.
 func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 	seen, reasons := []error{errIsMember}, []string(nil)
 	for _, to := range p.ids {
@@ -133,9 +132,8 @@ func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 	return errors.New(text)
 }
 
-// Substitute picks another process for a new replica of g, after the planned target has failed. The replicas map says
-// how many replicas each process will have once the plan is done. Unless the source process is drained or down,
-// Substitute accepts only a target that still improves the balance.
+// Substitute picks a new destination for a replica of g, after the planned one has failed. The move must still improve
+// the balance, unless the source process has to be emptied. The map has the planned replica count of each process.
 func (c Cluster) Substitute(
 	g *Group, from raft.PeerID, replicas map[raft.PeerID]int, except []raft.PeerID,
 ) (raft.PeerID, bool) {
@@ -145,7 +143,7 @@ func (c Cluster) Substitute(
 	}), replicas)
 }
 
-// Leaves reports whether a process must lose its replicas, regardless of the balance.
+// Leaves reports whether all replicas must move off a process, because it is unreachable, crashing or out of service.
 func (c Cluster) Leaves(id raft.PeerID) bool {
 	return c[id] == nil || c[id].drainedOrRetired() || c[id].Crashing
 }
@@ -182,9 +180,9 @@ func (p *planner) spreadOne(g *group) bool {
 	return false
 }
 
-// improves reports whether g's voter may move between the two processes, and whether that would bring their replica
-// counts closer together. Each such move lowers the sum of the squared counts, so planning terminates. Learners are
-// never moved, because the application has placed them where it needs local reads.
+// improves reports whether moving g's replica is allowed, and narrows the gap between the two processes' replica
+// counts. Requiring that makes planning terminate. Learners never move, because the application placed them for local
+// reads.
 func (p *planner) improves(g *group, from, to raft.PeerID) bool {
 	m, _ := g.Member(from)
 	return !m.Learner && p.replicas[from] > p.replicas[to]+1 && p.Cluster[from].Managed &&
@@ -197,7 +195,8 @@ func (p *planner) spreadReplicas(groups []*group) {
 	for _, g := range filter(groups, func(g *group) bool { return g.Incoming() != "" }) {
 		for _, from := range slices.Backward(p.ascending(p.replicas)) {
 			if to := g.Incoming(); p.improves(g, from, to) {
-				p.move(g, from, to) // finish an interrupted move, because its target has already copied data
+				// Resume an interrupted replica move, so that the data copied so far is not wasted.
+				p.move(g, from, to)
 				break
 			}
 		}

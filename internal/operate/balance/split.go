@@ -28,9 +28,8 @@ func (v views) split() bool {
 	return false
 }
 
-// viable reports whether the replica on process id could be part of a working group: it is the leader, or a majority of
-// the voters in its configuration report that same configuration. A removed replica with an outdated configuration
-// never has such a majority, because most of those voters have stored the newer configuration.
+// viable reports whether the replica on process id could be part of a working group: it leads, or a majority of its
+// voters report the same configuration. This excludes removed replicas, whose former peers have a newer configuration.
 func (v views) viable(id raft.PeerID) bool {
 	own := v[id]
 	if !own.Has(id) {
@@ -44,8 +43,8 @@ func (v views) viable(id raft.PeerID) bool {
 	return own.Leader == id || own.Index > 0 && !own.Changing && len(agreeing) > len(voters)/2
 }
 
-// RecoveryOf returns an identifier of the configuration's last forced recovery. Replicas that the recovery excluded
-// have a different identifier, however long their logs are.
+// RecoveryOf identifies the last time that the group was forced to recover from a lost quorum. Replicas that were
+// excluded then return a different value, however long their logs are.
 func RecoveryOf(c *raft.Configuration) string {
 	return fmt.Sprintf("%d-%d", c.Recovery.Term, c.Recovery.Index)
 }
@@ -60,19 +59,19 @@ var ErrOtherSide = errors.New("a replica from the other side of a recovery, whic
 
 var errOtherTarget = fmt.Errorf("the target keeps %w", ErrOtherSide)
 
-// Recovered reports whether the group has ever had a forced recovery.
+// Recovered reports whether the group was ever forced to recover from a lost quorum.
 func (g *Group) Recovered() bool { return g.Recovery != "" && g.Recovery != noRecovery }
 
-// otherSide reports whether a forced recovery has separated the given replica from g: the replica has data, but the two
-// disagree on the group's last forced recovery. It returns false for a nil replica.
+// otherSide reports whether the replica's data may have diverged from g, because only one of them took part in a forced
+// recovery from quorum loss. The replica may be nil.
 func (g *Group) otherSide(replica *Group) bool {
 	return replica != nil && !replica.Empty && g.Recovery != "" && replica.Recovery != g.Recovery &&
 		(g.Recovered() || replica.Recovered())
 }
 
-// Recovery returns the ID of g's last forced recovery, to be sent with a request to delete g's replica on the given
-// process. The process refuses if its replica has a different ID, because the replica may then have writes that the
-// group lacks. The result is empty if the process does not support this check, or its replica has no data.
+// Recovery identifies g's last forced recovery from quorum loss, as a precondition for deleting g's replica on the
+// given process. A replica with a different value is kept, because it may have writes that g lacks. The result is "" if
+// the replica is empty or can't check the value.
 func (c Cluster) Recovery(g *Group, on raft.PeerID) string {
 	if view := c[on].view(g.ID); view != nil && view.Recovery != "" && !view.Empty {
 		return g.Recovery

@@ -1,5 +1,5 @@
-// Package directory is the state machine of a cluster's directory group: it lists the processes, and the groups that
-// should exist. It has no I/O and no clock. Package cluster replicates it, and acts on it. See
+// Package directory is the state machine for a cluster's catalog, which lists the processes and the groups that should
+// exist. It has no I/O and no clock. Package cluster replicates it, and acts on it. See
 // docs/internals/decisions/0025-the-directory.md.
 package directory
 
@@ -17,11 +17,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// GroupID is the ID of the directory group.
+// GroupID is the ID of the Raft group that stores the cluster's catalog.
 const GroupID raft.GroupID = "jraft.directory"
 
-// These are the size limits of a cluster. The proposer copies the limit into each command, so that all members apply
-// the command alike even if a later release changes the values.
+// These are the size limits of a cluster. Commands carry the limit with them, so that members can't diverge if a later
+// release changes it.
 const (
 	MaxProcesses = 256
 	MaxGroups    = 100_000
@@ -33,34 +33,35 @@ const MaxNameBytes = 48
 // ErrNoGroup is documented at cluster.ErrNoGroup.
 var ErrNoGroup = bridge.ErrNoGroup
 
-// Process is the record of a process. The process itself reports all fields except State and NoLeaders.
+// Process describes a process of the cluster. All fields except State and NoLeaders are self-reported.
 type Process struct {
 	ID        raft.PeerID       `json:"id"`
 	Addr      string            `json:"addr"`
 	Zone      string            `json:"zone,omitempty"` // if empty, the process is a zone of its own
 	Labels    map[string]string `json:"labels,omitempty"`
 	MaxGroups int               `json:"max_groups"`
-	Run       uint64            `json:"run,string"` // the run ID, chosen anew at each start
-	State     notice.State      `json:"state,omitempty"`
+	// Run is an ID that changes each time the process starts.
+	Run   uint64       `json:"run,string"`
+	State notice.State `json:"state,omitempty"`
 	// NoLeaders is true if the process should lead a group only when no other voter can.
 	NoLeaders bool `json:"no_leaders,omitempty"`
 }
 
-// Peer returns the process as a member.
+// Peer returns the process's ID and address.
 func (p Process) Peer() raft.Peer { return raft.Peer{ID: p.ID, Addr: p.Addr} }
 
 // Phase is the stage of a group's lifecycle.
 type Phase string
 
-// These are the phases of a group, in order. Only a Ready group gets requests. So a group in the phase Placing or
-// Founding has no data, and can be abandoned at any time. The exception is a catalog that was rolled back to an earlier
-// state; see [State.GivenUp].
+// These are the phases of a group, in order. Only a Ready group gets requests, so a group that is still being created
+// has no data and can be abandoned. See [State.GivenUp] for an exception.
 const (
-	Placing Phase = "placing" // the group has only a name
+	// Placing means that the group's initial voters have not been chosen yet.
+	Placing Phase = "placing"
 	// Founding means that the group is being bootstrapped: its initial voters are electing their first leader.
 	Founding Phase = "founding"
-	// Found means that a process has found the group on its disk, left over from before the cluster's catalog was
-	// recreated. The group is not yet known to work.
+	// Found means that the group was discovered on a disk after the cluster's list of groups was lost. It is not yet
+	// known to work.
 	Found Phase = "found"
 	Ready Phase = "ready"
 	// Deleting means that the deletion has begun, but a majority of the group's replicas may still be running.
@@ -69,48 +70,50 @@ const (
 
 // Group is the record of a group. Its slices are never changed in place.
 type Group struct {
-	Name    string       `json:"name"`
-	ID      raft.GroupID `json:"id,omitempty"` // the Raft group's ID; empty while Placing
-	Phase   Phase        `json:"phase"`
-	Created raft.Index   `json:"created"` // the index of the command that created this record
+	Name string `json:"name"`
+	// ID is the Raft group's ID. It is empty until the initial voters are chosen.
+	ID    raft.GroupID `json:"id,omitempty"`
+	Phase Phase        `json:"phase"`
+	// Created is the log index of the command that created this record.
+	Created raft.Index `json:"created"`
 	// Changed is the log index of the command that last modified this record.
 	Changed raft.Index `json:"changed"`
 
-	Founders []Founder `json:"founders,omitempty"` // the initial voters, set only while Founding
-	// First is set while the group is the target of a restore, and is the index at which its log begins. Such a group
-	// is not bootstrapped while First is 0.
+	// Founders lists the initial voters. It is set only during bootstrap.
+	Founders []Founder `json:"founders,omitempty"`
+	// First is the first log index of a group that is being created to restore a backup. Its bootstrap waits until
+	// First is set. Other groups have 0.
 	First raft.Index `json:"first,omitempty"`
-	// Origin is the ID that the group had before the first restore replaced it. It is empty if no restore has done so.
+	// Origin is the group's original ID, if restoring a backup has given it a new one. Otherwise it is empty.
 	Origin raft.GroupID `json:"origin,omitempty"`
-	// Life is the random ID that the group's first leader chose, which distinguishes it from unrelated groups with the
-	// same group ID. It is set only if the group existed before it was added to the catalog.
+	// Life is a random number that tells apart groups with the same ID. It is set only for existing groups that the
+	// cluster has adopted.
 	Life uint64 `json:"life,string,omitempty"`
 
-	// Replicas lists the members to which requests are routed, and may be out of date. It is copied from the group's
-	// configuration at log index Conf, as reported by the leader of term Term. Voters is the number of voters in that
-	// configuration.
+	// Replicas lists the members to which requests are routed, and may be stale. The next three fields describe the
+	// configuration it came from: its voter count, its log index, and the reporting leader's term.
 	Replicas []raft.PeerID `json:"replicas,omitempty"`
 	Voters   int           `json:"voters,omitempty"`
 	Conf     raft.Index    `json:"conf,omitempty"`
 	Term     raft.Term     `json:"term,omitempty"`
 
-	// Joining lists the processes to which replicas of the group are being moved. In format version 1, deleting the
-	// group adds them to Replicas, so that their replicas are counted too.
+	// Joining lists the processes to which replicas of the group are being moved. Format version 1 needs it to account
+	// for all replicas when deleting the group.
 	Joining []raft.PeerID `json:"joining,omitempty"`
-	// ByLog says how the deletion of the group completes. If it is true, the group commits a final entry in its own
-	// log. If it is false, replicas are removed until no majority remains; see [Group.Counted].
+	// ByLog is true if the group is being deleted by committing a final entry to its log. The older method removes
+	// replicas until no majority remains; see [Group.Counted].
 	ByLog bool `json:"by_log,omitempty"`
 }
 
-// Lineage returns an ID that stays the same when a restore replaces the group. If the group is deleted and its name is
-// used again, the new group has another lineage.
+// Lineage returns the group's original ID, which survives restoring a backup. Deleting and recreating the group changes
+// it.
 func (g Group) Lineage() raft.GroupID { return cmp.Or(g.Origin, g.ID) }
 
 // Lists reports whether a process is one of the Replicas.
 func (g Group) Lists(id raft.PeerID) bool { return slices.Contains(g.Replicas, id) }
 
-// Founder is an initial voter of a group. Run identifies one start of the voter's process: after a restart, the process
-// may no longer bootstrap the group.
+// Founder is an initial voter of a group. Its permission to bootstrap the group ends when its process restarts, which
+// changes [Process].Run.
 type Founder struct {
 	ID   raft.PeerID `json:"id"`
 	Addr string      `json:"addr"`
@@ -122,8 +125,8 @@ type Founder struct {
 type Series struct {
 	Tag  string `json:"tag"`
 	Last uint64 `json:"last"`
-	// GivenUp lists, in ascending order, the sequence numbers of the group IDs whose bootstrap was abandoned. They are
-	// stored as ranges, so that the list does not grow while one bootstrap after another fails.
+	// GivenUp lists the sequence numbers of the groups whose bootstrap was abandoned. Sorted ranges keep the list short
+	// when many bootstraps fail in a row.
 	GivenUp []Span `json:"given_up,omitempty"`
 }
 
@@ -133,7 +136,7 @@ type Span struct {
 	Last  uint64 `json:"last"`
 }
 
-// Tombstone records the deletion of a group whose ID this directory group did not generate.
+// Tombstone records the deletion of a group that the cluster had adopted rather than created.
 type Tombstone struct {
 	ID   raft.GroupID `json:"id"`
 	Life uint64       `json:"life,string,omitempty"`
@@ -144,16 +147,15 @@ const (
 	TagBytes = 6
 	// MaxInSeries is the highest sequence number that fits into a generated group ID.
 	MaxInSeries = 99_999_999
-	// maxSeries limits how many sequences of generated group IDs ([Series]) the state remembers. The value is part of
-	// the format. Once the oldest sequence is dropped, its deleted groups are no longer recognized as deleted, so their
-	// leftover replicas are never removed.
+	// maxSeries limits how many sequences of generated group IDs are remembered. Deleted groups of older sequences are
+	// forgotten, so their leftover replicas are never removed. Changing the value changes the replicated format.
 	maxSeries = 4096
-	// maxDeparted limits how many removed processes the state remembers as drained or retired. The value is part of the
-	// format. If a process rejoins after its entry was evicted, the drain state that it reports itself is used.
+	// maxDeparted limits how many former processes are remembered as out of service. A forgotten process reports its
+	// own state when it rejoins. Changing the value changes the replicated format.
 	maxDeparted = 4096
 )
 
-// NewID returns the Raft group ID for one attempt to create a group. No two attempts share an ID.
+// NewID formats a Raft group ID as "name.tag-number". Each attempt to create a group gets a new ID.
 func NewID(name, tag string, number uint64) raft.GroupID {
 	return raft.GroupID(fmt.Sprintf("%s.%s-%d", name, tag, number))
 }
@@ -169,7 +171,7 @@ func splitID(id raft.GroupID) (name, tag string, number uint64, ok bool) {
 	return string(id[:dot]), tag, number, true
 }
 
-// State is the directory group's state at one index of its log. Its zero value is not usable, see [New].
+// State is the cluster's catalog of processes and groups at one log index. Create it with [New].
 type State struct {
 	Index raft.Index // the index of the last applied command
 	// Paused is true while an operator has paused automatic repair and balancing.
@@ -179,17 +181,17 @@ type State struct {
 	version   uint32
 	processes map[raft.PeerID]Process
 	groups    map[string]Group
-	// series lists the sequences of group IDs that have been issued, oldest first. The GivenUp slice of an element is
-	// replaced, never modified in place.
+	// series records which group IDs have been generated, oldest first. Slices inside its elements are never modified
+	// in place.
 	series []Series
-	// departed lists the drained or retired processes whose records were removed, oldest first. A process that rejoins
-	// gets its state back from this list.
+	// departed lists the processes that left the cluster while out of service, oldest first, so that they stay out of
+	// service if they rejoin.
 	departed []SetState
-	// tombstones records the deleted groups whose IDs this directory group did not generate. A generated ID needs no
-	// tombstone, because s.series shows that it was issued.
+	// tombstones records deleted groups that the cluster had adopted. Groups that it created need none, because
+	// s.series shows that they once existed.
 	tombstones map[raft.GroupID]Tombstone
-	// reserved holds the names of deleted groups that may not be reused yet, each with the log index at which the
-	// deletion finished.
+	// reserved holds the group names that can't be reused yet. Each maps to the log index at which the group's deletion
+	// finished.
 	reserved map[string]raft.Index
 
 	// The remaining fields are lookup tables that are derived from the groups map.
@@ -234,10 +236,10 @@ func (s *State) Peers(ids []raft.PeerID) (peers []raft.Peer) {
 	return peers
 }
 
-// Load returns how many groups list a process.
+// Load returns how many groups have a replica on the process.
 func (s *State) Load(id raft.PeerID) int { return s.load[id] }
 
-// Group returns the record of a name.
+// Group looks up a group by name.
 func (s *State) Group(name string) (Group, bool) {
 	g, ok := s.groups[name]
 	return g, ok
@@ -263,8 +265,7 @@ func (s *State) In(phase Phase) iter.Seq[Group] {
 	}
 }
 
-// Issued returns the highest number among the group IDs "name.tag-number" that were issued with this tag, or 0 if the
-// tag is unknown.
+// Issued returns the last sequence number used in group IDs of the form "name.tag-number", or 0 for an unknown tag.
 func (s *State) Issued(tag string) uint64 {
 	if at := s.seriesAt(tag); at >= 0 {
 		return s.series[at].Last
@@ -276,8 +277,8 @@ func (s *State) seriesAt(tag string) int {
 	return slices.IndexFunc(s.series, func(x Series) bool { return x.Tag == tag })
 }
 
-// ended reports whether a Raft group once had a record and no longer has one. givenUp is true if its bootstrap was
-// abandoned.
+// ended reports whether a Raft group was removed from the cluster. givenUp is true if the reason was an abandoned
+// bootstrap.
 func (s *State) ended(id raft.GroupID) (ended, givenUp bool) {
 	if _, recorded := s.names[id]; recorded {
 		return false, false
@@ -293,15 +294,14 @@ func (s *State) ended(id raft.GroupID) (ended, givenUp bool) {
 	return true, givenUp
 }
 
-// findSpan returns the position of the span that contains number, or the position at which it would be inserted.
+// findSpan returns the index of the range that contains number, or else the insertion point.
 func findSpan(spans []Span, number uint64) (at int, found bool) {
 	at, _ = slices.BinarySearchFunc(spans, number,
 		func(s Span, n uint64) int { return cmp.Compare(s.Last, n) })
 	return at, at < len(spans) && spans[at].First <= number
 }
 
-// giveUp records that the bootstrap of a group was abandoned. It does nothing if the state no longer remembers issuing
-// the ID.
+// giveUp records that the bootstrap of a group was abandoned. It ignores unknown IDs.
 func (s *State) giveUp(id raft.GroupID) {
 	_, tag, number, ok := splitID(id)
 	if !ok || number > s.Issued(tag) {
@@ -323,8 +323,8 @@ func (s *State) giveUp(id raft.GroupID) {
 	series.GivenUp = slices.Concat(spans[:from], []Span{joined}, spans[to:])
 }
 
-// Dead reports whether a Raft group was deleted. Deletion is final, so even a stale copy of the state is right if it
-// returns true. An unknown group is not dead.
+// Dead reports whether a Raft group is known to be deleted. Deletion is final, so a true result is reliable even if s
+// is stale.
 func (s *State) Dead(id raft.GroupID) bool {
 	ended, givenUp := s.ended(id)
 	return ended && !givenUp
@@ -332,24 +332,22 @@ func (s *State) Dead(id raft.GroupID) bool {
 
 // GivenUp reports whether the bootstrap of a Raft group was abandoned.
 //
-// Such a group must not be treated as deleted. If the catalog was rolled back to an earlier state, it may have
-// abandoned a group that already holds client data. So only empty replicas may be removed, and the group can be added
-// to the catalog again.
+// The group may hold client data nevertheless, if s was rolled back and forgot that the bootstrap succeeded. So only
+// its empty replicas may be removed, and the group may be registered again.
 func (s *State) GivenUp(id raft.GroupID) bool {
 	_, givenUp := s.ended(id)
 	return givenUp
 }
 
-// Life returns the group's life ID, the random ID that its first leader chose, even after the group's deletion. It is
-// known only for groups that existed before they were added to the catalog, and is 0 for others.
+// Life returns the random number that tells apart groups with the same ID, even after the group's deletion. It is 0
+// unless the cluster adopted the group rather than creating it.
 func (s *State) Life(id raft.GroupID) uint64 {
 	g, _ := s.GroupByID(id)
 	return cmp.Or(g.Life, s.tombstones[id].Life)
 }
 
-// MarkedTag reports whether the tag in a group ID of the form "name.tag-number" looks generated. Generated tags begin
-// with a digit, and have a checksum that is a multiple of 32. This distinguishes them from an ID like "db.shards-1"
-// that an application has chosen.
+// MarkedTag reports whether the tag in a group ID "name.tag-number" looks generated by the cluster. An ID that an
+// application chose, such as "db.shards-1", is unlikely to pass.
 func MarkedTag(tag string) bool {
 	return '0' <= tag[0] && tag[0] <= '9' && raft.Checksum([]byte(tag))%32 == 0
 }
@@ -366,7 +364,6 @@ func (s *State) NameOf(id raft.GroupID) string {
 	return string(id)
 }
 
-// put adds or replaces a record.
 func (s *State) put(g Group) {
 	s.remove(g.Name)
 	s.groups[g.Name] = g

@@ -9,15 +9,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The kinds of findings about witnesses.
+// These are the kinds of health problems that involve a witness.
 const (
 	WitnessHigh = "witness-high"
 	WitnessFull = "witness-full"
 	WrongKind   = "wrong-kind"
 )
 
-// WitnessLog returns the ID and log size of the witness: either this member, or a voter that has reported to this
-// leader. The ID is empty if there is no such witness.
+// WitnessLog returns the ID and log size of the group's witness. Only the witness itself and the leader can know them;
+// otherwise the ID is empty.
 func WitnessLog(self raft.PeerID, s *core.Status) (raft.PeerID, message.WitnessLog) {
 	if s.Witness.Limit > 0 {
 		return self, s.Witness
@@ -32,9 +32,8 @@ func WitnessLog(self raft.PeerID, s *core.Status) (raft.PeerID, message.WitnessL
 	return "", message.WitnessLog{}
 }
 
-// judgeWitness checks the size of the witness's log, which grows while another voter is down. At the size limit the
-// group rejects commands. The warning starts at a quarter of the limit, so that an operator has most of the time left
-// to react.
+// judgeWitness checks the size of the witness's log, which grows while another voter is down. A full log blocks
+// commands, so it warns early, at a quarter of the limit.
 func (j *judge) judgeWitness() {
 	id, log := WitnessLog(j.ID, j.Status)
 	if id == "" || log.Bytes < log.Limit/4 || !j.hears(id) {
@@ -62,7 +61,7 @@ func (j *judge) hears(id raft.PeerID) bool {
 	return true
 }
 
-// awaitedVoters names the full voters that lack committed entries. Only a leader knows them.
+// awaitedVoters names the non-witness voters that are failing or lagging. Only a leader knows them.
 func (j *judge) awaitedVoters() string {
 	var failing, trailing []string
 	conf := &j.Status.Configuration
@@ -75,8 +74,7 @@ func (j *judge) awaitedVoters() string {
 			trailing = append(trailing, string(p.ID))
 		}
 	}
-	// Name the voters that merely lag only if no voter has a real problem, because any follower may lag a little under
-	// load.
+	// Report lagging voters only if none is failing, because some lag is normal under load.
 	if len(failing) == 0 {
 		failing = trailing
 	}

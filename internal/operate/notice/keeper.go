@@ -8,28 +8,27 @@ import (
 
 // Keeper gives package admin access to operations of a node.Host that are not part of the public API.
 type Keeper interface {
-	// Board returns the drain and deletion records that the Host has stored.
+	// Board returns the Host's stored list of deleted groups and out-of-service processes.
 	Board() Board
-	// Post merges b into the drain and deletion records on the Host's disk. It then removes the local replicas of
-	// deleted groups, but waits only briefly for that to finish.
+	// Post merges b into the Host's stored list of deleted groups and out-of-service processes. It then starts to
+	// remove local replicas of deleted groups, and waits briefly for that.
 	Post(ctx context.Context, b Board) error
 	// MaxGroups returns HostOptions.MaxGroups.
 	MaxGroups() int
 	// Changes returns a counter that increases whenever a replica starts, stops, is removed, or emits an event other
 	// than a snapshot event. Its cost does not depend on the number of groups, so it may be polled.
 	Changes() uint64
-	// Life returns the life ID of the stored replica of g: the random ID that distinguishes groups of the same name. It
-	// returns 0 if finding the ID would require reading a snapshot.
+	// Life returns the random ID that tells the locally stored group g apart from others of the same name. It returns 0
+	// if that would require reading a snapshot.
 	Life(g raft.GroupID) uint64
-	// Trace reports whether the Host stores a replica of g, or had one that has moved away. It also returns the
-	// replica's life ID, which distinguishes groups of the same name, or 0 if it has none. A stopped replica of g can't
-	// be started while Trace runs.
+	// Trace reports whether the Host stores a replica of g, or had one that moved away. It also returns the group's
+	// random ID, or 0 if there is none. The replica can't be started during the call.
 	Trace(g raft.GroupID) (life uint64, found bool)
-	// Expect tells the Host which group a new, empty replica is meant to join. life is the random ID that distinguishes
-	// groups named g. The Host uses it until the replica has learned the ID from its group.
+	// Expect sets the random ID of the group that a new, empty replica of g will join. The Host uses this value until
+	// the replica learns the ID from its peers.
 	Expect(g raft.GroupID, life uint64)
-	// Succeeds reports whether the local replica of g belongs to a new group that reuses the name of a deleted group.
-	// The life argument identifies the deleted group.
+	// Succeeds reports whether the local replica of g belongs to a new group that reuses a deleted group's name. Pass
+	// the deleted group's random ID.
 	Succeeds(g raft.GroupID, life uint64) bool
 	// Restored returns how many bytes of installed snapshots a replica's state machine has read.
 	Restored(g raft.GroupID) int64
@@ -40,8 +39,8 @@ type Keeper interface {
 	OnDeletion(f func(raft.GroupID) error)
 }
 
-// Handle gives package admin the Keeper of a Host without adding to the Host's API. node.Host embeds a Handle, which
-// has no exported methods.
+// Handle is embedded in node.Host, so that package admin can reach the Host's internal operations ([Keeper]) without
+// exported methods.
 type Handle struct{ held Keeper }
 
 func (h Handle) keeper() Keeper { return h.held }
@@ -49,7 +48,7 @@ func (h Handle) keeper() Keeper { return h.held }
 // Holder is implemented by any type that embeds a [Handle], such as node.Host.
 type Holder interface{ keeper() Keeper }
 
-// Wrap returns the Handle of a Keeper.
+// Wrap returns a Handle that contains k.
 func Wrap(k Keeper) Handle { return Handle{k} }
 
 // Unwrap undoes [Wrap].

@@ -162,7 +162,8 @@ func (s *Server) serve(r *openRequest, request *http.Request) {
 			s.log.Error("a relayed request has panicked", "cause", cause, "stack", string(debug.Stack()))
 		}
 		r.next.Last, r.next.Abort = true, cause != nil
-		_ = r.send() // an error means that the sender has gone
+		// Ignore the error, which means that the client is no longer waiting.
+		_ = r.send()
 	}()
 	s.handler.ServeHTTP(r, request)
 	r.WriteHeader(http.StatusOK)

@@ -2,10 +2,9 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// overlaps checks invariant I16 (§6): a membership change never allows two disjoint quorums to make decisions.
-//
-// It is called when m wins an election or commits an entry using configuration c. Every quorum of c must intersect
-// every quorum of the newest configuration that was committed in or before the given term.
+// overlaps checks that a membership change never allows two disjoint quorums (§6, invariant I16). m has just won an
+// election or committed an entry under configuration c. Every quorum of c must intersect every quorum of the newest
+// configuration committed up to the given term.
 func (h *History) overlaps(m *Member, c *raft.Configuration, term raft.Term, what string) {
 	i := h.Commit()
 	for i > 0 && h.committed[i-1].leaderTerm > term {

@@ -2,9 +2,8 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// TenureBegins checks that when a member starts a leader-only task, as with node.WhileLeading, no other member is still
-// running one (invariant I44). It ignores members whose leader lease has expired, because a paused process can't cancel
-// its task in time.
+// TenureBegins checks that only one member at a time runs a node.WhileLeading task (invariant I44). Members with an
+// expired leader lease are exempt, because a paused process can't cancel its task in time.
 func (h *History) TenureBegins(by *Member) {
 	for _, m := range h.members {
 		h.Check(m == by || !m.Tenure || !m.holdsLease(), "I44 one tenure at a time",

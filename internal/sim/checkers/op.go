@@ -11,13 +11,15 @@ type Fate uint8
 
 // These are the states of a client operation.
 const (
-	Open Fate = iota // the core has not answered yet
+	// Open means that the member has not yet accepted or rejected the operation.
+	Open Fate = iota
 	// Placed means that a write was assigned its log index, or a read its read index, but the client has no result yet.
 	Placed
 	Acked       // the client has its result
 	NotAppended // the write will never be committed, or the read was refused
 	Unknown     // the write may or may not be committed
-	Fates       // the number of fates
+	// Fates is the number of Fate values.
+	Fates
 )
 
 // Op is one write or read by a client. Its Serial field is a unique number, which serves as the request ID and, for a
@@ -30,14 +32,14 @@ type Op struct {
 	Write bool
 	// Stale is set for a read that may return an old state; see MayBeStale.
 	Stale bool
-	// Chunk is set for writes other than plain commands: chunks of a backup and, despite the name, requests of client
-	// sessions.
-	Chunk      bool
-	Key        int
-	Bytes      int // size of a write's command
-	NoForward  bool
-	Forwarded  bool
-	ExpectTerm raft.Term // 0 allows any term
+	// Chunk is true if the write is not a plain command, but a chunk of a backup or a client session request.
+	Chunk     bool
+	Key       int
+	Bytes     int // size of a write's command
+	NoForward bool
+	Forwarded bool
+	// ExpectTerm, if nonzero, is the only term in which the write may be appended.
+	ExpectTerm raft.Term
 	Start      time.Duration
 	End        time.Duration
 	// Floor is a lower bound for a read: the value that it returns must have been written at this log index or later.

@@ -20,7 +20,7 @@ func RunGivenUp(env Env) map[string]int {
 	survivors, lost := all[:len(all)/2], all[len(all)/2:]
 	stopAll(lost)
 	w.pass(3 * election)
-	// Record a known gap in coverage: this scenario never calls ResetPeers on a member that runs an older release.
+	// Record a gap in test coverage: ResetPeers is never called on an older release of this library.
 	w.Excuse(checkers.OlderRecovery, true)
 	w.recoverOn(survivors)
 
@@ -57,8 +57,8 @@ func RunGivenUp(env Env) map[string]int {
 	for _, m := range survivors {
 		w.check(!stopped(m), givesUp, "m%d of the recovered group has stopped", m.index)
 	}
-	// Try to add back a member that ResetPeers has excluded. Its log may have diverged, so it must keep that log and
-	// refuse to follow the new leader.
+	// Add back a member that ResetPeers has excluded. It must refuse to follow the new leader, which could overwrite
+	// its diverged log.
 	kept := lost[0]
 	last := kept.member.Status().Last
 	w.mustChange(message.Edit{Kind: message.EditAddLearner, Peers: []raft.Peer{kept.Peer}})
@@ -101,16 +101,15 @@ func (w *world) awaitCommitAmong(side []*machine) {
 	})
 }
 
-// meetOlder checks that the survivors of a forced recovery (ResetPeers) never follow the members that it excluded.
-// Those members run an old release that ignores the exclusion, so they keep electing leaders. A survivor must reject
-// such leaders even after a long time without a leader of its own.
+// meetOlder checks that the members kept by ResetPeers never follow an excluded member, even after a long time without
+// a leader. The excluded members run an old release, which keeps electing leaders.
 func (w *world) meetOlder(survivors, lost []*machine) map[string]int {
 	for _, m := range lost {
 		m.older = true
 		m.restart()
 	}
 	w.calm()
-	// Give the members that ResetPeers has excluded time to catch up with the survivors' term.
+	// Let the forcibly removed members catch up with the term of the remaining group.
 	w.pass(5 * election)
 	stopAll(survivors)
 	w.pass(5 * election)

@@ -15,8 +15,8 @@ const countsOnce = "I74 a moved member counts once"
 // would have a majority.
 func RunMoved(env Env) map[string]int {
 	w, conf := newGroupOfMany(env)
-	// Put the current addresses in every machine's startup options. After a member has moved, its peers will then still
-	// try its old address, where the original machine will be restarted.
+	// Put the current addresses in the startup options, so that peers keep trying a member's old address after it has
+	// moved.
 	w.peers = slices.Clone(conf.Voters)
 	all := w.shuffled(conf.Voters)
 	for _, m := range all {
@@ -42,7 +42,7 @@ func RunMoved(env Env) map[string]int {
 	if down {
 		w.count("a member moves while it is down")
 		w.pass(10 * election)
-		// Stop enough voters that the group has no quorum without the moved member.
+		// Stop enough voters that a quorum needs the member whose address has changed.
 		stopAll(left)
 		image.start()
 		w.await(makesProgress, "a majority with the moved member commits", func() bool {
@@ -56,8 +56,8 @@ func RunMoved(env Env) map[string]int {
 	if w.calm(); asLearner {
 		w.mustChange(message.Edit{Kind: message.EditPromote, Peers: []raft.Peer{image.Peer}})
 	}
-	// Record that this scenario avoids a known limitation. It waits until all voters know that the member has moved,
-	// and only then starts the copy at the old address.
+	// Record a gap in test coverage: a cloned member's original is restarted only after all voters know the clone's
+	// address. Restarting it earlier is a known limitation.
 	w.Excuse(checkers.EarlyCopy, true)
 	w.awaitWhole(0)
 	w.pass(2 * election)

@@ -7,19 +7,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// rollBack tests a downgrade followed by an upgrade. The old release does not know the group's random ID, so compaction
-// erases that ID, and the upgraded group may choose a new one.
-//
-// One member never compacts, so its log may end up with both IDs. rollBack makes that member the leader, and checks
-// that it can still bring a wiped voter up to date.
+// rollBack downgrades the library and upgrades it again. The old release drops the group's random ID when it compacts
+// the log, so the group may choose a second ID. A leader whose log has both IDs must still be able to catch up a wiped
+// voter.
 func (w *world) rollBack(conf *raft.Configuration) {
 	all := w.shuffled(conf.Voters)
 	others, keeper := all[:len(all)-1], all[len(all)-1]
 	w.snapshots, keeper.keepsLog = false, true
 	for at := range w.applied {
-		// w.applied is keyed by log index and by the group's random ID, which may be 0 again after the downgrade. Drop
-		// the earlier records with ID 0, because they may come from another fork of the group, and would cause false
-		// conflicts.
+		// Forget the entries applied before the group had its random ID. The downgrade may erase that ID, and they
+		// could then falsely conflict with new entries at the same indexes.
 		if at.life == 0 {
 			delete(w.applied, at)
 		}
@@ -29,7 +26,7 @@ func (w *world) rollBack(conf *raft.Configuration) {
 	for _, m := range others {
 		m.input(m.save)
 	}
-	// Upgrade all members. The member that has never compacted its log restarts last, so that it is unlikely to become
+	// Return all members to the current release. The one with an uncompacted log goes last, so it is unlikely to become
 	// leader.
 	w.deploy(all, false)
 	w.await(makesProgress, "the group gets a life again", func() bool {
@@ -39,9 +36,8 @@ func (w *world) rollBack(conf *raft.Configuration) {
 		w.count("a log has two lives")
 	}
 
-	// The member's log may contain both the old and the new random ID of the group. Sometimes hide the old ID from the
-	// member by taking a snapshot and restarting it, because it does not scan the entries before its snapshot at
-	// startup.
+	// Sometimes restart the member from a snapshot, so that it does not notice the group's previous random ID in its
+	// older log entries.
 	if w.draw.Chance(0.3) {
 		keeper.input(keeper.save)
 		keeper.restart()

@@ -16,7 +16,8 @@ import (
 // commands, so that replicas can be compared.
 type Machine struct {
 	checkers.State
-	Last raft.Index // the last entry in the state
+	// Last is the index of the last applied entry.
+	Last raft.Index
 	// Saw, if set, is called with every command.
 	Saw func(*raft.Entry)
 	// User is an optional state machine that a user of the simulator wants to test. It receives each command without
@@ -92,12 +93,12 @@ func readCell(b []byte) checkers.Cell {
 // Pinned is a point-in-time copy of the state, ready to be written as a snapshot. The state's hash and the values of
 // the even keys go into the snapshot's main data stream. The value of each odd key goes into a separate file.
 type Pinned struct {
-	fsm.Saver // unused: the simulator writes the snapshot step by step
-	Stream    []byte
+	// Saver is embedded only to satisfy the interface. The simulator writes the snapshot itself.
+	fsm.Saver
+	Stream []byte
 	// Cells holds the values of the odd keys, each of which the snapshot stores in a separate file.
 	Cells []checkers.Cell
-	// User appends the state of the user-supplied state machine to the snapshot's data. It is nil if the run has no
-	// such state machine.
+	// User saves the snapshot of the user-supplied state machine. It is nil if there is none.
 	User fsm.Saver
 }
 
@@ -162,8 +163,8 @@ func (s *Machine) Restore(r fsm.SnapshotReader) error {
 	return s.User.Restore(&userReader{r, bytes.NewReader(bytes.TrimLeft(rest, "\x00"))})
 }
 
-// userReader gives the state machine in Machine.User its own part of a snapshot. That part must not begin with a zero
-// byte, because Machine.Restore strips leading zeros as padding.
+// userReader reads the part of a snapshot that belongs to the user-supplied state machine. That part must not begin
+// with a zero byte, which would be stripped as padding.
 type userReader struct {
 	fsm.SnapshotReader
 	stream io.Reader

@@ -8,9 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// everyMachineServes names the check that, without faults, every machine of a cluster accepts writes for every group,
-// or answers that the group does not exist. Neither a single cut link nor one group's crashing state machine may affect
-// the other groups.
+// everyMachineServes names the check that every machine of a healthy cluster accepts writes for every existing group. A
+// single cut link, or a crashing state machine in another group, must not prevent that.
 const everyMachineServes = "every machine serves"
 
 // checkServed writes to every group name through each machine, and checks that the write succeeds or fails with "no
@@ -36,9 +35,8 @@ func (r *run) checkServed(machines []*machine) (served []raft.GroupID) {
 	return slices.Compact(served)
 }
 
-// noTraceIsLeft names the check for leftovers at the end of a test run. On every machine, the cluster's catalog must
-// list exactly the groups that serve clients. No machine may store any other group, such as a deleted or half-created
-// one. Every replica must have all acknowledged writes.
+// noTraceIsLeft names the check that no deleted or half-created group remains after a test. Every machine must list
+// exactly the working groups, and store no others. Every replica must have all acknowledged writes.
 const noTraceIsLeft = "no trace is left"
 
 func (r *run) checkEnd() {
@@ -68,8 +66,8 @@ func (r *run) checkEnd() {
 	}
 }
 
-// trace describes the first machine that still stores an obsolete group, or whose list of groups differs from the
-// served names. It returns "" if there is none.
+// trace describes the first machine that stores an obsolete group, or does not list exactly the given groups. It
+// returns "" if there is none.
 func (r *run) trace(machines []*machine, served []raft.GroupID) string {
 	for _, m := range machines {
 		for _, id := range r.directed.Stored(m.ID) {

@@ -98,8 +98,8 @@ func (t *Table) Stored(key any) []byte {
 	return b
 }
 
-// Track records all further changes to the table in the undo log j. It does nothing if the table's tree is not
-// allocated yet. To undo changes in that case, the caller restores its saved copy of the Table struct.
+// Track records further changes to the table in the undo log j. A table that is not allocated yet is not tracked; the
+// caller rolls it back by restoring a copy of the struct.
 func (t *Table) Track(j *btree.Journal) {
 	if t.tree != nil {
 		j.Track(t.tree)
@@ -197,8 +197,8 @@ func valueTypeOf(value any) *Type {
 	return t
 }
 
-// compileValue compiles the type V of a typed.Map[K, V]. It skips the check for aliased pointers that the rest of the
-// state gets, because a typed.Map stores encoded copies of its values.
+// compileValue builds the codec for the values of a typed.Map. They may contain shared pointers, because the Map stores
+// encoded copies.
 func compileValue(t reflect.Type, at place) (*Type, error) {
 	c := newCompiler(Rules{})
 	compiled, err := c.compile(t, at)
@@ -244,9 +244,8 @@ func (c *compiler) compileTable(t reflect.Type, at place) (p *Type, err error) {
 	return p, err
 }
 
-// checkTables rejects a typed.Map that is nested inside a pointer, slice, array or map. Every typed.Map must be
-// allocated in advance, so that copies of it share their entries, and that is impossible inside such a container. Pass
-// indirect=true if t itself is inside one.
+// checkTables rejects a typed.Map inside a pointer, slice, array or map. There it can't be allocated in advance, so its
+// copies would not share their entries. indirect says whether t is inside such a container.
 func (t *Type) checkTables(at place, indirect bool, seen map[*Type]bool) error {
 	if indirect && seen[t] {
 		return nil
@@ -295,9 +294,8 @@ func (w *writer) frozen(t *Type, s btree.Snapshot) {
 		for _, e := range run {
 			setKey(key, e.Key())
 			w.value(t.key, key)
-			// A typed.Map stores its values already encoded, in OmitZero mode, so the bytes can normally be copied.
-			// Other modes treat zero fields with a MarshalBinary method differently, and require decoding and
-			// re-encoding the value.
+			// The stored bytes were encoded with OmitZero, and can usually be copied. Re-encode them if the writer uses
+			// another mode, which matters for zero fields with a MarshalBinary method.
 			if t.elem.callsUserCode && w.ownZeros != OmitZero {
 				elem.SetZero()
 				w.fail(t.elem.Decode(e.Value(), elem.Addr().Interface()))
@@ -312,9 +310,8 @@ func (w *writer) frozen(t *Type, s btree.Snapshot) {
 	}
 }
 
-// byEncoding returns the entries of s ordered by the MessagePack encoding of their keys, as this package orders all
-// maps. It avoids a full sort by putting the keys into buckets, by the first byte and the length of their encoding. The
-// tree already yields each bucket's keys in the right order, so only the buckets are sorted.
+// byEncoding returns the entries of s sorted by the MessagePack encoding of their keys, like all encoded maps. Keys
+// whose encodings have the same first byte and length are already in order, so it sorts only buckets of such keys.
 func byEncoding(t *Type, key reflect.Value, s btree.Snapshot) (sorted [][]btree.Entry) {
 	type class struct{ first, length int }
 	runs := map[class][]btree.Entry{}
