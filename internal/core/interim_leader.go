@@ -8,14 +8,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// An interim leader is a member that normally may not lead, but leads just long enough to bring another voter up to
-// date. It campaigns, replicates its log, and transfers leadership.
+// An interim leader is a witness, or another voter barred from leading, that leads just long enough to bring a peer up
+// to date. It then transfers leadership.
 //
 // Without it a group could stay leaderless forever although a majority is up. The only voter that may lead might lack
 // entries, or have lost its vote along with its disk, and only a leader can repair either.
 //
-// It changes who may campaign ([Core.electable]), by overriding restrictions such as the priority NeverLeader. A member
-// campaigns as an interim leader in two cases:
+// A member campaigns despite a restriction such as priority NeverLeader ([Core.electable]) in two cases:
 //
 //   - It has refused a candidate that may lead, because the candidate's log is shorter.
 //   - A voter that may lead keeps granting it pre-votes, but does not campaign. That voter may lack the configuration
@@ -50,14 +49,13 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	}
 }
 
-// mustLeadInterim reports whether this member should campaign although it normally may not lead. It does so some time
-// after either of two events:
+// mustLeadInterim reports whether this member must campaign despite a restriction such as priority NeverLeader. There
+// are two cases, each with a delay:
 //
-//   - It has refused a candidate with a shorter log, which needs this member's entries in order to win. A witness does
-//     not wait, because under load it is often ahead of the other follower. A member that has just led, and failed to
-//     supply the entries, waits longer so that others try first.
-//   - A voter that may lead has kept granting it pre-votes without campaigning. The wait is needed because that voter
-//     may have just started, and still be waiting for voters of higher priority.
+//   - It has refused a candidate with a shorter log. A witness skips the delay, because this is common under load. A
+//     member that has just led without success waits longer, so that others try first.
+//   - An eligible voter keeps granting pre-votes but does not campaign. The delay lets that voter finish waiting for
+//     voters of higher priority.
 func (c *Core) mustLeadInterim() bool {
 	l, wait := &c.leaderless, c.times.interimLeader
 	if l.steppedAside {
