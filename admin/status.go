@@ -39,8 +39,8 @@ func (h *handler) healthz(w http.ResponseWriter, _ *http.Request) {
 const (
 	// readyTime is the timeout of a readiness check. It is below the default timeout of a Kubernetes probe, one second.
 	readyTime = 500 * time.Millisecond
-	// readyLag is how stale a member's state may be while /readyz still succeeds. It is long enough that members stay
-	// ready during an election, and that /readyz seldom has to contact the leader.
+	// readyLag is the maximum staleness that /readyz accepts. It is long enough to outlast an election, and lets most
+	// checks pass without contacting the leader.
 	readyLag = 5 * time.Second
 )
 
@@ -90,8 +90,8 @@ func (h *handler) isReady(ctx context.Context, orWitness bool) error {
 	return err
 }
 
-// isCurrentWitness returns nil if a witness has all entries that were committed when it last heard the leader. A
-// witness can't use a read to check that.
+// isCurrentWitness returns nil if this witness has reached the leader's last announced commit index. Other members test
+// this with a read, but a witness serves no reads.
 func (h *handler) isCurrentWitness(ctx context.Context, s *node.Status) error {
 	switch {
 	case s.Role == node.Leader:

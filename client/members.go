@@ -18,13 +18,12 @@ const leastPenalty = time.Second
 // members tracks the URLs and recent failures of the service's members, and chooses the member for each attempt. All
 // requests of a [Transport] share it.
 type members struct {
-	// urls have only a scheme and a host, and never change.
+	// urls holds each member's scheme and host. It is read-only.
 	urls []*url.URL
 
 	mu sync.Mutex
-	// readTurn and writeTurn are the round-robin positions for reads and writes. They are separate because the client
-	// discovers the leader only by sending it a write. With a shared position, a regular pattern of reads and writes
-	// could make every write miss the leader.
+	// readTurn and writeTurn are separate round-robin positions for reads and writes. Only a write reveals which member
+	// is the leader, so writes must cycle through all members, whatever reads come between them.
 	readTurn, writeTurn int
 	health              []health
 }
@@ -34,7 +33,7 @@ type health struct {
 	// penalty is how long requests avoid the member. It is based on the duration of the failed attempt, so a member
 	// that hangs is avoided longer than a member that refuses connections.
 	penalty time.Duration
-	// probeAt is when one request may find out whether the member has recovered.
+	// probeAt is when one request may try the failed member again.
 	probeAt time.Time
 }
 
@@ -73,7 +72,7 @@ func port(u *url.URL) string {
 	return cmp.Or(u.Port(), "80")
 }
 
-// first returns the member whose turn it is to get a new request.
+// first picks the member that a new request tries first, round-robin.
 func (m *members) first(write bool) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -85,9 +84,8 @@ func (m *members) first(write bool) int {
 	return *turn
 }
 
-// choose returns the member for an attempt: the first that is available now, searching round-robin from the given
-// index. notBefore has the earliest time at which this request may go to each member. If no member is available, the
-// caller may have to wait until the chosen member's time.
+// choose returns the next available member in round-robin order, starting at the given index. If none is available, it
+// returns the member with the least backoff. The caller must not send to member i before notBefore[i].
 func (m *members) choose(from int, notBefore []time.Time, now time.Time) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -17,8 +17,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// startRepair lets the directory group's leader move this process's replicas, and runs the repair loop whenever this
-// process is that leader.
+// startRepair sets up the loop that replaces and rebalances replicas. Every process serves the loop's requests, but
+// only the leader of the cluster's metadata group runs it.
 func (c *Cluster) startRepair() error {
 	c.repairLoop = repair.New(repair.Options{
 		Read: c.dir.read, Propose: c.propose, Endpoint: c.rpc, Logger: c.log,
@@ -43,8 +43,8 @@ func (c operated) Ready(ctx context.Context) error {
 	}
 	err := c.repairLoop.Ready(ctx)
 	if err == nil && c.filling.Swap(false) {
-		// Remove the file that marks this process as still waiting for its first replicas. A failure is harmless: it
-		// only makes the readiness check stricter after the next start.
+		// The process is ready, so delete the file that marks it as new. A leftover file is harmless: it only makes the
+		// readiness check stricter after a restart.
 		_ = vfs.OS().Remove(c.fillingPath())
 	}
 	return err
@@ -52,9 +52,8 @@ func (c operated) Ready(ctx context.Context) error {
 
 func (c *Cluster) fillingPath() string { return filepath.Join(c.hostOpts.Dir, "filling") }
 
-// beginFilling reports whether the process is still receiving its first replicas: it started without any, and has not
-// passed a readiness check since. It records that state in a file, because the process may restart after receiving only
-// some of the replicas.
+// beginFilling reports whether this process started without replicas and has never been ready since. A marker file
+// records this, because the process may restart when it has received only some of its replicas.
 func (c *Cluster) beginFilling() bool {
 	files := vfs.OS()
 	empty := len(slices.Collect(c.host.Stored())) == 0
@@ -82,7 +81,7 @@ func (c *Cluster) drained(id raft.PeerID) (drained bool) {
 	return drained
 }
 
-// ownNotice returns this process's drain state as stored on its own disk, or "" if it has never joined.
+// ownNotice returns the locally stored record of whether this process is in service, or "" if it has never joined.
 func (c *Cluster) ownNotice() notice.State {
 	for _, p := range notice.Unwrap(c.host).Board().Processes {
 		if p.ID == c.hostOpts.ID {
@@ -92,15 +91,15 @@ func (c *Cluster) ownNotice() notice.State {
 	return ""
 }
 
-// isNew reports whether the process has an empty data directory: it stores neither its drain state nor any replica. The
-// drain state alone would not tell, because release 6 of this library stores none for an active process.
+// isNew reports whether this process has neither a record of joining the cluster nor any replica on disk. Both are
+// checked, because release 6 of this library did not always write that record.
 func (c *Cluster) isNew() bool {
 	return c.ownNotice() == "" && len(slices.Collect(c.host.Stored())) == 0
 }
 
-// keepNotice keeps copying this process's drain state (active, drained or retired) from the directory group to the
-// local disk. With the state on its disk, the process stays drained if the directory group is lost, but not if the disk
-// is replaced.
+// keepNotice watches the cluster's metadata for whether this process is in service, and copies each change to the local
+// disk. A process that was taken out of service then stays out even if the metadata is lost, unless its disk is
+// replaced.
 func (c *Cluster) keepNotice() {
 	keeper := notice.Unwrap(c.host)
 	var p directory.Process
@@ -110,8 +109,8 @@ func (c *Cluster) keepNotice() {
 	}
 	for c.await(c.life, differs) == nil {
 		var err error
-		// The local disk says that this process is retired, but the directory group disagrees. Retirement is permanent,
-		// so the directory group must have been rolled back. Record the retirement there again.
+		// The local disk says that this process was permanently taken out of service. The cluster's metadata disagrees,
+		// so it must have been rolled back. Correct the metadata.
 		if c.ownNotice() == notice.Retired {
 			err = c.propose(c.life,
 				directory.Command{SetState: &directory.SetState{ID: p.ID, State: notice.Retired}})
@@ -126,8 +125,8 @@ func (c *Cluster) keepNotice() {
 	}
 }
 
-// unfitness returns an error if this process must not get replicas, because it is stopping or its member of the
-// directory group is not running.
+// unfitness returns an error if this process must not get new replicas: it is stopping, or its replica of the cluster's
+// metadata is down.
 func (c *Cluster) unfitness() error {
 	n := c.pilot.Node()
 	if n == nil || c.life.Err() != nil {

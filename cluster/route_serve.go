@@ -22,8 +22,8 @@ const (
 	maxCallBytes = 2 * rpc.MaxBytes
 )
 
-// allowProcess authorizes an RPC. The sender must be listed in this process's copy of the cluster's catalog: a valid
-// certificate is not enough.
+// allowProcess accepts an RPC only from a process that is known to have joined the cluster. A valid certificate is not
+// enough.
 func (c *Cluster) allowProcess(from raft.PeerID) error {
 	if c.life.Err() != nil {
 		return raft.ErrStopped
@@ -99,13 +99,12 @@ func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 	case st.Phase == directory.Deleting:
 		return nil, call.refuse(errDeleting)
 	case !runs || st.otherLife || st.givenUp:
-		// Don't return ErrNoGroup. The group may exist on other processes, and have been added to the cluster's catalog
-		// since this process last updated its copy.
+		// Don't return ErrNoGroup. The group may exist elsewhere, because this process's list of groups can be stale.
 		return nil, call.refuse(fmt.Errorf("%w: process %s runs no replica", raft.ErrNotLeader,
 			c.hostOpts.ID))
 	case hasEnded(n):
-		// The group has committed its own deletion, but the catalog does not show that, perhaps because it was rolled
-		// back. Queue the group, so that the deletion is reported again.
+		// The group has committed its deletion, but the cluster's metadata still lists it, perhaps after a rollback.
+		// Report the deletion again.
 		c.replicas.enqueue(call.group)
 		return nil, call.refuse(errDeleted)
 	}
@@ -119,8 +118,8 @@ func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 	return nil, refusal
 }
 
-// readable reports whether a replica's state may be read without contacting the leader. In a group that was restored
-// from a backup, a restarted replica is not readable until its state contains that backup again.
+// readable reports whether replica n may serve reads without contacting the leader. If its group was created from a
+// backup, n must first have applied that backup.
 func (c *Cluster) readable(n *node.Node) bool {
 	return c.router.host.Settled(n) && !awaitsBackup(n)
 }
@@ -151,12 +150,12 @@ func serveCommand(
 	return groupAnswer{result.Index, result.Term, reply}, err
 }
 
-// read runs a query on the local replica. The returned index is the applied index at which the query ran. It is set
-// only if call.once asks for it.
+// read runs a query on the local replica. If call.once is set, it also returns the applied index at which the query
+// ran.
 func (c *Cluster) read(
 	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall, o bridge.Read,
 ) (reply []byte, index raft.Index, err error) {
-	// Limit the wait: a replica that is cut off from its group would wait forever, while others could answer.
+	// Time out, so that the caller can try another replica if this one is cut off from its group.
 	ctx, cancel := context.WithTimeout(ctx, call.patience)
 	defer cancel()
 	o = c.bounded(o)

@@ -6,11 +6,11 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// direct appends to the last segment with direct I/O, which bypasses the page cache and needs only one system call.
-// See decision 22 in docs/internals/decisions.
+// direct appends to the last segment with direct I/O, which writes durably in one system call. See decision 22 in
+// docs/internals/decisions.
 //
-// It writes whole blocks, so it rewrites acknowledged bytes with the same values. Those bytes survive an interrupted
-// write, whichever of its sectors reach the disk.
+// Direct I/O writes whole blocks, so an append rewrites the existing bytes of the last block. Their values don't
+// change, so a torn write can't damage them.
 type direct struct {
 	segment *segment
 	file    vfs.DirectFile // nil if the segment is written through the page cache
@@ -24,9 +24,9 @@ const (
 	// page cache.
 	maxDirectBytes = 1 << 20
 
-	// The first write to a preallocated disk block is slow, because it also updates file system metadata. So a small
-	// append (up to smallBlocks) that reaches such a block also writes aheadBlocks of zeros, which spares the following
-	// appends that cost. For larger appends, the zeros would cost more than they save.
+	// The first write to a preallocated disk block is slow, because it updates file system metadata. To pay that cost
+	// less often, an append of up to smallBlocks also zeroes the next aheadBlocks blocks. For larger appends, that
+	// would not pay off.
 	smallBlocks = 4
 	aheadBlocks = 48
 )

@@ -24,7 +24,7 @@ import (
 // After an error, the store has failed. A lack of space is not an error: the step is postponed.
 func (s *Shared) Reclaim() (snapshot []raft.GroupID, more bool, err error) {
 	s.updatePlan()
-	// If a Write has stopped halfway with ErrAgain, write nothing else until the caller has retried it.
+	// A Write failed halfway with ErrAgain. Write nothing until the caller has retried it.
 	if s.done != (step{}) {
 		return s.plan.snapshot, false, s.failed
 	}
@@ -54,9 +54,8 @@ type plan struct {
 	moves    []*sharedGroup
 	snapshot []raft.GroupID
 
-	// horizon is the number of the segment that was current at the last Write. Garbage collection copies entries only
-	// out of older segments, so that it can't keep copying its own output in an idle log. atHorizon is true if no older
-	// segment is left.
+	// horizon is the number of the segment that the last Write went to. Only older segments are garbage collected, or
+	// an idle log could copy the same entries forever. atHorizon is true if no older segment is left.
 	horizon   uint64
 	atHorizon bool
 }
@@ -64,17 +63,17 @@ type plan struct {
 const (
 	// moveOverhead is the maximum number of bytes of metadata that Reclaim writes when it copies a group's entries.
 	moveOverhead = 300
-	// crowdedSegments is how many segments the uncompacted entries may fill before groups are asked to take snapshots
-	// early. If thousands of groups each waited for their own snapshot threshold, the log could take an hour to open.
+	// Once uncompacted entries fill crowdedSegments segments, groups are asked to take snapshots early. Otherwise a log
+	// shared by thousands of groups could grow until it takes an hour to open.
 	crowdedSegments = 64
 )
 
-// smallBytes returns the size up to which a group's log counts as small. To free a segment, Reclaim copies the entries
-// of small logs, which is assumed to be cheaper than asking for a snapshot.
+// smallBytes returns the log size up to which copying a group's entries out of an old segment is considered cheaper
+// than taking a snapshot.
 func (s *Shared) smallBytes() int64 { return s.spares.maker.maxSize / 16 }
 
-// fullSegmentBytes returns the size at which new segments stop growing. That is the configured maximum, unless the
-// checkpoint at the start of each segment requires more.
+// fullSegmentBytes returns the largest size of a new segment. It exceeds the configured maximum if the metadata at the
+// start of each segment needs the space.
 func (s *Shared) fullSegmentBytes() int64 { return max(s.spares.maker.maxSize, 2*s.opening) }
 
 func (s *Shared) updatePlan() {
@@ -114,8 +113,8 @@ func (s *Shared) makePlan() {
 			cost += g.bytes() + moveOverhead
 		}
 	}
-	// Copy nothing if the oldest segment is too recent, or if the disk lacks space for all of the copies. Copying only
-	// some entries would not free the segment.
+	// Don't copy entries out of the oldest segment if the last Write went to it, or if they don't all fit on the disk.
+	// A partial copy would free nothing.
 	if p.atHorizon || cost > p.room {
 		p.moves = nil
 	}

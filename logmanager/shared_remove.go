@@ -83,7 +83,8 @@ type tombstones struct {
 	notes map[raft.GroupID]string
 	order []raft.GroupID // oldest first
 	bytes int            // the total size of the tombstone records
-	dirty []raft.GroupID // groups with changes that readers don't see yet
+	// dirty lists the groups whose tombstone has changed since the last call of publish.
+	dirty []raft.GroupID
 }
 
 func (t *tombstones) add(id raft.GroupID, note string) {
@@ -106,7 +107,7 @@ func (t *tombstones) drop(id raft.GroupID) {
 	t.order, t.dirty = t.order[1:], append(t.dirty, id)
 }
 
-// publish applies the pending tombstone changes to notes, the map of removed groups that readers use.
+// publish makes tombstone changes visible to other goroutines, by copying them into the given map.
 func (t *tombstones) publish(notes map[raft.GroupID]string) {
 	for _, id := range t.dirty {
 		if note, ok := t.notes[id]; ok {

@@ -23,12 +23,12 @@ func (s *Shared) replayAll(numbers []uint64) (streamEnd, error) {
 	return last, s.settleDamage()
 }
 
-// sharedBatch is a batch that is being replayed.
+// sharedBatch is the parser's state for one batch of records while the log is replayed.
 type sharedBatch struct {
 	*Shared
 	number uint32
-	// g is the group that the batch belongs to. It is nil until replay has seen the record that creates the group, and
-	// for the store's own batches.
+	// g is the Raft group that the batch belongs to. It is nil for store-wide metadata, and for a group that replay has
+	// not created yet.
 	g     *sharedGroup
 	at    int64 // the offset of the current record
 	opens bool  // the batch is the first of its segment
@@ -36,16 +36,15 @@ type sharedBatch struct {
 	listed int
 	// extends is true once this batch has appended an entry to its group's log.
 	extends bool
-	// copying is true if the batch's following entries are not new, but were copied here so that old segments could be
-	// deleted.
+	// copying is true while the batch replays entries that garbage collection moved here from older segments.
 	copying bool
-	// seen describes the current record for the callback of Scan. If its Kind stays empty, the record is not reported.
+	// seen is the current record, as it is passed to Scan's callback. It is skipped if its Kind is empty.
 	seen Record
 }
 
 var errBadRecord = errors.New("the record is malformed, or is inconsistent with the records before it")
 
-// replay applies the records of a batch whose checksum has been verified.
+// replay updates the in-memory state from one batch of log records. The caller has verified its checksum.
 func (s *Shared) replay(seg *segment, h *batch, payload []byte) error {
 	b := sharedBatch{
 		Shared: s, number: h.group, g: s.byNumber[h.group], at: s.end + batchHead,
@@ -163,17 +162,16 @@ func (b *sharedBatch) applyStoreRecord(kind byte, body []byte) bool {
 	return false
 }
 
-// listedGroup returns a group that is named in the checkpoint at the start of a segment. The oldest segment's
-// checkpoint creates its groups; later checkpoints may name only known groups. The result is nil if the checkpoint
-// contradicts the log.
+// listedGroup looks up a group from the list at the start of a segment. In the oldest segment, it creates the group
+// instead. It returns nil if the list contradicts earlier records.
 func (b *sharedBatch) listedGroup(number uint32, id raft.GroupID) *sharedGroup {
 	b.listed++
 	b.seen.Group = id
 	if len(b.segments) == 1 {
 		g := b.addIfNew(number, id)
 		if g != nil {
-			// The group's earlier records were in segments that have been deleted. This flag makes replay adopt the
-			// state in this segment's checkpoint, instead of verifying it.
+			// The group's earlier records have been deleted, so accept the state stored at the start of this segment
+			// without verifying it.
 			g.skipping = true
 		}
 		return g
@@ -185,8 +183,8 @@ func (b *sharedBatch) listedGroup(number uint32, id raft.GroupID) *sharedGroup {
 	return g
 }
 
-// takeCompaction replays the compaction point (base) that a segment's checkpoint records for g. Format version 2
-// compacts g's log up to that entry; version 1 only validates it. The result is false if base contradicts the log.
+// takeCompaction replays base, g's last compacted entry as recorded at the start of a segment. It returns false if base
+// contradicts the log. Format version 1 only validates base; version 2 also compacts up to it.
 func (b *sharedBatch) takeCompaction(g *sharedGroup, base raft.LogID) bool {
 	switch {
 	case b.dialect.compactsAtOpening:
@@ -197,8 +195,8 @@ func (b *sharedBatch) takeCompaction(g *sharedGroup, base raft.LogID) bool {
 	return g.idAt(base.Index) == base
 }
 
-// resume reports whether g's replayed state matches a checkpoint from the disk. If g's earlier records were corrupt or
-// deleted, resume first resets g to the checkpoint's hard state and last entry.
+// resume reports whether g's replayed hard state and last entry match a stored checkpoint. If g's earlier records were
+// corrupt or deleted, g adopts the checkpoint instead.
 func (g *sharedGroup) resume(said *state) bool {
 	if g.skipping {
 		g.skipping, g.hard = false, said.hard
@@ -207,8 +205,8 @@ func (g *sharedGroup) resume(said *state) bool {
 	return g.hard == said.hard && g.last == said.last && g.last.Term <= g.hard.Term
 }
 
-// rebase compacts g's log up to the entry base during replay, and returns false if base contradicts the log. Corruption
-// in the compacted part no longer matters, so rebase also clears g's corruption error.
+// rebase replays a compaction of g's log up to base, and returns false if base contradicts the log. It clears g's
+// corruption error once the corrupt entries are compacted.
 func (g *sharedGroup) rebase(base raft.LogID) bool {
 	if base.Index < g.base.Index {
 		return true
@@ -227,9 +225,8 @@ func (b *sharedBatch) applyGroupRecord(kind byte, body []byte) bool {
 	case b.copying:
 		return kind == recordState && b.closeMove(body)
 	case kind == recordMove || kind == recordMoveMore:
-		// The following entries were copied here from older segments. Such a copy normally begins with recordMove. It
-		// may also begin with the continuation record, recordMoveMore, if its first part has since been compacted and
-		// deleted.
+		// Garbage collection moved the following entries here. A move normally starts with recordMove, but that record
+		// may have been deleted, so recordMoveMore can start one too.
 		if b.copying = true; kind == recordMove || b.move.group != g {
 			b.move.begin(g, id)
 		}
@@ -241,8 +238,7 @@ func (b *sharedBatch) applyGroupRecord(kind byte, body []byte) bool {
 		g.hard.SetVote(body[8:])
 		b.seen.Kind, b.seen.HardState = RecordHardState, g.hard
 		return g.hard.Term >= before
-	// Reject a truncation or reset that follows entries in the same batch. Format version 1 (cutsByIndex) always starts
-	// a new batch for those records.
+	// In format version 1, a truncation or reset never follows entries in the same batch, so the record is invalid.
 	case b.extends && b.dialect.cutsByIndex:
 		return false
 	case kind == recordReset:

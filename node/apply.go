@@ -61,13 +61,13 @@ func commandOptions(opts []ApplyOption) (replica.CommandOptions, error) {
 	return replica.CommandOptions(o), bridge.Final(err)
 }
 
-// counted converts the outcome of a caller's command, and counts a failure in the metrics.
+// counted records a failed command in the metrics, and converts r to the public Result type.
 func (n *Node) counted(r replica.Result, err error) (Result, error) {
 	r, err = n.replica.Counted(r, err)
 	return Result(r), err
 }
 
-// notApplied returns the outcome of a command that was not proposed.
+// notApplied builds and counts the error for a command that was rejected before it reached the log.
 func (n *Node) notApplied(cause error) (Result, error) {
 	return n.counted(replica.Result{}, n.wrap("apply", raft.NotAppended, cause))
 }

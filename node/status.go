@@ -87,9 +87,8 @@ type Status struct {
 	// DroppedMessages counts messages that were dropped because this member had too many to process.
 	// Raft sends them again; a number that keeps growing means overload.
 	DroppedMessages uint64
-	// RefusedRequests counts messages and requests that were refused because the sender was not
-	// allowed to send them, for instance after its removal. The log names the first sender of each
-	// kind.
+	// RefusedRequests counts messages and requests from unauthorized senders, such as removed members. The first
+	// refusal of each kind is logged with its sender.
 	RefusedRequests uint64
 
 	// Blocked is why this leader can't commit or apply anything although a quorum follows it. It is nil normally. A
@@ -159,7 +158,7 @@ type PendingChange struct {
 // PeerState is how a leader replicates to another member.
 type PeerState string
 
-// The states of a peer.
+// These are the states of a leader's replication to a peer.
 const (
 	StateProbe     PeerState = "probe"     // searching for the point where the peer's log matches the leader's
 	StateReplicate PeerState = "replicate" // sending entries as they come: the normal state
@@ -181,7 +180,7 @@ type PeerStatus struct {
 	InstallingBytes int64
 	// LastHeard is the time since the last message from the peer.
 	LastHeard time.Duration
-	// Unreachable is why a stream to the peer can't connect, if the transport knows.
+	// Unreachable is the error from connecting to the peer, if the transport reports one.
 	Unreachable error
 	DiskFull    bool // the peer's disk has no space for new commands
 	NoVote      bool // the peer's vote does not count at present, see [Status].NoVote
@@ -265,13 +264,14 @@ func (p PeerStatus) String() string {
 	return b.String()
 }
 
-// Status returns what this member knows about itself and its group. It waits for no disk, peer or
-// state machine, and is cheap enough for every request. The answer may be some milliseconds old.
-// Only Applied, Commit and Last are never older than a result that the caller has already received
-// from this member. Inside the state machine, Commit and Last include the entry that it applies.
+// Status returns what this member knows about itself and its group. It waits for no disk, peer or state machine, and is
+// cheap enough for every request.
 //
-// In a [Host] with many groups in trouble, details such as the progress of Peers may be as old as
-// ElectionTimeout/2. The role, the leader, the members and the commit index stay current.
+// The status may be a few milliseconds old. However, Applied, Commit and Last cover every result that this member has
+// returned to the caller. In a call from the state machine, Commit and Last cover the entry being applied.
+//
+// If many groups of a [Host] are unhealthy, details such as Peers may lag by up to ElectionTimeout/2. The role, leader,
+// members and commit index stay current.
 func (n *Node) Status() Status {
 	s := n.replica.Status()
 	return n.statusOf(&s)

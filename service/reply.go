@@ -46,7 +46,7 @@ import (
 func Reply[T any](w http.ResponseWriter, value T, err error) {
 	if err == nil {
 		if err = write(w, http.StatusOK, value); err != nil {
-			// Don't wrap err, or classify could take it for invalid JSON in the request.
+			// Use %v, not %w: a wrapped JSON error could be reported as a bad request.
 			err = fmt.Errorf("service: the result can't be written as JSON: %v", err)
 		}
 	}
@@ -55,8 +55,8 @@ func Reply[T any](w http.ResponseWriter, value T, err error) {
 	}
 }
 
-// Error returns an error that [Reply] answers with a status from 400 to 599, also if it is wrapped.
-// It panics for any other status. If a command or a query returns the error, declare it with
+// Error returns an error that [Reply] answers with the given HTTP status, even if the error is wrapped.
+// It panics unless the status is from 400 to 599. If a command or a query returns the error, declare it with
 // [typed.Errors], so that it keeps its status on every member:
 //
 //	var ErrEmpty = service.Error(http.StatusNotFound, "the queue is empty")
@@ -82,9 +82,8 @@ type failure struct {
 	Next    string `json:"next,omitempty"`
 }
 
-// allowForEarlierAttempt changes f.Changed from "no" to "maybe". Use it if a request has failed before its idempotency
-// key was looked up, so that an earlier attempt may have been applied. A client that was told "no" could retry with a
-// new key, and apply the write twice.
+// allowForEarlierAttempt changes f.Changed from "no" to "maybe", for a request that failed before its idempotency key
+// was looked up. An earlier attempt may have succeeded, so a retry with a new key could apply the write twice.
 func (f *failure) allowForEarlierAttempt() {
 	if f.Changed == "no" {
 		f.Changed = "maybe"
@@ -92,7 +91,8 @@ func (f *failure) allowForEarlierAttempt() {
 	}
 }
 
-// refusals lists the errors for which a command was not applied, and an immediate retry would fail too.
+// refusals maps errors to HTTP responses. Each means that the command was not applied, and that an immediate retry is
+// useless.
 var refusals = []struct {
 	cause  error
 	status int
@@ -156,8 +156,8 @@ func classify(err error) (status int, changed, next string) {
 		// Treat an EOF error as a bad request: readers such as json.Decoder return it for an empty or truncated body.
 		return http.StatusBadRequest, "", "correct the request"
 	case errors.Is(err, typed.ErrKeyReused):
-		// The idempotency key was already used for a different command. Answer "maybe", because this could still be a
-		// retry: an earlier version of the program may have built that other command from the same HTTP request.
+		// The idempotency key was used for a different command. The write may still have happened: this could be a
+		// retry that a newer version of the program encodes differently.
 		return http.StatusUnprocessableEntity, "maybe", "a request with this key has run: if this is " +
 			"its retry, don't repeat it, but read the state; if not, give it a key of its own"
 	case errors.As(err, new(bridge.KeyExpired)):
@@ -198,8 +198,8 @@ func isBadJSON(err error) bool {
 	return errors.As(err, new(*json.SyntaxError)) || errors.As(err, new(*json.UnmarshalTypeError))
 }
 
-// interrupted reports whether err means that a call timed out, or that its member stopped, failed or was removed. A
-// retry may then still get the command's result.
+// interrupted reports whether err only ended the wait for a command's result, as a timeout or shutdown does. A retry
+// may still get the result.
 func interrupted(err error) bool {
 	return raft.IsTimeout(err) || errors.Is(err, raft.ErrStopped) || errors.Is(err, raft.ErrFailed) ||
 		errors.Is(err, raft.ErrRemoved)

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// The default of [Config].RequestBodyLimit is far above the maximum size of a command, because a form or JSON may be
-// several times larger than its content.
+// These set the default of [Config].RequestBodyLimit. It is generous, because a form or JSON body can be several times
+// larger than the resulting command.
 const (
 	leastBodyLimit = 32 << 20
 	bodyPerCommand = 8

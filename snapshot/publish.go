@@ -20,14 +20,16 @@ func (f *Files) publish(dir string, m *manifest) (raft.SnapshotMeta, error) {
 	defer f.changes.Unlock()
 	name := publishedName(m.last, m.mark)
 	target := path.Join(f.dir, name)
-	if snap := f.acquireSuperseding(m); snap != nil { // a snapshot of the same state was published in the meantime
+	// Discard the new snapshot if an equivalent one was published in the meantime.
+	if snap := f.acquireSuperseding(m); snap != nil {
 		defer f.release(snap)
 		return snap.manifest.meta(), failed("remove "+dir, f.removeTree(dir))
 	}
 	if err := f.files.SyncDir(dir); err != nil {
 		return raft.SnapshotMeta{}, failed("sync "+dir, err)
 	}
-	if _, err := f.files.List(target); err == nil { // a damaged snapshot occupies the name
+	// If the target directory exists, it holds a damaged snapshot. Remove it first.
+	if _, err := f.files.List(target); err == nil {
 		if err := f.discard(f.unlist(name), name); err != nil {
 			return raft.SnapshotMeta{}, err
 		}
@@ -75,8 +77,7 @@ func (f *Files) makeEmpty(name string) (dir string, err error) {
 	return dir, failed("create "+dir, f.files.MkdirAll(dir))
 }
 
-// begin sets *active, which is f.writing or f.installing, and fails if it is already set. This allows at most one
-// writer and one installation at a time. Files.end clears the flag.
+// begin sets a busy flag (f.writing or f.installing), or fails if it is already set. Files.end clears it.
 func (f *Files) begin(active *bool, what string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

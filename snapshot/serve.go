@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Serve answers a request for a chunk. It verifies the chunk before sending it, so that corruption is detected on the
-// member whose disk has it. A damaged snapshot is no longer offered.
+// Serve answers a peer's request for a snapshot chunk. It verifies the chunk first, so that this member detects
+// corruption on its own disk and stops offering the snapshot.
 func (f *Files) Serve(now time.Duration, request, into []byte) ([]byte, error) {
 	id, cluster, group, err := decodeRequest(request)
 	if err != nil {
@@ -38,8 +38,7 @@ func (f *Files) Serve(now time.Duration, request, into []byte) ([]byte, error) {
 		copy(b[replyHead:], part)
 		return encodeReply(reply{chunkID: id, total: int64(len(raw))}, b), nil
 	case id.kind == manifestChunk || id.sum != snap.manifest.sum:
-		// The request is for a different snapshot that ends at the same entry, so reply that the requested snapshot is
-		// gone.
+		// The local snapshot has the requested index but different content, so report the requested one as gone.
 		return encodeReply(gone, replyBuffer(into, 0)), nil
 	}
 	b, err := f.serveChunk(snap, id, into)
@@ -49,7 +48,7 @@ func (f *Files) Serve(now time.Duration, request, into []byte) ([]byte, error) {
 	return b, err
 }
 
-// noteServed keeps Collect from removing a snapshot for a while.
+// noteServed records that a peer is downloading snap, which delays its deletion.
 func (f *Files) noteServed(snap *published, now time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

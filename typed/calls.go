@@ -66,8 +66,8 @@ func (c *callMeter) countTrialPanic(m *method) {
 // runCounted calls [machine.run], and records the call in the metrics.
 func (m *machine) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
 	reply, err := m.run(e, c)
-	// Skip the metrics if the entry only records that the command panicked when it was test-run before being proposed.
-	// The proposing member has already counted that panic.
+	// replyPanicked means that the command panicked in a dry run on the proposing member. It was counted there, so
+	// don't count it again.
 	if err == nil && reply[0] != replyPanicked {
 		m.meter.commandBegun = m.meter.count(m.app.commands[string(c.name)], m.meter.commandBegun, reply)
 	}

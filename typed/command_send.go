@@ -28,8 +28,8 @@ func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result 
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = m.machineOf(n)
 	} else if r := routerOf(to); err == nil && r != nil {
-		// Clear the atomic flag before forwarding the command, because the leader may run an older release that can't
-		// decode it. A leader that supports [Atomic] sets the flag again before it proposes the command.
+		// Forward the command without the flag for the [Atomic] option, which a leader on an older release can't
+		// decode. A newer leader sets the flag again itself.
 		cmd[flagsOffset] &^= flagAtomic
 		err = m.checkRouter(r)
 	}
@@ -82,8 +82,7 @@ func (m *method) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption, 
 	if !unanswered(err) {
 		return err
 	}
-	// Stop retrying well before the group forgets the idempotency key. After that, a retry could apply the command
-	// twice.
+	// Stop retrying well before the idempotency key expires, or the command could be applied twice.
 	ctx, cancel := context.WithDeadline(ctx, begun.Add(m.app.limits.keepFor()/2))
 	defer cancel()
 	earlier := raft.OutcomeOf(err)
@@ -100,16 +99,16 @@ func (m *method) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption, 
 		if last := raft.OutcomeOf(err); last != raft.NotAppended && earlier != raft.Committed {
 			earlier = last
 		}
-		// Stop retrying, unless the command's outcome is unknown or the member is overloaded (ErrBusy). A full table of
-		// idempotency keys also gives ErrBusy, but wrapped in a finalError, and is not retried.
+		// Retry only after an unknown outcome or a temporary ErrBusy. A finalError, such as a full table of idempotency
+		// keys, is never retried.
 		if !unanswered(err) && (!errors.Is(err, raft.ErrBusy) || errors.As(err, new(finalError))) {
 			return withOutcome(err, earlier, nil)
 		}
 	}
 }
 
-// unanswered reports whether the command may have been applied despite err, and a retry on the same member could find
-// out whether it was.
+// unanswered reports whether err leaves a command's result unknown in a way that a retry on the same member can
+// resolve.
 func unanswered(err error) bool {
 	if err == nil || errors.Is(err, ErrRefused) || errors.As(err, new(finalError)) {
 		return false
@@ -123,9 +122,9 @@ func unanswered(err error) bool {
 		(raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, raft.ErrLeadershipLost))
 }
 
-// withOutcome builds the error for a command whose attempts have all failed, from the last attempt's error err. If an
-// earlier attempt may have been applied, the result carries that attempt's [raft.Outcome], so that the caller does not
-// assume that nothing happened. The result also wraps the last argument, the context's error, if that is not nil.
+// withOutcome builds the error for a command whose retries have all failed. It combines the last error, err, with the
+// context's error, if any. If an earlier attempt may have been applied, it reports that attempt's [raft.Outcome], so
+// that the caller does not assume that nothing happened.
 func withOutcome(err error, earlier raft.Outcome, ended error) error {
 	all := raft.Error{Op: applying.name, Err: err}
 	if last := (*raft.Error)(nil); errors.As(err, &last) {

@@ -17,8 +17,8 @@ const maxAnswerBytes = 16 << 20
 const checkAddress = "see that the address is that of admin.Handler, as in " +
 	"http://HOST:PORT/raft. If a proxy asks to sign in, put its token into " + headerVariable
 
-// refusalOf returns the failure that a response reports, and closes the response. If the response may be a member's
-// report of success, refusalOf returns nil and leaves it open.
+// refusalOf converts an HTTP error or an unexpected web page to a failure, and closes the body. For any other response
+// it returns nil and leaves the body open.
 func refusalOf(addr string, response *http.Response) *failure {
 	isPage := strings.Contains(response.Header.Get("Content-Type"), "html")
 	code := response.StatusCode

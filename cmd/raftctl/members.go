@@ -43,8 +43,8 @@ For a cluster one address is enough. It also shows zones, the directory, and the
 	return c
 }
 
-// examine returns a health report, and a function that evaluates --check for it. Depending on the addresses, the report
-// covers one group, several processes with many groups, or a cluster. The report is non-nil even if there is an error.
+// examine returns a health report on the servers at the client's addresses, and a function that evaluates the --check
+// flag against it. The report is non-nil even after an error.
 func (c *client) examine(ctx context.Context) (_ fmt.Stringer, check func(uint) error, _ error) {
 	v, err := c.look(ctx)
 	if errors.Is(err, errHost) {

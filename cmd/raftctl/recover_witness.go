@@ -14,8 +14,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// findRemovedWitnesses sets the Witness flag on the data directories of witnesses that were removed from the group.
-// Such a witness is missing from its own configuration, so it is looked up in those of the other directories.
+// findRemovedWitnesses flags the data directories that belonged to removed witnesses. A removed witness no longer lists
+// itself, so only the other members' configurations show its role.
 func (r *recovery) findRemovedWitnesses() {
 	for _, d := range r.Directories {
 		_, member := d.report.Configuration.Peer(d.ID)

@@ -1,7 +1,7 @@
 package bridge
 
-// End is the command that marks a cluster's group as deleted. From this entry on, a state machine of package typed
-// fails every command and query with [ErrNoGroup].
+// End is the command that marks a Raft group as deleted. After applying it, a state machine of package typed fails
+// every command and query with [ErrNoGroup].
 const End = "\xc1end"
 
 // Ending is a state machine that supports [End], the command that marks its group as deleted.
@@ -10,12 +10,11 @@ type Ending interface {
 	Ended() bool
 }
 
-// Staged is a state machine that can mark a newly bootstrapped group as still waiting for a backup to be restored into
-// it.
+// Staged is a state machine that can record that its initial data is still to be restored from a backup.
 type Staged interface {
 	// AwaitBackup marks the empty state of a newly bootstrapped group as waiting for a backup. The mark is saved in
 	// snapshots, and only restoring a backup clears it.
 	AwaitBackup()
-	// AwaitsBackup reports whether the state is still waiting for a backup.
+	// AwaitsBackup reports whether AwaitBackup was called and no backup has been restored since.
 	AwaitsBackup() bool
 }

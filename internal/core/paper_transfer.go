@@ -20,19 +20,19 @@ type Transferred struct {
 	ID  uint64
 	To  raft.PeerID
 	Err error
-	// Unknown is set together with Err if the outcome is still open: either this member stepped down and saw no new
-	// leader, or the target may still win. Without Unknown, Err means one of three things: this member still leads, it
-	// never led, or the member To was elected instead of the target.
+	// Unknown is set together with Err if the transfer may have succeeded, or may still succeed. Err alone means a
+	// definite failure: this member still leads, never led, or lost leadership to a member other than the target. The
+	// To field then names any new leader.
 	Unknown bool
 }
 
-// transfer is a leadership transfer in progress (thesis §3.10). The leader rejects commands until the target has the
-// whole log, and then asks the target to campaign. A new leader does not know yet which voter is best, so it accepts
-// commands until the first voter replies. It corresponds to com.alipay.sofa.jraft.core.NodeImpl.transferLeadershipTo.
+// transfer is a leadership transfer in progress (thesis §3.10). Once a target is chosen, the leader rejects commands,
+// brings the target's log up to date, and asks it to campaign. A new leader can't choose until a voter has replied. It
+// corresponds to com.alipay.sofa.jraft.core.NodeImpl.transferLeadershipTo.
 type transfer struct {
 	// to is the target. It is empty while the leader waits for a suitable voter to reply.
 	to raft.PeerID
-	// anyone is set if any voter will do, so that the target may change.
+	// anyone is set if no specific target was requested, so the leader may switch targets.
 	anyone bool
 	// ids identifies the waiting requests. It is empty for an automatic transfer.
 	ids []uint64
@@ -43,29 +43,29 @@ type transfer struct {
 	polled bool
 	// askedAt is when the target was last sent TimeoutNow, or 0.
 	askedAt time.Duration
-	// agreed is set once the target has this leader's pre-vote, and so may win.
+	// agreed is set once this leader has granted the target a pre-vote. From then on, the target may win.
 	agreed bool
 
-	// releasedAt is when the leader gave up its lease in order to stop the application's leader-only work, or 0.
+	// releasedAt is when the leader gave up its lease, or 0. Doing so cancels the application's leader-only tasks.
 	releasedAt time.Duration
 }
 
-// transferring reports whether a transfer is in progress.
 func (c *Core) transferring() bool { return c.leading != nil && c.leading.transfer.until != 0 }
 
-// handover is a transfer whose callers wait to learn the next leader, after this member has stepped down.
+// handover holds the transfer requests that a former leader will answer once it learns who was elected.
 type handover struct {
-	to    raft.PeerID // empty if any other member will do
+	// to is the requested new leader, or empty for any other member.
+	to    raft.PeerID
 	ids   []uint64
 	until time.Duration
 }
 
-// Transfer hands leadership to a voter, to the best one if to is empty. The result comes once in
-// [Output.Transfers], unless this member stops.
+// Transfer hands leadership to the given voter. An empty peer ID lets the leader choose. [Output.Transfers] reports the
+// result exactly once, unless this member stops.
 func (c *Core) Transfer(now time.Duration, id uint64, to raft.PeerID) {
 	c.advance(now)
 	to, err := c.beginTransfer(id, to)
-	// Report a failure, or a transfer to this member itself, at once. Any other result is reported later.
+	// Answer at once if the request was rejected, or if its target is this leader.
 	if err != nil || to == c.o.ID {
 		c.out.Transfers = append(c.out.Transfers, Transferred{ID: id, To: to, Err: err})
 	}
@@ -79,8 +79,8 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 	case l == nil:
 		return to, raft.ErrNotLeader
 	case l.change != nil && l.change.appended || c.configuration().Joint():
-		// Reject the transfer, because a membership change is already in the log. A change that has appended nothing
-		// yet is no obstacle: it pauses during the transfer, and fails when this leader steps down.
+		// A membership change blocks transfers only once it is in the log. Before that, the transfer has priority: the
+		// change pauses, and fails when this leader steps down.
 		return to, raft.ErrChangeInProgress
 	}
 	if to == "" && !slices.ContainsFunc(voters, c.mayLead) {
@@ -121,8 +121,8 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 	return to, nil
 }
 
-// startTransfer begins a transfer to the given voter or, if to is empty, to the best voter as soon as one replies.
-// Requests that were waiting for the best voter join this transfer.
+// startTransfer begins a leadership transfer. If the target is empty, one is chosen when a voter replies. Pending
+// transfer requests are kept.
 func (c *Core) startTransfer(to raft.PeerID) {
 	t := &c.leading.transfer
 	invariant.Check(t.to == "" && to != c.o.ID, "a leader hands over to one other member at a time",
@@ -135,8 +135,7 @@ func (c *Core) mayLead(v raft.Peer) bool {
 	return v.ID != c.o.ID && c.ranking().letsLead(v.ID) && !c.voteStatus(v.ID).suspended()
 }
 
-// handOver ends the leadership of a member that is no longer a voter. The best of the other voters
-// is asked to take over at once.
+// handOver makes a leader that is no longer a voter transfer its leadership, or step down if no voter can take over.
 func (c *Core) handOver() {
 	invariant.Check(c.configuration().Index <= c.box.Commit(),
 		"a removed leader leads until its removal is committed", uint64(c.configuration().Index))
@@ -165,7 +164,9 @@ func (c *Core) advanceTransfer() {
 		return
 	}
 	if last := c.tail.Last().Index; p.LostLog() || p.Match < last || c.box.Commit() < last {
-		return // accepted commands are committed first, so that every caller learns the outcome
+		// Wait until the target has the whole log. All entries must also be committed, so that their proposers learn
+		// the outcome.
+		return
 	}
 	if c.awaitsReplay(t, p) {
 		// Send one extra heartbeat to learn the target's applied index, because its last reply may be a heartbeat
@@ -187,8 +188,8 @@ func (c *Core) advanceTransfer() {
 	}
 }
 
-// chooseTarget picks the best voter if the transfer has no target yet. If the transfer accepts any voter, chooseTarget
-// also replaces a target that is still replaying its log.
+// chooseTarget picks a target if the transfer has none. It also replaces a target that is behind in applying its log,
+// unless that target was requested by name.
 func (c *Core) chooseTarget(t *transfer) {
 	if t.to == "" {
 		if t.to = c.successor(); t.to != "" {
@@ -206,8 +207,8 @@ func (c *Core) awaitsReplay(t *transfer, p *follower) bool {
 		!c.replays(c.applied)
 }
 
-// abortTransfer ends a transfer that has failed. This member continues to lead, unless it was
-// removed: then it steps down without a successor.
+// abortTransfer ends a failed leadership transfer. This member stays leader if it is still a voter, and otherwise steps
+// down.
 func (c *Core) abortTransfer(p *follower) {
 	if !c.votes() {
 		c.becomeFollower(c.term(), "", errRemoved)
@@ -236,8 +237,8 @@ func (c *Core) abortTransfer(p *follower) {
 	c.failTransfer(&t, err)
 }
 
-// callOffTransfer ends a transfer because the user wants this member to continue to lead. If the
-// target has won a quorum already, it takes over all the same.
+// callOffTransfer cancels a leadership transfer at the user's request. A target that already has enough votes still
+// becomes leader.
 func (c *Core) callOffTransfer() {
 	t := c.leading.transfer
 	c.leading.transfer = transfer{}
@@ -255,8 +256,8 @@ func (c *Core) failTransfer(t *transfer, err error) {
 	}
 }
 
-// settleHandovers answers the callers that wait for a transfer. It does so once a new leader is known, or once their
-// wait has timed out. A removed member answers at once, because it will not be told who leads.
+// settleHandovers answers pending transfer requests once a new leader is known, or after a timeout. A removed member
+// answers at once, because no leader will contact it.
 func (c *Core) settleHandovers() {
 	if len(c.handovers) == 0 ||
 		c.leader == "" && !c.removed() && c.now < c.handovers[0].until {
@@ -282,9 +283,8 @@ func (c *Core) settleHandovers() {
 	c.handovers = nil
 }
 
-// successor returns the best target for a leadership transfer among the voters that have replied recently, or "". If
-// this leader can't accept commands, it prefers the voter with the fewest failed transfers, so that every suitable
-// voter gets tried.
+// successor returns the best responsive voter to transfer leadership to, or "". A leader that can't accept commands
+// tries all suitable voters in turn, by preferring those with the fewest failed transfers.
 func (c *Core) successor() (id raft.PeerID) {
 	var best rank
 	var declined int
@@ -312,7 +312,6 @@ func (c *Core) responsive(p *follower) bool {
 		p.State == replicator.Replicate
 }
 
-// peerOf returns the peer with that id, and whether the list has it.
 func peerOf(list []raft.Peer, id raft.PeerID) (raft.Peer, bool) {
 	i := slices.IndexFunc(list, func(p raft.Peer) bool { return p.ID == id })
 	if i < 0 {

@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A witness relays committed entries to the full (non-witness) voters that the leader can't reach. It also works out by
-// itself which entries it may discard. Otherwise one broken link could fill the witness's log, which stops all writes.
-// And entries kept during one voter's outage would still take up space during another voter's outage.
+// A witness relays committed entries to the full (non-witness) voters that the leader can't reach. A witness must keep
+// the entries that a voter lacks, so one broken link could otherwise fill its log and stop all writes. The witness also
+// discards entries without waiting for the leader, so that its log has space for the next outage.
 //
 // The leader is not involved, so it may run an earlier release. Relaying does not affect commits, votes, reads or
 // leases, because a Relay message has only committed entries, and does not count as contact with a leader. The message
@@ -21,7 +21,7 @@ import (
 // Normally the leader tells the witness which entries it may discard (see witness.go). The witness may also discard an
 // entry on either of two proofs:
 //
-//   - A full voter of every majority reports that it has stored the entry.
+//   - Every possible majority includes a full voter that has confirmed storing the entry.
 //   - One full voter lacked the entry when it was already committed, and has stored it since. The majority that
 //     committed the entry did not include that voter, so now the full voters that have stored the entry are a majority
 //     without the witness. This proof needs no reply from the other voters, which may be down.
@@ -38,37 +38,35 @@ type relay struct {
 	// committedAtElection is the commit index that this witness had when it last became the leader.
 	committedAtElection raft.Index
 
-	// lacked is the last entry that this full voter received only after the group had committed it. The voter reports
-	// it to the witness, as proof that the entry now has one more copy than its commit needed.
+	// lacked is the last entry that was committed before this voter received it. This voter's copy is thus an extra
+	// one, which lets the witness discard its copy.
 	lacked raft.Index
 }
 
-// stall tracks a period in which the witness can't compact committed entries, because the leader has stopped advancing
-// the first index that the witness must keep.
+// stall tracks a period in which the leader does not let the witness compact its log any further, which suggests that a
+// voter is lagging.
 type stall struct {
-	// keepFrom is the value that Heartbeat.KeepFrom must exceed to show that the leader's replication works again. The
-	// witness raises it past the entries that it relays itself, because those can advance Heartbeat.KeepFrom too.
+	// keepFrom is the index that the leader's compaction limit (Heartbeat.KeepFrom) must pass for the witness to stop
+	// relaying. It is raised past relayed entries, because they don't prove that the leader reaches the voter.
 	keepFrom raft.Index
 	// pollAt is when the witness next asks the full voters what they have stored.
 	pollAt time.Duration
-	// recent is the commit index at the time when the witness last polled the voters. Before the first poll, it is the
-	// commit index at which compaction stopped advancing.
+	// recent is the commit index when the witness last polled the voters or, before that, scheduled its first poll.
 	recent raft.Index
-	// overdue is the commit index as of at least one election timeout ago. A voter that is still behind it is evidently
-	// not getting entries from the leader. It is 0 until the witness first polls the voters, and nothing is relayed
-	// until then.
+	// overdue is the commit index of at least one election timeout ago. The witness relays entries to voters that are
+	// still behind it. It is 0, which disables relaying, until the voters are first polled.
 	overdue raft.Index
 }
 
-// relayed is a witness's record of one full voter.
+// relayed tracks a witness's progress in sending entries to one voter.
 type relayed struct {
 	id raft.PeerID
-	// RelayReply is the voter's latest reply. Each reply replaces the last, because the voter may have lost its disk.
+	// RelayReply is the voter's latest reply. Its indexes can go backward if the voter loses its disk.
 	message.RelayReply
 	// inflight has the batches that the voter has not confirmed, oldest first.
 	inflight []span
-	// window is how many batches may be in flight. It is 0 from a suspected loss until the voter's next reply. It then
-	// grows with each confirmed batch, so that a slow link is not flooded with repeated batches.
+	// window is how many batches may be in flight. A suspected message loss sets it to 0 until the voter replies. It
+	// grows with each acknowledged batch, so that retries don't flood a slow link.
 	window int
 	// storedAtPoll is the last index that the voter had confirmed when the witness last polled it.
 	storedAtPoll raft.Index
@@ -100,16 +98,15 @@ func (v *relayed) record(b *message.RelayReply, maxWindow int) {
 
 // The following functions run on the witness, which sends the relayed entries.
 
-// relays reports whether this member is a witness that may pass committed entries on to other voters. It may do so only
-// while it follows a leader, so that its messages carry that leader's term and can't depose it.
+// relays reports whether this member is a witness that may forward committed entries to other voters. It must be
+// following a leader, or its messages could carry a higher term and depose the leader.
 func (c *Core) relays() bool {
 	return c.o.Witness && c.revision() >= envelope.Revision4 && c.follows() && c.knowsConfiguration() &&
 		c.configuration().IsVoter(c.o.ID)
 }
 
-// watchStall runs for each heartbeat that a witness receives. keepFrom is the first entry that the leader wants the
-// witness to keep. If keepFrom stops advancing, a voter may be cut off from the leader, so the witness asks the full
-// voters for their progress once per election timeout.
+// watchStall runs on a witness for each heartbeat. keepFrom is the first entry that the witness must not compact. If it
+// stops advancing, a voter may be cut off from the leader, so the witness polls the voters once per election timeout.
 func (c *Core) watchStall(keepFrom raft.Index) {
 	s, commit := &c.relay.stall, c.box.Commit()
 	switch {
@@ -123,8 +120,8 @@ func (c *Core) watchStall(keepFrom raft.Index) {
 	}
 }
 
-// pollFullVoters asks each full voter how much of the log it has stored. If a voter has made no progress since the last
-// poll, the witness assumes that the entries sent to it were lost, and resumes from the voter's next reply.
+// pollFullVoters asks each non-witness voter for its last stored index. If a voter has made no progress since the last
+// poll, the entries in flight to it are treated as lost.
 func (c *Core) pollFullVoters() {
 	conf, r := c.configuration(), &c.relay
 	r.voters = slices.DeleteFunc(r.voters, func(v relayed) bool { return !conf.IsVoter(v.id) })
@@ -140,8 +137,8 @@ func (c *Core) pollFullVoters() {
 		case c.understands(id, envelope.Revision4):
 			c.sendRelay(id, c.tail.First()-1, nil)
 		case c.peerRevision(id) == nil:
-			// This voter's protocol revision is unknown, because followers don't normally exchange messages. Send an
-			// AskMembers, which every release answers. The answer reveals the revision.
+			// Find out the voter's protocol version, which is unknown because followers rarely talk to each other.
+			// Every release answers AskMembers, and the answer shows the version.
 			addr, _ := c.Address(c.o.ID)
 			c.send(id, &message.AskMembers{Addr: addr})
 		}
@@ -161,9 +158,8 @@ func (c *Core) relayedVoter(id raft.PeerID) *relayed {
 	return nil
 }
 
-// awaitsRelay reports whether the witness should send a voter more entries now. It returns false if the voter needs a
-// snapshot from a leader instead, because its missing entries are compacted or predate a change of the group's
-// identity.
+// awaitsRelay reports whether the witness should send voter v more entries now. It returns false if v needs a snapshot
+// from the leader instead, for example because the entries are compacted.
 func (c *Core) awaitsRelay(v *relayed) bool {
 	overdue, sent := c.relay.stall.overdue, v.sent()
 	unserved := v.Stored < overdue || v.Stored == v.Lacked
@@ -188,8 +184,8 @@ func (c *Core) relayEntries() {
 	}
 }
 
-// relayBatch sends entries from this witness to a voter, if they are committed and are the next ones that the voter
-// needs. That may have changed while the entries were read from disk.
+// relayBatch sends committed entries from this witness to a voter. It rechecks that the voter needs them next, because
+// reading them from disk takes time.
 func (c *Core) relayBatch(to raft.PeerID, entries []raft.Entry) {
 	v, last := c.relayedVoter(to), entries[len(entries)-1].Index
 	if v != nil && c.awaitsRelay(v) && entries[0].Index == v.sent()+1 && last <= c.box.Commit() {
@@ -225,19 +221,19 @@ func (c *Core) onRelayReply(from raft.PeerID, b *message.RelayReply) {
 	}))
 }
 
-// otherDiskMayVote reports whether the voter could still vote from a data directory other than the one identified by
-// incarnation, such as a lost disk that returns. It returns false if the committed configuration records no directory
-// for the voter, because any directory must then catch up before it votes.
+// otherDiskMayVote reports whether a previous disk of the voter could return and vote. incarnation is the ID of its
+// current disk. If the committed configuration lists no disk for the voter, there is no risk: any disk must catch up
+// before it votes.
 func (c *Core) otherDiskMayVote(id raft.PeerID, incarnation uint64) bool {
 	conf := c.configuration()
 	return !conf.Counts(id, incarnation) && (conf.Incarnation(id) != 0 || conf.Index > c.box.Commit())
 }
 
-// noteCaughtUp is called when a full voter has stored entry i, which was committed without that voter. The new copy can
-// replace the witness's in the majority, so the witness discards the log up to i.
+// noteCaughtUp lets the witness discard its log up to entry i, which a lagging voter has now stored. The entry was
+// committed without that voter, so a majority still has it without the witness.
 //
-// This requires that the member was already a voter at index i, with the same data directory. It does not hold in a
-// joint configuration, where the new voters alone may have committed the entry.
+// That holds only if the member was already a voter at index i, with the same disk. Joint configurations are excluded,
+// because the new voters alone may have committed the entry.
 func (c *Core) noteCaughtUp(id raft.PeerID, incarnation uint64, i raft.Index) {
 	then := c.tail.ConfigurationAt(i)
 	lost := c.baseLost && c.lacksState() && then.Index < c.tail.First()
@@ -247,17 +243,16 @@ func (c *Core) noteCaughtUp(id raft.PeerID, incarnation uint64, i raft.Index) {
 	}
 }
 
-// noteRejection handles a rejected AppendEntries, whose hint is the last index at which the follower may match. If this
-// leader is a witness, it records whether the follower lacks entries that were committed before the election. The
-// witness may discard those entries once the follower has stored them.
+// noteRejection records that a follower lacks entries committed before this witness became leader. The witness may
+// discard them once the follower catches up. hint is the follower's last possibly matching index.
 func (c *Core) noteRejection(p *follower, hint raft.Index) {
 	if i := c.relay.committedAtElection; hint < i {
 		p.lacked = i
 	}
 }
 
-// dropForCaughtUpFollowers runs while a witness leads. It discards the entries that the witness kept for a lagging
-// voter, once that voter has stored them.
+// dropForCaughtUpFollowers lets a witness that is temporarily the leader discard the entries that lagging voters have
+// now stored.
 func (c *Core) dropForCaughtUpFollowers() {
 	for _, p := range c.peers() {
 		if p.lacked > c.droppable && p.Match >= p.lacked && c.voteStatus(p.ID) == counts {
@@ -268,7 +263,7 @@ func (c *Core) dropForCaughtUpFollowers() {
 
 // The following functions run on a full voter, which receives the relayed entries.
 
-// onRelay stores the committed entries that a witness passes on, and reports how far the log is stored.
+// onRelay stores committed entries sent by a witness, and replies with this member's commit index.
 func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
 	batch := &message.AppendEntries{Prev: b.Prev, Entries: b.Entries}
 	switch {
@@ -278,8 +273,8 @@ func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
 	case c.o.Witness || !c.founded() && firstPeersOnly.Less(c.tail.Last()) || !c.wellFormed(batch):
 		return
 	case c.tentativeFrom() != 0 && m.Envelope.Life != c.life():
-		// Ignore a sender from a different bootstrap of the group. Its entries may differ from this log's even where
-		// terms and indexes are equal.
+		// The sender's group has the same name, but was bootstrapped separately. Ignore its entries: equal terms and
+		// indexes don't imply equal content.
 		return
 	case c.contradicts(c.leader, batch):
 		c.dropMessage(m.From, "it passes on entries that contradict committed ones")
@@ -293,9 +288,9 @@ func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
 	c.sendWhenDurable(m.From, &message.RelayReply{Stored: c.box.Commit(), Lacked: c.relay.lacked})
 }
 
-// continuesLog reports whether the entries that a witness has relayed connect to this member's log. Matching b.Prev is
-// not enough if the log has only the initial peer list, because that entry has the same term and index in every group.
-// In that case the checksums of the initial peers (Origin) must match too.
+// continuesLog is the AppendEntries consistency check for entries from a witness. The bootstrap entry has the same term
+// and index in every group. So if the log has only that entry, the checksum of the initial peers (Origin) must match
+// too.
 func (c *Core) continuesLog(b *message.Relay) bool {
 	switch term, ok := c.tail.TermAt(b.Prev.Index); {
 	case !ok || term != b.Prev.Term:
@@ -309,9 +304,9 @@ func (c *Core) continuesLog(b *message.Relay) bool {
 	return err == nil && first.Origin == c.configuration().Origin
 }
 
-// noteLacked records that the entries after lastBefore, up to i, were committed before this member received them. The
-// witness uses that fact to discard them. A member that has lost acknowledged entries records nothing, because it may
-// have helped to commit these entries before the loss.
+// noteLacked records that the entries in (lastBefore, i] were committed without this member. Its copies are thus extra,
+// and the witness may discard the entries. After losing log data, a member records nothing, because it may have
+// acknowledged them before.
 func (c *Core) noteLacked(lastBefore, i raft.Index) {
 	if i > lastBefore && !c.o.Witness && !c.rolledBack && c.hasVotingWitness() {
 		c.relay.lacked = i
@@ -336,7 +331,7 @@ func (c *Core) acceptRelayed(b *message.Relay) {
 	c.verified = max(c.verified, last)
 	c.learnCommit(last)
 	if c.role == PreCandidate && !c.electable() {
-		// Stop campaigning, because a configuration among the new entries does not allow this member to lead.
+		// The new entries changed the configuration, and this member may no longer lead. Stop campaigning.
 		c.setRole(Follower, "", nil)
 	}
 }

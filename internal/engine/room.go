@@ -9,11 +9,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// lowRoom is the free space, in bytes, below which the writer polls the store more often, and reports every change.
+// lowRoom is the number of free bytes below which the log's disk space is polled more often, and every change is
+// reported.
 const lowRoom = 64 << 20
 
-// room tracks the free space of the log store, minus the writes in flight of all groups. Each group knows only its own
-// writes, and would otherwise assume that it can use all the free space.
+// room tracks the log store's free space. It subtracts the pending writes of all groups, so that two groups don't count
+// on the same space.
 type room struct {
 	shared   bool
 	measured atomic.Int64 // the free bytes that the store last reported
@@ -32,20 +33,19 @@ func (r *room) reserve(entries []raft.Entry) {
 	r.reserved.Add(int64(bytes))
 }
 
-// settle stops counting the given bytes as in flight. Call it after they are written and the free space has been
-// measured again.
+// settle releases the space reserved for a finished write. Measure the free space again before calling it.
 func (r *room) settle(bytes int64) {
 	if r.shared {
 		r.reserved.Add(-bytes)
 	}
 }
 
-// Room returns how many bytes of entries the log store can still accept, or math.MaxInt64 if the store reports no
-// limit. The result may or may not account for the caller's own writes in flight.
+// Room returns how many more bytes of entries fit in the log store, or math.MaxInt64 if there is no limit. The caller's
+// pending writes are not necessarily subtracted.
 func (e *Engine) Room() int64 {
 	r := &e.writer.room
-	// The order of these loads matters. A write that finishes between them is subtracted twice, which is safe. In the
-	// opposite order it would not be subtracted at all.
+	// Load r.reserved first. A write that finishes between the loads is then counted twice, which is safe. The opposite
+	// order would miss it, and overestimate the free space.
 	reserved, measured := r.reserved.Load(), r.measured.Load()
 	if measured == math.MaxInt64 {
 		return measured

@@ -16,9 +16,8 @@ func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
 		m.endTurn(o)
 		return false
 	}
-	// Publish the state of the leader's lease before sending messages. If the lease was given up, a message may let
-	// another member become leader. By then, lease reads and the application's leader-only tasks must have been
-	// stopped.
+	// Publish the lease before sending messages. If the leader has given up its lease, lease reads and leader-only
+	// tasks must stop before a message lets another member take over.
 	m.Readable.Publish(&o.Readable)
 	m.updateTenure(o)
 	if m.hooks.Output != nil {
@@ -57,8 +56,8 @@ func (m *Member[C]) take(o *core.Output) (found bool) {
 }
 
 func (m *Member[C]) endTurn(last *core.Output) {
-	// Recheck whether the application's leader-only tasks may run. They wait for the applied index, which can advance
-	// without the Raft core producing any output.
+	// The applied index can advance without any output from the Raft core. Recheck whether it now allows the
+	// application's leader-only tasks to start.
 	m.updateTenure(last)
 	m.discardInstalled()
 	m.finishResets()
@@ -77,8 +76,7 @@ func (m *Member[C]) changeSituation(now time.Duration, o *core.Output) {
 	}
 }
 
-// apply passes the committed entries to the applier, each with the caller that waits for its result, followed by the
-// snapshot to restore, if any.
+// apply passes o's committed entries, their waiting callers, and any snapshot to restore to the applier.
 func (m *Member[C]) apply(now time.Duration, o *core.Output) {
 	w := &m.applying
 	kept := w.Keep

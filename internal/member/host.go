@@ -33,12 +33,12 @@ type Host interface {
 	Offer()
 	// MakeRoom takes a snapshot so that the log can be compacted to free space.
 	MakeRoom()
-	// MadeRoom tells the host that its request to free log space ([Inputs].Shed) is done: the member has compacted its
-	// log as far as it could.
+	// MadeRoom reports that the member has compacted its log as far as possible, as the host requested with
+	// [Inputs].Shed.
 	MadeRoom(now time.Duration)
 
-	// SetTenure tells the host until when the application may run its leader-only tasks. If t is zero, they may no
-	// longer run, and SetTenure must cancel them before it returns.
+	// SetTenure sets the deadline for the application's leader-only tasks. If t is zero, it must cancel them before it
+	// returns.
 	SetTenure(t Tenure)
 }
 

@@ -15,7 +15,7 @@ import (
 // Invariant: a reader may see a mix of old and new fields, but every such mix was valid at some moment during its read.
 // The order of the atomic operations ensures this. Publish stores r.committed before r.leaseEnd, and r.freshIndex
 // before r.freshAt. After a clock jump, it clears r.leaseEnd and r.freshAt before it stores r.wallOffset. Readers load
-// r.wallOffset first, then the time, and then the index.
+// r.wallOffset first, then r.leaseEnd or r.freshAt, and then the matching index.
 type Readable struct {
 	tolerance  atomic.Int64
 	wallOffset atomic.Int64
@@ -35,15 +35,16 @@ func (r *Readable) Tolerance() time.Duration { return time.Duration(r.tolerance.
 // Publish makes the current lease and commit index visible to readers in other goroutines. Call it for each output of
 // the Raft core, before executing any other part of that output.
 func (r *Readable) Publish(now *core.Readable) {
-	if !clock.Agree(r.wallOffset.Load(), now.WallOffset, r.Tolerance()) { // the clock has jumped
+	// If the clock has jumped, neither the lease nor the staleness bound can be trusted.
+	if !clock.Agree(r.wallOffset.Load(), now.WallOffset, r.Tolerance()) {
 		r.leaseEnd.Store(0)
 		r.freshAt.Store(0)
 	}
 	r.wallOffset.Store(now.WallOffset)
 	r.committed.Store(uint64(now.Committed))
 	r.leaseEnd.Store(int64(now.LeaseEnd))
-	// If there is no staleness bound (At is 0), leave the old index in r.freshIndex. A concurrent reader may have just
-	// loaded the old timestamp from r.freshAt, and must still find the matching index.
+	// Keep r.freshIndex when r.freshAt is being cleared. A concurrent reader may have loaded the old r.freshAt, and
+	// still needs the matching index.
 	if now.Fresh.At != 0 {
 		r.freshIndex.Store(uint64(now.Fresh.Index))
 	}

@@ -33,7 +33,7 @@ type AdminRequest struct {
 
 	ID uint64 // chosen at random
 	Op AdminOp
-	// Edits are the steps of an OpChangePeers.
+	// Edits lists the requested membership changes if Op is OpChangePeers.
 	Edits []message.Edit
 	// IfIndex is the index of the configuration that an OpChangePeers must apply to, or 0 for any configuration.
 	IfIndex raft.Index
@@ -43,11 +43,10 @@ type AdminRequest struct {
 	Patience time.Duration
 }
 
-// AdminReply answers an admin request.
+// AdminReply is the reply to a request for a membership change or a leadership transfer.
 type AdminReply struct {
-	// Unauthorized means that a new request from another member needs an authorization check first. The host performs
-	// the check, sets AdminRequest.Allowed if it passes, and resubmits the request. This reply is never sent over the
-	// network.
+	// Unauthorized asks the local caller to check the sender's permissions, and to resubmit the request with
+	// AdminRequest.Allowed set if they suffice. It is never sent over the network.
 	Unauthorized bool
 	Pending      bool // there is no outcome yet, so the client must poll again
 	Known        bool // the server had received the request before
@@ -74,7 +73,8 @@ const (
 	// adminMaxNumber is an exclusive upper bound on the log indexes in a message. Package transport has the same bound.
 	adminMaxNumber   = 1 << 62
 	adminMaxPatience = 1000 * time.Hour
-	// adminMaxNamed limits the number of edits plus peers in a request, because the leader compares them pairwise.
+	// adminMaxNamed limits the total number of membership edits and peers in a request, because validating them takes
+	// quadratic time.
 	adminMaxNamed = 4096
 	adminMaxLists = 4 * adminMaxNamed // the limit of msgpack lists and maps in one message
 	// adminMaxErrors limits the number of error codes in a reply. It leaves room for codes that later releases may add.
@@ -114,9 +114,9 @@ type wireAdminReply struct {
 	Unknown       bool   `codec:"unknown,omitempty"`
 }
 
-// EncodeAdminRequest encodes a request. It rejects requests that no leader would accept: a target that is not a valid
-// peer id with [raft.ErrNotElectable], an impossibly high index with [raft.ErrConfigurationStale], and too many edits
-// with [raft.ErrTooLarge].
+// EncodeAdminRequest encodes a request, unless no leader would accept it. It returns [raft.ErrNotElectable] for an
+// invalid r.To, [raft.ErrConfigurationStale] for an out-of-range r.IfIndex, and [raft.ErrTooLarge] for too many
+// r.Edits.
 func EncodeAdminRequest(r *AdminRequest) ([]byte, error) {
 	w := wireAdminRequest{ID: r.ID, Op: uint8(r.Op), IfIndex: uint64(r.IfIndex), To: string(r.To),
 		Patience: min(r.Patience, adminMaxPatience).Milliseconds()}
@@ -345,8 +345,8 @@ func decodeMap(body []byte, w any) error {
 	return nil
 }
 
-// countContainers counts the lists and maps in v. An empty container is a single byte on the wire, but takes much more
-// memory.
+// countContainers counts the lists and maps in v. Their number is limited, because each takes far more space in memory
+// than on the wire.
 func countContainers(v any) int {
 	n := 1
 	switch v := v.(type) {

@@ -27,9 +27,9 @@ func SplitPeers(lists []string) (all []raft.Peer, err error) {
 	return all, nil
 }
 
-// CheckNewPeers validates peers before they are written to a configuration. It fails if two peers share an address, or
-// if the callback rejects an address. Only new or changed addresses go to the callback, so that a bad address that is
-// already stored can't block a repair. The error wraps [raft.ErrBadConfiguration].
+// CheckNewPeers returns an error that wraps [raft.ErrBadConfiguration] if two peers share an address, or if the
+// callback rejects an address. The callback sees only new or changed addresses, so that an existing bad one can't block
+// membership changes.
 func CheckNewPeers(stored *raft.Configuration, peers []raft.Peer, check func(string) error) error {
 	errs := []error{checkAddrs(&raft.Configuration{Voters: peers})}
 	for _, p := range peers {
@@ -46,7 +46,7 @@ func CheckNewPeers(stored *raft.Configuration, peers []raft.Peer, check func(str
 	return nil
 }
 
-// Addressed returns the peers to which the edits give an address.
+// Addressed returns the peers whose addresses are set by the given membership changes.
 func Addressed(edits []Edit) (all []raft.Peer) {
 	for _, e := range edits {
 		switch e.Kind {

@@ -20,7 +20,8 @@ type Policy struct {
 
 // Decision says which repairs are allowed now.
 type Decision struct {
-	Heard     []raft.PeerID // processes that answered; only these are surveyed and get replicas
+	// Heard lists the processes that answered. Only they are asked about their replicas, or given new ones.
+	Heard     []raft.PeerID
 	Drained   []raft.PeerID
 	Dead      []raft.PeerID
 	NoLeaders []raft.PeerID
@@ -43,7 +44,7 @@ type Decision struct {
 	Waiting string
 }
 
-// Decide returns which repairs are allowed. The processes must have been passed to [Watch.See].
+// Decide returns which repairs are allowed, given the health of the processes. Call [Watch.See] on them first.
 func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 	var silent, unsteady []raft.PeerID
 	for _, q := range processes {
@@ -67,7 +68,7 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 			if q.For >= p.DeadAfter {
 				d.Gone = append(d.Gone, q.ID)
 			}
-		// A drained process does not delay rebalancing, even if it is silent or has just restarted.
+		// A process that was taken out of service does not delay rebalancing, whatever its health.
 		case q.Drained:
 		case !q.Heard:
 			silent = append(silent, q.ID)
@@ -96,7 +97,7 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 	return d
 }
 
-// Same reports whether a plan made under d is still valid under other.
+// Same reports whether both decisions allow the same repairs.
 func (d Decision) Same(other Decision) bool {
 	return d.Repair == other.Repair && d.Even == other.Even && slices.Equal(d.Heard, other.Heard) &&
 		slices.Equal(d.Drained, other.Drained) && slices.Equal(d.Dead, other.Dead) &&
@@ -104,11 +105,11 @@ func (d Decision) Same(other Decision) bool {
 		slices.Equal(d.Gone, other.Gone)
 }
 
-// suspectPartition returns a description of the suspected network partition, or "" if it suspects none. It suspects a
-// partition if at least two processes are silent, and they make up a whole zone or at least a third of the cluster.
+// suspectPartition describes a likely network partition, or returns "". A partition is likely if two or more processes
+// are silent, and make up a whole zone or at least a third of the cluster.
 //
-// Drained processes don't count, so an operator can unblock repair by draining the silent ones. A process in a crash
-// loop counts only once it has been silent for the grace period, because restarts are not a sign of a partition.
+// Processes marked as out of service (drained) are ignored, which lets an operator unblock repair. Restarts don't
+// suggest a partition, so a process in a crash loop counts as silent only after the grace period.
 func suspectPartition(processes []Process, grace time.Duration) string {
 	var silent []raft.PeerID
 	total, size, heard := 0, map[string]int{}, map[string]bool{}

@@ -11,18 +11,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// When the link to a peer fails, an endpoint asks a few other processes whether they reach that peer. The first that
-// does becomes the link's detour, and forwards all requests until the link works again. A request is forwarded only
-// once, so it can't loop. The peer sees an ordinary request of the forwarder, and so may run any release.
+// This file routes requests around a failed link. The endpoint finds a third process that can reach the peer, and sends
+// all requests through it until the link recovers. A request is forwarded only once, so it can't loop. The peer sees an
+// ordinary request, so it needs no support for forwarding.
 
 const (
 	// forwardService sends a request on to another process.
 	forwardService = "forward"
-	// PingService is a name that no service has. Every release rejects it as unsupported, which proves that the process
-	// is running.
+	// PingService is an unregistered service name that serves as a ping: a live process of any release answers with
+	// ErrUnsupported.
 	PingService = ""
-	// maxForwarders is how many processes are asked at once whether they can forward requests to an unreachable peer.
-	// If only one link is cut, any running process can. Asking several helps if some of them have just failed.
+	// maxForwarders is how many processes are tried in parallel as a route to an unreachable peer. One is usually
+	// enough, but it may have just failed too.
 	maxForwarders = 3
 )
 
@@ -41,20 +41,19 @@ type Roster interface {
 // detour is a path to a peer through another process.
 type detour struct {
 	via raft.Peer
-	// legacy is true if the forwarding process runs release 7 of this library, which can forward requests for only some
-	// services.
+	// legacy is true if the forwarder runs release 7 of this library, which forwards only some kinds of request.
 	legacy bool
 }
 
-// HasDetour reports whether the link to a peer has failed, and another process forwards the calls to that peer. It
-// does not block, but searches in the background, so that a later result is up to date.
+// HasDetour reports whether calls to peer go through a third process because the direct link has failed. It does not
+// block, but may start a background search for such a route.
 func (e *Endpoint) HasDetour(peer raft.Peer) bool {
 	d, _ := e.detourTo(peer)
 	return d != nil
 }
 
-// detourTo returns the detour to a peer. That is nil if the link works, or if no detour is known. If a search is
-// running, searched is closed when the search has a result.
+// detourTo returns a route to peer through a third process, or nil if none is needed or known. During a search for a
+// route, it also returns a channel that closes when the search ends.
 func (e *Endpoint) detourTo(peer raft.Peer) (_ *detour, searched <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -164,9 +163,8 @@ func (e *Endpoint) serveForward(ctx context.Context, from raft.PeerID, request [
 	return e.Forward(ctx, from, to, service, body)
 }
 
-// Forward relays another process's request directly to its destination, and returns the reply or error unchanged. The
-// destination sees this process as the sender, and can't authorize the original sender. Forward therefore checks that
-// the original sender would be allowed to call the same service on this process.
+// Forward passes another process's request on to its destination, and returns the reply or error unchanged. It
+// authorizes the original sender first, because the destination sees only this process as the sender.
 func (e *Endpoint) Forward(
 	ctx context.Context, from, to raft.PeerID, service string, body []byte,
 ) ([]byte, error) {
@@ -177,8 +175,8 @@ func (e *Endpoint) Forward(
 	if err != nil {
 		return nil, e.notForwarded(err)
 	}
-	// Ping the peer first; a live peer answers with ErrUnsupported. If the peer has died, the caller then learns that
-	// its request was not served, instead of getting an unknown outcome.
+	// Ping first, because a request sent to a dead peer has an unknown outcome, while an unsent one is safe to retry. A
+	// live peer answers pings with ErrUnsupported.
 	if _, err := e.callDirectly(ctx, peer, PingService, nil); !errors.Is(err, errors.ErrUnsupported) {
 		return nil, e.notForwarded(err)
 	}

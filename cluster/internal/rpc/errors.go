@@ -27,11 +27,11 @@ var sentinels = map[string]error{
 	"not-served": ErrNotServed, "no-answer": ErrNoAnswer, "interrupted": ErrInterrupted,
 }
 
-// The first byte of an encoded error is one of these shapes.
+// The first byte of an encoded error says whether the error is a *raft.Error, wraps one, or neither.
 const (
 	shapePlain   = 0
-	shapeRaft    = 1 // a *raft.Error
-	shapeWrapped = 2 // an error that wraps a *raft.Error
+	shapeRaft    = 1
+	shapeWrapped = 2
 )
 
 // maxTextBytes is the length at which an error's text is truncated.
@@ -39,7 +39,7 @@ const maxTextBytes = 4 << 10
 
 type errorCodec struct {
 	sentinels map[string]error
-	// names holds the keys of sentinels, sorted.
+	// names holds the sorted keys of the sentinels map.
 	names []string
 }
 
@@ -70,7 +70,7 @@ func (c errorCodec) encode(err error) []byte {
 	return b
 }
 
-// decode returns the error that b encodes, or a decoding error if b is malformed.
+// decode reconstructs a peer's error from b. If b is malformed, it returns a parse error.
 func (c errorCodec) decode(b []byte) error {
 	r := Fields{Rest: b}
 	cause := &remoteError{}

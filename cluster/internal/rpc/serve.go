@@ -15,8 +15,8 @@ type Service struct {
 	// request. It must not block, nor call the endpoint. If it is nil, every process that the transport accepts may use
 	// the service.
 	Allow func(from raft.PeerID) error
-	// Serve runs in a goroutine of its own, and may keep the body. It must return soon after ctx ends,
-	// which happens when the caller gives up or is gone. The reply must not change afterwards.
+	// Serve handles one request in its own goroutine. It may retain body, but must not modify a reply after returning
+	// it. It must return soon after ctx ends, which means that the caller has given up or died.
 	Serve func(ctx context.Context, from raft.PeerID, body []byte) ([]byte, error)
 	// MaxRequests limits the number of requests in progress, and MaxBytes the total size of those requests and their
 	// replies. Further requests are refused with raft.ErrBusy. The defaults are 4,096 and 128 MiB.
@@ -131,9 +131,9 @@ func (e *Endpoint) takeRequest(from raft.Peer, f *frame) error {
 	return nil
 }
 
-// takeProbe handles a probe, with which a waiting caller asks whether its request will still get a reply. It returns
-// false if the request is unknown or incomplete. Callers probe only after delivering the whole request, so any missing
-// parts were lost in a restart of this process.
+// takeProbe answers a waiting caller that asks whether its request is still being served. It returns false if any part
+// of the request is missing. Callers ask only after delivering all parts, so a restart of this process must have lost
+// that part.
 func (e *Endpoint) takeProbe(key requestKey) bool {
 	r := e.requests[key]
 	if r == nil || r.cancel == nil {
@@ -157,7 +157,7 @@ func (e *Endpoint) answer(ctx context.Context, r *request) {
 		e.abandon(r)
 		return
 	}
-	// Small replies are exempt from MaxBytes, because MaxRequests already bounds their total size.
+	// Drop a large reply that would exceed MaxBytes. Small replies are exempt, because MaxRequests limits their number.
 	if len(reply) > partBytes && s.bytes-r.bytes+len(reply) > s.MaxBytes {
 		kind, reply = kindFailure, e.errors.encode(fmt.Errorf("%w: %w", ErrReplyDropped, s.busy()))
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// keptReply is a compact form of [message.ProposeReply], because the last reply to each member is kept for the whole
-// term. The accepted commands have consecutive indexes.
+// keptReply is a compact [message.ProposeReply]. Size matters, because the leader caches one per member for its whole
+// term. Accepted commands have consecutive indexes, so only the first is stored.
 type keptReply struct {
 	Sender, Seq uint64
 	commands    int
@@ -27,7 +27,7 @@ func keepReply(r *message.ProposeReply) keptReply {
 	return k
 }
 
-// expand reconstructs the original reply.
+// expand converts k back to the full ProposeReply.
 func (k *keptReply) expand() *message.ProposeReply {
 	r := &message.ProposeReply{
 		Sender: k.Sender, Seq: k.Seq,

@@ -11,13 +11,13 @@ import (
 	"strings"
 )
 
-// IsUnpacked reports whether path is a directory into which an archive was unpacked.
+// IsUnpacked reports whether path is a directory with an extracted backup archive.
 func IsUnpacked(path string) bool {
 	_, err := os.Stat(filepath.Join(path, contentsName))
 	return err == nil
 }
 
-// PackDir writes an archive to w from the directory into which it was unpacked.
+// PackDir rebuilds a backup archive from its extracted files in dir, and writes it to w.
 func PackDir(w io.Writer, dir string) error {
 	out := tar.NewWriter(w)
 	if err := packFile(out, dir, contentsName); errors.Is(err, fs.ErrNotExist) {

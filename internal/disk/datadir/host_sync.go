@@ -38,8 +38,8 @@ func (d Dir) SyncGroups() error {
 	return errors.Join(errs...)
 }
 
-// presynced is a file system that skips syncing dir while the snapshot store is being opened, because SyncGroups has
-// already synced that directory.
+// presynced wraps a file system to skip a redundant fsync when a snapshot store opens. SyncGroups has already synced
+// the store's directory.
 type presynced struct {
 	vfs.FS
 	dir  string

@@ -13,19 +13,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// docs/internals/FORMAT.md describes the file with a witness's checkpoint.
+// A witness saves its commit and compaction indexes in this file. See docs/internals/FORMAT.md.
 const (
 	checkpointFile  = "witness-checkpoint"
 	checkpointMagic = "JRW1"
 	checkpointBytes = len(checkpointMagic) + 4*8 + 4
 )
 
-// SaveCheckpoint atomically replaces the checkpoint of a witness.
+// SaveCheckpoint atomically stores a witness's commit index and the last index that it may compact.
 func (d Dir) SaveCheckpoint(k core.WitnessCheckpoint) error {
 	return d.replaceFile(checkpointFile, encodeCheckpoint(k))
 }
 
-// LoadCheckpoint returns the checkpoint of a witness, or zero if none was saved.
+// LoadCheckpoint returns the value that [Dir.SaveCheckpoint] last stored, or zero if there is none.
 func (d Dir) LoadCheckpoint() (k core.WitnessCheckpoint, err error) {
 	name := filepath.Join(d.Path, checkpointFile)
 	f, err := d.files().OpenRead(name)

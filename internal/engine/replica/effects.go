@@ -43,8 +43,8 @@ func (e effects) Apply(now time.Duration, w *apply.Work) {
 		e.replica.host.snapshots.Committed(e.replica.epoch.Add(now), took)
 	}
 	e.memory.noteApplied()
-	// Record the last index before passing the work to the applier. The state machine may read the member's status as
-	// soon as it gets the work, even before this iteration of the event loop ends.
+	// Publish the last index before queuing the entries. The state machine may call Status while it applies them, and
+	// must see them as committed.
 	if w.Restore != nil {
 		e.replica.enqueued.Store(uint64(w.Restore.Reader.Meta().Last.Index))
 	} else if n := len(w.Entries); n > 0 {
@@ -104,7 +104,8 @@ func (l *loop) connectVoters() {
 	if !ok {
 		return
 	}
-	others := make([]raft.Peer, 0, 8) // avoids an allocation in the usual case that the voters are unchanged
+	// The constant capacity avoids a heap allocation.
+	others := make([]raft.Peer, 0, 8)
 	for _, voters := range [...][]raft.Peer{c.Voters, c.Outgoing} {
 		for _, p := range voters {
 			if p.ID != o.ID && c.IsVoter(o.ID) {
@@ -118,8 +119,8 @@ func (l *loop) connectVoters() {
 	}
 }
 
-// noteConfigurations makes the next status update skip its rate limit if any of the entries changes the configuration.
-// Other goroutines make decisions from the configuration in the published status.
+// noteConfigurations marks the next status update as urgent if an entry changes the configuration. Other goroutines
+// read the membership from that status, so it must not lag.
 func (l *loop) noteConfigurations(entries []raft.Entry) {
 	for i := range entries {
 		l.statusUrgent = l.statusUrgent || entries[i].Kind == raft.EntryConfiguration

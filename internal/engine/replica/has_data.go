@@ -5,8 +5,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// HasData reports whether the member stores application data: a snapshot, or a command or complete backup in its log,
-// whether committed or not. Entries from bootstrap and elections don't count. HasData works without a leader.
+// HasData reports whether the member stores application data, committed or not. Snapshots, commands and restored
+// backups count; bootstrap and election entries don't. It needs no leader.
 func (r *Replica) HasData() (bool, error) {
 	s := r.Status()
 	begun := raft.Index(1)

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// firstRate is the initial rate limit for snapshots, and minRate is the lowest limit for saving them, in bytes per
-	// second. At a lower rate, saving a large state would keep an old version of that state pinned for hours.
+	// Snapshots start at a limit of firstRate bytes per second. Saving is never throttled below minRate, or a large
+	// snapshot would keep an old copy of the state alive for hours.
 	firstRate = 64 << 20
 	minRate   = 32 << 20
 	// minTransferRate is the lowest adaptive rate for snapshot transfers, in bytes per second. Even in a busy group, a
@@ -19,19 +19,17 @@ const (
 	paceWindow = 100 * time.Millisecond // the rate changes at most once per window
 	// quietAfter is the time without a write after which the log counts as idle, so that snapshots need no rate limit.
 	quietAfter = time.Second
-	// paceSlack is the tolerance for timers that fire late. If a rate-limited snapshot oversleeps, its next pause is
-	// shortened by up to this much.
+	// paceSlack is how much lost time a throttled snapshot may make up after a timer fires late.
 	paceSlack = 2 * time.Millisecond
 )
 
-// pacer finds the rate at which snapshots can be saved, sent or received without delaying writes. It compares the
-// slowest write of each time window with a baseline that is measured while no snapshot is in progress. The rate drops
-// quickly if that latency has doubled, and otherwise rises slowly. The rate carries over to the next snapshot.
+// pacer is an adaptive rate limit that keeps snapshot I/O from slowing down log writes. The rate drops quickly when
+// peak write latency is twice as high as without snapshots, and otherwise rises slowly. The rate carries over to the
+// next snapshot.
 type pacer struct {
 	// floor is the lowest rate.
 	floor float64
-	// gain is the factor by which the rate limit rises after a period in which it delayed snapshots although log writes
-	// were fast.
+	// gain is the factor by which the rate limit is raised when log writes stay fast during a throttled snapshot.
 	gain float64
 
 	mu   sync.Mutex
@@ -40,16 +38,15 @@ type pacer struct {
 	next time.Time
 	// observedAt is when the last write was completed.
 	observedAt time.Time
-	// usual is the baseline write latency while no snapshot is in progress: a moving average of the slowest write in
-	// each time window. It is 0 until it has been measured.
+	// usual is a moving average of the peak write latency while no snapshot is in progress, or 0 if not measured yet.
 	usual  time.Duration
 	window window
 }
 
 func newSavePacer() *pacer { return &pacer{rate: firstRate, floor: minRate, gain: 1.02} }
 
-// newTransferPacer returns the adaptive rate limit for sending or receiving snapshots. Its rate rises faster than the
-// rate for saving snapshots, because the group is short of a member until the transfer ends.
+// newTransferPacer returns the adaptive rate limit for sending or receiving snapshots. It ramps up quickly, because the
+// group is short of a member until the transfer ends.
 func newTransferPacer() *pacer { return &pacer{rate: firstRate, floor: minTransferRate, gain: 1.1} }
 
 // window holds the pacer's measurements for the current time window.
@@ -64,8 +61,8 @@ type window struct {
 // observe records the latency of a write.
 func (p *pacer) observe(now time.Time, took time.Duration) {
 	if took <= 0 {
-		// A write takes no time only under a test's fake clock. Ignore the sample, so that snapshots stay unthrottled.
-		// A throttled Save could sleep while holding a lock, which would keep the fake clock from advancing.
+		// Zero latency means that a test uses a fake clock. Ignore the sample to keep throttling off: a snapshot that
+		// sleeps while holding a lock could deadlock that clock.
 		return
 	}
 	p.mu.Lock()
@@ -115,7 +112,7 @@ func (p *pacer) limit(now time.Time) rate.Limit {
 	return rate.Limit(p.rate)
 }
 
-// transferred records that a chunk was sent or received, and whether the pacer's rate has delayed it.
+// transferred records that a snapshot chunk was sent or received, and whether it was throttled.
 func (p *pacer) transferred(paused bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -19,12 +19,12 @@ import (
 // restoreChunkBytes is the size of the chunks in which a backup is sent through the log.
 const restoreChunkBytes = 512 << 10
 
-// slowPadding is the threshold for warning about a slow restore. Before a backup is restored, the log is padded with
-// no-op entries up to the backup's index. Appending more than this many takes more than a few seconds.
+// slowPadding is the number of no-op entries above which a restore warns that it will take more than a few seconds. A
+// restore first fills the log with no-ops up to the backup's index.
 const slowPadding = 1_000_000
 
-// Propose proposes one of the log entries that replicate a backup, without blocking. It calls the callback once, with
-// the entry's index and result, or with a [*raft.Error].
+// Propose submits one log entry of a backup restore, without blocking. It calls done once, with the entry's index and
+// result, or with a [*raft.Error].
 type Propose func(data []byte, done func(at raft.Index, result any, err error))
 
 // Restore replaces the state of the whole group with the backup in r. It first verifies the backup and test-restores it
@@ -78,15 +78,14 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	return raft.Committed, nil
 }
 
-// abandon proposes an entry that aborts the restore of a backup, so that members discard the chunks received so far.
-// The proposal may be lost. An unfinished restore blocks snapshots, so the next member that needs one then proposes the
-// abort again; see [member.SaveSchedule.End].
+// abandon proposes an entry that aborts a backup restore, so that members discard its chunks. It need not retry: any
+// member whose snapshots are blocked by the unfinished restore proposes the abort again. See [member.SaveSchedule.End].
 func (s *Snapshotter) abandon(id uint64) {
 	end := message.RestoreChunk{ID: id, Abandon: true}
 	s.o.Propose(end.Encode(), func(raft.Index, any, error) {})
 }
 
-// sender sends one backup through the log.
+// sender replicates one backup as a series of log entries.
 type sender struct {
 	snapshotter *Snapshotter
 	backup      snapshot.Staged
@@ -95,7 +94,7 @@ type sender struct {
 	buffer      []byte
 }
 
-// read copies the backup to disk, because the whole backup has to be verified before the first chunk is sent.
+// read copies the backup from r to disk, so that all of it can be verified before any of it is replicated.
 func (b *sender) read(ctx context.Context, r io.Reader) (err error) {
 	sum := raft.NewChecksum()
 	r = io.TeeReader(r, backupWriter{ctx, b.snapshotter.life, sum})
@@ -111,8 +110,8 @@ func (b *sender) read(ctx context.Context, r io.Reader) (err error) {
 	return nil
 }
 
-// receiver is an optional interface of a [snapshot.Staged]. It lets the snapshot store, which alone knows the backup
-// format, reject an invalid file after reading only its header.
+// receiver is optionally implemented by a [snapshot.Staged]. Unlike io.Copy, Receive knows the backup format, and
+// rejects an invalid file right after its header.
 type receiver interface {
 	Receive(r io.Reader) (int64, error)
 }
@@ -123,7 +122,6 @@ func (b *sender) stopCause(ctx context.Context) error {
 	return errors.Join(context.Cause(b.snapshotter.life), ctx.Err())
 }
 
-// chunkOutcome is the outcome of proposing one chunk.
 type chunkOutcome struct {
 	number uint32
 	at     raft.Index
@@ -179,8 +177,8 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 
 func (b *sender) propose(p *member.RestoreProposal, outcomes chan<- chunkOutcome) error {
 	p.Chunk.Data = b.buffer[:p.Length]
-	// This read can't race with the local test restore, which also reads the backup. The entries that trigger that test
-	// have length 0, so nothing is read for them.
+	// The local state machine also reads b.backup, to validate it. There is no race, because the proposals of that
+	// phase have Length 0 and read nothing here.
 	from := io.NewSectionReader(b.backup, p.Offset, int64(p.Length))
 	if _, err := io.ReadFull(from, p.Chunk.Data); err != nil {
 		return fmt.Errorf("read the local copy of the backup: %w", err)
@@ -192,7 +190,7 @@ func (b *sender) propose(p *member.RestoreProposal, outcomes chan<- chunkOutcome
 	return nil
 }
 
-// Stage creates temporary storage for a backup that arrives through the log. Reading from it fails once the member
+// Stage creates temporary storage in which a backup is reassembled from log entries. Reads from it fail once the member
 // stops.
 func (s *Snapshotter) Stage() (apply.Staged, error) {
 	backup, err := s.o.Store.Stage()

@@ -23,10 +23,11 @@ type saver struct {
 
 	mu       sync.Mutex
 	schedule *member.SaveSchedule
-	attempt  *attempt      // the requested or running attempt, if any
-	wakeAt   time.Duration // when the task is next scheduled to run
-	// failure is the error of the last attempt to take a snapshot. Attempts have been failing since failedAt, and the
-	// last of them came failsFor later.
+	attempt  *attempt // the requested or running attempt, if any
+	// wakeAt is when the saver next checks whether a snapshot is due.
+	wakeAt time.Duration
+	// failure is the error of the last snapshot attempt. failedAt is when the failures began, and failsFor is the time
+	// from the first to the latest.
 	failure            error
 	failedAt, failsFor time.Duration
 }
@@ -172,8 +173,8 @@ func (v *saver) settle(meta raft.SnapshotMeta, err error) {
 	}
 }
 
-// end records the result of an attempt to take a snapshot. It returns the backoff before the next attempt, and any
-// stalled backup restore that prevents snapshots. See [member.SaveSchedule.End].
+// end records the result of a snapshot attempt, and returns the backoff before the next. orphaned is non-nil if a
+// stalled backup restore is blocking snapshots. See [member.SaveSchedule.End].
 func (v *saver) end(
 	meta raft.SnapshotMeta, err error,
 ) (pause time.Duration, orphaned *apply.RestoringError) {
@@ -215,8 +216,8 @@ func postponed(err error) bool {
 	return errors.As(err, new(*apply.RestoringError)) || errors.Is(err, apply.ErrCatchingUp)
 }
 
-// onSaveError logs why a snapshot failed, unless the snapshot merely has to wait. If a stalled backup restore is
-// preventing snapshots, onSaveError aborts that restore.
+// onSaveError logs a failed snapshot attempt, unless it was only postponed. If a stalled backup restore is the cause,
+// it aborts the restore.
 func (s *Snapshotter) onSaveError(err error, pause time.Duration, orphaned *apply.RestoringError) {
 	switch {
 	case orphaned != nil:

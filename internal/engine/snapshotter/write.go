@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// machinePatience is how long a state machine may write nothing during a snapshot before the snapshot stops
-	// counting against the Host's limit on concurrent snapshots.
+	// machinePatience is how long a state machine may stall during a snapshot. After that, it gives up its concurrency
+	// slot, so that other groups can take snapshots.
 	machinePatience = time.Second
-	// busyBytes is how many bytes of entries a group must have applied since its last snapshot for the next one to get
-	// priority over the periodic snapshots of other groups.
+	// A group that has applied busyBytes of entries since its last snapshot goes ahead of other groups' periodic
+	// snapshots.
 	busyBytes = 1 << 20
 )
 
-// save takes one snapshot of everything that is applied, once the Host's budget allows it.
+// save takes a snapshot of the applied state. It waits if too many other groups are taking snapshots.
 func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
 	s.saver.savesState.Store(withState)
 	defer s.saver.savesState.Store(false)
@@ -63,7 +63,8 @@ func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (raft.Snaps
 	}
 	w, err := s.o.Store.Create(cut.Meta())
 	if err != nil {
-		// Let other members take snapshots now, because the deferred Saver.Release is user code, and may block.
+		// Free the concurrency slot now. The deferred Saver.Release is user code, and could block other groups'
+		// snapshots.
 		s.saver.slot.release()
 		return raft.SnapshotMeta{}, err
 	}

@@ -45,8 +45,8 @@ type Snapshot interface {
 // Restoration is a snapshot from which the state machine is restored.
 type Restoration struct {
 	Reader Snapshot
-	// Done is called once, from the applying goroutine, when the reader is no longer needed: after the
-	// state machine's Restore, or instead of it.
+	// Done is called once when Reader is no longer needed, even if the restore was skipped. It runs on the goroutine
+	// that applies entries.
 	Done func()
 }
 
@@ -80,14 +80,12 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	}()
 	err = a.makeDurable()
 	state := a.kept
-	// This snapshot will undo a test restore of a backup ([Trial]), so it must contain the full state. Label that state
-	// with the applied index, which is higher than the index that the backup gets. If the member crashes during the
-	// test, it then finds its state machine behind the snapshot, and restores the snapshot.
+	// A backup is about to be restored as a test ([Trial]). This snapshot is the rollback point, so it needs the full
+	// state. It also gets a higher index than the backup, so that a restart during the test prefers the snapshot.
 	if a.trying {
 		withState, state = true, a.applied.Index
 	}
-	// A metadata-only snapshot is enough if the state machine persists its own state, and has stored at least one
-	// entry.
+	// Write only metadata if the state machine has already persisted its state in its own storage.
 	mark := a.durable != nil && !withState && a.kept > 0
 	var saver fsm.Saver = fsm.Bytes(nil)
 	if err == nil && !mark {
@@ -106,8 +104,8 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 		mark, a.restored}, nil
 }
 
-// pause calls the given function, which is the state machine's Snapshot or Digest method. That call blocks the applying
-// of entries, so its start and end are reported through the a.Pausing hook.
+// pause runs the state machine's Snapshot or Digest method, passed as pin. No entries are applied meanwhile, so it
+// reports the pause to a.Pausing.
 func (a *Applier) pause(method string, pin func() (fsm.Saver, error)) (fsm.Saver, error) {
 	if a.Pausing != nil {
 		defer a.Pausing(method)()

@@ -9,17 +9,18 @@ type Work struct {
 	Entries []raft.Entry
 	Waiters []Waiter     // one for each entry, nil where nobody waits
 	Restore *Restoration // a snapshot to restore after Entries, or nil
-	// Late holds the waiters of forwarded commands whose log position became known only after that position was queued
-	// for applying.
+	// Late holds the callers of forwarded commands whose entries were queued for applying before the leader's reply
+	// arrived.
 	Late  []Late
 	Leads raft.Term // the term in which this member is the leader, or 0
-	Cause error     // why the member no longer leads
+	// Cause is the reason why this member lost its leadership.
+	Cause error
 	// Keep makes the applier cache recent results, for commands that were forwarded to the leader. See
 	// [Applier.KeepResults].
 	Keep bool
 
-	// kept is true if any batch that was merged into this Work asked for command results to be cached. Work.Keep
-	// reflects only the newest batch, but the entries of the earlier batches need the cache too.
+	// kept is true if Keep was set in any batch merged into this Work. That batch's results must be cached even if a
+	// later batch has cleared Keep.
 	kept     bool
 	restores []restore
 
@@ -35,8 +36,8 @@ type restore struct {
 	Restoration
 }
 
-// Late is the waiter of a forwarded command for which the leader's reply arrived late: the entry at the command's index
-// was already queued or applied. [Applier.Answer] looks up its result.
+// Late is a caller that waits for a command forwarded to the leader. The leader's reply came after the entry was queued
+// for applying, so [Applier.Answer] must look up the result.
 type Late struct {
 	At     raft.LogID
 	Waiter Waiter

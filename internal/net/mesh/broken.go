@@ -32,8 +32,8 @@ func (s *controlStreams) has(id raft.PeerID) bool {
 	return s.open[id] > 0
 }
 
-// addSender records that a remote member uses this incoming stream, so that the member can be reported if the stream
-// breaks.
+// addSender records that a remote member sends on this stream. If the stream breaks, that member is suspected of having
+// crashed.
 func (in *inbound) addSender(group raft.GroupID, id raft.PeerID) {
 	if _, ok := in.senders[id]; ok || len(in.senders) >= maxSenders {
 		return
@@ -44,14 +44,12 @@ func (in *inbound) addSender(group raft.GroupID, id raft.PeerID) {
 	}
 }
 
-// onEnd handles the end of an incoming stream, which may mean that the members that sent on it have crashed. It probes
-// their process, or reports them as disconnected if it has no address to probe.
+// onEnd checks whether an incoming stream has ended because its senders crashed. It pings their process or, lacking an
+// address, reports them as disconnected. It skips streams that were closed cleanly, and senders that still have a
+// heartbeat stream open.
 //
-// It does neither if the peer closed the stream cleanly, as it does before its certificate expires. It also skips a
-// member that has another stream for control messages open, since the member may have reconnected long ago.
-//
-// Streams for log entries are handled too. Their last messages can arrive after the control stream has ended, and would
-// make a dead sender look alive again.
+// A stream that carries only log entries is checked too, because its last messages can arrive late and make a dead
+// sender look alive again.
 func (in *inbound) onEnd(finished bool) {
 	for id, group := range in.senders {
 		if in.lane == laneControl {
@@ -74,9 +72,8 @@ func (in *inbound) onEnd(finished bool) {
 	}
 }
 
-// peerToProbe returns the peer to ping in order to check whether the given member is alive, or nil if there is none. It
-// trusts the address that the member advertised only if this process already sends messages there. An advertised
-// address such as ":7000" would lead back to this process.
+// peerToProbe returns the peer to ping to check that a member is alive, or nil. An advertised address such as ":7000"
+// would lead back to this process, so only addresses already in use are trusted.
 func (in *inbound) peerToProbe(group raft.GroupID, id raft.PeerID) *peer {
 	if p := in.t.kept.find(group, id); p != nil {
 		return p
@@ -113,8 +110,8 @@ func (s *suspects) take() (ids []raft.PeerID) {
 	return ids
 }
 
-// checkSuspects pings a peer whose streams have ended unexpectedly. If there is no answer, it calls StreamBroken for
-// each affected member that has not reconnected.
+// checkSuspects pings a process whose streams have broken. If it does not answer, its members are reported as
+// disconnected, unless they have reconnected.
 func (p *peer) checkSuspects() {
 	alive := p.probe() == nil
 	for _, id := range p.suspects.take() {

@@ -23,7 +23,7 @@ type Greeting struct {
 // IsHello reports whether the header is that of a handshake.
 func (h Header) IsHello() bool { return len(h[keyVersion]) > 0 }
 
-// IsForStream reports whether the header opens a stream of messages, and not calls.
+// IsForStream reports whether the handshake is for a message stream, rather than for request-reply RPCs.
 func (h Header) IsForStream() bool { return len(h[keyLane]) > 0 }
 
 func (h Header) set(key, value string) { h[key] = []string{value} }
@@ -126,7 +126,7 @@ func (t *Transport) Authenticate(g Greeting, conn *Conn) (r *Remote, err error) 
 	return r, nil
 }
 
-// CheckCertificate returns an error unless a client's certificate names a member.
+// CheckCertificate returns an error unless the client's TLS certificate identifies a member of this cluster.
 func (t *Transport) CheckCertificate(state *tls.ConnectionState) error {
 	cluster, ok := t.registry.Cluster()
 	if !ok {
@@ -143,8 +143,8 @@ func (t *Transport) CheckCertificate(state *tls.ConnectionState) error {
 func (t *Transport) Welcome(r *Remote) Header {
 	h := t.newHello(r.cluster)
 	if !r.compresses {
-		// Don't announce compression unless the peer's offer of it has arrived. If a proxy dropped the offer, the peer
-		// would otherwise use compression while this side does not.
+		// Advertise compression only if the peer's header did. A proxy may have stripped that field, and both sides
+		// must agree on whether to compress.
 		delete(h, keyCompression)
 	}
 	if r.ids != nil {

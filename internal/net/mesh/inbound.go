@@ -19,7 +19,7 @@ type inbound struct {
 	stream InStream
 	*Remote
 	counters *counters
-	// pingTime ends a stream whose sender has gone quiet. It is reset to Times.Orphan whenever this side sends a pong.
+	// pingTime is the stream's idle timer. Each pong that this side sends resets it.
 	pingTime *time.Timer
 	pongedAt time.Time
 	warned   bool
@@ -84,8 +84,8 @@ func (in *inbound) receive() error {
 	}
 }
 
-// sendPongIfDue answers a ping with a pong. On the stream that carries log entries, a slow link can delay pings behind
-// data. So on that stream, data is also acknowledged with a pong, up to four times per ping interval.
+// sendPongIfDue answers a ping. While log entries are arriving, it also sends up to four unsolicited pongs per ping
+// interval, because on a slow link the pings may be stuck behind the entries.
 func (in *inbound) sendPongIfDue(f *Incoming, partial bool) error {
 	o := in.t.o
 	unasked := o.revision > envelope.Revision0 && in.lane == laneBulk &&

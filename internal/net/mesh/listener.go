@@ -55,8 +55,8 @@ func (l *closableListener) Close() (err error) {
 	return err
 }
 
-// distinctAddr returns a copy of a that compares unequal to every other address, so that it can identify its
-// connection. The addresses of pipes and multiplexed streams may otherwise all be equal, or nil.
+// distinctAddr copies an address to a new pointer, which can then identify its connection. The original can't: pipes
+// and multiplexed streams may have equal or nil addresses.
 func distinctAddr(a net.Addr) net.Addr {
 	if tcp, ok := a.(*net.TCPAddr); ok && tcp != nil {
 		return new(*tcp)

@@ -10,8 +10,7 @@ import (
 // nobody is the empty configuration. It is returned for a log that has no configuration entry.
 var nobody = &raft.Configuration{}
 
-// inForce returns the newest configuration in the log up to i, committed or not (§6). The result is
-// shared.
+// inForce returns the newest configuration in the log up to i, committed or not (§6). The caller must not modify it.
 func (s *Shadow) inForce(i raft.Index) *raft.Configuration {
 	if i == 0 || int(i) > len(s.log) {
 		return nobody
@@ -69,8 +68,8 @@ func Overlap(a, b *raft.Configuration) bool {
 	return true
 }
 
-// incarnationIn returns the ID of a member's data directory according to configuration c, which must be a or b. A
-// bootstrap configuration records no such IDs. If c is one, the ID comes from the other configuration of the pair.
+// incarnationIn returns the ID of a member's data directory in configuration c, which is either a or b. A bootstrap
+// configuration has no such IDs, so it borrows them from the other of the two.
 func incarnationIn(a, b, c *raft.Configuration, id raft.PeerID) raft.Incarnation {
 	switch {
 	case len(a.Incarnations) == 0 && len(b.Incarnations) == 0:
@@ -144,7 +143,7 @@ func (h *History) Uncommitted(m *Member) (list []*raft.Configuration) {
 	return list
 }
 
-// WasMember reports whether any committed configuration has the peer.
+// WasMember reports whether id was ever in a committed configuration.
 func (h *History) WasMember(id raft.PeerID) bool {
 	for c := h.Members(); c.Index > 0; c = h.committed[c.Index-2].config {
 		if _, member := c.Peer(id); member || c.Index == 1 {

@@ -14,7 +14,7 @@ import (
 type Member struct {
 	Index int
 	ID    raft.PeerID
-	// Life identifies the member's current start. It rises with each boot and each crash.
+	// Life is a counter that increases whenever the member boots or crashes.
 	Life uint64
 	// Current is the term, vote and log after the last write that the member requested.
 	Current Shadow
@@ -29,48 +29,45 @@ type Member struct {
 
 	// Hostile is set if the machine sends forged messages.
 	Hostile bool
-	// OtherPeers is set if the member was ever started with a different initial peer list.
+	// OtherPeers is set if the member was ever started with initial peers that differ from the group's.
 	OtherPeers bool
 	// startedAs is the incarnation (data directory ID) that the member had when it last started.
 	startedAs uint64
 	// proposed is the size of the commands that were proposed in this step.
 	proposed int64
-	// mostPending is an upper bound on the total size of the member's pending commands during its last event loop
-	// iteration.
+	// mostPending is the most bytes of commands that can have been pending in the member's last event loop iteration.
 	mostPending int64
 	// ShortOfRoom is set if the simulator has limited the log's free disk space at any time since the member was last
 	// checked.
 	ShortOfRoom bool
 	// replies holds the member's last replies to forwarded commands.
 	replies []*message.ProposeReply
-	// refusals marks the reasons for which a leader has refused the member's forwarded commands. It is cleared when the
-	// member has no command pending.
+	// refusals is the set of error codes with which leaders have rejected commands forwarded by this member. It is
+	// cleared when no command is pending.
 	refusals  [256]bool
 	proposals proposals
 
 	ballot    ballots
 	proved    proof
 	heartbeat heartbeat
-	// newestSnapshot is the log index of the member's newest durable snapshot. The snapshots field lists the index and
-	// term of each durable snapshot.
+	// newestSnapshot is the log index of the member's newest durable snapshot.
 	newestSnapshot raft.Index
 	snapshots      []raft.LogID
 
 	// removed lists the peers that the member has removed as leader.
 	removed []removedPeer
-	// blockingLife marks a member that may be blocking an election, because its log is more up to date than that of an
-	// electable pre-vote candidate. The mark is a copy of the restart counter, Life, so it expires when the member
-	// restarts.
+	// blockingLife equals m.Life if, since its last restart, the member got a pre-vote request from an electable voter
+	// with an older log. The member may then be blocking that voter's election.
 	blockingLife uint64
-	// grantedAt is when the member last got a pre-vote from a voter whose priority allows that voter to lead.
+	// grantedAt is when an electable voter last granted this member a pre-vote.
 	grantedAt time.Duration
-	// openRequests holds the unanswered admin requests since the member's start.
+	// openRequests holds the admin requests that the member has not answered since it last started.
 	openRequests []*Request
-	// transferStates records the member's transfer target and last log index just before each leadership transfer
-	// request. It is cleared each time the member is checked.
+	// transferStates holds the member's state just before each request to transfer leadership. It is used to check that
+	// no command is appended during a transfer, and then cleared.
 	transferStates []transferState
 
-	// LongestTimeout is the longest election timeout that Tune has set since the member's start.
+	// LongestTimeout is the longest election timeout that the simulator has set since the member last started.
 	LongestTimeout time.Duration
 	told           toldLeads
 
@@ -78,16 +75,15 @@ type Member struct {
 	Suspended time.Duration
 	// HoldsLease reports whether the member has a valid leader lease now, according to its own clocks.
 	HoldsLease func() bool
-	// Tenure is set while the application runs a leader-only task on this member, as with node.WhileLeading. The
-	// checkers ignore it once the member's leader lease has expired.
+	// Tenure is set while the member runs a leader-only task (node.WhileLeading). It is ignored once the lease has
+	// expired.
 	Tenure bool
 
-	// former has one element for each time that the member lost its data directory: a copy of this Member from just
-	// before the loss.
+	// former holds a copy of this Member from just before each loss of its data directory.
 	former []*Member
 }
 
-// NewMember returns a member of which nothing is known yet.
+// NewMember returns an empty record for a simulated member.
 func NewMember(index int, id raft.PeerID) *Member {
 	return &Member{Index: index, ID: id, ballot: ballots{
 		onDisk: map[raft.Term]raft.PeerID{}, announced: map[raft.Term]raft.PeerID{},
@@ -102,30 +98,31 @@ type History struct {
 	Outcomes  [Fates]int
 	Excused   [Excuses]bool
 
-	// ReadsAtOnce counts the follower reads for which the leader reached its read quorum only by counting the
-	// follower's own request as a heartbeat reply.
+	// ReadsAtOnce counts the follower reads in which the follower's request itself completed the leader's ReadIndex
+	// quorum.
 	ReadsAtOnce int
 
-	// The simulator, not the checkers, sets Now, Results, Databases and Witnesses.
+	// Now is the simulated time. The simulator sets it and the next three fields.
 	Now       time.Duration
 	Results   Results
 	Databases bool // some state machines persist their own state
 	Witnesses bool // some machines are witnesses
 
-	// absent lists the machines that have been outside the group at some time. Only they may report that they were
-	// removed.
+	// absent lists the peers that were ever outside the configuration. No other peer may claim that it was removed.
 	absent []raft.PeerID
 	// forgetful lists the data directories that have lost possibly acknowledged log entries, for example by being
 	// replaced with an older copy.
 	forgetful []raft.Incarnation
 	requests  []*Request // indexed by ID - 1
-	calls     []*Call    // indexed by number - 1
+	// calls[i] is the Call with number i+1.
+	calls []*Call
 	// targets lists the configurations that callers have requested.
 	targets    []raft.Configuration
 	members    []*Member
 	limits     core.Options
 	valueBytes int
-	ops        []*Op // indexed by serial - 1
+	// ops[i] is the client operation with serial number i+1.
+	ops []*Op
 	// leaders holds the leader of each term. Don't iterate over the map, because its random order would make runs
 	// nondeterministic.
 	leaders map[raft.Term]*leadership
@@ -138,12 +135,12 @@ type History struct {
 	floor           []raft.Index
 	restores        restores
 	sessionCommands sessionCommands
-	// reset is the last forced recovery, or nil.
+	// reset is the last forced reconfiguration after a lost quorum, or nil.
 	reset *reset
 }
 
-// New returns the history of a cluster that has not started yet. Commands have up to valueBytes bytes, and write to
-// the given number of keys.
+// New returns an empty History. valueBytes limits the size of the clients' commands, and keys is the size of their key
+// space.
 func New(members []*Member, limits core.Options, valueBytes, keys int) *History {
 	return &History{
 		members: members, limits: limits, valueBytes: valueBytes,
@@ -174,18 +171,18 @@ func (h *History) fail(invariant, format string, args ...any) {
 	panic(&Broken{invariant, fmt.Sprintf(format, args...)})
 }
 
-// leadership is the leader of one term and its log.
+// leadership records which member led a term, and that member's log.
 type leadership struct {
 	m    *Member
 	life uint64
-	// first is the index of the leader's first own entry, or 0 before it has one.
+	// first is the index of the first entry of this leader's term, or 0 if there is none yet.
 	first raft.Index
 	// chains[i] is the hash of the leader's log up to index i+1.
 	chains []uint64
 	rounds rounds
 }
 
-// chain returns the hash of the leader's log up to i, 0 if the log is shorter.
+// chain returns the hash of the leader's entries 1 to i, or 0 if entry i does not exist.
 func (l *leadership) chain(i raft.Index) uint64 {
 	if i == 0 || int(i) > len(l.chains) {
 		return 0
@@ -197,7 +194,7 @@ func (l *leadership) chain(i raft.Index) uint64 {
 type commitment struct {
 	slot
 	leaderTerm raft.Term
-	// effect is the index at which a session command took effect, or 0 if it did not.
+	// effect is the index at which this command of a client session was applied, or 0 if it never was.
 	effect raft.Index
 	// inSession is set if the entry belongs to a client session that was still open when the entry was committed.
 	inSession bool
@@ -238,10 +235,10 @@ func (h *History) Members() *raft.Configuration {
 // Commit returns the highest index that any leader has committed.
 func (h *History) Commit() raft.Index { return raft.Index(len(h.committed)) }
 
-// Observe runs the checkers after a member has produced an output. Its arguments are that output, the member's new
-// status, the messages received since the last call, and whether the member has handled exactly one input since then.
+// Observe runs the checkers on an output of member m and its resulting status. received and singleInput describe m's
+// inputs since the previous call.
 //
-// The order of the checkers matters: some add records to the history that later checkers read.
+// The order of the checkers matters: some record facts that later ones read.
 func (h *History) Observe(
 	m *Member, out *core.Output, after core.Status, received []*raft.Message, singleInput bool,
 ) {
@@ -302,9 +299,8 @@ func (h *History) Recovered(m *Member, got Shadow, maybe []logmanager.Write) {
 	h.monotonicTerm(m)
 }
 
-// Ended runs the checks for the end of a run. group lists the surviving members of the final configuration, which must
-// be running and have had time to converge. For member group[i], back[i] is the log read back from its store,
-// applied[i] is its applied index, and state[i] is the hash of its state machine.
+// Ended runs the final checks of a simulation, once the surviving members (group) are running and have had time to
+// converge. The other slices hold, in the same order, each member's stored log, applied index and state hash.
 func (h *History) Ended(group []*Member, back []Shadow, applied []raft.Index, state []uint64) {
 	h.noLostWrite(group)
 	h.replicasAgree(group, back, applied, state)
@@ -335,7 +331,7 @@ func (h *History) commits(s *step) {
 	h.stateMachineSafety(s.m, i)
 }
 
-// extend adds the next entry of a leader's log to the committed entries.
+// extend records one more entry of leader m's log as committed.
 func (h *History) extend(m *Member, by raft.Term) {
 	x := m.Current.log[len(h.committed)]
 	latest := x.time

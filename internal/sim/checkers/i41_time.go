@@ -2,11 +2,10 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// SawTime checks the timestamp that a state machine sees for entry e (invariant I41). It must be the maximum of the
-// timestamps of all entries up to e. So time never goes backward and is the same on all members, even after loading a
-// snapshot or backup.
+// SawTime checks that a state machine sees entry e with the highest timestamp of all entries up to e (invariant I41).
+// Time thus never goes backward, and is the same on all members, even after a restore.
 //
-// A group shared with another Raft library has no timestamps, so there they must be zero.
+// In the compatibility mode for other Raft libraries, all timestamps must be zero.
 func (h *History) SawTime(m *Member, e *raft.Entry) {
 	want := h.committed[e.Index-1].latest
 	h.Check(e.Time.Equal(want) && want.IsZero() == h.limits.Foreign, "I41 time never falls",

@@ -31,10 +31,8 @@ type slot struct {
 type Shadow struct {
 	Hard raft.HardState
 	log  []slot // log[i] is the entry at index i+1
-	// base is the index up to which the log was compacted. The store may delete those entries lazily.
-	//
-	// reset is the index of the last snapshot that replaced the whole log. The store must have deleted all entries up
-	// to that index.
+	// base is the last compacted index, and reset is the index of the last snapshot that replaced the whole log. The
+	// store may delete compacted entries lazily, but must not keep replaced ones.
 	base  raft.Index
 	reset raft.Index
 }
@@ -56,7 +54,7 @@ func (s *Shadow) apply(w *logmanager.Write, committed []commitment) {
 	s.base = max(s.base, w.Compact)
 }
 
-// startOver replaces the log by the committed entries up to i, which a snapshot covers.
+// startOver models installing a snapshot at index i: the log becomes the first i committed entries.
 func (s *Shadow) startOver(i raft.Index, committed []commitment) {
 	s.log = make([]slot, i)
 	for n := range s.log {
@@ -65,14 +63,14 @@ func (s *Shadow) startOver(i raft.Index, committed []commitment) {
 	s.base, s.reset = i, i
 }
 
-// truncate removes the entries from index i on. It copies the remaining entries, which other shadows may share.
+// truncate removes the entries from index i on. It reallocates s.log, because another Shadow may share the array.
 func (s *Shadow) truncate(i raft.Index) {
 	if int(i) <= len(s.log) {
 		s.log = append([]slot(nil), s.log[:i-1]...)
 	}
 }
 
-// Append adds an entry.
+// Append adds a summary of e to the end of the log.
 func (s *Shadow) Append(e *raft.Entry) {
 	x := slot{term: e.Term, kind: e.Kind, serial: Serial(e), bytes: e.FrameBytes(), time: e.Time}
 	x.config = s.inForce(s.Last())

@@ -21,10 +21,11 @@ type Class uint8
 const (
 	Drop      Class = iota // a message is lost
 	Duplicate              // a message arrives twice
-	Delay                  // a message is late by up to seconds
-	Reorder                // a message overtakes an earlier one of its link
-	OneWay                 // a link is cut in one direction
-	Partition              // two sides can't reach each other
+	// Delay holds a message back for up to a few seconds.
+	Delay
+	Reorder   // a message overtakes an earlier one of its link
+	OneWay    // a link is cut in one direction
+	Partition // two sides can't reach each other
 	// Bridge partitions the network into two sides, except for one member that can reach both.
 	Bridge
 	Isolate      // the leader is cut off: in both directions, or in one
@@ -39,8 +40,7 @@ const (
 	Stall        // a write takes 1 to 20 election timeouts
 	WriteError   // a write fails and stops the member, or a read of old entries fails
 	SlowApply    // the state machine takes long
-	// The snapshot-related faults start here and end with BadBackup. They occur only in runs that take snapshots,
-	// except that Lag also occurs in runs with witnesses.
+	// The faults from Corrupt to BadBackup occur only in runs with snapshots. Lag also occurs in runs with witnesses.
 	Corrupt       // a byte of a chunk of a snapshot, or of the request for it, changes on its way
 	WrongReply    // a snapshot request gets the reply to another request
 	SnapshotError // a file operation fails while a snapshot is taken or installed
@@ -58,15 +58,15 @@ const (
 	// Lane blocks one kind of traffic on a link: entries, control messages or snapshot transfers.
 	Lane
 	Hang // a state machine does not return until the member restarts
-	// LoseDisk restarts a member with an empty data directory, or with an older copy, if the others are a quorum.
+	// LoseDisk wipes a member's disk, or rolls it back. It is injected only if the other members form a quorum.
 	LoseDisk
-	// The two clock faults, Suspend and SetClock, are injected only in runs that use leader leases.
+	// Suspend and SetClock are injected only in runs with leader leases.
 	Suspend  // a machine is suspended: its monotonic clock stands still, and the wall clock does not
 	SetClock // a wall clock is set forward or back
 	// Tune changes the timeouts and the snapshot policy of running members.
 	Tune
 	Away // a voter is cut off until the faults end, and misses membership changes
-	// The faults named Dead... last until the simulator repairs the cluster. They always leave a majority of the voters
+	// Faults with the prefix Dead last until the simulator repairs the cluster. They leave a majority of the voters
 	// healthy.
 	DeadLink // a link delivers nothing in one direction
 	DeadLane // a link drops only entries, or only control messages, in one direction
@@ -74,7 +74,7 @@ const (
 	DeadDisk
 	DeadMachine // a state machine does not return
 	DeadMember  // a member is switched off
-	// Forged is a message from a simulated attacker. Unlike other faults, these continue until the run ends.
+	// Forged injects messages from a simulated attacker. Unlike other faults, it stays active until the run ends.
 	Forged  // a false message
 	Classes // the number of classes
 )
@@ -91,7 +91,7 @@ func (c Class) String() string {
 		"dead-link", "dead-lane", "dead-disk", "dead-machine", "dead-member", "forged"}[c]
 }
 
-// Lasting reports whether the fault lasts until the cluster heals.
+// Lasting reports whether faults of class c persist instead of expiring by themselves.
 func (c Class) Lasting() bool { return c >= DeadLink }
 
 // Swarm holds the parameters of one simulation run, which are derived from its random seed. Varying them between runs
@@ -137,7 +137,8 @@ type Swarm struct {
 	ThinkTime    time.Duration // mean time between a client's operations
 	Patience     time.Duration // how long a client waits for an outcome
 	ReadShare    float64
-	Burst        int // most commands in one proposal
+	// Burst is the maximum number of commands in one proposal.
+	Burst        int
 	ValueBytes   int
 	FollowLeader float64
 	Visitors     int // clients that use sessions
@@ -146,24 +147,27 @@ type Swarm struct {
 	Watcher    bool
 	SameJitter bool // two members draw the same random election timeouts
 
-	Snapshots     bool // members take snapshots in this run
-	SnapshotEvery int  // mean number of entries between two snapshots, or 0
-	KeepSnapshots int  // how many snapshots a member keeps
+	Snapshots bool // members take snapshots in this run
+	// SnapshotEvery is the mean number of entries between two snapshots. It may be 0.
+	SnapshotEvery int
+	KeepSnapshots int // how many snapshots a member keeps
 	// SnapshotTime is the mean duration of one I/O operation while a snapshot is taken or installed.
 	SnapshotTime time.Duration
 	// SnapshotClockRate is how many times faster the snapshot store's clock runs than the member's, so that unused
 	// snapshots expire within a run.
 	SnapshotClockRate float64
-	SnapshotPadding   int     // extra bytes in each snapshot
-	Databases         uint    // bit mask of the machines that persist their own state
-	AuditRate         float64 // probability of checking what a power loss would leave on disk
+	SnapshotPadding   int  // extra bytes in each snapshot
+	Databases         uint // bit mask of the machines that persist their own state
+	// AuditRate is the probability of an extra check that the data on disk would survive a power loss.
+	AuditRate float64
 
 	// Batchers is a bit mask of the machines whose state machine implements fsm.BatchApplier.
 	Batchers uint
 	Results  checkers.Results
 
 	Membership Membership
-	// Degraded adds a phase after the random faults, in which only a majority is repaired and must serve clients alone.
+	// Degraded adds a phase to the simulation in which a minority stays broken, and the majority must still serve
+	// clients.
 	Degraded  bool
 	Hostile   Hostile
 	Leases    Leases
@@ -214,7 +218,7 @@ func (w *Swarm) drawDatabases(r *Stream) {
 	}
 }
 
-// firstSnapshotFault is the first class that makes sense only with snapshots.
+// firstSnapshotFault is the first of the fault classes that require snapshots.
 const firstSnapshotFault = Corrupt
 
 func (w *Swarm) drawFaults(r *Stream) {
@@ -258,7 +262,8 @@ func (w *Swarm) drawPace(r *Stream) {
 	w.SameJitter = r.Chance(0.2)
 }
 
-// drawLimits makes each limit tight in one seed out of three, so that every window and queue fills up in some runs.
+// drawLimits picks random size limits. Each is small in a third of the runs, so that full queues and send windows get
+// tested.
 func (w *Swarm) drawLimits(r *Stream) {
 	limit := func(tight, loose int) int {
 		n, narrow := r.Number(1, tight), r.Chance(0.33)
@@ -356,9 +361,8 @@ func (w *Swarm) drawVisitors(r *Stream) {
 	}
 }
 
-// drawLinks limits the network bandwidth in about one run of eight, and adds enough client load to saturate it. The
-// slowest links carry only four heartbeats per heartbeat interval. The size of a link's queue is random too: small
-// queues drop messages, and large ones delay messages until they seem lost.
+// drawLinks makes the network slow in about one run of eight, and adds enough client load to saturate it. It also picks
+// the links' queue size: small queues drop messages, and large ones delay them until they seem lost.
 func (w *Swarm) drawLinks(r *Stream) {
 	slow, faster, queue := r.Chance(0.12), r.Unit(), r.Unit()
 	if !slow {
@@ -371,7 +375,7 @@ func (w *Swarm) drawLinks(r *Stream) {
 	w.Clients, w.Burst, w.ValueBytes = max(w.Clients, 3), max(w.Burst, 4), max(w.ValueBytes, 300)
 }
 
-// heartbeatBytes is the size of a heartbeat on a link, or of any other message without its content.
+// heartbeatBytes is the simulated overhead of every message, and so the whole size of a heartbeat.
 const heartbeatBytes = 150
 
 // MakeRoom raises the size limits so that a command with a payload of the given size is accepted, even with a session
@@ -383,7 +387,7 @@ func (w *Swarm) MakeRoom(bytes int) {
 	w.Limits.MaxPendingBytes = max(w.Limits.MaxPendingBytes, 4*int64(w.ValueBytes+100))
 }
 
-// EntryBytes is the largest size of a client's command on a link.
+// EntryBytes returns the maximum size of a message that carries one command.
 func (w *Swarm) EntryBytes() int {
 	return max(w.ValueBytes, w.Limits.MaxCommandBytes) + heartbeatBytes
 }
@@ -396,7 +400,7 @@ func (w *Swarm) OnLink(n int) time.Duration {
 	return time.Duration(float64(n) / float64(w.LinkBytesPerSecond) * float64(time.Second))
 }
 
-// Calm shortens all delays when the cluster heals.
+// Calm shortens the simulated latencies, for the fault-free end of a run.
 func (w *Swarm) Calm() {
 	for _, d := range []*time.Duration{&w.LinkDelay, &w.WriteTime, &w.FetchTime, &w.SnapshotTime} {
 		*d = min(*d, w.Election/40)

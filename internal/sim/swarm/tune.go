@@ -1,7 +1,7 @@
 package swarm
 
-// MostTuned is the largest factor by which the simulator raises a running member's timeouts. It never lowers election
-// timeouts below their initial values, because the check for premature elections relies on those values.
+// MostTuned is the largest factor by which the simulator raises a running member's timeouts. Election timeouts never
+// drop below their initial values, or valid elections would be flagged as too early.
 const MostTuned = 3
 
 func (w *Swarm) drawTuning(r *Stream) {

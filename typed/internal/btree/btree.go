@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 )
 
-// Every node except the root has between minItems and maxItems items. A full node takes 3 kB, and the first change
-// after a snapshot copies one node on each level.
+// Every node except the root has between minItems and maxItems items. A write after a snapshot thus copies at most 3 kB
+// per tree level.
 const minItems, maxItems = 16, 63
 
 // Tree is an ordered map. The zero value is empty. Set and Delete need exclusive access; the other methods may run
@@ -26,8 +26,8 @@ type Tree struct {
 	// frozen is true if a snapshot (see Freeze) shares the tree's current nodes, so the next write must copy nodes
 	// before modifying them.
 	frozen atomic.Bool
-	// ranged is true if a call of Range has started on the tree's current nodes. If that call is still running, the
-	// next write must copy nodes before modifying them.
+	// ranged is set when a Range starts on the current nodes. While that Range runs, writes must copy those nodes
+	// first.
 	ranged atomic.Bool
 	ranges atomic.Int64 // number of Range calls in progress
 

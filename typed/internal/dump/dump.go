@@ -32,7 +32,7 @@ type Options struct {
 	// Lines adds line breaks to the output: before each entry of a typed.Map, and before each element in the two
 	// outermost levels of nesting.
 	Lines bool
-	// Replace, if not nil, gets a pointer to each struct. If it returns a pointer, that is written instead.
+	// Replace, if set, is called with a pointer to each struct. It returns a pointer to a substitute to print, or nil.
 	Replace func(pointer any) any
 }
 
@@ -75,9 +75,8 @@ type printer struct {
 
 	// seen holds the references on the path to the current value, to detect cycles.
 	seen map[reference]bool
-	// private is true while the printer is inside an unexported field. In that mode it prints each pointer, map or
-	// slice only once. Such fields often hold lookup structures with many paths to the same object, and following every
-	// path could make the output grow exponentially.
+	// private is true inside an unexported field, where each pointer, map or slice is printed only once. Such fields
+	// often have many paths to the same object, which could make the output grow exponentially.
 	private bool
 }
 
@@ -137,8 +136,8 @@ func addressable(v reflect.Value) reflect.Value {
 func (p *printer) special(v reflect.Value) bool {
 	t := v.Type()
 	if t.PkgPath() == "" && t.Kind() != reflect.Struct {
-		// Types such as int or []string have no marshaling methods, so they need no special treatment. Unnamed structs
-		// are excluded, because they can inherit methods from embedded fields.
+		// Built-in and unnamed types, such as int or []string, have no marshaling methods. Only an unnamed struct can
+		// have them, through embedding.
 		return false
 	}
 	if t.Kind() == reflect.Struct && p.Replace != nil {
@@ -172,9 +171,8 @@ func (p *printer) special(v reflect.Value) bool {
 
 var timeType = reflect.TypeFor[time.Time]()
 
-// marshals reports whether to print values of t with their MarshalJSON or MarshalText method. It returns false for a
-// struct that snapshots store field by field, because the method might omit stored fields, or build the JSON of a huge
-// typed.Map in memory.
+// marshals reports whether to print type t with its MarshalJSON or MarshalText method. Plain structs are printed field
+// by field instead, as snapshots store them. Their method might omit fields, or buffer a huge typed.Map in memory.
 func marshals(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	if !pointer.Implements(reflect.TypeFor[json.Marshaler]()) &&
@@ -329,7 +327,7 @@ func (p *printer) goMap(v reflect.Value) {
 	})
 }
 
-// key returns a key as a JSON string. A key that is not written as a string becomes the text of its JSON.
+// key formats a map key as a JSON string. Numbers, structs and the like are encoded as JSON and then quoted.
 func (p *printer) key(v reflect.Value) string {
 	if v.Kind() == reflect.String {
 		return Quote(v.String())

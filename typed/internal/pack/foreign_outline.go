@@ -8,16 +8,14 @@ import (
 	"strings"
 )
 
-// This file checks whether another member can decode a value when the user has a custom codec. Normally the encoded
-// bytes are compared with that member's schema ([Outline]). This package can't parse a custom codec's bytes, so it
-// compares the Go value with the schema instead.
+// This file checks that another member can decode a value written by a user-supplied codec. This package can't parse
+// that codec's bytes, so it checks the Go value against the member's schema ([Outline]).
 
 // codecTags lists the struct tags with which common codecs rename a field.
 var codecTags = []string{"json", "msgpack", "cbor", "bson", "yaml", "toml", "xml"}
 
-// foreignName returns a field's name for the schema ([Outline]) when the user has a custom codec. That codec may take
-// the name from any struct tag (json, cbor, ...), so the result joins the names from all common tags. A rename in any
-// of them then counts as a different field.
+// foreignName returns the name that identifies a field under a user-supplied codec. It is unknown which struct tag
+// (json, cbor, ...) the codec reads, so the result joins the names from all common tags.
 func foreignName(f *field, tag reflect.StructTag) string {
 	var names []string
 	for _, key := range codecTags {
@@ -32,9 +30,9 @@ func foreignName(f *field, tag reflect.StructTag) string {
 	return strings.Join(names, ",")
 }
 
-// CheckForeign returns an error if the program that o describes could not decode *v as the type with the given name.
-// Use it instead of [Outline.Check] with a custom codec, whose bytes this package can't parse. t describes *v. It must
-// be compiled with [Rules.Foreign], and have its codec set ([Type.SetCodec]).
+// CheckForeign is [Outline.Check] for a user-supplied codec, whose bytes this package can't parse. It returns an error
+// unless *v fits the named type in schema o. t is the type of *v, and must be set up with [Rules.Foreign] and
+// [Type.SetCodec].
 func (o *Outline) CheckForeign(name []byte, t *Type, v any) error {
 	f := o.parts[plainParts].field(hashName(name))
 	if f == nil {
@@ -107,9 +105,9 @@ func (c foreignCheck) fields(p *part, t *Type, v reflect.Value) error {
 	return nil
 }
 
-// stopsAtZero reports whether a member whose struct lacks the field f would fail to decode a value even if f is zero.
-// That happens if the user's custom codec writes zero fields and rejects unknown ones. stopsAtZero tests this on two
-// generated structs, one with f and one without. It returns false if the codec can't handle generated structs.
+// stopsAtZero reports whether the user's codec both writes field f when it is zero, and rejects unknown fields. A
+// member without f could then decode no value of the struct. The test uses structs built by reflection, and returns
+// false if the codec can't handle those.
 func (c foreignCheck) stopsAtZero(f reflect.StructField) bool {
 	without := []reflect.StructField{{Name: f.Name + "Beside", Type: reflect.TypeFor[bool]()}}
 	with := append(without, reflect.StructField{Name: f.Name, Type: f.Type, Tag: f.Tag})
