@@ -21,13 +21,13 @@ const bootstrapTime = time.Minute
 
 var errStarting = errors.New("the member does not run yet")
 
-// PilotHandler is [Handler] for a member with an autopilot. It adds to /status, and to the page,
-// what the autopilot does or waits for, and it has one more route:
+// PilotHandler is [Handler] for a member with an autopilot. /status and the web page also show
+// what the autopilot is doing or waiting for. There is one more route:
 //
 //	POST /bootstrap  bootstraps the group, see [autopilot.Pilot.Bootstrap]; the response is the status.
-//	                 It takes a minute at most, or as long as timeout=30s says
+//	                 The timeout is a minute, unless set as in timeout=30s
 //
-// After [autopilot.Launch] it serves before the member runs. Until then /healthz answers 200,
+// After [autopilot.Launch] the handler works even before the member starts. Until then /healthz answers 200,
 // /status has "starting", and "seeking" while the machine knows of no group; /readyz and all
 // operations answer 503.
 func PilotHandler(p *autopilot.Pilot, opts ...Option) http.Handler {
@@ -68,14 +68,13 @@ func PilotHandler(p *autopilot.Pilot, opts ...Option) http.Handler {
 	return sameOrigin(mux)
 }
 
-// pilotHandler serves the routes that must work before the autopilot has started the Raft member. The embedded handler
-// therefore has a nil node.
+// pilotHandler serves the HTTP routes that must work before the Raft member has started. Its node field is nil.
 type pilotHandler struct {
 	*handler
 	pilot *autopilot.Pilot
 }
 
-// report returns the status, whether the member runs or not.
+// report returns the member's status, or a placeholder status if the member has not started yet.
 func (h pilotHandler) report() (out adminjson.Status) {
 	if n := h.pilot.Node(); n != nil {
 		s := n.Status()
@@ -127,7 +126,7 @@ func (h pilotHandler) bootstrap(
 		// Wait for the first election before responding. Otherwise the new group would appear to have lost its quorum.
 		ctx, cancel := context.WithTimeout(ctx, leaderTime)
 		defer cancel()
-		// Ignore a failed wait: the group exists by now, and the returned status shows whether it has a leader.
+		// Ignore errors from waiting. The group exists, and the response shows whether it has a leader.
 		if _, err := n.Read(ctx); errors.Is(err, raft.ErrNotLeader) { // a witness serves no reads
 			_, _ = n.WaitLeader(ctx)
 		}

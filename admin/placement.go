@@ -38,8 +38,8 @@ func (h *hostHandler) placementRoutes(mux *http.ServeMux) {
 		h.post(&operation{do: k.postNotices, parameters: []string{"id", "notices"}}))
 }
 
-// report lists the replicas of this process, or those that are named with only=ID. It wakes
-// no group.
+// report lists this process's replicas, optionally filtered by the query parameter only=ID. Quiescent groups stay
+// quiescent.
 func (k *replicaManager) report(w http.ResponseWriter, r *http.Request) {
 	s := k.host.Status()
 	p := balance.Process{ID: s.ID, Cluster: s.Cluster, Addr: s.Addr, Zone: k.Zone,

@@ -12,15 +12,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A process may store groups that are missing from the cluster's catalog, because the directory group, which stores the
-// catalog, was lost or rolled back. The process claims such a group at once: it records the group's name in the
-// catalog. Clients are routed to the group only after it has proved that it can serve requests, because a single
-// replica may be left over from a deleted group.
+// If the cluster's catalog of groups is lost or rolled back, a process may store groups that the catalog lacks. The
+// process then reserves their names in the catalog at once. Clients are routed to such a group only after it has proved
+// that it can serve requests, because the replica may be left over from a deleted group.
 
 var errForeign = errors.New("most voters of the group are not processes of this cluster")
 
-// claim adds a group that this process stores to the directory group's catalog. n is the local replica, or nil if the
-// replica can't be started.
+// claim adds a locally stored group to the cluster's catalog. n is the local replica, or nil if it can't be started.
 func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	claim := directory.Claim{Adopt: directory.Adopt{
 		ID: id, Replicas: []raft.PeerID{c.hostOpts.ID}, Voters: 1, Limit: directory.MaxGroups,
@@ -38,8 +36,8 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	}
 	if c.dir.group(claim.Name).Phase == "" {
 		err := c.propose(ctx, directory.Command{Claim: &claim})
-		// A directory group in format version 1 returns ErrVersion for a group that is not yet known to serve requests.
-		// Continue in that case: the code below checks that the group serves, and proposes the claim again.
+		// A catalog in format version 1 rejects the group with ErrVersion until the group is known to serve requests.
+		// Ignore that error: the code below tests the group, and tries again.
 		if err != nil && !errors.Is(err, directory.ErrTaken) &&
 			(n == nil || !errors.Is(err, raft.ErrVersion)) {
 			return err
@@ -66,13 +64,13 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	}
 	err := c.propose(ctx, directory.Command{Claim: &claim})
 	if errors.Is(err, directory.ErrTaken) {
-		// Another group has taken the name. Don't retry: the cluster's health report shows this group as unlisted.
+		// Another group has the name, so don't retry. The health report shows that the catalog lacks this group.
 		return nil
 	}
 	return err
 }
 
-// members returns the members of the directory group, including processes that have not registered yet.
+// members returns the members of the Raft group that stores the cluster's catalog, even those not yet in the catalog.
 func (c *Cluster) members() []raft.PeerID {
 	if n := c.pilot.Node(); n != nil {
 		conf := n.Status().Configuration
@@ -88,8 +86,7 @@ func idsOf(peers []raft.Peer) (ids []raft.PeerID) {
 	return ids
 }
 
-// awaitClaims waits until the directory group has recorded the names of all groups that this process stores. It gives
-// up if the wait for one name times out.
+// awaitClaims waits until the cluster's catalog lists all locally stored groups. It gives up at the first timeout.
 func (c *Cluster) awaitClaims() {
 	for _, id := range slices.Collect(c.host.Stored()) {
 		ctx, cancel := context.WithTimeout(c.life, trustTimeouts*c.timeout)
@@ -124,12 +121,12 @@ func (m *metProcesses) allAmong(ids []raft.PeerID) bool {
 	return !slices.ContainsFunc(m.ids, func(id raft.PeerID) bool { return !slices.Contains(ids, id) })
 }
 
-// awaitMet waits, for a limited time, until all processes that this one contacted during discovery are members of the
-// directory group. It waits only if that group is new, and is called before this process registers there.
+// awaitMet delays this process's registration in a newly created cluster catalog. It waits, with a timeout, until every
+// process found by discovery has joined the catalog's Raft group.
 //
-// A new directory group must learn of the groups on every running process, but it waits only for its own members to
-// register. Delaying the registration extends that wait to all running processes, because the initial voters have
-// contacted the seed addresses, and the seeds have been in contact with every process.
+// A new catalog must learn the groups of all running processes, but waits only for its own members to register. The
+// delay gives the other processes time to become members. None is missed: the initial voters have contacted the seed
+// processes, which have been in contact with every process.
 func (c *Cluster) awaitMet() {
 	for c.dir.age() < trustTimeouts*c.timeout && !c.met.allAmong(c.members()) {
 		var isNew bool
@@ -140,9 +137,8 @@ func (c *Cluster) awaitMet() {
 	}
 }
 
-// lookUp returns the directory group's up-to-date record of the named group. A new directory group may not know all
-// existing groups yet. In that case lookUp gives the processes time to report their groups before it returns an empty
-// record.
+// lookUp returns the group's up-to-date record in the cluster's catalog, or an empty record. A new catalog may be
+// incomplete, so on a miss lookUp gives the processes time to report their groups.
 func (c *Cluster) lookUp(ctx context.Context, name string) (directory.Group, error) {
 	var why error
 	for {
@@ -164,8 +160,7 @@ func (c *Cluster) lookUp(ctx context.Context, name string) (directory.Group, err
 	}
 }
 
-// whyIncomplete returns an error if the directory group is so new that some existing groups may still be missing from
-// its catalog.
+// whyIncomplete returns an error if the cluster's catalog is so new that it may still lack some existing groups.
 func (c *Cluster) whyIncomplete() (why error) {
 	age, settling := c.dir.age(), trustTimeouts*c.timeout
 	if age >= max(settling, c.opts.DeadAfter) {

@@ -21,8 +21,8 @@ type groupLog struct {
 	// added is the running total of the encoded sizes of the appended entries, modulo 2^32. Compaction does not reduce
 	// it. Only differences between its values are used.
 	added uint32
-	// lastExtentEnd is the byte offset up to which the last element of extents reaches. A new entry that starts beyond
-	// it gets a new element. The offset counts as if all segment files were concatenated.
+	// lastExtentEnd is the end of the last byte range in extents, as an offset across all segment files. An entry
+	// stored beyond it starts a new range.
 	lastExtentEnd uint64
 }
 
@@ -57,8 +57,8 @@ func (l *groupLog) idAt(i raft.Index) raft.LogID {
 	return raft.LogID{Term: l.runs.termAt(i), Index: i}
 }
 
-// bytes estimates the size of the live entries. For a partly compacted first extent, it assumes entries of equal
-// size.
+// bytes estimates the size of the uncompacted entries. Sizes are stored per run of entries, so a partly compacted run
+// is prorated.
 func (l *groupLog) bytes() int64 {
 	if len(l.extents) == 0 {
 		return 0
@@ -82,15 +82,15 @@ func (l *groupLog) sizes() []SizeMark {
 	return marks
 }
 
-// place is where an entry's frame is stored.
+// place is the location of an entry on disk.
 type place struct {
 	segment *segment
 	// batch and frame are the file offsets of the enclosing batch and of the encoded entry.
 	batch, frame int64
 }
 
-// extend adds entry e, stored at disk position p, to the group's in-memory index. A nonzero spanBytes makes the index
-// sparse: the position is recorded only if it is more than spanBytes after the last recorded one, or in a new segment.
+// extend adds entry e, stored at p, to the group's in-memory index. A nonzero spanBytes makes the index sparse: it
+// records at most one position per spanBytes of a segment.
 func (l *groupLog) extend(e *raft.Entry, p place, spanBytes int64) {
 	size, start := e.FrameBytes(), p.segment.start
 	at := start + uint64(p.frame)
@@ -124,8 +124,8 @@ func (l *groupLog) reset(id raft.LogID) {
 	l.extentBytes, l.lastExtentEnd = 0, 0
 }
 
-// cut removes the entries after last. During replay, last may lie before the start of the log, if the segments with the
-// earlier entries have been deleted.
+// cut truncates the log after the given entry. During replay, that entry may precede the log's start, because its
+// segment was deleted.
 func (l *groupLog) cut(last raft.LogID) {
 	if last.Index <= l.base.Index {
 		l.reset(last)

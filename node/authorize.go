@@ -22,7 +22,7 @@ const (
 	ActionTransfer Action = "transfer-leadership"
 	// ActionReadSnapshot is a peer's request to download this member's snapshot.
 	ActionReadSnapshot Action = "read-snapshot"
-	// ActionDeleteGroup is a request from a peer on which the group was deleted, to delete it on this member too.
+	// ActionDeleteGroup is a peer's request to delete this member's replica, because the whole group is being deleted.
 	ActionDeleteGroup Action = "delete-group"
 )
 

@@ -39,15 +39,16 @@ func (h Health) State() GroupState {
 	return GroupState(state)
 }
 
-// HostHealth sums up the [Health] of all members of a [Host]: of the groups that it leads, and of its own replicas in
-// the other groups. Its size does not grow with the number of groups.
+// HostHealth summarizes the [Health] of the groups that a [Host] leads, and of its replicas in other groups. Its size
+// does not grow with the number of groups.
 //
-// Any one process may be stopped if the HostHealth of all processes is OK, and none of them has a Spare of 0.
+// It is safe to stop any one process if all processes report OK, and none reports zero fault tolerance (Spare == 0).
 type HostHealth struct {
 	// CanCommit is set if all groups on this Host are running and available, and those that the Host leads can commit
 	// entries.
 	CanCommit bool
-	// Spare is the lowest [Health].Spare of the groups that this Host leads, or -1 if it leads none.
+	// Spare is how many more voter failures every group led by this Host can survive, or -1 if it leads none. See
+	// [Health].Spare.
 	Spare int
 	// Ready is meant for readiness probes. It is set if the Host is running, and at least half of its replicas are up
 	// to date. If it required all replicas, one broken group would make a load balancer drop every process.
@@ -66,7 +67,7 @@ func (h HostHealth) OK() bool {
 }
 
 // HostFinding is a health problem or warning, merged across all groups of a Host that report it. Its Text describes the
-// first of the affected groups that the field Examples lists.
+// group Examples[0].
 type HostFinding struct {
 	Finding
 	Groups   int            // the number of affected groups
@@ -80,8 +81,8 @@ func (f HostFinding) String() string {
 	}.String()
 }
 
-// Health returns the health of the Host's groups. Like [Host.Status] it wakes no group, and its cost grows with the
-// number of groups.
+// Health returns the health of the Host's groups. Like [Host.Status], it does not wake quiescent groups, and its cost
+// grows with the number of groups.
 func (h *Host) Health() HostHealth {
 	runs := h.runtime.Runs()
 	out := HostHealth{CanCommit: runs, Spare: -1, Groups: map[GroupState]int{}}

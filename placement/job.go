@@ -38,7 +38,7 @@ type job struct {
 	// reached is how far the new replica had caught up when it was last polled.
 	reached    balance.CatchUp
 	progressed time.Time
-	// cutOff is true if the new replica was running at its last report, but the leader did not reach it.
+	// cutOff is true if, at the last poll, the new replica was running but unreachable from the leader.
 	cutOff bool
 }
 
@@ -48,8 +48,8 @@ func (j *job) attempt(ctx context.Context, s Step) error {
 	j.added, j.cutOff, j.reached = false, false, balance.CatchUp{}
 	err := j.pursue(ctx, s)
 	if err != nil && j.copying && j.repair != nil {
-		// The new replica is slow but still catching up, so an automatic repair leaves it in place. Return a plain
-		// error, because a targetError would make the caller start over on another process.
+		// Keep the new replica, which is slow but still catching up. Strip the error's type, because a targetError
+		// would make the caller start over on another process.
 		return errors.New(err.Error())
 	}
 	if err != nil && (j.added || blamesTarget(err)) && ctx.Err() == nil {

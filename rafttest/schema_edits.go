@@ -83,8 +83,8 @@ func compareSchemas(was, now schema, always map[string]bool) (breaks, safe []str
 	return c.breaks, c.safe
 }
 
-// ownCodec reports whether the application uses a custom codec. With a custom codec, the library can't hold back
-// commands that members on an older release are unable to decode.
+// ownCodec reports whether the application uses a custom codec. If so, the library can't protect older members from
+// commands that they can't decode.
 func (c *comparison) ownCodec() bool { return strings.HasPrefix(c.now["codec"], "own") }
 
 // corresponds reports whether a schema path, such as "state.Jobs.ID", and all its parents exist in both the old and the
@@ -114,8 +114,8 @@ func (c *comparison) allow(format string, args ...any) {
 	c.safe = append(c.safe, fmt.Sprintf(format, args...))
 }
 
-// These texts are part of the message about an incompatible change to the state, to an argument or to a result. The
-// first map says what would break, and the second what to do instead.
+// These maps supply the message for an incompatible schema change: what would break (harm), and what to do instead
+// (cure).
 var (
 	harm = map[role]string{
 		inState:    "Snapshots and backups that have it can't be restored.",
@@ -138,8 +138,7 @@ const ungated = "With your own codec, nothing keeps such a call from the earlier
 
 func (c *comparison) removed(path string) {
 	switch r := roleOf(path); r {
-	// The new schema lacks an application-wide option that the old schema had. That option can only be typed.Atomic,
-	// because every schema lists all the others.
+	// The removed option must be typed.Atomic, because all other options appear in every schema.
 	case setting:
 		c.refuse("the option typed.Atomic is gone. Commands that rely on it would keep the changes that they make " +
 			"before an error, and a panic would stop every member. Keep the option.")
@@ -263,9 +262,9 @@ func (c *comparison) addedToArgument(path string) {
 	}
 }
 
-// addedToState decides whether adding a field to the state is safe for a rolling upgrade. It accepts the field only if
-// the same release adds a command, adds a field to an argument, or raises the application's version. Otherwise an
-// existing command presumably sets the new field, so old and new members would diverge.
+// addedToState decides whether a new state field is safe for a rolling upgrade. If an existing command set the field,
+// old and new members would diverge. So the release must also add a command or an argument field, or raise the
+// application's version.
 func (c *comparison) addedToState(path string) {
 	additions := c.additions()
 	renamed := slices.ContainsFunc(c.was.paths(), func(old string) bool {

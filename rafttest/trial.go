@@ -34,10 +34,10 @@ type checker struct {
 	mismatch string
 	// backup is true if the group has restored a backup. Replaying the log then does not reproduce the members' state.
 	backup bool
-	// hint is a warning that a command's result can't be serialized, so a retry in a client session would not get it
-	// after a restart. The warning is logged without failing the test.
+	// hint warns, without failing the test, that a command's result can't be serialized. A client that retries the
+	// command after a member's restart would not get the result.
 	hint string
-	// notes are the likely bugs that fail the test only with WithStrictChecks.
+	// notes collects warnings about likely bugs. They fail the test only with WithStrictChecks.
 	notes notes
 	// queries are the typed queries that the test has run.
 	queries []query
@@ -45,21 +45,20 @@ type checker struct {
 	canSetZone bool
 	// reference is the outcome of the first replay of the log. All later replays must match it.
 	reference *replayRun
-	// found identifies the check that has failed, so that a shortened log can be tested for the same bug. It is an
-	// index into firstMistake's list of checks, or negative if a state machine has panicked or hung.
+	// found is the index of the failed check in firstMistake, or negative after a panic or a hang. It is used to
+	// confirm that a shortened log still shows the same bug.
 	found int
 
 	// machines are all state machines that the checker has created and must close.
 	machines []fsm.StateMachine
 	// first is the first state machine that the checker has created. It is used to format commands in messages.
 	first atomic.Pointer[fsm.StateMachine]
-	// c.at is the position in c.log of the entry being applied. c.calls counts the calls into the user's state
-	// machines. The checker reports a hang if that count stops growing.
+	// These fields track progress: the position in c.log being applied, and the number of state machine calls. The
+	// checker reports a hang if that number stops growing.
 	at, calls atomic.Int64
 }
 
-// These special values of checker.found mean that the user's state machine has panicked or hung. Any other value is the
-// index of the check that has failed.
+// checker.found has one of these values if the user's state machine has panicked or hung.
 const panics, hangs = -1, -2
 
 func newChecker(s *settings, log []event) *checker {
@@ -234,7 +233,7 @@ func (c *checker) stateOf(m fsm.StateMachine) string {
 	return s.String()
 }
 
-// resume restores s, a snapshot of c.log[:covered], into t, and then applies the remaining entries.
+// resume restores snapshot s into t's state machine, and then applies the rest of the log, c.log[covered:].
 func (c *checker) resume(t *replayRun, covered int, s *content) error {
 	if err := c.restore(t.machine, covered, s); err != nil {
 		return err

@@ -26,7 +26,7 @@ const (
 	// minFileBytes is a lower bound on the size of a file's entry in an encoded manifest. It is used to reject an
 	// impossible number of files before memory is allocated for them.
 	minFileBytes = 40
-	// maxConfiguration bounds the encoded configuration, as in the message that announces a snapshot.
+	// maxConfiguration limits the size of the encoded configuration. Snapshot messages have the same limit.
 	maxConfiguration = 64 << 10
 )
 
@@ -61,10 +61,8 @@ type fileInfo struct {
 	Chunks []byte `codec:"chunks"` // the checksum of each chunk, 4 bytes each
 }
 
-// chunks returns how many chunks the file has.
 func (f *fileInfo) chunks() int { return int((f.Size + chunkBytes - 1) / chunkBytes) }
 
-// chunkSize returns the size of chunk i.
 func (f *fileInfo) chunkSize(i int) int { return int(min(chunkBytes, f.Size-int64(i)*chunkBytes)) }
 
 // chunkIsIntact reports whether p has the size and the checksum of chunk i.
@@ -72,8 +70,8 @@ func (f *fileInfo) chunkIsIntact(i int, p []byte) bool {
 	return len(p) == f.chunkSize(i) && raft.Checksum(p) == binary.LittleEndian.Uint32(f.Chunks[4*i:])
 }
 
-// wireManifest is the msgpack map. Fields may be added, never reused. Decoding leaves the list of
-// files as codec.Raw, so that its length can be checked first.
+// wireManifest is the msgpack form of a manifest. Fields may be added, but never reused. Files is first decoded as
+// codec.Raw, so that its length can be checked.
 type wireManifest[F []fileInfo | codec.Raw] struct {
 	Cluster            string `codec:"cluster"`
 	Group              string `codec:"group"`
@@ -191,8 +189,8 @@ func decodeManifest(raw []byte) (*manifest, error) {
 	return m, nil
 }
 
-// fill decodes the time, the files and the configuration, after checking that they don't claim more
-// elements than their bytes can hold, and validates the manifest.
+// fill decodes the time, files and configuration from w into m, and validates m. It checks lengths before decoding,
+// because they may be corrupt.
 func (m *manifest) fill(w *wireManifest[codec.Raw]) (err error) {
 	ok := false
 	if m.time, ok = raft.DecodeTime(w.Time); !ok {

@@ -43,7 +43,7 @@ func Alarm[S any](
 }
 
 func (app *registry) addAlarm(command *CommandOf[struct{}, struct{}], next func(any) time.Time) {
-	// Ignore the error. app.add fails only if registration is closed, and in that case [Alarm] has already panicked.
+	// app.add fails only if it is too late to register commands, and then [Alarm] has already panicked.
 	_ = app.add(func() {
 		command.method.alarm = true
 		app.alarms = append(app.alarms, command)
@@ -56,28 +56,28 @@ func (app *registry) addAlarm(command *CommandOf[struct{}, struct{}], next func(
 	})
 }
 
-// alarm schedules an [Alarm] on a leader. It only decides when to propose the command. The command itself checks
-// whether the alarm is due.
+// alarm runs on the leader, and decides when to propose the command that fires an [Alarm]. The command checks the
+// deadline again when it is applied.
 type alarm struct {
 	actor   *actor
 	worker  *worker
 	next    func(state any) time.Time
 	command *CommandOf[struct{}, struct{}]
 
-	// busySince is when the alarm began to fall behind its due work. It is zero while the alarm keeps up.
+	// busySince is when the current backlog of overdue deadlines began, or zero if there is none.
 	busySince time.Time
 	// asked is when the alarm's command was last proposed, on the clock that timestamps log entries.
 	asked time.Time
-	// rungFor is the due time for which the alarm's command was last proposed.
+	// rungFor is the deadline for which the leader last tried to fire the [Alarm].
 	rungFor time.Time
-	// first is when the alarm's command was first proposed for the current deadline.
+	// first is when the leader first tried to fire the [Alarm] for the current deadline.
 	first time.Time
 	// last is when the latest proposal of the alarm's command returned.
 	last time.Time
 }
 
-// recheck is the longest wait before an alarm is checked again. A timer does not notice that the clock was set, or that
-// the machine was suspended.
+// recheck is the longest sleep before an [Alarm]'s deadline is checked again. Go's timers don't notice clock changes,
+// or that the machine was suspended.
 const recheck = time.Minute
 
 func (a *alarm) step(ctx context.Context) (time.Duration, error) {
@@ -99,14 +99,12 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 		}
 		return min(wait, recheck), nil
 	}
-	// pause is the minimum time between the previous proposal of the alarm's command and the next. It stays zero while
-	// the alarm works through a backlog of overdue deadlines.
+	// pause is the minimum time between two firings. It stays zero while there is a backlog of overdue deadlines.
 	var pause time.Duration
 	switch {
 	case due.Equal(a.rungFor):
 		pause = ringPause(time.Since(a.first))
-	// The alarm has no backlog: this deadline became due only around or after the last proposal of the alarm's command.
-	// Pause briefly, so that one proposal can handle several deadlines.
+	// The deadline is recent, so there is no backlog. Pause briefly, so that one proposal can handle several deadlines.
 	case due.After(a.asked.Add(-settle)):
 		pause, a.busySince = settle, time.Time{}
 	}
@@ -126,11 +124,9 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	return 0, err
 }
 
-// ringPause returns how long to wait before firing an alarm again whose deadline has not moved. The argument is the
-// time since it first fired for that deadline.
-//
-// For the first minute the pause is short, because the alarm may be doing a large job in parts. After that it is a
-// second, so that an alarm that never advances its deadline can't flood the log.
+// ringPause returns the delay before an [Alarm] fires again for the same deadline, given how long it has been firing.
+// The delay is short at first, because the handler may be doing a large job in parts. After a minute it grows, so that
+// a stuck handler can't flood the log.
 func ringPause(ringing time.Duration) time.Duration {
 	if ringing < tolerated {
 		return settle

@@ -26,8 +26,8 @@ func (m *machine) Ended() bool { return m.ended.Load() }
 // AwaitBackup implements bridge.Staged.
 func (m *machine) AwaitBackup() {
 	m.staged.Store(true)
-	// Don't run the [Background] functions while this new group waits for a backup to be restored into it. The backup
-	// may turn out to have a flag that forbids side effects.
+	// Suspend the [Background] functions until the backup is restored, because the backup may have a flag that forbids
+	// side effects.
 	m.suspendBackground()
 }
 

@@ -29,8 +29,8 @@ type machine struct {
 	// zeros selects which zero-valued fields are left out of the state's hash, so that members on different releases
 	// compute the same hash; see digestZeros.
 	zeros pack.Zeros
-	// localTimes is true while a voter may run release 6 of this library. That release decodes types that wrap a
-	// time.Time in the local time zone, so this member must do the same; see followZones.
+	// localTimes makes types that wrap a time.Time decode in the local time zone. It is true while a voter may run
+	// release 6 of this library, which decodes them that way; see followZones.
 	localTimes bool
 
 	mu    sync.RWMutex
@@ -53,8 +53,8 @@ type machine struct {
 	// notAtomic lists the members that run the application without the option [Atomic]. It is nil if there are none.
 	notAtomic atomic.Pointer[[]raft.PeerID]
 
-	// usesExpiry is true once a command with an [ExpiringKey] has been applied. It duplicates keys.usesExpiry, because
-	// the leader's check of new commands in [machine.Gate] must not wait for mu.
+	// usesExpiry is true once a command with an [ExpiringKey] has been applied. It mirrors keys.usesExpiry, so that
+	// [machine.Gate] can read it without locking mu.
 	usesExpiry atomic.Bool
 
 	pressure keyPressure
@@ -77,8 +77,8 @@ type machine struct {
 	changed chan struct{}
 }
 
-// unknownVersion stands in for the group's application version until the state machine gets its first configuration. It
-// is high enough for every command (see [Since]), so that a test can call Apply without a Raft member.
+// unknownVersion is the application version assumed until the first configuration arrives. It enables every command
+// (see [Since]), so that tests can call Apply without a Raft member.
 const unknownVersion = math.MaxUint64
 
 // OnConfiguration implements [fsm.ConfigurationWatcher].
@@ -95,7 +95,7 @@ func (m *machine) OnConfiguration(c raft.Configuration) {
 	m.wakeWorkers()
 }
 
-// Apply implements [fsm.StateMachine]. Members call ApplyBatch instead, which can fail.
+// Apply implements [fsm.StateMachine]. Raft members call ApplyBatch instead, because it can return an error.
 func (m *machine) Apply(e raft.Entry) any {
 	var b fsm.Batch
 	b.Reset([]raft.Entry{e})
@@ -180,8 +180,8 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 	return reply, err
 }
 
-// run calls the method of a committed command. Whether a failed command is rolled back depends on the entry's atomic
-// flag, and not on this program's options. So every member and every replay reaches the same state.
+// run executes a committed command. A flag in the entry, not a local option, decides whether a failed command is rolled
+// back, so that all members and replays reach the same state.
 func (m *machine) run(e *raft.Entry, c *envelope) ([]byte, error) {
 	if m.runs++; c.refusal != nil {
 		// Return a copy of the error reply, because c.refusal points into the log entry's buffer.

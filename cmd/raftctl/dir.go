@@ -72,9 +72,10 @@ type snapshotInfo struct {
 	Files int      `json:"files"`
 }
 
-// damage is something that is wrong with a directory.
+// damage describes corrupt or missing data in a data directory.
 type damage struct {
-	What  string `json:"what"` // includes the file and offset
+	// What describes the damage, including its file and offset.
+	What  string `json:"what"`
 	Costs string `json:"costs"`
 	Next  string `json:"next"`
 }
@@ -225,8 +226,7 @@ func (t *tool) inspectCommand(use, short string, all bool) *cobra.Command {
 	return &cobra.Command{Use: use, Short: short, Args: cobra.MinimumNArgs(1),
 		RunE: action(func(_ context.Context, dirs []string) error {
 			var list []fmt.Stringer
-			// damaged is set if any directory is damaged. It only determines the exit code, since the report has the
-			// details.
+			// This error only sets the exit code if a directory is damaged. The printed report has the details.
 			var damaged error
 			var text []string
 			for _, dir := range dirs {

@@ -23,7 +23,7 @@ func newFile(name string, write func(io.Writer) error) (bytes int64, err error) 
 // ".incomplete".
 type incomplete struct{ error }
 
-// Unwrap is for [errors.As].
+// Unwrap returns the underlying error.
 func (i incomplete) Unwrap() error { return i.error }
 
 const incompleteSuffix = ".incomplete"

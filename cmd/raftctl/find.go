@@ -53,8 +53,8 @@ func (c *client) finder(v *view, tried map[raft.PeerID]bool) (*client, map[strin
 	finder := c.forGroup(raft.GroupID(c.group), nil)
 	finder.users = map[string]*url.Userinfo{}
 	if base, ok := clusterOfDirectory(guide); ok {
-		// This is the group that stores the cluster's catalog. Its members advertise the URLs of their whole processes,
-		// so build each member's own URL from its ID instead.
+		// In the group that stores the cluster's catalog, an advertised URL points to a process, not to a member. So
+		// build each member's URL from its ID.
 		for _, id := range guide.members() {
 			if addr := base + "/~" + string(id) + "/directory"; !tried[id] && !v.asked(id) {
 				tried[id], finder.addrs = true, append(finder.addrs, addr)
@@ -81,11 +81,11 @@ func (c *client) finder(v *view, tried map[raft.PeerID]bool) (*client, map[strin
 	return finder, ids
 }
 
-// mayFollow returns an error if it is unsafe to contact the admin URL that a member advertises. label is that URL, and
-// from is the URL at which raftctl learned of it.
+// mayFollow returns an error if a member's advertised admin URL (label) is unsafe to contact. The first argument is the
+// URL of the server that reported it.
 //
-// A member could advertise any URL, so the host must match the member's Raft address. Except on loopback, credentials
-// are never sent to an advertised URL in plain text, even if the operator's own address uses plain HTTP.
+// A member could advertise any URL, so the host must match its Raft address. Sending credentials requires HTTPS, except
+// on loopback.
 func mayFollow(from, label, memberAddr string, secret bool) error {
 	u, err := url.Parse(label)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
@@ -110,9 +110,8 @@ func mayFollow(from, label, memberAddr string, secret bool) error {
 	return nil
 }
 
-// ignoreStaleAddrs downgrades unreachable addresses from problems to notes if they must be out of date, as after a
-// machine was replaced. That is the case if every member has answered, and at least one did so at a URL that raftctl
-// discovered itself.
+// ignoreStaleAddrs stops reporting unreachable addresses as problems once every member has answered, at least one of
+// them at a URL that the user did not give. The unreachable addresses are then merely outdated.
 func (v *view) ignoreStaleAddrs() {
 	if len(v.unasked()) > 0 || !slices.ContainsFunc(v.hosts, func(h *host) bool { return h.found }) {
 		return
@@ -128,8 +127,7 @@ func (v *view) note(format string, args ...any) {
 	slices.Sort(v.notes)
 }
 
-// others returns a client for the members that the user did not list, but that answer at their advertised admin URLs.
-// The client may have no addresses.
+// others returns a client for any reachable members whose addresses the user did not give.
 func (c *client) others(ctx context.Context) *client {
 	v, _ := c.look(ctx)
 	others := c.forGroup(raft.GroupID(c.group), nil)

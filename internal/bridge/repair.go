@@ -2,15 +2,14 @@ package bridge
 
 import "github.com/jraft-go/jraft/raft"
 
-// Repair holds the settings that a cluster passes to package placement when it repairs its groups automatically. With
-// these settings, placement never removes a new replica for catching up too slowly. It leaves that replica to the next
-// round of repairs.
+// Repair configures package placement for a cluster's automatic repairs. In this mode, a new replica that catches up
+// slowly is not removed, but left for the next repair attempt.
 type Repair struct {
 	// Proceed is called before each action that the repair takes on a group. If it returns an error, the current step
 	// of the repair plan is canceled.
 	Proceed func(raft.GroupID) error
-	// Drained lists the processes that are being emptied of replicas. An automatic repair relies on this list alone. It
-	// neither reads nor propagates the similar lists that the individual processes store.
+	// Drained lists the processes that must be emptied of replicas. It overrides the lists stored on each process,
+	// which automatic repairs neither read nor propagate.
 	Drained []raft.PeerID
 	// Crashing lists the processes that are in a crash loop.
 	Crashing []raft.PeerID

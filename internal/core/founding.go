@@ -11,30 +11,31 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file handles a group's first election, called the bootstrap election or founding. The candidate tries to get the
-// agreement of all voters, because any of them may know that the group already exists. Otherwise a majority that has
-// lost its disks would start the group again, empty, while another member still has the data.
+// This file handles a group's first election, called the bootstrap election or founding. Unlike in the paper, the
+// candidate waits for all voters ([Core.won]). Otherwise a majority that has lost its disks could restart the group
+// empty, while another member still has the data.
 //
-// So this election is won differently than in the paper ([Core.won]). A mere majority is enough only after a delay, and
-// must not depend on empty voters that are configured never to bootstrap a group ([Core.blank]). A single refusal
-// blocks the election until that voter agrees, possibly after its disk was replaced. The refusal stands even if the
-// voter stops answering, because it may only be restarting.
+// After a delay, a majority is enough. That majority does not count empty voters that are configured never to bootstrap
+// ([Core.blank]).
+//
+// A single refusal blocks the election until that voter agrees. This holds even if the voter stops answering, because
+// it may only be restarting.
 
 // founding is a candidate's state during the bootstrap election.
 type founding struct {
-	// majorityAt is the time from which a majority is enough to elect the leader.
+	// majorityAt is when a group's first election stops waiting for all voters, and accepts a majority.
 	majorityAt time.Duration
 	// objectors lists the voters that refused a pre-vote in their last reply, however long ago.
 	objectors []raft.PeerID
 	// refusedAt is when a voter first refused this candidate a pre-vote, or 0.
 	refusedAt time.Duration
-	// blank lists the voters that granted a vote or pre-vote, but have no data and are configured never to bootstrap a
-	// group; see [Core.blank].
+	// blank lists the voters whose granted votes or pre-votes don't count toward a majority in a group's first
+	// election; see [Core.blank].
 	blank []raft.PeerID
 
-	// goFirst and wentFirst list the competing candidates for which this member paused its campaign, in the current and
-	// the previous round of pre-votes. Such candidates may ignore its requests on purpose (fast_failover.go), so they
-	// are not reported to the operator as missing voters.
+	// goFirst and wentFirst list the rival candidates that this member yielded to, in the current and the previous
+	// pre-vote round. They are not reported as missing voters, because they may be ignoring this member on purpose
+	// (fast_failover.go).
 	goFirst, wentFirst []raft.PeerID
 }
 
@@ -44,8 +45,8 @@ func (c *Core) newFounding() founding { return founding{majorityAt: c.majorityDu
 // the initial peer list, an import or a forced recovery. The next election is then a bootstrap election.
 func (c *Core) founded() bool { return c.configuration().Founded() }
 
-// majorityDue returns when a candidate in a group's first election stops waiting for all voters and settles for a
-// majority, if the wait begins now.
+// majorityDue returns the deadline, counted from now, for all voters to answer in a group's first election. After it, a
+// majority is enough.
 func (c *Core) majorityDue() time.Duration { return c.now + c.times.founding }
 
 // majoritySuffices reports whether a group's first election may now be won by a majority instead of by all voters. It
@@ -54,14 +55,14 @@ func (c *Core) majoritySuffices() bool {
 	return c.now >= c.founding.majorityAt && len(c.founding.objectors) == 0
 }
 
-// blank reports whether this member has no data, and is configured never to bootstrap a group (Options.NeverFounds).
-// Such a member may have lost its disk, so its vote must not help to start an empty group while an unreachable voter
-// may still have the data. A log with only the initial peer list counts as empty, because that entry may just have come
-// from a leader.
+// blank reports whether this member has no data, and is configured never to bootstrap a group. It may have lost its
+// disk, so its vote must not help to start an empty group: an unreachable voter may still have the data.
+//
+// The initial peer list does not count as data, because a leader may just have sent it.
 func (c *Core) blank() bool { return c.o.NeverFounds && !firstPeersOnly.Less(c.tail.Last()) }
 
-// foundersAgree reports whether a round of the bootstrap election is won without the votes of voters that have no
-// data. Those are the voters in c.founding.blank, and this member if [Core.blank] is true.
+// foundersAgree reports whether a majority has granted its votes in a group's first election. Empty voters that are
+// configured never to bootstrap don't count; see [Core.blank].
 func (c *Core) foundersAgree(round *ballotbox.Ballot) bool {
 	conf := c.configuration()
 	return round.Won(conf) && ballotbox.Agreed(conf, func(id raft.PeerID) bool {
@@ -78,7 +79,7 @@ func (c *Core) endFoundingRound() bool {
 		return false
 	}
 	c.founding.wentFirst, c.founding.goFirst = c.founding.goFirst, nil
-	// The wait for the remaining voters starts only once a majority has granted pre-votes.
+	// There is no majority yet, so restart the timeout for hearing from all voters.
 	if !c.foundersAgree(&c.ballot) {
 		c.founding.majorityAt = max(c.founding.majorityAt, c.majorityDue())
 		return false
@@ -93,7 +94,7 @@ func (c *Core) noteWentFirst(rival raft.PeerID) {
 	}
 }
 
-// noteFoundingAnswer remembers who objects to the first election.
+// noteFoundingAnswer records whether a voter has refused a pre-vote in the group's first election.
 func (c *Core) noteFoundingAnswer(from raft.PeerID, b *message.RequestVoteReply) {
 	if c.role == PreCandidate && b.Pre && b.Asked == c.term()+1 && !c.founded() {
 		f := &c.founding
@@ -105,12 +106,11 @@ func (c *Core) noteFoundingAnswer(from raft.PeerID, b *message.RequestVoteReply)
 	}
 }
 
-// blocksFounding reports whether this voter must campaign to keep a new group from deadlocking.
+// blocksFounding reports whether this voter must campaign although its own vote does not count yet. (A vote counts once
+// the configuration has the ID of the voter's data directory.)
 //
-// The group's first leader may fail after sending its first configuration entry to this voter alone. The voter then
-// refuses all other candidates, because their logs are shorter. If that configuration lacks the voter's data directory
-// ID, its vote does not count, so normally it would not campaign either. To win, it needs a majority without its own
-// vote.
+// This prevents a deadlock if a group's first leader fails after replicating its first entry to this voter alone. The
+// voter then has the longest log, and rejects all other candidates.
 func (c *Core) blocksFounding() bool {
 	conf := c.configuration()
 	return conf.Founded() && conf.IsVoter(c.o.ID) && conf.Incarnation(c.o.ID) == 0 &&
@@ -118,8 +118,8 @@ func (c *Core) blocksFounding() bool {
 		!c.tail.ConfigurationAt(conf.Index-1).Founded()
 }
 
-// awaitedFounders returns the voters that have not agreed to the group's first election in the last
-// complete round of pre-votes.
+// awaitedFounders returns the voters whose pre-votes the group's first election still lacks, as of the last complete
+// round.
 func (c *Core) awaitedFounders() (list []raft.PeerID) {
 	conf := c.configuration()
 	if conf.Founded() || c.role != PreCandidate {
@@ -137,17 +137,17 @@ func (c *Core) awaitedFounders() (list []raft.PeerID) {
 	return list
 }
 
-// awaitsAll reports whether a group's first election is waiting for the remaining voters although a majority has
-// agreed. That happens if the majority depends on empty voters that are configured never to bootstrap a group.
+// awaitsAll reports whether a group's first election has a majority of the pre-votes, but must wait for more. That
+// happens if some come from voters that may have lost their disks; see [Core.blank].
 func (c *Core) awaitsAll() bool {
 	return len(c.awaitedFounders()) > 0 && c.previousBallot.Won(c.configuration()) &&
 		!c.foundersAgree(&c.previousBallot)
 }
 
-// openingConfiguration returns the configuration that this leader appends as the first entry of its term. A group's
-// first leader adds the incarnations (data directory IDs) of the voters that granted it a vote or a pre-vote. The other
-// voters' IDs are added later. For a new group it also draws the life ID, a random ID of the group, unless one of those
-// voters runs a release without life IDs.
+// openingConfiguration returns the configuration that this leader appends as the first entry of its term.
+//
+// A group's first leader adds the data directory IDs of the voters that supported it. The other voters' IDs follow
+// later. It also gives a new group its random ID, unless a supporter's release is too old for that.
 func (c *Core) openingConfiguration() raft.Configuration {
 	first := c.configuration().Clone()
 	first.Life = c.life()
@@ -157,7 +157,7 @@ func (c *Core) openingConfiguration() raft.Configuration {
 	message.SetIncarnations(&first, func(id raft.PeerID) uint64 {
 		n, _ := c.ballot.Answer(id)
 		if n == 0 {
-			// The voter has not answered the vote request, so take its data directory ID from its pre-vote.
+			// Use the data directory ID from the voter's pre-vote reply, because its vote has not arrived.
 			n, _ = c.previousBallot.Answer(id)
 		}
 		return n
@@ -174,9 +174,9 @@ func (c *Core) openingConfiguration() raft.Configuration {
 	return first
 }
 
-// delaysCommands reports whether this leader must not append commands yet. In a new group, commands wait until the
-// group's random ID is committed, and until the initial voters have reported which commands they can decode. Commands
-// also wait while a membership change needs the new voters to have the whole log.
+// delaysCommands reports whether this leader must not append commands yet. A new group must first commit its random ID,
+// and learn which commands its voters can decode. A membership change may also pause commands until the new voters have
+// the whole log.
 func (c *Core) delaysCommands() bool {
 	return c.role == Leader && c.tentativeFrom() != 0 || c.leading != nil && c.leading.awaitsSchemas ||
 		c.drains()
@@ -184,9 +184,8 @@ func (c *Core) delaysCommands() bool {
 
 // The functions below handle a member that tries to bootstrap a group that already exists.
 
-// loneFounderWait returns how long a sole voter waits after its start before it campaigns. A voter that is about to
-// bootstrap may have bootstrapped the group before, and then lost its disk. That group may have more members by now,
-// so the wait gives its leader time to contact this voter.
+// loneFounderWait returns how long a sole voter waits at startup before it campaigns. A voter that seems new may really
+// have lost its disk, and belong to a group that has since grown. The wait lets that group's leader contact it.
 func (c *Core) loneFounderWait() time.Duration {
 	if c.founded() && !c.foundsPortable() {
 		return 0
@@ -194,9 +193,8 @@ func (c *Core) loneFounderWait() time.Duration {
 	return min(c.o.ElectionTimeout, time.Second)
 }
 
-// foundedElsewhere reports whether this member wrongly appears to be the sole voter of a new group. That happens if it
-// started the group alone, later lost its disk, and has so far received only the first log entry from the current
-// leader. A real sole voter votes for itself in every term, so a term without that vote reveals the case.
+// foundedElsewhere reports whether this member only appears to be the sole voter, because it is refetching a lost log
+// and has just the first entry so far. A real sole voter would have voted for itself in the current term.
 func (c *Core) foundedElsewhere() bool {
 	hard := c.tail.HardState()
 	return c.alone() && !c.founded() && hard.Term > 0 && hard.Vote != c.o.ID
@@ -205,10 +203,9 @@ func (c *Core) foundedElsewhere() bool {
 // firstPeersOnly is the last entry of a log that contains only the initial peer list.
 var firstPeersOnly = raft.LogID{Index: 1}
 
-// dropFirstPeers handles a message from a leader whose group began with a different peer list than this member was
-// started with. That happens when a member restarts on an empty disk after the membership has changed. If the log holds
-// nothing but the startup peer list, dropFirstPeers discards that entry and returns true, so that the leader can send
-// the real log.
+// dropFirstPeers lets a member that has lost its disk rejoin a group whose membership has changed. The peer list that
+// the member was started with then conflicts with the leader's first entry. If that list is the member's only log
+// entry, dropFirstPeers discards it and returns true.
 func (c *Core) dropFirstPeers(m *raft.Message) bool {
 	if c.founded() || c.tail.Last() != firstPeersOnly || !claimsToLead(m) || c.box.Commit() > 0 {
 		return false
@@ -216,7 +213,8 @@ func (c *Core) dropFirstPeers(m *raft.Message) bool {
 	if c.o.Origin != 0 && c.o.Origin != originOf(m.Body) {
 		return false
 	}
-	if m.Term >= c.term() { // a stale leader is only told the newer term
+	// Don't truncate the log for a stale leader.
+	if m.Term >= c.term() {
 		c.dropHeldMessages()
 		c.verified = 0
 		c.tail.Truncate(1)
@@ -232,14 +230,14 @@ func (c *Core) loneFounder() bool {
 		conf.IsVoter(c.o.ID) && c.tail.HardState().Vote == c.o.ID
 }
 
-// meetsOldGroup reports whether this member has accidentally bootstrapped a duplicate of an existing group. m comes
-// from another group of the same name.
+// meetsOldGroup reports whether m, a message from another group of the same name, shows that this member has
+// bootstrapped a duplicate by accident.
 //
-// The evidence is that m says that this member belongs to the sender's group. Old releases don't send that flag, so it
-// is also enough that m comes from a leader whose group began with the same peer list.
+// Normally a flag in m says that the other group includes this member. Old releases lack the flag, so a leader with the
+// same initial peer list also counts.
 //
-// A group that was imported from a backup accepts evidence only from a leader. It may be the intended replacement of a
-// group that has lost its quorum, whose survivors must not stop it.
+// A group imported from a backup believes only a leader. The import may be replacing a group that has lost its quorum,
+// and the survivors must not stop it.
 func (c *Core) meetsOldGroup(m *raft.Message) bool {
 	if c.o.NeverFounds || !c.loneFounder() || !c.votes() {
 		return false
@@ -252,6 +250,6 @@ func (c *Core) meetsOldGroup(m *raft.Message) bool {
 	return m.Envelope.Member && m.Envelope.Life != 0 && (sameOrigin || !imported)
 }
 
-// superseded reports whether this member bootstrapped a group alone, and then abandoned it on finding that a group of
-// that name already existed.
+// superseded reports whether this member has stopped voting, because the group that it bootstrapped alone duplicates an
+// existing group.
 func (c *Core) superseded() bool { return c.loneFounder() && !c.votes() }

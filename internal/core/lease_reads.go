@@ -63,9 +63,8 @@ func (c *Core) leasedRound() uint64 {
 	return c.quorumRound(func(p *follower) uint64 { return p.LeasedRound })
 }
 
-// leaseWanted returns the lease duration that the leader requests in its heartbeats, or 0 for no lease. A lease delays
-// the next election, so a leader that wants to be replaced requests none. That is the case while it can't make
-// progress, and once a leadership transfer has released the lease or sent TimeoutNow.
+// leaseWanted returns the lease duration that the leader requests in its heartbeats, or 0 for none. A leader that is
+// stuck or is handing over leadership requests none, because a lease would delay the next election.
 func (c *Core) leaseWanted() time.Duration {
 	t := &c.leading.transfer
 	if !c.o.LeaseReads && !c.workWantsLease || t.releasedAt != 0 || t.askedAt != 0 || c.blocked() {
@@ -92,9 +91,9 @@ func (c *Core) releaseLease() uint64 {
 	return c.leading.released
 }
 
-// awaitEndOfWork reports whether a leadership transfer must wait for the application's leader-only work (WhileLeading)
-// to stop, so that it never runs on two members at once. It gives up the lease, which tells the work to stop. The group
-// accepts no commands meanwhile, so the wait is limited to half an election timeout.
+// awaitEndOfWork reports whether a leadership transfer must wait for the application's WhileLeading code, which must
+// never run on two members at once. Releasing the lease tells that code to stop. The wait blocks commands, so it is
+// limited to half an election timeout.
 func (c *Core) awaitEndOfWork(t *transfer) bool {
 	if !c.workRuns || t.askedAt != 0 {
 		return false
@@ -106,9 +105,8 @@ func (c *Core) awaitEndOfWork(t *transfer) bool {
 	return c.now-t.releasedAt < c.times.endOfWork
 }
 
-// earlierLease is the lease duration for the heartbeat rounds that began before the election timeout last changed. A
-// heartbeat of such a round may have been sent with the old duration and resent with the new one. The reply does not
-// say which the follower granted, so the leader assumes the shorter.
+// earlierLease is the lease duration for heartbeat rounds that began before the election timeout changed. It is the
+// shorter of the old and new timeouts, because a resent heartbeat may have requested either.
 type earlierLease struct {
 	// round is the last heartbeat round before the election timeout changed.
 	round  uint64
@@ -120,8 +118,8 @@ type earlierLease struct {
 func (c *Core) changeLease(to time.Duration) {
 	l, length := c.leading, min(c.o.ElectionTimeout, to)
 	if l.beforeTimeoutChange.round == 0 || c.leasedRound() > l.beforeTimeoutChange.round {
-		// beforeTimeoutChange holds the lease duration of older heartbeat rounds, and is overwritten below. Give up any
-		// lease from those rounds, because its end could no longer be computed.
+		// Give up the leases from before the previous change of the election timeout. Their duration is overwritten
+		// below, so their end would be unknown.
 		l.released = max(l.released, l.beforeTimeoutChange.round)
 	} else {
 		length = min(length, l.beforeTimeoutChange.length)
@@ -131,9 +129,8 @@ func (c *Core) changeLease(to time.Duration) {
 
 // roundInterval returns the time until the next heartbeat round.
 //
-// The interval is short just after the election timeout, and with it the lease duration, was raised. Two rounds must
-// then finish before the old lease ends: one makes the followers store the new duration on disk, and the next renews
-// the lease.
+// Rounds are more frequent just after the lease duration was raised, because two must finish before the old lease ends.
+// The first makes the followers store the new duration, and the second renews the lease.
 func (c *Core) roundInterval() time.Duration {
 	f := c.leading.beforeTimeoutChange
 	if f.round != 0 && c.leaseWanted() > 0 && c.leasedRound() <= f.round {
@@ -157,12 +154,11 @@ type leasePromise struct {
 	// round is the last heartbeat round in which this follower granted the leader a lease.
 	round uint64
 	until time.Duration
-	// preRestartUntil is the latest possible end of a lease that this member granted before it restarted. Such a lease
-	// can only expire. To release a lease early, the leader names the heartbeat round that requested it, and this
-	// member no longer knows that round.
+	// preRestartUntil is the latest possible end of a lease that this member granted before it restarted. The leader
+	// can't release that lease early, because this member has forgotten the heartbeat round that identifies it.
 	preRestartUntil time.Duration
-	// longestUntil is the time until which the lease duration in the hard state must not be lowered, because a lease
-	// that this member granted for that full duration is still running.
+	// longestUntil is when the longest lease that this member granted expires. Until then, the lease duration on disk
+	// must not be lowered.
 	longestUntil time.Duration
 }
 
@@ -173,9 +169,8 @@ func rememberedPromise(now time.Duration, hard raft.HardState) leasePromise {
 	return leasePromise{term: hard.Term, until: until, preRestartUntil: until, longestUntil: until}
 }
 
-// promiseLease grants the lease that a heartbeat requests: this member promises not to vote for that long. It reports
-// whether the promise is on disk. If not, this member already keeps the promise, but the leader can't rely on it until
-// a later heartbeat.
+// promiseLease grants the lease that a heartbeat requests: from now on, this member won't vote for that long. It
+// reports whether the promise is on disk. Only then may the leader rely on it.
 func (c *Core) promiseLease(b *message.Heartbeat) bool {
 	if b.Lease <= 0 || b.Lease > maxLease {
 		return false
@@ -223,54 +218,51 @@ func (c *Core) outstandingLease() time.Duration {
 	return 0
 }
 
-// leaseForbidsVote reports whether this member must not vote or campaign in the given term, because a lease that it
-// granted to a leader is still running. released is the last heartbeat round whose lease the previous term's leader has
-// given up, or 0.
+// leaseForbidsVote reports whether a lease that this member granted keeps it from voting or campaigning in the given
+// term. If released is not 0, the previous term's leader has given up its leases up to that heartbeat round.
 func (c *Core) leaseForbidsVote(term raft.Term, released uint64) bool {
 	p := &c.promise
 	if c.now >= p.until {
 		return false
 	}
-	// The lease is over if another leader has been elected since this member granted it.
+	// A later leader than the lease's holder has sent this release, so the lease must be over.
 	if released != 0 && p.term+1 < term {
 		return false
 	}
-	// The lease has not expired, so check whether the leader has released it early. The release must come from the
-	// leader that got the lease, and include the last heartbeat round that renewed it. A lease granted before a restart
-	// can't be released, because that round is forgotten.
+	// Only the leader that holds the lease can release it early, and the release must cover the latest renewal. A lease
+	// from before a restart can't be released, because its latest renewal is unknown.
 	isReleased := p.term+1 == term && p.round <= released && c.now >= p.preRestartUntil
 	return !isReleased
 }
 
 // The rest of this file supports bounded-staleness reads, which accept state up to a given age.
 
-// Fresh bounds how stale a member's state is. Every write that was acknowledged before the time At has an index of at
-// most Index. So once Index is applied, the state is no older than At.
+// Fresh bounds how stale a member's state is. Once Index is applied, the state includes every write acknowledged before
+// the time At.
 //
-// A leader updates Fresh whenever a quorum answers its heartbeats. A follower updates it from read index replies, and
-// also as follows. It puts its own clock reading in each heartbeat reply. The leader confirms its leadership with a
-// later heartbeat round, and then echoes the reading (At) with its commit index (Index). No two clocks are compared,
-// and message delays don't matter.
+// A leader updates Fresh when a quorum answers its heartbeats. A follower updates it from read index replies and
+// heartbeats (see [Core.beginFreshnessRound]). At always comes from the member's own clock, so clock skew and message
+// delays don't matter.
 type Fresh struct {
 	At    time.Duration
 	Index raft.Index
 }
 
-// learnFresh stores f as the bound on how stale this member's state is, if f is newer than the current bound. It
-// ignores a bound from before the last wall clock jump, because the machine may have been suspended. It compares only
-// the times, because the index can decrease after [Core.ResetPeers].
+// learnFresh stores f as this member's staleness bound, if f is newer. Only times are compared, because
+// [Core.ResetPeers] can lower the index. A bound from before a wall clock jump is ignored, because the machine may have
+// been suspended.
 func (c *Core) learnFresh(f Fresh) {
 	if f.At > c.fresh.At && f.At <= c.now && f.At > c.wall.LastJump() {
 		c.fresh = f
 	}
 }
 
-// clockReading returns the current time for a [message.HeartbeatReply]. It adds a random offset that changes with each
-// start. So if the leader returns a reading from before a restart, this member does not mistake it for a recent one.
+// clockReading returns the timestamp for a [message.HeartbeatReply], which the leader later echoes. A random offset,
+// chosen at startup, keeps an echo from before a restart from looking recent.
 func (c *Core) clockReading() uint64 { return uint64(c.now) + c.o.StartNonce }
 
-// learnFreshness updates this follower's staleness bound from a heartbeat. In f, the leader echoes a timestamp that the
-// follower sent earlier, with a commit index that covers every write acknowledged before that time.
+// learnFreshness updates this follower's staleness bound from a heartbeat. f.Index covers every write acknowledged
+// before f.Clock, a timestamp that the follower sent earlier.
 func (c *Core) learnFreshness(f message.Freshness) {
 	if f.Clock != 0 && !c.contradictsReadIndex(f.Index) {
 		c.learnFresh(Fresh{time.Duration(f.Clock - c.o.StartNonce), f.Index})
@@ -285,9 +277,9 @@ type freshnessRound struct {
 	index raft.Index
 }
 
-// beginFreshnessRound supports bounded-staleness reads on followers. At the start of a heartbeat round it saves the
-// commit index, and the clock reading from each follower's last reply. Once a quorum has answered, the leader sends
-// both to the follower. The follower then knows that the index includes every write acknowledged before that reading.
+// beginFreshnessRound saves the commit index and each follower's latest timestamp at the start of a heartbeat round.
+// Once a quorum answers, the index is known to cover every write acknowledged before those timestamps. The leader then
+// sends both values to each follower, for bounded-staleness reads.
 func (c *Core) beginFreshnessRound() {
 	l := c.leading
 	if l.freshness.round != 0 || !c.box.OwnTermCommitted() {
@@ -299,8 +291,8 @@ func (c *Core) beginFreshnessRound() {
 	}
 }
 
-// endFreshnessRound is called when a quorum has answered a heartbeat round, which proves that the leader's commit index
-// was current. It updates the bounds that the leader and its followers use for bounded-staleness reads.
+// endFreshnessRound updates the staleness bounds for reads on the leader and its followers. Call it when a quorum has
+// answered a heartbeat round, which proves that the commit index was current.
 func (c *Core) endFreshnessRound(answered uint64) {
 	l := c.leading
 	if !c.box.OwnTermCommitted() {

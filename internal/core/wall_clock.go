@@ -10,14 +10,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The wall clock gives each entry a time, and reveals that the machine was suspended. This file
-// feeds package clock, which has the rules, and carries the voters' clocks in their replies.
+// This file uses the wall clock to timestamp entries, and to detect that the machine was suspended. The rules are in
+// package clock, and change no decision of the Raft paper.
 //
-// Without it one leader with a wrong clock could write a time far in the future, which can't be
-// taken back, and a lease could outlive a suspension.
+// Voters report their clocks in their replies. Otherwise a leader with a wrong clock could irreversibly write a time
+// far in the future.
 //
-// It changes no decision of the paper, which has no wall clocks. A jump of the clock ends the
-// lease.
+// A clock jump ends the leader's lease, so that the lease can't outlive a suspension.
 
 // SetWallClock tells the core the wall clock time at the monotonic time now. Call it before the other inputs in each
 // iteration of the member's event loop. If the wall clock has jumped, the machine may have been suspended, so the lease
@@ -48,8 +47,8 @@ func (c *Core) agreedTime() clock.Agreement {
 	return c.clocks.Agreement(c.now, c.wall.Shows(c.now), c.configuration(), c.o.ElectionTimeout)
 }
 
-// entryTime returns the timestamp for the entries that this leader appends now. In a group with members of another
-// library entries have no timestamp, because it would not reach those members.
+// entryTime returns the timestamp for new entries. It is zero if some members run another Raft library, because
+// timestamps would not reach them.
 func (c *Core) entryTime() time.Time {
 	if c.o.Foreign {
 		return time.Time{}
@@ -89,9 +88,8 @@ func (c *Core) learnWallClock(m *raft.Message) {
 	}
 }
 
-// keepReading stores the wall clock time that a peer has reported. Expired readings are dropped only here, when a voter
-// supplies a new one. If they expired on a timer, a leader that was paused would have no other clock to check its own
-// against.
+// keepReading stores the wall clock time that a peer has reported. Old readings expire here rather than on a timer, so
+// that a leader still has readings to check its clock against after a long pause.
 func (c *Core) keepReading(from raft.PeerID, wall uint64) {
 	if c.alone() || c.configuration().IsVoter(from) {
 		c.clocks.Forget(c.now - c.times.clockMemory)
@@ -99,7 +97,7 @@ func (c *Core) keepReading(from raft.PeerID, wall uint64) {
 	c.clocks.Read(c.now, from, wall)
 }
 
-// keepHostReading updates the stored wall clock time of a peer from the last heartbeat that the peer's Host has sent.
+// keepHostReading stores a peer's wall clock time, estimated from the last process-level heartbeat.
 func (c *Core) keepHostReading(from raft.PeerID, link *liveness.Link) {
 	if shown, _ := raft.DecodeTime(link.Wall); !shown.IsZero() {
 		c.keepReading(from, raft.EncodeTime(shown.Add(c.now-link.HeardAt)))

@@ -1,7 +1,7 @@
 package format
 
-// These constants describe the header of the snapshots that package typed writes; see docs/internals/FORMAT.md. They
-// are defined here because snapshot.HoldExport also needs them, to set the flag TypedHeld in a backup.
+// These constants describe the snapshot header of package typed; see docs/internals/FORMAT.md. They are defined here
+// because package snapshot also edits that header, in HoldExport.
 const (
 	// TypedMagic begins the stream of a snapshot of package typed. It is followed by a version byte and a byte of
 	// flags.
@@ -11,8 +11,8 @@ const (
 	// TypedHeadBytes is the size of the magic, the version and the flags.
 	TypedHeadBytes = len(TypedMagic) + 2
 
-	// TypedHeld is the header flag that suspends a group's alarms, events and background work until typed.Release is
-	// called. Library versions without this feature reject a snapshot with the flag.
+	// TypedHeld is the header flag that suspends a group's side effects (timers, event delivery and background work)
+	// until typed.Release is called. Older releases reject a snapshot with this flag.
 	TypedHeld = 1 << 4
 	// TypedInFile is the header flag that says that the snapshot's data does not follow the header, but is in the
 	// separate snapshot file TypedFile.

@@ -10,7 +10,7 @@ import (
 )
 
 // AdminClient sends one membership change or leadership transfer to the leader, and resends it to each new leader until
-// the outcome is known. It does no I/O: the host executes the step that Next returns, and reports back with Replied or
+// the outcome is known. It does no I/O: the caller executes the step that Next returns, and reports back with Replied or
 // Decided. It corresponds to com.alipay.sofa.jraft.CliService.
 //
 // A resent or delayed change must not take effect twice, because it could undo a later change. So each change is a
@@ -25,22 +25,20 @@ type AdminClient struct {
 	unit    time.Duration
 	until   time.Duration // the caller's deadline, or 0 for none
 	request AdminRequest
-	// unbound is set if the caller requested a membership change without an expected configuration index (IfIndex). The
-	// client then chooses the index.
+	// unbound is true if the caller left it to the client to set IfIndex, the index of the configuration that a
+	// membership change expects to replace.
 	unbound bool
 
 	leader   raft.PeerID // the leader at the last call of Next
 	target   raft.PeerID // the member that the last attempt was sent to
 	attempts uint64      // the number of the last attempt
 	inFlight bool        // the last attempt has no reply yet
-	// wait is when the attempt in flight times out. If no attempt is in flight, it is when the backoff ends, and the
-	// request may be resent to the same member.
+	// wait is when the current attempt times out or, between attempts, when the retry backoff ends.
 	wait time.Duration
 
 	// accepted is true if the member last contacted has replied that it is still working on the request.
 	accepted bool
-	// lost counts the attempts that got no reply from the member last contacted. Each of them may still reach that
-	// member.
+	// lost counts the unanswered attempts sent to the current target. They may still arrive.
 	lost   int
 	unsure bool // an earlier attempt may have taken effect, or may still do so
 
@@ -51,21 +49,19 @@ type AdminClient struct {
 	reply     AdminReply
 }
 
-// AdminStep is what the host of an [AdminClient] does next.
+// AdminStep is an action that [AdminClient.Next] asks its caller to perform.
 type AdminStep uint8
 
 // The steps that [AdminClient.Next] returns.
 const (
 	// AdminWait means that there is nothing to do. Call Next when the leader changes, and at [AdminClient.Deadline].
 	AdminWait AdminStep = iota
-	// AdminSend asks the host to send AdminAttempt.Bytes to the peer AdminAttempt.To, and then to call
-	// [AdminClient.Replied].
+	// AdminSend asks the caller to send AdminAttempt.Bytes to AdminAttempt.To, and then to call [AdminClient.Replied].
 	AdminSend
-	// AdminServe means that this member is the leader. The host passes the request to the local [AdminServer], and the
-	// reply to [AdminClient.Decided].
+	// AdminServe means that this member is the leader. Pass the request to the local [AdminServer], and its reply to
+	// [AdminClient.Decided].
 	AdminServe
-	// AdminWithdraw asks the host to cancel the request at the local [AdminServer]. The server replies even to a
-	// cancelled request.
+	// AdminWithdraw asks the caller to cancel the request at the local [AdminServer], which still replies.
 	AdminWithdraw
 	AdminDone // the outcome is available from [AdminClient.Reply]
 )
@@ -91,7 +87,7 @@ const (
 	adminPauses = 10
 )
 
-// adminUnit returns the unit of time for the timeouts of admin requests.
+// adminUnit returns the base duration from which the timeouts of admin requests are derived.
 func adminUnit(electionTimeout time.Duration) time.Duration {
 	return min(electionTimeout, time.Second)
 }
@@ -107,9 +103,9 @@ func NewAdminClient(
 	}
 }
 
-// Next returns the client's next step. The caller passes the current leader (zero if there is none), the log index of
-// this member's newest configuration, and whether this member was removed from the group. On a removed member, the
-// request fails if it has not been sent yet, or if no leader is known.
+// Next returns the client's next step. Pass the current leader (or zero), the index of this member's newest
+// configuration, and whether this member was removed. A removed member only continues a request that it has already
+// sent, and only while it knows a leader.
 func (c *AdminClient) Next(
 	now time.Duration, leader raft.Peer, known raft.Index, removed bool,
 ) (AdminStep, AdminAttempt) {
@@ -138,15 +134,13 @@ func (c *AdminClient) Next(
 	return c.attempt(now, leader, known)
 }
 
-// attempt starts a new attempt to send the request to leader.
 func (c *AdminClient) attempt(
 	now time.Duration, leader raft.Peer, known raft.Index,
 ) (AdminStep, AdminAttempt) {
 	if open := c.accepted || c.lost > 0; open && leader.ID != c.target {
 		c.unsure, c.accepted, c.lost = true, false, 0
 		if c.request.Op == OpTransfer && (c.request.To == "" || c.request.To == leader.ID) {
-			// Treat the leadership transfer as successful. The leader has changed, and the request named either the new
-			// leader or no target at all.
+			// Report success without a reply: leadership has moved, and the new leader satisfies the request.
 			return c.end(AdminReply{To: leader.ID})
 		}
 	}
@@ -217,12 +211,11 @@ func (c *AdminClient) Decided(now time.Duration, attempt uint64, r AdminReply) {
 		return
 	}
 	if r.Known && !c.accepted && c.lost > 0 {
-		// The server had received this request before, so one attempt that was counted as lost did arrive.
+		// The server already knows this request, so one of the unanswered attempts did arrive.
 		c.lost--
 	}
-	// Record whether an attempt may have taken effect unnoticed, or may still do so. That is possible if an attempt got
-	// no reply, if the server accepted the request but forgot it in a restart, or if the server itself does not know
-	// the outcome.
+	// An attempt may take effect without the client's knowledge in three cases: it got no reply, the server forgot it
+	// in a restart, or the server does not know the outcome.
 	c.unsure = c.unsure || c.lost > 0 || c.accepted && !r.Known || r.Unknown
 	c.inFlight, c.accepted, c.lost = false, r.Pending, 0
 	c.wait = now + c.unit/adminPauses
@@ -257,7 +250,7 @@ func (c *AdminClient) end(r AdminReply) (AdminStep, AdminAttempt) {
 	return AdminDone, AdminAttempt{}
 }
 
-// Cancel reports that the caller stops waiting, and why.
+// Cancel tells the client that the caller has stopped waiting, for the given reason.
 func (c *AdminClient) Cancel(cause error) {
 	if c.cause == nil {
 		c.cause = cause

@@ -34,8 +34,7 @@ func (m *member) resolve(msg *raft.Message) *member {
 	return nil
 }
 
-// peers returns all machines that are not hostile, each with its address, and with the witness priority if it is a
-// witness.
+// peers returns a raft.Peer for each machine except the simulated attacker.
 func (c *Cluster) peers() (list []raft.Peer) {
 	for _, m := range c.members {
 		if m.Hostile {

@@ -10,9 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// assurance records when a member last heard of a leader, and when each voter last answered it. The simulator uses
-// these times to decide, independently of the code under test, whether the member may follow a leader that its
-// configuration does not list.
+// assurance records a member's last contact with a leader and with each voter. From these times, the simulator
+// independently decides whether the member may follow a leader outside its configuration.
 type assurance struct {
 	// ledAt is when the member last knew that its group had a leader: it was the leader, got a heartbeat, or heard from
 	// a voter that has a leader. Starting the member also sets ledAt.
@@ -43,11 +42,10 @@ func (m *member) noteAssurance(msg *raft.Message) {
 	}
 }
 
-// assured reports whether the member has recently heard of a leader, or heard from a quorum of its voters. If so, it
-// must not follow a leader that its configuration does not list.
+// assured reports whether the member has recently heard of a leader, or from a quorum. If so, it must not follow a
+// leader outside its configuration.
 //
-// The Raft core defines "recently" as four election timeouts. This function uses 3.5, because the member's clock may be
-// fast.
+// The limit is 3.5 election timeouts instead of the Raft core's 4, because the member's clock may be fast.
 func (m *member) assured() bool {
 	s, since := &m.Status, m.c.now-m.c.swarm.Election*7/2
 	return s.Role == core.Leader || m.ledAt > since ||
@@ -66,15 +64,14 @@ func (m *member) acceptsUnknownPeers() bool {
 	// Accept any peer if the member has never had a leader, because it can't know the group's current voters.
 	case !m.Configuration().Founded() || !s.Configuration.Founded():
 		return true
-	// Accept any peer if the member is the only voter in its configuration, and has lost its right to vote. It has no
-	// other voter to ask whether the peer is legitimate.
+	// A sole voter whose vote no longer counts accepts any peer, because it has no other voter to ask about that peer.
 	case len(s.Configuration.Voters) == 1 && slices.Contains(s.NoVote, m.ID):
 		return true
 	case m.assured():
 		return false
 	}
 	noVote := !checkers.Same(s.Incarnation, checkers.Listed(&s.Configuration, m.ID))
-	// StrictMembership forbids following a leader that the configuration does not list. The exception is a member that
-	// can't vote and is still catching up after its start, because its partial log may not list the current leader yet.
+	// With StrictMembership, a member may follow an unknown leader only while it can't vote and is still catching up.
+	// Its partial log may not list the current leader yet.
 	return !m.c.strict() || noVote && !s.WasCurrent
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// degraded is an optional phase that checks that a healthy majority is enough to serve clients (invariant I38). After
-// the random faults, it repairs only a majority. The other members have dead links, or hung disks or state machines, as
-// may last for hours in production. The group must keep a stable leader, and commit and apply writes promptly.
+// degraded is an optional simulation phase that checks that a healthy majority can serve clients (invariant I38). The
+// other members keep dead links, hung disks or hung state machines throughout. The group must still keep a stable
+// leader, and apply writes promptly.
 func (c *Cluster) degraded() {
 	if !c.swarm.Degraded {
 		return
@@ -45,9 +45,8 @@ func (c *Cluster) degraded() {
 		changes *= 2 + int((c.now-began)/(9*c.swarm.Election))
 	}
 	if c.hostileLearner() && c.prefersUnhealthy(healthy) {
-		// Require fewer successful writes, because the simulated attacker can force an election every ten election
-		// timeouts. A faulty member with a high priority may win each of those elections, and block writes for five
-		// timeouts.
+		// Require fewer successful writes. The simulated attacker keeps forcing elections, which a faulty high-priority
+		// member may win. That can block writes for half of the time.
 		must = min(must, servingTries/3)
 	}
 	if d.Served < must && c.witnessAtLimit(healthy) {
@@ -84,8 +83,7 @@ func (c *Cluster) checkServing() {
 		"%d of %d writes were acknowledged with a hostile learner%s", done, servingTries, c.summary())
 }
 
-// silenceHostile stops the hostile machine, so that nothing is in flight when the end of the run is
-// checked.
+// silenceHostile stops the simulated attacker, so that no requests are in flight during the final checks.
 func (c *Cluster) silenceHostile() {
 	if h := c.members[len(c.members)-1].hostile; h != nil {
 		h.silent = true
@@ -95,8 +93,8 @@ func (c *Cluster) silenceHostile() {
 	}
 }
 
-// mustServe returns the number of test writes that must succeed promptly. That is normally 90% of servingTries. It is
-// two thirds if the simulated attacker is a learner, because a learner can force elections.
+// mustServe returns how many test writes must succeed promptly. It requires fewer if the simulated attacker is a
+// learner, because a learner can force elections.
 func (c *Cluster) mustServe(served int) int {
 	const usual = servingTries * 9 / 10
 	if c.history.Excuse(checkers.HostileLearner, served < usual && c.hostileLearner()) {
@@ -121,9 +119,8 @@ func (c *Cluster) prefersUnhealthy(healthy []*member) bool {
 // election timeout.
 const servingTries = 60
 
-// settleTime returns how long a cluster with a faulty minority may take to elect a working leader. It allows for
-// delayed messages, and for each faulty member to be elected first. A faulty leader needs five election timeouts to
-// notice that it makes no progress.
+// settleTime returns how long a cluster with a faulty minority may take to elect a working leader. At worst, messages
+// are delayed, and each faulty member in turn leads for five election timeouts.
 func (c *Cluster) settleTime() time.Duration { return c.inFlightTime() + 40*c.swarm.Election }
 
 // tryWrite proposes one write at the leader, and records in the run's report whether it is acknowledged promptly.
@@ -169,9 +166,8 @@ func (c *Cluster) majority(draw *swarm.Stream) []*member {
 	return healthy
 }
 
-// putHelpersFirst sorts list so that the members to be made faulty come first. The order makes recovery hardest for
-// c.away, a member that has missed membership changes. The voters that c.away could ask for the current configuration
-// come first, and c.away itself comes last.
+// putHelpersFirst sorts the candidates for fault injection, to make recovery hardest for c.away, a member with an
+// outdated configuration. The voters that it could ask for the current one come first, and c.away comes last.
 func (c *Cluster) putHelpersFirst(list []*member) {
 	rank := func(m *member) int {
 		switch {

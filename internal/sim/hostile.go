@@ -23,7 +23,7 @@ type hostile struct {
 	silent bool // the machine has stopped sending
 }
 
-// hostileMemory is how many received messages the hostile machine keeps for replay.
+// hostileMemory is how many received messages the simulated attacker keeps for replay.
 const hostileMemory = 64
 
 func (c *Cluster) startHostile() {
@@ -90,11 +90,9 @@ func (h *hostile) act() {
 	l.send(data, control, l.deliver)
 }
 
-// mayForge reports whether the simulated attacker may send msg. It rules out two attacks that the library is documented
-// not to prevent.
-//
-// The attacker may send nothing to a member that currently accepts unknown peers as leaders, as a new member does. And
-// while the attacker is a learner it may not propose valid commands, because the leader would rightly accept them.
+// mayForge reports whether the simulated attacker may send msg. It excludes two attacks that the library is documented
+// not to prevent. One is any message to a member that trusts unknown peers, as a new member does. The other is a valid
+// command from a learner.
 func (h *hostile) mayForge(msg *raft.Message) bool {
 	to := h.c.member(msg.To)
 	if !to.up() || h.c.history.Excuse(checkers.BelievedStranger, to.acceptsUnknownPeers()) {
@@ -131,7 +129,7 @@ func (h *hostile) term(of *member) raft.Term {
 	return now
 }
 
-// index draws an index near the end of the member's log, one of the first, or an impossible one.
+// index returns a random log index: near the start or the end of the member's log, or far beyond it.
 func (h *hostile) index(of *member) raft.Index {
 	last, near := of.Status.Last.Index, raft.Index(h.draw.Pick(8))
 	return [...]raft.Index{
@@ -147,7 +145,7 @@ func (h *hostile) id(of *member) raft.LogID {
 	return id
 }
 
-// forge makes the body of a message of any kind.
+// forge returns a forged message body of a random type.
 func (h *hostile) forge(to *member) raft.Body {
 	d, s := h.draw, &to.Status
 	a, b, c := d.Chance(0.5), d.Chance(0.5), d.Chance(0.5)
@@ -222,7 +220,7 @@ func (h *hostile) configuration(s *core.Status) raft.Configuration {
 	return conf
 }
 
-// entries draws a few entries that follow prev.
+// entries returns up to three random forged log entries that follow prev.
 func (h *hostile) entries(prev raft.LogID) (list []raft.Entry) {
 	n, kind := h.draw.Pick(4), h.draw.Pick(6)
 	for i := range n {

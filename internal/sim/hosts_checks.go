@@ -14,8 +14,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// These constants name the invariants for groups that share machines; see docs/internals/INVARIANTS.md. The invariants
-// for their shared log are in package storage.
+// These constants name the invariants for groups that share machines; see docs/internals/INVARIANTS.md.
 const (
 	livenessProvesNothing = "I90 nothing rests on a beat"
 	noFalseSleep          = "I91 no sleep without a leader"
@@ -25,7 +24,7 @@ const (
 	sleepingVerdict       = "I95 the verdict on a sleeping group is true"
 )
 
-// noticeTimeouts is how many election timeouts a member may take to notice an event on another host.
+// noticeTimeouts is how many election timeouts a member may take to notice a change on another host, such as a crash.
 const noticeTimeouts = 12
 
 // noteAlone sets m.heardAt, the time of the last contact with the group, to now if m is the only voter. A sole voter
@@ -59,17 +58,16 @@ func (m *member) checkLease() {
 // lastHeartbeat is the newest process-level heartbeat that a host has received from another host.
 type lastHeartbeat struct {
 	message.HostHeartbeat
-	// goodUntil is the time until which this host must consider the heartbeat's sender alive. It is 0 if the sender
-	// reported that it is stalled, or that it does not hear this host.
+	// goodUntil is when this host may begin to suspect the heartbeat's sender. It is 0 if the sender reported that it
+	// is stalled or can't hear this host.
 	goodUntil time.Duration
-	// ghostUntil is the time until which the checker ignores the peer's heartbeats. It is set when a delayed heartbeat
-	// from before the peer's last crash arrives. Such a heartbeat can briefly confuse the failure detector, which can't
-	// tell which of the peer's processes is newer.
+	// ghostUntil ends a grace period in which this host may wrongly suspect the peer. The period starts when a
+	// heartbeat from before the peer's last crash arrives late, because that confuses the failure detector.
 	ghostUntil time.Duration
 }
 
-// noteHeartbeat records a host-to-host heartbeat for the invariant checkers. Some followers rely on these instead of
-// Raft heartbeats. For them it counts as contact with their leader, if that leader runs on the sending host.
+// noteHeartbeat records a host-to-host heartbeat for the invariant checkers. It counts as leader contact for followers
+// that use the sender's host heartbeats in place of Raft heartbeats.
 func (h *host) noteHeartbeat(from *member, b *message.HostHeartbeat) {
 	good := b.Hears == h.liveness.Self().Run && !b.Stalled
 	h.note("host beat", uint64(from.Index), record.Bit(good), uint64(b.Digest))
@@ -90,8 +88,8 @@ func (h *host) noteHeartbeat(from *member, b *message.HostHeartbeat) {
 	}
 }
 
-// noteLink exempts follower m from the check against needless elections if m has a reason to want one: its leader has
-// been deposed, or the heartbeats between their hosts have failed.
+// noteLink tells the checkers that follower m may start an election, if its leader was deposed or the heartbeats from
+// the leader's host have failed.
 func (m *member) noteLink() {
 	last, beats := m.host.heard[m.Status.Leader]
 	if beats && (m.c.now >= last.goodUntil || !m.followsLeader()) {
@@ -138,8 +136,8 @@ func (m *member) idle() bool {
 		m.machine.Deadline()-m.clock() > noticeTimeouts*m.c.swarm.Election
 }
 
-// works reports whether the member is running and unaffected by the current injected outage. It assumes that random
-// faults have ended.
+// works reports whether the member is running and not part of the injected outage. Call it only after random fault
+// injection has ended.
 func (m *member) works() bool { return m.up() && !m.out() }
 
 func (m *member) out() bool { return slices.Contains(m.host.s.out, m) }
@@ -152,7 +150,7 @@ func (s *site) working(g *Cluster) []*member {
 	})
 }
 
-// able returns the groups that can work without the members that an outage has hit.
+// able returns the groups that should stay available during the injected outage.
 func (s *site) able() []*Cluster {
 	return slices.DeleteFunc(slices.Clone(s.groups), func(g *Cluster) bool {
 		return slices.ContainsFunc(s.out, func(m *member) bool {
@@ -194,7 +192,7 @@ func (s *site) awaitSleep(groups []*Cluster) {
 	})
 }
 
-// lags returns why the working members don't all follow one leader and have its whole log, or "" if they do.
+// lags returns "" if all healthy members of g have caught up with one leader. Otherwise it describes the problem.
 func (s *site) lags(g *Cluster) string {
 	l, commit := g.leader(), g.history.Commit()
 	if l == nil || !l.works() || l.Status.Last.Index != commit {
@@ -212,19 +210,16 @@ func (s *site) lags(g *Cluster) string {
 	return ""
 }
 
-// staysAwake returns the reason why group g is not yet quiescent, or "" if it is. In a quiescent group, every healthy
-// member reports Status.Asleep and has sent nothing for two election timeouts. Unless an outage is injected, the
-// members' timers must be off too.
-//
-// It returns "" if one of the group's hosts does not support quiescence.
+// staysAwake returns why g is not yet quiescent, for example because a member has recently sent a message. It returns
+// "" if g is quiescent, or if one of its hosts does not support quiescence.
 func (s *site) staysAwake(g *Cluster) string {
 	sleepless := func(m *member) bool { return m.host.sleepless }
 	if g.history.Excuse(checkers.NoSleep, slices.ContainsFunc(g.group(), sleepless)) {
 		s.count("a group can't sleep")
 		return ""
 	}
-	// Don't require silence if a removed member still believes that it is a voter, and its host does not support
-	// quiescence. That member keeps requesting votes, and the group keeps replying.
+	// On a host without quiescence, a voter that has missed its own removal keeps requesting votes. The group must
+	// reply, so allow it to send messages.
 	asked := slices.ContainsFunc(g.members, func(m *member) bool {
 		return m.host.sleepless && m.Status.Configuration.IsVoter(m.ID)
 	})
@@ -240,8 +235,8 @@ func (s *site) staysAwake(g *Cluster) string {
 		}) {
 			return fmt.Sprintf("m%d sleeps, and awaits the answer to a probe", m.Index)
 		}
-		// A quiescent member must have no timer set. The exception is a leader that must still retry transferring
-		// leadership to a voter of higher priority.
+		// A quiescent member must have no timer set, unless it is a leader waiting to hand over to a higher-priority
+		// voter.
 		yields := m == g.leader() && !g.bestLeads()
 		if at := m.machine.Deadline(); len(s.out) == 0 && (at != core.Never) != yields {
 			return fmt.Sprintf("the next turn of m%d is due in %v", m.Index, at-m.clock())
@@ -265,8 +260,8 @@ func (s *site) checkVerdicts() {
 	})
 }
 
-// misjudges reports whether the health report v, which the given member produced, is wrong. It assumes that this member
-// is healthy, and that its group has a working quorum.
+// misjudges reports whether a member's health report v is wrong. The member must be healthy, and its group must have a
+// quorum.
 func misjudges(judge *member, v *health.Verdict) bool {
 	if !v.Leads {
 		return !v.Healthy(judge.ID)
@@ -342,9 +337,8 @@ func (s *site) terms() []raft.Term {
 	return terms
 }
 
-// checkSpared checks that a failure in one group has caused no election in any other group (invariant I94). It checks
-// only the groups in bestLed, which were led by their highest-priority voter. The others may transfer leadership at any
-// time.
+// checkSpared checks that a failure in one group has caused no election in another (invariant I94). It checks only
+// groups led by their highest-priority voter (bestLed), because other leaders may hand over at any time.
 func (s *site) checkSpared(before []raft.Term, bestLed []*Cluster, failed *Cluster) {
 	for i, term := range s.terms() {
 		g := s.groups[i]

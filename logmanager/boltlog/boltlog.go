@@ -55,8 +55,9 @@ type Options struct {
 // Store is a [logmanager.Store] in a bbolt file.
 type Store struct {
 	file
-	files   vfs.FS       // the file system, used for operations on the file's directory
-	largest atomic.Int64 // size of the largest frame that was loaded or written
+	files vfs.FS // the file system, used for operations on the file's directory
+	// largest is the size of the largest encoded entry loaded or written so far.
+	largest atomic.Int64
 
 	// The fields below belong to the goroutine that writes.
 
@@ -181,7 +182,7 @@ func decode(group raft.GroupID, want raft.Index, k, v []byte) (raft.Entry, error
 	return e, nil
 }
 
-// frameSum returns the checksum in an entry's frame. The group's record stores the sum of these checksums.
+// frameSum returns the checksum field of an encoded entry. Each group's metadata stores the sum of these checksums.
 func frameSum(frame []byte) uint64 { return uint64(binary.LittleEndian.Uint32(frame[4:])) }
 
 // Write executes the writes in one transaction. See [logmanager.Store].
@@ -294,8 +295,7 @@ func idAt(b *bbolt.Bucket, group raft.GroupID, i raft.Index, r *record) (raft.Lo
 	return e.ID(), err
 }
 
-// reset executes w.Reset, if it is set: it removes all of the group's entries, and lets the log continue after that
-// entry.
+// reset removes all of the group's entries if w.Reset is set. The log then continues at w.Reset.Index+1.
 func reset(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 	if w.Reset == (raft.LogID{}) {
 		return nil

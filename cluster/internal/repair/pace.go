@@ -7,30 +7,36 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Situation summarizes the inputs of a repair round. Its size does not depend on the number of groups.
+// Situation summarizes the cluster state that automatic repairs depend on. Its size does not grow with the number of
+// groups.
 type Situation struct {
 	Decision
-	Directory uint64 // increases when the directory group's state changes
+	// Directory increases whenever the cluster's catalog changes.
+	Directory uint64
 	Pulses    map[raft.PeerID]Pulse
 }
 
-// Pace decides when a repair round begins. A round is expensive, because it asks every process about every group. So
-// rounds are rare while the cluster is unchanged, and back off while it keeps changing. The backoff also limits the
-// harm if a repair is repeatedly undone. Pace reads no clock: each call of Begin counts as one Interval.
+// Pace schedules the rounds of automatic repair. A round is expensive, because it queries every process about every
+// group. So rounds are rare in a stable cluster, and back off in one that keeps changing. The backoff also limits the
+// harm if a repair is repeatedly undone.
+//
+// Pace reads no clock: each call of Begin counts as one Interval.
 type Pace struct {
 	Interval time.Duration // time between polls
-	Longest  time.Duration // maximum backoff between rounds
+	// Longest is the maximum backoff between two rounds of repairs.
+	Longest time.Duration
 	// Calm is the time between repair rounds while the cluster is unchanged. Rounds must run even then, because the
 	// cheap polls between them can't detect a hung replica.
 	Calm time.Duration
 
-	basis   *Situation    // the situation when the last round began
+	// basis is the cluster's state at the start of the last round of repairs.
+	basis   *Situation
 	settled bool          // the last round found nothing to do
 	pause   time.Duration // backoff before the next round
 	waited  time.Duration // time since the last round ended
 }
 
-// Begin is called at each poll while no round is running, and reports whether to start a round.
+// Begin reports whether to start a round of repairs. Call it once per Interval, unless a round is running.
 func (p *Pace) Begin(s Situation) bool {
 	p.waited += p.Interval
 	switch {
@@ -47,13 +53,13 @@ func (p *Pace) Begin(s Situation) bool {
 	return true
 }
 
-// End records the end of a round. settled is true if the round found nothing to do or wait for.
+// End records that a round of repairs has ended. Pass true if the round found nothing to do or wait for.
 func (p *Pace) End(settled bool) {
 	p.settled, p.waited, p.pause = settled, 0, min(max(2*p.pause, p.Interval), p.Longest)
 }
 
-// Outdated reports whether the last repair round was planned on facts that no longer apply: the set of allowed repairs
-// has changed since it began, or a process has restarted.
+// Outdated reports whether a process has restarted, or the set of allowed repairs has changed, since the last round of
+// repairs began.
 func (p *Pace) Outdated(s Situation) bool {
 	return !s.Same(p.basis.Decision) ||
 		!maps.EqualFunc(p.basis.Pulses, s.Pulses, func(a, b Pulse) bool { return a.Run == b.Run })

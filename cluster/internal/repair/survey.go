@@ -15,12 +15,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// requestTime bounds a request that this package makes itself.
+// requestTime is the timeout for this package's requests to other processes.
 const requestTime = 20 * time.Second
 
 // client calls the HTTP routes of package placement on a set of processes.
 type client struct {
-	hosts map[raft.PeerID]string // a made-up URL host for each process, because an ID may not be a valid host
+	// hosts gives each process a placeholder host name, because a process ID may be invalid in a URL.
+	hosts map[raft.PeerID]string
 	wire  http.RoundTripper
 }
 

@@ -20,7 +20,7 @@ import (
 // short-lived token in its acknowledgements, and accepts requests only in batches that echo a valid token. By the time
 // a batch's number is forgotten, its token has expired.
 
-// stamp identifies a batch uniquely.
+// stamp identifies a batch of RPC frames, so that the receiver can detect duplicates.
 type stamp struct {
 	// link is a random ID of the sender's connection to this receiver. Each connection numbers its batches separately.
 	link   uint64
@@ -62,8 +62,7 @@ type linkKey struct {
 
 type slots struct {
 	last [window]uint64
-	// token is the value of the tick counter stamps.token when the last batch arrived. It is used to expire idle
-	// senders.
+	// token is the receiver's tick count when this sender's last batch arrived. It is used to expire idle senders.
 	token uint64
 }
 
@@ -81,7 +80,7 @@ var (
 	errStale    = errors.New("the token of the batch has expired")
 )
 
-// admit returns nil if a batch should be processed. It accepts each stamped batch at most once.
+// admit returns an error if a received batch must be dropped, for example because it is a duplicate.
 func (s *stamps) admit(from raft.PeerID, frames []frame) error {
 	if len(frames) < 2 || frames[0].kind != kindStamp {
 		// Skip duplicate detection: the batch is empty, or comes from an earlier release that does not stamp its

@@ -1,6 +1,6 @@
 // Package addresses tracks peer addresses that are missing from the configuration, or differ from it.
 //
-// Addresses are stored in the log, and correcting them there needs a quorum. So a wrong address must never cost the
+// Addresses are stored in the log, and correcting them there needs a quorum. So a wrong address must never break the
 // quorum, and an address is trusted only once the member has answered there:
 //
 //   - A leader changes the addresses of voters only if a majority answers at the new ones.
@@ -28,8 +28,7 @@ type Book struct {
 type learned struct {
 	peer raft.PeerID
 	addr string
-	// current is a configuration index. addr takes precedence over the peer's address in all configurations up to that
-	// index. If it is 0, the configuration always takes precedence.
+	// current is the log index of the last configuration that addr overrides. If it is 0, addr overrides none.
 	current raft.Index
 }
 
@@ -39,12 +38,11 @@ type relocation struct {
 	at, instead string
 }
 
-// MaxLearned bounds the addresses that are remembered. The oldest one goes first.
+// MaxLearned limits how many self-reported peer addresses are stored. The oldest is evicted first.
 const MaxLearned = 16
 
-// Learn stores the address that a peer gave for itself. If the peer's log is at least as new as this member's, set
-// current to the index of this member's configuration. addr then takes precedence until a later configuration arrives.
-// Otherwise set current to 0, and the configuration keeps precedence.
+// Learn stores a peer's self-reported address. The address overrides configurations up to the log index in the last
+// argument. Pass the index of this member's configuration, or 0 if the peer's log is older than this member's.
 func (b *Book) Learn(peer raft.PeerID, addr string, current raft.Index) {
 	if addr == "" {
 		return
@@ -73,8 +71,8 @@ func (b *Book) Len() int { return len(b.learned) }
 // SetHints replaces the address hints. A hint is an address that a member, possibly this one, has reported for itself.
 func (b *Book) SetHints(hints []raft.Peer) { b.hints = hints }
 
-// Relocate records that a member has answered at the address "at". That address replaces two others: "known", which was
-// used so far, and "listed", which is in the configuration.
+// Relocate records that a member has answered at a new address (at). It replaces both the address used so far (known)
+// and the configured address (listed).
 func (b *Book) Relocate(id raft.PeerID, at, known, listed string) {
 	b.relocations = slices.DeleteFunc(b.relocations, func(r relocation) bool { return r.id == id })
 	if known != at {
@@ -132,7 +130,7 @@ func (r Route) ID(salt uint64) uint64 {
 	return salt<<33 | 1<<32 | uint64(raft.Checksum([]byte(r.There+" "+r.Back)))
 }
 
-// Routes returns every combination of an address and a return address, or nil if there is only one.
+// Routes pairs each peer address with each return address. It returns nil if only one pair is possible.
 func Routes(there, back []string) (list []Route) {
 	if len(there) == 1 && len(back) == 1 {
 		return nil
@@ -145,5 +143,5 @@ func Routes(there, back []string) (list []Route) {
 	return list
 }
 
-// Footprint adds the memory that [Book.Learned] reads to l, for prefetching into the CPU cache.
+// Footprint adds the stored peer addresses to l, a list of memory to prefetch into the CPU cache.
 func (b *Book) Footprint(l *prefetch.List) { prefetch.AddSlice(l, b.learned) }

@@ -6,22 +6,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Lag says how well one index keeps up with another, such as a member's applied index with the
-// commit index. It is measured in time, because a number of entries means nothing without the load.
+// Lag says how far one index trails another, such as the applied index behind the commit index. It is measured in time,
+// because a count of entries would depend on the write rate.
 type Lag struct {
-	// CaughtUp is set once the measured index has reached a target for the first time. For example, the applied index
-	// has reached an earlier value of the commit index.
+	// CaughtUp is true once the trailing index (such as applied) has reached a value sampled from the leading index
+	// (such as committed).
 	CaughtUp bool
-	// Behind is a lower bound on the lag. For the applied index, for example, the lag is the time from committing an
-	// entry to applying it.
+	// Behind is a lower bound on the delay, such as the time from committing an entry to applying it.
 	Behind time.Duration
 	// Stalled is how long the measured index (such as the applied index) has stood still although it is behind.
 	Stalled time.Duration
 }
 
-// lagMeter measures the [Lag] of an index behind a moving goal, in laps. A lap ends when the index reaches the value
-// that the goal had when the lap began. So an index that follows the goal closely has a small lag, even if it never
-// equals the goal.
+// lagMeter measures the [Lag] of one index behind another. It repeatedly samples the leading index, and times how long
+// the trailing index takes to reach the sample. So a close follower has a small lag, even if it never draws level.
 type lagMeter struct {
 	Lag
 	begun bool
@@ -30,8 +28,8 @@ type lagMeter struct {
 	movedAt     time.Duration
 
 	lapEnd raft.Index
-	// lapBegan is when lapEnd was set as the next value for the measured index to reach. lapped is how long the index
-	// took to reach the previous lapEnd.
+	// lapBegan is when the leading index was last sampled. lapped is how long the trailing index took to reach the
+	// sample before that.
 	lapBegan, lapped time.Duration
 }
 

@@ -23,7 +23,7 @@ func (r *Replica) DeleteGroup(ctx context.Context) error {
 	c := r.view.Load().Configuration
 	d := notice.Deletion{Group: id, Life: r.GroupLife(), Seq: h.Board().Next()}
 	records := notice.Board{Deletions: []notice.Deletion{d}}
-	// Notify the other members before deleting the local replica, so that nothing is deleted if all of them refuse.
+	// Ask the other members to delete the group first. If they all refuse, the local replica is still intact.
 	missed, refusals := r.announce(ctx, &c, records)
 	begun := len(missed) < len(c.Members())-1 || r.Deleted()
 	if !begun && anyMajority(&c, missed) {
@@ -48,9 +48,8 @@ func (r *Replica) DeleteGroup(ctx context.Context) error {
 // Deleted reports whether this member's Host knows that its group is deleted.
 func (r *Replica) Deleted() bool { return r.host.Board().Deleted(r.opts.Group, r.GroupLife()) }
 
-// checkDeletion returns an error if this member can't delete its group. It first does a linearizable read. That proves
-// that this member's configuration is current, and that the group's life ID (the random ID by which a deletion
-// identifies the group) is committed.
+// checkDeletion returns an error if this member can't delete its group. A linearizable read first ensures that the
+// configuration is current and committed, including the random group ID that the deletion refers to.
 func (r *Replica) checkDeletion(ctx context.Context) error {
 	if r.Deleted() {
 		return nil
@@ -162,9 +161,8 @@ func (h *Host) free(id raft.GroupID) {
 	}
 }
 
-// dropDeleted filters out messages from a deleted group that had the same name as this one. The Raft core normally
-// rejects them by comparing the groups' random IDs (life IDs). But a new member does not know its group's ID yet, and
-// would follow a leftover leader of the deleted group.
+// dropDeleted filters out messages from a deleted group of the same name. The Raft core normally rejects them by their
+// random group ID. But a new member does not know its group's ID yet, and would follow the deleted group's leader.
 func (r *Replica) dropDeleted(msgs []raft.Message) []raft.Message {
 	b := r.host.notices.stored.Load()
 	if b == nil || !b.Names(r.opts.Group) {
@@ -175,8 +173,8 @@ func (r *Replica) dropDeleted(msgs []raft.Message) []raft.Message {
 		if m.Envelope.Life != 0 {
 			return deleted(m.Envelope.Life)
 		}
-		// The message header lacks the random ID of the sender's group, so look for that ID in configuration entries.
-		// Any entries that a new, empty member could accept begin with a configuration.
+		// The header lacks the sender's random group ID, so look for it in configuration entries. That is enough,
+		// because the first entry that an empty member accepts is always a configuration.
 		entries, ok := m.Body.(*message.AppendEntries)
 		return ok && slices.ContainsFunc(entries.Entries, func(e raft.Entry) bool {
 			if e.Kind != raft.EntryConfiguration {

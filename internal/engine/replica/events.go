@@ -19,7 +19,7 @@ type Event struct {
 	Dropped int
 }
 
-// EventKind says what has happened.
+// EventKind is the type of an [Event].
 type EventKind uint8
 
 // The kinds of events. See node.EventKind.
@@ -140,7 +140,7 @@ func (r *Replica) setStatus(s *View) {
 	r.host.markDirty()
 	r.leader.set(s.Leader)
 	newMembers := s.Configuration.Index <= s.Committed && !s.Configuration.Joint() &&
-		// Compare the members, because each new leader appends a copy of the current configuration.
+		// A new configuration entry may change nothing: each new leader appends a copy of the current one.
 		!s.Configuration.SameMembers(&v.members)
 	if newMembers {
 		v.members = s.Configuration

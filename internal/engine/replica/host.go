@@ -47,15 +47,15 @@ type Host struct {
 	upgrades    upgrades
 	notices     notices
 	janitor     sync.WaitGroup
-	// dirty makes the cleanup goroutine check all replicas for deleted groups in its next round.
+	// dirty tells the cleanup goroutine to look for replicas whose group was deleted.
 	dirty    atomic.Bool
 	shedding shedding
 	// closeLog closes the log store. It is nil if the application owns the store.
 	closeLog func() error
 	// publishAt is the earliest time at which the Host's rate limit lets another member publish its status.
 	publishAt atomic.Int64
-	// changes increases whenever a replica starts, stops, is removed or has a notable event, so that callers can poll
-	// for changes cheaply. See notice.Keeper.Changes.
+	// changes counts the starts, stops and removals of replicas, and their events other than snapshots. Callers poll it
+	// to detect changes cheaply; see notice.Keeper.Changes.
 	changes atomic.Uint64
 
 	mu     sync.RWMutex
@@ -114,10 +114,10 @@ func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	h.comparisons.permits = make(chan struct{}, maxComparisons)
 	h.sweep()
 	h.expectGroups(store.Groups())
-	// Run event loops on half of the processors, and leave the rest to the transport and the state machines.
+	// Run event loops on half of the CPUs, and leave the rest to the transport and the state machines.
 	//
-	// The empty callback ignores changes in free disk space, because waking thousands of replicas is too costly. Each
-	// replica reads the free space when it next runs.
+	// The callback for changes in free disk space is empty, because waking thousands of replicas is too costly. Each
+	// replica checks the space when it next runs.
 	h.run(store, min(max(runtime.GOMAXPROCS(0)/2, 1), maxShards), hostReaders, func() {})
 	go h.liveness.run()
 	h.startJanitor()
@@ -142,7 +142,7 @@ func (h *Host) dataDir() datadir.Dir {
 	}
 }
 
-// run starts the goroutines that the members share.
+// run starts the event loops and log I/O goroutines that all replicas of the Host share.
 func (h *Host) run(store logmanager.Store, shards, readers int, roomChanged func()) {
 	h.engine = engine.Start(engine.Options{
 		Store: store, Send: h.opts.Transport.Send, Shards: shards, Readers: readers,

@@ -12,8 +12,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// notices holds a Host's durable records of which groups are deleted, and which processes are being drained of their
-// replicas. A notice.Board is a set of such records.
+// notices is a Host's durable list of deleted groups, and of processes that must take no replicas.
 type notices struct {
 	saving sync.Mutex
 	// stored is the in-memory copy of the records on disk. It is nil for a standalone replica.
@@ -25,8 +24,7 @@ type notices struct {
 	unfreed []raft.GroupID
 }
 
-// Board returns the Host's records of which groups are deleted, and which processes are being drained of their
-// replicas.
+// Board returns the Host's list of deleted groups, and of processes that must take no replicas.
 func (h *Host) Board() notice.Board {
 	if b := h.notices.stored.Load(); b != nil {
 		return *b
@@ -41,7 +39,7 @@ func (h *Host) loadNotices() error {
 	return err
 }
 
-// record adds records of deleted groups and drained processes to those on disk, and returns when they are durable.
+// record merges the given records into the Host's [notice.Board], and returns when the result is on disk.
 func (h *Host) record(records notice.Board) error {
 	h.mu.Lock()
 	refusal := h.refusal
@@ -73,9 +71,8 @@ func (h *Host) record(records notice.Board) error {
 	return nil
 }
 
-// post stores records of deleted groups and drained processes, and erases the local replicas of the deleted groups. If
-// erasing is slow or fails, the cleanup goroutine finishes it later. That is safe, because the stored record already
-// keeps the replica from serving.
+// post stores the records, and erases the local replicas of the groups that they mark as deleted. If erasing is slow or
+// fails, the cleanup goroutine finishes it. Meanwhile the stored record keeps the replica from serving.
 func (h *Host) post(ctx context.Context, records notice.Board) error {
 	if err := h.record(records); err != nil {
 		return err
@@ -88,17 +85,16 @@ func (h *Host) post(ctx context.Context, records notice.Board) error {
 	return nil
 }
 
-// noticePatience limits how long a Host, when told that a group is deleted, waits for the local replica to be erased
-// before it replies. The unit is election timeouts.
+// noticePatience is how many election timeouts a request to delete a group waits for the local replica to be erased.
 const noticePatience = 2
 
 var errRetired = errors.New("this process is retired, and takes no new groups; use another one, " +
 	"or give the machine a new id and an empty directory")
 
-// keeper is the part of a Host that only package admin uses.
+// keeper wraps a Host to implement notice.Keeper for package admin.
 type keeper struct{ *Host }
 
-// Keeper returns the internal interface through which package admin records deleted groups and drained processes.
+// Keeper returns the Host's internal interface for package admin.
 func (h *Host) Keeper() notice.Keeper { return keeper{h} }
 
 // Post implements notice.Keeper.
@@ -136,9 +132,8 @@ func (k keeper) Expect(g raft.GroupID, life uint64) {
 	}
 }
 
-// Succeeds implements notice.Keeper. It reports whether the local replica belongs to a newer group that reuses the name
-// of a deleted one. If the replica does not know its group's random ID yet, it counts as newer if it was created after
-// the deletion was recorded.
+// Succeeds implements notice.Keeper. It reports whether the local replica belongs to a new group that reuses a deleted
+// group's name. A replica without a random group ID qualifies if it was created after the deletion was recorded.
 func (k keeper) Succeeds(g raft.GroupID, deleted uint64) bool {
 	if life := k.Life(g); life != 0 {
 		return life != deleted && k.Board().Deleted(g, deleted)

@@ -53,8 +53,8 @@ func (r *Replica) awaitRoom(ctx context.Context, bytes int) error {
 	size := int64(raft.FrameHead + bytes)
 	err := r.admit(bytes)
 	for err == raft.ErrBusy {
-		// Check the limits before calling r.admit. A failed call rolls back its reservation, which signals freed
-		// capacity, and would make this loop spin.
+		// Call r.admit only if the command fits. A failed call signals submitQueue.freed, which would make this loop
+		// spin.
 		held := r.pendingBytes.Load()
 		var again <-chan time.Time
 		switch {

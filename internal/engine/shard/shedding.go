@@ -12,12 +12,12 @@ const (
 	// maxShedding limits how many groups are asked to compact at once. On a nearly full disk, thousands of groups may
 	// need to compact.
 	maxShedding = 4
-	// shedPatience is how long a group counts against the limit on concurrent compactions. The timeout keeps a stuck
-	// state machine from blocking other groups.
+	// shedPatience is how long a compacting group may occupy one of the maxShedding slots, so that a stuck state
+	// machine can't block other groups.
 	shedPatience = time.Second
 	// shedRetry is the time after which a group that has not finished compacting is asked again.
 	shedRetry = time.Minute
-	// shedPause is the minimum time between two scans of all groups, which are too costly to do for each write.
+	// shedPause is the minimum time between two searches for groups to compact. Searching on every write is too costly.
 	shedPause = 100 * time.Millisecond
 )
 
@@ -55,9 +55,8 @@ func (s *Shedding) Ask(now time.Duration, groups []raft.GroupID, ask func(raft.G
 	maps.DeleteFunc(s.asked, func(_ raft.GroupID, r request) bool { return now >= r.again })
 }
 
-// Done records that a group has finished a requested compaction. The group is then not asked again for four times as
-// long as the compaction took, so it spends at most a fifth of its time on snapshots. Without that pause, a group that
-// can't free enough, for example because a follower still needs its entries, would be asked continuously.
+// Done records that a group has finished a requested compaction. It delays the next request, so that the group spends
+// at most a fifth of its time on snapshots. Otherwise a group that can't free enough space would compact continuously.
 func (s *Shedding) Done(now time.Duration, group raft.GroupID) {
 	s.busy = slices.DeleteFunc(s.busy, func(g raft.GroupID) bool { return g == group })
 	if r, ok := s.asked[group]; ok {

@@ -21,8 +21,8 @@ func CheckPolicy(p snapshot.Policy, bad func(field string, value any, need strin
 	}
 }
 
-// SetPolicy replaces the snapshot policy. p must have its defaults filled in. bytesPerSecond is the transfer limit as
-// the user gave it, where zero selects an adaptive rate. Installs in progress continue at the new rate.
+// SetPolicy replaces the snapshot policy. p must have its defaults filled in. bytesPerSecond limits snapshot transfers,
+// including those in progress. Zero selects an adaptive rate.
 func (s *Snapshotter) SetPolicy(p snapshot.Policy, bytesPerSecond int64) {
 	s.server.limit.set(bytesPerSecond)
 	s.installer.limit.set(bytesPerSecond)

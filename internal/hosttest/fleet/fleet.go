@@ -189,7 +189,7 @@ func (p *Process) forget(g raft.GroupID) error {
 	return nil
 }
 
-// State returns the state machine of a replica, or nil if the program has none.
+// State returns this process's state machine for group g, or nil.
 func (p *Process) State(g raft.GroupID) *State {
 	found, _ := p.states.Load(g)
 	s, _ := found.(*State)

@@ -37,11 +37,12 @@ type tlsFiles struct {
 
 // fileSet is the parsed content of the three TLS files at one time.
 type fileSet struct {
-	files   [3]certs.File
-	chain   certs.Chain
-	config  *tls.Config
-	skipped []error // an error for each PEM block that can't be parsed
-	// passed is true if these files have been validated for the currently registered members, by tlsFiles.check.
+	files  [3]certs.File
+	chain  certs.Chain
+	config *tls.Config
+	// skipped has an error for each malformed PEM block.
+	skipped []error
+	// passed is true if tlsFiles.check has found the certificate valid for all current local members.
 	passed bool
 }
 
@@ -158,11 +159,10 @@ func (f *tlsFiles) read() (_ *fileSet, err error) {
 	return s, nil
 }
 
-// maySkip reports whether the TLS files may be used although the given number of PEM blocks can't be parsed.
+// maySkip reports whether the given number of malformed PEM blocks in the TLS files may be ignored.
 //
-// A group may have run with such blocks for years, so they are tolerated at startup, provided that the certificate is
-// trusted without them. On a reload, their number must not grow, because that may mean that a file is only half
-// written.
+// At startup they may, if the certificate is trusted without them, because existing deployments may have such blocks. A
+// reload must not add any, because that suggests a half-written file.
 func (f *tlsFiles) maySkip(blocks int, rest *fileSet) bool {
 	if f.used != nil {
 		return blocks <= len(f.used.skipped)
@@ -190,8 +190,7 @@ func parseFiles(files [3]certs.File) (*fileSet, error) {
 	}}, nil
 }
 
-// check validates this process's own certificate in s as a peer would, assuming that the peer has the same CAs and
-// options.
+// check returns an error if a peer with the same CAs and options would reject the certificate in s.
 func (f *tlsFiles) check(s *fileSet) error {
 	paths, err := s.chain.Verify(s.config.RootCAs, time.Now())
 	if err != nil {

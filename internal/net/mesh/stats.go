@@ -9,7 +9,7 @@ import (
 
 var _ transport.Diagnoser = (*Transport)(nil)
 
-// Stats is a copy of the counters. The public packages say what each of them counts.
+// Stats is a snapshot of the transport's counters. The public transport packages document the fields.
 type Stats struct {
 	Peers                                               map[string]PeerStats
 	Refused, BadConnections, ClosedConnections, Dropped uint64
@@ -51,8 +51,8 @@ func (c *counters) copy() PeerStats {
 	return s
 }
 
-// PeerError implements [transport.Diagnoser]. It also returns an error if only one of the two streams to the peer is
-// down.
+// PeerError implements [transport.Diagnoser]. Log entries and heartbeats use separate streams, and a failure of either
+// is an error.
 func (t *Transport) PeerError(addr string) error {
 	p, ok := t.peers.Load(addr)
 	if !ok {
@@ -70,7 +70,7 @@ func (t *Transport) PeerError(addr string) error {
 	return nil
 }
 
-// Stats returns a copy of the counters. It does not delay messages.
+// Stats returns a snapshot of the transport's counters, without blocking traffic.
 func (t *Transport) Stats() Stats {
 	s := Stats{Peers: make(map[string]PeerStats), Refused: t.refused.Load(),
 		BadConnections: t.badConnections.Load(), Dropped: t.dropped.Load()}

@@ -1,5 +1,5 @@
-// Package balance decides where the replicas and leaders of many groups belong. It is pure: package
-// admin reports what each process has, and package placement carries the steps out.
+// Package balance plans where the replicas and leaders of many groups belong. It does no I/O: package admin reports
+// each process's replicas, and package placement executes the plan.
 package balance
 
 import (
@@ -17,7 +17,7 @@ import (
 // IncomingPriority is a special priority value that marks a learner as the destination of an unfinished replica move.
 const IncomingPriority = message.IncomingPriority
 
-// Process is what one Host reports.
+// Process is the status report of one process and its replicas.
 type Process struct {
 	ID      raft.PeerID `json:"id"`
 	Cluster string      `json:"cluster"`
@@ -27,15 +27,14 @@ type Process struct {
 	Managed bool    `json:"managed"`
 	Groups  []Group `json:"groups"` // all stored replicas, running or not
 
-	// Earlier releases don't report MaxGroups, Notices and Trace.
+	// The next three fields are unset in reports from older releases of this library.
 	MaxGroups int           `json:"max_groups,omitempty"`
 	Notices   *notice.Board `json:"notices,omitempty"`
-	// Trace is used when deleting a group. It carries the group's life ID, the random ID that distinguishes groups of
-	// the same name. It is set only if the process has a replica of the group, or the tombstone of a replica.
+	// Trace has the random ID of a group that is being deleted, to tell it from other groups of the same name. It is
+	// nil unless the process has a replica of the group, or a replica's tombstone.
 	Trace *Group `json:"trace,omitempty"`
 
-	// State says whether the process is active, drained or retired. [Cluster.Heed] sets it from the records that all
-	// processes store.
+	// State says whether the operator allows replicas on this process. [Cluster.Heed] sets it.
 	State notice.State `json:"-"`
 	// Version is the version of the process's program, or nil if it is unknown.
 	Version *uint32 `json:"-"`
@@ -48,7 +47,7 @@ func (p *Process) drainedOrRetired() bool {
 	return p.State == notice.Drained || p.State == notice.Retired
 }
 
-// Group is a group as one replica sees it. Only the leader's view decides anything.
+// Group is one replica's view of its group. Placement decisions use only the leader's view.
 type Group struct {
 	ID      raft.GroupID `json:"group"`
 	Leader  raft.PeerID  `json:"leader,omitempty"`
@@ -65,9 +64,10 @@ type Group struct {
 	Changing    bool          `json:"changing,omitempty"`
 	Problems    []Problem     `json:"problems,omitempty"`
 	Unconfirmed []raft.PeerID `json:"unconfirmed,omitempty"`
-	// Moved lists the members that the leader has found at other addresses. Earlier releases don't report it.
+	// Moved lists the members that answer the leader at an address other than their configured one. Older releases omit
+	// it.
 	Moved []raft.PeerID `json:"moved,omitempty"`
-	// Empty is true if the replica runs, but has neither entries nor members. Earlier releases don't report it.
+	// Empty is true if the replica runs, but has no log entries and no configuration. Older releases omit it.
 	Empty bool `json:"empty,omitempty"`
 }
 
@@ -79,8 +79,8 @@ type Member struct {
 	Learner  bool        `json:"learner,omitempty"`
 }
 
-// Problem is a health problem. A leader reports all problems of its group. Another replica reports only its own, and
-// only those for which [Breaks] is true.
+// Problem is a health problem. A leader reports all problems of its group. Any other replica reports only problems that
+// make it unusable; see [Breaks].
 type Problem = adminjson.Finding
 
 // CatchUp is the progress of a newly started replica.
@@ -99,7 +99,7 @@ type CatchUp struct {
 	Copied int64 `json:"process_bytes,omitempty"`
 }
 
-// Incoming reports whether the member is the target of an unfinished move.
+// Incoming reports whether the member is a learner that was added as the destination of a replica move.
 func (m Member) Incoming() bool { return m.Learner && m.Priority == IncomingPriority }
 
 // Marked reports whether the member is a voter with IncomingPriority. Only learners should have that priority, but
@@ -114,14 +114,13 @@ func (g *Group) Member(id raft.PeerID) (Member, bool) {
 	return Member{}, false
 }
 
-// Has reports whether id is a member of the group. The learner that an unfinished move has added does not count.
+// Has reports whether id is a member of the group, not counting the destination of an unfinished replica move.
 func (g *Group) Has(id raft.PeerID) bool {
 	m, ok := g.Member(id)
 	return ok && !m.Incoming()
 }
 
-// HasWitness reports whether any member of the group is a witness. A leader that runs on a node.Host never adds a
-// witness, but a standalone leader can.
+// HasWitness reports whether the group has a witness. Only a leader that runs outside a node.Host can have added one.
 func (g *Group) HasWitness() bool {
 	return slices.ContainsFunc(g.Members, func(m Member) bool { return m.Priority == raft.Witness })
 }
@@ -131,7 +130,7 @@ func (g *Group) Voters() []Member {
 	return filter(g.Members, func(m Member) bool { return !m.Learner })
 }
 
-// Incoming returns the target of the unfinished move, if there is one.
+// Incoming returns the process to which one of the group's replicas is being moved, or "".
 func (g *Group) Incoming() raft.PeerID {
 	if i := slices.IndexFunc(g.Members, Member.Incoming); i >= 0 {
 		return g.Members[i].ID
@@ -166,13 +165,13 @@ func Breaks(kind string) bool {
 // ErrUnsettled is wrapped by errors whose cause usually goes away within moments.
 var ErrUnsettled = errors.New("the group has not settled")
 
-// CheckHealth returns why the group should be left alone, or nil. It ignores the problems of the
-// member that is to leave, and of learners.
+// CheckHealth returns an error if the group is too unhealthy for a membership change. It ignores learners and the
+// leaving member.
 func (g *Group) CheckHealth(leaving raft.PeerID) error {
 	counts := func(id raft.PeerID) bool {
 		m, ok := g.Member(id)
-		// Count the problems of the whole group (an empty id), and of the voters that stay. Ignore those voters too if
-		// the leaving member is down, because replacing it can only help.
+		// Group-wide problems (empty id) always count. Problems of the remaining voters count unless the leaving member
+		// is down, because replacing a dead member can only help.
 		return id == "" || ok && id != leaving && !m.Learner && !g.Down(leaving)
 	}
 	var unsettled error
@@ -215,7 +214,7 @@ func (g *Group) CheckTarget(id raft.PeerID) error {
 // Cluster holds the status report of each process that could be reached.
 type Cluster map[raft.PeerID]*Process
 
-// Notices merges the drain and deletion records of all processes.
+// Notices merges all processes' records of deleted groups, and of processes that must take no replicas.
 func (c Cluster) Notices() (all notice.Board) {
 	// order: the map's iteration order does not matter, because merging is commutative.
 	for _, p := range c {
@@ -229,7 +228,7 @@ func (c Cluster) Notices() (all notice.Board) {
 	return all
 }
 
-// Heed applies the drain and deletion records in b to the reports, so that plans and checks respect them.
+// Heed updates c from b, which says which groups are deleted and which processes must take no replicas.
 func (c Cluster) Heed(b notice.Board) {
 	// order: the map's iteration order does not matter, because each process is updated independently.
 	for id, p := range c {
@@ -238,8 +237,7 @@ func (c Cluster) Heed(b notice.Board) {
 	c.assignOrphans(b)
 }
 
-// KeepsNotices reports whether at least one process runs a release that stores notices, the records of drained
-// processes and deleted groups.
+// KeepsNotices reports whether any process runs a release that is new enough to store a [notice.Board].
 func (c Cluster) KeepsNotices() bool {
 	// order: the map's iteration order does not matter, because any match gives the same result.
 	for _, p := range c {
@@ -264,33 +262,33 @@ func (c Cluster) votersInZone(g *Group, of, leaving raft.PeerID) (n int) {
 	return n
 }
 
-// guessesZone reports whether placing a voter on c[to] might put two voters into one zone unnoticed. That is so if
-// c[to] has a zone, and the process of a remaining voter has not answered, which leaves its zone unknown.
+// guessesZone reports whether a new voter on c[to] might share its zone with a remaining voter whose zone is unknown.
 func (c Cluster) guessesZone(g *Group, to, leaving raft.PeerID) bool {
 	return c[to].Zone != "" && slices.ContainsFunc(g.Members, func(m Member) bool {
 		return !m.Learner && m.ID != leaving && c[m.ID] == nil
 	})
 }
 
-// The reasons to reject a move. They are preallocated because the planner checks millions of moves.
+// These errors reject a replica move. They are preallocated because the planner checks millions of moves.
 var (
 	errNoSource  = errors.New("the source is not a member")
 	errNoTarget  = errors.New("the target is not among the processes that answer")
 	errIsMember  = errors.New("the target is a member already")
 	errUnmanaged = errors.New("the target takes no replicas: it does not use admin.WithReplicas")
 	errDrained   = errors.New("the target is drained, until a rebalance names it")
-	errUndrain   = errors.New("the target is drained, until raftctl undrain") // replaces errDrained in a self-repairing cluster
-	errRetired   = errors.New("the target is retired")
-	errCrashing  = errors.New("the target keeps crashing")
-	errTooOld    = errors.New("the target's program is older than the group's version: upgrade it")
-	errFull      = errors.New("the target has reached HostOptions.MaxGroups")
-	errZone      = errors.New("the move would put more of the voters into one zone")
-	errNoZone    = errors.New("the zone of another voter is not known: name the addresses of all " +
+	// errUndrain is returned instead of errDrained in a cluster with automatic repairs.
+	errUndrain  = errors.New("the target is drained, until raftctl undrain")
+	errRetired  = errors.New("the target is retired")
+	errCrashing = errors.New("the target keeps crashing")
+	errTooOld   = errors.New("the target's program is older than the group's version: upgrade it")
+	errFull     = errors.New("the target has reached HostOptions.MaxGroups")
+	errZone     = errors.New("the move would put more of the voters into one zone")
+	errNoZone   = errors.New("the zone of another voter is not known: name the addresses of all " +
 		"processes")
 )
 
-// CheckMove returns why a replica must not move to the target, or nil. The planner calls it, and the executor calls it
-// again before each change.
+// CheckMove returns an error if g's replica must not move between the given processes. It is called during planning,
+// and again before each change.
 func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 	source, _ := g.Member(from)
 	if !g.Has(from) {
@@ -300,8 +298,7 @@ func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 	case err != nil:
 		return err
 	case source.Learner, g.Down(from), c[from] != nil && c[from].Crashing:
-		// Skip the zone checks below. The replica is a learner or is not working, so moving it can't reduce fault
-		// tolerance.
+		// Moving a learner or a broken replica can't reduce fault tolerance, so zones don't matter.
 	case c[from] != nil && c[from].Zone == c[to].Zone:
 	case c.guessesZone(g, to, from):
 		return errNoZone
@@ -311,8 +308,8 @@ func (c Cluster) CheckMove(g *Group, from, to raft.PeerID) error {
 	return nil
 }
 
-// CheckRemove returns why a voter can't be removed before its replacement has joined, or nil. Removing a voter that is
-// down does not reduce the number of failures that the group tolerates.
+// CheckRemove returns an error unless the voter is down. Only then can it be removed ahead of its replacement without
+// reducing fault tolerance.
 func (g *Group) CheckRemove(id raft.PeerID) error {
 	if !g.Down(id) {
 		return errors.New("the leader is still in contact with the member")
@@ -320,7 +317,7 @@ func (g *Group) CheckRemove(id raft.PeerID) error {
 	return nil
 }
 
-// CheckAdd returns why a process can't get another voter of the group, or nil.
+// CheckAdd returns an error if the given process can't be added to g as a voter.
 func (c Cluster) CheckAdd(g *Group, to raft.PeerID) error {
 	err := c.checkTarget(g, to)
 	if err == nil && c.guessesZone(g, to, "") {

@@ -22,7 +22,7 @@ const (
 // States lists the states, from the best to the worst.
 var States = []string{OK, Unconfirmed, Removed, Degraded, Unstarted, Unavailable}
 
-// CheckStates returns an error if a name is not that of a state.
+// CheckStates returns an error if any name is not in [States].
 func CheckStates(names []string) error {
 	for _, name := range names {
 		if rank(name) < 0 {
@@ -35,7 +35,7 @@ func CheckStates(names []string) error {
 // StateWith returns the health state of a group whose worst problem is of the given kind.
 func StateWith(kind string) string {
 	switch kind {
-	// A member reports these problems only about itself, so the group is unavailable through that member.
+	// These problems mean that the reporting member itself can't serve requests.
 	case Failed, NoLeader, Blocked, LacksState:
 		return Unavailable
 	case Stopped, Unstarted:
@@ -62,7 +62,7 @@ func NotStarted(id raft.PeerID) Finding {
 		"it, or delete it with Host.Remove"}
 }
 
-// MaxExamples is how many groups a summary names.
+// MaxExamples limits how many of the affected groups a [Summary] lists.
 const MaxExamples = 5
 
 // Summary is a health finding that several groups share. Its text is taken from the group with the lowest ID.

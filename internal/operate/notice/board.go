@@ -1,9 +1,9 @@
-// Package notice stores operators' decisions about a cluster of Hosts. A notice is a record that a process is drained,
-// or that a group is deleted.
+// Package notice stores two kinds of operator decision, called notices: that a group is deleted, and whether a process
+// may have replicas.
 //
-// Such a decision can't be stored only where it takes effect, because the process may be down, and the group is about
-// to be deleted. So every Host keeps a [Board] of all notices, and boards are merged. Merging gives the same result in
-// any order, so a late or repeated copy does no harm.
+// The affected group or process can't be the only one to store a notice, because it may be gone or down. So every Host
+// keeps all notices in a [Board], and boards are merged. Merging gives the same result in any order, so a late or
+// repeated copy does no harm.
 package notice
 
 import (
@@ -15,21 +15,22 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// State says whether a process takes replicas.
+// State says whether replicas may be placed on a process.
 type State string
 
-// These are the states of a process. The strings are stored on disk, so they must not change.
+// These values of [State] are stored on disk, so they must not change.
 const (
 	Active State = "active"
 	// Drained means that the process accepts no replicas until an operator makes it active again.
 	Drained State = "drained"
-	Retired State = "retired" // never takes replicas again
+	// Retired means that the process never accepts replicas again.
+	Retired State = "retired"
 )
 
 // states lists the states by rising precedence, which decides between two records with the same Seq.
 var states = []State{Active, Drained, Retired}
 
-// Process records whether a process is active, drained or retired.
+// Process records whether replicas may be placed on a process.
 type Process struct {
 	ID    raft.PeerID `json:"id"`
 	State State       `json:"state"`
@@ -37,8 +38,8 @@ type Process struct {
 	Seq uint64 `json:"seq"`
 }
 
-// Deletion records that a group was deleted. Life is the random ID that the group got at its bootstrap, so the record
-// does not affect a later group of the same name.
+// Deletion records that a group was deleted. It includes the group's random ID (Life), so it does not affect a later
+// group of the same name.
 type Deletion struct {
 	Group raft.GroupID `json:"group"`
 	Life  uint64       `json:"life,string"`
@@ -49,8 +50,8 @@ type Deletion struct {
 // is ever assigned this value.
 const NoLife = 1
 
-// Board is a set of drain and deletion records. Its lookup methods need a sorted board, as [Board.Merge] returns. No
-// method modifies its receiver.
+// Board records which groups are deleted, and which processes must take no replicas. Lookups need sorted records, as
+// [Board.Merge] returns them. No method modifies its receiver.
 type Board struct {
 	Processes []Process  `json:"processes,omitempty"`
 	Deletions []Deletion `json:"deletions,omitempty"`
@@ -79,7 +80,7 @@ func (b Board) Next() (seq uint64) {
 	return min(seq+1, maxSeq)
 }
 
-// State returns the state of a process.
+// State returns the recorded state of a process, or Active if there is no record.
 func (b Board) State(id raft.PeerID) State {
 	if at, found := slices.BinarySearchFunc(b.Processes, Process{ID: id}, byID); found {
 		return b.Processes[at].State
@@ -87,8 +88,7 @@ func (b Board) State(id raft.PeerID) State {
 	return Active
 }
 
-// Deletion returns the deletion record of group g, if there is one. The life argument selects among groups that have
-// had the same name.
+// Deletion looks up the deletion record of the group with the given name and random ID (life).
 func (b Board) Deletion(g raft.GroupID, life uint64) (Deletion, bool) {
 	at, found := slices.BinarySearchFunc(b.Deletions, Deletion{Group: g, Life: life}, byLife)
 	if !found {
@@ -97,8 +97,7 @@ func (b Board) Deletion(g raft.GroupID, life uint64) (Deletion, bool) {
 	return b.Deletions[at], true
 }
 
-// Deleted reports whether b records the deletion of group g. The life argument selects among groups that have had the
-// same name.
+// Deleted reports whether b records the deletion of the group with the given name and random ID (life).
 func (b Board) Deleted(g raft.GroupID, life uint64) bool {
 	_, found := b.Deletion(g, life)
 	return found
@@ -120,8 +119,8 @@ func (b Board) Lives(g raft.GroupID) (lives []uint64) {
 	return lives
 }
 
-// Merge returns the union of the records in b and other. If both have a record for the same process or group, the newer
-// record wins. The exception is that a retired process always stays retired.
+// Merge returns the union of the records in b and other. Of two records for the same process or group, the newer wins,
+// except that the state [Retired] is permanent.
 func (b Board) Merge(other Board) Board {
 	return Board{
 		Processes: merge(b.Processes, other.Processes, byID, byPrecedence, MaxProcesses),
@@ -137,7 +136,7 @@ func (b Board) Without(other Board) Board {
 	}
 }
 
-// Validate returns an error if a notice is malformed.
+// Validate returns an error if any record in b is malformed.
 func (b Board) Validate() error {
 	check := func(about string, id error, ok bool, seq uint64) error {
 		if id == nil && (!ok || seq > maxSeq) {

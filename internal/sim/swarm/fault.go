@@ -13,7 +13,7 @@ type Fault struct {
 	Ordinal uint32
 }
 
-// String returns the fault as the -only flag takes it.
+// String formats the fault as class/source/ordinal, the syntax of the simulator's -only flag.
 func (f Fault) String() string { return fmt.Sprintf("%s/%d/%d", f.Class, f.Source, f.Ordinal) }
 
 // ParseFault parses the result of [Fault.String].

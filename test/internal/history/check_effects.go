@@ -9,14 +9,14 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// These constants name the checks of side effects: event deliveries and alarms (replicated timers). They verify that
-// side effects stay correct when groups are copied, restored or deleted.
+// These constants name the checks that published events and replicated timers stay correct when groups are copied,
+// restored or deleted.
 const (
 	// heldDoesNothing names the check that a group restored with --hold delivers no events and fires no timers until
 	// the operator releases it.
 	heldDoesNothing = "held does nothing"
-	// historyIsTold names the check of the ID in typed.Event.History. Events with the same ID must belong to a single
-	// sequence from a single group. The ID for a group name may change at most once per deletion or restore.
+	// historyIsTold names the check that typed.Event.History identifies a single event sequence of a single group. Its
+	// value may change at most once each time the group is deleted or restored.
 	historyIsTold = "history is told"
 	// deletionDelivers names the check that deleting a group loses no events. The deletion may succeed only after the
 	// events of all acknowledged writes were delivered, unless the operator chose to discard them.
@@ -67,16 +67,16 @@ func (r *run) checkNewHistory(name raft.GroupID) {
 			count++
 		}
 	}
-	// Check that the events' History ID has changed at most once per deletion or restore. Skip this after a forced
-	// recovery, because both the recovery and the repair of the excluded members can change the ID.
+	// The ID of the group's event sequence may change at most once per deletion or restore. Skip this check after a
+	// forced recovery, which can change the ID several times.
 	record, now := r.judge.records[name], r.now()
 	if resets := record.resets(0, now); count > 1+len(resets) && len(record.during(0, now, recovery)) == 0 {
 		r.failf(historyIsTold, "%s has had %d histories, with only these calls to explain that: %v", name, count, resets)
 	}
 }
 
-// checkDeletionDelivered checks that the events of all acknowledged writes were delivered before the group was deleted.
-// c is a successful deletion that was told to wait for those deliveries.
+// checkDeletionDelivered checks that the consumer received the event of every acknowledged write before the group was
+// deleted. c is a successful deletion with Command.Deliver set.
 func (r *run) checkDeletionDelivered(c *call) {
 	r.Counts["deletions that wait for deliveries"]++
 	record := r.judge.records[c.name]
@@ -118,7 +118,7 @@ func (r *run) holdCopy(d dice) {
 	name := pick(d, []raft.GroupID{from, pick(d, names)})
 	c := Command{Verb: Restore, Group: name, Backup: source.archive, source: source, Hold: true, Seed: d.Uint64()}
 	if !r.retryCommand(c, 1, d) {
-		// There is nothing more to check, because the failed restore is retried later without Command.Hold.
+		// The restore is retried later with side effects enabled, so their suspension can't be checked.
 		return
 	}
 	r.Counts["holds"]++
@@ -148,8 +148,7 @@ func (r *run) release(name raft.GroupID, d dice) {
 	var err error
 	if !r.await(3*verdictDelay, func() bool {
 		via := r.anywhere(d).ID
-		// Count this moment as a fault, so that the checker tolerates the lateness of timers that became due while they
-		// were suspended.
+		// Timers that became due while suspended will fire late. Record a fault, so that the checker allows that.
 		r.disturbed = time.Now()
 		r.unlocked(func() { err = r.directed.Release(context.Background(), via, name) })
 		return err == nil

@@ -8,17 +8,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The operations in this file follow the runbook after a disaster in a [Directed] system, while the clients keep
-// running.
+// This file injects disasters into a self-managing cluster ([Directed]), and recovers as an operator would, while the
+// clients keep running.
 
-// lastCopiesAreKept names the check that a machine keeps its data if it restarts after a forced recovery has excluded
-// it. The machine may have the only copy of acknowledged writes, so only an operator may wipe it. check_kept.go applies
-// the same check to retired machines that were unreachable while their group was deleted.
+// lastCopiesAreKept names the check that a machine keeps its data after a forced recovery has excluded it. It may have
+// the only copy of acknowledged writes, so only an operator may wipe it. See also check_kept.go.
 const lastCopiesAreKept = "the last copies are kept"
 
-// loseMajority takes down most or all voters of a group, and then recovers or replaces the group. The surviving voter
-// may be out of date: it may lack writes, or not know that it was removed from the group. Sometimes the lost machines
-// come back afterwards.
+// loseMajority takes down most or all voters of a group, and then recovers or replaces the group. A survivor may have
+// missed writes, or even its own removal. Sometimes the lost machines return afterwards.
 func (r *run) loseMajority(d dice) bool {
 	if !r.settle() || len(r.live()) == 0 {
 		return false
@@ -71,7 +69,7 @@ func (r *run) loseMajority(d dice) bool {
 	return true
 }
 
-// lastStates returns, for each group, the list of written items that it has acknowledged to clients so far.
+// lastStates returns each group's acknowledged writes so far.
 func (r *run) lastStates(groups []*group) map[*group][]int {
 	states, now := map[*group][]int{}, r.now()
 	for _, g := range groups {
@@ -97,8 +95,8 @@ func (r *run) allowDataLoss(groups []*group) (end func()) {
 // recovered.
 func (r *run) recoverSurvivors(hit []*group) []*group {
 	survivors := filter(r.machines, (*machine).exists)
-	// Find the machines whose application is too old to run one of their groups, and upgrade them after the recovery.
-	// The recovery may choose such a machine, because one that was just joining the group can have the longest log.
+	// Find the machines whose application is too old for one of their groups, to upgrade them below. The recovery may
+	// keep such a machine as a member, because it can have the longest log.
 	outdated := filter(survivors, func(m *machine) bool {
 		return slices.ContainsFunc(hit, func(g *group) bool {
 			return g.conf.Version > m.Version && (g.lists(m.ID) || r.system.Holds(m.ID, g.name))
@@ -120,8 +118,8 @@ func (r *run) recoverSurvivors(hit []*group) []*group {
 	return filter(hit, func(g *group) bool { return slices.Contains(recovered, g.name) })
 }
 
-// discardPassedOver deletes the replicas on running machines that a forced recovery has excluded from their group's new
-// configuration.
+// discardPassedOver deletes the replicas that a forced recovery has excluded from their group. It skips stopped
+// machines.
 func (r *run) discardPassedOver(recovered []*group) {
 	r.observe()
 	for _, g := range recovered {
@@ -151,7 +149,7 @@ func (r *run) retireGone() {
 	}
 }
 
-// drainAside starts a drain or a retirement in the background.
+// drainAside starts, in the background, the command v that moves all replicas off machine m.
 func (r *run) drainAside(v Verb, m *machine) {
 	c := r.begin(Command{Verb: v, From: m.ID})
 	// The error can be ignored, because r.execute itself checks the command's result.
@@ -173,12 +171,12 @@ func (r *run) replaceLostGroup(g *group, d dice) {
 	r.retryCommand(c, 1, d)
 }
 
-// returnGivenUp restarts the machines that a forced recovery has excluded, and later stops them again. It checks that
-// they keep the replicas that hold the only copies of acknowledged writes.
+// returnGivenUp temporarily restarts the machines that a forced recovery has excluded. It checks that they don't delete
+// the only copies of acknowledged writes.
 func (r *run) returnGivenUp(lost []*machine, recovered []*group, before map[*group][]int) {
 	now := r.lastStates(recovered)
-	// While the excluded machines run, they may form their old majority and serve requests. Tell the checkers that this
-	// is expected.
+	// Tell the checkers to expect a split brain: the returning machines may form a majority of the configuration from
+	// before the forced recovery.
 	r.Excuse(checkers.OldMajority, true)
 	defer r.allowDataLoss(recovered)()
 	for _, m := range lost {
@@ -197,9 +195,8 @@ func (r *run) returnGivenUp(lost []*machine, recovered []*group, before map[*gro
 	}
 }
 
-// loseDirectory wipes the directory group on all machines, but keeps their other groups. It then bootstraps a new
-// directory group. Clients try to create groups under the existing names before the operator has registered the
-// existing groups again.
+// loseDirectory wipes the cluster's catalog of groups, but not the groups themselves, and bootstraps an empty catalog.
+// Clients then try to reuse the groups' names before the operator has registered the groups again.
 func (r *run) loseDirectory(d dice) bool {
 	if !r.settle() {
 		return false

@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Ledger is the state machine of each group in a cluster under test. It is a list of numbers (items) to which clients
-// append. Some items set an alarm, which is a replicated timer. Every appended item and every fired alarm publishes an
-// event. [Ledger.Ring] does not check that an alarm is due, so that the checkers notice if it is called early.
+// Ledger is the state machine of each group under test. Clients append numbers (items) to it, and some items set a
+// replicated timer. Each append and each fired timer publishes an event. [Ledger.Ring] fires a timer even if it is not
+// due, so that the checkers notice early calls.
 type Ledger struct {
 	Items []int `codec:",small"`
 	// Pending lists the items whose timers have not fired yet, ordered by due time.
@@ -20,7 +20,8 @@ type Ledger struct {
 	// Sums[k] is the sum of all items for which item%buckets == k. It is redundant, so that check_atomic.go can detect
 	// a partly applied command.
 	Sums typed.Map[int, int]
-	// Race is the last nonzero [Spoiler].Race that was applied. A second command with the same value fails on purpose.
+	// Race is the ID of the last pair of racing commands. The second command of a pair finds its ID here, and fails on
+	// purpose; see [Spoiler].
 	Race int
 	// Last has the latest event of each of the two kinds: an item was added, or a timer has fired.
 	Last   [2]Event
@@ -38,14 +39,14 @@ var keys = [...]string{added: "added", rung: "rung"}
 // Event reports that an item was appended to a [Ledger], or that the item's timer has fired.
 type Event struct {
 	Item int
-	// Due is the time of the item's alarm, or zero if it has none.
+	// Due is when the item's timer should fire, or zero if it has none.
 	Due time.Time
 	// Items is the length of Ledger.Items when the event was published.
 	Items int
 	// Number is the event's position among the events of all keys, from 1.
 	Number int
-	// ID is a hash of all events up to and including this one. Prev has the ID of the preceding event of each kind
-	// (item added, timer fired).
+	// ID is a hash of all events up to and including this one. Prev has the IDs of the previous append event and the
+	// previous timer event.
 	ID   uint64
 	Prev [2]uint64
 	// After is the ID of the event that directly precedes this event.
@@ -58,8 +59,8 @@ const (
 	maxEventBytes = 180
 )
 
-// delayOf returns the duration of the timer that is set when the item is added, or 0 if the item sets no timer. Some
-// timers run for longer than it takes to replace a voter.
+// delayOf returns the duration of the item's timer, or 0 if it has none. Some timers are long enough to span the
+// replacement of a voter.
 func delayOf(item int) time.Duration {
 	if item%5 != 0 {
 		return 0
@@ -82,7 +83,7 @@ func (l *Ledger) Add(e raft.Entry, item int) ([]int, error) {
 	return l.Items, nil
 }
 
-// Next returns when the next alarm is due, or the zero time if no alarm is pending.
+// Next returns when the next timer is due, or the zero time if none is pending.
 func (l *Ledger) Next() time.Time {
 	if len(l.Pending) == 0 {
 		return time.Time{}
@@ -90,8 +91,8 @@ func (l *Ledger) Next() time.Time {
 	return l.Pending[0].Due
 }
 
-// Ring fires the earliest pending timer. It should never be called when none is pending. If it is, it fires the
-// previous timer again, so that the checkers see a duplicate.
+// Ring fires the earliest pending timer. A call without one is a bug, which Ring exposes to the checkers by firing the
+// previous timer again.
 func (l *Ledger) Ring(e raft.Entry) {
 	event := l.Last[rung]
 	if len(l.Pending) > 0 {

@@ -24,7 +24,7 @@ func (j *Journal) Track(t *Tree) {
 	j.trees = append(j.trees, t)
 }
 
-// Keep stops recording, and leaves the trees as they are.
+// Keep commits the changes to the tracked trees: it stops tracking, and discards the undo log.
 func (j *Journal) Keep() {
 	j.untrack()
 	clear(j.changes)
@@ -54,7 +54,7 @@ func (j *Journal) untrack() {
 	j.trees = j.trees[:0]
 }
 
-// record is called before an entry changes.
+// record saves an entry's old value in the undo log, if there is one. Call it before changing the entry.
 func (t *Tree) record(key string, value []byte, existed bool) {
 	if j := t.journal; j != nil {
 		j.changes = append(j.changes, change{t, key, value, existed})
