@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// postNotices stores records about drained processes and deleted groups.
+// postNotices stores which groups are deleted, and which processes must not be given replicas.
 func (k *replicaManager) postNotices(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	var b notice.Board
 	err := json.Unmarshal([]byte(r.Form.Get("notices")), &b)
@@ -48,8 +48,8 @@ func (k *replicaManager) freeDeleted(g raft.GroupID) error {
 	return k.free(g)
 }
 
-// checkNotices rejects the start of a replica if its group was deleted, or this process is drained or retired. The
-// request may have been planned before the deletion or the drain was known.
+// checkNotices refuses to start a replica if its group was deleted, or if an operator has closed this process to new
+// replicas. The request may have been planned before that was known.
 func (k *replicaManager) checkNotices(b requestBasis) error {
 	board := k.notices.Board()
 	if board.Deleted(b.group, b.life) {

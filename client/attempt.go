@@ -21,7 +21,6 @@ import (
 // sending it.
 const smallBody = 64 << 10
 
-// attempt sends the request to one member.
 func (c *call) attempt(member int) outcome {
 	c.attempts++
 	ctx, cancel := context.WithCancelCause(c.request.Context())
@@ -45,8 +44,7 @@ func (c *call) attempt(member int) outcome {
 			err = context.Cause(ctx)
 		}
 		cancel(nil)
-		// If the caller's Base transport has not reported any connection attempt, it is unknown whether the request was
-		// sent.
+		// A custom transport may not report its dials, so the request may have been sent although no dial was seen.
 		opaque := c.t.Base != nil && !dialed
 		return outcome{
 			err: fmt.Errorf("%s: %w", r.URL.Host, err), retryable: true,
@@ -73,7 +71,7 @@ func (c *call) attempt(member int) outcome {
 	return judge(response, head)
 }
 
-// outgoing returns the request of one attempt.
+// outgoing returns a copy of the caller's request, addressed to the given member.
 func (c *call) outgoing(ctx context.Context, member int, w *watchdog) *http.Request {
 	r, target := c.request.WithContext(ctx), *c.request.URL
 	if r.Host == target.Host { // otherwise the caller has set the Host header, so keep it
@@ -91,20 +89,19 @@ func (c *call) outgoing(ctx context.Context, member int, w *watchdog) *http.Requ
 		r.Body = &watchedBody{r.Body, w}
 	}
 	if c.write && c.keyed {
-		// Stop net/http from resending this request by itself after a broken connection. It does that to requests with
-		// an idempotency key, and the copy would lack the Idempotency-Retry header. The only way to stop it is a body
-		// that it can't rewind.
+		// Give the request a body that can't be rewound. Otherwise net/http resends a request with an idempotency key
+		// after a broken connection, without our Idempotency-Retry header.
 		if r.GetBody = nil; r.Body == nil {
 			r.Body = io.NopCloser(strings.NewReader(""))
-			// Force chunked encoding, so that net/http does not notice that the placeholder body is empty, and drop it.
+			// Force chunked encoding. Otherwise net/http would drop the empty placeholder body.
 			r.TransferEncoding = []string{"chunked"}
 		}
 	}
 	return r
 }
 
-// readHead reads the start of a response's body, if the body is small or the status is a failure. It reports whether
-// the body may have more bytes. If there are no more, or after an error, readHead has closed the body.
+// readHead reads up to smallBody bytes of a small response or an error response. It reports whether more bytes may
+// follow. If not, or after a read error, it closes the body.
 func readHead(response *http.Response) (head []byte, more bool, err error) {
 	if response.Body == nil { // http.Client allows a RoundTripper to return a nil Body
 		return nil, false, nil

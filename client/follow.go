@@ -106,7 +106,7 @@ type follower struct {
 // handler is called with the id and the data of each event. If it returns an error, [Follow] ends.
 type handler func(id string, data []byte) error
 
-// interruption is a failure after which another stream may succeed.
+// interruption is a temporary failure of an event stream, after which the client reconnects.
 type interruption struct {
 	error
 	retryAfter time.Duration
@@ -164,8 +164,8 @@ func (f *follower) readStream(ctx context.Context, handle handler) error {
 }
 
 func (f *follower) open(ctx context.Context) (*http.Response, error) {
-	// Avoid the member of the last stream. If it is cut off from its group, it would accept a new stream and then send
-	// nothing.
+	// Prefer a different member when reconnecting. The previous one may be cut off from its group, and would then send
+	// no events.
 	if f.member != nil {
 		ctx = context.WithValue(ctx, followsKey{}, f.member)
 	}
@@ -198,7 +198,7 @@ func (f *follower) open(ctx context.Context) (*http.Response, error) {
 	return nil, interruption{error: err}
 }
 
-// readEvents parses server-sent events. An event counts only with its closing empty line, so a stream may break anywhere.
+// readEvents parses server-sent events. If the stream breaks in the middle of an event, the partial event is dropped.
 func (f *follower) readEvents(stream io.Reader, handle handler) error {
 	lines := bufio.NewScanner(stream)
 	lines.Buffer(nil, maxEventBytes)

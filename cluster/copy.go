@@ -18,11 +18,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// localCopy is this process's copy of the directory group's state. It is also the state machine of the local member.
+// localCopy is this process's copy of the cluster catalog, which lists all groups and processes. It is the state
+// machine of the Raft group that replicates the catalog.
 //
-// After a restart, a member applies its log only once a leader sends the commit index. To serve without that leader,
-// the process keeps a journal of the applied state. Readers see the journal's state until the member has caught up with
-// it. The same holds for a state fetched from another process while the member can't reach its leader.
+// A restarted member can't apply its log until a leader sends the commit index. To work without a leader, localCopy
+// loads the catalog from a journal on disk, or fetches it from another process. Readers see that version until the
+// member catches up.
 type localCopy struct {
 	bridge.VersionHold
 
@@ -32,10 +33,9 @@ type localCopy struct {
 	journal journal
 	watches []func(directory.Changes)
 
-	// current is true once this copy has caught up with the directory group for the first time since the process
-	// started.
+	// current is true once this copy of the cluster catalog has caught up for the first time since startup.
 	current atomic.Bool
-	// version is the directory group's format version, according to the entries that this process has applied.
+	// version is the format version of the cluster catalog, as of the last applied entry.
 	version atomic.Uint32
 	// keysMayExpire is true while all processes advertise that they support expiring idempotency keys; see
 	// [expiringKeysLabel].
@@ -43,21 +43,20 @@ type localCopy struct {
 
 	mu      sync.RWMutex
 	applied *directory.State
-	// saved is a state that was loaded from disk or fetched from another process. Readers see it until the state
-	// applied from the Raft log has caught up. After that it is nil.
+	// saved is a cluster catalog loaded from disk or fetched from another process. Readers see it until replay of the
+	// Raft log catches up. After that it is nil.
 	saved *directory.State
 	// next is closed and replaced whenever the state changes.
 	next chan struct{}
 	// waiters maps a group name to the channels that are signaled when that group's record changes.
 	waiters map[string]map[chan struct{}]bool
-	// fetched counts how often this copy was replaced by a state fetched from another process.
+	// fetched counts how often the local catalog was replaced by one from another process.
 	fetched int
-	// firstSync is when this copy first caught up with the directory group. lastSync is when the latest successful sync
-	// began, so the copy contains every command committed before that time.
+	// firstSync is when this copy of the cluster catalog first caught up. lastSync is when the latest successful sync
+	// began. The copy has every command committed before lastSync.
 	firstSync, lastSync time.Time
-	// lastForget is the last time that a process may have been removed from this copy of the directory state. That
-	// happens when a Forget command is applied, or when the whole state is replaced. Every process tracks the time,
-	// because it needs it if it becomes the directory group's leader.
+	// lastForget is when a process may last have been removed from the cluster catalog, by a Forget command or by
+	// replacing the whole catalog. Only a leader needs it, but any process may become the leader.
 	lastForget time.Time
 }
 
@@ -70,14 +69,15 @@ func openCopy(dir string, log *slog.Logger) *localCopy {
 	return d
 }
 
-// write takes the lock for changes, and returns the function that releases it. It may block on another change's disk
+// write takes the lock that serializes updates, and returns the unlock function. It may wait for another update's disk
 // I/O.
 func (d *localCopy) write() (done func()) {
 	d.writing <- struct{}{}
 	return func() { <-d.writing }
 }
 
-// read calls f with the state, which may be stale. f must not block, or retain the state. It may retain the records.
+// read calls f with the cluster catalog, which may be stale. f must not block or keep the pointer, but may keep
+// individual records.
 func (d *localCopy) read(f func(*directory.State)) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -127,7 +127,7 @@ func (d *localCopy) watch(f func(directory.Changes)) {
 	d.watches = append(d.watches, f)
 }
 
-// syncMark records the start of an attempt to bring this process's copy of the directory state up to date.
+// syncMark records the start of an attempt to refresh the local copy of the cluster catalog.
 type syncMark struct {
 	at      time.Time
 	fetched int
@@ -140,11 +140,11 @@ func (d *localCopy) beginSync() syncMark {
 	return syncMark{at: time.Now(), fetched: d.fetched}
 }
 
-// confirm records that the attempt m to catch up with the directory group has succeeded. If the attempt fetched the
-// state from another process, peers is that state. Otherwise peers is nil.
+// confirm records a successful refresh of the local cluster catalog, which began at m. The argument peers is the
+// catalog fetched from another process, or nil if none was fetched.
 //
-// A state that was cached in d.saved before the attempt is discarded even if it has a higher log index, because the
-// directory group may have been rolled back.
+// The result replaces a previously cached catalog even if that has a higher log index, because the catalog may have
+// been rolled back.
 func (d *localCopy) confirm(m syncMark, peers *directory.State) {
 	defer d.write()()
 	d.mu.Lock()
@@ -168,29 +168,28 @@ func (d *localCopy) confirm(m syncMark, peers *directory.State) {
 	}
 }
 
-// currentWithin reports whether this copy of the directory state was known to be up to date less than limit ago.
+// currentWithin reports whether this copy of the cluster catalog was known to be up to date within the given duration.
 func (d *localCopy) currentWithin(limit time.Duration) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return time.Since(d.lastSync) < limit
 }
 
-// forgotWithin reports whether the directory group may have removed the record of a process less than limit ago.
+// forgotWithin reports whether a process may have been removed from the cluster catalog within the given duration.
 func (d *localCopy) forgotWithin(limit time.Duration) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return time.Since(d.lastForget) < limit
 }
 
-// age returns the time since this copy first caught up with the directory group.
+// age returns the time since this copy of the cluster catalog first caught up.
 func (d *localCopy) age() time.Duration {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return time.Since(d.firstSync)
 }
 
-// publish makes a change that was applied from the Raft log visible to readers. It does nothing while the applied state
-// is still behind d.saved, the cached state that readers see meanwhile.
+// publish makes a change from the Raft log visible to readers, unless they already see a newer cached state (d.saved).
 func (d *localCopy) publish(ch directory.Changes, steps []byte) {
 	if d.saved != nil {
 		if d.applied.Index < d.saved.Index {
@@ -203,8 +202,7 @@ func (d *localCopy) publish(ch directory.Changes, steps []byte) {
 	d.announce(ch, steps)
 }
 
-// announce writes a change of the directory state to the journal on disk. It then runs the watch callbacks, and wakes
-// the goroutines that wait for a change.
+// announce writes a change of the cluster catalog to disk, runs the watch callbacks, and wakes the waiting goroutines.
 func (d *localCopy) announce(ch directory.Changes, steps []byte) {
 	if ch.All {
 		d.journal.rewrite(cmp.Or(d.saved, d.applied))

@@ -16,36 +16,32 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A group may have events that it has yet to deliver to external receivers. Deleting the group would lose them, and a
-// deletion is final once the directory group has recorded it. Only the group's leader can check that all events are
-// delivered, and keep new ones out of the log. So Delete first asks that leader to shut the group down, and records the
-// deletion afterwards.
+// Deleting a group is final, and would lose the events that it has not yet sent to external receivers. Only the group's
+// leader can check that none remain, and prevent new ones. So Delete first asks the leader to shut the group down, and
+// then records the deletion in the cluster catalog.
 
-// endRequest is the prefix of a request that asks a group's leader to shut the group down once all its events are
-// delivered. The prefix is followed by the time to wait and the group's ID. The request is routed like a command.
-// Release 7 of this library rejects it with raft.ErrFormat.
+// endRequest starts a request to shut a group down once its outgoing events are delivered. A timeout and the group's ID
+// follow. The request is routed to the leader like a command. Release 7 of this library rejects it with raft.ErrFormat.
 //
-// The reply is empty if all events are delivered. Otherwise it says how many remain. It begins with heldPrefix if the
-// group's deliveries are suspended, so that a retry is pointless.
+// The reply says how many events remain, and is empty if none do. It starts with heldPrefix if sending is suspended,
+// which makes a retry pointless.
 const (
 	endRequest = "\xc1end when delivered"
 	heldPrefix = "held: "
 )
 
-// maxEndTimeouts limits, in election timeouts, how long one attempt to delete a group makes the group reject commands
-// while its remaining events are delivered.
+// maxEndTimeouts is how many election timeouts one attempt to delete a group may wait for its outgoing events. The
+// group rejects commands meanwhile.
 const maxEndTimeouts = 8
 
 // howToDiscard tells users how to delete a group together with its undelivered events.
 const howToDiscard = "Cluster.Discard or raftctl delete-group --discard-events"
 
-// mustAwaitDeliveries reports whether the deletion of g must wait until g's leader confirms that all events are
-// delivered.
+// mustAwaitDeliveries reports whether deleting g must wait until its outgoing events are delivered. That is always so
+// if any process defines an event feed.
 //
-// The answer is always yes if the application defines an event feed on any process. Otherwise g may still have events
-// from a feed that was since removed, so the leader is asked once, and the answer is yes only if it reports such
-// events. A failed request counts as no, so that a cluster without feeds can delete a group that is broken, or whose
-// leader runs release 7 of this library.
+// Otherwise it asks g's leader, because a removed feed may have left events behind. It returns false if the request
+// fails, so that a group can be deleted even if it is broken or runs release 7 of this library.
 func (c *Cluster) mustAwaitDeliveries(ctx context.Context, g directory.Group) bool {
 	if c.hasFeeds() || c.anyProcess(func(p directory.Process) bool { return p.Labels[feedsLabel] != "" }) {
 		return true
@@ -64,8 +60,8 @@ func (c *Cluster) mustAwaitDeliveries(ctx context.Context, g directory.Group) bo
 	return waiting != ""
 }
 
-// endWhenDelivered asks g's leader, with retries, to shut the group down once all its events are delivered. It also
-// succeeds if a concurrent call deletes or restores the group first.
+// endWhenDelivered keeps asking g's leader to deliver the group's outgoing events and then shut the group down. It also
+// succeeds if g is concurrently deleted or restored from a backup.
 func (c *Cluster) endWhenDelivered(ctx context.Context, g directory.Group) (raft.Outcome, error) {
 	overtaken := func() bool {
 		now := c.dir.group(g.Name)
@@ -113,8 +109,8 @@ func whyUndelivered(waiting string, failure error, tooOld bool, ended error) err
 	return err
 }
 
-// askToEnd asks g's leader once to shut the group down when all its events are delivered. The returned text describes
-// the undelivered events, and is empty if there are none.
+// askToEnd sends g's leader one request to deliver the group's outgoing events and then shut the group down. The
+// returned text describes any undelivered events.
 func (c *Cluster) askToEnd(ctx context.Context, g directory.Group, wait time.Duration) (waiting string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*wait+attemptTimeouts*c.timeout)
 	defer cancel()
@@ -128,8 +124,8 @@ func isEndRequest(call *groupCall) bool {
 	return call.op == opApply && bytes.HasPrefix(call.body, []byte(endRequest))
 }
 
-// serveEnd runs on the leader of a group that is about to be deleted. It waits until the group's events are delivered,
-// and then, if necessary, appends the entry that shuts the group down.
+// serveEnd prepares a group for deletion, on its leader. It waits until the outgoing events are delivered, and then
+// appends a shutdown entry if one is needed.
 func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (groupAnswer, error) {
 	r := rpc.Fields{Rest: call.body[len(endRequest):]}
 	wait := time.Duration(min(r.Number(), uint64(maxEndTimeouts*c.timeout)))
@@ -142,9 +138,8 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 		defer cancel()
 		return m.AwaitDeliveries(ctx, howToDiscard)
 	}
-	// Wait twice for the events to be delivered. During this first wait the group still accepts commands, because the
-	// receiver of an event may need to apply some. During the second wait, below, it rejects commands, so that a steady
-	// load can't keep adding events.
+	// First wait for the outgoing events while still accepting commands, because their receivers may need to submit
+	// some. Then reject commands and wait again, so that a steady load can't keep adding events.
 	await()
 	mayDeliver := m.MayDeliver()
 	if mayDeliver {
@@ -164,16 +159,15 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 		}
 		return groupAnswer{reply: []byte(waiting)}, nil
 	}
-	// Don't append the shutdown entry bridge.End if the group can't produce new events anyway, or if some replicas may
-	// be too old to understand the entry. The group then shuts down after the directory group has recorded the
-	// deletion.
+	// Skip the shutdown entry if the group can't produce events, or if a replica may be too old to understand it. The
+	// group still shuts down once the cluster catalog records its deletion.
 	if !mayDeliver || !c.upgraded() {
 		return groupAnswer{}, nil
 	}
-	// Append the shutdown entry only in the term in which the events were checked. A leader of a later term may have
-	// accepted commands that produce new events.
+	// Shut the group down only if the term is unchanged since the check for undelivered events. A later leader may have
+	// added new events.
 	_, err = n.Apply(ctx, []byte(bridge.End), node.NoForward(), node.ExpectTerm(barrier.Term))
-	// Reconciling the group reports its shutdown to the directory group, even if the caller of Delete is gone.
+	// Record the group's shutdown in the cluster catalog in the background, in case the caller of Delete is gone.
 	c.replicas.enqueue(call.group)
 	return groupAnswer{}, err
 }

@@ -10,12 +10,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// expiringKeysLabel advertises that a process supports typed.ExpiringKey. The process sets the label on its member of
-// the directory group.
+// expiringKeysLabel advertises that a process supports typed.ExpiringKey.
 //
-// No group may use expiring keys until all processes have the label, because an older process could not run a replica
-// of such a group, and would drop the expiry from requests that it forwards. Using a label instead of a new format
-// version lets clusters that never use these keys roll back to an older release.
+// No group may use such keys until all processes have the label. An older process could not run the group's replicas,
+// and would drop the expiry when it forwards a request. Unlike a new format version, a label lets clusters that never
+// use these keys roll back to an older release.
 const expiringKeysLabel = "jraft/expiring-keys"
 
 // withFeatures returns labels plus [expiringKeysLabel], which advertises support for expiring idempotency keys. It
@@ -38,11 +37,11 @@ func allUnderstandExpiringKeys(conf *raft.Configuration) bool {
 // KeysMayExpire implements bridge.Router.
 func (r *route) KeysMayExpire() bool { return r.c.dir.keysMayExpire.Load() }
 
-// feedsLabel marks the processes whose application defines an event feed. It is stored in the directory group's record
-// of the process, so it remains visible after the process dies, for as long as a group may have a replica there.
+// feedsLabel marks a process whose application sends events to external receivers. The label is in the cluster catalog,
+// so it outlives the process for as long as a group may have a replica there.
 const feedsLabel = "jraft/feeds"
 
-// recordLabels returns the labels for this process's record in the directory group.
+// recordLabels returns the labels to store for this process in the cluster catalog.
 func (c *Cluster) recordLabels() map[string]string {
 	labels := map[string]string{}
 	maps.Copy(labels, c.opts.Labels)
@@ -57,7 +56,7 @@ func (c *Cluster) hasFeeds() bool {
 	return bridge.Find[bridge.Delivering](c.router.sample).MayDeliver()
 }
 
-// anyProcess reports whether any process in the locally cached directory state satisfies the predicate.
+// anyProcess reports whether any process in the local copy of the cluster catalog matches.
 func (c *Cluster) anyProcess(matches func(directory.Process) bool) (found bool) {
 	c.dir.read(func(s *directory.State) { found = slices.ContainsFunc(s.Processes(), matches) })
 	return found

@@ -81,12 +81,11 @@ type route struct {
 	name string
 
 	mu sync.Mutex
-	// lineage identifies the group that the route is bound to, and is empty until then. Unlike a group ID, it stays the
-	// same when the group is restored from a backup.
+	// lineage is the original ID of the group that receives the calls, or empty if none is chosen yet. Restoring a
+	// backup changes a group's ID, but not its lineage.
 	lineage raft.GroupID
-	// guessed is true if the route was bound to its group only because a command with an unknown outcome was sent
-	// there. The name was looked up in a stale copy of the group catalog, so it may already have belonged to a newer
-	// group.
+	// guessed is true if the group was looked up in a stale catalog, so its name may already belong to a newer group.
+	// Calls stay with the group anyway, because a command that was sent there has an unknown outcome.
 	guessed bool
 }
 
@@ -107,13 +106,12 @@ func (r *route) Query(ctx context.Context, q bridge.Query[node.ReadOption]) ([]b
 	return answer.reply, err
 }
 
-// record returns the catalog entry of the group that should receive the route's calls. Its phase is Ready, Deleting or
-// Restoring. If this process's copy of the catalog is recent, record also binds later calls to that group. A stale copy
-// might still map the name to a deleted group.
+// record returns the catalog entry of the group to call. Its phase is Ready, Deleting or Restoring. It binds later
+// calls to that group only if the local catalog is recent, because a stale one may map the name to a deleted group.
 func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 	if lineage, _ := r.pinned(); lineage == "" {
-		// Trust the local mapping of names to groups only if it is recent, and the cluster has upgraded from format
-		// version 1. That version lets the name of a deleted group be reused immediately.
+		// The cached name may refer to a deleted group. Trust it only if the cache is recent and the catalog's format
+		// is newer than version 1, which allows immediate reuse of names.
 		trusted := r.c.upgraded() && r.c.trusted()
 		if g, err = r.c.findGroup(ctx, r.name); err != nil || !trusted {
 			return g, err
@@ -134,12 +132,11 @@ func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 var errNameReused = errors.New("an earlier attempt went to a group that was deleted, and the " +
 	"name now belongs to a new group; to reach the new group, call Cluster.Group again")
 
-// noGroup is an ID that matches no group. A route is bound to it when concurrent calls have reached two different
-// groups of the same name, so that all later calls fail.
+// noGroup is an ID that matches no group. It makes all later calls of a [Group] fail, after concurrent calls have
+// reached two different groups of the same name.
 const noGroup raft.GroupID = "/"
 
-// pin binds all later calls to one group. lineage is the group's original ID, which restores from a backup don't
-// change.
+// pin sends all later calls to the group whose original ID is lineage, even after that group is restored from a backup.
 func (r *route) pin(lineage raft.GroupID, guessed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

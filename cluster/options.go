@@ -31,8 +31,9 @@ type Options struct {
 	// of a cluster never bootstraps without "raftctl bootstrap".
 	Bootstrap node.BootstrapMode
 
-	// Replicas is how many voters each group has, including the directory group. It is an odd number up to 15. Default
-	// 3. If you raise it, existing groups grow. If you lower it, they keep their voters.
+	// Replicas is how many voters each group has, including the internal group that stores the cluster catalog. It is
+	// an odd number up to 15. Default 3. If you raise it, existing groups grow. If you lower it, they keep their
+	// voters.
 	Replicas int
 	// DeadAfter is how long a voter must have been unusable before it is replaced, as when its process is silent or the
 	// replica has failed. Allow for a reboot. Default 10 minutes.
@@ -41,14 +42,13 @@ type Options struct {
 	// Zone names this process's failure domain, such as a rack. The voters of each group are spread over the zones.
 	// Default: a zone of its own.
 	Zone string
-	// Labels describe this process to the others, within the limits of [node.Options].Labels. The
-	// zone counts as one of them.
+	// Labels describe this process to the others. The limits of [node.Options].Labels apply, and Zone counts as one
+	// label.
 	Labels map[string]string
 
-	// HoldVersion keeps the directory group from upgrading its data format, so that the processes can be rolled back to
-	// the previous release of this library. Lowering node.Options.Version in the Configure function has the same
-	// effect. Features that need the new format are unavailable while any process sets HoldVersion; see
-	// docs/UPGRADE_NOTES.md.
+	// HoldVersion keeps the cluster's catalog of groups in its current data format, so that you can roll back to the
+	// previous release of this library. Lowering node.Options.Version in Configure has the same effect. Features that
+	// need the new format are unavailable while any process sets HoldVersion; see docs/UPGRADE_NOTES.md.
 	HoldVersion bool
 
 	// Configure, if set, is called before each replica starts, to adjust options such as o.Snapshot and
@@ -67,8 +67,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// validate checks the options. It leaves to package autopilot those that the autopilot checks and reports under the
-// same field name.
+// validate checks the options, except those that package autopilot validates under the same name.
 func (o *Options) validate() error {
 	var errs []error
 	refuse := func(wrong bool, format string, args ...any) {

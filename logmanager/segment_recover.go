@@ -136,9 +136,8 @@ func (s *stream) scan(w *window, last bool) (end streamEnd, err error) {
 	return end, err
 }
 
-// wasDurable distinguishes corruption from a torn write, for a batch h with a bad checksum at offset s.end. It returns
-// true if the batch was once synced, which means corruption. That is known if the WATERMARK file records the batch as
-// durable, or if a later write follows it.
+// wasDurable reports whether the batch h at offset s.end is known to have been synced: the WATERMARK file covers it, or
+// a later write follows it. If so, its bad checksum means corruption, and not a torn write.
 func (s *stream) wasDurable(seg *segment, h *batch) bool {
 	if h.sequence <= s.mark.newest.sequence {
 		return true
@@ -172,9 +171,8 @@ func (s *stream) checkEnd(w *window, last bool, before int64) (torn int64, err e
 	seg := w.segment
 	if torn, err = w.lastNonZero(s.end); err != nil || torn == s.end {
 		closed := s.clean && s.end > segmentHead
-		// The rest of the file reads as zeros. But after a crash, the zeros in a recycled last segment may be only in
-		// the page cache, with old data still on disk. In that case leave seg.stale set, so that they are written
-		// again.
+		// The rest of the file reads as zeros. After a crash, a recycled last segment must still be zeroed again,
+		// because its zeros may be only in the page cache.
 		seg.stale = seg.stale && last && !closed
 		return torn, err
 	}

@@ -6,18 +6,17 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// This file recycles the files of obsolete segments as new segments. With direct I/O, overwriting used disk blocks is
-// faster than writing newly allocated ones. The old data can't be mistaken for new data, because every batch header
-// depends on its segment's number and checksum salt.
+// This file recycles obsolete segment files. With direct I/O, overwriting used blocks is faster than writing newly
+// allocated ones. Old data can't pass as new, because every batch header depends on its segment's number and checksum
+// salt.
 //
-// Leftover data is zeroed before the log moves on to the next segment, because recovery tolerates it only in the last
-// one. There, releases without recycling take it for a torn write, and remove it.
+// Recovery tolerates old data only in the last segment, so it is zeroed before the next segment starts. Releases that
+// predate recycling discard it as a torn write.
 
-// reuse tries to recycle the closed file of an obsolete segment as the log's next segment. If it returns false, the
-// caller must delete the file.
+// reuse tries to recycle the closed file of an obsolete segment as the next segment. If it returns false, the caller
+// must delete the file.
 //
-// Only one file is kept ready, so recycling takes no extra space. A preallocated file that is only partly zero-filled
-// is replaced; a completely filled one is kept.
+// To save space, only one spare file is kept. An existing spare is replaced only if its zero-filling is unfinished.
 func (p *spares) reuse(old *segment) bool {
 	if !p.reusing.Load() || vfs.UsedElsewhere(p.maker.files, old.name) {
 		return false

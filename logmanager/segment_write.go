@@ -208,8 +208,7 @@ func (s *stream) writeCached(seg *segment) error {
 // batch as corruption, and not as an interrupted write. Every segment reserves space for this batch.
 func (s *stream) writeClose() error {
 	if s.fresh() {
-		// Skip the shutdown record in an empty segment. The record only serves to prove that all earlier writes were
-		// synced, and the existence of a new segment proves the same.
+		// An empty segment needs no shutdown record. Its existence already proves that all earlier writes were synced.
 		return nil
 	}
 	s.beginBatch(0)

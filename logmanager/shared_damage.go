@@ -9,12 +9,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file handles corruption that is found while the log is replayed at startup.
+// This file handles corruption that is found during log replay at startup.
 //
-// The Shared store confines a corrupt batch to one group (dialect.isolatesDamage). It can do so because the batch's
-// header names the group, and has its own checksum. Replay skips that group's records up to its next checkpoint, or up
-// to a complete copy of its log. The group loses nothing if the missing entries were compacted, copied to a newer
-// segment, or covered by a snapshot.
+// In the Shared store, a corrupt batch affects only one group, because the batch's header names the group and has a
+// separate checksum. Replay skips that group's records up to its next checkpoint or full log copy. Nothing is lost if
+// the skipped entries were compacted, copied to a newer segment, or covered by a snapshot.
 //
 // The Segments store can only skip its oldest segments entirely; see replayCovered.
 
@@ -111,8 +110,7 @@ func (s *Shared) undoReplay() {
 	clear(s.byNumber)
 }
 
-// allCovered is called after replay has skipped corrupt old segments. It reports whether each group has a snapshot that
-// covers its entries in those segments.
+// allCovered reports whether snapshots cover all entries of the corrupt segments that replay has skipped.
 func (s *Shared) allCovered() bool {
 	return !slices.ContainsFunc(s.groups, func(g *sharedGroup) bool {
 		return s.covered(g.id) < g.base.Index

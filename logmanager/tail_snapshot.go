@@ -27,8 +27,8 @@ func (t *Tail) Reset(snapshot raft.SnapshotMeta) {
 	}
 }
 
-// SetConfiguration supplies a snapshot's configuration, for a log whose starting configuration was unknown. It replaces
-// all older configurations. Newer configuration entries in the log stay in effect.
+// SetConfiguration sets the log's previously unknown base configuration from a snapshot. It drops older configurations,
+// and keeps newer ones.
 func (t *Tail) SetConfiguration(snapshot raft.Configuration) {
 	later := t.configurations
 	for len(later) > 0 && later[0].Index <= snapshot.Index {

@@ -5,8 +5,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Seq returns the number of the write that makes the current log and hard state durable. A response that is created now
-// must wait until Written has been called with that number.
+// Seq returns the sequence number of the disk write that covers the current log and hard state. A response created now
+// must wait until that write is durable; see [Tail.Written].
 func (t *Tail) Seq() uint64 {
 	if t.pending {
 		return t.seq
@@ -84,8 +84,8 @@ func (t *Tail) Entries(lo, hi raft.Index, maxBytes int) []raft.Entry {
 	return t.entries[from:n:n]
 }
 
-// Release drops the oldest durable entries from memory while the cache exceeds its size limit. Entries with index >
-// keep will be needed soon, so they are dropped only if the cache exceeds twice that limit.
+// Release evicts the oldest durable entries while the cache is over its size limit. Entries after the given index are
+// needed soon, so they are evicted only above twice the limit.
 func (t *Tail) Release(keep raft.Index) {
 	n, bytes := 0, t.bytes
 	first := t.FirstInMemory()

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// actor is a state machine of package typed that also runs background work, such as timers and the delivery of events.
+// actor is a typed state machine with background work, such as firing timers or sending events to other systems.
 type actor = bridge.Actor[*Node]
 
 // started notifies the state machine that the member is running, if the state machine has background work.
@@ -38,9 +38,8 @@ func (m actorsMember) Now() time.Time                 { return m.node.replica.En
 func (m actorsMember) Life() context.Context          { return m.node.replica.Life() }
 func (m actorsMember) Go(f func())                    { m.node.replica.Go(f) }
 
-// maxOwnCommands limits, per Host, the in-flight commands that state machines propose on their own, such as for timers
-// (typed.Alarm). If the timers of thousands of groups fire at once, a client's command waits behind at most this many
-// of their commands.
+// maxOwnCommands limits a Host's in-flight background commands, such as those that timers (typed.Alarm) propose. It
+// keeps client commands from queuing behind thousands of timers that fire at once.
 const maxOwnCommands = 128
 
 func (m actorsMember) Pace(ctx context.Context) (done func(), err error) {

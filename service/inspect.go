@@ -17,12 +17,11 @@ func (c *Config) arguments() []string {
 	return c.commandLine.rest()
 }
 
-// inspects reports whether the program was started to print or verify data, and not to run a member.
+// inspects reports whether the command line selects the "inspect" subcommand.
 func (c *Config) inspects() bool { return inspect.IsCommand(c.arguments()) }
 
-// inspect runs the "inspect" subcommand. It needs only the program's version from c, so it works even if the other
-// settings are invalid. It ignores m unless m comes from package typed, because running any other state machine might
-// touch that machine's own files.
+// inspect runs the "inspect" subcommand, even if the settings in c are invalid. It uses m only if m is from package
+// typed, because other state machines might modify files.
 func (c *Config) inspect(ctx context.Context, m fsm.StateMachine) error {
 	p := inspect.Program{Version: c.Node.Version, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
 	p.Machine, _ = m.(bridge.Printable)

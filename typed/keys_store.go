@@ -21,13 +21,13 @@ type keyStore struct {
 	// expiring holds the keys from [ExpiringKey], in one table for each retention time, sorted from shortest to
 	// longest. Empty tables are removed.
 	expiring []keyTable
-	// usesExpiry is true once a command with an [ExpiringKey] has been applied. From then on, the group is incompatible
-	// with release 7 of this library, which stops at such a command.
+	// usesExpiry is true once a command with an [ExpiringKey] has been applied. From then on, release 7 of this library
+	// can't run the group.
 	usesExpiry bool
 }
 
-// These constants are the shortest and the longest time for which an [ExpiringKey] is remembered, in milliseconds. A
-// key that expires later than that is treated as a plain [Key].
+// These constants bound how long an [ExpiringKey] is remembered, in milliseconds. A key that outlasts longestLifetime
+// is treated as a plain [Key].
 const (
 	shortestLifetime = 8 * 1000
 	longestLifetime  = 3584 * 1000
@@ -44,8 +44,8 @@ func roundLifetime(millis uint64) uint64 {
 	return (seconds + step - 1) / step * step * 1000
 }
 
-// lifetime returns how many milliseconds to keep the idempotency key of c: the time until its expiry, rounded up. It
-// returns 0 if the expiry is missing or too far away, in which case the key is stored like an ordinary [Key].
+// lifetime returns the milliseconds until c's idempotency key expires, rounded up. It returns 0 if the expiry is
+// missing or too far away. Such a key is stored as a plain [Key].
 func lifetime(c *envelope, now int64) uint64 {
 	if c.expires == 0 || c.expires-now > longestLifetime {
 		return 0
@@ -53,8 +53,8 @@ func lifetime(c *envelope, now int64) uint64 {
 	return roundLifetime(uint64(c.expires - now))
 }
 
-// advance removes the expired idempotency keys before the command c is applied. If c has a key, it also carries its
-// sender's setting for how long keys are kept, and advance adopts that setting first.
+// advance removes expired idempotency keys before the command c is applied. It first adopts the retention time that c
+// carries, if any.
 func (s *keyStore) advance(c *envelope, now int64) {
 	if c.keyed {
 		s.ordinary.keep = c.limits.keep
@@ -68,8 +68,8 @@ func (s *keyStore) advance(c *envelope, now int64) {
 	}
 }
 
-// recall returns the reply for a command whose idempotency key was used before, and otherwise nil. It searches all
-// tables, because a key's table depends on when the first attempt was applied, which a retry does not reveal.
+// recall returns the stored reply for an idempotency key, or nil if the key is unknown. Keys are filed by their
+// remaining lifetime at first use, which a retry does not reveal, so it searches all tables.
 func (s *keyStore) recall(key, command hash) []byte {
 	for i := range s.expiring {
 		if reply := s.expiring[i].recall(key, command); reply != nil {
@@ -79,9 +79,8 @@ func (s *keyStore) recall(key, command hash) []byte {
 	return s.ordinary.recall(key, command)
 }
 
-// timeLeft returns for how much longer the store would keep a retry of the command c from running. The result is
-// negative if c's idempotency key is unused. It is 0 if the key has expired, in which case the store can't tell whether
-// c has run.
+// timeLeft returns how much longer retries of c will be deduplicated. The result is negative if c's idempotency key is
+// unused. It is 0 if the key has expired, so that it is unknown whether c has run.
 func (s *keyStore) timeLeft(c *envelope, now time.Time) time.Duration {
 	const forever = time.Duration(math.MaxInt64)
 	if c.expiryOmitted && s.usesExpiry {
@@ -115,8 +114,8 @@ func (s *keyStore) answer(c *envelope, r keyRecord) []byte {
 	}
 	switch {
 	case c.expiryOmitted && s.usesExpiry:
-		// Make the sender resend the command with the expiry time of its idempotency key, which the group now supports.
-		// Without the expiry, a late retry whose key is already forgotten would look like a new request, and run twice.
+		// Ask the sender to resend with the idempotency key's expiry time. Without it, a retry that arrives after the
+		// key is forgotten would run a second time.
 		return []byte{replyNeedsExpiry}
 	case c.expires != 0 && r.at > c.expires:
 		return binary.AppendUvarint([]byte{replyExpired}, uint64(r.at))
@@ -166,7 +165,7 @@ func (s *keyStore) trimExpiring(limit uint64) {
 	}
 }
 
-// oldestReplyAt returns the time of the oldest record that still has its reply. There must be such a record.
+// oldestReplyAt returns the time of the oldest cached reply. There must be one.
 func (t *keyTable) oldestReplyAt() int64 { return t.records[len(t.records)-len(t.replies)].at }
 
 func (s *keyStore) expiringCount() (count uint64) {
@@ -176,8 +175,8 @@ func (s *keyStore) expiringCount() (count uint64) {
 	return count
 }
 
-// fewerExpiringAt estimates when the number of stored keys from [ExpiringKey] will drop below n, if none are added. The
-// result is in Unix milliseconds, and may be too late but never too early. It is 0 if the number is already below n.
+// fewerExpiringAt returns a time, in Unix milliseconds, by which fewer than n expiring idempotency keys will remain if
+// none are added. It returns 0 if there are fewer already.
 func (s *keyStore) fewerExpiringAt(n uint64) int64 {
 	count := s.expiringCount()
 	if n == 0 || count < n {
@@ -187,8 +186,7 @@ func (s *keyStore) fewerExpiringAt(n uint64) int64 {
 	for i := range s.expiring {
 		at = max(at, s.expiring[i].fewerAt(1))
 	}
-	// The time at which all keys have expired is a safe upper bound. Look for an earlier time: the keys that expire
-	// from one table alone may be enough to bring the total below n.
+	// Tighten the estimate: expirations in a single table may bring the number of keys below n sooner.
 	for i := range s.expiring {
 		t := &s.expiring[i]
 		if others := count - uint64(len(t.records)); others < n {
@@ -198,8 +196,8 @@ func (s *keyStore) fewerExpiringAt(n uint64) int64 {
 	return at
 }
 
-// savedKeys is a snapshot of a group's idempotency keys. lists[0] has the keys from [Key], and the remaining lists have
-// the keys from [ExpiringKey].
+// savedKeys is a snapshot of a group's idempotency keys. lists[0] has the plain keys, and the other lists have the
+// expiring ones.
 type savedKeys struct {
 	lists      []keyList
 	usesExpiry bool

@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// unfedLog locates a [Log] field of the state that has no [Feed]. The leader still keeps such a Log within its size
-// limit, by proposing a built-in command that drops old events.
+// unfedLog locates an event [Log] in the state that no [Feed] consumes. The leader enforces its size limit by proposing
+// a command that drops old events.
 type unfedLog struct {
 	// path identifies the Log field, such as "Orders.Events". It uses the fields' encoded names instead of their Go
 	// names, so it is the same in every release of the application.
@@ -52,14 +52,13 @@ func logsOf(t reflect.Type, at unfedLog) (all []unfedLog) {
 	return all
 }
 
-// addUnfedLogs registers a leader task that drops old events for each [Log] without a [Feed]. A Feed brings its own
-// such task. addUnfedLogs is called once, when the application's first state machine is created.
+// addUnfedLogs registers a leader task to trim each event [Log] that no [Feed] consumes and trims. It runs once, when
+// the application's first state machine is created.
 func (r *registry) addUnfedLogs() {
 	state := r.state.zero()
 	r.logs = logsOf(r.state.goType, unfedLog{})
 	if len(r.logs) > 0 && len(r.feeds) > 0 {
-		// Use a fully initialized state. The user's function that returns a feed's Log may read fields that [Rebuild]
-		// computes.
+		// Fully initialize the state, because the user callbacks below may read fields that [Rebuild] computes.
 		state = r.state.empty()
 	}
 	for _, u := range r.logs {
@@ -73,8 +72,8 @@ func (u unfedLog) begin(a *actor, w *worker) step {
 	return func(ctx context.Context) (time.Duration, error) {
 		var due bool
 		err := a.view(func(s any) { _, due = u.in(s).needsCleaning(nil) })
-		// Do nothing if no trimming is due, or if some member is too old to know the trim command. An upgrade changes
-		// the configuration, which makes this function run again.
+		// Wait if there are no events to drop, or if a member's release lacks the trim command. Upgrading that member
+		// changes the configuration, which reruns this function.
 		if err != nil || !due || a.conf.Load().checkUpgraded() != nil {
 			w.caughtUp()
 			return untilChange, err
@@ -90,9 +89,8 @@ func (u unfedLog) begin(a *actor, w *worker) step {
 	}
 }
 
-// trimUnfed applies the built-in command that drops old events from the [Log] at the given field path. The leader
-// proposes that command only for a Log without a [Feed]. A member whose release does have a Feed for the Log must still
-// apply it, or the states would diverge.
+// trimUnfed applies the command that drops old events from the [Log] at the given field path. The command is meant for
+// Logs that no [Feed] consumes. Apply it even if this program has such a Feed, or the replicas would diverge.
 func (m *machine) trimUnfed(path string) {
 	for _, u := range m.app.logs {
 		if u.path == path {

@@ -14,8 +14,8 @@ import (
 // inspections tracks the checks of the state for data that a snapshot would lose: when the next check is due, and what
 // the last check has found.
 type inspections struct {
-	// i.commands counts the applied commands. i.due is the count at which the state is next checked for data that a
-	// snapshot would lose.
+	// commands counts the applied commands. When commands >= due, the state is checked for data that a snapshot would
+	// lose.
 	commands, due uint64
 	losses        atomic.Pointer[[]string]
 }
@@ -46,8 +46,8 @@ func (m *machine) inspectAll(draft *pack.Draft) *pack.Inspection {
 	return m.app.state.inspected.Inspect(m.state, math.MaxInt)
 }
 
-// noteLosses finishes a search of the state for data that a snapshot would lose, and stores the resulting warnings. It
-// does nothing if found is nil, which means that the search was abandoned. The caller needs no lock.
+// noteLosses stores warnings about data that a snapshot would lose. It does nothing if the search was abandoned (found
+// is nil). The caller needs no lock.
 func (i *inspections) noteLosses(found *pack.Inspection) {
 	if found != nil {
 		i.losses.Store(new(found.Losses()))

@@ -37,8 +37,8 @@ func (m *machine) Snapshot() (fsm.Saver, error) {
 	return s, nil
 }
 
-// encode captures the state under the read lock, for a snapshot or a digest. The result's Save method finishes the
-// encoding later, while commands run again.
+// encode captures the state for a snapshot or a digest. The result's Save method finishes the encoding later, without
+// blocking commands.
 func (m *machine) encode(z pack.Zeros) (encodedState, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -50,9 +50,8 @@ func (m *machine) encode(z pack.Zeros) (encodedState, error) {
 	return state, err
 }
 
-// encodedState is the fsm.Saver for a captured, partly encoded state. If the user's marshaling methods or codec were
-// involved, Save first checks that the state can be decoded. A snapshot replaces the log, so a snapshot that can't be
-// restored would lose the state.
+// encodedState is the fsm.Saver for a partly encoded state. If user code took part in the encoding, Save first checks
+// that the state can be decoded. An unreadable snapshot would lose data once the log is compacted.
 type encodedState struct {
 	draft *pack.Draft
 	// check verifies that the encoded state can be decoded again. It is nil if decoding can't fail.
@@ -106,11 +105,11 @@ type saver struct {
 	state fsm.Saver
 
 	others otherPrograms
-	// events holds the events of all feeds. Save checks that members with older programs could decode them.
+	// events holds the state's outgoing events. Save checks that members with older programs can decode them.
 	events []feedEvents
 	digest bool
-	// found holds the partial results of checking the state for data that would not survive this snapshot. Save
-	// completes the check, and records the warnings. found may be nil.
+	// found is an unfinished search for data that this snapshot would lose, or nil. Save finishes it, and records the
+	// warnings.
 	found *pack.Inspection
 	*inspections
 }
@@ -211,8 +210,7 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, e
 	stream := &watchedReader{Reader: r}
 	rest := bufio.NewReader(stream)
 	flags, keys, err := readHead(rest)
-	// With flagInFile, the stream has only a header, and the real snapshot is in an attached file. snapshot.HoldExport
-	// writes backups in this form.
+	// Backups from snapshot.HoldExport have only a header here. The actual snapshot is in an attached file.
 	if err == nil && flags&flagInFile != 0 {
 		var file io.ReadCloser
 		if file, err = r.OpenFile(format.TypedFile); err != nil {
@@ -225,8 +223,7 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, e
 		flags |= held
 	}
 	state := m.app.state.zero()
-	// encoded receives a copy of the state's bytes, but only if we have to check that members on other releases can
-	// decode them.
+	// encoded gets a copy of the state's bytes, if needed to check that other releases can decode them.
 	var encoded bytes.Buffer
 	switch {
 	case err != nil:
@@ -257,8 +254,8 @@ func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, e
 			"keep the data, and run a release that can", raft.ErrFormat, err)
 	case check:
 		var events []feedEvents
-		// Collect the backup's events, to check that the other members can decode them. Skip this if the user's state
-		// type has a CheckBackup method. That method was called instead of Restore, so no events were loaded.
+		// Collect the backup's events, to check that other members can decode them. None are loaded if the state's
+		// CheckBackup method ran instead of Restore.
 		if _, checksItself := state.(fsm.BackupChecker); !checksItself {
 			events = m.app.eventsOf(state)
 		}

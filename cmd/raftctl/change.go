@@ -107,7 +107,7 @@ func checkRemoval(s *status, ids []string) error {
 	return err
 }
 
-// changeMembers sends a change, and prints the new members.
+// changeMembers requests a membership change, and prints the new members.
 func (t *tool) changeMembers(ctx context.Context, typed url.Values) error {
 	c, err := parseChange(typed)
 	if err != nil {

@@ -10,16 +10,16 @@ import (
 
 // hostedGroup combines the reports of all replicas of one group.
 type hostedGroup struct {
-	// The embedded replica is a copy of the most up-to-date replica's report. Its state and problems are replaced by
-	// those of the whole group.
+	// replica summarizes the group. It is the most up-to-date replica's report, but with the state and problems of the
+	// whole group.
 	replica
 
 	// replicas has each replica's report, in the order of the addresses that raftctl queried.
 	replicas []*replica
-	// own is the largest set of replicas that really belong to the same group. Any other replica has a different group
-	// name or comes from a separate bootstrap or import, so its terms and indexes are not comparable.
+	// own is the largest set of replicas that agree on the group's identity. The rest come from another group,
+	// bootstrap or import, so their terms and indexes are not comparable.
 	own []*replica
-	// best is the most up-to-date of the replicas that really belong to this group.
+	// best is the most up-to-date replica, ignoring any that belong to another group.
 	best *replica
 }
 
@@ -41,8 +41,8 @@ func newHostedGroup(replicas []*replica) *hostedGroup {
 	return g
 }
 
-// identity distinguishes groups, even if they have the same name. life is a random ID that the group's first leader
-// chose, and origin is a checksum of the initial peers. Each is empty if unknown.
+// identity distinguishes groups with the same name. It has a random ID chosen by the first leader (life), and a
+// checksum of the initial peers (origin). Each is empty if unknown.
 type identity struct {
 	name         raft.GroupID
 	life, origin string

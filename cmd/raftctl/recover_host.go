@@ -122,7 +122,8 @@ func (r *hostRecovery) decide(except []string) error {
 	for _, g := range groups {
 		one := &recovery{Directories: replicas[g]}
 		if err := one.checkSameGroup(); err != nil {
-			// Fail the whole recovery, because the operator may have named a wrong directory.
+			// The replicas belong to different groups. Recover nothing, because the operator may have given a wrong
+			// data directory.
 			return failed(fmt.Errorf("group %s: %w", g, err), "name only directories that ran together. "+
 				"If they did, leave the group out with --except, and recover it with --group")
 		}

@@ -57,8 +57,8 @@ func Check(addr string) error {
 	return nil
 }
 
-// CheckTyped is like [Check], but stricter, for an address from a command-line flag. It also rejects URLs and, after
-// a valid host, a port that begins like a number but is not a valid port number.
+// CheckTyped is a stricter [Check] for an address from the command line. It also rejects HTTP URLs, and malformed port
+// numbers such as in "host:80x".
 func CheckTyped(addr string) error {
 	if err := Check(addr); err != nil {
 		return err

@@ -5,9 +5,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// CheckCommand returns an error if a member could not apply cmd. schema is that member's description of the commands
-// that it can decode, and version is the group's application version. The function runs no user code, except for a
-// custom codec.
+// CheckCommand returns an error if a member could not apply cmd. The schema lists the commands that the member can
+// decode. The version is the group's application version. No user code runs, except a custom codec.
 type CheckCommand = func(cmd []byte, schema string, version uint32) error
 
 // gated is a state machine that lets the leader check, before appending a command, that every member can decode it.

@@ -12,13 +12,11 @@ import (
 type Trier interface {
 	// NeedsTrial reports whether cmd needs a dry run, by a call of Try, before it is proposed.
 	NeedsTrial(cmd []byte) bool
-	// Try does a dry run: it applies cmd to the local state as the log entry with the given ID, and rolls it back. It
-	// returns the bytes to propose, or an error if cmd must be rejected. The last argument is true if the local state
-	// is known to be up to date. If it is false, an error may just be due to stale state.
+	// Try does a dry run: it applies cmd to the local state, and rolls it back. It returns the bytes to propose, or an
+	// error if cmd must be rejected. If confirmed is false, the state may be stale, and so the error may be wrong.
 	//
-	// Try may return both an error and bytes. The bytes are then a log entry that only records the rejection. Propose
-	// them if the request may be a retry in a client session, because only applying an entry reveals whether an earlier
-	// attempt has succeeded.
+	// Bytes that come with an error encode only the rejection. Propose them if the request may be a retry in a client
+	// session, because only applying an entry reveals whether an earlier attempt succeeded.
 	Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
 }
 

@@ -13,15 +13,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file finds the address of a peer, even if the peer has moved. Package addresses has the rules.
+// This file finds peers whose addresses have changed. Package addresses has the rules.
 //
-// Addresses are in the log, and the log can't be changed without a quorum. So without this file, a majority that has
-// moved could never elect a leader, and a mistyped address could cost the quorum for good.
+// Addresses are stored in the log, so updating them needs a quorum. A majority that has moved must therefore find each
+// other first.
 //
-// It changes one decision of the paper: a membership change waits until a quorum has answered at
-// the new addresses.
+// Unlike in the paper, a membership change waits until a quorum has answered at the new addresses. Otherwise a typo
+// could lose the quorum for good.
 
-// Address returns where a peer is reached.
+// Address returns the address to which a peer's messages are sent.
 func (c *Core) Address(id raft.PeerID) (string, bool) {
 	if addr, known := c.knownAddress(id); known {
 		addr, _ = c.addresses.Relocated(id, addr)
@@ -31,7 +31,7 @@ func (c *Core) Address(id raft.PeerID) (string, bool) {
 	return given.Addr, ok
 }
 
-// sendAt sends a message to an address that need not be the one that is known for the peer.
+// sendAt sends a message to addr instead of the peer's known address.
 func (c *Core) sendAt(to raft.PeerID, addr string, body raft.Body) {
 	at := len(c.out.Messages)
 	if c.send(to, body); at < len(c.out.Messages) {
@@ -39,9 +39,8 @@ func (c *Core) sendAt(to raft.PeerID, addr string, body raft.Body) {
 	}
 }
 
-// answerAt replies to a peer that may belong to another group. It sends the reply both to the address known for the
-// sender's ID and to the address given in m. It does not store the latter, because that could overwrite the address of
-// a real member with the same ID.
+// answerAt replies both to the sender's known address and to the address in m. It does not store the latter: the sender
+// may be from another group, and share its ID with a real member.
 func (c *Core) answerAt(m *raft.Message, body raft.Body) {
 	named := ""
 	switch b := m.Body.(type) {
@@ -56,10 +55,9 @@ func (c *Core) answerAt(m *raft.Message, body raft.Body) {
 	}
 }
 
-// knownAddress returns a peer's address from the current configuration, unless the peer has reported a newer address.
-// A leader has the newest log, so it always prefers the configuration. knownAddress also finds peers outside the
-// configuration, because they need replies too: peers that are being added, removed peers, and a leader whose own
-// removal is not committed yet.
+// knownAddress returns a peer's configured address, or a newer one that the peer has reported. A leader has the newest
+// log, so it always prefers the configuration. Peers that are joining or were removed are also found, because they need
+// replies too.
 func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 	conf := c.configuration()
 	learned, newer := c.addresses.Learned(id, conf.Index)
@@ -98,8 +96,8 @@ func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 	return "", false
 }
 
-// rememberAddr stores the address that a message's sender gave for itself. The parameter current says that the sender's
-// log is at least as new as this member's. Only then does the address override the one in the configuration.
+// rememberAddr stores the address that a peer has reported for itself. It overrides the configured address only if the
+// peer's log is at least as new as ours (current is true).
 func (c *Core) rememberAddr(id raft.PeerID, addr string, current bool) {
 	var index raft.Index
 	if current {
@@ -118,8 +116,7 @@ func (c *Core) tryRoute(to raft.PeerID, r addresses.Route, salt uint64) {
 // need not be in this member's configuration, which may be out of date.
 func (c *Core) onLocate(from raft.PeerID, b *message.Locate) {
 	if c.revision() == envelope.Revision0 {
-		// This member is set to behave like an old release (protocol revision 0). Those releases have no Locate
-		// message, and misread it as a request for the configuration, so do the same.
+		// This member emulates an old release, which misreads a Locate message as a request for the configuration.
 		c.onAskMembers(from, &message.AskMembers{Addr: b.Addr})
 		return
 	}
@@ -127,9 +124,8 @@ func (c *Core) onLocate(from raft.PeerID, b *message.Locate) {
 }
 
 func (c *Core) onLocated(m *raft.Message, b *message.Located) {
-	// The reply may come from a copy of the peer that still runs at a former address. So use the address only if the
-	// sender's incarnation (data directory ID) matches the configuration. A leader skips this check, because it must
-	// also find peers that have a new data directory.
+	// Check the sender's data directory ID, because another process with the peer's name may still run at an old
+	// address. A leader skips the check, because it must also find peers whose disk was replaced.
 	wanted := c.role == Leader || c.configuration().Counts(m.From, m.Envelope.Incarnation)
 	for _, r := range c.searchRoutes(m.From) {
 		if wanted && r.ID(0) == b.ID {
@@ -140,18 +136,19 @@ func (c *Core) onLocated(m *raft.Message, b *message.Located) {
 	}
 	if p := c.peer(m.From); p != nil && p.Incarnation != 0 &&
 		!sameDataDir(m.Envelope.Incarnation, p.Incarnation) {
-		return // another process has the member's ID, but not its data
+		// The sender has the member's ID but a different data directory, so ignore it.
+		return
 	}
 	c.confirmMove(m.From, func(id uint64, _ addresses.Route) bool { return id == b.ID })
 }
 
-// SetHints replaces the address hints. A hint is an address that a member, possibly this one, has reported for itself.
+// SetHints replaces the alternative addresses to try for unreachable members. The list may include this member.
 func (c *Core) SetHints(now time.Duration, hints []raft.Peer) {
 	c.advance(now)
 	c.addresses.SetHints(hints)
 }
 
-// relocate records where a member has answered.
+// relocate records that a member is reachable at addr.
 func (c *Core) relocate(id raft.PeerID, addr string) {
 	known, _ := c.knownAddress(id)
 	listed, _ := c.configuration().Peer(id)
@@ -165,7 +162,7 @@ func (c *Core) searchRoutes(id raft.PeerID) []addresses.Route {
 		given, _ := c.o.Peers.Peer(id)
 		inUse, _ := c.Address(id)
 		known, _ := c.knownAddress(id)
-		// List the addresses at which the member may be running. All are tried, and the last one to answer is used.
+		// List the member's possible addresses. If several answer, the latest answer wins.
 		return c.addresses.Choices(id, given.Addr, inUse, known)
 	}
 	return addresses.Routes(choices(id), choices(c.o.ID))
@@ -194,9 +191,8 @@ func (c *Core) lookFor(id raft.PeerID) {
 	}
 }
 
-// noteLeaderAddr stores the address that a leader puts in its heartbeats when it gets no replies. If this member has
-// been replying to a different address, a clone of the leader may be running there. In that case it probes all known
-// addresses of the leader again.
+// noteLeaderAddr stores the leader's address, which a leader adds to its heartbeats when it gets no replies. If our
+// replies went elsewhere, perhaps to a clone of the leader, it probes the leader's addresses again.
 func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
 	c.rememberAddr(id, addr, true)
 	if _, elsewhere := c.addresses.Relocated(id, addr); elsewhere {
@@ -204,7 +200,7 @@ func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
 	}
 }
 
-// addressCheck tries the new addresses that a membership change gives to voters.
+// addressCheck tracks whether voters are reachable at the new addresses in a membership change.
 type addressCheck struct {
 	// round is the heartbeat round in which the leader began to test the new addresses, or 0 before then.
 	round   uint64
@@ -213,7 +209,7 @@ type addressCheck struct {
 	found []raft.PeerID
 }
 
-// newAddress returns a peer's address after a change, and whether that differs from the address in use.
+// newAddress returns a peer's address after the membership change ch, and whether it differs from the current one.
 func (c *Core) newAddress(ch *change, id raft.PeerID) (addr string, moves bool) {
 	addr, _ = c.Address(id)
 	listed, _ := c.configuration().Peer(id)
@@ -223,9 +219,8 @@ func (c *Core) newAddress(ch *change, id raft.PeerID) (addr string, moves bool) 
 	return addr, false
 }
 
-// moveRoutes returns the (destination, reply address) pairs with which the leader tests that a peer will be reachable
-// after the membership change ch. The first pair uses the leader's current address for the reply. If ch changes the
-// leader's address, a second pair uses the new one.
+// moveRoutes returns the (peer address, leader address) pairs to probe before the membership change ch. The first has
+// the leader's current address. A second has the leader's new address, if ch changes it.
 func (c *Core) moveRoutes(ch *change, id raft.PeerID) []addresses.Route {
 	there, _ := c.newAddress(ch, id)
 	now, _ := c.Address(c.o.ID)
@@ -233,7 +228,8 @@ func (c *Core) moveRoutes(ch *change, id raft.PeerID) []addresses.Route {
 	return slices.Compact([]addresses.Route{{There: there, Back: now}, {There: there, Back: next}})
 }
 
-// confirmMove records which new addresses a peer's reply confirms: the peer's own, this leader's, or both.
+// confirmMove handles a reply to an address probe during a membership change. It marks the new address of the peer or
+// the leader, or both, as reachable.
 func (c *Core) confirmMove(from raft.PeerID, answered func(id uint64, r addresses.Route) bool) {
 	if c.peer(from) == nil || c.leading.change == nil || c.leading.change.addresses.round == 0 {
 		return
@@ -247,11 +243,10 @@ func (c *Core) confirmMove(from raft.PeerID, answered func(id uint64, r addresse
 	}
 }
 
-// confirmOldMove records that a peer of an old release (protocol revision 0) is reachable at the address that a pending
-// membership change gives it.
+// confirmOldMove records that a peer on an old release is reachable at its new address during a membership change.
 //
-// If the change also gives the leader a new address, the peer can't confirm that one, because old releases can't be
-// told where to reply. The leader then trusts its new address only if it was started with it (Options.Addr).
+// Such a peer can't be told where to reply, so it can't test a new address of the leader. That address is accepted only
+// if it equals the leader's Options.Addr.
 func (c *Core) confirmOldMove(from raft.PeerID) {
 	if !c.understands(from, envelope.Revision1) {
 		own, _ := c.Address(c.o.ID)

@@ -8,17 +8,13 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// A blocked leader is one that a quorum hears, but that makes no progress. Heartbeats need no disk,
-// and have a connection of their own; but the leader's entries may not get through, or its own disk
-// or state machine may hang, or the disks of the followers that it reaches.
+// A leader is blocked if its heartbeats reach a quorum, but it makes no progress. For example, its entries are lost in
+// the network, its state machine hangs, or a disk hangs. Heartbeats are unaffected, because they need no disk and use a
+// separate connection. In plain Raft, such a leader is never replaced.
 //
-// Without this extension such a leader would stay in office forever, because followers that hear a
-// leader elect nobody else.
-//
-// So a blocked leader says in its heartbeats that it is blocked. That changes two decisions: its
-// followers ask each other for pre-votes, and they grant them although they hear the leader (thesis
-// §4.2.3). If a quorum would elect one of them, it takes over. If not, the old leader continues to
-// lead, and still serves reads. Docs: docs/internals/decisions/0009-a-blocked-leader-makes-way.md.
+// So a blocked leader flags its heartbeats. Its followers then request and grant pre-votes despite having a live leader
+// (an exception to thesis §4.2.3). If none of them wins, the old leader stays, and still serves reads. Docs:
+// docs/internals/decisions/0009-a-blocked-leader-makes-way.md.
 
 // unobservedLink is the link speed, in bytes per second, that is assumed for entries in flight while the transport
 // reports no progress. A user's transport need not report any.
@@ -27,12 +23,11 @@ const unobservedLink = 1 << 20
 // blockage records whether this member was blocked (able to send heartbeats, but not to make progress) when it last
 // stopped being the leader.
 type blockage struct {
-	// lost is set if this member was unable to make progress when it last stopped being the leader.
+	// lost is true if this member was making no progress when it last lost leadership.
 	lost bool
 	// commit is the commit index at the end of this member's last leadership.
 	commit raft.Index
-	// patience is an exponential backoff for how long this member, as leader, may make no progress before it asks to be
-	// replaced.
+	// patience is the backoff for the timeout after which a stuck leader asks to be replaced.
 	patience backoff
 }
 
@@ -77,8 +72,8 @@ func (c *Core) commitAwaits(p *follower) bool {
 	return p.Match <= c.box.Commit() && c.configuration().IsVoter(p.ID)
 }
 
-// advances reports whether replication to a peer makes progress. If the transport does not report the partial delivery
-// of messages, advances assumes progress for as long as the bytes in flight could take on a slow link.
+// advances reports whether replication to a peer makes progress. Some transports don't report partial delivery. With
+// those, it allows the time that a slow link would need for the bytes in flight.
 func (c *Core) advances(p *follower, patience time.Duration) bool {
 	_, bytes := p.Inflight()
 	credit := time.Duration(bytes) * time.Second / unobservedLink
@@ -104,9 +99,9 @@ func (c *Core) rememberBlockage(blocked bool) {
 	c.leaderless.wasBlocked = blocked
 }
 
-// adjustPatience sets how long this new leader may make no progress before it asks to be replaced. The timeout doubles
-// if its previous leadership ended for lack of progress, and nothing was committed since. Otherwise members that all
-// have the same problem would depose each other forever.
+// adjustPatience sets the timeout after which this new leader, if stuck, asks to be replaced. The timeout doubles if
+// the member was stuck when it last led, and nothing was committed since. This keeps equally slow members from deposing
+// each other forever.
 func (c *Core) adjustPatience() {
 	b := &c.blockage
 	if c.likelyBlocked() {
@@ -116,8 +111,8 @@ func (c *Core) adjustPatience() {
 	b.patience = backoff{}
 }
 
-// likelyBlocked reports whether this member would probably make no progress as leader. That is assumed if it was stuck
-// when it last led, and the commit index has not advanced since.
+// likelyBlocked reports whether this member was stuck when it last led, and nothing was committed since. If so, it
+// would probably get stuck again.
 func (c *Core) likelyBlocked() bool {
 	return c.blockage.lost && c.blockage.commit == c.box.Commit()
 }

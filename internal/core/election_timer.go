@@ -8,14 +8,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The election timer decides when a member requests pre-votes, and why. Only this file sets the timer. Other files
-// report events, or call askWithin or pauseCandidacy. figure2_election.go has the overview.
+// The election timer decides when a member requests pre-votes. Only this file sets it; figure2_election.go has the
+// overview.
 //
-// The paper has one reason to campaign, a timeout, and with that alone every failover takes one to
-// two election timeouts. This timer adds three reasons: a suspected leader, a blocked leader, and a
-// leader that hands over.
-//
-// It changes one decision of the paper, when a follower becomes a candidate. A wrong time can delay
+// In the paper, a member campaigns only after a timeout, so a failover takes one to two election timeouts. Here it also
+// campaigns if the leader seems to have failed, reports that it is stuck, or transfers leadership. Bad timing can delay
 // an election, but never affects safety.
 
 // reason is why a member wants to lead.
@@ -38,12 +35,13 @@ type candidacy struct {
 	// at is when the election timer fires next.
 	at time.Duration
 
-	// asked is set if this member has requested pre-votes, and has not yielded to another candidate since.
+	// asked is true from when this member requests pre-votes until it yields to another candidate.
 	asked bool
-	// confirmed is set if the leader has granted its own pre-vote, which proves that its TimeoutNow is not stale.
+	// confirmed is true if the leader has granted this member a pre-vote, which proves that the TimeoutNow is not
+	// stale.
 	confirmed bool
-	// released is the last heartbeat round whose lease the leader has given up, so that an election need not wait for
-	// that lease to expire.
+	// released is the heartbeat round up to which the leader has given up its lease. An election need not wait for that
+	// lease to expire.
 	released uint64
 }
 
@@ -53,13 +51,12 @@ func (k *candidacy) wantedByLeader() bool {
 	return k.reason == leaderBlocked || k.reason == leaderInvites
 }
 
-// leaderless records the events since this member last received a heartbeat or was the leader. A time is 0 until its
-// event happens.
+// leaderless is the election state gathered since this member last led or received a heartbeat. Unset times are 0.
 type leaderless struct {
 	// dueAt is when this member's election timeout first expired without a leader. The extra delay of a low-priority
 	// voter counts from this time.
 	dueAt time.Duration
-	// refusedAt is when this member, which may not lead itself, first refused a candidate with a shorter log.
+	// refusedAt is when this member first refused a candidate with a shorter log, while being ineligible to lead.
 	refusedAt time.Duration
 	// wasBlocked is set if this member was the last leader, and was unable to make progress when it stepped down.
 	wasBlocked bool
@@ -68,12 +65,12 @@ type leaderless struct {
 	steppedAside bool
 	// removed is set if a voter has told this member that it is no longer part of the group.
 	removed bool
-	// recovery is the last report from a voter that the group went through a forced recovery; see forced_recovery.go.
+	// recovery is a voter's latest report that an operator has forced a new configuration; see forced_recovery.go.
 	recovery recoveryNews
 
 	rivals
-	// grants records how long other voters have been granting this member pre-votes without campaigning themselves. If
-	// that goes on, this member campaigns despite its priority NeverLeader; see interim_leader.go.
+	// grants tracks how long other voters have granted pre-votes without campaigning. If they never campaign, even a
+	// NeverLeader member eventually does; see interim_leader.go.
 	grants grants
 }
 
@@ -90,11 +87,12 @@ func (c *Core) tickElection() {
 	switch changed := c.follows() && c.detector.tick(c.now); {
 	case !changed:
 	case c.detector.state == lost:
-		// Record when the election became due. Voters of lower priority measure their extra delay from this time. It is
-		// based on the leader's last message, so it is about the same on all followers.
+		// Low-priority voters wait an extra delay after dueAt. Derive dueAt from the leader's last message, so that all
+		// followers roughly agree on it.
 		c.leaderless.dueAt = cmp.Or(c.leaderless.dueAt, c.detector.heardAt+c.o.ElectionTimeout)
 		c.setRole(Follower, "", nil)
-	case c.candidacy.reason != leaderBlocked: // if the leader is blocked, this member is already requesting pre-votes
+	// If the leader has reported that it is stuck, pre-votes are already scheduled.
+	case c.candidacy.reason != leaderBlocked:
 		// Schedule the pre-vote requests with a short extra delay (times.slot). The other followers refuse pre-votes
 		// until they too suspect that the leader has failed.
 		c.plan(leaderSuspected, c.now+c.times.slot+c.electionDelay())
@@ -108,7 +106,8 @@ func (c *Core) tickElection() {
 func (c *Core) candidacyDue() {
 	k, ask := &c.candidacy, false
 	switch {
-	case k.reason == leaderInvites: // the transfer that invited this member has timed out
+	// The leadership transfer to this member has timed out.
+	case k.reason == leaderInvites:
 		c.dropCandidacy()
 	case c.leaseForbidsVote(c.term()+1, k.released):
 		c.plan(k.reason, c.promise.until+c.electionDelay())
@@ -116,8 +115,7 @@ func (c *Core) candidacyDue() {
 		ask = c.tryBecomePreCandidate()
 	case k.reason == leaderBlocked:
 		f := c.fitness()
-		// Try to replace the stuck leader only if this member would do better. It would not if its own disk or state
-		// machine hangs, or if it is far behind in applying its log.
+		// Challenge the stuck leader only if the local disk and state machine work, and applying is not far behind.
 		ask = f == fit || f == readOnly
 		c.plan(k.reason, c.now+c.o.ElectionTimeout+c.electionDelay())
 	case k.reason == leaderSuspected:
@@ -131,12 +129,11 @@ func (c *Core) candidacyDue() {
 	}
 }
 
-// tryBecomePreCandidate runs when the election timer fires on a member without a leader. If the member may campaign
-// now, it becomes a pre-candidate and returns true, and the caller requests pre-votes. In a group's first election, it
-// may instead start the real campaign with the pre-votes that it already has.
+// tryBecomePreCandidate handles an election timeout on a member without a leader. It returns true if the caller should
+// request pre-votes. In a group's first election, it may campaign directly, using the pre-votes collected so far.
 func (c *Core) tryBecomePreCandidate() bool {
 	if !c.electable() {
-		// This member may not lead, so it prompts other members to lead; see interim_leader.go and quiescence.go.
+		// This member is not eligible to lead, so it prompts others to; see interim_leader.go and quiescence.go.
 		c.askForInterimLeader()
 		c.requestHeartbeats()
 		c.setRole(Follower, "", nil)
@@ -145,8 +142,8 @@ func (c *Core) tryBecomePreCandidate() bool {
 		return false
 	}
 	if c.tail.Seq() > c.tail.WrittenSeq() {
-		// A campaign starts with a write, so a member whose disk is busy can't win now. Also, an earlier campaign may
-		// be waiting for the disk, and a new round of pre-votes would cancel that campaign.
+		// Wait for the pending disk write, because a candidate must persist its vote. The write may also belong to an
+		// earlier campaign, which new pre-votes would cancel.
 		c.plan(noLeader, c.now+c.o.HeartbeatInterval)
 		return false
 	}
@@ -163,7 +160,7 @@ func (c *Core) tryBecomePreCandidate() bool {
 	if c.role != PreCandidate {
 		c.ballot.Reset()
 	}
-	// Keep the last round's answers, from which founding.go reports the voters that have not granted a pre-vote.
+	// Keep the previous round's pre-votes, so that founding.go can report which voters are missing.
 	c.ballot, c.previousBallot = c.previousBallot, c.ballot
 	c.setRole(PreCandidate, "", nil)
 	c.restartElectionTimer()
@@ -198,11 +195,10 @@ func (c *Core) replanFor(former raft.PeerID) {
 	}
 }
 
-// hearLeader restarts the election timer after a message from the leader. entries is true for an AppendEntries.
+// hearLeader restarts the election timer after a heartbeat or, if entries is true, an AppendEntries.
 //
-// An AppendEntries, unlike a heartbeat, does not clear this member's progress toward an election (c.leaderless). The
-// leader may be stuck and need this member to replace it. It reports that only in heartbeats, which may be getting
-// lost.
+// Only a heartbeat resets c.leaderless. An AppendEntries doesn't say whether the leader is stuck, so this member may
+// still have to replace it.
 func (c *Core) hearLeader(entries bool) {
 	switch {
 	case entries:
@@ -218,8 +214,8 @@ func (c *Core) hearLeader(entries bool) {
 	}
 }
 
-// StreamReset reports that the connection over which a peer's messages came has ended, and that the
-// transport tries a new one. If that fails, [Core.StreamBroken] follows.
+// StreamReset reports that the incoming connection from a peer has ended, and is being reopened. If reopening fails,
+// [Core.StreamBroken] follows.
 func (c *Core) StreamReset(now time.Duration, from raft.PeerID) {
 	c.advance(now)
 	if c.follows() && from == c.leader {
@@ -247,8 +243,7 @@ func (c *Core) StreamBroken(now time.Duration, from raft.PeerID) {
 func (c *Core) noteLeaderBlocked(blocked bool, round uint64) {
 	switch known := c.candidacy.reason == leaderBlocked; {
 	case blocked == known:
-	// Ignore a heartbeat that a newer one has overtaken. The leader of an idle group stops its heartbeats, so the
-	// outdated information might never be corrected.
+	// Ignore an out-of-order heartbeat. Idle groups stop sending heartbeats, so no later one might correct it.
 	case round < c.support.round:
 	case !blocked:
 		c.dropCandidacy()
@@ -276,8 +271,8 @@ func (c *Core) onTimeoutNow(from raft.PeerID, b *message.TimeoutNow) {
 	}
 	k.confirmed, k.released = false, max(k.released, b.Round)
 	if c.needsReplay() && c.now-k.since < c.times.replayNotice {
-		// This member's state machine is far behind its log. Don't campaign until a heartbeat reply has had time to
-		// tell the leader so, because the leader may then pick another successor.
+		// Delay the campaign, because the local state machine is far behind. The next heartbeat reply reports the lag,
+		// and the leader may then pick another successor.
 		return
 	}
 	c.requestPreVotes() // no delay is needed, because no other member got a TimeoutNow
@@ -304,7 +299,7 @@ func (c *Core) pauseCandidacy(wait time.Duration) {
 	c.candidacy.asked, c.candidacy.at = false, max(c.candidacy.at, c.now+wait)
 }
 
-// mayWinPreVote reports whether a quorum of pre-votes would make this member campaign.
+// mayWinPreVote reports whether this member is collecting pre-votes, and would campaign if a quorum granted them.
 func (c *Core) mayWinPreVote() bool {
 	return c.candidacy.asked && (c.role == PreCandidate || c.follows())
 }

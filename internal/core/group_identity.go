@@ -24,7 +24,7 @@ import (
 // Without an identity, members of two groups would follow each other's leaders. Two groups have different entries under
 // the same terms and indexes, which the consistency check (§5.3) can't detect.
 //
-// It changes two decisions of the paper. A message with another identity changes nothing, whatever its term, and both
+// Two rules differ from the paper. A message with another identity is ignored, whatever its term, and both
 // sides report the mismatch. And a group's first leader appends no command until its life ID is committed.
 //
 // The wait is needed because the first leader may fail before its entry is committed, and the next leader then draws
@@ -35,10 +35,10 @@ import (
 // See founding.go for the first election, and unknown_peers.go for the checks on peers of the same group. Docs:
 // docs/internals/decisions/0015-a-group-knows-itself.md.
 
-// The two lowest bits of a group's life ID (its random unique ID) say how the ID was assigned.
+// The two lowest bits of a group's random ID say how the ID was assigned.
 const (
-	// lifeAdopted means that an older release created the group without a unique ID, and the ID was added after an
-	// upgrade.
+	// lifeAdopted marks an ID that was added later, because the group was created by a library release without group
+	// IDs.
 	lifeAdopted      = 1
 	lifeFounded      = 2
 	lifeFoundedAlone = 3
@@ -83,9 +83,8 @@ func (c *Core) tentativeFrom() raft.Index {
 	}
 }
 
-// adoptLife assigns a unique ID (life ID) to a group that has none because an older release ran it, and reports whether
-// it did. It first waits until every member has the current configuration, so that no member still has an ID that an
-// earlier leader tried to assign.
+// adoptLife assigns a unique ID to a group that an older release left without one, and reports whether it did. It waits
+// until all members have the current configuration, so that none still holds an ID proposed by an earlier leader.
 func (c *Core) adoptLife() bool {
 	conf := c.configuration()
 	lags := func(p *follower) bool { return p.Match < conf.Index }
@@ -94,8 +93,8 @@ func (c *Core) adoptLife() bool {
 	}
 	next := conf.Clone()
 	if next.Life = c.formerLife(); next.Life == 0 {
-		// Compute the group's ID as a hash of the voters' random data directory IDs. Those rarely change, so if a later
-		// leader has to assign the ID again, it usually gets the same one.
+		// Derive the group's ID from the voters' data directory IDs. They rarely change, so a later leader that repeats
+		// this usually gets the same ID.
 		sum := fnv.New64a()
 		sum.Write(raft.EncodeConfiguration(raft.Configuration{Incarnations: conf.Incarnations}))
 		next.Life = sum.Sum64()&^lifeBits | lifeAdopted
@@ -106,8 +105,8 @@ func (c *Core) adoptLife() bool {
 
 // The functions below add the group's identity to outgoing messages, and check it in incoming ones.
 
-// identify adds the group's identity to a message. The group's random ID (its life ID) may still change until it is
-// known to be committed. Before then, a member sends that ID only when it leads or campaigns.
+// identify adds the group's identity to a message. Until the group's random ID is known to be committed, it may change,
+// so only leaders and candidates send it.
 func (c *Core) identify(m *raft.Message) {
 	conf, asks := c.configuration(), c.role == Leader
 	switch b := m.Body.(type) {
@@ -158,8 +157,8 @@ func claimsToLead(m *raft.Message) bool {
 	return false
 }
 
-// checkIdentity reports whether a message may be processed. It returns false if the sender may belong to a different
-// group with the same name. A member that belongs to no group yet may join the sender's.
+// checkIdentity returns false if m must be dropped, because it may come from a different group with the same name. A
+// member without a group may join the sender's group.
 func (c *Core) checkIdentity(m *raft.Message) bool {
 	hello, _ := m.Body.(*message.Hello)
 	switch {
@@ -167,7 +166,7 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 		c.answerAt(m, &message.Hello{})
 	case hello != nil && hello.Mismatched:
 		c.noteMismatch(m.From)
-	// Silently drop a delayed message from before this group's ID changed. Its sender is not from another group.
+	// Drop a delayed message that carries this group's previous ID, without reporting a mismatch.
 	case c.fromEarlierLife(m):
 	case c.otherOrigin(m) && !c.dropFirstPeers(m), c.otherLife(m):
 		c.onMismatch(m)
@@ -180,9 +179,9 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 	return false
 }
 
-// withholdsLife reports whether a leader's message lacks the group's unique ID (life ID) only because it was sent in
-// the oldest format. If this member already belongs to a group, it must request a message in a newer format, and check
-// the ID, before it follows that leader.
+// withholdsLife reports whether a leader used the oldest message format, which omits the group's random ID, although it
+// supports a newer one. A member that already has a group must then request the ID, and check it before following the
+// leader.
 func (c *Core) withholdsLife(m *raft.Message) bool {
 	switch b := m.Body.(type) {
 	case *message.Heartbeat:
@@ -199,8 +198,8 @@ func (c *Core) withholdsLife(m *raft.Message) bool {
 		(c.founded() || c.life() != 0)
 }
 
-// onHello schedules a heartbeat for a follower that has requested one. A follower does so to learn which group the
-// leader belongs to, or to wake a leader that has stopped its heartbeats because the group was idle.
+// onHello handles a follower's request for a heartbeat. Followers ask in order to check the leader's group ID, or to
+// wake the leader of an idle group.
 func (c *Core) onHello(from raft.PeerID) {
 	c.onHeartbeatRequest(from)
 	if p := c.peer(from); p != nil {
@@ -208,8 +207,8 @@ func (c *Core) onHello(from raft.PeerID) {
 	}
 }
 
-// answerHello sends a heartbeat to a follower that has requested one with a Hello message. The follower may have
-// dropped the leader's last AppendEntries, so a follower in the Probe state is also probed again.
+// answerHello sends a heartbeat to a follower that has requested one. It also repeats a pending AppendEntries probe,
+// which the follower may have dropped.
 func (c *Core) answerHello(p *follower) {
 	if !p.waits {
 		return
@@ -226,9 +225,9 @@ func (c *Core) otherOrigin(m *raft.Message) bool {
 	return theirs != 0 && own != 0 && theirs != own
 }
 
-// otherLife reports whether m comes from a different group, by comparing the groups' random IDs (life IDs). A missing
-// ID on one side is normally no mismatch, because old releases have none. It is a mismatch only if the side with the ID
-// bootstrapped its group without the other side.
+// otherLife reports whether the random group ID in m shows that the sender is in a different group. Old releases have
+// no such ID. So a missing ID is a mismatch only if the group with the ID was bootstrapped without the member that
+// lacks it.
 func (c *Core) otherLife(m *raft.Message) bool {
 	theirs, own := m.Envelope.Life, c.life()
 	switch {
@@ -245,10 +244,9 @@ func (c *Core) otherLife(m *raft.Message) bool {
 	return c.tentativeFrom() == 0
 }
 
-// dropTentativeLife truncates the entries left by a failed first leader of the group. Each first leader picks a random
-// group ID (life ID). So the entries are obsolete if their ID is uncommitted, and m comes from a leader with a
-// different ID. The AppendEntries consistency check can't detect them, because their terms and indexes may equal the
-// new leader's.
+// dropTentativeLife truncates the entries of a failed bootstrap. They are recognized by an uncommitted group ID that
+// differs from the leader's ID for the group in m. The AppendEntries consistency check can miss them, because their
+// terms and indexes may match the leader's.
 func (c *Core) dropTentativeLife(m *raft.Message) {
 	if m.Envelope.Life == 0 || m.Envelope.Life == c.life() || !claimsToLead(m) {
 		return
@@ -270,14 +268,14 @@ func (c *Core) onMismatch(m *raft.Message) {
 		c.noteRefusedCandidate(m.From)
 		c.answerAt(m, &message.RequestVoteReply{Pre: true, Asked: m.Term})
 		if b.Last == firstPeersOnly && c.leader != "" {
-			// Don't report the sender as a member of another group. It has only restarted on an empty disk, with a
-			// newer peer list than the group began with, and will follow this group's leader.
+			// Don't report a group mismatch. The sender merely restarted with an empty disk and an updated peer list,
+			// and will follow our leader.
 			return
 		}
 	}
 	if m.Envelope.Tentative && !c.otherOrigin(m) {
-		// The sender's group ID is uncommitted, and left over from a failed attempt to bootstrap this same group. The
-		// sender will follow this group's leader, so don't report it as a member of another group.
+		// Don't report a group mismatch. The sender has an uncommitted group ID from a failed bootstrap of this group,
+		// and will follow our leader.
 		return
 	}
 	c.noteMismatch(m.From)
@@ -285,9 +283,8 @@ func (c *Core) onMismatch(m *raft.Message) {
 		c.answerAt(m, &message.Hello{Mismatched: true})
 	}
 	if c.meetsOldGroup(m) {
-		// This member has accidentally bootstrapped a duplicate of an existing group, so it must never lead again. Step
-		// down, and store a new data directory ID. The configuration counts only votes with the old ID, so the member
-		// can't elect itself even after a restart. Its log stays intact.
+		// This member has accidentally bootstrapped a duplicate group, and must never lead again. Step down, and change
+		// the data directory ID. That invalidates the member's vote even after a restart, but keeps its log.
 		c.becomeFollower(c.term(), "", errSuperseded)
 		c.renewIncarnation()
 	}
@@ -323,25 +320,20 @@ func (c *Core) mismatchedPeers() (list []raft.PeerID) {
 	return list
 }
 
-// The code below handles a log in which the group's random ID (life ID) changes. An old release (protocol revision 0,
-// see compatibility.go) drops the ID from the configurations that it writes. A later leader that can't find the old ID
-// in its own log assigns a new one. So a log may have configurations with the old ID, then with none, and then with the
-// new ID.
+// The code below handles a log in which the group's random ID changes. An old release drops the ID from its
+// configurations (see compatibility.go), and a later leader may then assign a new one.
 //
-// A follower that replayed this log would adopt the old ID, and then reject its leader as belonging to another group.
-// After a restart it could not tell that from a real mismatch. So a leader never sends entries with the old ID. Instead
-// it sends a snapshot that includes the first configuration without an ID.
+// A follower that replayed the old ID would reject its leader as belonging to another group, even after a restart. So
+// the leader never sends entries with the old ID. It sends a snapshot that covers the first configuration without an
+// ID.
 //
-// To take that snapshot, the leader must know that this configuration is committed. It can't wait for a new commit,
-// which may need the very follower that waits for the snapshot. So members treat the configuration as committed at
-// startup. That is correct, because a new ID is assigned only after the commit.
+// Members treat that configuration as committed at startup. This is safe, because a new ID is assigned only after that
+// commit. It is necessary, because the snapshot can't wait for a new commit, which may need the follower that awaits
+// the snapshot.
 
-// fromEarlierLife reports whether m, which carries a different group ID (life ID), may be a delayed message from before
-// this group's ID changed. Only an ID that was assigned during an upgrade can have changed, and m must be from an
-// earlier term.
-//
-// Leaders and candidates also send their data directory ID. If that does not match the configuration, m really is from
-// another group.
+// fromEarlierLife reports whether m may be a delayed message that carries this group's previous random ID. The ID can
+// have changed only if it was assigned during a library upgrade. A sender with an unexpected data directory ID counts
+// as being from another group.
 func (c *Core) fromEarlierLife(m *raft.Message) bool {
 	if m.Term >= c.term() || c.life()&lifeBits != lifeAdopted || c.otherOrigin(m) || !c.otherLife(m) {
 		return false
@@ -356,9 +348,8 @@ type lifeAt struct {
 	life  uint64
 }
 
-// recallLives runs at startup, and records the group ID (life ID) of each stored configuration entry that is older than
-// the snapshot. The in-memory log does not track those entries, but a leader may still send them, and must know whether
-// they have an outdated ID.
+// recallLives records, at startup, the random group ID in each configuration entry that the snapshot covers. Those
+// entries are not in memory, but a leader must know their IDs to avoid sending an outdated one.
 func (c *Core) recallLives(stored []raft.Entry) {
 	for _, e := range stored {
 		if e.Index < c.tail.First() || e.Index > c.box.Commit() {
@@ -370,8 +361,8 @@ func (c *Core) recallLives(stored []raft.Entry) {
 	}
 }
 
-// lives yields the life ID (the random ID of the group) in each configuration of the log, newest first. It includes the
-// configurations that the snapshot covers.
+// lives yields the random group ID of each configuration in the log, newest first, including those that the snapshot
+// covers.
 func (c *Core) lives(yield func(lifeAt) bool) {
 	for k := c.configuration(); k.Index > 0; k = c.tail.ConfigurationAt(k.Index - 1) {
 		if !yield(lifeAt{k.Index, k.Life}) {
@@ -385,7 +376,7 @@ func (c *Core) lives(yield func(lifeAt) bool) {
 	}
 }
 
-// formerLife returns the life ID (the random ID of the group) in the newest configuration that has one, or 0.
+// formerLife returns the group's random ID from the newest configuration that has one, or 0.
 func (c *Core) formerLife() uint64 {
 	for at := range c.lives {
 		if at.life != 0 {
@@ -395,8 +386,8 @@ func (c *Core) formerLife() uint64 {
 	return 0
 }
 
-// earlierLifeEnd returns the index of the first configuration after those with an outdated group ID (life ID), or 0 if
-// the log has no outdated ID. The result does not change while this member leads.
+// earlierLifeEnd returns the index of the configuration that dropped the group's previous random ID, or 0 if the log
+// has no such ID. The result is constant while this member leads.
 func (c *Core) earlierLifeEnd() (end raft.Index) {
 	if c.revision() == envelope.Revision0 {
 		return 0

@@ -114,8 +114,7 @@ func (m *member) failedToApply(err error) bool {
 	return true
 }
 
-// staged compares the member's state with the expected state if the applied batch contains a chunk of a backup that is
-// being restored.
+// staged checks the member's state after a batch that restores part of a backup. It ignores other batches.
 func (m *member) staged(batch []raft.Entry) {
 	for i := range batch {
 		if batch[i].Kind == raft.EntryRestore {

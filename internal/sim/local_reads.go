@@ -15,8 +15,8 @@ type mode struct {
 	maxStale time.Duration
 }
 
-// drawMode randomly chooses how a client's next read is served: by read index, by lease, or with bounded staleness. It
-// always consumes three random numbers, so that the choice does not affect later ones.
+// drawMode randomly chooses a read mode: read index, lease, or bounded staleness. It always consumes three random
+// numbers, so that the rest of the random sequence is unaffected.
 func (c *Cluster) drawMode(draw *swarm.Stream) mode {
 	l := &c.swarm.Leases
 	local, lease, stale := draw.Chance(l.Local), draw.Chance(0.6), draw.Unit()
@@ -56,9 +56,8 @@ func (c *Cluster) readIn(by mode, cl *client, m *member, key int) *op {
 	return o
 }
 
-// readLocally serves a read from the member's own state if its lease or the read's staleness limit allows that, and
-// otherwise asks the leader. The three times are those at which the read began, on the simulator's clock, the member's
-// monotonic clock and its wall clock.
+// readLocally serves a read locally if a lease or the staleness limit allows it, and otherwise asks the leader. The
+// read's start is given in simulator time (at), and on the member's monotonic (now) and wall clocks.
 func (m *member) readLocally(by mode, o *op, at, now time.Duration, wall time.Time) {
 	n := &m.c.report.Leases
 	i, ok := m.machine.Readable.Lease(now, wall)
@@ -90,8 +89,8 @@ func (m *member) askLeader(o *op, by mode) {
 	})
 }
 
-// awaitLocalReads waits until reads can be served without messages. The leader must hold a lease if it is configured to
-// use one, and every member must be able to serve a read that allows one election timeout of staleness.
+// awaitLocalReads waits until the leader holds a lease, if it uses leases, and every member knows that its state is at
+// most one election timeout old.
 func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 	if !c.swarm.Leases.On {
 		return
@@ -112,9 +111,8 @@ func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 	}, deadline)
 }
 
-// atMost returns the most real time that may have passed while the member's monotonic clock advanced by d. It allows
-// for the clock's drift, and for a machine suspension that was too short to detect. Such a suspension lasts at most
-// twice Readable.Tolerance.
+// atMost returns an upper bound on the real time in which the member's monotonic clock advances by d. It allows for
+// drift, and for an undetected machine suspension of up to twice Readable.Tolerance.
 func (m *member) atMost(d time.Duration) time.Duration {
 	return time.Duration(float64(d+2*m.machine.Readable.Tolerance())/m.rate) + 2
 }

@@ -36,29 +36,30 @@ type Replica struct {
 	Leader    raft.PeerID
 	// Index is the log index of the replica's configuration.
 	Index raft.Index
-	// Voters lists the voters in the replica's configuration. If this process is not among them, it lists the group's
-	// replicas according to the cluster's catalog instead.
+	// Voters lists the group's voters. They come from the local configuration if this process is a voter in it, and
+	// otherwise from the cluster catalog.
 	Voters []raft.PeerID
 }
 
 // Own holds the readiness facts that a process knows locally.
 type Own struct {
-	// Directory describes this process's member of the directory group, which stores the catalog of groups. Its
-	// Condition is Lacking while the local copy of the catalog may be incomplete.
+	// Directory describes the local replica of the cluster catalog. Its Condition is Lacking while that replica may be
+	// incomplete.
 	Directory Replica
-	// Groups describes the local replica of each group that readiness depends on: groups that this process stores or is
-	// a member of, and any others that [Readiness.Concerns] selects.
+	// Groups describes the local replica of each group that this process stores, is a member of, or may be needed by
+	// (see [Readiness.Concerns]).
 	Groups map[raft.GroupID]Replica
 }
 
-// Answers holds the other processes' replies to a readiness check. They are requested after the local facts in [Own]
-// have been read.
+// Answers holds the other processes' replies to a readiness check. They are requested after the local state has been
+// read.
 type Answers struct {
 	Reports balance.Cluster
 	Silent  []raft.PeerID
-	// Drained lists the processes that an operator has drained or retired.
+	// Drained lists the processes from which an operator wants all replicas moved.
 	Drained []raft.PeerID
-	Led     bool // some process knows a leader of the directory group
+	// Led is true if some process knows a leader of the group that stores the cluster catalog.
+	Led bool
 }
 
 // Readiness decides whether a process is ready. Once a group's leader has confirmed that the local replica works, the
@@ -79,16 +80,15 @@ type Readiness struct {
 	missed map[raft.GroupID]time.Duration
 }
 
-// Concerns reports whether the readiness check must include g even if this process has no replica of it. All groups are
-// included until the process first becomes ready. After that, g is included if the last check found that it needs a
-// replica here.
+// Concerns reports whether the readiness check must cover g even without a local replica. Until the process is first
+// ready, it covers all groups. Later it covers those that needed a replica here at the last check.
 func (r *Readiness) Concerns(g raft.GroupID) bool {
 	_, missed := r.missed[g]
 	return missed || !r.wasReady
 }
 
-// Doubts returns, in no order, the groups whose local replica is not confirmed to be healthy. The readiness check must
-// query the other processes about them. ask is false if it need not contact other processes at all.
+// Doubts returns, in no order, the groups whose local replica is not confirmed to be healthy. The second result reports
+// whether the readiness check must query other processes.
 func (r *Readiness) Doubts(own Own) (groups []raft.GroupID, ask bool) {
 	for g, replica := range own.Groups {
 		if replica.Condition != Working || !r.confirmed[g] {
@@ -179,9 +179,8 @@ func (r *Readiness) confirms(leader *balance.Group, own Replica) bool {
 		leader.CheckTarget(r.ID) == nil && !slices.Contains(leader.Unconfirmed, r.ID)
 }
 
-// whyMissed is called for a group that has no confirmed healthy replica on this process. It returns an error if that
-// should make the process unready, or nil if the group needs no replica here. The argument before is true if the
-// previous readiness check got an error for this group.
+// whyMissed returns an error if a group needs a healthy replica on this process. Call it only if no such replica is
+// confirmed. The last argument is true if the previous check failed for this group.
 func (r *Readiness) whyMissed(
 	own Replica, leader *balance.Group, views map[raft.PeerID]*balance.Group, a Answers, before bool,
 ) error {
@@ -190,8 +189,8 @@ func (r *Readiness) whyMissed(
 		case slices.Contains(voters, r.ID):
 			return [...]error{errLacking, errBroken, errBehind, errBehind}[own.Condition]
 		case r.awaits(voters, leader.Recovered(), a),
-			// If the group needed this process at the last check and is now short of a voter, the local replica was
-			// removed in order to be rebuilt here.
+			// Stay unready if the group is now short of a voter. The faulty local replica was removed, and will be
+			// rebuilt here.
 			before && r.lostVoter(voters, false):
 			return errIncomplete
 		}
@@ -215,8 +214,7 @@ func (r *Readiness) whyMissed(
 			}
 		}
 	case Broken:
-		// The local replica is broken. Count the other voters that may still work, and report this process as unready
-		// only if they are a majority.
+		// A broken local replica makes this process unready only if a majority of the group's voters may still work.
 		sound := 0
 		for _, id := range own.Voters {
 			if v := views[id]; silent(id) || v != nil && !v.Broken(id) {
@@ -234,8 +232,8 @@ func (r *Readiness) whyMissed(
 	return nil
 }
 
-// awaits reports whether this process must stay unready because it may have to replace a missing voter of a group. That
-// applies only to a process that started with an empty disk, and has never been ready.
+// awaits reports whether this process must stay unready until a group has all its voters. That applies only to a new,
+// empty process, which may be the replacement for a lost voter.
 func (r *Readiness) awaits(voters []raft.PeerID, recovered bool, a Answers) bool {
 	gone := func(id raft.PeerID) bool { return a.Reports[id] == nil }
 	return r.Empty && !r.wasReady && len(voters) > 0 && !slices.Contains(a.Drained, r.ID) &&
@@ -243,11 +241,10 @@ func (r *Readiness) awaits(voters []raft.PeerID, recovered bool, a Answers) bool
 		(r.lostVoter(voters, recovered) || slices.ContainsFunc(voters, gone))
 }
 
-// lostVoter reports whether a group has fewer voters than configured because one was removed.
+// lostVoter reports whether a group has too few voters because one was removed.
 //
-// A smaller but odd number of voters does not count as a loss, except after a forced recovery. An operator may be
-// raising the replica count one process at a time, and groups grow only once the directory group's leader has the new
-// setting.
+// An odd count is a loss only after a forced recovery. Otherwise an operator may just be raising the replica count, and
+// the new setting may not have reached every process yet.
 func (r *Readiness) lostVoter(voters []raft.PeerID, recovered bool) bool {
 	return (recovered || len(voters)%2 == 0) && len(voters) < r.Voters
 }

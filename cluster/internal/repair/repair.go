@@ -1,9 +1,9 @@
-// Package repair replaces lost replicas and balances the groups of a cluster. It runs on the leader of the directory
-// group, and stores nothing: each round starts from the processes' reports, so a new leader finishes or undoes whatever
-// the old leader had begun.
+// Package repair replaces lost replicas and balances the groups of a cluster. It runs on the leader of the group that
+// stores the cluster catalog. It is stateless: each round starts from the processes' reports, so a new leader can
+// finish or undo its predecessor's work.
 //
-// The pure types [Watch], [Policy] and [Pace] decide what may be done, package balance plans the steps, and package
-// placement executes them. Requests use the members' transport.
+// [Watch], [Policy] and [Pace] decide what may be done, package balance plans the steps, and package placement executes
+// them over the Raft transport.
 package repair
 
 import (
@@ -23,13 +23,14 @@ import (
 
 // Options configures a [Loop]. All fields are required.
 type Options struct {
-	// Read calls a function with the local copy of the directory group's state. Propose returns when that copy has
-	// applied the command.
+	// Read calls a function with the local copy of the cluster catalog. Propose changes the catalog, and waits until
+	// the local copy has the change.
 	Read    func(func(*directory.State))
 	Propose func(context.Context, directory.Command) error
 
-	Host   *node.Host
-	Member func() *node.Node // the local member of the directory group; nil until it runs
+	Host *node.Host
+	// Member returns the local Raft node that replicates the cluster catalog, or nil until it runs.
+	Member func() *node.Node
 	// Start is the random ID that this process chose at startup; see directory.Process.Run.
 	Start   uint64
 	Version uint32 // the version of this process's program
@@ -44,7 +45,7 @@ type Options struct {
 	Voters          int // the minimum number of voters that each group should have
 }
 
-// roster is the directory group's state without the list of groups.
+// roster is the cluster catalog without its list of groups.
 type roster struct {
 	index     raft.Index
 	paused    bool
@@ -52,7 +53,8 @@ type roster struct {
 }
 
 const (
-	// parallelMoves is how many groups are changed concurrently. A Host copies the same number of snapshots at once.
+	// parallelMoves is how many groups may move replicas at once. It matches a Host's limit on concurrent snapshot
+	// transfers.
 	parallelMoves = 4
 	// parallelRepairs is used instead of parallelMoves while groups lack a voter. It can be high: repairing a small
 	// group mostly waits for round trips, and the Host queues the snapshots of large groups.
@@ -70,7 +72,7 @@ const (
 	patienceTimeouts = 30
 )
 
-// Loop repairs a cluster while [Loop.Run] is running.
+// Loop replaces lost replicas and balances a cluster; see [Loop.Run].
 type Loop struct {
 	Options
 	board board
@@ -86,9 +88,8 @@ func New(o Options) *Loop {
 	return m
 }
 
-// Run repairs the cluster until ctx ends. Call it while this process leads the directory group. Each call starts
-// afresh, without knowing how long any process has already been silent. An old and a new leader may run it at the same
-// time.
+// Run repairs the cluster until ctx ends. Call it while this process leads the group that stores the cluster catalog.
+// Each call restarts failure detection from zero. An old and a new leader may run it concurrently.
 func (m *Loop) Run(ctx context.Context) {
 	defer m.board.resign()
 	interval := m.ElectionTimeout
@@ -119,8 +120,8 @@ func (m *Loop) Run(ctx context.Context) {
 				pace.End(settled)
 				r = nil
 			default:
-				// End the repair round early if its plan is outdated, or if it has run for DeadAfter. The time limit is
-				// needed because failed replicas are detected only when a round starts.
+				// End the repair round if its plan is outdated. Also end it after DeadAfter, because only a new round
+				// detects newly failed replicas.
 				if pace.Outdated(s) || now-r.now >= m.DeadAfter {
 					r.closing.Store(true)
 				}

@@ -41,7 +41,7 @@ func (e *Endpoint) Call(
 	} else {
 		reply, err = e.callDirectly(ctx, to, service, body)
 	}
-	// Only a request that is known not to be served may be sent on another path.
+	// Retry through another process only if the peer has certainly not executed the request.
 	if errors.Is(err, ErrNotServed) {
 		if d := e.awaitDetour(ctx, to); d != nil && d != tried {
 			return e.callThrough(ctx, d, to, service, body)
@@ -50,7 +50,7 @@ func (e *Endpoint) Call(
 	return reply, err
 }
 
-// callDirectly makes one attempt on the link to a peer.
+// callDirectly sends a request straight to the peer, without retries.
 func (e *Endpoint) callDirectly(
 	ctx context.Context, to raft.Peer, service string, body []byte,
 ) ([]byte, error) {
@@ -87,16 +87,15 @@ func callError(to raft.Peer, outcome, cause error) error {
 	return fmt.Errorf("process %s: %w: %w", to.ID, outcome, cause)
 }
 
-// Silent reports whether [Endpoint.Trouble] returns an error for a peer.
+// Silent reports whether the direct link to a peer is failing; see [Endpoint.Trouble].
 func (e *Endpoint) Silent(peer raft.Peer) bool { return e.Trouble(peer, nil) != nil }
 
 var errOneWay = errors.New("the peer can't reach this process")
 
-// Trouble returns an error if the last attempt to reach peer directly has failed, or if peer can't send replies to this
-// process. It does not block. It pings a failing peer in the background, so that later calls notice a recovery.
+// Trouble returns an error if the direct link to peer is failing in either direction. It does not block. It pings a
+// failing peer in the background, so that later calls notice a recovery.
 //
-// A caller with its own evidence that the peer is down passes that as suspicion, and otherwise nil. The link is then
-// marked as failed, unless the peer has just answered.
+// Pass a non-nil suspicion to mark the link as failed. It is ignored if the peer has just answered.
 func (e *Endpoint) Trouble(peer raft.Peer, suspicion error) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -161,8 +160,8 @@ func (e *Endpoint) begin(to raft.Peer, service string, body []byte) (*call, erro
 		return nil, err
 	}
 	if len(l.flights) == 0 && e.now-l.provenAt > 2*patienceTicks {
-		// The peer has acknowledged nothing for a while, because a link that carries only replies is not pinged. Check
-		// that the peer is alive before sending the request.
+		// Check that the peer is alive before sending. Links without requests are not pinged, so the last
+		// acknowledgement is old.
 		l.proven = false
 	}
 	q := l.queue(service, true)
@@ -178,7 +177,6 @@ func (e *Endpoint) begin(to raft.Peer, service string, body []byte) (*call, erro
 	return c, nil
 }
 
-// end completes a call, and wakes its caller.
 func (e *Endpoint) end(c *call, err error) {
 	delete(e.calls, c.id)
 	c.queue.calls--
@@ -187,8 +185,8 @@ func (e *Endpoint) end(c *call, err error) {
 	close(c.done)
 }
 
-// failCall ends a call without a reply. The peer serves only complete requests, so a partly sent request is known not
-// to be served.
+// failCall ends a call without a reply. A partly sent request gets ErrNotServed, because the peer executes only
+// complete requests.
 func (e *Endpoint) failCall(c *call, cause error) {
 	outcome := ErrNoAnswer
 	switch {

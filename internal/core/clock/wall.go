@@ -47,14 +47,13 @@ func (w *Wall) Set(now time.Duration, shown time.Time) (jumped bool) {
 	return true
 }
 
-// driftSteps sets how much slow drift between the wall clock and the monotonic clock is ignored: Tolerance/driftSteps
-// per election timeout, which is the length of a lease. Faster drift accumulates, and eventually counts as a clock
-// jump. By default the limit is 1,500 ppm, three times NTP's maximum correction.
+// driftSteps limits the ignored drift between the wall and monotonic clocks to Tolerance/driftSteps per election
+// timeout. Faster drift adds up, and eventually counts as a clock jump. The default limit is 1,500 ppm, three times
+// NTP's maximum correction.
 const driftSteps = 16
 
-// followDrift moves the expected offset between the wall clock and the monotonic clock a small step toward the measured
-// offset. On some systems the two clocks run at slightly different rates, and the difference would otherwise add up
-// until it looks like a clock jump.
+// followDrift compensates for wall and monotonic clocks that run at slightly different rates. It nudges their expected
+// offset toward the measured one, so that slow drift is not mistaken for a clock jump.
 func (w *Wall) followDrift(now time.Duration) {
 	step, apart := int64(w.Tolerance()/driftSteps), w.offset-w.steady
 	if max(apart, -apart) >= step && now-w.driftedAt >= w.shortestTimeout {

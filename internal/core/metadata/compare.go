@@ -14,15 +14,15 @@ import (
 // of the state to the leader. The second entry records the result. Commands continue in between, and any leader can
 // finish a comparison that another began.
 
-// slowDigest limits how long the leader waits for the remaining digests once a majority has answered. The limit is
-// slowDigest times the time that the majority took.
+// slowDigest limits the wait for slow members' state digests, as a multiple of the time that a majority took to answer.
 const slowDigest = 10
 
-// LastComparison returns when the members' state machines were last compared, for scheduling the next comparison. It
-// includes comparisons under earlier leaders, so that a change of leader does not restart the interval.
+// LastComparison returns when the members' states were last compared, under any leader. So a change of leader does not
+// postpone the next comparison.
 func (r *Review) LastComparison(own *Own) time.Duration { return max(own.digestedAt, r.since) }
 
-// verify begins or finishes a comparison of the members' states, and reports whether it did.
+// verify starts or finishes a comparison of the members' state digests. It reports whether it changed the
+// configuration.
 func (r *Review) verify(next *raft.Configuration, h *Evidence) bool {
 	v := &next.Verification
 	if v.Pending != 0 {
@@ -71,10 +71,9 @@ func (r *Review) collectDigests(
 	return digests, len(awaited) == 0 || r.until != 0 && h.Now >= r.until
 }
 
-// compare classifies the members by the digests of their states. A member has agreed if it matches the majority, has
-// diverged if it differs from the majority, and is disputed if it only differs from some other member. Differences
-// count only between members that run the same version. A member stays diverged or disputed until a comparison proves
-// otherwise.
+// compare classifies members by their state digests. Agreed members match the majority. Diverged members differ from
+// it. Disputed members differ only from a member outside any majority. Differences between program versions are
+// ignored. Members stay Diverged or Disputed until a comparison clears them.
 func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) raft.Verification {
 	right := majorityDigest(conf, digests)
 	before := &conf.Verification
@@ -99,10 +98,8 @@ func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) 
 	return v
 }
 
-// majorityDigest returns the state digest that a majority of the voters has, or zero if there is none.
-//
-// A member that is known to have diverged does not count toward that majority, because another member may have copied
-// its wrong state. The exception is if all voters have the same digest.
+// majorityDigest returns the state digest that a majority of the voters has, or zero. Unless all voters agree, it
+// ignores members that are known to have diverged, because others may have copied their wrong state.
 func majorityDigest(
 	conf *raft.Configuration, digests map[raft.PeerID]*message.Report,
 ) message.Digest {

@@ -8,10 +8,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The group's version is a state machine version that all members understand. It never decreases. So once a member
-// knows that a version is committed, it may propose commands that need that version without asking anybody. In the log
-// those commands follow the configuration that raised the version, and a program that is too old stops at that
-// configuration.
+// The group's version is a state machine version that all members support. It is stored in the configuration, and never
+// decreases. So once a version is committed, any member may propose commands that need it. A program that is too old
+// stops at the configuration entry, before it reaches those commands.
 
 // raiseVersion raises the group's state machine version to the highest one that all members allow, and reports whether
 // it did. It needs a recent report from every member. The versions stored in the configuration are not enough, because
@@ -36,7 +35,7 @@ func raiseVersion(next *raft.Configuration, h *Evidence) bool {
 }
 
 // ErrVersion returns the error for a command that needs a higher state machine version than the group has. The text
-// advises what to upgrade, based on the newest configuration, conf, and on whether the member runs in a Host.
+// says which members of conf, the newest configuration, to upgrade.
 func ErrVersion(needs, has uint32, conf *raft.Configuration, hosted bool) error {
 	var lagging []string
 	for _, p := range conf.Members() {
@@ -48,8 +47,8 @@ func ErrVersion(needs, has uint32, conf *raft.Configuration, hosted bool) error 
 	if hosted {
 		advice += ", and no process that shares a group with one of them runs the earlier program"
 	}
-	// A group without an ID (conf.Life) still has a member on an old release of this library. No versions are recorded
-	// until that member is upgraded, so the list of lagging members would be wrong.
+	// conf.Life is 0 while some member runs an old release of this library. Members' versions are not recorded then, so
+	// the outdated members can't be listed.
 	if conf.Life == 0 {
 		advice = "members tell their versions only once none runs an earlier release of this library: " +
 			"finish that upgrade"

@@ -14,12 +14,12 @@ import (
 
 const (
 	noticesFile = "notices"
-	// maxNoticesBytes limits how much is read from the file that lists deleted groups and drained processes. Every
-	// valid file is smaller.
+	// maxNoticesBytes limits how much of noticesFile is read. Every valid file is smaller.
 	maxNoticesBytes = 4 << 20
 )
 
-// LoadNotices reads the list of deleted groups and drained processes from a Host's data directory.
+// LoadNotices reads from a Host's data directory which groups are deleted, and which processes must not be given
+// replicas.
 func (d Dir) LoadNotices() (notice.Board, error) {
 	name := filepath.Join(d.Path, noticesFile)
 	f, err := d.files().OpenRead(name)
@@ -47,11 +47,11 @@ func (d Dir) LoadNotices() (notice.Board, error) {
 	return b, d.files().SyncDir(d.Path)
 }
 
-// SaveNotices atomically replaces the stored deletion and drain records.
+// SaveNotices atomically stores which groups are deleted, and which processes must not be given replicas.
 func (d Dir) SaveNotices(b notice.Board) error { return d.replaceFile(noticesFile, notice.Encode(b)) }
 
-// LifeInSnapshots returns the unique ID that a stopped group got at its bootstrap (Configuration.Life). It reads the ID
-// from the group's newest snapshot, and returns 0 if there is none.
+// LifeInSnapshots reads a stopped group's random ID (Configuration.Life) from its newest snapshot. It returns 0 if
+// there is none.
 func (d Dir) LifeInSnapshots(group raft.GroupID) uint64 {
 	d.Path, d.Member.Group, d.Hosted = GroupPath(d.Path, group), group, true
 	// Don't let the store delete old snapshots, because the group's retention setting is not known here.

@@ -112,8 +112,8 @@ func (r *Replica) awaitOtherLeader(ctx context.Context, old raft.Peer, d time.Du
 	return nil
 }
 
-// awaitNoLeader waits until this member has been without a leader for a while, and then returns a zero peer. The
-// parameter "quiet" says for how long. If there is still a leader after the timeout "patience", it returns that leader.
+// awaitNoLeader returns a zero peer once no leader has been known for the duration "quiet". If there is still a leader
+// after the duration "patience", it returns that leader.
 func (r *Replica) awaitNoLeader(ctx context.Context, patience, quiet time.Duration) (raft.Peer,
 	error) {
 	end := time.Now().Add(patience)

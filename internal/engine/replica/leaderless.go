@@ -12,11 +12,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// leaderless tracks a period in which this member knows no leader, in order to report which voters are unreachable.
-// Without a leader, all voters request votes from each other, so silence means that a voter is down or cut off. The
-// exception is that two voters with the priority NeverLeader send each other nothing.
-//
-// The copy in a [View] is immutable.
+// leaderless tracks which voters are silent while no leader is known. All voters request votes then, so a silent one is
+// down or cut off. (Only two NeverLeader voters exchange no messages.) The copy in a [View] is immutable.
 type leaderless struct {
 	since time.Duration
 	heard map[raft.PeerID]time.Duration // when the last message from each member arrived

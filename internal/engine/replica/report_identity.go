@@ -8,9 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reportIdentity logs new problems with the identity of peers. A peer may belong to another group of the same name. It
-// may have been accepted as a voter although the local configuration lacks it. Or its address may differ from the
-// configured one.
+// reportIdentity logs newly found peers that belong to another group of the same name, vote without being in the local
+// configuration, or answer at an unexpected address.
 func (l *loop) reportIdentity(c *core.Status) {
 	log, logged := l.replica.log, &l.logged
 	isNew := func(id raft.PeerID) bool { return !slices.Contains(logged.mismatched, id) }

@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// adminCall is an admin request to this member's admin server, with the channel for its reply.
+// adminCall pairs an admin request, such as a membership change, with its reply channel.
 type adminCall struct {
 	member.AdminRequest
 	// reply is buffered, so that the event loop can reply without blocking.

@@ -33,7 +33,6 @@ type resolver struct {
 	done  chan struct{} // closed when the lookup in progress ends; nil if there is none
 }
 
-// dialTCP connects to the peer's address.
 func (p *peer) dialTCP(ctx context.Context) (net.Conn, error) {
 	// Ignore the error. A malformed address gives an empty host, and the dialer below then reports it.
 	host, port, _ := net.SplitHostPort(p.addr)

@@ -9,9 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A group that is being deleted shuts down by committing a final entry in its own log. One of its replicas then reports
-// the shutdown to the directory group. The group's name can't be reused until no process can still resolve it to the
-// old group.
+// A group that is being deleted shuts down by committing a final log entry. A replica then records the shutdown in the
+// cluster catalog. The name stays reserved while any process may still resolve it to the old group.
 
 func (s *State) delete(c *Delete, ch *Changes) {
 	switch g, exists := s.groups[c.Name]; {
@@ -39,40 +38,39 @@ func (s *State) release(upTo raft.Index) {
 	maps.DeleteFunc(s.reserved, func(_ string, at raft.Index) bool { return at <= upTo })
 }
 
-// Reserved reports whether the name belonged to a deleted group, and can't be reused yet. A name stays reserved while a
-// process with stale directory state may still resolve it to the deleted group.
+// Reserved reports whether the name of a deleted group can't be reused yet, because a process with a stale cache may
+// still resolve it to that group.
 func (s *State) Reserved(name string) bool { return s.reserved[name] != 0 }
 
-// maxCollected limits how many group deletions a single command completes.
+// maxCollected limits how many groups one command marks as fully deleted.
 const maxCollected = 256
 
-// Collector runs on the leader of the directory group. It completes the deletion of groups that can't shut down by
-// themselves, for example because they have no quorum. It also frees the names of deleted groups for reuse.
+// Collector finishes deleting groups that can't shut themselves down, for example for lack of a quorum. It also frees
+// deleted names for reuse. It runs on the leader of the group that stores the cluster catalog.
 type Collector struct {
-	// Patience is how long a group has to complete its deletion by itself.
+	// Patience is how long to wait for a group to shut itself down before forcing its deletion.
 	Patience time.Duration
-	// Expiry is an upper bound on how long a process keeps using its cached directory state without refreshing it.
+	// Expiry is the longest time that a process uses its cached cluster catalog without a refresh.
 	Expiry time.Duration
 
-	// since records when the collector first saw each unfinished deletion, and each deleted name that is not yet free
-	// for reuse. The key is the log index at which that condition began.
+	// since records when each unfinished group deletion or name reservation was first seen, keyed by its log index.
 	since map[raft.Index]time.Duration
 }
 
-// Poll is the result of asking every process whether its copy of the directory state has reached a given log index.
+// Poll is the result of asking every process whether its copy of the cluster catalog has reached a given log index.
 type Poll struct {
 	Index raft.Index
-	// Behind lists the processes that have not confirmed that they have reached the polled log index.
+	// Behind lists the processes whose copy of the cluster catalog is not confirmed to have reached Index.
 	Behind []raft.PeerID
 	// Lost lists the silent processes that an operator has declared permanently gone.
 	Lost []raft.PeerID
-	// Partial is true if the poll may have missed a process that was removed from the directory less than
-	// Collector.Expiry ago. Such a process may still be using its cached directory state.
+	// Partial is true if a process may have left the cluster less than Collector.Expiry ago. It was not polled, but may
+	// still use its cached catalog of groups.
 	Partial bool
 }
 
-// Observe records the unfinished deletions, and the deleted names that are not yet free for reuse. The first result is
-// true if there are any. The second is true if the caller should now poll the processes and call Decide.
+// Observe tracks unfinished group deletions and still reserved names. It reports whether there are any, and whether it
+// is time to poll the processes and call Decide.
 func (c *Collector) Observe(s *State, now time.Duration) (waits, due bool) {
 	since := map[raft.Index]time.Duration{}
 	age := func(i raft.Index) time.Duration {
@@ -96,12 +94,10 @@ func (c *Collector) Observe(s *State, now time.Duration) (waits, due bool) {
 	return len(since) > 0, due
 }
 
-// Decide returns the commands that complete stuck deletions and free deleted names, given which processes have
-// confirmed in p that their directory state is up to date.
+// Decide returns the commands that finish stuck group deletions and free the names of deleted groups.
 //
-// A process stops serving a group once it sees that the group is being deleted. Any process may have become a voter of
-// the group, so a stuck deletion is completed only when all processes have confirmed, except those in p.Lost. See also
-// [State.Needs].
+// A stuck deletion is finished only when p shows that every process, except those in p.Lost, has seen it. Any process
+// may be a voter of the group, and serves it until then. See also [State.Needs].
 func (c *Collector) Decide(s *State, now time.Duration, p Poll) (commands []Command) {
 	older := func(i raft.Index, d time.Duration) bool {
 		at, known := c.since[i]
@@ -130,20 +126,18 @@ func (c *Collector) Decide(s *State, now time.Duration, p Poll) (commands []Comm
 	return commands
 }
 
-// Awaited returns the processes that a deletion must still wait for: those that have not confirmed the polled index,
-// unless an operator has declared them permanently gone.
+// Awaited returns the processes that may not have seen a group's deletion yet, except those that an operator has
+// declared permanently gone.
 func (p Poll) Awaited() []raft.PeerID {
 	return slices.DeleteFunc(slices.Clone(p.Behind),
 		func(id raft.PeerID) bool { return slices.Contains(p.Lost, id) })
 }
 
-// Needs reports whether the record of a dead process must be kept because the process may still be a voter of some
-// group. Without the record, the deletion of that group would not wait for the process. seen holds the groups that live
-// processes have reported.
+// Needs reports whether a dead process must stay in the cluster catalog because it may still be a voter. If it were
+// dropped, deleting its group would not wait for it.
 //
-// The record is always needed if a Ready group lists the process. If the process is not retired, the record is needed
-// in two more cases: a group that is being deleted lists the process, or a group was not reported, and so may have
-// moved to the process.
+// seen holds the groups that live processes have reported. Any other group may have moved to the dead process. For a
+// process that an operator has permanently taken out of service, only Ready groups that list it count.
 func (s *State) Needs(id raft.PeerID, seen map[raft.GroupID]bool) bool {
 	retired := s.processes[id].State == notice.Retired
 	for g := range s.Groups() {
@@ -155,11 +149,11 @@ func (s *State) Needs(id raft.PeerID, seen map[raft.GroupID]bool) bool {
 	return false
 }
 
-// RetireDanger is part of every message that advises retiring a process of a cluster.
+// RetireDanger is the warning that accompanies any advice to take a process out of service permanently.
 const RetireDanger = "Before you retire a silent process, make sure that it has stopped: if it is only cut off, it " +
 	"may go on acknowledging writes for a group that you delete or restore, and the cluster will never serve those writes"
 
-// Retired reports whether an operator has retired a process, even if the process's record has since been removed.
+// Retired reports whether an operator has permanently taken a process out of service, even if its record is gone.
 func (s *State) Retired(id raft.PeerID) bool {
 	return s.processes[id].State == notice.Retired || slices.Contains(s.departed, SetState{id, notice.Retired})
 }

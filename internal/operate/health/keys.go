@@ -11,8 +11,8 @@ const (
 	KeysFull = "keys-full"
 )
 
-// OfKeys returns a warning if a table of idempotency keys is full or nearly full. Keys expire over time, so the table
-// counts as full while now is before full, and as nearly full while now is before high.
+// OfKeys returns a warning if a table of idempotency keys is full or nearly full. The arguments "full" and "high" are
+// the times at which expiring keys will end those two conditions.
 func OfKeys(limit uint64, high, full, now time.Time) []Finding {
 	const advice = "raise the number in typed.KeyLimits, or shorten the time"
 	switch {

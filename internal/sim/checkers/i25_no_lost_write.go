@@ -18,7 +18,7 @@ func (h *History) noLostWrite(group []*Member) {
 	}
 }
 
-// Acked records an acknowledged write. It must be committed at the index that was reported, with its own result.
+// Acked records an acknowledged write, and checks that the client got the right index and result.
 func (h *History) Acked(o *Op, at raft.LogID, value any) {
 	h.Check(at == o.At && o.Logged == at.Index && h.committed[at.Index-1].term == at.Term,
 		"I25 no lost write", "write %d is acknowledged at %v and committed at %d", o.Serial, at, o.Logged)

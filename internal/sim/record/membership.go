@@ -28,8 +28,8 @@ type Membership struct {
 	NotTransferred  int
 	TransferUnknown int
 
-	// The Call fields count the outcomes of membership changes and leadership transfers that users requested at an
-	// arbitrary member, which forwarded them to the leader.
+	// The Call fields count the outcomes of membership changes and leadership transfers requested through an arbitrary
+	// member.
 	CallChanged     int
 	CallRefused     int
 	CallUnknown     int
@@ -45,7 +45,8 @@ type Membership struct {
 	Unreachable int // messages to an address where nobody listens
 	Lost        int // voters lost for good
 	Retired     int // removed machines that were switched off
-	Unaware     int // removed members that don't know of their removal at the end
+	// Unaware counts the removed members that never learned of their removal.
+	Unaware int
 
 	DisksLost     int // members that restarted with an empty directory
 	LossesNoticed int // lost disks that a leader noticed

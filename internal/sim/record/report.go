@@ -9,9 +9,8 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 )
 
-// Report holds the outcome and statistics of one simulation run. Tests use the statistics to check that the runs
-// exercise enough (invariant I35): a batch of runs fails if some kind of fault never occurred, or if clients completed
-// too few operations.
+// Report holds the outcome and statistics of one simulation run. Tests use the statistics to check coverage: over many
+// runs, every kind of fault must occur, and clients must complete enough operations (invariant I35).
 type Report struct {
 	Seed    uint64
 	Members int
@@ -23,8 +22,8 @@ type Report struct {
 	Election  time.Duration // the election timeout
 	Writes    int           // writes acknowledged
 	Reads     int           // reads served
-	// AtOnce counts the follower reads for which the leader reached its read quorum only by counting the follower's own
-	// request as a heartbeat reply.
+	// AtOnce counts the follower reads in which the request itself, taken as a heartbeat reply, completed the leader's
+	// quorum.
 	AtOnce     int
 	Outcomes   [checkers.Fates]int
 	Elections  int // elections won
@@ -44,7 +43,7 @@ type Report struct {
 	Witnesses  Witnesses
 	// Mistakes counts the operator's mistakes and their results, by name.
 	Mistakes map[string]int
-	// Hosts counts events by name, for the part of the run in which several groups share each machine.
+	// Hosts counts, by name, the events in the simulation of several groups per machine.
 	Hosts   map[string]int
 	Fired   [swarm.Classes]int
 	Faults  []swarm.Fault
@@ -70,7 +69,7 @@ func (s *Sessions) Add(o *Sessions) {
 	s.NoResult += o.NoResult
 }
 
-// Degraded counts what a cluster did while only a majority was healthy.
+// Degraded counts writes and leader changes while only a majority of the members was healthy.
 type Degraded struct {
 	Asked int // writes attempted
 	// Served counts the test writes that were acknowledged within their time limit.
@@ -85,7 +84,7 @@ func (d *Degraded) Add(o *Degraded) {
 	d.NoRoom += o.NoRoom
 }
 
-// Snapshots counts what happened with snapshots in a run.
+// Snapshots holds the snapshot statistics of a simulation run.
 type Snapshots struct {
 	Saves    int // snapshots taken
 	Installs int // snapshots installed from other members
@@ -96,22 +95,26 @@ type Snapshots struct {
 	Served      int
 	Gone        int // installs that ended because the source no longer had the snapshot
 	Interrupted int // saves and installs interrupted by a crash or another snapshot
-	Older       int // damaged snapshots skipped at a start
-	Refused     int // starts refused because the snapshot was damaged
+	// Older counts the damaged snapshots that members skipped at startup.
+	Older   int
+	Refused int // starts refused because the snapshot was damaged
 	// Lacking counts how often a member started without its state because its snapshot was damaged.
 	Lacking     int
 	Compactions int
 	Resets      int // logs reset to a snapshot
-	Audits      int // checks of what a power loss would leave
+	// Audits counts the checks of which data would survive a power loss.
+	Audits int
 	// Measured counts the logs whose size on disk was checked after the final compaction.
 	Measured int
 	// Backups counts the attempts to restore a backup into the running group.
-	Backups   int
-	Restored  int // restores whose proposer learned that they took effect
+	Backups int
+	// Restored counts the backup restores that were acknowledged as successful.
+	Restored  int
 	Abandoned int // restores that were aborted
 	// Postponed counts the snapshots that were delayed because a backup was being restored.
 	Postponed int
-	Marks     int // snapshots taken with only metadata
+	// Marks counts the snapshots that contain only metadata.
+	Marks int
 	// Continued counts the restarts at which a state machine that persists its own state was ahead of the member's
 	// snapshot.
 	Continued int
@@ -142,8 +145,8 @@ type Failure struct {
 	At        time.Duration
 	// Only, if not nil, is a set of faults that is enough to reproduce the failure.
 	Only []swarm.Fault
-	// Hosts is set if the failure occurred in the part of the run in which several groups share each machine. The
-	// -hosts test flag replays only that part.
+	// Hosts is true if the simulation of several groups per machine failed. The -hosts test flag replays only that
+	// simulation.
 	Hosts bool
 	Trace []string
 	// Stack is the stack trace if the code under test panicked.

@@ -17,11 +17,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Disk simulates a member's log storage. It runs the production log store on an in-memory file system. One batch of
-// writes is in progress at a time, and the writes queued meanwhile form the next batch.
-//
-// If several groups share the machine, their common log is in a [Volume] instead, and Disk's file system holds only
-// snapshots.
+// Disk simulates a member's log storage, by running the production log store on an in-memory file system. It writes one
+// batch at a time. If several groups share a machine, Disk holds only snapshots, and a [Volume] holds the log.
 type Disk struct {
 	env       *Env
 	snapshots *Snapshots
@@ -177,7 +174,7 @@ func (d *Disk) readBack(store logStore, stored *logmanager.Stored) checkers.Shad
 	return s
 }
 
-// keep draws how much of the unsynced data survives a power loss.
+// keep randomly chooses how much unsynced data survives a power loss.
 func (d *Disk) keep() vfs.Keep { return d.keepOf(d.draw) }
 
 func (d *Disk) keepOf(draw *swarm.Stream) vfs.Keep {
@@ -193,7 +190,7 @@ func (d *Disk) Write(w logmanager.Write) {
 	d.start()
 }
 
-// start starts the next Write of the store unless one is in progress.
+// start begins writing the queued batch, unless a batch is in progress.
 func (d *Disk) start() {
 	if len(d.flight) > 0 || len(d.queue) == 0 {
 		return
@@ -221,7 +218,7 @@ func (d *Disk) start() {
 	}
 }
 
-// finish carries out the write in progress.
+// finish passes the current batch to the log store, once its simulated delay is over.
 func (d *Disk) finish(ticket uint64, fails bool, which float64, prepare bool) {
 	if ticket != d.ticket || len(d.flight) == 0 {
 		return
@@ -320,8 +317,7 @@ func (d *Disk) Hurry() {
 	d.env.After(d.env.Swarm.WriteTime, func() { d.finish(ticket, false, 0, false) })
 }
 
-// Stopped draws what happens after an error has stopped the member: whether it also loses power, and when it
-// restarts.
+// Stopped randomly chooses whether a member that stopped with an error also loses power, and when it restarts.
 func (d *Disk) Stopped() (power bool, restart time.Duration) {
 	d.maybe, d.flight = d.flight, nil
 	power = d.draw.Chance(0.5)

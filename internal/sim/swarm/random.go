@@ -13,7 +13,7 @@ import (
 // be suppressed, to minimize a failing run, without changing any other random choice.
 type Stream struct{ Pcg rand.PCG }
 
-// NewStream returns the stream with that id under a seed.
+// NewStream returns a random number generator that is determined by seed and id.
 func NewStream(seed, id uint64) *Stream {
 	s := &Stream{}
 	s.Pcg.Seed(checkers.Mix(seed^0x9e3779b97f4a7c15), checkers.Mix(id+0x632be59bd9b4e019))

@@ -18,10 +18,11 @@ import (
 // command that would panic must never enter a log.
 const failuresChangeNothing = "failures change nothing"
 
-// Atomic is a cluster under test ([Directed]) that can submit commands which fail halfway, to test that they are rolled
-// back. Such commands are sent only if [Traits].Atomic is set.
+// Atomic is implemented by test clusters that can submit commands that fail halfway, to test rollback. It is used only
+// if [Traits].Atomic is set.
 type Atomic interface {
-	// Spoil calls [Ledger.Spoil] on the named group. If key is true, it uses an idempotency key, and may retry.
+	// Spoil sends the group a command that fails halfway, [Ledger.Spoil]. If key is true, it uses an idempotency key,
+	// and may retry.
 	Spoil(ctx context.Context, via raft.PeerID, name raft.GroupID, s Spoiler, key bool) error
 	// Audit reads the named group's state for a consistency check, by running the [Ledger.Audit] query through the
 	// given machine.
@@ -33,9 +34,8 @@ type Atomic interface {
 type Spoiler struct {
 	Item   int
 	Panics bool
-	// Race, if not 0, pairs two concurrent commands that have the same value. The one applied first succeeds without
-	// adding an item, and makes the other fail. The loser has usually passed the dry run before its proposal, so this
-	// tests a failure after commit.
+	// Race tests a failure after commit. Of two concurrent commands with the same nonzero Race, the first to be applied
+	// succeeds without adding an item, and the second fails. Both usually pass the dry run that precedes a proposal.
 	Race int
 }
 
@@ -79,7 +79,7 @@ func (l *Ledger) Audit(struct{}) (Audit, error) {
 	return Audit{l.Items, maps.Collect(l.Sums.All()), len(l.Rung), latest(l.Last).Number}, nil
 }
 
-// keepSpoiling runs a client whose commands fail. It pauses long enough for groups to become quiescent.
+// keepSpoiling keeps sending commands that fail halfway, with pauses that let groups go idle.
 func (r *run) keepSpoiling(ctx context.Context, d dice) {
 	for round := 0; ctx.Err() == nil; r.pause(d.upTo(4 * time.Second)) {
 		round++
@@ -104,8 +104,8 @@ func (r *run) keepSpoiling(ctx context.Context, d dice) {
 func (r *run) spoil(name raft.GroupID, m *machine, s Spoiler, key bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
-	// This command must have no visible effect, so leave it out of the group's list of calls. Register only the item
-	// that it writes, so that the checkers recognize that item if it ever appears in a result.
+	// This command must have no effect, so don't add it to the group's history. Record only its item, so that the
+	// checkers notice if a read returns it.
 	c := &call{kind: spoiling, name: name, via: m.ID, began: r.now(), ended: never, item: len(r.judge.writes) + 1}
 	r.judge.writes[c.item], s.Item = c, c.item
 	var err error
@@ -143,8 +143,8 @@ func (r *run) audit(name raft.GroupID, m *machine, mode node.ReadMode) {
 	}
 }
 
-// checkNothingIsSpoiled checks, at the end of a test run, that failed commands have left no trace in the group's state.
-// It does a stale read on every machine, because such a read uses the machine's own replica if there is one.
+// checkNothingIsSpoiled checks that failed commands have left no trace in the group's state. It uses stale reads, so
+// that each machine reads its local replica, if any.
 func (r *run) checkNothingIsSpoiled(name raft.GroupID, machines []*machine) {
 	for _, m := range machines {
 		r.audit(name, m, node.Stale)

@@ -9,7 +9,7 @@ import (
 
 // doneIsTrue names the check that an operator command which reports success has had its documented effect:
 //
-//   - A drained machine has no vote, and gets none until a command ends the drain.
+//   - A machine that was emptied of replicas has no vote, and gets none until an operator allows it.
 //   - A deleted group acknowledges no write.
 //   - A moved replica has moved, and a rebalance has left nothing to clean up.
 //
@@ -21,7 +21,7 @@ func (r *run) checkDone(c *command) {
 	case Drain, Retire:
 		r.checkDrained(c, r.machine(c.From))
 	case Delete, DeleteByAPI:
-		// For a self-managing cluster (r.Directed), check_calls.go checks deletions instead.
+		// If the cluster manages its groups itself, check_calls.go checks deletions instead.
 		if !r.Directed {
 			c.group.deleted = true
 			r.checkDeletionsLast()
@@ -55,9 +55,8 @@ func (r *run) checkDrained(c *command, m *machine) {
 	}
 }
 
-// hidesLostReplica reports whether draining machine m may have overlooked its membership in g. A machine that has lost
-// its disk no longer knows its groups, so the drain can learn of g only from the other voters, which may not have
-// answered. docs/internals/HOSTS.md documents this limitation.
+// hidesLostReplica reports whether c, a command to move all replicas off m, may have missed group g. That can happen if
+// m has lost its disk, and g's other voters did not answer. docs/internals/HOSTS.md documents this limitation.
 func (r *run) hidesLostReplica(c *command, g *group, m *machine) bool {
 	silent := func(p raft.Peer) bool {
 		other := r.machine(p.ID)
@@ -67,9 +66,9 @@ func (r *run) hidesLostReplica(c *command, g *group, m *machine) bool {
 		slices.ContainsFunc(g.conf.Voters, silent)
 }
 
-// checkDrainsLast checks that a newly committed configuration does not make a drained machine a voter. Adding it as a
-// learner is tolerated, because a replica move that was planned before the drain may get that far before it aborts. In
-// a group that repairs itself (r.Unattended), even that is a failure.
+// checkDrainsLast checks that a machine does not become a voter after an operator has moved all replicas off it. It may
+// become a learner, through a move that was planned earlier. In self-repairing groups (r.Unattended), even that is a
+// failure.
 func (r *run) checkDrainsLast(g *group, before *raft.Configuration) {
 	added := without(g.conf.Voters, before.Voters)
 	if r.Unattended {
@@ -109,7 +108,7 @@ func (r *run) checkRebalanced(c *command) {
 	}
 	for _, g := range r.live() {
 		if !slices.ContainsFunc(c.reopens, func(m *machine) bool { return g.lists(m.ID) }) {
-			// Skip this group, because the rebalance command was given none of its members' machines.
+			// The rebalance covered none of this group's machines.
 			continue
 		}
 		if len(g.conf.Learners) > 0 || g.conf.Joint() {

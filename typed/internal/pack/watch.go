@@ -15,8 +15,7 @@ type Watcher func(key string, value any, write bool)
 // Watch registers w to be called after each read and each write of an entry.
 func (t *Table) Watch(w Watcher) { t.watcher = w }
 
-// report notifies the table's test hook ([Watcher]), if any, that an entry was read or written. The key and the value
-// are passed as pointers.
+// report tells the [Watcher], if any, that an entry was read or written. key and value are pointers.
 func (t *Table) report(key, value any, write bool) {
 	if t.watcher != nil {
 		t.callWatcher(key, value, write)
