@@ -30,7 +30,7 @@ func hostName(host string) string {
 	return strings.ToLower(strings.TrimSuffix(u.Hostname(), "."))
 }
 
-// admit authorizes a request: first by its Host header, and then with the application's function.
+// admit checks the request's Host header, and then calls the [WithAuthorize] callback.
 func (h *handler) admit(r *http.Request) error {
 	name := hostName(r.Host)
 	if _, notIP := netip.ParseAddr(name); h.hosts != nil && notIP != nil && !h.hosts[name] {

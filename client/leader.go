@@ -35,7 +35,7 @@ func (h *leaderHint) pick() (member int, ok bool) {
 	return h.member, h.known && now.Sub(h.waitingSince) < leaderPatience
 }
 
-// observe updates the hint from a member's response to a write. The response is nil if the attempt has failed.
+// observe updates the cached leader from a member's response to a write. The response is nil if the attempt failed.
 func (h *leaderHint) observe(member int, response *http.Response) {
 	preferred := response != nil && response.Header.Get(preferredHeader) != "" &&
 		response.StatusCode < http.StatusInternalServerError && response.StatusCode != http.StatusTooManyRequests

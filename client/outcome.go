@@ -55,8 +55,8 @@ func judge(response *http.Response, head []byte) outcome {
 	o.retryAfter = parseRetryAfter(response.Header)
 	switch response.StatusCode {
 	case http.StatusServiceUnavailable:
-		// A proxy also sends 503 if a member has died after applying the write. So the attempt counts as unapplied only
-		// if the service's own response body says so.
+		// A 503 may come from a proxy whose backend applied the write and then died. So only the response body can
+		// prove that the write was not applied.
 		o.retryable, o.unapplied = true, o.refusal.Changed == "no" || strings.Contains(o.refusal.Next, attemptUnapplied)
 	case http.StatusBadGateway, http.StatusGatewayTimeout:
 		o.retryable = true
@@ -84,7 +84,7 @@ func parseRetryAfter(h http.Header) time.Duration {
 	return min(max(at.Sub(now), 0), longest)
 }
 
-// discard releases an outcome that the caller won't get.
+// discard closes the body of a response that won't be returned to the caller.
 func (o *outcome) discard() {
 	if o.response != nil {
 		_ = o.response.Body.Close()

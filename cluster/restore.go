@@ -13,12 +13,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A missing or broken group is restored in three steps. First, the cluster bootstraps a hidden group, called the staged
-// group. Second, the backup is restored into the staged group. Third, the cluster's catalog gives the original group's
-// name to the staged group.
+// To restore a missing or broken group, the cluster creates a hidden ("staged") group, restores the backup into it, and
+// renames it to the original group's name.
 //
-// The replicas of a staged group also request the third step themselves, once their state contains the backup. So the
-// step is repeated if the catalog is rolled back to an earlier state.
+// The new group's replicas also request the rename once they have the backup. That redoes the rename if a rollback of
+// the cluster's catalog has undone it.
 
 var errRestoring = errors.New("the group is being restored from a backup; if that was " +
 	"interrupted, repeat raftctl restore, or delete the group")
@@ -38,8 +37,8 @@ func (c operated) Stage(
 ) (adminjson.ClusterGroup, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	// The new group's first log index must be above 1, so that the group starts from a snapshot. That snapshot carries
-	// the flag that marks the group as waiting for a backup (see bridge.Staged).
+	// Start the new group's log above index 1, to give the group an initial snapshot. The "waiting for a backup" flag
+	// is stored in that snapshot (see bridge.Staged).
 	err := c.proposeStage(ctx, directory.Stage{Names: []string{name}, First: max(last, 1) + 1})
 	if err != nil {
 		return adminjson.ClusterGroup{}, err
@@ -70,8 +69,8 @@ func (c *Cluster) staged(name string) (g directory.Group) {
 func (c operated) proposeStage(ctx context.Context, stage directory.Stage) (err error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	// If the cluster's catalog is new, wait until the processes have registered their existing groups in it. lookUp
-	// does that wait for any name that it can't find, so pass it an internal name and ignore the record.
+	// Call lookUp only for its side effect: for an unknown name, it waits until the processes have registered their
+	// existing groups in the cluster's catalog.
 	if _, err = c.lookUp(ctx, directory.StagedName(stage.Names[0])); err == nil {
 		stage.Limit, err = c.awaitProcesses(ctx)
 	}
@@ -129,7 +128,8 @@ func (c *Cluster) discardStaged(ctx context.Context, name string) error {
 		directory.Command{Delete: &directory.Delete{Name: g.Name, Created: g.Created, ByLog: true}})
 }
 
-// Create implements [clusterhealth.Cluster]. Unlike [Cluster.Create], it fails at once if the name is being restored.
+// Create implements [clusterhealth.Cluster]. Unlike [Cluster.Create], it fails at once if a group of this name is being
+// restored.
 func (c operated) Create(ctx context.Context, name string) error {
 	if c.dir.group(name).Phase == directory.Restoring {
 		return callError("create", name, raft.NotAppended,
@@ -138,8 +138,8 @@ func (c operated) Create(ctx context.Context, name string) error {
 	return c.Cluster.Create(ctx, name)
 }
 
-// Delete implements [clusterhealth.Cluster]. Unlike [Cluster.Delete], it also accepts the name of a group that is
-// staged for a restore.
+// Delete implements [clusterhealth.Cluster]. Unlike [Cluster.Delete], it can also delete the hidden group that an
+// unfinished restore has created.
 func (c operated) Delete(ctx context.Context, name string) error {
 	if target := directory.RealName(name); target != name {
 		return callError("delete", name, raft.Unknown, c.discardStaged(ctx, target))
@@ -150,8 +150,7 @@ func (c operated) Delete(ctx context.Context, name string) error {
 // Discard implements [clusterhealth.Cluster].
 func (c operated) Discard(ctx context.Context, name string) error {
 	if directory.RealName(name) != name {
-		// This is the hidden group of an unfinished restore. It has no undelivered events of its own to discard, so a
-		// plain Delete is enough.
+		// The group belongs to an unfinished restore, so it has produced no events that Delete would wait for.
 		return c.Delete(ctx, name)
 	}
 	return c.Cluster.Discard(ctx, name)
@@ -171,7 +170,8 @@ func awaitsBackup(n *node.Node) bool {
 // restored into it.
 func (c *Cluster) checkServes(ctx context.Context, n *node.Node) error {
 	if awaitsBackup(n) {
-		return errRestoring // skip the read below, which would wake a quiescent group
+		// Return early, because a linearizable read would wake an idle group.
+		return errRestoring
 	}
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
 	defer cancel()
@@ -184,8 +184,8 @@ func (c *Cluster) checkServes(ctx context.Context, n *node.Node) error {
 	return err
 }
 
-// reportRestored completes a restore. If the hidden replacement group id has applied its backup, it takes over the name
-// of the group that it replaces.
+// reportRestored completes a restore. It checks that the replacement group has applied the backup, and then gives it
+// the original group's name.
 func (c *Cluster) reportRestored(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if err := c.checkServes(ctx, n); err != nil {
 		return err

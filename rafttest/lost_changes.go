@@ -73,8 +73,8 @@ type mapEntry struct {
 	// stored is the value that the typed.Map currently has for this key. It is nil once the key is deleted.
 	stored  any
 	written bool
-	// held lists the copies of this Map entry's value that the running command has, and may still modify. Writing the
-	// entry resets the list.
+	// held lists the copies of the entry's value that the running command may still modify. Writing the entry resets
+	// the list.
 	held []*heldValue
 }
 
@@ -102,8 +102,8 @@ func (a *mapAccesses) record(field string, key, value any, write bool) {
 	if write {
 		settle(entry.held)
 		entry.held, entry.written = nil, true
-		// The value being written may share memory with values that the command has read from other Map entries. This
-		// write saves the changes to those values too, so don't report them as lost.
+		// This write also saves the changes to any value that shares memory with the written one. Don't report those
+		// changes as lost.
 		for p := range memory {
 			settle(a.users[p])
 			delete(a.users, p)
@@ -129,14 +129,14 @@ func settle(values []*heldValue) {
 	}
 }
 
-// hasChanged reports whether the command has modified this copy of a typed.Map value without storing it. It is a cheap
-// test that runs before the full analysis in lostChange.
+// hasChanged reports whether a command has modified this typed.Map value without storing it. It is a cheap filter for
+// lostChange.
 func (h *heldValue) hasChanged(machine typedMachine) bool {
 	return !h.settled && !reflect.DeepEqual(h.shallow, h.original)
 }
 
-// lostChange describes a change that the command made to this copy of a typed.Map value, but never stored. It returns
-// "" if there is none, or if the change only served to build the command's result.
+// lostChange describes a change that a command made to this typed.Map value, but never stored. It returns "" if there
+// is none. Changes made only to build the command's result don't count.
 func (h *heldValue) lostChange(machine typedMachine, result any) string {
 	current, err := machine.TypedStoredCopy(h.shallow)
 	if err != nil {
@@ -147,9 +147,8 @@ func (h *heldValue) lostChange(machine typedMachine, result any) string {
 	if len(lost) == 0 {
 		return ""
 	}
-	// Decide whether the command may have modified its copy of a Map value only to return it, which is harmless.
-	// Returning the value is not proof enough, because commands that forget Set often do that too. So also require that
-	// the command has written the key, or that the change only removes or reorders data.
+	// A command may modify a Map value just to return it, but that looks much like a forgotten Set. Assume it is
+	// deliberate only if the command has written the key, or has merely removed or reordered data.
 	forResult := h.entry.written || onlyHidesOrReorders(lost, before, after)
 	if forResult && showsChange(leaves(result), lost, after) || sharesMemory(h.shallow, machine.TypedState()) {
 		return ""
@@ -176,9 +175,8 @@ func onlyHidesOrReorders(paths []string, before, after map[string]string) bool {
 	})
 }
 
-// showsChange reports whether a command's modification of a Map value is visible in the command's result. The arguments
-// are the result, the paths of the modified fields, and the modified value. Both maps go from field path to text. If
-// the command has only removed data, any remaining field of the value counts as modified.
+// showsChange reports whether a command's result contains a changed field of a typed.Map value. If fields were only
+// removed, any remaining field counts. Both maps go from field path to text.
 func showsChange(result map[string]string, changed []string, value map[string]string) bool {
 	lastStep := func(path string) string { return path[max(0, strings.LastIndexAny(path, ".[")):] }
 	shown := map[[2]string]bool{}

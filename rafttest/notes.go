@@ -25,7 +25,6 @@ type note struct {
 	text  string
 }
 
-// String returns the note as it is logged.
 func (n note) String() string {
 	return "rafttest: this fails the test only with WithStrictChecks: " + n.text
 }
@@ -85,9 +84,8 @@ func (g *Group) logNotes(found notes) {
 	}
 }
 
-// checkSlips runs the checks of [WithStrictChecks] at the end of the test, unless [Group.SameState] has already checked
-// all commands. Tests without that option are skipped, because the checks replay the log, and not every test's commands
-// can be replayed.
+// checkSlips runs the checks of [WithStrictChecks] at the end of a test that has set this option. Other tests are
+// skipped, because the checks replay the log, which not every test supports.
 func (g *Group) checkSlips() {
 	c := g.checker()
 	defer c.close()

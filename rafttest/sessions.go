@@ -18,9 +18,8 @@ import (
 // then, an error value only causes a warning: its text survives, and the program may need no more than that.
 func WithSessions() Option { return func(s *settings) { s.sessions = true } }
 
-// losesResults looks for a command result that can't be serialized faithfully. Client sessions store results to answer
-// retries, so such a result would be lost in a restart. If the program uses sessions, losesResults returns a failure
-// message. Otherwise it only leaves a warning in c.hint.
+// losesResults looks for a command result that a client session could not store across a restart. If the program uses
+// sessions, it returns a failure message. Otherwise it leaves a warning in c.hint.
 func (c *checker) losesResults(first *replayRun) string {
 	var second *replayRun
 	for i, e := range c.log[:c.numApplied] {
@@ -52,9 +51,8 @@ func (c *checker) losesResults(first *replayRun) string {
 	return ""
 }
 
-// onlyText reports whether err is just a message, without a sentinel or custom type that errors.Is or errors.As could
-// find. To recognize sentinels, it also takes the error from a second run of the same command: only a sentinel is the
-// identical value in both runs.
+// onlyText reports whether err is a plain message that wraps no sentinel or custom error type. The second argument is
+// the error from a rerun of the same command. An error value that both runs share is a sentinel.
 func onlyText(err, again error) bool {
 	if t := reflect.TypeOf(err); t.Kind() != reflect.Pointer ||
 		t.Elem().PkgPath() != "errors" && t.Elem().PkgPath() != "fmt" || errors.Is(again, err) {

@@ -37,7 +37,8 @@ func validName(name string) error {
 // whose prefix shows the snapshot's status.
 const (
 	publishedPrefix = "snap-"
-	markPrefix      = "mark-" // a snapshot without the state, see [raft.SnapshotMeta]
+	// markPrefix is for a snapshot that has only metadata; see [raft.SnapshotMeta].
+	markPrefix = "mark-"
 	// newPrefix marks a snapshot that is still being written, or a temporary copy of a backup. Such directories are
 	// removed when the store is opened.
 	newPrefix     = "new-"
@@ -62,8 +63,8 @@ var (
 
 func suffix(last raft.LogID) string { return fmt.Sprintf("%020d-%010d", last.Index, last.Term) }
 
-// publishedName returns the name of a snapshot's directory. A mark (a snapshot without the state) has its own prefix,
-// because a full snapshot with the same last entry may be needed later.
+// publishedName returns the name of a snapshot's directory. A metadata-only snapshot (mark is true) gets another
+// prefix, so that it can't collide with a full snapshot of the same index.
 func publishedName(last raft.LogID, mark bool) string {
 	if mark {
 		return markPrefix + suffix(last)
@@ -71,8 +72,8 @@ func publishedName(last raft.LogID, mark bool) string {
 	return publishedPrefix + suffix(last)
 }
 
-// installName returns the name of an installation's directory. It contains the checksum of the manifest, because two
-// members' snapshots of the same state need not have the same bytes.
+// installName returns the directory name for a snapshot that is being received. It includes the manifest's checksum,
+// because two members' snapshots of the same state may differ in their bytes.
 func installName(last raft.LogID, sum uint32) string {
 	return fmt.Sprintf("%s%s-%08x", installPrefix, suffix(last), sum)
 }

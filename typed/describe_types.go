@@ -9,9 +9,9 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// TypedSchema lists the application's types and settings, so that rafttest.Schema can check that two releases are
-// compatible. For example, it may map "state.Jobs.ID" to "uint64". The suffix "!" on a type marks a field that is
-// encoded in a command's argument even when it is zero.
+// TypedSchema lists the application's types and settings for the compatibility check of rafttest.Schema. For example,
+// it may map "state.Jobs.ID" to "uint64". A "!" after the type means that commands encode the field even when it is
+// zero.
 func (m *machine) TypedSchema() map[string]string {
 	app := m.app
 	l := listing{values: map[string]string{}, ownCodec: app.codec != nil}
@@ -66,8 +66,8 @@ type listing struct {
 	ownCodec bool
 }
 
-// addType adds a description of t and its fields to l, with path as the key. It skips a type that can't be encoded,
-// which is possible only for a state with its own Snapshot method.
+// addType describes t and its fields in l, with path as the key. It skips types that can't be encoded. Only a state
+// with a custom Snapshot method may have those.
 func (l listing) addType(path string, t reflect.Type) {
 	if compiled, err := pack.Compile(t, pack.Rules{Foreign: l.ownCodec, Tables: true}); err == nil {
 		l.values[path] = l.typeText(path, compiled.Shape(t))

@@ -94,8 +94,8 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 		r.apply(f.log(s))
 		return struct{}{}, nil
 	}, opts...)
-	// Register a placeholder query, which gives the feed readers' requests a name and types. [actor.Poll] answers those
-	// requests, so this function is not used.
+	// Register a query only to declare the name and types of feed reads. Its handler never runs, because [actor.Poll]
+	// serves those reads.
 	query := Query(app, "feed/"+name, func(*S, poll) (polled, error) {
 		return polled{}, errors.ErrUnsupported
 	}, Errors(ErrCursor))

@@ -29,12 +29,11 @@ const sendTimeout = time.Minute
 // sendGrace is how long a member waits for a user's callback to return after canceling its context.
 const sendGrace = 5 * time.Second
 
-// receipt is the internal command with which the leader replicates how far it has sent a feed's events to each
-// consumer; see [FeedOf.Deliver]. Applying it also drops old events. A consumer is listed even before it has received
-// anything, so that its events are not dropped.
+// receipt is the internal command that records how far each consumer has received a feed's events, and drops old
+// events; see [FeedOf.Deliver]. It lists new consumers too, so that events are kept for them.
 //
-// The leader proposes no receipt until the feed has an event. So an upgrade can safely add an unused feed, although
-// older members don't know this command.
+// It is never proposed before the feed's first event. So adding an unused feed can't break older members, which don't
+// know this command.
 type receipt struct {
 	// Deliveries maps each consumer's name to the cursor of the last event sent to it. An empty cursor leaves the
 	// recorded progress unchanged.
@@ -112,8 +111,8 @@ type delivery struct {
 	feed   *feed
 	destination
 
-	// current is true once this leader has done a linearizable read. Until then, its state may not show which events
-	// earlier leaders have already sent.
+	// current is true once this leader has done a linearizable read, and so knows which events earlier leaders have
+	// recorded as sent.
 	current bool
 	most    int // maximum number of events in one call of send
 	// owed is the command that records the last sent batch as delivered. It is nil once that command has been applied.
@@ -135,7 +134,7 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	)
 	err := d.actor.viewFor(ctx, func(s any) {
 		if d.actor.Held() {
-			// Send nothing: a backup has just been restored with its side effects suspended.
+			// Send nothing: a backup has just been restored with sending paused (raftctl's --hold).
 			return
 		}
 		l := d.feed.log(s)
@@ -166,8 +165,8 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	return 0, nil
 }
 
-// call passes events to the user's [FeedOf.Deliver] callback, and waits for it to return. A callback that hangs is
-// abandoned only after this member has lost leadership, so two callbacks for one consumer never overlap within a term.
+// call runs the user's [FeedOf.Deliver] callback. As long as this member leads, it waits even for a hung callback, so
+// that calls for one consumer never overlap within a term.
 func (d *delivery) call(term context.Context, history string, events []Event[[]byte]) error {
 	ctx, cancel := context.WithTimeout(term, sendTimeout)
 	defer cancel()
@@ -205,8 +204,8 @@ func (d *delivery) report(l *eventLog, p progress) {
 		oldest.Format(time.RFC3339), 100*share))
 }
 
-// cleaning returns the leader's task that drops the feed's old events, and keeps the state's list of consumers up to
-// date. The task makes these changes by proposing a command.
+// cleaning returns the leader's task that proposes commands to drop the feed's old events, and to add or remove its
+// consumers.
 func (f *feed) cleaning() duty {
 	begin := func(a *actor, w *worker) step {
 		return func(ctx context.Context) (time.Duration, error) {
@@ -232,12 +231,11 @@ func (f *feed) cleaning() duty {
 	return duty{fmt.Sprintf("the trimming of the feed %q", f.name), warnDelivery, begin}
 }
 
-// needsCleaning reports whether the leader should propose a command to drop old events, or to add or remove consumers
-// of the log. It takes the consumers that this binary has registered, and also returns the names of those to remove.
+// needsCleaning reports whether old events should be dropped, or consumers added or removed. It takes the consumers
+// that this binary has registered, and also returns the names to remove.
 //
-// Consumers are added early and removed late, so that none loses events if old and new binaries take turns as leader. A
-// consumer is added as soon as the log has an event. One that this binary lacks is removed only when its undelivered
-// events reach the maximum size.
+// An unregistered consumer is removed only when its backlog is full, because the next leader's binary may still
+// register it. A new consumer is added at the first event, so that it misses none.
 func (l *eventLog) needsCleaning(deliveries []destination) (ended []string, due bool) {
 	for _, p := range l.deliveries {
 		if indexOfDelivery(deliveries, p.name) < 0 && l.backlogShare(p) >= 1 {

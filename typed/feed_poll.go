@@ -24,12 +24,12 @@ type poll struct {
 	Wait bool
 }
 
-// polled is the declared result type of the internal query that reads a feed's events. It must not change. A change
-// would fail users' rafttest.Schema tests, and make replicas on release 7 of this library reject the query.
+// polled is the declared result type of the query that reads a feed. Don't change it: users' rafttest.Schema tests
+// would fail, and release 7 of this library would reject the query.
 type polled Batch[[]byte]
 
-// pollAnswer is a replica's response to a feed reader's request for events. It must stay decodable as [polled], the
-// type that release 7 of this library expects, which lacks the fields History and Partial.
+// pollAnswer is the response to a feed reader's request for events. It must stay decodable as [polled], for readers on
+// release 7 of this library.
 type pollAnswer struct {
 	Events  []Event[[]byte]
 	Cursor  Cursor
@@ -108,8 +108,7 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 		return pollAnswer{}, fmt.Errorf("%w: %.40q is no cursor", ErrCursor, p.After)
 	}
 	readers := &a.readers[feed]
-	// Read the feed until there is an answer. The loop variable records whether this call has already waited for the
-	// member to catch up with the leader.
+	// The loop variable becomes true once this member has caught up with the leader.
 	for current := false; ; {
 		var events []Event[[]byte]
 		var history string
@@ -132,8 +131,8 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 			return pollAnswer{}, err
 		case gap != nil && current:
 			return pollAnswer{}, gap
-		// Catch up with the leader, and try again. A cursor that is not in the event log may just be ahead of this
-		// member. An empty cursor means the end of the feed, which only an up-to-date member knows.
+		// This member may lag, so catch up with the leader and retry. Only then can it reject an unknown cursor, or
+		// resolve an empty cursor to the end of the feed.
 		case gap != nil || !valid:
 			err, current = a.catchUp(ctx), true
 		case waiting == nil:
@@ -191,8 +190,7 @@ type readers struct {
 	// lengths maps a length to the number of prefixes in byPrefix that are that long. It speeds up finding the readers
 	// of an event, because only prefixes of these lengths need to be looked up.
 	lengths map[int]int
-	// at is how far the event log has been scanned for the waiting readers. No new event up to this position matches
-	// their key prefixes.
+	// at is the position up to which the event log has been scanned without finding an event for a waiting reader.
 	at position
 }
 

@@ -29,13 +29,13 @@ type otherProgram struct {
 	*schema
 	members []raft.PeerID
 	voters  int
-	// earlier is true if these members run an older release of the application than the local member, judging by the
-	// order in which the releases appeared in the group.
+	// earlier is true if this release of the application appeared in the group before the local member's release, and
+	// so counts as older.
 	earlier bool
 }
 
-// otherPrograms finds the members in conf whose application has other commands or types than this member's, and groups
-// them by schema. self is this member's ID. In a test without a member, self is "" and the result is empty.
+// otherPrograms returns the members whose application has different commands or types from this member's, grouped by
+// schema. The result is empty if self, this member's ID, is "", as in some tests.
 func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) otherPrograms {
 	if self == "" {
 		return otherPrograms{}
@@ -59,11 +59,11 @@ func (all *schemas) otherPrograms(conf *raft.Configuration, self raft.PeerID) ot
 	return others
 }
 
-// checkSaved is called before a snapshot or a digest is written, to keep an upgrade reversible. It returns an error if
-// at least half of the voters run older releases of the application that are incompatible with the state.
+// checkSaved keeps an application upgrade reversible. It rejects a snapshot or digest if at least half of the voters
+// run older releases that are incompatible with the state.
 //
-// A smaller share of voters can't veto a snapshot, or else one dead member could block log compaction forever. Newer
-// releases have no veto either, or else the first upgraded member could block the others' snapshots.
+// It requires half, so that one dead member can't block log compaction forever. It ignores newer releases, so that the
+// first upgraded member can't block the others' snapshots.
 func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events []feedEvents, digest bool) error {
 	encoded, _ := state.(encodedState)
 	against := 0
@@ -75,8 +75,8 @@ func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events [
 		if err == nil {
 			err = p.checkEvents(events)
 		}
-		// Refuse to hash the state if even one older member could not decode it. That member would compute a different
-		// hash, and be wrongly reported as diverged.
+		// Refuse to hash a state that any older member can't decode. That member's hash would differ, and it would
+		// wrongly be reported as diverged.
 		incomparable := digest && err != nil && encoded.draft != nil
 		if err == nil {
 			err = o.own.checkKeeps(p.schema, events)
@@ -93,8 +93,8 @@ func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events [
 	return nil
 }
 
-// checkBackup returns an error if a member that runs another release of the application could not restore a backup. The
-// arguments are the backup's header flags, encoded state and events.
+// checkBackup returns an error if some member runs a release of the application that could not restore the given
+// backup.
 func (o otherPrograms) checkBackup(flags byte, state []byte, events []feedEvents) error {
 	for _, p := range o.list {
 		if err := cmp.Or(p.checkState(context.Background(), flags, pack.Finished(state)), p.checkEvents(events)); err != nil {
@@ -105,8 +105,8 @@ func (o otherPrograms) checkBackup(flags byte, state []byte, events []feedEvents
 	return nil
 }
 
-// checkState returns an error if the member whose types s describes could not restore a snapshot. The arguments are the
-// snapshot's header flags and encoded state. The state is nil if the user's own Snapshot method writes it.
+// checkState returns an error if a member with schema s could not restore a snapshot with the given header flags and
+// state. The state is nil if a custom Snapshot method writes it.
 func (s *schema) checkState(ctx context.Context, flags byte, state *pack.Draft) error {
 	switch {
 	case flags&flagExpiry != 0 && !s.knowsControl():

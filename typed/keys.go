@@ -35,8 +35,7 @@ type keyTable struct {
 	numbers map[hash]uint64
 	// first is the sequence number of records[0], the oldest unexpired key.
 	first uint64
-	// indexed starts with the expired records that have yet to be deleted from the map t.numbers, which is cleaned up
-	// gradually. The rest of the slice is t.records.
+	// indexed is t.records, preceded by the expired records whose keys have yet to be deleted from t.numbers.
 	indexed    []keyRecord
 	replyBytes uint64
 	// droppedBytes is the size of the replies that were sliced off the front of t.replies. They can't be garbage
@@ -47,8 +46,8 @@ type keyTable struct {
 // keyList is the part of a [keyTable] that is saved in snapshots. The elements of its slices are never modified, so a
 // shallow copy stays valid while commands continue.
 type keyList struct {
-	// keep is how long an idempotency key is remembered, in milliseconds. For plain keys (see [Key]), every command
-	// with a key updates it to the [KeyLimits] setting of the command's sender.
+	// keep is how long an idempotency key is remembered, in milliseconds. Each command that uses [Key] sets it from the
+	// sender's [KeyLimits].
 	keep    uint64
 	records []keyRecord // the oldest first
 	// replies holds the cached replies for the last len(replies) idempotency keys in l.records, in the same order. The
@@ -62,9 +61,8 @@ type keyRecord struct {
 	at int64
 }
 
-// sweepKeys limits how many expired idempotency keys are deleted from the map keyTable.numbers for each applied
-// command. Deleting a million keys at once would block every member for most of a second. The cleanup keeps up, because
-// a command adds only one key.
+// sweepKeys limits how many expired idempotency keys each command deletes. Deleting a million at once would block every
+// member for most of a second. The cleanup keeps up, because a command adds only one key.
 const sweepKeys = 64
 
 // expire forgets the keys whose time has passed.
@@ -149,8 +147,8 @@ func (t *keyTable) fewerAt(n uint64) int64 {
 	return t.records[len(t.records)-int(n)].at + int64(t.keep) + 1
 }
 
-// add stores a command's idempotency key and its reply. reply is empty for a key from a snapshot whose reply had
-// already been dropped to save memory.
+// add stores an idempotency key and its command's reply. The reply is empty when loading a snapshot that no longer has
+// it.
 func (t *keyTable) add(r keyRecord, reply string) {
 	if t.numbers == nil {
 		t.numbers = map[hash]uint64{}

@@ -21,8 +21,8 @@ func holdFlag(c *cobra.Command, hold *bool) {
 		"ring no alarm, deliver no event and run no background work until raftctl release")
 }
 
-// warnOfActing warns that the timers and event deliveries pending in the backup will run again after the restore,
-// unless --hold suspends them. Call it before reading the backup.
+// warnOfActing warns that a restore without --hold will fire the backup's pending timers and send its pending events
+// again. Call it before reading the backup.
 func (t *tool) warnOfActing(b *backupInput) {
 	if t.hold || b.archive == nil && !b.Acts() {
 		return
@@ -31,8 +31,8 @@ func (t *tool) warnOfActing(b *backupInput) {
 		"that was pending in the backup happens again. To only look at the data, use --hold")
 }
 
-// heldNote returns a reminder that --hold has suspended the group's side effects, to append to the output of an import
-// or restore. Without --hold it returns "".
+// heldNote returns a reminder to run "raftctl release" after an import or restore with --hold. Without that flag it
+// returns "".
 func (c *client) heldNote() string {
 	if !c.hold {
 		return ""
@@ -63,8 +63,8 @@ For processes that run many groups, it releases every held group, or only that o
 	return yesFlag(t.limited(c), &yes)
 }
 
-// findHeld returns a client, by group name, for each group whose side effects may have been suspended with --hold. It
-// includes all leaderless groups, because only a leader reports that suspension.
+// findHeld returns a client for each group whose background work may be paused by --hold. Only leaders report the
+// pause, so all leaderless groups are included.
 func (t *tool) findHeld(ctx context.Context) (map[raft.GroupID]*client, error) {
 	v, err := t.look(ctx)
 	if err == nil {
@@ -103,8 +103,8 @@ func (t *tool) findHeld(ctx context.Context) (map[raft.GroupID]*client, error) {
 	return t.clientsOf(v, ids)
 }
 
-// release resumes the side effects that --hold has suspended, in one group after another. If that fails for a group, it
-// continues with the rest.
+// release resumes the background work that --hold has paused in the named groups. A failure in one group does not stop
+// the others.
 func (t *tool) release(ctx context.Context, names []raft.GroupID, clients map[raft.GroupID]*client) error {
 	type answer struct {
 		Released *bool `json:"released"`
@@ -137,12 +137,12 @@ func (t *tool) release(ctx context.Context, names []raft.GroupID, clients map[ra
 	return t.print(map[string][]raft.GroupID{"released": released}, text)
 }
 
-// checkDelivered returns an error if deleting the group would lose events, because its most up-to-date replica has not
-// delivered them yet. It is used for groups that package cluster does not manage.
+// checkDelivered returns an error if deleting the group would lose typed.Feed events that have not reached their
+// consumers. It is for groups that package cluster does not manage.
 func (t *tool) checkDelivered(ctx context.Context, id raft.GroupID) error {
 	v, err := t.forGroup(id, t.addrs).look(ctx)
 	if err != nil || v.best().Undelivered == 0 {
-		// Ignore a failure to reach the replicas. It is reported later, when the deletion is planned.
+		// Ignore err. A later step of the delete command reports unreachable replicas.
 		return nil
 	}
 	next := "stop its writers, let its deliveries finish and repeat the command, or add --discard-events to lose the " +

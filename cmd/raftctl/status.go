@@ -32,7 +32,7 @@ func (s *status) names() string {
 	return strings.Join(list, ", ")
 }
 
-// roleOf returns the role to display for a member. For a witness it omits the usual roles, voter and follower.
+// roleOf returns the role to display for a member, such as "voter", "witness" or "witness, learner".
 func roleOf(m *adminjson.Member, role string) string {
 	switch {
 	case !m.Witness:
@@ -53,8 +53,8 @@ func (s *status) memberWith(id raft.PeerID) adminjson.Member {
 	return adminjson.Member{}
 }
 
-// asHost converts a member's status to the report of a process with a single group, so that the same code can handle
-// processes with one group and with many.
+// asHost converts a member's status to the report format of a multi-group process, so that the same code can handle
+// both.
 func (s *status) asHost(addr string) *host {
 	r := &replica{status: s, GroupRow: adminjson.GroupRow{
 		Group: s.Group, Life: s.Life, Leader: s.Leader, Term: s.Term, Applied: s.Log.Applied,
@@ -108,7 +108,6 @@ func (s *status) verdict() *adminjson.Health {
 	return h
 }
 
-// join returns the ids with a separator between them.
 func join(ids []raft.PeerID, separator string) string {
 	var texts []string
 	for _, id := range ids {

@@ -30,8 +30,8 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 	}
 	if m.Term < c.term() {
 		if reply, ok := m.Body.(*message.RequestVoteReply); ok && reply.Pre {
-			// Accept a pre-vote reply despite its lower term, because a pre-vote does not raise the voter's term. Stale
-			// replies are recognized by reply.Asked, the term that was requested.
+			// A valid pre-vote reply can have a lower term, because a pre-vote does not raise the voter's term. The
+			// handler detects stale replies by reply.Asked instead.
 			c.onRequestVoteReply(m.From, reply)
 			return
 		}
@@ -64,20 +64,19 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 	c.afterMessage(&m)
 }
 
-// answerOldTerm handles a message from an earlier term. A leader is told the current term (§5.1), and all other
-// messages are dropped. In particular, a forwarded command gets no refusal: it may be a duplicate of a command that
-// this member appended when it led that term.
+// answerOldTerm tells a stale leader the current term (§5.1), and drops all other messages from earlier terms.
+// Rejecting a forwarded command would be wrong: this member may have appended an earlier copy of it.
 //
-// A candidate sends no answer until its own vote is durable. It has not requested any votes yet, and its disk may hang,
-// so it must not depose a working leader.
+// A candidate stays silent until its own vote is durable, so that a member with a hung disk can't depose a working
+// leader.
 func (c *Core) answerOldTerm(m *raft.Message) {
 	if c.pendingVoteSeq != 0 {
 		return
 	}
 	switch m.Body.(type) {
 	case *message.AppendEntries, *message.Heartbeat, *message.InstallSnapshot, *message.Relay:
-		// Send an empty reply, which carries only the term. The sender may have become the leader of the current term
-		// since it sent m. It would then mistake any other content for the reply to a message of this term.
+		// Reply with the term only. The sender may lead the current term by now, and would mistake any other content
+		// for an up-to-date reply.
 		c.send(m.From, &message.HeartbeatReply{})
 	}
 }
@@ -198,8 +197,8 @@ func (c *Core) flush() {
 
 // dispatchCommitted outputs committed entries for applying, up to MaxApplyBytes at a time.
 //
-// It outputs nothing until the current term is on disk. Otherwise a snapshot of the entries could be stored first.
-// After a crash this member would be back in an earlier term, and might follow an old leader that lacks the entries.
+// It waits for the current term to be durable, so that no snapshot reaches the disk before its term. Otherwise this
+// member could restart in an earlier term, and follow a leader that lacks the snapshot's entries.
 func (c *Core) dispatchCommitted() {
 	commit := c.box.Commit()
 	if c.o.DurableState {
@@ -218,7 +217,6 @@ func (c *Core) dispatchCommitted() {
 	c.dispatch(entries)
 }
 
-// dispatch adds entries to the output for applying.
 func (c *Core) dispatch(entries []raft.Entry) {
 	invariant.Check(entries[0].Index == c.dispatched+1, "entries are applied in order, without gaps",
 		uint64(entries[0].Index), uint64(c.dispatched))
@@ -233,7 +231,7 @@ func (c *Core) dispatch(entries []raft.Entry) {
 	c.out.Apply = entries
 }
 
-// noteDispatched records that the state machine has work up to the given index.
+// noteDispatched records that the entries up to the given index were handed to the state machine.
 func (c *Core) noteDispatched(last raft.Index, bytes int) {
 	if c.applied == c.dispatched {
 		c.appliedAt = c.now
@@ -318,8 +316,8 @@ func (c *Core) sendWhenDurable(to raft.PeerID, body raft.Body) {
 	}})
 }
 
-// replaces reports whether the message body makes the message old redundant, assuming that both wait for the same
-// write. For example, a successful AppendEntriesReply replaces one with a lower match index.
+// replaces reports whether the second message makes the first redundant, for example by acknowledging a higher index.
+// It assumes that both wait for the same disk write.
 func replaces(old, body raft.Body) bool {
 	switch now := body.(type) {
 	case *message.AppendEntriesReply:

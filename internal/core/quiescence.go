@@ -13,28 +13,24 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// Quiescence lets a Host run thousands of groups: an idle group sleeps, without timers or messages.
-// Hosts exchange one heartbeat for all their groups, and package liveness tells each member which
-// processes are live.
+// Quiescence lets one process (a node.Host) run thousands of groups: an idle group sleeps, without timers or messages.
+// Processes exchange one heartbeat for all their groups, and package liveness tells each member which processes are
+// alive. So idle groups add no heartbeat traffic.
 //
-// Without it every group would send heartbeats all the time, so the cost of an idle process would
-// grow with the number of its groups.
+// A leader and a follower can agree to rely on these process-level heartbeats for a term. The code calls this agreement
+// "support". While both processes are alive, it changes three rules of Raft. The follower runs no election timer. The
+// leader counts the follower for check-quorum. And the leader sends Raft heartbeats only to carry data, so they stop
+// when the group is idle.
 //
-// A leader and a follower in two Hosts agree to rely on those Host heartbeats for a term. That agreement is called
-// liveness support, or support for short. While it holds and the other process is live, three decisions of the paper
-// change: the follower runs no election timer, the leader counts the follower for check-quorum, and the leader sends
-// heartbeats only for the data that they carry. Heartbeats are then rare while the group is in use, and stop when it
-// is idle (the group sleeps). Without support a member behaves like any other.
-//
-// A Host heartbeat only ever says "that process is still there". It never raises a round, a match
-// index or a lease, so no read or commit depends on it.
+// A process-level heartbeat never advances a heartbeat round, a match index or a lease, so no read or commit depends on
+// it.
 
 // Never is the deadline of a member that needs no Tick.
 const Never = never
 
-// hosted is the state that a member of a Host keeps in every role. It stays zero outside a Host.
+// hosted is a member's view of the load and health of its group's processes. It stays zero outside a node.Host.
 type hosted struct {
-	// lag is the recent queueing delay in this process or in a voter's, whichever is longer.
+	// lag is the longest recent queueing delay among this process and the voters' processes.
 	lag time.Duration
 	// stalled is set if the event loops or the disk of this process make no progress.
 	stalled bool
@@ -55,7 +51,8 @@ func (c *Core) ReadLinks(now time.Duration) {
 	h, self := &c.hosted, links.Self()
 	h.lag, h.stalled = self.Lag, self.Stalled
 	if h.stalled {
-		h.lag = 0 // longer timeouts would not help a stalled process
+		// Don't extend timeouts for this process's queueing delay: that would not help while it hangs.
+		h.lag = 0
 	}
 	for _, v := range c.configuration().Voters {
 		if link := links.To(v.ID); link.Up {
@@ -72,8 +69,8 @@ func (c *Core) ReadLinks(now time.Duration) {
 	c.updateLiveness(links.TakeRecheck())
 }
 
-// updateLiveness updates this member's view of which peers are alive, from the heartbeats between Hosts. recheck is
-// true if a peer's Host may no longer list this group. The member must then check on its peers with a Raft heartbeat.
+// updateLiveness updates which peers are alive, from process-level heartbeats. recheck requests a check by Raft
+// heartbeat, because a peer process may have stopped running this group.
 func (c *Core) updateLiveness(recheck bool) {
 	switch {
 	case c.leading != nil:
@@ -87,9 +84,8 @@ func (c *Core) updateLiveness(recheck bool) {
 	}
 }
 
-// updateCutOff records whether so many voters' processes are down that no leader can be elected. A member that is cut
-// off in this way requests votes only rarely, because requests from all groups of a Host would be costly. Once it can
-// reach a quorum again, updateCutOff schedules an election.
+// updateCutOff records whether too many voters are down to elect a leader. The member then campaigns only rarely,
+// because futile campaigns in thousands of groups are costly. When a quorum is back, it schedules an election.
 func (c *Core) updateCutOff() {
 	was, conf := c.hosted.cutOff, c.configuration()
 	c.hosted.cutOff = len(conf.Voters) > 0 &&
@@ -108,8 +104,7 @@ func (c *Core) flushLinks() {
 	var stack [8]liveness.Watch
 	if c.o.Links.SetWatches(c.appendWatches(stack[:0])) {
 		c.updateLiveness(false)
-		// Tell the liveness table again which peers this member depends on, because updateLiveness may have changed
-		// that.
+		// updateLiveness may have changed which peers to monitor, so set the list again.
 		c.o.Links.SetWatches(c.appendWatches(stack[:0]))
 	}
 	if c.leading != nil {
@@ -140,7 +135,7 @@ func (c *Core) appendWatches(watches []liveness.Watch) []liveness.Watch {
 	return watches
 }
 
-// linksDeadline returns when a member of a Host must next be woken, even if its group is idle and its other timers are
+// linksDeadline returns when this member must next be woken, even if its group is idle and its other timers are
 // stopped.
 func (c *Core) linksDeadline() time.Duration {
 	if c.o.Links == nil {
@@ -160,8 +155,8 @@ func (c *Core) linksDeadline() time.Duration {
 	return at
 }
 
-// keepRevision keeps the record of a peer's protocol revision from expiring while the group is idle. The caller knows
-// from the Host heartbeats that the peer has not restarted, so it still runs the same release.
+// keepRevision keeps a peer's cached protocol version from expiring while the group is idle. The caller must know that
+// the peer has not restarted, and so can't have changed its version.
 func (c *Core) keepRevision(id raft.PeerID) {
 	for i := range c.revisions {
 		if s := &c.revisions[i]; s.id == id {
@@ -170,18 +165,18 @@ func (c *Core) keepRevision(id raft.PeerID) {
 	}
 }
 
-// The code below lets a follower rely on the heartbeats between Hosts instead of its leader's own.
+// The code below lets a follower monitor its leader by process-level heartbeats instead of Raft heartbeats.
 
 // leaderSupport is the state of a follower that monitors its leader through the heartbeats between their Hosts
 // (processes), instead of through Raft heartbeats.
 type leaderSupport struct {
-	// run is the random ID that the leader's Host drew at its start. It is 0 unless this follower relies on that Host's
-	// heartbeats.
+	// run is the random ID that the leader's process picked at startup. It is 0 unless this follower relies on
+	// process-level heartbeats.
 	run uint32
 	// round is the newest heartbeat round received.
 	round uint64
-	// recheck is set if the leader's Host may no longer list this group, so that its heartbeats don't prove that the
-	// leader is running. The next Raft heartbeat from the leader clears the flag.
+	// recheck is set if the leader's process, although alive, may have stopped running this group. The next Raft
+	// heartbeat clears it.
 	recheck bool
 
 	// agreed is set if this follower's last heartbeat reply allowed the idle leader to stop sending heartbeats.
@@ -192,14 +187,14 @@ type leaderSupport struct {
 	// heartbeatRequestDeadline.
 	requestAt time.Duration
 
-	// watching is set once brokenAt and resetAt are initialized. Those fields hold when the leader's connection last
-	// broke or was reset, so that each such event is handled only once.
+	// watching is set once brokenAt and resetAt are initialized. They are the times of the last connection failures
+	// handled, so that none is handled twice.
 	watching          bool
 	brokenAt, resetAt time.Duration
 }
 
-// answerSupport handles the leader's proposal, in h, to rely on the heartbeats between their Hosts instead of the
-// group's own. It returns the answer to include in the heartbeat reply.
+// answerSupport handles the leader's offer to detect failures by process-level heartbeats instead of Raft heartbeats.
+// It returns the answer for the heartbeat reply.
 func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 	if c.o.Links == nil {
 		return message.Support{}
@@ -210,13 +205,11 @@ func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 		b.run, b.round, b.recheck = h.Support.Run, h.Round, false
 		c.updateLeaderLiveness(false)
 		b.last, b.requestAt = c.tail.Last().Index, c.now
-		// An idle leader may stop its heartbeats only if it knows that this follower has the whole log. So check the
-		// acknowledgement that the heartbeat echoes. It must have the current incarnation (data directory ID), or it
-		// may date from before a disk replacement.
+		// Heartbeats may stop only once the leader knows that this follower has the whole log. Comparing the
+		// incarnation (data directory ID) rules out an acknowledgement from before a disk replacement.
 		known := h.Acked.Incarnation == c.incarnation() && h.Acked.Last.Index == b.last
 		if b.agreed = h.Support.Sleep && known && c.detector.hostLive && c.idle(); !b.agreed {
-			// This follower has not allowed the leader to stop its heartbeats, so more should arrive unasked. Wait
-			// longer before requesting a heartbeat.
+			// The leader should keep sending heartbeats anyway, so wait longer before requesting one.
 			b.requestAt += c.o.ElectionTimeout
 		}
 	}
@@ -226,8 +219,8 @@ func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 	return message.Support{Run: c.o.Links.Self().Run, Sleep: b.agreed, LeaderLive: c.detector.hostLive}
 }
 
-// updateLeaderLiveness suspends the failure detector while this member can rely on the heartbeats of the leader's
-// Host, and resumes it afterwards.
+// updateLeaderLiveness suspends the failure detector while process-level heartbeats show that the leader is alive, and
+// otherwise resumes it.
 func (c *Core) updateLeaderLiveness(recheck bool) {
 	b, d, link := &c.support, &c.detector, c.o.Links.To(c.leader)
 	c.hosted.cutOff = false
@@ -246,17 +239,16 @@ func (c *Core) updateLeaderLiveness(recheck bool) {
 		}
 	case d.hostLive:
 		d.resume(c.now + c.drawTimeout())
-		// Suspect the leader only if its Host is down or has restarted. The other way to get here is a mismatch between
-		// the two Hosts' lists of groups, and that usually concerns some other group.
+		// Suspect the leader only if its process is down or has restarted. A sign that the process has dropped some
+		// group (b.recheck) is not enough: it is usually another group.
 		if !link.Live(b.run) {
 			c.StreamBroken(c.now, c.leader)
 		}
 	}
 }
 
-// flushSupport tells the failure detector if the connection from the leader has broken or was reset. It must run after
-// the messages from that connection have been handled. It also asks the leader for a heartbeat if this follower needs
-// one.
+// flushSupport reports failures of the leader's connection to the failure detector, and requests a heartbeat if one is
+// needed. Call it after handling the connection's messages.
 func (c *Core) flushSupport() {
 	b, link := &c.support, c.o.Links.To(c.leader)
 	switch {
@@ -277,8 +269,7 @@ func (c *Core) flushSupport() {
 }
 
 // heartbeatRequestDeadline returns when this follower should ask its leader for a heartbeat. An idle leader stops
-// sending heartbeats once all followers consent. A follower may have withdrawn its consent without the leader noticing,
-// so it must ask if it needs heartbeats and none arrive.
+// sending heartbeats, and may not notice that the follower needs them again.
 func (c *Core) heartbeatRequestDeadline() time.Duration {
 	switch b := &c.support; {
 	case b.run == 0:
@@ -294,9 +285,8 @@ func (c *Core) heartbeatRequestDeadline() time.Duration {
 // leader, because the outcome of a command that is forwarded to a dead leader would be unknown.
 func (c *Core) leaderGone() bool { return c.support.run != 0 && c.detector.state == suspected }
 
-// requestHeartbeats asks all voters for a heartbeat, if this member knows no leader and can't campaign. The group may
-// have an idle leader that has stopped its heartbeats. The request is sent as an AskMembers message, because every
-// release understands that type.
+// requestHeartbeats asks all voters for a heartbeat. It lets a member that can't campaign find an idle leader, which
+// sends none unasked. The request is an AskMembers message, because every release understands that type.
 func (c *Core) requestHeartbeats() {
 	if c.o.Links == nil || c.removed() {
 		return
@@ -309,8 +299,8 @@ func (c *Core) requestHeartbeats() {
 	})
 }
 
-// leftOut reports whether a voter has answered requestHeartbeats with a newer configuration that lacks this member.
-// This member has then probably been removed without learning of it, so it requests votes and heartbeats only rarely.
+// leftOut reports whether this member was probably removed: a voter has sent it a newer configuration that omits it.
+// Such a member requests votes and heartbeats only rarely.
 func (c *Core) leftOut() bool {
 	newest, _ := c.newestKnown()
 	if c.o.Links == nil || newest == c.configuration() {
@@ -320,38 +310,36 @@ func (c *Core) leftOut() bool {
 	return !member && !c.electable()
 }
 
-// The code below lets a leader rely on the heartbeats between Hosts instead of its followers' replies.
+// The code below lets a leader monitor its followers by process-level heartbeats instead of their Raft replies.
 
 // followerSupport is the state with which a leader monitors one follower through the heartbeats between their Hosts
 // (processes), instead of through Raft heartbeats.
 type followerSupport struct {
-	// run is the random ID that the follower's Host drew at its start. It is 0 unless the leader relies on that Host's
-	// heartbeats.
+	// run is the random ID that the follower's process picked at startup. It is 0 unless the leader relies on
+	// process-level heartbeats.
 	run uint32
 
 	// repliedAt is when the follower last answered a heartbeat.
 	repliedAt time.Duration
-	// standalone is set if the follower does not run in a Host.
+	// standalone is set if the follower does not run in a multi-group process (node.Host).
 	standalone bool
-	// needsHeartbeats is set if the follower still needs regular Raft heartbeats, because it does not monitor this
-	// leader through the heartbeats between their Hosts.
+	// needsHeartbeats is set if the follower detects leader failure by Raft heartbeats, not by process-level
+	// heartbeats.
 	needsHeartbeats bool
 
-	// unoffered is the last heartbeat round that was sent to this follower in the oldest format. Replies up to that
-	// round don't show whether the follower runs in a Host.
+	// unoffered is the last heartbeat round sent in the oldest wire format. Replies up to that round can't show whether
+	// the follower supports process-level heartbeats.
 	unoffered uint64
 	// askedAt is when the oldest unanswered heartbeat was sent, or 0.
 	askedAt time.Duration
 	// agreed is the heartbeat round in which the follower allowed the idle leader to stop sending heartbeats, or 0.
 	agreed uint64
-	// voidUpTo is a heartbeat round. The follower's consent to stop the heartbeats counts only if it comes in the reply
-	// to a later round.
+	// voidUpTo is the last heartbeat round whose reply is too old to allow an idle leader to stop its heartbeats.
 	voidUpTo uint64
-	// settled is false while the leader needs a fresh heartbeat reply from the follower. voidAgreement clears it, and
-	// the reply to a later heartbeat sets it.
+	// settled is false while the leader needs a fresh heartbeat reply from the follower, for a round after voidUpTo.
 	settled bool
 
-	// live is set if the follower's Host is up, and has not restarted since the follower's last reply.
+	// live is set if the follower's process is up, and has not restarted since the follower's last reply.
 	live bool
 	// absent is set if the follower is down or does not answer. An idle leader may then stop its heartbeats without
 	// this follower's consent.
@@ -363,14 +351,14 @@ type followerSupport struct {
 	deliveringAt time.Duration
 }
 
-// voidAgreement discards the follower's consent to stop the heartbeats of the idle group. The follower can consent
-// again in its reply to a heartbeat round after the given one.
+// voidAgreement makes an idle leader keep sending heartbeats until the follower, in a later round, agrees again that
+// they may stop.
 func (b *followerSupport) voidAgreement(round uint64) {
 	b.agreed, b.voidUpTo, b.settled = 0, round, false
 }
 
-// offerSupport returns the part of a heartbeat that asks the follower to rely on the heartbeats between their Hosts. If
-// the group is idle, it also proposes to stop the group's own heartbeats entirely.
+// offerSupport returns the leader's offer to detect failures by process-level heartbeats. If the group is idle, the
+// offer also proposes to stop the Raft heartbeats.
 func (c *Core) offerSupport(p *follower) message.Support {
 	if c.o.Links == nil {
 		return message.Support{}
@@ -384,8 +372,8 @@ func (c *Core) offerSupport(p *follower) message.Support {
 	return message.Support{Run: c.o.Links.Self().Run, Sleep: c.leading.sleep.offered != 0 && c.quiet()}
 }
 
-// noteSupport records two things from a follower's heartbeat reply: whether the follower monitors the leader through
-// the heartbeats between their Hosts, and whether it allows the idle leader to stop the Raft heartbeats.
+// noteSupport records from a heartbeat reply whether the follower relies on process-level heartbeats, and whether it
+// agrees that Raft heartbeats may stop.
 func (c *Core) noteSupport(p *follower, r *message.HeartbeatReply) {
 	if c.o.Links == nil {
 		return
@@ -415,15 +403,14 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 		b.deliveringAt = link.DeliveringAt
 		c.Delivering(c.now, p.ID)
 	}
-	// hostAnswers is true if heartbeats from the follower's Host may count as replies from the follower itself. They
-	// don't while a Raft heartbeat is unanswered. Nor do they if the follower has lost its log, because the leader
-	// needs the data directory ID in a real reply to restore its vote.
+	// Process-level heartbeats count as replies from the follower, unless the leader needs a real reply. It needs one
+	// for an unanswered Raft heartbeat, and to let a follower that lost its log vote again.
 	hostAnswers := b.askedAt == 0 && !c.voteStatus(p.ID).suspended()
 	if b.live && hostAnswers && link.Run == b.run {
 		p.LastReply = max(p.LastReply, min(link.HeardAt, c.now))
 	}
-	// changed is true if the follower's Host went up, went down or restarted after the follower's last reply. An
-	// earlier event is ignored, because the reply proves that the follower was running afterwards.
+	// Ignore a change in the state of the follower's process if the follower has replied since. The reply proves that
+	// it is running.
 	changed := link.Since >= b.repliedAt
 	silent := b.askedAt != 0 && c.now-b.askedAt >= SilentAfter*c.o.ElectionTimeout+c.slack()
 	if silent || changed && b.run != 0 && link.Run != 0 && link.Run != b.run {
@@ -432,7 +419,7 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 	b.live = link.Live(b.run)
 	b.absent = !b.live && (b.absent || link.Stalled || link.Down() && changed && !b.standalone)
 	if b.absent || !link.Up && link.BrokenAt > p.LastReply {
-		// Discard the progress measurements of the unreachable follower, because they are stale.
+		// The follower is unreachable, so its lag measurements are stale.
 		p.seen = nil
 		b.voidAgreement(c.leading.round)
 	}
@@ -440,18 +427,19 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 		return
 	}
 	c.keepRevision(p.ID)
-	c.observeLink(p) // record the Hosts' pings now, because this code may not run again before the group sleeps
+	// Record the latest ping times now. The group may go idle before this code runs again.
+	c.observeLink(p)
 	if hostAnswers {
 		p.LastReply = c.now
 	}
-	// A sleeping leader gets no heartbeat replies, so take the follower's disk state and clock from its Host's
+	// An idle leader gets no Raft replies, so take the follower's disk state and clock from the process-level
 	// heartbeat.
 	if c.leading.sleep.asleep && link.HeardAt > b.repliedAt {
 		p.DiskFull = link.DiskFull
 		c.keepHostReading(p.ID, link)
 	}
-	// Both the follower's replies and its Host's heartbeats say whether its disk is full. If they disagree, the last
-	// reply may be outdated, so keep sending Raft heartbeats to get a new one, even if the group is idle.
+	// The follower's last reply may be outdated: its process reports a different disk state. Keep sending Raft
+	// heartbeats to get a new reply.
 	if p.DiskFull != link.DiskFull {
 		b.voidAgreement(c.leading.round)
 	}
@@ -465,8 +453,8 @@ func (c *Core) liveQuorum() bool {
 	})
 }
 
-// hostedQuorumAt returns when this leader last had contact with a quorum, counting the heartbeats between Hosts as
-// contact. replied is when a quorum last sent real replies.
+// hostedQuorumAt returns when this leader last heard from a quorum, counting process-level heartbeats. The argument is
+// when a quorum last sent Raft replies.
 func (c *Core) hostedQuorumAt(replied time.Duration) time.Duration {
 	switch l := c.leading; {
 	case c.o.Links == nil:
@@ -478,8 +466,8 @@ func (c *Core) hostedQuorumAt(replied time.Duration) time.Duration {
 	}
 }
 
-// allRelyOnHosts reports whether every running follower monitors this leader through the heartbeats between their
-// Hosts, so that none needs frequent Raft heartbeats.
+// allRelyOnHosts reports whether all running followers monitor this leader by process-level heartbeats, so that none
+// needs frequent Raft heartbeats.
 func (c *Core) allRelyOnHosts() bool {
 	return !slices.ContainsFunc(c.leading.peers, func(p *follower) bool {
 		b := &p.support
@@ -504,23 +492,21 @@ func (c *Core) onHeartbeatRequest(from raft.PeerID) {
 	}
 }
 
-// planHeartbeat schedules an immediate heartbeat for a follower that has lost contact with this leader, or was found at
-// a new address. Only a leader in a Host needs that, because its regular heartbeats may be rare or stopped.
+// planHeartbeat schedules an immediate heartbeat for a follower that has lost contact or changed its address. In a
+// multi-group process, the next regular heartbeat might come late or never.
 func (c *Core) planHeartbeat(id raft.PeerID) {
 	if c.o.Links != nil && c.leading != nil {
 		c.onHello(id)
 	}
 }
 
-// An idle group in a Host sleeps: it runs no timers and sends no messages. A leader that has had no work for a while
-// proposes that in its heartbeats. It goes to sleep once every follower has agreed or is down, provided that a quorum
-// is live.
+// An idle group in a node.Host sleeps: it runs no timers and sends no messages. The leader proposes to sleep in its
+// heartbeats. All running followers must agree, and a quorum must be alive.
 //
-// Nothing has to wake the leader explicitly, because paceRounds decides again after every batch of inputs whether it
-// may sleep. Followers need not be told that it is awake, because their failure detectors use the heartbeats between
-// Hosts.
+// There is no explicit wake-up: paceRounds decides anew after every batch of inputs. Followers need no notice either,
+// because they monitor the leader by process-level heartbeats.
 
-// sleep is the quiescence state of a leader in a Host.
+// sleep is the state with which a leader stops its heartbeats while the group is idle.
 type sleep struct {
 	// usedAt is when the leader last had work.
 	usedAt time.Duration
@@ -528,7 +514,7 @@ type sleep struct {
 	// when the leader has work.
 	offered uint64
 	asleep  bool
-	// until is when the sleeping leader must next be woken.
+	// until is the leader's next wake-up time while its heartbeats are stopped.
 	until time.Duration
 	// sleptAt is the last time at which the leader's heartbeats were stopped or postponed for lack of work.
 	sleptAt time.Duration
@@ -549,8 +535,8 @@ func (c *Core) idle() bool {
 		c.pendingBytes == 0 && c.pendingReads()+len(c.waiting.proposals) == 0 && !c.needsRounds()
 }
 
-// needsRounds reports whether this member needs the leader's heartbeats to continue. It does if it must request a
-// snapshot or report metadata, because it sends both in response to a heartbeat.
+// needsRounds reports whether this member must request a snapshot or report metadata. It can do so only in response to
+// a heartbeat, so heartbeats must not stop.
 func (c *Core) needsRounds() bool {
 	conf := c.configuration()
 	return c.lacksState() || conf.Life != 0 && c.metadata.Waits(c.now, conf) || c.schemaNews() != ""
@@ -564,8 +550,8 @@ func (c *Core) busyLeading() bool {
 		c.blocked()
 }
 
-// groupNeedsRounds reports whether this leader is about to change the configuration or its
-// metadata.
+// groupNeedsRounds reports whether heartbeats must continue because the configuration or its metadata is about to
+// change.
 func (c *Core) groupNeedsRounds() bool {
 	conf := c.configuration()
 	return conf.Joint() || !c.votes() ||
@@ -575,9 +561,8 @@ func (c *Core) groupNeedsRounds() bool {
 // quiet reports whether this leader has nothing to do.
 func (c *Core) quiet() bool { return c.idle() && !c.busyLeading() && !c.groupNeedsRounds() }
 
-// offerSleep decides whether the heartbeat round that is beginning asks the followers to sleep. It does if the group
-// has been idle for longer than the usual pause between its recent writes. After an isolated write the offer comes
-// soon, because waking up is cheap.
+// offerSleep proposes to the followers to stop the heartbeats, once the group has been idle for longer than its usual
+// gap between writes. After an isolated write it does so soon, because resuming is cheap.
 func (c *Core) offerSleep() {
 	if c.o.Links == nil {
 		return
@@ -593,9 +578,8 @@ func (c *Core) relaxed() bool {
 	return c.o.Links != nil && c.box.OwnTermCommitted() && !c.busyLeading() && c.allRelyOnHosts()
 }
 
-// relaxedInterval returns the longer heartbeat interval that a leader uses while the heartbeats between Hosts take care
-// of failure detection. With lease reads the interval is about half as long, so that the lease survives one lost
-// heartbeat.
+// relaxedInterval returns the longer Raft heartbeat interval for use while process-level heartbeats detect failures.
+// Lease reads roughly halve it, so that the lease survives one lost heartbeat.
 func (c *Core) relaxedInterval() time.Duration {
 	if c.o.LeaseReads {
 		return max(c.times.relaxed/2, c.o.HeartbeatInterval)
@@ -603,17 +587,16 @@ func (c *Core) relaxedInterval() time.Duration {
 	return min(c.times.relaxed+c.hosted.lag, c.o.ElectionTimeout)
 }
 
-// needsHeartbeats reports whether the leader must keep sending heartbeats to a follower: the follower lags, is not in
-// the Replicate state, or has yet to regain its vote after losing its log. Only a heartbeat reply makes the leader
-// resend a lost AppendEntries.
+// needsHeartbeats reports whether a follower is still catching up, or recovering from a lost log. Its heartbeats must
+// continue, because only a heartbeat reply makes the leader resend a lost AppendEntries.
 func (c *Core) needsHeartbeats(p *follower) bool {
 	last := c.tail.Last().Index
 	return p.Match < last || p.Applied < last || p.State != replicator.Replicate ||
 		c.voteStatus(p.ID).suspended()
 }
 
-// maySleep reports whether an idle leader may stop its heartbeats. Every running follower must be up to date and have
-// consented, and a quorum must be live.
+// maySleep reports whether an idle leader may stop its heartbeats. All running followers must be up to date and have
+// agreed to the stop, and a quorum must be alive.
 func (c *Core) maySleep() bool {
 	offered := c.leading.sleep.offered
 	objects := func(p *follower) bool {
@@ -624,7 +607,8 @@ func (c *Core) maySleep() bool {
 		c.now < c.autoTransferAt()
 }
 
-// autoTransferAt returns when this leader wants to transfer leadership to a better voter, or never.
+// autoTransferAt returns when to transfer leadership automatically. The result is the constant never if no voter is
+// preferred to this leader.
 func (c *Core) autoTransferAt() time.Duration {
 	if p := c.peer(c.successor()); p != nil && c.leadsBetter(p) {
 		return c.autoTransfer.notUntil
@@ -649,8 +633,7 @@ func (c *Core) paceRounds() {
 	}
 	if slept {
 		c.planDeferredRound()
-		// The group is still idle, so the leader has left quiescence because a follower needs something. Send
-		// heartbeats soon.
+		// The leader woke up without new work, so a follower must need attention. Send heartbeats soon.
 		if s.offered != 0 {
 			l.heartbeatAt = c.now + c.o.HeartbeatInterval
 		}
@@ -666,8 +649,8 @@ func (c *Core) paceRounds() {
 	l.checkAt = l.heartbeatAt
 }
 
-// verificationAt returns when an idle leader must wake to start the periodic comparison of the members' state machines.
-// It sets no timer for an overdue comparison. That one was postponed by the Host, which will wake the leader itself.
+// verificationAt returns when an idle leader must wake to start the periodic comparison of the members' states. An
+// overdue comparison needs no timer: node.Host has postponed it, and will wake the leader.
 func (c *Core) verificationAt() time.Duration {
 	if at := c.scheduledComparison(); at > c.now && c.configuration().Life != 0 {
 		return at
@@ -675,9 +658,8 @@ func (c *Core) verificationAt() time.Duration {
 	return never
 }
 
-// clockReviewAt returns when an idle leader must wake to measure a follower's wall clock again. A delayed heartbeat
-// reply can make that clock look wrong, and an idle leader gets no further replies that would correct the error. On
-// waking, it reads the clock from a heartbeat of the follower's Host.
+// clockReviewAt returns when an idle leader must wake to recheck a follower's wall clock that looks wrong. The cause
+// may be just one delayed reply, and an idle leader gets no further replies to correct the reading.
 func (c *Core) clockReviewAt() time.Duration {
 	byReply := func(p *follower) bool {
 		return p.support.live && c.o.Links.To(p.ID).HeardAt <= p.support.repliedAt
@@ -688,9 +670,8 @@ func (c *Core) clockReviewAt() time.Duration {
 	return never
 }
 
-// probeAbsent occasionally sends a heartbeat to followers that are down, and returns when the next one is due. Normally
-// a returning follower contacts the leader, or its Host announces it. But a follower that returns without its data, and
-// outside a Host, can be found only by these heartbeats.
+// probeAbsent occasionally sends a heartbeat to followers that are down, and returns when the next one is due. This is
+// the only way to find a standalone follower that restarts without its data, and so can't contact the leader.
 func (c *Core) probeAbsent() time.Duration {
 	next := never
 	for _, p := range c.leading.peers {
@@ -701,8 +682,7 @@ func (c *Core) probeAbsent() time.Duration {
 			}
 			next = min(next, c.probeAt(p))
 			if at := p.LastReply + SilentAfter*c.o.ElectionTimeout + 1; at > c.now {
-				// Also wake up when the follower has not replied for SilentAfter election timeouts, so that the
-				// leader's status can report that.
+				// Also wake up in time to report the follower as unresponsive in the leader's status.
 				next = min(next, at)
 			}
 		}
@@ -725,30 +705,30 @@ func (c *Core) probeAt(p *follower) time.Duration {
 	}
 }
 
-// The code below postpones heartbeats in a group with few writes, so that a Host's cost per group depends on the number
-// of writes. Once every entry is acknowledged, heartbeats are not urgent. They only collect the followers' applied
-// indexes, and propose quiescence. So the leader sends one round for every few writes.
+// The code below makes a lightly loaded group cheap, by sending only one heartbeat round for every few writes.
+// Heartbeats are not urgent once all entries are acknowledged: they mainly collect applied indexes.
 //
-// Followers need not be told, because they detect failures through the heartbeats between Hosts. The delay is always
-// shorter than the time after which a follower, even of an older release, would ask for a heartbeat.
+// Followers tolerate the delay, because they monitor the leader by process-level heartbeats. The delay always ends
+// before a follower of any release would ask for a heartbeat.
 
-// writesPerRound sets the heartbeat rate of a lightly loaded group in a Host: one round for about this many writes.
-// However high the write rate, the rounds stay about times.relaxed apart.
+// writesPerRound is about how many writes a lightly loaded leader handles per heartbeat round. Rounds are still at
+// least about times.relaxed apart.
 const writesPerRound = 4
 
-// deferral is the state from which a leader in a Host decides how long to defer its next heartbeat round.
+// deferral is the state from which a lightly loaded leader decides how long to postpone its next heartbeats.
 type deferral struct {
 	// pause is the time between the last two commits.
 	pause time.Duration
-	// pauses tracks the longest recent pause between two commits. It ignores pauses of times.maxDeferral or more.
+	// pauses tracks the longest recent gap between two commits, not counting idle periods (times.maxDeferral or
+	// longer).
 	pauses peak
 	// until is the latest time to which the next heartbeat round may be deferred.
 	until time.Duration
 	// active is set while the leader defers its next heartbeat round.
 	active bool
 
-	// told and owed are the commit indexes at the last and the second-to-last regular heartbeat round. A member counts
-	// as lagging if its applied index is below owed.
+	// told is the commit index at the last regular heartbeat round. owed is the commit index one round earlier, which
+	// every member should have applied by now.
 	told, owed raft.Index
 }
 
@@ -764,9 +744,8 @@ func (c *Core) notePause(pause time.Duration) {
 	}
 }
 
-// deferredInterval returns the heartbeat interval of a lightly loaded group. It is writesPerRound times the recent gap
-// between writes, within fixed limits. After an isolated write it is the minimum, because there is no further write to
-// wait for.
+// deferredInterval returns the heartbeat interval of a lightly loaded group: writesPerRound times the recent gap
+// between writes, within fixed limits. If there is no recent gap to measure, it returns the lower limit.
 func (c *Core) deferredInterval() time.Duration {
 	return max(min(writesPerRound*c.leading.deferral.pauses.at(c.now), c.times.maxDeferral), c.times.relaxed)
 }
@@ -779,8 +758,8 @@ func (c *Core) planDeferredRound() {
 	c.leading.deferral.until = end.Truncate(c.o.HeartbeatInterval)
 }
 
-// noteRound is called at the start of a regular heartbeat round. It saves the commit index, by which lagging members
-// are detected later, and sets the deadline for the next round.
+// noteRound saves the commit index at the start of a regular heartbeat round, to detect lagging members later. It also
+// schedules the next round.
 func (c *Core) noteRound() {
 	r := &c.leading.deferral
 	r.owed, r.told = r.told, c.box.Commit()
@@ -793,7 +772,7 @@ func (c *Core) mayDeferRound() bool {
 	needsRound := func(p *follower) bool {
 		b := &p.support
 		if b.absent {
-			// A follower that was unreachable may be back, so it needs a heartbeat unless its Host is known to be down.
+			// The unreachable follower may be back, so it needs a heartbeat unless its process is known to be down.
 			return !c.o.Links.To(p.ID).Down()
 		}
 		return !b.live || !b.settled || b.askedAt != 0 || p.Match < last || p.Applied < l.deferral.owed ||
@@ -804,16 +783,14 @@ func (c *Core) mayDeferRound() bool {
 		c.relaxed() && !c.needsRounds() && !c.groupNeedsRounds() && c.liveQuorum()
 }
 
-// skippedRoundsSince reports whether this leader has stopped or postponed its heartbeats since a follower's last reply.
-// The applied index in that reply is then outdated, and must not be taken for lag. Heartbeats are skipped only while
-// the followers keep up.
+// skippedRoundsSince reports whether this leader has skipped heartbeats since a follower's last reply. If so, a low
+// applied index in that reply is merely outdated: heartbeats are skipped only while followers keep up.
 func (c *Core) skippedRoundsSince(p *follower) bool {
 	return c.o.Links != nil && c.leading.sleep.sleptAt >= p.support.repliedAt
 }
 
-// When thousands of groups start or wake at once, messages wait in queues for longer than any timeout of the protocol,
-// and retries would make the queues longer still. So in a Host, timeouts grow with the queueing delay that the Hosts
-// report in their heartbeats.
+// When thousands of groups start or wake at once, messages can queue for longer than any timeout, and retries would
+// make that worse. So timeouts grow with the queueing delay that the processes report.
 
 // lagMargin is the factor by which the measured queueing delay extends a timeout. A request and its reply may wait in
 // four queues: the event loop and the disk of each of the two processes.
@@ -828,9 +805,9 @@ func (c *Core) timerSlack() time.Duration {
 	return lagMargin * min(c.hosted.lag, c.o.ElectionTimeout)
 }
 
-// sparesHeartbeat reports whether a regular heartbeat round can skip a follower. It can if the follower is down, has
-// already consented to stop the heartbeats, or probably still has the previous heartbeat in a queue. No follower is
-// skipped while a read or another operation needs the replies.
+// sparesHeartbeat reports whether a regular heartbeat to a follower can be skipped: the follower is down, has agreed to
+// go without heartbeats, or probably has one still queued. None is skipped while an operation such as a read needs the
+// replies.
 func (c *Core) sparesHeartbeat(p *follower) bool {
 	if c.o.Links == nil || c.pendingReads() > 0 || c.busyLeading() {
 		return false

@@ -36,8 +36,8 @@ import (
 //
 // Docs: docs/internals/decisions/0026-witnesses.md.
 
-// defaultWitnessBytes limits a witness's log unless the user has set Options.CatchUpBytes. That option normally
-// scales with the size of the state, which a witness does not know.
+// defaultWitnessBytes limits a witness's log if Options.CatchUpBytes is unset. The usual default depends on the state
+// machine's size, which a witness does not know.
 const defaultWitnessBytes = 4 << 30
 
 var (
@@ -70,9 +70,8 @@ func (c *Core) checkKind() error {
 	return nil
 }
 
-// mistakenForFull reports whether this member is a witness that its leader may take for a full member. Such a witness
-// rejects all entries. Since a member must catch up to be promoted, no leader can then make it a full voter, not even a
-// leader whose release predates witnesses.
+// mistakenForFull reports whether this member is a witness, but its leader may not know that. The witness then rejects
+// all entries. It thus never catches up, so no leader, however old its release, can promote it to a regular voter.
 func (c *Core) mistakenForFull() bool {
 	return c.o.Witness && !c.toldWitness && !c.configuration().IsWitness(c.o.ID)
 }
@@ -104,7 +103,8 @@ func (c *Core) compactable() raft.Index {
 	return math.MaxUint64
 }
 
-// witnessLog returns the size and limit of the log that a witness keeps for full voters. It is zero on other members.
+// witnessLog returns how many log bytes this witness keeps for lagging voters, and the limit. It is zero on other
+// members.
 func (c *Core) witnessLog() (log message.WitnessLog) {
 	switch {
 	case !c.o.Witness:
@@ -120,11 +120,10 @@ func (c *Core) witnessLog() (log message.WitnessLog) {
 	return log
 }
 
-// advanceWitness makes a leading witness transfer leadership as soon as a full voter can take over.
+// advanceWitness makes a witness that is leader transfer leadership as soon as a regular voter can take over.
 //
-// It also makes a leader step down if it has neither the entries nor a snapshot to bring a successor up to date. A
-// witness steps down for a full voter, which can send a snapshot even if it normally may not lead. A full voter that
-// has lost its snapshot steps down for the witness, which keeps a longer log.
+// It also makes a leader without a snapshot step down if its log is too short to catch up a successor. Another member
+// can then do that: a regular voter (even a [raft.NeverLeader]) with its snapshot, or the witness with its longer log.
 func (c *Core) advanceWitness() {
 	l, last := c.leading, c.tail.Last().Index
 	if l == nil || !c.stateless() || l.transfer.until != 0 {
@@ -161,7 +160,7 @@ func inEveryMajority(voters []raft.Peer, reached func(raft.PeerID) raft.Index) r
 	})
 }
 
-// stored returns the index up to which a full voter is known to have stored the log.
+// stored returns the last index that a non-witness voter is known to have on disk.
 func (c *Core) stored(id raft.PeerID) raft.Index {
 	switch p := c.peer(id); {
 	case c.voteStatus(id).suspended():
@@ -189,8 +188,8 @@ func (c *Core) addWitnessFields(p *follower, heartbeat *message.Heartbeat) {
 	switch {
 	case c.revision() < envelope.Revision4 || !c.hasVotingWitness() || !c.configuration().IsVoter(p.ID):
 	case heartbeat.KeepFrom != 0:
-		// Never send a lower KeepFrom than in an earlier term. The witness may have been down and missed the earlier
-		// value, which can't be recomputed if a full voter has failed since.
+		// Never lower the index up to which the witness may compact, even across terms. The witness may have missed the
+		// higher value, which can't be recomputed after a voter fails.
 		c.droppable = max(c.droppable, heartbeat.KeepFrom-1)
 		heartbeat.KeepFrom = c.droppable + 1
 	case c.understands(p.ID, envelope.Revision4):
@@ -226,8 +225,8 @@ func (c *Core) witnessRoom() message.WitnessRoom {
 	return message.WitnessRoom{WitnessLog: log, Filling: log.Limit > 0 && inEveryMajority(voters, keepsUp) == 0}
 }
 
-// storedInEveryMajority returns the highest committed index that at least one full voter in every majority has stored.
-// A witness may discard its log up to that index. The callback returns a voter's last stored index.
+// storedInEveryMajority returns the index up to which a witness may discard its log: the highest committed index that
+// some non-witness in every majority has stored. The callback returns a voter's last stored index.
 func (c *Core) storedInEveryMajority(stored func(raft.PeerID) raft.Index) raft.Index {
 	conf := c.configuration()
 	i := min(c.box.Commit(), inEveryMajority(conf.Voters, stored))
@@ -247,18 +246,16 @@ func (c *Core) intended(id raft.PeerID) (raft.Peer, bool) {
 	return p, member
 }
 
-// noteWitnessLog records the log size that a witness reports, or 0 if the witness may discard all committed entries.
-// The reported size can be too high, because a witness that receives no entries does not learn the commit index. It
-// would then block new commands for no reason.
+// noteWitnessLog records the log size that a witness reports. If the witness may discard all committed entries, it
+// records 0 instead. A witness with a stale commit index reports too much, which would needlessly block new commands.
 func (c *Core) noteWitnessLog(p *follower, log message.WitnessLog) {
 	if p.witness = log; log.Bytes > 0 && c.keepFrom(p.ID) > c.box.Commit() {
 		p.witness.Bytes = 0
 	}
 }
 
-// witnessFull reports whether a witness has said that its log is at the size limit, which makes the leader reject new
-// commands. Entries in flight and membership changes still go through, so that an operator can replace the lagging
-// voter that caused the log to grow.
+// witnessFull reports whether a witness's log is at its size limit. The leader then rejects new commands. It still
+// accepts membership changes, so that an operator can replace the lagging voter that prevents compaction.
 func (c *Core) witnessFull() bool {
 	return slices.ContainsFunc(c.leading.peers, func(p *follower) bool {
 		return p.witness.Full() && c.configuration().IsVoter(p.ID) &&
@@ -266,15 +263,16 @@ func (c *Core) witnessFull() bool {
 	})
 }
 
-// abortsRestore reports whether a command aborts the restore of a backup. The leader accepts such a command even if the
-// witness's log is full. That log shrinks only when a lagging voter catches up, which may need a snapshot, and no
-// snapshot is taken until the restore ends.
+// abortsRestore reports whether a command aborts the restore of a backup. The leader accepts it even if the witness's
+// log is full, to avoid a deadlock: freeing that log may require a snapshot for a lagging voter, and a running restore
+// blocks snapshots.
 func abortsRestore(kind raft.EntryKind, data []byte) bool {
 	if kind != raft.EntryRestore {
 		return false
 	}
 	chunk, err := message.DecodeRestoreChunk(data)
-	// Only chunk number 0 is a real abort. Abandon is also set on padding, and on the chunks of a test restore.
+	// The Abandon flag means "abort the restore" only on chunk 0. On other chunks it marks padding or a test of the
+	// backup.
 	return err == nil && chunk.Abandon && chunk.Number == 0
 }
 
@@ -318,8 +316,8 @@ func (c *Core) mayBeSentState(p *follower) bool {
 	return !isWitness(meant) || p.witness.Limit > 0
 }
 
-// memberMismatch describes the problem if a peer runs as a witness but is configured as a full member, or the reverse,
-// or if its release is too old for a group with a witness. It returns "" otherwise, or if the peer has not replied yet.
+// memberMismatch returns a message if a peer and the configuration disagree on whether it is a witness, or if the peer
+// lacks required witness support. It returns "" until the peer has replied.
 func (c *Core) memberMismatch(p *follower) Hindrance {
 	switch {
 	case p.AnsweredRound == 0:
@@ -337,8 +335,8 @@ func (c *Core) memberMismatch(p *follower) Hindrance {
 	return ""
 }
 
-// drains reports whether this leader is delaying new commands, so that the full voters can catch up completely before a
-// membership change; see [Core.awaitFullVoters].
+// drains reports whether this leader is delaying new commands so that voters can catch up before a membership change;
+// see [Core.awaitFullVoters].
 func (c *Core) drains() bool {
 	return c.leading != nil && c.leading.change != nil && c.leading.change.drains
 }
@@ -354,11 +352,11 @@ func (c *Core) resumeCommands() {
 	}
 }
 
-// awaitFullVoters reports whether a membership change may proceed. If the new voters include a witness, every majority
-// of them must first contain a full voter with the whole log, because the witness may lack any entry.
+// awaitFullVoters reports whether a membership change may proceed. A witness may lack any entry. So if the new voters
+// include one, every majority of them must first contain a non-witness with the whole log.
 //
-// Under constant load that might never happen. So once enough full voters are nearly caught up, the leader delays new
-// commands. awaitFullVoters returns an error if the lagging voters make no progress.
+// To get there under constant load, the leader delays new commands once enough voters are nearly caught up. It is an
+// error if the lagging voters make no progress.
 func (c *Core) awaitFullVoters(ch *change) (ready bool, err error) {
 	voters, last := ch.target.Voters, c.tail.Last().Index
 	if !slices.ContainsFunc(voters, isWitness) || inEveryMajority(voters, c.stored) >= last {

@@ -10,7 +10,8 @@ import (
 
 const upgrade = "run the newer program that wrote it, or restore a backup from before that ran"
 
-// Version returns the error for data in a format version that this program can't read. The string what names the data.
+// Version returns the error for data in a format version that this program can't read. The first argument names the
+// data.
 func Version(what string, found, known uint32) error {
 	next := upgrade
 	if found < known {

@@ -40,8 +40,8 @@ type Member[C Proposer] struct {
 	installed Installed
 	tenure    tenure
 
-	// shortcuts holds the Raft core's hints for avoiding needless calls, for example that it has no more output. The
-	// hints come with each output, and are valid only until the next input or the end of the event loop iteration.
+	// shortcuts holds hints from the Raft core that save calls to it, such as "no more output". They expire with the
+	// next input, or at the end of the event loop iteration.
 	shortcuts core.Shortcuts
 	// These two fields hold the values that were last passed to the Raft core, so that [Member.Feed] can detect
 	// changes.
@@ -55,8 +55,7 @@ type Member[C Proposer] struct {
 	minApplyBytes, maxApplyBytes int
 
 	sharedLog bool
-	// shedding is set while a request to free log space waits for a snapshot to finish. The log is compacted
-	// afterwards.
+	// shedding is set if the log must be compacted to free space once the pending snapshot is done.
 	shedding bool
 }
 
@@ -75,7 +74,7 @@ type Options struct {
 
 	// SharedLog is set if other groups write to the same log. See room.go.
 	SharedLog bool
-	// MinApplyBytes replaces Core.MaxApplyBytes while memory is short. See [Member.TrimCache].
+	// MinApplyBytes limits a batch of entries to apply while memory is short. See [Member.TrimCache].
 	MinApplyBytes int
 }
 

@@ -9,17 +9,17 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Trial holds the host's functions for a trial restore ([apply.Trial]), in which one member restores a backup to find
-// out whether it is readable. The applier blocks during each step.
+// Trial holds the callbacks with which a member tests a backup by restoring it temporarily; see [apply.Trial]. No
+// entries are applied while a callback runs.
 type Trial struct {
 	Store snapshot.Store
 	// Save takes a snapshot of the current state, before a backup is test-restored over it. If Save returns
 	// [raft.ErrBusy], the test is postponed.
 	Save func() (raft.SnapshotMeta, error)
-	// Damaged is called if the snapshot that was taken before testing a backup turns out to be unreadable.
+	// Damaged is called if the snapshot that the Save callback took is unreadable.
 	Damaged func()
-	// Run tests the backup by calling [apply.Trial.Run], and blocks reads of the state machine meanwhile. Its argument
-	// is a snapshot of the state before the test, which is used to undo the test. Run must close it.
+	// Run restores the backup as a test ([apply.Trial.Run]), while blocking reads of the state machine. The given
+	// snapshot serves to undo the test, and Run must close it.
 	Run func(own snapshot.Reader) *apply.Verdict
 }
 
@@ -28,8 +28,8 @@ type Trial struct {
 var ErrNotTried = errors.New("the backup is only tried after a snapshot of the present state, " +
 	"and that failed")
 
-// Try tests whether this member's state machine can read a backup, if necessary by restoring it temporarily. It returns
-// nil if the test had to be postponed, in which case [Restore] triggers it again.
+// Try tests whether the state machine can read a backup, if necessary by restoring it temporarily. It returns nil if
+// the member is busy, and [Restore] then retries.
 func (h Trial) Try(t apply.Trial, backup apply.Snapshot) *apply.Verdict {
 	if v := t.Check(backup); v != nil {
 		return v

@@ -17,9 +17,8 @@ const ForeignIncarnation = 1
 // from the group. The member stores this value in place of its data directory's random ID ([raft.Incarnation]).
 const GivenUpIncarnation = math.MaxUint64
 
-// PortableLife is the value of Configuration.Life for all groups that are stored in another Raft library's format. Life
-// is normally a random ID that distinguishes groups with the same name, but that format can't store it. The low bits of
-// such an ID record how it was created, and 1 means that it was assigned after bootstrap.
+// PortableLife replaces a group's random ID (Configuration.Life) if the group is stored in another Raft library's
+// format, which has no room for the ID. The value 1 has the low bits of an ID that was assigned after bootstrap.
 const PortableLife = 1
 
 // WithOrigin returns a group's initial configuration with the Origin field set to its checksum, which identifies the
@@ -48,14 +47,12 @@ func Imported(first raft.Configuration, backup raft.SnapshotMeta) raft.Configura
 	return first
 }
 
-// ImportedHeld is like [Imported], but for a backup that snapshot.HoldExport has modified to suspend the application's
-// background work.
-//
-// The modified backup has the same log position as the original, but a different state. ImportedHeld therefore computes
-// a different group identity (Origin), so that members that imported the two versions can't form one group.
+// ImportedHeld is like [Imported], but for a backup that snapshot.HoldExport has modified. It computes a different
+// group identity (Origin). Members that imported the unmodified backup have a different state at the same index, and so
+// must not join this group.
 func ImportedHeld(first raft.Configuration, backup raft.SnapshotMeta) raft.Configuration {
 	first = Imported(first, backup)
-	// Change the group's identity checksum by adding 1. On overflow, wrap to 1, because 0 means "not set".
+	// Add 1 to get a different group identity. Skip 0, which means "not set".
 	first.Origin = first.Origin%math.MaxUint32 + 1
 	return first
 }
@@ -90,8 +87,8 @@ func SetIncarnations(c *raft.Configuration, number func(raft.PeerID) uint64) {
 	}
 }
 
-// NoteRecovery records in the configuration next that a forced recovery (ResetPeers) has created it, in the given log
-// entry. It does nothing if the group is stored in another Raft library's format, which has no field for this.
+// NoteRecovery marks a configuration as created by a forced recovery (ResetPeers) at the given entry. It skips groups
+// stored in another Raft library's format, which has no field for this.
 func NoteRecovery(next *raft.Configuration, entry raft.LogID) {
 	if next.Life != PortableLife {
 		next.Recovery = entry
@@ -111,9 +108,8 @@ func CheckNoWitness(before *raft.Configuration, voters []raft.Peer) error {
 	return nil
 }
 
-// Successor derives a new data directory ID ([raft.Incarnation]) from the previous one. A member that moves to another
-// address may leave a copy of its directory behind, which could vote a second time. Switching to a new ID invalidates
-// that copy.
+// Successor derives a new data directory ID ([raft.Incarnation]) for a member that has moved to another address. The
+// new ID invalidates any copy of the directory at the old address, which could otherwise vote a second time.
 func Successor(of uint64, random uint32) uint64 {
 	next := of<<32 | uint64(max(random, ForeignIncarnation+1))
 	if next == of {
@@ -122,8 +118,7 @@ func Successor(of uint64, random uint32) uint64 {
 	return next
 }
 
-// Succeeds reports whether the first data directory ID could have replaced the second when a member moved to another
-// address. See [Successor].
+// Succeeds reports whether [Successor] could have derived the first data directory ID from the second.
 func Succeeds(next, of uint64) bool {
 	return next != 0 && of != 0 && next != of && uint32(next>>32) == uint32(of)
 }
@@ -142,9 +137,8 @@ func SameVoters(a, b *raft.Configuration) bool {
 	return true
 }
 
-// CopyMetadata copies metadata from the old configuration to the next one: the group's application version, the
-// members' descriptions and command schemas, and the results of the last consistency check. It omits the data of
-// removed members.
+// CopyMetadata copies the fields Version, Descriptions, Schemas and Verification from the old configuration to the new
+// one. It omits the data of removed members.
 func CopyMetadata(next, before *raft.Configuration) {
 	gone := func(id raft.PeerID) bool {
 		_, member := next.Peer(id)

@@ -85,8 +85,8 @@ func (o *operator) act() {
 	case stale < 0.2:
 		ifIndex = conf.Index - raft.Index(record.Bit(stale < 0.05 && conf.Index > 1))
 	}
-	// Skip a change that would leave the group without a quorum. For a simulated user's call, admin.receive does that
-	// check later, when the call reaches the leader.
+	// Skip a change that would leave the group without a quorum. A simulated user's change is checked later, by
+	// admin.receive on the leader.
 	if user {
 		m.userCalls(&checkers.Call{Edits: edits}, ifIndex, patience)
 	} else if !c.survivesChange(m, edits) {
@@ -105,8 +105,8 @@ func (o *operator) act() {
 	}
 }
 
-// survivesChange reports whether the group would survive the membership change now. The group would not survive if a
-// majority of the new voters had lost their logs without the leader noticing.
+// survivesChange reports whether the group would keep a quorum after the membership change. It may not, because voters
+// can have lost their logs without the leader noticing.
 func (c *Cluster) survivesChange(m *member, edits []message.Edit) bool {
 	conf := m.machine.Status().Configuration
 	target, err := message.ApplyEdits(&conf, edits)
@@ -190,7 +190,6 @@ func expectedRefusal(err error) bool {
 	return false
 }
 
-// askTransfer asks a member to transfer its leadership.
 func (c *Cluster) askTransfer(m *member, to raft.PeerID) *checkers.Request {
 	r := &checkers.Request{Life: m.Life}
 	ask := func() {
@@ -219,7 +218,8 @@ func (m *member) onTransferred(t *core.Transferred) {
 	}
 }
 
-// countStage counts in which stage of a change or transfer a leader goes down.
+// countStage records, for the run's statistics, which phase of a membership change or leadership transfer a leader's
+// crash interrupts.
 func (m *member) countStage() {
 	n, s := &m.c.report.Membership, &m.Status
 	switch {

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// site is a set of hosts and the groups on them. Each group is a [Cluster] with its own clients, operator, faults and
-// history. A group's i-th member runs on the i-th host.
+// site is a set of simulated machines shared by several Raft groups. Each group is a separate [Cluster], whose i-th
+// member runs on the i-th machine.
 type site struct {
 	*timeline
 	seed     uint64
@@ -145,8 +145,8 @@ func (s *site) repair() {
 		h.volume.SetSpace(-1)
 		h.volume.Release()
 		for _, m := range h.members {
-			// Clear any injected bug. Also cancel the application's leader-only task, because the lease that it needs
-			// would keep the group from becoming quiescent.
+			// Clear any injected bug. Also cancel the application's leader-only task: renewing its lease would keep the
+			// group from going idle.
 			if m.bug = noBug; m.up() && m.levels.WantsTenure {
 				m.levels.WantsTenure = false
 				m.arrived()

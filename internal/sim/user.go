@@ -10,7 +10,7 @@ import (
 type User struct {
 	// Machine returns an empty state machine. It is called whenever a member starts.
 	Machine func(member int) fsm.StateMachine
-	// Command returns the next command.
+	// Command generates the command for a simulated client's next write.
 	Command func() []byte
 	// Bytes is the expected maximum size of a command from the Command function. The simulator raises the members' size
 	// limits to fit it.

@@ -36,8 +36,8 @@ var (
 	ErrNoAnswer  = errors.New("no answer, but the request may have been served")
 )
 
-// ErrInterrupted is an [ErrNoAnswer] from a peer that was still alive when the request was sent: the peer acknowledged
-// the request, or the connection broke while carrying it. The request itself may therefore have crashed the peer.
+// ErrInterrupted is an [ErrNoAnswer] for a request that may have crashed the peer. Either the peer acknowledged the
+// request, or the connection broke while carrying it.
 var ErrInterrupted = fmt.Errorf("%w", ErrNoAnswer)
 
 // Timeouts are counted in ticks instead of clock time. Ticks stop while this process is suspended, so its peers don't
@@ -52,8 +52,8 @@ const (
 	orphanTicks = 8 * patienceTicks
 	// idleTicks is how long a link may go without traffic before it is deleted.
 	idleTicks = 60 * patienceTicks
-	// tokenTicks is how long a receiver accepts a token that it has issued. Senders put the token in their batches, so
-	// that very late duplicates are rejected; see stamp.go.
+	// tokenTicks is the lifetime of the token that a receiver issues for senders to put in their batches. Tokens expire
+	// so that very late duplicates are rejected; see stamp.go.
 	tokenTicks = 2 * idleTicks
 )
 
@@ -68,7 +68,8 @@ type Options struct {
 	// Errors holds additional sentinel errors that errors.Is recognizes on the caller's side, like those of package
 	// raft. The map's keys are part of the wire format.
 	Errors map[string]error
-	// Roster lets the endpoint take detours around cut links. If it is nil, only direct links are used.
+	// Roster lets the endpoint relay requests through a third process when a direct link is down. Nil disables
+	// relaying.
 	Roster Roster
 }
 

@@ -32,28 +32,27 @@ type link struct {
 	e      *Endpoint
 	peer   raft.Peer
 	usedAt int
-	// proven is true if the peer has recently acknowledged a batch; provenAt is the tick at which it did. Requests stay
-	// queued while proven is false. If the peer turns out to be down, incompatible or unwilling to talk to this
-	// process, the queued requests were never sent, so their callers know that they were not served.
+	// proven is true if the peer has recently acknowledged a batch, at tick provenAt. Requests are not sent until then.
+	// So if the peer is unreachable, callers know for certain that their requests were not served.
 	proven   bool
 	provenAt int
 	failure  error // why the link last failed; cleared by an acknowledgement
 	oneWay   bool  // the peer has said that it can't reach this process
 	heard    int   // number of batches received from the peer
 
-	// leavingUntil is the tick until which the peer counts as stopping, after it has sent kindFarewell.
+	// leavingUntil is the tick at which the peer's shutdown announcement (kindFarewell) expires.
 	leavingUntil int
 
 	// detour is the path through another process that requests take while the direct link is down. It is nil if no such
 	// path is known.
 	detour *detour
-	// searched is closed when the running search for a detour ends. It is nil while no search is running.
+	// searched is non-nil during a search for a process that can relay requests to the peer. It is closed when the
+	// search ends.
 	searched chan struct{}
 	// nextSearchAt is the earliest tick at which another search for a detour may begin.
 	nextSearchAt int
 
-	// stamp is the header by which the peer detects duplicate batches. It has the number of the last batch sent, and
-	// the token from the peer's latest acknowledgement.
+	// stamp is the template for the next batch's header, by which the peer detects duplicates.
 	stamp stamp
 
 	pingDue  bool // a batch must be sent, even if it is empty
@@ -97,7 +96,7 @@ func (o *outgoing) delivered() bool { return o.allTaken && o.inFlight == 0 }
 // flight is a batch that is not acknowledged yet.
 type flight struct {
 	sentAt int
-	// heard is how many batches had been received from the peer when this batch was sent.
+	// heard is the link's count of incoming batches at the time when this batch was sent.
 	heard  int
 	stamp  stamp
 	parts  []*outgoing
@@ -154,8 +153,8 @@ func (l *link) ping() {
 	}
 }
 
-// recordIncoming counts a batch from the peer. It reports whether the last attempt to send to the peer has failed, and
-// in that case pings the peer to try again.
+// recordIncoming counts a batch from the peer. If the last send to the peer failed, it retries with a ping and returns
+// true.
 func (l *link) recordIncoming() (failed bool) {
 	l.heard++
 	if l.oneWay = false; l.failure != nil {
@@ -191,7 +190,7 @@ func (l *link) tick() {
 			return
 		}
 	}
-	// Ping an idle link, so that a dead peer is detected before the next request is sent to it.
+	// If this link is used for requests, ping it when idle, to detect a dead peer before the next request.
 	calling := slices.ContainsFunc(l.queues, func(q *queue) bool { return q.requests })
 	if calling && l.proven && now-l.provenAt >= patienceTicks {
 		l.ping()
@@ -244,7 +243,6 @@ func (l *link) wake() {
 
 var buffers = sync.Pool{New: func() any { return new([transport.MaxRequestBytes]byte) }}
 
-// send sends batches, one at a time, while there is something to send.
 func (l *link) send() {
 	e := l.e
 	buffer := buffers.Get().(*[transport.MaxRequestBytes]byte)
@@ -269,12 +267,12 @@ func (l *link) send() {
 		began := time.Now()
 		ack, err := l.transmit(ctx, body)
 		if uptime, stale := ack.find(kindStale); stale && time.Since(began) <= time.Duration(uptime) {
-			// The peer rejected the batch because its token, which guards against duplicates, is out of date. The peer
-			// has not restarted since the batch was first sent, so it can't have served the batch and forgotten that.
-			// It is therefore safe to resend the batch with the peer's new token.
+			// The peer rejected the batch's deduplication token as outdated, so resend with the new token. This can't
+			// run a request twice: the peer has not restarted since the first attempt, so it remembers which batches it
+			// served.
 			renewed := f.stamp
 			renewed.token, _ = ack.find(kindToken)
-			// head and body share a buffer, so appending to head overwrites the stamp inside the encoded body.
+			// Overwrite the batch's header in place. This changes body, which shares its buffer with head.
 			renewed.append(head)
 			ack, err = l.transmit(ctx, body)
 		}
@@ -370,15 +368,14 @@ func (l *link) finishFlight(f *flight, ack batch, err error) {
 			err = fmt.Errorf("the peer accepts no requests: it is starting or stopping, is not part of a "+
 				"cluster, or runs an earlier release: %w", err)
 		}
-		// ErrNoMember and ErrServe prove that the batch was not served only if the peer has announced its shutdown.
-		// Without that announcement, the peer may have served the batch and restarted, and then rejected a duplicate
-		// that the transport sent.
+		// Trust a rejection only from a peer that has announced its shutdown. Any other peer may have served the batch,
+		// restarted, and then rejected a duplicate.
 		refused := l.leaving() && (absent || errors.Is(err, transport.ErrServe))
 		for _, o := range f.parts {
 			o.refused = o.refused || refused
 		}
-		// Mark the messages that may have reached the peer. If the connection broke, those are all messages in flight.
-		// If this batch merely failed to connect, they are the messages of earlier batches.
+		// Mark the messages that may have reached the peer. After a broken connection, any message in flight may have.
+		// After a failed dial, only those of earlier batches may have.
 		broken := errors.Is(err, io.ErrUnexpectedEOF)
 		for other := range l.flights {
 			for _, o := range other.parts {

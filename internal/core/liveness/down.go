@@ -2,8 +2,8 @@ package liveness
 
 import "github.com/jraft-go/jraft/raft"
 
-// Down reports whether a peer process is down. Any goroutine may call it. If the two processes no longer have any group
-// in common, Down may wrongly return true for a while.
+// Down reports whether a peer process is down. It may wrongly return true for a peer that no longer shares a group with
+// this process. Any goroutine may call it.
 func (t *Table) Down(id raft.PeerID) bool {
 	p := t.peer(id)
 	if p == nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Links is one member's view of the [Table]. Any goroutine may call Self and To, but only the member's goroutine may
-// call the other methods. Links takes no lock unless the member's watches change.
+// Links tells one member which peer processes are alive, from the shared [Table]. Only Self and To may be called
+// outside the member's goroutine. Links takes no lock unless the list of monitored peers changes.
 type Links struct {
 	table   *Table
 	group   raft.GroupID
@@ -24,8 +24,8 @@ type Links struct {
 // Watch is a member's request to be woken when the state of the link to a peer changes.
 type Watch struct {
 	Peer raft.PeerID
-	// Term is the Raft term for which this member and Peer have agreed to detect failures through the heartbeats
-	// between their Hosts, or 0 if they have not. A nonzero Term implies that the peer is a Host at Addr.
+	// Term is the Raft term in which this member and Peer monitor each other by process-level heartbeats, or 0 if they
+	// don't. If it is set, the peer is a node.Host at Addr.
 	Term raft.Term
 	Addr string
 }
@@ -39,8 +39,8 @@ func (t *Table) Join(group raft.GroupID) *Links {
 	return l
 }
 
-// Close removes the member from the table. Peer Hosts notice the removal, because it changes the checksum of groups in
-// this Host's heartbeats. Close is idempotent.
+// Close removes the member from the table. Other processes learn of the removal from a checksum in this process's
+// heartbeats. Close is idempotent.
 func (l *Links) Close() {
 	l.SetWatches(nil)
 	l.table.mu.Lock()
@@ -50,13 +50,12 @@ func (l *Links) Close() {
 	*bucket = slices.DeleteFunc(*bucket, func(other *Links) bool { return other == l })
 }
 
-// Announce asks the leaders on all peer Hosts to send a heartbeat to each follower in this process that they believe to
-// be down. A member calls it when it starts without a configuration, because it does not know whom to contact, and an
-// idle leader sends no heartbeats.
+// Announce asks the leaders in other processes to retry their unreachable followers in this process. A member that
+// starts without a configuration needs this: it knows nobody to contact, and an idle leader sends no heartbeats.
 func (l *Links) Announce() { l.table.joined.Store(true) }
 
-// Greet starts sending Host heartbeats to a peer that has sent none, so that the link comes up if the peer is running.
-// The caller must know that the peer can decode Host heartbeats.
+// Greet starts sending process-level heartbeats to a peer, without waiting for the peer to send one first. The caller
+// must know that the peer can decode them.
 func (l *Links) Greet(peer raft.Peer) {
 	t := l.table
 	t.mu.Lock()
@@ -77,8 +76,8 @@ func (l *Links) To(id raft.PeerID) *Link {
 	return &unknown
 }
 
-// TakeRecheck reports whether this member must check on its peers with a Raft heartbeat, and clears the flag. The flag
-// is set when a peer's Host may no longer list this group, so that the Host's heartbeats say nothing about the peer.
+// TakeRecheck reports whether a peer process may have stopped running this group, and clears that flag. If so, the
+// member must check its peers with a Raft heartbeat.
 func (l *Links) TakeRecheck() bool { return l.recheck.Load() && l.recheck.Swap(false) }
 
 // SetWatches sets the peers whose state changes wake this member, one Watch per peer, and reports whether the list has
@@ -105,9 +104,8 @@ func (l *Links) SetWatches(watches []Watch) bool {
 		if watch.Term != 0 {
 			p.isHost = true
 			p.digest.toggle(l, watch.Term)
-			// All groups share one link to the peer, so a wrong address in one group must not break it. Adopt the
-			// group's address only if the link is down anyway, or uses an address that the peer merely reported for
-			// itself.
+			// All groups share the link, so one group's wrong address must not break it. Replace the address only if
+			// the link is down, or the current address came from the peer's heartbeat.
 			if watch.Addr != "" && (!p.link.Up || p.selfNamed) {
 				p.addr, p.selfNamed = watch.Addr, false
 			}

@@ -18,25 +18,23 @@ const (
 	latenessMargin   = 4
 	// Each heartbeat reduces the recorded lateness by 1/latenessDecay. By default that halves it in about a minute.
 	latenessDecay = 1024
-	// pingStep is a number of election timeouts. Hosts ping each other to test the connection that carries entries. If
-	// the pings stop, idle groups are woken to refresh their status after one pingStep, and again after two. The health
-	// check's limit for a broken connection lies between those times.
+	// pingStep is an interval, in election timeouts. When a peer's pings stop, idle groups are woken twice at this
+	// interval to refresh their status. By the second time, the health check considers the connection broken.
 	pingStep = 4
-	// clockStep is the jump of a peer's wall clock at which idle groups are woken, so that they notice the peer's new
-	// time.
+	// clockStep is how far a peer's wall clock must jump before idle groups are woken to read it again.
 	clockStep = time.Second
 )
 
 // Link is the state of a peer process, as members see it. A time is 0 until its event happens.
 type Link struct {
-	// Run is a random ID of the peer's current start. It is 0 if no Host heartbeat has arrived, so the peer may not
-	// be a Host.
+	// Run is a random ID that the peer process picks at startup. It is 0 until a process-level heartbeat arrives from
+	// the peer.
 	Run uint32
 	// Up is set if both processes receive each other's heartbeats, and the peer is not stalled.
 	Up bool
 	// Since is when the link last went up or down, or a restart of the peer was noticed.
 	Since time.Duration
-	// JoinedAt is when the peer last announced new members; see [Links.Announce].
+	// JoinedAt is when the peer process last reported that it has started a new member; see [Links.Announce].
 	JoinedAt time.Duration
 
 	// These fields come from the peer's last heartbeat.
@@ -52,8 +50,8 @@ type Link struct {
 	// arrived. Both are reset when the link goes up or down, or the peer restarts.
 	PingedAt, PingAt time.Duration
 
-	// These are the times of the last calls of [Table.StreamBroken], [Table.StreamReset] and [Table.Delivering] for the
-	// peer. They are set even if the peer is not a Host.
+	// These are when the peer's connection last broke, was reset, and made progress on a large message. They are set
+	// even for a peer that sends no process-level heartbeats.
 	BrokenAt, ResetAt, DeliveringAt time.Duration
 }
 
@@ -63,7 +61,7 @@ var unknown Link
 // receive this Host's heartbeats.
 func (k *Link) Down() bool { return k.Run != 0 && !k.Up }
 
-// Live reports whether the peer is up, and still has the given run ID, so that it has not restarted.
+// Live reports whether the peer is up, and has not restarted since k.Run had the given value.
 func (k *Link) Live(run uint32) bool { return k.Up && k.Run == run }
 
 // peer is another process.
@@ -72,7 +70,7 @@ type peer struct {
 	addr string
 	// selfNamed is set if addr comes from the peer's own heartbeat, and may not be reachable from here.
 	selfNamed bool
-	// isHost is set once the peer is known to understand Host heartbeats.
+	// isHost is set once the peer is known to understand process-level heartbeats.
 	isHost    bool
 	link      Link
 	published atomic.Pointer[Link]
@@ -80,8 +78,8 @@ type peer struct {
 	// told is the state of the link when the groups that watch this peer were last notified. They are notified again
 	// when the state differs.
 	told news
-	// toldClock is the baseline for detecting a jump of the peer's wall clock. It is that clock minus the local
-	// monotonic time, as of the last notification of the groups that watch this peer.
+	// toldClock is the peer's wall clock minus the local monotonic time, saved when the groups were last notified. A
+	// change in this offset reveals a clock jump.
 	toldClock time.Time
 
 	last      message.HostHeartbeat
@@ -118,8 +116,7 @@ type news struct {
 
 type pingNews struct {
 	worked bool
-	// steps is the time since the last ping, in units of pingStep election timeouts, and at most 2. Despite its type,
-	// it is a count.
+	// steps counts the [pingStep] intervals since the last ping, up to 2. Despite its type, it is not a duration.
 	steps time.Duration
 }
 
@@ -127,8 +124,8 @@ func (t *Table) pingNews(k *Link, at time.Duration) pingNews {
 	return pingNews{at != 0, min((t.now-max(at, k.Since))/(pingStep*t.o.ElectionTimeout), 2)}
 }
 
-// Receive handles a heartbeat or ping from another Host, which is addressed to [Group]. It is called as soon as the
-// message arrives, so the message does not queue behind the groups' work.
+// Receive handles a process-level heartbeat or ping. It is called as soon as the message arrives, so the message does
+// not queue behind the groups' work.
 func (t *Table) Receive(now time.Duration, m raft.Message) {
 	if m.Cluster != t.o.Cluster || m.Group != Group || m.To != t.o.ID || m.From == t.o.ID {
 		return
@@ -138,8 +135,8 @@ func (t *Table) Receive(now time.Duration, m raft.Message) {
 	p := t.peer(m.From)
 	switch b := m.Body.(type) {
 	case *message.HostHeartbeat:
-		// Accept a heartbeat even from a peer that no local group knows. If this process has lost its disk, that peer
-		// may be the leader of its former groups.
+		// Accept heartbeats from unknown peers too. After losing its disk, this process no longer knows the leaders of
+		// its groups.
 		if b.Run != 0 && (p != nil || len(t.peers) < maxPeers) {
 			t.onHeartbeat(t.ensurePeer(m.From), b)
 		}
@@ -187,7 +184,8 @@ func (t *Table) onHeartbeat(p *peer, b *message.HostHeartbeat) {
 	t.compare(p, b)
 }
 
-// learnLateness extends the timeout of a peer whose heartbeats arrive late. It ignores outages.
+// learnLateness extends the timeout of a peer whose heartbeats arrive late. A very long delay is taken for an outage,
+// and ignored.
 func (t *Table) learnLateness(p *peer, late time.Duration) {
 	p.lateness -= p.lateness / latenessDecay
 	if late < 2*t.o.ElectionTimeout {
@@ -195,8 +193,8 @@ func (t *Table) learnLateness(p *peer, late time.Duration) {
 	}
 }
 
-// checkSilence marks a peer as down if its heartbeats are overdue. late is how late this process's own timer has fired.
-// If the process was paused, heartbeats may be waiting unread in a socket, so the peer's deadline is extended once.
+// checkSilence marks a peer as down if its heartbeats are overdue. If the local timer fired late, the deadline is
+// extended once: this process may have been paused, with heartbeats unread in a socket.
 func (t *Table) checkSilence(p *peer, late time.Duration) {
 	if late > t.o.HeartbeatInterval/2 && !p.extended {
 		p.extended, p.silentAt = true, max(p.silentAt, t.now+t.o.SuspicionTimeout)
@@ -219,7 +217,7 @@ func (t *Table) StreamReset(now time.Duration, from raft.PeerID) {
 	})
 }
 
-// Delivering reports that a peer has received more of a large message.
+// Delivering records that the transport has made progress in sending a large message to a peer.
 func (t *Table) Delivering(now time.Duration, to raft.PeerID) {
 	t.streamEvent(now, to, func(p *peer) { p.link.DeliveringAt = t.now })
 }

@@ -6,12 +6,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file records each member's schema in the configuration. A schema says which commands the member's program can
-// decode.
+// This file records in the configuration which commands each member can decode: the member's schema.
 //
-// Each distinct schema is stored once, in a list ordered from the oldest program to the newest. The order is inferred:
-// a member that changes to a new schema is assumed to have been upgraded, so that schema goes last. In a new group no
-// member has changed its schema yet, so the majority's schema goes first.
+// Distinct schemas are listed oldest first, as far as their age can be guessed. In a new group, the majority's schema
+// counts as the oldest. A schema that appears later is assumed to be an upgrade, and goes last.
 
 // SchemaOf returns the schema that conf records for a member, or "".
 func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
@@ -23,8 +21,8 @@ func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
 	return ""
 }
 
-// SchemaFits reports whether a schema is small enough to be stored in a configuration of at most maxBytes; see
-// [MaxBytes]. A schema may use a tenth of that size, so that three different schemas fit beside the other metadata.
+// SchemaFits reports whether a schema takes at most a tenth of the configuration's size limit; see [MaxBytes]. That
+// leaves room for the schemas of three releases, and for other metadata.
 func SchemaFits(schema string, maxBytes int) bool { return len(schema) <= maxBytes/10 }
 
 // SetSchema replaces the schema of a member, and reports whether that has changed the

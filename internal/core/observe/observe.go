@@ -54,7 +54,7 @@ func (s *Self) Lead(now time.Duration, applied raft.Index, log Log) {
 	}
 }
 
-// TakePing reports whether a follower is to ping its leader now.
+// TakePing reports whether a ping to the leader is due, and if so schedules the next one.
 func (s *Self) TakePing(now, interval time.Duration) bool {
 	if now < s.pingAt {
 		return false
@@ -70,8 +70,8 @@ func (s *Self) Skip(now time.Duration) {
 	s.commit.skip(now)
 }
 
-// Lags returns how far the state machine lags behind the commit index, and a leader's commit index behind its log.
-// Both are zero unless they were measured in the given term.
+// Lags returns two lags: applied index behind commit index and, on a leader, commit index behind last index. Both are
+// zero unless they were measured in the given term.
 func (s *Self) Lags(term raft.Term) (apply, commit Lag) {
 	if s.term != term {
 		return Lag{}, Lag{}
@@ -81,8 +81,8 @@ func (s *Self) Lags(term raft.Term) (apply, commit Lag) {
 
 // Follower holds a leader's measurements of one follower.
 type Follower struct {
-	// bypassed is the index up to which the follower may have caught up from a snapshot or a witness. Progress up to
-	// that index does not prove that the leader's AppendEntries arrive.
+	// bypassed is the last index that the follower may have received without the leader's AppendEntries, for example in
+	// a snapshot. Only progress beyond it proves that AppendEntries arrive.
 	bypassed          raft.Index
 	log, apply        lagMeter
 	entries, forwards stream
@@ -90,7 +90,7 @@ type Follower struct {
 	pingAt time.Duration
 }
 
-// NewFollower begins to observe a follower.
+// NewFollower returns a Follower whose measurements start now.
 func NewFollower(now time.Duration) *Follower {
 	return &Follower{entries: stream{at: now}, forwards: stream{at: now}}
 }
@@ -98,11 +98,11 @@ func NewFollower(now time.Duration) *Follower {
 // Acknowledged records when the follower acknowledged entries or a ping. It ignores a time of 0.
 func (f *Follower) Acknowledged(at time.Duration) { f.entries.workedAt(at) }
 
-// Forwarded records when commands or a ping arrived from the follower. It ignores a time of 0.
+// Forwarded records the arrival time of a forwarded command or ping from the follower. It ignores a time of 0.
 func (f *Follower) Forwarded(at time.Duration) { f.forwards.workedAt(at) }
 
-// Bypassed records that the follower may reach index i through a snapshot or a witness. Progress up to i then does not
-// prove that the leader's AppendEntries arrive.
+// Bypassed records that the follower may get the log up to i from a snapshot or a witness. Only progress beyond i
+// proves that the leader's AppendEntries arrive.
 func (f *Follower) Bypassed(i raft.Index) { f.bypassed = max(f.bypassed, i) }
 
 // Measure updates the lag of a follower's log and state machine. It is called after each heartbeat reply.

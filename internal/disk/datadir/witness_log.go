@@ -18,7 +18,7 @@ import (
 // the backup from which the group is recovered. The recovery then appends those entries first, with the same result as
 // if the witness had replicated them.
 
-// ErrNotContinued means that a witness's log does not continue a member's log or a backup.
+// ErrNotContinued means that a witness's entries can't be appended to the log or backup that is being recovered.
 var ErrNotContinued = errors.New("the log of the witness can't be used")
 
 // copyBytes is the size of the batches in which a witness's entries are copied.
@@ -43,9 +43,8 @@ func openWitnessLog(path string) (_ *witnessLog, err error) {
 	return w, nil
 }
 
-// lastShared returns the last entry that the witness's log shares with another log. By Log Matching (§5.3) the logs
-// agree up to that entry. lastShared fails unless both logs belong to the same group, they connect, and the witness's
-// log is at least as up to date.
+// lastShared returns the last index up to which the witness's log matches another log (§5.3). It fails if the logs
+// belong to different groups, have no entry in common, or the witness's log is less up to date.
 func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
 	own, their := w.tail.Configuration(), other.Configuration()
 	differ := func(a, b uint64) bool { return a != 0 && b != 0 && a != b }
@@ -68,9 +67,8 @@ func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
 		w.tail.First(), other.Last())
 }
 
-// appendTo copies the witness's entries to a member's log, tail. It first truncates that log after the last index at
-// which the two agree (shared). It then appends the entries in batches, and calls store to persist each batch. The log
-// is valid after every batch, so an interrupted recovery can be repeated.
+// appendTo replaces a member's entries after the given index with the witness's entries. It persists them in batches
+// through the callback. The log is valid after every batch, so an interrupted recovery can be repeated.
 func (w *witnessLog) appendTo(tail *logmanager.Tail, shared raft.Index, store func(logmanager.Write) error) error {
 	if term := w.tail.HardState().Term; tail.HardState().Term < term {
 		tail.SetHardState(raft.HardState{Term: term})
@@ -118,7 +116,7 @@ func (w *witnessLog) extend(d Dir, store logmanager.Store, write func(logmanager
 	return tail, w.appendTo(tail, shared, write)
 }
 
-// CheckWitnessLog returns nil if [RecoverWithWitness] can continue the log in dir with the log in witnessDir.
+// CheckWitnessLog returns nil if [RecoverWithWitness] can append the entries in witnessDir to the log in dir.
 func CheckWitnessLog(dir, witnessDir string) (err error) {
 	w, err := openWitnessLog(witnessDir)
 	if err != nil {

@@ -16,13 +16,12 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Replica is a member that runs in real time. Its methods may be called concurrently.
+// Replica runs a Raft member with a real clock, unlike the simulator. Its methods may be called concurrently.
 type Replica struct {
 	// The first two blocks of fields are used on the hot path. Keep them together: with thousands of replicas, each
 	// cache line that is touched is a cache miss.
 	host *Host
-	// links reports whether the peers' processes are alive, based on heartbeats between Hosts. It is nil for a
-	// standalone replica.
+	// links reports whether the peers' processes are alive. It is nil for a standalone replica.
 	links *liveness.Links
 	// epoch is the zero point of the replica's monotonic clock.
 	epoch time.Time
@@ -72,14 +71,13 @@ type Replica struct {
 	events       events
 	metrics      metrics
 
-	// expectedLife is the random ID (life ID) of the group that this replica was started to join. It is used until the
-	// replica learns the ID from the group's configuration. See notice.Keeper.Expect.
+	// expectedLife is the unique ID of the group that this replica was started to join. It is used until the group's
+	// configuration supplies the ID. See notice.Keeper.Expect.
 	expectedLife atomic.Uint64
-	// predecessors identifies earlier groups of the same name, by their random IDs (life IDs). It lists those that had
-	// been deleted before the Host created this replica.
+	// predecessors holds the unique IDs of the groups with this name that were deleted before this replica was created.
 	predecessors []uint64
 
-	// firstVersionBy is when commands stop waiting for a new group to agree on its first application version.
+	// firstVersionBy is a deadline. Until then, commands may wait for a new group to agree on its application version.
 	firstVersionBy atomic.Int64
 
 	endOnce sync.Once

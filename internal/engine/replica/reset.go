@@ -86,9 +86,8 @@ func (l *loop) answerViewers(now time.Duration) {
 	l.work.viewers = nil
 }
 
-// CheckNoLeader verifies that the group has no leader: this member must know none for two consecutive election
-// timeouts. A leader that died just before the call is still known for a while, so CheckNoLeader fails only if it sees
-// a leader after waiting for three election timeouts.
+// CheckNoLeader succeeds once this member has known no leader for two election timeouts. It fails if a leader is still
+// known after three. That delay lets the member notice a leader that has just died.
 func (r *Replica) CheckNoLeader(ctx context.Context) error {
 	t := r.ElectionTimeout()
 	leader, err := r.awaitNoLeader(ctx, 3*t, 2*t)

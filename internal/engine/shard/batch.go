@@ -47,8 +47,8 @@ type Admitter interface {
 // Admit removes the writes that the store rejects from the batch. It reports each affected member to the callback, and
 // that member must stop.
 func (b *Batch[M]) Admit(s Admitter, refused func(M, error)) {
-	// Removing writes from b.Writes breaks their pairing with b.Members. So at the first rejection, before anything is
-	// removed, this map saves the member of each group.
+	// members maps each group to its member, so that b.Members can be rebuilt after writes are removed. It is filled at
+	// the first rejection.
 	var members map[raft.GroupID]M
 	admitted := s.Admit(b.Writes, func(w *logmanager.Write, err error) {
 		if members == nil {

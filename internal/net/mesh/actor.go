@@ -19,8 +19,8 @@ type Actor interface {
 	ReceiveAndAct(msgs []raft.Message)
 }
 
-// inlineHandler lets a member process messages in the goroutine that read them from the network. Once several groups
-// use the transport, it only queues the messages, because the groups would otherwise delay each other.
+// inlineHandler processes messages in the goroutine that read them from the network. If several groups share the
+// transport, it queues the messages instead, so that no group delays another.
 type inlineHandler struct {
 	Actor
 	t *Transport

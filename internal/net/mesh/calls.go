@@ -73,8 +73,8 @@ type callConn struct {
 	answer   context.CancelFunc
 }
 
-// smallRequestBytes is the largest request that may be sent concurrently with others on a new connection. MaxCalls such
-// requests, plus one of any size, fit into the peer's limit on unauthenticated data (unprovenBytes).
+// smallRequestBytes is the largest request that is sent concurrently with others on a new connection. The peer accepts
+// little data before authentication (unprovenBytes): enough for MaxCalls such requests and a large one.
 const smallRequestBytes = 512
 
 // awaitTurn allows only one large request at a time until the peer's first reply. Before that reply, the peer may not
@@ -160,8 +160,8 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	reply, err := conn.invoke(callCtx, t, r, wire)
 	conn.unreachable.Store(errors.Is(err, transport.ErrUnreachable))
 	if errors.Is(err, ErrIdentity) {
-		// Set the renewal time to the past, so that the next call reconnects. The peer may present a different
-		// certificate then.
+		// The peer's certificate was rejected. Expire the connection, so that the next call reconnects and may see a
+		// new certificate.
 		conn.renewAt.Store(1)
 	}
 	if err != nil && conn.ctx.Err() != nil {
@@ -177,8 +177,8 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	return reply, err
 }
 
-// invoke sends the request, and checks who replied. The peer must belong to the same cluster, and its certificate must
-// name r.To. The name is not checked for a JoinRequest with an empty r.To, which any member may answer.
+// invoke sends the request, and verifies that the reply comes from r.To in the same cluster. Any member may answer a
+// JoinRequest with an empty r.To.
 func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Request,
 	wire []byte) ([]byte, error) {
 	done, err := cc.awaitTurn(ctx, len(wire))

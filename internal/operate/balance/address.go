@@ -6,15 +6,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// address is a member's address as a group's configuration lists it.
+// address pairs a member's ID with its address in a group's configuration.
 type address struct {
 	id   raft.PeerID
 	addr string
 }
 
-// findStaleAddresses finds outdated member addresses in the groups' configurations. An address is outdated if the
-// process now advertises a different one, and all leaders that use the old address report the member as down. A mere
-// difference is not enough, because the configured address may be a DNS name or a proxy that still works.
+// findStaleAddresses finds configured addresses that differ from the address that the process advertises. Such an
+// address may still work, as a DNS name or proxy. So it counts as stale only if all leaders that use it report the
+// member as down.
 func (p *planner) findStaleAddresses() {
 	p.staleAddresses = map[address]bool{}
 	for _, g := range filter(p.groups, (*group).membersKnown) {
@@ -34,9 +34,8 @@ func (p *planner) advertisesOtherAddr(m Member) bool {
 	return own != nil && own.Addr != "" && own.Addr != m.Addr
 }
 
-// predecessor returns the member of g whose configured address the given process has taken over, or "". Such a member
-// is in the way, because a configuration can't list an address twice. A member that now advertises a different address
-// is ignored.
+// predecessor returns another member of g that has the same address as the given process, or "". The two conflict,
+// because a configuration can't list an address twice. Members that now advertise a different address are ignored.
 func (p *planner) predecessor(g *Group, of raft.PeerID) raft.PeerID {
 	for _, m := range g.Members {
 		if own := p.Cluster[of]; own != nil && own.Addr != "" && own.Addr == m.Addr && m.ID != of &&
@@ -59,15 +58,15 @@ func (p *planner) moved(g *group) (ids []raft.PeerID) {
 	return ids
 }
 
-// readdress plans steps that store the new addresses of members, ahead of the group's other steps.
+// readdress puts address updates for moved members at the front of the group's plan.
 func (p *planner) readdress(g *group) {
 	if !g.membersKnown() {
 		return
 	}
 	var steps []Step
 	for _, id := range filter(p.moved(g), g.Has) {
-		// Don't update a member's address while the configuration lists the new address for another member. The update
-		// would fail, and block the later steps that replace the other member.
+		// Skip the update if another member still has the new address. It would fail, and block the planned replacement
+		// of that member.
 		if !p.inCluster || p.predecessor(g.views[g.originalLeader], id) == "" {
 			steps, g.skipped = append(steps, Step{Kind: StepAddress, Group: g.ID, To: id}), nil
 		}
@@ -75,7 +74,7 @@ func (p *planner) readdress(g *group) {
 	g.steps = append(steps, g.steps...)
 }
 
-// locate plans a step that sends the members' current addresses to a leaderless group, if a voter may have moved.
+// locate plans to send the members' current addresses to a leaderless group, if a voter's address may have changed.
 func (p *planner) locate(g *group) {
 	if g.originalLeader == "" && !g.forked && !p.majorityLacksReplica(g) &&
 		slices.ContainsFunc(g.Voters(), p.advertisesOtherAddr) {

@@ -12,8 +12,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The kinds of findings that only a cluster has. They are values of labels and of JSON fields, so
-// they never change.
+// These are the kinds of cluster-level problems and warnings. They appear in labels and JSON, so they must never
+// change.
 const (
 	kindDirectory = "directory"
 	kindPaused    = "paused"
@@ -42,18 +42,19 @@ func CheckStates(names []string) error {
 	return nil
 }
 
-// facts is the input for a cluster's health verdict.
+// facts is the data from which a cluster's health is computed.
 type facts struct {
 	id      raft.PeerID
 	cluster string
 	time    time.Time
 	// intent is the cluster's desired state. Its list of processes always includes this process.
 	intent Intent
-	// quorum is true if a quorum of the directory group has confirmed that the desired state is up to date.
-	quorum   bool
-	unjoined bool // the directory group does not list this process
-	// starting describes what this process is waiting for in order to join or bootstrap the directory group. It is
-	// empty once any process is registered.
+	// quorum is true if the Raft group that stores the cluster's desired state has confirmed that f.intent is current.
+	quorum bool
+	// unjoined is true if the cluster's catalog does not list this process.
+	unjoined bool
+	// starting says why this process can't join or bootstrap the cluster yet. It is empty once any process is
+	// registered.
 	starting string
 
 	stray   func(raft.GroupID) (name string, deleted bool)
@@ -70,22 +71,23 @@ func (f *facts) process(id raft.PeerID) (adminjson.ClusterProcess, bool) {
 	return adminjson.ClusterProcess{}, false
 }
 
-// View is a cluster at one moment.
+// View is the state and health of a cluster's processes and groups at one moment.
 type View struct {
 	adminjson.Cluster
 	Groups []adminjson.ClusterGroup // sorted by name and ID
-	// unlisted holds the leader's report for each group that the directory group does not list.
+	// unlisted holds the leader's report for each group that is missing from the cluster's catalog.
 	unlisted map[raft.GroupID]adminjson.GroupRow
 }
 
-// viewBuilder holds the state for computing a View.
 type viewBuilder struct {
 	*facts
 	View
-	status          RepairStatus
-	processes       map[raft.PeerID]*adminjson.ClusterProcess
-	activeProcesses int             // the number of processes that are not drained
-	zones           map[string]bool // the zones of the processes that are not drained
+	status    RepairStatus
+	processes map[raft.PeerID]*adminjson.ClusterProcess
+	// activeProcesses counts the processes, except those marked to give up their replicas.
+	activeProcesses int
+	// zones holds the zones of all processes, except those marked to give up their replicas.
+	zones map[string]bool
 }
 
 func judge(f *facts) *View {
@@ -97,7 +99,7 @@ func judge(f *facts) *View {
 	for _, state := range States {
 		j.Health.Groups[state] = 0
 	}
-	// Use the repair status with the highest term: a deposed leader of the directory group may still report one.
+	// Use the repair status with the highest term, because a deposed leader may still report a stale one.
 	var term raft.Term
 	for _, r := range f.reports {
 		if r.RepairStatus != nil && r.Directory != nil && r.Directory.Term > term {
@@ -192,8 +194,8 @@ func (j *viewBuilder) judgeDirectory() {
 	}
 }
 
-// judgeProcesses adds the findings about processes. A silent process is a problem only while it has replicas, or is a
-// voter of the directory group.
+// judgeProcesses adds the problems and warnings about processes. An unresponsive process is a problem only if it has
+// replicas, or votes in the group that stores the cluster's catalog.
 func (j *viewBuilder) judgeProcesses() {
 	for _, p := range j.Processes {
 		if r := j.reports[p.ID]; r != nil && r.Replicas != j.Replicas {
@@ -264,7 +266,7 @@ func (j *viewBuilder) nameOf(id string) string {
 	return id
 }
 
-// sumUpGroups counts the groups by state, and merges equal findings of several groups into one.
+// sumUpGroups counts the groups by state, and merges identical problems and warnings across groups.
 func (j *viewBuilder) sumUpGroups() {
 	var problems, warnings health.Tally
 	for _, g := range j.Groups {

@@ -2,13 +2,12 @@ package directory
 
 import "slices"
 
-// Version is the newest format version of the directory group's commands and state. Each member announces it in
-// node.Options.Version, and the group upgrades once all members support it. Until then only commands of version 1 enter
-// the log.
+// Version is the newest format version of the cluster catalog's commands and state. Members announce it in
+// node.Options.Version. Only version 1 commands enter the log until all members support this version.
 const Version = 2
 
-// Version returns the format version that a member needs to apply the command. A state's version is the highest version
-// among its commands. So a command that stores anything new in the state must be listed in this function.
+// Version returns the format version that a member needs to apply the command. The state's format version is derived
+// from it, so every command that stores a new kind of data must be listed here.
 func (c *Command) Version() uint32 {
 	if len(c.Ended) > 0 || c.Release != 0 || c.Claim != nil || c.Delete != nil && c.Delete.ByLog ||
 		c.Stage != nil || c.Activate != "" ||

@@ -39,11 +39,10 @@ func (h *History) acksTrue(m *Member, msg *raft.Message) {
 	}
 }
 
-// ackTrue checks m's acknowledgement of index match to leader l. The leader's entries up to that index must be on m's
-// disk.
+// ackTrue checks that member m has on disk all entries that it acknowledges to leader l.
 //
-// The term must be on disk too, or after a crash an older leader could truncate those entries. And m must have used up
-// its vote for the term, so that it can't help to elect a second leader.
+// The term must be on disk too, or after a crash an older leader could truncate those entries. And m must have voted in
+// the term, so that it can't help to elect a second leader.
 func (h *History) ackTrue(m *Member, l *leadership, match raft.Index, term raft.Term) {
 	h.Check(l != nil && h.durableChain(m, match) == l.chain(match) && l.chain(match) != 0,
 		"I11 acks tell the truth",

@@ -40,7 +40,7 @@ func (h *History) forgot(id raft.PeerID, incarnation uint64) bool {
 	})
 }
 
-// leaves records which machines are outside the committed configuration c, and so may truthfully report that they were
+// leaves records the members that the committed configuration c omits. They may truthfully report that they were
 // removed.
 func (h *History) leaves(c *raft.Configuration) {
 	for _, m := range h.members {

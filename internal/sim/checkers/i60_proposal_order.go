@@ -9,18 +9,15 @@ type proposals struct {
 	logged *Op
 }
 
-// Proposed notes that a command is given to its member's core.
+// Proposed records the order and size of a command that a member proposes.
 func (h *History) Proposed(o *Op) {
 	o.Member.proposed += int64(raft.FrameHead + o.Bytes)
 	o.Member.proposals.count++
 	o.turn = o.Member.proposals.count
 }
 
-// loggedInOrder checks invariant I60: commands that were proposed at one member, with no restart in between, are
-// committed in the order of their proposal, if at all.
-//
-// It compares o with the member's previous committed command, unless a forced recovery (ResetPeers) has discarded that
-// command.
+// loggedInOrder checks that a member's commands commit in the order in which it proposed them (invariant I60). It does
+// not compare across a restart, or with a command that a forced recovery has discarded.
 func (h *History) loggedInOrder(o *Op, i raft.Index) {
 	p := &o.Member.proposals
 	if last := p.logged; last != nil && last.Life == o.Life && last.Logged != 0 && last.Logged < i {

@@ -10,9 +10,8 @@ import (
 
 const noDivergedSnapshots = "I73 a diverged state does not spread"
 
-// RunDiverged tests that one member's corrupt state does not spread. First it makes that member the only possible
-// source of snapshots for lagging voters. Then an operator copies the corrupt state to other members, which the group
-// must detect. It returns how often each event occurred.
+// RunDiverged tests that a member with a corrupt state does not spread it, even as the only source of snapshots. It
+// also tests that the group notices when an operator copies that state to other members. It returns event counts.
 func RunDiverged(env Env) map[string]int {
 	w, conf := newGroupOfMany(env)
 	w.snapshots = false
@@ -104,8 +103,8 @@ func (w *world) compareUntil(what string, ok func(*raft.Verification) bool) {
 	})
 }
 
-// checkOffered checks that a member offers no snapshot while its state is known to differ from the other replicas. It
-// must also never offer a snapshot that it took during such a time (invariant I73).
+// checkOffered checks invariant I73: a member sends no snapshot if its state is marked as diverged, or was so marked
+// when the snapshot was taken.
 func (w *world) checkOffered(from *machine, msg *raft.Message) {
 	offer, ok := msg.Body.(*message.InstallSnapshot)
 	if !ok || from.older {

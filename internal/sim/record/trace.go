@@ -31,7 +31,7 @@ type Trace struct {
 	Log  func(string)
 }
 
-// Note adds an event.
+// Note adds an event to the trace, and updates the trace's hash.
 func (t *Trace) Note(at time.Duration, member int, what string, nums ...uint64) {
 	t.NoteIn("", at, member, what, nums...)
 }

@@ -1,13 +1,12 @@
 package history
 
-// foundedOnce names the check that no group is bootstrapped twice. Each bootstrap picks a random life ID, so a group ID
-// must never appear with two life IDs. A cluster may abandon a bootstrap and retry under a new group ID. But all writes
-// to one group name must reach the same group ID, until that name is deleted or restored.
+// foundedOnce names the check that no group is bootstrapped twice. All replicas of a group must report the same random
+// bootstrap ID. And all writes to one group name must reach the same group, until it is deleted or restored. Retrying
+// an abandoned bootstrap under a new group ID is allowed.
 const foundedOnce = "founded once"
 
-// groupWithID returns the group to which a replica belongs. life is the random ID from the group's bootstrap, as the
-// replica knows it. If it differs from the ID seen before, the group was bootstrapped twice, so groupWithID reports a
-// failure and returns nil.
+// groupWithID returns a replica's group. The second argument is the random ID that the group chose at bootstrap. If
+// that ID has changed, the group was bootstrapped twice, so groupWithID fails the test and returns nil.
 func (r *run) groupWithID(at replica, life uint64) *group {
 	g := r.byID[at.group]
 	if g == nil {
@@ -20,8 +19,7 @@ func (r *run) groupWithID(at replica, life uint64) *group {
 	return g
 }
 
-// noteServed records which Raft group currently serves the name that clients use. It learns this from the group that
-// has applied the acknowledged write c.
+// noteServed records that the group name c.name now refers to the Raft group that applied the acknowledged write c.
 func (r *run) noteServed(c *call) {
 	g := r.arrived[c.item]
 	if g == nil || len(r.judge.records[c.name].resets(c.began, c.ended)) > 0 {

@@ -24,9 +24,8 @@ func (t *Type) DecodeKnown(b []byte, v any) error {
 
 // Check verifies that b can be decoded, by decoding it into v.
 //
-// Some UnmarshalBinary methods reject the encoding of their own zero value. [Type.Decode] works around that, but
-// members that still run release 6 of this library don't. So Check fails on such a value, unless t is a state type
-// ([Rules.Lasting]).
+// Unlike [Type.Decode], it fails if an UnmarshalBinary method rejects its type's zero value, because release 6 of this
+// library would fail too. Types compiled with [Rules.Lasting] are exempt.
 func (t *Type) Check(b []byte, v any) error {
 	return t.decode(reader{b: b, literal: !t.rules.Lasting}, v)
 }
@@ -48,13 +47,12 @@ type reader struct {
 	b []byte
 	// src supplies the bytes that follow b. It is nil if there are no more.
 	src io.Reader
-	// ahead is how many bytes the reader last tried to prefetch from r.src.
+	// ahead is the size of the last read-ahead from r.src, in bytes.
 	ahead   int
 	lenient bool
 	zeros   bool
-	// literal makes the reader always call UnmarshalBinary, as release 6 of this library does. Normally the call is
-	// skipped for a zero value that the method is known to reject. [Type.Check] sets this flag to test whether members
-	// on that old release could decode a value.
+	// literal disables the workaround for UnmarshalBinary methods that reject their type's zero value. [Type.Check]
+	// sets it to mimic release 6 of this library, which has no such workaround.
 	literal bool
 	depth   int
 	// err is the first decoding error. Setting it also discards the remaining input, so that all further reads fail.
