@@ -18,19 +18,18 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A process that an operator has retired never erases its replica of a deleted group. It stops the replica, and reports
-// it until an operator discards it.
+// An operator can retire a process, that is, take it out of service permanently. When a group is deleted, a retired
+// process stops its replica, but keeps the data and reports it until an operator discards it.
 //
-// The reason is that deletions and restores don't wait for a retired process that is silent. If the process is only
-// partitioned, it may go on acknowledging writes that no other group has. It can't tell afterwards whether that has
-// happened, because even the group's shutdown entry (bridge.End) may follow such writes in the log.
+// The data may be the only copy of acknowledged writes. Deletions and restores don't wait for an unreachable retired
+// process, which may still be accepting writes behind a partition. The log can't rule that out, even if it ends with
+// the group's shutdown entry (bridge.End).
 //
-// A marker file records each kept replica. Without the file, the deleted group could start again and take back its name
-// if the directory group were lost.
+// A marker file stops each kept replica from restarting and taking back its name if the cluster's catalog is lost.
 
-// mustKeep reports whether the local replica of a deleted group must stay on disk until an operator erases it, which is
-// the case on a retired process. The cached directory state is recent enough to decide: if the deletion skipped this
-// process as retired, the retirement precedes the deletion in the directory group's log.
+// mustKeep reports whether the local replica of a deleted group must stay on disk, because an operator has
+// decommissioned this process. The cached group catalog is recent enough to decide: if it shows the deletion, it also
+// shows any earlier decommissioning.
 func (c *Cluster) mustKeep(id raft.GroupID) bool {
 	retired := c.ownNotice() == notice.Retired
 	c.dir.read(func(s *directory.State) { retired = retired || s.Retired(c.hostOpts.ID) })
@@ -73,8 +72,8 @@ func (c *Cluster) markKept(id raft.GroupID) error {
 	return errors.Join(vfs.OS().SyncDir(c.keptPath()), vfs.OS().SyncDir(c.hostOpts.Dir))
 }
 
-// loadKept reads the marker files that list the deleted groups whose replicas stay on disk. A marker that remains after
-// its replica was erased is harmless: only retired processes have markers, and they get no new replicas.
+// loadKept reads the marker files of the deleted groups whose replicas stay on disk. A stale marker is harmless: only
+// decommissioned processes have markers, and they get no new replicas.
 func (c *Cluster) loadKept() error {
 	markers, err := os.ReadDir(c.keptPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

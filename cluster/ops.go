@@ -139,8 +139,7 @@ func (c operated) RepairStatus() *clusterhealth.RepairStatus {
 // Adopt implements [clusterhealth.Cluster].
 func (c operated) Adopt(ctx context.Context, g adminjson.GroupRow) error {
 	name, _ := c.Stray(g.Group)
-	// Ignore the error: g.Life is empty if the group has no life ID (the random ID chosen at bootstrap), which yields
-	// 0.
+	// Ignore the error: g.Life, a hexadecimal ID, may be empty, which correctly yields 0.
 	life, _ := strconv.ParseUint(g.Life, 16, 64)
 	return c.order(ctx, "adopt "+string(g.Group), directory.Command{Adopt: &directory.Adopt{
 		Name: name, ID: g.Group, Replicas: slices.Concat(g.Voters, g.Learners),
@@ -157,7 +156,8 @@ func (c operated) Drain(ctx context.Context, id raft.PeerID, retire bool) error 
 	err := c.order(ctx, "drain "+string(id),
 		directory.Command{SetState: &directory.SetState{ID: id, State: state}})
 	if errors.Is(err, directory.ErrRetired) {
-		return nil // a retired process is already drained
+		// The process is already barred from hosting replicas, permanently.
+		return nil
 	}
 	return err
 }
@@ -178,7 +178,7 @@ func (c operated) Pause(ctx context.Context, paused bool) error {
 	return c.order(ctx, "pause or resume", directory.Command{Pause: &paused})
 }
 
-// order proposes an operator's command to the directory group. An error has the outcome NotAppended if the command was
+// order proposes an operator's change to the cluster's catalog. An error has the outcome NotAppended if the change was
 // rejected, and Unknown if it may have taken effect.
 func (c operated) order(ctx context.Context, op string, cmd directory.Command) error {
 	err := c.propose(ctx, cmd)

@@ -10,9 +10,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reconcile bootstraps, shuts down or deletes the local replica of a group, to match this process's copy of the
-// directory state. A stale copy does no harm: deletions are never undone, and a process is allowed to bootstrap each
-// group only once (see replicas.permits).
+// reconcile bootstraps, shuts down or deletes a group's local replica, to match this process's copy of the group
+// catalog. A stale copy is harmless: deletions are final, and a process may bootstrap each group only once (see
+// replicas.permits).
 func (c *Cluster) reconcile(id raft.GroupID) error {
 	permit, current := c.replicas.takePermit(id), c.dir.current.Load()
 	st := c.recordOf(id)
@@ -27,10 +27,9 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 		c.log.Warn("cluster: this process stores another group than the one that the cluster has "+
 			"adopted under that id. It is kept, and not served; check the seeds", "group", string(id))
 	}
-	// founder is true if this process is an initial voter of a group that is being bootstrapped. If the process has
-	// restarted since it was chosen, it has lost its permit to bootstrap, and joins with an empty replica instead. It
-	// does so only once its directory state is up to date, because an old state may show a bootstrap that finished long
-	// ago.
+	// founder is true if this process is an initial voter of a group that is being bootstrapped. After a restart
+	// (permit == nil), the process may only join with an empty replica. That requires an up-to-date group catalog,
+	// because a stale one may show a bootstrap that ended long ago.
 	founder := g.Phase == directory.Founding && g.Lists(c.hostOpts.ID) && (current || permit != nil)
 	n, runs := c.host.Group(id)
 	_, stored := c.replicas.unstarted.Load(id)
@@ -38,8 +37,8 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 	if !runs && (stored || founder || permit != nil) {
 		o := node.Options{Group: id, Peers: peersOf(g.Founders), Bootstrap: node.BootstrapNever}
 		if permit != nil {
-			// Bootstrap only if the group is still being created. If the other initial voters have already finished,
-			// the replica starts empty: it is still needed, because the group's configuration lists it as a voter.
+			// Bootstrap only if the group is still being created. Otherwise start with an empty log, because the group
+			// still counts on this replica as a voter.
 			if o.Peers = peersOf(permit); founder {
 				o.Bootstrap, o.FirstIndex = node.BootstrapIfEmpty, g.First
 			}
@@ -64,8 +63,8 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 	}
 	c.replicas.unstarted.Delete(id)
 	switch {
-	// A deletion is waiting for the processes to drop their replicas. The local replica belongs to a different group
-	// that has the same ID, so report that there is nothing to drop.
+	// The group is being deleted, but the local replica belongs to an unrelated group with the same ID. Keep the
+	// replica, and let the deletion proceed.
 	case g.Counted():
 		return c.reportDropped(id, g)
 	case n != nil && st.givenUp:
@@ -85,7 +84,7 @@ func (c *Cluster) remove(id raft.GroupID) error {
 	return err
 }
 
-// dropUnused deletes the replica of an abandoned bootstrap attempt, unless it has data.
+// dropUnused deletes a replica that a failed group creation has left behind, unless the replica has data.
 func (c *Cluster) dropUnused(id raft.GroupID, n *node.Node) error {
 	used, err := c.hasData(n)
 	if err != nil {
@@ -107,8 +106,8 @@ func peersOf(founders []directory.Founder) (peers []raft.Peer) {
 	return peers
 }
 
-// dropDeleted erases the local replica of a deleted group. On a retired process it only stops the replica, and leaves
-// the data for an operator; see kept.go.
+// dropDeleted erases the local replica of a deleted group. If an operator has decommissioned this process, it only
+// stops the replica; kept.go explains why.
 func (c *Cluster) dropDeleted(id raft.GroupID, g directory.Group) error {
 	drop := c.remove
 	if c.mustKeep(id) {
@@ -121,8 +120,8 @@ func (c *Cluster) dropDeleted(id raft.GroupID, g directory.Group) error {
 	return c.reportDropped(id, g)
 }
 
-// reportDropped notifies the directory group that this process no longer runs a replica of the deleted group g. It does
-// nothing unless the deletion is waiting for this process's confirmation.
+// reportDropped records in the cluster's catalog that this process no longer runs the deleted group g, if the deletion
+// is waiting for that confirmation.
 func (c *Cluster) reportDropped(id raft.GroupID, g directory.Group) error {
 	if !g.Counted() || !g.Lists(c.hostOpts.ID) {
 		return nil
@@ -139,8 +138,7 @@ func (r *replicas) takePermit(id raft.GroupID) []directory.Founder {
 	return r.permits[id]
 }
 
-// returnPermit puts back a permit to bootstrap a group (see replicas.permits), for the next attempt to start the
-// replica.
+// returnPermit restores this process's one-time permission to bootstrap a group, after the replica has failed to start.
 func (r *replicas) returnPermit(id raft.GroupID, permit []directory.Founder) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -149,32 +147,32 @@ func (r *replicas) returnPermit(id raft.GroupID, permit []directory.Founder) {
 	}
 }
 
-// milestone is an event in a group's lifecycle that a replica must report to the directory group.
+// milestone is an event in a group's lifecycle that a replica must record in the cluster's catalog.
 type milestone int
 
 const (
 	noMilestone milestone = iota
-	// founding is reached when a new group has committed its first entry.
+	// founding means that a new group has committed its first entry.
 	founding
-	// claiming applies to a stored group that the directory group does not know. The replica reports first that the
-	// group exists, and later that it serves requests.
+	// claiming means that a group on disk is missing from the cluster's catalog. The replica registers the group, and
+	// reports again once it serves requests.
 	claiming
-	// restoring is reached when a group that was created for a restore has applied its backup.
+	// restoring means that a group created from a backup has finished loading it.
 	restoring
-	// ending is reached when a group that is being deleted has committed the entry that shuts it down.
+	// ending means that a group under deletion has committed its shutdown entry.
 	ending
 )
 
-// reporter is a goroutine that waits for an event in a replica's lifecycle, such as the end of the bootstrap, and
-// reports the event to the directory group.
+// reporter is a goroutine that waits for an event, such as the end of a group's bootstrap, and records it in the
+// cluster's catalog.
 type reporter struct {
 	milestone milestone
 	replica   *node.Node
 	cancel    context.CancelFunc
 }
 
-// setReporter ensures that a goroutine is running which notifies the directory group when replica n reaches the
-// lifecycle event e. A group has at most one such goroutine, so any other is canceled.
+// setReporter ensures that a goroutine waits for event e on replica n, and records it in the cluster's catalog. It
+// cancels any other such goroutine of the group.
 func (c *Cluster) setReporter(id raft.GroupID, e milestone, n *node.Node) {
 	r := &c.replicas
 	r.mu.Lock()
@@ -200,9 +198,8 @@ func (c *Cluster) setReporter(id raft.GroupID, e milestone, n *node.Node) {
 	})
 }
 
-// reportFounded waits until a new group has committed an entry, and then marks the group Ready in the directory group.
-// It skips the wait if the replica already has application data. Such a group was Ready before, and looks new only
-// because the directory group was rolled back.
+// reportFounded waits until a new group has committed an entry, and marks it Ready in the cluster's catalog. It skips
+// the wait if the replica has application data: the group then looks new only because the catalog was rolled back.
 func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if used, _ := c.hasData(n); !used {
 		if st := c.recordOf(id); st.Staged() {
@@ -211,8 +208,8 @@ func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.No
 		if _, err := n.Read(ctx); err != nil {
 			return err
 		}
-		// A follower waits one election timeout before it reports the group as Ready. Its report is needed only if the
-		// group's leader can't reach the directory group.
+		// Give the leader one election timeout to report the new group as Ready. A follower's report is only a
+		// fallback.
 		if n.Status().Role != node.Leader && !sleep(ctx, c.timeout) {
 			return ctx.Err()
 		}
@@ -220,8 +217,8 @@ func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.No
 	return c.propose(ctx, directory.Command{Ready: id})
 }
 
-// awaitVersion waits, for a limited time, until n's group has raised its version to the application's version. A group
-// that was created to receive a backup needs this, because it rejects backups that are newer than its own version.
+// awaitVersion waits, with a timeout, until n's group is upgraded to this program's application version. Until then,
+// the group would refuse to restore a backup of that version.
 func (c *Cluster) awaitVersion(ctx context.Context, n *node.Node) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeouts*c.timeout)
 	defer cancel()
@@ -248,8 +245,7 @@ func (c *Cluster) locateAll(before map[raft.PeerID]string) map[raft.PeerID]strin
 	return now
 }
 
-// locate passes address hints to a replica, for each member whose process has another address than the replica's
-// configuration lists.
+// locate gives a replica the current address of each member whose address in the Raft configuration is outdated.
 func locate(n *node.Node, processes []raft.Peer) {
 	conf := n.Status().Configuration
 	hints := slices.DeleteFunc(slices.Clone(processes), func(p raft.Peer) bool {

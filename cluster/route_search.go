@@ -18,14 +18,13 @@ const (
 	// readTimeouts is how many election timeouts a lagging replica gets to catch up before a query on it times out. The
 	// limit doubles after each attempt that times out.
 	readTimeouts = 2
-	// ownShare divides the time that a query waits for a lagging replica to catch up, if the replica is in the caller's
-	// own process.
+	// ownShare shortens a query's wait for a lagging local replica, to 1/ownShare of the wait for a remote one.
 	ownShare = 8
 	// roundsPerTimeout caps the backoff between two passes over a group's replicas: the longest pause is the election
 	// timeout divided by this number.
 	roundsPerTimeout = 20
-	// suspectTimeouts is how many election timeouts a call remembers that a process stopped answering its query. If a
-	// second process stops answering within that time, the query fails.
+	// suspectTimeouts is a time window, in election timeouts. If two processes fail to answer a query within it, the
+	// query may be crashing them, and is not retried.
 	suspectTimeouts = 60
 	// watchTimeouts is how many election timeouts a blocking query (a watch or a long poll) may go without a replica
 	// that serves it. The limit is needed because such queries often have no deadline.
@@ -51,14 +50,12 @@ type search struct {
 	// mismatch is the error from a replica whose application defines the query differently than the caller's does.
 	mismatch error
 
-	// earlier lists the processes whose library release is too old to compare the caller's definition of a query with
-	// their own.
+	// earlier lists the processes whose library release is too old to check a query for compatibility.
 	earlier []raft.PeerID
-	// unchecked is true once the query is sent without its definition to the processes that are too old to check the
-	// definition.
+	// unchecked is true if the query's compatibility check is skipped on processes that are too old to support it.
 	unchecked bool
 
-	// awaits is true if the last request only waited for a state change. It ran no query, so it can't have crashed the
+	// awaits is true if the last request was a long poll. A poll runs no query code, so it can't have crashed the
 	// replica.
 	awaits bool
 	// lost is the last process that was sent the query, and never answered.
@@ -69,8 +66,8 @@ type search struct {
 	heldAt time.Time
 }
 
-// next returns a process that was not yet tried in this pass over the replicas. The order is: the leader named by the
-// last redirect, the processes passed as likely, the remote replicas, and the local replica.
+// next returns a process not yet tried in this pass. It prefers the leader from the last redirect, then the caller's
+// guesses, then remote replicas, and finally the local replica.
 func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (to raft.PeerID, ok bool) {
 	try := func(id raft.PeerID) bool {
 		to = id
@@ -88,14 +85,14 @@ func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (to raft.Pe
 // unreachable records why nothing was sent to a process.
 func (s *search) unreachable(to raft.PeerID, err error) {
 	s.missed = true
-	// Overwrite an earlier error only if the unreachable process is the leader. Why the leader is unreachable is more
-	// useful to the caller than a follower's redirect to it.
+	// Keep an earlier error, unless it is the leader that is unreachable. That failure tells the caller more than a
+	// follower's redirect does.
 	if s.refusal == nil || to == s.hint.ID {
 		s.refusal = err
 	}
 }
 
-// attempt returns a copy of call, with its options adjusted for the process that it is about to be sent to.
+// attempt returns a copy of call, with the options adjusted for the destination process.
 func (s *search) attempt(call *groupCall, to raft.PeerID) groupCall {
 	attempt := *call
 	s.awaits = call.poll
@@ -111,8 +108,8 @@ func (s *search) attempt(call *groupCall, to raft.PeerID) groupCall {
 	return attempt
 }
 
-// shaped reports whether the request to the given process includes the query's shape: a description of how the caller
-// defines the query, which the receiver compares with its own definition.
+// shaped reports whether a request to the given process includes the query's definition, so that the receiver can check
+// it for compatibility.
 func (s *search) shaped(to raft.PeerID) bool {
 	return !s.unchecked || !slices.Contains(s.earlier, to)
 }
@@ -134,8 +131,8 @@ func (s *search) failed(call *groupCall, to raft.PeerID, cause error, now time.T
 		} else if !slices.Contains(s.earlier, to) {
 			s.earlier = append(s.earlier, to)
 		}
-		// This replica can't run the query, but a follower with another version may. Allow followers to serve the
-		// query, and try again those that have refused it so far.
+		// This replica can't run the query, but a follower on another version might. Allow follower reads, and retry
+		// all other replicas.
 		if !call.followers {
 			call.followers, s.hopeful, s.asked = true, false, []raft.PeerID{to}
 		}
@@ -150,11 +147,11 @@ func (s *search) failed(call *groupCall, to raft.PeerID, cause error, now time.T
 	return nil
 }
 
-// suspects is called when process id has not answered a query. It reports whether the query may have crashed the
-// process, for example by a stack overflow. Such a query must not be retried, or it could crash each replica in turn.
+// suspects reports whether an unanswered query may have crashed process id, for example by a stack overflow. Retrying
+// such a query could crash every replica.
 //
-// A query is suspect if the process was still alive when the query was sent (see rpc.ErrInterrupted). Not every
-// transport can detect that, so a query is also suspect once a second process has failed to answer it.
+// A query is suspect if the process was alive when it was sent (rpc.ErrInterrupted). Some transports can't tell, so it
+// is also suspect once two processes have failed to answer.
 func (s *search) suspects(call *groupCall, id raft.PeerID, interrupted bool, now time.Time) bool {
 	if call.op != opQuery || s.awaits {
 		return false
@@ -164,9 +161,8 @@ func (s *search) suspects(call *groupCall, id raft.PeerID, interrupted bool, now
 	return second || interrupted
 }
 
-// ended is called after a failed attempt. If the call is a watch that a replica had been serving, ended restarts the
-// time limit for finding a replica. The replica counts as having served the watch if the attempt outlasted
-// call.patience, the time that a replica gets to catch up.
+// ended restarts a watch's time limit for finding a replica, if a replica had been serving the watch before this
+// attempt failed. Attempts shorter than call.patience don't count, because the replica may only have been catching up.
 func (s *search) ended(call *groupCall, cause error, begun, now time.Time) {
 	unserved := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, rpc.ErrNotServed) ||
 		errors.Is(cause, rpc.ErrNoAnswer) && !errors.Is(cause, rpc.ErrInterrupted)
@@ -186,11 +182,11 @@ func (s *search) abandoned(call *groupCall, now time.Time) error {
 		"continue on another process; the last attempt: %v", raft.ErrNoLeader, limit, s.refusal)
 }
 
-// endRound ends a pass over the group's replicas, and sets the backoff before the next pass. It returns an error if the
-// call should give up, because it has found no replica with a matching definition of the query.
+// endRound sets the backoff after a pass over the group's replicas. It returns an error if the call should give up,
+// because no replica supports the query.
 func (s *search) endRound() error {
-	// If the replicas that answered don't know the query, keep waiting for an unreachable replica. That replica has
-	// often just restarted with a program that knows the query.
+	// If no reachable replica supports the query, wait for the unreachable ones. They may be restarting with a newer
+	// program that does.
 	if hopeful := s.hopeful || s.missed && s.mismatch != nil; !hopeful ||
 		s.waited >= readTimeouts*s.timeout {
 		if s.mismatch != nil {

@@ -16,9 +16,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The local copy of the directory group's state may be stale, so it only suggests where to send a call. Before a
-// process reports that a group does not exist, it updates its copy: from the directory group's leader, or else from any
-// process that can reach that leader.
+// A process's copy of the group catalog may be stale, so it is only a routing hint. Before reporting that a group does
+// not exist, the process refreshes its copy from the catalog's Raft leader, directly or through another process.
 
 const (
 	// trustTimeouts is how long, in election timeouts, a process may rely on its copy of the group catalog after
@@ -29,18 +28,18 @@ const (
 	// the background.
 	syncTimeouts = 3
 
-	// copyService replies with the current state of the directory group.
+	// copyService names the RPC service that returns the current group catalog.
 	copyService = "copy"
 	// maxCopies limits how many requests for a copy of the group catalog a process serves concurrently.
 	maxCopies = 16
 )
 
-// fetcher fetches the directory group's state from other processes, for one caller at a time.
+// fetcher downloads the group catalog from other processes, for one caller at a time.
 type fetcher struct {
 	turn chan struct{}
-	// begun counts the fetches that have been started, and so gives each a sequence number.
+	// begun is the sequence number of the last catalog download that was started.
 	begun atomic.Uint64
-	// succeeded is the sequence number of the last successful fetch. The semaphore fetcher.turn guards it.
+	// succeeded is the sequence number of the last successful catalog download. fetcher.turn guards it.
 	succeeded uint64
 }
 
@@ -61,8 +60,8 @@ func (c *Cluster) startSync() error {
 	return nil
 }
 
-// sync updates this process's copy of the directory group's state. On success, the copy includes every entry that was
-// committed before the call.
+// sync updates this process's copy of the group catalog. On success, the copy includes every change committed before
+// the call.
 func (c *Cluster) sync(ctx context.Context) error {
 	return c.ask(ctx, func(ctx context.Context, n *node.Node) error {
 		ctx, cancel := context.WithCancel(ctx)
@@ -75,8 +74,8 @@ func (c *Cluster) sync(ctx context.Context) error {
 			}
 		})
 		err := c.readOwn(ctx, n)
-		// This member was removed as dead, so it can't serve a read. Wait for the concurrent fetch from another
-		// process, which cancels ctx when it succeeds.
+		// A removed member can't serve reads. Wait for the concurrent download of the catalog from another process,
+		// which cancels ctx on success.
 		if errors.Is(err, raft.ErrRemoved) {
 			<-ctx.Done()
 		}
@@ -87,8 +86,7 @@ func (c *Cluster) sync(ctx context.Context) error {
 	})
 }
 
-// readOwn updates this process's copy of the directory group's state by a linearizable read on n, the local member of
-// that group.
+// readOwn brings the local copy of the group catalog up to date, by a linearizable read on its replica n.
 func (c *Cluster) readOwn(ctx context.Context, n *node.Node) error {
 	begun := c.dir.beginSync()
 	_, err := n.Read(ctx)
@@ -100,8 +98,8 @@ func (c *Cluster) readOwn(ctx context.Context, n *node.Node) error {
 
 var errNoCopy = errors.New("no other process reaches the directory")
 
-// fetch downloads the directory group's state from another process. Concurrent callers share the work: each passes the
-// number of fetches that had begun before it needed one, and fetch does nothing if a later fetch has succeeded.
+// fetch downloads the group catalog from another process. Downloads are numbered, so that concurrent callers can share
+// one: fetch does nothing if a download after the given number has succeeded.
 func (c *Cluster) fetch(ctx context.Context, n *node.Node, before uint64) error {
 	f := &c.fetcher
 	select {
@@ -140,8 +138,7 @@ func (c *Cluster) fetch(ctx context.Context, n *node.Node, before uint64) error 
 	return errNoCopy
 }
 
-// serveCopy replies with a snapshot of the directory group's state. The reply is empty if the caller already has the
-// current state.
+// serveCopy replies with a snapshot of the group catalog. The reply is empty if the caller is up to date.
 func (c *Cluster) serveCopy(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
 	r := rpc.Fields{Rest: body}
 	index, life, recovery := raft.Index(r.Number()), r.Number(), raft.Term(r.Number())
@@ -169,9 +166,8 @@ func (c *Cluster) serveCopy(ctx context.Context, _ raft.PeerID, body []byte) ([]
 	return image.Encode(), nil
 }
 
-// awaitFirstSync waits, for a limited time after startup, until this process has updated its copy of the group catalog.
-// A group may have been deleted while a majority of its replicas were down. If they restarted with stale catalogs, the
-// deleted group would serve requests again.
+// awaitFirstSync waits, with a timeout, for the first update of the local group catalog since startup. Otherwise,
+// replicas that were down while their group was deleted could form a majority and serve it again.
 func (c *Cluster) awaitFirstSync(ctx context.Context) error {
 	if c.dir.current.Load() {
 		return nil
@@ -184,21 +180,20 @@ func (c *Cluster) awaitFirstSync(ctx context.Context) error {
 	return nil
 }
 
-// trusted reports whether this process's copy of the group catalog is recent enough for name lookups. If so, no name in
-// it can have been reused for a new group yet.
+// trusted reports whether the local copy of the group catalog is so recent that none of its names can have been
+// reassigned to a new group.
 func (c *Cluster) trusted() bool { return c.dir.currentWithin(trustTimeouts * c.timeout) }
 
-// needsLeader reports whether this process must reach the directory group's leader. It must if it has not registered
-// there since it started, or if its copy of the directory group's state is too old for name lookups.
+// needsLeader reports whether this process must contact the leader of the cluster's catalog, either to register after
+// startup or to refresh a stale copy of the catalog.
 func (c *Cluster) needsLeader() bool {
 	var own directory.Process
 	c.dir.read(func(s *directory.State) { own, _ = s.Process(c.hostOpts.ID) })
 	return own.Run != c.run || !c.trusted()
 }
 
-// bounded caps the staleness that a read allows, if this process's copy of the group catalog is out of date. The group
-// may have been deleted and its name reused meanwhile, so the replica may answer only if it has heard from its group
-// recently.
+// bounded limits how stale a read may be while the local group catalog is out of date. Otherwise the read could be
+// served by a deleted group whose name now belongs to a new one.
 func (c *Cluster) bounded(o bridge.Read) bridge.Read {
 	limit := trustTimeouts * c.timeout
 	unbounded := node.ReadMode(o.Mode) == node.Stale && o.MaxStale == 0

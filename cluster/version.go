@@ -9,12 +9,12 @@ import (
 	"github.com/jraft-go/jraft/node"
 )
 
-// versionLabel is the label under which each process publishes its application version in the directory group.
+// versionLabel is the label under which each process publishes its application version to the cluster.
 const versionLabel = "jraft/version"
 
-// holdIncompleteGroups keeps groups with too few voters from raising their version while some process may run an older
-// version of the application. Such a group, for example after a forced recovery, may need that process for its next
-// replica. The process could not run the replica if the group's version were above its own.
+// holdIncompleteGroups keeps under-replicated groups from raising their state machine version while any process may run
+// an older one. Such a group may need that process for a new replica, which the process could not run at the higher
+// version.
 func (c *Cluster) holdIncompleteGroups() {
 	host := bridge.InsideOf[*node.Node, node.ApplyOption, node.ReadOption](c.host)
 	host.SetMinVotersToUpgrade(c.opts.Replicas)

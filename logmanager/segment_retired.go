@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// retired tracks the segments that the log no longer needs. Once they have no readers, their files are closed and
-// then removed, in that order, so that every system can free their space at once.
+// retired tracks the segments that the log no longer needs, until they have no readers. Their files are closed before
+// removal, so that any OS can free the space at once.
 type retired struct {
 	removing sync.Mutex // held while files are removed
 
@@ -49,7 +49,7 @@ func (r *retired) acquire(files vfs.FS, s *segment) error {
 	return nil
 }
 
-// park marks a complete segment, so that its file is closed whenever it has no readers.
+// park makes a fully written segment keep its file open only while it is being read.
 func (r *retired) park(s *segment) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -74,7 +74,7 @@ func (r *retired) closeLive(s *segment) error {
 
 func (s *segment) closeFile() error {
 	if s.parked {
-		// There is nothing to close. A parked segment's file is opened on demand, and closed by its last reader.
+		// This segment's file is open only during reads, and the last reader closes it.
 		return nil
 	}
 	return s.file.Close()
@@ -90,8 +90,8 @@ func (r *retired) release(s *segment) bool {
 	return s.readers == 0 && len(r.list) > 0 && s.number <= r.list[len(r.list)-1].number
 }
 
-// remove deletes the files of the segments that the log no longer needs. They must be deleted together, so remove does
-// nothing while any of them is being read.
+// remove deletes the segment files that the log no longer needs. The deletion must be atomic, so remove does nothing
+// while any of them is being read.
 func (r *retired) remove(files vfs.FS, dir string, names vfs.Dir, spares *spares) error {
 	r.removing.Lock()
 	defer r.removing.Unlock()

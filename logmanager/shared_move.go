@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// move is an unfinished copy of one group's entries. [Shared.Reclaim] copies entries to the end of the log so that old
-// segments can be freed, one group at a time. The copy may take many steps and span segments, while the group keeps
-// appending. It has no effect until its final record is written, so it can be abandoned at any point, even by a crash.
+// move tracks the copying of one group's entries to the end of the log, which lets [Shared.Reclaim] free old segments.
+// The group may keep appending meanwhile. The copy takes effect only with its final record, so it is safe to abandon it
+// or to crash at any point.
 type move struct {
 	// group is the group whose entries are being copied out of old segments, or nil if no copy is in progress.
 	group *sharedGroup

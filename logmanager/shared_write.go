@@ -32,7 +32,7 @@ func (s *Shared) add(w *Write) error {
 		}
 	}
 	if w.HardState == nil && w.Reset == (raft.LogID{}) && w.Truncate == 0 {
-		// Like nearly every write, this one has no hard state, reset or truncation, so skip the loop that encodes them.
+		// Fast path: there is no hard state, reset or truncation to encode, so skip the loop below.
 		s.done.part = truncateAdded
 	}
 	for ; s.done.part < truncateAdded; s.done.part++ {
@@ -75,7 +75,7 @@ func (s *Shared) reserveRecord(g *sharedGroup, n int) error {
 	return nil
 }
 
-// addPart adds part p of w (its hard state, reset or truncation) to the buffer, if w has that part.
+// addPart buffers the hard state, reset or truncation of w, if any. p selects which.
 func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 	switch {
 	case p == hardStateAdded && w.HardState != nil:
@@ -96,8 +96,8 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 			return err
 		}
 		s.buf = s.dialect.appendCut(s.buf, last)
-		// The truncation may make old segments deletable. That is not so in format version 1 (cutsByIndex), where
-		// replaying a truncation needs the segments with the truncated entries.
+		// A truncation may free old segments, except in format version 1 (cutsByIndex), which needs the truncated
+		// entries to replay the log.
 		if !s.dialect.cutsByIndex {
 			s.noteShrinking(g)
 		}
@@ -149,8 +149,8 @@ func (s *Shared) compact(g *sharedGroup, to raft.Index) {
 	}
 }
 
-// noteShrinking must be called before entries are removed from g's log. It schedules a check for deletable segments. If
-// g's entries are being copied out of old segments, it cancels the copy, which may contain the removed entries.
+// noteShrinking must be called before entries are removed from g's log. It schedules a check for deletable segments. It
+// also cancels any unfinished copying of g's entries, which may include the removed ones.
 func (s *Shared) noteShrinking(g *sharedGroup) {
 	if s.move.group == g {
 		s.move = move{}
@@ -187,8 +187,8 @@ func (s *Shared) addOpening() {
 	s.last().hasOpening, s.mayRetire, s.plan.valid = true, true, false
 }
 
-// change durably writes records that the store generates itself, such as the removal of a group. The callback add must
-// append them to the write buffer. After [ErrAgain], they stay in the buffer for the next flush.
+// change durably writes the store's internal records, such as the removal of a group. The callback must append them to
+// the write buffer. After a retryable failure ([ErrAgain]), they stay buffered.
 func (s *Shared) change(add func() error) error {
 	if s.failed != nil {
 		return s.failed

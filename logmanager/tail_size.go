@@ -35,7 +35,7 @@ func (s *sizeIndex) add(e *raft.Entry) {
 func (s *sizeIndex) truncate(i raft.Index) {
 	n := sort.Search(len(s.marks), func(n int) bool { return s.marks[n].Index >= i })
 	if n < len(s.marks) {
-		// The exact size after the truncation is unknown. Estimate it as one sampling interval below the first dropped
+		// The log's size is sampled only every sizeStep bytes, so estimate the new size from the first truncated
 		// sample.
 		s.total = s.marks[n].Total - sizeStep
 	}
@@ -51,8 +51,8 @@ func (s *sizeIndex) compact(i raft.Index) {
 	s.marks = append([]SizeMark(nil), s.marks[n:]...)
 }
 
-// Trailing counts back at least roughly the given number of bytes from entry i, and returns the index that it reaches.
-// Compacting up to that index keeps that many bytes of entries. It returns 0 if the log is too short.
+// Trailing returns the index up to which the log can be compacted while keeping about the given number of bytes, or
+// more, before entry i. It returns 0 if the log is too short.
 func (t *Tail) Trailing(i raft.Index, bytes int64) raft.Index {
 	marks := t.sizes.marks
 	n := sort.Search(len(marks), func(n int) bool { return marks[n].Index > i })

@@ -19,14 +19,15 @@ type Node struct {
 	// actor is the state machine's interface for background work, such as timers. It is nil if there is none.
 	actor actor
 
-	translated atomic.Pointer[translation] // the cache of statusOf
+	// translated caches work for Node.statusOf, which builds the public Status.
+	translated atomic.Pointer[translation]
 	refused    refusals
-	// calls counts the commands and queries of package typed. It is unused in a Host, whose members share the Host's
-	// counters.
+	// calls counts the commands and queries made through package typed. A Node in a Host uses the Host's counters
+	// instead.
 	calls bridge.Calls
 }
 
-// newNode returns a Node around the replica that create returns. The member is not running yet.
+// newNode returns a Node that is not running yet. The callback builds its replica.
 func newNode(given Options, create func(replica.Options, replica.Tuned) *replica.Replica) *Node {
 	n := &Node{opts: given.withDefaults()}
 	o := &n.opts

@@ -90,7 +90,7 @@ func (n *Node) WaitApplied(ctx context.Context, i raft.Index) error {
 // Query waits until the local state machine may be read (see [Node.Read]), calls f, and returns f's result. Commands
 // may be applied while f runs, so f must hold whatever lock protects the state.
 //
-// [Node.Restore] tests a backup by loading it into the local state machine. That test does not start while f runs.
+// A concurrent [Node.Restore] waits for f before it test-loads its backup into the local state machine.
 func Query[T any](
 	ctx context.Context, n *Node, f func() (T, error), opts ...ReadOption,
 ) (T, error) {

@@ -38,7 +38,8 @@ func (p *partialFile) write(i int, chunk []byte) error {
 	}
 	sum := p.sum
 	if i != len(sum.chunks)/4 {
-		sum = nil // the chunk is out of order, so extendSum adds it later
+		// The chunk is out of order, so extendSum will add it to the file's checksum later.
+		sum = nil
 	}
 	if err := writeChunk(p.file, chunk, int64(i)*chunkBytes, sum); err != nil {
 		return failed("write "+p.path, err)
@@ -57,8 +58,8 @@ func (p *partialFile) write(i int, chunk []byte) error {
 	return failed("sync "+p.path, errors.Join(p.file.Sync(), p.close()))
 }
 
-// extendSum extends the checksums of the whole file up to the first missing chunk. It reads back the chunks that
-// arrived out of order.
+// extendSum reads back the chunks that arrived out of order, and adds them to the file's running checksums. It stops at
+// the first missing chunk.
 func (p *partialFile) extendSum() error {
 	in := chunkReader{p.file, p.path, p.fileInfo, 0}
 	var buf []byte
@@ -99,11 +100,11 @@ type source struct {
 	published bool
 }
 
-// reuse fills p with the intact chunks of an existing local file, by linking or copying. It reports progress by passing
-// each chunk's size to the callback, and passes negative sizes if it has to start over.
+// reuse links or copies the intact chunks of a local file into p. The callback receives the progress in bytes, which is
+// negative if reuse starts over.
 //
-// Chunks from an unfinished download are always written again, because their sync may have failed. The page cache would
-// then show data that the disk does not have, and another sync would still report success.
+// Chunks of an unfinished download are always rewritten, because their fsync may have failed. They could then exist
+// only in the page cache, even if a second fsync succeeds.
 func (p *partialFile) reuse(from source, count func(bytes int)) error {
 	if from.path == "" {
 		return p.createEmpty()
@@ -118,7 +119,8 @@ func (p *partialFile) reuse(from source, count func(bytes int)) error {
 		if err == nil && p.missing == 0 {
 			return errors.Join(p.checkSum(), failed("close "+from.path, in.file.Close()))
 		}
-		p.reset(count) // the linked file is damaged, and must not be written to: use a copy
+		// The file is damaged. Copy it instead, because writing to the hard link would modify another snapshot.
+		p.reset(count)
 	}
 	written := p.path
 	if err == nil {
@@ -154,9 +156,9 @@ func (p *partialFile) link(from string) bool {
 	return (err == nil || errors.Is(err, fs.ErrNotExist)) && p.files.Link(from, p.path) == nil
 }
 
-// rewrite copies the intact chunks of a source file, and returns the path of the file that it wrote. It normally
-// creates a new file. If the source is the file at p.path and is shorter than its final size, the chunks are rewritten
-// in place to save space. A full-size file is never modified, because it may be a hard link into a complete snapshot.
+// rewrite copies a file's intact chunks to a new file, and returns the path written. To save space, an incomplete file
+// at p.path is rewritten in place instead. A full-size file never is, because it may be a hard link into a complete
+// snapshot.
 func (p *partialFile) rewrite(
 	in *chunkReader, size int64, count func(bytes int),
 ) (written string, err error) {
@@ -219,8 +221,7 @@ func (p *partialFile) scan(
 	return nil
 }
 
-// reset marks all chunks as missing. It undoes the reported progress by passing the negated size of each dropped chunk
-// to the callback.
+// reset marks all chunks as missing, and reports their sizes to the callback as negative progress.
 func (p *partialFile) reset(count func(bytes int)) {
 	for i, have := range p.have {
 		if have {

@@ -15,7 +15,8 @@ import (
 // staged implements [Staged], the temporary copy of a backup, for [Files]. It stores the backup in one file and reads
 // the state from there without unpacking it, so that a large backup is on disk only once.
 type staged struct {
-	// reader reads the backup as a snapshot once Verify has succeeded. That snapshot is not listed in Files.published.
+	// reader gives access to the backup's content once Verify has succeeded. The backup is not listed among the store's
+	// snapshots.
 	reader
 	dir   string
 	file  vfs.File
@@ -67,8 +68,8 @@ func (s *staged) Receive(r io.Reader) (int64, error) {
 	if err := s.store.checkOwner(m); err != nil {
 		return 0, err
 	}
-	// A restore needs space for two copies of the backup: this one, and the one that the member reassembles when it
-	// applies the backup's log entries. The log itself is not counted, because it may be on another disk.
+	// A restore stores the backup twice: here, and again when the member reassembles it from log entries. The log's own
+	// space is not counted, because it may be on another disk.
 	size := m.meta().Bytes
 	if free, err := s.store.files.Free(s.dir); err == nil && size > free/2 {
 		return 0, fmt.Errorf("snapshot: %w: a backup of %d bytes needs twice as much in %s, and %d "+

@@ -16,9 +16,8 @@ type ownCodec struct {
 
 // coder encodes and decodes the values of one type. Its methods take pointers to the values.
 //
-// To save compile time, coder and [method] are not generic, and [CommandOf] and [QueryOf] are thin wrappers around
-// them. Generic code would be compiled again for each argument and result type, in each package that defines an
-// application.
+// coder and [method] are not generic, to save compile time. Generic code would be compiled again for each argument and
+// result type, in each application package.
 type coder struct {
 	goType reflect.Type
 	own    *ownCodec // nil for the default codec
@@ -59,8 +58,8 @@ func (c coder) appendWhole(b []byte, v any) ([]byte, error) {
 	return b, err
 }
 
-// checkForeign returns an error if the user's custom codec can't decode b, the argument of the named command. To also
-// check that another member could decode b, pass the description of that member's types as o. Otherwise pass nil.
+// checkForeign returns an error if the user's codec can't decode b, the named command's argument. If o is not nil, it
+// describes another member's types, and b must fit those too.
 func (c coder) checkForeign(o *pack.Outline, name, b []byte) (err error) {
 	// Turn a panic in the user's codec into an error. It would otherwise crash the member.
 	defer func() {

@@ -86,9 +86,9 @@ func (m *method) doOrFallBack(ctx context.Context, to Target, arg any, o DoOptio
 	if m.fallback == nil || !isTooEarly(err) {
 		return err
 	}
-	// ErrVersion has two possible causes: the group's version is too low, or a member does not know a new field of the
-	// argument. Fall back only in the first case, because the old command would drop the new field. To find the cause,
-	// send a no-op that requires the same version as the command.
+	// Send a no-op to test whether the group's version is too low for the command. ErrVersion can also mean that a
+	// member does not know a new field of the argument. Falling back to the old command would then be wrong, because it
+	// would drop that field.
 	if _, probe := to.Apply(ctx, nil, node.NeedsVersion(m.since)); probe == nil {
 		// The command was rejected with ErrVersion, but the group's application version is high enough now. The version
 		// may have risen in the meantime, so try the command once more.
@@ -102,7 +102,7 @@ func (m *method) doOrFallBack(ctx context.Context, to Target, arg any, o DoOptio
 	return err
 }
 
-// isTooEarly reports whether a command was refused because some member is not upgraded yet.
+// isTooEarly reports whether a command was rejected because some member runs too old a program.
 func isTooEarly(err error) bool {
 	return errors.Is(err, raft.ErrVersion) && !errors.Is(err, ErrRefused) && raft.OutcomeOf(err) == raft.NotAppended
 }

@@ -119,10 +119,10 @@ func (m *machine) Runs() uint64 {
 
 // printedLog is a [Log] as an operator sees it.
 type printedLog struct {
-	// Dropped counts the events before the first one in Events.
+	// Dropped counts the old events that the Log has discarded.
 	Dropped uint64 `json:"dropped"`
 	Limit   uint64 `json:"limit"`
-	// Undelivered maps the name of each consumer that the Log has recorded to the number of events not yet sent to it.
+	// Undelivered is the number of events still to be sent to each consumer, by name.
 	Undelivered map[string]uint64 `json:"undelivered"`
 	Events      dump.List         `json:"events"`
 }

@@ -82,9 +82,9 @@ func (s *savepoint) end() {
 // logIn returns the eventLog inside v, which must be an addressable [Log].
 func logIn(v reflect.Value) *eventLog { return (*eventLog)(v.Field(0).Addr().UnsafePointer()) }
 
-// reserveFor is called when a command is rolled back. l is the event log from before the command, and the argument is
-// the log after it. reserveFor grows l's capacity by the number of events that the command has appended. Otherwise,
-// once l's array is full, every rolled-back append would copy all events to a larger array, only to discard it.
+// reserveFor grows l's capacity by the number of events that a rolled-back command had appended. The argument is the
+// log before the rollback. Without the spare capacity, each such command could reallocate the whole array, only to
+// discard it.
 func (l *eventLog) reserveFor(changed *eventLog) {
 	if changed.count() > l.count() {
 		l.events = slices.Grow(l.events, min(int(changed.count()-l.count()), len(changed.events)))

@@ -15,28 +15,26 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file implements trials. A trial is a dry run of a command of an [Atomic] application: before proposing the
-// command, the member runs it on its own state, and rolls it back.
+// This file implements dry runs ("trials") for [Atomic] applications. Before proposing a command, a member runs it
+// locally and rolls it back.
 //
-// Trials keep commands that panic out of the log. Once such a command is committed, the member has to stop, and can't
-// just skip it. A later release that fixes the bug would apply the skipped command when it replays the log, and so
-// reach a different state.
+// That keeps panicking commands out of the log, where they would stop the member. Skipping a committed command is not
+// safe: a later release that fixes the panic would apply it on replay, and reach a different state.
 
 // NeedsTrial implements bridge.Trier.
 func (m *machine) NeedsTrial(cmd []byte) bool {
 	return m.app.atomic && bytes.HasPrefix(cmd, []byte(commandMagic))
 }
 
-// maxRefusalBytes limits the size of an error reply in a log entry. If a command fails when it is test-run before being
-// proposed, its entry normally carries the error. A larger error is left out, and each member runs the command itself.
+// maxRefusalBytes limits the size of an error from a command's dry run that is stored in the command's log entry. A
+// larger error is left out, and each member runs the command itself.
 const maxRefusalBytes = 4 << 10
 
-// Try implements bridge.Trier. It does a dry run of cmd, and returns the command to propose. That command is marked as
-// atomic if all members support rollback.
+// Try implements bridge.Trier. It does a dry run of cmd, and returns the command to propose, marked as atomic if all
+// members support rollback.
 //
-// If the dry run returns an error, Try embeds the error in the proposed command. Members then return that error, also
-// to retries, without running the command. This protects members on an older release, where the same command may panic
-// instead of returning an error.
+// An error from the dry run is embedded in the proposal. Members return that error, also to retries, and don't run the
+// command, which might panic on an older release.
 func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
@@ -50,8 +48,8 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 		return nil, err
 	}
 	refusal, p := result.refusal, result.panic
-	// The dry run may have failed only because the group has not yet reached the application version that the command
-	// needs. In that case return ErrVersion instead of the failure, so that the caller can use its [Fallback] command.
+	// The dry run may have failed only because the group's application version is too low for the command. Return
+	// ErrVersion, so that the caller can use its [Fallback] command.
 	if version := m.version.Load(); c.since > version && (p != nil || refusal != nil) {
 		return nil, fmt.Errorf("%w: %q needs version %d, and the group has %d", raft.ErrVersion, c.name, c.since, version)
 	}
@@ -66,9 +64,8 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 	if atomic {
 		recorded = c.proposal(cmd, true, textReply(replyPanicked, "%s", p.value))
 	}
-	// The command has panicked in its dry run. Propose it anyway if its idempotency key was used before, because the
-	// panic may come only from running the request a second time. While members still know the key, they return the
-	// first attempt's result without running the command.
+	// The dry run may have panicked only because this request was already applied. So propose it anyway if its
+	// idempotency key is known. Members then return the stored result without running the command.
 	if result.keyKnown && atomic {
 		return recorded, nil
 	} else if result.keyKnown {
@@ -80,8 +77,8 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 	return recorded, m.refuse(command, p, c.keyed)
 }
 
-// proposal returns cmd with its atomic flag and its precomputed error reply (refusal) set to the given values. c must
-// be the decoded form of cmd.
+// proposal re-encodes cmd with the given values for the fields c.atomic and c.refusal. c must be the decoded form of
+// cmd.
 func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
 	if c.atomic == atomic && c.refusal == nil && refusal == nil {
 		return cmd
@@ -90,9 +87,8 @@ func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
 	return c.append(make([]byte, 0, len(cmd)+len(refusal)+binary.MaxVarintLen16))
 }
 
-// BeforeTrial returns cmd without the parts that [machine.Try] may add before proposing it: the atomic flag, and a
-// precomputed error reply. These parts can differ between two attempts of the same request, so client sessions must
-// ignore them to recognize a retry.
+// BeforeTrial returns cmd without the fields that its dry run, [machine.Try], may have added. They can differ between
+// attempts, so client sessions must ignore them to recognize a retry.
 func (m *machine) BeforeTrial(cmd []byte) []byte {
 	c, err := decodeEnvelope(cmd)
 	if err != nil {
@@ -111,9 +107,8 @@ func (m *machine) refuse(command *method, p *trialPanic, keyed bool) error {
 	return err
 }
 
-// alarmLead is the time offset for the second dry run of an alarm's command. The first dry run uses the current time.
-// But the real log entry gets a slightly later timestamp, at which more work may be due, and that work must be tested
-// for panics too.
+// alarmLead is how far the clock is advanced for a second dry run of a timer-triggered command. The real log entry gets
+// a slightly later timestamp, when more work may be due, and that work could panic too.
 const alarmLead = 50 * time.Millisecond
 
 // trialResult is the outcome of a command's dry run.
@@ -129,12 +124,11 @@ type trialResult struct {
 // writing.
 func (m *machine) runOnTrial(c *envelope, command *method, e raft.Entry) (r trialResult) {
 	if m.torn || m.Ended() {
-		// Don't run the command. An earlier command has panicked or the group was deleted, so this state machine
-		// applies nothing more.
+		// This state machine runs no more commands, because one has panicked or the group was deleted.
 		return r
 	}
-	// Advance the entry's index and time to follow the last applied command. More commands may have been applied while
-	// the caller waited for the lock.
+	// Keep the entry's index and time from going backward. Other commands may have been applied while the caller waited
+	// for the lock.
 	if e.Index = max(e.Index, m.latestIndex+1); e.Time.Before(m.latest) {
 		e.Time = m.latest
 	}

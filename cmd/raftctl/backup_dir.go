@@ -15,8 +15,8 @@ import (
 type keptBackup struct {
 	// taken is when the backup began, in a format that sorts by time.
 	taken string
-	// life is the random ID that the group got at its bootstrap, as 16 hexadecimal digits. A backup of a cluster uses
-	// the ID of the group that stores the cluster's catalog.
+	// life is the group's random bootstrap ID, as 16 hex digits. For a whole cluster, it is the ID of the group that
+	// stores the catalog.
 	life string
 	// flaw is incompleteSuffix or unverifiedSuffix. It is empty for a good backup.
 	flaw string
@@ -45,12 +45,11 @@ func listKept(dir string) (all []keptBackup, err error) {
 	return all, err
 }
 
-// superseded returns the old backups that may be deleted after a backup was added. The input is sorted oldest first.
+// superseded returns the backups that a newly added one makes obsolete. The input is sorted oldest first. The new
+// backup is never returned, even if the clock was set back.
 //
-// A backup replaces only backups with the same life ID, the random ID that a group gets at its bootstrap. So if a group
-// loses all disks and is bootstrapped again, backups of its empty state never displace those of the lost data. An
-// incomplete or unverified backup replaces only backups with the same flaw. The added backup is never deleted, even if
-// the clock was set back.
+// A backup never replaces those from another bootstrap of the group, so a group that is recreated empty can't displace
+// the backups of its lost data. An incomplete or unverified backup replaces only backups with the same flaw.
 func superseded(all []keptBackup, added keptBackup, keep int) (old []keptBackup) {
 	// If the clock was set back, some existing backups are dated after the new one. Treat them as the oldest. Otherwise
 	// they would use up the --keep quota, and the backups that are really the newest would be deleted.
@@ -68,7 +67,7 @@ func superseded(all []keptBackup, added keptBackup, keep int) (old []keptBackup)
 	return old
 }
 
-// rotate deletes the backups in dir that added supersedes, and returns the remaining backups.
+// rotate deletes the backups in dir that the new backup makes obsolete, and returns the rest.
 func rotate(dir string, added keptBackup, keep int) ([]keptBackup, error) {
 	all, err := listKept(dir)
 	if err != nil {
@@ -82,8 +81,7 @@ func rotate(dir string, added keptBackup, keep int) ([]keptBackup, error) {
 	return listKept(dir)
 }
 
-// describeKept formats a list of the backups and their sizes. raftctl prints it because a container without a shell
-// offers no other way to list the files.
+// describeKept lists the backups and their sizes, for operators who can't run ls because the container has no shell.
 func describeKept(dir string, all []keptBackup) string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s has these backups, oldest first:", dir)

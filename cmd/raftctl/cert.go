@@ -206,7 +206,8 @@ without a restart.`,
 type validity struct {
 	authority string
 	days      int
-	keepTrust bool // refuse an authority that ca.crt does not trust
+	// keepTrust rejects a signing CA that the existing ca.crt does not trust.
+	keepTrust bool
 }
 
 func (v *validity) flags(c *cobra.Command) *cobra.Command {
@@ -255,7 +256,7 @@ func (t *tool) makeCertificate(dir string, n names, v validity) error {
 		dir, n.members(), end.Format(time.DateOnly), note))
 }
 
-// template returns a certificate for these names, which is not signed yet.
+// template returns an unsigned certificate for these names.
 func (n names) template() *x509.Certificate {
 	c := &x509.Certificate{
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},

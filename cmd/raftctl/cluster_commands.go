@@ -187,9 +187,11 @@ func (t *tool) drainProcess(
 	return t.done(string(id) + " " + goal)
 }
 
-// warnIfKept repeats the verdict's warning about kept replicas, because an operator erases a drained process next.
+// warnIfKept warns if the process still stores data of deleted groups, because the operator is likely to erase its disk
+// next.
 func (t *tool) warnIfKept(ctx context.Context, c *clusterClient, id raft.PeerID) {
-	v, _ := c.verdict(ctx) // the drain has succeeded, even if this request fails
+	// Ignore the error: this health report is needed only for a warning.
+	v, _ := c.verdict(ctx)
 	for _, w := range v.Health.Warnings {
 		if w.Member == id && w.Kind == clusterhealth.KindKept {
 			fmt.Fprintf(t.messages, "warning: %s %s\n", id, w.Text)
@@ -197,7 +199,8 @@ func (t *tool) warnIfKept(ctx context.Context, c *clusterClient, id raft.PeerID)
 	}
 }
 
-// warnIfSilent names the danger of a retirement unless the process answers. With --yes, no plan has named it.
+// warnIfSilent warns that decommissioning an unreachable process can lose writes. With --yes, the user has seen no
+// earlier warning.
 func (t *tool) warnIfSilent(ctx context.Context, c *clusterClient, id raft.PeerID) {
 	v, err := c.verdict(ctx)
 	if p, _ := processOf(&v, id); err == nil && p.State != adminjson.Up {
@@ -219,8 +222,7 @@ func (t *tool) awaitEmpty(
 		p, others := processOf(&v, id)
 		votes := slices.Contains(v.Directory.Voters, id) || v.Directory.Leader == ""
 		if slices.ContainsFunc(v.Repair.Moves, func(m adminjson.Move) bool { return m.To == id }) {
-			// Also count a replica that is still being moved to this process. Its move began before the process was
-			// marked as drained.
+			// Also count a replica that was already on its way to this process.
 			p.Replicas++
 		}
 		left, what, marked := p.Replicas, "replicas", p.Drained

@@ -23,8 +23,8 @@ func isTerminal(w io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0 && !os.SameFile(info, null)
 }
 
-// printable escapes control characters, except line breaks and tabs, so that text can't manipulate the terminal.
-// Escaped JSON keeps its meaning.
+// printable escapes control characters, except line breaks and tabs, so that text can't manipulate the terminal. The
+// escapes are valid in JSON strings.
 func printable(text string) string {
 	var b strings.Builder
 	for _, r := range text {

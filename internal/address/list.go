@@ -8,9 +8,9 @@ import (
 // Named is one item of a list: id=address.
 type Named struct{ ID, Addr string }
 
-// Split parses a list of id=address items, separated by commas or line breaks. It ignores spaces around ids and
-// addresses, a byte order mark, empty lines, and a comma at the end of a line. Any other empty item is an error,
-// because it may be a member whose variable was not set.
+// Split parses id=address items, separated by commas or line breaks. It ignores surrounding spaces, a byte order mark,
+// empty lines, and a comma at the end of a line. Any other empty item is an error, because it may come from an unset
+// shell variable, as in "$A,$B,$C".
 func Split(list string) (all []Named, err error) {
 	isBreak := func(r rune) bool { return r == '\n' || r == '\r' }
 	for line := range strings.FieldsFuncSeq(strings.TrimPrefix(list, "\ufeff"), isBreak) {

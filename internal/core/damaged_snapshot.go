@@ -28,9 +28,8 @@ func (c *Core) lacksState() bool { return c.dispatched+1 < c.tail.First() }
 // index i plus the entries in its log.
 func (c *Core) suppliesState(i raft.Index) bool { return c.lacksState() && i+1 >= c.tail.First() }
 
-// start returns the snapshot metadata (last entry and configuration) with which to initialize the log at startup.
-// Normally it returns usable, the newest undamaged snapshot. If the log was already compacted beyond that snapshot, it
-// returns as much as is known of the newer, damaged snapshot.
+// start returns the snapshot metadata from which the log starts. That is normally the newest intact snapshot's. If the
+// log was compacted beyond that snapshot, start returns whatever is known of the newer, damaged one.
 func (o *Options) start(s *logmanager.Stored, usable raft.SnapshotMeta) raft.SnapshotMeta {
 	if s.Base.Index <= usable.Last.Index {
 		return usable
@@ -45,7 +44,7 @@ func (o *Options) start(s *logmanager.Stored, usable raft.SnapshotMeta) raft.Sna
 	return raft.SnapshotMeta{Last: s.Base, Configuration: newest}
 }
 
-// errStateLost returns the error for a group's only voter that has lost its state, which no other member can restore.
+// errStateLost returns the error for a sole voter whose state is lost. No peer can send it a snapshot.
 func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 	what, repair := "the newest snapshot", "the snapshot back from a copy of the directory"
 	if damaged.Mark {
@@ -56,8 +55,8 @@ func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 		"a backup", raft.ErrCorrupt, what, usable, first, repair)
 }
 
-// askForState asks the leader for a snapshot to replace this member's damaged one. It asks with each heartbeat until
-// an install from the current leader begins, because an earlier leader may be gone for good.
+// askForState asks the leader for a snapshot to replace a damaged one, on every heartbeat until the transfer begins. A
+// transfer from an earlier leader doesn't count, because it may never finish.
 func (c *Core) askForState() {
 	if c.lacksState() && c.installing.From != c.leader && c.leader != "" {
 		term, _ := c.tail.TermAt(c.tail.First() - 1)
@@ -67,9 +66,9 @@ func (c *Core) askForState() {
 	}
 }
 
-// offerSnapshot answers a follower whose own snapshot is damaged, and that needs a replacement covering index i. If the
-// leader's newest snapshot is too old, the leader takes a new one, and the follower asks again. These snapshots are
-// rate-limited, so that a faulty peer can't cause them constantly.
+// offerSnapshot offers a snapshot that covers index i to a follower whose snapshot is damaged. If the leader has none,
+// it takes one for the follower's next request. That is rate-limited, so that a faulty peer can't force constant
+// snapshots.
 func (c *Core) offerSnapshot(to raft.PeerID, i raft.Index) {
 	switch i = max(i, c.firstToOffer()); {
 	case c.o.Witness:
@@ -80,35 +79,33 @@ func (c *Core) offerSnapshot(to raft.PeerID, i raft.Index) {
 	}
 }
 
-// saveAgain asks for a snapshot that followers can install.
+// saveAgain requests a new local snapshot to send to followers. It is rate-limited.
 func (c *Core) saveAgain() {
 	if c.now >= c.saveAgainAt && !c.stateless() {
 		c.out.Save, c.saveAgainAt = true, c.now+c.times.saveAgain
 	}
 }
 
-// A member whose snapshot is damaged may also lose its configuration, because after compaction only the snapshot stores
-// it. The member is left with an older configuration, or none. It can use an older one to find its peers, but not to
-// count votes: a majority of the former voters may be a minority of the present ones (§6).
+// After compaction, only the snapshot may store the current configuration, so a damaged snapshot can lose it. An older
+// configuration is good for finding peers, but not for counting votes: its majority may be a minority today (§6).
 //
-// So the member does not campaign until it gets the configuration back: from a later entry, from the leader's snapshot,
-// or from a voter whose last entry is in this member's log. If all other voters are further behind, campaigning would
-// be useless anyway. They would need a snapshot, which this member can't send.
+// So the member does not campaign until it relearns the configuration from a later entry, the leader's snapshot, or a
+// voter whose last entry is in this member's log. Voters that are further behind need a snapshot, so this member could
+// not lead them anyway.
 
-// losesConfiguration reports whether the log was compacted beyond every snapshot with readable metadata. A compacted
-// configuration entry may then be lost.
+// losesConfiguration reports whether a configuration entry may be lost, because no snapshot with readable metadata
+// covers all compacted entries.
 func (o *Options) losesConfiguration(s *logmanager.Stored, usable raft.SnapshotMeta) bool {
 	return s.Base.Index > max(usable.Last.Index, o.Damaged.Last.Index)
 }
 
-// knowsConfiguration reports whether this member's configuration is the newest in its log, including compacted
-// entries. It may not be if the snapshot that stored the configuration is lost.
+// knowsConfiguration returns false if this member's latest configuration may have been lost with a damaged snapshot.
 func (c *Core) knowsConfiguration() bool {
 	return !c.baseLost || !c.lacksState() || c.configuration().Index >= c.tail.First()
 }
 
-// askForConfiguration asks a candidate for its configuration, if this member has lost its own along with a damaged
-// snapshot. The candidate's log is shorter than this member's.
+// askForConfiguration asks a candidate for the group's configuration, if this member has lost it with a damaged
+// snapshot.
 func (c *Core) askForConfiguration(candidate raft.PeerID) {
 	if !c.knowsConfiguration() {
 		c.send(candidate, &message.AskMembers{Addr: c.o.Addr})

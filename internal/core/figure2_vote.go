@@ -14,8 +14,8 @@ type voteRequest struct {
 
 	// pre is set if the candidate only asks whether it would get a vote in that term (thesis §9.6).
 	pre bool
-	// transfer is set if the candidate says that the current leader has asked to be replaced, either in a leadership
-	// transfer or because it can't make progress.
+	// transfer is set if the candidate claims that the leader wants to be replaced, as in a leadership transfer or when
+	// the leader is stuck.
 	transfer bool
 }
 
@@ -28,8 +28,8 @@ type voteFacts struct {
 
 	// leader is the current term's leader, or empty if it is unknown.
 	leader raft.PeerID
-	// beforeRecovery normally equals last. Just after a forced recovery (ResetPeers), it is the entry before the forced
-	// configuration, so that a candidate with a longer log can still get this member's vote.
+	// beforeRecovery is the last log entry, not counting one that a forced recovery (ResetPeers) has just appended.
+	// That extra entry must not cost a candidate with a longer log this member's vote.
 	beforeRecovery raft.LogID
 
 	// unknownPeer is set if this member does not accept the candidate as a voter.
@@ -47,7 +47,7 @@ type voteFacts struct {
 	// founded is false until the group has elected its first leader, and again between a forced recovery and the next
 	// leader.
 	founded bool
-	// better is set if this member is about to campaign, and would be the better leader.
+	// better is set if this member is about to campaign, and outranks the candidate.
 	better bool
 }
 
@@ -63,29 +63,26 @@ const (
 	// term's leader (§5.2).
 	votedAlready
 	// logBehind means that the candidate's log is less up to date than this member's, so it may lack a committed entry
-	// (§5.4.1). Just after a forced recovery, a candidate passes if its log is longer than this member's was before the
-	// recovery.
+	// (§5.4.1). See voteFacts.beforeRecovery for an exception.
 	logBehind
 
 	// The remaining reasons to refuse a vote are this library's additions to the paper.
 
-	// notAVoter means that this member does not know the candidate as a voter. The candidate may have been removed, and
-	// must then neither lead nor depose the leader. It is accepted once a known voter confirms its membership, or if no
-	// voter disproves it in time; see unknown_peers.go.
+	// notAVoter means that this member does not know the candidate as a voter. The candidate may have been removed, so
+	// it must not lead or depose the leader. unknown_peers.go describes how a new voter gets accepted.
 	notAVoter
-	// leaderIsHeard means that this member has a healthy leader, which a candidate must not disrupt (thesis §4.2.3). It
-	// does not apply if the leader is suspected to have failed, is transferring leadership, or reports that it can't
-	// make progress.
+	// leaderIsHeard means that this member has a healthy leader, which a candidate must not disrupt (thesis §4.2.3).
+	// Leadership transfers are exempt.
 	leaderIsHeard
-	// leasePromised: the leader serves reads because this member has promised to vote for nobody else. The objection
-	// ends when the lease expires or is released; see lease_reads.go.
+	// leasePromised means that this member has granted the leader a read lease. It must not vote for anyone else until
+	// the lease expires or is released; see lease_reads.go.
 	leasePromised
 	// diskStalled means that a disk write hangs, so this member could not store a real vote in time. It refuses
 	// pre-votes until the write finishes, so that the candidate does not raise the term for nothing.
 	diskStalled
-	// mayHaveLed means that a candidate in a group's first election asks again for a vote that it was already granted
-	// in this term. It may have won with that vote and then lost its log, and must not lead the same term twice.
-	// Comparing logs would not reveal the loss, because all logs are still empty.
+	// mayHaveLed refuses to grant the same vote again during a group's first election. The candidate may have won and
+	// then lost its disk, and must not lead the same term twice. The usual log comparison can't catch that, because all
+	// logs are still empty.
 	mayHaveLed
 	// goesFirst means that this member is about to campaign itself, and ranks higher than the candidate. To avoid a
 	// split vote, it withholds its pre-vote, but only once per candidate; see fast_failover.go.
@@ -108,8 +105,8 @@ func (v *voteFacts) byThePaper(r *voteRequest) objections {
 		return 0
 	case r.term == v.term && (v.votedFor != "" || v.leader != ""):
 		return votedAlready
-		// Refuse a candidate whose log is less up to date (§5.4.1). beforeRecovery equals v.last except just after a
-		// forced recovery, when it leaves out the entry that the recovery appended.
+		// Refuse a candidate whose log is less up to date (§5.4.1). The second condition discounts an entry that a
+		// forced recovery has just appended to this member's log.
 	case r.last.Less(v.last) && !v.beforeRecovery.Less(r.last):
 		return logBehind
 	}
@@ -118,8 +115,8 @@ func (v *voteFacts) byThePaper(r *voteRequest) objections {
 
 // byExtensions returns the reasons to refuse r that this library adds to those of the Raft paper.
 func (v *voteFacts) byExtensions(r *voteRequest) (no objections) {
-	// invited is true if the leader has asked the candidate to take over. A follower takes the candidate's word for
-	// that. The leader itself checks that a pre-vote request comes from the target of its transfer.
+	// invited is true if the request is part of a leadership transfer. Followers trust the request's flag. For a
+	// pre-vote, the leader also checks that the sender is the transfer's target.
 	invited := r.transfer && !(v.leads && r.pre && v.successor != r.from)
 	if v.unknownPeer {
 		no |= notAVoter
@@ -142,8 +139,8 @@ func (v *voteFacts) byExtensions(r *voteRequest) (no objections) {
 	return no
 }
 
-// repeats reports whether r asks again for a vote that this member has already granted, while no other member is known
-// to have won the term. The first reply may have been lost.
+// repeats reports whether r retries a vote request that this member has granted, perhaps because the reply was lost. It
+// is false once another candidate is known to have won.
 func (v *voteFacts) repeats(r *voteRequest) bool {
 	return !r.pre && r.term == v.term && v.votedFor == r.from &&
 		(v.leader == "" || v.leader == r.from)
@@ -151,9 +148,8 @@ func (v *voteFacts) repeats(r *voteRequest) bool {
 
 // ignores reports whether r is dropped without a reply, and without adopting its term.
 func (v *voteFacts) ignores(r *voteRequest, no objections) bool {
-	// Ignore a pre-vote request if this member wants to campaign first. Also ignore it if this member's disk hangs
-	// during a group's first election, because the candidate would take a refusal to mean that the group already
-	// exists.
+	// Don't answer a pre-vote if this member wants to campaign first. Nor does a member with a hung disk answer in a
+	// group's first election: a refusal would wrongly signal that the group already exists.
 	if r.pre {
 		return no == goesFirst || no == diskStalled && !v.founded
 	}

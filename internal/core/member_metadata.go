@@ -13,16 +13,13 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// This file maintains the member metadata in a configuration: each member's state machine version, its labels, its
-// schema (which commands it can decode), and whether its state has diverged from the others'. Followers report their
-// metadata, and the leader appends a configuration with the same members and the new metadata. Package metadata has the
-// rules.
+// This file maintains the metadata that a configuration stores for each member: its state machine version, its labels,
+// the commands that it can decode (its schema), and whether its state has diverged. Followers report changes, and the
+// leader appends them as a new configuration. Package metadata has the rules.
 //
-// Without it a command could reach a state machine that is too old to apply it, and a member with a wrong state could
-// spread that state through snapshots.
-//
-// It changes three decisions of the paper: a leader refuses a command that some member could not apply, it refuses a
-// new voter whose version is too old, and it sends no snapshot while its own state has diverged.
+// The metadata adds three checks to the Raft paper. A leader rejects a command that some member could not apply. It
+// rejects a new voter whose version is too old. And a leader whose state has diverged sends no snapshots, which would
+// spread the wrong state.
 
 // report sends this member's metadata to the leader, if the configuration lacks some of it. It runs after a heartbeat
 // reply. Reads may cause many heartbeats, so reports are rate-limited.
@@ -57,8 +54,8 @@ func (c *Core) onReport(from raft.PeerID, b *message.Report) {
 	}
 }
 
-// reportOf returns the recent metadata report of this leader or a peer, or nil. An older report does not count,
-// because its sender may have restarted with another program.
+// reportOf returns the metadata that a member has recently reported, or nil. Reports expire, because the member may
+// have restarted with another program.
 func (c *Core) reportOf(id raft.PeerID) *message.Report {
 	if id == c.o.ID {
 		return c.metadata.Report(c.leading.round)
@@ -74,11 +71,9 @@ func (c *Core) reportOf(id raft.PeerID) *message.Report {
 	return p.report
 }
 
-// reviewDue reports whether this member leads, and should now update the configuration from the metadata (such as
-// versions and labels) that the members have reported.
-//
-// Old releases ignore metadata, so the updates begin only once all members have been upgraded. The group gets its ID,
-// Configuration.Life, at that point.
+// reviewDue reports whether this member leads, and should now copy the members' reported metadata, such as versions and
+// labels, into the configuration. Old library releases ignore metadata, so this waits until no member runs one, which a
+// nonzero Configuration.Life indicates.
 func (c *Core) reviewDue() bool {
 	l := c.leading
 	return l != nil && time.Duration(l.round) >= l.reviewAt && c.configuration().Life != 0 &&
@@ -110,8 +105,8 @@ func (c *Core) reviewMetadata() {
 	}
 }
 
-// reviewEvidence gathers what this leader knows for a review of the members' metadata. Early in its term the leader
-// expects a report from every member, because it does not know yet which members are up.
+// reviewEvidence gathers the inputs for updating the members' metadata in the configuration. A new leader expects
+// reports from all members, because it does not know yet which are up.
 func (c *Core) reviewEvidence() *metadata.Evidence {
 	h := &metadata.Evidence{
 		Now: c.now, Reports: map[raft.PeerID]*message.Report{},
@@ -134,18 +129,18 @@ func (c *Core) reviewEvidence() *metadata.Evidence {
 // The functions below check commands and new voters against the group's state machine version. Package metadata decides
 // when that version rises.
 
-// WithholdVersions caps the group's state machine version at the given number of versions below Options.Version. A Host
-// uses it until all its groups can be upgraded. A group's version never decreases, so upgrading just one group would
-// already rule out a downgrade of the Host's program.
+// WithholdVersions caps the group's state machine version at Options.Version minus the given number. A Host keeps the
+// cap until all its groups can be upgraded. Upgrades are irreversible, so a single upgraded group would prevent rolling
+// back the Host's program.
 func (c *Core) WithholdVersions(now time.Duration, versions uint32) {
 	c.advance(now)
-	// The leader caches this member's version limit for times.revision. Keep reporting a raised limit for twice that
-	// time, so that it outlasts any cached report of the old limit.
+	// If the version cap rises, keep reporting it until the leader's cached copy of the old cap has surely expired.
+	// That cache lasts for times.revision.
 	c.metadata.Withhold(versions, now+2*c.times.revision)
 }
 
 // versionRises reports whether this leader expects to raise the group's state machine version soon, because all members
-// seem to allow a higher one.
+// seem ready for it.
 func (c *Core) versionRises() bool {
 	conf := c.configuration()
 	holdsBack := func(p raft.Peer) bool {
@@ -216,9 +211,8 @@ func (c *Core) ownSchema(conf *raft.Configuration) string {
 
 // schemaNews returns this member's schema (which commands it can decode) if the leader should record it now, or "".
 //
-// Once recorded, the schema restricts the commands of the whole group. So the member first shows that its program
-// works, by catching up and applying the log. A follower also waits until the leader has recorded a schema for itself,
-// which shows that the leader's release supports schemas.
+// A recorded schema restricts the whole group's commands, so the member first proves that its program works by applying
+// the log. A follower also waits for the leader's schema, as proof that the leader supports schemas.
 func (c *Core) schemaNews() string {
 	conf := c.configuration()
 	own := c.ownSchema(conf)
@@ -232,17 +226,15 @@ func (c *Core) schemaNews() string {
 	return own
 }
 
-// arriving reports whether this member has yet to catch up and apply the log after its start. Until then it does not
-// report which commands it can decode (Options.Schema), so that a broken program can't restrict the group's commands.
+// arriving reports whether this member is still catching up and applying the log after startup. Meanwhile it withholds
+// Options.Schema, which limits the commands that the group accepts, in case its program is broken.
 func (c *Core) arriving() bool {
 	return c.o.Schema != "" && (c.arrivedAt == 0 || max(c.applied, 1) < c.arrivedAt)
 }
 
-// advanceSchemas sends this member's schema (which commands it can decode) once to each new leader, without waiting for
-// a heartbeat.
-//
-// On a group's first leader, it also starts accepting commands once the voters' schemas have arrived, or an election
-// timeout has passed.
+// advanceSchemas promptly sends each new leader this member's schema, which describes the commands that it can decode.
+// A group's first leader holds back commands until it has the voters' schemas. advanceSchemas ends that wait, after an
+// election timeout at the latest.
 func (c *Core) advanceSchemas() {
 	if c.o.Schema == "" {
 		return
@@ -272,9 +264,9 @@ func (c *Core) owesSchema(p *follower) bool {
 		!conf.IsWitness(p.ID)
 }
 
-// openSchemas adds this leader's schema (which commands it can decode) to the first entry of its term, which shows
-// followers that the leader supports schemas. If the leader already has a recorded schema, that one stays for now. A
-// changed schema is recorded only after the new program has applied the log successfully.
+// openSchemas adds the leader's schema (which commands it can decode) to the first entry of its term. That tells
+// followers that it supports schemas. An existing schema is not replaced yet, because a new program must first apply
+// the log successfully.
 func (c *Core) openSchemas(first *raft.Configuration) {
 	if own := c.ownSchema(first); own == "" || metadata.SchemaOf(first, c.o.ID) == "" {
 		metadata.SetSchema(first, c.o.ID, own, metadata.MaxBytes(c.o.MaxEntryBytes))
@@ -288,8 +280,8 @@ func (c *Core) hasSchemaNews() bool {
 		slices.ContainsFunc(c.leading.peers, func(p *follower) bool { return p.schema != "" })
 }
 
-// noteSchemas adds the reported schemas to a configuration that is about to be appended, and
-// reports whether that has changed it.
+// noteSchemas records in the next configuration which commands each member can decode, and reports whether anything
+// changed.
 func (c *Core) noteSchemas(next *raft.Configuration) (changed bool) {
 	maxBytes := metadata.MaxBytes(c.o.MaxEntryBytes)
 	if own := c.schemaNews(); own != "" {
@@ -340,7 +332,7 @@ func (c *Core) admitSchemas(kind raft.EntryKind, cmd []byte) error {
 	return nil
 }
 
-// checkCommand checks cmd against another member's schema. cmd has already passed this member's schema.
+// checkCommand checks that a member with the given schema can decode cmd. The local schema was checked earlier.
 func (c *Core) checkCommand(cmd []byte, schema string) error {
 	if schema == "" || schema == c.o.Schema {
 		return nil
@@ -351,7 +343,7 @@ func (c *Core) checkCommand(cmd []byte, schema string) error {
 // The functions below request and schedule state comparisons, which check that all members' state machines have the
 // same digest. Package metadata evaluates the digests.
 
-// Digested reports the digest of this member's state at the index of a pending state comparison.
+// Digested receives the hash of the local state machine, for comparison with the other members' hashes.
 func (c *Core) Digested(now time.Duration, d message.Digest) {
 	c.advance(now)
 	c.metadata.Digested(now, d)
@@ -364,15 +356,15 @@ func (c *Core) VerifyAfter(now time.Duration, i raft.Index) {
 	c.metadata.VerifyAfter(i)
 }
 
-// DeferComparisons sets whether this member postpones its requests for a state comparison. It still takes part in
-// comparisons that others request.
+// DeferComparisons sets whether this member postpones asking the group to compare state machine hashes. It still
+// answers others' requests.
 func (c *Core) DeferComparisons(now time.Duration, waits bool) {
 	c.advance(now)
 	c.metadata.Defer(waits)
 }
 
-// Comparison reports whether this member wants the members' state machines to be checked for equal contents now, and
-// whether such a check is running.
+// Comparison reports whether this member wants the group to compare state machine hashes now, and whether a comparison
+// is running.
 func (c *Core) Comparison() (wanted, running bool) {
 	conf := c.configuration()
 	if c.leader == "" || conf.Life == 0 {
@@ -386,7 +378,7 @@ func (c *Core) Comparison() (wanted, running bool) {
 // Compared returns the index of the last state comparison whose result is in the log.
 func (c *Core) Compared() raft.Index { return c.configuration().Verification.Index }
 
-// scheduledComparison returns when this leader's next periodic state comparison is due.
+// scheduledComparison returns when this leader should next compare the members' state machine hashes.
 func (c *Core) scheduledComparison() time.Duration {
 	if c.o.VerifyInterval <= 0 {
 		return never
@@ -395,25 +387,24 @@ func (c *Core) scheduledComparison() time.Duration {
 	return last + min(c.o.VerifyInterval, never-last)
 }
 
-// verificationDue reports whether a periodic state comparison is due, and is not deferred.
+// verificationDue reports whether the periodic comparison of state machine hashes should start now.
 func (c *Core) verificationDue() bool {
 	return !c.metadata.Deferred() && c.now >= c.scheduledComparison()
 }
 
-// A member whose state machine has diverged from the majority's may still have to lead temporarily (interim_leader.go).
-// Its log is correct, so it sends entries. But it sends no snapshot, which could spread the wrong state to a majority.
+// A member whose state machine has diverged from the majority's may have to lead temporarily (interim_leader.go). It
+// sends entries, because its log is correct. It sends no snapshots, which would spread the wrong state.
 //
-// A peer that needs a snapshot waits for another leader. Some voter can always supply it, because a majority has stored
-// the committed entries, and only a minority can be marked as diverged.
+// A peer that needs a snapshot waits for another leader. One is always possible: a majority stores the committed
+// entries, and only a minority can be marked as diverged.
 //
-// The mark is stored in the configuration, so it survives a restart. When it is cleared, the member takes a new
-// snapshot, because its earlier ones may be wrong.
+// The configuration stores that mark, so it survives restarts. Once it is cleared, the member takes a new snapshot,
+// because older ones may be wrong.
 
 // noSnapshot is an index that no snapshot covers.
 const noSnapshot = raft.Index(math.MaxUint64)
 
-// divergenceCache caches the result of [Core.divergenceEnd], which is valid until the term or the configuration
-// changes.
+// divergenceCache caches the result of [Core.divergenceEnd] for one term and configuration.
 type divergenceCache struct {
 	term               raft.Term
 	configuration, end raft.Index
@@ -424,9 +415,8 @@ func (c *Core) diverged(conf *raft.Configuration) bool {
 	return slices.Contains(conf.Verification.Diverged, c.o.ID)
 }
 
-// divergenceEnd returns the lowest index at which this leader's snapshots can be trusted. If its state machine was once
-// marked as differing from the majority's, that is the index of the configuration that cleared the mark. The result is
-// 0 if it was never marked, and noSnapshot if it still is.
+// divergenceEnd returns the log index at which this leader's state machine stopped being marked as diverged from the
+// majority's. Older snapshots can't be trusted. The result is 0 if it was never marked, and noSnapshot if it still is.
 func (c *Core) divergenceEnd() raft.Index {
 	conf, known := c.configuration(), &c.divergence
 	if known.term != c.term() || known.configuration != conf.Index {
@@ -441,8 +431,8 @@ func (c *Core) divergenceEnd() raft.Index {
 	return known.end
 }
 
-// firstToOffer returns the index that a snapshot must cover before this leader may send it. An older snapshot may
-// contain an outdated group ID, or state that had diverged from the other members'.
+// firstToOffer returns the index that a snapshot must cover before this leader may send it. Older snapshots may contain
+// diverged state, or predate a change of the group's bootstrap ID.
 func (c *Core) firstToOffer() raft.Index { return max(c.leading.earlierLifeEnd, c.divergenceEnd()) }
 
 // withdrawOffer stops offering a snapshot to a follower if the snapshot may date from a time when this leader's state

@@ -11,9 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Member is a member of a Raft group that the engine runs. Its Turn method runs in the event loop, and must not block.
-// Its Left method, which shuts it down, may block: it is called in a new goroutine, after the member's last log write
-// was queued.
+// Member is a Raft group member that the engine runs. Turn runs in the event loop, and must not block. Left, the
+// shutdown hook, may block: it runs in a new goroutine after the last log write is queued.
 type Member interface {
 	shard.Member
 	// Fetched delivers the log entries that the member requested with [Slot.Fetch]. It may be called from any
@@ -53,9 +52,8 @@ func (s *Slot) Wake() {
 	}
 }
 
-// Serve calls the given function, which must wake the member. If the event loop was idle, Serve then runs one iteration
-// in the calling goroutine, which is faster than waking the loop's goroutine and its thread. The caller must not hold
-// any lock that the event loop needs.
+// Serve calls input(), which must wake the member. If the event loop is idle, Serve runs one iteration itself, to save
+// a goroutine switch. The caller must not hold any lock that the event loop needs.
 func (s *Slot) Serve(input func()) {
 	if s.loop.acquireIfIdle() {
 		defer s.loop.turnAndRelease()

@@ -2,11 +2,11 @@ package member
 
 import "slices"
 
-// TrimCache limits the memory of the log entry cache. The host calls it after an iteration of the event loop if several
-// members share a memory budget.
+// TrimCache evicts unneeded entries from the log cache. Members that share a memory budget call it after an event loop
+// iteration.
 //
-// It evicts the entries that are no longer needed, and passes the remaining size to the callback. If the callback
-// returns false, TrimCache also evicts the entries that can be reread from disk, and switches to smaller apply batches.
+// The callback reports whether the remaining bytes fit the budget. If not, TrimCache also evicts entries that can be
+// reread from disk, and switches to smaller apply batches.
 func (m *Member[C]) TrimCache(affords func(bytes int) bool) {
 	if affords(m.core.EvictUnneeded()) {
 		m.core.SetMaxApplyBytes(m.maxApplyBytes)

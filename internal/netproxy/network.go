@@ -166,7 +166,7 @@ func (n *Network) delay(p path) time.Duration {
 	return 0
 }
 
-// turnBytes is the size of the chunks in which a host's connections share its limited bandwidth, round-robin.
+// turnBytes is how much one connection may send before the host's other connections get their turn.
 const turnBytes = 8 << 10
 
 // reserve schedules up to turnBytes on a host's uplink. It returns how many of the bytes it scheduled, and when they

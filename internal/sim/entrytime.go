@@ -28,9 +28,8 @@ func (c *ceiling) covers(now time.Duration, t time.Time) bool {
 	return !t.After(c.atStart.Add(fastest(now)))
 }
 
-// checkEntryTimes checks that a leader whose clock is far ahead does not stamp entries with future times. A timestamp
-// is acceptable if it is not much later than another machine's clock, or than an earlier entry's timestamp plus the
-// time since then. A sole voter is exempt.
+// checkEntryTimes checks that a leader with a fast clock does not give entries future timestamps. Each timestamp must
+// be plausible by another machine's clock, or by the time elapsed since an earlier entry. A sole voter is exempt.
 func (m *member) checkEntryTimes(entries []raft.Entry) {
 	c := m.c
 	for i := range entries {
@@ -52,7 +51,7 @@ func (m *member) checkEntryTimes(entries []raft.Entry) {
 	}
 }
 
-// checkTimeMoves checks that the timestamps of two writes to a healed group advance.
+// checkTimeMoves checks that entry timestamps still advance after all faults have ended.
 func (c *Cluster) checkTimeMoves() {
 	if c.swarm.Limits.Foreign {
 		// Entries have no timestamps in a group with members of another Raft library.

@@ -46,8 +46,8 @@ func (m *member) deliver(msg raft.Message) {
 		return
 	}
 	from := m.c.member(msg.From)
-	// Drop a forged message if it is an attack that the library is documented not to prevent. That depends on the
-	// receiver's state, which may have changed since the message was sent.
+	// Drop a forged message that is outside the library's threat model. Decide on delivery, because that depends on the
+	// receiver's current state.
 	if from.hostile != nil && !from.hostile.mayForge(&msg) {
 		return
 	}
@@ -58,8 +58,8 @@ func (m *member) deliver(msg raft.Message) {
 	m.heardAt = m.c.now
 	m.in.Messages, m.received = append(m.in.Messages, msg), append(m.received, &msg)
 	if from.hostile != nil {
-		// Process the simulated attacker's message at once. If it were queued, the member could meanwhile enter a state
-		// in which the library does not promise to resist the attack.
+		// Process a forged message at once. It is within the library's threat model now, but may not be after the
+		// member's state changes.
 		m.feed()
 	}
 	m.arrived()
@@ -70,8 +70,7 @@ func (m *member) sendTranslated(msg raft.Message, addr string, delay time.Durati
 	m.after(delay, func() { m.translator.Send(addr, &msg) })
 }
 
-// Wire gives a [Translator] a simulated clock and network. Links lose, duplicate and delay packets as they do
-// messages.
+// Wire gives a [Translator] a simulated clock, and a network that loses, duplicates and delays packets.
 type Wire struct {
 	Member          transport.Member
 	Addr            string

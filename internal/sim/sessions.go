@@ -21,7 +21,7 @@ type sessionClient struct {
 	index   int
 	draw    *swarm.Stream
 	id      raft.SessionID // the current session
-	begun   int            // number of sessions begun
+	begun   int
 	numbers decide.Numbers
 }
 
@@ -86,8 +86,7 @@ func (v *sessionClient) send(x *sessionCommand) {
 	m.propose([]*op{o}, []core.Proposal{{Data: data, Kind: raft.EntrySession}})
 }
 
-// answered checks and counts the result of attempt o to execute the session command x, even if that attempt has timed
-// out.
+// answered checks and counts the result of o, one attempt of command x. The attempt may already have timed out.
 func (x *sessionCommand) answered(o *op, at raft.LogID, value any) {
 	c := x.v.c
 	c.history.SessionAnswered(&o.Op, x.serial, at, value)
@@ -96,7 +95,7 @@ func (x *sessionCommand) answered(o *op, at raft.LogID, value any) {
 	}
 }
 
-// settled handles the outcome of an attempt, even if the client no longer waits for it.
+// settled handles the outcome of o, one attempt of command x, even after a timeout.
 func (x *sessionCommand) settled(o *op) {
 	switch {
 	case errors.Is(o.err, raft.ErrSessionExpired):

@@ -16,8 +16,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// drawsWitnesses reports whether this simulation run includes witnesses, as one in six does. Runs with members of
-// earlier releases or other Raft libraries never do, because such groups can't have witnesses.
+// drawsWitnesses reports whether this simulation run has witnesses. One run in six does, except runs with older
+// releases or other Raft libraries, which don't support them.
 func (c *Cluster) drawsWitnesses() bool {
 	return c.Swarm == nil && c.Script == nil && c.User == nil && c.Protocol == nil &&
 		!c.mixesReleases() && swarm.HasWitnesses(c.Seed)
@@ -63,8 +63,8 @@ func (c *Cluster) leaveToWitness(e *episode) {
 
 // The following functions simulate an operator who changes the membership of a group with witnesses.
 
-// withWitnesses randomly replaces a planned membership change with one that adds or replaces a witness or a full voter.
-// Sometimes it also simulates an operator's mistake, and declares a witness as a full member or the reverse.
+// withWitnesses sometimes swaps the given membership change for one that adds or replaces a witness or a full voter. It
+// may also mislabel a witness as a full member or the reverse, to simulate an operator's mistake.
 func (c *Cluster) withWitnesses(
 	draw *swarm.Stream, conf *raft.Configuration, edits []message.Edit,
 ) []message.Edit {
@@ -101,8 +101,7 @@ func (c *Cluster) replacement(
 	return edits
 }
 
-// spares returns the machines that could be added to conf: the witnesses if the flag is set, and otherwise the full
-// members.
+// spares returns the machines that could be added to conf: either only witnesses, or only full members.
 func (c *Cluster) spares(conf *raft.Configuration, witness bool) []raft.Peer {
 	return slices.DeleteFunc(c.peers(), func(p raft.Peer) bool {
 		_, member := conf.Peer(p.ID)
@@ -131,8 +130,8 @@ func editOf(kind message.EditKind, p raft.Peer) message.Edit {
 
 func isWitness(p raft.Peer) bool { return p.Priority == raft.Witness }
 
-// changeKind erases a member's data, and restarts a witness as a full member or the reverse. It passes an empty initial
-// configuration, because the member would refuse to start with one that lists it in its old role.
+// changeKind erases a member's data, and restarts a witness as a full member or the reverse. The initial configuration
+// is left empty, because the member won't start if it is listed in its old role.
 func (m *member) changeKind(e *episode) {
 	m.emptyAs(!m.Witness, raft.Configuration{}, e)
 }
@@ -153,8 +152,8 @@ func (m *member) checkOtherKind(o core.Options, log logmanager.Stored, state dec
 		"m%d starts as the other kind of member on its directory: %v", m.Index, err)
 }
 
-// correctKinds acts as an operator would on the leader's status. A member that runs as the wrong kind, witness or
-// full, is erased and restarted as the configured kind.
+// correctKinds erases and restarts each member that runs as a witness but is configured as a full member, or the
+// reverse, as an operator would.
 func (c *Cluster) correctKinds() {
 	if !c.swarm.Witnesses.On() {
 		return
@@ -172,16 +171,16 @@ func (c *Cluster) correctKinds() {
 	}
 }
 
-// saveCheckpoint stores the checkpoint of a witness once per election timeout, as a witness's replica does.
+// saveCheckpoint persists a witness's commit position once per election timeout, as production code does.
 func (m *member) saveCheckpoint() {
 	if k := m.Status.Checkpoint; k.Committed.Index > 0 && !m.disk.Held && m.c.now-m.checkpointAt >= m.c.swarm.Election {
 		m.checkpoint, m.checkpointAt = k, m.c.now
 	}
 }
 
-// witnessAtLimit reports whether a full witness log excuses the group for rejecting commands. Two conditions must hold.
-// First, in some majority, every full voter is both unhealthy and unable to get entries from the witness. Second, the
-// entries that the witness must keep have reached its size limit.
+// witnessAtLimit reports whether the group may reject commands because the witness's log is at its size limit and can't
+// be compacted. Compaction is blocked while some majority has no regular voter that is healthy, or can catch up from
+// the witness.
 func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 	conf, limit := c.history.Members(), c.swarm.Limits.CatchUpBytes
 	full := func(id raft.PeerID) bool {
@@ -198,7 +197,7 @@ func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 		limit > 0 && keeps && slices.ContainsFunc(c.members, atLimit))
 }
 
-// getsRelayFrom reports whether w is a witness, and nothing prevents it from relaying entries to the full voter m.
+// getsRelayFrom reports whether w is a witness that can currently forward log entries to voter m.
 func (m *member) getsRelayFrom(w *member) bool {
 	c, n := m.c, len(m.c.members)
 	linked := c.links[w.Index*n+m.Index].dead == [lanes]bool{} && c.links[m.Index*n+w.Index].dead == [lanes]bool{}
@@ -206,9 +205,9 @@ func (m *member) getsRelayFrom(w *member) bool {
 		m.Status.Configuration.IsVoter(w.ID) && m.Status.Last.Index+1 >= w.Status.First
 }
 
-// mustKeep returns how many bytes of log a witness is justified in keeping. It may keep an entry until every majority
-// has a full voter that stores the entry. If the witness has led, it may also keep all entries after its commit index
-// at that election. A witness of a release without relaying may keep its whole log.
+// mustKeep returns how many bytes of log a witness may retain. It may keep an entry until every majority includes a
+// non-witness voter that stores it. A witness that was elected leader may also keep everything after its commit index
+// at that time. Old releases may keep the whole log.
 func (m *member) mustKeep() int {
 	h := m.c.history
 	if !m.knowsRelay() {
@@ -221,8 +220,8 @@ func (m *member) mustKeep() int {
 	return h.BytesAfter(m.Member, known)
 }
 
-// countWitnesses updates the run's witness statistics, such as elections and compactions, after the member has produced
-// output o. The last parameter is the configuration that was committed before that output.
+// countWitnesses updates the run's witness statistics, such as elections and compactions, from the member's output o.
+// The status and the configuration date from before o.
 func (m *member) countWitnesses(
 	before *core.Status, o *core.Output, committed *raft.Configuration,
 ) {

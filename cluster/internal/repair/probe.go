@@ -18,7 +18,8 @@ import (
 const (
 	// probeTime is how long Ready waits for a new result. Kubernetes times out after a second.
 	probeTime = 500 * time.Millisecond
-	// maxNamed is how many groups a readiness check requests by name. Beyond that it requests all groups.
+	// maxNamed limits the group IDs in one status request to another process. With more, the request asks about all
+	// groups.
 	maxNamed = 100
 )
 
@@ -85,8 +86,8 @@ func (m *Loop) check() {
 func (m *Loop) own() Own {
 	self, r := m.Host.ID(), &m.probe.readiness
 	own := Own{Groups: map[raft.GroupID]Replica{}}
-	// changing is true while the directory group's latest configuration is uncommitted. A starting process is not ready
-	// then, because its vote may not count yet.
+	// changing is true during a membership change of the group that stores the cluster's catalog. A starting process is
+	// not ready then, because its vote may not count yet.
 	changing := false
 	if n := m.Member(); n != nil {
 		own.Directory = m.describe(n, true)
@@ -97,9 +98,8 @@ func (m *Loop) own() Own {
 		stored[g] = true
 	}
 	m.Read(func(s *directory.State) {
-		// A starting process is not ready until its copy of the group catalog is up to date. The copy is up to date
-		// once it contains m.Start, the ID that this process chose at startup, because a leader must have committed
-		// that ID since.
+		// A starting process is not ready until its copy of the group catalog is up to date. Each start commits a new
+		// ID, m.Start, to the catalog, so a copy without that ID is stale.
 		if p, listed := s.Process(self); !listed ||
 			(p.Run != m.Start || changing) && own.Directory.Condition == Working && !r.wasReady {
 			own.Directory.Condition = Lacking
@@ -126,7 +126,7 @@ func (m *Loop) own() Own {
 	return own
 }
 
-// describe returns the condition of a local replica. It does not wake a quiescent group.
+// describe returns the health, leader and voters of a local replica, without waking an idle group.
 func (m *Loop) describe(n *node.Node, mayLearn bool) Replica {
 	s := n.Status()
 	c := &s.Configuration
@@ -148,7 +148,8 @@ func (m *Loop) describe(n *node.Node, mayLearn bool) Replica {
 	return r
 }
 
-// askAbout asks all other processes about the given groups, and whether the directory group has a leader.
+// askAbout asks all other processes for the status of the given groups, and whether the group that stores the cluster's
+// catalog has a leader.
 func (m *Loop) askAbout(groups []raft.GroupID) (a Answers) {
 	var others []directory.Process
 	m.Read(func(s *directory.State) { others = s.Processes() })

@@ -20,9 +20,8 @@ const (
 	placementService = "placement"
 )
 
-// Serve registers the RPC services with which other processes poll this one, and place replicas on it. The allow
-// function authorizes callers. While the fault function returns an error, polls fail, so that the other processes treat
-// this one as down.
+// Serve registers the RPC services for health polls and replica placement. allow(id) authorizes each caller. While
+// fault() returns an error, polls fail, so that this process appears to be down.
 func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func() error) {
 	e, host := m.Endpoint, m.Host
 	pulse := func(context.Context, raft.PeerID, []byte) ([]byte, error) {
@@ -45,8 +44,8 @@ func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func
 	e.Handle(placementService, rpc.Service{Allow: planner, Serve: rpc.ServeHTTP(handler)})
 }
 
-// checkNotExcluded rejects a process that a forced recovery of the directory group has excluded. The excluded processes
-// may come back with a leader of their own, which would move replicas according to a conflicting plan.
+// checkNotExcluded rejects a process that a forced recovery has removed from the group that stores the cluster's
+// catalog. Such processes may elect a rival leader, which would order conflicting replica moves.
 func checkNotExcluded(directory raft.Configuration, from raft.PeerID) error {
 	if _, member := directory.Peer(from); member || directory.Recovery == (raft.LogID{}) {
 		return nil
@@ -55,7 +54,7 @@ func checkNotExcluded(directory raft.Configuration, from raft.PeerID) error {
 		raft.ErrNotAllowed, from)
 }
 
-// onlyPlacement refuses the routes that package placement does not use, such as those of backups.
+// onlyPlacement rejects admin HTTP requests, such as backups, that aren't needed to move replicas or leaders.
 func onlyPlacement(r *http.Request) error {
 	switch first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/"); first {
 	case "placement", "members", "transfer":

@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Status describes the [Loop] of one process. Only the leader of the directory group is Active. On other processes only
-// the counters are set.
+// Status describes one process's repair [Loop]. The loop is Active only on the leader of the group that stores the
+// cluster's catalog. Elsewhere only the counters are set.
 type Status struct {
 	Active      bool `json:"active"`
 	Paused      bool `json:"paused,omitempty"`
@@ -22,15 +22,16 @@ type Status struct {
 	// Restarting lists the processes that restart often.
 	Restarting []raft.PeerID `json:"restarting,omitempty"`
 
-	Moves   []Move `json:"moves,omitempty"`   // steps in progress, sorted by group
-	Pending int    `json:"pending,omitempty"` // steps of this round that have not ended
-	// Skipped counts the groups that the last round had to leave as they were.
+	Moves []Move `json:"moves,omitempty"` // steps in progress, sorted by group
+	// Pending counts the planned repair steps that have not finished.
+	Pending int `json:"pending,omitempty"`
+	// Skipped counts the groups that the last repair pass could not act on.
 	Skipped int `json:"skipped,omitempty"`
-	// Obstacle is the first failure of the last round, or else why the round skipped a group. It begins with the
-	// group's ID, if it concerns a group. A successful step clears it.
+	// Obstacle is the first error of the last repair pass, or else the reason for skipping a group. It starts with the
+	// affected group's ID, if any. A successful repair step clears it.
 	Obstacle string `json:"obstacle,omitempty"`
 
-	// Rounds, Done and Failed count the rounds, successful steps and failed steps since the process started.
+	// Rounds counts the repair passes since the process started. Done and Failed count their steps.
 	Rounds uint64 `json:"rounds"`
 	Done   uint64 `json:"done"`
 	Failed uint64 `json:"failed"`

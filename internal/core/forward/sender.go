@@ -58,11 +58,11 @@ type Link struct {
 	Limits  *replicator.Limits
 	// Pipelines is set if the leader can keep several batches in order.
 	Pipelines bool
-	// Gone is set if the leader is probably dead, so that nothing new is sent.
+	// Gone is set if the leader is probably dead. No new commands are sent then.
 	Gone bool
 }
 
-// Outcome is where a command is in the log or, with Err, why it is not.
+// Outcome is the result of forwarding a command: its position in the log, or an error.
 type Outcome struct {
 	ID  uint64
 	At  raft.LogID
@@ -142,9 +142,8 @@ func (s *Sender) cut(maxBytes int) (b batch) {
 	return b
 }
 
-// message builds the message for the batch s.sent[i]. If commands is nil, the message only asks whether the batch has
-// arrived. A leader that does not support pipelining handles only the oldest batch, so the result is then nil for i >
-// 0.
+// message builds the message for batch s.sent[i]. With nil commands, the message only asks whether the batch has
+// arrived. The result is nil if i > 0 and the leader does not support pipelining.
 func (s *Sender) message(l *Link, i int, commands []message.Command) *message.Propose {
 	if i > 0 && !l.Pipelines {
 		return nil
@@ -174,8 +173,8 @@ func (s *Sender) Repeat(l *Link) (questions []*message.Propose) {
 
 var errContradiction = errors.New("its reply to forwarded commands contradicts itself")
 
-// Receive handles the leader's reply, and reports the outcomes that are now known, in the order in which the commands
-// were added. If the leader lacks the batch, Receive returns it for resending.
+// Receive handles the leader's reply to a batch of commands, and reports their outcomes in submission order. If the
+// batch never arrived, Receive returns it for resending.
 func (s *Sender) Receive(
 	l *Link, r *message.ProposeReply, report func(Outcome),
 ) (again *message.Propose, err error) {

@@ -10,13 +10,12 @@ import (
 const (
 	// wakeSteps is how many batches of groups are woken per heartbeat interval.
 	wakeSteps = 10
-	// wakeBatch is how many idle groups are woken at once at first, which by default amounts to 6,400 groups per
-	// second. Each further batch may be larger by this number, up to wakeBatchMost. The size grows slowly because an
-	// overload shows only several batches later.
+	// wakeBatch is the initial number of idle groups woken per batch (by default, 6,400 per second). Each batch may
+	// grow by this much, up to wakeBatchMost. Growth is slow because overload shows only several batches later.
 	wakeBatch     = 64
 	wakeBatchMost = 10 * wakeBatch
-	// wakeBatchLagging is the most groups that are woken at once while this process is overloaded, that is, while work
-	// is queued for a heartbeat interval or longer. The number falls as the delay grows.
+	// wakeBatchLagging is the most idle groups woken per batch while this process is overloaded, that is, while its
+	// queueing delay is at least a heartbeat interval.
 	wakeBatchLagging = 16
 )
 
@@ -46,8 +45,8 @@ func (t *Table) wakeIf(concerned func(*Links) bool) {
 	}
 }
 
-// wakeWatchers queues the groups that watch peer p. Groups that watch only p go first, because p is their leader, and
-// they may need to elect another. Groups that have only lost a follower can still serve.
+// wakeWatchers queues a wake-up for the groups that monitor peer p. Followers of p, which monitor no other peer, go
+// first because they may need an election. Groups that have only lost a follower can still serve.
 func (t *Table) wakeWatchers(p *peer) {
 	t.wakeIf(func(l *Links) bool { return len(l.watches) == 1 && l.watch(p.id) != nil })
 	t.wakeIf(func(l *Links) bool { return l.watch(p.id) != nil })
@@ -71,9 +70,8 @@ func (t *Table) wakeSome(lag time.Duration, out *Output) {
 	}
 }
 
-// nextBatch returns how many idle groups to wake now, given this process's queueing delay, lag. Woken groups also put
-// load on their peers. So the number grows beyond wakeBatch only while the delay in every process is below half a
-// heartbeat interval.
+// nextBatch returns how many idle groups to wake now. lag is this process's queueing delay. Waking groups also loads
+// the peers, so the batch exceeds wakeBatch only while every process's delay is below half a heartbeat interval.
 func (t *Table) nextBatch(lag time.Duration) int {
 	interval := t.o.HeartbeatInterval
 	if lag >= interval {

@@ -29,8 +29,8 @@ func Recover(dir string, voters []raft.Peer, dryRun bool) (raft.Configuration, e
 	return RecoverWithWitness(dir, "", voters, dryRun)
 }
 
-// RecoverWithWitness is like [Recover], but first appends the entries that the member lacks from the log in witnessDir,
-// unless witnessDir is empty. The error wraps [ErrNotContinued] if that log does not continue the member's.
+// RecoverWithWitness is like [Recover], but first copies the member's missing entries from a witness's log. An empty
+// witnessDir skips that step. The error wraps [ErrNotContinued] if the witness's log does not continue the member's.
 func RecoverWithWitness(dir, witnessDir string, voters []raft.Peer, dryRun bool) (next raft.Configuration, err error) {
 	if IsHost(dir) {
 		return next, fmt.Errorf("%w: %s is the directory of a Host: use raftctl dir recover",
@@ -79,14 +79,13 @@ func openForRecovery(dir string, readOnly bool) (d Dir, store *logmanager.Segmen
 type recovery struct {
 	writes  []logmanager.Write
 	records []AuditRecord
-	// witness, if not nil, is a witness's log from which the member's missing entries are copied before the new
-	// configuration is written. It is used only for data directories with a single group.
+	// witness is an optional witness's log, which supplies the entries that the member lacks. Only single-group
+	// recoveries use it.
 	witness *witnessLog
 }
 
-// plannedTail returns the group's log as it will be just before the recovery appends the new configuration. The result
-// is only in memory, and nothing is written. If entries are to be copied from a witness, it reads them all, so that
-// corruption is found before the recovery changes anything.
+// plannedTail returns an in-memory preview of the log to which the recovery will append the new configuration. It reads
+// all entries to be copied from a witness, to detect corruption before anything is written.
 func (r *recovery) plannedTail(d Dir, store logmanager.Store) (*logmanager.Tail, error) {
 	if r.witness == nil {
 		return d.tail(store)
@@ -94,7 +93,7 @@ func (r *recovery) plannedTail(d Dir, store logmanager.Store) (*logmanager.Tail,
 	return r.witness.extend(d, store, discard)
 }
 
-// add plans the recovery of the group of d, and returns its new configuration.
+// add plans the forced recovery of the group stored in d, and returns its new configuration.
 func (r *recovery) add(
 	d Dir, store logmanager.Store, voters []raft.Peer,
 ) (next raft.Configuration, err error) {
@@ -152,7 +151,7 @@ func (d Dir) covered(group raft.GroupID) raft.Index {
 	d.Member.Group = group
 	s, err := d.OpenSnapshots()
 	if err != nil {
-		// Ignore the error. A later step of the recovery opens the snapshots again, and reports it.
+		// Ignore the error, which the recovery reports later when it reopens the snapshots.
 		return 0
 	}
 	defer s.Close()

@@ -10,7 +10,7 @@ const whyAwaitsAll = "this election needs all of them, because members without d
 	"BootstrapNever, and a missing voter may have the group's log. Start the missing voters. If " +
 	"the group is new, BootstrapIfEmpty on a majority will do; if they are gone, see ResetPeers"
 
-// reportEmptyStart logs why a member that starts without a log waits for a leader instead of bootstrapping a new group.
+// reportEmptyStart logs why a member with an empty log does not bootstrap a new group.
 func (r *Replica) reportEmptyStart() {
 	o := &r.opts
 	switch joins := len(o.First.Voters) > 0 && !o.isFirst(); {

@@ -116,9 +116,8 @@ func (r *Replica) awaitRetryOf(
 		// if the transfer fails.
 		return r.awaitOtherLeader(ctx, leader, r.heartbeatInterval())
 	case member.RetryProgress:
-		// Wait until a random number of further entries is applied, so that callers that were rejected together retry
-		// at different times. Use a timeout, because the leader may have capacity again even if this member applies
-		// nothing.
+		// Back off until a random number of entries has been applied, so that rejected callers don't all retry at once.
+		// Limit the wait, because the leader may have room again even if nothing is applied here.
 		pause, cancel := context.WithTimeout(ctx, r.heartbeatInterval())
 		defer cancel()
 		until := applied + 1 + mathrand.N(raft.Index(256))

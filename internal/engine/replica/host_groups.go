@@ -27,7 +27,7 @@ type hosted struct {
 	synced bool
 	// claimed is true while an operation such as Start or Remove has exclusive access to the group. See Host.claim.
 	claimed bool
-	// removedFromGroup is true if, when the local member last stopped, a membership change had removed it.
+	// removedFromGroup is true if the local member had been removed from the group by the time it last stopped.
 	removedFromGroup bool
 	// life is the group's random unique ID (life ID), saved when the local member last stopped. It is 0 if unknown.
 	life uint64
@@ -91,9 +91,9 @@ func (h *Host) unclaim(id raft.GroupID) {
 	h.claims.Done()
 }
 
-// checkVacant returns an error if the Host can't start a member of the group, for instance because one is already
-// running. It waits briefly for a stopped member to finish shutting down, so that Start may be called immediately after
-// Node.Done. The caller must have locked the group with [Host.claim].
+// checkVacant returns an error if the Host can't start the group, for instance because it is already running. It waits
+// briefly for a shutdown in progress, so that Start works right after Node.Done. The caller must have locked the group
+// with [Host.claim].
 func (h *Host) checkVacant(g hosted) error {
 	h.mu.RLock()
 	groups := len(h.groups)

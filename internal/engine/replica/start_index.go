@@ -12,8 +12,8 @@ import (
 // This file bootstraps a group whose log starts at Options.FirstIndex instead of 1. Each initial voter takes a snapshot
 // of its empty state machine, and starts its log after that snapshot, as if it had imported a backup.
 
-// beginAtFirstIndex bootstraps a log that starts at Options.FirstIndex, with the same results as [Replica.loadLog]. It
-// first writes a snapshot of the empty state, unless an earlier attempt did that and then crashed.
+// beginAtFirstIndex bootstraps a log that starts at Options.FirstIndex. It first writes a snapshot of the empty state,
+// unless a crashed attempt has left one. See [Replica.loadLog] for the return values.
 func (r *Replica) beginAtFirstIndex(
 	stored logmanager.Stored,
 ) (logmanager.Stored, *logmanager.Write, error) {

@@ -28,7 +28,7 @@ func newLimiter(p *pacer, bytesPerSecond int64) *limiter {
 	return l
 }
 
-// set replaces the user's setting.
+// set changes the configured rate limit.
 func (l *limiter) set(bytesPerSecond int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -19,9 +19,8 @@ import (
 // callback, which must not use it after returning.
 type PinDigest func() (fsm.Saver, error)
 
-// offerDigest calls a.Compare if a new configuration entry asks all members to hash their state, to detect divergence.
-// Pass exact=true if that entry was applied just now. Otherwise, for example after restoring a snapshot, the state may
-// include later commands, so this member provides no hash.
+// offerDigest calls a.Compare if a new configuration entry asks the members to compare state hashes. The argument says
+// whether the state is exactly at that entry. If not, as after restoring a snapshot, this member provides no hash.
 func (a *Applier) offerDigest(exact bool) {
 	at := a.members.Verification.Pending
 	if at <= a.offered || a.Compare == nil {

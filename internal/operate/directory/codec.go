@@ -32,19 +32,20 @@ type Image struct {
 	version uint32
 }
 
-// step is one applied command in a journal, which consists of an Image followed by steps.
+// step is one applied command in the journal file, which stores a snapshot and the commands after it.
 type step struct {
 	Index   raft.Index `json:"index"`
 	Command Command    `json:"command"`
 }
 
 func encode[T Command | Image | step](version uint32, v *T) []byte {
-	text, _ := json.Marshal(v) // it has only strings and numbers
+	// Marshal can't fail, because v has only strings and numbers.
+	text, _ := json.Marshal(v)
 	body := fmt.Appendf(nil, "%d %s\n", version, text)
 	return fmt.Appendf(nil, "%s %08x %s", magic, raft.Checksum(body), body)
 }
 
-// decode refuses fields that it does not know: members that ignored them would diverge.
+// decode parses a stored line into v. It rejects unknown fields, because ignoring them would make members diverge.
 func decode[T Command | Image | step](line []byte, v *T) (version uint32, err error) {
 	parts := bytes.SplitN(line, []byte(" "), 3)
 	if len(parts) != 3 || string(parts[0]) != magic ||
@@ -93,7 +94,7 @@ func (s *State) Image() *Image {
 	}
 }
 
-// Encode returns a snapshot, or the first line of a journal. Equal states give equal bytes.
+// Encode serializes the state as one line. Equal states give equal bytes.
 func (m *Image) Encode() []byte {
 	slices.SortFunc(m.Groups, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(m.Tombstones, func(a, b Tombstone) int { return cmp.Compare(a.ID, b.ID) })
@@ -139,12 +140,12 @@ func DecodeState(data []byte) (*State, error) {
 	return s, nil
 }
 
-// EncodeStep returns the line of a journal for a command that was applied.
+// EncodeStep encodes an applied command as one line of the journal file.
 func EncodeStep(index raft.Index, c *Command) []byte {
 	return encode(c.Version(), &step{index, *c})
 }
 
-// DecodeJournal returns the state after an image and the steps that follow it. It stops at the first unreadable step,
+// DecodeJournal decodes a snapshot, and replays the commands that follow it. It stops at the first unreadable command,
 // which a crash may have left. The errors are those of [DecodeState].
 func DecodeJournal(data []byte) (*State, error) {
 	end := bytes.IndexByte(data, '\n') + 1

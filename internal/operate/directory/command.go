@@ -9,7 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Command is a log entry of the directory group. Exactly one field is set. It is safe to repeat a command.
+// Command is a change to the cluster's catalog of groups and processes. Exactly one field is set. Commands are safe to
+// repeat.
 type Command struct {
 	Join     *Join     `json:"join,omitempty"`
 	SetState *SetState `json:"set_state,omitempty"`
@@ -30,46 +31,44 @@ type Command struct {
 	Claim   *Claim     `json:"claim,omitempty"`
 
 	Stage *Stage `json:"stage,omitempty"`
-	// Activate completes a restore: the group with this ID has applied the backup, and takes over the name of the group
-	// that it replaces.
+	// Activate is the ID of a new group that has finished loading a backup. It now replaces the old group, and takes
+	// over its name.
 	Activate raft.GroupID `json:"activate,omitempty"`
 
-	// NoLeaders marks a process that should not lead groups. A SetState command that makes the process active clears
-	// the mark.
+	// NoLeaders marks a process that should not lead groups. SetState with notice.Active clears the mark.
 	NoLeaders raft.PeerID `json:"no_leaders,omitempty"`
 
-	// Enlist and Dropped track which replicas exist. Only format version 1 needs them, because it completes a group's
-	// deletion by counting the remaining replicas.
+	// Enlist and Dropped track which replicas exist. Only format version 1 needs them, to tell when a deleted group has
+	// no replicas left.
 	Enlist *Replica `json:"enlist,omitempty"` // this replica of a Ready group is about to be started
 	// Dropped reports that a replica of a group that is being deleted is permanently gone.
 	Dropped *Replica `json:"dropped,omitempty"`
 }
 
-// Join registers a process, or updates its record. It preserves the drain state that operators have set.
+// Join registers a process, or updates its record. An operator's order to keep replicas off the process stays in force.
 type Join struct {
 	Process Process `json:"process"`
 	Limit   int     `json:"limit"` // the maximum number of processes
-	// Empty is true if the process started with an empty data directory. It then counts as new, and loses its drain
-	// state.
+	// Empty is true if the process started with an empty data directory. It then counts as new, and may host replicas
+	// again.
 	Empty bool `json:"empty,omitempty"`
 }
 
-// SetState drains a process, retires it, or makes it active again. A retired process can become active only by joining
-// again with an empty data directory.
+// SetState sets whether a process may host replicas: yes (active), not for now (drained), or never (retired). Only
+// rejoining with an empty data directory undoes the last.
 type SetState struct {
 	ID    raft.PeerID  `json:"id"`
 	State notice.State `json:"state"`
 }
 
-// Create records a name, unless there is a group of that name.
+// Create registers a new group by name, unless the group exists.
 type Create struct {
 	Name  string `json:"name"`
 	Limit int    `json:"limit"` // the maximum number of groups
 }
 
-// Place assigns IDs and initial voters to new groups, or assigns fresh ones after a failed bootstrap. The IDs have the
-// form "name.tag-number", with consecutive numbers that start at First. First must follow the last number issued with
-// Tag, or be 1 for a new tag.
+// Place assigns IDs and initial voters to groups that are new, or whose bootstrap has failed. Each ID is
+// "<name>.<Tag>-<n>", where n counts up from First. For each Tag, the numbers must start at 1 and have no gaps.
 type Place struct {
 	Tag    string      `json:"tag"`
 	First  uint64      `json:"first"`
@@ -79,14 +78,14 @@ type Place struct {
 // Placement names one new group and its initial voters, in a [Place] command.
 type Placement struct {
 	Name string `json:"name"`
-	// Was is the log index at which the group's record had last changed when this placement was planned. If the record
-	// has changed since, the placement is ignored.
+	// Was is the expected log index of the last change to the group's record. On a mismatch, the placement is stale and
+	// is ignored.
 	Was      raft.Index `json:"was"`
 	Founders []Founder  `json:"founders"`
 }
 
-// Assignment updates the replica list of a Ready group from a committed configuration. It is ignored unless the
-// configuration is later than the recorded one. See [Group] for the fields.
+// Assignment updates a running group's replica list from a committed configuration. It is ignored unless that
+// configuration is newer than the recorded one. See [Group] for the fields.
 type Assignment struct {
 	ID       raft.GroupID  `json:"id"`
 	Replicas []raft.PeerID `json:"replicas"`
@@ -95,9 +94,8 @@ type Assignment struct {
 	Term     raft.Term     `json:"term,omitempty"` // the term of the leader that reported the configuration
 }
 
-// Follows reports whether the assignment has a later configuration than the record g. It compares terms before indexes,
-// because a forced recovery from a replica with a shorter log can make the index go backward. In format version 1 the
-// terms are always 0.
+// Follows reports whether the assignment's configuration is newer than g's. It compares terms first, because a forced
+// recovery from a shorter log can lower the index. Format version 1 has only zero terms.
 func (a Assignment) Follows(g Group) bool {
 	known := raft.LogID{Term: g.Term, Index: g.Conf}
 	return known.Less(raft.LogID{Term: a.Term, Index: a.Conf})
@@ -107,7 +105,7 @@ func (a Assignment) Follows(g Group) bool {
 type Delete struct {
 	Name    string     `json:"name"`
 	Created raft.Index `json:"created"`
-	// ByLog is true if the group is to stop by committing a final entry in its own log; see [Group].
+	// ByLog is true if the deleted group must shut down by committing a final log entry; see [Group].
 	ByLog bool `json:"by_log,omitempty"`
 }
 
@@ -117,7 +115,7 @@ type Replica struct {
 	On raft.PeerID  `json:"on"`
 }
 
-// Adopt records an existing Raft group in the phase Ready. See [Group] for the fields.
+// Adopt adds an existing, working Raft group to the cluster's catalog. See [Group] for the fields.
 type Adopt struct {
 	Name     string        `json:"name"`
 	ID       raft.GroupID  `json:"id"`
@@ -128,8 +126,8 @@ type Adopt struct {
 	Life     uint64        `json:"life,string,omitempty"`
 }
 
-// Claim is the command with which a process registers a group that it has found on its disk. If Works is true, the
-// group is known to work, and enters the phase Ready. Otherwise it enters the phase Found.
+// Claim adds a group that a process has found on its disk to the cluster's catalog. The group is marked [Ready] if
+// Works is set, and [Found] otherwise.
 type Claim struct {
 	Adopt
 	Works bool `json:"works,omitempty"`
@@ -276,9 +274,8 @@ func (s *State) setNoLeaders(id raft.PeerID) error {
 	return nil
 }
 
-// forget removes a process that is considered lost, so that group deletions no longer wait for it. If the process is in
-// fact alive, it will join again. For that case s.departed remembers whether it was drained or retired, which the
-// process itself may never have learned.
+// forget removes a process that is considered lost, so that group deletions no longer wait for it. If an operator has
+// barred it from hosting replicas, s.departed remembers that: the process may rejoin without knowing of the ban.
 func (s *State) forget(id raft.PeerID, ch *Changes) {
 	if p, known := s.processes[id]; known && p.State != notice.Active {
 		s.departed = append(s.departed[max(0, len(s.departed)+1-maxDeparted):], SetState{id, p.State})

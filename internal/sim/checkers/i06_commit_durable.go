@@ -2,13 +2,11 @@ package checkers
 
 import "github.com/jraft-go/jraft/raft"
 
-// commitDurable checks invariant I6 (§5.3): when a leader commits index i, a quorum must have the leader's log up to i
-// on disk. The quorum need not include the leader (thesis §10.2.1). The checker inspects the simulated disks, rather
-// than trusting acknowledgements.
+// commitDurable checks invariant I6 (§5.3): when a leader commits index i, a quorum must have its log up to i on their
+// simulated disks. The quorum need not include the leader (thesis §10.2.1).
 //
-// If the leader has just appended a new configuration, a quorum of the previous configuration is enough. A quorum of
-// the new configuration is enough only if the previous configuration entry is committed, or stored by a quorum of its
-// own voters.
+// Right after a configuration change, a quorum of the old voters suffices. A quorum of the new voters suffices only
+// once the old configuration's entry is committed, or stored by a quorum of the old voters.
 func (h *History) commitDurable(s *step, i raft.Index, term raft.Term) {
 	onQuorum := func(c *raft.Configuration, i raft.Index) bool {
 		chain := s.m.Current.chain(i)

@@ -59,16 +59,15 @@ func (h *History) refusedForAReason(s *step) {
 	}
 }
 
-// changesLeader reports whether the member's role, leader or term changed while it handled its latest inputs. A change
-// of the group's random ID, Configuration.Life, also counts, because it makes the member briefly forget its leader.
+// changesLeader reports whether the member's role, leader or term changed in this step. A new bootstrap ID
+// (Configuration.Life) also counts, because it makes the member briefly forget its leader.
 func (s *step) changesLeader() bool {
 	dropsLife := s.config.Life != 0 && s.config.Life != s.m.Configuration().Life
 	return s.before.Situation != s.after.Situation || dropsLife
 }
 
-// lacksLeader reports whether the member may have been without a leader while it handled its latest inputs. That
-// includes the case that the leader rejected a read. The member then forgets its leader, although the next message may
-// restore the leader before the status shows any change.
+// lacksLeader reports whether the member may have been without a leader at any point in this step. A read rejected by
+// the leader counts: it makes the member forget the leader, possibly too briefly to show in its status.
 func (s *step) lacksLeader() bool {
 	refusesRead := func(msg *raft.Message) bool {
 		b, ok := msg.Body.(*message.ReadIndexReply)
@@ -106,7 +105,7 @@ func (h *History) mayRefuse(s *step, o *Op, err error) bool {
 	case errors.Is(err, raft.ErrBusy) && s.singleInput && !s.changesLeader():
 		return h.full(max(a.PendingBytes, b.PendingBytes), o.Bytes)
 	case errors.Is(err, raft.ErrBusy):
-		// Pass a size of 0, because s.m.mostPending already includes the refused command.
+		// Add 0 bytes, because s.m.mostPending already includes the rejected command's size.
 		return h.full(s.m.mostPending, 0)
 	case errors.Is(err, raft.ErrNotAllowed):
 		return o.Chunk && !(s.config.IsVoter(s.m.ID) && s.m.Configuration().IsVoter(s.m.ID))
@@ -136,11 +135,9 @@ func (h *History) full(pending int64, bytes int) bool {
 	return pending+int64(raft.FrameHead+bytes) > h.limits.MaxPendingBytes
 }
 
-// noteRefusals records why the leader has rejected commands that this member forwarded. It reports whether the member
-// has just received a ProposeReply.
-//
-// The reasons are kept until no command is pending, because the member may buffer an out-of-order reply and report its
-// errors later.
+// noteRefusals records why the leader rejected this member's forwarded commands, and reports whether a ProposeReply has
+// just arrived. The reasons are kept while commands are pending, because the member may handle an out-of-order reply
+// later.
 func (s *step) noteRefusals() (replied bool) {
 	if s.before.PendingBytes == 0 {
 		clear(s.m.refusals[:])

@@ -7,11 +7,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Staged checks a member's state after it has applied a log entry that carries a chunk of a backup.
+// Staged checks a member's state after it has applied a chunk of a backup.
 //
-// Restoring a backup must be atomic (invariant I36). A complete, valid backup replaces the state at the same log index
-// on every member. That index must be higher than the index at which the backup was taken. An incomplete or invalid
-// backup must change nothing.
+// A restore must be atomic (invariant I36). A complete, valid backup replaces the state at the same index on every
+// member, above the index at which the backup was taken. Any other backup changes nothing.
 func (h *History) Staged(m *Member, applied raft.Index, got *State) {
 	h.equivalent(m, applied, got)
 }
@@ -52,7 +51,7 @@ func (s *State) clone() State {
 	return State{s.Hash, slices.Clone(s.Cells), s.sessions.clone()}
 }
 
-// Backup records the state in the backup of a restore that is about to begin. s is nil for a damaged backup.
+// Backup records the state that the given restore should produce. s is nil if its backup is damaged.
 func (h *History) Backup(id uint64, s *State) { h.restores.known[id] = s }
 
 // TakenAt records the log index at which a backup was taken. id identifies the upcoming attempt to restore that backup.
@@ -69,8 +68,8 @@ func (h *History) Unreadable(id uint64) {
 	h.restores.unreadable = append(h.restores.unreadable, id)
 }
 
-// Tried checks the result of test-loading a backup on one member, which precedes restoring it on all members. The test
-// must fail exactly if the backup is unreadable, and must leave the member's state unchanged.
+// Tried checks one member's dry run of restoring a backup. The dry run must fail if and only if the backup is
+// unreadable, and must leave the member's state unchanged.
 func (h *History) Tried(m *Member, id uint64, refusal error, applied raft.Index, got *State) {
 	h.Check(slices.Contains(h.restores.unreadable, id) == (refusal != nil), "I36 restored whole",
 		"m%d: the trial of restore %d wrongly accepts or rejects the backup: %v", m.Index, id, refusal)
@@ -90,8 +89,8 @@ func (r *restores) before(i raft.Index) *Restored {
 	return nil
 }
 
-// staged tracks the progress of a backup restore when entry i, a chunk of that backup, commits. After the last chunk of
-// a valid backup, it records that the state was replaced. It must be called in log order.
+// staged records that entry i, a chunk of a backup, has committed. The last chunk of a valid backup completes the
+// restore. Calls must be in log order.
 func (h *History) staged(i raft.Index, head string) {
 	c, err := message.DecodeRestoreChunk([]byte(head))
 	h.Check(err == nil, "I36 restored whole", "entry %d: %v", i, err)
@@ -125,11 +124,8 @@ func (h *History) staged(i raft.Index, head string) {
 	}
 }
 
-// ChunkAcked checks the result of proposing a backup's final chunk. Success must be reported if and only if the backup
-// was restored. Later reads must then see the backup or a newer write.
-//
-// If the chunk was a retry, the backup may have been restored at an earlier index, so ChunkAcked searches all earlier
-// restores.
+// ChunkAcked checks that proposing a backup's last chunk reports success if and only if the backup was restored. For a
+// retried chunk, that may have happened at an earlier index. Later reads must see the backup or a newer write.
 func (h *History) ChunkAcked(id uint64, at raft.Index, failed bool) {
 	if failed {
 		r := h.restores.before(at)

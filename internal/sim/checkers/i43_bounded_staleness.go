@@ -9,11 +9,8 @@ import (
 
 const staleness = "I43 bounded staleness"
 
-// MayBeStale marks o as a read with bounded staleness (invariant I43). The read need only see the entries that were
-// committed by the given time, which [History.Read] and [History.Served] check later.
-//
-// That is slightly stricter than the public API, which guarantees only that the read sees the writes acknowledged by
-// that time.
+// MayBeStale marks o as a read with bounded staleness (invariant I43). The read need only see the entries committed by
+// the given time. That is slightly stricter than the public API, which promises only the writes acknowledged by then.
 func (h *History) MayBeStale(o *Op, since time.Duration) {
 	o.Stale, o.Floor = true, 0
 	o.Committed = raft.Index(sort.Search(len(h.committed), func(i int) bool {

@@ -68,8 +68,8 @@ func (f *fleet) replaceDead(dead *machine) {
 	}
 }
 
-// checkKinds checks that a membership change by the autopilot neither replaces a regular voter with a witness, nor
-// demotes a witness to promote a regular member (invariant I81). The Raft core itself limits the number of witnesses.
+// checkKinds checks that an automatic membership change never moves a vote from a regular member to a witness, or the
+// reverse (invariant I81).
 func (f *fleet) checkKinds(conf, next *raft.Configuration, s policy.Step) {
 	f.counts["adds a voter"] += len(s.AddVoter)
 	if slices.ContainsFunc(s.Promote, witnessPeer) {

@@ -37,14 +37,16 @@ type Volume struct {
 	store *logmanager.Shared // nil while the host is down
 
 	queue, flight shard.Batch[*Disk]
-	// queuedAt is when the oldest queued write was requested, and flightAt is when the oldest write in progress was.
-	// Both use the host's clock.
+	// queuedAt and flightAt are the request times, on the host's clock, of the oldest queued and the oldest in-flight
+	// write.
 	queuedAt, flightAt time.Duration
-	ticket             uint64 // identifies the write in progress
-	reclaiming         bool
-	short              bool // free space is limited
-	interrupted        bool // the write in progress waits for space
-	room               int64
+	// ticket numbers the write completion timers, so that outdated ones are ignored.
+	ticket     uint64
+	reclaiming bool
+	short      bool // free space is limited
+	// interrupted is true while a write waits for free disk space.
+	interrupted bool
+	room        int64
 
 	// Held keeps writes from finishing until [Volume.Release] or a restart.
 	Held bool
@@ -79,8 +81,8 @@ func (v *Volume) openIn(files vfs.FS) (*logmanager.Shared, error) {
 	return logmanager.OpenShared(files, "log", o)
 }
 
-// Open opens the store, possibly after an attempt during which the power fails. It checks the logs of all groups,
-// including groups that won't be started.
+// Open opens the log store, and checks every group's log, even if the group won't be started. Sometimes it first
+// simulates a power loss during opening.
 func (v *Volume) Open() {
 	env := v.env()
 	v.fs.SetSpace(-1)
@@ -150,7 +152,7 @@ func (v *Volume) Lag() time.Duration {
 	return v.env().Clock() - v.flightAt
 }
 
-// Start starts the next Write of the store unless one is in progress.
+// Start begins writing the queued batch, unless a write is in progress.
 func (v *Volume) Start() {
 	if len(v.flight.Writes) > 0 || len(v.queue.Writes) == 0 {
 		return
@@ -221,7 +223,7 @@ func (v *Volume) finish() {
 	v.Start()
 }
 
-// written records a durable write. The member may have stopped since it requested the write.
+// written records that w is durable, and notifies the member if it is still running.
 func (d *Disk) written(w *logmanager.Write) {
 	env := d.env
 	d.waiting--
@@ -263,7 +265,7 @@ func (v *Volume) Reclaim() {
 	}
 }
 
-// prepare removes old segments and makes a new one. A lack of space is no error.
+// prepare removes old log segments and creates a new one. It ignores injected disk-full errors.
 func (v *Volume) prepare() error {
 	err := v.store.Prepare()
 	if room := v.store.Room(); room != v.room {

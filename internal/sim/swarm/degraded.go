@@ -1,7 +1,7 @@
 package swarm
 
 // drawDegraded chooses the parameters of long-lasting faults, such as dead links and hung disks. In a third of the
-// runs, a minority of the members has such faults for a while after the random faults have ended.
+// runs, these outlast the other faults on a minority of the members.
 func (w *Swarm) drawDegraded(r *Stream) {
 	quiet := w.On == [Classes]bool{}
 	for c := Lane; c <= Hang; c++ {

@@ -10,23 +10,26 @@ import (
 
 // Membership holds a run's random parameters for membership changes and leadership transfers.
 type Membership struct {
-	Changes  bool          // the operator makes requests in this run
+	// Changes enables membership changes and leadership transfers.
+	Changes  bool
 	Spares   int           // machines outside the first configuration
 	Gap      time.Duration // mean time between two requests
 	Patience time.Duration // longest time that a caller waits for a change
-	Astray   float64       // probability of asking a member that does not lead
-	// Users is the probability that an admin request is made like a user's API call, at any member, which forwards it
-	// to the leader. Other requests are submitted directly.
+	// Astray is the probability that an admin request goes to a non-leader.
+	Astray float64
+	// Users is the probability that an admin request goes to an arbitrary member for forwarding to the leader, as a
+	// user's API call would.
 	Users     float64
 	Transfers float64 // probability that a request is a transfer of leadership
 	// Sense is the probability that a random membership change targets a suitable peer, such as a learner for a
 	// promotion.
 	Sense float64
-	// Moves is the probability that a machine really moves when a membership change assigns it a new address.
+	// Moves is the probability that a machine switches to the new address that a membership change gives it.
 	Moves      float64
 	Priorities bool
-	Lost       bool // a voter may be lost for good
-	Retires    bool // removed machines are switched off when the faults end
+	// Lost allows the run to destroy a voter permanently.
+	Lost    bool
+	Retires bool // removed machines are switched off when the faults end
 }
 
 // Machines returns the number of machines, members or not.

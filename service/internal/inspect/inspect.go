@@ -47,7 +47,7 @@ type Program struct {
 	// Machine is the application's state machine, which decodes and prints the inspected data. It is nil if the program
 	// does not use package typed.
 	Machine bridge.Printable
-	// Version is the highest version of the commands that the program knows.
+	// Version is the highest state machine version that the program supports.
 	Version uint32
 
 	Stdin          io.Reader
@@ -56,11 +56,11 @@ type Program struct {
 
 var helpWords = []string{"help", "-h", "-help", "--help"}
 
-// IsCommand reports whether the arguments after a program's flags are an "inspect" command for [Program.Run].
+// IsCommand reports whether a program's non-flag arguments are an "inspect" command for [Program.Run].
 //
-// Arguments such as "inspect orders" may belong to the application, and don't count. But a mistyped inspect command
-// must not start a member, which would change its data and fire the application's timers. So "inspect" without a valid
-// verb still counts if it stands alone, or if a later argument is "-" or an existing path.
+// Arguments such as "inspect orders" are left to the application. But a bare "inspect" counts, as does one with "-" or
+// an existing path among its arguments. Otherwise a typo would start the member, which would change its data and fire
+// the application's timers.
 func IsCommand(args []string) bool {
 	if len(args) == 0 || args[0] != "inspect" {
 		return false
@@ -82,8 +82,9 @@ type request struct {
 	out *bufio.Writer
 
 	verb, path, group string
-	from, before      raft.Index // 0 if they are not given
-	noReplay          bool
+	// These are the values of --from and --before, or 0 if unset.
+	from, before raft.Index
+	noReplay     bool
 }
 
 // Run executes a command line that [IsCommand] accepts. It returns usage errors as a [bridge.WrongSetting].
@@ -111,9 +112,8 @@ func (p Program) Run(ctx context.Context, args []string) error {
 	return nil
 }
 
-// pathHint returns a suffix for error messages if path is inside a member's data directory, and otherwise "". The
-// suffix tells the user to name the whole directory. Without it, an intact snapshot file or log segment would just be
-// reported as a corrupt backup.
+// pathHint returns advice to pass the whole data directory if path is inside one, and otherwise "". Without the advice,
+// an intact snapshot file or log segment would just be reported as a corrupt backup.
 func pathHint(path string) string {
 	dir, err := filepath.Abs(path)
 	for err == nil && path != "-" && dir != filepath.Dir(dir) {

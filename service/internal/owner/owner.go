@@ -19,7 +19,7 @@ import (
 
 var errUnlisted = errors.New("the system lists no such open socket")
 
-// Available returns an error unless [Of] works here. It tries that on a listener of this process.
+// Available checks that [Of] works on this system, by calling it on one of this process's listeners.
 func Available(listener netip.AddrPort) error {
 	uid, err := Of(listener, netip.AddrPort{})
 	if err == nil && uid != os.Geteuid() {
@@ -60,8 +60,8 @@ func find(table io.Reader, local, remote netip.AddrPort) (uid int, err error) {
 	local, remote = plain(local), plain(remote)
 	rows := bufio.NewScanner(table)
 	for rows.Scan() {
-		// Skip sockets with inode 0. They are closed, and Linux lists root as their owner. If they counted, a proxy
-		// could pose as root by sending a request and closing its socket at once.
+		// Skip closed sockets (inode 0), which Linux lists as owned by root. Otherwise a client could pose as root by
+		// closing its socket right after sending a request.
 		row := strings.Fields(rows.Text())
 		if len(row) > inodeColumn && row[inodeColumn] != "0" &&
 			isAddress(row[localColumn], local) && isAddress(row[remoteColumn], remote) {
@@ -74,8 +74,8 @@ func find(table io.Reader, local, remote netip.AddrPort) (uid int, err error) {
 	return 0, errUnlisted
 }
 
-// isAddress reports whether a column holds the address want. The IP address consists of 32-bit words in native byte
-// order.
+// isAddress reports whether a field of /proc/net/tcp holds the given address. Linux prints the IP as 32-bit words in
+// native byte order.
 func isAddress(column string, want netip.AddrPort) bool {
 	host, port, _ := strings.Cut(column, ":")
 	number, err := strconv.ParseUint(port, 16, 16)

@@ -11,7 +11,7 @@ import (
 
 var zones = []string{"east", "north", "west"}
 
-// The versions of the program.
+// These are the application's versions before and after an upgrade.
 const (
 	oldVersion = 1
 	newVersion = 2
@@ -31,8 +31,8 @@ func (r *run) add(zone string, d dice) {
 	r.boot(m)
 }
 
-// address returns an address that no machine currently uses. If an autopilot runs the system (Traits.Unattended), it
-// may return an address that another machine has given up.
+// address returns an address that no machine currently uses. With Traits.Unattended, it may reuse another machine's
+// former address.
 func (r *run) address(d dice) string {
 	if d.oneIn(2) && r.Unattended && len(r.vacated) > 0 {
 		addr := r.vacated[0]
@@ -64,7 +64,7 @@ func (r *run) boot(m *machine) {
 	var err error
 	r.unlocked(func() { err = r.system.Boot(m.Machine) })
 	r.checkRuns(m, err)
-	// Read through the machine right after it boots, while it may not yet know what changed during its downtime.
+	// Send reads to the machine right after it boots, while its state may still be stale.
 	if r.Directed && r.directory != nil && !m.gone {
 		r.askAll(pick(r.choices, []kind{read, staleRead}), []*machine{m}, names...)
 	}
@@ -92,7 +92,7 @@ func (r *run) decommission(m *machine, graceful bool) {
 	m.gone, r.vacated = true, append(r.vacated, m.Addr)
 }
 
-// setCut cuts a machine off from the others, or reconnects it. An operator still reaches it.
+// setCut partitions a machine from the others, or reconnects it. Admin requests still reach it.
 func (r *run) setCut(m *machine, cut bool) {
 	if m.cut == cut {
 		return

@@ -11,9 +11,8 @@ import (
 	"time"
 )
 
-// maxDepth limits how deeply a command's argument or result may be nested. maxLastingDepth is the limit for the state
-// machine's state. It is higher because the state can grow deeper with every command. The decoder accepts twice that
-// depth.
+// maxDepth limits the nesting of a command's argument or result. maxLastingDepth limits that of the replicated state,
+// which can grow deeper with every command. The decoder accepts up to 2*maxLastingDepth.
 const maxDepth, maxLastingDepth = 500, 10_000
 
 func tooDeep(levels int) error {
@@ -50,8 +49,8 @@ type writer struct {
 	// err is the first error. Once it is set, nothing more is written.
 	err error
 
-	// draft is set while the writer builds a [Draft], which defers the expensive parts of an encoding. If it is nil,
-	// the writer encodes everything at once.
+	// draft collects the data whose encoding is postponed; see [Draft]. If it is nil, the writer encodes everything at
+	// once.
 	draft *Draft
 	// out is set only while the writer streams a [Draft] to its destination. Otherwise all output accumulates in w.b.
 	out func([]byte) error // receives each chunk of b

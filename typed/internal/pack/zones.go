@@ -5,17 +5,13 @@ import (
 	"time"
 )
 
-// This file keeps time zones consistent with members that still run release 6 of this library. It concerns types that
-// wrap a time.Time, which are stored with their UTC offset. The current release decodes them into a fixed zone. Release
-// 6 uses the machine's local zone if the offset matches, so AddDate can give different results around daylight saving
-// changes.
+// This file keeps time zones consistent with members on release 6 of this library. That release decodes a type that
+// wraps time.Time into the machine's local zone, if the stored UTC offset matches. Later releases use a fixed zone.
+// AddDate could therefore differ between members around daylight saving changes.
 
-// SetLocalTimes adjusts the zone of every value in *v whose type wraps a time.Time, for compatibility with release 6 of
-// this library.
-//
-// With local=true, it imitates that release: a time whose UTC offset matches the machine's zone is moved into that
-// zone. With local=false, such times get a fixed offset again. Values in a typed.Map are skipped, because release 6 has
-// no typed.Map.
+// SetLocalTimes sets the zone of each value in *v whose type wraps time.Time. With local=true, times that have the
+// machine's UTC offset get its local zone, as in release 6 of this library. With local=false, they get a fixed zone
+// again. A typed.Map is skipped, because release 6 has none.
 func (t *Type) SetLocalTimes(v any, local bool) {
 	if t.wrapsTimes {
 		(&zoner{local: local}).value(t, reflect.ValueOf(v).Elem())
