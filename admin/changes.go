@@ -32,7 +32,8 @@ func (h *handler) changeMembers(
 		return nil, err
 	}
 	s := h.node.Status()
-	s.Configuration = c // this member may not have received the new configuration yet
+	// Report the configuration that ChangePeers returned, because this member's status may still have the old one.
+	s.Configuration = c
 	return membershipOf(&s, h.node.Health()), nil
 }
 
@@ -168,7 +169,8 @@ func (b *body) Write(p []byte) (int, error) {
 	return b.w.Write(p)
 }
 
-// end returns err if nothing was written yet. Otherwise it aborts the connection if err is not nil.
+// end returns err, for the caller to send to the client. If the response has already begun, an error aborts the
+// connection instead.
 func (b *body) end(err error) error {
 	if err != nil && b.begun {
 		// Status 200 has already been sent, so the only way to report the error is to break the connection.

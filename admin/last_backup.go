@@ -15,8 +15,8 @@ import (
 func (h *handler) backupDone(context.Context, http.ResponseWriter, *http.Request) (any, error) {
 	last := bridge.LastBackupOf(h.node)
 	if last == nil {
-		// This group is one of many in a Host, which stores a single backup time for all of them. Record nothing, or
-		// the other groups would appear to be backed up too.
+		// Don't record the backup of a single group. A Host stores one backup time for all its groups, so they would
+		// all appear to be backed up.
 		return adminjson.Done{}, nil
 	}
 	return adminjson.Done{Done: true}, last.Record(time.Now())

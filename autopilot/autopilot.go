@@ -32,8 +32,8 @@ import (
 // autopilot promotes only learners that it has just seen to be up to date.
 const changeTimeouts = 5
 
-// unfitTimeouts is how many election timeouts an unhealthy voter keeps its vote. The time is long enough for a process
-// to restart.
+// unfitTimeouts is how long a voter may be unhealthy before it is demoted, in election timeouts. It allows for a
+// process restart.
 const unfitTimeouts = 10
 
 // Pilot is the autopilot of one member. Its methods may be called concurrently.
@@ -57,8 +57,8 @@ type Pilot struct {
 	running sync.WaitGroup
 }
 
-// drainsHandle lets package cluster ask the autopilot for two things: to replace the voters on processes that are being
-// drained, and to transfer leadership when a process can't reach the leader.
+// drainsHandle is a hook for package cluster. It makes the autopilot replace voters that are being taken out of
+// service, and replace a leader that some process can't reach.
 type drainsHandle = bridge.Drains
 
 // Start runs a member with an autopilot. Like [node.Start], whose errors it also returns, it does not wait for a
@@ -126,7 +126,6 @@ func newPilot(ctx context.Context, member node.Options, o Options) (*Pilot, erro
 	return p, nil
 }
 
-// start starts the member, and then the autopilot's loops.
 func (p *Pilot) start(ctx context.Context) {
 	defer close(p.started)
 	if p.joiner != nil {
@@ -170,8 +169,8 @@ func (p *Pilot) Node() *node.Node {
 	return p.node
 }
 
-// Member returns the member's cluster, group and ID, even before the member runs. seeking is true while a machine
-// without data has not yet found a group to join, or agreed to bootstrap a new one.
+// Member returns the member's cluster, group and ID, even before the member runs. On a machine without data, the result
+// seeking is true until the machine finds a group or agrees to bootstrap one.
 func (p *Pilot) Member() (m transport.Member, seeking bool) {
 	m = transport.Member{Cluster: p.member.Cluster, Group: p.member.Group, ID: p.member.ID}
 	return m, p.joiner != nil && p.joiner.seeking.Load()
@@ -221,13 +220,13 @@ func (p *Pilot) Doing() string {
 	return cmp.Or(doing.text+doing.failure, outside)
 }
 
-// activity is what the leader's autopilot has decided in its last round.
+// activity describes the autopilot's latest decision, for [Pilot.Doing].
 type activity struct {
 	text string
-	// failure is a suffix for the status text that says why the membership change has failed. It is empty otherwise.
+	// failure is the error text of the membership change, or "" if the change has not failed.
 	failure string
-	// configuration is the log index of the configuration on which the autopilot based this decision. It is 0 while the
-	// autopilot is executing a membership change.
+	// configuration is the log index of the configuration from which the autopilot planned. It is 0 while a membership
+	// change is running.
 	configuration raft.Index
 }
 
@@ -256,8 +255,8 @@ func (p *Pilot) Leave(ctx context.Context) error {
 	}
 	p.joiner.leave()
 	for {
-		// Wait before the first check, too. A member that has only just asked to join is not in the group yet, so it
-		// would seem to have left although the leader is about to add it.
+		// Wait before checking whether the member has left. A member that the leader is just about to add would
+		// otherwise seem to have left already.
 		select {
 		case <-time.After(p.watch.Interval):
 		case <-n.Done():
@@ -300,8 +299,8 @@ func (p *Pilot) steer(ctx context.Context) {
 		if m := &g.Members[i]; bridge.Drained(&p.drainsHandle, m.ID) {
 			m.Ineligible, m.Rank = true, math.MaxInt32
 			if m.AilingFor > 0 {
-				// The member is to lose its vote anyway, so don't wait for it to recover. In a crash loop it would be
-				// neither unhealthy nor stable for long enough.
+				// This member is being taken out of service, so let it be demoted at once. In a crash loop, it would
+				// never stay healthy or unhealthy long enough to be replaced.
 				m.AilingFor = max(m.AilingFor, p.policy.UnfitAfter)
 			}
 		}
@@ -337,8 +336,7 @@ func (p *Pilot) change(ctx context.Context, step policy.Step, index raft.Index) 
 			return err
 		}
 	}
-	// Set a timeout unless the change adds a voter. In that case, ChangePeers gives up by itself when the new voter
-	// stops making progress.
+	// Adding a voter needs no timeout, because ChangePeers fails if the new voter stops catching up.
 	if len(step.AddVoter) == 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, changeTimeouts*p.timeout)
@@ -348,9 +346,8 @@ func (p *Pilot) change(ctx context.Context, step policy.Step, index raft.Index) 
 	return err
 }
 
-// look collects the group state from which the autopilot plans its next membership change. It reads the configuration
-// before the health report. If the membership changes between the two reads, the plan has an outdated configuration
-// index, and node.IfIndex rejects it.
+// look collects the group's state, for planning the next membership change. It reads the configuration first, so that
+// node.IfIndex rejects the plan if the membership changes during the other reads.
 func (p *Pilot) look() policy.Look {
 	s := p.node.Status()
 	l := policy.Look{ID: s.ID, Term: s.Term, Configuration: s.Configuration}

@@ -11,18 +11,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A watch is a query that blocks until its result changes. A watch on another process alternates between two requests:
-// one runs the query, and the next only waits for the state to change. If that process crashes, the caller can thus
-// tell whether the query was running, and may have caused the crash. With a single long request, every crash would look
-// like the query's fault.
+// A watch is a query that blocks until its result changes. A remote watch uses separate requests to run the query and
+// to wait for a state change. If the remote process crashes, the caller then knows whether the query was running.
+// Otherwise a query that was only waiting would be blamed for the crash.
 
-// stepsPerTimeout is the maximum number of times per election timeout that a watched query is rerun for a caller on
-// another process.
+// stepsPerTimeout limits how often per election timeout a remote caller can rerun a query to watch for changes.
 const stepsPerTimeout = 100
 
-// sendSteps sends a call to peer, like [Cluster.send]. If the call watches a query on another process, sendSteps
-// alternates between a request that runs the query and one that waits for a state change, until the query's result
-// changes.
+// sendSteps is like [Cluster.send], but also handles a call that waits for a query's result to change. It resends the
+// query after each state change on peer, until the result differs.
 func (c *Cluster) sendSteps(
 	ctx context.Context, s *search, peer raft.Peer, call *groupCall,
 ) (groupAnswer, error) {
@@ -41,9 +38,8 @@ func (c *Cluster) sendSteps(
 	}
 }
 
-// serveWatch serves one request of a caller that watches a query for changes. With call.await set, it only waits for
-// the state to change. With call.once set, it runs the query once. Otherwise it reruns the query until the result
-// differs from the caller's previous result.
+// serveWatch reruns a query until its result differs from the caller's previous result. A caller can also request a
+// single step: call.once only runs the query, and call.await only waits for a state change.
 func (c *Cluster) serveWatch(
 	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall,
 ) (groupAnswer, error) {

@@ -15,15 +15,14 @@ type dialect struct {
 	// lastKind is the highest known record kind. Higher kinds come from a later release.
 	lastKind byte
 
-	// cutsByIndex is true if a truncation record stores only an index, and false if it also stores the term of the
-	// log's new last entry. Without that term, replay must look it up in earlier entries, so their segments must be
-	// kept; see segment_barrier.go.
+	// cutsByIndex is true if a truncation record omits the term of the log's new last entry. Recovery must then read
+	// the term from that entry, so its segment must be kept; see segment_barrier.go.
 	cutsByIndex bool
-	// compactsAtOpening is true if replay compacts each group's log as far as the checkpoint at the start of each
-	// segment says. Otherwise, compacted entries reappear after a restart if their segments still exist.
+	// compactsAtOpening is true if recovery reapplies the compactions that are recorded at the start of each segment.
+	// Otherwise compacted entries reappear after a restart if their segments still exist.
 	compactsAtOpening bool
-	// groupsInOrder is true if the numbers that identify groups on disk must be 1, 2, 3 and so on. The checkpoint at
-	// the start of each segment must then list the groups in that order.
+	// groupsInOrder is true if groups must be numbered 1, 2, 3 and so on, and listed in that order at the start of each
+	// segment.
 	groupsInOrder bool
 
 	// maxSegmentBytes limits the size of a segment file. Earlier releases can't read larger segments.
@@ -34,19 +33,19 @@ type dialect struct {
 	// The remaining fields don't affect the format. They differ because Segments usually stores one group, and Shared
 	// stores thousands.
 
-	// spanBytes, if not 0, makes the in-memory index sparse. The index then stores one file position per group for
-	// about this many bytes, and readers scan forward from there.
+	// spanBytes, if not 0, makes the in-memory index sparse: it stores a group's file position about every spanBytes
+	// bytes, and readers scan forward from there.
 	//
-	// A sparse index requires cutsByIndex. Only that format keeps truncated entries and their replacements in separate
-	// batches, so that a scan can't confuse them.
+	// It requires cutsByIndex. Otherwise a batch could contain both a truncated entry and its replacement, and a scan
+	// could confuse them.
 	spanBytes int64
 	// openSegments is how many complete segments stay open. Older segments are open only while they are being read.
 	openSegments int
-	// openings is the minimum size of a new segment, as a multiple of the size of the checkpoint at its start. The
-	// checkpoint grows with the number of groups, and could otherwise leave little space for entries.
+	// openings is the minimum ratio of a segment's size to that of the group states stored at its start. It leaves
+	// space for entries even with many groups.
 	openings int64
-	// isolatesDamage is true if a corrupt batch loses only the log of its own group. Otherwise the store fails to
-	// open, unless snapshots cover the corrupt segment.
+	// isolatesDamage is true if corruption in one group's log leaves the other groups usable. Otherwise the store fails
+	// to open, unless snapshots cover the corrupt segment.
 	isolatesDamage bool
 	// assertsWrites is true if a write that is inconsistent with the log fails an invariant check instead of
 	// returning an error.

@@ -56,9 +56,8 @@ type CheckedStore interface {
 	Check() error
 }
 
-// CompactAhead tries to free disk space for a write that has failed on a full disk. It executes only the compactions of
-// the writes that are queued behind the failed one. Executing them early is safe, because they affect only entries that
-// are already durable.
+// CompactAhead tries to free space on a full disk by executing the compactions in the queued writes early. That is
+// safe, because they affect only entries that are already durable.
 func CompactAhead(s BoundedStore, queued []Write) {
 	for i := range queued {
 		if to := queued[i].Compact; to > 0 {
@@ -99,8 +98,8 @@ type Stored struct {
 	Last           raft.LogID
 	Runs           []Run        // the terms of the entries after Base, oldest first
 	Configurations []raft.Entry // all configuration entries in the log, oldest first
-	// Sizes samples the log's approximate cumulative size, oldest first. A store may leave it nil. Limits on the log's
-	// size in bytes then count only the entries appended since the member started.
+	// Sizes holds samples of the log's approximate cumulative size, oldest first. If a store leaves it nil, log size
+	// limits count only the entries appended since the member started.
 	Sizes []SizeMark
 }
 

@@ -152,9 +152,8 @@ const batchesPerBlock = 4096 / batchHead
 
 // raiseMarkIfIdle records in the WATERMARK file how far the log is durable, if little was written since the last call.
 //
-// Recovery takes damage at the end of the log for a torn write, and discards it, unless that file shows that the data
-// was synced. In an idle log, one corrupt disk block could thus silently lose writes that were acknowledged long ago. A
-// busy log skips the extra sync, because its last block has only recent writes.
+// Without this, recovery would mistake a corrupt last block for a torn write, and silently discard entries that were
+// acknowledged long ago. A busy log skips the extra sync, because its last block has only recent writes.
 func (s *stream) raiseMarkIfIdle() {
 	p, durable := &s.preparer, s.durable.Load()
 	written := durable - p.durableAtProbe

@@ -16,8 +16,8 @@ func (o *Options) foreign() string {
 	return ""
 }
 
-// unknownToForeign returns an error if the group may have members of another Raft library. what names the feature that
-// such members don't support.
+// unknownToForeign rejects the named feature if the group may have members of another Raft library, which don't support
+// it.
 func (o *Options) unknownToForeign(what string) error {
 	if name := o.foreign(); name != "" {
 		return fmt.Errorf("%w: %s has no %s, and its members can be in this group", raft.ErrNotAllowed,

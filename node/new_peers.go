@@ -18,8 +18,8 @@ func (o *Options) checkAddr(addr string) error {
 	return address.Check(addr)
 }
 
-// checkFirstPeers refuses to bootstrap a group with addresses that can't work. It is not part of [Options.Validate],
-// because a member with data ignores Options.Peers, and must be able to start.
+// checkFirstPeers validates the addresses of the initial peers at bootstrap. [Options.Validate] must not do so, because
+// a member that restarts with data ignores Options.Peers.
 func (o *Options) checkFirstPeers() error {
 	peers := slices.Concat(o.Peers, o.Learners)
 	if len(peers) == 1 && address.Check(peers[0].Addr) == nil {

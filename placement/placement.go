@@ -50,7 +50,7 @@ type Cluster struct {
 //lint:ignore U1000 see the field
 type repairing = bridge.Repairs
 
-// Plan is what [Cluster.Run] would do. It may be stored as JSON, and steps may be left out.
+// Plan lists the steps for [Cluster.Run] to execute. You may store it as JSON, and remove steps.
 type Plan struct {
 	Steps   []Step `json:"steps"`
 	Skipped []Skip `json:"skipped,omitempty"`
@@ -184,7 +184,8 @@ func (c Cluster) Drain(ctx context.Context, id raft.PeerID) (Plan, error) {
 	return s.drain(id, notice.Drained), nil
 }
 
-// Retire is a permanent [Cluster.Drain]. To use the machine again, give it another id.
+// Retire plans to move all replicas off a process, like [Cluster.Drain], but permanently. To use the machine again,
+// give it another id.
 func (c Cluster) Retire(ctx context.Context, id raft.PeerID) (Plan, error) {
 	s, err := c.surveyOf(ctx, id)
 	if err != nil {
@@ -196,8 +197,8 @@ func (c Cluster) Retire(ctx context.Context, id raft.PeerID) (Plan, error) {
 	return s.drain(id, notice.Retired), nil
 }
 
-// drain plans to move all replicas off a process. If it finds no replicas but can't rule them out, for instance because
-// some processes did not answer, it plans a single step that checks again.
+// drain plans to move all replicas off a process. If the process seems empty but the information is incomplete, the
+// plan's only step is to check again.
 func (s *survey) drain(id raft.PeerID, state notice.State) Plan {
 	p := s.processes.Drain(id, state)
 	if len(p.Steps)+len(p.Skipped) == 0 && s.processes.CheckAbsence(id, len(s.unreachable)) != nil {
@@ -206,7 +207,7 @@ func (s *survey) drain(id raft.PeerID, state notice.State) Plan {
 	return s.export(p)
 }
 
-// DrainLeaders plans to move all leaders off a process. Its replicas stay, and nothing is stored.
+// DrainLeaders plans to move all leaders off a process. Its replicas stay, and may become leaders again later.
 func (c Cluster) DrainLeaders(ctx context.Context, id raft.PeerID) (Plan, error) {
 	s, err := c.surveyOf(ctx, id)
 	if err != nil {
@@ -238,8 +239,8 @@ func (c Cluster) Replicate(ctx context.Context, voters int) (Plan, error) {
 	return s.export(s.processes.Replicate(voters)), nil
 }
 
-// Move plans to replace a group's replica on one process with one on another. The new replica gets
-// the role and the priority of the old one. If the target is drained, the plan ends that drain.
+// Move plans to move a group's replica to another process, keeping its role and priority. If [Cluster.Drain] has taken
+// the destination out of service, the plan puts it back.
 func (c Cluster) Move(ctx context.Context, g raft.GroupID, from, to raft.PeerID) (Plan, error) {
 	s, err := c.survey(ctx)
 	if err != nil {

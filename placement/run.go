@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Progress reports on one step of a run.
+// Progress is the status of one step that [Cluster.Run] executes.
 type Progress struct {
 	Step Step
 	// Phase is a human-readable description of what the step is doing now. It is empty when the step has ended.
@@ -21,18 +21,17 @@ type Progress struct {
 	Ended, Total int
 }
 
-// maxFailures is the number of consecutive failed steps after which a run starts no more steps. The cause is then
-// probably not specific to one group, and each further step would wait for its timeout.
+// maxFailures is how many steps may fail in a row before Run gives up. The cause then probably affects all groups, so
+// further steps would only time out.
 const maxFailures = 16
 
 // Run executes a plan. It checks each step against the current state of its group, so an outdated plan does no harm.
 //
 // If a step fails, Run continues with the other groups. Its error says how many steps are done and how many remain, and
-// names the first failures. Run also returns an error if plan.Skipped is not empty, so nil means that the goal was
-// reached.
+// names the first failures. Run returns nil only if every step has succeeded and plan.Skipped is empty.
 //
-// The callback progress may be nil, and is never called concurrently. If Run picks another destination for a replica
-// (see [Step].AnyTo), the callback gets the step with the new destination.
+// The progress callback may be nil, and is never called concurrently. If Run picks another destination for a replica
+// (see [Step].AnyTo), the callback gets the updated step.
 func (c Cluster) Run(ctx context.Context, plan Plan, progress func(Progress)) error {
 	if c.Parallel < 0 {
 		return fmt.Errorf("placement: Cluster.Parallel is %d, need 0 or more", c.Parallel)
@@ -61,8 +60,8 @@ func (c Cluster) Run(ctx context.Context, plan Plan, progress func(Progress)) er
 			ofGroups = append(ofGroups, step)
 		}
 	}
-	// Send every process the records of deleted groups and drained processes that it lacks. Ignore failures, because
-	// the next Run sends the records again.
+	// Tell every process which groups are deleted, and which processes must get no replicas. Ignore failures, because
+	// the next Run repeats this.
 	s.publish(ctx)
 	jobs, targets := s.jobs(ofGroups), newTargets(plan.Loads)
 	forEach(len(jobs), cmp.Or(c.Parallel, 4), func(i int) {
@@ -84,7 +83,7 @@ func (c Cluster) Run(ctx context.Context, plan Plan, progress func(Progress)) er
 	return t.result(ctx, plan.Skipped)
 }
 
-// jobs divides steps by group.
+// jobs splits a plan's steps into one job per Raft group.
 func (s *survey) jobs(steps []Step) (jobs []*job) {
 	byGroup := map[raft.GroupID]*job{}
 	for _, step := range steps {
@@ -121,8 +120,8 @@ func (t *tally) note(p Progress) {
 	defer t.mu.Unlock()
 	switch {
 	case p.Err != nil:
-		// Count consecutive failures, so that Run can give up after maxFailures. An immediate rejection by a replica's
-		// destination does not count: it wastes no time, and moves to other processes may still succeed.
+		// Count consecutive failures, so that Run can give up. Don't count a process's immediate refusal of a replica:
+		// it wastes no time, and other processes may still accept replicas.
 		if t.ended++; !blamesTarget(p.Err) || isTemporary(p.Err) {
 			t.streak++
 		}

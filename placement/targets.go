@@ -12,7 +12,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// targetError marks a failure of a move or an addition that might not happen with another target process.
+// targetError marks a failure to place a replica on a process, where another process might work.
 type targetError struct{ error }
 
 // Unwrap returns the cause.
@@ -20,13 +20,14 @@ func (t targetError) Unwrap() error { return t.error }
 
 func blamesTarget(err error) bool { return errors.As(err, new(targetError)) }
 
-// targets tracks the load and the responsiveness of the processes to which replicas are moved. All groups in one call
-// of Run share it.
+// targets tracks the load and responsiveness of the processes that receive replicas during one call of Run.
 type targets struct {
-	mu       sync.Mutex
-	replicas map[raft.PeerID]int       // each process's expected number of replicas after the run
-	stalled  []raft.PeerID             // the processes on which a step has timed out
-	copied   map[raft.PeerID]time.Time // when each process was last seen to receive snapshot data
+	mu sync.Mutex
+	// replicas is the number of replicas that each process will have once the plan is done.
+	replicas map[raft.PeerID]int
+	// stalled lists the processes on which adding a replica has timed out.
+	stalled []raft.PeerID
+	copied  map[raft.PeerID]time.Time // when each process was last seen to receive snapshot data
 }
 
 func newTargets(loads []Load) *targets {
@@ -72,8 +73,8 @@ func (t *targets) giveUp(s Step) {
 	t.replicas[s.To]--
 }
 
-// run executes the group's next step of the plan. If the destination process fails, and the step allows other
-// destinations (AnyTo), run tries those in turn. It updates the step's To field each time.
+// run executes the plan's next step for this group. If the destination process fails and Step.AnyTo is set, run tries
+// other processes, and updates Step.To.
 func (j *job) run(ctx context.Context) error {
 	s := &j.steps[0]
 	var tried []raft.PeerID
@@ -92,7 +93,7 @@ func (j *job) run(ctx context.Context) error {
 		failed := s.To
 		if tried = append(tried, failed); !j.redirect(ctx, tried) {
 			if j.replaceCutOffLeader(ctx, *s) {
-				// Retry at once, because the next plan may begin by transferring the leadership back.
+				// Retry under the new leader now, because the next plan might restore the old leader first.
 				err = j.attempt(ctx, *s)
 			}
 			if err != nil {
@@ -104,8 +105,8 @@ func (j *job) run(ctx context.Context) error {
 	}
 }
 
-// replaceCutOffLeader transfers leadership after a cluster's repair has failed because the leader does not reach the
-// only target. It reports whether the group has a new leader. Balancing alone is not worth a transfer.
+// replaceCutOffLeader transfers leadership if the leader can't reach the only process that could take a new replica. It
+// reports whether it did. Only automatic repairs are worth a transfer; load balancing is not.
 func (j *job) replaceCutOffLeader(ctx context.Context, s Step) bool {
 	if j.repair == nil || !j.cutOff {
 		return false
@@ -114,14 +115,15 @@ func (j *job) replaceCutOffLeader(ctx context.Context, s Step) bool {
 	if err != nil || !j.processes.Leaves(s.From) && !g.Down(s.From) {
 		return false
 	}
-	// If the transfer fails, the next plan fails in the same way and repeats the transfer.
+	// A failed transfer needs no retry here, because the next repair attempt repeats it.
 	return j.post(ctx, g.Leader, "transfer", url.Values{}, &struct{}{}) == nil
 }
 
-// redirect chooses another target for the first step, and reports whether it found one.
+// redirect chooses another destination process for the job's current step, and reports whether it found one.
 func (j *job) redirect(ctx context.Context, tried []raft.PeerID) bool {
 	var g *balance.Group
-	for range len(j.contacts) + 1 { // ask each contact in turn, until the leader answers
+	// Ask the group's known processes in turn, until the leader answers.
+	for range len(j.contacts) + 1 {
 		if g, _ = j.inspect(ctx); g != nil {
 			break
 		}
@@ -142,8 +144,8 @@ func (j *job) redirect(ctx context.Context, tried []raft.PeerID) bool {
 	}
 	t.replicas[s.To]--
 	t.replicas[to]++
-	// Replace the old destination in this step, and in later steps that make the new replica the leader or move it
-	// again.
+	// Update the steps that refer to the replica's old destination: the current step, and later leadership transfers
+	// and moves.
 	for i := range j.steps {
 		if later := &j.steps[i]; i == 0 || later.Kind == balance.StepTransfer && later.To == s.To {
 			later.To = to

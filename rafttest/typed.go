@@ -55,9 +55,8 @@ func withoutKeys(m fsm.StateMachine, commands [][]byte) (all [][]byte) {
 	return all
 }
 
-// withAlarms wraps a command generator so that it also generates the commands of the application's alarms (the timers
-// of package typed). Simulated members don't propose those by themselves. About every fourth command is an alarm, which
-// has an effect only if it is due.
+// withAlarms wraps a command generator so that about every fourth command fires one of the application's timers, if it
+// is due. Simulated members don't fire timers by themselves.
 func withAlarms(m fsm.StateMachine, command func(*rand.Rand) []byte) func(*rand.Rand) []byte {
 	t, ok := m.(typedMachine)
 	if !ok || len(t.TypedAlarms()) == 0 {

@@ -18,8 +18,8 @@ const (
 	leastPieceTime   = 5 * time.Second
 )
 
-// bufferedBytes is how much of a response fits into the buffer of net/http. Those bytes can't block, so they need no
-// write deadline. Most responses are that short, and in HTTP/2 each deadline costs a message to a goroutine.
+// bufferedBytes is how much of a response net/http buffers. Writing that much can't block, so most responses need no
+// write deadline. Deadlines are costly in HTTP/2.
 const bufferedBytes = 1 << 10
 
 // pieceTime returns the timeout for writing each 64 KiB of a response, or 0 for no timeout.
@@ -57,7 +57,7 @@ func newResponse(w http.ResponseWriter, pieceTime time.Duration) *response {
 	return r
 }
 
-// begin sets the deadline for the next write.
+// begin sets the deadline for the next write to the client.
 func (r *response) begin() {
 	r.setWriting(true)
 	r.limitWrite()
@@ -78,7 +78,7 @@ func (r *response) limitWrite() {
 	}
 }
 
-// end clears the deadline that begin has set. In HTTP/2 it would otherwise also reset an idle stream.
+// end clears the write deadline. In HTTP/2, an expired deadline resets the stream even between writes.
 func (r *response) end() {
 	r.setWriting(false)
 	if !r.unpaced.Load() {
@@ -94,8 +94,7 @@ func (r *response) WriteHeader(status int) {
 	}
 	f := failure{Next: "make the request smaller",
 		Error: fmt.Sprintf("the request's body is longer than %d bytes", r.body.limit)}
-	// Report that nothing has changed only if none of the body was read. Otherwise the handler may have acted on the
-	// part that it read.
+	// The request surely had no effect only if the handler has read none of its body.
 	if r.body.read.Load() == 0 {
 		f.Changed = "no"
 	}

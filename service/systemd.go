@@ -13,13 +13,14 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 )
 
-// notifyPause is the longest interval between two checks of the probes.
+// notifyPause is the longest interval between two health checks for systemd.
 const notifyPause = 500 * time.Millisecond
 
-// notifier speaks the protocol of sd_notify(3): lines in datagrams.
+// notifier reports the service's state to systemd; see sd_notify(3).
 type notifier struct {
-	socket   string        // empty if no service manager listens
-	watchdog time.Duration // systemd kills a process that is silent for this long; 0 if disabled
+	socket string // empty if no service manager listens
+	// watchdog is how long systemd waits for a keepalive before it kills the process, or 0 for no limit.
+	watchdog time.Duration
 }
 
 func newNotifier() notifier {
@@ -32,8 +33,8 @@ func newNotifier() notifier {
 	return n
 }
 
-// run reports the results of the server's probes to systemd, until ctx ends. The service counts as started when it is
-// first ready, so "systemctl restart" returns when it is safe to restart the next machine.
+// run reports the server's health and readiness to systemd until ctx ends. "systemctl restart" thus blocks until the
+// server is ready, when it is safe to restart the next machine.
 func (n notifier) run(ctx context.Context, s *Server) {
 	if n.socket == "" {
 		return
@@ -74,7 +75,7 @@ func (n notifier) send(lines string) error {
 	return err
 }
 
-// probe calls the handler of a probe directly, and returns its answer.
+// probe calls a health endpoint such as /healthz in process, and returns its answer.
 func (s *Server) probe(ctx context.Context, path string) (p adminjson.Probe) {
 	r, _ := http.NewRequestWithContext(ctx, http.MethodGet, adminPath+path, nil) // can't fail: the URL is well-formed
 	var w recorder

@@ -10,9 +10,8 @@ import (
 
 // removeTree removes one of the store's directories, with the files in it.
 //
-// Other programs may add entries that can't be removed, such as a file server's folders, or NFS's placeholder for a
-// file that is still open. If only such entries remain, the directory is renamed instead, so that its name becomes
-// free in any case.
+// Other programs, such as NFS, may add files that can't be removed. If only those remain, removeTree renames the
+// directory to free its name.
 func (f *Files) removeTree(dir string) error {
 	names, err := f.files.List(dir)
 	if err != nil {

@@ -86,9 +86,8 @@ func (t *tool) keepBackup(ctx context.Context, dir string, flags backupFlags) er
 		fmt.Sprintf("done. %s has %d bytes\n%s", file, size, describeKept(dir, kept)))
 }
 
-// takeVerified writes a backup to file, and verifies it. A backup that lacks some groups, or fails --verify-with, is
-// still worth keeping. For such a backup, takeVerified returns an error, and also sets k.flaw to the suffix for the
-// file's name.
+// takeVerified writes a backup to file, and verifies it. A backup that lacks some groups or fails --verify-with causes
+// an error, but is still worth keeping. k.flaw is then a file name suffix that marks the problem.
 func (t *tool) takeVerified(ctx context.Context, file string, flags backupFlags) (k keptBackup, size int64, err error) {
 	began := time.Now()
 	// Remove any leftover of an earlier run. If that fails, the exclusive OpenFile below returns an error.
@@ -119,8 +118,7 @@ func (t *tool) takeVerified(ctx context.Context, file string, flags backupFlags)
 	return k, info.Size(), err
 }
 
-// verifyChecksums reads a backup file as a restore would. It returns the life ID of the backed-up group or cluster,
-// which is the random ID chosen at its bootstrap.
+// verifyChecksums reads a backup file as a restore would. It returns the unique ID of the backed-up group or cluster.
 func (c *client) verifyChecksums(ctx context.Context, file string) (life uint64, err error) {
 	b, err := openBackup(ctx, file)
 	if err != nil {
@@ -144,8 +142,8 @@ func (c *client) verifyChecksums(ctx context.Context, file string) (life uint64,
 	return c.clusterLife(ctx)
 }
 
-// clusterLife returns a unique ID for the cluster. It uses the life ID (a random ID chosen at bootstrap) of the
-// directory group, which stores the cluster's catalog and so outlives all other groups.
+// clusterLife returns a unique ID for the cluster. It uses the random ID of the Raft group that stores the list of all
+// groups, because that group outlives the others.
 func (c *client) clusterLife(ctx context.Context) (uint64, error) {
 	v, err := c.directories().look(ctx)
 	if err != nil {
@@ -206,8 +204,8 @@ func (t *tool) reportBackup(ctx context.Context) {
 	}
 }
 
-// everyProcess returns a client that has the addresses of all processes of the cluster. For a single group, it has the
-// addresses of the reachable members. After an error, the client has no addresses.
+// everyProcess returns a client for all processes of the cluster, or for all reachable members of a single group. After
+// an error, the client has no addresses.
 func (c *client) everyProcess(ctx context.Context) (*client, error) {
 	if cluster := c.findCluster(ctx); cluster != nil && c.group == "" {
 		v, err := cluster.verdict(ctx)

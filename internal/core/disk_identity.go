@@ -51,9 +51,8 @@ const (
 // suspended reports whether the peer is excluded from quorums for now, because it has lost all or part of its log.
 func (s voteStatus) suspended() bool { return s == unlisted || s == mustRenew }
 
-// voteStatus returns whether the vote of a peer, or of this member, counts in the current configuration. It counts only
-// if the voter still has the data directory that the configuration records. That is assumed for a voter that has not
-// replied yet.
+// voteStatus returns whether a member's vote counts. A voter must still have the data directory that the current
+// configuration records. A voter that has not replied yet is assumed to have it.
 func (c *Core) voteStatus(id raft.PeerID) voteStatus {
 	conf, p := c.configuration(), c.peer(id)
 	incarnation := conf.Incarnation(id)
@@ -79,12 +78,12 @@ func (c *Core) voteStatus(id raft.PeerID) voteStatus {
 	return unlisted
 }
 
-// votes reports whether this member's vote counts in its own configuration. Other members decide by theirs.
+// votes reports whether this member's vote counts, according to the latest configuration that it knows.
 func (c *Core) votes() bool { return c.voteStatus(c.o.ID) == counts }
 
 // The functions below manage this member's own incarnation, the random ID of its data directory.
 
-// incarnation returns the number of the data directory that holds this member's log.
+// incarnation returns the random ID of this member's data directory.
 func (c *Core) incarnation() uint64 { return c.tail.HardState().Incarnation }
 
 // self returns this member's ID together with the ID of its data directory.
@@ -100,9 +99,9 @@ func (c *Core) lostAcknowledged(acked message.Acked) bool {
 		(last.Index > c.tail.Last().Index || known && last.Term != 0 && last.Term != term)
 }
 
-// renewIncarnation draws a new incarnation (data directory ID), so that this member's vote does not count until a
-// leader has recorded the new ID. A member must do so if it may have forgotten votes or entries: an older copy of its
-// data directory was restored, or its disk has lost confirmed writes.
+// renewIncarnation gives this member's data directory a new random ID. The member's vote then does not count until a
+// leader records that ID. This is required whenever the member may have forgotten votes or entries, for example after
+// its disk was rolled back.
 func (c *Core) renewIncarnation() {
 	c.tail.SetIncarnation(max(message.ForeignIncarnation+1, c.rand.Uint64()))
 	c.renewedSeq = c.tail.Seq()
@@ -129,15 +128,15 @@ func (c *Core) addIncarnation(body raft.Body) (answer bool) {
 	return true
 }
 
-// incarnationDurable reports whether this member's incarnation (data directory ID) is on disk. No reply may carry a new
-// ID before then, because after a crash the member would be back to its old ID, and its vote would count again.
+// incarnationDurable reports whether the ID of this member's data directory is on disk. Replies must not carry a new ID
+// earlier: a crash would bring back the old ID, under which the member must no longer vote.
 func (c *Core) incarnationDurable() bool { return c.renewedSeq <= c.tail.WrittenSeq() }
 
 // The functions below run on the leader, and record each voter's incarnation (data directory ID) in the configuration.
 
-// noteReply records that a follower has replied with the given incarnation (data directory ID). If the directory has
-// changed, the leader resets the follower's replication progress. It keeps p.Forgetful, the ID of a directory known to
-// have lost entries, in case an operator restores that directory.
+// noteReply records the data directory ID in a follower's reply. If the directory was replaced, it resets the
+// follower's replication progress. The leader still remembers which directory has lost entries (p.Forgetful), because
+// an operator may put it back.
 func (c *Core) noteReply(p *follower, incarnation uint64) {
 	if message.Succeeds(incarnation, p.Forgetful) {
 		p.Forgetful = incarnation
@@ -151,10 +150,9 @@ func (c *Core) noteReply(p *follower, incarnation uint64) {
 	p.MarkActive(c.now)
 }
 
-// answering returns the leader's record of the follower that sent a reply, or nil if the reply must be ignored. A reply
-// is ignored if its sender is unknown, or if it has an unexpected incarnation (data directory ID), and so may predate a
-// disk replacement. The expected ID comes from the follower's newest heartbeat reply, so heartbeat replies skip this
-// check.
+// answering returns the follower that sent a reply, or nil if the reply must be ignored. It ignores unknown senders. It
+// also ignores an unexpected data directory ID, because the reply may predate a disk replacement. Don't use it for
+// heartbeat replies, which set the expected ID.
 func (c *Core) answering(from raft.PeerID, incarnation uint64) *follower {
 	p := c.peer(from)
 	switch {
@@ -177,9 +175,8 @@ func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 	if id == c.o.ID {
 		switch {
 		case listed != 0 && !sameDataDir(c.incarnation(), listed):
-			// The configuration has an outdated data directory ID for this leader, which was elected under the previous
-			// configuration. Return 0 to clear the ID, because an ID must be cleared in one configuration before the
-			// next may set a new one.
+			// The configuration records an outdated data directory ID for this leader. Clear it first, because
+			// replacing an ID takes two configuration changes.
 			return 0
 		case !c.incarnationDurable():
 			return listed
@@ -199,8 +196,8 @@ func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 	case message.Succeeds(p.Incarnation, listed):
 		return p.Incarnation
 	case p.LastReply-p.IncarnationSince < c.o.ElectionTimeout:
-		// The peer's data directory ID has only just changed. Keep the recorded ID for an election timeout, because the
-		// new one may come from a delayed message, or from a second process with the same peer ID.
+		// Wait an election timeout before trusting the peer's new data directory ID. It may come from a delayed
+		// message, or from a second process with the same peer ID.
 		return listed
 	case listed == 0 && c.caughtUp(p):
 		return p.Incarnation
@@ -234,12 +231,11 @@ func checkRelisted(before, next *raft.Configuration) {
 	}
 }
 
-// waiveRenewal lets a follower that has lost acknowledged entries catch up under its old incarnation (data directory
-// ID). Normally the group must first commit a new ID for such a follower. There are two exceptions.
+// waiveRenewal lets a follower that has lost acknowledged entries catch up without first getting a new data directory
+// ID. It does so only if no new ID can be committed: either there is no quorum without the follower, or IDs are fixed
+// for compatibility with another Raft library.
 //
-// If there is no quorum without the follower, the new ID could never be committed. Keeping the old ID is safe, because
-// every quorum still includes a voter that has lost nothing. And a group that must stay compatible with another Raft
-// library never changes IDs.
+// The first case is safe because every quorum still includes a voter that has lost nothing.
 func (c *Core) waiveRenewal(p *follower) {
 	counting := func(id raft.PeerID) bool { return c.voteStatus(id) == counts }
 	fixed := c.o.Foreign || c.portable()
@@ -261,8 +257,8 @@ func (c *Core) waiveRenewal(p *follower) {
 // clearing it first, which is safe because the member has lost no data. That step waits while the member is down or is
 // a learner.
 
-// noteMoves lists in next.Moved the members whose address changes. A member stays in the list until it has taken a new
-// incarnation (data directory ID), which distinguishes it from a copy that may still run at the old address.
+// noteMoves lists in next.Moved the members whose address changes. Each stays listed until it has a new data directory
+// ID, which distinguishes it from a copy that may still run at the old address.
 func (c *Core) noteMoves(before, next *raft.Configuration) {
 	next.Moved = nil
 	if next.Life == 0 || c.portable() || slices.ContainsFunc(next.Members(), c.countsNoSuccessors) {
@@ -278,17 +274,17 @@ func (c *Core) noteMoves(before, next *raft.Configuration) {
 	}
 }
 
-// countsNoSuccessors reports whether p is known to run a release that is too old to recognize successor IDs. A
-// successor is the data directory ID that a member takes after an address change, to distinguish itself from a copy
-// left at the old address. An old release would mistake it for a replaced disk.
+// countsNoSuccessors reports whether p is known to run a release from before protocol revision 2. Such a release would
+// mistake a moved member's new data directory ID for a sign of a replaced disk.
 func (c *Core) countsNoSuccessors(p raft.Peer) bool {
 	return (p.ID == c.o.ID || c.peerRevision(p.ID) != nil) && !c.understands(p.ID, envelope.Revision2)
 }
 
-// renewAfterMove gives this member a new incarnation (data directory ID) once its change of address is committed. That
-// distinguishes it from a copy that may still run at the old address. The member keeps its vote, because peers accept
-// an ID that is derived directly from the one in the configuration. For the same reason, it derives no further ID until
-// the new one is recorded.
+// renewAfterMove changes this member's data directory ID once its new address is committed, to distinguish it from a
+// copy that may still run at the old address.
+//
+// The new ID must be derived directly from the ID in the configuration. Only then do peers keep counting the member's
+// vote.
 func (c *Core) renewAfterMove() {
 	conf := c.configuration()
 	if slices.Contains(conf.Moved, c.o.ID) && conf.Index <= c.box.Commit() &&
@@ -298,8 +294,8 @@ func (c *Core) renewAfterMove() {
 	}
 }
 
-// sameDataDir reports whether two incarnations (data directory IDs) identify the same directory: they are equal, or the
-// first was derived from the second when the member moved.
+// sameDataDir reports whether two IDs identify the same data directory. They need not be equal, because a member
+// derives a new ID from its old one when its address changes.
 func sameDataDir(now, earlier uint64) bool {
 	return now == earlier || message.Succeeds(now, earlier)
 }

@@ -27,7 +27,7 @@ type Options struct {
 
 	// Synced is called with the duration of each write to the log.
 	Synced func(took time.Duration)
-	// RoomChanged is called when the log's free space ([Engine.Room]) changes while it is low.
+	// RoomChanged is called when the log is low on free space, each time [Engine.Room] changes.
 	RoomChanged func()
 	// Shed is called with the groups that must compact their logs so that a [SharedStore] can free space, largest
 	// first.
@@ -101,10 +101,10 @@ func guard(where string, f func(), failed func(error)) {
 type Stats struct {
 	// Turns counts the iterations of all event loops.
 	Turns uint64
-	// Served counts how often an event loop has run a member. One iteration can run many members.
+	// Served is the number of members processed, summed over all event loop iterations.
 	Served uint64
-	// Waited measures scheduling delay. Each event loop iteration adds the longest time that one of its members had
-	// waited to run.
+	// Waited measures scheduling delay. It sums, over all event loop iterations, the longest time that a member waited
+	// to run.
 	Waited time.Duration
 	Syncs  uint64 // batches of writes that were made durable
 	// Writes counts the individual log writes that were made durable. One sync can cover many writes.
@@ -123,7 +123,7 @@ func (e *Engine) Stats() Stats {
 	return s
 }
 
-// Lag returns the age of the oldest work that a shard or the log's writer has not finished.
+// Lag returns the age of the oldest unfinished work of the event loops and the log writer.
 func (e *Engine) Lag() time.Duration {
 	now, oldest := e.now(), e.writer.oldest()
 	for _, l := range e.loops {

@@ -6,13 +6,12 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 )
 
-// Awaits avoids needless wake-ups of the member's event loop. Most finished log writes of a leader, and most applied
-// entries, require no action. The log writer and the applier therefore store their progress, and then ask
-// [Awaits.Written] or [Awaits.Applied] whether to wake the loop.
+// Awaits avoids needless wake-ups of the member's event loop: most applied entries, and most log writes of a leader,
+// require no action. The log writer and the applier first store their progress, and then ask [Awaits.Written] or
+// [Awaits.Applied] whether to wake the loop.
 //
-// Invariant: no needed wake-up is lost. Each iteration of the loop enables all wake-ups ([Awaits.All]) before it loads
-// the progress. Only at its end does it disable the wake-ups that it does not need. So progress that arrives too late
-// for an iteration wakes the loop again, unless the loop has no use for it yet.
+// No needed wake-up is lost, because each iteration enables all wake-ups ([Awaits.All]) before it reads the progress.
+// It disables the unneeded ones only at its end.
 type Awaits struct{ waiting atomic.Uint32 }
 
 // Each of these bits suppresses wake-ups of the member's event loop: writtenWaits for finished log writes, and
@@ -22,8 +21,8 @@ const (
 	appliedWaits
 )
 
-// All enables wake-ups of the event loop for every finished log write and applied entry. The loop must call it at the
-// start of each iteration, before reading its inputs. Unneeded wake-ups are disabled again when the iteration ends.
+// All makes every finished log write and applied entry wake the event loop. The loop must call it in each iteration
+// before reading its inputs.
 func (a *Awaits) All() { a.waiting.Store(0) }
 
 // Written reports whether the log writer must wake the member's event loop when a write has become durable.

@@ -21,13 +21,12 @@ type op struct {
 	// issued it.
 	client *client
 	m      *member
-	// chunk is set if the operation carries a chunk of a backup.
+	// chunk is the piece of a backup that this operation proposes, or nil.
 	chunk *chunk
 	// command is the client session command that this operation tries to commit, or nil if the operation uses no
 	// session.
 	command *sessionCommand
-	// err is why the operation failed.
-	err error
+	err     error
 
 	// proposal is the command that a write submits. It is stored here until the member calls op.Proposal.
 	proposal core.Proposal
@@ -147,7 +146,6 @@ func (c *Cluster) writeOne(m *member) *op {
 	return c.writeTo(m, commands{n: 1, bytes: checkers.CommandHead})
 }
 
-// propose submits commands to the member.
 func (m *member) propose(ops []*op, ps []core.Proposal) {
 	m.note("propose", ops[0].Serial, uint64(len(ops)))
 	if m.refusesCalls(ops...) {
@@ -169,7 +167,6 @@ func (o *op) Proposal(time.Duration) (p core.Proposal, wanted bool) {
 	return p, true
 }
 
-// answered notes that the core has answered an operation.
 func (m *member) answered(o *op) { m.c.history.Answered(m.Member, &o.Op) }
 
 func (m *member) onPlaced(p *core.Placed) {
@@ -225,7 +222,7 @@ func (m *member) onReads(_ time.Duration, group []*decide.Read, answer core.Read
 	}
 }
 
-// served checks and records the read index i that the read o was given.
+// served checks and records the read index of a read operation.
 func (o *op) served(i raft.Index) {
 	o.m.c.history.Served(&o.Op, i)
 	o.Fate, o.At.Index = checkers.Placed, i
@@ -246,7 +243,6 @@ func (o *op) Ready(err error) {
 // client has timed out.
 func (o *op) Abandoned() bool { return false }
 
-// settle ends an operation with its outcome.
 func (o *op) settle(f checkers.Fate) {
 	c := o.m.c
 	o.Fate, o.End = f, c.now

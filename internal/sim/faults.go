@@ -10,9 +10,9 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// fire reports whether to inject a fault, and records the fault if so. The caller makes the random choice, and passes
-// it as the last argument. fire overrules that choice if the fault's class is disabled, or if Config.Only excludes the
-// fault. After the phase of random faults, it allows only long-lasting faults such as dead links.
+// fire reports whether to inject a fault, and records it if so. The last argument is the caller's random decision. fire
+// vetoes faults that the run's settings exclude. After the run's fault phase, it allows only lasting faults such as
+// dead links.
 func (c *Cluster) fire(class swarm.Class, source int, drawn bool) bool {
 	if !drawn || !c.swarm.On[class] || !c.firing && !class.Lasting() {
 		return false
@@ -200,7 +200,7 @@ func (c *Cluster) crashInWrite(e *episode) {
 	m.disk.Trap = m.trap(e.sides[0], c.restartAfter(e))
 }
 
-// trap returns a crash that is triggered part of the way through the next disk operation.
+// trap returns a hook that crashes the member partway through its next disk operation.
 func (m *member) trap(part float64, restart time.Duration) *storage.Trap {
 	return &storage.Trap{Part: part, Crash: func() {
 		if m.c.firing {
@@ -231,7 +231,7 @@ func (c *Cluster) lagOne(e *episode) {
 	}
 }
 
-// sendAway cuts off one voter until the faults end, if the others can go on without it.
+// sendAway isolates one voter until fault injection ends, if the others form a quorum.
 func (c *Cluster) sendAway(e *episode) {
 	m := c.pickMember(e)
 	if c.away == nil && c.history.Commit() > 1 && c.history.Members().IsVoter(m.ID) &&
@@ -293,8 +293,8 @@ func (m *member) fails(err error) {
 	m.restartAfter(restart)
 }
 
-// mayDamage reports whether the simulator may corrupt a snapshot of m. The group must be able to work without m,
-// because a voter that can't load its snapshot can't stay leader, or send a snapshot to lagging members.
+// mayDamage reports whether the simulator may corrupt a snapshot of m. That can leave m unable to lead or to send
+// snapshots, so the group must be able to work without m.
 func (c *Cluster) mayDamage(m *member) bool {
 	return c.survivesLossOf(m) && c.suffice(func(x *member) bool { return x != m && x.undamaged() })
 }
@@ -309,7 +309,7 @@ func (m *member) crashIfPoweredOff(err error) bool {
 	return true
 }
 
-// restartAfter boots the member later, unless something else has booted it by then.
+// restartAfter restarts the member after d, unless it has already restarted by then.
 func (m *member) restartAfter(d time.Duration) {
 	life := m.Life
 	m.c.after(d, func() {

@@ -27,10 +27,11 @@ type host struct {
 	volume        *storage.Volume
 	connections   []connection // indexed by the receiving host
 	livenessLinks []*link      // indexed by the receiving host
-	// sleepless is set if the host sends no host-to-host heartbeats, like a process that uses node.Start instead of
-	// node.Host. Its groups must then keep sending Raft heartbeats even when idle.
+	// sleepless is set if the host sends no host-to-host heartbeats. Its groups must then send Raft heartbeats even
+	// when idle.
 	sleepless bool
-	life      uint64 // rises with each boot and each crash
+	// life counts boots and crashes, so that stale timers can be ignored.
+	life uint64
 	process
 }
 
@@ -76,13 +77,12 @@ func newHost(s *site, index, machines int) *host {
 	return h
 }
 
-// add places one more group's member on the host.
 func (h *host) add(m *member) {
 	h.members = append(h.members, m)
 	m.host, m.label, m.rate = h, m.c.swarm.Limits.Group, h.timekeeper().rate
 }
 
-// timekeeper returns the member whose clocks serve as the whole host's.
+// timekeeper returns the member whose simulated clocks the host uses.
 func (h *host) timekeeper() *member { return h.members[0] }
 
 func (h *host) clock() time.Duration { return h.timekeeper().clock() }
@@ -110,8 +110,8 @@ func (h *host) after(d time.Duration, f func()) {
 	})
 }
 
-// arm sets a timer that calls f at time t on the host's clock, or slightly later. It stores the deadline in *timer. It
-// does nothing if that timer is already set to fire by t.
+// arm schedules f for time t on the host's clock, or slightly later, and stores the deadline in *timer. It never
+// postpones a timer that is already set.
 func (h *host) arm(timer *time.Duration, t time.Duration, f func()) {
 	if t-h.clock() > time.Hour {
 		return
@@ -133,8 +133,7 @@ func (h *host) arm(timer *time.Duration, t time.Duration, f func()) {
 	})
 }
 
-// boot starts the host's process. During the phase of random faults, it sometimes delays the start of a member for a
-// long time.
+// boot starts the host's process. While faults are being injected, some members may start much later.
 func (h *host) boot() {
 	if h.shard != nil {
 		return
@@ -146,7 +145,7 @@ func (h *host) boot() {
 	offset := h.draw.Between(time.Millisecond, time.Hour)
 	for _, m := range h.members {
 		m.offset = offset
-		// Cancel any restart that is already scheduled: it runs only if m.Life is unchanged.
+		// Incrementing this counter cancels any scheduled restart of the member.
 		m.Life++
 		delay := h.draw.Wait(h.s.election / 100)
 		if m.c.serving && h.draw.Chance(0.2) {
@@ -170,7 +169,7 @@ func (h *host) boot() {
 	h.armLiveness()
 }
 
-// admits reports whether a member can start now. If not, the member is started later.
+// admits reports whether the host is ready to start m. If not, the host starts m later.
 func (h *host) admits(m *member) bool {
 	if h.shard != nil && (h.paused || !h.volume.Accepts(m.disk)) {
 		m.restartAfter(h.s.election / 2)
@@ -254,8 +253,7 @@ func (h *host) turn() {
 	h.armTurn()
 }
 
-// tick runs the host's failure detector. It sends the process-level heartbeats that are due, and wakes the members that
-// the detector asks it to wake.
+// tick runs the host's failure detector, sends its heartbeats to other hosts, and wakes the affected members.
 func (h *host) tick() {
 	now, wall := h.clock(), h.timekeeper().wallClock()
 	for _, m := range h.members {

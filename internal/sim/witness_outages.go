@@ -9,12 +9,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file adds three outages to the end of each simulation run that has a witness. After each outage, the witness
-// must be able to discard the entries that the full voters have stored. The checks compare indexes, not bytes, so they
-// work even if the run writes too little to fill the witness's log.
+// This file simulates outages at the end of each run that has a witness. After each, the witness must be able to
+// discard the entries that the other voters have stored. The checks compare indexes, so the witness's log need not fill
+// up.
 
-// lacksRelay reports whether the member should start as an older release (protocol revision 3), whose witnesses can't
-// relay entries. In a third of the simulation runs with a witness, the release is chosen anew at each start.
+// lacksRelay reports whether to start the member as an older release, in which a witness can't pass entries on to other
+// voters. A third of the runs with a witness decide this randomly at each start.
 func (m *member) lacksRelay() bool {
 	c := m.c
 	if m.keepsRelease {
@@ -29,8 +29,8 @@ func (m *member) lacksRelay() bool {
 
 func (m *member) knowsRelay() bool { return m.revision >= envelope.Revision4 }
 
-// witnessOutages puts a healthy group through three outages. It checks that the witness sends full voters the entries
-// that they lack, and then discards those entries (I79 in docs/internals/INVARIANTS.md).
+// witnessOutages checks, in three kinds of outage, that the witness sends other voters their missing entries and then
+// discards them (I79 in docs/internals/INVARIANTS.md).
 func (c *Cluster) witnessOutages() {
 	for _, outage := range []func(witness *member, far []*member){
 		c.cutOffFromLeader, c.failInTurn, c.restartWithoutFarVoters,
@@ -44,9 +44,8 @@ func (c *Cluster) witnessOutages() {
 	}
 }
 
-// farVoters returns the witness, and the voters that an outage should hit: as many non-witness followers as the leader
-// can lose while keeping its quorum. It returns nil if a voter is permanently down, or if the outage would not force
-// the witness to keep entries.
+// farVoters returns the witness, and as many other followers as can fail without loss of the quorum. It returns nil if
+// the group is unsuitable for testing the witness, for example because a voter is permanently down.
 func (c *Cluster) farVoters() (witness *member, far []*member) {
 	l, conf := c.leader(), c.history.Members()
 	id := witnessAmong(conf.Voters)
@@ -62,9 +61,8 @@ func (c *Cluster) farVoters() (witness *member, far []*member) {
 	return c.member(id), far
 }
 
-// cutOffFromLeader cuts the links between the leader and the given followers, in one direction or both, or only for
-// entries. It checks that writes still commit. If the witness and one of those followers support relaying, the witness
-// must pass the writes on and then discard them, whatever release the leader runs.
+// cutOffFromLeader keeps the leader's entries from reaching the given followers, and checks that writes still commit.
+// The witness must relay the entries and then discard them, unless it or all of those followers run too old a release.
 func (c *Cluster) cutOffFromLeader(witness *member, far []*member) {
 	l := c.leader()
 	kind := checkers.Mix(c.Seed^0xc07) % 4
@@ -90,9 +88,8 @@ func (c *Cluster) cutOffFromLeader(witness *member, far []*member) {
 	n.OldFollower += int(record.Bit(witness.knowsRelay() && !far[0].knowsRelay()))
 }
 
-// failInTurn commits a write while the given followers are down. It then stops the other full voters, and restarts
-// those followers. The witness must send them the write and then discard it, although no single leader has seen both
-// sets of voters store it. In half of the runs, the witness restarts between the outages.
+// failInTurn commits a write while the given followers are down. It then runs only those followers and the witness. The
+// witness must send them the write and then discard it, although no leader has seen every voter store it.
 func (c *Cluster) failInTurn(witness *member, far []*member) {
 	if !c.suffice(func(m *member) bool { return m == witness || slices.Contains(far, m) }) {
 		return
@@ -108,7 +105,8 @@ func (c *Cluster) failInTurn(witness *member, far []*member) {
 			m.crash(false, never)
 		}
 	}
-	// Let the stopped leader's messages drain, so that the restarted voters can get the write only from the witness.
+	// Let the messages in flight arrive first, so that the restarted voters can get their missing entries only from the
+	// witness.
 	c.runUntil(c.now + c.inFlightTime())
 	if witness.knowsRelay() && checkers.Mix(c.Seed^0xc4ec)%2 == 0 {
 		c.awaitCheckpoint(witness)
@@ -123,8 +121,8 @@ func (c *Cluster) failInTurn(witness *member, far []*member) {
 	}
 }
 
-// restartWithoutFarVoters stops the whole group, and restarts all members except the given followers. Nobody can ask
-// those followers what they have stored, so this checks that the witness remembers which entries it may discard.
+// restartWithoutFarVoters checks that a restarted witness remembers which entries it may discard. It restarts the group
+// without the given followers, so that the witness can't learn this again from them.
 func (c *Cluster) restartWithoutFarVoters(witness *member, far []*member) {
 	if !witness.knowsRelay() || !c.suffice(func(m *member) bool { return !slices.Contains(far, m) }) {
 		return
@@ -145,7 +143,7 @@ func (c *Cluster) restartWithoutFarVoters(witness *member, far []*member) {
 func (c *Cluster) awaitCheckpoint(witness *member) {
 	committed, droppable := witness.Status.Committed, witness.Status.Droppable
 	c.await("the witness stores a checkpoint", func() bool {
-		// Save explicitly, because the event loop that normally saves the checkpoint does not run on an idle witness.
+		// An idle witness does not run its event loop, so save its progress to disk explicitly.
 		witness.saveCheckpoint()
 		k := witness.checkpoint
 		return k.Committed.Index >= committed && k.Droppable >= droppable

@@ -8,29 +8,28 @@ import (
 	"time"
 )
 
-// Forwarded batches, heartbeat rounds for reads, and read index requests are all pipelined in the same way. If none
-// is in flight, the next is sent at once. Otherwise it is sent when all are answered, or after a pause that is a
-// small fraction of the round trip. So on a fast link a request batches everything that arrived during the previous
-// one, and on a slow link no caller waits for another's round trip.
+// These constants control the pipelining of forwarded commands, read index requests, and heartbeats for reads. The next
+// request is sent once all earlier ones are answered, or after a short pause, whichever comes first. This yields large
+// batches on a fast link, and avoids waiting an extra round trip on a slow link.
 
 const (
-	// MinPause is the shortest pause between two pipelined requests. It is longer than a round trip in a data center,
-	// because on such a network larger batches gain more than a second request in flight.
+	// MinPause is the shortest pause between two pipelined requests. It exceeds a data center's round trip time,
+	// because batching works better than pipelining there.
 	MinPause = 2 * time.Millisecond
 	// pausesPerTrip is how many pipelined requests may be sent per round trip. So a request is delayed by at most a
 	// sixteenth of a round trip, or by MinPause if that is longer.
 	pausesPerTrip = 16
-	// MaxInFlight limits how many batches a follower has in flight, and how many read index requests. It is part of
-	// the protocol, because a leader remembers the replies to that many batches.
+	// MaxInFlight limits a follower's unanswered command batches and, separately, its read index requests. It is part
+	// of the protocol, because a leader remembers its replies to that many batches.
 	MaxInFlight = 64
 
 	// notDue is the deadline of an action that waits for an input instead of a timer.
 	notDue = time.Duration(math.MaxInt64)
 )
 
-// AfterPause returns when the next pipelined request may be sent. oldest and newest are the send times of the first and
-// last unanswered requests. The pause is a fraction of the time between them, which is normally about one round trip.
-// So the pause grows while the peer does not answer.
+// AfterPause returns when the next pipelined request may be sent. The arguments are the send times of the oldest and
+// newest unanswered requests. The pause is proportional to their difference, so it grows while the peer does not
+// answer.
 func AfterPause(oldest, newest time.Duration) time.Duration {
 	return newest + max(MinPause, (newest-oldest)/pausesPerTrip)
 }

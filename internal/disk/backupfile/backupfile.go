@@ -25,16 +25,15 @@ type Backup struct {
 	Group   raft.GroupID
 	Size    int64      // the size according to the header
 	Last    raft.Index // the last entry that the backup covers
-	// Life is the life ID of the group that the backup was taken from. See [raft.Configuration].
+	// Life is the random ID that the backed-up group got at its bootstrap. See [raft.Configuration].
 	Life uint64
 
 	// content reads the data after the header.
 	content *bufio.Reader
 }
 
-// Acts reports whether a group restored from this backup could cause side effects without any client request, such as
-// firing timers (alarms) or delivering events. Only state machines of package typed do so, and only if the backup lacks
-// the flag format.TypedHeld. Call Acts before reading the backup.
+// Acts reports whether a group restored from this backup could fire timers or send events by itself. State machines of
+// package typed can, unless the backup marks those actions as paused. Call Acts before reading the backup.
 func (b *Backup) Acts() bool {
 	// Ignore the error. If the backup is truncated, the caller finds out when it reads the backup.
 	head, _ := b.content.Peek(format.TypedHeadBytes)
@@ -81,7 +80,7 @@ func Open(r io.Reader) (*Backup, error) {
 	return openBackup(buffered)
 }
 
-// OpenEither opens the backup of one group, or an archive, which the caller closes.
+// OpenEither opens the backup of one group, or an archive of backups. The caller must close an archive.
 func OpenEither(r io.Reader) (b *Backup, a *Archive, err error) {
 	buffered, err := uncompressed(r)
 	if err != nil {
@@ -145,7 +144,8 @@ func openBackup(buffered *bufio.Reader) (*Backup, error) {
 		return nil, err
 	}
 	_, err = snapshot.ReconfigureExport(bytes.NewReader(head.Bytes()),
-		func(meta raft.SnapshotMeta) raft.Configuration { // called only to read the metadata
+		// This callback only reads the backup's metadata, and changes nothing.
+		func(meta raft.SnapshotMeta) raft.Configuration {
 			b.Last, b.Life = meta.Last.Index, meta.Configuration.Life
 			return meta.Configuration
 		})

@@ -10,15 +10,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// hostMode contains all differences between a Host of many groups and the private Host of a standalone replica. It is
+// hostMode contains all behavior that depends on whether a Host runs many groups or one standalone replica. It is
 // chosen when the Host is created.
 type hostMode interface {
 	settings() *modeSettings
 	// links returns the handle through which a replica learns whether its peers' processes are alive. It returns nil
 	// for a standalone replica, which has no process-level heartbeats.
 	links(g raft.GroupID) *liveness.Links
-	// beginLog initializes a new log with the write w, and returns the state of the log after that write. It either
-	// performs the write now, or returns it for the replica's event loop to perform.
+	// beginLog initializes a new log with w, and returns the log's resulting state. If it also returns a write, the
+	// replica's event loop must still perform that write.
 	beginLog(r *Replica, s logmanager.Stored, w *logmanager.Write) (
 		logmanager.Stored, *logmanager.Write, error)
 	// attach starts the goroutines that a replica needs, and returns its running applier.
@@ -27,8 +27,8 @@ type hostMode interface {
 	detach(r *Replica)
 	// done returns a channel that is closed when all of the replica's goroutines have ended.
 	done(r *Replica) <-chan struct{}
-	// stopHeartbeats stops the heartbeats to other Hosts. Once all replicas have stopped, the Host's shutdown begins
-	// with this method, and ends with the close method.
+	// stopHeartbeats stops the heartbeats to other Hosts. It is called during shutdown, after all replicas have stopped
+	// and before close().
 	stopHeartbeats()
 	close()
 }
@@ -37,16 +37,16 @@ type hostMode interface {
 type modeSettings struct {
 	// sharedLog is set if several groups write to the log, and compete for its space.
 	sharedLog bool
-	// onDemand makes a replica in a steady state (see [core.Summary]) rebuild its status only when somebody asks for
-	// it; see view_demand.go. The replica is then not woken just to update its status (see [member.Awaits]).
+	// onDemand makes a replica in a steady state rebuild its status only on request, which saves wake-ups. See
+	// [core.Summary], [member.Awaits] and view_demand.go.
 	onDemand bool
 	// shrinkAfter is how long a replica must have applied no entries before it frees its buffers. A quiescent replica
 	// frees them at once.
 	shrinkAfter time.Duration
-	// expectsJoiners suppresses the warning about a replica that starts without data. That is normal on a Host to which
-	// replicas are routinely moved.
+	// expectsJoiners suppresses the warning that a replica starts without data. Replicas that are moved to a Host
+	// always start empty.
 	expectsJoiners bool
-	// emptying is the advice, for use in error messages, on how an operator can delete a replica's data.
+	// emptying is text for error messages that tells an operator how to delete a replica's data.
 	emptying string
 }
 

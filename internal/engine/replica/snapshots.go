@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// errWitness is the error of calls that need the state, which a witness does not have. It wraps ErrNotLeader, so that
+// errWitness is returned when a call needs a state machine, which a witness lacks. It wraps ErrNotLeader, so that
 // callers try another member.
 var errWitness = fmt.Errorf("%w: this member is a witness, which has no state; call a full member",
 	raft.ErrNotLeader)

@@ -8,10 +8,10 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// loadLog returns the stored state of the log, and initializes the log if it is empty (see [logmanager.InitialWrite]).
+// loadLog returns the log's stored state, and initializes an empty log (see [logmanager.InitialWrite]).
 //
-// For a shared log, it returns the initial write instead of performing it, so that the event loop can batch the writes
-// of many groups into one fsync. The returned state already reflects that write.
+// If groups share the log, the initial write is returned for the event loop to perform, so that they can share one
+// fsync. The returned state already includes it.
 func (r *Replica) loadLog() (logmanager.Stored, *logmanager.Write, error) {
 	stored, err := r.store.Load(r.opts.Group)
 	if err != nil {
@@ -23,8 +23,8 @@ func (r *Replica) loadLog() (logmanager.Stored, *logmanager.Write, error) {
 	}
 	newest, snapshotted := r.snapshots.Newest()
 	if snapshotted && unused {
-		// A snapshot without a log means that the log was lost, so refuse to start. The member would have forgotten its
-		// vote, and the entries that it has acknowledged since the snapshot.
+		// A snapshot without a log means that the log was lost. Refuse to start, because the member has forgotten its
+		// vote and the entries that it acknowledged.
 		return stored, nil, r.lostLog(newest.Last)
 	}
 	var first raft.Configuration
@@ -65,8 +65,8 @@ func afterInitial(s logmanager.Stored, w *logmanager.Write) logmanager.Stored {
 	return s
 }
 
-// beginLog queues the initial write of a new log on its first call, and reports whether that write is durable yet.
-// Until it is, the event loop calls beginLog instead of running the member.
+// beginLog reports whether a new log's initial write is durable. The first call queues the write. The event loop does
+// not run the member until beginLog returns true.
 func (l *loop) beginLog() bool {
 	if l.initial.Seq != 0 {
 		l.slot.Write(*l.initial)
@@ -85,8 +85,8 @@ func (o *Options) newIncarnation() uint64 {
 	return max(1, random())
 }
 
-// checkIncarnation checks the ID n of the data directory. In a group with members of another Raft library, all
-// directories must have the same fixed ID. With any other ID, this member's vote would not count.
+// checkIncarnation validates the data directory ID n. A group shared with another Raft library requires
+// message.ForeignIncarnation, or this member's vote would not count.
 func (o *Options) checkIncarnation(n uint64) error {
 	if f := o.foreign(); f != nil && n != message.ForeignIncarnation {
 		return fmt.Errorf("raft: %w: the data directory %s was created in a group without members of %s; this member has to "+

@@ -8,12 +8,11 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/shard"
 )
 
-// Building a View, the published copy of a member's status, costs more than applying a command. So a Host of many
-// groups builds Views lazily: the event loop only marks the View as outdated, and the next caller that needs it builds
-// a new one.
+// A View is the published copy of a member's status. Building one costs more than applying a command, so a Host of many
+// groups does it lazily: the event loop marks the View as outdated, and the next reader rebuilds it.
 //
-// The event loop still builds the View itself whenever an event or a log line may be due. That is the case when the
-// [core.Summary] has changed, or its Stable field is false.
+// If the [core.Summary] has changed or is not Stable, the loop rebuilds the View itself, because it may have to emit
+// events or log messages.
 
 // memberLock lets another goroutine read the member's state while the event loop is not running the member. A reader
 // may have to wait, but only briefly, because the event loop never blocks. If the event loop finds the lock taken, it
@@ -71,10 +70,10 @@ func (r *Replica) renewView() {
 	}
 }
 
-// publisher is the interface through which a Replica asks its event loop to publish the status.
+// publisher lets a Replica ask its event loop to publish the status.
 //
-// It exists to keep compile times down. If a field or method of Replica or Host named the concrete type *loop, the
-// compiler would instantiate the generic [member.Member] again in every package that imports package node.
+// It is an interface only to keep compile times down. If Replica or Host referred to *loop directly, every importer of
+// package node would compile the generic [member.Member] again.
 type publisher interface {
 	// publishDuringTurn publishes the member's status at once. It may be called only from the event loop.
 	publishDuringTurn()
@@ -110,8 +109,8 @@ func (l *loop) refreshStatus(now time.Duration) time.Duration {
 			}
 			return shard.Never
 		}
-		// Bypass the rate limit if the published status is marked as outdated. It may be arbitrarily old, and if
-		// another goroutine rebuilt it first, the events for this change would never be emitted.
+		// Publish now, despite the rate limit. The outdated status may be very old, and a reader could rebuild it at
+		// any moment without emitting the change events.
 		if outdated {
 			l.publish(now)
 			return shard.Never

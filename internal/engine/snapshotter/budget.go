@@ -7,16 +7,15 @@ import (
 	"time"
 )
 
-// budget is a semaphore that limits how many members do one kind of snapshot work at a time. While a member waits for
-// its state machine or for a peer, its slot can expire, so that it can't block other members. A member whose slot has
-// expired must acquire a new one to continue.
+// budget is a semaphore that limits how many members do one kind of snapshot work at a time. A slot can expire, so that
+// a slow state machine or peer can't block other members. Its holder must then acquire a new slot.
 type budget struct {
 	mu   sync.Mutex
 	free int
 	// reserved is how many of the semaphore's free slots only high-priority requests may take.
 	reserved int
-	// These are the high-priority and normal queues of members that wait for the semaphore, oldest first. Their
-	// elements have the type *claim, and each member has at most one.
+	// urgent and routine are the semaphore's FIFO wait queues for high and normal priority. They contain at most one
+	// *claim per member.
 	urgent, routine list.List
 }
 
@@ -41,8 +40,8 @@ type claim struct {
 	expiry *time.Timer
 }
 
-// untilReleased tells claim.hold to acquire the semaphore without a time limit. It is for work that waits only for the
-// disk, because a slow disk would delay the other members anyway.
+// untilReleased makes claim.hold keep the semaphore until it is released. Disk-bound work uses it, because the next
+// holder would only wait for the same disk.
 const untilReleased = 0
 
 // hold acquires the semaphore, unless c already holds it. The semaphore is released automatically after d. The caller

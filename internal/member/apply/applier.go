@@ -47,22 +47,22 @@ type Applier struct {
 	// Claim, if set, is called before each waiter is notified. If it returns false, the applier skips the notification,
 	// because the caller of [Runner.Stop] will notify the waiter instead.
 	Claim func() bool
-	// Stage creates temporary storage for a backup that arrives through the log. If it is nil, such entries fail the
-	// member.
+	// Stage creates temporary storage for a backup that arrives through the log. If Stage is nil, receiving a backup is
+	// a fatal error.
 	Stage func() (Staged, error)
-	// Try, if set, lets the host test whether the state machine can read a backup. The applier calls it on reaching a
-	// log entry that may be a request for such a test (see [Trial]). It returns nil if it ran no test.
+	// Try, if set, tests whether the state machine can restore a backup (see [Trial]). It returns nil if the current
+	// log entry turns out not to request a test on this member.
 	Try func(Trial) *Verdict
 	// Took, if set, is called with the duration of each Apply of at least one entry.
 	Took func(time.Duration)
 	// Pausing, if set, is called before the state machine's Snapshot or Digest method. The function that it returns is
 	// called afterwards.
 	Pausing func(method string) (end func())
-	// Compare, if set, is called when the log asks all members to hash their state at the given index, to detect
-	// divergence. Its second argument captures the state for hashing, and is nil if this member can't provide a hash.
+	// Compare, if set, is called at each log index where the members compare hashes of their state. The function pin
+	// captures the state for hashing. It is nil if this member can't provide a hash.
 	Compare func(at raft.Index, pin PinDigest)
-	// Version is the application version that this member's state machine implements. The applier fails if a
-	// configuration entry upgrades the group to a later version.
+	// Version is the application version of this member's state machine. The applier fails if a configuration entry
+	// requires a later version.
 	Version uint32
 
 	applied raft.LogID
@@ -98,8 +98,9 @@ type Applier struct {
 	sessions *sessions
 	series   series
 
-	leads   raft.Term // the term in which this member is the leader, or 0
-	started raft.Term // the term of the OnLeaderStart that still needs an OnLeaderStop, or 0
+	leads raft.Term // the term in which this member is the leader, or 0
+	// started is the term of the last OnLeaderStart call. It is 0 once OnLeaderStop has been called.
+	started raft.Term
 }
 
 // New returns an applier for a state machine that has applied the log up to an index.
@@ -138,7 +139,8 @@ func (a *Applier) Apply(entries []raft.Entry, waiters []Waiter) error {
 		begun := time.Now()
 		defer func() { a.Took(time.Since(begun)) }()
 	}
-	defer a.refuseRest(entries, waiters) // deferred, because user code may end the goroutine
+	// Use defer, so that the remaining waiters get an error even if user code calls runtime.Goexit.
+	defer a.refuseRest(entries, waiters)
 	for a.done < len(entries) && a.fault == nil && !a.halted() {
 		if a.batches(&entries[a.done]) {
 			a.applyBatch(entries[a.done:], waiters[a.done:])
@@ -149,9 +151,8 @@ func (a *Applier) Apply(entries []raft.Entry, waiters []Waiter) error {
 	return a.fault
 }
 
-// refuseRest sends an error to the waiter of each entry that was not applied. It continues even if a waiter calls
-// runtime.Goexit. Each waiter must be notified once and in log order, because [Runner.Stop] uses the number of
-// notifications to find the waiters that are left.
+// refuseRest sends an error to the waiter of each unapplied entry, even if one of them calls runtime.Goexit. It must
+// notify each once and in log order, because [Runner.Stop] counts notifications to find the remaining waiters.
 func (a *Applier) refuseRest(entries []raft.Entry, waiters []Waiter) {
 	defer func() {
 		if a.done < len(entries) {
@@ -238,7 +239,6 @@ func (a *Applier) applyOne(e *raft.Entry) (value any, ok bool) {
 	return nil, true
 }
 
-// configure records a committed configuration.
 func (a *Applier) configure(c raft.Configuration) {
 	a.members = c
 	if a.watcher != nil {
@@ -289,13 +289,13 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 			a.advance(&entries[i], a.batch.Result(i), waiters[i])
 		}
 	}
-	// Mark the batch as finished only after all waiters are notified. If a notification panics, the remaining results
-	// are lost, so the deferred call of checkReturned must fail the member.
+	// Set finished last. A panic while notifying a waiter loses the remaining results, so checkReturned must treat it
+	// as fatal.
 	finished = true
 }
 
-// checkNext reports whether e is the next entry, and fails the member if it is not. Skipping or repeating an entry
-// would make the state diverge from that of the other members.
+// checkNext reports whether e is the next entry to apply, and records a fatal error if not. Skipping or repeating an
+// entry would make the members diverge.
 func (a *Applier) checkNext(e *raft.Entry) bool {
 	if a.at = e.Index; e.Index != a.applied.Index+1 {
 		a.fault = fmt.Errorf("apply: got entry %d to apply after entry %d", e.Index, a.applied.Index)
@@ -349,7 +349,7 @@ func (a *Applier) notify(w Waiter, at raft.LogID, value any, err error) {
 	}
 }
 
-// checkReturned fails the member if user code did not return normally, because it panicked or ended the goroutine.
+// checkReturned records a fatal error if user code has panicked or called runtime.Goexit.
 func (a *Applier) checkReturned(finished bool, panicked any) {
 	if finished {
 		return
@@ -357,9 +357,8 @@ func (a *Applier) checkReturned(finished bool, panicked any) {
 	a.fault = a.locatePanic(panicked)
 }
 
-// ErrNotKept means that an entry was applied, but its result was evicted from the cache before [Applier.Answer] looked
-// it up. The state machine may or may not have executed the command, because the evicted result may have been a
-// "session expired" error. In contrast, [ErrNoResult] guarantees that the command was executed.
+// ErrNotKept means that an entry's result was evicted from the cache before [Applier.Answer] looked it up. Unlike
+// [ErrNoResult], it does not prove that the command was executed: the lost result may have been "session expired".
 var ErrNotKept = errors.New("the command was applied, but its result is no longer available")
 
 // Answer notifies a waiter whose command may have been applied already. That happens when a command
@@ -386,7 +385,7 @@ func (a *Applier) Answer(at raft.LogID, w Waiter) {
 	}
 }
 
-// KeepResults turns the cache of recent command results on or off. A follower may apply a forwarded command before the
-// leader's reply says which entry it is, and [Applier.Answer] then needs the cached result. So the cache must be on
-// from before a command is forwarded until that reply arrives.
+// KeepResults turns the cache of recent command results on or off. It must be on while a command is being forwarded to
+// the leader. The follower may apply the command before the leader replies, and [Applier.Answer] then needs the cached
+// result.
 func (a *Applier) KeepResults(on bool) { a.history.keep(on) }

@@ -15,21 +15,23 @@ import (
 // Staged is temporary storage in which a member reassembles a backup. The backup arrives through the log, with one
 // chunk in each [raft.EntryRestore].
 type Staged interface {
-	io.Writer   // appends the next chunk
-	io.ReaderAt // reads the chunks that were appended
+	io.Writer // appends the next chunk
+	// ReadAt reads the backup data written so far.
+	io.ReaderAt
 	// Verify reads and validates the whole backup. The error wraps [raft.ErrCorrupt] or [raft.ErrWrongCluster] if the
 	// data is not a valid backup of this group. Any other error is a local problem, which other members may not have.
 	Verify() error
 	// Snapshot reads the reassembled backup. Use it only after the Verify method has succeeded.
 	Snapshot
-	io.Closer // discards the backup
+	// Close discards the backup.
+	io.Closer
 }
 
 // RestoringError means that no snapshot can be taken, because a backup is still arriving in chunks through the log. A
 // snapshot would not contain the chunks received so far, yet would allow their log entries to be compacted. It wraps
 // [raft.ErrBusy].
 type RestoringError struct {
-	ID    uint64     // identifies the restore
+	ID    uint64
 	First raft.Index // the first entry of the restore
 	// Newest is the log index of the most recently stored chunk of the backup.
 	Newest raft.Index
@@ -50,41 +52,41 @@ var ErrRestoreEnded = errors.New("restore aborted or superseded")
 
 // staging tracks a backup that is being reassembled from chunks in log entries.
 //
-// Invariant: this state depends only on the log, so it is the same on every member. A restart rebuilds it: no snapshot
-// is taken between the first and the last chunk, so all the chunks are replayed.
+// Invariant: this state depends only on the log, so all members agree on it. No snapshot is taken while chunks are
+// arriving, so a restart replays them all.
 type staging struct {
 	RestoringError
-	term  raft.Term // the term of the restore's first entry
-	next  uint32    // the number of the next chunk
+	term raft.Term // the term of the restore's first entry
+	// next is the number of the backup chunk that is expected next.
+	next  uint32
 	bytes uint64
 	sum   hash.Hash32 // the checksum of the chunks so far
 	// backup stores the chunks received so far. It is nil if no restore is in progress.
 	backup Staged
-	// done is the ID of the last completed restore, so that a duplicate of its final chunk is reported as a success.
-	// Snapshots don't store the ID, so it can differ between members, and must never affect the replicated state.
+	// done is the ID of the last completed restore, so that a retry of its final chunk succeeds. It must never affect
+	// the replicated state, because snapshots don't store it.
 	done uint64
 }
 
-// stage appends the backup chunk in e to temporary storage, and restores the backup after its last chunk. The result is
-// nil, or an error that is the same on every member. ok is false if this member has failed.
+// stage stores the backup chunk in e, and restores the backup after its last chunk. result is nil, or an error that is
+// the same on every member. ok is false after a fatal error.
 //
-// A duplicate chunk is ignored, because the sender repeats a chunk whose outcome it did not learn. A chunk that follows
-// a gap is rejected, and the sender then resends from the missing chunk on.
+// Duplicate chunks are ignored, so that the sender can retry. A chunk after a gap is rejected, so that the sender
+// resends the missing ones.
 func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 	c, err := message.DecodeRestoreChunk(e.Data)
 	s := &a.staging
 	switch {
 	case errors.Is(err, raft.ErrCorrupt):
 		return err, true
-	// A newer release may be able to decode this entry. Skipping it could make the members diverge, so the code below
-	// fails this member.
+	// Any other decoding error is fatal. Members with a newer release may apply this entry, so skipping it could cause
+	// divergence.
 	case err != nil:
 	case c.Last && c.ID == s.done:
 		return nil, true
 	case c.Number == 0 && !c.Abandon && e.Index == a.kept:
-		// The member crashed while it had temporarily restored a backup as a test ([Trial]). Nothing else leaves the
-		// state machine at this entry's index. The state machine still contains the backup instead of the group's
-		// state.
+		// The state machine can be at this index only if the member crashed while test-restoring a backup ([Trial]). It
+		// then still contains the backup instead of the group's state.
 		err = errLeftByTrial
 	case c.Number == 0 && !c.Abandon && (s.backup == nil || c.ID != s.ID):
 		a.discard()
@@ -132,9 +134,8 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 		known, err = a.readSessions(s.backup)
 	}
 	if err != nil {
-		// All members must agree on whether the backup is restored. So reject it only if the backup itself is invalid,
-		// which every member will detect. On any other error, such as a format that only newer releases can read, this
-		// member must fail, because the others may restore the backup.
+		// Reject the backup only if it is invalid, because then every member rejects it. Any other error is fatal: the
+		// other members may restore the backup, and this member would diverge.
 		foreign := errors.Is(err, raft.ErrCorrupt) || errors.Is(err, raft.ErrWrongCluster)
 		if foreign && s.intact() {
 			return fmt.Errorf("apply: backup rejected: %w", err), true
@@ -164,8 +165,8 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 	return nil, true
 }
 
-// intact reports whether the local copy of the backup still matches the chunks that came from the log. If it does, any
-// corruption is in the backup itself rather than on this disk, and every member will find it.
+// intact reports whether the backup's temporary copy still matches the chunks from the log. This distinguishes local
+// disk damage from a backup that is corrupt on every member.
 func (s *staging) intact() bool {
 	sum := raft.NewChecksum()
 	n, err := io.Copy(sum, io.NewSectionReader(s.backup, 0, int64(s.bytes)))

@@ -13,9 +13,8 @@ func isCommand(e *raft.Entry) bool {
 	return e.Kind == raft.EntryCommand || e.Kind == raft.EntrySession
 }
 
-// decodeSession decodes a client session entry. If the entry is corrupt, every member rejects it, and the second result
-// is that rejection. If the entry may come from a newer release, decodeSession returns an error. This member must then
-// fail, because other members may apply the entry.
+// decodeSession decodes a client session entry. For a corrupt entry, it returns a rejection as its second result, as on
+// every member. An error is fatal, because members with a newer release may be able to apply the entry.
 func decodeSession(e *raft.Entry) (c message.Session, known *settled, err error) {
 	c, err = message.DecodeSession(e.Data)
 	switch {
@@ -41,8 +40,8 @@ func (a *Applier) applySession(e *raft.Entry) (value any, ok bool) {
 	if known != nil {
 		return known, true
 	}
-	// A durable state machine already applied this command before the restart. Record the command in its session
-	// without a result, and don't apply it again.
+	// Skip a command whose effect the state machine persisted before a restart. Only record it in the client's session,
+	// without a result.
 	if e.Index <= a.kept {
 		a.sessions.applied(&c, e.ID(), result{})
 		return refused(raft.Committed, "%w", ErrNoResult), true
@@ -82,9 +81,8 @@ func (s *series) reset() {
 	s.parts, s.commands = s.parts[:0], s.commands[:0]
 }
 
-// admit adds a client session entry to the batch that is being assembled for ApplyBatch. It returns false if this
-// member can't decode the entry, or if the entry is a retry of a command in the same batch, whose result is not known
-// yet.
+// admit adds a client session entry to the next batch for ApplyBatch. It returns false if the entry can't be decoded,
+// or repeats a command in the same batch.
 func (a *Applier) admit(position int, e *raft.Entry) bool {
 	c, known, err := decodeSession(e)
 	switch {
@@ -102,7 +100,8 @@ func (a *Applier) admit(position int, e *raft.Entry) bool {
 	return true
 }
 
-// take returns the entries of a batch that must be passed to the state machine, as ordinary commands.
+// take returns a batch's commands for the state machine. It strips session headers, and omits entries such as
+// duplicates.
 func (s *series) take(entries []raft.Entry) []raft.Entry {
 	if len(s.parts) == 0 {
 		return entries
@@ -144,8 +143,8 @@ func (a *Applier) finishSeries(entries []raft.Entry, waiters []Waiter) {
 	}
 }
 
-// answer passes an entry's result to the waiter w. The value normally comes from the state machine. If the command was
-// not executed, for example because it is a duplicate, the value has the type *settled, and is unwrapped first.
+// answer passes an entry's result to w. value is the state machine's result, or a *settled if the command was not
+// executed, as for a duplicate.
 func (a *Applier) answer(w Waiter, at raft.LogID, value any) {
 	s, ok := value.(*settled)
 	if !ok {

@@ -9,7 +9,7 @@ import (
 // typedMachine is implemented by the state machines of package typed. It lets the applier inspect commands, which are
 // otherwise opaque bytes.
 type typedMachine interface {
-	// RunningCommand describes the command that is being applied, or has panicked. The index is 0 if there is none.
+	// RunningCommand describes the command being applied, even after it has panicked. The index is 0 if there is none.
 	RunningCommand() (index raft.Index, name, argument string)
 	// BeforeTrial returns cmd as the client submitted it. Package typed may dry-run a command before proposing it, and
 	// add data from that run to the command. BeforeTrial strips that data.

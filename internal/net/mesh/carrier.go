@@ -42,8 +42,8 @@ type OutStream interface {
 
 // EagerStream is an OutStream that can send without blocking.
 type EagerStream interface {
-	// TrySend writes as much of the frame as it can without blocking, and reports whether it wrote all of it. If not,
-	// the next call must be Send or CloseSend, which first writes the rest, or returns the write error.
+	// TrySend writes without blocking, and reports whether it wrote the whole frame. If not, call Send or CloseSend
+	// next. Both finish the partial write first, or return its error.
 	TrySend(f *Outgoing) bool
 }
 

@@ -32,8 +32,8 @@ const (
 	flagCompressed = 32
 )
 
-// LargeBytes is the size above which a frame may take long to arrive on a slow link. While such a frame arrives, the
-// TCP or gRPC layer reports progress at least once per LargeBytes.
+// LargeBytes is the size above which the receiver reports progress while a frame arrives, at least once per LargeBytes.
+// Such a frame can take long on a slow link.
 const LargeBytes = 32<<10 - 16
 
 // Outgoing is a frame to be sent.

@@ -113,8 +113,8 @@ func expiry(s *tls.ConnectionState) time.Time {
 	return certs.Limit(s.VerifiedChains).NotAfter
 }
 
-// firstExpiry returns when the peer's certificate or this process's certificate expires, whichever is earlier. For the
-// local certificate, it uses the remaining validity that the peer reported in the handshake header.
+// firstExpiry returns when the first of a connection's two certificates expires. The peer's handshake header says how
+// long this process's certificate remains valid.
 func firstExpiry(header Header, peer *identity) time.Time {
 	left := peer.remaining()
 	if ms, err := strconv.ParseInt(single(header, keyExpires), 10, 64); err == nil && ms >= 0 {

@@ -31,8 +31,8 @@ const (
 	announceEvery = RoundsPerTimeout
 	// bootstrapWaitRounds delays a bootstrap, so that an existing group has time to announce itself.
 	bootstrapWaitRounds = 4 * RoundsPerTimeout
-	// callerExpiryRounds is how many rounds an agent remembers a machine after that machine's last request. This time
-	// must exceed the duration of the slowest round.
+	// callerExpiryRounds is how many discovery rounds an agent remembers the sender of a request. It must outlast the
+	// slowest round.
 	callerExpiryRounds = 6 * RoundsPerTimeout
 )
 
@@ -42,16 +42,17 @@ const maxCallers = 64
 
 // Options configure an agent.
 type Options struct {
-	Self raft.Peer // a witness has the priority [raft.Witness]
+	// Self is this machine's member. On a witness, its Priority is [raft.Witness].
+	Self raft.Peer
 	// Expect is the number of initial voters. If it is 0, this machine takes no part in a bootstrap.
 	Expect int
-	// Terms is a checksum of the seed settings, which determine the bootstrap quorum. Machines bootstrap together only
-	// if their checksums match. It is unrelated to Raft terms.
+	// Terms is a checksum of the settings that determine the bootstrap quorum. Machines bootstrap together only if
+	// their checksums match. It is unrelated to Raft terms.
 	Terms uint32
-	// Unanimous requires all seeds to agree. It is set if the seeds come from a DNS name: machines may then see
-	// different lists, whose majorities need not overlap.
+	// Unanimous makes a bootstrap require all seed machines, not just a majority. It is set if the seeds come from DNS,
+	// where each machine may see a different list.
 	Unanimous bool
-	// Manual restricts this machine to a bootstrap that an operator has ordered.
+	// Manual makes this machine bootstrap only at an operator's request.
 	Manual bool
 	Random uint64
 	Save   func(Record) error // returns when the record is durable
@@ -63,9 +64,10 @@ type Member struct {
 	Commit        raft.Index
 	Leader        raft.Peer
 	Removed       bool
-	Silent        []raft.PeerID // the members that this leader does not hear
-	// NeedsLeader is true if this process can't work until it reaches the leader. If it fails to, it asks the other
-	// members for a leadership transfer; see handover.go.
+	// Silent lists the members that are not responding to this leader.
+	Silent []raft.PeerID
+	// NeedsLeader is true if this process can't work without reaching the leader. It then requests a leadership
+	// transfer when the leader is unreachable; see handover.go.
 	NeedsLeader bool
 }
 
@@ -76,29 +78,31 @@ type Agent struct {
 	record Record // always equal to the record on disk
 	member *Member
 
-	round      int
-	seeds      []string
-	callers    []caller
-	extraAddrs []string // addresses to call in the next round, besides the seeds
+	round   int
+	seeds   []string
+	callers []caller
+	// extraAddrs lists addresses to contact in the next discovery round, besides the seeds.
+	extraAddrs []string
 	attempt    attempt
 	ordered    bool
 	waiting    string
-	keptOut    bool // the last leader to reply refuses to add this machine again
-	// added lists the machines that this leader has added, and that may not know it yet. It maps the ID of each
-	// machine's data directory to the index of the configuration that contains the machine.
+	// keptOut is set if the leader's last reply said that this removed member may not rejoin.
+	keptOut bool
+	// added tracks new members that may not know yet that this leader has added them. The key is the member's data
+	// directory ID, and the value is the configuration's log index.
 	added map[uint64]raft.Index
 
 	missedLeader string // the address of a leader that this machine can't reach; see handover.go
-	missedFrom   int    // the round in which missedLeader was set
+	// missedFrom is the discovery round in which the leader was first found unreachable.
+	missedFrom int
 
 	leaving bool
 	// leaveRequests maps each member that has asked to be removed to the discovery round of its latest request.
 	leaveRequests map[raft.PeerID]int
 }
 
-// caller is a machine that has recently sent a discovery request to this agent. Machines that have only replied don't
-// count, because the transport authenticates only the sender of a request. A reply comes from whichever machine has the
-// dialed address.
+// caller is a machine that has recently sent a discovery request to this agent. Replies don't count, because the
+// transport authenticates only requests.
 type caller struct {
 	Card
 	round   int
@@ -127,9 +131,9 @@ func (a *Agent) save(r Record) error {
 	return err
 }
 
-// Settled reports whether the local Raft member may start, because the group exists or its initial voters have been
-// chosen. It returns the initial voters only if this machine is one of them, and still has the data directory with
-// which it was chosen. A voter that has lost its disk must not bootstrap again.
+// Settled reports whether the local member may start: the group exists, or its initial voters are chosen. peers lists
+// those voters if this machine is one of them. It is nil if the machine has since lost its disk, because it must not
+// bootstrap twice.
 func (a *Agent) Settled() (peers []raft.Peer, ok bool) {
 	r := &a.record
 	if r.founds() {
@@ -165,8 +169,8 @@ func (a *Agent) Waiting() string {
 // Observe passes the member's current status to the agent.
 func (a *Agent) Observe(m Member) error {
 	a.member = &m
-	// Record that the group exists if it has committed an entry. It also exists if the member is running although
-	// discovery has not finished, because the member then has a log from before the autopilot was enabled.
+	// A committed entry proves that the group exists. So does a member that runs before discovery has finished, because
+	// its log must predate the autopilot.
 	err := a.learn(&Record{Exists: m.Commit > 0 || !a.record.settled()})
 	if r := a.recordWithIdentity(); r.Origin != a.record.Origin || r.Life != a.record.Life ||
 		r.Copy != a.record.Copy {
@@ -178,9 +182,9 @@ func (a *Agent) Observe(m Member) error {
 	return err
 }
 
-// recordWithIdentity returns the agent's record, with the group's identifiers Origin and Life updated from the member's
-// configuration. Life is copied only once it is known to be committed. The record preserves that knowledge across
-// restarts, at which the member forgets its commit index.
+// recordWithIdentity returns the agent's record, updated with the group's IDs from the member's configuration. The
+// random ID (Life) is copied only once it is committed. It stays in the record after a restart, when the commit index
+// is 0 again.
 func (a *Agent) recordWithIdentity() Record {
 	r := a.record
 	if m := a.member; m != nil {
@@ -194,8 +198,8 @@ func (a *Agent) recordWithIdentity() Record {
 	return r
 }
 
-// learn saves the news that the group exists, or that its initial voters have been chosen, if told contains it. Neither
-// fact is ever revoked.
+// learn saves two facts from the given record, if they are new: that the group exists, and who its initial voters are.
+// Neither is ever revoked.
 func (a *Agent) learn(told *Record) error {
 	switch r := &a.record; {
 	case told.Exists && !r.Exists:
@@ -222,9 +226,9 @@ func (a *Agent) card() Card {
 	if m := a.member; m != nil {
 		conf := &m.Configuration
 		c.HasLog, c.Leader = conf.Index > 0, m.Leader.Addr
-		// A member that starts from imported data must not ask to join a group, because an unrelated group might add
-		// it. Until the member has been leader, it lacks the random life ID that tells groups apart. Its Origin
-		// checksum differs too, but not every leader checks that.
+		// A member that starts from imported data must not ask to join, because an unrelated group might add it. It
+		// gets the random ID that tells groups apart only when it first leads, and not every leader compares the
+		// initial peers.
 		imported := conf.Index > 1 && !conf.Founded()
 		c.Running = !imported && !a.leads() && !a.Idle() && !c.Copy
 		c.Running, c.Leaving = c.Running && !a.leaving, a.leaving
@@ -265,9 +269,9 @@ func (a *Agent) Begin(seeds []string) (Card, []string) {
 	return c, slices.Compact(to)
 }
 
-// recipients returns the addresses to contact in this round. A leader contacts the seeds that are not responsive
-// members of its group, because they may have no data and be about to bootstrap a second group. A member without a
-// leader may have been removed, so it contacts every address that it knows.
+// recipients returns the addresses to contact in this discovery round. A leader contacts the seeds that it does not
+// hear from, to keep them from bootstrapping a second group. A member without a leader may have been removed, so it
+// tries every known address.
 func (a *Agent) recipients() []string {
 	m, to := a.member, slices.Concat(a.seeds, a.extraAddrs)
 	switch {
@@ -275,7 +279,7 @@ func (a *Agent) recipients() []string {
 	case a.Idle() && m.NeedsLeader:
 		return append(to, m.Leader.Addr)
 	case a.Idle() && a.leaving, a.Idle() && a.record.Joined < m.Configuration.Index:
-		// Contact only the leader, to ask for removal or to exchange records after a membership change; see removal.go.
+		// Contact only the leader, either to ask to leave or to learn which members were removed; see removal.go.
 		return []string{m.Leader.Addr}
 	case a.Idle() || a.leads() && a.round%announceEvery != 0:
 		return nil
@@ -304,8 +308,8 @@ func (a *Agent) hears(addr string) bool {
 // End finishes a discovery round by processing its replies, which are keyed by the address that was dialed. It reports
 // whether the next round should begin immediately.
 func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
-	// If replies come from several groups, this machine joins the group of the first reply. So sort the seeds' replies
-	// first, and among those the replies that name a leader.
+	// The first reply decides which group this machine joins. So put the replies from seed addresses first, starting
+	// with those that name a leader.
 	addrs := slices.Sorted(maps.Keys(replies))
 	rank := func(addr string) int {
 		if !slices.Contains(a.seeds, addr) {
@@ -348,16 +352,15 @@ func (a *Agent) callNextRound(addr string) {
 	}
 }
 
-// isSeedOf reports whether the sender of c has the same seed list as this machine, and reached this machine through an
-// address on that list. That does not make the request trustworthy: it may come from another deployment that uses the
-// same host names. So the agent only reacts by sending a request of its own.
+// isSeedOf reports whether the request c was sent to a seed address, by a machine with the same seed list as this one.
+// Don't trust the request even then: another deployment may use the same host names.
 func (a *Agent) isSeedOf(c *Card) bool {
 	return !a.o.Unanimous && c.Terms == a.o.Terms &&
 		slices.Contains(a.seeds, cmp.Or(c.To, a.o.Self.Addr))
 }
 
-// Answer returns the reply to the discovery request c, whose sender the application has authorized. The argument
-// applies is true if this member was the leader at that authorization. Only then may the sender be added to the group.
+// Answer returns the reply to the authorized discovery request c. The boolean says whether this member was the leader
+// when it authorized c. Only then may the sender be added to the group.
 func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	own := a.card()
 	switch {
@@ -382,7 +385,8 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	a.noteLeaving(&c)
 	err := a.vote(&c)
 	if a.leads() {
-		// Ignore a failure to save, so that the sender gets a reply even if the disk is full.
+		// Save the member removals that the sender reports. Ignore errors, so that it gets a reply even if the disk is
+		// full.
 		_ = a.saveMembership(a.departuresOf(&c), 0)
 	}
 	reply := a.card()
@@ -395,13 +399,10 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	return reply, err
 }
 
-// shouldMeet reports whether the reply to machine c should tell it to contact the second machine, other. That is needed
-// in two cases.
+// shouldMeet reports whether to tell the first machine to contact the second.
 //
-// An operator has asked the second machine to bootstrap. It chooses the initial voters among the machines that contact
-// it, but it may not be one of c's seeds.
-//
-// Both machines are members without a leader. They may have moved, and know only each other's old addresses.
+// A machine that an operator has asked to bootstrap needs this, because it picks the initial voters from the machines
+// that contact it. Two leaderless members also need it, because they may know only each other's old addresses.
 func (a *Agent) shouldMeet(c, other *Card) bool {
 	if !a.record.settled() {
 		return other.Ordered && a.matches(c) && a.matches(other)
@@ -421,8 +422,8 @@ func (a *Agent) Applicants() (list []raft.Peer) {
 	return list
 }
 
-// Dismiss removes the given peers from the queue of machines that ask to join. Call it after a membership change, and
-// after passing the new status to [Agent.Observe]. A machine that asks again goes to the back of the queue.
+// Dismiss removes peers from the queue of machines that ask to join. After a membership change, call [Agent.Observe]
+// and then Dismiss. A machine that asks again goes to the back of the queue.
 func (a *Agent) Dismiss(peers []raft.Peer) {
 	for i := range a.callers {
 		if c := &a.callers[i]; slices.Contains(peers, c.Peer()) && a.listed(c.Peer()) {

@@ -2,13 +2,11 @@ package discovery
 
 import "github.com/jraft-go/jraft/raft"
 
-// This file handles members whose address has changed. If a member's discovery request carries an address other than
-// its configured one, the agent passes the new address to the Raft core as a hint. The core tries the hint while the
-// member is unreachable. Once the member answers there, the leader stores the address.
+// This file handles members whose address has changed. The agent learns the new address from a discovery request. The
+// Raft core tries it while the member is unreachable, and the leader stores it once the member answers there.
 //
-// The sender may instead be a second machine that runs on a copy of the member's data directory. In a partition, the
-// copy and the original could then vote in two different majorities. So a machine at a new address also contacts its
-// old address. If a machine with the same ID replies, the new machine is a copy, and stops advertising its address.
+// A clone of a member also looks like an address change, and would let the member vote twice. So a machine at a new
+// address contacts its old address. If the original replies there, the clone stops advertising its address.
 
 // Hints returns the members that advertise an address other than their configured one, each with its new address.
 func (a *Agent) Hints() (list []raft.Peer) {
@@ -30,9 +28,8 @@ func (a *Agent) Hints() (list []raft.Peer) {
 	return list
 }
 
-// noteOriginal detects that this machine runs on a copy of another machine's data directory, and saves that fact. The
-// evidence is a reply c from this member's configured address, sent by another machine with the same ID. A reply that
-// advertises this machine's own address does not count, because the machine has then reached itself through an alias.
+// noteOriginal records that this machine is a clone, if the reply c shows that another machine with the same ID runs at
+// the member's configured address. It ignores this machine's own replies, which can arrive through an address alias.
 func (a *Agent) noteOriginal(addr string, c *Card) error {
 	r := a.record
 	twin := c.ID == r.ID && c.Addr != a.o.Self.Addr

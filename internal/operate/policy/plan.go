@@ -16,12 +16,13 @@ import (
 type Policy struct {
 	Voters      int
 	StableAfter time.Duration
-	UnfitAfter  time.Duration // a voter that is not healthy for so long may lose its vote
-	DeadAfter   time.Duration // if 0, no member is ever considered dead
+	// UnfitAfter is how long a voter must be unhealthy before it may be demoted.
+	UnfitAfter time.Duration
+	DeadAfter  time.Duration // if 0, no member is ever considered dead
 }
 
-// Group is the leader's view of its group, from which the next membership change is planned. It is valid only while the
-// leader can commit, and no change is in progress.
+// Group is the leader's view of its group, for planning a membership change. Use it only while the leader can commit
+// and no change is in progress.
 type Group struct {
 	Leader  raft.PeerID
 	Members []Member
@@ -41,11 +42,13 @@ type Member struct {
 	Ineligible bool          // the member must not be promoted
 	Leaving    bool          // the member has asked to be removed
 	HealthyFor time.Duration // 0 while the member is unhealthy
-	AilingFor  time.Duration // 0 while the member is healthy
-	SilentFor  time.Duration // 0 while the leader hears the member
+	// AilingFor is how long the member has been unhealthy, or 0.
+	AilingFor time.Duration
+	// SilentFor is how long the member has been unresponsive, or 0.
+	SilentFor time.Duration
 }
 
-// Step is one membership change. If it changes nothing, Why says what the autopilot waits for.
+// Step is one membership change. In an empty Step, the field Why explains what the autopilot is waiting for.
 type Step struct {
 	Add, Move, Promote, Demote, Remove []raft.Peer
 	// AddVoter lists new peers to add directly as voters. The change waits until they have caught up, which may take a
@@ -59,7 +62,7 @@ func (s *Step) Peers() []raft.Peer {
 	return slices.Concat(s.Add, s.AddVoter, s.Move, s.Promote, s.Demote, s.Remove)
 }
 
-// String says what is done, and why.
+// String describes the membership change and its reason.
 func (s Step) String() string {
 	verbs, text := [...]string{"add learner", "add voter", "move", "promote", "demote", "remove"}, ""
 	for i, list := range [...][]raft.Peer{s.Add, s.AddVoter, s.Move, s.Promote, s.Demote, s.Remove} {
@@ -84,8 +87,7 @@ type planner struct {
 	candidates []Member // learners that may be promoted now
 }
 
-// Plan returns the most urgent step that does not lower the number of failures that the group tolerates. The planner's
-// rules only suggest steps, and Plan checks that condition for all of them.
+// Plan returns the most urgent membership change that does not reduce the group's fault tolerance.
 func (p Policy) Plan(g *Group) Step {
 	pl := planner{Policy: p, Group: g}
 	pl.voters = filter(g.Members, func(m Member) bool { return m.Voter })
@@ -120,7 +122,7 @@ func (p *planner) unfit(m Member) bool {
 // wait for this.
 func (p *planner) allVotersStable() bool { return len(filter(p.voters, p.stable)) == len(p.voters) }
 
-// replace gives the vote of a dead or leaving member to a learner, in one change.
+// replace plans to remove a dead or leaving voter and promote a learner, in one change.
 func (p *planner) replace() (steps []Step) {
 	for _, out := range filter(p.voters, p.gone) {
 		for _, in := range p.replacementsFor(out) {
@@ -130,8 +132,8 @@ func (p *planner) replace() (steps []Step) {
 	return steps
 }
 
-// replaceUnfit gives the vote of a long-unhealthy member to a learner. The member stays as a learner and keeps its
-// data, so the step need not wait until the member counts as dead.
+// replaceUnfit plans to demote a long-unhealthy voter and promote a learner. A demoted member keeps its data, so there
+// is no need to wait until it counts as dead.
 func (p *planner) replaceUnfit() (steps []Step) {
 	for _, out := range filter(p.voters, p.unfit) {
 		for _, in := range p.replacementsFor(out) {
@@ -155,8 +157,8 @@ func (p *planner) demoteUnfit() []Step {
 	return []Step{s}
 }
 
-// grow promotes learners up to the next odd number of voters. One voter more than an odd number would enlarge the
-// quorum without tolerating another failure.
+// grow promotes learners up to the next odd number of voters. An even number would enlarge the quorum without
+// tolerating more failures.
 func (p *planner) grow() []Step {
 	need := 1 + len(p.voters)%2
 	if len(p.voters)+need > p.Voters || len(p.candidates) < need {
@@ -179,8 +181,8 @@ func (p *planner) grow() []Step {
 	return []Step{best}
 }
 
-// updateAddresses stores the new addresses of members. It changes all of them in one step, because members may have
-// swapped addresses. It skips an address that the configuration still lists for a member that does not move.
+// updateAddresses plans to store the members' new addresses. It uses a single step, because members may have swapped
+// addresses. It never gives two members the same address.
 func (p *planner) updateAddresses() []Step {
 	movers := filter(p.Members, func(m Member) bool {
 		return m.FoundAt != "" && m.FoundAt != m.Addr && m.SilentFor == 0
@@ -208,8 +210,8 @@ func (p *planner) updateAddresses() []Step {
 	return []Step{s}
 }
 
-// admit plans to add the machines that ask to join. It skips a machine that has the ID of an existing member, or the
-// address of a member that is not dead.
+// admit plans to add the machines that ask to join. It skips a machine whose ID is taken, or whose address belongs to a
+// live member.
 func (p *planner) admit() (steps []Step) {
 	for _, a := range p.Applicants {
 		namesake := filter(p.Members, func(m Member) bool { return m.ID == a.ID })
@@ -226,7 +228,7 @@ func (p *planner) admit() (steps []Step) {
 	return steps
 }
 
-// prune removes dead and leaving members that nobody replaces.
+// prune plans to remove dead and leaving members without replacing them.
 func (p *planner) prune() (steps []Step) {
 	for _, m := range filter(p.Members, p.gone) {
 		if !m.Voter || len(p.voters) > fewestVoters {
@@ -253,8 +255,8 @@ func (p *planner) shrink() (steps []Step) {
 	return steps
 }
 
-// swap plans to exchange a voter for a learner, if that spreads the voters over the zones better, or improves their
-// priority or rank. Each swap must be a strict improvement, so swaps can't go on forever.
+// swap plans to demote a voter and promote a learner, if that improves the voters' spread over zones, their Priority or
+// their Rank. Only strict improvements count, so swapping ends.
 func (p *planner) swap() (steps []Step) {
 	if !p.allVotersStable() {
 		return nil
@@ -358,7 +360,7 @@ func condition(m Member) string {
 	return "unhealthy"
 }
 
-// after returns the voters after a step.
+// after returns the voters that the group would have after the change s.
 func (p *planner) after(s Step) []Member {
 	next := filter(p.voters, func(m Member) bool {
 		return !slices.Contains(s.Demote, m.Peer) && !slices.Contains(s.Remove, m.Peer)
@@ -371,8 +373,8 @@ func (p *planner) after(s Step) []Member {
 	return append(next, filter(p.candidates, promoted)...)
 }
 
-// compare orders two steps, best first, by the zone spread, priority and rank of the resulting voters. On a tie, it
-// prefers the step that does not demote the leader.
+// compare orders two membership changes, best first, by the [cost] of the resulting voters. On a tie, it avoids
+// demoting the leader.
 func (p *planner) compare(a, b Step) int {
 	leads := func(m raft.Peer) bool { return m.ID == p.Leader }
 	return cmp.Or(costOf(p.after(a)).compare(costOf(p.after(b))),
@@ -389,10 +391,11 @@ func spare(voters []Member) int {
 	return h.Spare()
 }
 
-// cost rates a set of voters.
+// cost is the score by which the planner compares possible sets of voters.
 type cost struct {
-	crowding int // pairs of voters that share a zone
-	// priority and rank are summed over the voters. A higher priority and a lower rank are better.
+	// crowding counts the pairs of voters that share a zone.
+	crowding int
+	// These are the sums of the voters' Priority (higher is better) and Rank (lower is better).
 	priority, rank int64
 }
 

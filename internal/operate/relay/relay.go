@@ -1,8 +1,8 @@
-// Package relay carries HTTP requests between the processes of a cluster, in calls over the
-// members' own transport. With it an operator reaches every process through the admin port of one.
+// Package relay tunnels HTTP requests over the Raft transport, so that an operator can reach every process of a cluster
+// through a single admin port.
 //
-// A request is a series of calls, each with at most one piece of a body, so a backup of any size
-// needs little memory. No call is repeated: if one fails, the request fails.
+// A request is split into RPCs ("calls") that each carry at most one piece of a body, so even a large backup needs
+// little memory. Calls are not retried: if one fails, the request fails.
 package relay
 
 import (
@@ -20,11 +20,12 @@ import (
 
 const (
 	pieceBytes = 128 << 10 // the maximum size of the body piece in one call
-	// holdTime is how long the server waits for the HTTP handler before it answers a relay call without data. The
-	// client then polls again.
+	// holdTime is how long the server waits for the HTTP handler's output. It then sends an empty reply, and the client
+	// polls again.
 	holdTime = time.Second
 	callTime = 15 * time.Second // the timeout of one call, long enough for a slow link
-	idleTime = 30 * time.Second // a request without calls for this long is canceled
+	// idleTime is how long a client may be silent before the server cancels its request.
+	idleTime = 30 * time.Second
 )
 
 // Call sends a message to the [Server] of a process, and returns the answer.
@@ -50,8 +51,7 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	id := rand.Uint64()
-	// ended is closed once the whole response has arrived. If Do returns earlier, keepAlive tells the server to abort
-	// the request.
+	// ended is closed once the whole response has arrived, so that keepAlive does not abort the request.
 	ended := make(chan struct{})
 	go call.keepAlive(ctx, to, id, ended)
 
@@ -69,7 +69,7 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 		}
 		answer, data, err := call.exchange(ctx, to, next, piece)
 		if errors.Is(err, ErrNotSent) && next.Method == "" {
-			// Drop ErrNotSent, because earlier calls of this request have reached the process.
+			// Don't wrap ErrNotSent, because part of the request has already reached the server.
 			return fmt.Errorf("the request was interrupted: %v", err)
 		} else if err != nil {
 			return err
@@ -114,8 +114,8 @@ func (call Call) exchange(
 	return decode(answer)
 }
 
-// keepAlive sends keepalives so that the server keeps the request while the client stalls, and aborts the request when
-// ctx ends. It ignores errors, because the server times out idle requests.
+// keepAlive pings the server so that the request does not time out while the client stalls. When ctx ends, it aborts
+// the request. Errors are harmless, because the server cancels idle requests.
 func (call Call) keepAlive(ctx context.Context, to raft.PeerID, id uint64, ended <-chan struct{}) {
 	tick := time.NewTicker(idleTime / 6)
 	defer tick.Stop()

@@ -25,8 +25,8 @@ func (h *History) oldTermInert(s *step) {
 	}
 	a, b := &s.before, &s.after
 	if s.leads() && a.Configuration.Life == 0 && b.Configuration.Life != 0 {
-		// Allow a stale message to make the leader assign the group's random ID, Configuration.Life. The leader first
-		// needs to know its peers' protocol versions, and even a stale message reports its sender's version.
+		// The leader has just assigned the group's random ID. A stale message may trigger that, because it reports the
+		// sender's protocol version, for which the leader was waiting.
 		return
 	}
 	same := a.Situation == b.Situation && a.Vote == b.Vote && a.Last == b.Last &&

@@ -28,8 +28,8 @@ func (h *History) snapshotsMonotonic(s *step) {
 	if r := s.out.Restore; r != nil {
 		h.Check(slices.Contains(s.m.snapshots, r.Last), name,
 			"m%d restores a snapshot at %v, which it does not have", s.m.Index, r.Last)
-		// Allow loading a snapshot at or below the commit index if it fills a gap between the member's state and its
-		// log. A damaged snapshot leaves such a gap.
+		// After snapshot damage, a member may lack entries between its applied index and the start of its log. It may
+		// then load a snapshot at or below its commit index.
 		lacked := a.Applied+1 < a.First && r.Last.Index+1 >= a.First
 		h.Check(lacked || r.Last.Index > a.Committed &&
 			r.Configuration.Index >= h.configurationAt(a.Committed), name,
@@ -51,11 +51,11 @@ func (h *History) Published(m *Member, meta raft.SnapshotMeta) {
 	m.newestSnapshot = max(m.newestSnapshot, meta.Last.Index)
 }
 
-// SnapshotRecovered checks the snapshot from which a member restarts. Unless a snapshot was damaged, it must be the
-// member's newest durable snapshot, and there must be no gap between it and the log.
+// SnapshotRecovered checks that a member restarts from its newest durable snapshot, with no gap before its log. A
+// member with a damaged snapshot is exempt.
 //
-// passedOver is the damaged snapshot that the member skipped, if any. It is recorded because the member may still reset
-// its log to that snapshot's index.
+// passedOver is the damaged snapshot, if the member skipped one. The member may still reset its log to that snapshot's
+// index.
 func (h *History) SnapshotRecovered(m *Member, meta, passedOver raft.SnapshotMeta, damaged bool) {
 	i := meta.Last.Index
 	h.Check(damaged || i >= m.newestSnapshot, "I27 snapshots never go back",

@@ -8,12 +8,11 @@ import (
 )
 
 // incarnations checks invariant I37: a voter that has lost its disk must not count toward a quorum until it has caught
-// up. To that end, each configuration records the ID of every voter's data directory, called an incarnation. See
-// docs/internals/decisions/0010-incarnations.md.
+// up. See docs/internals/decisions/0010-incarnations.md.
 //
-// A leader must replace an ID in two steps, so that consecutive quorums still overlap: one configuration removes the
-// old ID, and a later one adds the new ID. The leader must not remove the ID of an intact directory. IDs for which
-// [Same] is true count as equal.
+// Each configuration records the ID of every voter's data directory. A leader must remove an old ID and add the new one
+// in separate configurations, so that consecutive quorums overlap. It must never remove the ID of an intact directory.
+// IDs are compared with [Same].
 func (h *History) incarnations(m *Member, before, next *raft.Configuration) {
 	const name = "I37 incarnations"
 	for _, p := range next.Members() {
@@ -36,11 +35,11 @@ func (h *History) incarnations(m *Member, before, next *raft.Configuration) {
 	}
 }
 
-// LostDisk records that a member has lost its data directory. The member's earlier votes and acknowledgements are kept,
-// because other members may still count them toward a quorum.
+// LostDisk records that a member has lost its data directory. The checker remembers the member's earlier votes and
+// acknowledgements, because its peers may still count them.
 func (h *History) LostDisk(m *Member) {
-	// In a group shared with another Raft library, data directories have no unique IDs, so a new directory can't be
-	// told from the old one. Record that the same directory has lost its entries.
+	// A group shared with another Raft library can't detect a replaced disk. So treat it as the same disk, which has
+	// lost its entries.
 	if m.Durable.Hard.Incarnation == message.ForeignIncarnation {
 		h.forgets(m)
 	}
@@ -72,14 +71,13 @@ func Listed(c *raft.Configuration, id raft.PeerID) uint64 {
 	return c.Incarnations[at].Number
 }
 
-// Same reports whether two data directory IDs refer to the same data: they are equal, or the first is derived from the
-// second. A member derives a new ID when it changes its address, so that a copy of its disk at the old address can't
-// vote.
+// Same reports whether two IDs identify the same data directory. They need not be equal: a member derives a new ID when
+// its address changes, so that a copy at the old address can't vote.
 func Same(now, earlier uint64) bool {
 	return now == earlier || now != 0 && earlier != 0 && now>>32 == earlier&(1<<32-1)
 }
 
-// withFormerDisks returns a member's record for its current data directory, and for each former one.
+// withFormerDisks returns the member's current state, followed by its state on each disk that it has lost.
 func (h *History) withFormerDisks(id raft.PeerID) []*Member {
 	m := h.member(id)
 	if m == nil {
@@ -88,8 +86,8 @@ func (h *History) withFormerDisks(id raft.PeerID) []*Member {
 	return append([]*Member{m}, m.former...)
 }
 
-// counts reports whether a member satisfies the predicate, for computing a quorum of c. If the member's disk has been
-// replaced, counts tests the state of the disk whose ID is recorded in c, which may be the old disk.
+// counts reports whether a member satisfies the predicate for a quorum of c. It tests the member's state on the disk
+// that c records, even if that disk has since been replaced.
 func (h *History) counts(c *raft.Configuration, id raft.PeerID, has func(*Member) bool) bool {
 	return slices.ContainsFunc(h.withFormerDisks(id), func(m *Member) bool {
 		return (len(c.Incarnations) == 0 || Same(m.Durable.Hard.Incarnation, Listed(c, id))) && has(m)

@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// resetNeedlessly simulates an operator who calls ResetPeers on a member with an outdated log, although the other
-// members are only temporarily down. The list of voters stays the same. The caller must restart the other members.
+// resetNeedlessly simulates an operator mistake: calling ResetPeers on a lagging member while the others are only
+// temporarily down. The voters stay the same. It leaves the other members stopped.
 func (w *world) resetNeedlessly(conf *raft.Configuration) {
 	stale := w.shuffled(conf.Voters)[0]
 	stale.stop()

@@ -41,8 +41,8 @@ func RunSchemas(env Env) map[string]int {
 	for _, m := range all[1:] {
 		m.restart()
 	}
-	// Let clients send the new command type while the only member that does not support it, all[0], is down. The
-	// restarted leader has not heard from that member, but must still reject those commands.
+	// Only all[0] lacks support for the new command type, and it is down. The leader must keep rejecting such commands,
+	// although it has not heard from all[0] since restarting.
 	w.pass(5 * election)
 	w.finishRelease(&conf, "abc")
 
@@ -63,8 +63,8 @@ func RunSchemas(env Env) map[string]int {
 	return w.counts
 }
 
-// bootstrapMixed starts a group in which one member runs an older application release. From the start, clients send a
-// command type that this release does not support.
+// bootstrapMixed starts a group in which one member's application is too old for a command type that clients send from
+// the start.
 func (w *world) bootstrapMixed() raft.Configuration {
 	for range [...]int{3, 3, 5}[w.draw.Pick(3)] {
 		m := w.newMachine()
@@ -76,8 +76,8 @@ func (w *world) bootstrapMixed() raft.Configuration {
 	for end := w.Now() + waitLimit; w.leader(0) == nil && w.Now() < end; {
 		w.RunUntil(w.Now() + 100*time.Microsecond)
 	}
-	// Briefly disconnect the member with the old release. This tests that the first leader accepts no new type of
-	// command before it knows which types that member supports.
+	// Briefly disconnect the member with the old application. The leader must reject the new command type while it does
+	// not know whether that member supports it.
 	old.cutOff(heartbeat)
 	for end := w.Now() + waitLimit; len(w.acked) == 0 && w.Now() < end; {
 		w.machines[w.draw.Pick(len(w.machines))].write()
@@ -93,8 +93,8 @@ func (m *machine) release(schema string) {
 	m.restart()
 }
 
-// releaseUnused upgrades the application on all members to support the command types listed in schema. It does not make
-// clients send any new type.
+// releaseUnused upgrades every member's application to support the command types in schema. Clients don't send the new
+// types yet.
 func (w *world) releaseUnused(conf *raft.Configuration, schema string) {
 	for _, m := range w.shuffled(conf.Voters) {
 		m.release(schema)
@@ -103,8 +103,8 @@ func (w *world) releaseUnused(conf *raft.Configuration, schema string) {
 	w.awaitSchemas(conf)
 }
 
-// tryKind makes clients send a command type that some member does not support, while random faults are injected. It
-// first waits until the configuration records which types each member supports.
+// tryKind waits until all members know each other's supported command types. It then makes clients send a type that
+// some member lacks, under random faults.
 func (w *world) tryKind(conf *raft.Configuration, kind string) {
 	w.awaitSchemas(conf)
 	w.wantedKind = kind
@@ -133,8 +133,7 @@ func (w *world) finishRelease(conf *raft.Configuration, schema string) {
 // as invariant I70 requires.
 func (w *world) awaitSchemas(conf *raft.Configuration) {
 	w.calm()
-	// Wait for messages from before the last upgrade or downgrade to arrive, because they list outdated command types
-	// for their senders.
+	// Let the messages in flight arrive. They may carry outdated lists of the command types that their senders support.
 	w.pass(2 * election)
 	w.await(described, "all members know the schemas of all", func() bool {
 		return !slices.ContainsFunc(conf.Voters, func(p raft.Peer) bool {
@@ -148,7 +147,7 @@ func (w *world) awaitSchemas(conf *raft.Configuration) {
 	})
 }
 
-// drawKind assigns a command, with a probability of one half, the new command type that the current upgrade introduces.
+// drawKind randomly gives half of all commands the command type under test.
 func (w *world) drawKind(command uint64) {
 	if w.wantedKind != "" && w.draw.Chance(0.5) {
 		w.kinds[command] = w.wantedKind

@@ -19,9 +19,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Snapshots holds a simulated member's snapshots, and the state machine that is loaded from them. It uses the
-// production snapshot store, and package member decides when to take and install snapshots. The background goroutines
-// of package snapshotter are replaced by sequences of simulated events.
+// Snapshots holds a simulated member's snapshots and state machine. It uses the production code to store and schedule
+// snapshots, but replaces the background goroutines with simulated events.
 type Snapshots struct {
 	env  *Env
 	disk *Disk
@@ -32,10 +31,10 @@ type Snapshots struct {
 	// database is set if the member's state machine persists its own state. Unlike other state machines, it is kept
 	// across restarts.
 	database *register.Database
-	// lostDatabase holds the persistent state machine whose loss [Snapshots.Damage] has simulated, so that
-	// [Snapshots.Repair] can put it back.
+	// lostDatabase is the persistent state machine that [Snapshots.Damage] took away, kept so that [Snapshots.Repair]
+	// can put it back.
 	lostDatabase *register.Database
-	// Applier is the production applier, which runs Machine.
+	// Applier applies committed entries to Machine.
 	Applier *apply.Applier
 	Trap    *Trap
 	// Restored is the log index of the last snapshot that was loaded into the running member's state machine.
@@ -59,7 +58,7 @@ type Snapshots struct {
 	// lastInstall tracks the progress of the current or most recent snapshot install.
 	lastInstall *member.Install
 
-	// steps holds the scheduled steps that have not run yet.
+	// steps holds the pending snapshot I/O operations.
 	steps  []*step
 	parked []func()
 	// reply is the last reply that Serve produced.
@@ -69,14 +68,14 @@ type Snapshots struct {
 	flips []flip
 	// refused is set if injected damage has kept the member from starting. [Snapshots.Repair] then undoes the damage.
 	refused bool
-	// newest is the index of the newest published snapshot.
+	// newest is the index of the newest durable snapshot.
 	newest raft.Index
 	// damagedUpTo is the commit index at the time of the last injected damage. Snapshots with a higher index are
 	// intact.
 	damagedUpTo raft.Index
 
-	// leftByTrial is nonzero if the member has failed while testing a backup, and so left the backup's data in its
-	// state machine. The value is the state machine's last index at that moment.
+	// leftByTrial is nonzero if an interrupted test restore has left a backup's data in the state machine. It is the
+	// state machine's last index at that time.
 	leftByTrial raft.Index
 }
 
@@ -88,12 +87,13 @@ func (s *Snapshots) Idle() bool {
 // step is one pending I/O operation of taking or installing a snapshot.
 type step struct{ do func() error }
 
-// flip is an inverted bit.
+// flip records a bit that the simulator has inverted in a snapshot file.
 type flip struct {
 	name string
 	at   int64
 	bit  uint
-	left byte // the byte with the bit inverted
+	// left is the value of the corrupted byte.
+	left byte
 }
 
 const snapshotDir = "snap"
@@ -123,7 +123,6 @@ func (s *Snapshots) openIn(files vfs.FS) (*snapshot.Files, error) {
 	})
 }
 
-// store returns the store into which the member installs snapshots.
 func (s *Snapshots) store() snapshot.Store {
 	if s.env.Witness {
 		return member.WitnessStore(s.Files)
@@ -131,8 +130,8 @@ func (s *Snapshots) store() snapshot.Store {
 	return s.Files
 }
 
-// run calls do(), a snapshot I/O operation, after a random delay, and passes the result to then(). If the member
-// crashes during the delay, the operation may be partly carried out.
+// run performs a snapshot I/O operation after a random delay, and passes its error to the second callback. A crash
+// during the delay may leave the operation partly done.
 func (s *Snapshots) run(do func() error, then func(error)) {
 	env, w := s.env, s.env.Swarm
 	took, which, n := s.draw.Wait(env.Swarm.SnapshotTime), s.draw.Unit(), s.draw.Pick(5)
@@ -171,8 +170,8 @@ func (s *Snapshots) Release() {
 	s.parked = nil
 }
 
-// crash simulates a crash during snapshot I/O. It may run one pending operation up to a random point, unless the file
-// system has already lost power. It then discards the in-memory snapshot state.
+// crash discards the in-memory snapshot state. It may first run part of a pending operation, to simulate a crash during
+// snapshot I/O.
 func (s *Snapshots) crash() {
 	how, which, n := s.draw.Unit(), s.draw.Unit(), s.draw.Pick(14)
 	if s.Files != nil && len(s.steps) > 0 && how < 0.8 {
@@ -352,8 +351,8 @@ func (s *Snapshots) Flip(name string, at int64, bit uint) {
 // machine's persistent state.
 func (s *Snapshots) EverDamaged() bool { return len(s.flips) > 0 || s.lostDatabase != nil }
 
-// Damaged reports whether the simulator has corrupted a snapshot or erased the state machine's persistent state, and
-// the member has not stored a newer snapshot since.
+// Damaged reports whether injected damage to a snapshot or to the persistent state machine still matters. Storing a
+// newer snapshot repairs both.
 func (s *Snapshots) Damaged() bool { return s.EverDamaged() && s.newest <= s.damagedUpTo }
 
 // notePublished notes that a snapshot is durable, whether it was taken here or installed.
@@ -362,8 +361,7 @@ func (s *Snapshots) notePublished(meta raft.SnapshotMeta) {
 	s.env.History.Published(s.env.Member, meta)
 }
 
-// Repair undoes the damage that keeps the member from starting, as an operator does who restores
-// the file from a copy.
+// Repair undoes the injected damage that keeps the member from starting. It simulates an operator restoring the files.
 func (s *Snapshots) Repair() {
 	if !s.refused {
 		return
@@ -414,8 +412,8 @@ func (s *Snapshots) ReadAll() {
 	}
 }
 
-// Refuse handles a member that fails to start with err. That fails the run, unless injected damage has left a gap
-// between the member's snapshot and its log, or has left its persistent state machine ahead of its log.
+// Refuse checks that injected damage explains why a member failed to start. Only two causes are allowed: a gap between
+// snapshot and log, or a persistent state machine that is ahead of the log.
 func (s *Snapshots) Refuse(stored *logmanager.Stored, newest raft.SnapshotMeta, err error) {
 	env := s.env
 	lacks := errors.Is(err, raft.ErrCorrupt) && stored.Base.Index > newest.Last.Index

@@ -1,9 +1,8 @@
 // Package bubble runs tests in virtual time without crashing the race detector.
 //
-// In Go 1.26 all timers of a [synctest] bubble fire in one context of the race detector. When two threads find their
-// timers due at once, they corrupt that context, and the test program ends with SIGSEGV or "ThreadSanitizer: CHECK
-// failed". On one processor that can't happen. The detector finds races there as well, because it looks for missing
-// synchronization, not for accesses that coincide.
+// In Go 1.26, the detector can crash with SIGSEGV or "ThreadSanitizer: CHECK failed" when two threads fire timers of
+// one [synctest] bubble at once. This package avoids that by setting GOMAXPROCS to 1. Races are still found, because
+// the detector looks for missing synchronization, not for simultaneous accesses.
 package bubble
 
 import (
@@ -14,19 +13,18 @@ import (
 	"time"
 )
 
-// Parallel is t.Parallel for a test that calls [Test]. Under the race detector it does nothing, because Test then sets
-// GOMAXPROCS to 1, which would starve other tests that run in parallel.
+// Parallel calls t.Parallel, except under the race detector. There [Test] sets GOMAXPROCS to 1, which would starve
+// parallel tests.
 func Parallel(t *testing.T) {
 	if !raceDetector {
 		t.Parallel()
 	}
 }
 
-// bubbleMu is held, under the race detector, by the bubble that has set GOMAXPROCS to 1.
+// bubbleMu serializes calls of [Test] under the race detector, because they change GOMAXPROCS.
 var bubbleMu sync.Mutex
 
-// Test is [synctest.Test]. Under the race detector, bubbles run one after the other, and the
-// process has one processor meanwhile.
+// Test calls [synctest.Test]. Under the race detector, it runs one test at a time, with GOMAXPROCS set to 1.
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	if raceDetector {
@@ -37,7 +35,7 @@ func Test(t *testing.T, f func(*testing.T)) {
 	synctest.Test(t, f)
 }
 
-// Run runs f as a subtest in a bubble of its own, in parallel with its siblings.
+// Run runs f as a parallel subtest in its own [synctest] bubble.
 func Run(t *testing.T, name string, f func(*testing.T)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
@@ -49,5 +47,5 @@ func Run(t *testing.T, name string, f func(*testing.T)) {
 // started is the real time at which the program started.
 var started = time.Now()
 
-// Inside reports whether the caller runs in a bubble, whose clock starts in the year 2000.
+// Inside reports whether the caller runs under [synctest], whose fake clock starts in the year 2000.
 func Inside() bool { return time.Now().Year() < started.Year() }

@@ -13,7 +13,7 @@ import (
 // must contain the same bytes.
 func stage(cluster string, group raft.GroupID, original io.ReaderAt) (snapshot.Staged, error) {
 	files := stagingFS{FS: vfs.ReadOnly(), file: &stagingFile{original: original}}
-	// Create can't fail on this read-only file system. It returns a file that discards all writes.
+	// Create can't fail here: vfs.ReadOnly only pretends to create the file, and discards all writes.
 	files.file.File, _ = files.FS.Create("")
 	store, err := snapshot.Open(files, "backup", snapshot.Options{Cluster: cluster, Group: group, Peer: "inspect"})
 	if err != nil {

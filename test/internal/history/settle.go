@@ -13,8 +13,8 @@ import (
 // system's longest pause between two moves.
 const quietTime = 2 * DeadAfter
 
-// settle ends the faults of a [Directed] system, waits for its groups to be repaired, and reports whether the history
-// is still free of failures.
+// settle stops injecting faults, and waits for the [Directed] system under test to repair its groups. It reports
+// whether all checks have passed so far.
 func (r *run) settle() bool {
 	r.settling = true
 	defer func() { r.settling = false }()
@@ -33,8 +33,8 @@ func (r *run) resume() {
 // awaitMending retries the failed create, delete and restore commands. It waits until all groups are healthy, and no
 // replica has moved for the given duration.
 //
-// The system must normally recover without help. The test, acting as the operator, retires lost machines in only two
-// cases: the system can't tell their loss from a partition, or they block a deletion or a restore.
+// The system must recover without an operator. The test removes lost machines by hand only if their loss looks like a
+// partition, or blocks a deletion or a restore.
 func (r *run) awaitMending(quiet time.Duration) {
 	mended := func() bool {
 		for _, c := range slices.Clone(r.commandsToRetry) {
@@ -65,8 +65,8 @@ func (r *run) awaitMending(quiet time.Duration) {
 	r.await(commandLimit, func() bool { return len(r.commands) == 0 })
 }
 
-// likePartition reports whether the silent machines look like a partition: there are several, and they are at least a
-// third of all machines, or a whole zone.
+// likePartition reports whether the unresponsive machines look like a network partition. There must be several, making
+// up a whole zone or at least a third of all machines.
 func (r *run) likePartition(silent []*machine) bool {
 	serving := filter(r.machines, (*machine).serves)
 	wholeZone := func(zone string) bool {
@@ -76,8 +76,8 @@ func (r *run) likePartition(silent []*machine) bool {
 	return len(silent) > 1 && 2*len(silent) >= len(serving) || slices.ContainsFunc(zones, wholeZone)
 }
 
-// learnNames finds out which Raft group is behind each group name that the test has not matched yet. It writes to the
-// name, and sees which group applies the write. It skips a name whose last answer was "no such group".
+// learnNames finds out which Raft group each unresolved name refers to, by writing to the name and seeing which group
+// applies the write. It skips names that last returned "no such group".
 func (r *run) learnNames() {
 	for _, name := range names {
 		record := r.judge.records[name]
@@ -88,8 +88,8 @@ func (r *run) learnNames() {
 	}
 }
 
-// directoryFlaw returns a description of a problem, or "" if there is none. It checks that the directory group has all
-// its voters, and that every group name either leads to a known group or was answered with "no such group".
+// directoryFlaw checks the Raft group that maps names to groups, and returns a problem or "". That group must have all
+// its voters. Every name must resolve to a known group or to "no such group".
 func (r *run) directoryFlaw() string {
 	g := r.directory
 	works := func(p raft.Peer) bool { return r.hasVote(g, &g.conf, p) }

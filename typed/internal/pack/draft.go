@@ -12,15 +12,12 @@ import (
 	"sort"
 )
 
-// Draft is a partly encoded copy of a value. It splits encoding into two phases, so that a snapshot blocks commands
-// only briefly.
+// Draft is a partly encoded copy of a value. It defers most of the encoding, so that a snapshot blocks commands only
+// briefly. Its methods finish the encoding, and must not be called concurrently.
 //
-// The first phase, [Type.Draft], captures the value quickly, after which the original may change. It takes
-// copy-on-write snapshots of each typed.Map ([Table]) and large typed.Log ([Pinner]), and shallow copies of large maps
-// and slices. Elements that would need a deep copy are encoded immediately, because that is faster.
-//
-// The second phase sorts and encodes the captured data. It runs in the Draft's methods, which must not be called
-// concurrently.
+// The original may change once [Type.Draft] returns. The Draft has copy-on-write snapshots of each typed.Map ([Table])
+// and large typed.Log ([Pinner]), and shallow copies of large maps and slices. Elements that would need a deep copy are
+// encoded at once, which is faster.
 type Draft struct {
 	piece
 	typ   *Type
@@ -76,9 +73,9 @@ func (t *Type) Draft(v any, z Zeros) (*Draft, error) {
 // Finished returns a [Draft] for a value that is already fully encoded as b, so that no work is deferred.
 func Finished(b []byte) *Draft { return &Draft{piece: piece{b: b}, typ: &Type{}} }
 
-// Inspect searches *v for data that encoding would lose, like [Type.Inspect] without a size limit. Call it after
-// creating d from *v, and before *v changes. To return quickly, it skips the large maps and slices of which d has
-// copies. [Inspection.Losses] searches those copies later.
+// Inspect searches *v for data that encoding would lose, like [Type.Inspect] without a size limit. *v must be unchanged
+// since d was made from it. To return quickly, Inspect leaves the large maps and slices that d has copied to
+// [Inspection.Losses].
 func (d *Draft) Inspect(v any) *Inspection { return d.typ.inspect(v, math.MaxInt, d.copies) }
 
 // Save writes the encoding, in chunks.
@@ -106,14 +103,14 @@ func (d *Draft) finish(ctx context.Context, skipTables bool, out func([]byte) er
 	return w.err
 }
 
-// Check verifies that the encoded state in d can be decoded, by decoding it into v. It skips the entries of typed.Maps:
-// each was verified when it was stored, and decoding them all could take much memory.
+// Check verifies d by decoding it into v. To save memory, it skips the entries of each typed.Map, which were verified
+// when they were stored.
 func (d *Draft) Check(ctx context.Context, v any) error {
 	return d.read(ctx, true, func(r reader) error { return d.typ.decode(r, v) })
 }
 
-// CheckDraft is like [Outline.Check], but takes a partly encoded value instead of bytes. It returns an error if the
-// program that o describes could not decode the value as the type with the given name.
+// CheckDraft is like [Outline.Check], but takes a partly encoded value instead of bytes. It returns an error if d can't
+// be decoded as the named type of o.
 func (o *Outline) CheckDraft(ctx context.Context, name []byte, d *Draft) error {
 	return d.read(ctx, false, func(r reader) error { return o.checkNamed(name, r) })
 }
@@ -171,8 +168,7 @@ func (w *writer) flush(least int) bool {
 	return w.err == nil
 }
 
-// expand completes a partial encoding. It copies p.b[from:] to w, and at each placeholder in p.holes calls the function
-// that writes the missing bytes.
+// expand writes the partial encoding p to w, starting at the given offset, and fills in its placeholders.
 func (w *writer) expand(p piece, from int) {
 	for _, h := range p.holes {
 		if w.b = append(w.b, p.b[from:h.at]...); w.err == nil {
@@ -183,12 +179,10 @@ func (w *writer) expand(p piece, from int) {
 	w.b = append(w.b, p.b[from:]...)
 }
 
-// between returns the holes (placeholders for bytes that are written later) inside one encoded element of a list or
-// map. The element occupies the bytes [from:to].
+// between returns the placeholders with from < offset <= to, which belong to the list or map element at those bytes.
 //
-// A hole at the start offset is excluded, and a hole at the end offset is included. That is correct because an element
-// can end with a hole, but always begins with a length or a type code. Only a typed.Map begins with a hole, and it
-// can't be an element.
+// A placeholder on a boundary belongs to the preceding element, because every element begins with a length or a type
+// code. (A typed.Map does not, but it can't be an element.)
 func between(holes []hole, from, to int) []hole {
 	after := func(at int) int {
 		return sort.Search(len(holes), func(i int) bool { return holes[i].at > at })
@@ -201,9 +195,8 @@ func between(holes []hole, from, to int) []hole {
 type column struct {
 	typ   *Type
 	depth int
-	// slots is a []T, where T is the type of the captured keys or elements. If a shallow copy of a T is a full copy,
-	// slots holds all of them, to be encoded later. Otherwise they are encoded immediately, and slots has one element
-	// as scratch space.
+	// slots is a slice of shallow copies of the keys or elements, to be encoded later. Types that would need a deep
+	// copy are encoded at once instead, and use a single slot as scratch space.
 	slots reflect.Value
 
 	// The remaining fields hold elements that were encoded immediately, because a shallow copy would not protect them
@@ -224,8 +217,7 @@ func (w *writer) newColumn(t *Type, goType reflect.Type, n int) *column {
 	return c
 }
 
-// slot returns storage for the i-th key or element of the map that is being captured. The caller copies the key or
-// element into it, and then passes it to [column.add].
+// slot returns storage for a copy of a map's i-th key or element. The caller fills it, and passes it to [column.add].
 func (c *column) slot(i int) reflect.Value {
 	if !c.typ.flat {
 		i = 0
@@ -246,8 +238,7 @@ func (c *column) add(v reflect.Value) {
 	c.ends = append(c.ends, columnEnd{len(c.chunks), len(c.w.b)})
 }
 
-// close must be called after the last element has been added to c. It stores the final chunk of encoded bytes, and
-// fails w if an element could not be encoded.
+// close stores the final chunk of c, and records any encoding error in w. Call it after adding the last element.
 func (w *writer) close(c *column) {
 	c.chunks = append(c.chunks, c.w.piece)
 	w.fail(c.w.err)
@@ -267,8 +258,8 @@ func (c *column) write(w *writer, i int) {
 	w.expand(piece{chunk.b[:end.at], between(chunk.holes, from, end.at)}, from)
 }
 
-// noteCopy registers a copy of the elements of the map or slice v. The check for data that encoding would lose
-// ([Draft.Inspect]) can then run on the copy, while commands modify v.
+// noteCopy saves the copied elements of the map or slice v for [Draft.Inspect], so that they can be examined while
+// commands modify v.
 func (w *writer) noteCopy(t *Type, v reflect.Value, elems *column) {
 	if t.elem.flat && !t.elem.inert {
 		w.draft.copies[collectionOf(t, v)] = elems.slots

@@ -32,7 +32,7 @@ func Authority(t testing.TB, signer *Cert, left time.Duration) *Cert {
 		NotBefore: time.Now().Add(-365 * Day), NotAfter: time.Now().Add(left)})
 }
 
-// Member returns a certificate for 90 days, for a member of cluster c at 127.0.0.1.
+// Member returns a 90-day certificate for a member at 127.0.0.1, in the cluster named "c".
 func Member(t testing.TB, signer *Cert, id string, changes ...func(*x509.Certificate)) *Cert {
 	c := &x509.Certificate{NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(90 * Day),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
