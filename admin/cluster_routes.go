@@ -20,7 +20,7 @@ const (
 	// lookTime is the timeout for collecting the status of all processes in the cluster. It is long enough for the
 	// requests to unresponsive processes to time out first.
 	lookTime = 30 * time.Second
-	// pagingTime is how long a cached cluster view is reused for the later pages of a list.
+	// pagingTime is how long the cluster's status is cached for a client that pages through a list.
 	pagingTime = 10 * time.Second
 )
 
@@ -58,8 +58,8 @@ func (h *clusterHandler) clusterRoutes(mux *http.ServeMux) {
 	}
 }
 
-// awaitDirectory returns an error if the directory group, which stores the cluster's catalog of groups, has no quorum.
-// Requests that change the cluster call it first, so that they fail early.
+// awaitDirectory fails if the Raft group that stores the cluster's catalog has no quorum. Requests that change the
+// cluster call it first, to fail early.
 func (h *clusterHandler) awaitDirectory(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()

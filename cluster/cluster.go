@@ -36,9 +36,10 @@ type Cluster struct {
 	newMachine func() fsm.StateMachine
 	version    uint32
 
-	host     *node.Host       // runs the replicas of the application's groups
-	pilot    *autopilot.Pilot // runs this process's member of the directory group
-	launched chan struct{}    // closed when pilot.Wait no longer blocks
+	host *node.Host // runs the replicas of the application's groups
+	// pilot runs the local member of the Raft group that stores the cluster's catalog.
+	pilot    *autopilot.Pilot
+	launched chan struct{} // closed when pilot.Wait no longer blocks
 	dir      *localCopy
 	rpc      *rpc.Endpoint
 	fetcher  fetcher
@@ -47,13 +48,12 @@ type Cluster struct {
 
 	router     router
 	repairLoop *repair.Loop
-	// filling is true if the process started without replicas, and has not passed a readiness check since.
+	// filling is true from a start without replicas until the first successful readiness check.
 	filling atomic.Bool
 
 	life    context.Context // canceled when the process begins to stop
 	end     context.CancelFunc
 	running sync.WaitGroup
-	// closers are the cleanup functions that run once all members have stopped.
 	closers []func()
 	done    chan struct{}
 }
@@ -130,8 +130,8 @@ func (c *Cluster) spawn(f func()) { c.running.Go(f) }
 // atStop registers f to run once all members have stopped, in reverse order of registration. Call it only during Start.
 func (c *Cluster) atStop(f func()) { c.closers = append(c.closers, f) }
 
-// supervise stops all parts of the process when Stop is called, or when the Host has stopped. A process whose disk has
-// failed therefore stops its member of the directory group too, and the cluster replaces the process.
+// supervise shuts the whole process down when Stop is called or the Host stops. After a disk failure the process thus
+// goes silent, so the cluster replaces it.
 func (c *Cluster) supervise() {
 	select {
 	case <-c.life.Done():
@@ -172,9 +172,11 @@ func (c *Cluster) Done() <-chan struct{} { return c.done }
 // and after Stop.
 func (c *Cluster) Err() error { return c.host.Err() }
 
-// Host returns the Host with this process's replicas, for its status and metrics. On the Host, a group's ID is its name
-// plus a suffix, which is new each time that the name is created. Leave it to the Cluster to start, remove and delete
-// replicas, except for those that [Cluster.Health] reports as kept.
+// Host returns the Host with this process's replicas, for its status and metrics. There, a group's ID is its name plus
+// a suffix that changes whenever the group is recreated.
+//
+// Don't start, remove or delete replicas through the Host. The exception is a deleted group's replica that
+// [Cluster.Health] reports as kept on disk.
 func (c *Cluster) Host() *node.Host { return c.host }
 
 // bound returns a context that also ends when the process stops, with the cause raft.ErrStopped.

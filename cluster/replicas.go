@@ -13,9 +13,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Each process bootstraps and deletes its own replicas, following its copy of the directory group's state. It
-// reconciles a group only when that group's record has changed, and all groups only after a start or a snapshot. Moving
-// and rebuilding replicas is left to package placement.
+// Each process bootstraps and deletes its own replicas to match the cluster's catalog of groups. It checks a group when
+// the group's catalog record changes, and all groups after a start or a snapshot. Package placement moves and rebuilds
+// replicas.
 
 // maxReconciling is how many groups a process reconciles at once.
 const maxReconciling = 32
@@ -24,29 +24,29 @@ const maxReconciling = 32
 type replicas struct {
 	wake      chan struct{}
 	unstarted sync.Map // the ids of stored replicas that could not be started yet
-	// kept has the IDs of the deleted groups whose replicas only an operator may erase. See Cluster.keep.
+	// kept is the set of deleted groups whose data stays on disk until an operator erases it.
 	kept sync.Map
 
 	mu  sync.Mutex
 	all bool // every group must be reconciled
-	// addresses is true if a process's address may have changed, and the replicas have yet to be told.
+	// addresses is true if the local replicas may need an update of their peers' addresses.
 	addresses bool
 	queue     []raft.GroupID
-	// due holds the groups that need reconciling. Each is in the queue, or is queued when its current reconciliation
-	// ends.
-	due    map[raft.GroupID]bool
-	busy   map[raft.GroupID]bool
-	failed map[raft.GroupID]bool // the groups to retry, whose failure is already logged
-	// permits maps each group that this process may bootstrap to the group's initial voters. A permit is added when the
-	// process applies the directory entry that makes it an initial voter, and is used up when the replica starts. The
-	// entry names the process by an ID that changes with every restart. So the process never bootstraps a group twice,
-	// even after a log replay, a restore of the directory group, or a lost disk.
+	// due is the set of groups that wait to be reconciled. A busy group enters the queue only after its current
+	// reconciliation.
+	due  map[raft.GroupID]bool
+	busy map[raft.GroupID]bool
+	// failed is the set of groups whose last reconciliation failed and must be retried.
+	failed map[raft.GroupID]bool
+	// permits maps each group that this process may bootstrap to its initial voters. The cluster's catalog grants each
+	// permit for a single use, and a restart of the process invalidates it. So no group is bootstrapped twice, even
+	// after a log replay, a restore of the catalog, or a lost disk.
 	permits   map[raft.GroupID][]directory.Founder
 	reporters map[raft.GroupID]reporter
 }
 
-// startReplicas starts the replicas that are stored on disk, and the goroutine that keeps them in line with the
-// directory group's state.
+// startReplicas starts the replicas on disk, and the goroutine that reconciles them with the cluster's catalog of
+// groups.
 func (c *Cluster) startReplicas() error {
 	c.replicas = replicas{
 		wake: make(chan struct{}, 1), all: true, addresses: true,
@@ -59,7 +59,7 @@ func (c *Cluster) startReplicas() error {
 	}
 	for id := range c.host.Stored() {
 		if _, err := c.runReplica(node.Options{Group: id}); err != nil {
-			// Cluster.reconcile tries to start the replica again later, and logs the error if that fails too.
+			// Ignore the error. Cluster.reconcile retries the start, and logs any failure.
 			c.replicas.unstarted.Store(id, true)
 		}
 	}
@@ -68,18 +68,18 @@ func (c *Cluster) startReplicas() error {
 	return nil
 }
 
-// startReplica starts a replica on request of package placement; it implements admin.Replicas.Start. It fails if the
-// group is deleted, or if this process is drained.
+// startReplica implements admin.Replicas.Start. It fails if the group is deleted, or if replicas are being moved off
+// this process.
 func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 	ctx, cancel := context.WithTimeout(c.life, attemptTimeouts*c.timeout)
 	defer cancel()
-	// A drained process accepts no new replicas, but may start one that is already on its disk. Package placement has
-	// to start such a replica in order to delete it.
+	// Allow a replica that is already on disk even if this process accepts no new ones. Package placement must start a
+	// replica in order to delete it.
 	_, stored := c.replicas.unstarted.Load(o.Group)
 	var err error
 	if !c.upgraded() {
-		// Register the new replica with the directory group before starting it. In format version 1, the deletion of a
-		// group waits only for the registered replicas.
+		// Register the replica in the cluster's catalog first. With catalog format 1, deleting a group waits only for
+		// registered replicas.
 		err = c.propose(ctx,
 			directory.Command{Enlist: &directory.Replica{ID: o.Group, On: c.hostOpts.ID}})
 	} else if err = c.sync(ctx); err == nil && c.drained(c.hostOpts.ID) {
@@ -113,9 +113,8 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 	}
 	if c.opts.Configure != nil {
 		if c.opts.Configure(name(), &all); all.Version < c.version {
-			// The application holds this group at an older version, so keep the directory group's version from rising
-			// too. The hold comes in time, because stored replicas start before this process's member of the directory
-			// group.
+			// The application pins this group to an older version, so pin the version of the cluster's catalog too.
+			// This is early enough: replicas on disk start before the catalog's replica does.
 			c.dir.HoldVersion()
 		}
 	}
@@ -189,7 +188,7 @@ func (c *Cluster) dispatch() {
 	}
 }
 
-// ownGroups returns the groups that this process stores, or should.
+// ownGroups returns the groups that are stored on this process or assigned to it.
 func (c *Cluster) ownGroups() []raft.GroupID {
 	ids := slices.Collect(c.host.Stored())
 	c.dir.read(func(s *directory.State) {

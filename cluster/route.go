@@ -24,8 +24,7 @@ import (
 // router holds the process-wide state for routing the calls of [Group].
 type router struct {
 	host bridge.Inside[*node.Node, node.ApplyOption, node.ReadOption]
-	// sample is an instance of the application's state machine that belongs to no group. Package typed inspects it to
-	// learn which application the groups run.
+	// sample is an unused state machine, from which package typed learns which application the cluster runs.
 	sample fsm.StateMachine
 
 	// panicLog limits how often the stack of a query's panic is logged.
@@ -52,8 +51,7 @@ func (c *Cluster) startRouter() error {
 func (r *router) forgetChanged(ch directory.Changes) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// A call that finishes after its group was deleted leaves a stale entry in the leader cache. Clear the cache when
-	// it grows too large, so that such entries can't pile up.
+	// Clear the leader cache if it has grown too large. Calls that outlive their group leave stale entries in it.
 	if ch.All || len(r.leaders) > 2*directory.MaxGroups {
 		clear(r.leaders)
 	}
@@ -76,8 +74,8 @@ func (r *router) remember(id raft.GroupID, leader raft.PeerID) {
 	}
 }
 
-// findGroup returns the record of the named group. If the record is not cached locally, it asks the directory group's
-// leader, because the group may just have been created.
+// findGroup looks up a group in the cluster's catalog. On a local miss it asks the catalog's leader, because the group
+// may be new.
 func (c *Cluster) findGroup(ctx context.Context, name string) (directory.Group, error) {
 	if err := c.awaitFirstSync(ctx); err != nil {
 		return directory.Group{}, err
@@ -118,8 +116,8 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 			r.pin(call.lineage, true)
 			return groupAnswer{}, r.fail(call, outcome, cause)
 		case errors.Is(err, ErrNoGroup):
-			// The replica says that its group is deleted, but a restore may have put a new group under the same name.
-			// Retry, which looks the name up again.
+			// The group was deleted, but a restore may have recreated it under a new ID. Retry with a fresh lookup of
+			// its name.
 			s.refusal = cause
 		case ctx.Err() != nil && mayMoveOn(err):
 			s.refusal = cmp.Or(s.refusal, cause)
@@ -167,8 +165,8 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (raft.Peer
 	}
 }
 
-// Callers get ErrNoLeader while a group is being deleted, and ErrNoGroup only once the deletion is complete. Until
-// then, the group may still serve processes that have not learned of the deletion.
+// Callers get ErrNoGroup only once a deletion is complete. During the deletion they get ErrNoLeader, because the group
+// may still be serving other processes.
 var (
 	errDeleting = fmt.Errorf("%w: the group is being deleted", raft.ErrNoLeader)
 	errDeleted  = fmt.Errorf("%w: it was deleted", ErrNoGroup)
@@ -181,8 +179,8 @@ func (c *Cluster) choose(
 ) (raft.Peer, bool) {
 	var first raft.PeerID
 	if n, ok := c.host.Group(call.group); ok {
-		// Prefer the local replica for a query. It runs the caller's program, and a crash there affects no other
-		// process.
+		// Prefer the local replica for a query. It has the same code version as the caller, and a crash in the query
+		// affects no other process.
 		leader := c.router.host.Leader(n)
 		if first = leader.ID; call.op == opQuery && (call.local() || c.reaches(leader)) {
 			first = c.hostOpts.ID
@@ -201,8 +199,8 @@ func (c *Cluster) choose(
 	}
 }
 
-// reaches reports whether a leader is known, and the direct link to it seems to work. A path through another process
-// does not count, because Raft messages are never forwarded.
+// reaches reports whether this process seems to have a working direct link to the leader. Raft messages can't be
+// relayed through other processes.
 func (c *Cluster) reaches(leader raft.Peer) bool {
 	if leader.ID == "" {
 		return false
@@ -221,7 +219,7 @@ func (c *Cluster) reach(id raft.PeerID, hint raft.Peer) (raft.Peer, error) {
 	}
 	var p directory.Process
 	if c.dir.read(func(s *directory.State) { p, _ = s.Process(id) }); id == hint.ID {
-		// Fall back on the address in the leader hint, because the cached directory state may not list the process yet.
+		// The process may be too new for the local address list, so fall back on the leader hint's address.
 		to.Addr = hint.Addr
 	}
 	if to.Addr = cmp.Or(p.Addr, to.Addr); to.Addr == "" {

@@ -69,11 +69,11 @@ type preparer struct {
 	// failing is true if the last attempt to prepare or remove segments failed. Only the first of consecutive
 	// failures is logged.
 	failing bool
-	// durableAtProbe is the sequence number of the last synced batch when raiseMarkIfIdle last ran. Comparing it with
-	// the current number shows whether the log is idle.
+	// durableAtProbe is the number of the last synced batch as of the previous periodic check. If no batch has
+	// followed, the log is idle.
 	durableAtProbe uint64
-	// durableAtRaise is the batch sequence number that the background goroutine last tried to record as durable in the
-	// WATERMARK file. The goroutine does not try again until the log has grown.
+	// durableAtRaise is the log's durable position at the last background attempt to update the WATERMARK file. The
+	// next attempt waits until the log has grown.
 	durableAtRaise uint64
 }
 
@@ -95,14 +95,14 @@ func (s *stream) stopPreparer() {
 	}
 }
 
-// fillPause throttles the zero-filling of the preallocated next segment to 1 MiB a second.
+// fillPause limits the zero-filling of the next segment file to 1 MiB a second.
 //
-// If the log grows faster, it starts to use a partly filled segment. That is acceptable: zero-filling speeds up mainly
-// small writes, and filling every segment of a busy log would double the bytes written.
+// A busy log therefore uses segments that are only partly zeroed. That is intended: zeroing helps mainly small writes,
+// and zeroing everything would double the bytes written.
 const fillPause = 500 * time.Millisecond
 
-// probePause is how often the background goroutine measures the free disk space. At the same interval, it records in
-// the WATERMARK file how far an idle log is durable.
+// probePause is the interval for two background tasks: measuring free disk space, and saving an idle log's durable
+// position to a file.
 const probePause = time.Second
 
 func (s *stream) prepareLoop() {
@@ -149,8 +149,7 @@ func (s *stream) prepareSome() (more bool) {
 	return true
 }
 
-// The disk space of a deleted segment is freed gradually, by truncating its still open file once every freePause. At
-// most maxFreeing files wait in the queue for that.
+// A deleted segment file is shrunk in steps, freePause apart. At most maxFreeing files wait to be shrunk.
 const (
 	freePause  = 25 * time.Millisecond
 	maxFreeing = 4

@@ -67,8 +67,7 @@ func (o *SegmentOptions) complete() error {
 // Compacted entries disappear from Load and Read at once, but [Segments.Prepare] frees their disk space later. It
 // deletes a segment once no group needs that segment or any older one.
 type Segments struct {
-	// Segments is a thin wrapper around a Shared store that uses format version 1. That version does not support
-	// Shared.Remove and Shared.Reclaim.
+	// all implements the store. It uses log format 1, which does not support Shared.Remove and Shared.Reclaim.
 	all Shared
 }
 
@@ -107,7 +106,7 @@ func (s *Segments) Load(id raft.GroupID) (Stored, error) { return s.all.Load(id)
 // Groups returns the groups in the store, sorted.
 func (s *Segments) Groups() []raft.GroupID { return s.all.Groups() }
 
-// Write appends the writes to the stream, with one sync for all of them. See [Store].
+// Write appends the batch to the log with a single sync. See [Store].
 func (s *Segments) Write(batch []Write) error { return s.all.Write(batch) }
 
 // Read appends entries to dst, see [Store]. It appends none if the log ends before lo, for instance
@@ -118,8 +117,8 @@ func (s *Segments) Read(
 	return s.all.Read(id, lo, hi, maxBytes, dst)
 }
 
-// Compact implements [BoundedStore]. It does nothing while an interrupted Write still has unsynced records. Compacting
-// then could delete a segment before the records that supersede it are durable.
+// Compact implements [BoundedStore]. It does nothing while an interrupted Write has unsynced records, so that no
+// segment is deleted before its replacement is durable.
 func (s *Segments) Compact(id raft.GroupID, to raft.Index) { s.all.Compact(id, to) }
 
 // Room implements [BoundedStore]. It returns the space left in the current segment file or the space available for the

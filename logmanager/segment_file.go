@@ -20,10 +20,10 @@ type segment struct {
 	salt uint32
 	name string // the path
 	size int64
-	// start is the segment's offset if all segment files were concatenated. Offset 0 is the segment that was oldest
-	// when the log was opened.
-	start  uint64
-	filled int64 // the end of the blocks that have been written; later space is only allocated
+	// start is the total size of all earlier segments, including those deleted since the log was opened.
+	start uint64
+	// filled is the offset up to which the file has been written, not just allocated.
+	filled int64
 	file   vfs.File
 	// hasOpening is true once the segment has its first batch, which records the state of every group.
 	hasOpening bool
@@ -86,7 +86,7 @@ type segmentMaker struct {
 	dir       string
 	dirHandle vfs.Dir
 	owner     identity
-	// salt is [SegmentOptions].Salt, the random seed for the checksums of batch headers.
+	// salt is the random seed for the checksums of batch headers.
 	salt uint64
 	// firstSize is the size of the first segment file. Later files double in size, up to maxSize.
 	firstSize, maxSize int64
@@ -110,8 +110,8 @@ func (m *segmentMaker) create(atLeast int64) (*segment, error) {
 	}
 }
 
-// affordableSize returns the size for the next segment. The size is at most a quarter of the free space, unless that
-// would be very small. The rest is left for snapshots, without which older segments can't be removed.
+// affordableSize returns the size for the next segment, normally at most a quarter of the free space. That leaves room
+// for a snapshot, which log compaction needs.
 func (m *segmentMaker) affordableSize(atLeast int64) int64 {
 	size, free := m.size, m.free()
 	return max(min(size, max(free/4, m.firstSize), max(free, atLeast)), atLeast)
@@ -152,12 +152,10 @@ func (m *segmentMaker) writeHead(s *segment) error {
 	return s.file.Sync()
 }
 
-// fill writes zeros to the next part of a spare segment. It returns false if the segment is already completely
-// filled.
+// fill zeroes the next part of a preallocated segment. It returns false if nothing was left to zero.
 //
-// The first write to allocated space changes file system metadata, which slows the next sync. Filling moves that cost
-// out of the log's appends. The zeros bypass the page cache if possible: they are never read, and would occupy a
-// segment's worth of memory.
+// The first write to a block changes file system metadata, which slows the next sync. Zeroing pays that cost before the
+// log's appends would. The zeros bypass the page cache if possible, because they are never read.
 func (m *segmentMaker) fill(s *segment) (more bool, err error) {
 	n := min(s.size-s.filled, fillBytes-s.filled%fillBytes)
 	if n == 0 {
@@ -181,11 +179,11 @@ func (m *segmentMaker) discard(s *segment) error {
 	return errors.Join(s.file.Close(), m.files.Remove(s.name))
 }
 
-// publish renames a preallocated segment from its temporary name to its final name. The caller must sync the directory.
-// After an error that wraps [ErrAgain], the segment still has its temporary name.
+// publish gives a preallocated segment its final name. The caller must sync the directory. After [ErrAgain], the name
+// is unchanged.
 //
-// The file stays open, because reopening it could fail for lack of file descriptors. Only on Windows, which can't
-// rename an open file, is it closed and reopened.
+// The file stays open, because reopening could run out of file descriptors. The exception is Windows, which can't
+// rename an open file.
 func (m *segmentMaker) publish(s *segment) error {
 	err := m.rename(s)
 	if !errors.Is(err, vfs.ErrFileOpen) {

@@ -21,9 +21,10 @@ type reader struct {
 	maxBytes int
 	next, hi raft.Index // the indexes of the next and the last entry to collect
 	entries  []raft.Entry
-	bytes    int    // the encoded size of the collected entries
-	chunk    []byte // the allocation into which frames are currently copied
-	full     bool
+	bytes    int // the encoded size of the collected entries
+	// chunk is the buffer into which encoded entries are currently copied.
+	chunk []byte
+	full  bool
 	window
 }
 
@@ -103,7 +104,7 @@ func (r *reader) entry(at int64, n int, index raft.Index) error {
 	return nil
 }
 
-// keep returns a copy of a frame.
+// keep returns a copy of an encoded entry.
 func (r *reader) keep(frame []byte) []byte {
 	if n := len(frame); cap(r.chunk)-len(r.chunk) < n {
 		r.chunk = make([]byte, 0, max(n, min(n*int(r.hi-r.next+1), r.maxBytes-r.bytes, chunkBytes)))

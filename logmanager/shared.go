@@ -22,11 +22,11 @@ type Shared struct {
 
 	// mu guards the state that readers see, all of which is durable. It is never held during I/O.
 	mu sync.RWMutex
-	// visible has the groups that Load and Read can see. Those methods may access only a group's durable field.
+	// visible has the groups that Load and Read can see. Those methods may access only sharedGroup.durable.
 	visible map[raft.GroupID]*sharedGroup
 	// readable lists the segments that concurrent readers may use, oldest first.
 	readable []*segment
-	// notes maps each durably removed group to the note that was passed to Remove.
+	// notes stores the text that the caller passed to Remove, for each durably removed group.
 	notes map[raft.GroupID]string
 
 	// The fields below belong to the goroutine that writes.
@@ -42,10 +42,11 @@ type Shared struct {
 	move       move
 	plan       plan
 	purge      purge
-	admitted   map[raft.GroupID]projectedLog // scratch space for Admit
+	// admitted is a temporary map that calls of Admit reuse.
+	admitted map[raft.GroupID]projectedLog
 
-	// oldestNeeded is the index in s.segments of the oldest segment that some group still needs. It saves a scan of all
-	// groups when one group drops entries: nothing can be deleted unless that group needed this segment.
+	// oldestNeeded is the index in s.segments of the oldest segment that any group needs. It is cached to avoid
+	// scanning all groups on every compaction.
 	oldestNeeded int
 }
 
@@ -68,14 +69,14 @@ type sharedGroup struct {
 	dirty   bool
 	removed bool
 
-	// skipping is true during replay if earlier records of the group are corrupt, or were in deleted segments. Replay
-	// then ignores the group's records up to its next checkpoint.
+	// skipping is true while replay ignores the group's records, because earlier ones are corrupt or deleted. Replay
+	// resumes at the next record of the group's full state.
 	skipping bool
-	// damagedIn is the number of the segment with a corrupt batch of this group, or 0 if there is none. That segment is
-	// kept as evidence until a newer segment's checkpoint marks the group's log as lost, which resets the field.
+	// damagedIn is the number of the segment with corrupt data of this group, or 0. That segment is kept until a newer
+	// one records that the group's log is lost.
 	damagedIn uint64
-	// unreadable is true if a read error has prevented copying the group's entries out of an old segment. The copy is
-	// not retried until some of the group's entries have been removed.
+	// unreadable is true if a read error kept the group's entries from being moved out of an old segment. The move is
+	// retried only after the group drops entries.
 	unreadable bool
 }
 
@@ -127,9 +128,8 @@ func (s *Shared) Check() error { return s.check() }
 // covers the writes of three elections.
 const electionBytes = 1 << 10
 
-// Room implements [BoundedStore], for all groups together. The result excludes space that is reserved so that every
-// group can still elect a leader. It also excludes working space for [Shared.Reclaim]: an eighth of the log's size, but
-// at most one segment.
+// Room implements [BoundedStore], for all groups together. It excludes two reserves: one for the writes of elections,
+// and one for [Shared.Reclaim]. The latter is an eighth of the log's size, but at most one segment.
 func (s *Shared) Room() int64 {
 	if s.room() == math.MaxInt64 {
 		return math.MaxInt64
@@ -215,8 +215,7 @@ func (s *Shared) publish() {
 	for _, g := range s.dirty {
 		switch {
 		case g.removed:
-			// Deleting by ID is safe even if the group has been recreated: the new group comes later in s.dirty, and is
-			// added then.
+			// If the group has been recreated under the same ID, a later iteration of this loop adds it back.
 			delete(s.visible, g.id)
 		case g.durable.number == 0:
 			s.visible[g.id] = g

@@ -51,8 +51,8 @@ func (n *Node) BackupDiverged(ctx context.Context, w io.Writer) (raft.SnapshotMe
 	return n.backup(ctx, w, n.replica.CheckFull)
 }
 
-// backup writes a backup. It calls allowed before each write, because the state may be found to have diverged in the
-// meantime.
+// backup writes a backup. It calls allowed() before each write, so that it can abort if the member is found to have
+// diverged.
 func (n *Node) backup(
 	ctx context.Context, w io.Writer, allowed func() error,
 ) (meta raft.SnapshotMeta, err error) {

@@ -47,9 +47,9 @@ type Options struct {
 	// Bootstrap says whether a member without data may bootstrap a group from Peers. By default it
 	// may under [Start], and may not in a [Host].
 	Bootstrap BootstrapMode
-	// FirstIndex is where the log begins if this member bootstraps the group with an empty directory.
-	// It must be the same on all of Peers. Set it above the index of a backup that the new group will
-	// get, so that [Node.Restore] need not pad the log. Default: 1.
+	// FirstIndex is the first log index of a group that this member bootstraps. It must be the same on all of Peers. If
+	// you plan to restore a backup, set it above the backup's index, so that [Node.Restore] need not fill the gap with
+	// no-op entries. Default: 1.
 	FirstIndex raft.Index
 	// Origin, if set, restricts which group a member without data may join. It must equal the group's
 	// [raft.Configuration].Origin, a checksum of its initial configuration. Package autopilot sets it.
@@ -60,13 +60,13 @@ type Options struct {
 
 	// StateMachine applies the commands. Don't share it between members.
 	StateMachine fsm.StateMachine
-	// Witness makes this member a voter that keeps the log and no state. Peers, or the change that
-	// adds it, must give it the priority [raft.Witness]. StateMachine, Version and VerifyInterval are
-	// ignored, and calls that need the state fail with [raft.ErrNotLeader].
+	// Witness makes this member a voter that stores the log but has no state machine. Give it the priority
+	// [raft.Witness] in Peers, or when you add it. StateMachine, Version and VerifyInterval are ignored, and calls that
+	// need the state fail with [raft.ErrNotLeader].
 	//
-	// While a full voter is down, the witness keeps the entries that this voter lacks. Once those entries exceed the
-	// witness's Snapshot.CatchUpBytes, by default 4 GiB, the group refuses commands with [raft.ErrDiskFull] until that
-	// voter has caught up or is replaced. See docs/NETWORKS.md.
+	// While a regular voter is down, the witness keeps the entries that this voter lacks, up to Snapshot.CatchUpBytes
+	// (default 4 GiB). Beyond that, the group refuses commands with [raft.ErrDiskFull] until the voter has caught up or
+	// is replaced. See docs/NETWORKS.md.
 	Witness bool
 	// Transport connects the members: tcptransport.Listen or grpctransport.Listen makes one for
 	// production, and transport.NewNetwork one for tests. Several groups may share it, and
@@ -122,8 +122,8 @@ type Options struct {
 	// Store keeps the log. Only this member may use it. The caller closes it after [Node.Stop].
 	// Default: files in Dir.
 	Store logmanager.Store
-	// Snapshots stores the snapshots. Only this member may use it, and the caller closes it after [Node.Stop]. Open it
-	// with the same Keep as Snapshot.Keep. Default: files in Dir.
+	// Snapshots stores the snapshots. Only this member may use it, and the caller closes it after [Node.Stop].
+	// Configure it to retain Snapshot.Keep snapshots. Default: files in Dir.
 	Snapshots snapshot.Store
 	// Snapshot says when snapshots are taken, and how many snapshots and log entries are kept.
 	Snapshot SnapshotPolicy
@@ -318,8 +318,8 @@ func (o *Options) validateMessages(bad func(string, any, string)) {
 	}
 }
 
-// messageHeadBytes returns the size of an AppendEntries message without its entries, assuming the longest possible peer
-// ids. A message with forwarded commands has a smaller overhead.
+// messageHeadBytes returns the largest overhead of a message that carries commands: an empty AppendEntries with the
+// longest peer IDs.
 func (o *Options) messageHeadBytes() int {
 	return 2*raft.MaxIDBytes + transport.EncodedBytes(&raft.Message{
 		Cluster: o.Cluster, Group: o.Group, Body: &message.AppendEntries{Origin: 1},
@@ -346,7 +346,7 @@ func (o *Options) firstConfiguration() raft.Configuration {
 	return message.WithOrigin(c)
 }
 
-// maxPendingFrames returns MaxPendingBytes, raised if necessary to fit one command of the largest size with its frame.
+// maxPendingFrames returns MaxPendingBytes, raised if necessary to fit the largest command and its header.
 func (o *Options) maxPendingFrames() int64 {
 	return max(o.MaxPendingBytes, int64(raft.FrameHead+o.MaxCommandBytes))
 }

@@ -8,8 +8,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/health"
 )
 
-// translation caches the values of Status.Peers and Status.PendingChange that were built from one replica.View. Calls
-// of Status reuse them until the replica publishes a new view.
+// translation caches Status.Peers and Status.PendingChange until the replica publishes a new status.
 type translation struct {
 	view   weak.Pointer[replica.View] // weak, so that the cache does not keep an outdated view alive
 	peers  []PeerStatus

@@ -33,8 +33,7 @@ func (g *Group) Chaos(seed uint64, d time.Duration) {
 	}
 	repeated = slices.Concat(repeated, withoutKeys(g.members[0].observer.machine, repeated))
 	c := &chaos{Group: g, rng: g.begin(seed), repeated: repeated}
-	// Scale the pause between random actions with the test's virtual duration d. That caps the number of actions at
-	// about 5000, and so bounds the real time that the test takes.
+	// Pause longer in a long test. That caps it at about 5000 actions, and so bounds its real running time.
 	pause := max(50*time.Millisecond, d/5000)
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		time.Sleep(time.Duration(c.rng.Int64N(int64(2 * pause))))

@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// delayedReplay is a check for state machines that compare the clock with a distant deadline, such as an expiry after a
-// month. It replays the log twice, with decades of virtual time in between, and compares the results.
+// delayedReplay detects state machines that read the clock, for example to expire data after a month. It replays the
+// log twice, decades of virtual time apart, and compares the results.
 //
-// It runs only after the test has ended and the members have stopped. A jump in time would disturb the test, and with
-// running members even one virtual year would take hours.
+// It runs after the test, which a jump in time would disturb. Running members would also make the jump take hours.
 type delayedReplay struct {
 	*checker
 	// These two state machines replay the same log: the first at once, and the second after decades of virtual time.
@@ -23,8 +22,7 @@ func (c *checker) prepareDelayedReplay() *delayedReplay {
 	if c.backup || c.numApplied == 0 {
 		return nil
 	}
-	// Create the state machines now, although they replay the log only after the test has ended. Creating them may need
-	// resources that the test releases when it ends.
+	// Create the state machines for the replay now, before the test releases resources that their constructor may need.
 	own := newChecker(c.settings, c.log)
 	own.numApplied, own.reference = c.numApplied, c.reference
 	return &delayedReplay{own, own.begin(), own.begin()}
@@ -37,8 +35,8 @@ func (l *delayedReplay) close() {
 }
 
 // finish replays the log before and after advancing the virtual clock by decades. It returns a failure message if the
-// results differ, or else "". It does not advance the clock if other goroutines remain in the synctest bubble, because
-// they might keep running for all that time.
+// results differ, or else "". It skips the check if the test leaked goroutines, which could make advancing the clock
+// very slow.
 func (l *delayedReplay) finish() string {
 	defer l.close()
 	if l == nil {
@@ -51,9 +49,8 @@ func (l *delayedReplay) finish() string {
 			return l.differ(want, t, 0)
 		})
 	}
-	// As a control, replay the log once before advancing the virtual clock. If the results already differ from the
-	// original replay, the test has closed or changed something that the state machines use. In that case skip the
-	// check, which would wrongly blame the clock.
+	// Replay once before advancing the clock. If the results are already wrong, skip the check: the cause is not the
+	// clock, but a resource that the test has closed or changed.
 	if differ(l.reference, l.soon) != "" || leftBehind() != "" {
 		return ""
 	}

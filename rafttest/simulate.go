@@ -132,8 +132,8 @@ func inVirtualTime(t *testing.T, f func()) {
 // mistake is a bug that a simulation has found. Its text is empty if there is none.
 type mistake struct {
 	text string
-	// log is the checker that has found the bug by replaying a Raft log. It is kept to search for a shorter log with
-	// the same bug. It is nil if the bug was found in another way.
+	// log holds the Raft log whose replay exposes the bug, so that it can be minimized. It is nil if the bug was not
+	// found by a replay.
 	log *checker
 }
 

@@ -35,8 +35,7 @@ func Events[T any](
 ) {
 	query := r.URL.Query()
 	after := typed.Cursor(cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("after")))
-	// Send the control events "cursor" and "expired" only if the client asks for them. A simple client might mistake
-	// them for application events.
+	// The "cursor" and "expired" events are opt-in, because a simple client might mistake them for application events.
 	forScript := query.Get("cursors") == "true"
 	ctx, begun := StreamContext(r), false
 	for batch, err := range feed.Follow(ctx, to, prefix, after) {
@@ -88,7 +87,7 @@ func eventsText[T any](batch typed.Batch[T], forScript bool) (text []byte) {
 	for _, e := range batch.Events {
 		data, err := json.Marshal(e)
 		if err != nil { // send a placeholder: ending the stream would block all later events
-			// This Marshal can't fail, because the placeholder omits the event's value.
+			// Without the event's value, Marshal can't fail.
 			data, _ = json.Marshal(unwrittenEvent{e.Cursor, e.Time, e.Key,
 				"its value can't be written as JSON: " + err.Error()})
 		}

@@ -74,7 +74,7 @@ type running struct {
 	// pilot manages the group's membership. It is nil if no seed addresses are configured.
 	pilot *autopilot.Pilot
 	wait  func() (Backend, error) // blocks until the backend can serve
-	// leave removes this process from its groups for good, handing its votes and replicas to other processes.
+	// leave permanently removes this process from its groups. Other processes take its place.
 	leave func(context.Context) error
 	stop  func(context.Context) error
 }
@@ -93,12 +93,12 @@ func (c *Config) run(
 	}
 	ctx, release := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer release()
-	// Let a second signal kill the process, except in Kubernetes. There, a kubelet that restarts sends SIGTERM again,
-	// which must not cut the graceful shutdown short. The kubelet kills the pod anyway after the grace period.
+	// Let a second signal kill the process, except in Kubernetes. A restarted kubelet repeats SIGTERM, and enforces the
+	// grace period itself.
 	if pod == nil {
 		context.AfterFunc(ctx, release)
 	}
-	// Ignore SIGHUP. Unlike signal.Ignore, Notify keeps the program's own handler working.
+	// Discard SIGHUP. signal.Ignore would also disable the application's handler for it.
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
@@ -207,7 +207,7 @@ func (c *Config) complete() error {
 	}
 	if n.Transport == nil {
 		if err := errors.Join(c.environment, c.commandLine.check(), c.checkAddresses()); err != nil {
-			// Skip the remaining checks, which would give misleading advice about mistyped settings.
+			// Return early. With a mistyped setting, the later checks would give misleading errors.
 			return err
 		}
 	}

@@ -48,8 +48,7 @@ func (in *installation) prepare(m *manifest) error {
 			return err
 		}
 		if !from.published && from.path != "" && from.path != p.path {
-			// The file that was just copied belongs to an abandoned download. Remove it now, because the next file may
-			// need the space.
+			// Delete the source file, a leftover of an abandoned download, to make room for the next copy.
 			if err := s.files.Remove(from.path); err != nil {
 				return failed("remove "+from.path, err)
 			}
@@ -61,8 +60,8 @@ func (in *installation) prepare(m *manifest) error {
 	return s.removeInstalls(func(other string, _ raft.LogID) bool { return other != name })
 }
 
-// resume prepares the directory of an earlier attempt. It rewrites the manifest, whose sync may have failed (see
-// [partialFile.reuse]), and removes any interrupted copy of a file, which must not be published.
+// resume prepares to continue an interrupted snapshot download. It deletes any half-copied temporary file. It also
+// rewrites the manifest, whose earlier sync may have failed (see [partialFile.reuse]).
 func (in *installation) resume() error {
 	files, temporary := in.store.files, path.Join(in.dir, copyName)
 	if err := files.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -75,11 +74,11 @@ func (in *installation) resume() error {
 	return failed("write the manifest", err)
 }
 
-// donor is a snapshot directory whose files an installation may reuse.
+// donor is a local snapshot directory whose files a download may reuse.
 type donor struct {
 	dir      string
 	manifest *manifest
-	// snap is nil if the directory is an unfinished download. Otherwise it must be passed to Files.release after use.
+	// snap is nil for an unfinished download. Otherwise, release it with Files.release after use.
 	snap *published
 }
 
@@ -111,8 +110,8 @@ func (in *installation) donors(name string) (donors []donor, err error) {
 type contentID struct {
 	size   int64
 	sha256 string
-	// stream is true for a snapshot's main state file, so that it never matches a file from AddFile with the same
-	// content. A main state file is truncated on removal, so it must never be a hard link to an application's file.
+	// stream is true for a snapshot's main state file. It keeps that file from being hard-linked to an identical
+	// application file, which removing the snapshot would then truncate.
 	stream bool
 }
 
@@ -134,9 +133,9 @@ func sourcesOf(donors []donor) map[contentID][]source {
 	return sources
 }
 
-// findSource returns a local file from which p can be filled without a download. The first choice is a file of a
-// complete snapshot, which can be hard-linked. The second is the file that an earlier attempt left at p's path, and the
-// third is a file of another unfinished download. partialFile.reuse verifies the content in each case.
+// findSource returns a local file that may save downloading p. It prefers a complete snapshot's file, which can be
+// hard-linked, then an earlier partial download of p, then a file of another unfinished download. The caller verifies
+// the content.
 func (in *installation) findSource(sources map[contentID][]source, p *partialFile) source {
 	exists := func(name string) bool {
 		file, err := in.store.files.OpenRead(name)

@@ -55,13 +55,13 @@ type Store interface {
 
 	// Export verifies a whole snapshot, and writes it to w as a single stream, which serves as a backup.
 	Export(w io.Writer, last raft.LogID) error
-	// Stage creates an empty temporary copy of a backup, from which the state can be restored once the copy is
-	// complete. The copy is not one of the store's snapshots.
+	// Stage creates temporary storage for a backup that is to be restored. The backup does not become one of the
+	// store's snapshots.
 	Stage() (Staged, error)
 }
 
-// Writer writes one snapshot. It is an fsm.SnapshotWriter, whose Write appends to the stream. Only
-// one goroutine uses it at a time. After an error all calls fail, Commit included.
+// Writer writes one snapshot, and implements fsm.SnapshotWriter. Write appends to the serialized state. Only one
+// goroutine uses a Writer at a time. After an error all calls fail, including Commit.
 type Writer interface {
 	io.Writer
 	// AddFile adds the file at path. It is hard-linked where possible, and copied otherwise: its
@@ -80,9 +80,9 @@ type Writer interface {
 	Abort()
 }
 
-// Reader reads one snapshot. It is an fsm.SnapshotReader, whose Read reads the stream. Every byte
-// is verified before it is returned; errors about damage wrap [raft.ErrCorrupt] and name file and
-// offset. Only one goroutine uses it at a time, but each open file may have its own.
+// Reader reads one snapshot, and implements fsm.SnapshotReader. Read returns the serialized state. All bytes are
+// verified first; corruption errors wrap [raft.ErrCorrupt] and name the file and offset. A Reader is not used
+// concurrently, but different open files may be.
 type Reader interface {
 	io.ReadCloser
 	// Meta describes the snapshot.
@@ -106,17 +106,17 @@ type Installation interface {
 	// NextRequest returns the next request, which the caller owns. It returns false if every missing
 	// chunk is in flight, and once the installation is complete or has failed.
 	NextRequest() (request []byte, ok bool)
-	// HandleReply processes the reply to a request, and does not retain it. An invalid reply is an error
-	// (raft.ErrCorrupt), and its request is repeated. Too many invalid replies fail the installation, and so does a
-	// source without the snapshot (ErrGone). The reply that completes the manifest can take long to process, because
-	// existing local content is verified then.
+	// HandleReply processes a reply without retaining it. For an invalid reply it returns raft.ErrCorrupt, and the
+	// request is repeated. The installation fails after too many invalid replies, or if the sender lacks the snapshot
+	// (ErrGone). The call that completes the snapshot's file list can be slow, because it verifies reusable local
+	// files.
 	HandleReply(request, reply []byte) error
 	// Retry records that a request got no reply, so that NextRequest returns it again.
 	Retry(request []byte)
 	// Err returns why the installation has failed, or nil.
 	Err() error
-	// Bytes returns how much of the content is stored locally. It may be called at any time, and also increases while
-	// HandleReply verifies existing content.
+	// Bytes returns how much of the snapshot is stored locally. It may be called at any time. Reused local files count
+	// as HandleReply verifies them.
 	Bytes() int64
 	// Done reports whether all content is stored locally.
 	Done() bool
@@ -133,11 +133,12 @@ type Installation interface {
 type Staged interface {
 	// Write appends the next bytes of the backup.
 	io.Writer
-	io.ReaderAt // reads what was appended
+	// ReadAt reads the raw bytes written so far.
+	io.ReaderAt
 	// Verify checks the whole backup, after the last piece has been appended. The error wraps [raft.ErrCorrupt] if
 	// the backup is not exactly one complete, intact snapshot, and raft.ErrWrongCluster if it is from another cluster
 	// or group.
 	Verify() error
-	// The methods of Reader read the backup as a snapshot, once Verify has succeeded. Close deletes the temporary copy.
+	// Reader reads the backup as a snapshot, once Verify has succeeded. Close deletes the temporary copy.
 	Reader
 }

@@ -186,8 +186,8 @@ func (w *writer) addCopy(name, from, to string) (info fileInfo, err error) {
 	return out.sum.info(name), nil
 }
 
-// addLinked syncs a hard-linked file, and computes its checksums. It flushes the file in small, rate-limited steps,
-// because the state machine may have just written it, so that all of it is still in the page cache.
+// addLinked syncs a hard-linked file, and computes its checksums. It flushes in small, rate-limited steps, because the
+// whole file may still be dirty in the page cache.
 func (w *writer) addLinked(name, _, to string) (info fileInfo, err error) {
 	file, notWritable := w.store.files.Open(to)
 	// The file may be read-only, so try again without write access.
@@ -261,7 +261,7 @@ func (w *writer) Commit() (raft.SnapshotMeta, error) {
 	return w.complete()
 }
 
-// complete writes the manifest and publishes the snapshot. All its files are durable.
+// complete writes the manifest and publishes the snapshot, whose files must already be durable.
 func (w *writer) complete() (meta raft.SnapshotMeta, err error) {
 	defer w.Abort()
 	if w.err != nil {

@@ -30,9 +30,8 @@ func Atomic() Option {
 	}}
 }
 
-// atomicMark is a fake command name. A member that uses [Atomic] announces this by adding the name to its schema, the
-// list of commands that it publishes to the group. A new flag in the schema's header would not work, because release 7
-// of this library would then ignore the whole schema.
+// atomicMark is a fake command name. A member adds it to its published list of commands to announce that it uses
+// [Atomic]. A header flag would not work: release 7 of this library would ignore the whole list.
 const atomicMark = "\xc1atomic"
 
 func (s *schema) isAtomic() bool { return s.outline.Has([]byte(atomicMark)) }
@@ -47,9 +46,9 @@ func notAtomicError(own bool) error {
 	return err
 }
 
-// noteAtomicSupport records which members have announced that they run without [Atomic]. While such a member exists,
-// the group does not roll back failed commands. Members that have announced nothing yet are ignored, so that rollback
-// works in a new group before all its members have started.
+// noteAtomicSupport records which members are known to run without [Atomic]. Any such member disables the rollback of
+// failed commands. Members that have not reported yet don't count, so that rollback works in a new group from the
+// start.
 func (m *machine) noteAtomicSupport(c *raft.Configuration) {
 	if !m.app.atomic || m.id == "" {
 		return
@@ -67,7 +66,7 @@ func (m *machine) noteAtomicSupport(c *raft.Configuration) {
 	}
 }
 
-// The kinds of warnings about atomic commands, which docs/FINDINGS.md explains.
+// These are the health warnings about [Atomic]. See docs/FINDINGS.md.
 const (
 	warnNotAtomic = "not-atomic"
 	warnNotSmall  = "not-small"

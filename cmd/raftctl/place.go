@@ -131,9 +131,8 @@ type placed struct {
 	placement.Plan
 }
 
-// placing sets the flags and the RunE function of a command that moves replicas or leaders. The command prints the plan
-// from makePlan, and executes it if --yes is given. If the target is a cluster, which places its replicas
-// automatically, the command calls inCluster instead.
+// placing sets up c as a command that moves replicas or leaders. The command prints the plan from makePlan, and
+// executes it if --yes is given. On servers that use package cluster, it calls inCluster instead.
 func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan planner) *cobra.Command {
 	var yes bool
 	var parallel int
@@ -141,7 +140,7 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 	c.Flags().DurationVar(&patience, "patience", 30*time.Second,
 		"how long a step may go without progress, as while a snapshot is saved or restored")
 	c.Flags().IntVar(&parallel, "parallel", 4, "how many groups are changed at a time")
-	// These commands don't support --group. Define the flag anyway, so that the error can say what to use instead.
+	// Define the unsupported flag --group, only to reject it with a helpful error.
 	c.Flags().String("group", "", "")
 	c.Flags().Lookup("group").Hidden = true
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
@@ -184,8 +183,7 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 	return yesFlag(t.limited(c), &yes)
 }
 
-// whyNoPlan returns the error to show when planning has failed. If the target processes run only one Raft group, the
-// command does not apply to them, and the error names the commands to use instead. Otherwise it returns err.
+// whyNoPlan replaces the planning error err with advice if the command was mistakenly used on single-group processes.
 func (t *tool) whyNoPlan(ctx context.Context, err error) error {
 	if _, hostsErr := t.lookAtHosts(ctx); hostsErr == nil {
 		return err

@@ -109,7 +109,8 @@ func (t *tool) planRestore(ctx context.Context, b *backupInput) error {
 
 func (t *tool) restore(ctx context.Context, b *backupInput) (err error) {
 	u := &upload{backup: b, size: -1}
-	if b.file != nil { // a pipe can be read only once, so the member alone verifies it
+	// Verify a file before uploading it. A pipe can't be read twice, so only the server verifies it.
+	if b.file != nil {
 		if u.size, err = t.verify(ctx, b); err != nil {
 			return err
 		}
@@ -129,7 +130,7 @@ func (c *client) sendBackup(ctx context.Context, u *upload) (json.RawMessage, er
 	}
 	r := request{path: "/restore", upload: u}
 	if c.hold {
-		// Send this parameter only when it is needed, because members that run release 7 of the library reject it.
+		// Never send hold=false: servers on release 7 of the library reject the parameter.
 		r.parameters = url.Values{"hold": {"true"}}
 	}
 	_, raw, err := call(ctx, c, r, func(a answer) bool { return a.Restored })
@@ -141,12 +142,11 @@ type upload struct {
 	backup *backupInput
 	size   int64 // -1 if unknown
 	sent   meter
-	// offer is the request body of the latest upload attempt. It is set only if the backup comes from a pipe, which can
-	// be read only once.
+	// offer is the body of the latest upload request. It is nil unless the backup comes from a pipe.
 	offer *offer
 }
 
-// body returns the backup from its first byte.
+// body returns a new request body with the whole backup.
 func (u *upload) body(ctx context.Context) (io.ReadCloser, error) {
 	u.sent.Store(0)
 	if u.backup.file == nil {
@@ -179,8 +179,9 @@ func (u *upload) progress(context.Context) string {
 // offer is a reader that can be withdrawn until its first read. It is needed because package http may still read a
 // request's body after the server has refused the request.
 type offer struct {
-	r     io.Reader
-	state atomic.Int32 // 0 at first, then taken or withdrawn
+	r io.Reader
+	// state is 0 until the reader is first read or is withdrawn. It changes only once.
+	state atomic.Int32
 }
 
 const (

@@ -42,9 +42,9 @@ type Inside[N, A, R any] interface {
 	Settled(replica N) bool
 	// HasData reports whether a replica stores a command, committed or not, or a snapshot.
 	HasData(replica N) (bool, error)
-	// SetMinVotersToUpgrade keeps each group with fewer voters from raising its version.
+	// SetMinVotersToUpgrade sets how many voters a group needs to raise its state machine version.
 	SetMinVotersToUpgrade(voters int)
-	// SeemsDown reports whether a peer's Host is silent or stalled.
+	// SeemsDown reports whether a peer sends no heartbeats, or says that it is stalled.
 	SeemsDown(peer raft.PeerID) bool
 }
 
@@ -66,16 +66,15 @@ func InsideOf[N, A, R any](host interface{ open() Inside[N, A, R] }) Inside[N, A
 
 // Machine is a state machine of package typed.
 type Machine interface {
-	// Check returns an error if the machine would not understand a command.
+	// Check returns an error if the state machine would not understand cmd.
 	Check(cmd []byte) error
-	// CheckQuery checks that this replica knows the named query, and that its result type has every field that the
-	// caller expects. If not, the error wraps raft.ErrVersion. shape describes the caller's result type, and is empty
-	// if the caller is too old to send it.
+	// CheckQuery returns an error that wraps raft.ErrVersion if the query is unknown, or its result lacks a field that
+	// the caller expects. The shape argument describes the expected result type. Older releases leave it empty.
 	CheckQuery(name string, shape []byte) error
 	// Ask runs a query, and returns its encoded reply.
 	Ask(name string, arg []byte) ([]byte, error)
-	// Poll answers a long poll for the events of a typed.Feed, within a few election timeouts. The caller needs no read
-	// barrier, because Poll itself waits for a lagging replica to catch up when necessary.
+	// Poll waits up to a few election timeouts for events of a typed.Feed. It needs no prior read barrier, because it
+	// waits for a lagging replica to catch up.
 	Poll(ctx context.Context, name string, arg []byte) ([]byte, error)
 	// NextChange returns a channel that is closed when the state may have changed.
 	NextChange() <-chan struct{}
@@ -101,20 +100,18 @@ type Query[R any] struct {
 	Name    string
 	Arg     []byte
 	Options []R
-	// Unless is the SHA-256 of a previous reply, or empty. If it is set, the query waits until its reply differs.
+	// Unless, if set, is the SHA-256 of a previous reply. The query blocks until its reply changes.
 	Unless []byte
 	// Poll is true if the call is a long poll for a feed's events (Machine.Poll), and false for an ordinary query
 	// (Machine.Ask).
 	Poll bool
-	// Shape is an encoded description of the result type that the caller expects. The replica compares it with its own
-	// type in Machine.CheckQuery.
+	// Shape describes the result type that the caller expects, so that the replica can detect a version mismatch.
 	Shape []byte
 }
 
 // Router forwards calls to the replicas of one group, on whichever process they run.
 type Router[R any] interface {
-	// StateMachine returns a state machine that only serves to identify the group's application. It does not contain
-	// the group's data.
+	// StateMachine returns an empty state machine, which only identifies the application that the group runs.
 	StateMachine() fsm.StateMachine
 	// Query runs q on one of the group's replicas, and returns the encoded reply.
 	Query(ctx context.Context, q Query[R]) ([]byte, error)
@@ -126,7 +123,7 @@ type Router[R any] interface {
 // adding to the group's public API.
 type Handle[R any] struct{ router Router[R] }
 
-// NewHandle returns the handle for a router.
+// NewHandle wraps r for embedding in a cluster.Group.
 func NewHandle[R any](r Router[R]) Handle[R] { return Handle[R]{r} }
 
 func (h Handle[R]) routed() Router[R] { return h.router }

@@ -11,8 +11,7 @@ type HostHeartbeat struct {
 	Run uint32 // chosen at random each time the sender starts; never 0
 	// Seq numbers the heartbeats since the sending process started.
 	Seq uint64
-	// Hears acknowledges the heartbeats that travel in the opposite direction. It echoes their random process ID
-	// (HostHeartbeat.Run), or is 0 while none arrive.
+	// Hears acknowledges the peer's heartbeats by echoing their Run field. It is 0 while none arrive.
 	Hears uint32
 	// Addr is the sender's address. It is omitted once the receiver is known to have it.
 	Addr string
@@ -24,19 +23,17 @@ type HostHeartbeat struct {
 	Stalled  bool
 	DiskFull bool
 	Wall     uint64 // the sender's wall clock, see [raft.EncodeTime]
-	// Pings is the number of pings that this process has received from the peer. Pings use the same stream as log
-	// entries, so a rising count tells the peer that its replication stream works.
+	// Pings counts the pings received from the peer on the log replication connection. A rising count tells the peer
+	// that this connection works.
 	Pings uint64
-	// Joins increases when the sending process starts a joining member, which knows no peers yet and so can't contact
-	// its leader. Idle leaders send no heartbeats, so the increase tells those in the receiving process to probe for
-	// the new member.
+	// Joins increases whenever the sender starts a member that waits to join a group. Such a member knows no peers, so
+	// its leader must contact it. An increase wakes the receiver's idle leaders to do so.
 	Joins uint64
 
-	// Digest is a hash of the set of Raft groups that rely on these process-level heartbeats instead of their own (see
-	// [Support]). It is the XOR of one hash per group, and lets both processes check that they have the same set.
+	// Digest lets the two processes check that they agree on which Raft groups this heartbeat covers (see [Support]).
+	// It is the XOR of one hash per group.
 	//
-	// Buckets is nil unless the digests differ. It then splits the set into buckets with one digest each, to locate the
-	// difference.
+	// Buckets is sent only after a mismatch. It has one digest per subset of the groups, to locate the difference.
 	Digest  uint32
 	Buckets *[DigestBuckets]uint32
 }
@@ -44,16 +41,15 @@ type HostHeartbeat struct {
 // Bulk implements [raft.Body].
 func (*HostHeartbeat) Bulk() bool { return false }
 
-// Support lets a leader and a follower agree to replace their group's heartbeats with one shared heartbeat between
-// their processes ([HostHeartbeat]). It is a field of the group's heartbeats and their replies. It is zero unless the
-// sender runs in a multi-group process (node.Host).
+// Support is the part of a Raft heartbeat or its reply that negotiates heartbeat coalescing: one [HostHeartbeat]
+// between two processes replaces per-group heartbeats. It is zero unless the sender runs in a node.Host.
 type Support struct {
 	// Run is the random ID that the sender's process chose at startup, as in [HostHeartbeat].
 	Run uint32
 	// Sleep, in a heartbeat, means that the leader is idle and offers to stop its heartbeats. In a reply it means that
 	// the follower is idle too, and agrees.
 	Sleep bool
-	// LeaderLive is set in a reply if the follower receives the process-level heartbeats ([HostHeartbeat]) of its
-	// leader. The follower then considers the leader alive without per-group heartbeats.
+	// LeaderLive is set in a reply if the follower knows from [HostHeartbeat] messages that its leader is alive, and so
+	// needs no Raft heartbeats.
 	LeaderLive bool
 }

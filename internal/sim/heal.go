@@ -53,9 +53,8 @@ func (c *Cluster) liveness() {
 	c.checkEnd()
 }
 
-// checkPace fails the run if the cluster was unusually slow to recover from the faults. The first argument is the total
-// recovery time. The second is the time spent transferring leadership to the highest-priority voter, which is not
-// counted if it is long.
+// checkPace fails the run if recovery from the faults took unusually long. Time spent on a slow leadership transfer to
+// the highest-priority voter (handover) is not counted.
 func (c *Cluster) checkPace(took, handover time.Duration) {
 	h, usual := c.history, c.convergenceBound()/usualShare
 	if h.Excuse(checkers.SlowHandover, c.swarm.Membership.Priorities && handover > c.swarm.Election) {
@@ -66,9 +65,8 @@ func (c *Cluster) checkPace(took, handover time.Duration) {
 		"I33 convergence is quick", "it took %v after healing, other runs take less than %v", took, usual)
 }
 
-// usualShare sets the time limit for a normal recovery, which is convergenceBound()/usualShare. The slowest of 20,000
-// simulated runs took that long. convergenceBound itself is too loose, because it assumes that everything goes wrong at
-// once.
+// usualShare divides the theoretical worst-case recovery time to give a realistic limit. The slowest of 20,000
+// simulated runs took a third of the worst case.
 const usualShare = 3
 
 // checkEnd compares the members' logs and states at the end of a run.
@@ -154,7 +152,7 @@ func (c *Cluster) inFlightTime() time.Duration {
 			late += w.Span[class]
 		}
 	}
-	// If the run may have raised the election timeout, allow time for the longer leases and timers to expire.
+	// This run changes the election timeout at random, so allow for the longest leases and timers.
 	if w.On[swarm.Tune] {
 		late += swarm.MostTuned * w.Election
 	}
@@ -170,20 +168,20 @@ func (c *Cluster) roundTime() time.Duration {
 	return 2*(8*w.LinkDelay+w.SendDelay) + 12*w.WriteTime + 3*w.OnLink(w.EntryBytes())
 }
 
-// await runs until cond holds.
+// await runs the simulation until cond is true, and fails at the deadline.
 func (c *Cluster) await(what string, cond func() bool, deadline time.Duration) {
 	ok := c.runWhile(func() bool { return !cond() }, deadline)
 	c.endIfStateWithheld(ok)
 	c.check(ok, "I33 convergence", "not within %v of healing: %s%s", deadline, what, c.summary())
 }
 
-// errStateWithheld is the panic value that ends a run, without failing it, when restoring a backup has deadlocked the
-// group. That is a known limitation; see endIfStateWithheld.
+// errStateWithheld is the panic value that ends a run, without failing it, on a known deadlock in restoring a backup.
+// See endIfStateWithheld.
 var errStateWithheld = errors.New("no member can save the state that a voter needs")
 
-// endIfStateWithheld ends the run without a failure if a check has failed (ok is false) because of a known deadlock.
-// The deadlock can occur while a backup is restored into state machines that persist their own state. A lagging voter
-// needs a snapshot, no member can take one until the restore ends, and the restore can't commit without that voter.
+// endIfStateWithheld ends the run without a failure if ok is false because of a known deadlock with on-disk state
+// machines. In that deadlock, restoring a backup needs a lagging voter to commit. The voter needs a snapshot, but no
+// member can take one during the restore.
 func (c *Cluster) endIfStateWithheld(ok bool) {
 	l := c.leader()
 	if ok || l == nil {

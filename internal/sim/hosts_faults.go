@@ -64,8 +64,8 @@ func (h *host) unstick() {
 	h.armTurn()
 }
 
-// loseData erases the data of all members on the host, or only that of m, provided that their groups can survive the
-// loss. The affected members restart empty, and don't bootstrap a new group.
+// loseData erases the data of either the whole host or only m, unless a group would not survive that. The erased
+// members restart empty, without bootstrapping.
 func (h *host) loseData(m *member, e *episode, restart time.Duration) {
 	switch {
 	case h.shard == nil || h.paused:
@@ -81,7 +81,6 @@ func (h *host) loseData(m *member, e *episode, restart time.Duration) {
 	}
 }
 
-// needed reports whether the group can't do without the member's data.
 func (m *member) needed() bool { return !m.c.survivesLossOf(m) }
 
 // remove stops the member and deletes its data, like node.Host.Remove. The member restarts empty after the given delay.
@@ -98,15 +97,14 @@ func (m *member) forget() {
 	m.disk.Replace(raft.Configuration{})
 }
 
-// outage is a persistent fault of one member or its host. It is injected while all groups are idle and there is no
-// other fault.
+// outage is a lasting fault of one member or its host, injected into a healthy, idle cluster.
 type outage struct {
 	name  string
 	begin func(m *member)
 	// local is set if the outage affects only the member, not its host.
 	local bool
-	// latent is set if the outage shows only under load, as with a hung disk. The simulator then sends writes at once,
-	// rather than waiting for the idle groups to notice the outage.
+	// latent is true if idle groups can't notice the outage, as with a hung disk. The simulator then sends writes at
+	// once.
 	latent bool
 }
 

@@ -10,9 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// These two buckets exist only in format version 1; version 2 merges them into one record per group. Both are keyed by
-// group id, and each value begins with a checksum of its remaining bytes. Log entries are stored identically in both
-// versions.
+// These buckets exist only in format version 1. Both are keyed by group ID, and each value begins with a checksum of
+// its remaining bytes.
 var (
 	// hardBucket stores each group's hard state: the term (8 bytes), followed by the vote.
 	hardBucket = []byte("hard")

@@ -10,9 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// record is the state of one group. The hard state and the log's bounds share one key, so that neither can be lost
-// alone. The log must have exactly the entries that the record describes: a missing entry, a missing bucket or an
-// outdated entry counts as corruption.
+// record is a group's hard state and log bounds. They are stored under one key, so that neither can be lost alone. Any
+// mismatch between the record and the stored entries counts as corruption.
 type record struct {
 	hard raft.HardState
 	base raft.LogID // the entry before the log's first entry
@@ -23,7 +22,7 @@ type record struct {
 	sum   uint64 // the sum of the checksums of all entries in the bucket
 }
 
-// recordHead is the size of an encoded record without its trailing vote: a checksum and seven numbers.
+// recordHead is the size of a record's fixed part: a 4-byte checksum and seven uint64s.
 const recordHead = 60
 
 func (r *record) encode() []byte {

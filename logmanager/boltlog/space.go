@@ -20,8 +20,8 @@ const (
 	// reserveStep is the minimum disk space that the store preallocates at the end of its file, and the unit in which
 	// it preallocates more.
 	reserveStep = 256 << 10
-	// copiedEntries is how many existing log entries bbolt may have to copy in one transaction. A write modifies the
-	// first and the last leaf of the B-tree, and each leaf may contain four entries, however large they are.
+	// copiedEntries is how many existing log entries bbolt may copy in one transaction: four each in the first and the
+	// last leaf of the B-tree, whatever their size.
 	copiedEntries = 8
 	// maxCopiedBytes limits the disk space that is preallocated for the log entries that bbolt copies during a
 	// transaction.
@@ -88,8 +88,8 @@ func (s *Store) refill() error {
 	return err
 }
 
-// deletions returns how many compacted entries a write may delete. There is no limit on a nearly full disk, because the
-// later writes that would delete the rest might all fail.
+// deletions returns how many compacted entries one write may delete. On a nearly full disk it allows all, because later
+// writes might fail.
 func (s *Store) deletions() int {
 	if s.full || s.Room() < lowRoom {
 		return math.MaxInt
@@ -111,9 +111,8 @@ func (s *Store) Compact(group raft.GroupID, to raft.Index) {
 	}
 }
 
-// compactWithin tries to free space after a batch of writes has failed on a full disk. It executes only the compactions
-// that those writes request. It stops at the first write that resets or truncates a log, because from there on an index
-// may refer to an entry that is not stored yet.
+// compactWithin frees disk space by executing only the compactions of a failed batch. It stops at the first log reset
+// or truncation, because later compactions may refer to entries that are not stored yet.
 func (s *Store) compactWithin(batch []logmanager.Write) {
 	for _, w := range batch {
 		if w.Reset != (raft.LogID{}) || w.Truncate != 0 {

@@ -16,10 +16,9 @@ import (
 type board struct {
 	mu sync.Mutex
 	Status
-	// stuck is the number of groups that were last logged as impossible to repair. It prevents repeated warnings.
+	// stuck is the number of groups that the last round could not repair. A warning is logged only when it changes.
 	stuck int
-	// concluded is the failure text (Status.Obstacle) with which the last repair round ended. It keeps the same failure
-	// from being logged again.
+	// concluded is the error text of the last repair round. It is kept to avoid logging the same error twice.
 	concluded string
 }
 
@@ -30,7 +29,7 @@ func (m *Loop) Status() Status {
 	return m.board.Status
 }
 
-// publishDecision stores a decision in the status, and logs what has changed.
+// publishDecision records in the status which processes are silent, dead or crashing, and logs the changes.
 func (m *Loop) publishDecision(d Decision, listed roster) {
 	var silent []raft.PeerID
 	for _, p := range listed.processes {
@@ -66,14 +65,14 @@ func (m *Loop) publishDecision(d Decision, listed roster) {
 	}
 }
 
-// publishResult updates the status with a repair round's failure, and with the groups that its plan had to skip. It
-// warns about skipped groups only if the plan has no steps, and repair is not waiting for anything.
+// publishResult records a repair round's error and the number of skipped groups in the status. It logs a warning for a
+// new problem.
 func (r *round) publishResult(plan balance.Plan, failure error) {
 	obstacle, skipped := "", plan.Skipped
 	if failure != nil {
 		obstacle = failure.Error()
 	} else if len(skipped) > 0 && len(plan.Steps) == 0 {
-		// Report why a group was skipped only if the plan had no steps, because a step may have removed the cause.
+		// The plan changed nothing, so the reason for skipping the group still applies. Report it.
 		obstacle = fmt.Sprintf("%s: %s", skipped[0].Group, skipped[0].Reason)
 	}
 	stuck := 0
@@ -147,8 +146,8 @@ func (b *board) note(p placement.Progress) {
 	case p.Err != nil:
 		b.Failed++
 	case p.Phase == "":
-		// A step has succeeded, so the failure that the previous repair round reported may be resolved. Clear it now
-		// instead of at the end of this round, which may take long.
+		// A step has succeeded, so the previous round's error may be outdated. Clear it now, because this round may
+		// take long.
 		b.Done, b.Obstacle = b.Done+1, ""
 	default:
 		moves = slices.Insert(moves, at, move)

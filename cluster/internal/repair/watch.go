@@ -9,13 +9,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Pulse is a process's reply to a poll. Its cost does not depend on the number of groups.
+// Pulse is a process's reply to a liveness poll. It is cheap however many groups the process runs.
 type Pulse struct {
 	Run uint64 `json:"run,string"` // differs after each start of the process
 	// Changes is a counter that rises whenever one of the process's replicas starts, stops or has an event; see
 	// notice.Keeper.Changes.
 	Changes uint64 `json:"changes,string"`
-	// Led is true if the process knows a leader of the directory group. Release 6 does not send it.
+	// Led is true if the process knows who leads the group that stores the cluster's catalog. Release 6 of this library
+	// omits it.
 	Led bool `json:"led,omitempty"`
 	// Version is the application's version on the process. It is valid only if HasVersion is set, because release 6 of
 	// this library sends neither field. A pointer can't replace the pair, because Pulse values are compared with ==.
@@ -36,9 +37,8 @@ type Process struct {
 	// For is how long the process has been continuously answering without a restart, or continuously silent. It is 0 at
 	// the first poll.
 	For time.Duration
-	// Away is how long the process has been silent or restarting. A single answer does not reset it, because a process
-	// in a crash loop is as useless as a silent one. It is reset once the process has answered continuously for the
-	// duration Watch.SteadyAfter.
+	// Away is how long the process has been silent or restarting. It is reset only after Watch.SteadyAfter of
+	// uninterrupted answers, so that a crash loop counts as one long outage.
 	Away time.Duration
 
 	// restarts counts the process's recent restarts. It is reset once the process has answered continuously for the
@@ -66,9 +66,8 @@ func (p Process) loops(within time.Duration) bool {
 	return p.restarts >= loopRestarts && p.For < within
 }
 
-// Watch measures how long each process has been answering or silent. It measures time by counting polls instead of
-// reading a clock, so that a stall of this process does not make the others look dead. Each leader of the directory
-// group starts with a new Watch.
+// Watch measures how long each process has been answering or silent. It counts polls instead of reading a clock, so
+// that a local stall does not make the others look dead. The measurements start over after a leader change.
 type Watch struct {
 	Interval time.Duration // minimum time between polls
 	// SteadyAfter is how long a process must answer without interruption to count as reliable again.
@@ -77,10 +76,10 @@ type Watch struct {
 	before map[raft.PeerID]Process
 }
 
-// See records the results of a poll, and updates the durations Process.For and Process.Away of each process.
+// See records a poll's results, and updates how long each process has been up or down.
 //
-// Away, which decides when a process is declared dead, stays 0 while a network partition is suspected. If it kept
-// growing, the last process to answer after the partition heals would be declared dead at once.
+// The downtime (Process.Away) stays 0 while a network partition is suspected. Otherwise the last process to reconnect
+// after the partition would be declared dead at once.
 func (w *Watch) See(processes []Process) {
 	for i := range processes {
 		w.countRuns(&processes[i])
@@ -120,8 +119,7 @@ func (w *Watch) countRuns(p *Process) {
 // Outages maps each voter that is currently down or broken to the time when it was first seen in that state.
 type Outages map[balance.Voter]time.Duration
 
-// See records which voters are unusable now, and forgets all others. It returns the voters that have been unusable for
-// at least the given limit.
+// See updates o to contain exactly the unusable voters. It returns the voters whose outage has reached the time limit.
 func (o Outages) See(now, limit time.Duration, unusable []balance.Voter) map[balance.Voter]bool {
 	before, overdue := maps.Clone(o), map[balance.Voter]bool{}
 	clear(o)

@@ -20,35 +20,32 @@ import (
 type Own struct {
 	self raft.Description
 
-	// withheld is how many versions the group's state machine version must stay below this member's own. It is nonzero
-	// while an upgrade is delayed.
+	// withheld delays a state machine upgrade. The group's version may not exceed this member's version minus this
+	// number.
 	withheld uint32
-	// tellUntil is the time until which the member keeps reporting that it now allows a higher state machine version,
-	// even if that wakes an idle leader.
+	// tellUntil is when the member stops waking an idle leader to report that it is ready for a state machine upgrade.
 	tellUntil time.Duration
 
 	// digest is the newest digest of the member's state.
 	digest message.Digest
 	// digestedAt is when the member last computed a digest of its state. Initially it is the time passed to [NewOwn].
 	digestedAt time.Duration
-	// wantedAfter is the index above which the member wants the members' states to be compared, or 0.
+	// wantedAfter, if nonzero, requests a comparison of all members' state machines at a higher log index.
 	wantedAfter raft.Index
 	// waits is set while the member postpones its requests to compare the members' states.
 	waits bool
-	// recheckRequested keeps [Own.RequestRecheck] from requesting the same state comparison again.
+	// recheckRequested keeps [Own.RequestRecheck] from repeating its request.
 	recheckRequested bool
-	// flagged is set if, at the last heartbeat, the configuration said that this member's state differs from other
-	// members'.
+	// flagged is true if the configuration listed this member's state machine as diverged at the last heartbeat.
 	flagged bool
 }
 
-// NewOwn returns a member's initial metadata. The first periodic comparison of the members' states is scheduled
-// relative to the given time.
+// NewOwn returns a member's initial metadata. The timer for periodic divergence checks starts at the given time.
 func NewOwn(self raft.Description, begin time.Duration) Own {
 	return Own{self: self, digestedAt: begin}
 }
 
-// Report returns the message in which the member sends its metadata to the leader after the given heartbeat round.
+// Report returns the message that sends the member's metadata to the leader.
 func (o *Own) Report(round uint64) *message.Report {
 	return &message.Report{
 		Round: round, Version: o.self.Version, Withheld: o.withheld, Labels: o.self.Labels,
@@ -61,9 +58,8 @@ func (o *Own) HasNews(conf *raft.Configuration) bool {
 	return o.self.Version != conf.Version && !conf.IsWitness(o.self.ID) || o.unnoted(conf)
 }
 
-// Waits reports whether the member has metadata that the leader has yet to record, so that the group must keep
-// exchanging heartbeats. A state machine version above the group's does not count by itself, because upgrading the
-// other members may take days.
+// Waits reports whether heartbeats must continue because the leader has yet to record this member's metadata. Merely
+// running a newer state machine version than the group does not count, because a rolling upgrade may take days.
 func (o *Own) Waits(now time.Duration, conf *raft.Configuration) bool {
 	return now < o.tellUntil && o.Allows() > conf.Version || o.unnoted(conf)
 }
@@ -78,8 +74,8 @@ func sameDescription(a, b raft.Description) bool {
 	return a.ID == b.ID && a.Version == b.Version && maps.Equal(a.Labels, b.Labels)
 }
 
-// Withhold caps the group's state machine version at the given number of versions below this member's own. If the cap
-// is now higher than before, the member keeps reporting it to the leader until the time tellUntil.
+// Withhold delays a state machine upgrade: the group must stay the given number of versions behind this member. If the
+// number has decreased, the member keeps notifying the leader until tellUntil.
 func (o *Own) Withhold(versions uint32, tellUntil time.Duration) {
 	if versions < o.withheld {
 		o.tellUntil = tellUntil
@@ -96,13 +92,13 @@ func (o *Own) Digested(now time.Duration, d message.Digest) { o.digest, o.digest
 // VerifyAfter requests a comparison of all members' state machines at some index above i.
 func (o *Own) VerifyAfter(i raft.Index) { o.wantedAfter = max(o.wantedAfter, i) }
 
-// Defer sets whether the member postpones its requests for a state comparison.
+// Defer sets whether the member postpones its requests to compare all members' state machines.
 func (o *Own) Defer(waits bool) { o.waits = waits }
 
-// Deferred reports whether the member's requests for a state comparison are postponed.
+// Deferred reports whether the member postpones its requests to compare all members' state machines.
 func (o *Own) Deferred() bool { return o.waits }
 
-// WantsComparison reports whether the member has an outstanding request for a state comparison, even a deferred one.
+// WantsComparison reports whether the member has a pending or postponed request to compare all members' state machines.
 func (o *Own) WantsComparison(conf *raft.Configuration) bool {
 	return unmet(o.wantedAfter, &conf.Verification)
 }
@@ -116,18 +112,16 @@ func (o *Own) asksAfter() raft.Index {
 	return o.wantedAfter
 }
 
-// unmet reports whether a requested comparison of the members' state machines has yet to begin. Any comparison at a log
-// index greater than the parameter "after" satisfies the request. A value of 0 means that there is no request.
+// unmet reports whether a comparison of the members' state machines has yet to begin above the requested log index.
+// Index 0 means that none was requested.
 func unmet(after raft.Index, noted *raft.Verification) bool {
 	return after != 0 && max(noted.Index, noted.Pending) <= after
 }
 
-// RequestRecheck requests a new comparison of the members' state machines, unless the last one found this member's
-// state correct. It does so on two occasions.
+// RequestRecheck requests a new comparison of the members' state machines, unless this member passed the last one.
 //
-// One is when the member has caught up after a start, because its state may have been rebuilt since it was marked as
-// diverged. The other is when that mark disappears, because removing and adding a member clears the mark without
-// repairing its state.
+// It does so once after each start, because the state may have been rebuilt. It does so again if the member drops off
+// the list of diverged members, because removing and re-adding a member causes that without repairing anything.
 func (o *Own) RequestRecheck(conf *raft.Configuration, applied raft.Index, caughtUp bool) {
 	id, noted := o.self.ID, &conf.Verification
 	named := slices.Contains(noted.Diverged, id) || slices.Contains(noted.Disputed, id)

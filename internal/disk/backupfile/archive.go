@@ -56,8 +56,7 @@ func WriteArchive(
 	return writeArchive(ctx, w, cluster, groups, source, nil)
 }
 
-// writeArchive writes an archive. If the backup of a group fails, e decides whether to leave that group out. If e is
-// nil, any failure is fatal.
+// writeArchive is like [WriteArchive], but a non-nil editor may skip groups whose backup fails.
 func writeArchive(
 	ctx context.Context, w io.Writer, cluster string, groups []raft.GroupID, source Source, e *editor,
 ) error {
@@ -74,8 +73,8 @@ func writeArchive(
 		return r
 	}
 
-	// Use a bufio.Writer because it remembers write errors. A write error that a TeeReader returns along with the last
-	// bytes could otherwise be lost.
+	// A bufio.Writer remembers write errors. The backups are copied through a TeeReader, whose last write error could
+	// otherwise go unnoticed.
 	out := bufio.NewWriter(w)
 	a := archiveWriter{tar.NewWriter(out), Contents{
 		Version: archiveVersion, Cluster: cluster, Time: time.Now().UTC().Truncate(time.Second),

@@ -15,15 +15,15 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// groupsDir is next to the log in a Host's data directory. It has a subdirectory for each group that has files of its
-// own: snapshots, or an audit log.
+// groupsDir is the part of a Host's data directory that has the snapshots and audit logs, in one subdirectory per
+// group.
 const groupsDir = "groups"
 
-// IsHost reports whether path is the data directory of a Host. It decides by the format of the log, because an
-// application may have its own directory "groups" next to the log of a standalone member.
+// IsHost reports whether path is the data directory of a multi-group Host. It checks the log's format, because a
+// subdirectory named "groups" might belong to the application.
 func IsHost(path string) bool {
 	d, log := Dir{Path: path}, filepath.Join(path, logDir)
-	// If the log is missing or unreadable, recognize a Host by its per-group snapshot directories instead.
+	// If the log is unreadable, look for per-group snapshot directories, which only a Host has.
 	if _, _, err := logmanager.OwnerOf(log); err != nil {
 		groups, _ := d.groupsWithSnapshots()
 		return len(groups) > 0
@@ -63,7 +63,7 @@ func (d Dir) OpenHostLog(o logmanager.SegmentOptions) (*logmanager.Shared, error
 // coveredInHost returns the last index of a group's newest undamaged snapshot.
 func (d Dir) coveredInHost(group raft.GroupID) raft.Index {
 	d.Path, d.Member.Group, d.Hosted = GroupPath(d.Path, group), group, true
-	// Don't let the store delete old snapshots, because the group's retention setting is not known yet.
+	// Keep all snapshots, because the group's retention setting is not known yet.
 	d.Keep = math.MaxInt32
 	s, err := d.OpenSnapshots()
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/internal/engine"
 )
 
-// callbacks calls the Submit callbacks of rejected commands, in a goroutine that runs only while the queue is not
-// empty. An overloaded member rejects far more commands than it applies, so a rejection must be cheap.
+// callbacks queues the callbacks of rejected commands, and runs them in one on-demand goroutine. That keeps rejections
+// cheap, which matters under overload.
 type callbacks struct {
 	mu    sync.Mutex
 	queue []refusal
@@ -22,12 +22,12 @@ type callbacks struct {
 type refusal struct {
 	done Callback
 	err  error
-	// size is the command's share of Replica.pendingBytes, which is released just before the callback runs.
+	// size is subtracted from Replica.pendingBytes just before the callback runs.
 	size int64
 }
 
-// maxUnadmitted limits the queue of callbacks for commands that Submit rejected immediately. Commands that fail later
-// need no such limit, because they count against the limit on pending commands until their callback runs.
+// maxUnadmitted limits the queued callbacks of commands that Submit rejected at once. Accepted commands are already
+// bounded by the limit on pending commands.
 const maxUnadmitted = 1 << 16
 
 func (c *callbacks) add(r *Replica, f refusal) {
@@ -58,7 +58,7 @@ func (c *callbacks) run(r *Replica) {
 		if ended {
 			return
 		}
-		// A callback has called runtime.Goexit, as t.FailNow does. The remaining callbacks must still be called.
+		// A callback called runtime.Goexit. Fail the member, and run the remaining callbacks in a new goroutine.
 		r.End(engine.ErrGoexit)
 		c.mu.Lock()
 		c.queue = append(queue[next:], c.queue...)
@@ -102,8 +102,7 @@ func (c *callbacks) drained() <-chan struct{} {
 	return idle
 }
 
-// callBack stops counting a command as pending, and calls the callback that was passed to Submit. If the callback
-// panics, the member fails.
+// callBack frees a command's share of the pending limits, and runs its Submit callback. A panic there fails the member.
 func (r *Replica) callBack(done Callback, result Result, err error, size int64) {
 	defer r.catch("function given to Submit")
 	r.release(size)

@@ -45,8 +45,8 @@ func (l *loop) newView(at time.Duration) *View {
 	}
 	for i := range v.Peers {
 		p, seen, timeout := &v.Peers[i], &v.Seen.Peers[i], v.electionTimeout
-		// Skip peers that have answered recently. The connection that carries entries is pinged only once per timeout,
-		// so allow it twice as long.
+		// Skip peers that have answered recently. Allow two timeouts for the replication connection, because its pings
+		// are a whole timeout apart.
 		if p.LastHeard <= timeout && seen.Entries.Quiet <= 2*timeout {
 			continue
 		}
@@ -60,7 +60,7 @@ func (l *loop) newView(at time.Duration) *View {
 	return v
 }
 
-// peer returns the configuration's peer with the given id, but with the address at which it was last reached.
+// peer looks up id in c, and fills in the peer's latest known address.
 func (l *loop) peer(c *raft.Configuration, id raft.PeerID) raft.Peer {
 	p, ok := c.Peer(id)
 	if !ok {

@@ -50,11 +50,11 @@ func (r *Replica) yieldCommands(
 	return nil
 }
 
-// settled is the range of log entries that are both committed and durable. Unlike the member's status, which is
-// rate-limited, it is updated in every iteration of the event loop.
+// settled is the range of log entries that are both committed and durable. Every iteration of the event loop updates
+// it.
 //
-// A reader must never combine an old lower bound with a new upper bound. Installing a snapshot raises both, and such a
-// mixed range could include uncommitted entries that the snapshot has replaced.
+// A reader must never combine an old lower bound with a new upper bound. After a snapshot install, such a range could
+// include uncommitted entries that the snapshot replaced.
 type settled struct{ first, last atomic.Uint64 }
 
 func (s *settled) store(first, last raft.Index) {

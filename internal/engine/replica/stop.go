@@ -81,8 +81,8 @@ func (r *Replica) catch(where string) {
 	r.End(apply.Recovered("the "+where, p))
 }
 
-// Left implements engine.Member. It shuts the member down once the event loop has stopped running it. It completes all
-// pending calls before it waits for any goroutine, so that a hanging disk or state machine does not block the callers.
+// Left implements engine.Member. It shuts down a member that has left the event loop. It completes pending calls first,
+// so that a hung disk or state machine can't block their callers.
 func (l *loop) Left(err error) {
 	r := l.replica
 	r.End(err)
@@ -135,7 +135,7 @@ func (r *Replica) finish() {
 
 // drain fails the queued commands, reads and admin requests of a stopped member. The inbox must be closed.
 func (l *loop) drain(cause error) {
-	// Besides the inbox, l.work may hold unprocessed input, if the event loop failed in the middle of an iteration.
+	// Include l.work, the input that the event loop may have been processing when it failed.
 	for _, w := range []*work{l.work, l.replica.inbox.take()} {
 		if l.work = w; w != nil {
 			l.member.Refuse(cause, &w.Inputs)

@@ -2,7 +2,7 @@ package shard
 
 import "github.com/jraft-go/jraft/raft"
 
-// Addresses looks up the network addresses of a group's peers. The core implements it.
+// Addresses looks up the network addresses of a group's peers.
 type Addresses interface {
 	Address(id raft.PeerID) (addr string, known bool)
 }
@@ -49,7 +49,7 @@ func (b *outbox) route(addr string) *route {
 
 func (b *outbox) take(send func(addr string, msgs []raft.Message)) {
 	used := b.used
-	// Clear the list of destinations before sending, so that a send that panics is not repeated by the next call.
+	// Reset the list first, so that the next call doesn't resend these messages after a panic.
 	b.used = used[:0]
 	for _, r := range used {
 		send(r.addr, r.msgs)

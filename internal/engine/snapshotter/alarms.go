@@ -53,7 +53,6 @@ func (a *alarms) ring() {
 	a.setTimer()
 }
 
-// taskHeap is a heap ordered by deadline.
 type taskHeap []*task
 
 func (h taskHeap) Len() int           { return len(h) }

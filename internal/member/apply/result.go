@@ -10,12 +10,11 @@ import (
 	"sync"
 )
 
-// result is a command's result, stored in its client session in case the command is retried. It is encoded immediately,
-// because the caller may modify the value, and because snapshots include results.
+// result is a command's result, cached to answer retries. It is encoded at once, because the caller may modify the
+// value, and because snapshots include results.
 //
-// If encoding would lose data, the Go value is stored instead. Such a result becomes unavailable if the value is
-// modified or the member restarts. An error is stored both encoded and as a Go value, because errors.Is needs the Go
-// value.
+// A value that can't be encoded losslessly is cached as it is. It is lost if it is modified or the member restarts. An
+// error is cached in both forms, so that errors.Is works.
 type result struct {
 	encoded []byte // nil if the value has no encoding
 	// live holds the command's result as a Go value, if it is an error or can't be encoded losslessly. If this field
@@ -30,8 +29,8 @@ type live struct {
 	was   fingerprint
 }
 
-// liveBytes is the minimum size estimate for a command result that is cached as a Go value instead of encoded. The
-// estimate is generous, because such a value may retain memory that reflection can't measure.
+// liveBytes is the minimum size assumed for a cached result that is not encoded. It is generous, because a Go value may
+// retain memory that reflection can't measure.
 const liveBytes = 16 << 10
 
 // These type tags are the first byte of an encoded command result, and are part of the disk format. A release that
@@ -126,9 +125,8 @@ func encodeFaithfully(value any, was fingerprint) []byte {
 	return b
 }
 
-// encodeError encodes the text of err, or returns nil if err.Error panics. It also returns nil if err holds a zero
-// value, such as a nil *MyError or an error code of 0. Such a value means success, but its text would be decoded as a
-// failure.
+// encodeError encodes the text of err. It returns nil if err.Error panics, or if err is a zero value such as a nil
+// *MyError. A zero value means success, and must not be decoded as a failure.
 func encodeError(err error) (b []byte) {
 	if v := reflect.ValueOf(err); v.Kind() != reflect.Struct && v.IsZero() {
 		return nil

@@ -16,7 +16,8 @@ import (
 // sessions.
 type SessionLimits struct {
 	Sessions int
-	Answers  int // the limit of remembered commands, over all sessions
+	// Answers limits how many commands all sessions together remember for deduplication.
+	Answers int
 }
 
 var sessionLimits = SessionLimits{Sessions: 1 << 16, Answers: 1 << 17}
@@ -64,8 +65,9 @@ type session struct {
 type answer struct {
 	number uint64
 	// sum is the command's checksum. It detects a retry that has the same sequence number but different data.
-	sum    uint32
-	at     raft.LogID // where the command was applied; zero while it is being applied
+	sum uint32
+	// at is the command's log entry. It is zero until the command has been applied.
+	at     raft.LogID
 	result result
 }
 
@@ -114,7 +116,7 @@ func (t *sessions) take(c *message.Session) *settled {
 			t.remove(e)
 		}
 		return &settled{}
-	// The session has expired, and with it the record of whether an earlier attempt of this command was applied.
+	// The session has expired, so it is unknown whether this command was applied before.
 	case e == nil:
 		return refused(raft.Unknown, "%w", raft.ErrSessionExpired)
 	}

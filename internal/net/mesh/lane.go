@@ -17,12 +17,11 @@ var (
 	errSilent      = errors.New("the peer does not answer")
 )
 
-// lane is one of the two message channels to a peer: bulk for entries and commands, or control for everything else.
-// It has a queue and, while it is needed, a goroutine with its own connection and stream.
+// lane is a send queue with its own connection to a peer. Each peer has two: one for entries and commands, and one for
+// all other messages.
 //
-// When the peer stops answering, the lane closes the whole connection, because a new stream over a half-open
-// connection would be dead too. Each attempt makes a new connection, so that the lane controls the backoff, and not
-// the carrier.
+// If the peer stops answering, the lane closes the whole connection, which may be half-open. Each retry dials anew, so
+// that the underlying network library adds no backoff of its own.
 type lane struct {
 	t     *Transport
 	peer  *peer
@@ -30,11 +29,11 @@ type lane struct {
 	queue *queue
 	retry chan struct{} // a signal that ends the current backoff
 
-	// unconfirmed is true if a stream ended with a large frame in flight, and no large frame has been acknowledged
-	// since. It is used only for old peers (protocol revision 0), which can't acknowledge a part of a frame.
+	// unconfirmed is set when a stream ends with a large frame in flight, and cleared when a large frame is
+	// acknowledged. It matters only for peers on protocol revision 0, which acknowledge only whole frames.
 	unconfirmed atomic.Bool
-	// lateAt is when an acknowledgment was last overdue on a stream with large frames, or nil. That suggests a slow
-	// link, so the timeout is extended for a while; see slowLinkFactor.
+	// lateAt is when an acknowledgment was last overdue while sending large frames, or nil. Timeouts are extended for a
+	// while afterwards, because the link may just be slow.
 	lateAt atomic.Pointer[time.Time]
 
 	mu      sync.Mutex
@@ -44,8 +43,7 @@ type lane struct {
 	// abort closes the current connection, or cancels the attempt to connect. It is nil if there is neither.
 	abort context.CancelCauseFunc
 
-	// backoff is the delay before the next attempt to connect. Only the goroutine in lane.run uses this field and the
-	// next.
+	// backoff is the delay before reconnecting. Only lane.run's goroutine uses l.backoff and l.problem.
 	backoff time.Duration
 	problem string // the category of the last logged error; empty once connected
 
@@ -65,11 +63,11 @@ func (l *lane) start() {
 	}
 }
 
-// stopIfIdle reports whether the sending goroutine should exit, and if so marks it as stopped. The next queued message
-// starts a new goroutine.
+// stopIfIdle reports whether the sending goroutine should exit, and if so marks it as stopped. The next message
+// restarts it.
 //
-// If this stream is down while the peer's other stream works, the goroutine keeps reconnecting even without messages,
-// so that [Transport.PeerError] stays up to date.
+// If only one of the two connections to a peer is down, its goroutine keeps reconnecting, so that [Transport.PeerError]
+// stays up to date.
 func (l *lane) stopIfIdle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -136,8 +134,8 @@ func (l *lane) run() {
 	}
 }
 
-// session connects, and sends the queued messages. It returns an error when the stream breaks, and nil when the
-// stream has been idle for a while. Before a certificate expires, it switches to a new connection.
+// session connects to the peer, and sends queued messages until the stream breaks or goes idle. Going idle is not an
+// error. It reconnects before a TLS certificate expires.
 func (l *lane) session() (connected bool, err error) {
 	ctx, cancel := context.WithCancelCause(l.t.ctx)
 	defer cancel(nil)

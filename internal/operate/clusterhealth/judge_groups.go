@@ -26,7 +26,8 @@ func (j *viewBuilder) judgeGroups() {
 		delete(stored, g.Group)
 	}
 	for id, replicas := range stored {
-		if name, deleted := j.stray(id); !deleted { // replicas of a deleted group are about to be removed
+		// Skip deleted groups, whose replicas are about to be removed.
+		if name, deleted := j.stray(id); !deleted {
 			j.judgeUnlisted(adminjson.ClusterGroup{Name: name, Group: id}, replicas)
 		}
 	}
@@ -36,9 +37,8 @@ func (j *viewBuilder) judgeGroups() {
 	})
 }
 
-// judgeRestores adds a problem for each unfinished restore. It advises repeating the restore only if no data can be
-// lost. A restore may merely look unfinished because the directory group was rolled back, and the restored group may
-// have accepted writes since.
+// judgeRestores reports each unfinished restore of a backup. It advises a retry only if that can't overwrite newer
+// data. A completed restore can look unfinished after the cluster's catalog was rolled back.
 func (j *viewBuilder) judgeRestores() {
 	empty, returned := map[raft.GroupID]bool{"": true}, map[string]bool{}
 	for _, r := range j.reports {
@@ -89,8 +89,8 @@ func (j *viewBuilder) judgeListed(g *adminjson.ClusterGroup, replicas []Replica)
 			j.judgePlacement(g)
 		}
 	}
-	// Combine the directory group's replica list with the group's own configuration. During a move, the new member
-	// appears in the configuration first.
+	// Include the group's Raft configuration, because a new replica appears there before the cluster's catalog lists
+	// it.
 	holders := slices.Concat(g.Replicas, g.Voters, g.Learners)
 	slices.Sort(holders)
 	for _, id := range slices.Compact(holders) {
@@ -119,7 +119,7 @@ func (j *viewBuilder) judgeUnlisted(g adminjson.ClusterGroup, replicas []Replica
 	j.Groups = append(j.Groups, g)
 }
 
-// judgeReplicas fills in a group from what its replicas say. It returns the leader, or nil.
+// judgeReplicas sets g's members and health from its replicas' reports. It returns the leader, or nil.
 func (j *viewBuilder) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replica) (leader *Replica) {
 	best := Replica{GroupRow: &adminjson.GroupRow{}}
 	if len(replicas) > 0 {
@@ -132,21 +132,20 @@ func (j *viewBuilder) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replic
 		all.Members = g.Replicas
 	}
 	relevant := func(r Replica) Replica {
-		// The target of a move knows no leader until the leader first reaches it. Report such a replica as unconfirmed,
-		// not as faulty.
+		// A newly added learner knows no leader until the leader contacts it. That is not a fault.
 		arriving := slices.Contains(g.Learners, r.On) && len(r.Voters) == 0
 		r.GroupRow = new(*r.GroupRow)
 		r.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(f adminjson.Finding) bool {
 			stored := slices.ContainsFunc(replicas, func(r Replica) bool { return r.On == f.Member })
-			// Drop redundant findings. A missing leader is reported once for the whole group, and is normal on a
-			// learner that is just joining. A member that stores no replica also gets a single finding elsewhere.
+			// Drop findings about a leaderless group or a missing replica, which are reported separately. Also drop "no
+			// leader" on a joining learner, where it is normal.
 			return f.Kind == health.NoLeader && (arriving || !best.leads()) ||
 				!stored && slices.Contains(all.Members, f.Member)
 		})
 		return r
 	}
 	for _, r := range replicas {
-		// Ignore replicas on processes that are not members of the group. They are left over from moves.
+		// Ignore leftover replicas on processes that are no longer members of the group.
 		if slices.Contains(all.Members, r.On) {
 			all.Replicas = append(all.Replicas, relevant(r))
 		}
@@ -160,7 +159,7 @@ func (j *viewBuilder) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replic
 		return nil
 	}
 	g.Leader, g.Sleeping = best.On, best.Sleeping
-	// A quiescent leader has not noticed yet which voters are down, so count them here.
+	// Compute how many more voters may fail. An idle leader may not have noticed that some are down.
 	spare := (len(g.Voters) - 1) / 2
 	for _, id := range g.Voters {
 		if j.reports[id] == nil {

@@ -85,8 +85,8 @@ func (s *State) Room(n int) (processes, groups int) {
 	if len(limits) < n {
 		return len(limits), 0
 	}
-	// Dividing the total capacity by n can overestimate, because a process hosts at most one replica of each group. So
-	// for each k below n, set aside the k largest processes, and require room for n-k replicas per group on the rest.
+	// A group's n replicas need n different processes, so large processes may not fill up. For each k < n, the k
+	// largest processes take at most k replicas of a group, and the rest must fit the other n-k.
 	slices.Sort(limits)
 	groups = MaxGroups
 	for large := range n {

@@ -6,12 +6,11 @@ import (
 	"slices"
 )
 
-// attempt is the state of this machine as a proposer in single-decree Paxos, which chooses the initial voters. The
-// seeds are the acceptors. While ballot is zero, the machine only finds out which machines are running. Setting ballot
-// starts the prepare phase, and setting proposal starts the accept phase.
+// attempt is the proposer's state in the single-decree Paxos that chooses a group's initial voters. The machines at the
+// seed addresses are the acceptors. Setting the ballot field starts the prepare phase, and setting the proposal field
+// starts the accept phase.
 type attempt struct {
-	// wait is the number of discovery rounds left before the next Paxos ballot starts. Only rounds in which a quorum of
-	// seeds replies count.
+	// wait counts down to the next Paxos ballot, by one for each discovery round that reaches a quorum.
 	wait     int
 	ballot   Ballot
 	proposal []Founder
@@ -29,14 +28,13 @@ func (a *Agent) matches(c *Card) bool {
 	return a.o.Expect > 0 && cmp.Or(c.Expect, c.Awaits) == a.o.Expect && c.Terms == a.o.Terms
 }
 
-// agrees reports whether this machine and the sender of c both take part in a bootstrap, with the same settings. If an
-// operator has told either machine to bootstrap, both take part.
+// agrees reports whether this machine and the sender of c may bootstrap a group together. Their settings must match. In
+// manual mode, an operator must have asked one of them.
 func (a *Agent) agrees(c *Card) bool {
 	return a.matches(c) && (a.ordered || c.Ordered || !a.o.Manual && c.Awaits == 0)
 }
 
-// vote implements the Paxos acceptor. It saves its promise or acceptance in the agent's record, which is included in
-// the reply to c.
+// vote handles request c as a Paxos acceptor, and persists its promise or accepted value.
 func (a *Agent) vote(c *Card) error {
 	r := a.record
 	if r.settled() || !a.agrees(c) || c.Ballot.N == 0 || c.Ballot.compare(r.Promised) < 0 {
@@ -81,8 +79,7 @@ func (a *Agent) advance(replies map[string]Card) (bool, error) {
 		return false, nil
 	case t.proposal == nil:
 		t.proposal = founders[:a.o.Expect]
-		// Sort the initial voters, because the checksum that identifies the group (its origin) is computed over them in
-		// ID order.
+		// Sort the initial voters, because the group is identified by a checksum of the sorted list.
 		slices.SortFunc(t.proposal, byID)
 		latest := slices.MaxFunc(votes, func(x, y Card) int { return x.Accepted.compare(y.Accepted) })
 		// As Paxos requires, propose the accepted value with the highest ballot, because it may already have been
@@ -121,11 +118,11 @@ func (a *Agent) prepare(votes []Card) (bool, error) {
 	return true, nil
 }
 
-// founders returns the candidates for initial voters, sorted by ID. One witness may follow at the end, if there are at
-// least two full members.
+// founders returns the candidates for initial voters, sorted by ID. It includes at most one witness, last, and only
+// with two or more other candidates.
 func (a *Agent) founders() []Founder {
 	list := []Founder{new(a.card()).founder()}
-	// Iterate backward, so that the newest machine is chosen if several have the same address.
+	// Iterate from newest to oldest, so that the newest machine wins an address conflict.
 	for _, c := range slices.Backward(a.callers) {
 		clashes := func(f Founder) bool { return f.ID == c.ID || f.Addr == c.Addr }
 		if a.agrees(&c.Card) && !c.settled() && !slices.ContainsFunc(list, clashes) {

@@ -24,6 +24,6 @@ func (h *Headcount) Add(priority int, up bool) {
 // Needed returns how many voters are a majority.
 func (h *Headcount) Needed() int { return h.Voters/2 + 1 }
 
-// Spare returns how many more voters may fail in the worst case. The remaining voters must be a majority, and include a
-// voter that may lead. The result is negative if no leader can be elected now.
+// Spare returns how many more voters can fail, in the worst case, while a leader can still be elected. It is negative
+// if none can be elected now.
 func (h *Headcount) Spare() int { return min(h.Up-h.Needed(), h.MayLead-1) }

@@ -8,9 +8,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Returned checks the result of a user's membership change or leadership transfer. After a success, the change must be
-// committed, or the reported leader must have led. After an error, the request must never take effect, unless the
-// outcome was reported as unknown.
+// Returned checks that a membership change or leadership transfer reported its result truthfully. A successful call
+// must have taken effect. A failed call must never take effect, unless its outcome was reported as unknown.
 func (h *History) Returned(c *Call, conf *raft.Configuration, to raft.PeerID, err error,
 	unknown bool,
 ) {
@@ -46,8 +45,7 @@ func (h *History) madeOnce(s *step, waiting []*Request, next *raft.Configuration
 		wanted = wanted || r.call == nil || !slices.ContainsFunc(r.call.changes, h.isCommitted)
 		a.sole = a.sole && r.call == waiting[0].call
 	}
-	// Allow a deposed leader that has not stepped down yet to append a membership change a second time. Its entries
-	// will never be committed.
+	// A stale leader may append a duplicate membership change, because it can't commit it.
 	deposed := h.Commit() > 0 && h.committed[h.Commit()-1].leaderTerm > s.after.Term
 	h.Check(wanted || deposed || len(waiting) == 0, "I19 changes are made once",
 		"m%d appends %v for a call that was already carried out", s.m.Index, next)
@@ -58,8 +56,8 @@ func (h *History) madeOnce(s *step, waiting []*Request, next *raft.Configuration
 	}
 }
 
-// Call is a user's membership change or leadership transfer, made on any member. That member forwards it to the
-// current leader, and retries as needed. Each leader that accepts the call has a [Request] for it.
+// Call is a user's membership change or leadership transfer. It may be retried at several leaders, and has one
+// [Request] for each leader that accepts it.
 type Call struct {
 	Number   uint64
 	Edits    []message.Edit
@@ -75,12 +73,11 @@ type Call struct {
 	refused bool
 }
 
-// appended is a configuration in the log of a leader.
+// appended identifies a configuration entry that a leader has appended.
 type appended struct {
 	index raft.Index
 	chain uint64
-	// sole is set if only one user's call was waiting for this configuration entry. Calls that request the same members
-	// can share an entry.
+	// sole is true if the entry serves a single call. Identical membership changes can share an entry.
 	sole bool
 }
 
@@ -90,8 +87,8 @@ func (h *History) Call(c *Call, now *core.Status) {
 	c.Number, c.Term = uint64(len(h.calls)), now.Term
 }
 
-// Accepted links the user's admin call c to r, the request that a leader has accepted for it. If another member
-// forwarded the call, that member must be a voter in the leader's configuration (invariant I18).
+// Accepted records that a leader has accepted the admin call c as request r. It checks that a forwarded call came from
+// a voter (invariant I18).
 func (h *History) Accepted(r *Request, c *Call, from raft.PeerID, now *core.Status) {
 	h.Check(from == "" || now.Configuration.IsVoter(from), "I18 non-members",
 		"m%d accepts a request of %s, which has no vote in %v", r.Member.Index, from, &now.Configuration)
@@ -103,8 +100,8 @@ func (h *History) isCommitted(a appended) bool {
 	return a.index <= h.Commit() && h.committed[a.index-1].chain == a.chain
 }
 
-// nothingDone checks that membership change c was not committed if its caller was told that it had no effect. The
-// change may still be committed if another caller requested it too.
+// nothingDone checks that a rejected membership change was not committed, unless another caller requested the same
+// change.
 func (h *History) nothingDone(c *Call) {
 	for _, a := range c.changes {
 		h.Check(!c.refused || !a.sole || !h.isCommitted(a), "I19 answers tell the truth",

@@ -30,12 +30,12 @@ func (h *History) bounds(s *step) {
 	}
 }
 
-// Remembers checks that a member's per-peer tables don't leak (invariant I31). Each table's size in z must stay within
-// a limit that depends on the number of machines, whatever those machines send.
+// Remembers checks that a member's per-peer tables don't leak (invariant I31). Their sizes must be bounded by the
+// cluster's size, whatever the peers send.
 func (h *History) Remembers(m *Member, z core.Sizes) {
 	n := len(h.members)
-	// Allow twice the leader's limit of in-flight messages to wait for this member's disk. The leader can use up that
-	// limit a second time if the disk hangs during a snapshot install.
+	// Allow two replication windows of messages to wait for the disk. The leader can send a second window if the disk
+	// hangs during a snapshot install.
 	windows := 2 * h.limits.Replication.WindowMessages
 	for _, x := range []struct {
 		what     string

@@ -20,8 +20,8 @@ type heartbeat struct {
 func (h *History) Hears(m *Member, msg *raft.Message) {
 	switch b, ok := msg.Body.(*message.Heartbeat); {
 	case !ok || b.Round == 0:
-	// Ignore a heartbeat for which the leader fell back to an older protocol version. Such a heartbeat omits the
-	// group's random ID, so it does not count as contact with the leader.
+	// Ignore a heartbeat that was downgraded to an older protocol version. It lacks the ID that proves it is from the
+	// same group.
 	case msg.Envelope.Revision < msg.Envelope.Understands && !b.Blocked:
 	case b.Blocked:
 		m.heartbeat = heartbeat{}

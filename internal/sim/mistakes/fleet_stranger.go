@@ -17,9 +17,8 @@ var strangerPeer = raft.Peer{ID: "stranger", Addr: "stranger:1"}
 
 const strangerOrigin = 1
 
-// reuseAddress makes the leader of an unrelated group contact a random machine, as if that machine had inherited the
-// address of one of the leader's peers. If peers are discovered by DNS, both groups use the same DNS name. Otherwise
-// they have different lists of addresses.
+// reuseAddress simulates a recycled IP address: the leader of an unrelated group contacts a random machine. With DNS
+// discovery, the two groups even share a DNS name.
 func (f *fleet) reuseAddress() {
 	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
 	if f.seeds != nil {
@@ -30,8 +29,7 @@ func (f *fleet) reuseAddress() {
 }
 
 // tryBackup simulates an operator who restores a backup on a test machine, but keeps the production group's peer
-// discovery settings. The test machine forms its own group, and must not join the production group. It reports a commit
-// index of 0, as it would right after a restart.
+// discovery settings. The freshly started test machine must not join the production group.
 func (f *fleet) tryBackup(*raft.Configuration) {
 	o := discovery.Options{Expect: f.expect, Unanimous: f.seeds == nil}
 	f.meet(o, discovery.Member{}, f.resolve(f.present()[0]))
@@ -50,8 +48,8 @@ func (f *fleet) meet(o discovery.Options, m discovery.Member, seeds []string) {
 	f.runStranger(f.stranger, seeds)
 }
 
-// runStranger makes a machine of an unrelated group periodically send discovery requests and heartbeats to our
-// machines. It stops when f.stranger is replaced or cleared.
+// runStranger periodically sends discovery requests and heartbeats from an unrelated group to the group under test,
+// until f.stranger changes.
 func (f *fleet) runStranger(stranger *discovery.Agent, seeds []string) {
 	if f.stranger != stranger {
 		return
@@ -86,8 +84,8 @@ func (f *fleet) sendStrangerHeartbeat(m *machine) {
 	f.check(m.situation.Leader != strangerPeer.ID, keepsApart, "m%d follows another group", m.index)
 }
 
-// callStranger lets the machine of an unrelated group answer the peer discovery request c, if c is addressed to that
-// machine. It adds the answer to the replies map.
+// callStranger delivers discovery request c if it is addressed to the machine of an unrelated group, and records the
+// reply.
 func (f *fleet) callStranger(c discovery.Card, replies map[string]discovery.Card) {
 	if f.stranger != nil && c.To == strangerPeer.Addr {
 		if reply, err := f.stranger.Answer(c, true); err == nil {
@@ -96,8 +94,8 @@ func (f *fleet) callStranger(c discovery.Card, replies map[string]discovery.Card
 	}
 }
 
-// checkOrigin checks that m has not joined an unrelated group of the same name (invariant I83). The second argument is
-// the checksum that identifies the group that m has joined.
+// checkOrigin checks that m has not joined an unrelated group of the same name (invariant I83). The origin checksum
+// identifies m's group.
 func (f *fleet) checkOrigin(m *machine, origin uint32) {
 	f.check(origin != strangerOrigin, keepsApart, "m%d takes another group for its own", m.index)
 }

@@ -48,7 +48,7 @@ func (s *Snapshots) Try(t apply.Trial, content []byte, interrupted bool) *apply.
 		Run: func(own snapshot.Reader) *apply.Verdict { return s.runTrial(t, backup, own, interrupted) },
 	}.Try(t, backup)
 	if v != nil && errors.Is(v.Err, member.ErrNotTried) {
-		// The backup could not be test-loaded now. Return nil rather than an error, so that the test is retried.
+		// The member could not try loading the backup yet. Return nil, so that the caller retries.
 		return nil
 	}
 	return v
@@ -68,8 +68,8 @@ func (s *Snapshots) runTrial(
 	return v
 }
 
-// saveAtOnce takes a snapshot synchronously, with no simulated delays. It saves the member's state before a backup is
-// test-loaded, while applying entries is blocked.
+// saveAtOnce takes a snapshot without simulated delays. The member uses it to get its state back after checking that a
+// backup loads.
 func (s *Snapshots) saveAtOnce() (meta raft.SnapshotMeta, err error) {
 	if s.save != nil {
 		return meta, raft.ErrBusy
@@ -90,13 +90,13 @@ func (s *Snapshots) saveAtOnce() (meta raft.SnapshotMeta, err error) {
 	return v.meta, nil
 }
 
-// onTrial reports whether the member failed while testing a backup, and its persistent state machine still contains
-// that backup's data. The member's real state then exists only in its snapshot.
+// onTrial reports whether the on-disk state machine still contains a backup that was loaded only as a test. That
+// happens if the member fails mid-test. Its real state is then only in its snapshot.
 func (s *Snapshots) onTrial() bool {
 	return s.database != nil && s.leftByTrial > 0 && s.database.Last == s.leftByTrial
 }
 
-// unreadable is a snapshot on a disk that fails.
+// unreadable is a snapshot whose Read always fails.
 type unreadable struct{ snapshot.Reader }
 
 // Read implements io.Reader.

@@ -26,9 +26,8 @@ const (
 // readers is the number of concurrent feed readers.
 const readers = 2
 
-// readerTimeout is how long a feed reader may wait without getting a batch or an error. docs/TIMERS_AND_FEEDS.md
-// promises about ten election timeouts. The test allows a few times that, because a call may first wait for the
-// directory group.
+// readerTimeout is how long a feed reader may wait for a batch or an error. It is a few times the limit in
+// docs/TIMERS_AND_FEEDS.md, because a call may first have to look up the group.
 const readerTimeout = 3 * verdictDelay
 
 // reader is a test client that follows the event feed of one named group.
@@ -56,9 +55,8 @@ func (r *run) tail(name raft.GroupID, m *machine) (t Tail, err error) {
 	return t, err
 }
 
-// keepReading runs a client that reads an event feed, usually of the group into which faults are being injected. The
-// client keeps switching machines. Sometimes it switches at once, so that the new replica may lag behind its cursor.
-// Sometimes it pauses first, so that it falls behind the feed.
+// keepReading runs a client that reads an event feed, and keeps switching machines. Quick switches test replicas that
+// lag behind the client. Long pauses test a client that falls behind the feed.
 func (r *run) keepReading(ctx context.Context, d dice) {
 	var f *reader
 	breaks := []time.Duration{time.Millisecond, time.Millisecond, time.Second, verdictDelay}
@@ -70,8 +68,8 @@ func (r *run) keepReading(ctx context.Context, d dice) {
 				f.name = r.target.alias
 			}
 			if r.Excuse(checkers.OldMajority, len(r.strandedGroups(f.name)) > 0) {
-				// A deleted group of this name may still be running, so the reader may reach either it or its
-				// successor. Backdate the reader's start, so that the checks allow for that earlier deletion.
+				// The reader may reach a deleted group of the same name that still runs. Treat the reader as if it had
+				// started before the deletion.
 				f.since = 0
 			}
 			var err error
@@ -118,9 +116,8 @@ func (r *run) follow(ctx context.Context, f *reader, m *machine, stay time.Durat
 	return !errors.Is(end, ErrNoGroup)
 }
 
-// checkBatch checks a batch of events, and advances the reader's cursor. A batch may be empty only if the reader has
-// caught up. The first batch from a replica is exempt, because the replica may still lag; the caller marks that batch
-// by passing waited=false.
+// checkBatch checks a batch of events, and advances the reader's cursor. An empty batch must mean that the reader has
+// caught up. A replica's first batch (waited=false) is exempt, because the replica may lag.
 func (r *run) checkBatch(f *reader, batch typed.Batch[Event], waited bool) {
 	for _, e := range batch.Events {
 		r.Counts["events read"]++
@@ -147,7 +144,7 @@ func (r *run) checkBatch(f *reader, batch typed.Batch[Event], waited bool) {
 
 func (r *run) checkCursorIsLost(f *reader, m *machine, err error) {
 	r.Counts["cursors lost"]++
-	// read is the number of events up to the cursor, including those that the reader's key prefix has filtered out.
+	// The cursor begins with the reader's position in the unfiltered feed.
 	var read int
 	_, _ = fmt.Sscanf(string(f.Cursor), "%d-", &read)
 	t, failed := r.tail(f.name, m)
@@ -207,8 +204,7 @@ func (r *run) Receive(ctx context.Context, name raft.GroupID, events []typed.Eve
 	return err
 }
 
-// checkFeedEnds checks, at the end of a test run, that the named group's last event gets delivered. There is such an
-// event, because the test has just written to every group.
+// checkFeedEnds checks that the group delivers its last event. Call it after the test's final write to every group.
 func (r *run) checkFeedEnds(name raft.GroupID) {
 	var t Tail
 	var err error

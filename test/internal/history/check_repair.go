@@ -8,13 +8,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// repairCrossesACut names the property that a cluster ([Directed]) replaces lost voters even while one network link is
-// down, provided that each group has a majority without that link.
+// repairCrossesACut names the check that a cluster replaces lost voters while one network link is down. Each group must
+// have a majority without that link.
 const repairCrossesACut = "repair crosses a cut"
 
-// checkRepairCrossesACut checks that lost voters are replaced while one network link is down. It is the first of the
-// liveness checks. It ends all other faults, and often destroys a machine if there is nothing to repair. Then it cuts a
-// link, usually to the leader of the group that stores the cluster's catalog.
+// checkRepairCrossesACut checks that lost voters are replaced while one network link is down. It first ends all other
+// faults. If no voter is lost, it may destroy a machine.
 func (r *run) checkRepairCrossesACut(d dice) {
 	r.endFaults()
 	silent := func() []*machine {
@@ -31,8 +30,7 @@ func (r *run) checkRepairCrossesACut(d dice) {
 		r.decommission(m, false)
 		r.add(m.Zone, d)
 	}
-	// Wait for elections and joins to finish, but not so long that the cluster starts to replace a lost machine before
-	// the link is cut.
+	// Let elections and joins finish, but cut the link before the cluster starts to replace lost machines.
 	r.pause(DeadAfter/5 + d.upTo(DeadAfter/3))
 	if !r.cutDispensableLink(d) {
 		return
@@ -63,8 +61,7 @@ func (r *run) cutDispensableLink(d dice) bool {
 		}
 		return b != a && b.runs() && !slices.ContainsFunc(r.withDirectory(r.live()), needsLink)
 	})
-	// For the link's other end, prefer the leader of a group that has lost a voter, so that the cut gets in the way of
-	// replacing that voter.
+	// Prefer to cut a link to a leader that has a lost voter to replace.
 	lost := func(p raft.Peer) bool { return r.machine(p.ID).gone }
 	leaders := filter(ends, func(m *machine) bool {
 		return slices.ContainsFunc(r.live(), func(g *group) bool {
@@ -87,11 +84,11 @@ func (r *run) votes(m *machine) bool {
 	return slices.ContainsFunc(r.live(), func(g *group) bool { return g.conf.IsVoter(m.ID) })
 }
 
-// crashLoopsEnd names the property that a cluster ([Directed]) moves all voters off a machine that keeps crashing,
-// however quickly it restarts. The cluster's health report must also name the machine.
+// crashLoopsEnd names the check that a cluster reports a machine that keeps crashing, and moves all voters off it,
+// however quickly it restarts.
 const crashLoopsEnd = "a crash loop is replaced"
 
-// crashLoop kills and restarts a voter every few seconds, until the system has replaced and reported it.
+// crashLoop keeps killing and restarting a voter until the cluster replaces it and reports it as crashing.
 func (r *run) crashLoop(d dice) bool {
 	if !r.settle() {
 		return false
@@ -100,8 +97,8 @@ func (r *run) crashLoop(d dice) bool {
 	if m == nil {
 		return false
 	}
-	// Add a machine if there is no spare one, or during an upgrade, so that every group can replace the crashing voter.
-	// A new machine suits all groups, because it is empty and runs the newest version.
+	// Add a machine to replace the crashing one, unless a spare exists. During a rolling upgrade always add one,
+	// because the spare's version may be too old.
 	if len(filter(r.machines, (*machine).serves)) <= r.Voters || r.upgrading() {
 		r.add(pick(d, zones), d)
 	}
@@ -126,8 +123,8 @@ func (r *run) crashLoop(d dice) bool {
 	return true
 }
 
-// keepsCrashing reports whether a machine was in a crash loop at the given time or later. As the manual defines it, a
-// crash loop begins with three restarts in a row, and ends once the machine has stayed up for [DeadAfter].
+// keepsCrashing reports whether m was in a crash loop at or after the given time. A crash loop begins with three
+// restarts in a row, and ends after [DeadAfter] of uptime.
 func (m *machine) keepsCrashing(since time.Time) bool {
 	return m.restarts >= 3 && m.changed.Add(DeadAfter).After(since)
 }

@@ -88,8 +88,8 @@ func (p *printer) structure(v reflect.Value) {
 	p.private = private
 }
 
-// isZero reports whether v is zero. It calls an IsZero method only on time.Time, because a user's method might call a
-// value zero that still holds data.
+// isZero reports whether v is zero. It ignores user-defined IsZero methods, which might return true for a value that
+// holds data.
 func isZero(v reflect.Value) bool {
 	return v.IsZero() || v.Type() == timeType && v.Interface().(interface{ IsZero() bool }).IsZero()
 }

@@ -16,14 +16,12 @@ type Type struct {
 	key, elem *Type
 	// fields holds the stored fields of a struct, sorted by name.
 	fields []field
-	// own describes how the type's MarshalBinary and UnmarshalBinary behave. It is set only for a type that marshals
-	// itself.
+	// own describes the behavior of the type's MarshalBinary and UnmarshalBinary methods, if it has them.
 	own ownType
-	// lost is set for a struct that inherits its marshaling methods from an embedded field. It lists the other fields,
-	// which those methods don't save.
+	// lost lists the fields that are not encoded because the struct inherits its marshaling methods from an embedded
+	// field.
 	lost []field
-	// inert is true if values of this type can't lose anything in encoding, such as aliasing or a time zone.
-	// [Type.Inspect] skips them.
+	// inert is true if encoding is lossless for every value of this type, so that [Type.Inspect] can skip it.
 	inert bool
 	// flat is true if values refer to no mutable memory, so that a shallow copy is a full copy.
 	flat bool
@@ -41,8 +39,7 @@ type Type struct {
 	// wrapsTimes is true if the type contains a wrapper around time.Time. See SetLocalTimes.
 	wrapsTimes bool
 
-	// copy makes a round trip through the user's custom codec: it encodes its second argument, and decodes the bytes
-	// into its first. [Type.SetCodec] sets it.
+	// copy copies a value by encoding and decoding it with the user's codec. [Type.SetCodec] sets it.
 	copy func(to, from any) error
 }
 
@@ -50,7 +47,7 @@ type Type struct {
 // calls a user's UnmarshalBinary method, which may fail.
 func (t *Type) ReadsBack() bool { return !t.callsUserCode }
 
-// form says how the values of a type are written.
+// form is the kind of encoding that a type uses.
 type form uint8
 
 const (
@@ -86,9 +83,8 @@ type Rules struct {
 	// Decoding turns two pointers to one object into two objects, so later updates would behave differently after a
 	// restart.
 	Lasting bool
-	// Foreign is set if the user's custom codec encodes the values, instead of this package. The compiled Type is then
-	// used only for checks, and can't encode or decode. The checks assume that the codec handles its own struct tags
-	// and all types with marshaling methods.
+	// Foreign is set if the user supplies the codec. The compiled Type then only runs checks, and can't encode or
+	// decode. The codec is trusted with its struct tags, and with types that marshal themselves.
 	Foreign bool
 	// Tables allows the compiled type to be a typed.Map, or to have typed.Map fields, also in nested structs.
 	Tables bool
@@ -114,14 +110,13 @@ func Compile(t reflect.Type, r Rules) (*Type, error) {
 
 type compiler struct {
 	Rules
-	// types caches compiled types, so that compiling a recursive type terminates. Types other than structs are cached
-	// only while they are being compiled; compileComposite explains why.
+	// types caches compiled structs and the types currently being compiled, so that compiling a recursive type
+	// terminates.
 	types map[reflect.Type]*Type
 	uses  []use
 	// callsUserCode is set once a type that marshals itself has been found.
 	callsUserCode bool
-	// shallow limits the depth of the type analysis. Types with marshaling methods, and the V of a typed.Map[K, V], are
-	// then accepted without being examined.
+	// shallow skips the analysis of types with marshaling methods, and of the value type of a typed.Map.
 	shallow bool
 
 	// wrapsTimes is set once the analysis has found a type that only wraps a time.Time, such as struct{ time.Time }.
@@ -134,7 +129,7 @@ func newCompiler(r Rules) *compiler { return &compiler{Rules: r, types: map[refl
 // include the path.
 type place struct {
 	path string
-	// pointer is true if this field or element is a pointer to the type being examined, and so may alias another value.
+	// pointer is true if the value at this path is behind a pointer, and so may be aliased.
 	pointer bool
 	// unshared is true inside a field with the tag `codec:",unshared"`, which turns off the checks for pointer
 	// aliasing.
@@ -143,8 +138,8 @@ type place struct {
 
 func placeOf(t reflect.Type) place { return place{path: cmp.Or(t.Name(), t.String())} }
 
-// use records one field or element in which a struct type occurs. If the same type occurs twice, and at least once
-// behind a pointer, the two values may be aliases. See checkSharing.
+// use records one field or element in which a struct type occurs. checkSharing compares these records to find possible
+// pointer aliasing.
 type use struct {
 	place
 	typ reflect.Type
@@ -204,9 +199,8 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 		c.types[t] = p
 	} else if t.Name() != "" {
 		c.types[t] = p
-		// Cache t only while it is being compiled, to stop infinite recursion. If t occurs again later, it must be
-		// compiled again, because the check for aliased pointers (checkSharing) needs to see each place where a struct
-		// type is used.
+		// Cache t only while compiling it, to stop infinite recursion. A later cache hit would hide the structs inside
+		// t from the check for aliased pointers.
 		defer delete(c.types, t)
 	}
 	switch t.Kind() {
