@@ -70,7 +70,7 @@ var advice = []struct {
 
 var errWitness = errors.New("this member is a witness, which has no state")
 
-// checkFull rejects a request that needs the state machine if this member is a witness, so that the client asks another
+// checkFull returns an error if this member is a witness, and so has no state machine. The client then asks another
 // member.
 func (h *handler) checkFull() error {
 	if h.node.StateMachine() == nil {
@@ -98,8 +98,8 @@ type declined struct{ error }
 // Unwrap is for [errors.Is].
 func (d declined) Unwrap() error { return d.error }
 
-// ErrPassword is what a function of [WithAuthorize] returns if the user name or password of HTTP
-// Basic authentication is wrong or missing. The status is 401 then, and browsers ask for them.
+// ErrPassword reports wrong or missing HTTP Basic credentials. Return it from the [WithAuthorize] callback to respond
+// with status 401, which makes browsers prompt for them.
 var ErrPassword = errors.New("wrong user name or password")
 
 func forbidden(err error) error {

@@ -22,8 +22,8 @@ func switchOf(r *http.Request, name string) (bool, error) {
 	return value == "true", nil
 }
 
-// awaitSchemas waits up to leaderTime until all members except witnesses have announced their application's schema.
-// Until they have, a new group rejects a restore with hold=true, the option that suspends side effects.
+// awaitSchemas waits up to leaderTime until all members except witnesses have announced which commands they support.
+// Before that, a new group refuses to restore a backup with side effects suspended (hold=true).
 func (h *handler) awaitSchemas(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()
@@ -56,8 +56,8 @@ func (h *handler) release(ctx context.Context, _ http.ResponseWriter, _ *http.Re
 	if _, err := h.node.Read(ctx); err != nil {
 		return nil, err
 	}
-	// Propose the bridge.Release command only if the state machine has suspended its side effects. A state machine
-	// without that feature would mistake the entry for an application command.
+	// Propose the command that resumes side effects only if they are suspended. A state machine that can't suspend them
+	// would mistake it for an application command.
 	m := bridge.Find[bridge.Holdable](h.node.StateMachine())
 	held := m != nil && m.Held()
 	if held {

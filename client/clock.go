@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// groupClock estimates the Raft group's clock, which timestamps log entries and decides when idempotency keys expire.
+// groupClock estimates the Raft group's clock, which decides when idempotency keys expire.
 //
-// No guarantee depends on the estimate. If it is ahead, keys are kept longer than necessary. If it is too far behind,
-// the service rejects the key as expired, and reports the group's time.
+// A wrong estimate is safe. One that is ahead makes the service keep keys longer. One that is far behind makes the
+// service reject a key as expired, and report the correct time.
 type groupClock struct {
 	mu sync.Mutex
 	// offsets maps each member to how far its clock is ahead of the local clock. The offset comes from the Date header
@@ -51,9 +51,8 @@ func (c *groupClock) now() (estimate time.Time, known bool) {
 	if len(c.offsets) == 0 {
 		return time.Time{}, false
 	}
-	// The group's clock follows the clocks of a majority of its members, so use the median of their offsets. The slice
-	// starts with one zero, which is the local clock's offset. With an even count, use the later of the two middle
-	// values.
+	// The group's clock follows a majority of its members' clocks, so use the median offset. The initial zero stands
+	// for the local clock.
 	offsets := make([]time.Duration, 1, 8)
 	for _, offset := range c.offsets {
 		offsets = append(offsets, offset)
@@ -61,9 +60,8 @@ func (c *groupClock) now() (estimate time.Time, known bool) {
 	slices.Sort(offsets)
 	estimate = now.Round(0).Add(offsets[len(offsets)/2])
 	if !c.refused.IsZero() {
-		// If the members' clocks were set back, the timestamps in the log are ahead of all of them, and advance at 90%
-		// of real time until the clocks catch up. So also extrapolate at that rate from the time that the group last
-		// reported.
+		// The group's clock can be ahead of all members' clocks, if those were set back. It then runs at 90% speed
+		// until they catch up. So extrapolate its last reported time at that speed.
 		if ahead := c.refused.Add(now.Sub(c.refusedAt) / 10 * 9); ahead.After(estimate) {
 			estimate = ahead
 		}

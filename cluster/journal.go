@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
-// journal is the file that stores this process's copy of the cluster's catalog: a snapshot, followed by the commands
-// applied since. The Raft log has the same data, so a failure to read or write the file is only logged.
+// journal is a file with a local copy of the cluster's list of groups and processes. It stores a snapshot, followed by
+// later commands. The Raft log has the same data, so I/O errors are only logged.
 type journal struct {
 	dir string
 	log *slog.Logger
@@ -28,7 +28,7 @@ const journalSlack = 64 << 10
 
 func (j *journal) path() string { return filepath.Join(j.dir, "copy") }
 
-// load returns the stored state, or nil.
+// load reads the cluster's metadata from the file. It returns nil if it can't.
 func (j *journal) load() (s *directory.State) {
 	data, err := os.ReadFile(j.path())
 	if err == nil {
@@ -41,8 +41,8 @@ func (j *journal) load() (s *directory.State) {
 	return s
 }
 
-// append stores the encoded commands that have led to s. It rewrites the file whenever the file has doubled in size, so
-// the average cost of a command does not grow with the state.
+// append adds encoded commands to the file. s is the state after them. Once the file has doubled in size, a snapshot of
+// s replaces it, which keeps the amortized cost constant.
 func (j *journal) append(steps []byte, s *directory.State) {
 	if j.file == nil || j.size > j.limit {
 		j.rewrite(s)

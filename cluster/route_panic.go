@@ -8,17 +8,16 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 )
 
-// panicLogInterval is the minimum time between logged stack traces of queries, because clients control how often a
-// query panics.
+// panicLogInterval rate-limits the logging of panics in queries, so that a client can't flood the log.
 const panicLogInterval = 10 * time.Second
 
 // maxPanicText is how many characters of a panic's value the caller and the log get.
 const maxPanicText = 1000
 
-// recoverQuery turns a panic in a query into an error for the caller. It must be deferred.
+// recoverQuery turns a panic in a query into an error for the caller. It must be deferred. Without it, a query that is
+// retried automatically, as in a watch, would crash one process after another.
 //
-// It does so for local callers too, because a caller can't know which process runs its query. An unrecovered panic in a
-// watched query would crash this process with all its groups, and then the next process that runs the query.
+// Local callers get an error too, because a caller can't know which process runs its query.
 func (c *Cluster) recoverQuery(call *groupCall, err *error) {
 	p := recover()
 	if p == nil {

@@ -20,7 +20,7 @@ func admits(limit, all, own load, bytes int) bool {
 		own.calls < limit.calls-all.calls && own.bytes+bytes <= limit.bytes-all.bytes
 }
 
-// shares divides the capacity of a service among the groups.
+// shares limits each group's calls in progress, so that one group can't starve the others.
 type shares struct {
 	limit load
 

@@ -324,7 +324,7 @@ func appendState(b []byte, id raft.GroupID, g *state) []byte {
 
 const stateHead = 4 + 5*8 + 1
 
-// stateBytes returns the size of a group's state record.
+// stateBytes returns the size of the record that stores a group's hard state and log bounds.
 func stateBytes(id raft.GroupID, g *state) int {
 	var vote [raft.MaxVoteBytes]byte
 	return recordHead + stateHead + len(g.hard.AppendVote(vote[:0])) + len(id)

@@ -2,6 +2,6 @@ package node
 
 import "github.com/jraft-go/jraft/fsm"
 
-// StateMachine returns [Options].StateMachine, for instance to read a group that [Host.Group] has
-// found. Commands are applied to it concurrently, see [Query]. It is nil on a witness.
+// StateMachine returns [Options].StateMachine, or nil on a witness. It is useful for a node obtained from [Host.Group].
+// Commands are applied to the state machine concurrently; see [Query].
 func (n *Node) StateMachine() fsm.StateMachine { return n.opts.StateMachine }

@@ -21,8 +21,8 @@ type CallMetrics struct {
 	Time time.Duration
 }
 
-// countCallsIn makes a state machine of package typed count its commands and queries in calls. The member must not be
-// running yet.
+// countCallsIn makes a state machine of package typed record its commands and queries in the given counters. Call it
+// before the member starts.
 func (n *Node) countCallsIn(calls *bridge.Calls) {
 	if m := bridge.Find[bridge.Counting](n.opts.StateMachine); m != nil {
 		m.CountIn(calls)

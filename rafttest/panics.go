@@ -12,10 +12,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// With the option typed.Atomic, a member dry-runs each command before proposing it, and rejects the command if it
-// panics. The code calls this dry run a trial. The group survives the panic, but the command still has a bug, so this
-// file reports it as a warning. Where rafttest adds commands to a log without a real member, it does the dry run
-// itself.
+// With typed.Atomic, a member dry-runs each command before proposing it, and rejects a command that panics. The group
+// survives, but the panic is still a bug, so this file reports it as a warning. It also dry-runs the commands that
+// rafttest adds to a log directly.
 
 // panicNote builds the warning for a command that has panicked when it was dry-run before being proposed.
 func panicNote(m fsm.StateMachine, cmd []byte, value string, stack []byte) note {
@@ -46,10 +45,8 @@ func panicsOnTrial(m fsm.StateMachine, e raft.Entry) (_ note, panics bool) {
 	return note{}, false
 }
 
-// firstReplay applies c.log to a new state machine. It must run before any other replay, because it may shorten c.log.
-//
-// The log ends with extra commands that no real member has seen. firstReplay dry-runs each of them, and removes those
-// that panic, because a real member would have rejected them.
+// firstReplay applies c.log to a new state machine. The log ends with extra commands that no member has validated.
+// firstReplay deletes those that panic, as a member would have rejected them. So it must run before any other replay.
 func (c *checker) firstReplay() *replayRun {
 	t := c.begin()
 	c.apply(t, 0, c.numApplied, 1)
@@ -74,8 +71,8 @@ type panicError interface {
 	TypedPanic() (value string, stack []byte)
 }
 
-// NeedsTrial reports whether cmd must be dry-run before it is proposed, which only state machines of package typed ask
-// for. This wrapper has to forward NeedsTrial and Try, because the node finds them by a type assertion.
+// NeedsTrial reports whether cmd needs a dry run before it is proposed. This wrapper must forward NeedsTrial and Try,
+// because the node finds them by a type assertion.
 func (o *observer) NeedsTrial(cmd []byte) bool {
 	t, typed := typedWithin(o.machine).(typedMachine)
 	return typed && t.NeedsTrial(cmd)

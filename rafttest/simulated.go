@@ -18,8 +18,7 @@ type simulated struct {
 	id      raft.PeerID
 	machine fsm.StateMachine
 	at      *historyNode
-	// from is the log position of the snapshot that this state machine has restored last. Before any restore, it is the
-	// start of the log.
+	// from is the log position of the last restored snapshot, or else the start of the log.
 	from *historyNode
 	// pinned is the Saver of a snapshot that has been neither saved nor released yet, or nil.
 	pinned fsm.Saver
@@ -52,8 +51,8 @@ func (m *simulated) release() {
 	}
 }
 
-// do runs f, which calls the user's state machine, after advancing the virtual time by a second. An error or a panic in
-// f fails the simulation. Once the simulation has failed, f is not run at all.
+// do advances the virtual time by a second, and runs f, a call to the user's state machine. An error or panic fails the
+// simulation, and later calls are skipped.
 func (m *simulated) do(what string, f func() error) {
 	if m.failure != "" {
 		return
@@ -99,9 +98,8 @@ func (m *simulated) Apply(e raft.Entry) any {
 			next.result = got
 		case m.mismatch == "":
 			m.mismatch = next.compare(m.id, m.machine, got)
-			// If two members have returned different results, a faulty snapshot may be the cause. Flag every entry at
-			// which a member has restored a snapshot. When the log is later replayed to find the bug, a restore is
-			// tested at each flagged entry.
+			// Two members may have returned different results because of a faulty snapshot. Mark the entries at which
+			// snapshots were restored, so that the later diagnosis tests a restore at each.
 			if m.mismatch != "" {
 				m.mismatched = next
 				for _, at := range m.restores {
@@ -120,8 +118,7 @@ func (m *simulated) Apply(e raft.Entry) any {
 // already has.
 func (m *simulated) OnConfiguration(c raft.Configuration) {
 	m.do("OnConfiguration", func() error {
-		// Set the group's application version to the one that the user's typed.App declares. The simulator has chosen
-		// c.Version without knowing that application.
+		// The simulator does not know the version of the user's application, so fill it in here.
 		if _, ok := m.machine.(typedMachine); ok {
 			c.Version = versionOf(m.machine)
 		}

@@ -62,9 +62,8 @@ func (f *Files) unlistSurplus(now time.Duration) (surplus []*published) {
 	return surplus
 }
 
-// discard deletes the snapshot directory with the given name. The first argument has the directory's records, which the
-// caller has already removed from f.published. If the deletion fails and the directory still exists, discard puts the
-// records back.
+// discard deletes a snapshot's directory. The caller has moved the snapshot's records from f.published to the first
+// argument. If the directory survives, discard puts them back.
 func (f *Files) discard(unlisted []*published, name string) error {
 	err := f.remove(name)
 	if err != nil {
@@ -89,7 +88,7 @@ func (f *Files) remove(name string) error {
 	return failed("remove "+from, f.removeTree(to))
 }
 
-// collectInstalls removes the abandoned installations of snapshots that are no newer than the newest local snapshot.
+// collectInstalls removes abandoned snapshot downloads, unless they are newer than every local snapshot.
 func (f *Files) collectInstalls() error {
 	newest, ok := f.Newest()
 	f.mu.Lock()

@@ -28,26 +28,28 @@ type Options struct {
 	Logger  *slog.Logger // by default, nothing is logged
 }
 
-// Files is the default [Store]: a directory for each snapshot, in a directory that belongs to one
-// group.
+// Files is the default [Store]. It keeps one group's snapshots, each in its own subdirectory.
 type Files struct {
-	files    vfs.FS
-	sources  vfs.FS // the file system of the files that a state machine adds
+	files vfs.FS
+	// sources is the file system from which a state machine adds files to a snapshot.
+	sources  vfs.FS
 	dir      string
 	o        Options
 	lock     io.Closer
 	problems []error // the corruption that Open found
 
-	// changes is held while snapshots are published or removed, and while an installation begins. It is locked before
-	// mu.
-	changes    sync.Mutex
-	mu         sync.Mutex   // guards the following fields; never held during I/O
-	published  []*published // newest first
-	writing    bool         // a writer is open
-	installing bool         // an installation is open
+	// changes serializes publishing a snapshot, removing one, and starting a download. Lock it before mu.
+	changes   sync.Mutex
+	mu        sync.Mutex   // guards the following fields; never held during I/O
+	published []*published // newest first
+	// writing is set while a new snapshot is being written.
+	writing bool
+	// installing is set while a snapshot is being downloaded.
+	installing bool
 	// staged counts the calls of Stage, to give each temporary copy of a backup a unique directory name.
-	staged  int
-	copyAll bool // files are copied, never linked; see stopLinking
+	staged int
+	// copyAll makes snapshots copy files instead of hard-linking them; see stopLinking.
+	copyAll bool
 }
 
 // published is a complete snapshot on disk.
@@ -56,7 +58,8 @@ type published struct {
 	name     string    // the name of the snapshot's directory
 	manifest *manifest // nil if the manifest was unreadable when the store was opened
 	damaged  bool
-	users    int           // the number of readers, exports and so on, which prevent removal
+	// users is a reference count. The snapshot is not removed while it is positive.
+	users    int
 	servedAt time.Duration // when a chunk was last requested, or negative if never
 
 	// path and starts are set only for the temporary copy of a backup ([Staged]). Such a copy concatenates all snapshot
@@ -102,7 +105,7 @@ func Open(files FS, dir string, o Options) (*Files, error) {
 	return f, nil
 }
 
-// scan finds the published snapshots, and removes what an earlier process left unfinished.
+// scan loads the list of complete snapshots, and removes an earlier process's temporary directories.
 func (f *Files) scan() error {
 	// The previous process may have been killed just after it renamed a snapshot into place. Make that rename durable
 	// before the member relies on the snapshot.
@@ -254,8 +257,8 @@ func (f *Files) find(last raft.LogID) *published {
 	return nil
 }
 
-// acquireSuperseding returns an intact snapshot that makes the snapshot described by m unnecessary, or nil. The
-// caller must release the result. A mark, which is a snapshot without the state, does not supersede a full snapshot.
+// acquireSuperseding returns an intact snapshot that makes the one described by m redundant, or nil. A metadata-only
+// snapshot can't stand in for a full one. The caller must release the result.
 func (f *Files) acquireSuperseding(m *manifest) *published {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -10,13 +10,13 @@ import (
 	"github.com/jraft-go/jraft/internal/format"
 )
 
-// HoldExport returns the backup in r, marked as held, which means that its background activity is suspended. A group
-// that is restored from such a backup serves commands and queries. But it runs no alarms, delivers no events and does
-// no background work until typed.Release is called. Pass the result to node.Import or node.Node.Restore to inspect a
-// backup without side effects. Releases of this library that predate the feature reject the result.
+// HoldExport returns the backup in r, with a flag that suspends side effects. To inspect a backup safely, pass the
+// result to node.Import or node.Node.Restore. The restored group serves commands and queries. But until typed.Release
+// is called, it fires no timers (typed.Alarm), delivers no events and does no background work. Library releases that
+// predate the flag reject the result.
 //
 // The error wraps [errors.ErrUnsupported] if the backup is not of a typed.App. Like [RenameExport], HoldExport reads
-// only the start of r before it returns, and passes any later corruption on to the result.
+// only the start of r before it returns. Any later corruption is passed on to the result.
 func HoldExport(r io.Reader) (io.Reader, error) {
 	m, err := readExportHead(r)
 	if err != nil {
@@ -34,9 +34,8 @@ func HoldExport(r io.Reader) (io.Reader, error) {
 	case flags&format.TypedHeld != 0:
 		return io.MultiReader(bytes.NewReader(m.exportHead()), r), nil
 	}
-	// The TypedHeld flag belongs in the header of the backup's main state file (the stream). Editing that header would
-	// take two passes over the backup, because the file's checksums precede its content. Instead, keep the old stream
-	// unchanged as a named file, and add a new stream that is only a header with the flags.
+	// Setting the flag in the backup's main file would take two passes, because the file's checksums precede its
+	// content. Instead, rename that file, and add a new main file that contains only a header with the flags.
 	stream := append([]byte(format.TypedMagic), format.TypedVersion, format.TypedHeld|format.TypedInFile)
 	sum := newDigest()
 	sum.add(stream)

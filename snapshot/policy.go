@@ -22,9 +22,9 @@ type Policy struct {
 	// each MiB of the last snapshot if that is longer. If Bytes is negative, there is no default.
 	Every time.Duration
 
-	// Keep is how many snapshots are kept. The default is 2. The log reaches back to the oldest kept snapshot, so that
-	// the member can fall back to that snapshot if a newer one is damaged. This part of the log is limited to four
-	// times TrailingBytes, or four times the newest snapshot if that is larger.
+	// Keep is how many snapshots are kept. The default is 2. The log since the oldest one is kept too, so that the
+	// member can recover if a newer one is damaged. This extra log is limited to four times the larger of TrailingBytes
+	// and the newest snapshot's size.
 	Keep int
 	// TrailingEntries is how many entries stay in the log although a snapshot covers them, so that a follower that is
 	// slightly behind needs no snapshot. The default is 10,000. A negative value keeps no such entries.
@@ -40,9 +40,11 @@ type Policy struct {
 	// In a Host, CatchUpBytes also bounds the entries that can't be compacted because the state machine does not apply
 	// them or does not save its snapshot. Beyond the bound, the member acts as if its disk were full.
 	CatchUpBytes int64
-	// BytesPerSecond limits how fast snapshots are sent and received. By default the limit adapts: it rises while
-	// writes are as fast as usual, and falls when they take twice as long, down to 16 MiB. Without writes there is then
-	// no limit. A positive value is a fixed limit, and a negative value removes the limit.
+	// BytesPerSecond limits how fast snapshots are sent and received. A positive value is a fixed limit, and a negative
+	// value means no limit.
+	//
+	// The default adapts to write latency. It rises while latency is normal, and falls as low as 16 MiB when latency
+	// doubles. It is unlimited while there are no writes.
 	BytesPerSecond int64
 }
 
@@ -50,9 +52,8 @@ type Policy struct {
 // It is too large to be reached in practice.
 const maxThreshold = 1 << 62
 
-// WithDefaults returns p with the defaults in place of zeros. Bytes stays 0 for the default, which
-// depends on the last snapshot. BytesPerSecond becomes 16 MiB, the lowest rate of the default. A member
-// that is given the result treats that rate as fixed.
+// WithDefaults returns p with the defaults in place of zeros. Bytes stays 0, because its default depends on the last
+// snapshot. A zero BytesPerSecond becomes a fixed 16 MiB, the minimum of the adaptive default.
 func (p Policy) WithDefaults() Policy {
 	if p.Keep == 0 {
 		p.Keep = 2

@@ -15,7 +15,8 @@ func VerifyExport(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	var buf []byte // grown on demand, because a Host's backup has thousands of small snapshots
+	// Grow the buffer on demand, because a backup of many groups has thousands of small snapshots.
+	var buf []byte
 	for i := range m.files {
 		info, sum := &m.files[i], newDigest()
 		for c := range info.chunks() {

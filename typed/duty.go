@@ -13,12 +13,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file runs the leader's tasks (duties), such as firing alarms and sending events to consumers. The pending work
-// is recorded in the replicated state, so a new leader needs no handover. An idle task has no goroutine and sends no
-// messages, so its group can quiesce.
+// This file runs the leader's background tasks, such as firing timers and sending events to consumers. Pending work is
+// part of the replicated state, so a new leader needs no handover. An idle task has no goroutine and sends no messages,
+// so its group can quiesce.
 
-// duty describes a task that only the leader runs: firing an [Alarm], sending a feed's events to a consumer, or
-// dropping old events.
+// duty describes a background task of the leader: firing a timer ([Alarm]), sending events to a consumer, or dropping
+// old events.
 type duty struct {
 	// name identifies the task in logs and warnings, for example `the alarm "expire"`.
 	name string
@@ -42,11 +42,11 @@ const (
 	settle = 10 * time.Millisecond
 	// The pause after an error doubles from firstBackoff to maxBackoff.
 	firstBackoff, maxBackoff = 50 * time.Millisecond, 15 * time.Second
-	// tolerated is how long an alarm or the sending of events may be overdue before node.Node.Health warns.
+	// tolerated is how long a background task may be overdue before node.Node.Health warns.
 	tolerated = time.Minute
 )
 
-// worker runs one task of the leader, such as an alarm or the delivery of a feed's events, during one term.
+// worker runs one of the leader's background tasks for one term.
 type worker struct {
 	member bridge.Member[*node.Node]
 	term   raft.Term
@@ -55,8 +55,7 @@ type worker struct {
 	name    string
 	warning string
 	step    step
-	// rest is the minimum time that an idle worker waits before a state change makes it check for work again. Only the
-	// function w.step modifies it.
+	// rest is the minimum time before a state change makes an idle worker look for work again. Only w.step modifies it.
 	rest time.Duration
 
 	mu      sync.Mutex
@@ -183,8 +182,8 @@ func (w *worker) trouble() string {
 		return ""
 	}
 	backlog := w.backlog
-	// If the task is overdue because the group rejects its command, say so in the health warning. The task's own text,
-	// w.backlog, would point the operator to the wrong cause.
+	// If the group rejects the task's command, name that as the cause of the delay. The default text would mislead the
+	// operator.
 	if errors.Is(w.lastErr, raft.ErrVersion) {
 		backlog = "the group does not accept its command yet; finish the upgrade"
 	} else if final {
@@ -198,8 +197,8 @@ func (w *worker) trouble() string {
 	return text
 }
 
-// apply proposes a command for an alarm or a feed, and waits until it is applied. The command is rejected if the Raft
-// term has changed since w was started.
+// apply proposes a command for the background task w, and waits until it is applied. The command is rejected if the
+// term has changed since w started.
 func apply[A any](ctx context.Context, w *worker, c *CommandOf[A, struct{}], arg A) error {
 	done, err := w.member.Pace(ctx)
 	if err != nil {

@@ -7,11 +7,10 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// This file checks that other members can decode the events in the state. Each member publishes a schema that describes
-// its types, but a [Log] field appears there only as opaque bytes. So the schema lists each feed's event type
-// separately.
+// This file checks that other members can decode the events stored in the state. Members publish a description of their
+// types for such checks. It lists event types separately, because a [Log] stores events as opaque bytes.
 
-// eventsName returns the key for a feed's event type in a schema, the list of types that a member publishes.
+// eventsName returns the name under which a member describes a [Feed]'s event type to other members.
 func eventsName(feed string) []byte { return []byte("\xc1events/" + feed) }
 
 // feedEvents holds the name of a [Feed], and the events that it had when a snapshot began.
@@ -20,7 +19,7 @@ type feedEvents struct {
 	log  eventLog
 }
 
-// eventsOf returns the logs of all feeds. It copies no event.
+// eventsOf returns the events that the state stores for each [Feed], without copying them.
 func (r *registry) eventsOf(state any) (all []feedEvents) {
 	for _, f := range r.feeds {
 		all = append(all, feedEvents{f.name, *f.log(state)})
@@ -28,8 +27,8 @@ func (r *registry) eventsOf(state any) (all []feedEvents) {
 	return all
 }
 
-// checkEvents returns an error if a program with the schema s could not decode one of the events. Schemas from release
-// 7 of this library list no event types, so they always pass.
+// checkEvents returns an error if a program with the types in s could not decode one of the events. It skips event
+// types that s does not list; release 7 of this library lists none.
 func (s *schema) checkEvents(all []feedEvents) error {
 	for i := range all {
 		if name := eventsName(all[i].feed); s.outline.Has(name) {
@@ -41,8 +40,8 @@ func (s *schema) checkEvents(all []feedEvents) error {
 	return nil
 }
 
-// checkKeeps compares the types of two releases of the application. It returns an error if the later release, s, could
-// lose stored data, because it has removed a field of the state or of an event, or has changed a field's type.
+// checkKeeps returns an error if upgrading the application from the earlier schema to s could lose data. That is so if
+// s removes or retypes a field of the state or of an event.
 func (s *schema) checkKeeps(earlier *schema, feeds []feedEvents) error {
 	if s.flags&flagOwnSnapshot == 0 && !s.outline.Holds(nil, earlier.outline) {
 		return errors.New("this program has removed a field of the state, or changed its type")
@@ -56,8 +55,7 @@ func (s *schema) checkKeeps(earlier *schema, feeds []feedEvents) error {
 	return nil
 }
 
-// check verifies that every event in l could be decoded into a given type. o is a set of type descriptions, and name
-// selects the type.
+// check verifies that every event in l can be decoded as the named type, which o describes.
 func (l *eventLog) check(o *pack.Outline, name []byte) error {
 	var value []byte
 	for i := range l.events {

@@ -32,9 +32,8 @@ func (m *method) checkRouter(r router) error {
 	return nil
 }
 
-// unansweredByGroup reports whether a command sent to a cluster's group may have been applied despite err, and should
-// be retried to find out. Unlike [unanswered], it allows a retry after a member has stopped, because the cluster picks
-// another replica.
+// unansweredByGroup reports whether a command that failed with err may have been applied, and should be retried. Unlike
+// [unanswered], it includes errors from a stopped member, because package cluster retries on another replica.
 func unansweredByGroup(err error) bool {
 	return err != nil && raft.OutcomeOf(err) != raft.NotAppended && !errors.Is(err, ErrRefused) &&
 		!errors.As(err, new(finalError)) && !errors.Is(err, raft.ErrTooLarge)
@@ -53,7 +52,8 @@ func (m *method) routed(r router, arg any, opts []node.ReadOption) (routedQuery,
 	return call, nil
 }
 
-// watchRouted is [method.watch] for a group of package cluster.
+// watchRouted runs a query through the cluster's router, and yields its result whenever that changes. See
+// [method.watch].
 func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node.ReadOption, yield func([]byte, error) bool) {
 	call, err := m.routed(r, arg, opts)
 	for err == nil {
@@ -61,9 +61,8 @@ func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node
 		if reply, err = r.Query(ctx, call); err != nil {
 			break
 		}
-		// Set call.Unless to the hash of this reply, which makes the next query block until its result changes. Also
-		// clear the read options, so that later queries are linearizable. Otherwise a lagging replica could return an
-		// older result.
+		// Send this reply's hash with the next query, which then blocks until the result differs. Clear the read
+		// options to make that query linearizable, or a lagging replica could return an older result.
 		sum := sha256.Sum256(reply)
 		if call.Options, call.Unless = nil, sum[:]; !yield(reply, nil) {
 			return

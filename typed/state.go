@@ -23,8 +23,8 @@ import (
 type stateType struct {
 	goType reflect.Type
 	own    *ownCodec // nil for the default codec
-	// packed encodes and decodes the state. If the user's state type has a Snapshot method, packed only reads old
-	// snapshots, from releases that did not have that method yet.
+	// packed encodes and decodes the state. If the state has its own Snapshot method, packed only reads snapshots that
+	// predate the method.
 	packed *pack.Type
 	// unfit is the reason why package pack can't encode the state's type, or nil. If it is set, packed must not be
 	// used.
@@ -32,16 +32,16 @@ type stateType struct {
 	// maps holds the reflect index path of each map field of the state. An empty path means that the state itself is a
 	// map. makeMaps keeps these maps allocated.
 	maps [][]int
-	// inspected describes the state's type for the check that finds data that a snapshot would lose. It equals
-	// t.packed, unless the state has its own Snapshot method.
+	// inspected describes the state's type, for detecting data that a snapshot would lose. It equals t.packed, unless
+	// the state has its own Snapshot method.
 	inspected *pack.Type
 	// rebuild is the user's [Rebuild] function, which computes the state's fields that are not stored. It may be nil.
 	rebuild     func(any)
 	savesItself bool
 	digests     bool
 
-	// rollback says how an atomic command is undone. An application without [Atomic] needs this plan too, because its
-	// log may have commands from a release that had the option.
+	// rollback says how to undo a failed command under the option [Atomic]. It is set even if the option is off,
+	// because older log entries may have used it.
 	rollback rollbackPlan
 }
 
@@ -67,8 +67,8 @@ func newStateType[S any](o *options) (t stateType, err error) {
 	if t.rollback = newRollbackPlan(t.goType, t.rebuild != nil); !o.atomic {
 		return t, nil
 	}
-	// With [Atomic], the state may also have unexported [Map] fields, typically for indexes. Add them to t.maps, so
-	// that they are allocated in advance and are read-only in queries, like exported Maps.
+	// [Atomic] allows unexported [Map] fields. Add them to t.maps, so that they too are preallocated, and read-only in
+	// queries.
 	for _, at := range t.rollback.tables {
 		if !slices.ContainsFunc(t.maps, func(index []int) bool { return slices.Equal(index, at) }) {
 			t.maps = append(t.maps, at)
@@ -159,7 +159,7 @@ func (t *stateType) tryDerive(s any) (err error) {
 	return nil
 }
 
-// derive calls the function of [Rebuild], which computes the fields that are not stored.
+// derive runs the user's [Rebuild] function, which computes the state's fields that are not stored.
 func (t *stateType) derive(s any) {
 	if t.rebuild != nil {
 		t.rebuild(s)
@@ -188,11 +188,10 @@ func (t *stateType) setReadOnly(s any, readOnly bool) {
 	}
 }
 
-// draft quickly captures the state s for a snapshot or a digest. The slow part of the encoding is left to the result's
-// Save method.
+// draft quickly captures the state s for a snapshot or a hash. The result's Save method does the slow encoding.
 //
-// Empty map fields are omitted, and makeMaps recreates them after decoding. So an older release can read a state with a
-// newly added map, as long as that map is empty.
+// Empty maps are omitted, so that an older release can read a state with a new but unused map field. makeMaps recreates
+// them after decoding.
 func (t *stateType) draft(s any, z pack.Zeros) (state encodedState, err error) {
 	shallow := t.zero()
 	fieldOf(shallow, nil).Set(fieldOf(s, nil))
@@ -227,14 +226,11 @@ func (t *stateType) decode(r io.Reader, s any) error {
 	return t.own.unmarshal(b, s)
 }
 
-// digestZeros decides whether the state's hash includes zero-valued fields whose type has a MarshalBinary method, such
-// as decimals.
+// digestZeros decides whether the state's hash includes zero-valued fields whose type has a MarshalBinary method.
 //
-// They are included except during a rolling upgrade of the application. If the new release adds such a field, hashing
-// it would make old and new members seem to have diverged.
-//
-// Even during an upgrade they are included if some member may run release 6 of this library, which always hashes them.
-// Such a member is recognized by its missing entry in c.Schemas.
+// They are omitted only during a rolling upgrade of the application, when a newly added field would make old and new
+// members hash differently. They are never omitted if a member is missing from c.Schemas: it may run release 6 of this
+// library, which always hashes them.
 func digestZeros(c *raft.Configuration) pack.Zeros {
 	if len(c.Schemas) < 2 {
 		return pack.KeepZero

@@ -58,7 +58,7 @@ func (s *signer) extend(with []*x509.Certificate) {
 	}
 }
 
-// issue returns a new certificate, followed by the intermediates that peers need, and its key.
+// issue creates a certificate and its private key. The returned chain includes the intermediate CAs.
 func (s *signer) issue(n names, end time.Time) (certs.Chain, []byte, error) {
 	template := n.template()
 	template.NotAfter = end
@@ -72,9 +72,8 @@ func (s *signer) issue(n names, end time.Time) (certs.Chain, []byte, error) {
 	return chain, key, err
 }
 
-// limit returns the time until which peers that trust the given roots accept this CA's certificates. To find that time,
-// it issues and verifies a throwaway certificate that is valid for 1,000 years, so that a CA in the chain expires
-// first.
+// limit returns when the chain from this CA to the given roots expires. It finds that chain by verifying a throwaway
+// certificate that outlives every CA.
 func (s *signer) limit(n names, roots []*x509.Certificate) (time.Time, error) {
 	trial, _, err := s.issue(n, time.Now().AddDate(1000, 0, 0))
 	if err != nil {
@@ -101,9 +100,8 @@ func (s *signer) trustedIn(dir string, n names) (roots certs.Chain, trusted bool
 	return roots, !errors.Is(err, certs.ErrUntrusted), nil
 }
 
-// certify issues a certificate, and writes it and its key to dir. It also writes ca.crt, unless the signing CA already
-// chains to a root in that file. The certificate expires no later than the CAs in its chain. Nothing is written if
-// peers would reject it.
+// certify writes a new certificate and key to dir, unless peers would reject the certificate. Its expiry is capped at
+// that of the CA's chain. ca.crt is written too, unless that file already trusts the CA.
 func certify(dir, authority string, n names, end time.Time) error {
 	s, err := loadSigner(authority, dir)
 	if err != nil {
@@ -133,8 +131,8 @@ func certify(dir, authority string, n names, end time.Time) error {
 	return install(dir, newRoots, chain, key)
 }
 
-// install replaces each file atomically, because running members read them. Members keep their previous key and
-// certificate while the new files don't match.
+// install writes the TLS files to dir, each atomically, because running members reload them. A member keeps its old key
+// pair until the new key and certificate match.
 func install(dir string, roots, chain certs.Chain, key []byte) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -162,7 +160,8 @@ func certificatesIn(name string) ([]*x509.Certificate, error) {
 	return file.Certificates()
 }
 
-// sign returns a certificate, and its new key in PEM. Without a signer it signs itself.
+// sign creates a certificate from the template c, with a new PEM-encoded key. If s is nil, the certificate is
+// self-signed.
 func sign(s *signer, c *x509.Certificate) (_ *x509.Certificate, key []byte, err error) {
 	// A service may use the certificate for HTTPS as well, and browsers refuse Ed25519.
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// verification is what a member answers to POST /verify.
+// verification is the response to POST /verify, which compares the members' states.
 type verification adminjson.Verification
 
 // String returns one line for each kind of result.

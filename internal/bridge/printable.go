@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 )
 
-// Printable is a state machine of package typed that can print its state and its commands for an operator. A tool can
-// safely replay a log on it, because alarms and other side effects run only inside a Raft member.
+// Printable is a state machine of package typed that can print its state and commands for an operator. Replaying a log
+// on it offline is safe, because side effects run only inside a Raft member.
 type Printable interface {
 	fsm.StateMachine
 	// Blank returns a new, empty state machine of the same application.
@@ -16,7 +16,7 @@ type Printable interface {
 	PrintState(w io.Writer) error
 	// PrintCommand describes the data of an entry. It does not depend on the state.
 	PrintCommand(cmd []byte) PrintedCommand
-	// PrintReply describes the result of Apply. The text says why the command was refused or rejected.
+	// PrintReply describes the result of Apply. If the command was turned down, text says why.
 	PrintReply(value any) (outcome Outcome, text string)
 	// Runs counts the commands that have run. A retry that is answered from the table of idempotency keys does not
 	// count.
@@ -27,8 +27,8 @@ type Printable interface {
 type PrintedCommand struct {
 	// Name is empty if the command can't be decoded.
 	Name string
-	// Kind is "command" or "alarm" if the application has registered the command, and "library" if it is built into
-	// this library.
+	// Kind is "command" for an application's ordinary command, "alarm" for its timer-triggered one, and "library" for a
+	// built-in one.
 	Kind string
 	// Key is the hash of the idempotency key, or nil.
 	Key []byte
@@ -52,5 +52,6 @@ const (
 	// Rejected means that this library has turned the command down without running the application's code.
 	Rejected Outcome = "rejected"
 	Panicked Outcome = "panicked"
-	Failed   Outcome = "failed" // this program can't apply the entry
+	// Failed means that this program can't apply the entry.
+	Failed Outcome = "failed"
 )

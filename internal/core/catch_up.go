@@ -8,46 +8,39 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// Catch-up tracking tells a leader whether a peer that is behind is getting closer, and if not,
-// what is in the way.
+// This file lets a leader tell whether a lagging peer is catching up, and if not, why. A membership change can then
+// wait for a slow peer, but give up on a stuck one.
 //
-// Without it a membership change would give up on a slow but healthy peer, or wait forever for one
-// that can't catch up, and an operator would not learn why.
+// Lag is measured in time, not in entries, because even a healthy peer is always a round trip behind. In each round,
+// the peer must receive the entries that were committed when the round began. It has caught up once a round takes at
+// most an election timeout (thesis §4.2.1).
 //
-// It changes when a new voter counts as caught up, and when a peer is sent a snapshot:
+// Saving, preparing or verifying a snapshot counts as progress even if no data is sent. Such work has no timeout,
+// because its duration is unpredictable.
 //
-//   - Whether a peer has caught up is judged by time, because a distant peer that keeps up is always a round trip
-//     behind, however many entries that is. Catching up proceeds in rounds, each of which ends when the peer has the
-//     entries that were committed at its start. A round within an election timeout is fast enough (thesis §4.2.1).
-//   - Work on a snapshot counts as progress although no byte arrives: this leader saves the snapshot, or the peer
-//     prepares, verifies or publishes its files. Nobody can tell how long that should take, so it is reported, and
-//     not timed out.
-//   - An entry that no message can carry is bypassed with a snapshot.
+// If an entry is too large for a message, the peer gets a snapshot instead.
 
 const (
-	// maxOutruns limits how often the leader compacts entries that a new voter still needs, which forces the voter to
-	// install another snapshot. At the limit, the membership change fails. One retry is worthwhile, because it reuses
-	// files from the first snapshot and so may be faster.
+	// maxOutruns is how many times log compaction may overtake a new voter before the membership change fails. Each
+	// time, the voter needs another snapshot. A second try is worthwhile, because it reuses files from the first and
+	// may be faster.
 	maxOutruns = 2
-	// largeEntryBytes is the entry size above which the leader watches for failed deliveries, so that it can send a
-	// snapshot instead. It equals the size of a snapshot chunk: if a smaller entry can't be delivered, a snapshot would
-	// not help.
+	// largeEntryBytes is the size above which an undeliverable entry makes the leader send a snapshot instead. That
+	// would not help for smaller entries, because snapshot chunks have this size too.
 	largeEntryBytes = 1 << 20
-	// maxLargeSends is how many times a peer may fail to receive a large entry before the leader assumes that the entry
-	// exceeds the peer's message size limit. A slow link does not raise the count, because an entry is resent only
-	// after the peer has reported it missing.
+	// After maxLargeSends failed sends, the leader assumes that an entry exceeds the peer's message size limit. Slow
+	// sends don't count: the peer must have reported the entry missing.
 	maxLargeSends = 4
 )
 
 // catchUp holds a leader's measurements of whether a lagging peer is catching up. It supplements the peer's
 // [replicator.Progress].
 type catchUp struct {
-	// probeBase is added to the sequence numbers of the AppendEntries that probe for the peer's match index. Those
-	// numbers restart at 1 when a peer is removed and added again. Without the offset, a late reply to an old probe
-	// could be mistaken for the reply to a new one.
+	// probeBase is added to the sequence numbers of AppendEntries probes. The numbers restart at 1 when a peer is
+	// removed and added again, so without it a late reply could match a new probe.
 	probeBase uint32
 
-	// roundEnd is the index that ends the current catch-up round.
+	// roundEnd is the index that the peer must reach to finish the current catch-up round (thesis §4.2.1).
 	roundEnd   raft.Index
 	roundBegan time.Duration
 	// fast is set if the last catch-up round took at most an election timeout.
@@ -60,7 +53,7 @@ type catchUp struct {
 	// entries.
 	slipped bool
 
-	// workedAt is when either side was last seen working on the peer's snapshot.
+	// workedAt is when the leader or the peer was last seen working on a snapshot that the peer needs.
 	workedAt time.Duration
 	// movedAt is when the peer last received more of the log or of a snapshot, or began to wait for a snapshot.
 	movedAt time.Duration
@@ -146,7 +139,7 @@ func (c *Core) saveFor(p *follower) {
 	c.saveAgain()
 }
 
-// admitLarge records that an entry is about to be sent, and reports whether a message can carry it.
+// admitLarge reports whether e fits in a message. If e is large, it also counts the attempt to send e to p.
 func (c *Core) admitLarge(p *follower, e *raft.Entry) bool {
 	bytes := e.FrameBytes()
 	if bytes <= largeEntryBytes && c.fitsMessage(bytes) {

@@ -21,15 +21,15 @@ import (
 //     delay lets clients propose more entries, which would carry the index instead.
 //   - Every follower gets the message after announceAfter at the latest, even if it has not acknowledged the entries
 //     yet. Waiting for the acknowledgement would cost a distant follower a second round trip.
-//   - In a Host, every follower gets it at once if writes are rare. More entries are then unlikely, so waiting would
-//     only cost a timer and two wake-ups.
+//   - If writes are rare, followers in multi-group processes get it at once. More entries are unlikely, so waiting
+//     would only cost a timer and two wake-ups.
 
 // announceAfter is how long a leader waits to piggyback a new commit index on an AppendEntries, before it sends the
 // index in a separate message.
 const announceAfter = time.Millisecond
 
-// sparseAfter is the gap between two commits from which a leader considers writes rare. It may then send a new commit
-// index at once, instead of waiting to piggyback it on the next entry.
+// Writes count as rare if commits are at least sparseAfter apart. The leader may then send a new commit index at once,
+// instead of piggybacking it on the next entry.
 const sparseAfter = 20 * announceAfter
 
 // announcement is a commit index that all followers must be sent by a deadline. It is zero if none is pending.
@@ -65,8 +65,8 @@ func (c *Core) announceCommit() {
 	}
 	for _, p := range l.peers {
 		i, ok := p.AnnounceCommit(forIdle)
-		// AnnounceOverdue may return a commit index above the peer's match index. Old releases and other Raft libraries
-		// (protocol revision 0) can't handle that, so skip them.
+		// The commit index sent here may exceed the peer's match index. Skip peers that can't handle that: old releases
+		// and other Raft libraries.
 		if !ok && overdue != 0 && c.understands(p.ID, envelope.Revision1) {
 			i, ok = p.AnnounceOverdue(overdue, commit)
 		}
@@ -76,9 +76,8 @@ func (c *Core) announceCommit() {
 	}
 }
 
-// announceAtOnce sends the commit index to every follower that was already sent the committed entry, without waiting
-// for its acknowledgement. The message may overtake the entry. It need not be repeated, because these followers run in
-// a Host, and so remember the index until the entry arrives.
+// announceAtOnce sends the commit index to followers without waiting for them to acknowledge the committed entry. The
+// message may overtake the entry, so it goes only to followers that will remember the index until the entry arrives.
 func (c *Core) announceAtOnce() {
 	l, commit := c.leading, c.box.Commit()
 	l.announce = announcement{}
@@ -90,24 +89,23 @@ func (c *Core) announceAtOnce() {
 	}
 }
 
-// Confirming reads with a minimal quorum. On a fast network, sending and receiving is most of a read's cost. So a
-// heartbeat round for reads goes only to the quorum that confirmed the previous round, if that round was quick. The
-// other voters get the heartbeat if that quorum is late. To the rest of the protocol this looks like a delayed or
-// lost heartbeat.
+// On a fast network, handling messages is most of a read's cost. So if a quorum confirmed the last reads quickly, the
+// leader sends the heartbeats for the next reads only to that quorum. The other voters get them only if it is late. To
+// the rest of the protocol, this looks like a delayed or lost heartbeat.
 
 const (
 	quickRound = 500 * time.Microsecond
-	// skipFor is how long the leader waits for a minimal quorum to confirm a read, before it also sends heartbeats to
-	// the remaining voters. So a voter that fails delays one read by this long.
+	// The leader may ask only some voters to confirm a read. skipFor is how long it waits before asking the rest, and
+	// so how long a failed voter delays one read.
 	skipFor = 2 * quickRound
 )
 
-// bareQuorum lets a leader confirm reads with heartbeats to a minimal quorum only. It tracks which voters are left out.
+// bareQuorum tracks the voters that a leader skips, to save messages, when it sends heartbeats to confirm reads.
 type bareQuorum struct {
-	// needless lists the voters that had not yet replied when a quorum confirmed the last reads. The heartbeats for the
-	// next reads skip them. It is empty if the confirmation was slow.
+	// needless lists the voters to skip when confirming the next reads, because a quorum quickly confirmed the last
+	// reads without them.
 	needless []raft.PeerID
-	// skipped lists the voters that were left out of the oldest round in flight.
+	// skipped lists the voters that were sent no heartbeat for the oldest unconfirmed reads.
 	skipped []raft.PeerID
 }
 
@@ -135,8 +133,8 @@ func (c *Core) skipVoter(id raft.PeerID) bool {
 	return true
 }
 
-// skippedUntil returns when the leader stops waiting for a minimal quorum to confirm a read, and sends heartbeats to
-// the voters that it skipped.
+// skippedUntil returns when the leader must ask the remaining voters to confirm a read, if it has asked only some so
+// far.
 func (c *Core) skippedUntil() time.Duration {
 	if r := &c.reads; len(r.bareQuorum.skipped) > 0 {
 		return time.Duration(r.inRound[0].round) + skipFor
@@ -157,11 +155,10 @@ func (c *Core) askSkippedVoters() {
 	t.skipped = t.skipped[:0]
 }
 
-// Shortcuts says which calls to the core the caller can skip or postpone. The zero value skips nothing, and is always
-// correct. Other values occur only during steady replication, which is nearly all the time.
+// Shortcuts says which calls to the core can be skipped or postponed during steady replication. The zero value skips
+// nothing, and is always correct.
 //
-// The caller must make a postponed call at the start of the next iteration of the member's event loop, whatever
-// triggers that iteration.
+// A postponed call must be made at the start of the event loop's next iteration.
 type Shortcuts struct {
 	// Drained is set if the core has no more output before its next deadline, so the caller need not call [Core.Take]
 	// again.
@@ -174,19 +171,19 @@ type Shortcuts struct {
 	AppliedWaits bool
 }
 
-// maxWaitingBytes limits the size of the entries for which [Core.Applied] may be postponed. Until that call, they
-// count against the memory that the members of a Host share.
+// maxWaitingBytes limits the size of the entries for which [Core.Applied] may be postponed. Until that call, they count
+// against a memory limit that all groups share.
 const maxWaitingBytes = 4 << 10
 
 // TakeWithShortcuts is like [Core.Take], but also returns which calls to the core the caller may skip or postpone. That
 // result is valid until the core's next input.
 func (c *Core) TakeWithShortcuts(o *Output) (found bool, shortcuts Shortcuts) {
-	// Check for unusual activity before calling Take, not only afterwards. Take may finish a leadership transfer or a
-	// membership change, and the work that this unblocks needs a further call of Take.
+	// Check before Take as well as after it. Take may finish a leadership transfer or membership change, which unblocks
+	// work for another Take.
 	wasSteady := c.steady()
 	found = c.Take(o)
-	// Let the caller skip nothing if more output may follow. For example, a heartbeat round that has just begun may
-	// make the leader's periodic check of member metadata due (reviewDue).
+	// If more output may follow, the caller must not skip any call. The Take above may itself have made more work due,
+	// by sending heartbeats.
 	if !wasSteady || !c.steady() || c.reviewDue() || c.dispatched < c.box.Commit() {
 		return found, Shortcuts{}
 	}
@@ -231,17 +228,14 @@ func (c *Core) writtenWaits() bool {
 	return true
 }
 
-// appliedWaits reports whether the caller may delay reporting applied entries with [Core.Applied]. A leader needs the
-// call promptly while it has a new commit index to send. A follower needs it before it stops its timers in an idle
-// group. Any member needs it to release the memory of large entries.
+// appliedWaits reports whether the call of [Core.Applied] can be postponed. It can't if that would delay sending a new
+// commit index, stopping an idle follower's timers, or freeing large entries.
 func (c *Core) appliedWaits() bool {
 	if l := c.leading; l != nil && l.announce.commit != 0 {
 		return false
 	}
 	return !c.support.agreed && c.applyingBytes <= maxWaitingBytes
 }
-
-// The functions below prefetch and free a member's memory.
 
 // Footprint adds the core's most frequently used memory to l, for prefetching into the CPU cache.
 func (c *Core) Footprint(l *prefetch.List) {
@@ -273,8 +267,8 @@ func (c *Core) Footprint(l *prefetch.List) {
 // entryOverhead is roughly how many bytes a cached entry uses in addition to its encoded form.
 const entryOverhead = 128
 
-// EvictUnneeded evicts the cached entries that the state machine has been given and all responsive followers have. It
-// returns the memory used by the remaining entries, and by the entries that wait for the state machine.
+// EvictUnneeded drops cached entries once the state machine and all responsive followers have received them. It returns
+// the memory used by entries that are still cached or waiting to be applied.
 func (c *Core) EvictUnneeded() (bytes int) {
 	to := c.dispatched
 	for _, p := range c.peers() {
@@ -291,7 +285,7 @@ func (c *Core) EvictUnneeded() (bytes int) {
 // again when they are needed.
 func (c *Core) EvictCommitted() { c.tail.Evict(c.box.Commit()) }
 
-// SetMaxApplyBytes changes Options.MaxApplyBytes. A higher one takes effect with the next Take.
+// SetMaxApplyBytes changes Options.MaxApplyBytes. An increase takes effect with the next Take.
 func (c *Core) SetMaxApplyBytes(n int) { c.o.MaxApplyBytes = n }
 
 // Shrink frees the entry cache and unused slice capacity. It may be called at any time. A lagging follower is then
@@ -328,5 +322,5 @@ func (o *Output) shrink() {
 	trim(&o.Transfers)
 }
 
-// trim moves a list to an array of its own size. An empty one becomes nil.
+// trim reallocates a slice to free its unused capacity. An empty slice becomes nil.
 func trim[T any](list *[]T) { *list = slices.Concat(*list) }

@@ -121,7 +121,7 @@ func (c *Core) admitKind(from raft.PeerID, kind raft.EntryKind, data []byte) err
 	return nil
 }
 
-// entryBatch is a series of admitted commands that become entries of one kind.
+// entryBatch collects commands of one kind, to append them to the log together.
 type entryBatch struct {
 	data [][]byte
 	kind raft.EntryKind // 0 means raft.EntryCommand
@@ -171,8 +171,8 @@ func (c *Core) settlePending() {
 		done++
 	}
 	l.pending = append(l.pending[:0], l.pending[done:]...)
-	// Retry the queued commands from followers if space was freed. Also retry if nothing is pending, because they may
-	// have been waiting for a new group's first commit rather than for space.
+	// Retry the queued commands from followers if space was freed. Also retry if no space is in use, because commands
+	// also queue until a new group's first commit.
 	if done > 0 || len(l.pending) == 0 {
 		c.takeWaiting()
 	}
@@ -226,7 +226,8 @@ func (c *Core) replicate(p *follower) {
 			return
 		}
 		entries := c.tail.Entries(p.Next, last, p.BatchBytes())
-		// A follower without disk space rejects commands, so don't read entries from the disk for it.
+		// The follower's disk is full, so it would reject commands. Send only cached entries that precede the first
+		// command.
 		if p.NoRoom {
 			entries = beforeCommands(entries)
 			if len(entries) == 0 && p.State != replicator.Probe {
@@ -254,8 +255,8 @@ func (c *Core) sendEntries(p *follower, entries []raft.Entry) {
 		return
 	}
 	if p.State == replicator.Probe && c.fillsMessage(entries) {
-		// Send the probe without entries. They would leave no room in the message for the group's ID, which the
-		// follower must see before it accepts this leader; see withholdsLife.
+		// Omit the entries to leave room in the message for the group's ID. The follower must check that ID before it
+		// accepts this leader; see withholdsLife.
 		entries = nil
 	}
 	prev := raft.LogID{Index: p.Next - 1}
@@ -301,8 +302,8 @@ func (c *Core) Fetched(now time.Duration, peer raft.PeerID, entries []raft.Entry
 		c.relayBatch(peer, entries)
 	case p != nil && p.MaySend() && !p.NoRoom && p.Next >= c.firstToSend():
 		if p.ProbeEmpty() {
-			// An empty probe must precede the entries. Send it now, so that the entries just read from disk can follow
-			// instead of being read again.
+			// The follower must first be probed with an empty AppendEntries. Send that now, so that the fetched entries
+			// can follow without being read again.
 			c.sendEntries(p, nil)
 		}
 		if p.MaySend() && entries[0].Index == p.Next {
@@ -311,8 +312,8 @@ func (c *Core) Fetched(now time.Duration, peer raft.PeerID, entries []raft.Entry
 	}
 }
 
-// endFetch marks a peer's fetch as answered. It returns the peer's record, or nil if the peer does not receive the
-// log.
+// endFetch records that the log read for a peer has finished. It returns nil if this member is not replicating to the
+// peer.
 func (c *Core) endFetch(peer raft.PeerID) *follower {
 	at := slices.Index(c.fetching, peer)
 	invariant.Check(at >= 0, "entries that arrive from the disk were asked for")
@@ -423,9 +424,8 @@ func (c *Core) wellFormed(b *message.AppendEntries) bool {
 // contradiction is the reason reported for refusing a leader whose log conflicts with committed entries.
 const contradiction = "it claims to lead, but contradicts committed entries"
 
-// contradicts reports whether b conflicts with entries that this term's leader must have: all committed entries
-// (§5.4), and every entry that it has sent before. If so, the sender is not the leader or its log is damaged, and
-// following it could lose acknowledged entries.
+// contradicts reports whether b conflicts with committed entries (§5.4), or with entries that the same leader sent
+// earlier. If so, the sender is not the leader or has a damaged log. Following it could lose acknowledged entries.
 func (c *Core) contradicts(from raft.PeerID, b *message.AppendEntries) bool {
 	certain := c.box.Commit()
 	if c.leader == from {
@@ -490,17 +490,16 @@ func (c *Core) learnCommit(i raft.Index) {
 	}
 }
 
-// acceptLeader makes this member a follower of the given leader in the current term. The flag entries is true if the
-// leader's message is an AppendEntries. [Core.authorize] has already rejected any second leader of the term.
+// acceptLeader makes this member follow the given leader. The last argument says whether the leader's message is an
+// AppendEntries. [Core.authorize] has already ruled out a second leader in this term.
 func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
 	invariant.Check(c.leader == "" || c.leader == leader, "a term has one leader", uint64(c.term()))
 	if c.role != Follower || c.leader != leader {
 		c.becomeFollower(c.term(), leader, nil)
 	}
 	if c.tail.HardState().Vote == "" {
-		// Record a vote for the leader, so that this member never votes for a second candidate in this term, even
-		// after a restart. Such a vote could elect a second leader if another member has lost its own vote with its
-		// disk.
+		// Persist a vote for the leader, so that this member can't vote for anyone else in this term. Otherwise it
+		// could elect a second leader together with a member that has lost its disk and votes twice.
 		c.tail.SetHardState(raft.HardState{Term: c.term(), Vote: leader})
 		c.termSeq = c.tail.Seq()
 	}
@@ -518,18 +517,17 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 	}
 	if b.Reject {
 		base := p.catchUp.probeBase
-		// Probe numbers on the wire are offset by base. A number up to base dates from before this peer's Progress was
-		// reset, so map it to 0, which matches no probe.
+		// Remove the offset that was added to the probe's sequence number when it was sent. Numbers from before the
+		// peer's Progress was reset become 0, which matches no probe.
 		news := p.Rejected(b.Prev, max(b.Probe, base)-base)
 		if c.waiveRenewal(p); c.voteStatus(from) == mustRenew {
-			// The follower has lost entries that it had acknowledged. A heartbeat informs it of the loss.
+			// Use a heartbeat to tell the follower that it has lost acknowledged entries.
 			c.sendHeartbeat(p)
 			return
 		}
 		if news && b.Hint.Index < b.Prev {
-			// Find where to resume, skipping whole terms at a time. The logs can't match after the follower's hint, nor
-			// at an entry whose term is higher than the hint's. If the resulting index is already compacted, the
-			// follower needs a snapshot.
+			// Find the last entry at which the logs could match: neither its index nor its term may exceed those in the
+			// follower's rejection hint. If that entry is compacted, the follower needs a snapshot.
 			agreed := c.tail.NewestWithin(b.Hint.Index, b.Hint.Term).Index
 			p.Retreat(min(agreed, b.Hint.Index) + 1)
 			c.noteRejection(p, b.Hint.Index)
@@ -544,8 +542,8 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 	}
 }
 
-// countCommit raises the commit index to what a quorum has on disk. The leader counts its own log
-// like any other: up to what its own disk has (thesis §10.2.1).
+// countCommit raises the commit index to the highest index that is durable on a quorum. The leader's own entries also
+// count only once they are durable (thesis §10.2.1).
 func (c *Core) countCommit() {
 	conf := c.configuration()
 	rose := c.box.Count(conf, func(id raft.PeerID) raft.Index {
@@ -603,8 +601,8 @@ func (c *Core) broadcast() {
 	c.readRoundSent()
 }
 
-// beginRound begins a round of heartbeats. Its number is the time, but rises even if time stands
-// still.
+// beginRound starts a round of heartbeats. The round's number is the current time, raised if necessary to exceed the
+// previous number.
 func (c *Core) beginRound() {
 	l := c.leading
 	l.round = max(uint64(c.now), l.round+1)
@@ -612,8 +610,8 @@ func (c *Core) beginRound() {
 	c.beginFreshnessRound()
 }
 
-// sendHeartbeat sends p a heartbeat with the number of the latest heartbeat round, which may have begun a while ago.
-// The reply proves leadership only as of the round's start, so it can't confirm reads that arrived later.
+// sendHeartbeat sends p a heartbeat as part of the latest heartbeat round. The reply can confirm only reads that
+// arrived before that round began.
 func (c *Core) sendHeartbeat(p *follower) {
 	heartbeat := &message.Heartbeat{Round: c.leading.round, Commit: min(c.box.Commit(), p.Match)}
 	c.extendHeartbeat(p, heartbeat)
@@ -641,12 +639,12 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
 	p := c.peer(from)
 	if p == nil || b.Round == 0 || b.Round > c.leading.round || b.Round < p.AnsweredRound {
-		// Ignore an invalid or outdated reply. An outdated reply may describe a disk that the follower has since lost.
+		// Ignore an invalid or outdated reply. The follower may have lost its disk since sending an old reply.
 		return
 	}
 	c.beforeHeartbeatReply(p, b)
-	// Use the reply's match index only if it has increased. Passing an unchanged index to p.Accepted would mark an
-	// outstanding AppendEntries probe as answered, although that probe may still be in a send queue.
+	// Ignore an unchanged match index. p.Accepted would take it for the answer to an AppendEntries probe that may still
+	// be waiting to be sent.
 	if b.Match > p.Match && b.Match <= c.tail.Last().Index && p.Accepted(c.now, b.Match) {
 		c.countCommit()
 	}
@@ -665,9 +663,8 @@ func (c *Core) onRoundAnswered() {
 	c.endFreshnessRound(answered)
 }
 
-// answeredRound returns the latest round that a quorum has answered. Its number is the time when it
-// began, so it is also the last time at which a quorum is known to have followed this leader
-// (thesis §6.4). Reads depend on that.
+// answeredRound returns the latest heartbeat round that a quorum has answered. Rounds are numbered by their start time,
+// so reads use the result as a time at which this member was still the leader (thesis §6.4).
 func (c *Core) answeredRound() uint64 {
 	return c.quorumRound(func(p *follower) uint64 { return p.AnsweredRound })
 }
@@ -687,9 +684,9 @@ func (c *Core) quorumRound(of func(*follower) uint64) uint64 {
 	})
 }
 
-// lastQuorumAt returns when a quorum last answered a new round, for check-quorum. It uses the arrival times of the
-// replies, because under overload replies are late but keep arriving. A late reply does not prove current leadership,
-// so no read or lease may depend on the result.
+// lastQuorumAt returns when heartbeat replies last arrived from a quorum, for check-quorum. Even late replies count, so
+// that overload does not depose the leader. They don't prove current leadership, so reads and leases must not use the
+// result.
 func (c *Core) lastQuorumAt() time.Duration {
 	if c.alone() {
 		return c.now

@@ -40,8 +40,8 @@ type Placed struct {
 	Unknown bool
 }
 
-// ReadReady answers a read: the state machine may be read once it has applied Index. With Err the
-// read was not served; it is safe to ask again.
+// ReadReady says that a read may be served once the state machine has applied Index. If Err is set, the read has
+// failed, and is safe to retry.
 type ReadReady struct {
 	ID    uint64
 	Index raft.Index
@@ -73,13 +73,12 @@ type Readable struct {
 	LeaseEnd  time.Duration
 	Committed raft.Index
 	Fresh     Fresh
-	// WallOffset is the expected difference between the wall clock and the monotonic clock. If a reader measures a
-	// difference that is off by more than ClockTolerance, the machine may have been suspended, and the other fields are
-	// invalid.
+	// WallOffset is the expected difference between the wall clock and the monotonic clock. It detects a suspended
+	// machine: if the actual difference is off by more than ClockTolerance, the other fields are invalid.
 	WallOffset int64
 }
 
-// Role is what a member currently is (§5.1).
+// Role is a member's Raft state, such as follower or leader (§5.1).
 type Role uint8
 
 // The roles. A Learner is a member without a vote, or a process that is in no configuration.
@@ -115,7 +114,8 @@ type Output struct {
 	// Install, if not nil, asks the caller to install another member's snapshot, and cancels any install in progress.
 	// The caller reports the result with [Core.Installed].
 	Install *Install
-	// Restore is a snapshot to load into the state machine after Apply. The caller reports it with [Core.Applied].
+	// Restore is a snapshot to load into the state machine after the entries in Apply. The caller then calls
+	// [Core.Applied].
 	Restore *raft.SnapshotMeta
 	// Save asks for a new snapshot that a follower can install.
 	Save bool
@@ -134,12 +134,12 @@ type Output struct {
 	Cause     error
 	Committed raft.Index
 
-	// Readable holds the lease and the staleness bound, with which other goroutines serve reads without calling the
-	// core. The caller must publish it to them before it handles the rest of the output. The lease may just have been
-	// given up, and a message in this output may let another member lead.
+	// Readable lets other goroutines serve lease reads and stale reads without calling the core. Publish it before
+	// handling the rest of the output. Otherwise they could still use an old lease after a message has let another
+	// member lead.
 	Readable Readable
 
-	// OutcomeUnknown, if nonzero, tells the caller to stop waiting for the commands of this term and earlier terms that
-	// are above the commit index. This member may never learn whether they were committed.
+	// OutcomeUnknown, if nonzero, tells the caller to stop waiting for uncommitted commands of terms up to this one.
+	// This member may never learn their outcome.
 	OutcomeUnknown raft.Term
 }

@@ -5,12 +5,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// WitnessCheckpoint records across restarts which entries a witness may discard. The witness can't learn that again
-// while a full voter is down. Without a checkpoint its whole log would count toward its size limit, and reaching the
-// limit stops the group's writes.
+// WitnessCheckpoint persists which entries a witness (a voter without a state machine) may discard. Without it, a
+// witness that restarts while an ordinary voter is down must keep its whole log. The log could then reach its size
+// limit, which stops writes.
 //
 // The caller saves [Status.Checkpoint] about once per election timeout, and passes it in [Options.Checkpoint] after a
-// restart. Nothing waits for that write, because an old or missing checkpoint only makes the witness keep more entries.
+// restart. Saving is asynchronous, because a stale checkpoint only keeps more entries.
 type WitnessCheckpoint struct {
 	// Incarnation is the random ID of the witness's data directory. A checkpoint from another directory is ignored.
 	Incarnation uint64
@@ -20,8 +20,8 @@ type WitnessCheckpoint struct {
 	Droppable raft.Index
 }
 
-// startCheckpoint returns the checkpoint that this witness loaded at startup, or zero if it does not match the current
-// log. That happens if the log was replaced, or overwritten after an operator recovered the group from a lost quorum.
+// startCheckpoint returns the indexes that this witness saved before restarting. It returns zero if the log has since
+// been replaced or overwritten, as in a recovery from a lost quorum.
 func (c *Core) startCheckpoint() WitnessCheckpoint {
 	k := c.o.Checkpoint
 	if term, ok := c.tail.TermAt(k.Committed.Index); !ok || term != k.Committed.Term ||

@@ -60,9 +60,8 @@ const (
 	// checkPause is how often the writer checks that the log still exists. It bounds how long a member keeps
 	// acknowledging entries after its log files were deleted.
 	checkPause = time.Second
-	// purgeCheck is how often the writer asks the store to erase the entries of removed groups. Erasing may copy the
-	// whole log, so after it starts, the writer waits for the longer purgePause. docs/SHARDING.md documents the
-	// resulting delay.
+	// purgeCheck is how often the writer asks the store to erase the entries of removed groups. purgePause is the
+	// minimum time between two erasures, because each may copy the whole log. See docs/SHARDING.md.
 	purgeCheck = time.Minute
 	purgePause = 14 * time.Minute
 )
@@ -79,7 +78,7 @@ func (w *writer) start(e *Engine) {
 	})
 }
 
-// add queues the writes of a shard. It does not wait for the disk.
+// add queues the log writes of all members in s. It does not wait for the disk.
 func (w *writer) add(s *shard.Shard[shardMember]) {
 	w.mu.Lock()
 	if len(w.queued.Writes) == 0 {
@@ -120,11 +119,10 @@ func (e *Engine) AfterWrites(f func() error) error {
 	}
 }
 
-// run writes batches in order. Each batch consists of the writes that were queued while the previous batch was being
-// written; that is the whole group commit mechanism.
+// run implements group commit: the writes that are queued during one batch form the next batch.
 //
-// After an error all members fail. Nothing is retried, because a failed sync leaves the disk in an unknown state. The
-// exception is [logmanager.ErrAgain], which means that the store has stopped writing at a known position.
+// An error stops all members, because a failed sync leaves the disk in an unknown state. Only [logmanager.ErrAgain] is
+// retried, because it leaves a known state.
 func (w *writer) run() {
 	// Delay the first poll of the free disk space, so that the store has had time to measure it.
 	w.probe = time.NewTimer(probePause)
@@ -198,8 +196,8 @@ func (w *writer) commit(b *shard.Batch[shardMember]) error {
 		if !s.member.AwaitsWritten() {
 			continue
 		}
-		// Run the member inline in the writer's goroutine only if that delays nobody else: the store serves a single
-		// group, and this is the last write of the batch.
+		// Run the member's event loop on this goroutine only if that can't delay another group or the rest of the
+		// batch.
 		if w.shared == nil && i == len(b.Members)-1 {
 			s.Serve(s.Wake)
 		} else {

@@ -12,17 +12,17 @@ type Relay struct {
 
 // RelayReply answers [Relay].
 type RelayReply struct {
-	// Stored is the last entry that the voter knows to be committed. The voter's log is durable up to there.
+	// Stored is the voter's commit index. Its log is durable up to that index.
 	Stored raft.Index
-	// Lacked is the last entry that was already committed when it was added to the voter's log, or 0.
+	// Lacked is the last entry that was committed without this voter, and reached it only afterwards, or 0.
 	Lacked raft.Index
 
 	// Incarnation is the random ID of the voter's data directory, which reveals a lost disk. See [raft.Incarnation].
 	Incarnation uint64
 }
 
-// Bulk implements [raft.Body]. Even an empty Relay, which asks for the voter's progress, uses the bulk stream, so that
-// it can't overtake entries that were sent before it.
+// Bulk implements [raft.Body]. Even an empty Relay is queued with the messages that carry entries, so that it can't
+// overtake them.
 func (*Relay) Bulk() bool { return true }
 
 // Bulk implements [raft.Body].

@@ -15,7 +15,7 @@ const (
 	maxSegments  = 1024
 )
 
-// Conn is a connection through the network.
+// Conn is a TCP connection that a [Network] proxies.
 type Conn struct {
 	n *Network
 	// path is the direction from the client's host to the server's host.

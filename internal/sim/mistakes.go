@@ -12,8 +12,7 @@ import (
 // resets virtual time to 0, so that it can be replayed on its own.
 func (c *Cluster) mistakes() { c.operate(mistakes.Run) }
 
-// operate runs a scenario of package mistakes, which creates its own Raft group. The scenario starts at virtual time 0,
-// with an empty event queue.
+// operate resets the virtual time and the event queue, and runs a scenario of operator mistakes on a new Raft group.
 func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 	before := c.now
 	c.queue, c.now = eventQueue{}, 0
@@ -28,9 +27,8 @@ func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 	c.now += before
 }
 
-// runsOldRelease reports whether the member should start with the oldest version of the wire protocol. One run in eight
-// mixes versions: the group bootstraps with the oldest one, and each later restart picks the old or the current version
-// at random.
+// runsOldRelease reports whether the member should start with the oldest wire protocol. In one simulation out of eight,
+// all members begin with that protocol, and pick the old or the current one at random on each restart.
 func (m *member) runsOldRelease() bool {
 	c := m.c
 	if !c.mixesReleases() {
@@ -43,8 +41,8 @@ func (c *Cluster) mixesReleases() bool {
 	return c.Script == nil && c.User == nil && c.site == nil && checkers.Mix(c.Seed^0x01d)%8 == 0
 }
 
-// labels returns the key-value labels with which the member starts. In one run of eight they change at each restart.
-// That makes the leader append extra configuration entries, because configurations store the members' labels.
+// labels returns the member's key-value labels. In one simulation out of eight they change at each restart, which makes
+// the leader append a configuration entry to record them.
 func (m *member) labels() map[string]string {
 	if c := m.c; c.Script != nil || c.User != nil || checkers.Mix(c.Seed^0x1abe1)%8 != 0 {
 		return nil

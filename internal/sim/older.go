@@ -31,12 +31,10 @@ func (c *Cluster) putBack(m *member, older *olderCopy) {
 	c.history.PutBack(m.Member, older.content)
 }
 
-// forgetful describes a member whose data directory was rolled back to an older copy, so that it lacks entries that it
-// has acknowledged.
+// forgetful describes a member that has lost acknowledged entries, because its disk was rolled back.
 //
-// Only the leader that got those acknowledgements can detect the rollback; see
-// docs/internals/decisions/0010-incarnations.md. Until that leader has told the member, the simulator drops the
-// member's messages with other peers or in other terms.
+// Only the leader that got the acknowledgements can detect this; see docs/internals/decisions/0010-incarnations.md.
+// Until the member is told, it may talk only to that leader, in the same term.
 type forgetful struct {
 	m, leader *member
 	term      raft.Term
@@ -45,9 +43,9 @@ type forgetful struct {
 	newest *olderCopy
 }
 
-// putBackLater copies a member's data directory, and later rolls the member back to that copy. It does so only if the
-// member has meanwhile acknowledged more entries, so that the leader can detect the rollback. It skips members with
-// corrupted snapshots, because the simulator does not track corruption in copies.
+// putBackLater copies a member's data directory, and later rolls the member back to the copy, provided that the leader
+// can detect the rollback. It skips members with corrupt snapshots, because the simulator does not track corruption in
+// copies.
 func (c *Cluster) putBackLater(m *member, e *episode) {
 	if !m.up() || m.Hostile || m.translator != nil || m.snapshots.EverDamaged() ||
 		c.swarm.Databases>>m.Index&1 == 1 {
@@ -67,9 +65,8 @@ func (c *Cluster) putBackLater(m *member, e *episode) {
 	})
 }
 
-// remembersMoreOf reports whether leader m could handle a follower's log being replaced by the given older copy. To
-// detect the loss, m needs a match index beyond the end of that copy. To keep working, m needs a quorum without the
-// follower.
+// remembersMoreOf reports whether leader m would detect and survive a follower's rollback to an older log. The
+// follower's match index must be past the end of that log, and the other members must form a quorum.
 func (m *member) remembersMoreOf(of *member, older *checkers.Shadow) bool {
 	conf := &m.Status.Configuration
 	return checkers.Listed(conf, of.ID) == older.Hard.Incarnation &&
@@ -98,8 +95,8 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 	return !c.history.Excuse(checkers.UnnoticedRollback, !notices)
 }
 
-// endForgetting ends the fault in which a member runs on an older copy of its data directory. If the member has not yet
-// learned that it lost entries, endForgetting gives it its up-to-date directory back.
+// endForgetting undoes the simulated rollback of a member's disk, unless the member has already learned that it lost
+// entries.
 func (c *Cluster) endForgetting() {
 	f := c.forgetful
 	c.forgetful = nil

@@ -16,9 +16,9 @@ type turn struct {
 	// due is set once the timer has fired, which may be late.
 	due bool
 
-	// scheduled is set if a delayed call to takeTurn is pending.
+	// scheduled is set if the event loop's next iteration is already scheduled.
 	scheduled bool
-	// inputs counts the inputs since the last output, and received holds the messages among them.
+	// inputs counts the events that the member has had since its last output. received lists those that were messages.
 	inputs   int
 	received []*raft.Message
 }
@@ -54,8 +54,8 @@ func (m *member) arrivedIf(awaited bool) {
 	m.inputs++
 }
 
-// input calls f, which inspects the member and queues inputs for it. Queued inputs are delivered both before and right
-// after the call, so that the member receives f's inputs in the state that f saw.
+// input calls f, which inspects the member and queues inputs for it. The queue is flushed before and after f, so that
+// those inputs meet exactly the state that f saw.
 func (m *member) input(f func()) {
 	m.feed()
 	f()
@@ -69,8 +69,8 @@ func (m *member) streamEvent(input decide.StreamInput, peer *member) {
 	m.arrived()
 }
 
-// fetchFailed delivers an error from reading the log to the member at once instead of queueing it, because it is the
-// only input that can stop the member.
+// fetchFailed passes a log read error to the member. Unlike other inputs, the error can stop the member, so it is
+// delivered at once.
 func (m *member) fetchFailed(f decide.Fetched) {
 	m.in.Fetched = append(m.in.Fetched, f)
 	if m.feed(); m.up() {
@@ -107,8 +107,8 @@ func (m *member) dispatch(now time.Duration, out *core.Output) {
 	for ; m.machine.Dispatch(now, out); outputs++ {
 		m.c.check(outputs < 1000, "I33 convergence", "the turn never ends")
 	}
-	// Check for leftover output in only half of the runs. The check polls the member once more, which could itself hide
-	// a bug.
+	// Check for leftover output in only half of the simulations. The check runs the member an extra time, which could
+	// hide a bug.
 	if m.c.Seed%2 == 0 {
 		m.checkDrained(now, out)
 	}
@@ -119,7 +119,7 @@ func (m *member) dispatch(now time.Duration, out *core.Output) {
 	m.beginTenure()
 }
 
-// checkDrained checks that a member that has ended its turn has no more output.
+// checkDrained checks that an iteration of the member's event loop has left no output behind.
 func (m *member) checkDrained(now time.Duration, out *core.Output) {
 	deadline := m.machine.Deadline()
 	if deadline <= now {
@@ -130,7 +130,7 @@ func (m *member) checkDrained(now time.Duration, out *core.Output) {
 		"m%d has ended its turn with work left", m.Index)
 }
 
-// observe passes the member's last step to the checkers.
+// observe passes the member's latest output and status to the invariant checkers.
 func (m *member) observe(o *core.Output) {
 	before, out := m.Status, *o
 	out.Placed = slices.Clone(out.Placed)

@@ -23,16 +23,18 @@ type round struct {
 	now     time.Duration
 	outages Outages
 	pulses  map[raft.PeerID]Pulse
-	states  map[raft.PeerID]notice.State // the states of drained and retired processes
+	// states lists the processes that accept no replicas, either temporarily or permanently.
+	states map[raft.PeerID]notice.State
 
 	// client sends requests to the processes that were answering when the round started.
 	client
-	closing atomic.Bool // running steps may finish, but no new step starts
-	ended   chan bool   // receives the result of run
+	// closing ends the round early. Running repairs may finish, but no new one starts.
+	closing atomic.Bool
+	ended   chan bool // receives the result of run
 	moved   moved
 
-	// unconfirmed is true if the survey found a leader that could not yet tell whether all members work, as after an
-	// election. Another round must follow, because no Pulse changes when that leader finds a member down.
+	// unconfirmed is true if some leader, such as a newly elected one, does not know yet whether all its members are
+	// up. It forces another repair round, because routine polling would not reveal the answer.
 	unconfirmed bool
 }
 
@@ -65,10 +67,11 @@ func (r *round) run(ctx context.Context) (settled bool) {
 	return err == nil && len(plan.Steps)+len(plan.Skipped)+len(r.outages) == 0 && !r.unconfirmed && !r.closing.Load()
 }
 
-// plan surveys the processes, updates the directory group from their reports, and returns the repair plan.
+// plan asks the processes for their replicas, updates the cluster's metadata from the answers, and returns the repair
+// plan.
 func (r *round) plan(ctx context.Context) (balance.Plan, error) {
-	// List the groups before asking the processes for their replicas, so that no listed group is newer than the
-	// reports.
+	// List the groups before asking the processes for their replicas. Otherwise a group created in between would seem
+	// to have none.
 	groups := r.readyGroups()
 	processes, err := r.survey(ctx, nil)
 	if err != nil {
@@ -109,8 +112,8 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 	return plan, r.forget(ctx, processes, seen)
 }
 
-// outsiders returns the group members that the directory group does not list as processes. They are not polled, so they
-// count as dead as soon as their group's leader can't reach them.
+// outsiders returns the group members that are not registered as processes of the cluster. They are not polled, so they
+// count as dead as soon as their leader can't reach them.
 func (r *round) outsiders() (ids []raft.PeerID) {
 	r.Read(func(s *directory.State) {
 		for g := range s.In(directory.Ready) {
@@ -135,8 +138,8 @@ func unseen(groups records, seen map[raft.GroupID]bool) (skips []balance.Skip) {
 	return skips
 }
 
-// forget removes dead processes from the directory group once no group may have a replica on them. seen holds the
-// groups that live processes have reported. For all other groups, forget relies on the directory group's records.
+// forget unregisters dead processes that have no replicas left. seen holds the groups that live processes have
+// reported. The replicas of other groups are looked up in the cluster's metadata.
 func (r *round) forget(
 	ctx context.Context, processes balance.Cluster, seen map[raft.GroupID]bool,
 ) error {

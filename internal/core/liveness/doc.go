@@ -1,6 +1,5 @@
-// Package liveness tells the groups of a Host which other processes are live. Hosts exchange one
-// heartbeat on behalf of all their groups, so that a group needs no heartbeats of its own to keep
-// its leader.
+// Package liveness detects failures between Hosts, the processes that run many Raft groups. Hosts exchange one
+// heartbeat for all their groups, so that a group needs no heartbeats of its own to keep its leader.
 //
 // A leader and a follower in two Hosts agree to rely on those heartbeats for a term. That agreement
 // is their liveness support. Each side records it in the [Table] of its process, and relies on the

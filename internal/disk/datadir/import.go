@@ -126,12 +126,10 @@ func (d Dir) importInto(
 	return meta, d.importLog(s.Log, first, meta)
 }
 
-// peekHeld reports whether the backup in r is marked as held (format.TypedHeld), which means that a group restored from
-// it starts with its background work suspended. peekHeld consumes the start of r, so it also returns a reader for the
-// whole backup.
+// peekHeld reports whether the backup in r has the flag format.TypedHeld, which suspends background work after a
+// restore. It consumes the start of r, so it also returns a reader for the whole backup.
 func peekHeld(r io.Reader) (whole io.Reader, held bool, err error) {
-	// Advance r past the backup's header, to the state machine's data, and keep a copy of the bytes read.
-	// ReconfigureExport serves only to parse the header.
+	// Call ReconfigureExport only to advance r past the backup's header. Keep a copy of the bytes read.
 	var consumed bytes.Buffer
 	unchanged := func(backup raft.SnapshotMeta) raft.Configuration { return backup.Configuration }
 	if _, err := snapshot.ReconfigureExport(io.TeeReader(r, &consumed), unchanged); err != nil {
@@ -179,16 +177,16 @@ func (d Dir) importLog(s logmanager.Store, first raft.Configuration, meta raft.S
 	term, index := meta.Last.Term+1, meta.Last.Index+1
 	entry, _ := raft.MakeEntry(nil, term, index, raft.EntryConfiguration,
 		raft.EncodeConfiguration(first))
-	// Store a vote for this member itself, so that no other member can be elected in the new term. A sole voter needs
-	// this vote too: without it, the Raft core assumes that the group was bootstrapped on other machines.
+	// Each member votes for itself, so that it can't elect another in the new term. Even a sole voter must, because the
+	// core takes a missing vote to mean that the group was bootstrapped elsewhere.
 	hard := raft.HardState{Term: term, Vote: d.Member.ID}
 	return s.Write([]logmanager.Write{{
 		Seq: 1, Group: d.Member.Group, HardState: &hard, Reset: meta.Last, Entries: []raft.Entry{entry},
 	}})
 }
 
-// undoer returns a function that removes whatever is added to a store's directory from now on. If the directory already
-// has files other than lost+found and hidden files, the function does nothing, because those files may be data.
+// undoer returns a function that removes the files added to a store's directory from now on. If the directory may
+// already hold data, the function does nothing.
 func (d Dir) undoer(store string) func() error {
 	files, dir := d.files(), filepath.Join(d.Path, store)
 	before, err := files.List(dir)

@@ -24,8 +24,9 @@ type Options struct {
 
 	First raft.Configuration // the group's initial voters and learners
 	// FirstIndex is the log index at which a new group starts, with its initial configuration. The default is 1.
-	FirstIndex  raft.Index
-	NeverFounds bool // the replica must not bootstrap the group
+	FirstIndex raft.Index
+	// NeverFounds forbids this replica to bootstrap the group.
+	NeverFounds bool
 	Origin      uint32
 
 	Witness      bool
@@ -62,7 +63,7 @@ type Options struct {
 // Owner is the set of callbacks from a replica to package node, which wraps it. They cover decisions that depend on the
 // user's options, such as authorization.
 type Owner interface {
-	// Authorize returns an error unless the member from may perform the action. It is called concurrently.
+	// Authorize returns an error unless the given member may perform the action. It is called concurrently.
 	Authorize(from raft.PeerID, a Action) error
 	// CheckFirst returns an error if a group can't be bootstrapped with the initial configuration, Options.First.
 	CheckFirst() error

@@ -6,8 +6,8 @@ const (
 	// longPause is how long the state machine may block commands for a snapshot or digest before a warning is logged.
 	// Clients hardly notice shorter pauses.
 	longPause = 100 * time.Millisecond
-	// ongoingPause is the delay before warning that a snapshot or digest is still blocking commands. Warning early puts
-	// the cause into the log before the stall makes a leader step down.
+	// ongoingPause is how long a running Snapshot or Digest call may block commands before a warning is logged. The
+	// warning should appear before the stall makes a leader step down.
 	ongoingPause = time.Second
 
 	pauseHint = "keep large collections in a typed.Map, or else let the method only pin the state, " +

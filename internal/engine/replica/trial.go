@@ -44,13 +44,11 @@ func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOption
 	return r.attempt(ctx, cmd, o)
 }
 
-// tryAsLeader is the leader's fast path for [Replica.tryAndAttempt]: it does the dry run and proposes the command,
-// without a linearizable read first.
+// tryAsLeader dry-runs and proposes a command on the leader, skipping the linearizable read of [Replica.tryAndAttempt].
+// If it returns false, nothing was appended, and the caller must take the slow path.
 //
-// That is safe because a leader that has committed an entry in its term has every acknowledged command. In case it was
-// deposed without noticing, the proposal is valid only in that term.
-//
-// If the boolean result is false, nothing was appended, and the caller must take the slow path.
+// No read is needed, because a leader that has committed an entry in its term has all acknowledged commands. The
+// proposal is valid only in that term, in case the leader was deposed.
 func (r *Replica) tryAsLeader(ctx context.Context, cmd []byte, o CommandOptions) (_ Result, done bool, _ error) {
 	v, committed := r.view.Load(), r.published.Committed()
 	// Require a leader that has committed an entry in its own term. Every leader begins its term by appending a
@@ -82,8 +80,8 @@ func (r *Replica) try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 	return r.opts.Trier.Try(ctx, cmd, next, confirmed)
 }
 
-// checkMayWait returns an error if a command must fail immediately instead of waiting for a leader, for instance a
-// command with NoForward on a follower. Call it before the linearizable read for a dry run, which would wait.
+// checkMayWait rejects a command that must not wait for a leader, such as one with NoForward on a follower. Call it
+// before a linearizable read, which would wait.
 func (r *Replica) checkMayWait(o CommandOptions) error {
 	leader := r.leader.load().ID
 	if err := r.CheckMember(); err != nil || !o.NoForward || leader == r.opts.ID {

@@ -26,7 +26,8 @@ type Tuned struct {
 // Tuned returns the tuning that is in effect.
 func (r *Replica) Tuned() Tuned { return *r.tuned.Load() }
 
-// Tune applies a tuning, and waits until it is in effect. It fails only if the replica has stopped.
+// Tune sets the timeouts and snapshot policy, and waits until they are in effect. It fails only if the replica has
+// stopped.
 func (r *Replica) Tune(t Tuned) error {
 	// Serialize calls of Tune, because the event loop can queue only one such request at a time.
 	r.tuning.Lock()
@@ -53,8 +54,7 @@ type tuneCall struct {
 	done chan struct{}
 }
 
-// finishTune completes a pending call of Tune, if any. The member already has the new settings; finishTune passes them
-// to the snapshotter, publishes them, and wakes the caller.
+// finishTune completes a pending call of Tune, if any, after the Raft core has received the new settings.
 func (l *loop) finishTune() {
 	t, r := l.work.tuner, l.replica
 	if t == nil {

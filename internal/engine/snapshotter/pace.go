@@ -10,9 +10,9 @@ import (
 const (
 	// The first unpacedBytes of each snapshot are written without a rate limit, so that small snapshots never wait.
 	unpacedBytes = 1 << 20
-	// leadOverLog is how many times faster than the log grows a snapshot must at least be written. By default, the next
-	// snapshot is due once the log has grown by at least three quarters of the snapshot's size. With a factor of 2, the
-	// log has grown by only half of that size when the snapshot is finished.
+	// leadOverLog is the minimum ratio of a snapshot's write rate to the log's growth rate. At 2, the log grows by half
+	// the snapshot's size during the write. By default, that is too little to trigger the next snapshot, which takes at
+	// least three quarters.
 	leadOverLog = 2
 	// freeingGain is how many times faster old snapshots are deleted than new ones are written.
 	freeingGain = 4
@@ -28,8 +28,8 @@ type pacedWriter interface {
 // grows too fast for the snapshot to finish in time.
 type pace struct {
 	*Snapshotter
-	// last is the last index that the snapshot covers, and logBytes is the total size of the entries applied up to
-	// then. They are the baseline for measuring the log's growth.
+	// last and logBytes are the applied index and the total bytes applied when the snapshot began. The log's growth is
+	// measured from there.
 	last     raft.Index
 	logBytes int64
 	written  int64
@@ -53,9 +53,8 @@ func (p *pace) wrote(bytes int) error {
 // freed is called after each piece of an old snapshot is deleted. It reports whether to continue.
 func (p *pace) freed(bytes int) bool { return p.wrote(bytes/freeingGain) == nil }
 
-// urgent reports whether the snapshot must be written at full speed. That is the case if the next snapshot is already
-// due, or if the log grows too fast for this one to finish in time. It is also the case if other work is waiting: the
-// test restore of a backup, or another group's urgent snapshot.
+// urgent reports whether to write the snapshot at full speed, because it is falling behind the log's growth or is
+// delaying other work. That work may be another snapshot, or the test restore of a backup.
 func (p *pace) urgent() bool {
 	p.saver.mu.Lock()
 	logged, due := p.saver.schedule.Since(p.last, p.logBytes)

@@ -15,9 +15,8 @@ import (
 )
 
 const (
-	// minBytesPerSecond is the lowest allowed rate limit for snapshot transfers. At this rate, a chunk of 1 MiB takes
-	// half a minute. With longer gaps between requests, a sender that runs an older release would delete the snapshot
-	// as unused.
+	// minBytesPerSecond is the lowest allowed rate limit for snapshot transfers: about one chunk per half minute. If
+	// chunks were requested less often, older releases would delete the snapshot as unused.
 	minBytesPerSecond = 32 << 10
 	maxServing        = 8 // the limit of concurrent requests
 	// maxThrottled is how long the rate limit may delay a reply. A request that would wait longer is rejected instead
@@ -40,9 +39,9 @@ type server struct {
 // snapshot has at most four requests in flight.
 const maxRefused = 256
 
-// letThrough reports whether the snapshot store should see a request that the rate limit is going to reject. The store
-// may delete a snapshot that nobody requests, and at a low rate a member's requests may be rejected for minutes. So
-// each distinct request is let through once per keepAliveInterval.
+// letThrough reports whether to pass a request to the snapshot store although it exceeds the rate limit. Each distinct
+// request passes once per keepAliveInterval. Otherwise the store could delete the snapshot as unused during a slow
+// transfer.
 func (v *server) letThrough(now time.Duration, request []byte) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -95,7 +94,7 @@ func (s *Snapshotter) Release(reply []byte) { s.o.Shared.replies.Put(&reply) }
 var errThrottled = fmt.Errorf("snapshots: %w: the limit of bytes per second is reached",
 	raft.ErrBusy)
 
-// isThrottled reports whether a source has rejected a request because of its rate limit.
+// isThrottled reports whether a snapshot's sender has rejected a request because of its rate limit.
 func isThrottled(err error) bool {
 	return errors.Is(err, transport.ErrServe) && strings.Contains(err.Error(), errThrottled.Error())
 }

@@ -53,10 +53,11 @@ type Options struct {
 	// MaxCommandBytes limits the data of an entry that is passed to Propose.
 	MaxCommandBytes int
 	Took            func(time.Duration) // called with the duration of each full snapshot
-	Fail            func(error)         // fails the member; only the first call counts
-	// Recover is deferred in each goroutine. It turns a panic into a failure of the member.
+	// Fail stops the member with an error. Only the first call counts.
+	Fail func(error)
+	// Recover stops the member if a snapshot goroutine panics. Each of them defers it.
 	Recover func(goroutine string)
-	// ReadGrace is how long reads in progress get to finish before this member tests a backup by restoring it.
+	// ReadGrace is how long the test restore of a backup waits for reads in progress to finish.
 	ReadGrace time.Duration
 	// VerifyEvery is how often the newest snapshot is verified. Default: a day.
 	VerifyEvery time.Duration
@@ -110,12 +111,11 @@ func (s *Snapshotter) Wait() {
 	}
 }
 
-// errGoexit fails the member if user code ends one of the goroutines.
+// errGoexit stops the member if user code calls runtime.Goexit on a snapshot goroutine.
 var errGoexit = errors.New("snapshots: the state machine called runtime.Goexit")
 
-// collect removes snapshots that are no longer needed. If that fails, a later call removes them. The callback runs
-// after each part of a large file is deleted, and may block to slow the deletion down; see
-// [snapshot.Files.CollectPaced].
+// collect removes obsolete snapshots. A later call retries any failure. The callback may block to throttle the
+// deletion; see [snapshot.Files.CollectPaced].
 func (s *Snapshotter) collect(freed func(bytes int) bool) {
 	var err error
 	// Check for the concrete type, not for a CollectPaced method. A store that embeds Files inherits that method, and

@@ -16,8 +16,7 @@ import (
 type source struct {
 	mu   sync.Mutex
 	conn *Conn // an incoming connection from the peer, or nil
-	// offered is the source IP address of the peer's incoming connection if the last dial had it as a fallback, or else
-	// nil.
+	// offered is the fallback IP address that the last dial added to those from DNS, or nil.
 	offered net.IP
 	// wrong is a fallback IP address that is no longer dialed, because a different process answered there.
 	wrong net.IP
@@ -33,8 +32,8 @@ func (s *source) note(c *Conn, lane string) {
 	}
 }
 
-// appendTo adds a fallback to the peer's addresses from DNS: the source IP address of its incoming connection. It adds
-// nothing if that address is unknown or already listed, or if a different process has answered there before.
+// appendTo appends the IP address from which the peer has connected, as a fallback for the DNS results in addrs. It
+// skips an address that is known to reach the wrong process.
 func (s *source) appendTo(addrs []net.IPAddr) []net.IPAddr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,8 +46,8 @@ func (s *source) appendTo(addrs []net.IPAddr) []net.IPAddr {
 	return append(slices.Clip(addrs), net.IPAddr{IP: ip})
 }
 
-// check verifies that the right process has answered, if the dial may have used a fallback IP address that is not from
-// DNS. The process must advertise addr in its handshake. Earlier releases advertise no address, and are accepted.
+// check verifies that a dial with a fallback IP address has reached the right process, which must advertise addr in its
+// handshake. Older releases advertise nothing, and are accepted.
 func (s *source) check(welcome Header, addr string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

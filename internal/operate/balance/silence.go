@@ -6,17 +6,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// usualVoters is the number of voters that an unreported group is assumed to have, if there is no reported group to go
-// by.
-//
-// Before a drain or a deletion counts as complete, the planner checks whether a group could be running on the processes
-// that don't answer. Normally it assumes that such a group is as small as the smallest reported group.
-
+// usualVoters is the default estimate of a group's number of voters. The planner needs an estimate to decide whether a
+// group could be running unnoticed on unreachable processes. If any groups were reported, it uses the size of the
+// smallest instead.
 const usualVoters = 3
 
-// CheckAbsence returns an error if the given process may belong to a group without the reports showing it. That is
-// possible only if the process itself has not answered. The argument silent is the number of addresses that have not
-// answered.
+// CheckAbsence returns an error if process id is unreachable, and may have replicas that no other process has reported.
+// silent is the number of unreachable addresses.
 func (c Cluster) CheckAbsence(id raft.PeerID, silent int) error {
 	if c[id] != nil {
 		// The process has answered, so its own report lists all its replicas.
@@ -36,9 +32,8 @@ func (c Cluster) CheckAbsence(id raft.PeerID, silent int) error {
 	return nil
 }
 
-// CheckEnd returns an error if a deleted group may still be serving. That is the case if its current voters are
-// unknown, and the processes that have not answered could be a majority of them. The argument silent is the number of
-// those processes.
+// CheckEnd returns an error if a deleted group could still have a quorum among the unreachable processes. silent is the
+// number of those processes.
 func (c Cluster) CheckEnd(id raft.GroupID, silent int) error {
 	p := c.newPlanner()
 	if g := p.find(id); g != nil && g.configurationIsLatest() || 2*silent <= p.fewestVoters() {
@@ -53,9 +48,8 @@ func silentAddressesAdvice(addresses int) string {
 		"ones that are gone for good", addresses)
 }
 
-// configurationIsLatest reports whether the reported configuration is known to be the newest committed one. That holds
-// if the leader has answered, or a majority of the voters has. A majority would store any later committed
-// configuration.
+// configurationIsLatest reports whether the reported configuration is known to be the newest committed one. That needs
+// a report from the leader or from a majority of the voters, one of whom would know of a newer one.
 func (g *group) configurationIsLatest() bool {
 	voters := g.Voters()
 	answered := filter(voters, func(m Member) bool {

@@ -8,11 +8,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// KindKept is the kind of the finding about a retired process that stores replicas of deleted groups.
+// KindKept identifies the warning that a decommissioned process still stores replicas of deleted groups.
 const KindKept = "kept"
 
-// KeptAdvice is the warning about a retired process that still stores a replica of a deleted group. Callers put the
-// name of the process in front of it.
+// KeptAdvice warns that a decommissioned process still stores a replica of a deleted group. Callers prefix it with the
+// name of the process.
 const KeptAdvice = "is retired, and keeps its replica of a deleted or replaced group, which may have acknowledged " +
 	"writes that no other group has. To read them, stop the process, and run your program with " +
 	"\"inspect state DIR --group ID\". To discard them, empty its data directory once it is drained, or call " +
@@ -31,7 +31,7 @@ func (j *viewBuilder) judgeKept() {
 			name, _ := j.stray(id)
 			f.Examples = append(f.Examples, raft.GroupID(name))
 		}
-		// Replace the usual warning about a retired process, which advises emptying its data directory.
+		// Replace the usual advice to empty a decommissioned process's data directory, which could lose data here.
 		j.Health.Warnings = append(slices.DeleteFunc(j.Health.Warnings, func(w adminjson.HostFinding) bool {
 			return w.Member == p.ID && w.Kind == kindRetired
 		}), f)

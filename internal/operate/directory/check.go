@@ -13,7 +13,7 @@ import (
 // ErrName is wrapped by the errors of [CheckName].
 var ErrName = errors.New("invalid name")
 
-// CheckName returns why a new group can't have a name, or nil.
+// CheckName returns an error if name is invalid for a new group.
 func CheckName(name string) error {
 	if len(name) > MaxNameBytes || raft.GroupID(name).Validate() != nil {
 		return fmt.Errorf(`%w: %.80q must have 1 to %d letters, digits or any of "._-"`, ErrName, name,

@@ -8,9 +8,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// sessionsOnce names invariant I42 (§8, thesis §6.3): a client session executes each command at most once. A retry must
-// leave the state unchanged, and return the original result. The only exception is a command whose effect was undone by
-// restoring a backup. A command that was reported as NotAppended must never execute.
+// sessionsOnce names the invariant that a client session executes each command at most once (§8, thesis §6.3). A retry
+// must return the original result and change nothing, unless restoring a backup has undone the command. A command
+// reported as NotAppended must never execute.
 //
 // To recognize retries, the checker builds its own session table from the committed log.
 const sessionsOnce = "I42 sessions apply once"
@@ -110,7 +110,7 @@ func (s *State) session(x *slot, i raft.Index) (effect raft.Index) {
 // sessionCommands tracks the outcomes of the commands that clients sent in sessions. Its maps are keyed by a command's
 // unique serial number.
 type sessionCommands struct {
-	// now is the session table at the commit index.
+	// now holds the client sessions as of the last committed entry.
 	now sessions
 	// effect maps a command's serial number to the log index at which it was last executed.
 	effect map[uint64]raft.Index
@@ -146,15 +146,15 @@ func (h *History) SessionAnswered(o *Op, serial uint64, at raft.LogID, value any
 	h.Check(at.Index == x.effect && h.Results.right(serial, value), sessionsOnce,
 		"command %d at %d gets the result %v of entry %d, and took effect at %d", serial, o.At.Index,
 		value, at.Index, x.effect)
-	// Modify the result, as a caller might, to test that a later retry does not see the modification. Skip that on
-	// followers and for retries, where another caller may already hold the same pointer.
+	// Modify the result, to test that a later retry does not see the change. Do so only for a first attempt on the
+	// leader, where no other caller can share the pointer yet.
 	if at == o.At && o.Member.Status.Role == core.Leader {
 		spoil(value)
 	}
 }
 
-// ResultLost checks a session command that is reported as applied, but whose cached result is lost. That is allowed
-// only if the result can't be serialized, or if a state machine that persists its own state has restarted.
+// ResultLost checks a report that a command was applied but its result was lost. Only two causes are allowed: the
+// result can't be serialized, or a disk-backed state machine has restarted.
 func (h *History) ResultLost(o *Op, serial uint64) {
 	h.Check(h.committed[o.At.Index-1].effect != 0, sessionsOnce,
 		"command %d at %d is reported as applied, and has not taken effect", serial, o.At.Index)
@@ -162,8 +162,8 @@ func (h *History) ResultLost(o *Op, serial uint64) {
 		"the result of command %d at %d is lost", serial, o.At.Index)
 }
 
-// Replayed checks how a member describes entry i to applications that read its log. The two flags say whether the entry
-// executed a command, and whether it restored a backup. Both must match the committed history.
+// Replayed checks a member's description of entry i against the committed history. The flags say whether the entry
+// executed a command, and whether it restored a backup.
 func (h *History) Replayed(m *Member, i raft.Index, command, replaces bool) {
 	x, r := &h.committed[i-1], h.restores.before(i)
 	h.Check(command == (x.serial != 0 || x.effect == i) && replaces == (r != nil && r.Index == i),

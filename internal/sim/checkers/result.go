@@ -36,8 +36,7 @@ type handle struct{ serial uint64 }
 var registerResults = sync.OnceFunc(func() {
 	for _, v := range []any{&receipt{}, count{}} {
 		gob.Register(v)
-		// Ignore the error. If gob can't encode v, the run fails later, when a client session loses a cached result of
-		// that type.
+		// Ignore the error. If gob can't encode v, a later check of the cached results fails.
 		_ = gob.NewEncoder(io.Discard).Encode(v)
 	}
 })
@@ -88,9 +87,8 @@ func (r Results) right(serial uint64, got any) bool {
 	return ok
 }
 
-// spoil modifies a command's result in place, to test that a retry of the command never returns the modified value. The
-// session cache gives the same pointer to all callers on a member, so call spoil only before a second caller has
-// received it.
+// spoil modifies a command's result in place, to test that a retry never returns the modified value. Call it only while
+// no other caller shares the result.
 func spoil(result any) {
 	if v, ok := result.(*handle); ok {
 		v.serial++

@@ -24,16 +24,16 @@ type fleet struct {
 	policy policy.Policy
 	zones  int
 
-	// witnesses is true if the group starts with too few regular machines to reach policy.Voters, so that the autopilot
-	// must make a witness a voter.
+	// witnesses is true if the group can reach policy.Voters only by giving a vote to a witness, a member without a
+	// state machine.
 	witnesses bool
 
-	// stranger is the discovery agent of a machine of another group, or nil.
+	// stranger takes part in peer discovery as a machine of an unrelated group. It may be nil.
 	stranger *discovery.Agent
 	// removed is the machine that the operator has removed, and that the autopilot must not add again, or nil.
 	removed *machine
 
-	// ordered is true once the operator has ordered a bootstrap.
+	// ordered is true once the operator has told a machine to bootstrap the group.
 	ordered bool
 	chosen  []discovery.Founder
 	life    uint64
@@ -76,8 +76,8 @@ func RunScattered(env Env) map[string]int {
 		f.moveMany(&conf)
 	}
 	f.awaitShape()
-	// Give the autopilot time to demote machine 3, the only one with a fixed address. The loop below then changes the
-	// addresses of all voters at once.
+	// Wait until machine 3, the only one with a fixed address, is demoted to a non-voter. Then change the addresses of
+	// all voters at once.
 	f.pass(8 * election)
 	for _, m := range f.machines[:3] {
 		m.stop()
@@ -133,11 +133,8 @@ func (f *fleet) moveMany(conf *raft.Configuration) {
 	f.pass(6 * election)
 }
 
-// removeMember has the operator remove a random member. It checks that the autopilot does not add the member back until
-// the member's disk is wiped, even under random faults.
-//
-// Sometimes the member is unreachable during its removal. Sometimes it has a long outage beforehand, so that the
-// autopilot has already removed and re-added it once.
+// removeMember simulates an operator who removes a random member, sometimes during or after an outage of that member.
+// It checks that the member is not added back automatically until its disk is wiped.
 func (f *fleet) removeMember(conf *raft.Configuration) {
 	m := f.shuffled(conf.Members())[0]
 	if f.draw.Chance(0.5) {
@@ -217,8 +214,8 @@ func (f *fleet) order(d time.Duration) {
 	}
 }
 
-// resolve returns the addresses that asker contacts to discover its peers. If there is no fixed list, it simulates a
-// worst-case DNS answer: the machines on asker's side of a partition, plus one machine that is in every answer.
+// resolve returns the addresses at which asker looks for peers. Without a fixed list, it simulates worst-case DNS,
+// which returns only the first machine and those on asker's side of a partition.
 func (f *fleet) resolve(asker *machine) (list []string) {
 	if f.seeds != nil {
 		return f.seeds
@@ -235,9 +232,8 @@ func (f *fleet) present() []*machine {
 	return slices.DeleteFunc(slices.Clone(f.machines), func(m *machine) bool { return m.gone })
 }
 
-// disturb injects faults into an automatic bootstrap, in which the machines use Paxos to agree on the initial voters.
-// It disconnects the proposer occasionally, and always when the proposer has just learned the result. It may then
-// restart all machines. It does nothing while random faults are off.
+// disturb injects faults while the machines use Paxos to choose the initial voters. It may disconnect the proposer and
+// restart all machines. A proposer that has just learned the result is always disconnected, unless faults are off.
 func (f *fleet) disturb(proposer *machine) {
 	_, chosen := proposer.pilot.agent.Settled()
 	if !f.stormy || !chosen && f.draw.Chance(0.9) {

@@ -2,10 +2,12 @@ package record
 
 // Leases counts a run's lease reads, reads with bounded staleness, and leader-only tasks.
 type Leases struct {
-	Local   int // linearizable reads served from a lease
-	Stale   int // reads with bounded staleness
-	Asked   int // local reads that had to ask the leader after all
-	Tenures int // periods of leader-only work
+	Local int // linearizable reads served from a lease
+	Stale int // reads with bounded staleness
+	// Asked counts the reads that could not be served locally, and fell back to asking the leader.
+	Asked int
+	// Tenures counts how often a member began to run leader-only tasks.
+	Tenures int
 }
 
 // Add adds the counts of another run.

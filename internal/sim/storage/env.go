@@ -13,7 +13,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Env connects the storage to its member, and to the cluster around it.
+// Env gives the simulated storage access to its member and to the simulator.
 type Env struct {
 	*checkers.Member
 	Seed    uint64
@@ -32,8 +32,8 @@ type Env struct {
 	At    func(t time.Duration, f func())
 	// Firing reports whether faults may be injected.
 	Firing func() bool
-	// Fire reports whether to inject a fault, and records the fault if so. The caller makes the random choice, and
-	// passes it as the second argument. Fire overrules that choice if the fault is disabled in this run.
+	// Fire reports whether to inject a fault, and records the fault if so. It returns the caller's random choice,
+	// drawn, unless this class of fault is disabled.
 	Fire func(class swarm.Class, drawn bool) bool
 
 	// News and Levels are inputs for the next iteration of the member's event loop. News collects the results of
@@ -45,12 +45,12 @@ type Env struct {
 	// Written wakes the member when the only new input is that a log write has become durable. For all other input, use
 	// Env.Arrived.
 	Written func()
-	// FetchFailed reports a read error, which may stop the member.
+	// FetchFailed reports an error from reading the log, which may stop the member.
 	FetchFailed func(f member.Fetched)
-	// Call runs f now, or when the member is no longer paused.
+	// Call runs f at once or, if the member is paused, when it resumes.
 	Call func(f func())
 
-	// Powerless crashes the member if err means that the file system has lost power, and reports whether it did.
+	// Powerless reports whether err is a simulated power failure, and if so crashes the member.
 	Powerless func(err error) bool
 	// Fails stops the member with an error.
 	Fails func(err error)
@@ -93,13 +93,13 @@ func (env *Env) check(ok bool, invariant, format string, args ...any) {
 
 // Trap is a pending crash, which is triggered in the middle of the next log write or snapshot operation.
 type Trap struct {
-	// Part is the fraction of the operation's duration that passes before the crash.
+	// Part is how far through the disk operation the crash happens, from 0 to 1.
 	Part  float64
 	Crash func()
 }
 
-// triggerTrap schedules the pending crash t to happen partway through a disk operation of the given duration. It
-// returns the crash that is still pending afterward: nil normally, or t if faults are turned off.
+// triggerTrap schedules the crash t partway through a disk operation of the given duration, and returns nil. If faults
+// are off, it only returns t.
 func (env *Env) triggerTrap(t *Trap, took time.Duration) *Trap {
 	if t == nil || !env.Firing() {
 		return t

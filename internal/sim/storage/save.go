@@ -202,17 +202,15 @@ func (v *save) published() {
 	s.collect()
 }
 
-// reportOldest notifies the Raft core of the next snapshot in s.unreported. Notifications must keep their order, as in
-// production. The core can't sort them by index, because a metadata-only snapshot may have the same index as the next
-// snapshot.
+// reportOldest notifies the Raft core of the oldest unreported snapshot. Notifications must stay in order, as in
+// production. The core can't sort them, because two snapshots may have the same index.
 func (s *Snapshots) reportOldest() {
 	meta := s.unreported[0]
 	s.unreported = s.unreported[1:]
 	s.reportSaved(meta)
 }
 
-// RepeatSaved notifies the Raft core again of the last snapshot that the member took. That prompts the core to compact
-// its log.
+// RepeatSaved reports the member's last snapshot to the Raft core again, to trigger log compaction.
 func (s *Snapshots) RepeatSaved() {
 	if s.saved.Last.Index > 0 {
 		s.reportSaved(s.saved)

@@ -29,7 +29,7 @@ func (d *Disk) findIn(store *logmanager.Shared) (logmanager.Stored, checkers.Sha
 	return stored, d.readBack(store, &stored), true
 }
 
-// Audit checks what a loss of power at this moment would leave of each group.
+// Audit simulates a power failure on a copy of the disk, and checks each group's recovered log.
 func (v *Volume) Audit() {
 	image := v.fs.Clone()
 	image.Crash(v.keep())
@@ -45,8 +45,7 @@ func (v *Volume) Audit() {
 // CheckSize checks that the log's files take at most three times the size of the live entries, plus six segments: the
 // active segment, a preallocated one, and four of slack.
 func (v *Volume) CheckSize() {
-	// overhead is the number of extra bytes allowed for each group. otherFiles is the allowance for the log's lock file
-	// and WATERMARK file.
+	// The size limit includes slack for each group (overhead), and for the log's lock and WATERMARK files (otherFiles).
 	const overhead, otherFiles = 300, 5 << 10
 	env, live := v.env(), 0
 	for _, d := range v.disks {

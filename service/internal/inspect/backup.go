@@ -63,8 +63,8 @@ func (r *request) restore(b snapshot.Staged) (*replay, error) {
 	return p, nil
 }
 
-// eachBackup verifies the backup of the group that --group selects, and passes it to the callback. With all set to
-// true, it does so concurrently for every group in the archive. It returns the cluster name that the backup records.
+// eachBackup verifies each selected group's backup, and passes it to the callback. It handles either all groups,
+// concurrently, or the one named by --group. It returns the backup's cluster name.
 func (r *request) eachBackup(all bool, use func(snapshot.Staged, raft.GroupID) error) (cluster string, err error) {
 	in := r.Stdin
 	var file *os.File

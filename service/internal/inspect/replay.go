@@ -27,8 +27,8 @@ func (r *request) newReplay() *replay {
 // replayFrom returns the member's state at one of its snapshots, or the empty state if start is zero.
 func (r *request) replayFrom(d *datadir.Stopped, start raft.LogID) (*replay, error) {
 	p := r.newReplay()
-	// GateOf is called only for its side effect: it gives the state machine its member's ID. The state machine needs
-	// the ID to apply entries from an earlier release in the same way as the real member does.
+	// Call GateOf only to give the state machine its member's ID. Without the ID, entries from older releases could
+	// replay differently than on the real member.
 	bridge.GateOf(d.Member.ID, p.machine)
 	p.applier.Stage = func() (apply.Staged, error) { return stage(d.Member.Cluster, d.Member.Group, nil) }
 	if start.Index == 0 {

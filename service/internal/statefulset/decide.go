@@ -11,9 +11,8 @@ import (
 	"time"
 )
 
-// patience is how long the set of ready pods must be stable before an unready pod may stop, and how long a pod must
-// be unready to count as broken. It is longer than an election takes, and longer than a probe needs to detect a stopped
-// pod.
+// patience is how long pod readiness must stay unchanged before an unready pod may stop, or counts as broken. It is
+// long enough for an election, and for a Kubernetes probe to detect a stopped pod.
 const patience = 20 * time.Second
 
 // Pod is what Kubernetes says about a pod.
@@ -28,8 +27,8 @@ type Pod struct {
 	UnreadySince time.Time
 	// RunningSince is when the service's container last started. It is zero while that container does not run.
 	RunningSince time.Time
-	// Unreachable is true if the pod is unready although its containers were last reported as ready. Kubernetes marks
-	// the pods of a dead node in that way, and keeps listing their containers as running.
+	// Unreachable is true if the pod's node seems to be dead. Kubernetes then marks the pod as unready, but still lists
+	// its containers as ready and running.
 	Unreachable bool
 	// version is the pod's resourceVersion.
 	version string
@@ -37,7 +36,7 @@ type Pod struct {
 
 func (p Pod) runs() bool { return !p.RunningSince.IsZero() }
 
-// awaitsRepair reports whether the pod runs without being ready, and would get a newer revision if it stopped.
+// awaitsRepair reports whether the pod is running but unready, and a rollout has yet to replace it.
 func (p Pod) awaitsRepair() bool { return p.runs() && !p.Unreachable && !p.Ready && p.Outdated }
 
 // View is a StatefulSet at one moment.
@@ -46,9 +45,10 @@ type View struct {
 	Pods     map[int]Pod // by ordinal
 }
 
-// Facts holds the inputs of [Decide] for a pod that was asked to stop. Fetch the View at least a second after the stop
-// request. Pods stop in the order of their deletion times, which are whole seconds, so an earlier View could miss a pod
-// that ties with this one.
+// Facts holds the inputs of [Decide] for a pod that was asked to stop.
+//
+// Fetch the View at least a second after the stop request, so that it shows all pods deleted in the same second. Pods
+// stop in order of deletion time, which has one-second precision.
 type Facts struct {
 	View
 	Steady  time.Duration // how long the set of ready pods has been unchanged
@@ -56,13 +56,12 @@ type Facts struct {
 
 	Self   int
 	Voters int // number of voters in each group
-	// Members is the size of the Raft group. In a cluster of many groups, it is the size of the group that stores the
-	// catalog.
+	// Members is the size of the Raft group. With many groups, it refers to the one that stores the cluster's metadata.
 	Members int
 	// Trouble describes a problem that this member sees in another member, possibly before Kubernetes does.
 	Trouble string
-	// Needs is how much of its termination grace period the pod could use up if it began to shut down now: the time
-	// since the stop signal, plus the longest graceful shutdown.
+	// Needs is the termination grace period that the pod needs: the time since the stop signal, plus the longest
+	// graceful shutdown.
 	Needs time.Duration
 	// Leaving is true once the pod has begun to give up its membership after a scale-down. It continues even if the
 	// StatefulSet is scaled up again.
@@ -95,17 +94,15 @@ const (
 
 // Decide returns the next action for a pod that was asked to stop, and the reason.
 //
-// Pods that a scale-down removes go first, and all at once, because handing over their votes is always safe. Pods that
-// only restart stop one at a time, in the order of their deletion, and only while all other pods are ready.
+// Pods removed by a scale-down go first, all at once, because handing over their votes is always safe. Restarting pods
+// stop one at a time, in order of deletion, and only while all others are ready. Even an unready pod waits, because the
+// quorum may need its vote.
 //
-// An unready pod also waits until all others are ready, because the quorum may still need its vote. Two exceptions
-// prevent deadlocks. An unready pod does not wait for ready pods that were deleted earlier, because they are waiting
-// for it. And if a rollout is replacing several unready pods, they stop in the order of their deletion instead of
-// waiting for each other to become ready.
+// Two exceptions prevent deadlocks. An unready pod goes ahead of ready pods that were deleted earlier. And unready pods
+// that a rollout replaces don't wait for each other to become ready.
 func Decide(f *Facts) (_ Action, why string) {
 	self := f.Pods[f.Self]
-	// Compute how many pods remain members. Keep at least f.Voters, or a leaving pod would have nobody to hand its vote
-	// to.
+	// At least f.Voters pods must remain members after a scale-down, or no pod could take over a leaving pod's vote.
 	stay := max(f.Replicas, f.Voters)
 	switch {
 	case f.Replicas == 0:
@@ -157,8 +154,8 @@ func Decide(f *Facts) (_ Action, why string) {
 type Permit struct {
 	// Ticket is the random token of the pod that has claimed the right to bootstrap. It is empty if no pod has.
 	Ticket string
-	// Withheld forbids new claims to bootstrap the group. The Helm chart sets it if it finds existing volumes or an
-	// earlier claim.
+	// Withheld stops pods from acquiring the right to bootstrap the group. The Helm chart sets it if volumes exist
+	// already, or a pod had that right before.
 	Withheld bool
 	version  string // the ConfigMap's resourceVersion
 }
@@ -170,16 +167,16 @@ type Step int
 const (
 	// Join means that the pod must not bootstrap the group, and waits to join it.
 	Join Step = iota
-	// Claim means that the pod stores a random token on its volume, tries to write the token to the [Permit], and
-	// decides again.
+	// Claim means that the pod tries to acquire the right to bootstrap, and then decides again. It writes a random
+	// token to its volume, and then to the [Permit].
 	Claim
-	// Bootstrap means that the pod holds the [Permit]. It bootstraps the group, and then deletes the token that proves
-	// its claim.
+	// Bootstrap means that the pod has won the right to bootstrap the group. Afterwards it deletes its copy of the
+	// [Permit]'s token.
 	Bootstrap
 )
 
-// Next decides whether a pod may bootstrap the group. ticket is the random token that the pod stored when it tried to
-// claim the permit, or empty if it has none.
+// Next decides whether a pod may bootstrap the group. ticket is the random token with which the pod has applied for
+// that right, if any.
 func (p Permit) Next(ticket string) Step {
 	switch {
 	case p.Ticket == "" && !p.Withheld:

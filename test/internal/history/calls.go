@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// call records one request to a named group, such as a write or a deletion, and the outcome that its caller saw. Only
-// tests of a [Directed] system use it.
+// call records one request in a test with many groups, such as a write or a group's deletion, and the outcome that its
+// caller saw.
 type call struct {
 	kind kind
 	name raft.GroupID
@@ -29,7 +29,7 @@ type call struct {
 	item int
 	// appliedOn lists the machines whose state machines have applied this call, if it is a write.
 	appliedOn []raft.PeerID
-	// items is the state after a write, or the state that a read has returned.
+	// items is the group's state, a list of numbers, as returned by a read or write.
 	items []int
 
 	// archive is the result of a backup.
@@ -50,8 +50,8 @@ const (
 	restoring kind = "restore"
 	// spoiling is a write whose command deliberately fails halfway through being applied.
 	spoiling kind = "failing write"
-	// recovery is not a real request. It marks a period in which a group is allowed to lose data: while the group has
-	// lost its majority, or while voters that a forced recovery had excluded are running again.
+	// recovery is a pseudo-call that marks a period in which a group may lose data. Either the group has lost its
+	// majority, or forcibly removed voters are running again.
 	recovery kind = "recovery"
 )
 
@@ -74,15 +74,15 @@ func (c *call) succeeded() bool { return c.ended != never && c.err == nil }
 // refused reports whether the caller was told that the call has had no effect.
 func (c *call) refused() bool { return c.err != nil && raft.OutcomeOf(c.err) == raft.NotAppended }
 
-// hasState reports whether the call has returned the group's items: it is a successful write, read or stale read.
+// hasState reports whether the call has returned the group's state, as every successful read or write does.
 func (c *call) hasState() bool  { return c.isCurrent() || c.succeeded() && c.kind == staleRead }
 func (c *call) isCurrent() bool { return c.succeeded() && (c.kind == write || c.kind == read) }
 
 // record lists all calls to one group name, in the order in which they began.
 type record []*call
 
-// until returns the latest time at which a call may take effect. The system may still complete a call that has failed,
-// so such a call lasts until a later call of the same kind has succeeded.
+// until returns the latest time at which c may take effect. A failed call may still do so until a later call of the
+// same kind succeeds.
 func (r record) until(c *call) time.Duration {
 	if c.err == nil {
 		return c.ended
@@ -111,8 +111,8 @@ func (r record) resets(from, to time.Duration) record {
 	return r.during(from, to, deletion, restoring, recovery)
 }
 
-// acknowledged returns the items that call c must see: the longest list that a write or a linearizable read had
-// returned before c began. It ignores lists that a deletion, restore or recovery may have replaced before c ended.
+// acknowledged returns the newest state that a write or linearizable read returned before c began, which c must
+// therefore see. It ignores states that a deletion, restore or recovery may have replaced before c ended.
 func (r record) acknowledged(c *call) (items []int) {
 	for _, a := range r {
 		if a.isCurrent() && a.ended < c.began && len(a.items) > len(items) &&
@@ -127,6 +127,6 @@ func extends(items, prefix []int) bool {
 	return len(items) >= len(prefix) && slices.Equal(items[:len(prefix)], prefix)
 }
 
-// related reports whether two states come from the same group. Items are unique, so the first item identifies the
-// group.
+// related reports whether two states come from the same group. A state is an append-only list of unique numbers, so the
+// first one identifies the group.
 func related(a, b []int) bool { return len(a) > 0 && len(b) > 0 && a[0] == b[0] }

@@ -64,7 +64,7 @@ func NewAuthority(t testing.TB) tls.Certificate {
 	return ca
 }
 
-// TLS returns configurations with a certificate that names the peers in the cluster.
+// TLS returns TLS configurations whose certificate is valid for the given cluster and peer IDs.
 func TLS(t testing.TB, cluster string, ids ...raft.PeerID) Configs {
 	ca, err := Authority()
 	require.NoError(t, err)
@@ -92,7 +92,7 @@ func Issue(t testing.TB, ca *tls.Certificate, ends time.Time, names ...string) t
 	return own
 }
 
-// ConfigsOf returns TLS configurations that present own and trust roots.
+// ConfigsOf returns TLS configurations with the given certificate and root CAs.
 func ConfigsOf(own tls.Certificate, roots ...*tls.Certificate) Configs {
 	pool := x509.NewCertPool()
 	for _, root := range roots {
