@@ -16,12 +16,12 @@ const (
 	doubtOwnKey   doubt = "this call has changed nothing, but an earlier one with its idempotency key may have, so keep the key"
 )
 
-// initialDoubt returns why a write may have been applied even before r is first sent: r follows the redirect of a
-// write, or carries an idempotency key that the caller may have used before. Otherwise it returns noDoubt.
+// initialDoubt returns why a write may already be applied before r is sent, or noDoubt. There are two possible reasons:
+// an earlier write was redirected to r, or the caller may have used r's idempotency key before.
 func initialDoubt(r *http.Request) doubt {
 	for hop := r; hop.Response != nil; {
-		// Step back to the request that was redirected. If the underlying RoundTripper has not recorded that request,
-		// assume that it was a write.
+		// Walk back through the redirects, looking for a write. If a request was not recorded, assume that it was a
+		// write.
 		if hop = hop.Response.Request; hop == nil || isWrite(hop) {
 			return doubtRedirect
 		}
@@ -46,8 +46,8 @@ func (c *call) doubt() doubt {
 	return c.initialDoubt
 }
 
-// misleads reports whether returning the response would mislead the caller. The response describes only the last
-// attempt, but the caller would take it as the outcome of the whole write.
+// misleads reports whether an error response would wrongly suggest that a write has failed. An earlier attempt may have
+// been applied.
 func (c *call) misleads(o outcome) bool {
 	switch {
 	case c.doubt() == noDoubt || o.response.StatusCode < http.StatusBadRequest:
@@ -63,8 +63,8 @@ func (c *call) misleads(o outcome) bool {
 	return o.afterDoubt && !o.isStoredResult()
 }
 
-// isStoredResult reports whether a failure is an error that the program's command has returned. The group stores such
-// an error under the idempotency key, so all attempts get the same error.
+// isStoredResult reports whether the error came from the application's command itself. Such an error is stored under
+// the idempotency key, so every retry returns it.
 func (o *outcome) isStoredResult() bool {
 	switch o.response.StatusCode {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests,

@@ -16,15 +16,15 @@ import (
 // is not complete, or it was deleted.
 var ErrNoGroup = directory.ErrNoGroup
 
-// Create makes an empty group, and returns when every process can use it. If the group exists, that
-// is no error, and it keeps its state. A name has 1 to 48 letters, digits or any of "._-".
+// Create makes an empty group, and returns when every process can use it. If the group exists, Create succeeds without
+// changing it. A name has 1 to 48 letters, digits or any of "._-".
 //
-// Create waits until ctx ends for the directory group, for Options.Replicas processes to have joined, and for the
-// deletion or the restore of a group of that name. If [raft.OutcomeOf] the error is not NotAppended, the cluster may
-// complete the creation by itself. It is always safe to call again.
+// Create blocks while the cluster's catalog is unavailable, fewer than Options.Replicas processes have joined, or a
+// group of that name is being deleted or restored. It gives up when ctx ends. After an error the group may still be
+// created, unless [raft.OutcomeOf] returns NotAppended. It is always safe to retry.
 //
-// The error wraps [node.ErrTooManyGroups] if the cluster has 100,000 groups, or as many as fit into
-// the HostOptions.MaxGroups of its processes.
+// The error wraps [node.ErrTooManyGroups] if the cluster has 100,000 groups, or as many as HostOptions.MaxGroups allows
+// on its processes.
 func (c *Cluster) Create(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -34,8 +34,8 @@ func (c *Cluster) Create(ctx context.Context, name string) error {
 
 func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error) {
 	if err := directory.CheckName(name); err != nil && c.dir.group(name).Phase != directory.Ready {
-		// An invalid name is an error unless the group already exists. A group that was created elsewhere and then
-		// adopted by the cluster may have such a name.
+		// Reject an invalid name only for a new group. Groups that were created outside this package may have such
+		// names.
 		return raft.NotAppended, err
 	}
 	g, err := c.lookUp(ctx, name)
@@ -78,9 +78,8 @@ func tooManyGroups(limit int) error {
 var errCreationOpen = errors.New("the directory's answer was lost, and the group may have been " +
 	"created and deleted meanwhile")
 
-// record proposes a Create command to the directory group. After an attempt with an unknown outcome, it retries only if
-// the record for that group name has not changed. Otherwise a retry could recreate a group that the first attempt had
-// created, and that someone else has since deleted.
+// record adds a new group to the cluster's catalog. If the outcome is unknown, it retries only while the catalog's
+// entry for that name is unchanged. Otherwise a retry could recreate a group that someone has just deleted.
 func (c *Cluster) record(ctx context.Context, create directory.Create) error {
 	touched, stop := c.dir.follow(create.Name)
 	defer stop()
@@ -163,25 +162,23 @@ func whyNotDeleted(g directory.Group) string {
 		"for those that are gone for good. %s", g.Replicas, directory.RetireDanger)
 }
 
-// Delete permanently deletes a group and all its data. When it returns, no command and no linearizable query on the
-// group succeeds any more, and the name can be used for a new, empty group. The replicas are deleted soon after, or
-// when their processes come back. Deleting a group that does not exist is not an error.
+// Delete permanently deletes a group and all its data. When it returns, commands and linearizable queries on the group
+// fail, and the name can be used for a new, empty group. The replicas are deleted soon after, or when their processes
+// come back. Deleting a group that does not exist is not an error.
 //
-// If the group delivers events to receivers, Delete first waits until all events are delivered, and the group rejects
-// some commands meanwhile. It waits for every delivery that the group has begun, even one that this program does not
-// define. If events remain after a minute or when ctx ends, the error wraps [typed.ErrUndelivered], and the group keeps
-// running. The same happens if the group can't report whether events remain, and the program of any process defines a
-// feed. [Cluster.Discard] deletes such a group anyway.
+// If the group sends the events of a [typed.Feed] to receivers, Delete first waits until every receiver has them all,
+// even a receiver that this program does not define. The group rejects some commands meanwhile. If events remain after
+// a minute or when ctx ends, the error wraps [typed.ErrUndelivered], and the group keeps running. If any process
+// defines a feed, a group that can't be asked counts as having events left. [Cluster.Discard] deletes such a group
+// anyway.
 //
-// Delete needs the directory group and a majority of the group itself, and waits for them until ctx ends. If the group
-// has no majority or hangs, Delete instead waits until every process that may have a replica has learned of the
-// deletion, or has been retired by an operator. If [raft.OutcomeOf] returns Committed for the error, the deletion has
-// begun, and the cluster completes it by itself. It is safe to call Delete again, unless a new group has been created
-// under the name.
+// Delete needs the cluster's catalog and a majority of the group, and waits for them until ctx ends. If the group has
+// no majority or hangs, Delete instead waits until every process that may have a replica has learned of the deletion.
+// It skips retired processes, which an operator has declared permanently gone. If [raft.OutcomeOf] returns Committed
+// for the error, the cluster completes the deletion by itself. It is safe to retry, unless the name has been reused.
 //
-// A retired process that is still running behind a network partition may go on acknowledging writes to the deleted
-// group. To preserve those writes, a retired process keeps its replica, and [Cluster.Health] reports the replica until
-// an operator discards it.
+// A retired process that still runs behind a network partition may go on acknowledging writes to the deleted group. To
+// preserve those writes, it keeps its replica. [Cluster.Health] reports the replica until an operator discards it.
 func (c *Cluster) Delete(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -189,9 +186,9 @@ func (c *Cluster) Delete(ctx context.Context, name string) error {
 	return callError("delete", name, outcome, err)
 }
 
-// Discard is like [Cluster.Delete], but does not wait for the group's events to be delivered, so undelivered events are
-// lost. Use it when the wait could never end: for a restored copy of a group whose deliveries are on hold (see
-// [typed.Release]), or when the delivery's definition, its receiver or the group's majority is permanently gone.
+// Discard is like [Cluster.Delete], but drops the events that the group has not yet sent to their receivers. Use it
+// when Delete would wait forever: sending is suspended after a restore (see [typed.Release]), the program no longer
+// defines the receiver, or the receiver or the group's majority is permanently gone.
 func (c *Cluster) Discard(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -231,16 +228,15 @@ func (c *Cluster) delete(ctx context.Context, name string, deliver bool) (raft.O
 	return raft.Committed, err
 }
 
-// Groups returns the sorted names of the groups. A group is listed from when its creation completes until its deletion
-// completes. The list reflects every Create and Delete that has already returned on any process.
+// Groups returns the sorted names of the groups. A group is listed once it is fully created, and until it is fully
+// deleted. The list reflects every Create and Delete that has already returned on any process.
 //
-// Groups needs an answer from the directory group, and waits for it until ctx ends. If the directory group is new,
-// Groups also waits until it has registered the groups that already exist.
+// Groups blocks while the cluster's catalog is unavailable, or is new and still discovering the existing groups. It
+// gives up when ctx ends.
 func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	// Look up an unused name only for the side effect: the lookup blocks until the list of groups is up to date, and
-	// until a new directory group has registered the groups that already exist.
+	// Look up an unused name, only to wait until the local list of groups is up to date and complete.
 	if _, err := c.lookUp(ctx, ""); err != nil {
 		return nil, callError("list groups", "", raft.NotAppended, err)
 	}
@@ -256,9 +252,9 @@ func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// resolve returns the possibly stale record of the named group, if the group is Ready. It contacts the directory group
-// only if no such record is cached locally. If the group is being deleted, resolve returns ErrNoGroup only after the
-// deletion completes, because the group may still be answering other processes.
+// resolve returns the catalog's record of the named group, if the group is Ready. The record may come from a stale
+// cache. During a deletion the group may still answer other processes, so resolve waits for the deletion to finish
+// before it returns ErrNoGroup.
 func (c *Cluster) resolve(ctx context.Context, name string) (directory.Group, error) {
 	if g := c.dir.group(name); g.Phase == directory.Ready {
 		return g, nil

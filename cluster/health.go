@@ -18,13 +18,14 @@ type Health struct {
 	// Quorum is true if the directory group, which stores the catalog of processes and groups, has answered. Otherwise
 	// this report is based on a local copy of the catalog, which may be stale.
 	Quorum bool
-	// Spare is how many more voters the weakest group can lose. The directory group is included.
+	// Spare is how many more voters can fail before some group becomes unavailable. That includes the internal group
+	// that stores the cluster's catalog.
 	Spare int
 	// Processes counts the processes by state: "up", "failed", "silent" (not answering) and "dead" (silent for
 	// Options.DeadAfter). Groups counts the groups by state: "ok", "creating", "deleting", "unlisted", "unconfirmed",
 	// "degraded" and "unavailable". Every key is always present, and later releases may add keys.
 	Processes, Groups map[string]int
-	// Problems and Warnings refer to groups by name, not by ID. If a finding concerns no group, its Groups count is 0.
+	// Problems and Warnings identify groups by name, not by ID. HostFinding.Groups is 0 if no group is affected.
 	Problems, Warnings []node.HostFinding
 
 	// Paused is true if an operator has paused repair and balancing.
@@ -33,7 +34,7 @@ type Health struct {
 	Moves int
 }
 
-// OK reports whether there is no problem. If so, and Spare is not 0, a process may be stopped.
+// OK reports whether the cluster has no problems. It is safe to stop one process if h.OK() && h.Spare > 0.
 func (h Health) OK() bool { return h.Quorum && len(h.Problems) == 0 }
 
 // Health collects the health of all replicas from all processes. It needs no quorum, and does not wake quiescent

@@ -48,8 +48,8 @@ func (s *Shared) Admit(batch []Write, refuse func(w *Write, err error)) []Write 
 type projectedLog struct {
 	term       raft.Term
 	base, last raft.LogID
-	// runs has the terms of the entries. It starts as an alias of groupLog.runs with its capacity clipped, so that
-	// appending to it can't change the original.
+	// runs holds the entries' terms, run-length encoded. It shares memory with groupLog.runs, but is clipped so that an
+	// append makes a copy.
 	runs runs
 	err  error // if not nil, all further writes of the group are rejected
 }

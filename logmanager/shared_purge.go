@@ -13,23 +13,23 @@ import "slices"
 
 // purge tracks the progress of erasing removed groups from the files. Each field is a segment number, or 0 if unset.
 type purge struct {
-	// removedIn is the number of the segment that records the latest removal of a group. It is 0 if no group was
-	// removed since the last purge was requested.
+	// removedIn is the log segment that records the latest removal of a group. [Shared.Purge] resets it to 0.
 	removedIn uint64
-	// requested is nonzero between a call of Purge and the start of the work. It is the number of the newest segment
-	// that must be deleted.
+	// requested is the newest segment that a scheduled [Shared.Purge] must delete. It is reset to 0 when the work
+	// starts.
 	requested uint64
 	// upTo is the newest segment that the running purge must delete.
 	upTo uint64
 }
 
 // Purge schedules the deletion of every file that may contain entries of a removed group. It reports whether a group
-// was removed since the last call. Later calls of [Shared.Reclaim] and [Shared.Prepare] do the work. They must first
-// copy the other groups' entries out of those files, so they wait while the disk is nearly full. If a restart
-// interrupts the purge, call Purge again.
+// was removed since the last call. If a restart interrupts the purge, call Purge again.
 //
-// While the files contain corrupt data of some group, Purge does nothing and returns false. The data may be readable
-// again after a restart, but a purge would record the group's log as permanently lost.
+// Later calls of [Shared.Reclaim] and [Shared.Prepare] do the work. They must first copy the other groups' entries out
+// of those files, so they wait while the disk is nearly full.
+//
+// While any group's data is corrupt, Purge does nothing and returns false. A restart may make that data readable again,
+// but a purge would lose it permanently.
 func (s *Shared) Purge() bool {
 	p := &s.purge
 	damaged := func(g *sharedGroup) bool { return g.damagedIn > 0 }
@@ -62,8 +62,8 @@ func (s *Shared) beginPurge() error {
 // space.
 func (s *Shared) purging() bool { return s.segments[0].number <= s.purge.upTo }
 
-// stopReusing prevents segments with number <= upTo from being recycled as new segments, because they may contain a
-// removed group's data. It also deletes a file that has already been recycled, but is not in use yet.
+// stopReusing keeps the files of segments <= upTo from being reused, because they may contain a removed group's data.
+// It also deletes an old file that is already waiting for reuse.
 func (p *spares) stopReusing(upTo uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

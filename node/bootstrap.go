@@ -18,7 +18,7 @@ const (
 	// majority must have this mode.
 	BootstrapIfEmpty
 	// BootstrapNever makes a member without a log wait for a leader, instead of creating the group. It uses
-	// Options.Peers only to learn its peers and their addresses. If another member bootstraps the group, this member's
-	// vote counts only if the election is unanimous.
+	// Options.Peers only to learn its peers and their addresses. In a new group's first election, its vote counts only
+	// if all voters agree.
 	BootstrapNever
 )

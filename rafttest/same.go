@@ -113,8 +113,8 @@ func (g *Group) checker() *checker {
 	return c
 }
 
-// repeat appends copies of up to 20 earlier commands to c.log. Without them, a state machine that is restored from a
-// snapshot at the end of the log would have no commands left to be tested with.
+// repeat appends copies of up to 20 earlier commands to c.log, so that there are commands to apply even after restoring
+// the last snapshot.
 func (c *checker) repeat() {
 	const again = 20
 	for i := 0; i < c.numApplied; i += c.numApplied/again + 1 {

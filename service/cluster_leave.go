@@ -17,8 +17,8 @@ import (
 // its replicas away (a drain). The next start cancels such a drain, whereas an operator's drain stays in effect.
 const drainedFile = "drained"
 
-// runProcess returns the lifecycle functions for one process of a cluster. If the process gave up its replicas before
-// it last stopped, a background goroutine tells the cluster that it accepts replicas again.
+// runProcess returns the lifecycle functions for one process of a cluster. If the process had asked to leave before it
+// last stopped, a goroutine withdraws that request.
 func runProcess(process *cluster.Cluster, dir string) *running {
 	c := clusterhealth.Unwrap(process)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -73,8 +73,8 @@ func drainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) error {
 
 func countStored(c clusterhealth.Cluster) int { return len(slices.Collect(c.Host().Stored())) }
 
-// undrainSelf lets the cluster place replicas on this process again, if an earlier run gave them up with [drainSelf].
-// It retries until the process has rejoined.
+// undrainSelf undoes [drainSelf] after a restart, so that the cluster places replicas on this process again. It retries
+// until it succeeds or ctx ends.
 func undrainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) {
 	file := filepath.Join(dir, drainedFile)
 	if _, err := os.Stat(file); err != nil {

@@ -10,8 +10,8 @@ import (
 )
 
 // RenameExport returns the backup in r, relabelled with another cluster and group. Pass the result to node.Import or
-// node.Node.Restore to rename a group, or to copy production to staging. Only the header and the manifest are read
-// before it returns. Corruption in the rest of r is passed on to the result.
+// node.Node.Restore to rename a group, or to copy production to staging. It reads only the header and the manifest
+// before it returns. The rest is streamed, including any corruption.
 func RenameExport(r io.Reader, cluster string, group raft.GroupID) (io.Reader, error) {
 	if err := errors.Join(raft.ValidateCluster(cluster), group.Validate()); err != nil {
 		return nil, fmt.Errorf("snapshot: %w", err)
@@ -23,9 +23,9 @@ func RenameExport(r io.Reader, cluster string, group raft.GroupID) (io.Reader, e
 	})
 }
 
-// ReconfigureExport returns the backup in r with its configuration replaced by the one that the callback returns.
-// node.Import uses it to make a backup the first snapshot of a new group. Like [RenameExport], it reads only the header
-// and the manifest before it returns, and passes any later corruption on to the result.
+// ReconfigureExport returns the backup in r with the configuration that the callback returns. node.Import uses it to
+// make a backup the first snapshot of a new group. Like [RenameExport], it reads only the header and the manifest
+// before it returns. The rest is streamed, including any corruption.
 func ReconfigureExport(
 	r io.Reader, next func(raft.SnapshotMeta) raft.Configuration,
 ) (io.Reader, error) {

@@ -17,16 +17,15 @@ import (
 // Once the member has started, f is called in its own goroutine with the group's name. Stopping the member cancels the
 // context, and waits for f to return. If f panics, the panic is logged, and f is not called again.
 //
-// A backup can be restored with its side effects suspended ("on hold"). The member cancels f's context before it loads
-// such a state, and calls f again after [Release].
+// An operator can restore a backup "on hold", which suspends background work. The context is canceled before such a
+// backup is loaded, and f is called again after [Release].
 func Background[S any](app *App[S], f func(ctx context.Context, group string, n *node.Node)) {
 	if err := app.add(func() { app.background = append(app.background, f) }); err != nil {
 		panic(fmt.Sprintf("typed.Background: %v", err))
 	}
 }
 
-// backgroundWork tracks the goroutines that run the [Background] functions on one member. They run once the member has
-// started, except while the group's side effects are suspended.
+// backgroundWork tracks the goroutines that run the [Background] functions on one member.
 type backgroundWork struct {
 	mu        sync.Mutex
 	started   bool
@@ -62,8 +61,8 @@ func (a *actor) resumeBackground() {
 	a.runBackground()
 }
 
-// suspendBackground cancels the [Background] functions, and waits for them to return. The wait has a timeout to avoid a
-// deadlock: no command is applied during this call, and a function may be waiting for a command.
+// suspendBackground cancels the [Background] functions, and waits for them to return. The wait blocks commands, so it
+// has a timeout, in case a function is itself waiting for a command.
 func (a *actor) suspendBackground() {
 	b := &a.background
 	b.mu.Lock()

@@ -12,26 +12,25 @@ import (
 
 // This file decides whether a command includes the expiry time of its idempotency key; see [ExpiringKey].
 //
-// Members compare the expiry with the timestamp of the command's log entry, not with their clocks. So they all agree,
-// also in a replay, and a command never runs after its key was forgotten.
+// Members compare the expiry with the log entry's timestamp, not with their clocks. So they all agree, also in a
+// replay, and a command never runs after its key was forgotten.
 //
-// Release 7 of this library can't decode an expiry. While a member may run that release, the leader rejects such
-// commands. The sender then resends them without the expiry, and sets envelope.expiryOmitted.
+// Release 7 of this library can't decode an expiry. While a member may run that release, senders fall back to omitting
+// the expiry, and set envelope.expiryOmitted.
 //
-// Once the group has applied any command with an expiry, it rejects commands with expiryOmitted. Otherwise a request
-// could run twice: first with its expiry, and again without it after the key has expired and was forgotten.
+// The group rejects this fallback once it has applied any command with an expiry. Otherwise a retry without the expiry
+// could run a second time, after its key was forgotten.
 
 var (
 	errOldMembers = fmt.Errorf("%w: not all members are known to understand keys that expire early", raft.ErrVersion)
 	errNoExpiry   = errors.New("it does not understand keys that expire early")
-	// errNeedsExpiry asks the sender to resend a command with the expiry time of its idempotency key. The sender had
-	// left the expiry out because some members were too old to decode it, but the group has been upgraded since.
+	// errNeedsExpiry rejects a command that omits its idempotency key's expiry time for the sake of old members. The
+	// group now supports expiry times, so the sender must resend with one.
 	errNeedsExpiry = fmt.Errorf("%w: the group was upgraded while the command was on its way", raft.ErrVersion)
 )
 
-// admitsExpiry reports whether a command with an [ExpiringKey] may enter the log. The first such command requires that
-// all members are known to support it. Later ones are always allowed, so that a new member does not block them until it
-// has caught up and announced its support.
+// admitsExpiry reports whether a command with an [ExpiringKey] may enter the log. The first such command requires
+// support from all members. Later ones skip the check, or adding a member would block them until its version is known.
 func (m *machine) admitsExpiry() bool {
 	conf := m.conf.Load()
 	return m.usesExpiry.Load() || conf != nil && conf.life != 0 && len(conf.outdated) == 0
@@ -48,9 +47,8 @@ func (m *method) attemptExpiring(ctx context.Context, to Target, cmd []byte, o D
 	}
 	if mayTakeExpiry(to) {
 		err := send(o.expires)
-		// If a member is too old to decode the key's expiry, continue below, and resend the command without it. The
-		// leader reports that case as ErrVersion, or as ErrFormat if it is too old itself. Return any other result to
-		// the caller.
+		// Return unless the command was rejected because a member (ErrVersion) or the leader (ErrFormat) is too old to
+		// decode the key's expiry time.
 		if raft.OutcomeOf(err) != raft.NotAppended || !errors.Is(err, raft.ErrVersion) && !errors.Is(err, raft.ErrFormat) {
 			return err
 		}
@@ -64,8 +62,8 @@ func (m *method) attemptExpiring(ctx context.Context, to Target, cmd []byte, o D
 
 // mayTakeExpiry reports whether the target seems to run a library release that supports [ExpiringKey].
 //
-// For a standalone group this only saves a round trip, because the leader checks again. In a cluster, all processes
-// must support such keys. A group's leader knows only its own members, so it can't replace this check.
+// For a standalone group this only saves a round trip, because the leader checks again. In a cluster it is essential:
+// every process must support such keys, but a leader checks only its group.
 func mayTakeExpiry(to Target) bool {
 	if r := routerOf(to); r != nil {
 		return r.KeysMayExpire()

@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// keyPressure tells the health check how full the store of idempotency keys is. The store stays at least 75% full until
-// the time p.high, and completely full until the time p.full. These are times instead of a count, because an idle group
-// never removes its expired keys, so a count would never fall.
+// keyPressure tells the health check until when the store of idempotency keys stays 75% full (p.high) and completely
+// full (p.full). A count of keys would go stale, because an idle group never removes expired keys.
 type keyPressure struct{ high, full atomic.Int64 } // in Unix milliseconds
 
 func (p *keyPressure) note(s *keyStore, l limits) {
@@ -23,8 +22,7 @@ func (m *machine) keysChanged() {
 	m.usesExpiry.Store(m.keys.usesExpiry)
 }
 
-// KeyPressure implements bridge.KeyKeeper. It reports the maximum number of idempotency keys that this program has set
-// with [KeyLimits].
+// KeyPressure implements bridge.KeyKeeper. The limit is the one that this program has set with [KeyLimits].
 func (m *machine) KeyPressure() (limit uint64, high, full time.Time) {
 	p := &m.pressure
 	return m.app.limits.keys, time.UnixMilli(p.high.Load()), time.UnixMilli(p.full.Load())

@@ -19,11 +19,11 @@ type rollbackPlan struct {
 
 	// impossible is non-nil if the state has a field that can't be rolled back. The error names the field.
 	impossible error
-	// costly is an error about a state field that has to be copied before each command, but lacks the tag
-	// `codec:",small"` with which the user accepts that cost. It is nil if there is no such field.
+	// costly is non-nil if a state field must be copied before each command, but the user has not allowed that with the
+	// tag `codec:",small"`.
 	//
-	// [New] reports the error only with [Atomic]. The field can still be rolled back, so an application that has
-	// dropped that option can replay its old atomic commands.
+	// [New] returns this error only with [Atomic]. Rollback works regardless, so that old atomic commands can always be
+	// replayed.
 	costly error
 }
 

@@ -19,8 +19,8 @@ import (
 // clusterReport is the output of "raftctl members" for a cluster.
 type clusterReport struct{ adminjson.Cluster }
 
-// survey fetches the cluster's health report. If the only problem is that some members have not yet been seen working,
-// as just after an election, it polls for up to confirmTime.
+// survey fetches the cluster's health report. If the only problem is that some members' health is still unknown, for
+// example after an election, it polls for up to confirmTime.
 func (c *clusterClient) survey(ctx context.Context) (clusterReport, error) {
 	isFault := func(f adminjson.HostFinding) bool { return f.Kind != health.Unconfirmed }
 	for end := time.Now().Add(confirmTime); ; {
@@ -130,7 +130,7 @@ func describeFinding(f adminjson.HostFinding) string {
 	return health.Some(f.Examples, f.Groups) + ": " + f.Finding.String()
 }
 
-// clusterGroups is the result of raftctl groups in a cluster.
+// clusterGroups is the output of "raftctl groups" for a cluster.
 type clusterGroups struct{ adminjson.ClusterGroups }
 
 func (c *clusterClient) list(ctx context.Context, f *groupFilter) (clusterGroups, error) {

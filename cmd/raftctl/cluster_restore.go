@@ -22,17 +22,18 @@ import (
 // it. Otherwise the backup goes into a new, hidden group, called a staged group, which takes over the name once it has
 // the data.
 
-// maxPadding is how many entries a backup may be ahead of an existing group, and still be restored into that group.
-// Such a restore pads the group's log up to the backup's index.
+// maxPadding limits the filler entries that a restore may append to bring an existing group's log up to the backup's
+// index.
 const maxPadding = 10_000
 
 // clusterRestore is the state of one "raftctl restore" command against a cluster.
 type clusterRestore struct {
 	*clusterClient
-	names      map[raft.GroupID]string           // maps names in the backup to names in the cluster
+	// names maps each group's name in the backup to its name in the cluster.
+	names      map[raft.GroupID]string
 	existing   map[string]adminjson.ClusterGroup // by name
 	unfinished map[string]bool                   // the names whose restore is unfinished
-	// stages is true if all processes support restoring into a new, hidden group that then takes over the name.
+	// stages is true if the cluster can restore a backup into a hidden group, and then swap that group in.
 	stages bool
 	// directoryHasQuorum is true if the Raft group that stores the cluster's catalog had a quorum when it listed the
 	// groups. If not, the list may be stale, and may miss unfinished restores.
@@ -104,8 +105,8 @@ func (t *tool) restoreOne(ctx context.Context, r *clusterRestore, b *backupInput
 	return t.print(map[string]bool{"restored": true}, "done. The group has the state of the backup"+t.heldNote())
 }
 
-// match decides which groups of the backup are restored under which names. A backup of another cluster or group needs
-// --from, so that a wrong file is rejected.
+// match selects the backup's groups to restore, and their new names. To catch a wrong file, it rejects a backup of
+// another cluster or group unless --from is given.
 func (r *clusterRestore) match(
 	ctx context.Context, b *backupInput, group string, flags restoreFlags,
 ) (err error) {
@@ -119,8 +120,7 @@ func (r *clusterRestore) match(
 	case b.archive == nil:
 		if b.Cluster == r.id && flags.from == "" && b.Group != source {
 			if g, err := r.lookup(ctx, group); err == nil && g.Group == b.Group {
-				// Accept the group's internal ID in place of its name. A backup that was taken without raftctl records
-				// that ID.
+				// Backups taken without raftctl identify the group by its internal ID, not its name. Accept that ID.
 				sources[0] = g.Group
 			}
 		}
@@ -141,8 +141,8 @@ func (r *clusterRestore) match(
 	return err
 }
 
-// look fetches the cluster's list of groups. Set founded if the cluster was just bootstrapped. A new cluster can't
-// restore into hidden (staged) groups until it has raised its format version, so look then waits for that.
+// look fetches the cluster's list of groups. If the cluster was just bootstrapped (founded is true), look also waits
+// for it to enable restores into hidden replacement groups.
 func (r *clusterRestore) look(ctx context.Context, founded bool) error {
 	list, err := r.groups(ctx, url.Values{})
 	for end := time.Now().Add(answerTime); founded && err == nil && !list.Stages &&
@@ -166,7 +166,7 @@ func serves(g adminjson.ClusterGroup) bool {
 	return !slices.Contains([]string{adminjson.Creating, adminjson.Deleting, adminjson.Unlisted}, g.State)
 }
 
-// absent returns the sorted names of those groups to restore that don't exist.
+// absent returns the sorted names of the groups that the restore has to create.
 func (r *clusterRestore) absent() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Values(r.names)),
 		func(name string) bool { return r.existing[name].Name != "" })
@@ -183,7 +183,7 @@ func (r *clusterRestore) reserve(ctx context.Context, names []string) error {
 	return nil
 }
 
-// restoreInTurn restores one group of an archive, with a deadline that leaves time for the others.
+// restoreInTurn restores one group of an archive. Its deadline leaves time for the remaining groups.
 func (r *clusterRestore) restoreInTurn(ctx context.Context, one *backupfile.Backup) error {
 	own := r.forGroup("", r.addrs)
 	if own.deadline = r.groupDeadline(len(r.names)); own.deadline.Before(r.deadline) {
@@ -196,7 +196,6 @@ func (r *clusterRestore) restoreInTurn(ctx context.Context, one *backupfile.Back
 	return limited.restore(ctx, uploadOnce(one))
 }
 
-// restore restores one group.
 func (r *clusterRestore) restore(ctx context.Context, u *upload) error {
 	b := u.backup.Backup
 	g, staged, err := r.target(ctx, r.names[b.Group], b.Last)
@@ -226,9 +225,9 @@ func (r *clusterRestore) confirm(ctx context.Context, g adminjson.ClusterGroup) 
 	return err
 }
 
-// target returns the group that should receive a backup, given the backup's last index. It prefers the existing group
-// of that name. If that group can't be used, it creates a hidden replacement, provided that the cluster supports this,
-// and sets staged to true.
+// target returns the group to restore a backup into, given the backup's last index. It prefers the existing group of
+// that name. The result staged is true if it has instead created a replacement, which stays hidden until it has the
+// data.
 func (r *clusterRestore) target(
 	ctx context.Context, name string, last raft.Index,
 ) (g adminjson.ClusterGroup, staged bool, err error) {
@@ -237,16 +236,15 @@ func (r *clusterRestore) target(
 		return g, false, err
 	}
 	old, exists := r.existing[name]
-	// Restore into the existing group if possible. That is unsafe while an earlier restore is unfinished, because the
-	// group created by that restore may still replace the existing group.
+	// Reuse the existing group if possible. Don't if an earlier restore is unfinished, because that restore may still
+	// replace the group.
 	if exists && r.directoryHasQuorum && !r.unfinished[name] && works(old) && last <= old.Applied+maxPadding {
 		// Look the group up again, because its replicas may have moved since the groups were listed.
 		if g, err = r.lookup(ctx, name); !isAbsent(err) {
 			return g, false, err
 		}
 	}
-	// Start the replacement group's log above both the backup's last index and the old group's last known applied
-	// index.
+	// The replacement group's log must start above the backup's last index and the old group's applied index.
 	index := fmt.Sprint(uint64(max(last, old.Applied)))
 	g, _, err = call(ctx, r.client, request{
 		path: "/cluster/stage", parameters: url.Values{"name": {name}, "index": {index}}, host: true,

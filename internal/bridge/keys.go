@@ -23,7 +23,7 @@ func (d Delayed) Unwrap() error { return d.Err }
 
 // KeyExpired is the error of a command that has reached the log after its idempotency key expired.
 type KeyExpired struct {
-	// Now is the time of the command's entry.
+	// Now is the timestamp of the command's log entry.
 	Now time.Time
 }
 
@@ -43,7 +43,7 @@ type retryKey struct{}
 // WithRetry marks the context of a request that a client has repeated because it relies on the idempotency key.
 func WithRetry(ctx context.Context) context.Context { return context.WithValue(ctx, retryKey{}, true) }
 
-// IsRetry reports whether a context is from [WithRetry].
+// IsRetry reports whether [WithRetry] has marked ctx as a client's retry.
 func IsRetry(ctx context.Context) bool { return ctx.Value(retryKey{}) != nil }
 
 // KeyKeeper is a state machine with a table of idempotency keys.

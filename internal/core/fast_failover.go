@@ -39,7 +39,7 @@ const (
 type detector struct {
 	suspicionTimeout time.Duration
 	electionTimeout  time.Duration
-	// lateness tracks how late heartbeats arrive. It is kept across leaders, which run on similar machines.
+	// lateness tracks how late heartbeats arrive. It is not reset for a new leader, whose delays are probably similar.
 	lateness peak
 
 	leader raft.PeerID
@@ -58,9 +58,9 @@ type detector struct {
 	// lostAt is when a silent leader counts as lost.
 	lostAt time.Duration
 
-	// lastSuspect is the last leader that was suspected for its silence. Its next message clears the field.
+	// lastSuspect is the leader most recently suspected of having died. It is cleared when that peer sends a message.
 	lastSuspect raft.PeerID
-	// lastSuspectDueAt is when lastSuspect's missing heartbeat was due.
+	// lastSuspectDueAt is when the suspected leader's missing heartbeat was due.
 	lastSuspectDueAt time.Duration
 }
 
@@ -90,19 +90,19 @@ func (d *detector) retime(now time.Duration, o *Options, t *times, timeout time.
 	}
 }
 
-// watch begins to watch another leader, or another term of the same one.
+// watch resets the failure detector for a new leader or term.
 func (d *detector) watch(leader raft.PeerID) {
 	d.leader, d.pace, d.suspectAt = leader, message.Pace{}, never
 	d.hostLive = false
 }
 
-// suspend stops the failure detector while process-level heartbeats show that the leader's process is alive. lostAt
-// becomes the election deadline if this member stops following the leader for some other reason.
+// suspend turns the failure detector off while heartbeats between processes show that the leader is alive. lostAt is
+// the election deadline to use if this member loses its leader anyway.
 func (d *detector) suspend(lostAt time.Duration) {
 	d.hostLive, d.state, d.suspectAt, d.lostAt = true, trusted, never, lostAt
 }
 
-// resume restarts a suspended failure detector. The leader counts as lost at lostAt, unless it sends a message first.
+// resume restarts a suspended failure detector. The election timeout expires at lostAt.
 func (d *detector) resume(lostAt time.Duration) { d.hostLive, d.lostAt = false, lostAt }
 
 // recordLeaderContact records a message from the leader. The leader counts as lost unless another message follows
@@ -134,9 +134,8 @@ func (d *detector) clearSuspicion(now time.Duration) {
 	}
 }
 
-// recordPeerContact is called for every message from a peer. If the peer is the leader that was last suspected of
-// having died, it was only paused. The detector then records the delay, to tolerate similar pauses in the future. It
-// does so even if the peer no longer leads.
+// recordPeerContact learns from false alarms. A message from a leader that was suspected dead shows that it had only
+// paused, even if it has since been replaced. The detector then tolerates similar pauses.
 func (d *detector) recordPeerContact(now time.Duration, from raft.PeerID) {
 	if from == d.lastSuspect {
 		d.lastSuspect = ""
@@ -156,7 +155,7 @@ func (d *detector) recordLateness(now, dueAt time.Duration) {
 // expectReconnect records that the leader is silent because it has to connect again.
 func (d *detector) expectReconnect() { d.suspectAt = never }
 
-// disconnect records that the stream from the leader broke for good.
+// disconnect suspects the leader at once, because its connection is permanently lost.
 func (d *detector) disconnect() { d.state, d.suspectAt = suspected, never }
 
 // deadline returns when tick must be called next.
@@ -206,8 +205,8 @@ func (p *peak) note(now, sample time.Duration) {
 // To detect a dead leader quickly, a follower must know when heartbeats are due. So each heartbeat carries the
 // heartbeat interval, the follower's round-trip time, and how late recent heartbeats were.
 //
-// The leader supplies the lateness because it sees delays that followers may miss. It sees its own timer fire late. And
-// when a paused former leader resumes, the new leader is sure to hear from it, and so learns how long the pause was.
+// The leader measures the lateness, because followers may miss some delays, such as a late timer on the leader or a
+// pause of the previous leader.
 
 // pace returns the heartbeat timing to announce to a follower.
 func (c *Core) pace(p *follower) message.Pace {
@@ -220,11 +219,11 @@ func (c *Core) pace(p *follower) message.Pace {
 	}
 }
 
-// replies holds the measurements from a follower's heartbeat replies.
+// replies is what the leader has learned from one follower's heartbeat replies.
 type replies struct {
-	// roundTrip includes the queues in both processes, so it rises with the load.
+	// roundTrip is the recent peak round-trip time. It includes queueing, so it rises with the load.
 	roundTrip peak
-	// lastAt is when the follower last answered a new round.
+	// lastAt is when the follower last answered a new heartbeat.
 	lastAt    time.Duration
 	replaying bool
 }
@@ -233,7 +232,7 @@ type replies struct {
 // which the leader began that heartbeat round.
 func (c *Core) measureReply(p *follower, b *message.HeartbeatReply) {
 	r := &p.replies
-	// Sample the round trip only from the first reply to a round. A repeated heartbeat was sent after its round began.
+	// Measure only the first reply to each heartbeat. A reply to a resent heartbeat would overstate the round trip.
 	if b.Round > p.AnsweredRound {
 		r.lastAt, r.roundTrip.halfLife = c.now, c.times.roundTrip
 		r.roundTrip.note(c.now, min(c.now-time.Duration(b.Round), c.o.ElectionTimeout))
@@ -292,14 +291,14 @@ func (c *Core) allSlots() time.Duration {
 
 func (c *Core) slotLength() time.Duration { return c.times.slot + c.timerSlack()/2 }
 
-// priorityDelay returns how long a leaderless member delays its campaign, so that better members go first. The delay is
-// one election timeout for each priority level above its own.
+// priorityDelay returns how long this member delays its campaign, so that better members go first: one election timeout
+// for each higher priority level.
 //
-// A member that could not serve well goes last. So does a former leader that was deposed for making no progress,
-// because it has the longest log and would win again.
+// A member that could not serve well goes last. So does a leader that was deposed for stalling, or its long log would
+// make it win again.
 //
-// A witness (a voter without a state machine) has no delay once it has refused a candidate with a shorter log. The
-// witness must lead briefly, to send that candidate the missing entries.
+// A witness (a voter without a state machine) does not wait if it has entries that a candidate lacks. It must lead
+// briefly to pass them on.
 func (c *Core) priorityDelay() time.Duration {
 	if l := &c.leaderless; c.o.Witness && l.refusedAt != 0 && !l.steppedAside && !l.wasBlocked {
 		return 0
@@ -316,29 +315,28 @@ func (c *Core) priorityDelay() time.Duration {
 	return time.Duration(n) * c.o.ElectionTimeout
 }
 
-// Rivals are candidates that request pre-votes at the same time. Staggered election timers prevent that only if
-// messages are fast, and all members lose their leader at once. Neither holds when processes start one by one, or when
-// thousands of groups wait in the same queues. So a member also reacts to a rival's pre-vote request:
+// Rivals are candidates that request pre-votes at the same time. Staggered election timers can't prevent that when
+// processes start one by one, or when messages are slow.
 //
-//	the member with the higher rank requests pre-votes at once, and the other waits.
+// When two rivals meet, the one better suited to lead requests pre-votes at once, and the other waits. A waiting member
+// does not overtake any rival with the same log.
 //
-// A member that waits for one rival does not try to overtake another with the same log. These rules apply a limited
-// number of times, in case the higher-ranked member can't win. After that, random timeouts decide, as in the paper.
+// The better member may be unable to win, so these rules apply only a few times. After that, random timeouts decide, as
+// in the paper.
 
 // rivals records how this member has reacted to competing candidates since it last had a leader.
 type rivals struct {
-	// preempted lists the candidates that made this member request pre-votes early. Each does so only once.
+	// preempted lists the candidates that this member has tried to beat by campaigning early. It tries once for each.
 	preempted []raft.PeerID
 	// gaveWay counts how often this member has paused its own campaign for another candidate.
 	gaveWay int
 
-	// splitBefore limits the quick retries after a split vote to one per term. It is the lowest term in which the next
-	// retry is allowed.
+	// splitBefore is the lowest term in which a split vote may trigger an early election. It allows one per term.
 	splitBefore raft.Term
 	splits      backoff
 }
 
-// maxGiveWays limits how often a member waits for competing candidates that then fail.
+// maxGiveWays limits how often a member postpones its campaign for other candidates.
 const maxGiveWays = 3
 
 // meetRival adjusts this member's election timer after a competing candidate has requested its vote or pre-vote. This
@@ -356,17 +354,16 @@ func (c *Core) meetRival(r *voteRequest, no objections) {
 	}
 }
 
-// mayPreempt reports whether this member may skip the rest of its election timeout, to campaign ahead of the candidate
-// rival. That is allowed only once per rival, and never in a group with members of another Raft library, which would
-// not wait for this member.
+// mayPreempt reports whether this member may campaign early, to beat the given candidate. It may do so once per
+// candidate. It never may if some members run another Raft library, because they would not yield.
 func (c *Core) mayPreempt(rival raft.PeerID) bool {
 	return c.configuration().IsVoter(rival) && !slices.Contains(c.leaderless.preempted, rival) &&
 		!c.o.Foreign
 }
 
-// goesFirst reports whether this member should withhold its pre-vote from the sender of r, and campaign itself. It
-// should if it was about to campaign, has the same last entry, and ranks higher. It should not if it is already waiting
-// for another candidate, because the two would split the vote.
+// goesFirst reports whether this member should reject the pre-vote request r and campaign itself, because it is an
+// equally up-to-date but better candidate. It is false once this member has yielded to any candidate, to avoid a split
+// vote.
 func (c *Core) goesFirst(r *voteRequest) bool {
 	why := c.candidacy.reason
 	return (why == noLeader || why == leaderSuspected) && c.role != Candidate &&
@@ -388,8 +385,7 @@ func (c *Core) giveWay(to raft.PeerID) {
 	c.pauseCandidacy(c.times.headStart + c.timerSlack() + c.electionDelay())
 }
 
-// retrySplitVote brings this candidate's next election forward, once in a term. The wait doubles
-// each time.
+// retrySplitVote schedules an early election after a split vote, with exponential backoff. It acts once per term.
 func (c *Core) retrySplitVote() {
 	if l := &c.leaderless; l.splitBefore <= c.term() {
 		c.askWithin(l.splits.scale(2 * (c.allSlots() + c.electionDelay() + c.detector.pace.RoundTrip)))

@@ -27,20 +27,20 @@ const (
 	// reserveBytes is the log space that commands may not use. An election needs a few hundred bytes, and a large
 	// configuration a few thousand.
 	reserveBytes = 256 << 10
-	// lowBytes is the free log space below which a leader rejects commands. It leaves followers enough space to store
-	// the commands in flight. They must store those before a new leader can commit anything. The value is less than the
-	// smallest preallocated log segment.
+	// lowBytes is the free log space below which a leader rejects commands. The margin lets followers store the
+	// commands in flight, without which a new leader could commit nothing. It is less than the smallest preallocated
+	// log segment.
 	lowBytes = 3 * reserveBytes
 )
 
 // room tracks the free space in this member's log, in bytes.
 type room struct {
-	// reported is the free space that the store last reported. It accounts for the writes that were durable then.
+	// reported is the free space that the store last reported. Writes in flight are not subtracted.
 	reported int64
 	// backlogged is set while too many committed entries wait to be applied or snapshotted. The disk then counts as
 	// full; see checkBacklog.
 	backlogged bool
-	// left is the free space that this member may use. It equals the field reported, but is 0 while backlogged is set.
+	// left is the usable free space: 0 if r.backlogged is set, and r.reported otherwise.
 	left int64
 	// unwritten is the size of the entries that are not durable yet.
 	unwritten int64
@@ -66,27 +66,26 @@ func (r *room) takeGathered() (bytes int64) {
 	return bytes
 }
 
-// full reports whether the log is about to be full, or had no room for a command.
+// full reports whether the log is nearly full, or still lacks space for a rejected command.
 func (r *room) full() bool { return r.left < lowBytes+r.wanted }
 
 // Full reports whether a member with the given free log space rejects commands.
 func Full(room int64) bool { return room < lowBytes }
 
-// fits reports whether the log would still have keep bytes free after appending the given bytes.
+// fits reports whether an append of the given size would leave a margin of at least `keep` bytes.
 func (r *room) fits(bytes, keep int64) bool { return r.left-r.unwritten-keep >= bytes }
 
 // refuses reports whether this follower has refused a command for lack of space, and would refuse it again.
 func (r *room) refuses() bool { return r.wanted > 0 && !r.fits(r.wanted, reserveBytes) }
 
-// noteRefusal records the size of a command that the leader rejected for lack of space, so that the disk counts as full
-// until such a command fits. It records nothing if only the writes in flight caused the shortage.
+// noteRefusal makes the disk count as full until a rejected command of this size would fit. It does nothing if the
+// command was rejected only because of writes in flight.
 func (r *room) noteRefusal(bytes int64) {
 	if r.left < lowBytes+bytes {
 		r.wanted = bytes
 	}
 }
 
-// setLeft records the room that the store reports.
 func (r *room) setLeft(left int64) {
 	if r.reported, r.left = left, left; r.backlogged {
 		r.left = 0
@@ -128,7 +127,7 @@ func (c *Core) roomFor(bytes int) bool {
 	})
 }
 
-// fitting returns the entries before the first command that this follower has no space for.
+// fitting truncates entries at the first command that does not fit on this follower's disk.
 func (c *Core) fitting(entries []raft.Entry) []raft.Entry {
 	bytes := int64(0)
 	for i := range entries {
@@ -184,8 +183,8 @@ func (c *Core) Unsaved(now time.Duration, unsaved bool) {
 	}
 }
 
-// backlogFrom returns the index after which entries can't be compacted yet. That is the applied index or, while a
-// snapshot is running or failing, the applied index at the first attempt.
+// backlogFrom returns the index after which entries can't be compacted yet. It follows the applied index, but stands
+// still from the start of a snapshot until a snapshot succeeds.
 func (c *Core) backlogFrom() raft.Index {
 	if c.unsavedFrom != 0 {
 		return c.unsavedFrom
@@ -211,8 +210,8 @@ func (c *Core) checkBacklog() {
 	}
 }
 
-// hangsAtBound reports whether the state machine hangs, and the unapplied entries have exceeded their size limit. Such
-// a member should not install a snapshot from the leader, because the emptied log would only fill up again.
+// hangsAtBound reports whether the state machine hangs, and the unapplied entries exceed their size limit. Installing a
+// snapshot is then pointless: it would empty the log, but new entries would pile up again.
 func (c *Core) hangsAtBound() bool {
 	return c.room.backlogged && c.applyStalled(c.times.applyStall)
 }
@@ -220,8 +219,8 @@ func (c *Core) hangsAtBound() bool {
 // Backlogged reports whether the log rejects commands because too many committed entries can't be compacted.
 func (c *Core) Backlogged() bool { return c.room.backlogged }
 
-// Shed compacts the log as far as the newest snapshot allows, because the log that this group shares with others needs
-// the space. Unlike normal compaction, it keeps older entries only for followers that are catching up right now.
+// Shed frees space in a log that several groups share. It compacts up to the newest snapshot, sparing only the entries
+// that active followers still need.
 func (c *Core) Shed(now time.Duration) {
 	c.advance(now)
 	to := min(c.Covered(), c.tail.Durable(), c.applied)

@@ -28,27 +28,26 @@ type Options struct {
 	// SuspicionTimeout is the shortest silence after which a follower suspects its leader; see fast_failover.go. If
 	// it is 0 or equals the election timeout, silence raises no suspicion.
 	SuspicionTimeout time.Duration
-	// Links reports which peer processes are live. It is set only in a Host; see quiescence.go.
+	// Links reports which peer processes are alive. It is nil unless the member runs in a node.Host; see quiescence.go.
 	Links *liveness.Links
 
 	// Foreign is set if the group includes members of another Raft library; see compatibility.go.
 	Foreign bool
-	// CheckPeer, if set, returns an error for a peer that can't be encoded for another Raft library with which this
-	// group must stay compatible.
+	// CheckPeer, if set, rejects a peer that another Raft library's format can't represent. It keeps the group
+	// compatible with that library.
 	CheckPeer func(raft.Peer) error
 	// Revision is the newest version of the wire protocol that this member speaks. It must be 0 if the group includes
 	// members of another Raft library.
 	Revision envelope.Revision
 
-	// Peers is the member list that this member was started with, including the Origin checksum that identifies the
-	// group. The list may be older or newer than the configuration in the log.
+	// Peers is the member list given at startup. It may be older or newer than the configuration in the log.
+	// Peers.Origin identifies the group.
 	Peers raft.Configuration
 	// Origin, if nonzero, restricts which group this member may join while it has no data. It must equal the group's
 	// origin, a checksum of the group's initial peers.
 	Origin uint32
-	// NeverFounds is set if the program never bootstraps a group automatically. The member then never suspects that it
-	// has created a duplicate of an existing group. While it has no data, its vote in a group's first election counts
-	// only if all voters agree.
+	// NeverFounds is set if this member never bootstraps a group, and so can't have created a duplicate group by
+	// accident. While it has no data, its vote in the group's first election counts only if all voters agree.
 	NeverFounds bool
 	// StrictMembership makes this member reject any leader or candidate that it can't confirm to be a voter. It has no
 	// effect while the member has no data; see unknown_peers.go.
@@ -70,8 +69,8 @@ type Options struct {
 	VerifyInterval time.Duration
 	// Schema, if set, describes the commands that the state machine can decode; see member_metadata.go.
 	Schema string
-	// CheckCommand returns an error if a program with the given schema could not apply cmd in a group of the given
-	// version. It must be a pure function, and is set together with Schema.
+	// CheckCommand returns an error if a state machine with the given Options.Schema could not apply cmd at the given
+	// version. It must be pure, and is set together with Schema.
 	CheckCommand func(cmd []byte, schema string, version uint32) error
 
 	// LeaseReads makes a leader keep a lease, so that reads need no messages; see lease_reads.go.
@@ -90,7 +89,8 @@ type Options struct {
 	MaxCommandBytes int
 	// MaxEntryBytes, if nonzero, is the size of the largest encoded entry that a message can carry.
 	MaxEntryBytes int
-	// MaxPendingBytes limits the commands that are being forwarded, or are appended but not yet durable and applied.
+	// MaxPendingBytes limits the total size of commands in progress. A command counts while it is forwarded to the
+	// leader, and from its append until it is durable and applied.
 	MaxPendingBytes int64
 	// MaxApplyBytes limits the entries that were passed to the state machine but are not yet applied.
 	MaxApplyBytes   int
@@ -106,7 +106,7 @@ type Options struct {
 
 	// TrailingEntries is how many entries stay in the log although a snapshot covers them.
 	TrailingEntries int
-	// TrailingBytes, if nonzero, limits the size of the trailing entries.
+	// TrailingBytes, if nonzero, limits the size of the log that is kept behind a snapshot.
 	TrailingBytes int64
 	// CatchUpBytes, if nonzero, limits the log that is kept for followers that are installing a snapshot.
 	CatchUpBytes int64
@@ -117,9 +117,8 @@ type Options struct {
 	// one log, so that one group can't fill it; see full_disk.go.
 	BoundsBacklog bool
 
-	// KeepSnapshots is how many snapshots are kept. The entries after the oldest snapshot are kept too, so that the
-	// member can recover from it if the newer snapshots are damaged. Those entries are limited to four times the larger
-	// of TrailingBytes and the newest snapshot's size.
+	// KeepSnapshots is how many snapshots are kept, in case the newest is damaged. The log after the oldest one is kept
+	// too, up to 4 * max(TrailingBytes, size of the newest snapshot).
 	KeepSnapshots int
 	// Damaged describes the newest snapshot if that snapshot is unreadable. In that case the caller passes an older
 	// snapshot to [New].
@@ -145,10 +144,10 @@ func (c *Core) SetTimeouts(now time.Duration, t Timeouts) {
 	}
 	if l := c.leading; l != nil {
 		c.changeLease(t.Election)
-		// Announce the new heartbeat interval before followers miss a heartbeat at the old one.
+		// Send a heartbeat now to announce the new interval, because followers still expect the old one.
 		l.heartbeatAt = now
 		if t.Election < c.o.ElectionTimeout {
-			// Postpone check-quorum, because the last heartbeat round may be older than the new, shorter timeout.
+			// Postpone check-quorum, so that followers get a heartbeat to answer within the new, shorter timeout.
 			l.checkAt = now + t.Election
 		}
 	}
@@ -184,62 +183,59 @@ type times struct {
 	// slot staggers elections: followers request pre-votes one after another, this far apart. It is long enough for an
 	// election on a local network, so the first follower usually wins before the second starts.
 	slot time.Duration
-	// headStart is how long a follower that is less fit to lead delays its campaign after the leader seems to have
-	// failed, so that a better follower can win. It is long enough for one election, provided that the election timeout
-	// suits the network.
+	// headStart is how long a follower delays its campaign to let a better candidate win. It is normally long enough
+	// for one election.
 	headStart time.Duration
 	// removedPause is the interval between pre-vote attempts after a voter has told this member that it was removed
 	// from the group. The member keeps trying, because that voter may be out of date.
 	removedPause time.Duration
-	// interimLeader is how long a member that normally may not lead waits before it campaigns anyway, to lead until
-	// another voter is up to date. Every other voter has tried an election by then.
+	// interimLeader is how long a witness or a raft.NeverLeader voter waits before it campaigns as a last resort. Every
+	// other voter has tried an election by then.
 	interimLeader time.Duration
-	// founding is how long the bootstrap election waits for the remaining voters once a majority agrees. Each voter
-	// is asked at least twice in that time.
+	// founding is how long a new group's first election waits for the remaining votes once it has a majority. Each
+	// voter is asked at least twice in that time.
 	founding time.Duration
 
 	// lateness is the half-life with which the failure detector forgets that a heartbeat was late. It is long, because
 	// the usual causes, garbage collections and snapshots, may recur a minute apart.
 	lateness time.Duration
-	// roundTrip is the half-life with which the estimated round-trip time decays after a slow reply. It is short,
-	// because every heartbeat gives a new sample.
+	// roundTrip is the half-life of the peak round-trip estimate. It is short, because every heartbeat gives a new
+	// sample.
 	roundTrip time.Duration
 
-	// diskStall is how long a disk write may take before this member considers itself too slow to replace a leader. It
-	// is short, because a candidate must store its vote, and the group has no leader while it does.
+	// diskStall is how long a disk write may take before this member counts as a poor candidate. It is short, because
+	// an election has to wait for the candidate to store its vote.
 	diskStall time.Duration
-	// applyStall is how long a state machine call may take before this member considers itself too slow to replace a
-	// leader. It is longer than the limit for disk writes, because an election does not wait for the state machine.
+	// applyStall is how long a state machine call may take before this member counts as a poor candidate. It can be
+	// generous, because elections don't wait for the state machine.
 	applyStall time.Duration
 
 	// blocked is how long a leader with pending work may make no progress before it asks its followers to replace it.
 	// It is long, because a stall often affects all members, and then a new leader would not help.
 	blocked time.Duration
-	// blockedInvited is how long a leader that took over by a leadership transfer may take to commit its first entry
-	// before it asks to be replaced. It is shorter than times.blocked, because the previous leader was working and can
-	// lead again.
+	// blockedInvited is how long a new leader has to commit its first entry after a leadership transfer. If it fails,
+	// it asks to be replaced. The time is short, because the previous leader can take over again.
 	blockedInvited time.Duration
 
 	// responsive is how recently the target of a transfer must have replied. It tolerates one lost heartbeat.
 	responsive time.Duration
-	// replayNotice is how long a member ignores TimeoutNow while its state machine is still replaying the log. The
-	// delay lets the leader learn of the replay from the next heartbeat reply.
+	// replayNotice is how long a member that is still replaying its log ignores TimeoutNow. That leaves time for a
+	// heartbeat reply to tell the leader about the replay.
 	replayNotice time.Duration
-	// endOfWork is how long a leadership transfer waits for the application's leader-only tasks (WhileLeading) to stop.
-	// It is half of the transfer's timeout, which leaves the other half for the election.
+	// endOfWork is how long a leadership transfer waits for the application's leader-only tasks to stop. It leaves half
+	// of the transfer's timeout for the election.
 	endOfWork time.Duration
 	// handover is how long a request to transfer leadership waits for a new leader after the old one has stepped down.
 	// Every voter's election timer fires within that time.
 	handover time.Duration
-	// autoTransferPause is the minimum time between automatic leadership transfers. It is ten election timeouts, and a
-	// failed transfer blocks commands for one, so the group stays available 90% of the time.
+	// autoTransferPause is the minimum time between automatic leadership transfers. A failed transfer blocks commands,
+	// so the pause is sized to keep the group available 90% of the time.
 	autoTransferPause time.Duration
 
-	// revision is how long a silent peer's reported protocol revision stays valid. It is twice the election timeout,
-	// after which a leader that hears no majority steps down.
+	// revision is how long a silent peer's reported protocol revision stays valid. It is twice the check-quorum
+	// interval.
 	revision time.Duration
-	// clockMemory is how long a voter's last reported wall clock reading stays in use. It is long enough for the voter
-	// to restart.
+	// clockMemory is how long a voter's reported wall clock time is remembered. It outlasts a restart of the voter.
 	clockMemory time.Duration
 	// outsiderTerm rate-limits how often messages from non-voters can make this leader step down. It keeps a faulty
 	// peer from causing constant elections.
@@ -251,11 +247,11 @@ type times struct {
 	// mismatch is how long a peer from another group stays in Status.MismatchedPeers after its last message. It spans
 	// at least two vote requests, so a peer that keeps campaigning stays listed.
 	mismatch time.Duration
-	// recovery is how long this member trusts a voter's report that an operator has recovered the group without this
-	// member. The member requests pre-votes again within that time, and the replies renew the report.
+	// recovery is how long this member remembers being told that it has missed a forced recovery of the group. It
+	// outlasts the pause between pre-vote requests, whose replies repeat the news.
 	recovery time.Duration
-	// peerCheck is how long a member waits for the voters to say whether an unknown peer that tries to lead is a voter
-	// too. Any running voters would have answered by then, or elected a leader.
+	// peerCheck is how long a member waits for the voters to vouch for an unknown leader or candidate. Running voters
+	// would have answered by then, or elected a leader.
 	peerCheck time.Duration
 	// search is how long a peer must be silent before this member tries alternative addresses for it, and also the time
 	// between attempts. The wait keeps a healthy group from dialing outdated addresses.
@@ -264,38 +260,34 @@ type times struct {
 	// lookup, a connection and a few retries, but is short because an operator is waiting.
 	move time.Duration
 
-	// repeat is how long a sender waits for a reply before it checks with the receiver whether the request was lost.
-	// The check is a cheap message, so this may be shorter than a round trip.
+	// repeat is how long a sender waits for a reply before it asks whether its request was lost. Asking is cheap, so
+	// this may be shorter than a round trip.
 	repeat time.Duration
-	// catchUp is how long a peer that is behind may go without progress: enough for a restart, or for
-	// a new connection.
+	// catchUp is how long a lagging peer may make no progress before it counts as stuck. It allows for a restart or a
+	// reconnect.
 	catchUp time.Duration
-	// largeEntry is how long the leader retries sending a large entry before it sends a snapshot instead. It is shorter
-	// than times.catchUp, the time after which the leader considers the peer stuck.
+	// largeEntry is how long the leader retries a large entry before it sends a snapshot instead. It expires before the
+	// peer counts as stuck (times.catchUp).
 	largeEntry time.Duration
 
-	// report limits how often a follower reports its metadata (such as version and labels), and how often the leader
-	// checks those reports. Heartbeats trigger both. The value is below the heartbeat interval, so that a slightly
-	// early heartbeat is not skipped.
+	// report is the minimum interval for sending and for checking followers' metadata, such as versions and labels.
+	// Heartbeats trigger that work and may come early, so the value is below the heartbeat interval.
 	report time.Duration
-	// joinerReport is how long a new voter may take to report its version after it has first answered. It is less than
-	// catchUp, so that the membership change fails with an error about the version, not about catching up.
+	// joinerReport is how long a new voter has to report its version, counted from its first reply. It expires before
+	// the catch-up timeout, so that the error names the real cause.
 	joinerReport time.Duration
 
-	// relaxed is the longer heartbeat interval that a group uses while heartbeats between processes (node.Host) detect
-	// failures for it. The group's own heartbeats are still needed to detect lost entries, and to trigger the
-	// followers' metadata reports.
+	// relaxed is a group's heartbeat interval while failures are detected per process (node.Host). It is long, because
+	// group heartbeats then only detect lost entries and collect the followers' metadata.
 	relaxed time.Duration
-	// maxDeferral is the longest that a leader may postpone its group's heartbeats while heartbeats between processes
-	// (node.Host) stand in for them. It is shorter than times.missedHeartbeat, after which followers request a
-	// heartbeat. It is half the time after which package health reports a stalled state machine.
+	// maxDeferral is how long a leader may postpone its heartbeats while failures are detected per process (node.Host).
+	// It is short enough that followers don't request a heartbeat (times.missedHeartbeat), and half the health check's
+	// threshold for a stall.
 	maxDeferral time.Duration
-	// missedHeartbeat is how long a follower waits for an overdue heartbeat before it requests one, unless it has
-	// agreed that the idle group stops its heartbeats. The wait is long enough that a few lost or late heartbeats cause
-	// no extra messages.
+	// missedHeartbeat is how long a follower waits for an expected heartbeat before it requests one. It is long enough
+	// that a few lost or late heartbeats cause no extra messages.
 	missedHeartbeat time.Duration
-	// probe is the longest interval at which the leader of an idle group, which otherwise sends no heartbeats, tries to
-	// reach a follower that is down.
+	// probe is the longest interval between an idle leader's attempts to reach a follower that is down.
 	probe time.Duration
 }
 

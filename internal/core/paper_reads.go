@@ -15,15 +15,16 @@ import (
 // §6.4). lease_reads.go has the reads that need no message.
 
 // reads holds the linearizable reads that wait for a read index (thesis §6.4). A leader confirms that it still leads
-// with a heartbeat round that begins after the read arrived. A follower requests the index from its leader, which
-// needs no round if the two form a quorum. Rounds and requests are pipelined; see forward/pipeline.go.
+// with heartbeats sent after the read arrived. A follower requests the index from its leader. Both are pipelined; see
+// forward/pipeline.go.
 type reads struct {
 	waiting []read
-	// inRound holds a leader's reads whose round has been sent, oldest first.
+	// inRound holds a leader's reads that wait for heartbeat replies, oldest first.
 	inRound    []read
 	bareQuorum bareQuorum
 
-	// A follower keeps quorum reads and lease reads apart, so that only lease reads depend on clocks.
+	// A follower requests read indexes separately for quorum reads and lease reads, so that quorum reads never depend
+	// on clocks.
 	byQuorum, byLease readRequests
 }
 
@@ -37,16 +38,14 @@ type read struct {
 	index raft.Index
 }
 
-// Read asks for an index to read at. It is answered once in [Output.Reads], unless this member
-// stops.
+// Read requests a read index. Exactly one answer appears in [Output.Reads], unless this member stops.
 func (c *Core) Read(now time.Duration, id uint64) {
 	c.advance(now)
 	c.addRead(id, &c.reads.byQuorum)
 }
 
-// ReadAfterLeaseMiss is the fallback for a lease read when this member holds no valid lease in [Readable]. On a leader
-// it is the same as [Core.Read]. A follower asks its leader for a read index, and allows the leader to answer from its
-// lease, without a heartbeat round.
+// ReadAfterLeaseMiss serves a lease read on a member that has no valid lease (see [Readable]). On a leader it equals
+// [Core.Read]. A follower requests a read index, which the leader may grant from its lease, without heartbeats.
 func (c *Core) ReadAfterLeaseMiss(now time.Duration, id uint64) {
 	c.advance(now)
 	if c.understands(c.leader, envelope.Revision1) {
@@ -88,8 +87,8 @@ func (c *Core) startReads() {
 	c.requestReadIndex(&c.reads.byLease, true)
 }
 
-// failReads answers the reads that still wait when a role ends. Followers that have asked this
-// leader notice the change of leader themselves.
+// failReads fails the pending local reads when this member's role changes. Followers' requests get no reply, because
+// followers notice a leader change themselves.
 func (c *Core) failReads(old *roleState) {
 	r, err := &old.reads, raft.ErrNoLeader
 	if old.role == Leader {
@@ -109,7 +108,7 @@ func (c *Core) failReads(old *roleState) {
 
 // The functions below run on the leader, which confirms that it still leads before it answers a read.
 
-// nextRoundAt returns when a leader may send the next round for reads.
+// nextRoundAt returns when a leader may next send heartbeats to confirm reads.
 func (c *Core) nextRoundAt() time.Duration {
 	r := &c.reads
 	switch {
@@ -119,7 +118,7 @@ func (c *Core) nextRoundAt() time.Duration {
 		return c.now
 	}
 	oldest, newest := r.inRound[0].round, r.inRound[len(r.inRound)-1].round
-	// A round's number is the time when the round began; see beginRound.
+	// Heartbeat rounds are numbered by their start time, so the numbers convert to durations.
 	return forward.AfterPause(time.Duration(oldest), time.Duration(newest))
 }
 
@@ -155,7 +154,7 @@ func (c *Core) readRoundSent() {
 	}
 }
 
-// confirmReads answers the reads whose round a quorum has answered.
+// confirmReads completes the reads that waited for a quorum to answer the given heartbeat round, or an earlier one.
 func (c *Core) confirmReads(answered uint64) {
 	r := &c.reads
 	done := 0
@@ -175,9 +174,9 @@ func (c *Core) confirmReads(answered uint64) {
 	r.inRound = append(r.inRound[:0], r.inRound[done:]...)
 }
 
-// onReadIndex serves a follower's read index request like a local read. It does not answer a non-member, because a
-// removed member must not serve reads. It also drops a request if too many reads are pending; the follower will
-// retry. A new request replaces a waiting one of the same kind, because one reply settles both.
+// onReadIndex serves a follower's read index request. It ignores non-members, because a removed member must not serve
+// reads. If too many reads are pending, it drops the request, and the follower retries. A follower's queued requests
+// are merged, because one reply answers them all.
 func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 	if c.role != Leader {
 		c.send(from, &message.ReadIndexReply{ID: b.ID, Refused: true})
@@ -210,11 +209,10 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 // confirmedByRequest reports whether a follower's read index request needs no heartbeat round, because this leader and
 // that follower form a quorum.
 //
-// The follower sent the request in this term, after its reads began. So for those reads, and no others, the request
-// confirms the leadership just as a heartbeat reply would, even if it is delayed or duplicated.
+// The request shows that the follower was still in this term after its reads began. So it counts as a heartbeat reply
+// for those reads only, even if it is delayed or duplicated.
 //
-// As with a heartbeat reply, the follower must still have its recorded data directory, and every entry that it
-// acknowledged. Otherwise it may have forgotten a later term (see disk_identity.go).
+// A follower that has lost data does not count, because it may have forgotten a later term (see disk_identity.go).
 func (c *Core) confirmedByRequest(p *follower, b *message.ReadIndex) bool {
 	if p == nil || b.Incarnation == 0 || !c.box.OwnTermCommitted() {
 		return false
@@ -246,7 +244,7 @@ type readRequest struct {
 	*message.ReadIndex
 	// askedAt is when the request was first sent.
 	askedAt time.Duration
-	// reads is how many reads arrived between the previous request and this one.
+	// reads is how many pending reads this request is the first to cover.
 	reads int
 }
 
@@ -275,9 +273,8 @@ func (c *Core) requestReadIndex(q *readRequests, lease bool) {
 	}
 	c.lastReadIndexID++
 	next := readRequest{&message.ReadIndex{ID: c.lastReadIndexID, Lease: lease}, c.now, len(q.ids) - q.asked}
-	// Include this follower's data directory ID and log position, so that the leader can verify that it has lost no
-	// data. The request then confirms the leadership like a heartbeat reply, which may save a heartbeat round; see
-	// confirmedByRequest.
+	// Prove that this follower has lost no data, by sending its data directory ID and log position. The leader can then
+	// count the request as a heartbeat reply; see confirmedByRequest.
 	if c.understands(c.leader, envelope.Revision3) {
 		next.Incarnation, next.Received = c.incarnation(), c.verified
 	}
@@ -309,19 +306,19 @@ func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
 	}
 }
 
-// learnReadIndex treats a read index as the leader's commit index, because it may be newer than the one in the last
-// heartbeat. It does nothing in a group with members of another library. Such a member may pass on the read index of a
-// later leader, whose log may differ.
+// learnReadIndex uses a read index to advance this follower's commit index ahead of the next heartbeat. That is unsafe
+// if some members run another Raft library: they may relay the index from a newer leader, whose log differs.
 func (c *Core) learnReadIndex(i raft.Index) {
 	if !c.o.Foreign {
-		c.leaderCommit = max(c.leaderCommit, i) // the reply may have overtaken the entries
+		// Remember the index, because the entries up to it may not have arrived yet.
+		c.leaderCommit = max(c.leaderCommit, i)
 		c.learnCommit(min(i, c.verified))
 	}
 }
 
-// contradictsReadIndex reports whether the leader's read index i conflicts with this member's committed log. The
-// leader's entry at a read index is always from the current term. If this member has committed an older entry there, it
-// has missed a forced recovery, and its state differs from the group's.
+// contradictsReadIndex reports whether the leader's read index i conflicts with this member's committed log. The entry
+// at a read index is always from the current term. An earlier term there means that this member has diverged, by
+// missing a forced recovery of the group.
 func (c *Core) contradictsReadIndex(i raft.Index) bool {
 	return i <= c.box.Commit() && c.tail.Last().Term < c.term()
 }

@@ -9,23 +9,20 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Priorities say which voter should lead, like sofa-jraft's priority election. In the steady state
-// the voter with the highest priority leads. The others campaign later, by one election timeout for
-// each priority above their own, so that the group has a leader whichever members are down. A
-// leader hands over to a voter of higher priority once that voter is ready. Whatever the
-// priorities, it also hands over if it can't serve and another voter can.
+// Priorities say which voter should lead, like sofa-jraft's priority election. Otherwise any voter may win, even one
+// that is remote, has a full disk, or is far behind in applying the log.
 //
-// Without them any voter may win, including one in a remote site, or one whose disk is full or
-// whose state machine is far behind.
+// Each voter delays its campaign by one election timeout for each higher priority level. So the best running voter
+// usually wins. A leader transfers leadership once a voter of higher priority is ready. Regardless of priority, it also
+// does so if it can't serve and another voter can.
 //
-// They change who campaigns first, and make a leader begin transfers by itself. A voter with the priority NeverLeader
-// does not campaign, except as an interim leader (interim_leader.go). No vote depends on them.
+// A voter with the priority NeverLeader campaigns only as a last resort (interim_leader.go). Priorities never change
+// how a member votes.
 
-// rank says how well a member would lead. It is the only ordering of members. It decides who campaigns first, which
-// of two candidates waits, which voter a leader transfers to, and whether the leader does so automatically.
+// rank says how well a member would lead. Elections and leadership transfers all use this one ordering.
 //
-// A low rank only delays a member, and never keeps it from campaigning. No vote depends on rank, except the answer to
-// a competing candidate's first pre-vote request.
+// A low rank delays a campaign, but never prevents it. Rank can cost a candidate its first pre-vote, but never a real
+// vote.
 type rank struct {
 	fitness  fitness
 	priority int
@@ -75,8 +72,9 @@ func (l ranking) tieBreak(id raft.PeerID) uint64 {
 	return liveness.TieBreak(l.group, id)
 }
 
-// priority returns a member's effective priority. It is NeverLeader for a witness. It is also NeverLeader for a
-// member whose state has diverged, which can't send snapshots (member_metadata.go), unless no other voter may lead.
+// priority returns a member's effective election priority. A witness gets NeverLeader. So does a member whose state has
+// diverged, because it can't send snapshots (member_metadata.go). A diverged member keeps its priority only if no other
+// voter may lead.
 func (l ranking) priority(p raft.Peer) int {
 	diverged := l.Verification.Diverged
 	sound := func(v raft.Peer) bool {
@@ -99,7 +97,7 @@ func (l ranking) precedes(a, b raft.PeerID) bool {
 	return l.letsLead(a) && l.rank(a).precedes(l.rank(b))
 }
 
-// prioritiesAbove returns how many distinct priorities have a voter that outranks m.
+// prioritiesAbove counts the distinct priorities of the voters that outrank m.
 func (l ranking) prioritiesAbove(m rank) (above int) {
 	for i, v := range l.Voters {
 		same := func(p raft.Peer) bool { return l.priority(p) == l.priority(v) }
@@ -133,9 +131,10 @@ const (
 	fit fitness = iota
 	// replaying means that the state machine is far behind the log, so clients would have to wait for it to catch up.
 	replaying
-	readOnly // the member could replicate and transfer leadership, but would reject commands
-	stalled  // the disk or the state machine hangs
-	barred   // the member may not campaign
+	// readOnly means that the member could lead, but would reject commands, for example because its disk is full.
+	readOnly
+	stalled // the disk or the state machine hangs
+	barred  // the member may not campaign
 )
 
 // fitness returns how fit this member is to lead now.
@@ -161,29 +160,26 @@ func (c *Core) applyStalled(d time.Duration) bool {
 	return c.applied < c.dispatched && c.now-c.appliedAt >= d
 }
 
-// replays reports whether a state machine with the given applied index is far behind: it lacks entries that were
-// committed one to two election timeouts ago. A count of entries would not do, because their cost is unknown.
+// replays reports whether a state machine with the given applied index lags by more than one to two election timeouts.
+// Lag is measured in time, because the cost of applying an entry is unknown.
 func (c *Core) replays(applied raft.Index) bool {
 	return applied < min(c.applyTarget.overdue, c.box.Commit())
 }
 
-// needsReplay reports whether this member's state machine is far behind its log. It does not use the commit index,
-// which is unknown just after a start. It ignores entry 1, which is never a command.
+// needsReplay reports whether this member's state machine is far behind its log. It works even at startup, when the
+// commit index is unknown. Entry 1 is never a command, so it counts as applied.
 func (c *Core) needsReplay() bool { return max(c.applied, 1) < c.applyTarget.overdue }
 
-// peerReplays reports whether a follower's state machine is far behind. It combines two sources. The follower reports
-// whether it is still applying the log that it started with. The leader also checks the follower's applied index, if it
-// sends one, because the follower may not know how much is committed.
+// peerReplays reports whether a follower's state machine is far behind. The follower reports this itself, but may not
+// know how much is committed. So the leader also checks the follower's applied index.
 func (c *Core) peerReplays(p *follower) bool {
 	return p.replies.replaying || p.Applied != 0 && c.replays(p.Applied) && !c.skippedRoundsSince(p)
 }
 
-// applyTarget tracks how far a state machine must have applied the log in order not to count as lagging. The target is
-// the commit index of one to two election timeouts ago. At startup it is the last index of the stored log, because
-// those entries may be of any age.
+// applyTarget tracks the index below which a state machine counts as lagging: the commit index of one to two election
+// timeouts ago. At startup the entries' ages are unknown, so the whole stored log is due.
 type applyTarget struct {
-	// overdue is the threshold for lag: a state machine is far behind if it has not applied the committed entries up to
-	// this index.
+	// overdue is the index that the state machine should have applied by now.
 	overdue raft.Index
 	// next is the index that the state machine should have applied by the time nextAt.
 	next   raft.Index
@@ -197,8 +193,7 @@ func (c *Core) advanceApplyTarget() {
 	}
 }
 
-// writeStalled reports whether the oldest write has been in flight for at least d, or the whole
-// Host is stalled.
+// writeStalled reports whether a disk write has been in flight for at least d, or the whole process is stalled.
 func (c *Core) writeStalled(d time.Duration) bool {
 	if c.hosted.stalled {
 		return true
@@ -217,7 +212,7 @@ type autoTransfer struct {
 	// to is the target of the last automatic leadership transfer. It is cleared once the outcome of that transfer is
 	// known.
 	to raft.PeerID
-	// ledAt is when the target began to lead, or 0.
+	// ledAt is when the transfer's target became leader, or 0.
 	ledAt  time.Duration
 	pauses backoff
 	// notUntil is the earliest time for the next automatic leadership transfer.
@@ -237,9 +232,8 @@ func (c *Core) transferToBetterVoter() {
 	}
 }
 
-// leadsBetter reports whether the follower p would be a better leader than this member. A leader's lagging state
-// machine is a reason only while it is still applying entries of earlier terms. Later lag is due to the load, which
-// would slow down any other leader too.
+// leadsBetter reports whether the follower p would be a better leader than this member. Lag in applying entries of the
+// current term does not count against the leader. Such lag is due to load, which would slow any leader.
 func (c *Core) leadsBetter(p *follower) bool {
 	own, theirs, inherited := c.ranking().rank(c.o.ID), c.followerRank(p), c.leading.inherited
 	switch {
@@ -268,8 +262,8 @@ func (c *Core) noteSuccessor(leader raft.PeerID) {
 	}
 }
 
-// triesAnother records that a voter did not take over, and reports whether to try another voter at once. A leader
-// does so if it can't accept commands and has not yet tried every voter.
+// triesAnother handles a failed leadership transfer to p, and reports whether to try the next voter at once. Only a
+// leader that can't accept commands does so, once per voter.
 func (c *Core) triesAnother(p *follower) bool {
 	if !c.takesNoCommands() {
 		return false

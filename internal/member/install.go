@@ -10,11 +10,11 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// Install drives the download of one snapshot from another member, the source. The [snapshot.Installation] tracks which
-// chunks are missing. Install decides when to request chunks, how many at a time, and how to retry after an error. It
-// ends when the snapshot is published, or when the source no longer has it.
+// Install drives the download of one snapshot from another member. It decides when to request chunks, how many at a
+// time, and how to retry. A [snapshot.Installation] tracks the missing chunks. The download ends when the snapshot is
+// stored, or the sender no longer has it.
 //
-// The host executes the step that Next returns, and reports the outcome with the method that the step names.
+// The caller, known as the host, performs each step that Next returns, and reports the outcome; see [InstallStep].
 type Install struct {
 	meta         raft.SnapshotMeta
 	installation snapshot.Installation // nil while no installation is open
@@ -48,7 +48,7 @@ type InstallRequest struct {
 	number uint64
 }
 
-// InstallStep is what the host of an [Install] does next.
+// InstallStep is an action that [Install.Next] asks its caller to perform.
 type InstallStep uint8
 
 // The steps that [Install.Next] returns.
@@ -76,9 +76,8 @@ const (
 	fullDiskPause = 30 * time.Second
 )
 
-// NewInstall starts downloading the snapshot that meta describes. The second argument is the member's previous
-// download, or nil. The backoff for "snapshot not found" errors carries over from that download, because a leader may
-// keep announcing a snapshot that it does not have.
+// NewInstall starts downloading the snapshot that meta describes. It inherits the "snapshot not found" backoff from the
+// previous download, if any, because a leader may keep announcing a snapshot that it lacks.
 func NewInstall(meta raft.SnapshotMeta, last *Install) *Install {
 	i := &Install{meta: meta}
 	if last != nil {
@@ -114,8 +113,7 @@ func (i *Install) Next(now time.Duration) (step InstallStep, r InstallRequest) {
 	return InstallWait, r
 }
 
-// Deadline returns when to call Next again. It returns false if Next has nothing to do until the host reports an
-// outcome.
+// Deadline returns when to call Next again. It returns false if no timer is needed.
 func (i *Install) Deadline() (time.Duration, bool) {
 	return i.notBefore, !i.over && !i.busy && i.now < i.notBefore
 }
@@ -130,10 +128,10 @@ func (i *Install) Opened(now time.Duration, in snapshot.Installation, err error)
 	i.installation, i.inFlight, i.window = in, nil, 1
 }
 
-// Replied handles the reply to a chunk request, or the request's error. It ignores duplicate and stale replies.
+// Replied handles the outcome of a chunk request. It ignores duplicate and stale replies.
 //
-// Each success allows one more concurrent request, up to a limit. After an error only one request is sent at a time,
-// because on a slow connection concurrent requests share the bandwidth, and might all time out.
+// Each success allows one more concurrent request, up to a limit. An error resets the number to one, because on a slow
+// connection concurrent requests might all time out.
 func (i *Install) Replied(now time.Duration, r InstallRequest, reply []byte, err error) {
 	at := slices.Index(i.inFlight, r.number)
 	if i.installation == nil || at < 0 {

@@ -158,8 +158,8 @@ func applyToPeer(c *raft.Configuration, kind EditKind, p raft.Peer) error {
 // is stored on disk, and must never change.
 const IncomingPriority = 999_999_999
 
-// asVoter prepares p for promotion to voter. It resets the priority [IncomingPriority] to 0. That value only tags a
-// learner as the destination of a replica move, but would give a voter a very high election priority.
+// asVoter prepares a learner for promotion. It clears the marker [IncomingPriority], which on a voter would act as a
+// very high election priority.
 func asVoter(c *raft.Configuration, p raft.Peer) raft.Peer {
 	if p.Priority == IncomingPriority && c.IsLearner(p.ID) {
 		p.Priority = 0
@@ -167,9 +167,8 @@ func asVoter(c *raft.Configuration, p raft.Peer) raft.Peer {
 	return p
 }
 
-// AsVoters returns a copy of peers for use as the next voters of c. It resets the priority [IncomingPriority] to 0.
-// That value only tags a learner as the destination of a replica move, but would give a voter a very high election
-// priority.
+// AsVoters returns a copy of peers for use as the next voters of c. It clears the marker [IncomingPriority] from
+// promoted learners, where it would act as a very high election priority.
 func AsVoters(c *raft.Configuration, peers []raft.Peer) []raft.Peer {
 	voters := slices.Clone(peers)
 	for i, p := range voters {

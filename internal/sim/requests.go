@@ -47,8 +47,7 @@ func (c *Cluster) anyWithLeader(u float64) *member {
 	return c.members[first]
 }
 
-// callIDs is the size of the range of request IDs that each admin call may use for its attempts. Call n uses the IDs
-// from n*callIDs on.
+// callIDs is how many request IDs are reserved for the attempts of each admin call. Call n starts at n*callIDs.
 const callIDs = 1 << 20
 
 // userCalls simulates a user who calls ChangePeers or TransferLeadership on the member. The patience argument is the
@@ -143,8 +142,8 @@ func (x *call) send(a decide.AdminAttempt) {
 	there, back := c.links[m.Index*n+to.Index], c.links[to.Index*n+m.Index]
 	there.send(a.Bytes, fetches, func(request []byte) {
 		if arrived || !c.firing {
-			// Deliver the admin request at most once, as a real connection would, and only while random faults are
-			// still being injected.
+			// Drop a duplicate request, as a real connection would. Also drop all requests once fault injection has
+			// ended.
 			return
 		}
 		arrived = true
@@ -214,8 +213,8 @@ type replier struct {
 // AdminReplied implements member.AdminCaller.
 func (p replier) AdminReplied(r decide.AdminReply) { p.m.after(0, func() { p.reply(r) }) }
 
-// receive passes an admin request to the member. It rejects a membership change that the group would not survive,
-// because too many of the new voters have lost their logs.
+// receive passes an admin request to the member. It rejects a membership change if too many of the resulting voters
+// have lost their logs for the group to survive.
 func (a *admin) receive(r decide.AdminRequest, reply func(r decide.AdminReply)) {
 	a.m.feed()
 	if !a.m.c.survivesChange(a.m, r.Edits) {
@@ -225,8 +224,8 @@ func (a *admin) receive(r decide.AdminRequest, reply func(r decide.AdminReply)) 
 	a.give(decide.AdminInput{Request: r, Caller: replier{a.m, reply}})
 }
 
-// give makes the member process an admin request at once. The caller has checked that the group can survive the
-// request, and that could change while the request waits in a queue.
+// give makes the member process an admin request at once. If the request were queued, the caller's check that it is
+// safe could become stale.
 func (a *admin) give(in decide.AdminInput) {
 	a.m.in.Admin = append(a.m.in.Admin, in)
 	a.m.feed()
@@ -282,8 +281,8 @@ type nobody struct{}
 // AdminReplied implements member.AdminCaller.
 func (nobody) AdminReplied(decide.AdminReply) {}
 
-// accepted is called just before the member passes an admin request to the Raft core. It registers the request with the
-// invariant checkers. It sets t.Number to the ID that they assign, so that the core's result will carry that ID.
+// accepted registers an admin request with the invariant checkers, just before the Raft core gets it. It stores the
+// checkers' ID in t.Number, so that the result can be matched to the request.
 func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	m, h := a.m, a.m.c.history
 	if t.Request.ID&rawID != 0 {
@@ -293,8 +292,8 @@ func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 		return t
 	}
 	if t.Withdrawn != nil {
-		// Count the request's cancellation as an extra input to the member. It can happen along with any other input,
-		// and some checks are valid only if the member has handled exactly one.
+		// Count the cancellation as a separate input, because some checks apply only after the member has handled
+		// exactly one input.
 		m.inputs++
 		t.Number, t.Withdrawn = a.ids[t.Number-1], fmt.Errorf("%w: %w", errImpatient, t.Withdrawn)
 		m.note("withdraw", t.Number)
@@ -313,8 +312,8 @@ func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	return t
 }
 
-// decided checks the results of membership changes and leadership transfers. It then replaces each result's ID, which
-// the simulator assigned, with the request number that the member expects.
+// decided checks the results of membership changes and leadership transfers. It then converts their simulator IDs back
+// to the member's request numbers.
 func (a *admin) decided(_ time.Duration, changes []core.Changed, transfers []core.Transferred) {
 	for i := range changes {
 		a.m.onChanged(&changes[i])
@@ -326,6 +325,5 @@ func (a *admin) decided(_ time.Duration, changes []core.Changed, transfers []cor
 	}
 }
 
-// number converts an admin request's cluster-wide ID, which the simulator assigned, to the member's own sequence number
-// for that request.
+// number converts the simulator's ID of an admin request to the member's sequence number for it.
 func (a *admin) number(id uint64) uint64 { return uint64(slices.Index(a.ids, id) + 1) }

@@ -48,8 +48,8 @@ type chunk struct {
 // maxChunks is the size, in log entries, of the largest backup that the simulator restores.
 const maxChunks = 60
 
-// maxAhead is the most entries by which a backup may be ahead of the member that restores it. Such a backup simulates
-// one taken from another group with a longer log.
+// maxAhead limits how far a backup's index may exceed the restoring member's log. Such a backup imitates one from
+// another group.
 const maxAhead = 256
 
 // restoreOld takes a backup now, and has some member restore it later.
@@ -189,7 +189,6 @@ func (r *restore) send() {
 	}
 }
 
-// proposeChunk proposes one chunk of a backup.
 func (m *member) proposeChunk(body *message.RestoreChunk, k *chunk) {
 	o := m.c.newOp(nil, m, 0, true)
 	o.Chunk, o.chunk = true, k

@@ -7,8 +7,8 @@ func (m *member) findWork() {
 	works, when := m.leaseDraw.Chance(l.Work), m.leaseDraw.Wait(2*m.c.swarm.Election)
 	if works {
 		m.after(when, func() {
-			// Request the leader-only task, unless the simulator has disabled such tasks during the delay by setting
-			// l.Work to 0.
+			// Check l.Work again, because the simulator may have disabled leader-only tasks since this callback was
+			// scheduled.
 			m.levels.WantsTenure = l.Work > 0
 			m.tellWorking(false)
 		})
@@ -24,7 +24,7 @@ func (m *member) tellWorking(now bool) {
 // have reported that it is the exclusive leader, and its lease must still be valid.
 func (m *member) mayWork() bool { return m.tenure.Term != 0 && m.HoldsLease() }
 
-// beginTenure starts the leader-only work if it is allowed, like node.WhileLeading.
+// beginTenure starts a simulated node.WhileLeading task, if the member leads and holds a lease.
 func (m *member) beginTenure() {
 	if m.Tenure || !m.mayWork() {
 		return
@@ -39,8 +39,8 @@ func (m *member) beginTenure() {
 	m.after(0, func() { m.tellWorking(true) })
 }
 
-// endTenure cancels the application's leader-only task if the member's lease has ended. The simulated task takes a
-// short random time to stop.
+// endTenure cancels the simulated node.WhileLeading task if the leader's lease has ended. The task takes a short random
+// time to stop.
 func (m *member) endTenure() {
 	if !m.Tenure || m.mayWork() {
 		return

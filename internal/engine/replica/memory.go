@@ -22,9 +22,11 @@ const (
 // sharedMemory holds the cache budget and the object pools that all members of a Host share.
 type sharedMemory struct {
 	// cache limits the memory for cached log entries. It is nil, meaning no shared limit, for a standalone replica.
-	cache     *engine.Budget
-	waiters   sync.Pool // holds *waiter
-	readCalls sync.Pool // holds *readCall
+	cache *engine.Budget
+	// waiters recycles *waiter values.
+	waiters sync.Pool
+	// readCalls recycles *readCall values.
+	readCalls sync.Pool
 }
 
 // memory tracks a member's share of the cache budget, and when to free its buffers.
@@ -46,16 +48,16 @@ func (l *loop) manageMemory(now time.Duration) time.Duration {
 	if l.replica.host.memory.cache != nil {
 		defer l.member.TrimCache(l.affordCache)
 	}
-	// Schedule freeing the buffers even if nothing was applied. Every iteration of the event loop allocates some; see
-	// core.Core.Take.
+	// Schedule freeing the buffers even if no entry was applied, because core.Core.Take allocates buffers on every
+	// iteration.
 	if m.shrinkAt == 0 {
 		m.shrinkAt = now + mode.settings().shrinkAfter
 	}
 	if now < m.shrinkAt && !l.member.Asleep() {
 		return m.shrinkAt
 	}
-	// Don't free the buffers while a status update is pending. Otherwise each of these two actions would schedule the
-	// other one again, and the member would never become idle.
+	// Let a pending status update go first. Otherwise updating the status and freeing the buffers would keep triggering
+	// each other, and the member would never become idle.
 	if l.stale {
 		return shard.Never
 	}
@@ -67,9 +69,8 @@ func (l *loop) manageMemory(now time.Duration) time.Duration {
 	return shard.Never
 }
 
-// affordCache reserves memory for the member's cached log entries in the Host's budget, and reports whether they fit.
-// The real cost can be higher: a received entry keeps its whole network frame in memory, including the entries of other
-// groups.
+// affordCache reserves memory for cached log entries from the budget that all groups share, and reports whether they
+// fit. It can undercount, because a received entry pins its whole network frame.
 func (l *loop) affordCache(bytes int) bool {
 	budget, m := l.replica.host.memory.cache, &l.memory
 	size := int64(bytes) / cacheUnit * cacheUnit

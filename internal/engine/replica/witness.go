@@ -11,9 +11,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// admitRestore returns an error if restoring a backup of the given size would fill the witness's log. The backup is
-// replicated as log entries, which the witness must keep while another voter lacks them. If that log filled up, the
-// restore could not finish, and the group would reject all commands.
+// admitRestore rejects a backup that would fill the witness's log, which would block the restore and all commands. A
+// backup is replicated as log entries, and the witness must keep them until all other voters have them.
 func (r *Replica) admitRestore(ctx context.Context, size int64) error {
 	v := r.currentView()
 	known := v.WitnessRoom.Limit > 0
@@ -21,9 +20,8 @@ func (r *Replica) admitRestore(ctx context.Context, size int64) error {
 	if !hasWitness || known && v.WitnessRoom.Fits(size) {
 		return nil
 	}
-	// A backup that exceeds the witness's free log space can be restored only if the other voters keep up, so that the
-	// witness can compact as it goes. Wait before checking that, so that a voter that has just failed is noticed, and a
-	// new leader has heard from the witness.
+	// The backup may not fit in the witness's log. That is fine if all other voters keep up, because the witness can
+	// then compact. Wait for a fresh status before deciding: a voter may have just failed, or the leader may be new.
 	select {
 	case <-time.After(2 * r.ElectionTimeout()):
 	case <-ctx.Done():
@@ -40,10 +38,11 @@ func (r *Replica) admitRestore(ctx context.Context, size int64) error {
 		"(Snapshot.CatchUpBytes)", raft.ErrDiskFull, health.Size(size), health.Size(max(room.Limit-room.Bytes, 0)))
 }
 
-// hasCheckpoint reports whether this member stores a [core.WitnessCheckpoint].
+// hasCheckpoint reports whether this member is a witness that records on disk which entries it may discard.
 func (r *Replica) hasCheckpoint() bool { return r.opts.Witness && r.opts.Dir != "" }
 
-// loadCheckpoint returns the stored checkpoint of a witness. A witness can run without one, so an error is only logged.
+// loadCheckpoint reads a witness's record of which entries it may discard. The record is optional, so an error is only
+// logged.
 func (r *Replica) loadCheckpoint() core.WitnessCheckpoint {
 	if !r.hasCheckpoint() {
 		return core.WitnessCheckpoint{}
@@ -56,7 +55,8 @@ func (r *Replica) loadCheckpoint() core.WitnessCheckpoint {
 	return k
 }
 
-// saveCheckpoints stores a witness's checkpoint, if it has changed, once per election timeout and when the member stops.
+// saveCheckpoints records on disk which entries a witness may discard. It saves changes once per election timeout, and
+// at shutdown.
 func (r *Replica) saveCheckpoints() {
 	var saved core.WitnessCheckpoint
 	failing := false

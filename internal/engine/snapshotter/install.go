@@ -145,8 +145,8 @@ type install struct {
 // concurrency or rate limit.
 type work struct{ since time.Duration }
 
-// keepAliveRequest is the request that keepSourceAlive repeats. It is the request with the smallest reply so far, which
-// is usually the request for the manifest.
+// keepAliveRequest is a request that is repeated to keep the sender from deleting its snapshot. To save bandwidth, it
+// is the one with the smallest reply so far.
 type keepAliveRequest struct {
 	request    []byte
 	replyBytes int
@@ -155,7 +155,7 @@ type keepAliveRequest struct {
 type reply struct {
 	request member.InstallRequest
 	body    []byte
-	// buffer is the memory that was offered for the body. A later request reuses it.
+	// buffer is the memory given to the transport for the reply. A later request reuses it.
 	buffer []byte
 	err    error
 }
@@ -242,8 +242,8 @@ func (i *install) call(ctx context.Context, request, buffer []byte) ([]byte, err
 func (i *install) onReply(r reply) {
 	i.inFlight--
 	if best := i.keepAliveRequest.Load(); r.err == nil && (best == nil || len(r.body) < best.replyBytes) {
-		// This request has had the smallest reply so far, so use it for keep-alives. Store it first, because
-		// keep-alives may be needed while the reply is being written to disk.
+		// Use the request with the smallest reply for keep-alives. Set it before writing the reply to disk, which may
+		// be slow.
 		i.keepAliveRequest.Store(&keepAliveRequest{r.request.Bytes, len(r.body)})
 	}
 	now := i.snapshotter.o.Now()
@@ -260,11 +260,12 @@ func (i *install) onReply(r reply) {
 	}
 }
 
-// sourcePatience is how long a snapshot install may go without a reply before it stops counting toward the Host's limit
-// on concurrent installs. One chunk takes about that long at the lowest allowed rate.
+// sourcePatience is how long a snapshot download may wait for a reply before it yields its concurrency slot to another
+// group. One chunk takes about that long at the lowest rate limit.
 const sourcePatience = 30 * time.Second
 
-// charge counts a reply against the Host's limits, and waits until they allow the next request.
+// charge counts received bytes against the bandwidth limit that all groups share, and waits until the next request is
+// allowed.
 func (i *install) charge(ctx context.Context, slot *claim, bytes int) error {
 	if err := slot.hold(ctx, untilReleased); err != nil {
 		return err

@@ -35,8 +35,8 @@ func Recovered(where string, r any) *Panic {
 	return &Panic{Where: where, Cause: cause, Stack: debug.Stack()}
 }
 
-// Error returns where the panic happened, and its value. The value may contain a client's text, so it is quoted if it
-// could forge a log line.
+// Error returns where the panic happened, and its value. A value with control characters is quoted, to prevent log
+// injection by clients.
 func (p *Panic) Error() string {
 	if p.Argument == "" {
 		return p.summary()

@@ -7,17 +7,17 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Trial tests whether the state machine can read a backup, by restoring it temporarily on one member before it is sent
-// to the others. A Trial is valid only during a call of [Applier].Try.
+// Trial tests whether the state machine can read a backup, by restoring it temporarily on one member. A Trial is valid
+// only during a call of [Applier].Try.
 //
-// The test reserves two log indexes, with no command between them. To do so, it appends one entry that begins an empty
-// restore and one that aborts it. These entries have no effect on other members, or when the log is replayed. The
-// testing member restores the backup at the first index, and its previous state at the second.
+// The test uses two log entries with no command between them: one begins an empty restore, and one aborts it. They have
+// no effect on other members, or in a replay. The testing member loads the backup at the first index, and reloads its
+// real state at the second.
 //
-// With two indexes, the state machine's applied index keeps increasing, and a crash during the test is detectable: a
-// [fsm.Durable] state machine that restarts at the first index still contains the backup.
+// This keeps the applied index increasing. It also reveals a crash during the test: a [fsm.Durable] state machine that
+// restarts at the first index still contains the backup.
 type Trial struct {
-	// ID identifies this test of a backup. It comes from the log entries that requested the test.
+	// ID is the restore ID in the log entries that requested this dry run of a restore.
 	ID    uint64
 	a     *Applier
 	first raft.LogID
@@ -35,16 +35,15 @@ var ErrUnreadable = fmt.Errorf("%w: the state machine can't read the backup", ra
 
 // abort applies an entry that cancels the restore of a backup, and discards the chunks received so far.
 //
-// Beginning a restore and cancelling it, with no command in between, is also how a member requests a test of a backup
-// ([Trial]). In that case abort calls a.Try.
+// If no command was applied since the restore began, the entry may be a request to test a backup ([Trial]), so abort
+// calls a.Try.
 func (a *Applier) abort(e *raft.Entry) (result any, ok bool) {
 	t := Trial{a.staging.ID, a, raft.LogID{Term: a.staging.term, Index: a.staging.First}}
 	a.discard()
 	if a.Try == nil || a.kept >= t.first.Index {
 		return nil, true
 	}
-	// Advance the applied index to e now. a.Try may take a snapshot before it tests the backup, and that snapshot must
-	// end at e.
+	// Mark e as applied now, so that a snapshot taken by the callback a.Try ends at e.
 	a.applied, a.trying = e.ID(), true
 	if a.Progress != nil {
 		a.Progress(e.Index)
@@ -81,8 +80,8 @@ func (a *Applier) checkBackupVersion(backup raft.SnapshotMeta) error {
 	return nil
 }
 
-// CanReturnTo reports whether the given snapshot has the member's full current state, so that it can undo the test
-// restore of a backup.
+// CanReturnTo reports whether the snapshot holds the member's full current state. Only such a snapshot can undo a test
+// restore.
 func (t Trial) CanReturnTo(own raft.SnapshotMeta) bool {
 	return own.Last == t.a.applied && own.State == own.Last.Index && !own.Mark
 }
@@ -118,8 +117,7 @@ func verdictOf(refusal error) *Verdict {
 	return &Verdict{refusal}
 }
 
-// errLeftByTrial means that the member stopped while test-restoring a backup, and has lost the snapshot that would
-// bring its real state back.
+// errLeftByTrial means that a test restore was interrupted, and the snapshot needed to undo it is lost.
 var errLeftByTrial = fmt.Errorf("%w: the state machine holds a backup that this member was trying "+
 	"when it ended, and the snapshot of its real state is lost. Move the data of the state machine "+
 	"away: the member then gets the state from the others", raft.ErrCorrupt)

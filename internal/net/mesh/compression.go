@@ -47,8 +47,8 @@ func newFrameCompressor() *frameCompressor {
 	return &frameCompressor{deflater: newDeflater(frameLevel)}
 }
 
-// compress turns f into a compressed frame, unless its messages don't shrink. The caller must send f, because later
-// frames may refer to it, and then call f.release.
+// compress compresses f, unless it does not shrink. The caller must send f, because decompressing later frames depends
+// on it, and then call f.release.
 func (c *frameCompressor) compress(f *Outgoing) {
 	if f.Bytes < minCompressedBytes {
 		return

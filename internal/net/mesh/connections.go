@@ -15,7 +15,7 @@ import (
 const (
 	// defaultDescriptors is the assumed descriptor limit where the system does not report one.
 	defaultDescriptors = 4096
-	// maxDefaultConnections caps the default connection limit. It is somewhat more than three connections for each of
+	// maxDefaultConnections caps the default connection limit. It allows at least three connections per peer, for up to
 	// maxPeers peers.
 	maxDefaultConnections = 4096
 	// maxUnproven limits the number of unauthenticated connections. Health checks and new peers never need that many at
@@ -73,8 +73,8 @@ func newConnTable(o *Options, warn func(net.Conn, string)) *connTable {
 	return t
 }
 
-// maxPendingBytes returns how many bytes of incomplete messages an authenticated connection may have: two streams,
-// each with a full flow control window and a message of the largest size.
+// maxPendingBytes returns how many bytes of incomplete messages an authenticated connection may buffer. It allows a
+// full flow control window and a maximum-size message on each of two streams.
 func (o *Options) maxPendingBytes() int {
 	return 2 * (WindowBytes + MaxFrameBytes(o.MaxMessageBytes))
 }
@@ -163,8 +163,8 @@ func (t *connTable) pickUnproven() *Conn {
 	return victim
 }
 
-// pickMember chooses a connection to close when all but the new connection c are authenticated. It picks one from the
-// remote IP address (or IPv6 network) that has the most connections, and prefers c in a tie.
+// pickMember chooses a connection to close when the new connection c is the only unauthenticated one. It picks one from
+// the address with the most connections, and prefers c in a tie.
 func (t *connTable) pickMember(c *Conn) *Conn {
 	victim := c
 	for _, other := range t.open {

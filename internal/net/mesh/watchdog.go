@@ -8,12 +8,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// watchdog detects an outgoing stream that makes no progress. The receiver acknowledges arriving data with pongs, so a
-// stream without pongs is broken in one direction or the other.
+// watchdog detects an outgoing stream that makes no progress. The receiver acknowledges data with pongs, so a stream
+// without pongs is broken.
 //
-// Old peers (protocol revision 0) answer only explicit pings, and can't acknowledge a part of a frame. For them, the
-// sender adds a ping after every LargeBytes of data, and extends the timeout in proportion to a frame's size. Until
-// that timeout, it assumes that the frame is making progress, unless the previous large frame was lost.
+// Old peers (protocol revision 0) acknowledge only whole frames, and only when pinged. So they are pinged after every
+// LargeBytes of data, and get more time for larger frames. Such a frame counts as making progress, unless the previous
+// one was lost.
 type watchdog struct {
 	mu        sync.Mutex
 	heard     time.Time     // when the last pong arrived
@@ -23,7 +23,7 @@ type watchdog struct {
 
 	// The following fields are used only for old peers (protocol revision 0), which acknowledge data only when pinged.
 	unpinged int // bytes sent since the last ping
-	// pings has the size of each sent frame whose ping has not been answered yet, oldest first.
+	// pings holds the sizes of the frames that await a pong, oldest first.
 	pings []int
 }
 
@@ -70,8 +70,8 @@ func (w *watchdog) isBusy() bool {
 	return w.partial
 }
 
-// state returns the time since the last pong. For an old peer that can't acknowledge a part of a frame (protocol
-// revision 0), it also returns the size of the oldest unacknowledged frame, in units of LargeBytes.
+// state returns the time since the last pong, and the size of the oldest unacknowledged frame in units of LargeBytes.
+// The size is tracked only for old peers (protocol revision 0).
 func (w *watchdog) state() (silence time.Duration, pieces int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -106,14 +106,13 @@ func (s *outbound) reportProgress() {
 	}
 }
 
-// slowLinkFactor extends the acknowledgment timeout (Times.Silence) on a link that seems slow. It applies for a minute
-// after a stream with large frames has exceeded the normal timeout. Without it, every attempt to send a large frame
-// over a very slow link would time out.
+// slowLinkFactor multiplies the acknowledgment timeout (Times.Silence) for a minute after a stream with large frames
+// has exceeded it. Otherwise a large frame could never cross a very slow link.
 const slowLinkFactor = 4
 
-// updateLateAt decides, after a pong, whether the link still needs the extended timeout for slow links. A late pong
-// keeps the timeout extended. If large frames have been arriving since largeAt without a late pong, the earlier timeout
-// came from a broken connection, so the normal timeout is restored.
+// updateLateAt decides after each pong whether the link is slow, and so needs a longer timeout. A late pong marks it as
+// slow. The mark is cleared once pongs have been on time for a while since largeAt, when the stream's first large frame
+// was sent.
 func (l *lane) updateLateAt(largeAt time.Time, silence time.Duration, partial bool) {
 	switch limit, lateAt := l.t.o.Times.Silence, l.lateAt.Load(); {
 	case silence >= limit:
@@ -135,8 +134,8 @@ func (s *outbound) watch() {
 		if silence >= times.Silence && len(s.watchdog.largeReceivers()) > 0 {
 			l.lateAt.Store(new(time.Now()))
 		}
-		// Allow extra time for a large frame, but no more than times.Orphan. After that long without a ping, an old
-		// peer (protocol revision 0) closes the stream anyway.
+		// Allow extra time for a large frame. Cap it at times.Orphan, after which an old peer closes a stream without
+		// pings anyway.
 		left := min(limit+time.Duration(pieces)*times.Ping, times.Orphan) - silence
 		switch {
 		case left <= 0:

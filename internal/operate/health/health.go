@@ -1,9 +1,9 @@
-// Package health computes the health verdict on a member and its group that node.Health, the admin API, raftctl, the
-// metrics and the alerts show. The verdict is a pure function of the core's observations, so the simulator can check
-// the same verdict against what really happened.
+// Package health assesses the health of a member and its group, for node.Health, the admin API, raftctl, metrics and
+// alerts. It is a pure function of the Raft core's observations, so the simulator can check it against what really
+// happened.
 //
-// A member is healthy once it was seen to make progress. The absence of errors is not enough: a
-// member about which nothing is known yet is unconfirmed, and does not count.
+// A member counts as healthy only once it has been seen to make progress. Until then it is "unconfirmed", even if there
+// are no errors.
 package health
 
 import (
@@ -36,7 +36,7 @@ type Facts struct {
 	Unreachable   map[raft.PeerID]error
 	ListenerError error
 	SaveError     error // the error of the last attempt to take a snapshot
-	// UnsavedFor is how long snapshots had been failing when the latest attempt failed.
+	// UnsavedFor is the time between the first and the latest of the consecutive failed snapshots.
 	UnsavedFor         time.Duration
 	CertificateExpires time.Time // zero unless the certificate expires soon
 	Now                time.Time
@@ -59,7 +59,7 @@ type Finding struct {
 	Text   string
 }
 
-// The kinds of findings. They are values of labels and of JSON fields, so they never change.
+// The values of Finding.Kind. They appear in metric labels and JSON, so they must never change.
 const (
 	Failed      = "failed"
 	Stopped     = "stopped"
@@ -86,14 +86,12 @@ const (
 	NoSnapshot = "no-snapshot"
 )
 
-// judge holds the state for computing a Verdict.
 type judge struct {
 	*Facts
 	Verdict
 	patience time.Duration
-	// overdue and slept hold the time since the member last updated its status, and only one of them is set. slept is
-	// used if no update is expected, because the group is quiescent or relies on heartbeats between Hosts. Otherwise
-	// overdue is used, and a large value means that the member is stalled.
+	// overdue is the age of a status that should be updated regularly, so a large value means a stall. slept holds the
+	// age instead if no updates are expected, for example in an idle group.
 	overdue, slept time.Duration
 	// notStoring lists the followers that can't store new entries now, or otherwise don't count toward a commit quorum.
 	notStoring []raft.PeerID
@@ -226,17 +224,16 @@ func (v *Verdict) Healthy(id raft.PeerID) bool {
 	return !v.impaired(id) && !slices.Contains(v.Unconfirmed, id)
 }
 
-// impaired reports whether the member has a problem that keeps it from working now. An expiring certificate or a peer
-// from a different group does not count: if either stops the member, a second problem is reported. A full witness log
-// does not count either, because another member is the cause.
+// impaired reports whether the member has a problem that keeps it from working now. It ignores Certificate and
+// Mismatched, because any outage that they cause is reported separately. It ignores WitnessFull, which is another
+// member's fault.
 func (v *Verdict) impaired(id raft.PeerID) bool {
 	return slices.ContainsFunc(v.Problems, func(f Finding) bool {
 		return f.Member == id && f.Kind != Certificate && f.Kind != Mismatched && f.Kind != WitnessFull
 	})
 }
 
-// confirm adds the member to j.Unconfirmed if its health is unknown: it has not been seen to make progress, but has no
-// disabling problem either.
+// confirm adds the member to j.Unconfirmed if it is known neither to work nor to be broken.
 func (j *judge) confirm(id raft.PeerID, seen bool) {
 	if !seen && !j.impaired(id) {
 		j.Unconfirmed = append(j.Unconfirmed, id)

@@ -24,8 +24,8 @@ func (j *judge) judgeSelf() {
 			j.problem(j.ID, kind, format, args...)
 		}
 	}
-	// A member without a configuration is normally new, and waits to be added. But if LacksState is set, it may be an
-	// old member that has lost its configuration along with its snapshot.
+	// A member without a configuration is waiting to be added, unless it has lost the snapshot that held its
+	// configuration (LacksState).
 	waits := len(s.Configuration.Voters) == 0 && !s.LacksState
 	if why := WhyGivenUp(s); why != "" {
 		j.problem(j.ID, Mismatched, "%s", why)
@@ -47,8 +47,8 @@ func (j *judge) judgeSelf() {
 	add(leaderless && j.WhyNoLeader != "", NoLeader, "%s. Calls wait while no leader is known",
 		j.WhyNoLeader)
 	add(len(s.Awaited) > 0, NoLeader, "the first election waits for %s: start them", s.Awaited)
-	// s.NoVote lists the members that may not vote because they have lost their log. Report them if this member is
-	// among them, or if there is no leader to report them.
+	// s.NoVote lists the members that may not vote because they have lost their log. Unaffected members report this
+	// only while there is no leader to do so.
 	add(slices.Contains(s.NoVote, j.ID) || len(s.NoVote) > 0 && s.Leader == "", NoVote,
 		"without a vote until the leader has brought them up to date, because they have lost their "+
 			"log: %s", s.NoVote)
@@ -86,8 +86,8 @@ func (j *judge) judgeSelf() {
 	}
 }
 
-// judgeConnections finds the voters that a follower can't reach. The leader can't see that, and it
-// matters as soon as the leader stops.
+// judgeConnections reports the voters that this follower can't reach. The leader can't see these broken links, but the
+// next election may need them.
 func (j *judge) judgeConnections() {
 	for _, p := range j.Status.Configuration.Members() {
 		if err := j.Unreachable[p.ID]; err != nil {

@@ -15,14 +15,14 @@ const (
 	version = 1
 )
 
-// Encode returns a board as it is stored, and sent between Hosts.
+// Encode serializes b, with a checksum, for the disk and the network.
 func Encode(b Board) []byte {
 	text, _ := json.Marshal(b) // it has only strings and numbers
 	body := fmt.Appendf(nil, "%d %s\n", version, text)
 	return fmt.Appendf(nil, "%s %08x %s", magic, raft.Checksum(body), body)
 }
 
-// Decode reads what Encode has returned. An error wraps [raft.ErrCorrupt] or [raft.ErrFormat].
+// Decode parses the output of [Encode]. An error wraps [raft.ErrCorrupt] or [raft.ErrFormat].
 func Decode(data []byte) (Board, error) {
 	parts := bytes.SplitN(data, []byte(" "), 3)
 	if len(parts) != 3 || string(parts[0]) != magic ||

@@ -56,8 +56,8 @@ func (h *History) recoveryIsPrefix(m *Member, got Shadow, maybe []logmanager.Wri
 		len(maybe))
 }
 
-// Shadow returns a model of a log that was compacted up to base and has no later entries yet. It fails the run unless
-// base is a committed entry.
+// Shadow returns the checker's model of an empty log that starts after base. It fails the simulation unless base is
+// committed.
 func (h *History) Shadow(m *Member, hard raft.HardState, base raft.LogID) Shadow {
 	s := Shadow{Hard: hard}
 	h.Check(base.Index <= h.Commit() &&

@@ -44,24 +44,23 @@ type world struct {
 	// united is set once all running machines have joined the same group. From then on the run fails if one of them
 	// rejects another as belonging to a different group.
 	united bool
-	// mayBootstrap is true if the operator has just wiped a machine without setting the option BootstrapNever. If that
-	// machine then bootstraps a second group, the run does not fail.
+	// mayBootstrap tolerates the accidental bootstrap of a second group. It is set when the operator has just wiped a
+	// machine without setting BootstrapNever.
 	mayBootstrap bool
 	// forked lists the machines that were forcibly recovered with ResetPeers while the old majority still existed.
 	// Their log may differ from that majority's.
 	forked []*machine
 	backup snapshot
-	// fleet holds the state of scenarios in which the autopilot manages the group. It is nil if an operator manages the
-	// group.
+	// fleet is the state of scenarios with automatic membership management (package autopilot). It is nil in other
+	// scenarios.
 	fleet *fleet
 
 	serial uint64
-	// acked maps each acknowledged command to the life ID of the group that acknowledged it. A life ID is the random ID
-	// that a group gets at bootstrap.
+	// acked maps each acknowledged command to its group, identified by the random ID that the group got at bootstrap.
 	acked map[uint64]uint64
 	// previous maps each command to the command that was applied before it.
 	previous map[uint64]uint64
-	// applied holds the command that was applied at each log index, separately for each fork of the group.
+	// applied holds the command applied at each log index. Diverged copies of the group are tracked separately.
 	applied map[position]uint64
 	counts  map[string]int
 
@@ -110,8 +109,8 @@ func (w *world) count(what string) {
 	w.counts[what]++
 }
 
-// bootstrap starts the group. Some groups begin in protocol revision 0 and are then upgraded, and some lose their
-// first leaders.
+// bootstrap starts the group. Some seeds start with the oldest wire protocol and then upgrade it. Some disconnect newly
+// elected leaders.
 func (w *world) bootstrap() {
 	older := w.draw.Chance(0.2)
 	for range [...]int{1, 3, 3, 5}[w.draw.Pick(4)] {
@@ -122,8 +121,7 @@ func (w *world) bootstrap() {
 		m.start()
 	}
 	if w.Seed%8 == 1 {
-		// Wait before injecting random faults. Some first leaders are disconnected as soon as they are elected, and the
-		// other machines need time to elect another.
+		// Delay the random faults, to leave time to replace leaders that are disconnected right after their election.
 		w.pass(10 * election)
 	}
 	w.storm(3)
@@ -173,8 +171,8 @@ func (w *world) shuffled(peers []raft.Peer) (list []*machine) {
 	return list
 }
 
-// leader returns the running leader with the highest term, or nil. If life is nonzero, it considers only the group with
-// that life ID, the random ID that a group gets at bootstrap.
+// leader returns the running leader with the highest term, or nil. A nonzero argument selects a group by the random ID
+// that it got at bootstrap.
 func (w *world) leader(life uint64) (best *machine) {
 	for _, m := range w.running() {
 		if m.situation.Role == core.Leader && (life == 0 || m.life() == life) &&

@@ -1,3 +1,3 @@
-// Package record holds the results of a run: a report, and a trace of its events with a hash that tells whether two
-// runs were the same.
+// Package record holds the results of a simulation: a report and an event trace. The trace's hash shows whether two
+// simulations were identical.
 package record

@@ -22,17 +22,15 @@ type Witnesses struct {
 	Misfits int
 
 	RunsLed int // runs in which a witness won a term
-	// Relayed counts the partitions between the leader and some voters in which a witness had to forward entries to
-	// those voters.
+	// Relayed counts how often a witness forwarded entries to voters that were cut off from the leader.
 	Relayed int
-	// OldLeader counts how often a witness relayed entries to voters that were cut off from the leader, while the
-	// leader ran an old release that knows nothing of relaying.
+	// OldLeader counts how often a witness relayed entries for a leader whose release predates relaying.
 	OldLeader int
 	// OldWitness counts how often voters were cut off from the leader, and the witness could not relay entries to them
 	// because it ran an old release.
 	OldWitness int
-	// OldFollower counts the partitions in which a follower that was cut off from the leader ran a release too old to
-	// accept entries from a witness.
+	// OldFollower counts how often a witness could not relay the leader's entries, because the follower's release was
+	// too old.
 	OldFollower int
 }
 

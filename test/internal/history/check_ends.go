@@ -11,13 +11,12 @@ import (
 )
 
 // everythingEnds names the liveness check. Every operator command must return, and any error must name a machine or a
-// group. A self-repairing group that stays unhealthy must report what it is waiting for. Once the faults have ended and
-// there are enough machines, every group must become fully healthy, either by itself or after a few rounds of the
-// documented repair commands.
+// group. If automatic repair is stuck, it must report why. After the faults end, and given enough machines, every group
+// must become healthy, by itself or through the documented repair commands.
 const everythingEnds = "everything ends"
 
 const (
-	// commandLimit is the timeout of a command. It allows the command to time out on each machine in turn.
+	// commandLimit is the total timeout of an operator command. It leaves time to wait for every machine in turn.
 	commandLimit = 5 * time.Minute
 	// mendingLimit is how long the system may take to repair itself. It leaves time to declare several machines dead,
 	// one after another.
@@ -30,8 +29,8 @@ var (
 	someName   = regexp.MustCompile(`\b[mg]\d+\b`)
 )
 
-// checkFailure checks that a failed command did not time out, and that its error names a machine or a group. cause is
-// the reason why the command's context was canceled, or nil if it wasn't.
+// checkFailure checks that a failed command did not time out, and that its error names a machine or a group. The last
+// argument is the command's context.Cause.
 func (r *run) checkFailure(c *command, err, cause error) {
 	switch {
 	case errors.Is(cause, errEndless):
@@ -107,8 +106,8 @@ func (r *run) flaw(g *group) string {
 	return ""
 }
 
-// endFaults restarts and reconnects all machines, and waits for running commands. It also removes drained machines,
-// and adds machines until there are enough.
+// endFaults restarts and reconnects all machines, and waits for running commands. It removes machines whose replicas
+// were moved away, and adds new ones as needed.
 func (r *run) endFaults() {
 	r.noteUndecided()
 	r.logf("the faults end")
@@ -160,8 +159,8 @@ func (r *run) checkEverythingEnds() {
 	}
 }
 
-// addMissingMachines adds machines until there are enough for all voters. In a system with several groups, it also
-// ensures that every zone has a usable machine, because draining a machine needs a replacement in the same zone.
+// addMissingMachines adds machines until there are enough for all voters. With several groups, it also gives every zone
+// a usable machine, because replicas that leave a machine must stay in its zone.
 func (r *run) addMissingMachines() {
 	d := newDice(0, 0)
 	for _, zone := range zones {
@@ -185,9 +184,9 @@ func (r *run) finishRemovals() {
 	}
 }
 
-// followRunbook repeats the documented repair commands until all succeed in two consecutive rounds, and reports whether
-// the last round succeeded. One round is not enough: a rebalance that restores a process's lost replicas or updates its
-// address leaves the actual balancing to the next rebalance.
+// followRunbook repeats the documented repair commands until all succeed twice in a row, and reports whether the last
+// round succeeded. Two rounds are needed because the first Rebalance command may only repair replicas and addresses,
+// without balancing.
 func (r *run) followRunbook() bool {
 	clean := 0
 	for round := 0; round < maxRounds && clean < 2 && !r.hasFailed(everythingEnds); round++ {

@@ -8,10 +8,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A group is stranded if it keeps running on retired machines behind a network partition, after the rest of the cluster
-// has deleted or replaced it. This file checks that the system never erases a write that a stranded group has
-// acknowledged, and that the health report names a machine that stores the write. Failures are reported under
-// lastCopiesAreKept.
+// A group is stranded if the cluster has deleted or replaced it, but it keeps running on partitioned machines that were
+// declared permanently gone. This file checks that its acknowledged writes are never erased, and that the health report
+// says where they are. Failures are reported under lastCopiesAreKept.
 
 // stranded describes a group that may still be running because it has not learned of its own deletion. It is captured
 // when a client's call begins.
@@ -21,9 +20,8 @@ type stranded struct {
 	wasDeleted bool
 }
 
-// strandedGroups returns the groups of this name that may still be running because they have not learned of their own
-// deletion. It returns nil once there has been no fault for verdictDelay, because every group must have learned of its
-// deletion by then.
+// strandedGroups returns the groups of this name that may have missed their deletion, and still be running. After a
+// long enough time without faults, no group may still be unaware, so it returns nil.
 func (r *run) strandedGroups(name raft.GroupID) (list []stranded) {
 	if !r.badLinks && len(r.away()) == 0 && time.Since(r.disturbed) > verdictDelay {
 		return nil
@@ -37,9 +35,8 @@ func (r *run) strandedGroups(name raft.GroupID) (list []stranded) {
 	return list
 }
 
-// closeStranded reports whether the successful call c may have been answered by one of the given groups, which may have
-// kept running after their deletion. If so, it marks c as ended, and removes c from the calls recorded for the group
-// name. Such a group's state has diverged, so c can't be compared with the other calls.
+// closeStranded reports whether one of the given groups may have answered c after being deleted. If so, it ends c and
+// removes it from the recorded history, because an answer from a diverged state can't be compared with the others.
 func (r *run) closeStranded(c *call, groups []stranded) bool {
 	at := slices.IndexFunc(groups, func(g stranded) bool {
 		return len(c.items) == 0 || r.arrived[c.items[len(c.items)-1]] == g.group
@@ -63,8 +60,8 @@ func (r *run) closeStranded(c *call, groups []stranded) bool {
 	return true
 }
 
-// checkLateWritesAreKept checks the writes that a group has acknowledged after its deletion. It fails if the system has
-// erased every replica that applied such a write.
+// checkLateWritesAreKept checks that a write survives on some replica, even if it was acknowledged by a group that had
+// not yet learned of its deletion.
 func (r *run) checkLateWritesAreKept() {
 	for _, g := range r.groups {
 		mayKeep := func(id raft.PeerID) bool {
@@ -80,18 +77,17 @@ func (r *run) checkLateWritesAreKept() {
 	}
 }
 
-// outliveDeletion tests a group that keeps running after its deletion. The given machines hold g's majority, and are
-// retired and partitioned from the rest. outliveDeletion deletes or replaces g, and then writes to g through those
-// machines. It often heals the partition afterwards, and checks that the writes stay on disk and show up in the health
-// report.
+// outliveDeletion tests a group that keeps running after its deletion. The given machines hold g's majority, but are
+// partitioned and were declared permanently gone. The test deletes or replaces g, and writes to it through those
+// machines. If it then heals the partition, the writes must stay on disk and appear in the health report.
 func (r *run) outliveDeletion(g *group, side []*machine, d dice) {
 	others := filter(r.machines, func(m *machine) bool { return m.runs() && !slices.Contains(side, m) })
 	c := Command{Verb: Delete, Group: g.alias, From: pick(d, others).ID}
 	if b := pick(d, r.backups); b != nil && d.oneIn(2) {
 		c.Verb, c.Backup, c.source = Restore, b.archive, b
 	}
-	// Note before the command starts that g may keep running after it is deleted or replaced. Afterwards would be too
-	// late: a restore can take effect long before it returns, because it waits for the group's name to become reusable.
+	// Record that g may miss its deletion or replacement, and keep running. Do so before the command starts, because a
+	// restore can take effect long before it returns.
 	g.missed = true
 	// The error can be ignored, because r.execute itself checks the command's result.
 	_ = r.execute(r.begin(c), 0)

@@ -9,13 +9,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// names are the group names that the clients of a [Directed] system use, whether the groups exist or not.
+// names are the group names that the test's clients use, whether the groups exist or not.
 var names = []raft.GroupID{"g1", "g2", "g3", "g4", "g5"}
 
 // clientTimeout is how long a client waits for an answer.
 const clientTimeout = 3 * time.Second
 
-// now returns the time since the history began. Each call returns a later time than the previous call.
+// now returns the time since the test run began. The results are strictly increasing.
 func (r *run) now() time.Duration {
 	r.latest = max(r.latest+1, time.Since(r.began))
 	return r.latest
@@ -86,8 +86,8 @@ func (r *run) askAll(k kind, machines []*machine, names ...raft.GroupID) {
 	}
 }
 
-// keepAsking sends random reads and writes to the groups of a [Directed] system until ctx ends. In some test runs it
-// pauses long enough for idle groups to stop their heartbeats.
+// keepAsking sends random reads and writes to named groups until ctx ends. In some test runs it pauses long enough for
+// idle groups to stop their heartbeats.
 func (r *run) keepAsking(ctx context.Context, d dice) {
 	gap := pick(d, []time.Duration{time.Second, time.Second, 4 * time.Second})
 	for ; ctx.Err() == nil; r.pause(d.upTo(gap)) {
@@ -103,8 +103,8 @@ func (r *run) keepAsking(ctx context.Context, d dice) {
 	}
 }
 
-// noteDeletedReplicas records the replicas that have disappeared from running machines. It has to poll, because a
-// [Directed] system does not report deletions through the callback [Program].Deleted.
+// noteDeletedReplicas polls for replicas that have disappeared from running machines. A self-managing cluster
+// ([Directed]) does not report them through [Program].Deleted.
 func (r *run) noteDeletedReplicas() {
 	for at := range r.states {
 		if r.machine(at.id).up && !r.system.Holds(at.id, at.group) {

@@ -11,13 +11,13 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Directed is a [System] under test that has a directory group, and so places and repairs its other groups by itself.
-// Operators and clients address a group by name, while its members use a group ID that the system chooses.
+// Directed is a [System] under test that places and repairs its groups by itself. It keeps a catalog of them in a Raft
+// group, called the directory. Clients address a group by name, while its members use an ID that the system chooses.
 //
 // Each group stores a list of numbers in a [Ledger]. Its members also pass each new number, in decimal, to the state
-// machine that the test's [Program] supplies.
+// machine of the test's [Program].
 //
-// The test calls System.Found to bootstrap the directory group whenever there is none. All methods must be safe for
+// The test calls System.Found to bootstrap the directory whenever there is none. All methods must be safe for
 // concurrent use.
 type Directed interface {
 	System
@@ -31,40 +31,38 @@ type Directed interface {
 	// Follow streams the named group's events from a cursor onwards, limited to the keys with the given prefix.
 	Follow(ctx context.Context, via raft.PeerID, name raft.GroupID, prefix string,
 		after typed.Cursor) iter.Seq2[typed.Batch[Event], error]
-	// Names returns the names that the directory group lists, sorted.
+	// Names returns the sorted names of the cluster's groups.
 	Names(ctx context.Context, via raft.PeerID) ([]raft.GroupID, error)
 	// Backup returns a backup of the named group, for a [Restore] command.
 	Backup(ctx context.Context, via raft.PeerID, name raft.GroupID) ([]byte, error)
-	// Release starts the alarms and event deliveries of a group that was restored with them suspended. It has no effect
-	// on other groups.
+	// Release resumes the timers and outgoing events of a group, if restoring a backup has left them suspended.
 	Release(ctx context.Context, via raft.PeerID, name raft.GroupID) error
 	// Ready returns the answer of a machine's readiness probe.
 	Ready(raft.PeerID) bool
-	// Crashing returns the machines that the health verdict reports as being in a crash loop.
+	// Crashing returns the machines that are in a crash loop, according to the health report.
 	Crashing(via raft.PeerID) []raft.PeerID
-	// Keepers returns the machines that still store replicas of deleted groups, according to the cluster's health
-	// report.
+	// Keepers returns the machines that the health report lists as still storing deleted groups.
 	Keepers(via raft.PeerID) []raft.PeerID
 
 	// Recover follows the runbook for a lost majority: it forces a recovery on the given stopped machines, and excludes
 	// all other machines. It returns the IDs of the recovered groups.
 	Recover(survivors []raft.PeerID) ([]raft.GroupID, error)
-	// WipeDirectory deletes a halted machine's replica of the directory group.
+	// WipeDirectory deletes a stopped machine's replica of the cluster's catalog.
 	WipeDirectory(raft.PeerID)
 
-	// Directory returns a machine's member of the directory group, or nil.
+	// Directory returns a machine's member of the Raft group that stores the cluster's catalog, or nil.
 	Directory(raft.PeerID) *node.Node
 	// Stored returns the ids of the groups of which a running machine has data.
 	Stored(raft.PeerID) []raft.GroupID
 }
 
-// ErrNoGroup is wrapped by the error with which a [Directed] system says that a name has no group.
+// ErrNoGroup means that no group has the given name. Implementations of [Directed] wrap it.
 var ErrNoGroup = errors.New("no such group")
 
-// DeadAfter is how long a machine must be unreachable before a [Directed] system replaces the voters on it.
+// DeadAfter is how long a machine must be unreachable before the cluster replaces the voters on it.
 const DeadAfter = 15 * time.Second
 
-// foundDirectory bootstraps the directory group, and waits until it has all its voters.
+// foundDirectory bootstraps the Raft group that stores the cluster's catalog, and waits for all its voters.
 func (r *run) foundDirectory() {
 	r.directory = &group{name: "the directory"}
 	var err error

@@ -94,8 +94,8 @@ func (s *state) OnConfiguration(c raft.Configuration) {
 	r.noteCommitted(g, c)
 }
 
-// groupOf returns the test's record of the group that replica s belongs to. life is the random ID that the group got at
-// bootstrap. If the group should not exist, groupOf fails the test, and returns nil.
+// groupOf returns the test's record of the group of replica s, given the random ID that the group got at bootstrap. If
+// the group should not exist, it fails the test and returns nil.
 func (r *run) groupOf(s *state, life uint64) *group {
 	if r.Directed {
 		return r.groupWithID(s.replica, life)
@@ -133,8 +133,8 @@ func summary(c raft.Configuration) string {
 	return fmt.Sprintf("version %d, %v", c.Version, c)
 }
 
-// keepWriting writes to random groups until ctx ends, in systems without a directory group. It pauses often enough for
-// idle groups to stop their heartbeats.
+// keepWriting writes directly to members of random groups until ctx ends. It pauses often enough for idle groups to
+// stop their heartbeats.
 func (r *run) keepWriting(ctx context.Context, d dice) {
 	for ; ctx.Err() == nil; r.pause(d.upTo(2 * time.Second)) {
 		r.checkDeletionsLast()

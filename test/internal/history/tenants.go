@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The test operations in this file create, delete and restore groups by name, in a system with a directory group
-// ([Directed]). They may run concurrently with each other, and with any injected fault.
+// The test operations in this file create, delete and restore groups by name, in a self-managing cluster ([Directed]).
+// They may overlap with each other, and with any injected fault.
 
 // someName usually returns the name of the group that the faults target, and sometimes a random name.
 func (r *run) someName(d dice) raft.GroupID {
@@ -118,8 +118,8 @@ func (r *run) restoreBackup(d dice) bool {
 
 var kinds = map[Verb]kind{Create: creation, Delete: deletion, Restore: restoring}
 
-// beginByName records the start of a command that creates, deletes or restores a named group. For a deletion or a
-// restore, it notes that the existing groups of that name may disappear from now on.
+// beginByName records the start of a command that creates, deletes or restores a named group. Once a deletion or a
+// restore starts, the checks allow the old group to disappear.
 func (r *run) beginByName(c *command) {
 	c.call = r.open(kinds[c.Verb], c.Group, c.From)
 	c.call.source = c.source
@@ -153,7 +153,7 @@ func (r *run) endByName(c *command, err error) {
 	r.askAll(write, filter(r.machines, (*machine).runs), c.Group)
 }
 
-// mostAreRetired reports whether most voters of a group are retired, and out of reach.
+// mostAreRetired reports whether most of g's voters are unreachable, and were declared permanently gone.
 func (r *run) mostAreRetired(g *group) bool {
 	away := func(p raft.Peer) bool {
 		m := r.machine(p.ID)
@@ -171,8 +171,7 @@ func (r *run) retryFailedCommands(d dice) {
 	}
 }
 
-// tendSoundTenant checks that a healthy group can be backed up, deleted and created again while another group is
-// broken.
+// tendSoundTenant checks that one broken group does not prevent backing up, deleting and recreating a healthy one.
 func (r *run) tendSoundTenant(d dice) bool {
 	g := pick(d, filter(r.live(), func(g *group) bool { return g != r.broken }))
 	if g == nil {

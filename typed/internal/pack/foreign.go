@@ -8,10 +8,11 @@ import (
 	"reflect"
 )
 
-// This file detects data that a user's custom codec loses by ignoring a type's marshaling methods, as encoding/json
-// ignores MarshalBinary. Examining the type is not enough, because the exported fields often hold all the data anyway.
-// So actual values are encoded and decoded with the codec. Data was lost if the type's marshaling method then returns
-// different bytes for the copy than for the original.
+// This file detects a custom codec that loses data by ignoring a type's marshaling methods. For example, encoding/json
+// ignores MarshalBinary.
+//
+// That is harmless if the exported fields hold all the data, so real values must be tested. Each value is copied
+// through the codec, and must then marshal to the same bytes as the original.
 
 // hides reports whether t has a field, such as an unexported one, that only its marshaling methods can store.
 func (c *compiler) hides(t reflect.Type) bool {
@@ -47,9 +48,8 @@ func (t *Type) CheckCodec(v any) error {
 	return nil
 }
 
-// tryCodec encodes and decodes v with the user's custom codec, and records a problem if the value changes. v's type has
-// its own marshaling methods, which the codec may ignore. Errors from the codec are not reported, because v may be a
-// nested value, and the codec may support only the top-level type.
+// tryCodec records a problem if a round trip through the user's codec changes v, which can happen if the codec ignores
+// v's marshaling methods. It ignores errors, because the codec may support only the top-level type.
 func (in *Inspection) tryCodec(at *spot, v reflect.Value) {
 	if !at.typ.own.hides || at.keysTried >= maxKeysTried || v.IsZero() {
 		return

@@ -10,19 +10,19 @@ import (
 // A struct inherits the methods of its embedded fields. An inherited marshaling method encodes only the embedded field,
 // so the struct's other fields would be lost. This file detects that mistake.
 
-// CompileSaved is like [Compile], but for a state type that has its own methods for saving and loading snapshots. The
-// two strings are the names of those methods. The result can only be used for [Type.Inspect].
+// CompileSaved is like [Compile], but for a state type that saves and loads its own snapshots, using the two named
+// methods. The result can only be used for [Type.Inspect].
 func CompileSaved(t reflect.Type, write, read string) (*Type, error) {
 	c, p, at := newCompiler(Rules{}), &Type{form: formBinary}, placeOf(t)
 	p.name = at.path
 	return p, c.checkInherited(p, t, at, write, read)
 }
 
-// checkInherited handles a struct t that inherits its marshaling methods from an embedded field, so that its other
-// fields would not be saved. The two strings name the encoding and the decoding method.
+// checkInherited finds the fields of t that would be lost because t inherits the named marshaling methods from an
+// embedded field.
 //
-// It returns an error if the decoding method is inherited and one of the other fields clearly holds data. Fields that
-// might be mere locks or caches are only recorded in p.lost, for a later warning.
+// It returns an error if such a field clearly holds data, and the decoding method is inherited. Other cases are
+// recorded in p.lost, for a later warning.
 func (c *compiler) checkInherited(p *Type, t reflect.Type, at place, write, read string) error {
 	method, index := read, origin(t, read)
 	if index == nil {
@@ -62,8 +62,8 @@ func isData(f reflect.StructField) bool {
 	if !f.IsExported() && (!f.Anonymous || f.Type.Kind() != reflect.Struct) {
 		return false
 	}
-	// Test whether the field's type can be encoded, but don't descend into nested types that have marshaling methods.
-	// That could lead back to this field, and recurse forever.
+	// Test whether the field's type can be encoded. To avoid infinite recursion, don't descend into types that have
+	// marshaling methods.
 	c := newCompiler(Rules{Tables: true})
 	c.shallow = true
 	_, err := c.compile(f.Type, place{})

@@ -137,8 +137,8 @@ func (in *Inspection) value(at *spot, v reflect.Value) {
 	in.depth--
 }
 
-// postpone tries to defer the inspection of the map or slice v until [Inspection.Losses] is called. v may change by
-// then, so this requires an existing copy of its elements. If postpone returns false, the caller must inspect v now.
+// postpone tries to defer inspecting the map or slice v until [Inspection.Losses]. Since v may change, that works only
+// if in.copies has a copy of it. On false, the caller must inspect v now.
 func (in *Inspection) postpone(at *spot, v reflect.Value) bool {
 	t := at.typ
 	if t.form != formList && t.form != formMap {
@@ -208,7 +208,7 @@ func (s *spot) enter(i int) *spot {
 	}
 	s.inner[i] = next
 	for outer := s; outer != nil; outer = outer.outer {
-		// For a recursive type, reuse the ancestor's node, so that the tree of field paths stays finite.
+		// If a type contains itself, link back to its existing node, to keep the tree finite.
 		if outer.typ == next.typ && outer.unshared == next.unshared {
 			s.inner[i] = outer
 		}

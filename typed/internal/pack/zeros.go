@@ -5,13 +5,12 @@ import (
 	"reflect"
 )
 
-// This file detects renamed fields in a command's result, which may be encoded and decoded by different releases of the
-// application. The decoder ignores unknown fields, so a renamed field would silently be left zero. To detect that,
-// results are encoded with their zero fields included. If a field is missing, the encoder's struct must have lacked it.
+// This file detects a field of a command's result that was renamed between releases of the application. The decoder
+// ignores unknown fields, so it would silently leave that field zero. Results are therefore encoded with their zero
+// fields, so that the decoder can tell a missing field from a zero one.
 
-// WriteZeros makes [Type.Append] write zero-valued fields too, unless their whole struct is zero. That lets
-// [Type.DecodeKnown] detect a renamed field: it fails if an encoded struct has an unknown field and also lacks an
-// expected one.
+// WriteZeros makes [Type.Append] write zero-valued fields too, unless their whole struct is zero. [Type.DecodeKnown]
+// can then detect a rename, which shows as one unknown and one missing field.
 func (t *Type) WriteZeros() { t.zeros = true }
 
 // writtenIfZero reports whether [Type.WriteZeros] causes the field f to be encoded even when it is zero. It is false
@@ -20,9 +19,8 @@ func (f *field) writtenIfZero(of reflect.Value) bool {
 	return f.typ.form != formBinary && of.FieldByIndex(f.index).Kind() != reflect.Array
 }
 
-// checkRenamed is called after decoding a struct whose encoding had an unknown field. It fails the reader if the
-// encoding also lacks an expected field, because the field was then probably renamed. The argument encoded starts at
-// the first of the struct's n encoded fields.
+// checkRenamed rescans the n encoded fields of a struct in which an unknown field was found. It fails the reader if an
+// expected field is also missing, because that suggests a rename.
 func (r *reader) checkRenamed(t *Type, v reflect.Value, encoded []byte, n int, unknown []byte) {
 	present := map[string]bool{}
 	for again := (reader{b: encoded}); n > 0; n-- {
