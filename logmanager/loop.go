@@ -69,8 +69,8 @@ type preparer struct {
 	// failing is true if the last attempt to prepare or remove segments failed. Only the first of consecutive
 	// failures is logged.
 	failing bool
-	// durableAtProbe is the number of the last synced batch as of the previous periodic check. If no batch has
-	// followed, the log is idle.
+	// durableAtProbe is the number of the last synced batch as of the previous periodic check. If at most
+	// batchesPerBlock batches have followed, the log counts as idle.
 	durableAtProbe uint64
 	// durableAtRaise is the log's durable position at the last background attempt to update the WATERMARK file. The
 	// next attempt waits until the log has grown.

@@ -22,6 +22,7 @@ type barriers []barrier
 
 // addBarrier must be called before g's log is cut back to the given index, which must be at least g.base.Index. It
 // protects the segment with the first removed entry from deletion, because format version 1 needs it to replay the cut.
+// The truncation or reset record must go into the segment that is the last one at the time of the call.
 func (s *Shared) addBarrier(g *sharedGroup, last raft.Index) {
 	if !s.dialect.cutsByIndex || last >= g.last.Index {
 		return

@@ -145,8 +145,8 @@ func (r *retired) close() error {
 // removeSegments deletes the given segments, which must be closed and be the oldest of the log. It may be retried after
 // an error.
 //
-// A crash must remove either all of them or none. So the newest of them is first renamed to end in retiredSuffix, which
-// tells recovery to ignore that segment and all older ones. The renamed file is deleted last.
+// A crash must remove either all of them or none. So the newest of them is first durably renamed to end in
+// retiredSuffix, which tells recovery to ignore that segment and all older ones. The renamed file is deleted last.
 func removeSegments(files vfs.FS, dir string, names vfs.Dir, list []*segment, p *spares) error {
 	end := list[len(list)-1]
 	if name := path.Join(dir, segmentName(end.number)+retiredSuffix); end.name != name {

@@ -42,8 +42,8 @@ func (p *spares) init(m segmentMaker) {
 	p.measure(nil)
 }
 
-// measure updates p.room, the estimated disk space for new segments. It leaves half of the free space to other
-// programs.
+// measure updates p.room, the estimated disk space for new segments. The estimate is the size of the preallocated next
+// segment or half of the free space, whichever is larger. The other half is left to other programs.
 //
 // cause is the error of the last write, if any. ErrNoSpace overrides the reported free space, which may not reflect
 // quotas.

@@ -45,8 +45,9 @@ type Shared struct {
 	// admitted is a temporary map that calls of Admit reuse.
 	admitted map[raft.GroupID]projectedLog
 
-	// oldestNeeded is the index in s.segments of the oldest segment that any group needs. It is cached to avoid
-	// scanning all groups on every compaction.
+	// oldestNeeded is the index in s.segments of the oldest segment that any group needed at the last retireFront. It
+	// is cached to avoid scanning all groups on every compaction, and need not be recomputed until a group that needs
+	// this segment loses entries.
 	oldestNeeded int
 }
 

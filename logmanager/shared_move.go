@@ -8,8 +8,9 @@ import (
 )
 
 // move tracks the copying of one group's entries to the end of the log, which lets [Shared.Reclaim] free old segments.
-// The group may keep appending meanwhile. The copy takes effect only with its final record, so it is safe to abandon it
-// or to crash at any point.
+// Only one move is being written or replayed at a time. A move may take many steps and span segments, and the group may
+// keep appending meanwhile. The copy takes effect only with its final record, so it is safe to abandon it or to crash
+// at any point.
 type move struct {
 	// group is the group whose entries are being copied out of old segments, or nil if no copy is in progress.
 	group *sharedGroup

@@ -28,8 +28,8 @@ type purge struct {
 // Later calls of [Shared.Reclaim] and [Shared.Prepare] do the work. They must first copy the other groups' entries out
 // of those files, so they wait while the disk is nearly full.
 //
-// While any group's data is corrupt, Purge does nothing and returns false. A restart may make that data readable again,
-// but a purge would lose it permanently.
+// Purge does nothing, and returns false, while a group has corrupt data whose loss no later segment has recorded. A
+// restart may make that data readable again, but a purge starts a new segment, which would make the loss permanent.
 func (s *Shared) Purge() bool {
 	p := &s.purge
 	damaged := func(g *sharedGroup) bool { return g.damagedIn > 0 }

@@ -54,8 +54,9 @@ type plan struct {
 	moves    []*sharedGroup
 	snapshot []raft.GroupID
 
-	// horizon is the number of the segment that the last Write went to. Only older segments are garbage collected, or
-	// an idle log could copy the same entries forever. atHorizon is true if no older segment is left.
+	// horizon is the number of the last segment that received anything other than Reclaim's copies. Only older segments
+	// are garbage collected, or an idle log could copy the same entries forever. atHorizon is true if no older segment
+	// is left.
 	horizon   uint64
 	atHorizon bool
 }

@@ -196,7 +196,7 @@ func (b *sharedBatch) takeCompaction(g *sharedGroup, base raft.LogID) bool {
 }
 
 // resume reports whether g's replayed hard state and last entry match a stored checkpoint. If g's earlier records were
-// corrupt or deleted, g adopts the checkpoint instead.
+// corrupt or deleted, g first adopts the checkpoint, with an empty log.
 func (g *sharedGroup) resume(said *state) bool {
 	if g.skipping {
 		g.skipping, g.hard = false, said.hard

@@ -33,8 +33,9 @@ type HostOptions struct {
 	// per group. A stuck group can't use up this budget: a group's command is rejected if the group already uses more
 	// bytes than would remain free. At least 64 KiB, default 128 MiB.
 	MaxPendingBytes int64
-	// SnapshotBytesPerSecond limits the total rate at which the Host sends and receives snapshots. Zero and negative
-	// values mean the same as in the per-group limit, [SnapshotPolicy].BytesPerSecond.
+	// SnapshotBytesPerSecond limits the rate of snapshot transfers for all groups together. The limit applies
+	// separately to sending and to receiving. Zero and negative values mean the same as in the per-group limit,
+	// [SnapshotPolicy].BytesPerSecond.
 	SnapshotBytesPerSecond int64
 	// MaxGroups is how many groups Dir may hold. Beyond that, [Host.Start] refuses new ones with
 	// [ErrTooManyGroups]. At most 65,536, default 16,384.

@@ -47,9 +47,9 @@ type Options struct {
 	// Bootstrap says whether a member without data may bootstrap a group from Peers. By default it
 	// may under [Start], and may not in a [Host].
 	Bootstrap BootstrapMode
-	// FirstIndex is the first log index of a group that this member bootstraps. It must be the same on all of Peers. If
-	// you plan to restore a backup, set it above the backup's index, so that [Node.Restore] need not fill the gap with
-	// no-op entries. Default: 1.
+	// FirstIndex is the first log index of a group that this member bootstraps with an empty directory. It must be the
+	// same on all of Peers. If you plan to restore a backup, set it above the backup's index, so that [Node.Restore]
+	// need not fill the gap with no-op entries. Default: 1.
 	FirstIndex raft.Index
 	// Origin, if set, restricts which group a member without data may join. It must equal the group's
 	// [raft.Configuration].Origin, a checksum of its initial configuration. Package autopilot sets it.

@@ -190,8 +190,8 @@ func DecodeFrame(b []byte) (Entry, int, error) {
 type SnapshotMeta struct {
 	Last          LogID         // the last entry that it covers
 	Configuration Configuration // the configuration in effect at Last
-	// Time is the timestamp of the snapshot's last entry; see [Entry].Time. It is zero while the snapshot is being
-	// installed.
+	// Time is the time of the snapshot's last entry as state machines see it, which may be later than that entry's own
+	// timestamp; see [Entry].Time. It is zero while the snapshot is being installed.
 	Time  time.Time
 	Bytes int64 // the snapshot's size, including its files
 	Files int   // how many files the state machine has added

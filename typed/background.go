@@ -17,8 +17,8 @@ import (
 // Once the member has started, f is called in its own goroutine with the group's name. Stopping the member cancels the
 // context, and waits for f to return. If f panics, the panic is logged, and f is not called again.
 //
-// An operator can restore a backup "on hold", which suspends background work. The context is canceled before such a
-// backup is loaded, and f is called again after [Release].
+// An operator can import or restore a backup "on hold", and f does not run while the group is on hold. The context is
+// canceled before such a backup is loaded, and f is called again after [Release].
 func Background[S any](app *App[S], f func(ctx context.Context, group string, n *node.Node)) {
 	if err := app.add(func() { app.background = append(app.background, f) }); err != nil {
 		panic(fmt.Sprintf("typed.Background: %v", err))
