@@ -361,7 +361,7 @@ func (c *Core) mayPreempt(rival raft.PeerID) bool {
 		!c.o.Foreign
 }
 
-// goesFirst reports whether this member should reject the pre-vote request r and campaign itself, because it is an
+// goesFirst reports whether this member should ignore the pre-vote request r and campaign itself, because it is an
 // equally up-to-date but better candidate. It is false once this member has yielded to any candidate, to avoid a split
 // vote.
 func (c *Core) goesFirst(r *voteRequest) bool {

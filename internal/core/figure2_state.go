@@ -249,7 +249,7 @@ type leadership struct {
 	// seesDelivery is set once the transport has reported progress on a large message; see [Core.Delivering].
 	seesDelivery bool
 
-	// earlierLifeEnd is the log index at which the group's random bootstrap ID was replaced, or 0; see
+	// earlierLifeEnd is the index of the configuration that dropped the group's previous random ID, or 0; see
 	// group_identity.go. The leader sends only later entries, and only snapshots that cover this index.
 	earlierLifeEnd raft.Index
 

@@ -110,7 +110,8 @@ func (c *Core) noteFoundingAnswer(from raft.PeerID, b *message.RequestVoteReply)
 // the configuration has the ID of the voter's data directory.)
 //
 // This prevents a deadlock if a group's first leader fails after replicating its first entry to this voter alone. The
-// voter then has the longest log, and rejects all other candidates.
+// voter then has the longest log, and rejects all other candidates. Like any candidate, it needs votes from a majority
+// whose data directories the configuration records.
 func (c *Core) blocksFounding() bool {
 	conf := c.configuration()
 	return conf.Founded() && conf.IsVoter(c.o.ID) && conf.Incarnation(c.o.ID) == 0 &&

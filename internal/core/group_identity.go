@@ -332,8 +332,8 @@ func (c *Core) mismatchedPeers() (list []raft.PeerID) {
 // the snapshot.
 
 // fromEarlierLife reports whether m may be a delayed message that carries this group's previous random ID. The ID can
-// have changed only if it was assigned during a library upgrade. A sender with an unexpected data directory ID counts
-// as being from another group.
+// have changed only if it was assigned during a library upgrade, and the previous ID can occur only in earlier terms. A
+// sender with an unexpected data directory ID counts as being from another group.
 func (c *Core) fromEarlierLife(m *raft.Message) bool {
 	if m.Term >= c.term() || c.life()&lifeBits != lifeAdopted || c.otherOrigin(m) || !c.otherLife(m) {
 		return false
@@ -387,7 +387,8 @@ func (c *Core) formerLife() uint64 {
 }
 
 // earlierLifeEnd returns the index of the configuration that dropped the group's previous random ID, or 0 if the log
-// has no such ID. The result is constant while this member leads.
+// has no such ID. The result is constant while this member leads, because a leader never adds a second ID to its own
+// log.
 func (c *Core) earlierLifeEnd() (end raft.Index) {
 	if c.revision() == envelope.Revision0 {
 		return 0

@@ -138,7 +138,8 @@ func (c *Core) startExtensions(s *logmanager.Stored) error {
 		promise: rememberedPromise(now, s.HardState),
 	}
 	c.recallLives(s.Configurations)
-	// An entry that replaces the group's random bootstrap ID is always committed, so advance the commit index to it.
+	// A group gets a new random ID only after the entry that dropped its previous ID is committed. So if the log has
+	// both IDs, advance the commit index to that entry.
 	c.box.Learn(c.earlierLifeEnd())
 	c.wasMember = o.wasMember(s, c.snapshot)
 	c.founding = c.newFounding()

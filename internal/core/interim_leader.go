@@ -79,7 +79,8 @@ func (c *Core) lastPriorityDelay() time.Duration {
 }
 
 // isLeaderlessNeverLeader reports whether there is no leader, and only the configured priority NeverLeader keeps this
-// member from campaigning. A priority lowered because of a diverged state does not count.
+// member from campaigning. A priority lowered because of a diverged state does not count: a member with a wrong state
+// must not volunteer to lead.
 //
 // It is false if peers run another Raft library, whose election timing is unknown.
 func (c *Core) isLeaderlessNeverLeader() bool {

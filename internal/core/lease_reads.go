@@ -63,8 +63,9 @@ func (c *Core) leasedRound() uint64 {
 	return c.quorumRound(func(p *follower) uint64 { return p.LeasedRound })
 }
 
-// leaseWanted returns the lease duration that the leader requests in its heartbeats, or 0 for none. A leader that is
-// stuck or is handing over leadership requests none, because a lease would delay the next election.
+// leaseWanted returns the lease duration that the leader requests in its heartbeats, or 0 for none. A lease would delay
+// the next election, so a stuck leader requests none. During a leadership transfer, the requests end once the leader
+// has told its leader-only work to stop, or has sent TimeoutNow.
 func (c *Core) leaseWanted() time.Duration {
 	t := &c.leading.transfer
 	if !c.o.LeaseReads && !c.workWantsLease || t.releasedAt != 0 || t.askedAt != 0 || c.blocked() {

@@ -72,8 +72,9 @@ func (c *Core) reportOf(id raft.PeerID) *message.Report {
 }
 
 // reviewDue reports whether this member leads, and should now copy the members' reported metadata, such as versions and
-// labels, into the configuration. Old library releases ignore metadata, so this waits until no member runs one, which a
-// nonzero Configuration.Life indicates.
+// labels, into the configuration. Old library releases ignore metadata, so this waits until the group has been
+// upgraded, which a nonzero Configuration.Life indicates. A member may still be downgraded later, and then ignores the
+// metadata.
 func (c *Core) reviewDue() bool {
 	l := c.leading
 	return l != nil && time.Duration(l.round) >= l.reviewAt && c.configuration().Life != 0 &&
@@ -393,7 +394,8 @@ func (c *Core) verificationDue() bool {
 }
 
 // A member whose state machine has diverged from the majority's may have to lead temporarily (interim_leader.go). It
-// sends entries, because its log is correct. It sends no snapshots, which would spread the wrong state.
+// sends entries, because its log is correct. It sends no snapshots, which would spread the wrong state. The wrong
+// copies could then outvote the correct state in the next comparison.
 //
 // A peer that needs a snapshot waits for another leader. One is always possible: a majority stores the committed
 // entries, and only a minority can be marked as diverged.

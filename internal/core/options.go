@@ -189,8 +189,9 @@ type times struct {
 	// removedPause is the interval between pre-vote attempts after a voter has told this member that it was removed
 	// from the group. The member keeps trying, because that voter may be out of date.
 	removedPause time.Duration
-	// interimLeader is how long a witness or a raft.NeverLeader voter waits before it campaigns as a last resort. Every
-	// other voter has tried an election by then.
+	// interimLeader is how long a member that normally may not lead, such as a raft.NeverLeader voter, waits before it
+	// campaigns as a last resort. Every other voter has tried an election by then. A witness normally skips this wait;
+	// see mustLeadInterim.
 	interimLeader time.Duration
 	// founding is how long a new group's first election waits for the remaining votes once it has a majority. Each
 	// voter is asked at least twice in that time.
@@ -232,8 +233,8 @@ type times struct {
 	// so the pause is sized to keep the group available 90% of the time.
 	autoTransferPause time.Duration
 
-	// revision is how long a silent peer's reported protocol revision stays valid. It is twice the check-quorum
-	// interval.
+	// revision is how long a silent peer's reported protocol revision stays valid. It is twice the election timeout, so
+	// a leader that hears from no majority steps down before the revisions expire.
 	revision time.Duration
 	// clockMemory is how long a voter's reported wall clock time is remembered. It outlasts a restart of the voter.
 	clockMemory time.Duration

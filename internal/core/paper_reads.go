@@ -175,8 +175,8 @@ func (c *Core) confirmReads(answered uint64) {
 }
 
 // onReadIndex serves a follower's read index request. It ignores non-members, because a removed member must not serve
-// reads. If too many reads are pending, it drops the request, and the follower retries. A follower's queued requests
-// are merged, because one reply answers them all.
+// reads. If too many reads are pending, it drops the request, and the follower retries. A new request replaces the
+// follower's queued request of the same kind (lease or quorum), because one reply answers both.
 func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 	if c.role != Leader {
 		c.send(from, &message.ReadIndexReply{ID: b.ID, Refused: true})

@@ -179,7 +179,7 @@ func (c *Core) peerReplays(p *follower) bool {
 // applyTarget tracks the index below which a state machine counts as lagging: the commit index of one to two election
 // timeouts ago. At startup the entries' ages are unknown, so the whole stored log is due.
 type applyTarget struct {
-	// overdue is the index that the state machine should have applied by now.
+	// overdue is the index that the state machine should have applied by now, provided that the entry is committed.
 	overdue raft.Index
 	// next is the index that the state machine should have applied by the time nextAt.
 	next   raft.Index

@@ -269,7 +269,8 @@ func (c *Core) flushSupport() {
 }
 
 // heartbeatRequestDeadline returns when this follower should ask its leader for a heartbeat. An idle leader stops
-// sending heartbeats, and may not notice that the follower needs them again.
+// sending heartbeats, and may not notice that the follower needs them again. A follower that has not agreed to the stop
+// must ask too, because the leader may have acted on one of the follower's older replies.
 func (c *Core) heartbeatRequestDeadline() time.Duration {
 	switch b := &c.support; {
 	case b.run == 0:

@@ -81,7 +81,8 @@ func (c *Core) mayRaiseTerm(from raft.PeerID) bool {
 const (
 	// These limits keep a faulty message from raising the term to its maximum, 1<<62. One message may add at most
 	// maxTermStep, which is enough for the jump that [Core.ResetPeers] causes. As an exception, a voter's message may
-	// set any term up to enoughTerms+maxTermStep.
+	// set any term up to enoughTerms+maxTermStep. A member that is further behind catches up over several messages,
+	// whereas a fixed limit would lock it out permanently.
 	enoughTerms = 1 << 61
 	maxTermStep = 1 << 24
 )

@@ -49,7 +49,7 @@ func (w *Wall) Set(now time.Duration, shown time.Time) (jumped bool) {
 
 // driftSteps limits the ignored drift between the wall and monotonic clocks to Tolerance/driftSteps per election
 // timeout. Faster drift adds up, and eventually counts as a clock jump. The default limit is 1,500 ppm, three times
-// NTP's maximum correction.
+// NTP's maximum correction. The expected offset between the clocks is adjusted at most once during a lease.
 const driftSteps = 16
 
 // followDrift compensates for wall and monotonic clocks that run at slightly different rates. It nudges their expected

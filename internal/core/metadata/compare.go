@@ -72,8 +72,9 @@ func (r *Review) collectDigests(
 }
 
 // compare classifies members by their state digests. Agreed members match the majority. Diverged members differ from
-// it. Disputed members differ only from a member outside any majority. Differences between program versions are
-// ignored. Members stay Diverged or Disputed until a comparison clears them.
+// it. Disputed members differ only from a member outside any majority. Equal digests count across state machine
+// versions, but different digests from different versions prove nothing. Members stay Diverged or Disputed until a
+// comparison clears them.
 func compare(conf *raft.Configuration, digests map[raft.PeerID]*message.Report) raft.Verification {
 	right := majorityDigest(conf, digests)
 	before := &conf.Verification

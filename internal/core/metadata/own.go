@@ -36,7 +36,8 @@ type Own struct {
 	waits bool
 	// recheckRequested keeps [Own.RequestRecheck] from repeating its request.
 	recheckRequested bool
-	// flagged is true if the configuration listed this member's state machine as diverged at the last heartbeat.
+	// flagged is true if the configuration listed this member's state machine as diverged or disputed at the last
+	// heartbeat.
 	flagged bool
 }
 

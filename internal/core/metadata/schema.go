@@ -9,7 +9,8 @@ import (
 // This file records in the configuration which commands each member can decode: the member's schema.
 //
 // Distinct schemas are listed oldest first, as far as their age can be guessed. In a new group, the majority's schema
-// counts as the oldest. A schema that appears later is assumed to be an upgrade, and goes last.
+// counts as the oldest. A schema that appears later is assumed to be an upgrade, and goes last. A member's first report
+// is an exception, because it does not show an upgrade: its schema moves ahead of schemas that fewer members have.
 
 // SchemaOf returns the schema that conf records for a member, or "".
 func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
