@@ -77,7 +77,8 @@ func (f *Files) makeEmpty(name string) (dir string, err error) {
 	return dir, failed("create "+dir, f.files.MkdirAll(dir))
 }
 
-// begin sets a busy flag (f.writing or f.installing), or fails if it is already set. Files.end clears it.
+// begin sets a busy flag (f.writing or f.installing), or fails if it is already set. This allows at most one writer and
+// one installation at a time. Files.end clears the flag.
 func (f *Files) begin(active *bool, what string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

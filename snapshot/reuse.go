@@ -60,8 +60,9 @@ func (in *installation) prepare(m *manifest) error {
 	return s.removeInstalls(func(other string, _ raft.LogID) bool { return other != name })
 }
 
-// resume prepares to continue an interrupted snapshot download. It deletes any half-copied temporary file. It also
-// rewrites the manifest, whose earlier sync may have failed (see [partialFile.reuse]).
+// resume prepares to continue an interrupted snapshot download. It deletes any half-copied temporary file, which must
+// not be published with the snapshot. It also rewrites the manifest, whose earlier sync may have failed (see
+// [partialFile.reuse]).
 func (in *installation) resume() error {
 	files, temporary := in.store.files, path.Join(in.dir, copyName)
 	if err := files.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {

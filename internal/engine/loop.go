@@ -29,7 +29,8 @@ type loop struct {
 
 	turns, served atomic.Uint64
 	waited        atomic.Int64
-	// due is when the event loop must next run. It is used to measure lag, and is updated only when an iteration ends.
+	// due is when the event loop must next run. It is used to measure lag, and is updated just before an iteration runs
+	// its members, and again when the iteration ends.
 	due atomic.Int64
 
 	// Only the goroutine that is running an iteration of the event loop may use the remaining fields.

@@ -28,8 +28,8 @@ type Attempts struct {
 	// Plain is set if the command has no client session, and so is not deduplicated. It is then retried only if it
 	// certainly never reached the log.
 	Plain bool
-	// All is set if every attempt to propose the command is recorded here. Only then is it possible to prove that the
-	// command never reached the log.
+	// All is set if every attempt to propose the command is recorded here. Only then is it possible to prove that a
+	// command whose session has expired never took effect.
 	All   bool
 	maybe bool // an earlier attempt may have been appended
 }

@@ -83,6 +83,7 @@ func (e *editor) writeOrUndo(
 const tarHeaderBytes = 512
 
 // roomForMissing pads the archive's table of contents, so that a list of failed backups can later be added in place.
+// The padding must be longer than the JSON syntax that the field Missing adds.
 const roomForMissing = "                                "
 
 // correctContents overwrites the table of contents in place with the corrected version, padded with spaces.

@@ -48,7 +48,7 @@ type Admitter interface {
 // that member must stop.
 func (b *Batch[M]) Admit(s Admitter, refused func(M, error)) {
 	// members maps each group to its member, so that b.Members can be rebuilt after writes are removed. It is filled at
-	// the first rejection.
+	// the first rejection, before the store has moved any write, so b.Writes[i] still belongs to b.Members[i].
 	var members map[raft.GroupID]M
 	admitted := s.Admit(b.Writes, func(w *logmanager.Write, err error) {
 		if members == nil {

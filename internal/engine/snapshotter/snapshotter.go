@@ -57,7 +57,7 @@ type Options struct {
 	Fail func(error)
 	// Recover stops the member if a snapshot goroutine panics. Each of them defers it.
 	Recover func(goroutine string)
-	// ReadGrace is how long the test restore of a backup waits for reads in progress to finish.
+	// ReadGrace is the minimum time that the test restore of a backup waits for reads in progress to finish.
 	ReadGrace time.Duration
 	// VerifyEvery is how often the newest snapshot is verified. Default: a day.
 	VerifyEvery time.Duration

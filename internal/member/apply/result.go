@@ -125,8 +125,8 @@ func encodeFaithfully(value any, was fingerprint) []byte {
 	return b
 }
 
-// encodeError encodes the text of err. It returns nil if err.Error panics, or if err is a zero value such as a nil
-// *MyError. A zero value means success, and must not be decoded as a failure.
+// encodeError encodes the text of err. It returns nil if err.Error panics, or if err is the zero value of a non-struct
+// type, such as a nil *MyError. Such a value means success, and must not be decoded as a failure.
 func encodeError(err error) (b []byte) {
 	if v := reflect.ValueOf(err); v.Kind() != reflect.Struct && v.IsZero() {
 		return nil

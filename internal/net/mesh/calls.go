@@ -177,8 +177,8 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	return reply, err
 }
 
-// invoke sends the request, and verifies that the reply comes from r.To in the same cluster. Any member may answer a
-// JoinRequest with an empty r.To.
+// invoke sends the request, and verifies that the reply comes from the same cluster. With TLS, the peer's certificate
+// must also name r.To. Any member may answer a JoinRequest with an empty r.To.
 func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Request,
 	wire []byte) ([]byte, error) {
 	done, err := cc.awaitTurn(ctx, len(wire))
