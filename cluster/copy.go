@@ -143,8 +143,8 @@ func (d *localCopy) beginSync() syncMark {
 // confirm records a successful refresh of the local cluster catalog, which began at m. The argument peers is the
 // catalog fetched from another process, or nil if none was fetched.
 //
-// The result replaces a previously cached catalog even if that has a higher log index, because the catalog may have
-// been rolled back.
+// The result replaces a catalog that was cached before the refresh began, even if that catalog has a higher log index,
+// because the catalog may have been rolled back.
 func (d *localCopy) confirm(m syncMark, peers *directory.State) {
 	defer d.write()()
 	d.mu.Lock()

@@ -83,8 +83,8 @@ func (c *Cluster) launchDirectory() error {
 	return nil
 }
 
-// bootstrapMode decides whether this process may create a new cluster catalog. It must not if it already stores groups
-// of a cluster, because the old catalog may survive on a process that has yet to start.
+// bootstrapMode decides whether this process may create a new cluster catalog without an operator's request. It must
+// not if it already stores groups of a cluster, because the old catalog may survive on a process that has yet to start.
 func (c *Cluster) bootstrapMode() node.BootstrapMode {
 	for id := range c.host.Stored() {
 		if directory.Made(id) {

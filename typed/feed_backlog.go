@@ -25,7 +25,8 @@ type backlog struct {
 	// events with this error.
 	full atomic.Pointer[error]
 	// appenders is the set of commands (*method) that have appended events to the feed since this member started. A
-	// full backlog blocks only these commands, so that others can still make room with [Log.SetLimit].
+	// full backlog blocks only these commands, so that others can still make room with [Log.SetLimit]. The set is empty
+	// after a restart, so each appending command may be accepted once more.
 	appenders sync.Map
 }
 

@@ -41,7 +41,7 @@ func (s *schema) checkEvents(all []feedEvents) error {
 }
 
 // checkKeeps returns an error if upgrading the application from the earlier schema to s could lose data. That is so if
-// s removes or retypes a field of the state or of an event.
+// s removes a field of the state or of an event, or gives the field a type that can't represent all its earlier values.
 func (s *schema) checkKeeps(earlier *schema, feeds []feedEvents) error {
 	if s.flags&flagOwnSnapshot == 0 && !s.outline.Holds(nil, earlier.outline) {
 		return errors.New("this program has removed a field of the state, or changed its type")

@@ -9,7 +9,8 @@ import (
 )
 
 // failureWithKey adds [bridge.ErrKeyUnchecked] to err if a command was rejected before its idempotency key was looked
-// up. That warns the caller that an earlier call with the same key may have been applied.
+// up. That warns the caller that an earlier call with the same key may have been applied. The outcome stays
+// [raft.NotAppended], which describes only this call.
 func failureWithKey(err error) error {
 	if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, ErrKeyReused) || errors.Is(err, bridge.ErrKeyUnused) {
 		return err

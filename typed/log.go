@@ -155,7 +155,7 @@ const (
 	// size limit, commands that append events are rejected.
 	backlogFactor = 8
 	// untendedFactor caps a Log's size, as a multiple of its limit. It matters only when no leader trims the Log, for
-	// example in a simulation.
+	// example in a simulation. It must stay far above backlogFactor.
 	untendedFactor = 4 * backlogFactor
 )
 

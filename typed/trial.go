@@ -65,7 +65,8 @@ func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirme
 		recorded = c.proposal(cmd, true, textReply(replyPanicked, "%s", p.value))
 	}
 	// The dry run may have panicked only because this request was already applied. So propose it anyway if its
-	// idempotency key is known. Members then return the stored result without running the command.
+	// idempotency key is known. Members then return the stored result without running the command, unless the key
+	// expires before the retry is committed.
 	if result.keyKnown && atomic {
 		return recorded, nil
 	} else if result.keyKnown {

@@ -7,8 +7,8 @@ import (
 )
 
 // Release 6 of this library decodes types that wrap a time.Time in the local time zone, and later releases use a fixed
-// UTC offset. Mixing the two could make members diverge. So all members use the local zone while any voter may run
-// release 6.
+// UTC offset. Calendar arithmetic can differ between the two, but an entry must have the same effect on all members,
+// and in every replay. So an entry is applied with the local zone if any voter may have run release 6 at that entry.
 
 // followZones updates m.localTimes for a new configuration. Release 6 of this library decodes types that wrap a
 // time.Time into the local time zone. While any voter may run that release, this member does the same, so that their

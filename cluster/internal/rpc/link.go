@@ -32,8 +32,9 @@ type link struct {
 	e      *Endpoint
 	peer   raft.Peer
 	usedAt int
-	// proven is true if the peer has recently acknowledged a batch, at tick provenAt. Requests are not sent until then.
-	// So if the peer is unreachable, callers know for certain that their requests were not served.
+	// proven is true if the peer has recently acknowledged a batch, at tick provenAt. Requests are sent only while
+	// proven is true. So if the peer is already down, rejects this process or runs an earlier release, callers know
+	// that their queued requests were not served.
 	proven   bool
 	provenAt int
 	failure  error // why the link last failed; cleared by an acknowledgement
@@ -374,8 +375,9 @@ func (l *link) finishFlight(f *flight, ack batch, err error) {
 		for _, o := range f.parts {
 			o.refused = o.refused || refused
 		}
-		// Mark the messages that may have reached the peer. After a broken connection, any message in flight may have.
-		// After a failed dial, only those of earlier batches may have.
+		// Mark the messages that may have crashed the peer; see ErrInterrupted. After a broken connection, these are
+		// all messages in flight. After any other error, such as a failed dial, they are the messages of earlier
+		// batches. An unmarked message may still have reached the peer.
 		broken := errors.Is(err, io.ErrUnexpectedEOF)
 		for other := range l.flights {
 			for _, o := range other.parts {

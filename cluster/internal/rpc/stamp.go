@@ -22,7 +22,8 @@ import (
 
 // stamp identifies a batch of RPC frames, so that the receiver can detect duplicates.
 type stamp struct {
-	// link is a random ID of the sender's connection to this receiver. Each connection numbers its batches separately.
+	// link is a random ID of the sender's [link] to this receiver. Each link numbers its batches separately, and keeps
+	// its ID when the transport reconnects.
 	link   uint64
 	token  uint64
 	number uint64
@@ -80,7 +81,8 @@ var (
 	errStale    = errors.New("the token of the batch has expired")
 )
 
-// admit returns an error if a received batch must be dropped, for example because it is a duplicate.
+// admit returns an error if a received batch must be dropped, for example because it is a duplicate. It accepts each
+// stamped batch of requests at most once.
 func (s *stamps) admit(from raft.PeerID, frames []frame) error {
 	if len(frames) < 2 || frames[0].kind != kindStamp {
 		// Skip duplicate detection: the batch is empty, or comes from an earlier release that does not stamp its

@@ -18,7 +18,8 @@ type report struct {
 	Directory    *adminjson.GroupRow  `json:"directory,omitempty"`
 	RepairStatus *RepairStatus        `json:"mending,omitempty"`
 	Groups       []adminjson.GroupRow `json:"groups"`
-	// Empty lists the groups led by this process that were created for a restore, and still wait for their backup.
+	// Empty lists the groups led by this process that were created for a restore, and have applied their whole log
+	// without finding a backup. Repeating their restore therefore loses no data.
 	Empty []raft.GroupID `json:"empty,omitempty"`
 	// Kept lists the deleted groups whose replicas this process leaves on disk until an operator discards them. They
 	// don't appear in the Groups field.

@@ -50,7 +50,8 @@ type Options struct {
 	// their checksums match. It is unrelated to Raft terms.
 	Terms uint32
 	// Unanimous makes a bootstrap require all seed machines, not just a majority. It is set if the seeds come from DNS,
-	// where each machine may see a different list.
+	// where each machine may see a different list. Majorities of different lists need not overlap, so they could
+	// bootstrap two groups.
 	Unanimous bool
 	// Manual makes this machine bootstrap only at an operator's request.
 	Manual bool

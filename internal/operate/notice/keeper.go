@@ -10,8 +10,8 @@ import (
 type Keeper interface {
 	// Board returns the Host's stored list of deleted groups and out-of-service processes.
 	Board() Board
-	// Post merges b into the Host's stored list of deleted groups and out-of-service processes. It then starts to
-	// remove local replicas of deleted groups, and waits briefly for that.
+	// Post durably merges b into the Host's stored list of deleted groups and out-of-service processes. It then starts
+	// to remove local replicas of deleted groups, and waits briefly for that.
 	Post(ctx context.Context, b Board) error
 	// MaxGroups returns HostOptions.MaxGroups.
 	MaxGroups() int

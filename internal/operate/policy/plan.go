@@ -87,7 +87,8 @@ type planner struct {
 	candidates []Member // learners that may be promoted now
 }
 
-// Plan returns the most urgent membership change that does not reduce the group's fault tolerance.
+// Plan returns the most urgent membership change that does not reduce the group's fault tolerance. The planner's rules
+// only suggest changes, and rely on Plan to check that condition.
 func (p Policy) Plan(g *Group) Step {
 	pl := planner{Policy: p, Group: g}
 	pl.voters = filter(g.Members, func(m Member) bool { return m.Voter })
@@ -211,7 +212,7 @@ func (p *planner) updateAddresses() []Step {
 }
 
 // admit plans to add the machines that ask to join. It skips a machine whose ID is taken, or whose address belongs to a
-// live member.
+// member that does not count as dead yet.
 func (p *planner) admit() (steps []Step) {
 	for _, a := range p.Applicants {
 		namesake := filter(p.Members, func(m Member) bool { return m.ID == a.ID })

@@ -153,12 +153,14 @@ func catch(err *error) {
 	}
 }
 
-// Zeros selects whether to omit zero-valued fields that have a MarshalBinary method. An omitted field decodes as the Go
-// zero value, but a written one may not: UnmarshalBinary may allocate a pointer, for example.
+// Zeros selects whether to omit zero-valued fields that have a MarshalBinary method, if their zero value does not
+// survive a round trip. An omitted field decodes as the Go zero value, but a written one may not: UnmarshalBinary may
+// allocate a pointer, for example.
 type Zeros uint8
 
 const (
-	// KeepZero writes zero-valued fields that have a MarshalBinary method, as release 6 of this library did.
+	// KeepZero writes a zero-valued field if MarshalBinary and UnmarshalBinary would change its value, as release 6 of
+	// this library did.
 	//
 	// To hash a state, use KeepZero or OmitBlank. Only they give the same bytes before and after a snapshot is
 	// restored.
