@@ -43,12 +43,17 @@ type Late struct {
 	Waiter Waiter
 }
 
-// Target executes [Work]. It is an [Applier], or a wrapper around one. The methods are documented at Applier.
+// Target executes [Work]. It is an [Applier], or a wrapper around one.
 type Target interface {
+	// Lead behaves like [Applier.Lead].
 	Lead(term raft.Term, cause error) error
+	// KeepResults behaves like [Applier.KeepResults].
 	KeepResults(on bool)
+	// Apply behaves like [Applier.Apply].
 	Apply(entries []raft.Entry, waiters []Waiter) error
+	// Restore behaves like [Applier.Restore].
 	Restore(s Snapshot) error
+	// Answer behaves like [Applier.Answer].
 	Answer(at raft.LogID, w Waiter)
 }
 
