@@ -75,7 +75,7 @@ func Flags(set *flag.FlagSet, defaults Config) *Config {
 		if value := os.Getenv(name); clean(value) != "" {
 			if err := (setting{f.Value, nil, path}).Set(value); err != nil {
 				c.environment = errors.Join(c.environment,
-					fmt.Errorf("service: %s=%q is not a valid value for --%s: %w", name, value, f.Name, err))
+					fmt.Errorf("service: %s=%q is no value for --%s: %w", name, value, f.Name, err))
 			}
 		}
 	})
