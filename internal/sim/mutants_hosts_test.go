@@ -63,7 +63,7 @@ var hostScripted = []mutant{
 			{"min(c.probeAbsent(), ", "min("}}},
 	{"on a host, a leader misses the pings before it sleeps", "internal/core/quiescence.go",
 		[][2]string{
-			{"\tc.observeLink(p) //", "\t//"}}},
+			{"\tc.observeLink(p)\n\tif hostAnswers", "\tif hostAnswers"}}},
 	{"on a host, an overtaken heartbeat starts a campaign", "internal/core/election_timer.go",
 		[][2]string{
 			{"case round < c.support.round:", "case false:"}}},
