@@ -16,6 +16,7 @@ func TestListedFieldsExist(t *testing.T) {
 	encoderOf(reflect.TypeFor[machine]())
 	encoderOf(reflect.TypeFor[message.AppendEntries]())
 	encoderOf(reflect.TypeFor[message.AppendEntriesReply]())
+	encoderOf(reflect.TypeFor[message.Heartbeat]())
 	listed := slices.Concat(writeNumbers, rounds, limits)
 	for _, o := range omissions {
 		listed = append(listed, o.fields...)
