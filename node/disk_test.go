@@ -197,7 +197,7 @@ func TestDamagedOldEntry(t *testing.T) {
 		for _, n := range c.nodes {
 			require.NoError(t, n.Err())
 		}
-		require.NotZero(t, c.nodes[lagging].Status().Snapshot.Last)
+		c.eventually(func() bool { return c.nodes[lagging].Status().Snapshot.Last.Index > 0 })
 
 		id := c.leader().Status().ID
 		c.stop(id)
