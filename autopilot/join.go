@@ -420,6 +420,14 @@ func (j *joiner) leave() {
 	j.agent.Leave()
 }
 
+// left reports whether a leader has confirmed the removal that this machine asked for.
+func (j *joiner) left() bool {
+	_, _ = j.observe() // if this fails, the next discovery round reports the error
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.agent.Left()
+}
+
 func (j *joiner) applicants() []raft.Peer {
 	_, _ = j.observe() // if this fails, the next discovery round reports the error
 	j.mu.Lock()

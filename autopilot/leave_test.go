@@ -48,6 +48,22 @@ func TestMembersLeaveAtOnceAndReturn(t *testing.T) {
 	})
 }
 
+func TestMemberLeavesAlthoughItMissesItsRemoval(t *testing.T) {
+	slow.Test(t)
+	inSite(t, func(s *site) {
+		s.start("012")
+		s.await("012", "")
+		s.start("3")
+		s.await("012", "3")
+		s.network.Partition([]string{s.addr('3')})
+		require.ErrorIs(s, s.leave("3"), context.DeadlineExceeded)
+		s.await("012", "")
+
+		s.network.Heal()
+		require.NoError(s, s.leave("3"))
+	})
+}
+
 func TestVoterLeavesOnlyOnceItHasAReplacement(t *testing.T) {
 	slow.Test(t)
 	inSite(t, func(s *site) {

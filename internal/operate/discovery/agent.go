@@ -98,6 +98,8 @@ type Agent struct {
 	missedFrom int
 
 	leaving bool
+	// omitted is the highest log index at which a leader has reported that this machine is not a member.
+	omitted raft.Index
 	// leaveRequests maps each member that has asked to be removed to the discovery round of its latest request.
 	leaveRequests map[raft.PeerID]int
 }
@@ -341,6 +343,7 @@ func (a *Agent) processReply(c *Card) error {
 	if c.Leader == c.Addr || c.StaysOut {
 		a.keptOut = c.StaysOut
 	}
+	a.omitted = max(a.omitted, c.Omits)
 	if err := a.learn(&c.Record); err != nil || !a.record.Exists {
 		return err
 	}
@@ -392,6 +395,7 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	}
 	reply := a.card()
 	reply.Lists, reply.StaysOut = max(a.listing(c.ID), a.added[c.Dir]), a.staysOut(&c)
+	reply.Omits = a.omission(&c)
 	for i := range a.callers {
 		if other := &a.callers[i].Card; a.shouldMeet(&c, other) {
 			reply.Call = append(reply.Call, other.Addr)

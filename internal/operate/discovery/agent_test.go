@@ -202,3 +202,24 @@ func TestEncodingsWithAWitnessHaveVersion2(t *testing.T) {
 		require.ErrorIs(t, err, raft.ErrCorrupt, name)
 	}
 }
+
+func TestLeavingMemberTrustsOnlyACommittedRemoval(t *testing.T) {
+	a, boss := agent(t, Record{ID: "a", Dir: 1, Exists: true}, nil), raft.Peer{ID: "b", Addr: "b:1"}
+	conf := raft.Configuration{Index: 4, Voters: []raft.Peer{boss}, Learners: []raft.Peer{a.o.Self}}
+	require.NoError(t, a.Observe(Member{Configuration: conf, Commit: 4}))
+	a.Leave()
+	leader, err := New(Options{Self: boss, Save: func(Record) error { return nil }}, Record{})
+	require.NoError(t, err)
+	left := func(index, commit raft.Index, learners ...raft.Peer) bool {
+		conf.Index, conf.Learners = index, learners
+		require.NoError(t, leader.Observe(Member{Configuration: conf, Commit: commit, Leader: boss}))
+		reply, err := leader.Answer(a.card(), false)
+		require.NoError(t, err)
+		require.NoError(t, a.processReply(&reply))
+		return a.Left()
+	}
+	require.False(t, left(2, 3), "the leader is from before the member joined")
+	require.False(t, left(4, 5, a.o.Self), "the member is still listed")
+	require.False(t, left(6, 5), "the removal is not committed")
+	require.True(t, left(6, 6))
+}

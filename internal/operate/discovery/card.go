@@ -118,6 +118,9 @@ type Card struct {
 	// requester. StaysOut means that the requester was removed, and won't be added again.
 	Lists    raft.Index `json:"lists,omitempty"`
 	StaysOut bool       `json:"stays_out,omitempty"`
+	// Omits, in a leader's reply to a machine that is leaving, is a committed log index at which that machine is not a
+	// member.
+	Omits raft.Index `json:"omits,omitempty"`
 
 	// Ballot, if set without Proposal, makes this message a Paxos prepare request for choosing the initial voters.
 	Ballot Ballot `json:"ballot,omitzero"`

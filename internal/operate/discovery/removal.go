@@ -21,6 +21,22 @@ import (
 // Leave makes this machine ask to be removed from the group, and stop asking to join.
 func (a *Agent) Leave() { a.leaving = true }
 
+// Left reports whether a leader has confirmed that this leaving machine was removed. A member that is unreachable
+// during its removal can't learn that from its log, because the leader stops replicating to it.
+func (a *Agent) Left() bool {
+	// Compare the indexes, because a deposed leader may describe the group as it was before this machine joined.
+	return a.omitted > 0 && a.member != nil && a.omitted >= max(a.member.Configuration.Index, a.record.Joined)
+}
+
+// omission returns this leader's commit index if the sender of c is leaving, and its removal is committed. Otherwise it
+// returns 0.
+func (a *Agent) omission(c *Card) raft.Index {
+	if !c.Leaving || a.listing(a.o.Self.ID) == 0 || a.listing(c.ID) != 0 {
+		return 0
+	}
+	return a.member.Commit
+}
+
 // Leaves reports whether a member has lately asked to be removed.
 func (a *Agent) Leaves(id raft.PeerID) bool {
 	_, asked := a.leaveRequests[id]
