@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -37,7 +38,7 @@ type coalescingConn struct {
 	pending *[]byte
 	// flushing is true while the goroutine that sends pending bytes runs.
 	flushing bool
-	// err is the error from sending buffered bytes. All later writes return it.
+	// err is the error from sending buffered bytes. All later writes and failed reads return it.
 	err error
 }
 
@@ -107,18 +108,31 @@ func (c *coalescingConn) flush() {
 		_, err := c.Conn.Write(*batch)
 		*batch = (*batch)[:0]
 		writeBuffers.Put(batch)
-		if err != nil {
-			// Write has already reported success for these bytes, so its caller may be waiting for a response that will
-			// never come. Close the connection to unblock the caller.
-			_ = c.Conn.Close()
-		}
 
 		c.mu.Lock()
 		more = err == nil && c.pending != nil
 		c.err, c.flushing = err, more
 		c.progress.Broadcast()
 		c.mu.Unlock()
+
+		if err != nil {
+			// Write has already reported success for these bytes, so its caller may be waiting for a response that will
+			// never come. Close the connection to unblock the caller, who then gets c.err from Read.
+			_ = c.Conn.Close()
+		}
 	}
+}
+
+// Read implements net.Conn. If buffered bytes could not be sent, a failed Read returns the error of that write.
+// Otherwise the waiting requests would only learn that this process has closed the connection, and not why.
+func (c *coalescingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if err != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		err = cmp.Or(c.err, err)
+	}
+	return n, err
 }
 
 // SetDeadline implements net.Conn.

@@ -13,6 +13,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -121,4 +122,19 @@ func TestOnlyHTTP2ConnectionsCoalesceWrites(t *testing.T) {
 		}
 		requests.Wait()
 	}
+}
+
+// unwritableConn fails every write, as a socket does whose peer has reset the connection.
+type unwritableConn struct{ net.Conn }
+
+func (unwritableConn) Write([]byte) (int, error) { return 0, syscall.ECONNRESET }
+
+func TestReaderLearnsWhyBufferedBytesWereNotSent(t *testing.T) {
+	onCoalescingPipe(t, func(t *testing.T, near *coalescingConn, _ net.Conn) {
+		near.Conn = unwritableConn{near.Conn}
+		_, err := io.WriteString(near, "request")
+		require.NoError(t, err)
+		_, err = near.Read(make([]byte, 1))
+		require.ErrorIs(t, err, syscall.ECONNRESET)
+	})
 }
