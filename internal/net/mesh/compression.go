@@ -18,6 +18,9 @@ import (
 const (
 	// minCompressedBytes is the size below which frames and replies are not worth compressing.
 	minCompressedBytes = 128
+	// maxCompressedBytes is the size above which frames are sent uncompressed. A stream sends no pings while a frame is
+	// being compressed, so compression must end well within Times.Silence, or the stream is closed as dead.
+	maxCompressedBytes = 32 << 20
 	// frameLevel is the flate compression level for frames. It is the fastest level that searches the whole 32 KiB
 	// window for repeated data, and that can encode a small frame without the overhead of a Huffman table.
 	frameLevel = 2
@@ -47,10 +50,10 @@ func newFrameCompressor() *frameCompressor {
 	return &frameCompressor{deflater: newDeflater(frameLevel)}
 }
 
-// compress compresses f, unless it does not shrink. The caller must send f, because decompressing later frames depends
-// on it, and then call f.release.
+// compress compresses f, unless it is huge or does not shrink. The caller must send f, because decompressing later
+// frames depends on it, and then call f.release.
 func (c *frameCompressor) compress(f *Outgoing) {
-	if f.Bytes < minCompressedBytes {
+	if f.Bytes < minCompressedBytes || f.Bytes > maxCompressedBytes {
 		return
 	}
 	if c.skip > 0 {

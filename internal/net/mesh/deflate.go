@@ -17,7 +17,8 @@ import (
 //	4  blocks  DEFLATE blocks (RFC 1951) up to the end, none of which is marked as final
 //
 // The blocks may refer to data that was compressed earlier on the same stream. So even a frame with a single command
-// shrinks, if that command resembles the previous commands.
+// shrinks, if that command resembles the previous commands. Only data that was sent compressed counts as history, so
+// the first frame must shrink by itself.
 const (
 	sizeBytes = 4
 	// historyBytes is how far back a DEFLATE block can refer.

@@ -64,6 +64,16 @@ func TestCompressionBacksOffAndResumes(t *testing.T) {
 	require.True(t, isCompressed(compressFrame(c, meshtest.Bulk(2000))), "one failure skips nothing")
 }
 
+func TestHugeFrameIsNotCompressed(t *testing.T) {
+	for bytes, want := range map[int]bool{2000: true, maxCompressedBytes + 1: false} {
+		// Bytes is only an upper bound, so the test needs no huge message.
+		f := Outgoing{Msgs: meshtest.Bulk(1000), Bytes: bytes}
+		newFrameCompressor().compress(&f)
+		require.Equal(t, want, f.compressed != nil)
+		f.release()
+	}
+}
+
 func TestFrameThatExpandsBeyondTheLimitIsRefused(t *testing.T) {
 	decode := func(frame []byte) error {
 		in := Incoming{MaxMessageBytes: 16 << 10, inflater: new(inflater)}
