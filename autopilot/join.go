@@ -200,7 +200,7 @@ func (j *joiner) keepInTouch(ctx context.Context) {
 	j.handOver(ctx)
 }
 
-// handOver requests a leadership transfer if a joining machine can reach this member, but not the leader. If this
+// handOver requests a leadership transfer if a machine that needs the leader can reach only other members. If this
 // member is a voter, it asks to become the leader itself.
 func (j *joiner) handOver(ctx context.Context) {
 	missed, n := j.missed.Swap(nil), j.node.Load()
@@ -218,7 +218,7 @@ func (j *joiner) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, callPauses*j.pause)
 	defer cancel()
 	to, err := n.TransferLeadership(ctx, to)
-	j.log.Info("autopilot: a machine can't join through the leader, which was asked to transfer leadership",
+	j.log.Info("autopilot: a machine can't reach the leader, which was asked to transfer leadership",
 		"leader", missed.ID, "to", to, "error", err)
 }
 

@@ -45,6 +45,8 @@ type Cluster struct {
 	fetcher  fetcher
 	replicas replicas
 	met      metProcesses
+	// overdueChanges counts this process's changes to the catalog that have waited for an election timeout or longer.
+	overdueChanges atomic.Int32
 
 	router     router
 	repairLoop *repair.Loop

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -187,4 +188,35 @@ func TestNameIsReusedWithOneDirectionOfALinkCut(t *testing.T) {
 		r.recreateAcme()
 		require.Equal(t, 7, r.routedSum("n5", "acme"))
 	})
+}
+
+func TestCreateAndDeleteWithoutALinkToTheLeader(t *testing.T) {
+	slow.Test(t)
+	refused, silent := transport.Link{Cut: true}, transport.Link{Drop: 1}
+	for name, link := range map[string]struct{ to, from transport.Link }{
+		"both": {to: silent, from: silent}, "to the leader": {to: refused}, "from the leader": {from: silent},
+	} {
+		for _, role := range []string{"voter", "learner"} {
+			bubble.Run(t, name+", "+role, func(t *testing.T) {
+				r := newRig(t, 3)
+				require.NoError(t, r.up["n1"].Create(r.minute(), "a"))
+				far := r.start("n4")
+				r.eventually("n4 has joined", func() bool { return !far.needsLeader() })
+				leader := r.leader().hostOpts.ID
+				if role == "voter" {
+					far = r.up[slices.DeleteFunc(r.ids(), func(id raft.PeerID) bool { return id == leader })[0]]
+				}
+				r.net.SetLink(rigAddr(far.hostOpts.ID), rigAddr(leader), link.to)
+				r.net.SetLink(rigAddr(leader), rigAddr(far.hostOpts.ID), link.from)
+
+				require.NoError(t, far.Create(r.within(30*time.Second), "b"))
+				require.NoError(t, far.Delete(r.within(30*time.Second), "a"))
+
+				names, err := r.up[leader].Groups(r.minute())
+				require.NoError(t, err)
+				require.Equal(t, []string{"b"}, names)
+				require.False(t, far.needsLeader())
+			})
+		}
+	}
 }

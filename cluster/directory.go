@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path/filepath"
 	"sync/atomic"
+	"time"
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -143,6 +144,19 @@ func (c *Cluster) ask(ctx context.Context, f func(context.Context, *node.Node) e
 	}
 }
 
+// askLeader is like [Cluster.ask], for an update of the catalog. Updates are Raft messages to the catalog's leader, so
+// they can't go through another process. If the link to the leader is cut, [Cluster.needsLeader] causes a leadership
+// transfer instead.
+func (c *Cluster) askLeader(ctx context.Context, f func(context.Context, *node.Node) error) error {
+	overdue := time.AfterFunc(c.timeout, func() { c.overdueChanges.Add(1) })
+	defer func() {
+		if !overdue.Stop() {
+			c.overdueChanges.Add(-1)
+		}
+	}()
+	return c.ask(ctx, f)
+}
+
 // propose commits a change to the cluster's catalog, perhaps more than once, and waits until it is applied locally.
 // After an error the outcome is unknown, unless the catalog rejected the change. [raft.ErrVersion] means that some
 // process needs a newer release of this library.
@@ -151,7 +165,7 @@ func (c *Cluster) propose(ctx context.Context, cmd directory.Command) error {
 		return err
 	}
 	var refusal error
-	err := c.ask(ctx, func(ctx context.Context, n *node.Node) (err error) {
+	err := c.askLeader(ctx, func(ctx context.Context, n *node.Node) (err error) {
 		refusal, err = c.proposeOnce(ctx, n, cmd)
 		return err
 	})

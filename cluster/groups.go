@@ -85,7 +85,7 @@ func (c *Cluster) record(ctx context.Context, create directory.Create) error {
 	defer stop()
 	var refusal error
 	open := false
-	err := c.ask(ctx, func(ctx context.Context, n *node.Node) (err error) {
+	err := c.askLeader(ctx, func(ctx context.Context, n *node.Node) (err error) {
 		if open {
 			if err := c.readOwn(ctx, n); err != nil {
 				return err

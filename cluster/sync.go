@@ -184,12 +184,12 @@ func (c *Cluster) awaitFirstSync(ctx context.Context) error {
 // reassigned to a new group.
 func (c *Cluster) trusted() bool { return c.dir.currentWithin(trustTimeouts * c.timeout) }
 
-// needsLeader reports whether this process must contact the leader of the cluster's catalog, either to register after
-// startup or to refresh a stale copy of the catalog.
+// needsLeader reports whether this process must contact the leader of the cluster's catalog: to register after startup,
+// to refresh a stale copy of the catalog, or to commit a change that is overdue.
 func (c *Cluster) needsLeader() bool {
 	var own directory.Process
 	c.dir.read(func(s *directory.State) { own, _ = s.Process(c.hostOpts.ID) })
-	return own.Run != c.run || !c.trusted()
+	return own.Run != c.run || !c.trusted() || c.overdueChanges.Load() > 0
 }
 
 // bounded limits how stale a read may be while the local group catalog is out of date. Otherwise the read could be

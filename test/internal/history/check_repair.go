@@ -32,7 +32,8 @@ func (r *run) checkRepairCrossesACut(d dice) {
 	}
 	// Let elections and joins finish, but cut the link before the cluster starts to replace lost machines.
 	r.pause(DeadAfter/5 + d.upTo(DeadAfter/3))
-	if !r.cutDispensableLink(d) {
+	ends := r.cutDispensableLink(d)
+	if ends == nil {
 		return
 	}
 	if r.Counts["cuts in the liveness phase"]++; !repaired() {
@@ -45,11 +46,26 @@ func (r *run) checkRepairCrossesACut(d dice) {
 		return
 	}
 	r.checkServed(filter(r.machines, (*machine).serves))
+	r.checkChangesCrossACut(filter(ends, (*machine).serves))
+}
+
+// changeCrossesACut names the check that the machines at both ends of a cut link can change the cluster's catalog.
+const changeCrossesACut = "a change crosses a cut"
+
+// checkChangesCrossACut sends [Resume] through each machine, because that command needs nothing but the catalog.
+func (r *run) checkChangesCrossACut(ends []*machine) {
+	for _, m := range ends {
+		if err := r.execute(r.begin(Command{Verb: Resume, From: m.ID}), 2*verdictDelay); err != nil {
+			r.failf(changeCrossesACut, "with one link cut, %s can't change the catalog: %v", m.ID, err)
+			r.describe()
+			return
+		}
+	}
 }
 
 // cutDispensableLink cuts a network link between two machines, chosen so that every group keeps a majority. It returns
-// false if it finds no such link.
-func (r *run) cutDispensableLink(d dice) bool {
+// those machines, or nil if it finds no such link.
+func (r *run) cutDispensableLink(d dice) []*machine {
 	r.observe()
 	a, both := r.leaderOf(r.directory), d.oneIn(2)
 	if a == nil || d.oneIn(4) {
@@ -70,13 +86,13 @@ func (r *run) cutDispensableLink(d dice) bool {
 	})
 	b := cmp.Or(pick(d, leaders), pick(d, ends))
 	if b == nil {
-		return false
+		return nil
 	}
 	if d.oneIn(2) {
 		a, b = b, a
 	}
 	r.cutLinks(d, func(from, to *machine) bool { return from == a && to == b || both && from == b && to == a })
-	return true
+	return []*machine{a, b}
 }
 
 // votes reports whether a machine is a voter of any group, not counting the group that stores the cluster's catalog.
