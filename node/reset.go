@@ -18,8 +18,8 @@ type resetOptions struct{ dryRun, force bool }
 // DryRun checks whether the reset would be refused, and changes nothing.
 func DryRun() ResetOption { return func(o *resetOptions) { o.dryRun = true } }
 
-// Force skips the two election timeouts for which ResetPeers waits to see whether there is a leader. A member that
-// knows a leader still refuses the reset, so stop that leader first.
+// Force skips the two election timeouts for which ResetPeers waits to see whether there is a leader, or a witness
+// with a longer log. A member that knows a leader still refuses the reset, so stop that leader first.
 func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 
 // ResetPeers makes voters the only members of the group, without asking any other member. It is
@@ -34,8 +34,9 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 // this member nor one of the voters. Read docs/RUNBOOK.md first.
 //
 // ResetPeers first waits for two election timeouts, unless [Force] is given. If this member then knows a leader, the
-// error is [raft.ErrQuorumAvailable]: use [Node.ChangePeers]. Unusable voters cause [raft.ErrBadConfiguration]. When
-// ResetPeers returns nil, the new configuration is on this member's disk, and the file audit.log in Options.Dir
+// error is [raft.ErrQuorumAvailable]: use [Node.ChangePeers]. Unusable voters cause [raft.ErrBadConfiguration]. So
+// does a running witness whose log is longer than this member's, because only "raftctl dir recover" can keep its entries.
+// When ResetPeers returns nil, the new configuration is on this member's disk, and the file audit.log in Options.Dir
 // describes the old one.
 func (n *Node) ResetPeers(ctx context.Context, voters []raft.Peer, opts ...ResetOption) error {
 	o, err := collect(opts)
@@ -53,7 +54,9 @@ func (n *Node) ResetPeers(ctx context.Context, voters []raft.Peer, opts ...Reset
 	if err != nil {
 		err = fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
 	} else if err = n.checkNewPeers(voters); err == nil && !o.force {
-		err = n.replica.CheckNoLeader(ctx)
+		if err = n.replica.CheckNoLeader(ctx); err == nil {
+			err = n.replica.CheckWitnessNotAhead(ctx)
+		}
 	}
 	if err != nil {
 		return n.wrap("reset peers", raft.NotAppended, err)
@@ -64,14 +67,16 @@ func (n *Node) ResetPeers(ctx context.Context, voters []raft.Peer, opts ...Reset
 // checkNoWitness returns an error if this member or one of the new voters of a forced recovery is a witness.
 func (n *Node) checkNoWitness(voters []raft.Peer) error {
 	if n.opts.Witness {
-		return fmt.Errorf("%w: %s is a witness, and has no state; reset the peers on a full member",
+		return fmt.Errorf("%w: %s is a witness, and has no state; reset the peers on a full member. "+
+			"To keep the witness's entries, use raftctl dir recover instead",
 			raft.ErrBadConfiguration, n.opts.ID)
 	}
 	return message.CheckNoWitness(&n.replica.View().Configuration, voters)
 }
 
 // Recover does what [Node.ResetPeers] does, with the same risks, for a member that is not running.
-// Dir is its data directory. Start the member afterwards as usual.
+// Dir is its data directory. Start the member afterwards as usual. Recover reads no other directory. If a witness has
+// survived, use "raftctl dir recover", which also keeps the entries of the witness.
 //
 // Recover first copies the log to a directory recover-<time> in dir, and describes what it did in
 // the file audit.log there. It returns the new configuration. With [DryRun] it changes nothing;

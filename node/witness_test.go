@@ -371,6 +371,31 @@ func TestWitnessTakesNoPartInARecovery(t *testing.T) {
 	})
 }
 
+// The survivor has the state on a new disk, but no vote yet, so it can't elect the witness.
+func TestResetPeersRefusesToDiscardTheLogOfTheWitness(t *testing.T) {
+	slow.Test(t)
+	withWitness(t, nil, func(t *testing.T, g *trio) {
+		g.stop("n2")
+		// A leader gives a voter its vote back only after an election timeout.
+		require.NoError(t, g.nodes["n1"].Tune(node.Tuning{
+			ElectionTimeout: time.Hour, HeartbeatInterval: 30 * time.Millisecond, Snapshot: g.options("n1").Snapshot,
+		}))
+		g.startEmpty("n2")
+		g.state("n2")
+		g.stop("n2")
+		g.write("n1", "second")
+		g.crash("n1")
+		survivor, voters := g.start("n2"), []raft.Peer{peerNamed("n2")}
+
+		err := survivor.ResetPeers(g.soon(), voters)
+
+		refused(t, err, raft.ErrBadConfiguration, raft.NotAppended)
+		require.ErrorContains(t, err, "raftctl dir recover")
+		require.NoError(t, survivor.ResetPeers(g.soon(), voters, node.Force()))
+		require.Equal(t, []string{"first"}, g.state("n2"))
+	})
+}
+
 func TestAdviceAfterTheLossOfADisk(t *testing.T) {
 	slow.Test(t)
 	forgotten := false

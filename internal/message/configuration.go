@@ -101,7 +101,8 @@ func CheckNoWitness(before *raft.Configuration, voters []raft.Peer) error {
 	for _, p := range voters {
 		if p.Priority == raft.Witness || before.IsWitness(p.ID) {
 			return fmt.Errorf("%w: %s is a witness, which has no state to begin from: name only full "+
-				"members, and add the witness afterwards with an empty directory",
+				"members, and add the witness afterwards with an empty directory. To keep its entries, "+
+				"give its old directory to raftctl dir recover",
 				raft.ErrBadConfiguration, p.ID)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -17,6 +18,8 @@ import (
 type leaderless struct {
 	since time.Duration
 	heard map[raft.PeerID]time.Duration // when the last message from each member arrived
+	// witnessLast is the last entry that a witness has named in a request for votes, or zero if no witness has asked.
+	witnessLast raft.LogID
 	// logged counts the "no leader" warnings so far, including suppressed ones. It determines when the next is due.
 	logged int
 }
@@ -59,9 +62,12 @@ func (l *loop) noteHeard(now time.Duration) {
 	}
 	members := &l.replica.view.Load().Configuration
 	for i := range l.work.Messages {
-		from := l.work.Messages[i].From
-		if _, ok := members.Peer(from); ok {
-			l.leaderless.heard[from] = now
+		m := &l.work.Messages[i]
+		if _, ok := members.Peer(m.From); ok {
+			l.leaderless.heard[m.From] = now
+		}
+		if request, ok := m.Body.(*message.RequestVote); ok && members.IsWitness(m.From) {
+			l.leaderless.witnessLast = request.Last
 		}
 	}
 }

@@ -96,3 +96,15 @@ func (r *Replica) CheckNoLeader(ctx context.Context) error {
 	}
 	return err
 }
+
+// CheckWitnessNotAhead fails if the group's witness has announced a newer log than this member's since the group lost
+// its leader. A reset would discard those entries, whereas a recovery from both data directories keeps them.
+func (r *Replica) CheckWitnessNotAhead(ctx context.Context) error {
+	s, err := r.viewAfterTurn(ctx)
+	if err != nil || s.leaderless == nil || !s.Last.Less(s.leaderless.witnessLast) {
+		return err
+	}
+	return fmt.Errorf("%w: the log of the witness ends with entry %v, and that of %s with %v, so the reset may lose "+
+		"acknowledged commands. Stop both members, and run raftctl dir recover with both directories. To accept the "+
+		"loss, use node.Force", raft.ErrBadConfiguration, s.leaderless.witnessLast, r.opts.ID, s.Last)
+}
