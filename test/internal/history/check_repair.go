@@ -53,7 +53,11 @@ func (r *run) checkRepairCrossesACut(d dice) {
 const changeCrossesACut = "a change crosses a cut"
 
 // checkChangesCrossACut sends [Resume] through each machine, because that command needs nothing but the catalog.
+// docs/ASSUMPTIONS.md promises success only if the catalog has a second voter, which can take over the leadership.
 func (r *run) checkChangesCrossACut(ends []*machine) {
+	if r.observe(); len(r.directory.conf.Voters) < 2 {
+		return
+	}
 	for _, m := range ends {
 		if err := r.execute(r.begin(Command{Verb: Resume, From: m.ID}), 2*verdictDelay); err != nil {
 			r.failf(changeCrossesACut, "with one link cut, %s can't change the catalog: %v", m.ID, err)
