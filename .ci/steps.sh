@@ -294,7 +294,7 @@ fuzz_module() {
         names=$(go test -list '^Fuzz' "$package" | grep '^Fuzz') || code=1
         for name in $names; do
             echo "$name"
-            go test "$package" -run '^$' -fuzz "^$name\$" -fuzztime "${FUZZTIME:-60s}" | grep -v '^fuzz: elapsed' || code=1
+            go test "$package" -run '^$' -fuzz "^$name\$" -fuzztime "${FUZZTIME:-60s}" -fuzzminimizetime 100x | grep -v '^fuzz: elapsed' || code=1
         done
     done
     return $code
