@@ -62,3 +62,27 @@ func TestTransferRateStaysWithinItsBounds(t *testing.T) {
 		require.InEpsilon(t, c.want, rate, 0.05, name)
 	}
 }
+
+// throttledRate returns the rate after a throttled transfer of five seconds, during which every write takes the given time.
+func throttledRate(p *pacer, now time.Time, took time.Duration) float64 {
+	for range 5 * time.Second / paceWindow {
+		now = now.Add(paceWindow)
+		p.transferred(true)
+		p.observe(now, took)
+	}
+	return p.rate
+}
+
+func TestTransferThatBeginsBeforeTheFirstWriteSpeedsUp(t *testing.T) {
+	require.Greater(t, throttledRate(newTransferPacer(), time.Now(), time.Millisecond), float64(firstRate))
+}
+
+func TestTransferYieldsOnlyToThreeTimesTheUsualLatency(t *testing.T) {
+	rateAt := func(took time.Duration) float64 {
+		p, now := newTransferPacer(), time.Now()
+		p.observe(now, 2*time.Millisecond)
+		return throttledRate(p, now, took)
+	}
+	require.Greater(t, rateAt(5*time.Millisecond), float64(firstRate))
+	require.EqualValues(t, minTransferRate, rateAt(7*time.Millisecond))
+}

@@ -24,13 +24,15 @@ const (
 )
 
 // pacer is an adaptive rate limit that keeps snapshot I/O from slowing down log writes. The rate drops quickly when
-// peak write latency is twice as high as without snapshots, and otherwise rises slowly. The rate carries over to the
+// peak write latency is much higher than without snapshots, and otherwise rises slowly. The rate carries over to the
 // next snapshot.
 type pacer struct {
 	// floor is the lowest rate.
 	floor float64
 	// gain is the factor by which the rate limit is raised when log writes stay fast during a throttled snapshot.
 	gain float64
+	// tolerance is the factor by which the peak write latency may exceed pacer.usual before the rate is lowered.
+	tolerance float64
 
 	mu   sync.Mutex
 	rate float64
@@ -43,11 +45,16 @@ type pacer struct {
 	window window
 }
 
-func newSavePacer() *pacer { return &pacer{rate: firstRate, floor: minRate, gain: 1.02} }
+func newSavePacer() *pacer { return &pacer{rate: firstRate, floor: minRate, gain: 1.02, tolerance: 2} }
 
 // newTransferPacer returns the adaptive rate limit for sending or receiving snapshots. It ramps up quickly, because the
 // group is short of a member until the transfer ends.
-func newTransferPacer() *pacer { return &pacer{rate: firstRate, floor: minTransferRate, gain: 1.1} }
+//
+// Even a transfer at the lowest rate about doubles the peak latency of a window, so a tolerance of 2 would keep the rate
+// near its floor. At a tolerance of 4, the p99 of writes more than doubles.
+func newTransferPacer() *pacer {
+	return &pacer{rate: firstRate, floor: minTransferRate, gain: 1.1, tolerance: 3}
+}
 
 // window holds the pacer's measurements for the current time window.
 type window struct {
@@ -72,13 +79,15 @@ func (p *pacer) observe(now time.Time, took time.Duration) {
 	switch {
 	case now.Before(w.end):
 		return
-	case !w.used && p.usual == 0:
+	// A snapshot may begin before the first write, as on a new leader. Every window then counts as slow until the rate
+	// is at its floor, where the latency is the best available estimate of the normal one.
+	case p.usual == 0 && (!w.used || p.rate == p.floor):
 		p.usual = w.slowest
 	// No snapshot was in progress, so update the average of the normal write latency. Cap the sample, so that one stall
 	// does not inflate the average.
 	case !w.used:
 		p.usual += (min(w.slowest, 2*p.usual) - p.usual) / 8
-	case w.slowest > 2*p.usual:
+	case float64(w.slowest) > p.tolerance*float64(p.usual):
 		p.rate = max(p.rate*0.75, p.floor)
 	case w.paused:
 		p.rate *= p.gain
