@@ -31,7 +31,7 @@ func (r *run) checkAlarm(e typed.Event[Event]) {
 		r.failf(alarmsRing, "an alarm has rung that was not set: %+v", e)
 	case e.Time.Before(due) || time.Since(w.clock) < delayOf(w.item):
 		r.failf(alarmsRing, "the alarm of %v has rung %v early", w, due.Sub(e.Time))
-	case calm && w.succeeded() && !r.mayBeCopied(w):
+	case calm && w.succeeded() && !r.mayBeCopied(w) && !r.isBeingDeleted(w):
 		r.Counts["alarms without faults"]++
 		if late := e.Time.Sub(due); late > alarmSlack {
 			r.failf(alarmsRing, "without faults, the alarm of %v has rung %v late", w, late)
@@ -45,6 +45,12 @@ func (r *run) mayBeCopied(w *call) bool {
 	return slices.ContainsFunc(names, func(name raft.GroupID) bool {
 		return len(r.judge.records[name].during(w.began, never, restoring, recovery)) > 0
 	})
+}
+
+// isBeingDeleted reports whether a deletion of w's group has run since write w began. As docs/ASSUMPTIONS.md says, the
+// group fires no timers while a deletion waits for its deliveries.
+func (r *run) isBeingDeleted(w *call) bool {
+	return len(r.judge.records[w.name].during(w.began, never, deletion)) > 0
 }
 
 // checkAlarmsHaveRung checks at the end of a test run that each of the group's due timers has fired exactly once.
