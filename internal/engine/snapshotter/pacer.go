@@ -51,7 +51,7 @@ func newSavePacer() *pacer { return &pacer{rate: firstRate, floor: minRate, gain
 // group is short of a member until the transfer ends.
 //
 // Even a transfer at the lowest rate about doubles the peak latency of a window, so a tolerance of 2 would keep the rate
-// near its floor. At a tolerance of 4, the p99 of writes more than doubles.
+// near its floor. A tolerance of 3 about doubles the p99 of writes, and a higher tolerance raises it further.
 func newTransferPacer() *pacer {
 	return &pacer{rate: firstRate, floor: minTransferRate, gain: 1.1, tolerance: 3}
 }
