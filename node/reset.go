@@ -35,7 +35,9 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 //
 // ResetPeers first waits for two election timeouts, unless [Force] is given. If this member then knows a leader, the
 // error is [raft.ErrQuorumAvailable]: use [Node.ChangePeers]. Unusable voters cause [raft.ErrBadConfiguration]. So
-// does a running witness whose log is longer than this member's, because only "raftctl dir recover" can keep its entries.
+// does a running witness whose log is longer than this member's, because only "raftctl dir recover" can keep its
+// entries. ResetPeers waits for a silent witness until about ten election timeouts after the loss of the leader.
+//
 // When ResetPeers returns nil, the new configuration is on this member's disk, and the file audit.log in Options.Dir
 // describes the old one.
 func (n *Node) ResetPeers(ctx context.Context, voters []raft.Peer, opts ...ResetOption) error {

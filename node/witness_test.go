@@ -371,27 +371,60 @@ func TestWitnessTakesNoPartInARecovery(t *testing.T) {
 	})
 }
 
-// The survivor has the state on a new disk, but no vote yet, so it can't elect the witness.
+// The survivor has the state on a new disk, but no vote yet, so it can't elect the witness. The witness names its last
+// entry only when its election timer fires, and the refusal must not depend on when that is.
 func TestResetPeersRefusesToDiscardTheLogOfTheWitness(t *testing.T) {
 	slow.Test(t)
+	for name, meanwhile := range map[string]func(*trio){
+		"at once": func(*trio) {},
+		"later":   func(*trio) { time.Sleep(30 * electionTimeout) },
+		"the witness has just started": func(g *trio) {
+			g.crash("w1")
+			time.Sleep(30 * electionTimeout)
+			g.start("w1")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withWitness(t, nil, func(t *testing.T, g *trio) {
+				g.stop("n2")
+				// A leader gives a voter its vote back only after an election timeout.
+				require.NoError(t, g.nodes["n1"].Tune(node.Tuning{
+					ElectionTimeout: time.Hour, HeartbeatInterval: 30 * time.Millisecond,
+					Snapshot: g.options("n1").Snapshot,
+				}))
+				g.startEmpty("n2")
+				g.state("n2")
+				g.stop("n2")
+				g.write("n1", "second")
+				g.crash("n1")
+				time.Sleep(2 * lan.DelayMax) // or the entry would still be on its way to n2
+				survivor, voters := g.start("n2"), []raft.Peer{peerNamed("n2")}
+				meanwhile(g)
+
+				err := survivor.ResetPeers(g.soon(), voters)
+
+				refused(t, err, raft.ErrBadConfiguration, raft.NotAppended)
+				require.ErrorContains(t, err, "raftctl dir recover")
+				require.NoError(t, survivor.ResetPeers(g.soon(), voters, node.Force()))
+				require.Equal(t, []string{"first"}, g.state("n2"))
+			})
+		})
+	}
+}
+
+func TestResetPeersWaitsOnlyOnceForASilentWitness(t *testing.T) {
+	slow.Test(t)
 	withWitness(t, nil, func(t *testing.T, g *trio) {
-		g.stop("n2")
-		// A leader gives a voter its vote back only after an election timeout.
-		require.NoError(t, g.nodes["n1"].Tune(node.Tuning{
-			ElectionTimeout: time.Hour, HeartbeatInterval: 30 * time.Millisecond, Snapshot: g.options("n1").Snapshot,
-		}))
-		g.startEmpty("n2")
-		g.state("n2")
-		g.stop("n2")
-		g.write("n1", "second")
+		g.crash("w1")
 		g.crash("n1")
-		survivor, voters := g.start("n2"), []raft.Peer{peerNamed("n2")}
+		survivor, voters := g.nodes["n2"], []raft.Peer{peerNamed("n2")}
 
-		err := survivor.ResetPeers(g.soon(), voters)
+		err := survivor.ResetPeers(within(t, 6*electionTimeout), voters)
+		refused(t, err, context.DeadlineExceeded, raft.NotAppended)
+		require.ErrorContains(t, err, "waiting for the witness")
 
-		refused(t, err, raft.ErrBadConfiguration, raft.NotAppended)
-		require.ErrorContains(t, err, "raftctl dir recover")
-		require.NoError(t, survivor.ResetPeers(g.soon(), voters, node.Force()))
+		time.Sleep(6 * electionTimeout)
+		require.NoError(t, survivor.ResetPeers(within(t, 3*electionTimeout), voters))
 		require.Equal(t, []string{"first"}, g.state("n2"))
 	})
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -20,6 +21,8 @@ type leaderless struct {
 	heard map[raft.PeerID]time.Duration // when the last message from each member arrived
 	// witnessLast is the last entry that a witness has named in a request for votes, or zero if no witness has asked.
 	witnessLast raft.LogID
+	// witnessSince is when the first message from a witness arrived, or zero.
+	witnessSince time.Duration
 	// logged counts the "no leader" warnings so far, including suppressed ones. It determines when the next is due.
 	logged int
 }
@@ -66,8 +69,11 @@ func (l *loop) noteHeard(now time.Duration) {
 		if _, ok := members.Peer(m.From); ok {
 			l.leaderless.heard[m.From] = now
 		}
-		if request, ok := m.Body.(*message.RequestVote); ok && members.IsWitness(m.From) {
-			l.leaderless.witnessLast = request.Last
+		if members.IsWitness(m.From) {
+			l.leaderless.witnessSince = cmp.Or(l.leaderless.witnessSince, now)
+			if request, ok := m.Body.(*message.RequestVote); ok {
+				l.leaderless.witnessLast = request.Last
+			}
 		}
 	}
 }

@@ -41,7 +41,8 @@ func (l *loop) newView(at time.Duration) *View {
 		at:     at, electionTimeout: facts.ElectionTimeout, connected: l.connected,
 	}
 	if w := l.leaderless; w != nil {
-		v.leaderless = &leaderless{since: w.since, heard: maps.Clone(w.heard), witnessLast: w.witnessLast}
+		v.leaderless = new(*w)
+		v.leaderless.heard = maps.Clone(w.heard)
 	}
 	for i := range v.Peers {
 		p, seen, timeout := &v.Peers[i], &v.Seen.Peers[i], v.electionTimeout

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/datadir"
@@ -97,14 +98,40 @@ func (r *Replica) CheckNoLeader(ctx context.Context) error {
 	return err
 }
 
-// CheckWitnessNotAhead fails if the group's witness has announced a newer log than this member's since the group lost
-// its leader. A reset would discard those entries, whereas a recovery from both data directories keeps them.
+// CheckWitnessNotAhead fails if the group's witness is running, and has a newer log than this member's. A reset would
+// discard those entries, whereas a recovery from both data directories keeps them.
 func (r *Replica) CheckWitnessNotAhead(ctx context.Context) error {
-	s, err := r.viewAfterTurn(ctx)
-	if err != nil || s.leaderless == nil || !s.Last.Less(s.leaderless.witnessLast) {
-		return err
+	for {
+		s, err := r.viewAfterTurn(ctx)
+		switch {
+		case err != nil:
+			return err
+		case s.leaderless == nil: // the witness has helped to elect a leader in the meantime
+			return fmt.Errorf("%w: the leader is %s", raft.ErrQuorumAvailable, s.Leader.ID)
+		case s.Last.Less(s.leaderless.witnessLast):
+			return fmt.Errorf("%w: the log of the witness ends with entry %v, and that of %s with %v, so the reset "+
+				"may lose acknowledged commands. Stop both members, and run raftctl dir recover with both "+
+				"directories. To accept the loss, use node.Force",
+				raft.ErrBadConfiguration, s.leaderless.witnessLast, r.opts.ID, s.Last)
+		case !s.awaitsWitness():
+			return nil
+		}
+		select {
+		case <-time.After(s.electionTimeout / 4):
+		case <-ctx.Done():
+			return fmt.Errorf("%w while waiting for the witness to tell how long its log is; try again", ctx.Err())
+		}
 	}
-	return fmt.Errorf("%w: the log of the witness ends with entry %v, and that of %s with %v, so the reset may lose "+
-		"acknowledged commands. Stop both members, and run raftctl dir recover with both directories. To accept the "+
-		"loss, use node.Force", raft.ErrBadConfiguration, s.leaderless.witnessLast, r.opts.ID, s.Last)
+}
+
+// awaitsWitness reports whether the group has a witness that may be running, and has not named its last entry yet.
+//
+// A witness does that only in its requests for votes, and it is the last voter to send one. It needs up to two election
+// timeouts to miss the leader, and two until its timer fires. Then it waits for one timeout per priority, and for its
+// timer once more.
+func (s *View) awaitsWitness() bool {
+	voters, l := slices.Concat(s.Configuration.Voters, s.Configuration.Outgoing), s.leaderless
+	patience := time.Duration(6+len(voters)) * s.electionTimeout
+	return slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.Priority == raft.Witness }) &&
+		l.witnessLast == raft.LogID{} && s.at < max(l.since, l.witnessSince)+patience
 }
