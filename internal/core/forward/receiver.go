@@ -76,54 +76,44 @@ func (r *Receiver) Receive(
 		}
 	case len(b.Commands) > 0:
 		m.hold(b, windowBytes)
-		r.take(m, log)
+		r.TakeWaiting(conf, log)
 	case !m.holds(b):
 		return &message.ProposeReply{Sender: b.Sender, Seq: b.Seq}, nil // report that the batch was lost
 	}
 	return nil, nil
 }
 
-// take appends a follower's queued command batches to the log, in order, while there is room.
-func (r *Receiver) take(m *member, log Append) (took bool) {
-	for {
+// TakeWaiting appends the queued batches for which the leader now has capacity. Followers take turns, one batch each.
+// A batch that does not fit holds up the others, or a stream of small batches could starve it.
+func (r *Receiver) TakeWaiting(conf *raft.Configuration, log Append) {
+	for turn := r.turn(conf); turn >= 0; turn = r.turn(conf) {
+		m := r.members[turn]
 		at := slices.IndexFunc(m.waiting, m.isNext)
-		if at < 0 {
-			return took
-		}
 		b := m.waiting[at]
 		reply := log(m.id, b)
 		if reply == nil {
-			return took
+			return
 		}
 		// Dequeue this batch, and any earlier ones, which the follower has given up on.
 		m.waiting = slices.Delete(m.waiting, 0, at+1)
 		m.remember(b, reply, &r.past)
-		took = true
+		r.members = append(slices.Delete(r.members, turn, turn+1), m)
 	}
 }
 
-// TakeWaiting appends the queued batches for which the leader now has capacity. Followers take turns at going first,
-// because the batches of a single follower could use up all capacity.
-func (r *Receiver) TakeWaiting(conf *raft.Configuration, log Append) {
-	first := -1
-	for i, m := range r.members {
-		if _, listed := conf.Peer(m.id); listed && r.take(m, log) && first < 0 {
-			first = i
+// turn returns the index of the follower whose batch is appended next, or -1 if no batch is ready.
+func (r *Receiver) turn(conf *raft.Configuration) int {
+	return slices.IndexFunc(r.members, func(m *member) bool {
+		if !slices.ContainsFunc(m.waiting, m.isNext) {
+			return false
 		}
-	}
-	if first >= 0 {
-		m := r.members[first]
-		r.members = append(slices.Delete(r.members, first, first+1), m)
-	}
+		_, listed := conf.Peer(m.id)
+		return listed
+	})
 }
 
 // Waiting reports whether a forwarded batch of commands could be appended as soon as the leader has room.
-func (r *Receiver) Waiting(conf *raft.Configuration) bool {
-	return slices.ContainsFunc(r.members, func(m *member) bool {
-		_, listed := conf.Peer(m.id)
-		return listed && slices.ContainsFunc(m.waiting, m.isNext)
-	})
-}
+func (r *Receiver) Waiting(conf *raft.Configuration) bool { return r.turn(conf) >= 0 }
 
 // Idle reports whether no forwarded commands are queued.
 func (r *Receiver) Idle() bool {
