@@ -3,7 +3,6 @@ package sofajraft
 import (
 	"bytes"
 	"context"
-	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/jraft-go/jraft/contrib/sofajraft/internal/wire"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 	"github.com/jraft-go/jraft/transport"
@@ -41,10 +41,7 @@ func (in inbox) next(t *testing.T) raft.Message {
 
 func listen(t *testing.T) (*Transport, inbox) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	require.NoError(t, l.Close())
-	tr, err := Listen(l.Addr().String(), Options{Dir: t.TempDir()})
+	tr, err := Listen(launch.Addr(t), Options{Dir: t.TempDir()})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, tr.Close()) })
 	in := make(inbox, 10_000)

@@ -29,7 +29,9 @@ func runDemo(ctx context.Context, out io.Writer, args []string) (err error) {
 	if _ = flags.Parse(args); flags.NArg() > 0 || *shards < 1 {
 		return errors.New("usage: shards [--keep] [--shards N], or shards serve --help")
 	}
-	c, err := newCluster(*shards)
+	acting, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	c, err := newCluster(*shards, fail)
 	if err != nil {
 		return err
 	}
@@ -43,7 +45,7 @@ func runDemo(ctx context.Context, out io.Writer, args []string) (err error) {
 		}
 	}()
 	for _, act := range []func(context.Context) error{d.found, d.crash, d.grow, d.check} {
-		if err := act(ctx); err != nil {
+		if err := act(acting); err != nil {
 			return err
 		}
 	}

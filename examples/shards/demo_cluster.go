@@ -17,12 +17,13 @@ type cluster struct {
 	layout
 	dir, password string
 	running       map[raft.PeerID]*child.Process
+	fail          func(error) // is told if a process ends by itself
 }
 
-func newCluster(shards int) (*cluster, error) {
+func newCluster(shards int, fail func(error)) (*cluster, error) {
 	dir, err := os.MkdirTemp("", "shards-")
 	return &cluster{layout: layout{Shards: shards}, dir: dir, password: rand.Text()[:12],
-		running: map[raft.PeerID]*child.Process{}}, err
+		running: map[raft.PeerID]*child.Process{}, fail: fail}, err
 }
 
 // extend adds processes to the layout.
@@ -55,6 +56,7 @@ func (c *cluster) start(p process, flags ...string) error {
 	run, err := child.Start(cmd, filepath.Join(c.dir, id+".log"))
 	if err == nil {
 		c.running[p.ID] = run
+		run.Watch(c.fail)
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -29,7 +30,9 @@ func TestDemo(t *testing.T) {
 
 func TestProcessWithoutAReplicaServesTheShard(t *testing.T) {
 	t.Parallel()
-	c, err := newCluster(1)
+	ctx, fail := context.WithCancelCause(t.Context())
+	defer fail(nil)
+	c, err := newCluster(1, fail)
 	require.NoError(t, err)
 	defer os.RemoveAll(c.dir)
 	defer c.close()
@@ -39,7 +42,7 @@ func TestProcessWithoutAReplicaServesTheShard(t *testing.T) {
 	}
 	n4 := c.Processes[3]
 	call := func(method, path, body string) (answer response) {
-		require.NoError(t, retry(t.Context(), func(ctx context.Context) (err error) {
+		require.NoError(t, retry(ctx, func(ctx context.Context) (err error) {
 			answer, err = send(ctx, method, "http://"+n4.HTTP+path, []byte(body), nil)
 			if answer.code >= http.StatusInternalServerError {
 				return errors.New(string(answer.body))
@@ -63,4 +66,22 @@ func TestProcessWithoutAReplicaServesTheShard(t *testing.T) {
 	require.NoError(t, late.checkFirstStart(t.Context()))
 	late.layout.Processes = c.Processes[1:] // other founders
 	require.ErrorContains(t, late.checkFirstStart(t.Context()), "the cluster exists already")
+}
+
+func TestWaitEndsWhenAProcessCannotStart(t *testing.T) {
+	t.Parallel()
+	ctx, fail := context.WithCancelCause(t.Context())
+	defer fail(nil)
+	c, err := newCluster(1, fail)
+	require.NoError(t, err)
+	defer os.RemoveAll(c.dir)
+	defer c.close()
+	require.NoError(t, c.extend(3))
+	taken, err := net.Listen("tcp", c.Processes[0].Raft)
+	require.NoError(t, err)
+	defer taken.Close()
+
+	require.NoError(t, c.start(c.Processes[0], "--bootstrap"))
+
+	require.ErrorContains(t, newLoad(ctx, c.layout).awaitWrites(ctx, c.Processes[0]), "n1.log")
 }

@@ -23,6 +23,7 @@ type machines struct {
 	dir, program string
 	addrs        [][2]string // for each process, the Raft address and the HTTP address
 	started      int
+	fail         func(error) // is told if a process ends by itself
 
 	mu        sync.Mutex
 	processes []*process // only the running processes
@@ -34,12 +35,12 @@ type process struct {
 }
 
 // newMachines builds the server, and finds ports for six processes.
-func newMachines(ctx context.Context) (*machines, error) {
+func newMachines(ctx context.Context, fail func(error)) (*machines, error) {
 	dir, err := os.MkdirTemp("", "tenants-")
 	if err != nil {
 		return nil, err
 	}
-	m := &machines{dir: dir, program: filepath.Join(dir, "server.exe")} // Windows needs the suffix
+	m := &machines{dir: dir, fail: fail, program: filepath.Join(dir, "server.exe")} // Windows needs the suffix
 	out, err := exec.CommandContext(ctx, "go", "build", "-o", m.program,
 		"github.com/jraft-go/jraft/examples/tenants/server").CombinedOutput()
 	if err != nil {
@@ -65,6 +66,7 @@ func (m *machines) start(zone string) (err error) {
 	if p.Process, err = child.Start(cmd, filepath.Join(m.dir, p.id+".log")); err != nil {
 		return err
 	}
+	p.Watch(m.fail)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.processes = append(m.processes, p)

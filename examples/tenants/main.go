@@ -38,7 +38,9 @@ type demo struct {
 }
 
 func run(ctx context.Context, out io.Writer, keep bool) (err error) {
-	m, err := newMachines(ctx)
+	acting, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	m, err := newMachines(ctx, fail)
 	if err != nil {
 		return err
 	}
@@ -52,7 +54,7 @@ func run(ctx context.Context, out io.Writer, keep bool) (err error) {
 		}
 	}()
 	for _, act := range []func(context.Context) error{d.found, d.lose, d.grow, d.check} {
-		if err := act(ctx); err != nil {
+		if err := act(acting); err != nil {
 			return err
 		}
 	}

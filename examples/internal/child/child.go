@@ -4,10 +4,9 @@ package child
 import (
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
+	"sync/atomic"
 )
 
 // Process is one run of a program.
@@ -18,6 +17,9 @@ type Process struct {
 	// Exited is closed when the process has ended. Err then says how.
 	Exited chan struct{}
 	Err    error
+
+	logFile string
+	killed  atomic.Bool
 }
 
 // Start starts a command, and appends its output to a file.
@@ -32,10 +34,13 @@ func Start(cmd *exec.Cmd, logFile string) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmd.Start(); err != nil {
+	ports.Lock()
+	err = cmd.Start()
+	ports.Unlock()
+	if err != nil {
 		return nil, err
 	}
-	p := &Process{Process: cmd.Process, Stdin: stdin, Exited: make(chan struct{})}
+	p := &Process{Process: cmd.Process, Stdin: stdin, Exited: make(chan struct{}), logFile: logFile}
 	go func() {
 		defer close(p.Exited)
 		p.Err = cmd.Wait()
@@ -45,31 +50,16 @@ func Start(cmd *exec.Cmd, logFile string) (*Process, error) {
 
 // Kill ends the process with SIGKILL, and waits for it. A member can't hand leadership over then.
 func (p *Process) Kill() {
+	p.killed.Store(true)
 	_ = p.Process.Kill() // an error means that it has ended
 	<-p.Exited
 }
 
-// FreeAddrs returns n pairs of free loopback addresses. In each pair, the second port is 1000 above the first. All
-// ports are between low and low+8000. Keep that range below 32768, or an outgoing connection could take the port of a
-// process that is down.
-func FreeAddrs(n, low int) (pairs [][2]string, err error) {
-	for range 1000 {
-		var pair [2]string
-		port := low + rand.IntN(7000)
-		for i := range pair {
-			pair[i] = fmt.Sprint("127.0.0.1:", port+1000*i)
-			var l net.Listener
-			if l, err = net.Listen("tcp", pair[i]); err != nil {
-				break
-			}
-			defer l.Close() // only at the end, so that no port is found twice
+// Watch calls fail if the process ends in any other way than by [Process.Kill].
+func (p *Process) Watch(fail func(error)) {
+	go func() {
+		if <-p.Exited; !p.killed.Load() {
+			fail(fmt.Errorf("a process ended by itself (%v), see %s", p.Err, p.logFile))
 		}
-		if err != nil {
-			continue
-		}
-		if pairs = append(pairs, pair); len(pairs) == n {
-			return pairs, nil
-		}
-	}
-	return nil, fmt.Errorf("no free ports: %w", err)
+	}()
 }
