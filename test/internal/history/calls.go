@@ -36,6 +36,8 @@ type call struct {
 	archive []byte
 	// source is the backup call whose archive a restore uses.
 	source *call
+	// deliver is true for a deletion that waits for the group's deliveries.
+	deliver bool
 }
 
 type kind string

@@ -31,7 +31,7 @@ func (r *run) checkAlarm(e typed.Event[Event]) {
 		r.failf(alarmsRing, "an alarm has rung that was not set: %+v", e)
 	case e.Time.Before(due) || time.Since(w.clock) < delayOf(w.item):
 		r.failf(alarmsRing, "the alarm of %v has rung %v early", w, due.Sub(e.Time))
-	case calm && w.succeeded() && !r.mayBeCopied(w) && !r.isBeingDeleted(w):
+	case calm && w.succeeded() && !r.mayBeCopied(w) && !r.deletionWaited(w):
 		r.Counts["alarms without faults"]++
 		if late := e.Time.Sub(due); late > alarmSlack {
 			r.failf(alarmsRing, "without faults, the alarm of %v has rung %v late", w, late)
@@ -47,10 +47,12 @@ func (r *run) mayBeCopied(w *call) bool {
 	})
 }
 
-// isBeingDeleted reports whether a deletion of w's group has run since write w began. As docs/ASSUMPTIONS.md says, the
-// group fires no timers while a deletion waits for its deliveries.
-func (r *run) isBeingDeleted(w *call) bool {
-	return len(r.judge.records[w.name].during(w.began, never, deletion)) > 0
+// deletionWaited reports whether a deletion has waited for the deliveries of w's group since the timer of w was due. As
+// docs/ASSUMPTIONS.md says, the timer may then be late.
+func (r *run) deletionWaited(w *call) bool {
+	return slices.ContainsFunc(r.judge.records[w.name], func(c *call) bool {
+		return c.deliver && c.ended > w.began+delayOf(w.item)
+	})
 }
 
 // checkAlarmsHaveRung checks at the end of a test run that each of the group's due timers has fired exactly once.

@@ -122,7 +122,7 @@ var kinds = map[Verb]kind{Create: creation, Delete: deletion, Restore: restoring
 // restore starts, the checks allow the old group to disappear.
 func (r *run) beginByName(c *command) {
 	c.call = r.open(kinds[c.Verb], c.Group, c.From)
-	c.call.source = c.source
+	c.call.source, c.call.deliver = c.source, c.Deliver
 	r.commandsToRetry = slices.DeleteFunc(r.commandsToRetry,
 		func(other Command) bool { return other.Verb == c.Verb && other.Group == c.Group })
 	if c.Verb != Create {
