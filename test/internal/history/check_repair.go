@@ -75,11 +75,13 @@ func (r *run) cutDispensableLink(d dice) []*machine {
 	if a == nil || d.oneIn(4) {
 		a = r.anywhere(d)
 	}
+	// A recovered or restored group stays doomed until a write reaches it, but must keep its majority too.
+	groups := filter(r.groups, func(g *group) bool { return !g.doomed || !g.deleted && r.keepsMajority(g, true, nil) })
 	ends := filter(r.machines, func(b *machine) bool {
 		needsLink := func(g *group) bool {
 			return !r.keepsMajority(g, true, []*machine{a}) && !r.keepsMajority(g, true, []*machine{b})
 		}
-		return b != a && b.runs() && !slices.ContainsFunc(r.withDirectory(r.live()), needsLink)
+		return b != a && b.runs() && !slices.ContainsFunc(r.withDirectory(groups), needsLink)
 	})
 	// Prefer to cut a link to a leader that has a lost voter to replace.
 	lost := func(p raft.Peer) bool { return r.machine(p.ID).gone }
