@@ -34,7 +34,7 @@ func FreeAddrs(n, low int) (pairs [][2]string, err error) {
 	return nil, fmt.Errorf("no free ports: %w", err)
 }
 
-// reserve checks that a TCP address is free. It binds the UDP port of the same number, as a lock that all processes see.
+// reserve checks that a TCP address is free. It binds the UDP port of the same number, as a lock across processes.
 func reserve(addr string) error {
 	ports.Lock()
 	defer ports.Unlock()
