@@ -53,7 +53,9 @@ func TestLaterMemberStartsWithTheSamePeers(t *testing.T) {
 		c.dirs["n4"] = t.TempDir()
 		require.Empty(t, c.start("n4").Status().Configuration.Voters)
 		require.Equal(t, 1, log.count("waits until ChangePeers adds it"))
-		c.changed(c.leader(), node.Add(peer(4)))
+		conf := c.changed(c.leader(), node.Add(peer(4)))
+		// The other three can commit the change before n4 has stored it.
+		c.eventually(func() bool { return c.nodes["n4"].Status().Durable >= conf.Index })
 		c.stop("n4")
 		require.Len(t, c.start("n4").Status().Configuration.Voters, 4)
 		require.Len(t, c.converge(), 10)
