@@ -28,14 +28,21 @@ func TestDemo(t *testing.T) {
 	require.Contains(t, out.String(), "Nothing is lost.")
 }
 
-func TestProcessWithoutAReplicaServesTheShard(t *testing.T) {
-	t.Parallel()
+// clusterWithOneShard returns a cluster without processes, and a context that ends if a process exits unexpectedly.
+func clusterWithOneShard(t *testing.T) (context.Context, *cluster) {
 	ctx, fail := context.WithCancelCause(t.Context())
-	defer fail(nil)
 	c, err := newCluster(1, fail)
 	require.NoError(t, err)
-	defer os.RemoveAll(c.dir)
-	defer c.close()
+	t.Cleanup(func() {
+		c.close()
+		require.NoError(t, os.RemoveAll(c.dir))
+	})
+	return ctx, c
+}
+
+func TestProcessWithoutAReplicaServesTheShard(t *testing.T) {
+	t.Parallel()
+	ctx, c := clusterWithOneShard(t)
 	require.NoError(t, c.extend(4))
 	for _, p := range c.Processes {
 		require.NoError(t, c.start(p, "--bootstrap"))
@@ -70,12 +77,7 @@ func TestProcessWithoutAReplicaServesTheShard(t *testing.T) {
 
 func TestWaitEndsWhenAProcessCannotStart(t *testing.T) {
 	t.Parallel()
-	ctx, fail := context.WithCancelCause(t.Context())
-	defer fail(nil)
-	c, err := newCluster(1, fail)
-	require.NoError(t, err)
-	defer os.RemoveAll(c.dir)
-	defer c.close()
+	ctx, c := clusterWithOneShard(t)
 	require.NoError(t, c.extend(3))
 	taken, err := net.Listen("tcp", c.Processes[0].Raft)
 	require.NoError(t, err)
