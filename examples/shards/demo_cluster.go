@@ -17,7 +17,7 @@ type cluster struct {
 	layout
 	dir, password string
 	running       map[raft.PeerID]*child.Process
-	fail          func(error) // is told if a process ends by itself
+	fail          func(error) // fail aborts the demo when a process exits unexpectedly
 }
 
 func newCluster(shards int, fail func(error)) (*cluster, error) {

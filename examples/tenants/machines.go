@@ -23,7 +23,7 @@ type machines struct {
 	dir, program string
 	addrs        [][2]string // for each process, the Raft address and the HTTP address
 	started      int
-	fail         func(error) // is told if a process ends by itself
+	fail         func(error) // fail aborts the demo when a process exits unexpectedly
 
 	mu        sync.Mutex
 	processes []*process // only the running processes

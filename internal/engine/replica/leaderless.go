@@ -21,7 +21,8 @@ type leaderless struct {
 	heard map[raft.PeerID]time.Duration // when the last message from each member arrived
 	// witnessLast is the last entry that a witness has named in a request for votes, or zero if no witness has asked.
 	witnessLast raft.LogID
-	// witnessSince is when the first message from a witness arrived, or zero.
+	// witnessSince is when the witness was first heard after the leader was lost, or zero. A witness that has just
+	// started needs time from then on to request votes.
 	witnessSince time.Duration
 	// logged counts the "no leader" warnings so far, including suppressed ones. It determines when the next is due.
 	logged int

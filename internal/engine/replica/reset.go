@@ -106,7 +106,7 @@ func (r *Replica) CheckWitnessNotAhead(ctx context.Context) error {
 		switch {
 		case err != nil:
 			return err
-		case s.leaderless == nil: // the witness has helped to elect a leader in the meantime
+		case s.leaderless == nil: // the group has elected a leader in the meantime
 			return fmt.Errorf("%w: the leader is %s", raft.ErrQuorumAvailable, s.Leader.ID)
 		case s.Last.Less(s.leaderless.witnessLast):
 			return fmt.Errorf("%w: the log of the witness ends with entry %v, and that of %s with %v, so the reset "+

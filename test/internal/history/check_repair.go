@@ -75,7 +75,8 @@ func (r *run) cutDispensableLink(d dice) []*machine {
 	if a == nil || d.oneIn(4) {
 		a = r.anywhere(d)
 	}
-	// A recovered or restored group stays doomed until a write reaches it, but must keep its majority too.
+	// The cut must leave every working group its majority. That includes a recovered or restored group, which r.live
+	// omits until a client has written to it.
 	groups := filter(r.groups, func(g *group) bool { return !g.doomed || !g.deleted && r.keepsMajority(g, true, nil) })
 	ends := filter(r.machines, func(b *machine) bool {
 		needsLink := func(g *group) bool {
