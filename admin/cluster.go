@@ -154,7 +154,8 @@ func (h *clusterHandler) dispatch(w http.ResponseWriter, r *http.Request) {
 		r.URL.Path = path[len(directoryPath):]
 	}
 	err := h.admit(r)
-	switch r.URL.Path = path; {
+	r.URL.Path = path
+	switch {
 	case err != nil:
 		fail(w, forbidden(err))
 	case to == h.self:

@@ -114,7 +114,8 @@ func (h *clusterHandler) listAll(w http.ResponseWriter, r *http.Request) {
 		}
 		// Let the page exceed its limit rather than separate two groups with the same name, because the next page
 		// starts after that name. A name occurs twice if it was reused while the old group is still being deleted.
-		switch out.Total++; {
+		out.Total++
+		switch {
 		case g.Name <= q.after:
 		case len(out.Groups) < q.limit || g.Name == out.Groups[len(out.Groups)-1].Name:
 			out.Groups = append(out.Groups, g)

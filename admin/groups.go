@@ -48,7 +48,7 @@ func parseGroupQuery(raw string, checkStates func([]string) error) (q groupQuery
 		case into == nil:
 			return q, fmt.Errorf("there is no parameter %q, only prefix, state, leader, member, after, "+
 				"limit, brief", name)
-		case len(values) > 1 || values[0] == "" && name != "prefix" && name != "after":
+		case len(values) > 1 || (values[0] == "" && name != "prefix" && name != "after"):
 			return q, fmt.Errorf("the parameter %s needs one value", name)
 		default:
 			*into = values[0]
@@ -75,7 +75,7 @@ func (q *groupQuery) passes(g raft.GroupID, n *node.Node) bool {
 		}
 		s := n.Status()
 		_, isMember := s.Configuration.Peer(raft.PeerID(q.member))
-		if q.leader != "" && string(s.Leader.ID) != q.leader || q.member != "" && !isMember {
+		if (q.leader != "" && string(s.Leader.ID) != q.leader) || (q.member != "" && !isMember) {
 			return false
 		}
 	}
@@ -103,7 +103,8 @@ func (h *hostHandler) listGroups(w http.ResponseWriter, r *http.Request) {
 		if !q.passes(g, n) {
 			continue
 		}
-		switch out.Total++; {
+		out.Total++
+		switch {
 		case string(g) <= q.after:
 		case len(out.Groups) < q.limit:
 			out.Groups = append(out.Groups, describe(&out, g, n, q.brief))

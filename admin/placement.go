@@ -83,7 +83,7 @@ func viewOf(n *node.Node) balance.Group {
 	verdict := n.Health()
 	g.Unconfirmed = verdict.Unconfirmed
 	for _, f := range verdict.Problems {
-		if g.Leader == s.ID || f.Member == s.ID && balance.Breaks(f.Kind) {
+		if g.Leader == s.ID || (f.Member == s.ID && balance.Breaks(f.Kind)) {
 			g.Problems = append(g.Problems, balance.Problem(f))
 		}
 	}

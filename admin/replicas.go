@@ -245,7 +245,7 @@ func (k *replicaManager) checkObsolete(ctx context.Context, b requestBasis) erro
 	// Reject the deletion if the replica's configuration supersedes the one in request b. That is impossible if its log
 	// ends before b.term, unless an operator has forced a new configuration.
 	_, member := c.Peer(s.ID)
-	if s.LastTerm >= b.term && (c.Index > b.index || c.Index == b.index && member) {
+	if s.LastTerm >= b.term && (c.Index > b.index || (c.Index == b.index && member)) {
 		return &refusal{fmt.Errorf("the replica is kept, because it has the configuration %v", c),
 			http.StatusConflict}
 	}

@@ -74,7 +74,8 @@ func Start(ctx context.Context, member node.Options, o Options) (*Pilot, error) 
 	if err != nil {
 		return nil, err
 	}
-	if p.start(ctx); p.err != nil {
+	p.start(ctx)
+	if p.err != nil {
 		p.cancel()
 		return nil, p.err
 	}
@@ -102,7 +103,8 @@ func Launch(ctx context.Context, member node.Options, o Options) (*Pilot, error)
 
 func newPilot(ctx context.Context, member node.Options, o Options) (*Pilot, error) {
 	err := member.Validate()
-	if o = o.withDefaults(&member); err == nil {
+	o = o.withDefaults(&member)
+	if err == nil {
 		err = o.validate(&member)
 	}
 	if err != nil {
@@ -324,7 +326,8 @@ func (p *Pilot) steer(ctx context.Context) {
 		p.log.Warn("autopilot: a membership change failed, and will be retried if it is still needed",
 			"change", text, "error", err)
 	}
-	if p.watch.Tried(step); p.joiner != nil {
+	p.watch.Tried(step)
+	if p.joiner != nil {
 		p.joiner.dismiss(step.Peers())
 	}
 }

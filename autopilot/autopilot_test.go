@@ -82,7 +82,8 @@ func (s *site) useName(ids string) {
 	for _, id := range ids {
 		hosts = append(hosts, strings.TrimSuffix(s.addr(id), ":1"))
 	}
-	if s.hosts.Store(&hosts); s.LookupHost == nil {
+	s.hosts.Store(&hosts)
+	if s.LookupHost == nil {
 		s.LookupHost = func(context.Context, string) ([]string, error) { return *s.hosts.Load(), nil }
 	}
 }
@@ -150,7 +151,8 @@ func (s *site) await(voters, learners string) (leader *autopilot.Pilot) {
 	s.Helper()
 	require.Eventually(s, func() bool {
 		return slices.ContainsFunc(s.pilots[:], func(p *autopilot.Pilot) bool {
-			if leader = p; p == nil {
+			leader = p
+			if p == nil {
 				return false
 			}
 			c, h := p.Node().Status().Configuration, p.Node().Health()

@@ -73,7 +73,7 @@ func (j *joiner) start(ctx context.Context) (*node.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if record.Exists || len(record.Chosen) == 0 && hasLog(&m) {
+	if record.Exists || (len(record.Chosen) == 0 && hasLog(&m)) {
 		return j.resume(ctx, record)
 	}
 	if err := j.listen(record); err != nil {
@@ -212,7 +212,8 @@ func (j *joiner) handOver(ctx context.Context) {
 		return
 	}
 	var to raft.PeerID
-	if j.handedOver = time.Now(); s.Configuration.IsVoter(s.ID) {
+	j.handedOver = time.Now()
+	if s.Configuration.IsVoter(s.ID) {
 		to = s.ID
 	}
 	ctx, cancel := context.WithTimeout(ctx, callPauses*j.pause)
@@ -316,7 +317,8 @@ func (j *joiner) round(ctx context.Context, idle bool) (hurry bool, err error) {
 }
 
 func (j *joiner) call(ctx context.Context, addr string, c discovery.Card) (discovery.Card, error) {
-	if c.To = addr; addr == c.Addr {
+	c.To = addr
+	if addr == c.Addr {
 		return j.answer(c)
 	}
 	reply, err := j.member.Transport.Call(ctx, addr, &transport.Request{
@@ -365,7 +367,8 @@ func (j *joiner) answer(c discovery.Card) (discovery.Card, error) {
 			return discovery.Card{}, fmt.Errorf("%s does not admit %s: %w", j.member.ID, c.ID, err)
 		}
 	}
-	if bridge.Met(j.drains, c.ID); leads {
+	bridge.Met(j.drains, c.ID)
+	if leads {
 		// Refresh the Raft status on which the reply is based. If that fails, the next discovery round reports the
 		// error.
 		_, _ = j.observe()

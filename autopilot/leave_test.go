@@ -20,7 +20,8 @@ func (s *site) leave(ids string) error {
 	errs := make([]error, len(ids))
 	for i, id := range ids {
 		leavers.Go(func() {
-			if errs[i] = s.pilots[id-'0'].Leave(ctx); errs[i] == nil {
+			errs[i] = s.pilots[id-'0'].Leave(ctx)
+			if errs[i] == nil {
 				s.stop(string(id))
 			}
 		})

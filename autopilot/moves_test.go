@@ -42,7 +42,8 @@ func TestMembersServeAtNewAddresses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, func(s *site) {
 				s.useName(c.machines)
-				if s.DeadAfter = 0; len(c.machines) < 3 {
+				s.DeadAfter = 0
+				if len(c.machines) < 3 {
 					s.Expect = 1
 				}
 				s.start(c.machines)

@@ -147,7 +147,7 @@ func (s httpStore) send(method, key string, body io.Reader, idempotencyKey strin
 	if err != nil {
 		return err
 	}
-	if idempotencyKey != "" || s.withoutKeys && body != nil {
+	if idempotencyKey != "" || (s.withoutKeys && body != nil) {
 		q.Header.Set("Idempotency-Key", idempotencyKey)
 	}
 	r, err := s.client.Do(q)

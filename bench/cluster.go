@@ -218,7 +218,8 @@ func (c *cluster) agree() error {
 			}
 			states[0].Written, states[0].Unknown = sent.Written, sent.Unknown
 		}
-		if differ = compareStates(states); differ == nil {
+		differ = compareStates(states)
+		if differ == nil {
 			return nil
 		}
 	}

@@ -65,7 +65,8 @@ func (s *etcdServer) start(peers []peer) error {
 	// Newer etcd versions serve gRPC faster if HTTP has a separate port, so pass this flag if etcd supports it.
 	const ownPort = "--listen-client-http-urls"
 	help, _ := exec.Command(s.program, "--help").CombinedOutput() // the exit status differs by version
-	if s.url = url(s.self, portClients); strings.Contains(string(help), ownPort) {
+	s.url = url(s.self, portClients)
+	if strings.Contains(string(help), ownPort) {
 		s.url = url(s.self, portMetrics)
 		command.Args = append(command.Args, ownPort, s.url)
 	}
@@ -116,7 +117,8 @@ func (s *etcdServer) Close() error {
 	}
 	err := s.command.Process.Kill()
 	_ = s.command.Wait() // Wait only reports the kill signal
-	if s.command = nil; errors.Is(err, os.ErrProcessDone) {
+	s.command = nil
+	if errors.Is(err, os.ErrProcessDone) {
 		return nil
 	}
 	return err

@@ -61,7 +61,8 @@ func (h *histogram) percentile(p float64) time.Duration {
 	rank := max(uint64(p/100*float64(h.total)+0.999999), 1)
 	seen := uint64(0)
 	for i, n := range h.counts {
-		if seen += uint64(n); seen >= rank {
+		seen += uint64(n)
+		if seen >= rank {
 			return middle(i)
 		}
 	}

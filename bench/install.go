@@ -77,7 +77,8 @@ func runInstall(args []string, out, usage io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if g.out = out; g.entries > 0 {
+	g.out = out
+	if g.entries > 0 {
 		err = g.inNewGroup((*installer).catchUp)
 	}
 	if err == nil && g.size > 0 {
@@ -207,7 +208,8 @@ func (g *installer) install(leader *process) error {
 			return err
 		}
 		fetched, err = g.members[late].await("the fetch", func(r replica) bool { return r.Snapshot > 0 })
-		if fetch = time.Since(began).Round(time.Millisecond); err == nil {
+		fetch = time.Since(began).Round(time.Millisecond)
+		if err == nil {
 			_, err = g.members[late].await("the install", func(r replica) bool { return r.Restored > 0 })
 		}
 		return err

@@ -196,13 +196,15 @@ func (s *kvServer) do(r request) (a answer, err error) {
 	case opVerify:
 		var v raft.Verification
 		v, err = n.Verify(ctx)
-		if a.Replica.Agreed = len(v.Agreed); len(v.Diverged)+len(v.Disputed) > 0 {
+		a.Replica.Agreed = len(v.Agreed)
+		if len(v.Diverged)+len(v.Disputed) > 0 {
 			err = fmt.Errorf("the states differ: %+v", v)
 		}
 	case opPin:
 		began := time.Now()
 		saver, err := n.StateMachine().Snapshot()
-		if a.Took = time.Since(began); err != nil {
+		a.Took = time.Since(began)
+		if err != nil {
 			return a, err
 		}
 		saver.Release()

@@ -82,7 +82,7 @@ func (l *load) run(c *client, seed uint64) {
 		if phase == phaseOver {
 			return
 		}
-		reads := l.cell.onlyReads() || l.cell.Kind == kindMixed && chance.IntN(10) > 0
+		reads := l.cell.onlyReads() || (l.cell.Kind == kindMixed && chance.IntN(10) > 0)
 		if pool != nil {
 			command = pool().next()
 		}

@@ -123,7 +123,8 @@ func measureAll(o options, out, progress io.Writer) (all []measurement, err erro
 		if err != nil {
 			return nil, err
 		}
-		if clusters = append(clusters, c); o.servers {
+		clusters = append(clusters, c)
+		if o.servers {
 			if err := c.fill(o.keys[0]); err != nil {
 				return nil, err
 			}
@@ -192,7 +193,7 @@ func measureRound(
 		rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 		for _, c := range order {
 			if !supports(c.system, one) ||
-				o.peers && wires[c.system].tls && !slices.Contains(tlsCells, one) {
+				(o.peers && wires[c.system].tls && !slices.Contains(tlsCells, one)) {
 				continue
 			}
 			m, err := c.run(one, o)

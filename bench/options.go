@@ -89,7 +89,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	reports := len(slices.DeleteFunc([]bool{
 		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.large, o.sustain, o.compress, o.refill,
 	}, func(asked bool) bool { return !asked }))
-	if reports > 1 || o.write != "" && reports == 0 {
+	if reports > 1 || (o.write != "" && reports == 0) {
 		return o, errors.New("ask for at most one of -peers, -timeline, -regions, -groups, -servers, " +
 			"-large, -sustain, -compression and -refill; -write needs one")
 	}
@@ -100,11 +100,12 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		return o, err
 	}
 	o.leases = slices.ContainsFunc(o.cells, func(c cell) bool { return c.Kind == kindLease })
-	if o.delay < 0 || (o.delay > 0 || o.follower) && *systems != nameJraft {
+	if o.delay < 0 || ((o.delay > 0 || o.follower) && *systems != nameJraft) {
 		return o, errors.New("-delay and -follower are for -systems " + nameJraft +
 			", and -delay can't be negative")
 	}
-	if o.systems, err = parseSystems(*systems, o.servers); o.baseline != "" && o.servers {
+	o.systems, err = parseSystems(*systems, o.servers)
+	if o.baseline != "" && o.servers {
 		o.systems = append(o.systems, nameServiceBaseline)
 	} else if o.baseline != "" {
 		o.systems = append(o.systems, nameBaseline)

@@ -37,7 +37,8 @@ func (c *cluster) startClients(o options) (err error) {
 
 // fill stores each key once, so that every get finds a value.
 func (c *cluster) fill(keys int) error {
-	if c.keys = keys; isService(c.system) {
+	c.keys = keys
+	if isService(c.system) {
 		return c.fillOnLeader()
 	}
 	_, err := c.clients.ask(request{

@@ -151,8 +151,11 @@ func (s *sharded) sweep(c cell) (hosted, error) {
 		for g := next.Add(1); g <= groups; {
 			if err := s.applyTo(int(g-1), cmd); err == nil {
 				g = next.Add(1)
-			} else if failed.Add(1); (<-time.After(10 * time.Millisecond)).After(end) {
-				return err
+			} else {
+				failed.Add(1)
+				if (<-time.After(10 * time.Millisecond)).After(end) {
+					return err
+				}
 			}
 		}
 		return nil

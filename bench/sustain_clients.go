@@ -54,7 +54,8 @@ func (c *retryingClients) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err == nil && response.StatusCode == http.StatusOK {
 		return response, nil
 	}
-	if c.failedAttempts.Add(1); err != nil {
+	c.failedAttempts.Add(1)
+	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()

@@ -89,7 +89,7 @@ func (p comparison) losses() string {
 			var cells []string
 			for _, one := range p.cells {
 				r := p.ratio(one, system, nameJraft, by.f)
-				if r != 0 && (by.higher && r >= 1+tie || !by.higher && r < 1-tie) {
+				if r != 0 && ((by.higher && r >= 1+tie) || (!by.higher && r < 1-tie)) {
 					cells = append(cells, fmt.Sprintf("%s (%.2f x)", one.label(), r))
 				}
 			}

@@ -49,7 +49,7 @@ func (c *call) attempt(member int) outcome {
 		return outcome{
 			err: fmt.Errorf("%s: %w", r.URL.Host, err), retryable: true,
 			unapplied: response == nil && !connected && (!opaque || isDialError(err)),
-			permanent: isTLSMistake(err) || response == nil && !dialed && !isTransient(err),
+			permanent: isTLSMistake(err) || (response == nil && !dialed && !isTransient(err)),
 		}
 	}
 	switch {
@@ -91,7 +91,8 @@ func (c *call) outgoing(ctx context.Context, member int, w *watchdog) *http.Requ
 	if c.write && c.keyed {
 		// Give the request a body that can't be rewound. Otherwise net/http resends a request with an idempotency key
 		// after a broken connection, without our Idempotency-Retry header.
-		if r.GetBody = nil; r.Body == nil {
+		r.GetBody = nil
+		if r.Body == nil {
 			r.Body = io.NopCloser(strings.NewReader(""))
 			// Force chunked encoding. Otherwise net/http would drop the empty placeholder body.
 			r.TransferEncoding = []string{"chunked"}
@@ -107,7 +108,7 @@ func readHead(response *http.Response) (head []byte, more bool, err error) {
 		return nil, false, nil
 	}
 	small := response.ContentLength >= 0 && response.ContentLength < smallBody
-	if response.StatusCode == http.StatusSwitchingProtocols || !small && response.StatusCode < http.StatusBadRequest {
+	if response.StatusCode == http.StatusSwitchingProtocols || (!small && response.StatusCode < http.StatusBadRequest) {
 		return nil, true, nil
 	}
 	head, err = io.ReadAll(io.LimitReader(response.Body, smallBody))
@@ -166,7 +167,7 @@ func startWatchdog(timeout time.Duration, repeatable bool, cancel context.Cancel
 	w.timer = time.AfterFunc(timeout, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if !w.stopped && (repeatable || w.dialed && !w.connected) {
+		if !w.stopped && (repeatable || (w.dialed && !w.connected)) {
 			cancel(silence(timeout))
 		}
 	})

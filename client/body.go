@@ -39,7 +39,7 @@ func (b *requestBody) replayable() bool { return b.stream == nil }
 // isAtMost reports whether the body is absent, or is replayable and has at most size bytes. Such a body can be sent
 // quickly.
 func (b *requestBody) isAtMost(size int64) bool {
-	return b.current == nil || b.replayable() && b.length > 0 && b.length <= size
+	return b.current == nil || (b.replayable() && b.length > 0 && b.length <= size)
 }
 
 // take returns the body for an attempt, which has to close it.

@@ -68,7 +68,8 @@ func isWrite(r *http.Request) bool {
 // an expiry time, because callers may resend their own keys at any time.
 func (c *call) setKey() {
 	if _, own := c.header[keyHeader]; own {
-		if c.keyed = hasKey(c.header); !c.keyed {
+		c.keyed = hasKey(c.header)
+		if !c.keyed {
 			// Remove the empty Idempotency-Key header, because net/http treats its mere presence as permission to
 			// retry.
 			c.header.Del(keyHeader)
@@ -124,14 +125,14 @@ func (c *call) run() (*http.Response, error) {
 		if !errors.Is(ctx.Err(), context.Canceled) { // a timeout counts as the member's failure; a cancellation does not
 			members.noteFailure(member, time.Since(begun))
 		}
-		c.maybeApplied = c.maybeApplied || c.write && !o.unapplied
+		c.maybeApplied = c.maybeApplied || (c.write && !o.unapplied)
 		now := time.Now()
 		c.notBefore[member] = now.Add(max(o.retryAfter, backoff((c.attempts-1)/len(members.urls))))
 		if o.permanent {
 			c.notBefore[member] = c.lastStart.Add(time.Hour)
 		}
 		member = members.choose(member+1, c.notBefore, now)
-		if c.maybeApplied && !c.keyed || c.notBefore[member].After(c.lastStart) || !c.body.rewind() {
+		if (c.maybeApplied && !c.keyed) || c.notBefore[member].After(c.lastStart) || !c.body.rewind() {
 			return c.finish(o)
 		}
 		if !sleep(ctx, c.notBefore[member].Sub(now)) {

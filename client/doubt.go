@@ -22,7 +22,8 @@ func initialDoubt(r *http.Request) doubt {
 	for hop := r; hop.Response != nil; {
 		// Walk back through the redirects, looking for a write. If a request was not recorded, assume that it was a
 		// write.
-		if hop = hop.Response.Request; hop == nil || isWrite(hop) {
+		hop = hop.Response.Request
+		if hop == nil || isWrite(hop) {
 			return doubtRedirect
 		}
 	}

@@ -16,7 +16,8 @@ import (
 func Example() {
 	keys := make(chan string, 2)
 	member := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if keys <- r.Header.Get("Idempotency-Key"); len(keys) == 1 {
+		keys <- r.Header.Get("Idempotency-Key")
+		if len(keys) == 1 {
 			panic(http.ErrAbortHandler)
 		}
 	})

@@ -206,7 +206,8 @@ func (f *follower) readEvents(stream io.Reader, handle handler) error {
 	var data []byte
 	for len(data) <= maxEventBytes && lines.Scan() {
 		name, value, _ := bytes.Cut(lines.Bytes(), []byte(":"))
-		switch value = bytes.TrimPrefix(value, []byte(" ")); string(name) {
+		value = bytes.TrimPrefix(value, []byte(" "))
+		switch string(name) {
 		case "id":
 			id = string(value)
 		case "event":

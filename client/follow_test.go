@@ -19,7 +19,8 @@ import (
 func feedText(r *http.Request) (text string) {
 	after, _ := strconv.Atoi(r.Header.Get("Last-Event-ID"))
 	for i := after + 1; i <= 5; i++ {
-		if text += fmt.Sprintf("id: %d\n", i); i%2 == 1 {
+		text += fmt.Sprintf("id: %d\n", i)
+		if i%2 == 1 {
 			text += fmt.Sprintf(`data: {"cursor":"%d","key":"k","value":%[1]d0}`+"\n", i)
 		}
 		text += "\n"
@@ -51,7 +52,8 @@ func (n *network) follow(ctx context.Context, each func()) (values []int, cursor
 		if err != nil {
 			return values, e.Cursor, err
 		}
-		if values = append(values, e.Value); e.Cursor == "5" {
+		values = append(values, e.Value)
+		if e.Cursor == "5" {
 			break
 		}
 		each()

@@ -44,7 +44,7 @@ func newMembers(urls []string) (*members, error) {
 	m := &members{}
 	for i, text := range urls {
 		u, err := url.Parse(text)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
+		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.User != nil ||
 			strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
 			// Don't put the URL into the error, because it may contain a password.
 			return nil, fmt.Errorf("URL number %d of New must have only a scheme, a host and a port, as https://n1:8080 has", i+1)

@@ -108,7 +108,7 @@ func jsonFields(t reflect.Type) (fields []jsonField) {
 			embedsStruct := f.Anonymous && inner.Kind() == reflect.Struct
 			name := cmp.Or(options[0], f.Name)
 			switch {
-			case tag == "-" || !f.IsExported() && !embedsStruct:
+			case tag == "-" || (!f.IsExported() && !embedsStruct):
 			case embedsStruct && options[0] == "":
 				// Visit each embedded struct once. If it is embedded by pointer, mark its fields as optional, because
 				// JSON omits them when the pointer is nil.

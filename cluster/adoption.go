@@ -59,7 +59,8 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	outsiders := slices.DeleteFunc(voters, func(id raft.PeerID) bool {
 		return slices.Contains(members, id)
 	})
-	if claim.Works = 2*len(outsiders) < claim.Voters; !claim.Works {
+	claim.Works = 2*len(outsiders) < claim.Voters
+	if !claim.Works {
 		return errForeign
 	}
 	err := c.propose(ctx, directory.Command{Claim: &claim})
@@ -95,7 +96,8 @@ func (c *Cluster) awaitClaims() {
 			_, taken := s.Group(name)
 			return !claimable || taken || c.isKept(id)
 		})
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return
 		}
 	}
@@ -151,7 +153,8 @@ func (c *Cluster) lookUp(ctx context.Context, name string) (directory.Group, err
 		if g.Phase != "" {
 			return g, nil
 		}
-		if why = c.whyIncomplete(); why == nil {
+		why = c.whyIncomplete()
+		if why == nil {
 			return c.dir.group(name), nil
 		}
 		if !sleep(ctx, c.timeout/retriesPerTimeout) {

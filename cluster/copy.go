@@ -115,7 +115,8 @@ func (d *localCopy) follow(name string) (changed <-chan struct{}, stop func()) {
 	return waiter, func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if delete(d.waiters[name], waiter); len(d.waiters[name]) == 0 {
+		delete(d.waiters[name], waiter)
+		if len(d.waiters[name]) == 0 {
 			delete(d.waiters, name)
 		}
 	}

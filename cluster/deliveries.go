@@ -65,7 +65,7 @@ func (c *Cluster) mustAwaitDeliveries(ctx context.Context, g directory.Group) bo
 func (c *Cluster) endWhenDelivered(ctx context.Context, g directory.Group) (raft.Outcome, error) {
 	overtaken := func() bool {
 		now := c.dir.group(g.Name)
-		return now.ID != g.ID || now.Phase != directory.Ready && now.Phase != directory.Found
+		return now.ID != g.ID || (now.Phase != directory.Ready && now.Phase != directory.Found)
 	}
 	ctx, cancel := context.WithTimeout(ctx, bridge.DeletionPatience)
 	defer cancel()

@@ -41,7 +41,8 @@ func newBilling(t *testing.T) *billing {
 	b, app := &billing{rig: newRig(t, 0)}, typed.New[tally]()
 	b.bill = addBill(app)
 	addInvoices(app).Deliver("billing", func(_ context.Context, _ string, events []typed.Event[int]) error {
-		if time.Sleep(100 * time.Millisecond); b.down.Load() {
+		time.Sleep(100 * time.Millisecond)
+		if b.down.Load() {
 			return errors.New("the receiver is down")
 		}
 		b.delivered.Store(int64(events[len(events)-1].Value))
@@ -92,7 +93,8 @@ func TestDeleteOnAProcessWithoutTheDeliveryWaitsForIt(t *testing.T) {
 				b.down.Store(true)
 				_, err := b.write()
 				require.NoError(t, err)
-				if addBill(earlier); hasFeed {
+				addBill(earlier)
+				if hasFeed {
 					addInvoices(earlier)
 				}
 				b.app = earlier
@@ -119,7 +121,8 @@ func TestEventsOfARemovedDeliveryAreOnlyDiscarded(t *testing.T) {
 				_, err := b.write()
 				require.NoError(t, err)
 				time.Sleep(time.Second) // the leader records the delivery
-				if b.bill = addBill(later); hasFeed {
+				b.bill = addBill(later)
+				if hasFeed {
 					addInvoices(later)
 				}
 				b.app = later
@@ -158,7 +161,8 @@ func TestDeleteUnderLoadLosesNoAcknowledgedEvent(t *testing.T) {
 		writer.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 				n, err := b.bill.Do(ctx, group, struct{}{})
-				if acknowledged = max(acknowledged, n); errors.Is(err, ErrNoGroup) {
+				acknowledged = max(acknowledged, n)
+				if errors.Is(err, ErrNoGroup) {
 					return
 				}
 			}

@@ -37,7 +37,8 @@ func (c *Cluster) directoryPath() string { return filepath.Join(c.hostOpts.Dir, 
 func (c *Cluster) launchDirectory() error {
 	h, o := &c.hostOpts, &c.opts
 	labels := map[string]string{}
-	if maps.Copy(labels, o.Labels); o.Zone != "" {
+	maps.Copy(labels, o.Labels)
+	if o.Zone != "" {
 		labels[autopilot.ZoneLabel] = o.Zone
 	}
 	if o.HoldVersion {
@@ -71,7 +72,8 @@ func (c *Cluster) launchDirectory() error {
 	c.spawn(func() {
 		n, err := pilot.Wait()
 		member.Store(n)
-		if close(c.launched); err == nil {
+		close(c.launched)
+		if err == nil {
 			<-n.Done()
 			err = n.Err()
 		}
@@ -184,7 +186,8 @@ func (c *Cluster) proposeOnce(
 	}
 	begun := c.dir.beginSync()
 	result, err := n.Apply(ctx, cmd.Encode(), node.NeedsVersion(needs))
-	if refusal, _ = result.Value.(error); err == nil {
+	refusal, _ = result.Value.(error)
+	if err == nil {
 		c.dir.confirm(begun, nil)
 	}
 	return refusal, err
@@ -198,7 +201,8 @@ func (c *Cluster) upgraded() bool { return c.dir.version.Load() >= directory.Ver
 func (c *Cluster) await(ctx context.Context, holds func(*directory.State) bool) error {
 	for {
 		changed, ok := c.dir.changed(), false
-		if c.dir.read(func(s *directory.State) { ok = holds(s) }); ok {
+		c.dir.read(func(s *directory.State) { ok = holds(s) })
+		if ok {
 			return nil
 		}
 		select {
@@ -246,7 +250,8 @@ func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {
 				continue
 			}
 			stop()
-			if term, stop = 0, func() {}; !leads {
+			term, stop = 0, func() {}
+			if !leads {
 				continue
 			}
 			ctx, cancel := context.WithCancel(c.life)

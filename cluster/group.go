@@ -62,7 +62,8 @@ func (g *Group) Apply(
 ) (result node.Result, err error) {
 	call := groupCall{op: opApply, body: cmd}
 	if len(opts) > 0 {
-		if call.command, err = g.route.c.router.host.Command(opts); call.command.InSession {
+		call.command, err = g.route.c.router.host.Command(opts)
+		if call.command.InSession {
 			err = bridge.Final(fmt.Errorf("%w: the groups of a cluster have no sessions; use typed.Key",
 				errors.ErrUnsupported))
 		}
@@ -119,7 +120,8 @@ func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 		r.pin(g.Lineage(), false)
 	}
 	lineage, guessed := r.pinned()
-	switch g = r.c.dir.group(r.name); {
+	g = r.c.dir.group(r.name)
+	switch {
 	case g.Lineage() == lineage:
 		return g, nil
 	case !guessed:

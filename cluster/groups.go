@@ -205,7 +205,8 @@ func (c *Cluster) delete(ctx context.Context, name string, deliver bool) (raft.O
 	if err := c.discardStaged(ctx, name); err != nil {
 		return raft.Unknown, err
 	}
-	if g = c.dir.group(name); g.Phase == "" || g.Phase == directory.Restoring {
+	g = c.dir.group(name)
+	if g.Phase == "" || g.Phase == directory.Restoring {
 		return raft.Committed, nil
 	}
 	if deliver && c.mustAwaitDeliveries(ctx, g) {

@@ -114,7 +114,8 @@ func (w *ward) disorder(on []raft.PeerID) string {
 				slices.ContainsFunc(holders, func(p raft.PeerID) bool { return !conf.IsVoter(p) }) {
 				return fmt.Sprintf("%s has the status %v", id, status)
 			}
-			if replicas[id]++; status.Role == node.Leader {
+			replicas[id]++
+			if status.Role == node.Leader {
 				leaders[id]++
 			}
 		}
@@ -122,7 +123,7 @@ func (w *ward) disorder(on []raft.PeerID) string {
 	for _, a := range on {
 		for _, b := range on {
 			if leaders[a] > leaders[b]+1 ||
-				replicas[a] > replicas[b]+1 && w.up[a].opts.Zone == w.up[b].opts.Zone {
+				(replicas[a] > replicas[b]+1 && w.up[a].opts.Zone == w.up[b].opts.Zone) {
 				return fmt.Sprintf("the replicas are %v, and the leaders %v", replicas, leaders)
 			}
 		}

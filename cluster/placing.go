@@ -46,7 +46,8 @@ func (c *Cluster) placeGroups(ctx context.Context, member *node.Node) {
 		works := p.working()
 		c.dir.read(func(s *directory.State) {
 			due, unfinished := p.due(s, works)
-			if place = p.plan(s, due, works); unfinished {
+			place = p.plan(s, due, works)
+			if unfinished {
 				again = time.After(c.timeout)
 			}
 		})
@@ -87,17 +88,18 @@ func (p *placer) due(
 			a = attempt{g.ID, now, max(least, a.patience)}
 		}
 		tries[g.Name] = a
-		if age := now.Sub(a.since); age >= a.patience || age >= least && !mayFound(s, g, works) {
+		if age := now.Sub(a.since); age >= a.patience || (age >= least && !mayFound(s, g, works)) {
 			due = append(due, g)
 		}
 	}
 	p.tries = tries
 	room := maxFoundings - len(tries)
 	for g := range s.In(directory.Placing) {
-		if s.Reserved(g.Name) || g.Staged() && g.First == 0 {
+		if s.Reserved(g.Name) || (g.Staged() && g.First == 0) {
 			continue
 		}
-		if room--; room < 0 {
+		room--
+		if room < 0 {
 			break
 		}
 		due = append(due, g)

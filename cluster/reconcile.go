@@ -39,7 +39,8 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 		if permit != nil {
 			// Bootstrap only if the group is still being created. Otherwise start with an empty log, because the group
 			// still counts on this replica as a voter.
-			if o.Peers = peersOf(permit); founder {
+			o.Peers = peersOf(permit)
+			if founder {
 				o.Bootstrap, o.FirstIndex = node.BootstrapIfEmpty, g.First
 			}
 		}
@@ -57,7 +58,8 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 	case g.Staged():
 		task = restoring
 	}
-	if c.setReporter(id, task, n); err != nil {
+	c.setReporter(id, task, n)
+	if err != nil {
 		c.replicas.returnPermit(id, permit)
 		return err
 	}
@@ -234,7 +236,7 @@ func (c *Cluster) locateAll(before map[raft.PeerID]string) map[raft.PeerID]strin
 	c.dir.read(func(s *directory.State) {
 		for _, p := range s.Processes() {
 			now[p.ID], peers = p.Addr, append(peers, p.Peer())
-			moved = moved || before[p.ID] != p.Addr && s.Load(p.ID) > 0
+			moved = moved || (before[p.ID] != p.Addr && s.Load(p.ID) > 0)
 		}
 	})
 	if moved {

@@ -27,7 +27,7 @@ type replicaRecord struct {
 
 // deleted reports whether the replica belongs to a deleted group, and must not run.
 func (s *replicaRecord) deleted() bool {
-	return s.kept || !s.otherLife && (s.dead || s.Counted())
+	return s.kept || (!s.otherLife && (s.dead || s.Counted()))
 }
 
 func (c *Cluster) recordOf(id raft.GroupID) (st replicaRecord) {
@@ -39,7 +39,7 @@ func (c *Cluster) recordOf(id raft.GroupID) (st replicaRecord) {
 		name, unknown := s.Claimable(id)
 		holder, taken := s.Group(name)
 		st.claimable = st.Phase == directory.Found ||
-			unknown && (!taken || holder.Phase == directory.Found)
+			(unknown && (!taken || holder.Phase == directory.Found))
 	})
 	if life != 0 {
 		own, _ := notice.Unwrap(c.host).Trace(id)

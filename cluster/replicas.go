@@ -112,7 +112,8 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 		bridge.Find[bridge.Staged](all.StateMachine).AwaitBackup()
 	}
 	if c.opts.Configure != nil {
-		if c.opts.Configure(name(), &all); all.Version < c.version {
+		c.opts.Configure(name(), &all)
+		if all.Version < c.version {
 			// The application pins this group to an older version, so pin the version of the cluster's catalog too.
 			// This is early enough: replicas on disk start before the catalog's replica does.
 			c.dir.HoldVersion()
@@ -207,10 +208,12 @@ func (c *Cluster) finishReconciling(id raft.GroupID, err error) {
 	again, known := r.due[id], r.failed[id]
 	delete(r.busy, id)
 	delete(r.due, id)
-	if r.failed[id] = true; err == nil {
+	r.failed[id] = true
+	if err == nil {
 		delete(r.failed, id)
 	}
-	if r.add(); again {
+	r.add()
+	if again {
 		r.add(id)
 	}
 	r.mu.Unlock()

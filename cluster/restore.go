@@ -105,7 +105,7 @@ func (c operated) Restored(ctx context.Context, id raft.GroupID) error {
 		}
 		err = c.await(ctx, func(s *directory.State) bool {
 			old, _ := s.Group(name)
-			return s.Free(name) || old.Phase != "" && old.Phase != directory.Deleting
+			return s.Free(name) || (old.Phase != "" && old.Phase != directory.Deleting)
 		})
 		if err != nil {
 			if old := c.dir.group(name); old.Phase == directory.Deleting {

@@ -104,7 +104,8 @@ func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 		attempt, begun := s.attempt(call, peer.ID), time.Now()
 		answer, err := c.sendSteps(ctx, &s, peer, &attempt)
 		if err == nil {
-			if r.pin(call.lineage, false); !call.anyVoter() && !attempt.followers {
+			r.pin(call.lineage, false)
+			if !call.anyVoter() && !attempt.followers {
 				c.router.remember(call.group, peer.ID)
 			}
 			return answer, nil
@@ -151,7 +152,8 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (raft.Peer
 		if err != nil {
 			return raft.Peer{}, err
 		}
-		if call.group, call.lineage = g.ID, g.Lineage(); g.Phase == directory.Deleting {
+		call.group, call.lineage = g.ID, g.Lineage()
+		if g.Phase == directory.Deleting {
 			s.refusal = errDeleting
 		} else if g.Phase == directory.Restoring {
 			s.refusal = errRestoring
@@ -182,7 +184,8 @@ func (c *Cluster) choose(
 		// Prefer the local replica for a query. It has the same code version as the caller, and a crash in the query
 		// affects no other process.
 		leader := c.router.host.Leader(n)
-		if first = leader.ID; call.op == opQuery && (call.local() || c.reaches(leader)) {
+		first = leader.ID
+		if call.op == opQuery && (call.local() || c.reaches(leader)) {
 			first = c.hostOpts.ID
 		}
 	}
@@ -218,11 +221,13 @@ func (c *Cluster) reach(id raft.PeerID, hint raft.Peer) (raft.Peer, error) {
 		return to, nil
 	}
 	var p directory.Process
-	if c.dir.read(func(s *directory.State) { p, _ = s.Process(id) }); id == hint.ID {
+	c.dir.read(func(s *directory.State) { p, _ = s.Process(id) })
+	if id == hint.ID {
 		// The process may be too new for the local address list, so fall back on the leader hint's address.
 		to.Addr = hint.Addr
 	}
-	if to.Addr = cmp.Or(p.Addr, to.Addr); to.Addr == "" {
+	to.Addr = cmp.Or(p.Addr, to.Addr)
+	if to.Addr == "" {
 		return to, fmt.Errorf("process %s is not in the directory", id)
 	}
 	var suspicion error

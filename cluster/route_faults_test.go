@@ -194,7 +194,8 @@ func TestFatalWatchCrashesOnlyOneProcess(t *testing.T) {
 		var seen []int
 		var end error
 		for half, err := range fatal.Watch(r.within(time.Hour), r.outsider.Group("acme"), 3) {
-			if end = err; err == nil {
+			end = err
+			if err == nil {
 				seen = append(seen, half)
 			}
 		}
@@ -324,7 +325,8 @@ func TestHangingGroupTakesOnlyItsShare(t *testing.T) {
 			calls.Go(func() { // it waits like those of a state machine that hangs
 				_, err := tallySum.Do(r.within(time.Second), r.outsider.Group("acme"), struct{}{},
 					node.AtLeast(1000))
-				if assert.Equal(t, raft.NotAppended, raft.OutcomeOf(err)); errors.Is(err, raft.ErrBusy) {
+				assert.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+				if errors.Is(err, raft.ErrBusy) {
 					busy.Add(1)
 				}
 			})

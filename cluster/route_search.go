@@ -75,7 +75,7 @@ func (s *search) next(replicas []raft.PeerID, likely ...raft.PeerID) (to raft.Pe
 	}
 	tryRemote := func(id raft.PeerID) bool { return id != s.self && try(id) }
 	if try(s.hint.ID) || slices.ContainsFunc(likely, try) || slices.ContainsFunc(replicas, tryRemote) ||
-		slices.Contains(replicas, s.self) && try(s.self) {
+		(slices.Contains(replicas, s.self) && try(s.self)) {
 		s.asked = append(s.asked, to)
 		return to, true
 	}
@@ -165,7 +165,7 @@ func (s *search) suspects(call *groupCall, id raft.PeerID, interrupted bool, now
 // attempt failed. Attempts shorter than call.patience don't count, because the replica may only have been catching up.
 func (s *search) ended(call *groupCall, cause error, begun, now time.Time) {
 	unserved := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, rpc.ErrNotServed) ||
-		errors.Is(cause, rpc.ErrNoAnswer) && !errors.Is(cause, rpc.ErrInterrupted)
+		(errors.Is(cause, rpc.ErrNoAnswer) && !errors.Is(cause, rpc.ErrInterrupted))
 	if len(call.unless) > 0 && !unserved && now.Sub(begun) > call.patience {
 		s.heldAt = now
 	}
@@ -187,7 +187,7 @@ func (s *search) abandoned(call *groupCall, now time.Time) error {
 func (s *search) endRound() error {
 	// If no reachable replica supports the query, wait for the unreachable ones. They may be restarting with a newer
 	// program that does.
-	if hopeful := s.hopeful || s.missed && s.mismatch != nil; !hopeful ||
+	if hopeful := s.hopeful || (s.missed && s.mismatch != nil); !hopeful ||
 		s.waited >= readTimeouts*s.timeout {
 		if s.mismatch != nil {
 			return s.mismatch

@@ -51,7 +51,8 @@ func newWorld(seed uint64) *world {
 func (w *world) anyProcess() raft.PeerID { return worldProcesses[w.random.IntN(5)] }
 
 func (w *world) serve(to raft.PeerID, call *groupCall) (leader raft.PeerID, err error) {
-	if leader = w.leader; to == w.self && w.cut == w.leader {
+	leader = w.leader
+	if to == w.self && w.cut == w.leader {
 		leader = ""
 	}
 	switch program := w.programs[to]; {

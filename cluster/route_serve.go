@@ -29,7 +29,8 @@ func (c *Cluster) allowProcess(from raft.PeerID) error {
 		return raft.ErrStopped
 	}
 	var listed bool
-	if c.dir.read(func(s *directory.State) { _, listed = s.Process(from) }); !listed {
+	c.dir.read(func(s *directory.State) { _, listed = s.Process(from) })
+	if !listed {
 		return fmt.Errorf("%w: the directory does not list process %s: it has not joined the cluster "+
 			"yet, or was removed", raft.ErrNotAllowed, from)
 	}
@@ -109,8 +110,8 @@ func (c *Cluster) replicaFor(call *groupCall) (*node.Node, error) {
 		return nil, call.refuse(errDeleted)
 	}
 	leader := c.router.host.Leader(n)
-	if !call.anyVoter() && leader.ID == c.hostOpts.ID ||
-		(call.anyVoter() || call.followers && c.reaches(leader)) && c.readable(n) {
+	if (!call.anyVoter() && leader.ID == c.hostOpts.ID) ||
+		((call.anyVoter() || (call.followers && c.reaches(leader))) && c.readable(n)) {
 		return n, nil
 	}
 	refusal := call.refuse(fmt.Errorf("process %s: %w", c.hostOpts.ID, raft.ErrNotLeader))

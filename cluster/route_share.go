@@ -17,7 +17,7 @@ func (l load) plus(calls, bytes int) load { return load{l.calls + calls, l.bytes
 // groups that take equal parts still leave 1/(n+1) of it free.
 func admits(limit, all, own load, bytes int) bool {
 	return own.calls == 0 ||
-		own.calls < limit.calls-all.calls && own.bytes+bytes <= limit.bytes-all.bytes
+		(own.calls < limit.calls-all.calls && own.bytes+bytes <= limit.bytes-all.bytes)
 }
 
 // shares limits each group's calls in progress, so that one group can't starve the others.
@@ -50,7 +50,8 @@ func (s *shares) release(g raft.GroupID, bytes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.all = s.all.plus(-1, -bytes)
-	if s.groups[g] = s.groups[g].plus(-1, -bytes); s.groups[g].calls == 0 {
+	s.groups[g] = s.groups[g].plus(-1, -bytes)
+	if s.groups[g].calls == 0 {
 		delete(s.groups, g)
 	}
 }

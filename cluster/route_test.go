@@ -436,12 +436,14 @@ func TestWatchFollowsTheGroup(t *testing.T) {
 		var end error
 		watcher := r.outsider
 		for sum, err := range tallySum.Watch(r.within(time.Hour), watcher.Group("acme"), struct{}{}) {
-			if end = err; err != nil {
+			end = err
+			if err != nil {
 				continue
 			}
 			seen = append(seen, sum)
 			go func() {
-				switch time.Sleep(10 * time.Second); sum {
+				time.Sleep(10 * time.Second)
+				switch sum {
 				case 1:
 					r.freeze(r.leader)
 					fallthrough

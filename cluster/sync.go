@@ -69,7 +69,8 @@ func (c *Cluster) sync(ctx context.Context) error {
 		fetched, before := make(chan error, 1), c.fetcher.begun.Load()
 		second := time.AfterFunc(c.timeout, func() {
 			err := c.fetch(ctx, n, before)
-			if fetched <- err; err == nil {
+			fetched <- err
+			if err == nil {
 				cancel()
 			}
 		})
@@ -79,7 +80,8 @@ func (c *Cluster) sync(ctx context.Context) error {
 		if errors.Is(err, raft.ErrRemoved) {
 			<-ctx.Done()
 		}
-		if cancel(); !second.Stop() && <-fetched == nil {
+		cancel()
+		if !second.Stop() && <-fetched == nil {
 			return nil
 		}
 		return err

@@ -80,7 +80,8 @@ func benchRaw(b *testing.B, n int, zeros bool) {
 		if err := f.SyncData(); err != nil {
 			b.Fatal(err)
 		}
-		if at += int64(n); zeros && at+int64(n) > most {
+		at += int64(n)
+		if zeros && at+int64(n) > most {
 			at = 0
 		}
 	}

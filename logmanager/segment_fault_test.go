@@ -145,7 +145,8 @@ func TestCacheDroppedWhileOpening(t *testing.T) {
 		watched := &watchedFS{FS: files}
 		var next func()
 		next = func() {
-			if reads--; reads >= 0 {
+			reads--
+			if reads >= 0 {
 				watched.reading = next
 				return
 			}

@@ -114,7 +114,7 @@ func (s *stream) scan(w *window, last bool) (end streamEnd, err error) {
 			return end, err
 		}
 		if raft.Checksum(payload) != h.sum {
-			if last && !s.wasDurable(seg, &h) || !s.content.isolate(seg, &h, payload[:h.payload]) {
+			if (last && !s.wasDurable(seg, &h)) || !s.content.isolate(seg, &h, payload[:h.payload]) {
 				break
 			}
 		} else if err := s.content.replay(seg, &h, payload[:h.payload]); err != nil {

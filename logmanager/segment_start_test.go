@@ -33,7 +33,7 @@ func TestReadersBesideWriter(t *testing.T) {
 					continue
 				}
 				got, err := s.Read("g", min(next, stored.Last.Index), stored.Last.Index, 5000, nil)
-				if err != nil || len(got) == 0 && stored.Last.Index >= next {
+				if err != nil || (len(got) == 0 && stored.Last.Index >= next) {
 					// The last entries may have been truncated since then; all others must be there.
 					if err != nil {
 						t.Errorf("read: %v", err)

@@ -87,7 +87,7 @@ func (s *stream) fresh() bool { return s.end == segmentHead && len(s.buf) == 0 }
 func (s *stream) reserve(number uint32, n int) error {
 	if s.batchStart >= 0 {
 		payload := len(s.buf) - s.batchStart - batchHead
-		if s.open.group != number || payload > 0 && payload+n > batchBytes {
+		if s.open.group != number || (payload > 0 && payload+n > batchBytes) {
 			s.endBatch()
 		}
 	}

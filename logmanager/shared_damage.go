@@ -51,7 +51,7 @@ func (g *sharedGroup) clearDamage() { g.damage, g.damagedIn = nil, 0 }
 // settleDamage decides, at the end of the replay, which groups have lost their logs to corruption.
 func (s *Shared) settleDamage() error {
 	for _, g := range s.groups {
-		if g.damage == nil || !g.skipping && s.covered != nil && s.covered(g.id) >= g.base.Index {
+		if g.damage == nil || (!g.skipping && s.covered != nil && s.covered(g.id) >= g.base.Index) {
 			g.clearDamage()
 			continue
 		}
@@ -71,7 +71,7 @@ func (s *Shared) settleDamage() error {
 // segment, which is safe if snapshots cover all skipped entries. If they don't, or if the original error was not
 // corruption, it returns that error.
 func (s *Shared) replayCovered(numbers []uint64, at int, failure error) (streamEnd, error) {
-	if s.covered == nil || !errors.Is(failure, raft.ErrCorrupt) && !errors.Is(failure, errUnreadable) {
+	if s.covered == nil || (!errors.Is(failure, raft.ErrCorrupt) && !errors.Is(failure, errUnreadable)) {
 		return streamEnd{}, failure
 	}
 	for first := max(at, 1); first < len(numbers); {

@@ -149,7 +149,8 @@ func (l *groupLog) compact(to raft.Index) {
 	}
 	n := l.extentOf(to + 1)
 	l.extentBytes -= l.sumBytes(0, n)
-	if l.extents = l.extents[n:]; 8*n >= len(l.extents) {
+	l.extents = l.extents[n:]
+	if 8*n >= len(l.extents) {
 		// Enough elements were dropped to make it worth copying the rest, so that the old array can be freed.
 		l.extents = slices.Clone(l.extents)
 	}

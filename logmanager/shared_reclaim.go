@@ -105,11 +105,11 @@ func (s *Shared) makePlan() {
 	cost := -s.move.copy.extentBytes
 	for _, g := range holders {
 		large := g.bytes() > s.smallBytes()
-		if tight || wasteful && large || (wasteful || s.purging()) && g.unreadable ||
-			crowded && 2*g.bytes() >= live/int64(len(s.groups)) {
+		if tight || (wasteful && large) || ((wasteful || s.purging()) && g.unreadable) ||
+			(crowded && 2*g.bytes() >= live/int64(len(s.groups))) {
 			asked = append(asked, g)
 		}
-		if !g.unreadable && (overdue || wasteful && !large || s.purging()) {
+		if !g.unreadable && (overdue || (wasteful && !large) || s.purging()) {
 			p.moves = append(p.moves, g)
 			cost += g.bytes() + moveOverhead
 		}
@@ -167,7 +167,8 @@ func (s *Shared) retireFront() {
 		n--
 	}
 	front := s.segments[0].number
-	if n = int(s.barriers.before(front+uint64(n)) - front); n == 0 {
+	n = int(s.barriers.before(front+uint64(n)) - front)
+	if n == 0 {
 		return
 	}
 	s.oldestNeeded, s.barriers = s.oldestNeeded-n, s.barriers.from(s.segments[n].number)

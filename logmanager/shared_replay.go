@@ -93,7 +93,8 @@ func (b *sharedBatch) next(rest []byte) (int, error) {
 	case b.number == 0:
 		ok = b.applyStoreRecord(kind, body)
 	case b.g == nil:
-		if b.g = b.declared(b.number, rest); b.g == nil {
+		b.g = b.declared(b.number, rest)
+		if b.g == nil {
 			return 0, fmt.Errorf("group %d is not declared", b.number)
 		}
 		b.seen.Kind, b.seen.Group = RecordGroup, b.g.id
@@ -124,7 +125,7 @@ func (s *Shared) declared(number uint32, payload []byte) *sharedGroup {
 
 func (s *Shared) addIfNew(number uint32, id raft.GroupID) *sharedGroup {
 	if number == 0 || id.Validate() != nil || s.byNumber[number] != nil || s.byID[id] != nil ||
-		s.dialect.groupsInOrder && number != s.lastNumber+1 {
+		(s.dialect.groupsInOrder && number != s.lastNumber+1) {
 		return nil
 	}
 	return s.addGroup(number, id)
@@ -177,7 +178,7 @@ func (b *sharedBatch) listedGroup(number uint32, id raft.GroupID) *sharedGroup {
 		return g
 	}
 	g := b.byNumber[number]
-	if g == nil || g.id != id || b.dialect.groupsInOrder && number != uint32(b.listed) {
+	if g == nil || g.id != id || (b.dialect.groupsInOrder && number != uint32(b.listed)) {
 		return nil
 	}
 	return g
@@ -227,7 +228,8 @@ func (b *sharedBatch) applyGroupRecord(kind byte, body []byte) bool {
 	case kind == recordMove || kind == recordMoveMore:
 		// Garbage collection moved the following entries here. A move normally starts with recordMove, but that record
 		// may have been deleted, so recordMoveMore can start one too.
-		if b.copying = true; kind == recordMove || b.move.group != g {
+		b.copying = true
+		if kind == recordMove || b.move.group != g {
 			b.move.begin(g, id)
 		}
 		return isID && b.move.copy.last == id
@@ -251,7 +253,7 @@ func (b *sharedBatch) applyGroupRecord(kind byte, body []byte) bool {
 
 func (b *sharedBatch) reset(id raft.LogID) bool {
 	g := b.g
-	if id.Index == 0 || id.Term > g.hard.Term || b.dialect.cutsByIndex && id.Index < g.base.Index {
+	if id.Index == 0 || id.Term > g.hard.Term || (b.dialect.cutsByIndex && id.Index < g.base.Index) {
 		return false
 	}
 	b.addBarrier(g, id.Index)

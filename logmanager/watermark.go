@@ -74,7 +74,7 @@ func openMark(files vfs.FS, dir string) (m markFile, err error) {
 }
 
 func (w watermark) before(x watermark) bool {
-	return w.segment < x.segment || w.segment == x.segment && w.sequence < x.sequence
+	return w.segment < x.segment || (w.segment == x.segment && w.sequence < x.sequence)
 }
 
 // raise writes and syncs the log position w, if it is later than the stored one. On a copy-on-write file system, even
@@ -157,7 +157,8 @@ const batchesPerBlock = 4096 / batchHead
 func (s *stream) raiseMarkIfIdle() {
 	p, durable := &s.preparer, s.durable.Load()
 	written := durable - p.durableAtProbe
-	if p.durableAtProbe = durable; written > batchesPerBlock || durable == p.durableAtRaise {
+	p.durableAtProbe = durable
+	if written > batchesPerBlock || durable == p.durableAtRaise {
 		return
 	}
 	p.durableAtRaise = durable

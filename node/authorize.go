@@ -62,7 +62,7 @@ type Request struct {
 // joining members may read snapshots, because they need them. Non-members may do nothing. A refusal
 // wraps [raft.ErrNotAllowed].
 func AuthorizeMembers(r Request) error {
-	if r.Standing == Voting || r.Standing != NonMember && r.Action == ActionReadSnapshot {
+	if r.Standing == Voting || (r.Standing != NonMember && r.Action == ActionReadSnapshot) {
 		return nil
 	}
 	return fmt.Errorf("%w: %s requested by %s (%s)", raft.ErrNotAllowed, r.Action, r.From, r.Standing)

@@ -417,7 +417,8 @@ func (s *memoryStore) Read(
 	bytes := 0
 	for i := lo; i <= min(hi, raft.Index(len(s.entries))); i++ {
 		e := s.entries[i-1]
-		if bytes += e.FrameBytes(); i > lo && bytes > maxBytes {
+		bytes += e.FrameBytes()
+		if i > lo && bytes > maxBytes {
 			break
 		}
 		dst = append(dst, e)

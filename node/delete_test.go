@@ -162,7 +162,8 @@ func TestHangingStateMachineDoesNotHoldUpADeletion(t *testing.T) {
 		b, thaw := r.boxes[0], make(chan struct{})
 		for i, b := range r.boxes {
 			o := r.member("g", BootstrapIfEmpty)
-			if o.StateMachine = (&abacus{thaw: thaw}); i < 2 {
+			o.StateMachine = (&abacus{thaw: thaw})
+			if i < 2 {
 				o.StateMachine = &abacus{thaw: closedChannel()}
 			}
 			_, err := b.Start(o)

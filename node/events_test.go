@@ -115,7 +115,8 @@ func TestSlowReaderLosesOldEvents(t *testing.T) {
 			second                        node.Event
 		)
 		for e := range n.Events(ctx) {
-			if seen++; seen == 1 {
+			seen++
+			if seen == 1 {
 				for i := range changes {
 					last = c.changed(n, node.SetPriority("n1", i+1))
 				}

@@ -125,7 +125,8 @@ func TestTimeMovesOnAfterClocksWereAhead(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) { // the clock of each bubble begins in 2000
 			time.Sleep(10 * 365 * 24 * time.Hour)
 			n, write := start(t)
-			if ahead = write(); snapshot {
+			ahead = write()
+			if snapshot {
 				_, err := n.Snapshot(t.Context())
 				require.NoError(t, err)
 			}

@@ -24,7 +24,8 @@ func TestHostRemovesAGroupWholeOrNotAtAll(t *testing.T) {
 			b.open()
 			time.Sleep(5 * time.Second)
 			b.disk.StopAfter(steps)
-			if removed = b.Remove(t.Context(), "g") == nil; removed {
+			removed = b.Remove(t.Context(), "g") == nil
+			if removed {
 				clear(seen)
 			}
 			b.halt()

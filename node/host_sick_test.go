@@ -41,7 +41,8 @@ func TestSlowCopyEndsAlthoughNewerSnapshotsAppear(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inFleet(t, func(t *testing.T, f *hosts.Fleet) {
 				f.BeforeHost = func(o *node.HostOptions) {
-					if o.SnapshotBytesPerSecond = limit.sender; o.ID == "c" {
+					o.SnapshotBytesPerSecond = limit.sender
+					if o.ID == "c" {
 						o.SnapshotBytesPerSecond = limit.receiver
 					}
 				}
@@ -108,13 +109,15 @@ func TestUnhealthyReplicaHasABoundInTheSharedLog(t *testing.T) {
 					sick.hangs = make(chan struct{})
 				}
 				heal := sync.OnceFunc(func() {
-					if sick.sick.Store(false); hangs {
+					sick.sick.Store(false)
+					if hangs {
 						close(sick.hangs)
 					}
 				})
 				defer heal()
 				f.BeforeReplica = func(id raft.PeerID, o *node.Options, _ *hosts.State) error {
-					if o.StateMachine = (&ailing{}); id == "c" && o.Group == "sick" {
+					o.StateMachine = (&ailing{})
+					if id == "c" && o.Group == "sick" {
 						o.StateMachine = sick
 					}
 					o.MaxCommandBytes, o.MaxPendingBytes = command, bound

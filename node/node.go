@@ -44,7 +44,8 @@ func newNode(given Options, create func(replica.Options, replica.Tuned) *replica
 		MaxEntryBytes: o.Transport.MaxMessageBytes() - o.messageHeadBytes(),
 		Replication:   o.Replication, VerifyInterval: o.VerifyInterval,
 	}, given.tuning().tuned())
-	if n.actor = bridge.Find[actor](o.StateMachine); n.actor != nil {
+	n.actor = bridge.Find[actor](o.StateMachine)
+	if n.actor != nil {
 		n.actor.Attach(actorsMember{n})
 	}
 	return n

@@ -99,7 +99,8 @@ func (h *Host) membersOf(groups []raft.GroupID) (map[raft.GroupID]*Node, error) 
 	var missing []raft.GroupID
 	for _, g := range groups {
 		n, ok := h.Group(g)
-		if members[g] = n; !ok || !n.replica.Running() {
+		members[g] = n
+		if !ok || !n.replica.Running() {
 			missing = append(missing, g)
 		}
 	}

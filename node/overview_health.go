@@ -94,8 +94,10 @@ func (h *Host) Health() HostHealth {
 	all, fresh := 0, 0
 	for g, r := range h.runtime.Every() {
 		n, v := nodeOf(r), unstarted
-		if all++; n != nil {
-			if v = n.Health(); n.isFresh(&v) {
+		all++
+		if n != nil {
+			v = n.Health()
+			if n.isFresh(&v) {
 				fresh++
 			}
 		}
@@ -119,7 +121,7 @@ func (h *Host) ListenerError() error { return replica.ListenerError(h.opts.Trans
 func (h *HostHealth) count(v *Health) {
 	state := v.State()
 	h.Groups[state]++
-	if state == GroupUnavailable || state == GroupUnstarted || v.Leads && !v.CanCommit {
+	if state == GroupUnavailable || state == GroupUnstarted || (v.Leads && !v.CanCommit) {
 		h.CanCommit = false
 	}
 	if v.Leads && (h.Spare < 0 || v.Spare < h.Spare) {

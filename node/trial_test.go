@@ -89,7 +89,8 @@ func newTrialGroup(t *testing.T, durable bool) *trialGroup {
 			}
 			return nil
 		}}
-		if o.StateMachine = p; durable {
+		o.StateMachine = p
+		if durable {
 			o.StateMachine = pickyDatabase{p}
 		}
 	})

@@ -63,7 +63,8 @@ func (n *Node) checkTuning(t Tuning) error {
 // shareTimeouts fills the unset timeouts of t with the Host's, and rejects timeouts that differ from the Host's.
 func (o *HostOptions) shareTimeouts(t Tuning) (Tuning, error) {
 	share := func(field string, given *time.Duration, fixed time.Duration) error {
-		if *given = cmp.Or(*given, fixed); *given != fixed {
+		*given = cmp.Or(*given, fixed)
+		if *given != fixed {
 			return badTuning(field, *given, fmt.Sprintf("%v, which all groups of the Host share", fixed))
 		}
 		return nil

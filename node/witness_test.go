@@ -47,7 +47,8 @@ func withWitness(t *testing.T, change func(*node.Options), test func(*testing.T,
 		g.cluster = newCluster(t, 0, func(o *node.Options) {
 			o.Logger = slog.New(slog.NewTextHandler(&g.log, nil))
 			o.Snapshot.Keep, o.Snapshot.TrailingEntries = 1, 4
-			if o.Witness = o.ID[0] == 'w'; o.Witness {
+			o.Witness = o.ID[0] == 'w'
+			if o.Witness {
 				o.Snapshot.CatchUpBytes = witnessLimit
 			}
 			if change != nil {
@@ -203,7 +204,8 @@ func TestFullWitnessSavesTheWritesOfALostLeader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			first := map[string]node.Options{} // by directory: a restart gets the same store
 			withWitness(t, func(o *node.Options) {
-				if o.Store = first[o.Dir].Store; o.Store == nil {
+				o.Store = first[o.Dir].Store
+				if o.Store == nil {
 					change(t, o)
 					first[o.Dir] = *o
 				}

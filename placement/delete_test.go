@@ -126,7 +126,8 @@ func TestNoMoveBringsADeletedGroupBack(t *testing.T) {
 			deletion := f.must(f.DeleteGroup(t.Context(), "g"))
 			delete(f.written, "g")
 			_ = f.Run(t.Context(), move, func(placement.Progress) { // it may fail
-				if phase--; phase == 0 {
+				phase--
+				if phase == 0 {
 					f.run(deletion, nil)
 				}
 			})

@@ -107,7 +107,8 @@ func (j *job) inspect(ctx context.Context) (*balance.Group, error) {
 	if err := j.post(ctx, asked, "placement/inspect", url.Values{}, g); err != nil {
 		return nil, err
 	}
-	switch j.learn(g); {
+	j.learn(g)
+	switch {
 	case g.Leader == "":
 		return nil, temporary{raft.ErrNoLeader}
 	case g.Leader != asked:

@@ -40,7 +40,8 @@ func (s *survey) publish(ctx context.Context) map[raft.PeerID]error {
 		if s.repair != nil {
 			records.Processes = nil
 		}
-		if errs[i] = s.postNotices(ctx, p.ID, records); errs[i] == nil {
+		errs[i] = s.postNotices(ctx, p.ID, records)
+		if errs[i] == nil {
 			*p.Notices = p.Notices.Merge(records)
 		}
 	})
@@ -92,7 +93,8 @@ func (s *survey) setState(ctx context.Context, id raft.PeerID, state notice.Stat
 		return err
 	}
 	for _, other := range slices.Sorted(maps.Keys(results)) {
-		if failure = results[other]; failure == nil {
+		failure = results[other]
+		if failure == nil {
 			break
 		}
 	}

@@ -25,7 +25,8 @@ func TestNewProcessesGetTheirShare(t *testing.T) {
 		f.Parallel = 2
 		active, ended := map[raft.GroupID]bool{}, 0
 		require.NoError(t, f.Run(t.Context(), plan, func(p placement.Progress) {
-			if active[p.Step.Group], ended = true, p.Ended; p.Phase == "" {
+			active[p.Step.Group], ended = true, p.Ended
+			if p.Phase == "" {
 				delete(active, p.Step.Group)
 			}
 			assert.LessOrEqual(t, len(active), f.Parallel)
@@ -49,7 +50,8 @@ func (f *fleet) interrupted(plan placement.Plan, n int) error {
 	return f.through(func(r *http.Request) (*http.Response, error) {
 		response, err := f.RoundTrip(r)
 		if r.Method == http.MethodPost {
-			if n--; n == 0 {
+			n--
+			if n == 0 {
 				cancel()
 				return nil, ctx.Err()
 			}
@@ -70,7 +72,8 @@ func TestMoveCanBeInterruptedAnywhere(t *testing.T) {
 			f.run(f.Move(t.Context(), "g0", from, to))
 			f.requireWhole()
 			require.NotContains(t, f.holders("g0"), from)
-			if to = from; err == nil {
+			to = from
+			if err == nil {
 				require.Greater(t, n, 7)
 				return
 			}

@@ -72,7 +72,8 @@ func TestRebalanceStoresANewAddress(t *testing.T) {
 			withEmptyFleet(t, func(t *testing.T, f *fleet) {
 				f.boot("a", "b", "c")
 				f.found(2, "a", "b", "c")
-				if f.Stop("c"); diskIsLost {
+				f.Stop("c")
+				if diskIsLost {
 					f.Wipe("c")
 				}
 				f.Addrs["c"] = "10.0.0.9:1"

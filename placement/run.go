@@ -70,7 +70,8 @@ func (c Cluster) Run(ctx context.Context, plan Plan, progress func(Progress)) er
 		j.phase = func(phase string) { t.note(Progress{Step: j.steps[0], Phase: phase}) }
 		for ; len(j.steps) > 0 && ctx.Err() == nil && !t.hopeless(); j.steps = j.steps[1:] {
 			err := j.run(ctx)
-			if t.note(Progress{Step: j.steps[0], Err: err}); err != nil {
+			t.note(Progress{Step: j.steps[0], Err: err})
+			if err != nil {
 				return
 			}
 		}
@@ -122,7 +123,8 @@ func (t *tally) note(p Progress) {
 	case p.Err != nil:
 		// Count consecutive failures, so that Run can give up. Don't count a process's immediate refusal of a replica:
 		// it wastes no time, and other processes may still accept replicas.
-		if t.ended++; !blamesTarget(p.Err) || isTemporary(p.Err) {
+		t.ended++
+		if !blamesTarget(p.Err) || isTemporary(p.Err) {
 			t.streak++
 		}
 		if len(t.failures) < maxFailures {
@@ -131,7 +133,8 @@ func (t *tally) note(p Progress) {
 	case p.Phase == "":
 		t.ended, t.succeeded, t.streak = t.ended+1, t.succeeded+1, 0
 	}
-	if p.Ended, p.Total = t.ended, t.total; t.progress != nil {
+	p.Ended, p.Total = t.ended, t.total
+	if t.progress != nil {
 		t.progress(p)
 	}
 }
@@ -146,7 +149,8 @@ func (t *tally) result(ctx context.Context, skipped []Skip) error {
 			cmp.Or(context.Cause(ctx), errors.Join(t.failures...))))
 	}
 	if len(skipped) > 0 {
-		if done += ", but"; len(errs) > 0 || t.total == 0 {
+		done += ", but"
+		if len(errs) > 0 || t.total == 0 {
 			done = "placement:"
 		}
 		errs = append(errs, fmt.Errorf("%s the plan has skipped %d of the groups, such as %s: %s", done,

@@ -195,7 +195,8 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 // noteProgress reports whether a new replica has made progress since its last report.
 func (j *job) noteProgress(id raft.PeerID, c balance.CatchUp) bool {
 	before := j.reached
-	if j.reached = c; c.Bytes > before.Bytes || c.Copied > before.Copied {
+	j.reached = c
+	if c.Bytes > before.Bytes || c.Copied > before.Copied {
 		j.targets.noteCopy(id)
 	}
 	if c.Index > before.Index || c.Bytes > before.Bytes || c.Restored > before.Restored {

@@ -72,7 +72,8 @@ func (c Cluster) surveyWith(ctx context.Context, query url.Values) (*survey, err
 			continue
 		}
 		p := &reports[i]
-		if first = cmp.Or(first, p); p.Cluster != first.Cluster {
+		first = cmp.Or(first, p)
+		if p.Cluster != first.Cluster {
 			return nil, fmt.Errorf("placement: %w: %s is in %q, and %s in %q", raft.ErrWrongCluster,
 				first.ID, first.Cluster, p.ID, p.Cluster)
 		}

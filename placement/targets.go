@@ -91,7 +91,8 @@ func (j *job) run(ctx context.Context) error {
 			j.targets.noteStall(s.To)
 		}
 		failed := s.To
-		if tried = append(tried, failed); !j.redirect(ctx, tried) {
+		tried = append(tried, failed)
+		if !j.redirect(ctx, tried) {
 			if j.replaceCutOffLeader(ctx, *s) {
 				// Retry under the new leader now, because the next plan might restore the old leader first.
 				err = j.attempt(ctx, *s)
@@ -112,7 +113,7 @@ func (j *job) replaceCutOffLeader(ctx context.Context, s Step) bool {
 		return false
 	}
 	g, err := j.inspect(ctx)
-	if err != nil || !j.processes.Leaves(s.From) && !g.Down(s.From) {
+	if err != nil || (!j.processes.Leaves(s.From) && !g.Down(s.From)) {
 		return false
 	}
 	// A failed transfer needs no retry here, because the next repair attempt repeats it.
@@ -124,7 +125,8 @@ func (j *job) redirect(ctx context.Context, tried []raft.PeerID) bool {
 	var g *balance.Group
 	// Ask the group's known processes in turn, until the leader answers.
 	for range len(j.contacts) + 1 {
-		if g, _ = j.inspect(ctx); g != nil {
+		g, _ = j.inspect(ctx)
+		if g != nil {
 			break
 		}
 	}
@@ -147,7 +149,7 @@ func (j *job) redirect(ctx context.Context, tried []raft.PeerID) bool {
 	// Update the steps that refer to the replica's old destination: the current step, and later leadership transfers
 	// and moves.
 	for i := range j.steps {
-		if later := &j.steps[i]; i == 0 || later.Kind == balance.StepTransfer && later.To == s.To {
+		if later := &j.steps[i]; i == 0 || (later.Kind == balance.StepTransfer && later.To == s.To) {
 			later.To = to
 		} else if later.Kind == balance.StepMove && later.From == s.To {
 			later.From = to

@@ -186,7 +186,7 @@ func (c *Configuration) Validate() error {
 	}
 	lead := false
 	for _, p := range c.Voters {
-		lead = lead || p.Priority != NeverLeader && p.Priority != Witness
+		lead = lead || (p.Priority != NeverLeader && p.Priority != Witness)
 		if hasPeer(c.Learners, p.ID) {
 			errs = append(errs, fmt.Errorf("raft: peer %s is both voter and learner", p.ID))
 		}

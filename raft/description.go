@@ -32,7 +32,7 @@ func (d Description) Validate() error {
 	unprintable := func(r rune) bool { return !unicode.IsPrint(r) }
 	notInName := func(r rune) bool {
 		return r > unicode.MaxASCII ||
-			!unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_./", r)
+			(!unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_./", r))
 	}
 	errs, bytes := []error{d.ID.Validate()}, 0
 	for _, name := range slices.Sorted(maps.Keys(d.Labels)) {

@@ -106,7 +106,8 @@ func MakeEntry(buf []byte, term Term, index Index, kind EntryKind, data []byte) 
 func (e *Entry) Encode(buf []byte) []byte {
 	at := len(buf)
 	e.head, e.sum = MinFrame, 0
-	if e.Time, _ = DecodeTime(EncodeTime(e.Time)); !e.Time.IsZero() {
+	e.Time, _ = DecodeTime(EncodeTime(e.Time))
+	if !e.Time.IsZero() {
 		e.head = FrameHead
 	}
 	buf = e.AppendFrame(buf)
@@ -179,7 +180,8 @@ func DecodeFrame(b []byte) (Entry, int, error) {
 	}
 	if head == FrameHead {
 		n := binary.LittleEndian.Uint64(f[frameTimeAt:])
-		if e.Time, _ = DecodeTime(n); e.Time.IsZero() {
+		e.Time, _ = DecodeTime(n)
+		if e.Time.IsZero() {
 			return Entry{}, 0, fmt.Errorf("%w: entry frame has invalid time %d", ErrCorrupt, n)
 		}
 	}

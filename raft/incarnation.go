@@ -40,8 +40,8 @@ func (c *Configuration) Incarnation(id PeerID) uint64 {
 // on. A voter whose disk was replaced has an unknown ID, and does not count; see [Incarnation].
 func (c *Configuration) Counts(id PeerID, incarnation uint64) bool {
 	listed := c.Incarnation(id)
-	return !c.Founded() || listed != 0 && incarnation != 0 &&
-		(incarnation == listed || uint32(incarnation>>32) == uint32(listed))
+	return !c.Founded() || (listed != 0 && incarnation != 0 &&
+		(incarnation == listed || uint32(incarnation>>32) == uint32(listed)))
 }
 
 // withoutVote returns the voters whose votes don't count yet, because the leader has not recorded the IDs of their data

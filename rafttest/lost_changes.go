@@ -109,11 +109,13 @@ func (a *mapAccesses) record(field string, key, value any, write bool) {
 			delete(a.users, p)
 		}
 	}
-	if entry.stored = nil; value == nil || len(memory) == 0 && !write {
+	entry.stored = nil
+	if value == nil || (len(memory) == 0 && !write) {
 		return
 	}
 	original, err := a.machine.TypedStoredCopy(value)
-	if entry.stored = original; err != nil || len(memory) == 0 {
+	entry.stored = original
+	if err != nil || len(memory) == 0 {
 		return
 	}
 	held := &heldValue{entry: entry, shallow: value, original: original}
@@ -150,7 +152,7 @@ func (h *heldValue) lostChange(machine typedMachine, result any) string {
 	// A command may modify a Map value just to return it, but that looks much like a forgotten Set. Assume it is
 	// deliberate only if the command has written the key, or has merely removed or reordered data.
 	forResult := h.entry.written || onlyHidesOrReorders(lost, before, after)
-	if forResult && showsChange(leaves(result), lost, after) || sharesMemory(h.shallow, machine.TypedState()) {
+	if (forResult && showsChange(leaves(result), lost, after)) || sharesMemory(h.shallow, machine.TypedState()) {
 		return ""
 	}
 	return fmt.Sprintf("%s[%s]%s from %s to %s", h.entry.field, text(h.entry.key), lost[0], orMissing(before[lost[0]]),
@@ -220,7 +222,7 @@ func (all memory) add(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Map, reflect.Slice:
 		// Skip empty values: they may all share one address, and have nothing that could be changed.
-		empty := v.IsNil() || v.Kind() == reflect.Slice && v.Cap() == 0 || v.Kind() != reflect.Map && v.Type().Elem().Size() == 0
+		empty := v.IsNil() || (v.Kind() == reflect.Slice && v.Cap() == 0) || (v.Kind() != reflect.Map && v.Type().Elem().Size() == 0)
 		if empty || all[v.UnsafePointer()] {
 			return
 		}

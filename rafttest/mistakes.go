@@ -252,7 +252,8 @@ func (c *checker) differsBeforeRepeats(t *replayRun) string {
 	if _, typed := t.machine.(typedMachine); !typed || c.state != nil {
 		return ""
 	}
-	if t.state = c.stateOf(t.machine); t.state == c.saved[c.numApplied].String() {
+	t.state = c.stateOf(t.machine)
+	if t.state == c.saved[c.numApplied].String() {
 		return ""
 	}
 	replayed := c.begin()

@@ -64,7 +64,7 @@ func onlyWholeSales() rafttest.Model {
 		if free {
 			sold[seats[0]], sold[seats[1]] = true, true
 		}
-		if count, err := sell.Result(result); free != (err == nil) || free && count != len(sold) {
+		if count, err := sell.Result(result); free != (err == nil) || (free && count != len(sold)) {
 			return assert.AnError
 		}
 		return nil

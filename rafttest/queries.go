@@ -66,7 +66,8 @@ func (c *checker) queryWrites(*replayRun) string {
 	const early = 20
 	t, snapshotPoints := c.begin(), c.snapshotPoints()
 	for i := range c.numApplied {
-		if c.apply(t, i, i+1, 1); i >= early && !slices.Contains(snapshotPoints, i+1) {
+		c.apply(t, i, i+1, 1)
+		if i >= early && !slices.Contains(snapshotPoints, i+1) {
 			continue
 		}
 		before := c.stateOf(t.machine)
@@ -88,7 +89,8 @@ func (c *checker) writingQuery(events int) string {
 	c.apply(untouched, 0, events, 1)
 	before := c.stateOf(t.machine)
 	for _, q := range c.queries {
-		if c.ask(t, q); c.stateOf(t.machine) != before {
+		c.ask(t, q)
+		if c.stateOf(t.machine) != before {
 			return fmt.Sprintf("%s changes the state after %s: %s\nOnly the member that is asked runs a "+
 				"query, and at the same time as other queries. So it must change nothing: sort or change a "+
 				"copy, slices.Clone(list), or make it a command", q.text(t), c.event(events-1),
@@ -110,7 +112,8 @@ func (c *checker) losesAnswers(first *replayRun) string {
 	for _, cut := range c.snapshotPoints() {
 		c.apply(replayed, done, cut, 1)
 		restored := c.begin()
-		if done = cut; c.restore(restored.machine, cut, c.saved[cut]) != nil {
+		done = cut
+		if c.restore(restored.machine, cut, c.saved[cut]) != nil {
 			return ""
 		}
 		d := c.answersDiffer(replayed, restored)

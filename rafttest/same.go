@@ -67,7 +67,8 @@ func (g *Group) checkerOfMembers() *checker {
 		states = append(states, saved{m.id, s})
 	}
 	c := g.checker()
-	if c.members = states; c.numApplied > 0 && c.log[c.numApplied-1].Index > applied {
+	c.members = states
+	if c.numApplied > 0 && c.log[c.numApplied-1].Index > applied {
 		c.close()
 		return nil
 	}

@@ -138,7 +138,8 @@ var (
 func parseSchema(text string) (schema, error) {
 	s := schema{}
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		m := schemaLine.FindStringSubmatch(line)

@@ -305,7 +305,7 @@ func sameOrWider(wide, narrow string) bool {
 		number.FindAllStringSubmatch(narrow, -1), func(w, n []string) bool {
 			wideBits, _ := strconv.Atoi(w[2])
 			narrowBits, _ := strconv.Atoi(n[2])
-			return w[1] == n[1] && wideBits >= narrowBits ||
-				w[1] == "int" && n[1] == "uint" && wideBits > narrowBits
+			return (w[1] == n[1] && wideBits >= narrowBits) ||
+				(w[1] == "int" && n[1] == "uint" && wideBits > narrowBits)
 		})
 }

@@ -24,7 +24,7 @@ func (c *checker) losesResults(first *replayRun) string {
 	var second *replayRun
 	for i, e := range c.log[:c.numApplied] {
 		needed, value := c.sessions || e.inSession, first.values[i]
-		if e.Kind != raft.EntryCommand || !needed && c.hint != "" || apply.Repeatable(value) {
+		if e.Kind != raft.EntryCommand || (!needed && c.hint != "") || apply.Repeatable(value) {
 			continue
 		}
 		problem := fmt.Sprintf("would be lost\nReturn a number, a string or a []byte, or register the "+
@@ -55,7 +55,7 @@ func (c *checker) losesResults(first *replayRun) string {
 // the error from a rerun of the same command. An error value that both runs share is a sentinel.
 func onlyText(err, again error) bool {
 	if t := reflect.TypeOf(err); t.Kind() != reflect.Pointer ||
-		t.Elem().PkgPath() != "errors" && t.Elem().PkgPath() != "fmt" || errors.Is(again, err) {
+		(t.Elem().PkgPath() != "errors" && t.Elem().PkgPath() != "fmt") || errors.Is(again, err) {
 		return false
 	}
 	wrapped := []error{errors.Unwrap(err)}

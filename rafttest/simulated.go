@@ -69,7 +69,8 @@ func (m *simulated) do(what string, f func() error) {
 		}
 	}()
 	err := f()
-	if returned = true; err != nil {
+	returned = true
+	if err != nil {
 		m.fail("%s: %v", what, err)
 	}
 }
@@ -85,7 +86,8 @@ func (m *simulated) Apply(e raft.Entry) any {
 		m.at = next // set first, so that a panic is attributed to this entry
 		if isNew {
 			var n note
-			if n, next.refused = panicsOnTrial(m.machine, e); next.refused {
+			n, next.refused = panicsOnTrial(m.machine, e)
+			if next.refused {
 				m.notes.add(n)
 			}
 		}

@@ -77,7 +77,8 @@ func newSimulation(s *settings, seed uint64) *simulation {
 // next returns the history node that results from applying e after the given node. The first member to get there
 // creates the node.
 func (r *simulation) next(before *historyNode, e event) (m *historyNode, isNew bool) {
-	if m = before.after[e.Index]; m != nil {
+	m = before.after[e.Index]
+	if m != nil {
 		return m, false
 	}
 	m = &historyNode{event: e, number: len(r.history), before: before, after: map[raft.Index]*historyNode{},
@@ -104,7 +105,8 @@ func (r *simulation) check() mistake {
 		select {
 		case violation := <-done:
 			m := r.judge(violation)
-			if r.close(); m.text == "" {
+			r.close()
+			if m.text == "" {
 				m.text = r.delayed.finish()
 			}
 			return m

@@ -84,7 +84,8 @@ func (w *textWriter) add(path string, v any) {
 // that its key is not lost.
 func (w *textWriter) element(path string, v reflect.Value) {
 	lines := len(w.lines)
-	if w.value(path, v); w.leaves != nil && len(w.lines) == lines && lines <= maxLines {
+	w.value(path, v)
+	if w.leaves != nil && len(w.lines) == lines && lines <= maxLines {
 		w.add(path, "present")
 	}
 }

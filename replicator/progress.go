@@ -181,7 +181,7 @@ func (p *Progress) MaySend() bool {
 	if p.State == Probe {
 		return !p.probeInFlight
 	}
-	return p.probeEmpty || len(p.window) < p.limits.WindowMessages && p.bytes < p.congestionWindow
+	return p.probeEmpty || (len(p.window) < p.limits.WindowMessages && p.bytes < p.congestionWindow)
 }
 
 // ProbeEmpty reports whether the leader must send an empty AppendEntries next, to test whether earlier messages were

@@ -20,7 +20,8 @@ import (
 
 func TestMetricsByCommandAndQuery(t *testing.T) {
 	divide := func(_ *account, by int) (int, error) {
-		if time.Sleep(time.Millisecond); by < 0 {
+		time.Sleep(time.Millisecond)
+		if by < 0 {
 			return 0, errors.New("negative")
 		}
 		return 1 / by, nil

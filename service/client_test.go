@@ -108,7 +108,8 @@ func writeUnreliably(t *testing.T, seed uint64, route, dropHeader string) (succe
 		acknowledged, unapplied := map[int]bool{}, map[int]bool{}
 		for i := range writes {
 			response, err := (&http.Client{Transport: transport}).Post(fmt.Sprintf("/%s/%d", route, i), "", nil)
-			if unapplied[i] = errors.Is(err, client.ErrNotApplied); err == nil && response.StatusCode == http.StatusOK {
+			unapplied[i] = errors.Is(err, client.ErrNotApplied)
+			if err == nil && response.StatusCode == http.StatusOK {
 				acknowledged[i] = true
 			}
 			time.Sleep(5 * time.Second)
@@ -118,7 +119,7 @@ func writeUnreliably(t *testing.T, seed uint64, route, dropHeader string) (succe
 		require.NoError(t, err)
 		succeeded = len(acknowledged)
 		for i := range writes {
-			if counts[i] > 1 || acknowledged[i] && counts[i] == 0 || unapplied[i] && counts[i] > 0 {
+			if counts[i] > 1 || (acknowledged[i] && counts[i] == 0) || (unapplied[i] && counts[i] > 0) {
 				mistake = fmt.Errorf("seed %d: write %d was applied %d times", seed, i, counts[i])
 			}
 		}
@@ -153,7 +154,8 @@ func TestRefusalByAStartingMemberDoesNotCountAsAnAttempt(t *testing.T) {
 	var retries []string
 	starting := (&Server{}).handler()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if retries = append(retries, r.Header.Get(retryHeader)); len(retries) == 1 {
+		retries = append(retries, r.Header.Get(retryHeader))
+		if len(retries) == 1 {
 			starting.ServeHTTP(w, r)
 		}
 	}))

@@ -120,7 +120,7 @@ func fail(w http.ResponseWriter, err error) {
 		w.Header().Set(expiresHeader, expired.Now.Format(http.TimeFormat))
 	}
 	f := failure{err.Error(), changed, next}
-	if errors.Is(err, bridge.ErrKeyUnchecked) || answersWriteWithKey(w) && !errors.Is(err, bridge.ErrKeyUnused) {
+	if errors.Is(err, bridge.ErrKeyUnchecked) || (answersWriteWithKey(w) && !errors.Is(err, bridge.ErrKeyUnused)) {
 		f.allowForEarlierAttempt()
 	}
 	_ = write(w, status, f) // strings can always be encoded

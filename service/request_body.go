@@ -41,7 +41,8 @@ func (b *requestBody) Read(p []byte) (n int, err error) {
 		return b.ReadCloser.Read(p)
 	}
 	if b.announced <= b.limit && !b.exceeded.Load() {
-		if n, err = b.ReadCloser.Read(p); b.read.Add(int64(n)) <= b.limit {
+		n, err = b.ReadCloser.Read(p)
+		if b.read.Add(int64(n)) <= b.limit {
 			return n, err
 		}
 	}

@@ -114,14 +114,16 @@ func (r *response) Write(p []byte) (written int, err error) {
 	if r.replaced {
 		return len(p), nil
 	}
-	if r.length += int64(len(p)); r.length <= bufferedBytes {
+	r.length += int64(len(p))
+	if r.length <= bufferedBytes {
 		return r.ResponseWriter.Write(p)
 	}
 	defer r.end()
 	for {
 		r.begin()
 		n, err := r.ResponseWriter.Write(p[written:min(written+pieceBytes, len(p))])
-		if written += n; err != nil || written == len(p) {
+		written += n
+		if err != nil || written == len(p) {
 			return written, err
 		}
 	}

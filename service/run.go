@@ -224,7 +224,7 @@ func (c *Config) complete() error {
 			errs = append(errs, fmt.Errorf("service: %s is beyond loopback, and there are no seeds, so "+
 				"each machine would bootstrap a group of its own: list their --addr in --seeds", far))
 		}
-	} else if n.ID == "" || n.Dir == "" && (n.Store == nil || n.Snapshots == nil) {
+	} else if n.ID == "" || (n.Dir == "" && (n.Store == nil || n.Snapshots == nil)) {
 		errs = append(errs, errors.New("service: a member of a group needs --id, a name that no other "+
 			"member has, and --dir, a directory on a persistent disk"))
 	}

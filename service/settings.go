@@ -56,7 +56,8 @@ func (s setting) Set(text string) (err error) {
 		}
 		return s.Value.Set(text)
 	}
-	if text = clean(text); comment.MatchString(text) {
+	text = clean(text)
+	if comment.MatchString(text) {
 		return errors.New("a comment has become a part of the value: put it on a line of its own")
 	}
 	if truth, ok := truthOf(text); ok && s.IsBoolFlag() {
@@ -99,7 +100,8 @@ func (s setting) IsBoolFlag() bool {
 }
 
 func truthOf(word string) (truth, ok bool) {
-	switch word = strings.ToLower(word); word {
+	word = strings.ToLower(word)
+	switch word {
 	case "yes", "on":
 		return true, true
 	case "no", "off":
@@ -124,7 +126,8 @@ func readPath(text string) (string, error) {
 	if exists(text) {
 		return text, nil
 	}
-	switch text = clean(text); {
+	text = clean(text)
+	switch {
 	case exists(text):
 	case forShell.MatchString(text):
 		return "", fmt.Errorf("no shell has expanded %q: write the full path", forShell.FindString(text))

@@ -29,7 +29,8 @@ func awaitDeposit(t *testing.T, url, balance string) {
 	t.Helper()
 	var a answer
 	launch.Await(t, "a deposit succeeds", func() error {
-		if a = ask("POST", url+"/deposit/1?key="+balance); a.status != http.StatusOK {
+		a = ask("POST", url+"/deposit/1?key="+balance)
+		if a.status != http.StatusOK {
 			return errors.New(a.body)
 		}
 		return nil

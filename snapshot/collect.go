@@ -48,7 +48,7 @@ func (f *Files) unlistSurplus(now time.Duration) (surplus []*published) {
 	defer f.mu.Unlock()
 	sound, kept := 0, f.published[:0:0]
 	for _, snap := range f.published {
-		inUse := snap.users > 0 || snap.servedAt >= 0 && now < snap.servedAt+servedFor
+		inUse := snap.users > 0 || (snap.servedAt >= 0 && now < snap.servedAt+servedFor)
 		if sound >= f.o.Keep && !inUse {
 			surplus = append(surplus, snap)
 			continue

@@ -202,7 +202,8 @@ func readAt(file vfs.File, path string, p []byte, offset int64) error {
 	var err error
 	for range readAttempts {
 		var n int
-		if n, err = file.ReadAt(p, offset); n == len(p) {
+		n, err = file.ReadAt(p, offset)
+		if n == len(p) {
 			return nil
 		}
 		if errors.Is(err, io.EOF) {

@@ -133,7 +133,7 @@ func (f *Files) scan() error {
 		if !ok {
 			last, ok = parseName(markPrefix, name)
 		}
-		if !ok || name != publishedName(last, false) && name != publishedName(last, true) {
+		if !ok || (name != publishedName(last, false) && name != publishedName(last, true)) {
 			continue
 		}
 		snap := &published{last: last, name: name, servedAt: -1}
@@ -155,7 +155,7 @@ func newestFirst(a, b *published) int {
 	case a.last == b.last:
 		// Reverse name order puts a full snapshot ("snap-") before a metadata-only one ("mark-").
 		return strings.Compare(b.name, a.name)
-	case a.last.Index > b.last.Index || a.last.Index == b.last.Index && b.last.Less(a.last):
+	case a.last.Index > b.last.Index || (a.last.Index == b.last.Index && b.last.Less(a.last)):
 		return -1
 	}
 	return 1
@@ -263,7 +263,7 @@ func (f *Files) acquireSuperseding(m *manifest) *published {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	snap := f.find(m.last)
-	if snap == nil || snap.manifest.mark && !m.mark {
+	if snap == nil || (snap.manifest.mark && !m.mark) {
 		return nil
 	}
 	snap.users++

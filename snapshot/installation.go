@@ -84,7 +84,8 @@ func (in *installation) nextChunk() (chunkID, bool) {
 	}
 	for len(in.retries) > 0 {
 		id := in.retries[0]
-		if in.retries = in.retries[1:]; !in.files[id.file].have[id.n] {
+		in.retries = in.retries[1:]
+		if !in.files[id.file].have[id.n] {
 			return id, true
 		}
 	}
@@ -152,7 +153,8 @@ func (in *installation) HandleReply(request, encoded []byte) error {
 // reject treats an invalid reply as lost. Too many of them fail the installation.
 func (in *installation) reject(id chunkID, err error) error {
 	in.retry(id)
-	if in.badReplies++; in.badReplies >= maxBadReplies {
+	in.badReplies++
+	if in.badReplies >= maxBadReplies {
 		return in.fail(fmt.Errorf("%w (giving up after %d invalid replies)", err, in.badReplies))
 	}
 	return err
@@ -173,7 +175,7 @@ func (in *installation) failDisk(err error) error {
 // addManifest adds a chunk of the manifest. After the last chunk, it prepares the snapshot's files.
 func (in *installation) addManifest(id chunkID, r *reply) error {
 	left := r.total - int64(len(in.manifestBytes))
-	if r.total > maxManifest || in.manifestSize > 0 && r.total != in.manifestSize || left <= 0 ||
+	if r.total > maxManifest || (in.manifestSize > 0 && r.total != in.manifestSize) || left <= 0 ||
 		int64(len(r.data)) != min(left, chunkBytes) {
 		return in.reject(id, fmt.Errorf("snapshot: %w: the source sent a manifest chunk of the wrong size",
 			raft.ErrCorrupt))
@@ -228,7 +230,7 @@ func (in *installation) Bytes() int64 { return in.bytes.Load() }
 func (in *installation) addBytes(n int) { in.bytes.Add(int64(n)) }
 
 func (in *installation) Done() bool {
-	return in.published || in.manifest != nil && in.incomplete == 0 && in.err == nil
+	return in.published || (in.manifest != nil && in.incomplete == 0 && in.err == nil)
 }
 
 // Commit publishes the snapshot. Each file was synced when its last chunk was written.

@@ -49,7 +49,8 @@ func (s *staged) path() string { return path.Join(s.dir, contentName(0)) }
 func (s *staged) Write(p []byte) (int, error) {
 	n, err := s.file.WriteAt(p, s.size)
 	s.size += int64(n)
-	if s.dirty += int64(n); s.dirty >= pieceBytes && err == nil {
+	s.dirty += int64(n)
+	if s.dirty >= pieceBytes && err == nil {
 		err = s.file.WriteBack(s.size-s.dirty, s.dirty)
 		s.dirty = 0
 	}

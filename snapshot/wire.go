@@ -57,8 +57,8 @@ func readChunkID(b []byte) (id chunkID, err error) {
 	id.sum = binary.LittleEndian.Uint32(b[18:])
 	id.file = binary.LittleEndian.Uint32(b[22:])
 	id.n = binary.LittleEndian.Uint32(b[26:])
-	if id.kind != manifestChunk && id.kind != fileChunk ||
-		id.kind == manifestChunk && id.sum|id.file != 0 {
+	if (id.kind != manifestChunk && id.kind != fileChunk) ||
+		(id.kind == manifestChunk && id.sum|id.file != 0) {
 		return id, fmt.Errorf("%w: invalid chunk, kind %d", raft.ErrCorrupt, id.kind)
 	}
 	return id, nil
@@ -125,7 +125,7 @@ func decodeReply(b []byte) (r reply, err error) {
 	r.total = int64(binary.LittleEndian.Uint64(rest[2:]))
 	r.data = b[replyHead:]
 	if rest[0] > statusGone || rest[1] != 0 || r.total < 0 ||
-		int(binary.LittleEndian.Uint32(rest[10:])) != len(r.data) || r.gone && len(r.data) > 0 {
+		int(binary.LittleEndian.Uint32(rest[10:])) != len(r.data) || (r.gone && len(r.data) > 0) {
 		return r, fmt.Errorf("snapshot: %w: the status or the sizes in a chunk reply are invalid", raft.ErrCorrupt)
 	}
 	return r, nil

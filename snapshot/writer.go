@@ -204,7 +204,8 @@ func (w *writer) addLinked(name, _, to string) (info fileInfo, err error) {
 	sum := newDigest()
 	var notSynced error
 	err = readPieces(file, size, pieceBytes, func(piece []byte) error {
-		if notSynced = writeBack(file, piece, sum.size); notSynced != nil {
+		notSynced = writeBack(file, piece, sum.size)
+		if notSynced != nil {
 			return notSynced
 		}
 		sum.add(piece)

@@ -51,7 +51,8 @@ func bodyFields(f *fields, body raft.Body) {
 		field(f, &b.Pace.RoundTrip)
 		field(f, &b.Pace.Lateness)
 		room := b.WitnessRoom != message.WitnessRoom{}
-		if supportFields(f, &b.Support, b.KeepFrom != 0 || room); f.reading || b.KeepFrom != 0 || room {
+		supportFields(f, &b.Support, b.KeepFrom != 0 || room)
+		if f.reading || b.KeepFrom != 0 || room {
 			field(f, &b.KeepFrom)
 		}
 		if f.reading || room {
@@ -64,7 +65,8 @@ func bodyFields(f *fields, body raft.Body) {
 		f.flag(&b.Replaying)
 		field(f, &b.Wall)
 		witness := b.Witness != message.WitnessLog{}
-		if supportFields(f, &b.Support, witness); f.reading || witness {
+		supportFields(f, &b.Support, witness)
+		if f.reading || witness {
 			field(f, &b.Witness.Bytes)
 			field(f, &b.Witness.Limit)
 		}
@@ -101,7 +103,8 @@ func field[T ~uint8 | ~uint32 | ~uint64 | ~int64](f *fields, v *T) {
 // flag writes or reads the next number of a list as a boolean.
 func (f *fields) flag(v *bool) {
 	n := bitIf(1, *v)
-	if field(f, &n); f.reading {
+	field(f, &n)
+	if f.reading {
 		*v = n != 0
 	}
 }
@@ -182,8 +185,8 @@ func decodeExtended(m *raft.Message, kind byte, body, frames []byte) (err error)
 	}
 	f := fields{in: ofEnvelope, reading: true, bad: r.bad}
 	envelopeFields(&f, &m.Envelope)
-	if e := &m.Envelope; e.Revision > e.Understands || len(ofEnvelope)+len(ofBody) > 0 &&
-		(e.Understands == envelope.Revision0 || isBinary(kind) && e.Revision == envelope.Revision0) {
+	if e := &m.Envelope; e.Revision > e.Understands || (len(ofEnvelope)+len(ofBody) > 0 &&
+		(e.Understands == envelope.Revision0 || (isBinary(kind) && e.Revision == envelope.Revision0))) {
 		f.bad = true
 	}
 	if !f.bad {

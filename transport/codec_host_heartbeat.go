@@ -58,7 +58,7 @@ func decodeHostHeartbeat(body []byte) (raft.Body, error) {
 	if err := decodeMapUpTo(maxHostHeartbeatBytes, body, &w, &w.Interval, &w.Lag); err != nil {
 		return nil, err
 	}
-	if w.Run == 0 || len(w.Buckets) != 0 && len(w.Buckets) != bucketsBytes {
+	if w.Run == 0 || (len(w.Buckets) != 0 && len(w.Buckets) != bucketsBytes) {
 		return nil, corrupt("invalid Host heartbeat: run ID %d, %d bytes of digest buckets", w.Run, len(w.Buckets))
 	}
 	b := &message.HostHeartbeat{

@@ -46,7 +46,8 @@ func (r *Registry) lookUp(ids *encodedIDs, m *raft.Message) bool {
 		return false
 	}
 	if from == "" {
-		if from = raft.PeerID(ids.from); from.Validate() != nil {
+		from = raft.PeerID(ids.from)
+		if from.Validate() != nil {
 			return false
 		}
 		r.addSender(from)

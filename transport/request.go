@@ -86,7 +86,7 @@ func tooManyRequests(limit int32) error {
 }
 
 func (r *Request) isFor(m Member) bool {
-	return r.Cluster == m.Cluster && (r.To == m.ID || r.To == "" && r.Kind == JoinRequest)
+	return r.Cluster == m.Cluster && (r.To == m.ID || (r.To == "" && r.Kind == JoinRequest))
 }
 
 // MaxEncodedRequestBytes is the largest size of a result of [EncodeRequest].

@@ -94,7 +94,8 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	}
 	if wait := due.Sub(a.actor.now()); due.IsZero() || wait > 0 {
 		a.busySince, a.rungFor = time.Time{}, time.Time{}
-		if a.worker.caughtUp(); due.IsZero() {
+		a.worker.caughtUp()
+		if due.IsZero() {
 			return untilChange, nil
 		}
 		return min(wait, recheck), nil
@@ -108,10 +109,12 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	case due.After(a.asked.Add(-settle)):
 		pause, a.busySince = settle, time.Time{}
 	}
-	if pause -= time.Since(a.last); pause > 0 {
+	pause -= time.Since(a.last)
+	if pause > 0 {
 		return pause, nil
 	}
-	if a.asked = a.actor.now(); !due.Equal(a.rungFor) {
+	a.asked = a.actor.now()
+	if !due.Equal(a.rungFor) {
 		a.rungFor, a.first = due, time.Now()
 	}
 	if a.busySince.IsZero() {

@@ -89,7 +89,8 @@ func TestAlarmThatStaysDueIsPacedAndReported(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		app := typed.New[State]()
 		set := typed.Command(app, "set", func(s *State, e raft.Entry, on bool) (none, error) {
-			if s.At = (time.Time{}); on {
+			s.At = time.Time{}
+			if on {
 				s.At = e.Time
 			}
 			return none{}, nil

@@ -59,7 +59,8 @@ func (m *machine) noteAtomicSupport(c *raft.Configuration) {
 			lacking = append(lacking, noted.Members...)
 		}
 	}
-	if slices.Sort(lacking); lacking == nil {
+	slices.Sort(lacking)
+	if lacking == nil {
 		m.notAtomic.Store(nil)
 	} else {
 		m.notAtomic.Store(&lacking)

@@ -101,7 +101,8 @@ func (a *actor) runBackground() {
 		a.member.Go(func() {
 			defer close(call.done)
 			if former != nil {
-				if <-former[i].done; !former[i].returned {
+				<-former[i].done
+				if !former[i].returned {
 					return
 				}
 			}

@@ -159,7 +159,7 @@ func (m *machine) compare() {
 // states would then get different hashes, and seem to have diverged.
 func (m *machine) hasUnstableEncoding(ctx context.Context) (found bool) {
 	t := &m.app.state
-	if t.savesItself || t.own == nil && t.packed.ReadsBack() {
+	if t.savesItself || (t.own == nil && t.packed.ReadsBack()) {
 		return false
 	}
 	// Ignore a panic in the user's encoding code. Computing the state's digest will hit the same panic, and report it.

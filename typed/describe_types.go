@@ -17,7 +17,8 @@ func (m *machine) TypedSchema() map[string]string {
 	l := listing{values: map[string]string{}, ownCodec: app.codec != nil}
 	l.values["version"] = fmt.Sprint(app.highestVersion())
 	l.values["codec"] = codecText(app.codec)
-	if l.values["snapshots"] = "typed"; app.state.savesItself {
+	l.values["snapshots"] = "typed"
+	if app.state.savesItself {
 		l.values["snapshots"] = "own"
 	}
 	// Write no "atomic" entry when the option is off, so that users' golden files from before the option existed still
@@ -99,7 +100,8 @@ func (l listing) typeText(path string, s *pack.Shape) string {
 	case pack.KindStruct:
 		for _, f := range s.Fields {
 			at := path + "." + quoteUnlessPlain(f.Name)
-			if l.values[at] = l.typeText(at, f.Shape); l.ownCodec && f.Tag != "" {
+			l.values[at] = l.typeText(at, f.Shape)
+			if l.ownCodec && f.Tag != "" {
 				// Include the struct tag, because a custom codec may take the field's stored name from it.
 				l.values[at] += " " + strconv.Quote(string(f.Tag))
 			}

@@ -75,7 +75,8 @@ type worker struct {
 func (w *worker) wake() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.changed = true; !w.running && w.ctx.Err() == nil {
+	w.changed = true
+	if !w.running && w.ctx.Err() == nil {
 		w.running = true
 		w.member.Go(w.run)
 	}
@@ -91,13 +92,15 @@ func (w *worker) run() {
 			idle, err = w.step(w.ctx)
 			return err
 		})
-		if w.note(err); err != nil {
+		w.note(err)
+		if err != nil {
 			sleep(w.ctx, backoff)
 			backoff = min(2*backoff, maxBackoff)
 			continue
 		}
 		backoff = firstBackoff
-		if sleep(w.ctx, min(idle, w.rest)); idle > w.rest && w.retire(idle) {
+		sleep(w.ctx, min(idle, w.rest))
+		if idle > w.rest && w.retire(idle) {
 			return
 		}
 	}
@@ -123,7 +126,8 @@ func (w *worker) retire(idle time.Duration) bool {
 	if w.changed {
 		return false
 	}
-	if w.running = false; w.timer != nil {
+	w.running = false
+	if w.timer != nil {
 		w.timer.Stop()
 	}
 	if idle != untilChange && w.ctx.Err() == nil {
@@ -159,7 +163,8 @@ func (w *worker) caughtUp() {
 // note records the result of the worker's latest attempt, and logs failures at a limited rate.
 func (w *worker) note(err error) {
 	w.mu.Lock()
-	if w.lastErr = err; err != nil && w.since.IsZero() {
+	w.lastErr = err
+	if err != nil && w.since.IsZero() {
 		w.backlog, w.since = "it keeps failing", time.Now()
 	}
 	log := err != nil && w.ctx.Err() == nil && time.Since(w.loggedAt) >= tolerated
@@ -178,7 +183,7 @@ func (w *worker) trouble() string {
 	defer w.mu.Unlock()
 	// Warn at once about an error that retries can't fix, such as a command that panics.
 	final := errors.Is(w.lastErr, bridge.ErrFinal)
-	if w.since.IsZero() || time.Since(w.since) < tolerated && !final {
+	if w.since.IsZero() || (time.Since(w.since) < tolerated && !final) {
 		return ""
 	}
 	backlog := w.backlog

@@ -142,10 +142,11 @@ func decodeEnvelope(b []byte) (c envelope, err error) {
 	if flags&flagRefused != 0 {
 		c.refusal = r.bytes()
 	}
-	if c.arg = r.rest; r.short {
+	c.arg = r.rest
+	if r.short {
 		return c, errors.New("it is cut short")
 	}
-	if flags&flagRefused != 0 && (!c.atomic || len(c.refusal) == 0 || c.refusal[0] != replyRefusal && c.refusal[0] != replyPanicked) {
+	if flags&flagRefused != 0 && (!c.atomic || len(c.refusal) == 0 || (c.refusal[0] != replyRefusal && c.refusal[0] != replyPanicked)) {
 		return c, errors.New("its refusal is invalid")
 	}
 	if flags&flagExpiry != 0 && (!c.keyed || c.expires <= 0 || c.expiryOmitted) {

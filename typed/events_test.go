@@ -160,7 +160,8 @@ func TestBatchesEndBetweenCommands(t *testing.T) {
 		var read []int
 		for batch, err := range b.payments.Follow(ctx, n, "", "0-0") {
 			require.NoError(t, err)
-			if read = append(read, len(batch.Events)); len(read) == 4 {
+			read = append(read, len(batch.Events))
+			if len(read) == 4 {
 				break
 			}
 		}

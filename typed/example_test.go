@@ -37,7 +37,8 @@ func (b *Bank) Pay(_ raft.Entry, p Payment) (int, error) {
 
 func (b *Bank) book(name string, amount int) error {
 	return b.Balances.Update(name, func(balance *int) error {
-		if *balance += amount; *balance < 0 && name != "mint" {
+		*balance += amount
+		if *balance < 0 && name != "mint" {
 			return fmt.Errorf("%s: %w", name, ErrFunds)
 		}
 		return nil

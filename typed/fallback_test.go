@@ -25,7 +25,8 @@ func (s *tickets) Sell(_ raft.Entry, count int) (int, error) {
 }
 
 func (s *tickets) Sell2(_ raft.Entry, r ticketRequest) (string, error) {
-	if s.Sold += r.Count; r.Urgent {
+	s.Sold += r.Count
+	if r.Urgent {
 		s.Urgent += r.Count
 	}
 	return "new " + strconv.Itoa(s.Sold), nil

@@ -163,7 +163,8 @@ func (f *FeedOf[T]) ask(ctx context.Context, to Target, p *poll) (pollAnswer, er
 	var reply []byte
 	if routed := routerOf(to); routed != nil {
 		call, err := f.poll.method.routed(routed, p, nil)
-		if call.Poll = true; err == nil {
+		call.Poll = true
+		if err == nil {
 			reply, err = routed.Query(ctx, call)
 		}
 		if err != nil {

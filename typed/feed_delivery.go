@@ -65,7 +65,8 @@ func (r receipt) apply(l *eventLog) {
 func (f *feed) addDelivery(d destination) error {
 	var taken bool
 	err := f.receipt.method.app.add(func() {
-		if taken = indexOfDelivery(f.deliveries, d.name) >= 0; !taken {
+		taken = indexOfDelivery(f.deliveries, d.name) >= 0
+		if !taken {
 			f.deliveries = append(f.deliveries, d)
 		}
 	})

@@ -58,7 +58,8 @@ func (l *eventLog) read(p position, prefix string, most int) ([]Event[[]byte], p
 		earlier, end := len(batch), p
 		for entry := events[0].index; len(events) > 0 && events[0].index == entry; events = events[1:] {
 			e := &events[0]
-			if end = (position{end.count + 1, e.stamp()}); strings.HasPrefix(e.key, prefix) {
+			end = position{end.count + 1, e.stamp()}
+			if strings.HasPrefix(e.key, prefix) {
 				batch = append(batch,
 					Event[[]byte]{Cursor: end.cursor(), Time: time.Unix(0, e.time).UTC(), Key: e.key, Value: []byte(e.value)})
 				bytes += len(e.key) + len(e.value)
@@ -120,8 +121,10 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 			if !valid && current {
 				at, valid = l.end(), true
 			}
-			if gap = l.gapAfter(at); valid && gap == nil {
-				if events, at = l.read(at, p.Prefix, maxBatchEvents); len(events) == 0 && p.Wait {
+			gap = l.gapAfter(at)
+			if valid && gap == nil {
+				events, at = l.read(at, p.Prefix, maxBatchEvents)
+				if len(events) == 0 && p.Wait {
 					waiting = readers.add(p.Prefix, at)
 				}
 			}
@@ -139,7 +142,8 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 			return newAnswer(events, at, history), nil
 		default:
 			var news bool
-			if at, news = a.await(ctx, readers, waiting); !news {
+			at, news = a.await(ctx, readers, waiting)
+			if !news {
 				return pollAnswer{Cursor: at.cursor()}, a.checkContact(ctx)
 			}
 		}
@@ -231,7 +235,8 @@ func (r *readers) remove(w *waiting) (position, bool) {
 	if r.byPrefix[w.prefix] != w {
 		return w.at, true
 	}
-	if w.count--; w.count == 0 {
+	w.count--
+	if w.count == 0 {
 		r.wake(w)
 	}
 	return r.at, false
@@ -239,7 +244,8 @@ func (r *readers) remove(w *waiting) (position, bool) {
 
 func (r *readers) wake(w *waiting) {
 	delete(r.byPrefix, w.prefix)
-	if r.lengths[len(w.prefix)]--; r.lengths[len(w.prefix)] == 0 {
+	r.lengths[len(w.prefix)]--
+	if r.lengths[len(w.prefix)] == 0 {
 		delete(r.lengths, len(w.prefix))
 	}
 	w.at = r.at

@@ -109,7 +109,7 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 	all := &m.app.schemas
 	return all.own.data, func(cmd []byte, data string, version uint32) error {
 		if len(cmd) == 0 || string(cmd) == bridge.End ||
-			wrapped && !bytes.HasPrefix(cmd, []byte(commandMagic)) {
+			(wrapped && !bytes.HasPrefix(cmd, []byte(commandMagic))) {
 			// Accept commands that this package did not encode: empty ones, the group's deletion, and those of a
 			// wrapping state machine.
 			return nil

@@ -84,7 +84,8 @@ func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events [
 		if err == nil {
 			continue
 		}
-		if against += p.voters; incomparable || 2*against >= o.voters {
+		against += p.voters
+		if incomparable || 2*against >= o.voters {
 			return fmt.Errorf("typed: %w: the state is not compatible with the earlier program of %v: %w; go on "+
 				"with the upgrade if that is meant, or else roll this member back", raft.ErrVersion,
 				p.members, err)

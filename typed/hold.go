@@ -32,7 +32,8 @@ func (a *actor) Held() bool { return a.held.Load() }
 // setHeld pauses or resumes the group's timers, event consumers and background work. The caller holds the state's write
 // lock, so that flag and state change atomically.
 func (m *machine) setHeld(held bool) {
-	if m.held.Store(held); !held && !m.AwaitsBackup() {
+	m.held.Store(held)
+	if !held && !m.AwaitsBackup() {
 		m.resumeBackground()
 	}
 }

@@ -132,7 +132,8 @@ func (t *keyTable) recall(key, command hash) []byte {
 	if t.records[i].command != command {
 		return []byte{replyReused}
 	}
-	if i -= len(t.records) - len(t.replies); i < 0 {
+	i -= len(t.records) - len(t.replies)
+	if i < 0 {
 		return textReply(replyLost, "later results needed the room, see typed.KeyLimits")
 	}
 	return []byte(t.replies[i])
@@ -215,7 +216,7 @@ func (t *keyTable) readRecord(r *bufio.Reader) error {
 	if err != nil {
 		return err
 	}
-	if _, twice := t.numbers[record.key]; twice || reply.Len() == 0 && len(t.replies) > 0 {
+	if _, twice := t.numbers[record.key]; twice || (reply.Len() == 0 && len(t.replies) > 0) {
 		return errors.New("its keys are inconsistent")
 	}
 	t.add(record, reply.String())

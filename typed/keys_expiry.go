@@ -33,7 +33,7 @@ var (
 // support from all members. Later ones skip the check, or adding a member would block them until its version is known.
 func (m *machine) admitsExpiry() bool {
 	conf := m.conf.Load()
-	return m.usesExpiry.Load() || conf != nil && conf.life != 0 && len(conf.outdated) == 0
+	return m.usesExpiry.Load() || (conf != nil && conf.life != 0 && len(conf.outdated) == 0)
 }
 
 // attemptExpiring sends a command that has an [ExpiringKey]. It adds the key's expiry time to cmd, unless some member
@@ -49,7 +49,7 @@ func (m *method) attemptExpiring(ctx context.Context, to Target, cmd []byte, o D
 		err := send(o.expires)
 		// Return unless the command was rejected because a member (ErrVersion) or the leader (ErrFormat) is too old to
 		// decode the key's expiry time.
-		if raft.OutcomeOf(err) != raft.NotAppended || !errors.Is(err, raft.ErrVersion) && !errors.Is(err, raft.ErrFormat) {
+		if raft.OutcomeOf(err) != raft.NotAppended || (!errors.Is(err, raft.ErrVersion) && !errors.Is(err, raft.ErrFormat)) {
 			return err
 		}
 	}

@@ -78,7 +78,8 @@ type delaying struct {
 }
 
 func (d *delaying) Apply(_ context.Context, cmd []byte, _ ...node.ApplyOption) (node.Result, error) {
-	if d.refusals--; d.refusals >= 0 {
+	d.refusals--
+	if d.refusals >= 0 {
 		return node.Result{}, &raft.Error{Outcome: raft.NotAppended, Err: raft.ErrVersion}
 	}
 	d.cmd = cmd
@@ -185,7 +186,7 @@ func TestKeysExpireEarlyOnlyOnceAllMembersUnderstandThat(t *testing.T) {
 				first := must(q.enqueue.Do(ctx, to, "job", key))
 				time.Sleep(2 * time.Minute)
 				again, err := q.enqueue.Do(ctx, to, "job", key)
-				require.True(t, err == nil && again == first || errors.As(err, new(bridge.KeyExpired)), err)
+				require.True(t, (err == nil && again == first) || errors.As(err, new(bridge.KeyExpired)), err)
 				return err == nil
 			}
 			g.deploy(program(8), "n1", "n2")

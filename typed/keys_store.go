@@ -62,7 +62,8 @@ func (s *keyStore) advance(c *envelope, now int64) {
 	s.usesExpiry = s.usesExpiry || c.expires != 0
 	s.ordinary.expire(now)
 	for i := len(s.expiring) - 1; i >= 0; i-- {
-		if s.expiring[i].expire(now); len(s.expiring[i].records) == 0 {
+		s.expiring[i].expire(now)
+		if len(s.expiring[i].records) == 0 {
 			s.expiring = slices.Delete(s.expiring, i, i+1)
 		}
 	}
@@ -153,7 +154,8 @@ func (s *keyStore) trimExpiring(limit uint64) {
 		var oldest *keyTable
 		for i := range s.expiring {
 			t := &s.expiring[i]
-			if total += t.replyBytes; len(t.replies) > 0 && (oldest == nil || t.oldestReplyAt() < oldest.oldestReplyAt()) {
+			total += t.replyBytes
+			if len(t.replies) > 0 && (oldest == nil || t.oldestReplyAt() < oldest.oldestReplyAt()) {
 				oldest = t
 			}
 		}

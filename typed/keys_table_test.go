@@ -33,7 +33,8 @@ func (p *plainTable) apply(r keyRecord, l limits, reply string) (kind byte, stor
 	}
 	p.records, p.replies = append(p.records, r), append(p.replies, reply)
 	for i, sum := len(p.replies)-1, 0; i >= 0; i-- {
-		if sum += len(p.replies[i]); sum > int(l.resultBytes) {
+		sum += len(p.replies[i])
+		if sum > int(l.resultBytes) {
 			p.replies[i] = ""
 		}
 	}
@@ -69,7 +70,7 @@ func TestKeyTableMatchesTheSpecifiedFormat(t *testing.T) {
 			}
 			kinds[kind], lagged = true, lagged || len(table.numbers) > len(table.records)
 			kept := plain.replies[len(plain.replies)-len(table.replies):]
-			if reply[0] != kind || kind == replyResult && string(reply) != stored ||
+			if reply[0] != kind || (kind == replyResult && string(reply) != stored) ||
 				!slices.Equal(plain.records, table.records) || !slices.Equal(kept, table.replies) ||
 				len(table.numbers) > 252 {
 				t.Fatalf("seed %d, command %d: the reply is %q, want kind %d", seed, i, reply, kind)

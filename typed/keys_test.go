@@ -155,7 +155,8 @@ type flaky struct {
 }
 
 func (f *flaky) Apply(ctx context.Context, cmd []byte, _ ...node.ApplyOption) (node.Result, error) {
-	if f.attempts++; f.attempts > len(f.errors) {
+	f.attempts++
+	if f.attempts > len(f.errors) {
 		return f.direct.Apply(ctx, cmd)
 	}
 	err := f.errors[f.attempts-1]

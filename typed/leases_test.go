@@ -110,7 +110,8 @@ func (a *leasesApp) follow(
 		defer close(f.done)
 		for batch, err := range a.changes.Follow(ctx, to, prefix, after) {
 			f.mu.Lock()
-			if f.err = err; err == nil {
+			f.err = err
+			if err == nil {
 				f.events, f.cursor = append(f.events, batch.Events...), batch.Cursor
 			}
 			f.mu.Unlock()
@@ -151,7 +152,8 @@ func (r *receiver) send(_ context.Context, _ string, events []typed.Event[Change
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, e := range events {
-		if r.calls++; r.refuse != nil && r.refuse(r.calls) {
+		r.calls++
+		if r.refuse != nil && r.refuse(r.calls) {
 			return errDown
 		}
 		switch next := len(r.events) + 1; {

@@ -29,7 +29,8 @@ const earlyLimit = 10_000
 // The caller holds m.mu.
 func (m *machine) inspectEarly(commands int) {
 	i := &m.inspections
-	if i.commands += uint64(commands); i.commands >= i.due {
+	i.commands += uint64(commands)
+	if i.commands >= i.due {
 		i.due = 2 * i.commands
 		i.noteLosses(m.app.state.inspected.Inspect(m.state, earlyLimit))
 	}

@@ -120,7 +120,8 @@ func (m *machine) ApplyBatch(b *fsm.Batch) error {
 			b.SetResult(i, errEnded)
 			continue
 		}
-		if m.latest, m.latestIndex = e.Time, e.Index; len(e.Data) == 0 {
+		m.latest, m.latestIndex = e.Time, e.Index
+		if len(e.Data) == 0 {
 			// An empty command is a no-op that callers use as a barrier.
 			continue
 		}
@@ -165,7 +166,8 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 		return m.runCounted(e, &c)
 	}
 	record := keyRecord{c.key, c.fingerprint(), now}
-	if reply = m.keys.answer(&c, record); reply != nil {
+	reply = m.keys.answer(&c, record)
+	if reply != nil {
 		if reply[0] == replyReused {
 			command := m.app.commands[string(c.name)]
 			if earlier := command.inheritedReply(&m.keys, c.key, c.arg); earlier != nil {
@@ -183,7 +185,8 @@ func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
 // run executes a committed command. A flag in the entry, not a local option, decides whether a failed command is rolled
 // back, so that all members and replays reach the same state.
 func (m *machine) run(e *raft.Entry, c *envelope) ([]byte, error) {
-	if m.runs++; c.refusal != nil {
+	m.runs++
+	if c.refusal != nil {
 		// Return a copy of the error reply, because c.refusal points into the log entry's buffer.
 		return bytes.Clone(c.refusal), nil
 	}

@@ -170,7 +170,8 @@ func TestACopyOfAMapIsTheSameMap(t *testing.T) {
 		return s.Open.Len(), nil
 	})
 	keep := typed.Command(app, "keep", func(s *state, _ raft.Entry, reset bool) (none, error) {
-		if s.Old = s.Open; reset {
+		s.Old = s.Open
+		if reset {
 			s.Open = typed.Map[string, int]{}
 		}
 		return none{}, nil

@@ -70,7 +70,8 @@ func (p *Prices) Convert(raft.Entry) {
 		cents, _ := p.Price(item)
 		p.Cents.Set(item, cents)
 		p.Euros.Delete(item)
-		if moved++; moved == 1000 {
+		moved++
+		if moved == 1000 {
 			break
 		}
 	}

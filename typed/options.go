@@ -104,7 +104,7 @@ func Since(version uint32) Option {
 // retention time also applies to existing keys.
 func KeyLimits(keep time.Duration, keys, resultBytes int) Option {
 	return Option{"KeyLimits", []usage{forNew}, func(o *options) error {
-		if keep < 0 || keep > 0 && keep < time.Millisecond || keys < 0 || resultBytes < 0 {
+		if keep < 0 || (keep > 0 && keep < time.Millisecond) || keys < 0 || resultBytes < 0 {
 			return fmt.Errorf("%v, %d and %d must not be negative, and the time at least 1ms", keep, keys,
 				resultBytes)
 		}

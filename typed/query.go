@@ -125,7 +125,8 @@ func (m *method) watch(ctx context.Context, to Target, arg any, opts []node.Read
 			break
 		}
 		if !bytes.Equal(reply, last) {
-			if last = reply; !yield(reply, nil) {
+			last = reply
+			if !yield(reply, nil) {
 				return
 			}
 		}

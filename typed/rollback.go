@@ -50,7 +50,8 @@ func (s *savepoint) begin(plan *rollbackPlan, state any) {
 	var grown *smallField
 	for _, f := range plan.small {
 		var c copying
-		if f.copier.detach(&c, f.at.in(s.state)); c.bytes > maxSmallBytes {
+		f.copier.detach(&c, f.at.in(s.state))
+		if c.bytes > maxSmallBytes {
 			grown = f
 		}
 	}

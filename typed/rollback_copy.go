@@ -85,7 +85,7 @@ func (c *copier) addFields(t reflect.Type, path string, open map[reflect.Type]*c
 			continue
 		}
 		embedded := f.Anonymous && f.Type.Kind() == reflect.Struct && !marshalsItself(f.Type)
-		if !f.IsExported() && !embedded || f.Tag.Get("codec") == "-" {
+		if (!f.IsExported() && !embedded) || f.Tag.Get("codec") == "-" {
 			return fmt.Errorf("%s.%s is a %v that is unexported or not stored, so typed.Atomic can't copy it: store it, "+
 				"or make it a typed.Map in the state's own struct", path, f.Name, f.Type)
 		}
@@ -116,7 +116,8 @@ func (c *copier) detach(at *copying, v reflect.Value) {
 	if c == nil || v.IsZero() {
 		return
 	}
-	if at.depth++; at.depth > maxCopyDepth {
+	at.depth++
+	if at.depth > maxCopyDepth {
 		panic(fmt.Sprintf("typed: a %v in the state contains itself, or is nested more than %d levels deep", v.Type(), maxCopyDepth))
 	}
 	switch k := v.Kind(); {

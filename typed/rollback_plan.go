@@ -82,7 +82,7 @@ func (p *rollbackPlan) add(t reflect.Type, f planned) {
 		p.logs = append(p.logs, f.at)
 	case t.Kind() == reflect.Struct && !marshalsItself(t):
 		for field := range t.Fields() {
-			exported := field.IsExported() || field.Anonymous && field.Type.Kind() == reflect.Struct
+			exported := field.IsExported() || (field.Anonymous && field.Type.Kind() == reflect.Struct)
 			p.add(field.Type, planned{
 				path: f.path + "." + field.Name, at: f.at.then(field.Index[0]),
 				small: f.small || pack.TagOf(field).Small, stored: f.stored && exported && field.Tag.Get("codec") != "-",
@@ -106,7 +106,8 @@ func (p *rollbackPlan) add(t reflect.Type, f planned) {
 				"would lose whatever typed.Rebuild has derived in it: keep it as a value of a typed.Map", f.path)
 		}
 		p.impossible = cmp.Or(p.impossible, err)
-		if p.small = append(p.small, &smallField{f.path, f.at, c}); !f.small {
+		p.small = append(p.small, &smallField{f.path, f.at, c})
+		if !f.small {
 			p.noteCostly(t, f)
 		}
 	}

@@ -103,7 +103,8 @@ func (a *attic) step(e raft.Entry, r *rand.Rand) {
 		}
 	case 3:
 		for k := range a.Boxes.From(key) {
-			if a.Boxes.Delete(k); k > key+200 {
+			a.Boxes.Delete(k)
+			if k > key+200 {
 				break
 			}
 		}
@@ -141,7 +142,8 @@ func (a *attic) step(e raft.Entry, r *rand.Rand) {
 			a.ByOwner[word] = append(list, key)
 		}
 	case 13:
-		if a.Chain = (&link{key, a.Chain}); a.Chain.Next != nil {
+		a.Chain = (&link{key, a.Chain})
+		if a.Chain.Next != nil {
 			a.Chain.Next.N++
 		}
 	case 14:

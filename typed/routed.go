@@ -64,7 +64,8 @@ func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node
 		// Send this reply's hash with the next query, which then blocks until the result differs. Clear the read
 		// options to make that query linearizable, or a lagging replica could return an older result.
 		sum := sha256.Sum256(reply)
-		if call.Options, call.Unless = nil, sum[:]; !yield(reply, nil) {
+		call.Options, call.Unless = nil, sum[:]
+		if !yield(reply, nil) {
 			return
 		}
 	}

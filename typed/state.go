@@ -64,7 +64,8 @@ func newStateType[S any](o *options) (t stateType, err error) {
 	if err = t.compile(); err != nil {
 		return t, err
 	}
-	if t.rollback = newRollbackPlan(t.goType, t.rebuild != nil); !o.atomic {
+	t.rollback = newRollbackPlan(t.goType, t.rebuild != nil)
+	if !o.atomic {
 		return t, nil
 	}
 	// [Atomic] allows unexported [Map] fields. Add them to t.maps, so that they too are preallocated, and read-only in
@@ -84,7 +85,7 @@ func (t *stateType) compile() (err error) {
 	_, saves := state.(snapshotter)
 	_, restores := state.(restorer)
 	_, digests := state.(fsm.Digester)
-	if saves != restores || digests && !saves {
+	if saves != restores || (digests && !saves) {
 		return errors.New("a state that saves itself needs both Snapshot() (fsm.Saver, error) and " +
 			"Restore(fsm.SnapshotReader) error")
 	}
@@ -99,7 +100,8 @@ func (t *stateType) compile() (err error) {
 	}
 	t.savesItself, t.digests = saves, digests || !saves
 	t.maps = mapsOf(t.goType, nil)
-	if t.packed, t.unfit = compileType(t.goType, t.own, !saves); saves {
+	t.packed, t.unfit = compileType(t.goType, t.own, !saves)
+	if saves {
 		for _, index := range t.maps {
 			if pack.IsTable(fieldOf(state, index).Type()) {
 				return errors.New("a state that saves itself can't pin a typed.Map: remove the methods " +
@@ -121,7 +123,7 @@ func mapsOf(t reflect.Type, at []int) (all [][]int) {
 		return [][]int{at}
 	case t.Kind() == reflect.Struct:
 		for f := range t.Fields() {
-			if f.IsExported() || f.Anonymous && f.Type.Kind() == reflect.Struct {
+			if f.IsExported() || (f.Anonymous && f.Type.Kind() == reflect.Struct) {
 				all = append(all, mapsOf(f.Type, append(at[:len(at):len(at)], f.Index...))...)
 			}
 		}
@@ -208,7 +210,8 @@ func (t *stateType) draft(s any, z pack.Zeros) (state encodedState, err error) {
 		return encodedState{pack.Finished(b), check}, err
 	}
 	draft, err := t.packed.Draft(shallow, z)
-	if state.draft = draft; !t.packed.ReadsBack() {
+	state.draft = draft
+	if !t.packed.ReadsBack() {
 		state.check = func(ctx context.Context) error { return draft.Check(ctx, t.zero()) }
 	}
 	return state, err

@@ -102,7 +102,8 @@ func (m *machine) BeforeTrial(cmd []byte) []byte {
 func (m *machine) refuse(command *method, p *trialPanic, keyed bool) error {
 	err := bridge.Final(fmt.Errorf("%q would panic, so it was refused, and member %s logs the stack: %s",
 		command.name, m.id, p.value))
-	if err = (panicError{err, p}); keyed {
+	err = panicError{err, p}
+	if keyed {
 		return bridge.KeyUnused(err)
 	}
 	return err
@@ -130,7 +131,8 @@ func (m *machine) runOnTrial(c *envelope, command *method, e raft.Entry) (r tria
 	}
 	// Keep the entry's index and time from going backward. Other commands may have been applied while the caller waited
 	// for the lock.
-	if e.Index = max(e.Index, m.latestIndex+1); e.Time.Before(m.latest) {
+	e.Index = max(e.Index, m.latestIndex+1)
+	if e.Time.Before(m.latest) {
 		e.Time = m.latest
 	}
 	r.keyKnown = m.keyTimeLeft(c, e.Time) >= 0
@@ -201,7 +203,8 @@ func (l *panicLog) admit(now time.Time) (unlogged int, ok bool) {
 }
 
 func (m *machine) logPanic(command *method, arg []byte, p *trialPanic) {
-	if m.meter.countTrialPanic(command); m.member == nil {
+	m.meter.countTrialPanic(command)
+	if m.member == nil {
 		return
 	}
 	if unlogged, ok := command.panics.admit(time.Now()); ok {

@@ -153,7 +153,8 @@ type picky string
 func (p picky) MarshalBinary() ([]byte, error) { return []byte(p), nil }
 
 func (p *picky) UnmarshalBinary(b []byte) error {
-	if *p = picky(b); *p == "bad" {
+	*p = picky(b)
+	if *p == "bad" {
 		return errors.New("not that")
 	}
 	return nil

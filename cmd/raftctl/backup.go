@@ -188,7 +188,7 @@ func openBackup(ctx context.Context, name string) (_ *backupInput, err error) {
 			return nil, failed(errors.New(describeKept(name, kept)), "name one of these files")
 		}
 	}
-	if isDir || err == nil && info.Mode().IsRegular() && !shared {
+	if isDir || (err == nil && info.Mode().IsRegular() && !shared) {
 		b.file = info
 	}
 	r := interruptible(ctx, func(w io.Writer) error {

@@ -151,7 +151,7 @@ func (c *client) clusterLife(ctx context.Context) (uint64, error) {
 	}
 	life, err := strconv.ParseUint(v.best().Life, 16, 64)
 	for _, s := range v.answers() {
-		if err != nil || s.Life != "" && s.Life != v.best().Life {
+		if err != nil || (s.Life != "" && s.Life != v.best().Life) {
 			return 0, failed(errors.New("the processes don't all belong to one bootstrapped cluster"),
 				"see raftctl members")
 		}
@@ -192,7 +192,8 @@ func (t *tool) reportBackup(ctx context.Context) {
 		requests.Go(func() {
 			one := all.forGroup(raft.GroupID(all.group), []string{addr})
 			body, err := one.postToNamed(ctx, request{path: "/backup/done", harmless: true, host: true})
-			if errs[i] = err; err == nil {
+			errs[i] = err
+			if err == nil {
 				body.Close()
 			}
 		})

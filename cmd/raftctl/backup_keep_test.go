@@ -32,7 +32,8 @@ func checkRotation(seed uint64, rule func([]keptBackup, keptBackup, int) []keptB
 	for range 60 {
 		now = now.Add(time.Duration(random.IntN(10)-3)*time.Hour + time.Second)
 		added := newKeptBackup(now, random.Uint64N(3))
-		if added.flaw = []string{"", "", incompleteSuffix, unverifiedSuffix}[random.IntN(4)]; added.flaw == "" {
+		added.flaw = []string{"", "", incompleteSuffix, unverifiedSuffix}[random.IntN(4)]
+		if added.flaw == "" {
 			good[added.life]++
 		}
 		dir = append(dir, added)

@@ -95,7 +95,8 @@ func namesIn(dir string) (n names, err error) {
 	if err != nil {
 		return n, err
 	}
-	if n = namesOf(chain[0]); len(n.ids) == 0 {
+	n = namesOf(chain[0])
+	if len(n.ids) == 0 {
 		return n, fmt.Errorf("the certificate in %s names no member", file)
 	}
 	return n, nil

@@ -59,8 +59,8 @@ func (c change) isMadeIn(s status) bool {
 		role, setsRole := roleAfter[parameter]
 		for _, p := range peers {
 			m := s.memberWith(p.ID)
-			if setsRole && m.Role != role || takesAddress(parameter) && m.Addr != p.Addr ||
-				parameter == "witness" && !m.Witness {
+			if (setsRole && m.Role != role) || (takesAddress(parameter) && m.Addr != p.Addr) ||
+				(parameter == "witness" && !m.Witness) {
 				return false
 			}
 		}

@@ -119,7 +119,8 @@ func (c *client) connect() error {
 }
 
 func (c *client) parseAddrs() error {
-	if c.addrs = items(c.addrs...); len(c.addrs) == 0 {
+	c.addrs = items(c.addrs...)
+	if len(c.addrs) == 0 {
 		c.addrs = items(os.Getenv(addrVariable))
 	}
 	if len(c.addrs) == 0 {

@@ -171,7 +171,8 @@ func (c *clusterClient) groups(
 		}
 		all.Quorum, all.Groups = all.Quorum && p.Quorum, append(all.Groups, p.Groups...)
 		all.Stages = p.Stages
-		if all.Total = len(all.Groups); p.Next == "" {
+		all.Total = len(all.Groups)
+		if p.Next == "" {
 			return all, nil
 		}
 		if p.Next <= filter.Get("after") || len(p.Groups) == 0 || all.Total > maxHostGroups {

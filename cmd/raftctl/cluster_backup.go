@@ -149,7 +149,7 @@ func (t *tool) downloadCluster(
 		case groups[name].State == adminjson.Creating: // it has no data yet
 		// A lookup may miss an unavailable group, so don't conclude that the group was deleted.
 		case groups[name].State == health.Unavailable:
-		case isAbsent(err) || err == nil && now.Group != groups[name].Group:
+		case isAbsent(err) || (err == nil && now.Group != groups[name].Group):
 			fmt.Fprintf(t.messages, "%s was deleted meanwhile, and is not in the backup\n", name)
 			return backupfile.Gone
 		case err != nil:

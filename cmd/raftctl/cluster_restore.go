@@ -99,7 +99,8 @@ func (t *tool) restoreOne(ctx context.Context, r *clusterRestore, b *backupInput
 	}
 	stop := t.showProgress(ctx, u.progress)
 	err := r.restore(ctx, u)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return err
 	}
 	return t.print(map[string]bool{"restored": true}, "done. The group has the state of the backup"+t.heldNote())
@@ -186,7 +187,8 @@ func (r *clusterRestore) reserve(ctx context.Context, names []string) error {
 // restoreInTurn restores one group of an archive. Its deadline leaves time for the remaining groups.
 func (r *clusterRestore) restoreInTurn(ctx context.Context, one *backupfile.Backup) error {
 	own := r.forGroup("", r.addrs)
-	if own.deadline = r.groupDeadline(len(r.names)); own.deadline.Before(r.deadline) {
+	own.deadline = r.groupDeadline(len(r.names))
+	if own.deadline.Before(r.deadline) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadlineCause(ctx, own.deadline.Add(graceTime), errGroupDeadline)
 		defer cancel()

@@ -326,10 +326,11 @@ func TestRestoreIntoAClusterOfAnEarlierRelease(t *testing.T) {
 func (s *site) holdRequests(path string) {
 	s.before.Store(new(func(w http.ResponseWriter, r *http.Request) bool {
 		name, _, _ := strings.Cut(r.URL.Query().Get("group"), ".")
-		if !strings.HasSuffix(r.URL.Path, path) || name != "a" && name != "b" {
+		if !strings.HasSuffix(r.URL.Path, path) || (name != "a" && name != "b") {
 			return false
 		}
-		if _, _ = io.Copy(io.Discard, r.Body); name == "b" {
+		_, _ = io.Copy(io.Discard, r.Body)
+		if name == "b" {
 			<-r.Context().Done()
 		}
 		panic(http.ErrAbortHandler)

@@ -47,7 +47,7 @@ object a line, with the data of entries in base64.`,
 				}
 				found = true
 				i := uint64(indexOf(r))
-				if i < from || to > 0 && i > to {
+				if i < from || (to > 0 && i > to) {
 					return nil
 				}
 				return t.printRecord(r, shared)
@@ -195,7 +195,7 @@ func excerpt(data []byte) string {
 	}
 	text := string(data)
 	for _, r := range text {
-		if r == utf8.RuneError || !unicode.IsPrint(r) && !unicode.IsSpace(r) {
+		if r == utf8.RuneError || (!unicode.IsPrint(r) && !unicode.IsSpace(r)) {
 			return fmt.Sprintf("%d bytes: %x%s", size, data, more)
 		}
 	}

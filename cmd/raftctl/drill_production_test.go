@@ -105,7 +105,8 @@ func fetch(t *testing.T, ca, method, url string) (body string) {
 		}
 		defer response.Body.Close()
 		text, err := io.ReadAll(response.Body)
-		if body = string(text); err == nil && response.StatusCode != http.StatusOK {
+		body = string(text)
+		if err == nil && response.StatusCode != http.StatusOK {
 			err = fmt.Errorf("%s: %s", response.Status, body)
 		}
 		return err

@@ -74,7 +74,8 @@ func sections(t *testing.T) map[string][]string {
 		require.NoError(t, err)
 		title, console := "", false
 		for line := range strings.Lines(string(text)) {
-			switch line = strings.TrimSpace(line); {
+			line = strings.TrimSpace(line)
+			switch {
 			case strings.HasPrefix(line, "```"):
 				console = line == "```console"
 			case console:
@@ -169,14 +170,15 @@ func (d *drill) shell(command string, want []string) {
 		if missing == "" {
 			// The members are asked at the same moment, so one may answer from before a change that
 			// another one has seen. The second time all have.
-			if seen++; again && seen < 2 {
+			seen++
+			if again && seen < 2 {
 				continue
 			}
 			d.Logf("$ %s\n%s", command, out)
 			return
 		}
 		seen = 0
-		if !again && !repeatable || time.Now().After(end) {
+		if (!again && !repeatable) || time.Now().After(end) {
 			require.Failf(d, "not what the guide says", "$ %s\n%s%v\nit lacks: %s", command, out, err,
 				missing)
 		}

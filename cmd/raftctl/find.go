@@ -88,7 +88,7 @@ func (c *client) finder(v *view, tried map[raft.PeerID]bool) (*client, map[strin
 // on loopback.
 func mayFollow(from, label, memberAddr string, secret bool) error {
 	u, err := url.Parse(label)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" ||
 		u.User != nil || strings.ContainsAny(label, "?# ") {
 		return errors.New("is not a URL such as https://10.0.0.1:8080/raft")
 	}

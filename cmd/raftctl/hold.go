@@ -24,7 +24,7 @@ func holdFlag(c *cobra.Command, hold *bool) {
 // warnOfActing warns that a restore without --hold will fire the backup's pending timers and send its pending events
 // again. Call it before reading the backup.
 func (t *tool) warnOfActing(b *backupInput) {
-	if t.hold || b.archive == nil && !b.Acts() {
+	if t.hold || (b.archive == nil && !b.Acts()) {
 		return
 	}
 	fmt.Fprintln(t.messages, "warning: a group acts on a backup at once. If the program has alarms or deliveries, all "+

@@ -62,7 +62,8 @@ func (c *client) clientsOf(v *view, groups []raft.GroupID) (map[raft.GroupID]*cl
 	clients := map[raft.GroupID]*client{}
 	var missing []raft.GroupID
 	for _, g := range groups {
-		if clients[g] = c.forGroup(g, addrs[g]); addrs[g] == nil {
+		clients[g] = c.forGroup(g, addrs[g])
+		if addrs[g] == nil {
 			missing = append(missing, g)
 		}
 	}
@@ -272,7 +273,8 @@ func (t *tool) uploadAll(
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		if left = append(left, one.Group); first == nil {
+		left = append(left, one.Group)
+		if first == nil {
 			first = fmt.Errorf("group %s: %w", one.Group, err)
 		}
 		fmt.Fprintf(t.messages, "the restore of %s has failed: %s\n", one.Group, printable(err.Error()))
@@ -284,7 +286,8 @@ func (t *tool) uploadAll(
 			"done. Restored "+countGroups(done)+t.heldNote())
 	}
 	f := inContext(err)
-	if slices.Sort(left); len(left) > 1 {
+	slices.Sort(left)
+	if len(left) > 1 {
 		f.Text = verdicts.Some(left, len(left)) + " failed; " + f.Text
 	}
 	if prepared || changed {

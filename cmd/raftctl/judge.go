@@ -49,7 +49,8 @@ func (v *view) judge(wanted evidence) {
 		if v.detailed && g.Leader == "" {
 			all.First = []finding{{Kind: health.NoLeader, Text: "nobody leads" + g.whyNoLeader()}}
 		}
-		if all.First = append(all.First, v.mismatchedReplicas(g)...); v.detailed && len(g.status.CatchingUp) > 0 {
+		all.First = append(all.First, v.mismatchedReplicas(g)...)
+		if v.detailed && len(g.status.CatchingUp) > 0 {
 			all.Last = []finding{found("", health.Changing, "catching up before they become voters: %s",
 				join(g.status.CatchingUp, ", "))}
 		}
@@ -73,7 +74,7 @@ func (v *view) mismatchedReplicas(g *hostedGroup) (list []finding) {
 		case v.detailed && stranger:
 			list = append(list, found(r.host.ID, health.Mismatched,
 				"belongs to another group than %s, and is left out of the table", g.host.ID))
-		case !v.detailed && (stranger || r.leads() && r != g.best):
+		case !v.detailed && (stranger || (r.leads() && r != g.best)):
 			list = append(list, found(r.host.ID, health.Mismatched, "does not follow the same leader as "+
 				"%s: if that lasts, there are two groups of this name; stop one side", g.host.ID))
 		}
@@ -107,7 +108,8 @@ func (g *hostedGroup) whyNoLeader() string {
 			m.Priority = raft.Witness
 		}
 		r := g.of(m.ID)
-		if count.Add(m.Priority, r != nil); r == nil {
+		count.Add(m.Priority, r != nil)
+		if r == nil {
 			silent = append(silent, m.ID)
 		} else if !m.Witness && r.status != nil && r.status.Log.Last == 0 {
 			empty = append(empty, m.ID)

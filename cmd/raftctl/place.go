@@ -231,7 +231,8 @@ func (t *tool) runPlan(ctx context.Context, c placement.Cluster, plan *placement
 	begun := false
 	stop := t.showProgress(ctx, func(context.Context) string { return *line.Load() })
 	err := c.Run(ctx, *plan, func(p placement.Progress) {
-		if begun = true; p.Phase == "" && p.Err == nil {
+		begun = true
+		if p.Phase == "" && p.Err == nil {
 			done = append(done, p.Step)
 		}
 		count := fmt.Sprintf("[%d/%d]", p.Ended, p.Total)

@@ -177,7 +177,8 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	r.Survivor, r.Dir = r.survivor.ID, r.survivor.Dir
 	before := &r.survivor.report.Configuration
 	newest := before
-	if r.chooseWitness(); r.witness != nil {
+	r.chooseWitness()
+	if r.witness != nil {
 		// Use the witness's configuration, because its log is newer. The member being recovered may have missed a
 		// membership change, even its own removal.
 		newest = &r.witness.report.Configuration
@@ -191,7 +192,8 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	if newest.IsVoter(r.Survivor) {
 		before = newest
 	}
-	if r.voters = voters; len(voters) == 0 {
+	r.voters = voters
+	if len(voters) == 0 {
 		for _, d := range r.Directories {
 			if p, member := before.Peer(d.ID); member && d.usable() && (d.counts(before) || d == r.survivor) {
 				r.voters = append(r.voters, p)
@@ -295,7 +297,7 @@ func (r *recovery) majorityOf(c *raft.Configuration) string {
 		}
 		return n > len(voters)/2
 	}
-	if !has(c.Voters) || c.Joint() && !has(c.Outgoing) {
+	if !has(c.Voters) || (c.Joint() && !has(c.Outgoing)) {
 		return ""
 	}
 	slices.Sort(here)

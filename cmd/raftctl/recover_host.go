@@ -66,7 +66,8 @@ func (t *tool) recoverHosts(ctx context.Context, dirs, except []string, yes bool
 	if err := r.apply(true); err != nil {
 		return err
 	}
-	if r.Changed = yes && len(r.Recovered) > 0; r.Changed {
+	r.Changed = yes && len(r.Recovered) > 0
+	if r.Changed {
 		if err := r.apply(false); err != nil {
 			return &failure{Text: err.Error(), Changed: "maybe", code: exitUnknown,
 				Next: "repeat the command: it leaves groups alone that are recovered already"}

@@ -20,7 +20,7 @@ func (r *recovery) findRemovedWitnesses() {
 	for _, d := range r.Directories {
 		_, member := d.report.Configuration.Peer(d.ID)
 		lists := func(other *directory) bool { return other.report.Configuration.IsWitness(d.ID) }
-		d.Witness = d.Witness || !member && slices.ContainsFunc(r.Directories, lists)
+		d.Witness = d.Witness || (!member && slices.ContainsFunc(r.Directories, lists))
 	}
 }
 
@@ -33,7 +33,7 @@ func (r *recovery) aheadOfSurvivor(d *directory) bool {
 // Among several, it picks the witness with the newest log.
 func (r *recovery) chooseWitness() {
 	for _, d := range r.Directories {
-		if !r.aheadOfSurvivor(d) || r.witness != nil && !raft.LogID(r.witness.Last).Less(raft.LogID(d.Last)) {
+		if !r.aheadOfSurvivor(d) || (r.witness != nil && !raft.LogID(r.witness.Last).Less(raft.LogID(d.Last))) {
 			continue
 		}
 		if err := datadir.CheckWitnessLog(r.Dir, d.Dir); err != nil {

@@ -94,7 +94,8 @@ func (r *groupReport) row(m *adminjson.Member) []string {
 		term, durable = fmt.Sprint(s.Term), max(durable, s.Log.Durable)
 		committed, applied = fmt.Sprint(s.Log.Committed), fmt.Sprint(s.Log.Applied)
 	}
-	if role = roleOf(m, role); m.Witness {
+	role = roleOf(m, role)
+	if m.Witness {
 		applied = "-"
 	}
 	position, lag := "-", "-"
@@ -148,7 +149,8 @@ func (r *groupReport) conclusion() (lines []string) {
 // described returns the version and labels of a member as table cells. It returns nil if no member has any.
 func (s *status) described(id raft.PeerID) (cells []string) {
 	for _, d := range s.Descriptions {
-		if cells = []string{"-", "-"}; d.ID != id {
+		cells = []string{"-", "-"}
+		if d.ID != id {
 			continue
 		}
 		var labels []string

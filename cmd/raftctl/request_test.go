@@ -117,7 +117,7 @@ func (f *freezing) RoundTrip(q *http.Request) (*http.Response, error) {
 	if q.Method == http.MethodPost {
 		f.posted = append(f.posted, q.Host)
 	}
-	if q.Host == "frozen" || q.Host == "freezes" && q.Method == http.MethodPost {
+	if q.Host == "frozen" || (q.Host == "freezes" && q.Method == http.MethodPost) {
 		silent := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
 			near, _ := net.Pipe()
 			return near, nil

@@ -76,7 +76,8 @@ func (c *client) askAll(
 func (c *client) look(ctx context.Context) (*view, error) {
 	v, silent := c.askAll(ctx, c.askMember)
 	v.detailed = true
-	if c.findOthers(ctx, v); len(v.hosts) == 0 {
+	c.findOthers(ctx, v)
+	if len(v.hosts) == 0 {
 		return v, c.unanswered(silent)
 	}
 	v.merge()
@@ -154,7 +155,8 @@ func (c *client) surveyFrom(ctx context.Context, v *view, err error) (*view, err
 		wanted.applied[g.Group] = g.committed()
 	}
 	for ; err == nil && v.waitingMayHelp(); v, err = look(ctx) {
-		if v.judge(wanted); v.sound() || time.Since(wanted.since) > confirmTime {
+		v.judge(wanted)
+		if v.sound() || time.Since(wanted.since) > confirmTime {
 			break
 		}
 		select {

@@ -46,7 +46,8 @@ func refuseEmpty(c *cobra.Command, args []string) error {
 // items splits the given strings at commas and line breaks. It trims each item, and skips empty items.
 func items(lists ...string) (all []string) {
 	for item := range strings.SplitSeq(strings.ReplaceAll(strings.Join(lists, ","), "\n", ","), ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			all = append(all, item)
 		}
 	}

@@ -85,14 +85,14 @@ func (r *Raft) awaitFollowers(ctx context.Context, index jraft.Index) {
 		for _, p := range s.Peers {
 			// A peer that does not report its applied index has Applied 0. For such a peer, it is enough that it has
 			// stored the entry.
-			switch has := p.Applied >= index || p.Applied == 0 && p.Match >= index; {
+			switch has := p.Applied >= index || (p.Applied == 0 && p.Match >= index); {
 			case !has:
 				all = false
 			case s.Configuration.IsVoter(p.ID):
 				voters++
 			}
 		}
-		if all || 2*voters > len(s.Configuration.Voters) && time.Now().After(limit) {
+		if all || (2*voters > len(s.Configuration.Voters) && time.Now().After(limit)) {
 			return
 		}
 	}
@@ -232,7 +232,8 @@ func (s *snapshotStore) rewind(logs *logStore) error {
 		return nil
 	}
 	last := jraft.LogID{Term: n.Term, Index: n.Index}
-	if s.newest = (jraft.SnapshotMeta{Last: last, State: n.Index, Time: n.Time}); n.Index > 0 {
+	s.newest = jraft.SnapshotMeta{Last: last, State: n.Index, Time: n.Time}
+	if n.Index > 0 {
 		s.newest.Configuration, err = jraft.DecodeConfiguration(n.Configured, n.Configuration)
 	}
 	return err

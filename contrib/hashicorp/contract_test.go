@@ -198,7 +198,8 @@ func TestSameVoterIsAddedBeforeItStarts(t *testing.T) {
 			a := g.found(3)
 			b, late := g.members[1], g.add()
 			g.must(late.Shutdown())
-			if g.isolate(late); nonvoterFirst {
+			g.isolate(late)
+			if nonvoterFirst {
 				g.must(a.AddNonvoter(late.ID, late.Address, 0, 0))
 			}
 			g.must(a.AddVoter(late.ID, late.Address, 0, 0))
@@ -455,7 +456,8 @@ func TestSameRestoreCommittedLogs(t *testing.T) {
 			commit, err := a.logs(nil).(CommitTrackingLogStore).GetCommitIndex()
 			require.NoError(g, err)
 			require.Contains(g, []uint64{last - 1, last}, commit)
-			if g.restart(a); g.library == theirs {
+			g.restart(a)
+			if g.library == theirs {
 				synctest.Wait() // it has only handed them to another goroutine
 			}
 			require.Equal(g, all[:len(all)-int(last-commit)], a.state.all())
@@ -463,7 +465,7 @@ func TestSameRestoreCommittedLogs(t *testing.T) {
 			g.allHave(all...)
 
 			_, err = g.library.start(a.config, &list{}, NewInmemStore(), a.snaps, a.trans)
-			require.True(g, err == ErrIncompatibleLogStore || g.library == theirs && err != nil, err)
+			require.True(g, err == ErrIncompatibleLogStore || (g.library == theirs && err != nil), err)
 		})
 	}
 }

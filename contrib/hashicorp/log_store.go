@@ -97,7 +97,8 @@ func (s *logStore) load() (stored logmanager.Stored, err error) {
 	}
 	// The stores may have been initialized with a snapshot, but without a term. Raise the term to that of the last
 	// entry.
-	if stored.HardState = s.hard; s.hard.Term < stored.Last.Term {
+	stored.HardState = s.hard
+	if s.hard.Term < stored.Last.Term {
 		stored.HardState.Term, stored.HardState.Vote = stored.Last.Term, ""
 	}
 	s.base.Store(uint64(stored.Base.Index))
@@ -214,7 +215,8 @@ func (s *logStore) Read(
 		if err != nil {
 			return dst, err
 		}
-		if maxBytes -= e.FrameBytes(); maxBytes < 0 && i > lo {
+		maxBytes -= e.FrameBytes()
+		if maxBytes < 0 && i > lo {
 			break
 		}
 		dst = append(dst, e)
@@ -230,7 +232,8 @@ func (s *logStore) bounds() (first, last uint64, err error) {
 }
 
 func (s *logStore) Write(batch []logmanager.Write) error {
-	if s.use.CompareAndSwap(unwritten, written); s.use.Load() == sealed {
+	s.use.CompareAndSwap(unwritten, written)
+	if s.use.Load() == sealed {
 		return errSealed
 	}
 	for len(batch) > 0 && s.failure == nil {
@@ -240,7 +243,8 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 			batch[n].Truncate == 0 {
 			n++
 		}
-		if s.failure = s.prepare(&batch[0]); s.failure == nil {
+		s.failure = s.prepare(&batch[0])
+		if s.failure == nil {
 			s.failure = s.append(batch[:n])
 		}
 		for _, w := range batch[:n] {
@@ -259,7 +263,8 @@ func (s *logStore) Write(batch []logmanager.Write) error {
 // compacted.
 func (s *logStore) warnOfRestoreEntries() {
 	was := s.restoring
-	switch s.restoring = s.lastRestore.Load() > s.base.Load(); {
+	s.restoring = s.lastRestore.Load() > s.base.Load()
+	switch {
 	case s.restoring && !was:
 		s.log.Warn("raft: the log has entries of a restore: don't go back to hashicorp/raft now")
 	case was && !s.restoring:

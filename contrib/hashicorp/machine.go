@@ -97,7 +97,8 @@ func (m *machine) Apply(e jraft.Entry) any {
 func (m *machine) admit(e *jraft.Entry) *Log {
 	m.changed.Store(true)
 	m.current.Store(uint64(e.Index))
-	if m.applied = e.Index; m.has(e.Index) {
+	m.applied = e.Index
+	if m.has(e.Index) {
 		return nil
 	}
 	if uint64(e.Term) == m.leads.Load() && !e.Time.IsZero() {
@@ -119,7 +120,7 @@ func (m *machine) OnConfiguration(c jraft.Configuration) {
 	m.members, m.restored = c, false
 	store, stores := m.fsm.(ConfigurationStore)
 	batcher, batches := m.fsm.(BatchingFSM)
-	if !changed || !stores && !batches || m.has(c.Index) {
+	if !changed || (!stores && !batches) || m.has(c.Index) {
 		return
 	}
 	l := m.awaitConfiguration(c)
@@ -127,7 +128,8 @@ func (m *machine) OnConfiguration(c jraft.Configuration) {
 	defer m.mu.Unlock()
 	m.changed.Store(true)
 	m.current.Store(uint64(c.Index))
-	switch m.applied = c.Index; {
+	m.applied = c.Index
+	switch {
 	case m.has(c.Index):
 	case batches:
 		applyBatch(batcher, []*Log{l})

@@ -200,7 +200,8 @@ func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
 
 func (m *machine) endTrial(own snapshotReader) error {
 	tried := m.trial.read
-	if m.trial = (trial{}); m.snapshots.live.Load() && !tried {
+	m.trial = trial{}
+	if m.snapshots.live.Load() && !tried {
 		return nil
 	}
 	if err := m.restoreContent(own.ReadCloser); err != nil && tried {

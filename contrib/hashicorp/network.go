@@ -109,7 +109,8 @@ func (t *NetworkTransport) Close() error {
 	if t.IsShutdown() {
 		return nil
 	}
-	if close(t.closing); t.grpc != nil {
+	close(t.closing)
+	if t.grpc != nil {
 		_ = t.grpc.Close()
 	} else {
 		_ = t.config.Stream.Close()

@@ -46,7 +46,7 @@ func (o *Observer) GetNumDropped() uint64 { return o.dropped.Load() }
 
 func (o *Observer) send(r *Raft, data any) {
 	observation := Observation{r, data}
-	if o.wants != nil && !o.wants(&observation) || o.to == nil {
+	if (o.wants != nil && !o.wants(&observation)) || o.to == nil {
 		return
 	}
 	if offer(o.to, observation, o.waits, r.life.Done()) {
@@ -97,7 +97,8 @@ func (r *Raft) RegisterObserver(o *Observer) {
 	if all.told == nil {
 		all.told = map[*Observer]view{}
 	}
-	if all.told[o] = all.newest; time.Since(*all.started.Load()) < r.config.Load().HeartbeatTimeout {
+	all.told[o] = all.newest
+	if time.Since(*all.started.Load()) < r.config.Load().HeartbeatTimeout {
 		all.told[o] = view{}
 		signal(all.wake)
 	}

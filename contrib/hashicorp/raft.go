@@ -163,7 +163,8 @@ func (r *Raft) connect() error {
 	if err != nil {
 		return err
 	}
-	if r.transport = direct; wrapped {
+	r.transport = direct
+	if wrapped {
 		r.tunnel = newTunnel(r.carrier, maxBytes)
 		r.transport = throughWrapper{direct, r.tunnel}
 	}

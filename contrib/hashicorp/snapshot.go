@@ -28,7 +28,8 @@ func (r *Raft) Snapshot() SnapshotFuture {
 		for err == nil && !r.compacted(meta.Last.Index) && r.life.Err() == nil {
 			pause(r.life)
 		}
-		switch f.id = r.snapshots.currentID(); {
+		f.id = r.snapshots.currentID()
+		switch {
 		// jraft has wrapped this error from the FSM. Return the bare value, so that callers can compare it with ==.
 		case errors.Is(err, ErrNothingNewToSnapshot):
 			return ErrNothingNewToSnapshot

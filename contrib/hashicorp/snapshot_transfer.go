@@ -135,7 +135,7 @@ func (s *snapshotStore) Serve(_ time.Duration, request, into []byte) ([]byte, er
 	}
 	// Release the transfer at once if it has failed, or if the whole snapshot fits into the first chunk. If the
 	// follower asks for the first chunk again, the snapshot is simply reopened.
-	if reply == nil || r.Offset == 0 && len(reply) < chunkBytes {
+	if reply == nil || (r.Offset == 0 && len(reply) < chunkBytes) {
 		s.transfers.close(r.Transfer)
 	}
 	return append(into[:0], reply...), nil
@@ -169,7 +169,8 @@ func (t *transfer) serve(s *snapshotStore, r chunkRequest) ([]byte, error) {
 	at, n := len(b), int(min(chunkBytes, max(t.head.Total-t.next, 0)))
 	b = slices.Grow(b, n+4)[:at+n]
 	_, err := io.ReadFull(t.content, b[at:])
-	if t.next += int64(n); err == nil && t.next >= t.head.Total {
+	t.next += int64(n)
+	if err == nil && t.next >= t.head.Total {
 		if _, end := io.ReadFull(t.content, make([]byte, 1)); end != io.EOF {
 			err = fmt.Errorf("the snapshot does not end after its declared size of %d bytes (error: %v)", t.head.Total, end)
 		}

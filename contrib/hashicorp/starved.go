@@ -66,7 +66,8 @@ func (r *Raft) notePause(late time.Duration) {
 	r.stretch = r.pauses.note(time.Now(), late, tuning(conf).ElectionTimeout)
 	needed := r.stretched(conf)
 	// Don't override settings that the program has changed with Node().Tune.
-	if was.Snapshot = t.Snapshot; t != was || t.ElectionTimeout == needed.ElectionTimeout {
+	was.Snapshot = t.Snapshot
+	if t != was || t.ElectionTimeout == needed.ElectionTimeout {
 		return
 	}
 	t.ElectionTimeout, t.SuspicionTimeout = needed.ElectionTimeout, needed.SuspicionTimeout

@@ -24,7 +24,8 @@ type storedEntries struct {
 func (s *storedEntries) update(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if change(); s.changed != nil {
+	change()
+	if s.changed != nil {
 		close(s.changed)
 		s.changed = nil
 	}

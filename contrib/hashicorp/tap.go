@@ -45,7 +45,7 @@ func (r *Raft) feedTap(entries []*Log) {
 		return
 	}
 	s := r.Node().Status()
-	if s.Role == node.Leader || s.Leader.ID == "" && len(entries) == 0 {
+	if s.Role == node.Leader || (s.Leader.ID == "" && len(entries) == 0) {
 		return
 	}
 	call := &AppendEntriesRequest{

@@ -231,7 +231,8 @@ func (t *tunnel) serve(data []byte) *AppendEntriesResponse {
 
 func tunnelResponse(reply []byte, err error) *AppendEntriesResponse {
 	response := &AppendEntriesResponse{Success: err == nil}
-	if response.Addr = reply; err != nil {
+	response.Addr = reply
+	if err != nil {
 		kind := slices.IndexFunc(tunnelErrors[:], func(e error) bool { return errors.Is(err, e) })
 		response.LastLog, response.Addr = uint64(max(kind, 0)), []byte(err.Error())
 	}

@@ -75,7 +75,7 @@ func saveHardState(s StableStore, old, h jraft.HardState) (err error) {
 	if err == nil && h.Term != old.Term {
 		err = s.SetUint64([]byte(keyTerm), uint64(h.Term))
 	}
-	if err != nil || h.Vote == "" || h.Vote == old.Vote && h.Term == old.Term {
+	if err != nil || h.Vote == "" || (h.Vote == old.Vote && h.Term == old.Term) {
 		return err
 	}
 	if err := s.Set([]byte(keyCandidate), []byte(candidatePrefix(h.Term)+string(h.Vote))); err != nil {

@@ -84,7 +84,8 @@ func askUntilDone(t *testing.T, g *group, leader string, id uint64) member.Admin
 		b, err := g.askLeader(t.Context(), leader, request)
 		assert.NoError(t, err)
 		reply, err := member.DecodeAdminReply(b)
-		if assert.NoError(t, err); !reply.Pending {
+		assert.NoError(t, err)
+		if !reply.Pending {
 			return reply
 		}
 	}

@@ -82,7 +82,8 @@ func (h *hook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	err := json.NewDecoder(r.Body).Decode(&body)
 	h.serving.Lock()
 	defer h.serving.Unlock()
-	if h.calls++; err != nil || h.calls%7 == 0 {
+	h.calls++
+	if err != nil || h.calls%7 == 0 {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}

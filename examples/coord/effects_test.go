@@ -31,7 +31,8 @@ type inMemory http.HandlerFunc
 func (h inMemory) RoundTrip(r *http.Request) (*http.Response, error) {
 	body, pipe := io.Pipe()
 	w := &pipedResponse{httptest.NewRecorder(), pipe, make(chan struct{}), sync.Once{}}
-	if r = r.Clone(r.Context()); r.Body == nil {
+	r = r.Clone(r.Context())
+	if r.Body == nil {
 		r.Body = http.NoBody
 	}
 	go func() {

@@ -70,7 +70,8 @@ func keepAlive(ctx context.Context, c *http.Client, id uint64) error {
 		}
 		renewal, cancel := context.WithTimeout(ctx, lockTTL/2-time.Second)
 		err := call(renewal, c, "POST", fmt.Sprint("/leases/", id), "", new(Lease))
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return err
 		}
 	}
@@ -80,7 +81,7 @@ func keepAlive(ctx context.Context, c *http.Client, id uint64) error {
 // no longer valid, because the deletion may have been missed.
 func awaitDeletion(ctx context.Context, c *http.Client, key, cursor string) error {
 	for event, err := range client.Follow[Item](ctx, c, "/watch?prefix="+url.QueryEscape(key), cursor) {
-		if errors.Is(err, client.ErrCursor) || event.Key == key && event.Value.Deleted {
+		if errors.Is(err, client.ErrCursor) || (event.Key == key && event.Value.Deleted) {
 			break
 		}
 		if err != nil {

@@ -179,7 +179,8 @@ func (r *trial) awaitProgress(when string) (rev uint64) {
 	launch.Await(r.t, "a lock that expires "+when, func() error {
 		taken := map[string]bool{}
 		for _, e := range r.hook.all() {
-			if rev = e.Value.Rev; e.Value.Deleted && taken[e.Key] {
+			rev = e.Value.Rev
+			if e.Value.Deleted && taken[e.Key] {
 				return nil
 			}
 			taken[e.Key] = e.Time.After(now)

@@ -176,7 +176,8 @@ func (s *Store) NextExpiry() time.Time {
 func (s *Store) Expire(e raft.Entry) {
 	left := 1000
 	for deadline, lease := range s.Deadlines.All() {
-		if left--; left < 0 || lease.liveAt(e.Time) {
+		left--
+		if left < 0 || lease.liveAt(e.Time) {
 			return
 		}
 		prefix := heldBy(lease.ID)

@@ -118,7 +118,8 @@ func (g group) status(ctx context.Context) (status service.Status, err error) {
 			err = errors.Join(err, e)
 			continue
 		}
-		if status = s; s.Leader != "" {
+		status = s
+		if s.Leader != "" {
 			break
 		}
 	}

@@ -104,7 +104,7 @@ func runDemo(ctx context.Context, args []string) error {
 	if o.Reconfigure {
 		o.Members = 3
 	}
-	if o.Members < 1 || o.Kills > 0 && o.Members < 3 {
+	if o.Members < 1 || (o.Kills > 0 && o.Members < 3) {
 		return errors.New("--nodes must be 3 or more: a group of fewer members can't lose one")
 	}
 	return demo.Run(ctx, o)

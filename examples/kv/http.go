@@ -135,7 +135,8 @@ func (a *api) write(w http.ResponseWriter, r *http.Request) error {
 }
 
 func parse(w http.ResponseWriter, r *http.Request) (c command, err error) {
-	if c.Key = r.PathValue("key"); !utf8.ValidString(c.Key) {
+	c.Key = r.PathValue("key")
+	if !utf8.ValidString(c.Key) {
 		return c, errors.New("the key is not UTF-8")
 	}
 	if version := r.Header.Get("If-Match"); version != "" {

@@ -65,7 +65,8 @@ func configure(args []string) (_ *service.Config, err error) {
 		})
 	_ = flags.Parse(args)
 
-	if c.Node.Bootstrap = node.BootstrapNever; *bootstrap {
+	c.Node.Bootstrap = node.BootstrapNever
+	if *bootstrap {
 		c.Node.Bootstrap = node.BootstrapIfEmpty
 	}
 	c.Node.Peers, err = raft.ParsePeers(*peers)

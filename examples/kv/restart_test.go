@@ -170,7 +170,8 @@ func TestRollingRestart(t *testing.T) {
 			for n := 0; ctx.Err() == nil && failed[i] == nil; n++ {
 				_, err := writer.do("PUT", key, fmt.Sprint(n))
 				value, err2 := reader.do("GET", key, "")
-				if failed[i] = cmp.Or(err, err2); failed[i] == nil && value != fmt.Sprint(n) {
+				failed[i] = cmp.Or(err, err2)
+				if failed[i] == nil && value != fmt.Sprint(n) {
 					failed[i] = fmt.Errorf("%s is %s after the write of %d", key, value, n)
 				}
 				requests[i] += 2

@@ -81,7 +81,8 @@ func (s *store) Apply(e raft.Entry) any {
 	if c.TTL > 0 {
 		i.Expires = e.Time.Add(c.TTL) // use the entry's time, because the members' clocks differ
 	}
-	if p.items[c.Key] = i; c.Value == nil {
+	p.items[c.Key] = i
+	if c.Value == nil {
 		delete(p.items, c.Key)
 	}
 	p.announce()

@@ -44,8 +44,11 @@ func versions() rafttest.Model {
 		want := uint64(e.Index)
 		if c.If != nil && *c.If != now[c.Key] {
 			want = 0
-		} else if now[c.Key] = want; c.Value == nil {
-			delete(now, c.Key)
+		} else {
+			now[c.Key] = want
+			if c.Value == nil {
+				delete(now, c.Key)
+			}
 		}
 		if result != want {
 			return fmt.Errorf("it should be %d", want)

@@ -69,7 +69,8 @@ func (f fleet) awaitOneGroup(t *testing.T) (leader string) {
 				!p.ready() {
 				return false
 			}
-			if lives[s.Life] = true; s.Role == "leader" {
+			lives[s.Life] = true
+			if s.Role == "leader" {
 				leader = id
 			}
 		}

@@ -29,7 +29,8 @@ func TestInspectMatchesTheRoutes(t *testing.T) {
 				return err
 			}
 			defer response.Body.Close()
-			if body, err = io.ReadAll(response.Body); response.StatusCode != http.StatusOK {
+			body, err = io.ReadAll(response.Body)
+			if response.StatusCode != http.StatusOK {
 				return fmt.Errorf("%s: %s", response.Status, body)
 			}
 			return err

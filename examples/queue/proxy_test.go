@@ -102,7 +102,7 @@ func TestLongBehindNginx(t *testing.T) {
 					status, body := send("POST", proxy[1]+"/jobs", fmt.Sprintf(`"job-%d"`, i),
 						fmt.Sprint("payload=", i))
 					if status != 200 {
-						madeUp[c] = madeUp[c] || status == 502 && !strings.Contains(body, "changed")
+						madeUp[c] = madeUp[c] || (status == 502 && !strings.Contains(body, "changed"))
 						return fmt.Errorf("%d %s", status, body)
 					}
 					return json.Unmarshal([]byte(body), &answers[i])

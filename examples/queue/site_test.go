@@ -90,7 +90,8 @@ func (s *site) follow(page string, chosen func(line string) bool) {
 		for i := range st.want {
 			st.want[i] = here.Replace(st.want[i])
 		}
-		switch st.line = here.Replace(st.line); {
+		st.line = here.Replace(st.line)
+		switch {
 		case strings.HasPrefix(st.line, "export "):
 			s.exports[st.machine] += st.line + "\n"
 		case st.line == "kill -9 $!":

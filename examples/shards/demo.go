@@ -26,7 +26,8 @@ func runDemo(ctx context.Context, out io.Writer, args []string) (err error) {
 	flags := flag.NewFlagSet("shards", flag.ExitOnError)
 	shards := flags.Int("shards", 32, "`number` of shards")
 	keep := flags.Bool("keep", false, "keep the cluster running afterwards, until Ctrl-C")
-	if _ = flags.Parse(args); flags.NArg() > 0 || *shards < 1 {
+	_ = flags.Parse(args)
+	if flags.NArg() > 0 || *shards < 1 {
 		return errors.New("usage: shards [--keep] [--shards N], or shards serve --help")
 	}
 	acting, fail := context.WithCancelCause(ctx)
@@ -38,7 +39,8 @@ func runDemo(ctx context.Context, out io.Writer, args []string) (err error) {
 	d := &demo{cluster: c, out: out, load: newLoad(ctx, c.layout)}
 	defer func() {
 		d.load.stop()
-		if c.close(); err != nil && ctx.Err() == nil {
+		c.close()
+		if err != nil && ctx.Err() == nil {
 			err = fmt.Errorf("%w; the logs are in %s", err, c.dir)
 		} else {
 			err = errors.Join(err, os.RemoveAll(c.dir))

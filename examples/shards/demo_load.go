@@ -54,7 +54,8 @@ func (l *load) writeThrough(p process) {
 					key = fmt.Sprint(p.ID, "-", n)
 				}
 				l.write(p, key)
-				if shard += clients; shard >= l.layout.Shards {
+				shard += clients
+				if shard >= l.layout.Shards {
 					shard = c
 				}
 			}

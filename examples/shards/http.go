@@ -49,7 +49,7 @@ func authorize(r *http.Request) error {
 	want := os.Getenv("SHARDS_PASSWORD")
 	_, got, _ := r.BasicAuth()
 	if r.Method == http.MethodGet ||
-		want != "" && subtle.ConstantTimeCompare([]byte(got), []byte(want)) == 1 {
+		(want != "" && subtle.ConstantTimeCompare([]byte(got), []byte(want)) == 1) {
 		return nil
 	}
 	return admin.ErrPassword
@@ -156,14 +156,15 @@ func (s *server) ask(
 	answer, err := send(ctx, r.Method, "http://"+addr+r.URL.EscapedPath(), value,
 		http.Header{forwarded: {"1"}})
 	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "dial" || err != nil && r.Method == http.MethodGet {
+	if (errors.As(err, &op) && op.Op == "dial") || (err != nil && r.Method == http.MethodGet) {
 		answer = elsewhere
 	} else if err != nil {
 		answer = failure(err, true) // don't retry: a duplicate could overwrite a later write
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.routes[g] = addr; answer.code > http.StatusNotFound {
+	s.routes[g] = addr
+	if answer.code > http.StatusNotFound {
 		delete(s.routes, g)
 	}
 	return answer

@@ -21,7 +21,8 @@ func main() {
 	} else {
 		err = runDemo(ctx, os.Stdout, os.Args[1:])
 	}
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "shards:", err)
 		os.Exit(1)
 	}

@@ -32,7 +32,8 @@ func (s *store) Apply(e raft.Entry) any {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.values[c.Key] = c.Value; c.Value == nil {
+	s.values[c.Key] = c.Value
+	if c.Value == nil {
 		delete(s.values, c.Key)
 	}
 	return nil

@@ -61,7 +61,8 @@ func (l *load) enqueue(tenant string, count *uint64) error {
 	if err := l.request(l.ctx, "POST", "/tenants/"+tenant+"/jobs?payload=work", &job); err != nil {
 		return err
 	}
-	if *count++; job.ID != *count {
+	*count++
+	if job.ID != *count {
 		return fmt.Errorf("job number %d of %s has got the id %d", *count, tenant, job.ID)
 	}
 	l.jobs.Add(1)

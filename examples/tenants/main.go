@@ -25,7 +25,8 @@ func main() {
 		os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	signal.Ignore(syscall.SIGPIPE)
 	err := run(ctx, os.Stdout, *keep)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "tenants:", err)
 		os.Exit(1)
 	}
@@ -47,7 +48,8 @@ func run(ctx context.Context, out io.Writer, keep bool) (err error) {
 	d := &demo{machines: m, out: out, load: newLoad(ctx, m)}
 	defer func() {
 		d.load.stop()
-		if m.close(); err != nil && ctx.Err() == nil {
+		m.close()
+		if err != nil && ctx.Err() == nil {
 			err = fmt.Errorf("%w; the logs are in %s", err, m.dir)
 		} else {
 			err = errors.Join(err, os.RemoveAll(m.dir))

@@ -77,7 +77,8 @@ func checkPlacement(all map[*process][]replica) error {
 		}
 	}
 	for _, name := range tenants {
-		if slices.Sort(zones[name]); !slices.Equal(zones[name], []string{"east", "north", "west"}) {
+		slices.Sort(zones[name])
+		if !slices.Equal(zones[name], []string{"east", "north", "west"}) {
 			return fmt.Errorf("%s has replicas in %v", name, zones[name])
 		}
 	}
@@ -90,7 +91,8 @@ func (d *demo) show(all map[*process][]replica) {
 		for _, name := range tenants {
 			cell := " ."
 			if i := slices.IndexFunc(all[p], func(r replica) bool { return r.tenant() == name }); i >= 0 {
-				if cell = name; all[p][i].Role == "leader" {
+				cell = name
+				if all[p][i].Role == "leader" {
 					cell += "*"
 				}
 			}

@@ -73,7 +73,7 @@ func CheckTyped(addr string) error {
 	if number, path, _ := strings.Cut(port, "/"); path != "" {
 		port = number
 	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 && !isLocal(host) {
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || (n == 0 && !isLocal(host)) {
 		return badPort(port)
 	}
 	return nil

@@ -14,7 +14,8 @@ type Named struct{ ID, Addr string }
 func Split(list string) (all []Named, err error) {
 	isBreak := func(r rune) bool { return r == '\n' || r == '\r' }
 	for line := range strings.FieldsFuncSeq(strings.TrimPrefix(list, "\ufeff"), isBreak) {
-		if line = strings.TrimSpace(line); line == "" {
+		line = strings.TrimSpace(line)
+		if line == "" {
 			continue
 		}
 		for item := range strings.SplitSeq(strings.TrimSuffix(line, ","), ",") {

@@ -34,7 +34,8 @@ func (c *Core) Address(id raft.PeerID) (string, bool) {
 // sendAt sends a message to addr instead of the peer's known address.
 func (c *Core) sendAt(to raft.PeerID, addr string, body raft.Body) {
 	at := len(c.out.Messages)
-	if c.send(to, body); at < len(c.out.Messages) {
+	c.send(to, body)
+	if at < len(c.out.Messages) {
 		c.out.Messages[at].Envelope.Via = addr
 	}
 }
@@ -280,7 +281,7 @@ func (c *Core) awaitAddresses(ch *change) (ready bool, err error) {
 		case moves(raft.Peer{ID: id}):
 			return slices.Contains(mv.found, id)
 		default:
-			return id == c.o.ID || p != nil && p.AnsweredRound >= lately
+			return id == c.o.ID || (p != nil && p.AnsweredRound >= lately)
 		}
 	}
 	if ballotbox.Agreed(&both, answers) {

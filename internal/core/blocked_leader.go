@@ -77,8 +77,8 @@ func (c *Core) commitAwaits(p *follower) bool {
 func (c *Core) advances(p *follower, patience time.Duration) bool {
 	_, bytes := p.Inflight()
 	credit := time.Duration(bytes) * time.Second / unobservedLink
-	return p.State == replicator.Replicate && !p.Stuck(c.now, patience) ||
-		!c.leading.seesDelivery && c.now-c.leading.waitingSince < patience+credit
+	return (p.State == replicator.Replicate && !p.Stuck(c.now, patience)) ||
+		(!c.leading.seesDelivery && c.now-c.leading.waitingSince < patience+credit)
 }
 
 // Delivering reports that a peer has received more of a large message. That counts as progress however slow the link

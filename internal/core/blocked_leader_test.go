@@ -104,8 +104,8 @@ func TestBlockedLeaderWhoseHeartbeatsAreLost(t *testing.T) {
 		c.settle()
 		c.lose = func(m *raft.Message) bool {
 			_, entries := m.Body.(*message.AppendEntries)
-			return m.From == "a" && m.To == "b" && entries ||
-				m.From == "a" && m.To == "c" && !entries || m.From == "c" && m.To == "a"
+			return (m.From == "a" && m.To == "b" && entries) ||
+				(m.From == "a" && m.To == "c" && !entries) || (m.From == "c" && m.To == "a")
 		}
 		for range 30 { // there is time for one election between two entries, but not for two
 			c.newestLeader().propose("y")

@@ -161,7 +161,7 @@ func (c *Core) fitsMessage(bytes int) bool {
 
 // undeliverable reports whether an entry is too large for this member's transport, or appears to be for the peer's.
 func (c *Core) undeliverable(e *largeEntry) bool {
-	return !c.fitsMessage(e.bytes) || e.sends >= maxLargeSends && c.now-e.since >= c.times.largeEntry
+	return !c.fitsMessage(e.bytes) || (e.sends >= maxLargeSends && c.now-e.since >= c.times.largeEntry)
 }
 
 // bypassLarge sends a peer a snapshot instead of its next entry, if that entry is too large to deliver. It returns true

@@ -93,7 +93,8 @@ func (c *Core) noteRevision(m *raft.Message) {
 		return
 	}
 	// The limit allows one record for every member, and as many again for peers that are being added or removed.
-	if c.revisions = slices.DeleteFunc(c.revisions, c.expired); len(c.revisions) < 2*raft.MaxMembers {
+	c.revisions = slices.DeleteFunc(c.revisions, c.expired)
+	if len(c.revisions) < 2*raft.MaxMembers {
 		c.revisions = append(c.revisions, said)
 	}
 }

@@ -70,7 +70,8 @@ func (c *Core) askForState() {
 // it takes one for the follower's next request. That is rate-limited, so that a faulty peer can't force constant
 // snapshots.
 func (c *Core) offerSnapshot(to raft.PeerID, i raft.Index) {
-	switch i = max(i, c.firstToOffer()); {
+	i = max(i, c.firstToOffer())
+	switch {
 	case c.o.Witness:
 	case c.snapshot.Last.Index >= i:
 		c.send(to, &message.InstallSnapshot{Meta: c.snapshot})

@@ -180,7 +180,8 @@ func grownWithLostManifest(t *testing.T, keepsOlder bool) (*cluster, *member) {
 	c.settle()
 	a.crash()
 	f.crash()
-	if f.snap = (raft.SnapshotMeta{}); keepsOlder {
+	f.snap = raft.SnapshotMeta{}
+	if keepsOlder {
 		f.snap = older
 	}
 	f.start()

@@ -96,7 +96,7 @@ func (c *Core) lostAcknowledged(acked message.Acked) bool {
 	last := acked.Last
 	term, known := c.tail.TermAt(last.Index)
 	return sameDataDir(c.incarnation(), acked.Incarnation) &&
-		(last.Index > c.tail.Last().Index || known && last.Term != 0 && last.Term != term)
+		(last.Index > c.tail.Last().Index || (known && last.Term != 0 && last.Term != term))
 }
 
 // renewIncarnation gives this member's data directory a new random ID. The member's vote then does not count until a
@@ -212,8 +212,8 @@ func (c *Core) relistVoters() bool {
 	conf := c.configuration()
 	due := c.incarnationDurable() && message.Succeeds(c.incarnation(), conf.Incarnation(c.o.ID))
 	for _, p := range c.leading.peers {
-		due = due || p.Incarnation != conf.Incarnation(p.ID) && conf.IsVoter(p.ID) &&
-			c.nextIncarnation(p.ID) != conf.Incarnation(p.ID)
+		due = due || (p.Incarnation != conf.Incarnation(p.ID) && conf.IsVoter(p.ID) &&
+			c.nextIncarnation(p.ID) != conf.Incarnation(p.ID))
 	}
 	if due {
 		c.appendConfiguration(conf.Clone())
@@ -268,7 +268,7 @@ func (c *Core) noteMoves(before, next *raft.Configuration) {
 		old, stays := before.Peer(p.ID)
 		was, is := before.Incarnation(p.ID), next.Incarnation(p.ID)
 		pending := slices.Contains(before.Moved, p.ID) && !message.Succeeds(is, was)
-		if stays && old.Addr != p.Addr || pending {
+		if (stays && old.Addr != p.Addr) || pending {
 			next.Moved = append(next.Moved, p.ID)
 		}
 	}

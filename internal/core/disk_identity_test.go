@@ -52,7 +52,8 @@ func TestVoteOfALostLogDoesNotCount(t *testing.T) {
 		c.settle()
 		require.Equal(t, []string{"x", "y"}, a.commands())
 		a.crash()
-		if b.wipe(); peers != nil {
+		b.wipe()
+		if peers != nil {
 			b.empty(peers...)
 		}
 		c.lose = nil

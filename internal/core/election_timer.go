@@ -120,7 +120,7 @@ func (c *Core) candidacyDue() {
 		c.plan(k.reason, c.now+c.o.ElectionTimeout+c.electionDelay())
 	case k.reason == leaderSuspected:
 		f, age := c.fitness(), c.now-k.since // a lower fitness is better
-		ask = f == fit || f < stalled && (age >= c.times.headStart || c.o.Witness)
+		ask = f == fit || (f < stalled && (age >= c.times.headStart || c.o.Witness))
 		// Schedule another attempt, because the other voters may not suspect the leader yet.
 		c.plan(k.reason, c.now+max(c.allSlots(), age/2))
 	}

@@ -251,7 +251,7 @@ func (c *Core) jitter(d time.Duration) time.Duration {
 // drawTimeout returns a random duration between one and two election timeouts (§5.2).
 func (c *Core) drawTimeout() time.Duration {
 	timeout := c.o.ElectionTimeout + c.timerSlack()
-	if c.leaderless.removed || c.leader == "" && (c.hosted.cutOff || c.leftOut()) {
+	if c.leaderless.removed || (c.leader == "" && (c.hosted.cutOff || c.leftOut())) {
 		timeout = c.times.removedPause
 	}
 	return timeout + c.jitter(timeout)
@@ -377,7 +377,7 @@ func (c *Core) goesFirst(r *voteRequest) bool {
 func (c *Core) giveWay(to raft.PeerID) {
 	l, why := &c.leaderless, c.candidacy.reason
 	if why == noReason || why == leaderInvites || l.gaveWay >= maxGiveWays ||
-		c.mayWinPreVote() && !c.ranking().precedes(to, c.o.ID) {
+		(c.mayWinPreVote() && !c.ranking().precedes(to, c.o.ID)) {
 		return
 	}
 	l.gaveWay++

@@ -99,7 +99,7 @@ func (c *Core) electableIn(conf *raft.Configuration) bool {
 // requestPreVotes asks whether a campaign would succeed, without raising the term (thesis §9.6).
 func (c *Core) requestPreVotes() {
 	k := &c.candidacy
-	invariant.Check(c.role == PreCandidate || c.follows() && k.reason != noReason,
+	invariant.Check(c.role == PreCandidate || (c.follows() && k.reason != noReason),
 		"a follower asks for pre-votes only for a reason", uint64(c.role))
 	k.asked = true
 	c.ballot.Reset()
@@ -202,7 +202,7 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 		c.detector.clearSuspicion(c.now) // the leader itself says that it still leads
 		c.dropCandidacy()
 	default:
-		c.candidacy.confirmed = c.candidacy.confirmed || from == c.leader && b.Granted
+		c.candidacy.confirmed = c.candidacy.confirmed || (from == c.leader && b.Granted)
 		c.recordReply(from, b)
 	}
 }
@@ -246,7 +246,7 @@ func (c *Core) recordVote(voter raft.Incarnation, granted bool) {
 func (c *Core) won() bool {
 	conf := c.configuration()
 	return c.ballot.Won(conf) && (conf.Founded() || c.ballot.Unanimous(conf) ||
-		c.role != PreCandidate && c.majoritySuffices() && c.foundersAgree(&c.ballot))
+		(c.role != PreCandidate && c.majoritySuffices() && c.foundersAgree(&c.ballot)))
 }
 
 // The functions below are the voter's side of an election.

@@ -395,7 +395,7 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 	c.verified = max(c.verified, proven)
 	c.learnCommit(min(max(b.Commit, c.leaderCommit), proven))
 	c.noteLacked(lastBefore, min(b.Commit, proven))
-	c.wasCurrent = c.wasCurrent || proven >= b.Commit && c.tail.Last().Term == c.term()
+	c.wasCurrent = c.wasCurrent || (proven >= b.Commit && c.tail.Last().Term == c.term())
 	reply := &message.AppendEntriesReply{Match: proven, Prev: b.Prev.Index}
 	if proven <= c.durableInTerm() {
 		c.send(from, reply)
@@ -520,7 +520,8 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 		// Remove the offset that was added to the probe's sequence number when it was sent. Numbers from before the
 		// peer's Progress was reset become 0, which matches no probe.
 		news := p.Rejected(b.Prev, max(b.Probe, base)-base)
-		if c.waiveRenewal(p); c.voteStatus(from) == mustRenew {
+		c.waiveRenewal(p)
+		if c.voteStatus(from) == mustRenew {
 			// Use a heartbeat to tell the follower that it has lost acknowledged entries.
 			c.sendHeartbeat(p)
 			return

@@ -151,7 +151,7 @@ func (v *voteFacts) ignores(r *voteRequest, no objections) bool {
 	// Don't answer a pre-vote if this member wants to campaign first. Nor does a member with a hung disk answer in a
 	// group's first election: a refusal would wrongly signal that the group already exists.
 	if r.pre {
-		return no == goesFirst || no == diskStalled && !v.founded
+		return no == goesFirst || (no == diskStalled && !v.founded)
 	}
-	return no.has(notAVoter|mayHaveLed) || r.term > v.term && no.has(leaderIsHeard|leasePromised)
+	return no.has(notAVoter|mayHaveLed) || (r.term > v.term && no.has(leaderIsHeard|leasePromised))
 }

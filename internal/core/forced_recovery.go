@@ -105,7 +105,7 @@ const resetPatience = 10
 // entries are lost.
 func (c *Core) lastBeforeRecovery() raft.LogID {
 	last, refusedAt := c.tail.Last(), c.founding.refusedAt
-	if c.founded() || refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout {
+	if c.founded() || (refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout) {
 		return last
 	}
 	i, former := last.Index, c.configuration()
@@ -192,7 +192,7 @@ func (c *Core) onRecovery(m *raft.Message, entry raft.LogID) {
 	if c.role == Leader {
 		c.stopIfLeftOutOfRecovery(func(id raft.PeerID) bool {
 			p := c.peer(id)
-			return id == c.o.ID || p != nil && p.Match > c.leading.inherited
+			return id == c.o.ID || (p != nil && p.Match > c.leading.inherited)
 		})
 	}
 }

@@ -194,7 +194,7 @@ func TestResetPrevailsIfTheLongerLogIsNotElected(t *testing.T) {
 	c.lose = func(m *raft.Message) bool {
 		_, asks := m.Body.(*message.RequestVote)
 		_, appends := m.Body.(*message.AppendEntries)
-		return asks && m.From == "b" || appends
+		return (asks && m.From == "b") || appends
 	}
 	c.pass(5 * testElection)
 	require.NoError(t, a.ResetPeers(c.now, peersOf("a", "b")))
@@ -294,7 +294,7 @@ func TestNamedSurvivorNeitherLeadsTheOldSideNorStops(t *testing.T) {
 	c.pass(10 * testElection)
 	c.lose = func(m *raft.Message) bool {
 		_, campaigns := m.Body.(*message.RequestVote)
-		return claimsToLead(m) && m.To == "c" || campaigns && m.From > "c"
+		return (claimsToLead(m) && m.To == "c") || (campaigns && m.From > "c")
 	}
 	c.startAll("c", "d", "e")
 	c.pass(10 * testElection)

@@ -67,7 +67,7 @@ func (c *Core) foundersAgree(round *ballotbox.Ballot) bool {
 	conf := c.configuration()
 	return round.Won(conf) && ballotbox.Agreed(conf, func(id raft.PeerID) bool {
 		_, granted := round.Answer(id)
-		blank := slices.Contains(c.founding.blank, id) || id == c.o.ID && c.blank()
+		blank := slices.Contains(c.founding.blank, id) || (id == c.o.ID && c.blank())
 		return granted && !blank
 	})
 }
@@ -168,7 +168,8 @@ func (c *Core) openingConfiguration() raft.Configuration {
 	}
 	if first.Life == 0 && !slices.ContainsFunc(first.Incarnations, older) &&
 		c.newestConfiguration((*raft.Configuration).Founded) == nil {
-		if first.Life = c.rand.Uint64()&^lifeBits | lifeFounded; len(first.Voters) == 1 {
+		first.Life = c.rand.Uint64()&^lifeBits | lifeFounded
+		if len(first.Voters) == 1 {
 			first.Life |= lifeFoundedAlone
 		}
 	}
@@ -179,7 +180,7 @@ func (c *Core) openingConfiguration() raft.Configuration {
 // and learn which commands its voters can decode. A membership change may also pause commands until the new voters have
 // the whole log.
 func (c *Core) delaysCommands() bool {
-	return c.role == Leader && c.tentativeFrom() != 0 || c.leading != nil && c.leading.awaitsSchemas ||
+	return (c.role == Leader && c.tentativeFrom() != 0) || (c.leading != nil && c.leading.awaitsSchemas) ||
 		c.drains()
 }
 

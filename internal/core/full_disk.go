@@ -87,7 +87,8 @@ func (r *room) noteRefusal(bytes int64) {
 }
 
 func (r *room) setLeft(left int64) {
-	if r.reported, r.left = left, left; r.backlogged {
+	r.reported, r.left = left, left
+	if r.backlogged {
 		r.left = 0
 	}
 	if r.left >= lowBytes+r.wanted {
@@ -122,8 +123,8 @@ func (c *Core) roomFor(bytes int) bool {
 	return ballotbox.Agreed(conf, func(id raft.PeerID) bool {
 		p := c.peer(id)
 		return id == c.o.ID ||
-			p != nil && c.voteStatus(p.ID) == counts && !p.DiskFull &&
-				c.now-p.LastReply < c.o.ElectionTimeout
+			(p != nil && c.voteStatus(p.ID) == counts && !p.DiskFull &&
+				c.now-p.LastReply < c.o.ElectionTimeout)
 	})
 }
 
@@ -229,7 +230,8 @@ func (c *Core) Shed(now time.Duration) {
 			to = min(to, p.Match)
 		}
 	}
-	if to = c.keepForInstalls(to, to); to >= c.tail.First() {
+	to = c.keepForInstalls(to, to)
+	if to >= c.tail.First() {
 		c.tail.Compact(to)
 	}
 }

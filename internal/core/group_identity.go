@@ -92,7 +92,8 @@ func (c *Core) adoptLife() bool {
 		return false
 	}
 	next := conf.Clone()
-	if next.Life = c.formerLife(); next.Life == 0 {
+	next.Life = c.formerLife()
+	if next.Life == 0 {
 		// Derive the group's ID from the voters' data directory IDs. They rarely change, so a later leader that repeats
 		// this usually gets the same ID.
 		sum := fnv.New64a()
@@ -124,7 +125,8 @@ func (c *Core) identify(m *raft.Message) {
 		}
 		_, e.Member = conf.Peer(m.To)
 		e.Recovered = uint64(conf.Recovery.Term)
-		if e.Tentative = c.tentativeFrom() != 0; asks || !e.Tentative {
+		e.Tentative = c.tentativeFrom() != 0
+		if asks || !e.Tentative {
 			e.Life = conf.Life
 		}
 	}

@@ -413,7 +413,8 @@ func (c *Core) afterHeartbeatReply(p *follower, b *message.HeartbeatReply) bool 
 	if b.Lacks {
 		p.Forgetful = p.Incarnation
 	}
-	if c.waiveRenewal(p); c.voteStatus(p.ID) == mustRenew {
+	c.waiveRenewal(p)
+	if c.voteStatus(p.ID) == mustRenew {
 		if news {
 			// The follower has lost acknowledged entries. Notify it now, while this member still leads.
 			c.sendHeartbeat(p)

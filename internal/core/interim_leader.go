@@ -40,7 +40,7 @@ func (c *Core) noteRefusedCandidate(candidate raft.PeerID) {
 	}
 	led := c.leader != "" && c.candidacy.reason != leaderBlocked && (!c.o.Witness || c.hearsLeader())
 	if c.role != Follower || led ||
-		c.ranking().priority(self) != raft.NeverLeader && !c.stateless() && !c.blocksFounding() ||
+		(c.ranking().priority(self) != raft.NeverLeader && !c.stateless() && !c.blocksFounding()) ||
 		!c.ranking().letsLead(candidate) {
 		return
 	}
@@ -63,9 +63,9 @@ func (c *Core) mustLeadInterim() bool {
 	} else if c.o.Witness {
 		wait = 0
 	}
-	return l.refusedAt != 0 && c.now-l.refusedAt >= wait ||
-		l.grants.first != 0 && c.now-l.grants.first >= c.lastPriorityDelay()+c.times.interimLeader &&
-			c.now-l.grants.last < c.grantLife()
+	return (l.refusedAt != 0 && c.now-l.refusedAt >= wait) ||
+		(l.grants.first != 0 && c.now-l.grants.first >= c.lastPriorityDelay()+c.times.interimLeader &&
+			c.now-l.grants.last < c.grantLife())
 }
 
 // grantLife returns how long a granted pre-vote counts as proof that the voter is up. It must last until the next
@@ -98,7 +98,8 @@ func (c *Core) lookForIdleVoters() {
 		return
 	}
 	l := &c.leaderless
-	if l.dueAt = cmp.Or(l.dueAt, c.now); c.now < l.dueAt+c.lastPriorityDelay() || c.hosted.cutOff {
+	l.dueAt = cmp.Or(l.dueAt, c.now)
+	if c.now < l.dueAt+c.lastPriorityDelay() || c.hosted.cutOff {
 		return
 	}
 	addr, _ := c.Address(c.o.ID)
@@ -113,7 +114,7 @@ func (c *Core) lookForIdleVoters() {
 // not ahead of this member. If this persists, this member campaigns despite its priority NeverLeader.
 func (c *Core) noteIdleVoter(id raft.PeerID) {
 	g := &c.leaderless.grants
-	if !c.ranking().letsLead(id) || g.first == 0 && !c.isLeaderlessNeverLeader() {
+	if !c.ranking().letsLead(id) || (g.first == 0 && !c.isLeaderlessNeverLeader()) {
 		return
 	}
 	if g.first == 0 || c.now-g.last >= 2*c.grantLife() {
@@ -139,7 +140,7 @@ func (c *Core) askForInterimLeader() {
 	conf := c.configuration()
 	p, _ := conf.Peer(c.o.ID)
 	diverged := c.ranking().priority(p) != p.Priority
-	if !conf.IsVoter(c.o.ID) || conf.Counts(c.o.ID, c.incarnation()) && !diverged ||
+	if !conf.IsVoter(c.o.ID) || (conf.Counts(c.o.ID, c.incarnation()) && !diverged) ||
 		p.Priority <= raft.NeverLeader {
 		return
 	}

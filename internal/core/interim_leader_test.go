@@ -47,7 +47,7 @@ func TestNobodyLooksForIdleVotersOfOtherLibraries(t *testing.T) {
 		asked := false
 		c.lose = func(m *raft.Message) bool {
 			_, asks := m.Body.(*message.RequestVote)
-			asked = asked || asks && m.From != "a"
+			asked = asked || (asks && m.From != "a")
 			return m.From == "a" || m.To == "a"
 		}
 		c.pass(10 * testElection)

@@ -68,7 +68,7 @@ func (c *Core) leasedRound() uint64 {
 // has told its leader-only work to stop, or has sent TimeoutNow.
 func (c *Core) leaseWanted() time.Duration {
 	t := &c.leading.transfer
-	if !c.o.LeaseReads && !c.workWantsLease || t.releasedAt != 0 || t.askedAt != 0 || c.blocked() {
+	if (!c.o.LeaseReads && !c.workWantsLease) || t.releasedAt != 0 || t.askedAt != 0 || c.blocked() {
 		return 0
 	}
 	return c.o.ElectionTimeout

@@ -147,7 +147,7 @@ func (c *Core) versionRises() bool {
 	holdsBack := func(p raft.Peer) bool {
 		f := c.peer(p.ID)
 		return !isWitness(p) && (conf.Description(p.ID).Version <= conf.Version ||
-			f != nil && f.report != nil && f.report.Allows() <= conf.Version)
+			(f != nil && f.report != nil && f.report.Allows() <= conf.Version))
 	}
 	return c.metadata.Allows() > conf.Version && !slices.ContainsFunc(conf.Members(), holdsBack)
 }
@@ -321,7 +321,7 @@ func (c *Core) admitSchemas(kind raft.EntryKind, cmd []byte) error {
 	}
 	outdated := func(id raft.PeerID) bool {
 		p := c.peer(id)
-		return id == c.o.ID || p != nil && p.schema != ""
+		return id == c.o.ID || (p != nil && p.schema != "")
 	}
 	for _, s := range conf.Schemas {
 		if err := c.checkCommand(cmd, s.Data); err != nil {

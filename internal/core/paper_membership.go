@@ -266,13 +266,16 @@ func (c *Core) prepareVoters(ch *change) (ready bool, err error) {
 		return c.awaitAddresses(ch)
 	}
 	ch.drains = false
-	if ready, err = c.awaitJoiners(ch); !ready {
+	ready, err = c.awaitJoiners(ch)
+	if !ready {
 		return false, err
 	}
-	if ready, err = c.awaitNewVoters(ch); !ready {
+	ready, err = c.awaitNewVoters(ch)
+	if !ready {
 		return false, err
 	}
-	if ready, err = c.awaitAddresses(ch); !ready {
+	ready, err = c.awaitAddresses(ch)
+	if !ready {
 		return false, err
 	}
 	return c.awaitFullVoters(ch)
@@ -343,7 +346,7 @@ func (c *Core) awaitNewVoters(ch *change) (ready bool, err error) {
 	for _, v := range ch.target.Voters {
 		p := c.peer(v.ID)
 		if v.ID == c.o.ID ||
-			p != nil && p.AnsweredRound >= max(ch.askedIn, lately) && !c.voteStatus(v.ID).suspended() {
+			(p != nil && p.AnsweredRound >= max(ch.askedIn, lately) && !c.voteStatus(v.ID).suspended()) {
 			there++
 		}
 	}
@@ -472,7 +475,7 @@ func (c *Core) releaseLeavers() {
 // configuration, once committed. A member that is still waiting for a configuration does not count as removed.
 func (c *Core) removed() bool {
 	i := c.configuration().Index
-	return c.leaderless.removed || c.wasMember && !c.isMember() && i > 0 && i <= c.box.Commit()
+	return c.leaderless.removed || (c.wasMember && !c.isMember() && i > 0 && i <= c.box.Commit())
 }
 
 // isMember reports whether the configuration in force contains this member.

@@ -110,7 +110,7 @@ func carries(m *raft.Message, joint bool, after raft.Index) bool {
 }
 
 func between(m *raft.Message, a, b raft.PeerID) bool {
-	return m.From == a && m.To == b || m.From == b && m.To == a
+	return (m.From == a && m.To == b) || (m.From == b && m.To == a)
 }
 
 func (c *cluster) cut(id raft.PeerID) {
@@ -523,7 +523,7 @@ func TestLeaderCrashesDuringAChange(t *testing.T) {
 		"a majority of the new voters only has the joint configuration": {
 			func(m *raft.Message) bool {
 				_, reply := m.Body.(*message.AppendEntriesReply)
-				return carries(m, true, 0) && m.To != "d" || m.From == "c" && reply
+				return (carries(m, true, 0) && m.To != "d") || (m.From == "c" && reply)
 			}, old, false,
 		},
 		"the joint configuration is committed": {

@@ -145,7 +145,7 @@ func (m *member) readsAtOnce() bool {
 	c, lose, served := m.c, m.c.lose, len(m.reads)
 	defer func() { c.lose = lose }()
 	c.lose = func(msg *raft.Message) bool {
-		return only[*message.HeartbeatReply](msg) || lose != nil && lose(msg)
+		return only[*message.HeartbeatReply](msg) || (lose != nil && lose(msg))
 	}
 	m.Read(c.now, uint64(served))
 	c.settle()

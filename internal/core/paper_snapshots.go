@@ -57,7 +57,8 @@ func (c *Core) compact() {
 	if !c.room.full() {
 		to = c.keepForInstalls(min(tail, older), tail)
 	}
-	if to = min(to, c.compactable()); to >= c.tail.First() {
+	to = min(to, c.compactable())
+	if to >= c.tail.First() {
 		invariant.Check(to <= c.applied, "only applied entries are compacted",
 			uint64(to), uint64(c.applied))
 		invariant.Check(to <= c.snapshot.Last.Index, "only what a snapshot covers is compacted",

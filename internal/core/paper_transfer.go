@@ -78,7 +78,7 @@ func (c *Core) beginTransfer(id uint64, to raft.PeerID) (raft.PeerID, error) {
 		return to, raft.ErrNoLeader
 	case l == nil:
 		return to, raft.ErrNotLeader
-	case l.change != nil && l.change.appended || c.configuration().Joint():
+	case (l.change != nil && l.change.appended) || c.configuration().Joint():
 		// A membership change blocks transfers only once it is in the log. Before that, the transfer has priority: the
 		// change pauses, and fails when this leader steps down.
 		return to, raft.ErrChangeInProgress
@@ -156,7 +156,7 @@ func (c *Core) advanceTransfer() {
 	t := &c.leading.transfer
 	c.chooseTarget(t)
 	p := c.peer(t.to)
-	if c.now >= t.until || p == nil && t.to != "" {
+	if c.now >= t.until || (p == nil && t.to != "") {
 		c.abortTransfer(p)
 		return
 	}
@@ -192,7 +192,8 @@ func (c *Core) advanceTransfer() {
 // unless that target was requested by name.
 func (c *Core) chooseTarget(t *transfer) {
 	if t.to == "" {
-		if t.to = c.successor(); t.to != "" {
+		t.to = c.successor()
+		if t.to != "" {
 			t.until = c.now + c.o.ElectionTimeout
 		}
 	} else if p := c.peer(t.to); t.anyone && !t.agreed && p != nil && c.peerReplays(p) {
@@ -260,7 +261,7 @@ func (c *Core) failTransfer(t *transfer, err error) {
 // answers at once, because no leader will contact it.
 func (c *Core) settleHandovers() {
 	if len(c.handovers) == 0 ||
-		c.leader == "" && !c.removed() && c.now < c.handovers[0].until {
+		(c.leader == "" && !c.removed() && c.now < c.handovers[0].until) {
 		return
 	}
 	for _, h := range c.handovers {

@@ -138,7 +138,7 @@ func TestTargetChosenLateHasAnElectionTimeout(t *testing.T) {
 	require.Empty(t, a.leading.transfer.to)
 	c.lose = func(m *raft.Message) bool {
 		_, asked := m.Body.(*message.TimeoutNow)
-		return asked || m.From == "c" && silent(m)
+		return asked || (m.From == "c" && silent(m))
 	}
 	c.pass(2 * testHeartbeat)
 	require.Equal(t, raft.PeerID("b"), a.leading.transfer.to)

@@ -33,7 +33,7 @@ type rank struct {
 
 // outranks reports whether m is strictly better than o in fitness or priority.
 func (m rank) outranks(o rank) bool {
-	return m.fitness < o.fitness || m.fitness == o.fitness && m.priority > o.priority
+	return m.fitness < o.fitness || (m.fitness == o.fitness && m.priority > o.priority)
 }
 
 // precedes reports whether m would be a better leader than o. It compares fitness, priority, log length and finally the
@@ -80,7 +80,7 @@ func (l ranking) priority(p raft.Peer) int {
 	sound := func(v raft.Peer) bool {
 		return v.Priority > raft.NeverLeader && !slices.Contains(diverged, v.ID)
 	}
-	if isWitness(p) || slices.Contains(diverged, p.ID) && slices.ContainsFunc(l.Voters, sound) {
+	if isWitness(p) || (slices.Contains(diverged, p.ID) && slices.ContainsFunc(l.Voters, sound)) {
 		return raft.NeverLeader
 	}
 	return p.Priority
@@ -116,7 +116,7 @@ func (c *Core) followerRank(p *follower) rank {
 	m := c.ranking().rank(p.ID)
 	m.log = p.Match
 	switch {
-	case p.DiskFull || p.Match < c.box.Commit() && p.Stuck(c.now, c.times.responsive):
+	case p.DiskFull || (p.Match < c.box.Commit() && p.Stuck(c.now, c.times.responsive)):
 		m.fitness = readOnly
 	case c.peerReplays(p):
 		m.fitness = replaying
@@ -173,7 +173,7 @@ func (c *Core) needsReplay() bool { return max(c.applied, 1) < c.applyTarget.ove
 // peerReplays reports whether a follower's state machine is far behind. The follower reports this itself, but may not
 // know how much is committed. So the leader also checks the follower's applied index.
 func (c *Core) peerReplays(p *follower) bool {
-	return p.replies.replaying || p.Applied != 0 && c.replays(p.Applied) && !c.skippedRoundsSince(p)
+	return p.replies.replaying || (p.Applied != 0 && c.replays(p.Applied) && !c.skippedRoundsSince(p))
 }
 
 // applyTarget tracks the index below which a state machine counts as lagging: the commit index of one to two election

@@ -141,7 +141,7 @@ func TestNeverLeaderWaitsForEveryOtherVoter(t *testing.T) {
 		last, asked := c.member("f"), false
 		c.lose = func(m *raft.Message) bool {
 			_, asks := m.Body.(*message.RequestVote)
-			asked = asked || asks && m.From > last.id
+			asked = asked || (asks && m.From > last.id)
 			return false
 		}
 		for _, m := range c.members[:5] {

@@ -208,7 +208,8 @@ func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 		// Heartbeats may stop only once the leader knows that this follower has the whole log. Comparing the
 		// incarnation (data directory ID) rules out an acknowledgement from before a disk replacement.
 		known := h.Acked.Incarnation == c.incarnation() && h.Acked.Last.Index == b.last
-		if b.agreed = h.Support.Sleep && known && c.detector.hostLive && c.idle(); !b.agreed {
+		b.agreed = h.Support.Sleep && known && c.detector.hostLive && c.idle()
+		if !b.agreed {
 			// The leader should keep sending heartbeats anyway, so wait longer before requesting one.
 			b.requestAt += c.o.ElectionTimeout
 		}
@@ -414,12 +415,12 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 	// it is running.
 	changed := link.Since >= b.repliedAt
 	silent := b.askedAt != 0 && c.now-b.askedAt >= SilentAfter*c.o.ElectionTimeout+c.slack()
-	if silent || changed && b.run != 0 && link.Run != 0 && link.Run != b.run {
+	if silent || (changed && b.run != 0 && link.Run != 0 && link.Run != b.run) {
 		b.run, b.absent = 0, !b.standalone
 	}
 	b.live = link.Live(b.run)
-	b.absent = !b.live && (b.absent || link.Stalled || link.Down() && changed && !b.standalone)
-	if b.absent || !link.Up && link.BrokenAt > p.LastReply {
+	b.absent = !b.live && (b.absent || link.Stalled || (link.Down() && changed && !b.standalone))
+	if b.absent || (!link.Up && link.BrokenAt > p.LastReply) {
 		// The follower is unreachable, so its lag measurements are stale.
 		p.seen = nil
 		b.voidAgreement(c.leading.round)
@@ -450,7 +451,7 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 func (c *Core) liveQuorum() bool {
 	return ballotbox.Agreed(c.configuration(), func(id raft.PeerID) bool {
 		p := c.peer(id)
-		return id == c.o.ID || p != nil && p.support.live && c.voteStatus(id) == counts
+		return id == c.o.ID || (p != nil && p.support.live && c.voteStatus(id) == counts)
 	})
 }
 
@@ -540,7 +541,7 @@ func (c *Core) idle() bool {
 // a heartbeat, so heartbeats must not stop.
 func (c *Core) needsRounds() bool {
 	conf := c.configuration()
-	return c.lacksState() || conf.Life != 0 && c.metadata.Waits(c.now, conf) || c.schemaNews() != ""
+	return c.lacksState() || (conf.Life != 0 && c.metadata.Waits(c.now, conf)) || c.schemaNews() != ""
 }
 
 // busyLeading reports whether this leader needs heartbeats at the full rate, for example during a membership change or
@@ -556,7 +557,7 @@ func (c *Core) busyLeading() bool {
 func (c *Core) groupNeedsRounds() bool {
 	conf := c.configuration()
 	return conf.Joint() || !c.votes() ||
-		conf.Life != 0 && (c.versionRises() || conf.Verification.Pending != 0 || c.verificationDue())
+		(conf.Life != 0 && (c.versionRises() || conf.Verification.Pending != 0 || c.verificationDue()))
 }
 
 // quiet reports whether this leader has nothing to do.
@@ -627,7 +628,8 @@ func (c *Core) paceRounds() {
 	}
 	slept, deferred := s.asleep, l.deferral.active
 	l.deferral.active = false
-	if s.asleep = c.maySleep(); s.asleep {
+	s.asleep = c.maySleep()
+	if s.asleep {
 		s.until = min(c.probeAbsent(), c.autoTransferAt(), c.verificationAt(), c.clockReviewAt())
 		l.heartbeatAt, l.checkAt = never, never
 		return
@@ -639,7 +641,8 @@ func (c *Core) paceRounds() {
 			l.heartbeatAt = c.now + c.o.HeartbeatInterval
 		}
 	}
-	if l.deferral.active = c.now < min(l.heartbeatAt, l.deferral.until) && c.mayDeferRound(); l.deferral.active {
+	l.deferral.active = c.now < min(l.heartbeatAt, l.deferral.until) && c.mayDeferRound()
+	if l.deferral.active {
 		l.heartbeatAt = l.deferral.until
 	} else {
 		l.heartbeatAt = min(l.heartbeatAt, c.now+c.roundInterval())

@@ -35,12 +35,14 @@ func newHosts(t *testing.T, adjust func(*Options)) *hosts {
 				HeartbeatInterval: testHeartbeat, SuspicionTimeout: o.SuspicionTimeout,
 			})
 		}
-		if o.Links = h.tables[o.ID].Join(o.Group); adjust != nil {
+		o.Links = h.tables[o.ID].Join(o.Group)
+		if adjust != nil {
 			adjust(o)
 		}
 	}, "a", "b", "c")
 	h.lose = func(m *raft.Message) bool {
-		if h.sent++; h.drop(m) {
+		h.sent++
+		if h.drop(m) {
 			return true
 		}
 		h.member(m.To).ReadLinks(h.now)
@@ -406,7 +408,7 @@ func TestLostRefusalKeepsNobodyAwake(t *testing.T) {
 	m, refused := others[0], false
 	h.drop = func(msg *raft.Message) bool {
 		r, ok := msg.Body.(*message.HeartbeatReply)
-		refused = refused || ok && !r.Support.Sleep
+		refused = refused || (ok && !r.Support.Sleep)
 		return ok
 	}
 	m.pendingBytes++

@@ -285,7 +285,7 @@ func (c *Core) SeesWrongClock() bool {
 			return true
 		}
 	}
-	return agreed.OwnSkew() != 0 || agreed.LogAhead() != 0 && !c.o.Foreign
+	return agreed.OwnSkew() != 0 || (agreed.LogAhead() != 0 && !c.o.Foreign)
 }
 
 // SilentAfter is the number of election timeouts without a reply after which a follower counts as down.
@@ -372,7 +372,7 @@ func (c *Core) observeMessage(m *raft.Message) {
 			c.observeFollower(p)
 		}
 	case *message.AppendEntriesReply:
-		if !b.Reject && (b.Match == c.tail.Last().Index || b.Match > b.Prev && c.hasVotingWitness()) {
+		if !b.Reject && (b.Match == c.tail.Last().Index || (b.Match > b.Prev && c.hasVotingWitness())) {
 			p.observed(c.now).Acknowledged(c.now)
 		}
 	case *message.InstallSnapshotReply:
@@ -450,7 +450,8 @@ func (c *Core) Observations() Observations {
 	}
 	out.Commit.CaughtUp = c.box.OwnTermCommitted()
 	agreed := c.agreedTime()
-	if out.Skew = agreed.OwnSkew(); !c.o.Foreign {
+	out.Skew = agreed.OwnSkew()
+	if !c.o.Foreign {
 		out.TimeAhead = agreed.LogAhead()
 	}
 	for _, p := range c.peers() {

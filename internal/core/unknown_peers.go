@@ -46,7 +46,8 @@ func (c *Core) authorize(m *raft.Message) bool {
 		// Accept the current leader even if it was removed, so that it can finish transferring leadership.
 		case m.Term == c.term() && leads:
 		default:
-			if c.checkUnknownPeer(m); !c.acceptsAsVoter(m.From) {
+			c.checkUnknownPeer(m)
+			if !c.acceptsAsVoter(m.From) {
 				return c.dropMessage(m.From, "it claims to lead, but is not a voter of the group")
 			}
 		}
@@ -191,7 +192,7 @@ func (c *Core) acceptsUnknownPeer(id raft.PeerID) bool {
 	if c.leftOutOfOldRecovery(id) {
 		return false
 	}
-	return !c.o.StrictMembership || !c.wasCurrent && (c.neverVoted() || c.namedByOperator(id))
+	return !c.o.StrictMembership || (!c.wasCurrent && (c.neverVoted() || c.namedByOperator(id)))
 }
 
 // neverVoted reports whether no configuration records this member's current disk, so that its vote has never counted.
@@ -291,7 +292,8 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	// Older releases don't send their configuration's term, so compare by index alone. Ignore a lower index: that
 	// configuration could be either older or newer.
 	if b.Last.Index == 0 {
-		if sent.Term = known.Term; sent.Less(known) {
+		sent.Term = known.Term
+		if sent.Less(known) {
 			return
 		}
 	}

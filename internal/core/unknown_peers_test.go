@@ -349,7 +349,8 @@ func TestMajorityElectsAVoterThatOthersHaveNeverSeen(t *testing.T) {
 					c.member(id).crash()
 				}
 				for _, id := range w.away {
-					if c.member(id).down = false; restarts { // else it was only cut off
+					c.member(id).down = false
+					if restarts { // else it was only cut off
 						c.member(id).start()
 					}
 				}
@@ -405,7 +406,7 @@ func TestUnknownPeerIsRefusedWhileAVoterWithALeaderAnswers(t *testing.T) {
 	c.elect("a")
 	c.pass(2 * testHeartbeat)
 	c.lose = func(m *raft.Message) bool {
-		return m.From == "e" && m.To != "d" || m.To == "e" && m.From != "d"
+		return (m.From == "e" && m.To != "d") || (m.To == "e" && m.From != "d")
 	}
 	e := c.member("e")
 	e.lie("z")

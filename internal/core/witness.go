@@ -58,7 +58,7 @@ func (c *Core) checkKind() error {
 	conf := c.configuration()
 	own := conf.Founded() && conf.Counts(c.o.ID, c.incarnation())
 	switch listed := conf.IsWitness(c.o.ID); {
-	case c.o.Witness && (own && !listed || c.snapshot.Last.Index > 0 && !c.snapshot.Mark):
+	case c.o.Witness && ((own && !listed) || (c.snapshot.Last.Index > 0 && !c.snapshot.Mark)):
 		return fmt.Errorf("%w: %s was started as a witness, but has the data of a full member, which is "+
 			"intact; start it as before, or give the witness another id and an empty directory",
 			raft.ErrBadConfiguration, c.o.ID)
@@ -88,7 +88,8 @@ func (c *Core) learnDroppable(keepFrom raft.Index) {
 
 // raiseDroppable lets a witness compact the committed entries up to i.
 func (c *Core) raiseDroppable(i raft.Index) {
-	if i = min(i, c.box.Commit()); i > c.droppable {
+	i = min(i, c.box.Commit())
+	if i > c.droppable {
 		c.droppable = i
 		c.compact()
 	}
@@ -249,7 +250,8 @@ func (c *Core) intended(id raft.PeerID) (raft.Peer, bool) {
 // noteWitnessLog records the log size that a witness reports. If the witness may discard all committed entries, it
 // records 0 instead. A witness with a stale commit index reports too much, which would needlessly block new commands.
 func (c *Core) noteWitnessLog(p *follower, log message.WitnessLog) {
-	if p.witness = log; log.Bytes > 0 && c.keepFrom(p.ID) > c.box.Commit() {
+	p.witness = log
+	if log.Bytes > 0 && c.keepFrom(p.ID) > c.box.Commit() {
 		p.witness.Bytes = 0
 	}
 }
@@ -327,8 +329,8 @@ func (c *Core) memberMismatch(p *follower) Hindrance {
 	case !c.runsAsIntended(p):
 		return "it is to be a witness, but runs as a full member; add it as a full member, or start it " +
 			"empty as a witness"
-	case (hasWitness(c.configuration()) || c.leading.change != nil &&
-		hasWitness(&c.leading.change.target)) && c.peerRevision(p.ID) != nil &&
+	case (hasWitness(c.configuration()) || (c.leading.change != nil &&
+		hasWitness(&c.leading.change.target))) && c.peerRevision(p.ID) != nil &&
 		!c.understands(p.ID, envelope.Revision3):
 		return "it runs an earlier release, which knows no witnesses; upgrade it"
 	}
@@ -345,7 +347,8 @@ func (c *Core) drains() bool {
 func (c *Core) resumeCommands() {
 	if l := c.leading; l != nil {
 		drained := l.drained
-		if l.drained = c.drains(); drained && !l.drained {
+		l.drained = c.drains()
+		if drained && !l.drained {
 			c.releaseProposals()
 			c.takeWaiting()
 		}
@@ -363,7 +366,7 @@ func (c *Core) awaitFullVoters(ch *change) (ready bool, err error) {
 		return true, nil
 	}
 	ch.drains = last == inEveryMajority(voters, func(id raft.PeerID) raft.Index {
-		if id == c.o.ID || c.caughtUp(c.peer(id)) && !c.voteStatus(id).suspended() {
+		if id == c.o.ID || (c.caughtUp(c.peer(id)) && !c.voteStatus(id).suspended()) {
 			return last
 		}
 		return 0

@@ -270,7 +270,7 @@ func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
 	case !c.knownVoter(m.From):
 		c.dropMessage(m.From, "it passes on entries, but is not a voter of the group")
 		return
-	case c.o.Witness || !c.founded() && firstPeersOnly.Less(c.tail.Last()) || !c.wellFormed(batch):
+	case c.o.Witness || (!c.founded() && firstPeersOnly.Less(c.tail.Last())) || !c.wellFormed(batch):
 		return
 	case c.tentativeFrom() != 0 && m.Envelope.Life != c.life():
 		// The sender's group has the same name, but was bootstrapped separately. Ignore its entries: equal terms and

@@ -11,7 +11,7 @@ import (
 
 // cutLink loses all messages between two members.
 func (c *cluster) cutLink(x, y raft.PeerID) {
-	c.lose = func(m *raft.Message) bool { return m.From == x && m.To == y || m.From == y && m.To == x }
+	c.lose = func(m *raft.Message) bool { return (m.From == x && m.To == y) || (m.From == y && m.To == x) }
 }
 
 func TestRelayIsNoSignOfALeader(t *testing.T) {

@@ -156,7 +156,8 @@ func (w *writer) run() {
 // flush writes the queued batch, and then runs the queued jobs.
 func (w *writer) flush() error {
 	w.mu.Lock()
-	if w.batch.Take(&w.queued); len(w.batch.Writes) > 0 {
+	w.batch.Take(&w.queued)
+	if len(w.batch.Writes) > 0 {
 		w.batchAt.Store(int64(w.queuedAt))
 	}
 	jobs := w.jobs
@@ -244,7 +245,8 @@ func (w *writer) purge() {
 	if w.shared == nil || now < w.purgeAt {
 		return
 	}
-	if w.purgeAt = now + purgeCheck; w.shared.Purge() {
+	w.purgeAt = now + purgeCheck
+	if w.shared.Purge() {
 		w.purgeAt = now + purgePause
 	}
 }

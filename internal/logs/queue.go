@@ -130,7 +130,8 @@ func (q *Queue) run() {
 func (q *Queue) take() (lines []line) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if lines, q.lines = q.lines, nil; lines == nil {
+	lines, q.lines = q.lines, nil
+	if lines == nil {
 		close(q.drained)
 		q.drained = nil
 	}

@@ -143,7 +143,8 @@ func (i *Install) Replied(now time.Duration, r InstallRequest, reply []byte, err
 	} else {
 		err = i.installation.HandleReply(r.Bytes, reply)
 	}
-	if i.err = err; err == nil {
+	i.err = err
+	if err == nil {
 		i.window, i.requestPause = min(i.window+1, maxInstallRequests), 0
 	} else {
 		i.window, i.requestPause = 1, longerPause(i.requestPause)

@@ -38,7 +38,7 @@ func (q *queue[C]) remove(id uint64) C {
 	for q.head < len(q.list) && q.list[q.head] == none {
 		q.head++
 	}
-	if q.head == len(q.list) || q.head >= compactAt && q.head > len(q.list)/2 {
+	if q.head == len(q.list) || (q.head >= compactAt && q.head > len(q.list)/2) {
 		rest := copy(q.list, q.list[q.head:])
 		clear(q.list[rest:])
 		q.list, q.base, q.head = q.list[:rest], q.base+uint64(q.head), 0
@@ -82,7 +82,7 @@ func (p *places[C]) next(i raft.Index) (at raft.LogID, one C, ok bool) {
 	found := p.list[p.head]
 	p.list[p.head] = place[C]{}
 	p.head++
-	if p.head == len(p.list) || p.head >= compactAt && p.head > len(p.list)/2 {
+	if p.head == len(p.list) || (p.head >= compactAt && p.head > len(p.list)/2) {
 		rest := copy(p.list, p.list[p.head:])
 		clear(p.list[rest:])
 		p.list, p.head = p.list[:rest], 0

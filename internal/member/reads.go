@@ -90,7 +90,8 @@ func (g *readGroups) drain() (all []*Read) {
 func (m *Member[C]) feedReads(now time.Duration, in *Inputs[C]) {
 	all, leased := in.Reads, 0
 	for i, r := range all {
-		if r.Since = now; r.Lease {
+		r.Since = now
+		if r.Lease {
 			all[i], all[leased] = all[leased], r
 			leased++
 		}

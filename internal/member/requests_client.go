@@ -111,7 +111,7 @@ func (c *AdminClient) Next(
 ) (AdminStep, AdminAttempt) {
 	c.leader = leader.ID
 	if c.inFlight && c.target != c.self &&
-		(now >= c.wait || c.cause != nil || leader.ID != "" && leader.ID != c.target) {
+		(now >= c.wait || c.cause != nil || (leader.ID != "" && leader.ID != c.target)) {
 		c.noReply(now, fmt.Errorf("%w: no reply from %s", raft.ErrNoLeader, c.target))
 	}
 	switch {
@@ -128,7 +128,7 @@ func (c *AdminClient) Next(
 		return c.end(AdminReply{Err: raft.ErrRemoved})
 	case removed && leader.ID == "":
 		return c.end(AdminReply{Err: fmt.Errorf("%w: %w", c.last, raft.ErrRemoved)})
-	case leader.ID == "" || leader.ID == c.target && now < c.wait:
+	case leader.ID == "" || (leader.ID == c.target && now < c.wait):
 		return AdminWait, AdminAttempt{}
 	}
 	return c.attempt(now, leader, known)
@@ -216,7 +216,7 @@ func (c *AdminClient) Decided(now time.Duration, attempt uint64, r AdminReply) {
 	}
 	// An attempt may take effect without the client's knowledge in three cases: it got no reply, the server forgot it
 	// in a restart, or the server does not know the outcome.
-	c.unsure = c.unsure || c.lost > 0 || c.accepted && !r.Known || r.Unknown
+	c.unsure = c.unsure || c.lost > 0 || (c.accepted && !r.Known) || r.Unknown
 	c.inFlight, c.accepted, c.lost = false, r.Pending, 0
 	c.wait = now + c.unit/adminPauses
 	if r.Pending {
@@ -241,7 +241,7 @@ func (c *AdminClient) Decided(now time.Duration, attempt uint64, r AdminReply) {
 func undecided(op AdminOp, err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrNoLeader) ||
 		errors.Is(err, raft.ErrLeadershipLost) ||
-		op == OpChangePeers && errors.Is(err, raft.ErrTransferring)
+		(op == OpChangePeers && errors.Is(err, raft.ErrTransferring))
 }
 
 func (c *AdminClient) end(r AdminReply) (AdminStep, AdminAttempt) {

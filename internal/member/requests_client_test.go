@@ -163,7 +163,7 @@ func TestClientRetriesUntilDecided(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := newSender(t, c.r).play(c.steps)
-			require.True(t, c.is == nil && got.Err == nil || c.is != nil && errors.Is(got.Err, c.is),
+			require.True(t, (c.is == nil && got.Err == nil) || (c.is != nil && errors.Is(got.Err, c.is)),
 				"%v", got.Err)
 			require.Equal(t, c.unknown, got.Unknown)
 		})

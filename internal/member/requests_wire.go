@@ -205,7 +205,7 @@ func DecodeAdminReply(b []byte) (AdminReply, error) {
 	if err := open(adminReplyMagic, b, &w); err != nil {
 		return AdminReply{}, err
 	}
-	if n := len(w.Errors); n > adminMaxErrors || n > 0 && w.Text == "" || w.Index >= adminMaxNumber {
+	if n := len(w.Errors); n > adminMaxErrors || (n > 0 && w.Text == "") || w.Index >= adminMaxNumber {
 		return AdminReply{}, corrupt("invalid reply with %d errors, a text of %d bytes, index %d", n, len(w.Text), w.Index)
 	}
 	r := AdminReply{Pending: w.Pending, Known: w.Known, To: raft.PeerID(w.To), Unknown: w.Unknown}
@@ -325,7 +325,7 @@ func open(magic string, b []byte, w any) error {
 // tolerant: it accepts an array or nil for a struct, ignores trailing bytes, and allows duplicate keys. decodeMap
 // detects such input by encoding the value again and comparing the bytes.
 func decodeMap(body []byte, w any) error {
-	if len(body) == 0 || body[0]>>4 != 0x8 && body[0] != 0xde && body[0] != 0xdf {
+	if len(body) == 0 || (body[0]>>4 != 0x8 && body[0] != 0xde && body[0] != 0xdf) {
 		return corrupt("%.8x does not begin a map", body)
 	}
 	// Decode into a generic value, so that fields unknown to this release survive the re-encoding below.

@@ -100,7 +100,7 @@ func (r *Restore) total() uint32 { return uint32((r.size+r.chunk-1)/r.chunk) + 1
 
 // Next returns the next chunk to propose, or false if there is none yet. See [Restore.Deadline].
 func (r *Restore) Next(now time.Duration) (p RestoreProposal, ok bool) {
-	if r.over || r.resend && (len(r.inFlight) > 0 || now < r.resendAt) {
+	if r.over || (r.resend && (len(r.inFlight) > 0 || now < r.resendAt)) {
 		return RestoreProposal{}, false
 	}
 	if r.resend {
@@ -113,7 +113,7 @@ func (r *Restore) Next(now time.Duration) (p RestoreProposal, ok bool) {
 		return r.nextPadding()
 	}
 	last := r.total() - 1
-	if r.next > last || r.next == last && r.staged < last || len(r.inFlight) == RestoreWindow {
+	if r.next > last || (r.next == last && r.staged < last) || len(r.inFlight) == RestoreWindow {
 		return RestoreProposal{}, false
 	}
 	p.Chunk = message.RestoreChunk{ID: r.id, Number: r.next}
@@ -211,7 +211,7 @@ func (r *Restore) stagingError(s *sentChunk) error {
 	refused, _ := s.result.(error)
 	switch {
 	case s.err != nil:
-		r.lost = r.lost || r.ending && raft.OutcomeOf(s.err) != raft.NotAppended
+		r.lost = r.lost || (r.ending && raft.OutcomeOf(s.err) != raft.NotAppended)
 		r.ending = false
 		return s.err
 	case refused != nil && !errors.Is(refused, apply.ErrRestoreEnded):

@@ -23,7 +23,7 @@ func (m *Member[C]) feedShed(now time.Duration, in *Inputs[C], saved bool) {
 	case asked && m.core.Covered() < m.applied:
 		m.shedding = true
 		m.host.MakeRoom()
-	case asked || m.shedding && saved:
+	case asked || (m.shedding && saved):
 		m.shedding = false
 		m.core.Shed(now)
 		m.host.MadeRoom(now)

@@ -217,7 +217,7 @@ func (s *SaveSchedule) WithState() bool { return !s.marks || s.taking != stateDe
 // due reports whether a snapshot is due. It is computed from the current state rather than from events, so that no
 // snapshot is forgotten because another one was in progress or has failed.
 func (s *SaveSchedule) due(now time.Duration) bool {
-	return s.wanted.member && s.canReplaceNewest() || s.dueWithoutDemand(now)
+	return (s.wanted.member && s.canReplaceNewest()) || s.dueWithoutDemand(now)
 }
 
 // canReplaceNewest reports whether a snapshot taken now would cover at least one entry, and be no older than the newest
@@ -233,14 +233,14 @@ func (s *SaveSchedule) dueWithoutDemand(now time.Duration) bool {
 	if s.applied <= s.covered || now < s.noMark {
 		return false
 	}
-	return s.entries > 0 && s.applied-s.covered >= s.entries ||
-		s.size > 0 && s.bytes-s.coveredBytes >= s.size ||
-		s.every > 0 && now-s.coveredAt >= s.every
+	return (s.entries > 0 && s.applied-s.covered >= s.entries) ||
+		(s.size > 0 && s.bytes-s.coveredBytes >= s.size) ||
+		(s.every > 0 && now-s.coveredAt >= s.every)
 }
 
 // Due reports whether a snapshot should be started now.
 func (s *SaveSchedule) Due(now time.Duration) bool {
-	return !s.working && (s.asked || now >= s.quietUntil && s.due(now))
+	return !s.working && (s.asked || (now >= s.quietUntil && s.due(now)))
 }
 
 // Next decides whether to take a snapshot now. The caller passes the current applied index, which may be ahead of the
@@ -283,8 +283,8 @@ func (s *SaveSchedule) Uncovered() int64 { return max(s.bytes-s.coveredBytes, 0)
 // due. The arguments are the applied index and the total applied bytes when the snapshot began.
 func (s *SaveSchedule) Since(last raft.Index, bytes int64) (logged int64, overdue bool) {
 	logged = max(s.bytes-bytes, 0)
-	return logged, s.replace || s.size > 0 && logged >= s.size ||
-		s.entries > 0 && s.applied >= last+s.entries
+	return logged, s.replace || (s.size > 0 && logged >= s.size) ||
+		(s.entries > 0 && s.applied >= last+s.entries)
 }
 
 // Working reports whether a snapshot is being taken.

@@ -38,7 +38,7 @@ type Attempts struct {
 // combined outcome of all attempts so far, which the caller reports to the client if it does not retry.
 func (a *Attempts) Failed(o raft.Outcome, cause error) (Retry, raft.Outcome) {
 	is := func(err error) bool { return errors.Is(cause, err) }
-	if a.Plain && (o != raft.NotAppended || !is(raft.ErrNoLeader) && !is(raft.ErrTransferring)) {
+	if a.Plain && (o != raft.NotAppended || (!is(raft.ErrNoLeader) && !is(raft.ErrTransferring))) {
 		return RetryNever, o
 	}
 	if is(raft.ErrSessionExpired) {

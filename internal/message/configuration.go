@@ -155,7 +155,8 @@ func CopyMetadata(next, before *raft.Configuration) {
 		func(d raft.Description) bool { return gone(d.ID) })
 	next.Schemas = nil
 	for _, s := range earlier.Schemas {
-		if s.Members = slices.DeleteFunc(s.Members, gone); len(s.Members) > 0 {
+		s.Members = slices.DeleteFunc(s.Members, gone)
+		if len(s.Members) > 0 {
 			next.Schemas = append(next.Schemas, s)
 		}
 	}

@@ -86,7 +86,7 @@ func checkConflicts(edits []Edit) error {
 		for _, p := range edits[i].Peers {
 			before, kind := kinds[p.ID], uint(1)<<edits[i].Kind
 			all := before | kind
-			if before&kind != 0 || before != 0 && all&alone != 0 || all&vote == vote {
+			if before&kind != 0 || (before != 0 && all&alone != 0) || all&vote == vote {
 				return fmt.Errorf("%s is named by two changes that contradict each other", p.ID)
 			}
 			kinds[p.ID] = all
@@ -144,7 +144,7 @@ func applyToPeer(c *raft.Configuration, kind EditKind, p raft.Peer) error {
 		case EditPriority:
 			old.Priority = p.Priority
 		}
-		put(c, old, kind == EditPromote || kind != EditDemote && voter)
+		put(c, old, kind == EditPromote || (kind != EditDemote && voter))
 	default:
 		return fmt.Errorf("unknown kind of edit: %d", kind)
 	}

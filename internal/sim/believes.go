@@ -35,7 +35,8 @@ func (m *member) noteAssurance(msg *raft.Message) {
 		}
 		if counts(&m.Status.Configuration) && counts(m.c.history.Members()) &&
 			b.Configuration.Index == m.Status.Configuration.Index {
-			if m.answeredAt[msg.From] = m.c.now; b.Led {
+			m.answeredAt[msg.From] = m.c.now
+			if b.Led {
 				m.ledAt = m.c.now
 			}
 		}
@@ -51,8 +52,8 @@ func (m *member) assured() bool {
 	return s.Role == core.Leader || m.ledAt > since ||
 		checkers.Quorum(&s.Configuration, func(id raft.PeerID) bool {
 			at, answered := m.answeredAt[id]
-			return answered && at > since ||
-				id == m.ID && checkers.Listed(&s.Configuration, id) == s.Incarnation
+			return (answered && at > since) ||
+				(id == m.ID && checkers.Listed(&s.Configuration, id) == s.Incarnation)
 		})
 }
 
@@ -73,5 +74,5 @@ func (m *member) acceptsUnknownPeers() bool {
 	noVote := !checkers.Same(s.Incarnation, checkers.Listed(&s.Configuration, m.ID))
 	// With StrictMembership, a member may follow an unknown leader only while it can't vote and is still catching up.
 	// Its partial log may not list the current leader yet.
-	return !m.c.strict() || noVote && !s.WasCurrent
+	return !m.c.strict() || (noVote && !s.WasCurrent)
 }

@@ -65,7 +65,8 @@ func (o *operator) act() {
 	}
 	conf := m.machine.Status().Configuration
 	edits := c.withWitnesses(o.aims, &conf, c.swarm.Edits(o.draw, &conf, c.peers()))
-	if again = again && o.last != nil; again {
+	again = again && o.last != nil
+	if again {
 		edits = o.last
 	} else {
 		o.last, o.from = edits, conf.Index

@@ -99,7 +99,8 @@ func (cl *client) settled(o *op) {
 	if cl == nil || cl.waiting == 0 {
 		return
 	}
-	if cl.waiting--; cl.waiting == 0 {
+	cl.waiting--
+	if cl.waiting == 0 {
 		cl.next(cl.draw.Wait(cl.c.swarm.ThinkTime))
 	}
 }

@@ -233,7 +233,8 @@ func (c *Cluster) firstConfiguration() raft.Configuration {
 		conf.Learners = []raft.Peer{{ID: last.ID, Addr: last.addr}}
 	}
 	for i, p := range c.peers()[:c.swarm.Members] {
-		switch p.Priority = c.swarm.Priority(draw); {
+		p.Priority = c.swarm.Priority(draw)
+		switch {
 		case c.swarm.Witnesses.Machines>>i&1 == 1:
 			p.Priority = raft.Witness
 		case i == 0:

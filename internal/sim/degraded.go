@@ -192,8 +192,8 @@ func (c *Cluster) breakOthers(healthy []*member, draw *swarm.Stream) {
 	for _, l := range c.links {
 		whole, part := draw.Chance(w.Rate[swarm.DeadLink]), draw.Chance(w.Rate[swarm.DeadLane])
 		only := [...]lane{bulk, control}[draw.Pick(2)]
-		if l.from == l.to || slices.Contains(healthy, c.members[l.from]) &&
-			slices.Contains(healthy, c.members[l.to]) {
+		if l.from == l.to || (slices.Contains(healthy, c.members[l.from]) &&
+			slices.Contains(healthy, c.members[l.to])) {
 			continue
 		}
 		if c.fire(swarm.DeadLink, l.from*n+l.to, whole) {

@@ -40,10 +40,10 @@ func (m *member) checkEntryTimes(entries []raft.Entry) {
 		// Exempt a leader that is the only voter, because it has no other clock to check its own against. The exemption
 		// includes the configuration entry that adds more voters.
 		conf := &m.Status.Configuration
-		alone := len(conf.Voters) < 2 || e.Index <= conf.Index && len(conf.Outgoing) == 1
+		alone := len(conf.Voters) < 2 || (e.Index <= conf.Index && len(conf.Outgoing) == 1)
 		confirmed := m.Status.Role != core.Leader || alone || c.entryTimes.covers(c.now, t)
 		for _, other := range c.members {
-			confirmed = confirmed || other.everReportedNothing || other != m && other.shown.covers(c.now, t)
+			confirmed = confirmed || other.everReportedNothing || (other != m && other.shown.covers(c.now, t))
 		}
 		c.check(confirmed, groupTime, "m%d gives entry %d a time that only its own clock shows: %v",
 			m.Index, e.Index, e.Time)
@@ -60,7 +60,8 @@ func (c *Cluster) checkTimeMoves() {
 	write := func() time.Time {
 		var l *member
 		c.retryUntilAcked("a write is acknowledged", c.now+c.convergenceBound(), func() *op {
-			if l = c.leader(); l != nil {
+			l = c.leader()
+			if l != nil {
 				return c.writeOne(l)
 			}
 			return nil

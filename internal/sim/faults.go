@@ -14,7 +14,7 @@ import (
 // vetoes faults that the run's settings exclude. After the run's fault phase, it allows only lasting faults such as
 // dead links.
 func (c *Cluster) fire(class swarm.Class, source int, drawn bool) bool {
-	if !drawn || !c.swarm.On[class] || !c.firing && !class.Lasting() {
+	if !drawn || !c.swarm.On[class] || (!c.firing && !class.Lasting()) {
 		return false
 	}
 	key := uint32(class)<<16 | uint32(source)

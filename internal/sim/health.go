@@ -87,9 +87,9 @@ func (c *Cluster) checkVerdict(l *member, fate checkers.Fate, applies bool) {
 func (c *Cluster) brokenFor(l, m *member) bool {
 	n := len(c.members)
 	out, in := c.links[l.Index*n+m.Index], c.links[m.Index*n+l.Index]
-	reports := m == l || !m.reportsNothing && !l.reportsNothing
+	reports := m == l || (!m.reportsNothing && !l.reportsNothing)
 	return !m.up() || m.disk.Held || out.dead[control] || out.dead[bulk] || in.dead[control] ||
-		reports && (m.hung || in.dead[bulk])
+		(reports && (m.hung || in.dead[bulk]))
 }
 
 func blames(v *health.Verdict, id raft.PeerID) bool {
@@ -114,7 +114,7 @@ func (c *Cluster) checkGreen() {
 
 func (c *Cluster) seesRed(judge *member) bool {
 	v := judge.verdict()
-	return v.Leads && !v.CanCommit || slices.ContainsFunc(c.group(), func(m *member) bool {
+	return (v.Leads && !v.CanCommit) || slices.ContainsFunc(c.group(), func(m *member) bool {
 		return blames(&v, m.ID) || slices.Contains(v.Unconfirmed, m.ID)
 	})
 }

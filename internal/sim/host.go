@@ -316,7 +316,8 @@ func (h *host) streamEnded(
 	h.after(0, func() {
 		h.note("stream ends", uint64(peer.Index))
 		for _, m := range h.members {
-			if m.Disconnected(); h.sleepless && m.up() {
+			m.Disconnected()
+			if h.sleepless && m.up() {
 				m.streamEvent(toCore, peer)
 			}
 		}

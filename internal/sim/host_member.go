@@ -115,7 +115,8 @@ func (m *member) Left(err error) {
 	}
 	m.c.check(m.tripped, "panic", "m%d of %s: %v", m.Index, m.label, err)
 	m.host.s.count("a member fails")
-	if m.stop(never); !m.out() {
+	m.stop(never)
+	if !m.out() {
 		m.restartAfter(m.draw.Between(m.c.swarm.Election, noticeTimeouts*m.c.swarm.Election))
 	}
 }

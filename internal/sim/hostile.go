@@ -65,7 +65,7 @@ func (h *hostile) leave() {
 func (h *hostile) isMember() bool {
 	conf := h.c.history.Members()
 	_, member := conf.Peer(h.m.ID)
-	return member || conf.Index == 0 && h.c.swarm.Hostile.Learner
+	return member || (conf.Index == 0 && h.c.swarm.Hostile.Learner)
 }
 
 // act sends one forged or replayed message to a random member. It consumes the same random numbers even if the message

@@ -147,7 +147,8 @@ func (s *site) repair() {
 		for _, m := range h.members {
 			// Clear any injected bug. Also cancel the application's leader-only task: renewing its lease would keep the
 			// group from going idle.
-			if m.bug = noBug; m.up() && m.levels.WantsTenure {
+			m.bug = noBug
+			if m.up() && m.levels.WantsTenure {
 				m.levels.WantsTenure = false
 				m.arrived()
 			}
@@ -167,7 +168,8 @@ func (s *site) end(finish func(*Cluster)) {
 	for _, g := range s.groups {
 		s.await("I21 one outcome", noticeTimeouts, []*Cluster{g}, unanswered)
 		g.await("all members agree and nothing is pending", g.allAgree, s.now+g.convergenceBound())
-		if g.checkEnd(); finish != nil {
+		g.checkEnd()
+		if finish != nil {
 			finish(g)
 		}
 		s.counts["a write"] += g.history.Writes

@@ -49,7 +49,8 @@ func (m *member) checkConfirmed(o *op, lease bool) {
 // checkLease checks that a member's lease ends within an election timeout of the last message from its own group.
 // Heartbeats between hosts must not extend it (invariant I90).
 func (m *member) checkLease() {
-	if m.noteAlone(); m.c.now-m.heardAt > m.c.swarm.Election {
+	m.noteAlone()
+	if m.c.now-m.heardAt > m.c.swarm.Election {
 		m.c.check(!m.holdsLease(), livenessProvesNothing,
 			"m%d of %s has a lease, and last heard its group at %v", m.Index, m.label, m.heardAt)
 	}
@@ -111,7 +112,8 @@ func (s *site) watchSleepers() {
 			if m.c.serving && m.defersRound() {
 				s.count("rest amid faults")
 			}
-			if m.checkLease(); !m.followsStaleLeader() {
+			m.checkLease()
+			if !m.followsStaleLeader() {
 				m.misledFor = 0
 				continue
 			}
@@ -252,7 +254,7 @@ func (s *site) checkVerdicts() {
 	s.await(sleepingVerdict, noticeTimeouts, s.groups, func(g *Cluster) string {
 		for _, judge := range s.working(g) {
 			v := judge.verdict()
-			if slices.Contains(able, g) && misjudges(judge, &v) || v.CanCommit && !s.stores(g) {
+			if (slices.Contains(able, g) && misjudges(judge, &v)) || (v.CanCommit && !s.stores(g)) {
 				return fmt.Sprintf("m%d says %+v", judge.Index, v)
 			}
 		}

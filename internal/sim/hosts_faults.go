@@ -171,7 +171,8 @@ func (s *site) injectOutage(o outage, g *Cluster) {
 func (s *site) begin(o outage, m *member) {
 	m.note("OUTAGE " + o.name)
 	s.count("outage: " + o.name)
-	if s.out = m.host.members; o.local {
+	s.out = m.host.members
+	if o.local {
 		s.out = []*member{m}
 	}
 	o.begin(m)

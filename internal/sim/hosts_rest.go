@@ -56,7 +56,8 @@ func (s *site) checkSparseWrites(g *Cluster, writes int) {
 			applied = append(applied, application{s.now, m.ID, m.Status.Applied})
 		}
 		g.writeOne(l)
-		if s.elapse(s.drawPause()); l != g.leader() {
+		s.elapse(s.drawPause())
+		if l != g.leader() {
 			return
 		}
 		l.checkInformed(applied)

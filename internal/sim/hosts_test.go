@@ -24,7 +24,8 @@ func TestScenarioHosts(t *testing.T) {
 	for i := range n {
 		r := Run(Config{Seed: *fromFlag + uint64(i), Script: (*Cluster).hosts, Finish: secondOpinion})
 		if r.Failure != nil {
-			if t.Errorf("%v", r.Failure); *stopFlag {
+			t.Errorf("%v", r.Failure)
+			if *stopFlag {
 				return
 			}
 		}

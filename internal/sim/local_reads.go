@@ -98,7 +98,7 @@ func (c *Cluster) awaitLocalReads(deadline time.Duration) {
 	c.await("the leader holds a lease", func() bool {
 		l := c.leader()
 		return l != nil && (l.HoldsLease() ||
-			!l.levels.WantsTenure && !c.swarm.Leases.LeaseReads(l.Index))
+			(!l.levels.WantsTenure && !c.swarm.Leases.LeaseReads(l.Index)))
 	}, deadline)
 	c.await("every state is known to be fresh", func() bool {
 		return !slices.ContainsFunc(c.fullMembers(), func(m *member) bool {

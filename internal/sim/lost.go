@@ -32,7 +32,7 @@ func (c *Cluster) loseDisk(e *episode) {
 	}
 	first := c.first
 	switch lives := c.history.Commit() > 1; {
-	case m.Index >= c.swarm.Members || lives && (e.sides[0] < 0.3 || c.swarm.Members == 1):
+	case m.Index >= c.swarm.Members || (lives && (e.sides[0] < 0.3 || c.swarm.Members == 1)):
 		// Restart without a bootstrap peer list. That is required if the member was the only initial voter, because it
 		// would otherwise bootstrap a second group.
 		first = raft.Configuration{}
@@ -56,7 +56,7 @@ func (m *member) emptyAs(witness bool, first raft.Configuration, e *episode) {
 	m.crash(true, m.c.restartAfter(e))
 	m.c.history.LostDisk(m.Member)
 	m.Witness = witness
-	m.OtherPeers = m.OtherPeers || len(first.Voters) > 0 && first.Origin != m.c.first.Origin
+	m.OtherPeers = m.OtherPeers || (len(first.Voters) > 0 && first.Origin != m.c.first.Origin)
 	m.disk.Replace(first)
 }
 

@@ -304,7 +304,8 @@ func catchAll(t *testing.T, list []mutant) {
 			broken := regexp.MustCompile(`BROKEN in \w+ \d+: ` + c.checker + `: .*`)
 			for seed := c.seed; seed < c.seed+mutantHistories; seed++ {
 				args, replay := c.arguments(seed)
-				if args = append(args, "-raftctl", raftctl); !*unaimedFlag {
+				args = append(args, "-raftctl", raftctl)
+				if !*unaimedFlag {
 					args = append(args, "-only", aimed[m.name])
 				}
 				out, _ := runPlanted(program, m.name, args...)

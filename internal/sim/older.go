@@ -80,7 +80,7 @@ func (m *member) remembersMoreOf(of *member, older *checkers.Shadow) bool {
 // leader that can detect the rollback. All other members are unrestricted.
 func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 	f := c.forgetful
-	if f == nil || to != f.m && msg.From != f.m.ID {
+	if f == nil || (to != f.m && msg.From != f.m.ID) {
 		return true
 	}
 	if l := f.leader; !l.up() || l.Status.Role != core.Leader || l.Status.Term != f.term {

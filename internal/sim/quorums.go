@@ -80,7 +80,7 @@ func (c *Cluster) configurationsInUse() (list []*raft.Configuration) {
 // hasState returns false if the member has lost its state because of a damaged snapshot, or may lose it at the next
 // start.
 func (m *member) hasState() bool {
-	lacks := m.up() && m.Status.LacksState || !m.up() && m.snapshots.Damaged()
+	lacks := (m.up() && m.Status.LacksState) || (!m.up() && m.snapshots.Damaged())
 	return !m.c.history.Excuse(checkers.DamagedState, lacks)
 }
 

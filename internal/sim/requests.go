@@ -112,7 +112,8 @@ func (x *call) run() {
 // arm sets a timer that calls x.run at the AdminClient's next deadline.
 func (x *call) arm() {
 	at, ok := x.client.Deadline()
-	if at = max(x.m.virtual(at), x.m.c.now); !ok || at == x.timer {
+	at = max(x.m.virtual(at), x.m.c.now)
+	if !ok || at == x.timer {
 		return
 	}
 	x.timer = at
@@ -286,7 +287,8 @@ func (nobody) AdminReplied(decide.AdminReply) {}
 func (a *admin) accepted(t decide.AdminTask) decide.AdminTask {
 	m, h := a.m, a.m.c.history
 	if t.Request.ID&rawID != 0 {
-		if t.Number = t.Request.ID &^ rawID; t.Withdrawn == nil {
+		t.Number = t.Request.ID &^ rawID
+		if t.Withdrawn == nil {
 			a.ids = append(a.ids, t.Number)
 		}
 		return t

@@ -136,7 +136,8 @@ func TestScenarioHostsHearAnOldHeartbeat(t *testing.T) {
 			s.loses = func(msg *raft.Message) bool {
 				b, ok := msg.Body.(*message.Heartbeat)
 				if ok && msg.To == m.ID && old == nil && b.Round != 0 && b.Support.Sleep == v.sleep {
-					if b.Addr = ""; v.addr {
+					b.Addr = ""
+					if v.addr {
 						b.Addr = l.addr
 					}
 					old = transport.Encode(nil, msg)

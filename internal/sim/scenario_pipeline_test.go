@@ -21,7 +21,8 @@ func TestScenarioPipelinedRequests(t *testing.T) {
 		c.filter = func(_, _ int, data []byte) int {
 			switch c.decoded(data).Body.(type) {
 			case *message.Propose, *message.ProposeReply, *message.ReadIndex, *message.ReadIndexReply:
-				if seen++; seen%7 == 0 {
+				seen++
+				if seen%7 == 0 {
 					return 0
 				}
 			}
@@ -95,7 +96,8 @@ func TestScenarioReadsAskABareQuorum(t *testing.T) {
 			deaf := -1
 			c.filter = func(_, to int, data []byte) int {
 				if _, ok := c.decoded(data).Body.(*message.Heartbeat); ok {
-					if asked = append(asked, to); to == deaf {
+					asked = append(asked, to)
+					if to == deaf {
 						return 0
 					}
 				}

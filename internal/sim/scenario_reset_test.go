@@ -31,7 +31,8 @@ func (m *member) resetPeers(voters []*member) (err error) {
 	}
 	m.input(func() {
 		m.in.Resets = []decide.Reset{{Voters: conf.Voters, Done: refused}}
-		if m.feed(); err == nil {
+		m.feed()
+		if err == nil {
 			m.c.history.Reset(m.Member, &conf)
 		}
 	})

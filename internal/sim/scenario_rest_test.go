@@ -20,7 +20,8 @@ func playResting(t *testing.T, script func(s *site, g *Cluster)) {
 		for l, n := g.leader(), 0; l.machine.Deadline()-l.clock() < 2*s.election; n++ {
 			g.check(n < 40, restIsCheap, "the leader never rests")
 			g.writeOne(l)
-			if s.elapse(s.election / 4); n%4 == 0 && !l.defersRound() {
+			s.elapse(s.election / 4)
+			if n%4 == 0 && !l.defersRound() {
 				s.elapse(s.election / 2)
 			}
 		}
@@ -88,7 +89,7 @@ func TestScenarioHostsDeferRoundsThroughAShortOutage(t *testing.T) {
 		s.elapse(s.election * 3 / 2)
 		s.loses = func(msg *raft.Message) bool {
 			_, asks := msg.Body.(*message.RequestVote)
-			return msg.To == l.ID && msg.Group == liveness.Group || asks && msg.To != l.ID
+			return (msg.To == l.ID && msg.Group == liveness.Group) || (asks && msg.To != l.ID)
 		}
 		for _, i := range g.others(l.Index) {
 			s.hosts[i].livenessLinks[l.Index].disconnect()

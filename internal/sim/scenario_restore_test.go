@@ -142,7 +142,7 @@ func TestScenarioBackupOfAnotherProgramChangesNothing(t *testing.T) {
 			c.writeTo(leader, commands{n: 4, bytes: 20})
 			c.elapse(5 * c.swarm.Election)
 			_, err, _ := r.machine.Outcome()
-			c.check(errors.Is(err, apply.ErrUnreadable) || r.interrupted && r.m.Life != r.life,
+			c.check(errors.Is(err, apply.ErrUnreadable) || (r.interrupted && r.m.Life != r.life),
 				"I36 restored whole", "the restore of the wrong file ends with %v", err)
 		})
 	}

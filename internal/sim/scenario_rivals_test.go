@@ -82,7 +82,7 @@ func TestScenarioWorseCandidateWinsIfTheBetterCannot(t *testing.T) {
 			for i, m := range c.members {
 				m.crash(true, time.Millisecond)
 				for _, j := range c.others(i) {
-					if i > 2 || j > 2 || i != hub && j != hub {
+					if i > 2 || j > 2 || (i != hub && j != hub) {
 						c.cutFor(long, []int{i}, []int{j})
 					}
 				}

@@ -285,7 +285,7 @@ func TestScenarioReplyAfterTheSnapshot(t *testing.T) {
 		c.filter = func(_, to int, data []byte) int {
 			msg := c.decoded(data)
 			_, reply := msg.Body.(*message.ProposeReply)
-			return int(record.Bit(to != f.Index || len(entriesOf(&msg)) == 0 && (replies || !reply)))
+			return int(record.Bit(to != f.Index || (len(entriesOf(&msg)) == 0 && (replies || !reply))))
 		}
 		o := c.writeOne(f)
 		for range 5 {

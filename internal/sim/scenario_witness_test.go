@@ -310,7 +310,8 @@ func TestScenarioWitnessOffersNoSnapshot(t *testing.T) {
 			x := c.cast()
 			near, far := x.others[0], x.others[1]
 			c.writeAndCompact(x.leader)
-			if c.leaveWitnessAhead(x, near, far); damaged {
+			c.leaveWitnessAhead(x, near, far)
+			if damaged {
 				far.damageSnapshot()
 			}
 			c.elect(x.witness)

@@ -90,7 +90,8 @@ func (v *sessionClient) send(x *sessionCommand) {
 func (x *sessionCommand) answered(o *op, at raft.LogID, value any) {
 	c := x.v.c
 	c.history.SessionAnswered(&o.Op, x.serial, at, value)
-	if c.report.Sessions.Answered++; at != o.At {
+	c.report.Sessions.Answered++
+	if at != o.At {
 		c.report.Sessions.Repeated++
 	}
 }

@@ -73,7 +73,8 @@ func (m *member) streamEvent(input decide.StreamInput, peer *member) {
 // delivered at once.
 func (m *member) fetchFailed(f decide.Fetched) {
 	m.in.Fetched = append(m.in.Fetched, f)
-	if m.feed(); m.up() {
+	m.feed()
+	if m.up() {
 		m.arrived()
 	}
 }

@@ -55,7 +55,8 @@ func (c *Cluster) leaveToWitness(e *episode) {
 	}
 	mend := c.cut([]int{l.Index}, slow, bulk, fetches)
 	c.after(e.span/4, func() {
-		if mend(); c.firing {
+		mend()
+		if c.firing {
 			l.crash(e.which < 0.5, c.restartAfter(e)+time.Duration(e.who*float64(4*c.swarm.Election)))
 		}
 	})
@@ -189,7 +190,7 @@ func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 		})
 	}
 	keeps := !checkers.InEveryMajority(conf.Voters, full) ||
-		conf.Joint() && !checkers.InEveryMajority(conf.Outgoing, full)
+		(conf.Joint() && !checkers.InEveryMajority(conf.Outgoing, full))
 	atLimit := func(m *member) bool {
 		return m.Witness && conf.IsVoter(m.ID) && int64(m.mustKeep()) >= limit
 	}

@@ -131,7 +131,8 @@ func (c *Cluster) restartWithoutFarVoters(witness *member, far []*member) {
 	c.awaitDroppable(witness, written, "voters that are all up")
 	c.awaitCheckpoint(witness)
 	for _, m := range c.group() {
-		if m.crash(false, never); !slices.Contains(far, m) {
+		m.crash(false, never)
+		if !slices.Contains(far, m) {
 			m.restartAfter(0)
 		}
 	}

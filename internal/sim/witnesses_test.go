@@ -24,7 +24,8 @@ func TestWitnessSeeds(t *testing.T) {
 			continue
 		}
 		r := Run(cfg)
-		if sum.Add(&r.Witnesses); r.Failure != nil {
+		sum.Add(&r.Witnesses)
+		if r.Failure != nil {
 			t.Error(r.Failure)
 		}
 	}

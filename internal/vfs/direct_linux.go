@@ -23,7 +23,7 @@ func (osFS) OpenDirect(name string) (DirectFile, error) {
 		return nil, wrapDirectError(err)
 	}
 	kind := fsTypeOf(f)
-	if kind == ext4 || kind == xfs || kind == overlay && !onBtrfs(f) && WhyCopied(f) == "" {
+	if kind == ext4 || kind == xfs || (kind == overlay && !onBtrfs(f) && WhyCopied(f) == "") {
 		return osDirect{f}, nil
 	}
 	_ = f.Close()

@@ -59,7 +59,8 @@ func (m *Mem) find(name string) (*memNode, error) {
 		if n.names == nil {
 			return nil, pathError("open", name, fs.ErrNotExist)
 		}
-		if n = n.names.now[part]; n == nil {
+		n = n.names.now[part]
+		if n == nil {
 			return nil, pathError("open", name, fs.ErrNotExist)
 		}
 	}

@@ -257,7 +257,8 @@ func (n *memNode) unsynced(keep func() bool, seen map[*memNode]bool) (count int)
 	}
 	if keep != nil {
 		d.pending = nil
-		if d.now = maps.Clone(d.durable); d.now == nil {
+		d.now = maps.Clone(d.durable)
+		if d.now == nil {
 			d.now = map[string]*memNode{}
 		}
 	}

@@ -139,7 +139,7 @@ func (c *memContent) sync() {
 // a sector never ends up with a mixture of writes.
 func (c *memContent) crash(keep Keep, rng *rand.Rand) {
 	for _, ch := range c.pending {
-		if keep == KeepAll || keep == KeepSome && rng.Uint64()&1 == 1 {
+		if keep == KeepAll || (keep == KeepSome && rng.Uint64()&1 == 1) {
 			c.durable.apply(ch)
 		}
 	}

@@ -56,7 +56,7 @@ func (osFS) Link(from, to string) error {
 	if err != nil {
 		return wrapShortage(err)
 	}
-	if !info.Mode().IsRegular() || runtime.GOOS == "windows" && info.Mode()&0o200 == 0 {
+	if !info.Mode().IsRegular() || (runtime.GOOS == "windows" && info.Mode()&0o200 == 0) {
 		return pathError("link", from, fs.ErrInvalid)
 	}
 	return wrapShortage(os.Link(from, to))

@@ -37,7 +37,8 @@ func call(f *os.File, name string, do func(fd int) error) error {
 	var failed error
 	err = conn.Control(func(fd uintptr) {
 		for {
-			if failed = do(int(fd)); failed != syscall.EINTR {
+			failed = do(int(fd))
+			if failed != syscall.EINTR {
 				return
 			}
 		}

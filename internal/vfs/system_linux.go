@@ -37,7 +37,7 @@ func statFS(f *os.File) (s syscall.Statfs_t) {
 // system, but passes on its total inode count. btrfs is the only disk file system that reports a count of 0.
 func onBtrfs(f *os.File) bool {
 	s := statFS(f)
-	return fsType(s.Type) == btrfs || fsType(s.Type) == overlay && s.Files == 0
+	return fsType(s.Type) == btrfs || (fsType(s.Type) == overlay && s.Files == 0)
 }
 
 // noCopyFlag is FS_NOCOW_FL, which chattr +C sets.

@@ -78,7 +78,7 @@ func (s *Store) Check() error {
 	there, err := os.Stat(s.f.Name())
 	held, failed := s.f.Stat()
 	if errors.Is(err, fs.ErrNotExist) ||
-		err == nil && failed == nil && !os.SameFile(there, held) {
+		(err == nil && failed == nil && !os.SameFile(there, held)) {
 		return fmt.Errorf("bolt log: %w: %s was removed, moved or replaced while it was in use",
 			raft.ErrLostLog, s.f.Name())
 	}
@@ -131,7 +131,8 @@ func loadGroup(tx *bbolt.Tx, group raft.GroupID) (st logmanager.Stored, largest 
 			} else if err := load(&st, group, next, k, v); err != nil {
 				return st, 0, err
 			}
-			if total += int64(len(v)); next > r.base.Index && total-marked >= sizeStep {
+			total += int64(len(v))
+			if next > r.base.Index && total-marked >= sizeStep {
 				st.Sizes, marked = append(st.Sizes, logmanager.SizeMark{Index: next, Total: total}), total
 			}
 			sum += frameSum(v)
@@ -222,7 +223,8 @@ func (s *Store) commit(batch []logmanager.Write) error {
 			return writeRecords(tx, changed)
 		})
 	}))
-	if s.full = repeatable(err); s.full {
+	s.full = repeatable(err)
+	if s.full {
 		return fmt.Errorf("%w: %w", logmanager.ErrAgain, err)
 	}
 	if err == nil {
@@ -358,7 +360,8 @@ func (s *Store) Read(
 		}
 		c, bytes := b.Cursor(), 0
 		for k, v := c.Seek(key(lo)); lo <= hi; k, v = c.Next() {
-			if bytes += len(v); bytes > maxBytes && len(dst) > begin {
+			bytes += len(v)
+			if bytes > maxBytes && len(dst) > begin {
 				return nil
 			}
 			e, err := decode(group, lo, k, slices.Clone(v))

@@ -107,7 +107,7 @@ func (c *checker) newestMeta(size int64) ([]byte, error) {
 		metas[i] = m
 	}
 	even, odd := order.Uint64(metas[0][48:]), order.Uint64(metas[1][48:])
-	if even+1 != odd && odd+1 != even || c.pageSize < 1024 || size < 4*c.pageSize {
+	if (even+1 != odd && odd+1 != even) || c.pageSize < 1024 || size < 4*c.pageSize {
 		return nil, damage("the meta pages (transactions %d and %d) are inconsistent with each other or with the file size", even, odd)
 	}
 	if even > odd {
@@ -198,8 +198,8 @@ func (c *checker) tree(id uint64, lo, hi []byte, f visit) error {
 // calls f for each key in a leaf.
 func (c *checker) elements(id uint64, page, lo, hi []byte, f visit) error {
 	flags, n := order.Uint16(page[8:]), int(order.Uint16(page[10:]))
-	if flags != leafPage && flags != branchPage || pageHead+n*elementHead > len(page) ||
-		flags == branchPage && n == 0 {
+	if (flags != leafPage && flags != branchPage) || pageHead+n*elementHead > len(page) ||
+		(flags == branchPage && n == 0) {
 		return damage("page %d, with flags %x and %d elements, is not part of a tree", id, flags, n)
 	}
 	part := func(at int, offset, size uint32) ([]byte, bool) {
@@ -219,8 +219,8 @@ func (c *checker) elements(id uint64, page, lo, hi []byte, f visit) error {
 		if flags == leafPage {
 			key, ok = part(at, order.Uint32(e[4:]), order.Uint32(e[8:]))
 		}
-		if !ok || i > 0 && bytes.Compare(keys[i-1], key) >= 0 ||
-			lo != nil && bytes.Compare(key, lo) < 0 || hi != nil && bytes.Compare(key, hi) >= 0 {
+		if !ok || (i > 0 && bytes.Compare(keys[i-1], key) >= 0) ||
+			(lo != nil && bytes.Compare(key, lo) < 0) || (hi != nil && bytes.Compare(key, hi) >= 0) {
 			return damage("page %d, element %d: the key is out of order", id, i)
 		}
 		keys[i] = key

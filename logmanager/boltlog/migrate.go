@@ -96,8 +96,8 @@ func recordOfVersion1(tx *bbolt.Tx, group raft.GroupID) (*record, error) {
 // if that value was never stored. The result describes an empty log; the caller adds the entries.
 func decodeVersion1(group raft.GroupID, hard, base []byte) (*record, error) {
 	sound := func(b []byte, least, most int) bool {
-		return b == nil || len(b) >= least && len(b) <= most &&
-			raft.Checksum(b[4:]) == binary.LittleEndian.Uint32(b)
+		return b == nil || (len(b) >= least && len(b) <= most &&
+			raft.Checksum(b[4:]) == binary.LittleEndian.Uint32(b))
 	}
 	if !sound(hard, 12, 12+raft.MaxIDBytes) || !sound(base, 20, 20) {
 		return nil, damage("the hard state or the base of group %s has the wrong checksum", group)

@@ -50,7 +50,7 @@ func TestLongCanary(t *testing.T) {
 	for _, e := range edits {
 		for _, shape := range []string{"group", "cluster"} {
 			for _, data := range []string{"log", "snapshot"} {
-				if *allEdits || e.always == shape && data == "log" {
+				if *allEdits || (e.always == shape && data == "log") {
 					t.Run(e.name+"/"+shape+"/"+data, func(t *testing.T) {
 						t.Parallel()
 						newSite(t, e, shape == "cluster").play(data == "snapshot")
@@ -195,7 +195,7 @@ func (s *site) awaitSchemas(g *group) {
 		for _, n := range status.Noted {
 			noted += n
 		}
-		if err == nil && (noted < 3 || !s.edited && len(status.Noted) > 1) {
+		if err == nil && (noted < 3 || (!s.edited && len(status.Noted) > 1)) {
 			err = fmt.Errorf("%+v", status)
 		}
 		return err
@@ -206,7 +206,8 @@ func (s *site) awaitSchemas(g *group) {
 func (s *site) awaitCanary(g *group) {
 	refusal := regexp.MustCompile(`this program can't (read the snapshot|apply entry)`)
 	s.await("the canary works, or refuses", func() error {
-		if g.refused = refusal.MatchString(s.processes[canary].Log()); g.refused {
+		g.refused = refusal.MatchString(s.processes[canary].Log())
+		if g.refused {
 			return nil
 		}
 		return s.post(canary, g.path("applied"), "", "", nil)
@@ -227,7 +228,7 @@ var zero = regexp.MustCompile(`(^|:)\s*0\b`)
 func (s *site) work(g *group) {
 	for p, process := range s.processes {
 		edited := p == canary && s.edited
-		if process == nil || edited && g.refused {
+		if process == nil || (edited && g.refused) {
 			continue
 		}
 		if s.try(p, g, call{"visit", "{}"}, nil) == http.StatusOK {

@@ -168,7 +168,8 @@ func (c *hostClients) awaitService() {
 	c.g.await(func() (err error) {
 		for i := range c.served {
 			group, h := i%len(c.used), c.g.hosts[i/len(c.used)/clientsPerMember]
-			if c.used[group].Store(true); c.served[i].Load() < 2 {
+			c.used[group].Store(true)
+			if c.served[i].Load() < 2 {
 				err = fmt.Errorf("too little traffic: %s does not serve %s", h.name, groupID(group))
 			}
 		}

@@ -143,12 +143,14 @@ func (b *booking) sellAndPanic(name string, first int) {
 	path := "/shows/" + name
 	status, body := b.send(first, "PUT", path)
 	assert.Equal(b.t, http.StatusOK, status, body)
-	if status, body = b.send(first+1, "POST", path); assert.Equal(b.t, http.StatusOK, status, body) {
+	status, body = b.send(first+1, "POST", path)
+	if assert.Equal(b.t, http.StatusOK, status, body) {
 		b.sold.Add(1)
 	}
 	status, body = b.send(first+2, "PUT", path+"?null=true")
 	assert.Equal(b.t, http.StatusOK, status, body)
-	if status, body = b.send(first+3, "POST", path); status == http.StatusNotFound && b.restarting.Load() {
+	status, body = b.send(first+3, "POST", path)
+	if status == http.StatusNotFound && b.restarting.Load() {
 		b.refused.Add(1)
 	} else if assert.Equal(b.t, http.StatusInternalServerError, status, body) {
 		assert.Contains(b.t, body, `"changed":"no"`)
@@ -160,7 +162,7 @@ func (b *booking) send(member int, method, path string) (status int, body string
 	key, deadline := rand.Text(), time.Now().Add(launch.Patience)
 	for ; ; member++ {
 		status, body = sendWithKey(method, b.members[member%3].url+path, key)
-		if status != 0 && status < http.StatusBadGateway || !b.restarting.Load() || b.t.Failed() || time.Now().After(deadline) {
+		if (status != 0 && status < http.StatusBadGateway) || !b.restarting.Load() || b.t.Failed() || time.Now().After(deadline) {
 			return status, body
 		}
 	}

@@ -257,7 +257,8 @@ func (s *sites) hasVoters(ids ...string) error {
 	for _, m := range s.full[0].status().Membership.Members {
 		members = append(members, strings.TrimSuffix(string(m.ID)+" "+m.Role, " voter"))
 	}
-	if slices.Sort(members); !slices.Equal(members, ids) {
+	slices.Sort(members)
+	if !slices.Equal(members, ids) {
 		return fmt.Errorf("the members are %q", members)
 	}
 	return nil

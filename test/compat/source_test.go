@@ -59,7 +59,8 @@ func (r release) source(t *testing.T) source {
 		t.Skipf("git can't find commit %s here (%v): use a clone with the whole history", commit, err)
 	}
 	cache, err := os.UserCacheDir()
-	if cache = filepath.Join(cache, "jraft-compat"); err != nil || os.MkdirAll(cache, 0o700) != nil {
+	cache = filepath.Join(cache, "jraft-compat")
+	if err != nil || os.MkdirAll(cache, 0o700) != nil {
 		cache = t.TempDir()
 	}
 	dir := filepath.Join(cache, commit)

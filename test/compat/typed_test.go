@@ -131,7 +131,8 @@ func (g *typedGroup) verifyEffects() {
 		increments := g.summary(m).Increments
 		var s summary
 		eventually(g.t, "the alarm rings", func() error {
-			if s = g.summary(m); s.Expired < increments {
+			s = g.summary(m)
+			if s.Expired < increments {
 				return fmt.Errorf("%d of %d timers have expired", s.Expired, increments)
 			}
 			return nil

@@ -116,7 +116,8 @@ func (w *logWalk) recover(after *vfs.Mem) (nested error) {
 		}
 	}
 	log, found, err := w.find(files, w.allowed...)
-	if files.Before = nil; err != nil || nested != nil {
+	files.Before = nil
+	if err != nil || nested != nil {
 		return errors.Join(err, nested)
 	}
 	hard := raft.HardState{Term: 1}

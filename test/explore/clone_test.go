@@ -65,7 +65,8 @@ func unsharer(t reflect.Type) func(reflect.Value) {
 			v.SetZero()
 			v.Grow(shared.Len())
 			v.SetLen(shared.Len())
-			if reflect.Copy(v, shared); elements != nil {
+			reflect.Copy(v, shared)
+			if elements != nil {
 				elements(v)
 			}
 		}
@@ -119,7 +120,8 @@ func elementsUnsharer(t reflect.Type) func(reflect.Value) {
 
 func copyOf(v reflect.Value, unshare func(reflect.Value)) reflect.Value {
 	own := reflect.New(v.Type()).Elem()
-	if own.Set(v); unshare != nil {
+	own.Set(v)
+	if unshare != nil {
 		unshare(own)
 	}
 	return own

@@ -57,7 +57,8 @@ func explore(t *testing.T, e *explorer, start position, most int) {
 	}
 	s := search{explorer: e}
 	f, exhausted := s.run(start, most)
-	if t.Log(&s); *censusFlag {
+	t.Log(&s)
+	if *censusFlag {
 		t.Logf("values of each field:\n%v", e.states.keys.census)
 	}
 	if f != nil {

@@ -67,7 +67,8 @@ func (e *explorer) firstStart() (p position) {
 	for i, id := range ids[:e.members] {
 		o := &options{neverFounds: id != "a" && !e.allMayFound, leases: e.leases}
 		o.witness = strings.Contains(e.witnesses, string(id))
-		if o.revision = envelope.Newest; e.noRelay {
+		o.revision = envelope.Newest
+		if e.noRelay {
 			o.revision = envelope.Revision3
 		}
 		if first.IsVoter(id) {

@@ -137,7 +137,8 @@ func valueEncoder(name string, t reflect.Type) encoder {
 		}
 	case slices.Contains(limits, name):
 		return func(k *keyWriter, v reflect.Value) {
-			if k.number(v.Uint()); v.Uint() != 0 {
+			k.number(v.Uint())
+			if v.Uint() != 0 {
 				k.limits = append(k.limits, v.Uint())
 			}
 		}

@@ -61,7 +61,8 @@ func (k *keyWriter) number(n uint64) {
 }
 
 func (k *keyWriter) flag(set bool) bool {
-	if k.bytes = append(k.bytes, 0); set {
+	k.bytes = append(k.bytes, 0)
+	if set {
 		k.bytes[len(k.bytes)-1] = 1
 	}
 	return set
@@ -151,7 +152,8 @@ func structEncoder(t reflect.Type) encoder {
 	return func(k *keyWriter, v reflect.Value) {
 		for _, f := range fields {
 			from, value := len(k.bytes), v.Field(f.index)
-			if f.encode(k, value); k.census != nil && value.Kind() != reflect.Struct {
+			f.encode(k, value)
+			if k.census != nil && value.Kind() != reflect.Struct {
 				k.census.note(f.name, k.bytes[from:])
 			}
 		}

@@ -66,8 +66,8 @@ func mustServe(members []*state, running [len(ids)]*state, committed *history) b
 		if m == nil || m.Last.Term < committed.last().Term {
 			return false
 		}
-		return m.Configuration.Index > committed.last().Index && !isQuorum(running, &m.Configuration) ||
-			m.Changing != nil && !isQuorum(running, m.Changing)
+		return (m.Configuration.Index > committed.last().Index && !isQuorum(running, &m.Configuration)) ||
+			(m.Changing != nil && !isQuorum(running, m.Changing))
 	})
 }
 

@@ -43,7 +43,7 @@ func (e *explorer) successors(p *position, visit func(move, *position)) {
 			e.play(&from, m, func(m move, next *position) {
 				to := *next
 				term, loses := max(to.states[m.who].Term, to.states[m.whom].Term), m.cut && !m.late
-				if to.fault != "" || term <= e.terms && (!loses || e.spend(&to, loseMessage)) {
+				if to.fault != "" || (term <= e.terms && (!loses || e.spend(&to, loseMessage))) {
 					visit(m, &to)
 				}
 			})
@@ -99,11 +99,13 @@ func (e *explorer) play(p *position, m move, visit func(move, *position)) {
 	mayKeep := p.late == 0 && p.spent[slices.Index(allSteps, arriveLate)] == 0
 	moments := e.states.play(m.step, p.states[m.who], p.states[m.whom], late)
 	for n, at := range moments {
-		if e.put(&next, m.who, at.who); m.whom != m.who {
+		e.put(&next, m.who, at.who)
+		if m.whom != m.who {
 			e.put(&next, m.whom, at.whom)
 		}
 		m.cut, m.delivered = n < len(moments)-1, at.delivered
-		if visit(m, &next); next.fault != "" {
+		visit(m, &next)
+		if next.fault != "" {
 			return
 		}
 		if mayKeep && at.next != 0 {
@@ -141,5 +143,5 @@ func (e *explorer) playCampaign(p *position, i int) bool {
 			}
 		}
 	}
-	return p.fault != "" || p.states[i].Term > term && p.states[i].Role == core.Candidate
+	return p.fault != "" || (p.states[i].Term > term && p.states[i].Role == core.Candidate)
 }

@@ -13,7 +13,8 @@ type script []string
 
 func parseScript(text string) (s script) {
 	for sentence := range strings.SplitSeq(text, ";") {
-		if sentence = strings.TrimSpace(sentence); sentence != "" {
+		sentence = strings.TrimSpace(sentence)
+		if sentence != "" {
 			s = append(s, sentence)
 		}
 	}

@@ -31,7 +31,7 @@ func (h *history) last() (id raft.LogID) {
 
 // has reports whether the history has an entry with that term and index.
 func (h *history) has(id raft.LogID) bool {
-	return id.Index == 0 || id.Index <= h.last().Index && h.entries[id.Index-1].ID() == id
+	return id.Index == 0 || (id.Index <= h.last().Index && h.entries[id.Index-1].ID() == id)
 }
 
 // agrees reports whether a log is the same as the history, up to an index that both reach.

@@ -92,7 +92,8 @@ func (s *states) play(step *step, who, whom *state, late int32) []moment {
 		return moments
 	}
 	c := conversation{states: s, who: who.clone(), at: moment{who: who, whom: whom}}
-	if c.whom = c.who; whom != who {
+	c.whom = c.who
+	if whom != who {
 		c.whom = whom.clone()
 	}
 	c.late = s.messages[late]
@@ -142,10 +143,12 @@ func (c *conversation) give(m *machine, input func(*machine)) {
 func (c *conversation) deliver() {
 	for len(c.queue) > 0 {
 		msg, to := c.queue[0], c.who
-		if c.queue = c.queue[1:]; msg.To != to.id {
+		c.queue = c.queue[1:]
+		if msg.To != to.id {
 			to = c.whom
 		}
-		if c.at.delivered++; c.at.delivered > maxMessages {
+		c.at.delivered++
+		if c.at.delivered > maxMessages {
 			panic("two members answer each other without end")
 		}
 		to.receive(msg)
@@ -169,7 +172,8 @@ func (c *conversation) carryOut(m *machine) {
 	if m == c.whom {
 		c.at.whom = now
 	}
-	if c.at.next = 0; c.states.keepsLate && len(c.queue) > 0 {
+	c.at.next = 0
+	if c.states.keepsLate && len(c.queue) > 0 {
 		c.at.next = c.states.numberOf(c.queue[0])
 	}
 	if n := len(c.moments); n > 0 && c.moments[n-1].equals(c.at) {

@@ -61,7 +61,8 @@ var (
 		possible: func(who, whom *state) bool { return who.requestTo(whom.id) >= 0 },
 		do: func(c *conversation) {
 			request := c.who.requests[c.who.requestTo(c.whom.id)]
-			if c.queue = append(c.queue, request); request.Body.(*message.RequestVote).Pre {
+			c.queue = append(c.queue, request)
+			if request.Body.(*message.RequestVote).Pre {
 				c.queue = append(c.queue, request)
 			}
 			c.deliver()

@@ -78,8 +78,10 @@ func (l *load) do(client int, method, path string) []byte {
 	body, err := l.try(client, method, path, key)
 	l.mu.Lock()
 	l.sent++
-	if l.slowest = max(l.slowest, time.Since(began)); err != nil {
-		if l.failed++; l.failed <= 5 {
+	l.slowest = max(l.slowest, time.Since(began))
+	if err != nil {
+		l.failed++
+		if l.failed <= 5 {
 			l.Log(began.Format(time.TimeOnly), method, path, "failed:", err)
 		}
 	}

@@ -188,7 +188,7 @@ func (w *world) deliver() {
 	for _, f := range w.due {
 		to := w.machine(f.to)
 		if to.member == nil || w.faults.cut[f.link] ||
-			w.defect.deliver != nil && !w.defect.deliver(w, &f) {
+			(w.defect.deliver != nil && !w.defect.deliver(w, &f)) {
 			continue
 		}
 		w.log("%v %s receives from %s: %s", w.now, f.to, f.from, readable{f.msg})

@@ -135,7 +135,7 @@ func (c client) do(name string, r request) result {
 			c.t.Errorf("%v of %s through %s: %v: %v", r, name, p.id, err, answer)
 		}
 		if got.outcome != unknown || c.t.Failed() ||
-			risky && answer.status != http.StatusServiceUnavailable {
+			(risky && answer.status != http.StatusServiceUnavailable) {
 			op.Output, op.Return = got, int64(time.Since(c.began))
 			c.record(route{name, p.id}, op)
 			return got

@@ -129,7 +129,7 @@ func (l *ledger) insist(ctx context.Context, method, path, key string) (body str
 		if r.status == http.StatusOK {
 			return r.body
 		}
-		if r.status != 0 && r.status < http.StatusInternalServerError || time.Now().After(end) {
+		if (r.status != 0 && r.status < http.StatusInternalServerError) || time.Now().After(end) {
 			l.t.Errorf("%s answers %s %s with %d: %s", p.id, method, path, r.status, r.body)
 			break
 		}

@@ -29,10 +29,10 @@ func handsOut(f *goFile, name ast.Node) (found bool) {
 	ast.Inspect(f.ast, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.FuncDecl:
-			found = found || n.Name.IsExported() && within(n.Type)
+			found = found || (n.Name.IsExported() && within(n.Type))
 			return false
 		case *ast.Field:
-			found = found || within(n) && (len(n.Names) == 0 || n.Names[0].IsExported())
+			found = found || (within(n) && (len(n.Names) == 0 || n.Names[0].IsExported()))
 		}
 		return true
 	})

@@ -58,7 +58,8 @@ func figureTwo(t *tree) []string {
 	var comment string
 	for _, f := range t.product() {
 		if name, inCore := strings.CutPrefix(f.path, "internal/core/"); inCore {
-			if known[name] = declaredIn(f); name == "doc.go" {
+			known[name] = declaredIn(f)
+			if name == "doc.go" {
 				comment = f.ast.Doc.Text()
 			}
 		}
@@ -70,7 +71,7 @@ func figureTwo(t *tree) []string {
 		}
 	}
 	for _, m := range coreReference.FindAllStringSubmatch(comment, -1) {
-		if names := known[m[1]]; names == nil || m[2] != "" && !names[m[2]] {
+		if names := known[m[1]]; names == nil || (m[2] != "" && !names[m[2]]) {
 			out = append(out, "internal/core/doc.go: there is no "+m[0])
 		}
 	}

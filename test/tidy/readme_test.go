@@ -69,7 +69,8 @@ func part(t *tree, p string) string {
 		for more {
 			var one string
 			one, rest, _ = strings.Cut(rest, partEnd)
-			if one = dedent(one); one != "" {
+			one = dedent(one)
+			if one != "" {
 				parts = append(parts, one)
 			}
 			_, rest, more = strings.Cut(rest, partBegin+"\n")

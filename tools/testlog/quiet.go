@@ -36,7 +36,8 @@ func checkQuiet(events []byte, out io.Writer) (err error) {
 		switch {
 		case e.Action == "output":
 			text, complete := strings.CutSuffix(unfinished[e.Package]+e.Output, "\n")
-			if unfinished[e.Package] = text; !complete {
+			unfinished[e.Package] = text
+			if !complete {
 				continue
 			}
 			delete(unfinished, e.Package)

@@ -73,7 +73,7 @@ func (a *assembly) read(data mem.BufferSlice) error {
 		return a.decode(data)
 	case !isPiece:
 		return fmt.Errorf("%w: frame ends before its last piece", raft.ErrCorrupt)
-	case size == 0 || size > pieceBytes || size < pieceBytes && !isLast:
+	case size == 0 || size > pieceBytes || (size < pieceBytes && !isLast):
 		return fmt.Errorf("%w: piece of %d bytes", raft.ErrCorrupt, size)
 	case a.kept+size > mesh.MaxFrameBytes(a.frame.MaxMessageBytes):
 		return fmt.Errorf("%w: frame of more than %d bytes; use the same WithMaxMessageBytes on all "+

@@ -38,7 +38,8 @@ func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 	if t.mesh, err = mesh.New(t.o.shared, carrier{&t.o}); err != nil {
 		return nil, err
 	}
-	if t.server = t.o.server; t.server == nil {
+	t.server = t.o.server
+	if t.server == nil {
 		t.server = grpc.NewServer(t.serverOptions()...)
 	}
 	services := t.server.GetServiceInfo()

@@ -158,7 +158,8 @@ func (c *caller) deliver(h head, payload []byte) {
 		err = fmt.Errorf("%w: reply larger than maximum of %d bytes; use the same "+
 			"WithMaxMessageBytes on all members", raft.ErrTooLarge, c.maxReplyBytes)
 	default:
-		if call.reply = append(call.reply, payload...); h.kind == kindPart {
+		call.reply = append(call.reply, payload...)
+		if h.kind == kindPart {
 			return
 		}
 	}

@@ -41,7 +41,8 @@ func (c carrier) dial(ctx context.Context, to mesh.Route, hello mesh.Header) (*d
 	abort := func() { _ = socket.Close() }
 	d := &dialed{socket: socket, unwatch: context.AfterFunc(ctx, abort)}
 	inTime := context.AfterFunc(connecting, abort)
-	if err = d.handshake(c.o.TLS, to.Addr, hello); !inTime() {
+	err = d.handshake(c.o.TLS, to.Addr, hello)
+	if !inTime() {
 		err = mesh.ErrConnectTime
 	}
 	if err != nil {

@@ -65,7 +65,8 @@ func (s *inStream) receiveMore(f *mesh.Incoming) (partial bool, err error) {
 		return false, err
 	}
 	*s.large = b[:len(b)+n]
-	if s.missing -= n; s.missing > 0 {
+	s.missing -= n
+	if s.missing > 0 {
 		return true, nil
 	}
 	err = s.decode(f, *s.large)

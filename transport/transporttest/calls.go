@@ -197,7 +197,7 @@ func endedCalls(t *testing.T, open func(*testing.T) transport.Transport) {
 			end.by(cancel, a, b)
 			<-serving.Done()
 			err := <-failed
-			if err == nil || end.want != nil && !errors.Is(err, end.want) {
+			if err == nil || (end.want != nil && !errors.Is(err, end.want)) {
 				t.Fatalf("want %v, got %v", end.want, err)
 			}
 		})

@@ -77,7 +77,8 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 		}
 	}
 	partition := suspectPartition(processes, p.SteadyAfter)
-	switch d.Partitioned = partition != ""; {
+	d.Partitioned = partition != ""
+	switch {
 	case paused:
 		d.Waiting = "repair is paused"
 	case d.Partitioned:
@@ -115,11 +116,13 @@ func suspectPartition(processes []Process, grace time.Duration) string {
 	total, size, heard := 0, map[string]int{}, map[string]bool{}
 	for _, p := range processes {
 		present := p.Heard || p.loops(grace)
-		if heard[p.Zone] = heard[p.Zone] || present; p.Drained {
+		heard[p.Zone] = heard[p.Zone] || present
+		if p.Drained {
 			continue
 		}
 		total++
-		if size[p.Zone]++; !present {
+		size[p.Zone]++
+		if !present {
 			silent = append(silent, p.ID)
 		}
 	}

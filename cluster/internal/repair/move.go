@@ -44,7 +44,8 @@ func (r *round) execute(ctx context.Context, p balance.Plan) (failure error) {
 			r.board.callOff(at.Step.Group)
 			return
 		}
-		switch r.board.note(at); {
+		r.board.note(at)
+		switch {
 		case at.Err != nil && failure == nil:
 			failure = fmt.Errorf("%v: %w", at.Step, at.Err)
 		case at.Err == nil && at.Phase == "":
@@ -69,7 +70,7 @@ var errCalledOff = errors.New("the plan is out of date")
 //
 // A step must report progress before it changes the group, because that marks it as started.
 func (r *round) proceed(g raft.GroupID) error {
-	if r.deleted(g) || r.closing.Load() && !r.board.underWay(g) {
+	if r.deleted(g) || (r.closing.Load() && !r.board.underWay(g)) {
 		return errCalledOff
 	}
 	return nil

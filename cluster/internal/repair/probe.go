@@ -66,13 +66,15 @@ func (m *Loop) check() {
 	p, own := &m.probe, m.own()
 	doubts, ask := p.readiness.Doubts(own)
 	var answers Answers
-	if ask = ask && own.Directory.Condition != Lacking; ask {
+	ask = ask && own.Directory.Condition != Lacking
+	if ask {
 		answers = m.askAbout(doubts)
 	}
 	example, err := p.readiness.Judge(time.Since(p.began), own, answers)
 	p.mu.Lock()
 	before := p.verdict
-	if p.verdict = err; ask {
+	p.verdict = err
+	if ask {
 		p.next = time.Now().Add(m.ElectionTimeout / 2)
 	}
 	close(p.checking)
@@ -101,7 +103,7 @@ func (m *Loop) own() Own {
 		// A starting process is not ready until its copy of the group catalog is up to date. Each start commits a new
 		// ID, m.Start, to the catalog, so a copy without that ID is stale.
 		if p, listed := s.Process(self); !listed ||
-			(p.Run != m.Start || changing) && own.Directory.Condition == Working && !r.wasReady {
+			((p.Run != m.Start || changing) && own.Directory.Condition == Working && !r.wasReady) {
 			own.Directory.Condition = Lacking
 			return
 		}
@@ -174,7 +176,8 @@ func (m *Loop) askAbout(groups []raft.GroupID) (a Answers) {
 	reports, _ := m.connect(others).survey(context.Background(), query)
 	pulses.Wait()
 	for _, p := range others {
-		if a.Reports = reports; reports[p.ID] == nil {
+		a.Reports = reports
+		if reports[p.ID] == nil {
 			a.Silent = append(a.Silent, p.ID)
 		}
 	}

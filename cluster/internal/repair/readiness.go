@@ -129,8 +129,10 @@ func (r *Readiness) Judge(now time.Duration, own Own, a Answers) (example raft.G
 		if !r.wasReady || replica.Condition == Broken {
 			since = now - r.Patience
 		}
-		if missed[g] = since; now-since >= r.Patience {
-			if count++; example == "" || g < example {
+		missed[g] = since
+		if now-since >= r.Patience {
+			count++
+			if example == "" || g < example {
 				example, err = g, why
 			}
 		}
@@ -203,7 +205,7 @@ func (r *Readiness) whyMissed(
 			return errLastCopy
 		}
 		for _, v := range views {
-			if !v.Empty && (len(v.Members) == 0 && slices.Contains(own.Voters, r.ID) ||
+			if !v.Empty && ((len(v.Members) == 0 && slices.Contains(own.Voters, r.ID)) ||
 				slices.Contains(votersOf(v), r.ID)) {
 				return errLastCopy
 			}
@@ -217,7 +219,7 @@ func (r *Readiness) whyMissed(
 		// A broken local replica makes this process unready only if a majority of the group's voters may still work.
 		sound := 0
 		for _, id := range own.Voters {
-			if v := views[id]; silent(id) || v != nil && !v.Broken(id) {
+			if v := views[id]; silent(id) || (v != nil && !v.Broken(id)) {
 				sound++
 			}
 		}

@@ -76,8 +76,11 @@ func (f *fleet) seenBy(self raft.PeerID) (Own, Answers) {
 			}
 			if c == Broken {
 				view.Problems = []balance.Problem{{Member: id, Kind: health.Failed}}
-			} else if view.Leader = f.leader(g); view.Leader == "" && c == Working {
-				c = Leaderless
+			} else {
+				view.Leader = f.leader(g)
+				if view.Leader == "" && c == Working {
+					c = Leaderless
+				}
 			}
 			if id == self {
 				own.Groups[g] = Replica{Condition: c, Leader: view.Leader, Voters: voters}
@@ -104,7 +107,7 @@ func TestReadinessReflectsTheStateOfReplicas(t *testing.T) {
 			for g, voters := range f.voters {
 				if at := slices.Index(voters, id); at >= 0 && f.state[g][at] != Working {
 					stored := slices.ContainsFunc(f.state[g], func(c Condition) bool { return c != Lacking })
-					missed = missed || f.leader(g) != "" || f.state[g][at] == Lacking && stored
+					missed = missed || f.leader(g) != "" || (f.state[g][at] == Lacking && stored)
 					blameless = blameless && slices.Equal(f.state[g], []Condition{Broken, Broken, Broken})
 				}
 			}

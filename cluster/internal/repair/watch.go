@@ -128,7 +128,8 @@ func (o Outages) See(now, limit time.Duration, unusable []balance.Voter) map[bal
 		if !known {
 			since = now
 		}
-		if o[v] = since; now-since >= limit {
+		o[v] = since
+		if now-since >= limit {
 			overdue[v] = true
 		}
 	}

@@ -100,8 +100,9 @@ func (e *Endpoint) Trouble(peer raft.Peer, suspicion error) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	l := e.links[raft.Peer{ID: peer.ID, Addr: peer.Addr}]
-	if suspicion != nil && (l == nil || l.failure == nil && (!l.proven || l.provenAt < e.now-1)) {
-		if l, _ = e.link(peer); l != nil {
+	if suspicion != nil && (l == nil || (l.failure == nil && (!l.proven || l.provenAt < e.now-1))) {
+		l, _ = e.link(peer)
+		if l != nil {
 			l.proven, l.failure = false, suspicion
 			l.ping()
 		}

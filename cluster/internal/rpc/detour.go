@@ -114,7 +114,8 @@ func (l *link) search() {
 func (e *Endpoint) tryDetour(ctx context.Context, via, peer raft.Peer) *detour {
 	d := &detour{via: via}
 	_, err := e.callThrough(ctx, d, peer, PingService, nil)
-	if d.legacy = errors.Is(err, errors.ErrUnsupported); d.legacy {
+	d.legacy = errors.Is(err, errors.ErrUnsupported)
+	if d.legacy {
 		_, err = e.callThrough(ctx, d, peer, PingService, nil)
 	}
 	if unanswered(err) {

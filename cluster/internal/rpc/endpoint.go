@@ -183,7 +183,8 @@ func (e *Endpoint) tick() {
 		c.link.keepAlive(c)
 	}
 	for peer, l := range e.links {
-		if l.tick(); e.now-l.usedAt > idleTicks {
+		l.tick()
+		if e.now-l.usedAt > idleTicks {
 			delete(e.links, peer)
 		}
 	}

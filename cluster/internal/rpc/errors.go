@@ -52,7 +52,8 @@ func newErrorCodec(own map[string]error) errorCodec {
 func (c errorCodec) encode(err error) []byte {
 	b := []byte{shapePlain}
 	if e, ok := errors.AsType[*raft.Error](err); ok && e.Err != nil {
-		if b[0] = shapeWrapped; err == error(e) {
+		b[0] = shapeWrapped
+		if err == error(e) {
 			b[0], err = shapeRaft, e.Err
 		}
 		b = append(b, byte(e.Outcome))

@@ -158,7 +158,8 @@ func (l *link) ping() {
 // true.
 func (l *link) recordIncoming() (failed bool) {
 	l.heard++
-	if l.oneWay = false; l.failure != nil {
+	l.oneWay = false
+	if l.failure != nil {
 		l.usedAt = l.e.now
 		l.ping()
 	}
@@ -253,7 +254,8 @@ func (l *link) send() {
 		ctx, cancel := context.WithCancel(context.Background())
 		f := &flight{cancel: cancel}
 		e.mu.Lock()
-		if l.starting = false; !l.canSend() {
+		l.starting = false
+		if !l.canSend() {
 			e.mu.Unlock()
 			cancel()
 			return
@@ -286,7 +288,8 @@ func (l *link) send() {
 		if l.flights[f] {
 			l.finishFlight(f, ack, err)
 		}
-		if again = l.canSend(); again {
+		again = l.canSend()
+		if again {
 			l.starting = true
 		}
 		e.mu.Unlock()
@@ -332,7 +335,8 @@ func (l *link) fill(f *flight, b []byte) []byte {
 		b = part.append(b)
 		o.inFlight++
 		f.parts = append(f.parts, o)
-		if o.allTaken = o.taken == len(o.body); !o.allTaken {
+		o.allTaken = o.taken == len(o.body)
+		if !o.allTaken {
 			q.waiting = append(q.waiting, o)
 		}
 	}
@@ -391,11 +395,13 @@ func (l *link) finishFlight(f *flight, ack batch, err error) {
 	l.proven, l.provenAt, l.failure = true, e.now, nil
 	l.stamp.token, _ = ack.find(kindToken)
 	_, oneWay := ack.find(kindOneWay)
-	if l.oneWay = oneWay && l.heard == f.heard; !l.oneWay {
+	l.oneWay = oneWay && l.heard == f.heard
+	if !l.oneWay {
 		l.detour = nil
 	}
 	for _, o := range f.parts {
-		if o.inFlight--; o.of != nil && o.delivered() {
+		o.inFlight--
+		if o.of != nil && o.delivered() {
 			e.abandon(o.of)
 		}
 	}

@@ -82,7 +82,8 @@ func (s *service) serve(
 			reply, err = nil, fmt.Errorf("service %q panicked: %v", s.name, p)
 		}
 	}()
-	if reply, err = s.Serve(ctx, from, body); len(reply) > MaxBytes {
+	reply, err = s.Serve(ctx, from, body)
+	if len(reply) > MaxBytes {
 		return nil, fmt.Errorf("%w: %w: it has %d bytes, at most %d are allowed", ErrReplyDropped,
 			raft.ErrTooLarge, len(reply), MaxBytes)
 	}
@@ -122,7 +123,8 @@ func (e *Endpoint) takeRequest(from raft.Peer, f *frame) error {
 		r = &request{key: key, from: from, service: s, bytes: f.total}
 		e.requests[key] = r
 	}
-	if r.askedAt = e.now; r.cancel == nil && r.add(f) {
+	r.askedAt = e.now
+	if r.cancel == nil && r.add(f) {
 		var ctx context.Context
 		ctx, r.cancel = context.WithCancel(context.Background())
 		r.running = true

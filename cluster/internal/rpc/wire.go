@@ -100,7 +100,8 @@ func decodeBatch(b []byte) (batch, error) {
 	for len(r.Rest) > 0 {
 		f := frame{kind: r.Byte(), id: r.Uint64(), service: r.Bytes()}
 		total, offset := r.Number(), r.Number()
-		if f.data = r.Bytes(); total > MaxBytes || offset > total || uint64(len(f.data)) > total-offset {
+		f.data = r.Bytes()
+		if total > MaxBytes || offset > total || uint64(len(f.data)) > total-offset {
 			return batch{}, fmt.Errorf("%w: a part of %d bytes at %d of %d", raft.ErrCorrupt,
 				len(f.data), offset, total)
 		}

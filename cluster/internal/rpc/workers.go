@@ -15,7 +15,8 @@ func (e *Endpoint) spawn(f func()) {
 		for ; f != nil; f = <-next {
 			f()
 			e.mu.Lock()
-			if e.idle = append(e.idle, next); e.ctx.Err() != nil {
+			e.idle = append(e.idle, next)
+			if e.ctx.Err() != nil {
 				e.stopIdleWorkers()
 			}
 			e.mu.Unlock()

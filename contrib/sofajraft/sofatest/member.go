@@ -137,7 +137,8 @@ func (m *Member) Await(d time.Duration, fits func(Event) bool) (Event, error) {
 		m.mu.Lock()
 		for m.read < len(m.events) {
 			e := m.events[m.read]
-			if m.read++; fits(e) {
+			m.read++
+			if fits(e) {
 				m.mu.Unlock()
 				return e, nil
 			}
@@ -172,7 +173,7 @@ func (m *Member) Do(command string) (Event, error) {
 	}
 	op, _, _ := strings.Cut(command, " ")
 	return m.Await(time.Minute, func(e Event) bool {
-		return e.Event == op || (e.Event == "result" || e.Event == "error") && e.Op == op
+		return e.Event == op || ((e.Event == "result" || e.Event == "error") && e.Op == op)
 	})
 }
 

@@ -97,7 +97,8 @@ func (c *cluster) start(p *process) error {
 	ending := new(atomic.Bool)
 	p.run, p.ending = run, ending
 	go func() {
-		if <-run.Exited; !ending.Load() {
+		<-run.Exited
+		if !ending.Load() {
 			c.fail(fmt.Errorf("%s ended by itself (%v), see %s", p.id, run.Err, c.logFile(p)))
 		}
 	}()

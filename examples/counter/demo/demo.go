@@ -103,7 +103,8 @@ func Run(interrupted context.Context, o Options) error {
 	start := time.Now()
 	defer func() { d.cluster.stop(slices.Clone(d.cluster.members)...) }()
 	if o.UI {
-		if err = d.watch(ctx); interrupted.Err() != nil {
+		err = d.watch(ctx)
+		if interrupted.Err() != nil {
 			// With the web UI, the demo runs until Ctrl-C, so the interruption is not an error.
 			err = nil
 		}

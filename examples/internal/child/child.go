@@ -58,7 +58,8 @@ func (p *Process) Kill() {
 // Watch calls fail if the process ends in any other way than by [Process.Kill].
 func (p *Process) Watch(fail func(error)) {
 	go func() {
-		if <-p.Exited; !p.killed.Load() {
+		<-p.Exited
+		if !p.killed.Load() {
 			fail(fmt.Errorf("a process ended by itself (%v), see %s", p.Err, p.logFile))
 		}
 	}()

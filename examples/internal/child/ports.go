@@ -27,7 +27,8 @@ func FreeAddrs(n, low int) (pairs [][2]string, err error) {
 		if err != nil {
 			continue
 		}
-		if pairs = append(pairs, pair); len(pairs) == n {
+		pairs = append(pairs, pair)
+		if len(pairs) == n {
 			return pairs, nil
 		}
 	}

@@ -210,7 +210,8 @@ func (m *member) hold(b *message.Propose, windowBytes int) {
 	slices.SortFunc(m.waiting, func(x, y *message.Propose) int { return cmp.Compare(x.Seq, y.Seq) })
 	n, bytes := 1, 0
 	for ; n < min(len(m.waiting), MaxInFlight); n++ {
-		if bytes += Bytes(m.waiting[n-1]); bytes >= windowBytes {
+		bytes += Bytes(m.waiting[n-1])
+		if bytes >= windowBytes {
 			break
 		}
 	}

@@ -249,7 +249,7 @@ func (t *Table) publish(p *peer) {
 	p.published.Store(new(*k))
 	wall, _ := raft.DecodeTime(k.Wall)
 	clock := wall.Add(-k.HeardAt)
-	if is != p.told || k.Wall != 0 && clock.Sub(p.toldClock).Abs() > clockStep {
+	if is != p.told || (k.Wall != 0 && clock.Sub(p.toldClock).Abs() > clockStep) {
 		p.told, p.toldClock = is, clock
 		t.wakeWatchers(p)
 	}

@@ -71,7 +71,8 @@ func (w *pair) run(d time.Duration) {
 			p.Tick(w.now, time.Unix(1e9, int64(w.now)), p.levels, &out)
 			p.woken = append(p.woken, out.Wake...)
 			for _, b := range out.Messages {
-				if p.sent = append(p.sent, b.Message); !p.mute && !other.paused && b.Addr == other.o.Addr {
+				p.sent = append(p.sent, b.Message)
+				if !p.mute && !other.paused && b.Addr == other.o.Addr {
 					other.Receive(w.now, b.Message)
 				}
 			}

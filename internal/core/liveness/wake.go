@@ -60,12 +60,14 @@ func (t *Table) wakeSome(lag time.Duration, out *Output) {
 	w.at, w.batch = t.now+t.o.HeartbeatInterval/wakeSteps, t.nextBatch(lag)
 	n := min(w.batch, len(w.queue))
 	for _, l := range w.queue[:n] {
-		if l.queued = false; !l.closed {
+		l.queued = false
+		if !l.closed {
 			out.Wake = append(out.Wake, l.group)
 		}
 	}
 	clear(w.queue[:n])
-	if w.queue = w.queue[n:]; len(w.queue) == 0 {
+	w.queue = w.queue[n:]
+	if len(w.queue) == 0 {
 		w.batch = 0
 	}
 }

@@ -68,7 +68,7 @@ func (r *Review) collectDigests(
 	if r.until == 0 && len(digests) > 0 && ballotbox.Agreed(conf, answered) {
 		r.until = h.Now + max(slowDigest*(h.Now-r.since), h.Patience)
 	}
-	return digests, len(awaited) == 0 || r.until != 0 && h.Now >= r.until
+	return digests, len(awaited) == 0 || (r.until != 0 && h.Now >= r.until)
 }
 
 // compare classifies members by their state digests. Agreed members match the majority. Diverged members differ from

@@ -25,7 +25,8 @@ func TestDivergedMemberConfirmsNoDigest(t *testing.T) {
 		digests := map[raft.PeerID]*message.Report{}
 		for i, state := range []byte(c.states) {
 			id := raft.PeerID(rune('a' + i))
-			if conf.Voters = append(conf.Voters, raft.Peer{ID: id}); state != '-' {
+			conf.Voters = append(conf.Voters, raft.Peer{ID: id})
+			if state != '-' {
 				digests[id] = &message.Report{Digest: message.Digest{Sum: message.Sum{state}}}
 			}
 		}

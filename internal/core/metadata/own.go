@@ -56,19 +56,19 @@ func (o *Own) Report(round uint64) *message.Report {
 
 // HasNews reports whether the member should send its metadata to the leader, because conf does not reflect it yet.
 func (o *Own) HasNews(conf *raft.Configuration) bool {
-	return o.self.Version != conf.Version && !conf.IsWitness(o.self.ID) || o.unnoted(conf)
+	return (o.self.Version != conf.Version && !conf.IsWitness(o.self.ID)) || o.unnoted(conf)
 }
 
 // Waits reports whether heartbeats must continue because the leader has yet to record this member's metadata. Merely
 // running a newer state machine version than the group does not count, because a rolling upgrade may take days.
 func (o *Own) Waits(now time.Duration, conf *raft.Configuration) bool {
-	return now < o.tellUntil && o.Allows() > conf.Version || o.unnoted(conf)
+	return (now < o.tellUntil && o.Allows() > conf.Version) || o.unnoted(conf)
 }
 
 func (o *Own) unnoted(conf *raft.Configuration) bool {
 	noted := &conf.Verification
 	return !sameDescription(conf.Description(o.self.ID), o.self) ||
-		noted.Pending != 0 && noted.Pending == o.digest.Index || unmet(o.asksAfter(), noted)
+		(noted.Pending != 0 && noted.Pending == o.digest.Index) || unmet(o.asksAfter(), noted)
 }
 
 func sameDescription(a, b raft.Description) bool {

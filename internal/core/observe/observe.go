@@ -121,7 +121,7 @@ func (f *Follower) Measure(now time.Duration, p *replicator.Progress, log Log) {
 // TakePing reports whether a ping to the follower is due, and if so schedules the next one. Call it only for a follower
 // that has the whole log.
 func (f *Follower) TakePing(now, interval time.Duration) bool {
-	if now < f.pingAt || f.entries.worked && now-f.entries.at < interval {
+	if now < f.pingAt || (f.entries.worked && now-f.entries.at < interval) {
 		return false
 	}
 	f.pingAt = now + interval

@@ -95,7 +95,8 @@ func writeArchive(
 		} else {
 			err = e.writeOrUndo(&a, out, g, write)
 		}
-		if begun[0].Close(); err != nil {
+		begun[0].Close()
+		if err != nil {
 			return fmt.Errorf("group %s: %w", g, err)
 		}
 		begun = begun[1:]

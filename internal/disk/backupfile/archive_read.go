@@ -77,7 +77,8 @@ func (a *Archive) readContents(r io.Reader) error {
 			raft.ErrFormat, a.Version, archiveVersion)
 	}
 	for i := 0; err == nil && i < len(a.Groups); i++ {
-		if err = a.Groups[i].Validate(); i > 0 && a.Groups[i-1] >= a.Groups[i] {
+		err = a.Groups[i].Validate()
+		if i > 0 && a.Groups[i-1] >= a.Groups[i] {
 			err = errors.New("the groups are not sorted")
 		}
 	}

@@ -104,7 +104,7 @@ func OpenEither(r io.Reader) (b *Backup, a *Archive, err error) {
 func isTar(head []byte) bool {
 	_, err := tar.NewReader(bytes.NewReader(head)).Next()
 	return bytes.HasPrefix(head, []byte(archiveMagic)) ||
-		len(head) == tarBlock && head[0] != 0 && !errors.Is(err, tar.ErrHeader)
+		(len(head) == tarBlock && head[0] != 0 && !errors.Is(err, tar.ErrHeader))
 }
 
 func uncompressed(r io.Reader) (*bufio.Reader, error) {

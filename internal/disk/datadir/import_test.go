@@ -50,7 +50,7 @@ func TestImportIsRepeatedAfterAPowerLossAtAnyStep(t *testing.T) {
 		files.Crash(vfs.KeepNone)
 
 		_, err = d.Import(Stores{}, alone, bytes.NewReader(backup))
-		require.True(t, errors.Is(err, errOccupied) || err == nil && !done, "step %d: %v", step, err)
+		require.True(t, errors.Is(err, errOccupied) || (err == nil && !done), "step %d: %v", step, err)
 		log, err := d.OpenLog()
 		require.NoError(t, err)
 		tail, err := d.tail(log)

@@ -31,7 +31,8 @@ func (r *Replica) Apply(
 				continue
 			}
 		} else if o.Version != 0 && !caughtUp && errors.Is(err, raft.ErrVersion) {
-			if caughtUp = r.catchUpOnVersion(ctx, o.Version); caughtUp {
+			caughtUp = r.catchUpOnVersion(ctx, o.Version)
+			if caughtUp {
 				continue
 			}
 		}

@@ -112,7 +112,7 @@ func anyMajority(c *raft.Configuration, ids []raft.PeerID) bool {
 // different group with the same name.
 func (h *Host) discard(ctx context.Context, id raft.GroupID) error {
 	for {
-		if life := h.Life(id); !h.stores(id) || life != 0 && !h.Board().Deleted(id, life) {
+		if life := h.Life(id); !h.stores(id) || (life != 0 && !h.Board().Deleted(id, life)) {
 			return nil
 		}
 		err := h.withClaim(ctx, id, func(g hosted) error {

@@ -15,7 +15,7 @@ func (r *Replica) Health() health.Verdict {
 	f, v := r.facts(s.View), s.View
 	f.Stopped, f.Fault, f.CertificateExpires = !r.Running(), r.Err(), s.CertificateExpires
 	f.UnsavedFor, f.SaveError = r.snapshotter.Failure()
-	if r.longLeaderless(v) || v.Superseded && v.leaderless != nil {
+	if r.longLeaderless(v) || (v.Superseded && v.leaderless != nil) {
 		f.WhyNoLeader = r.whyNoLeader(v)
 	}
 	return health.Judge(f)
@@ -58,7 +58,8 @@ func (l *loop) checkClocks(now time.Duration) {
 	if now < l.clockCheckAt {
 		return
 	}
-	if l.clockCheckAt = now + clockCheckInterval; !l.member.SeesWrongClock() {
+	l.clockCheckAt = now + clockCheckInterval
+	if !l.member.SeesWrongClock() {
 		return
 	}
 	for _, f := range health.Judge(l.replica.facts(l.newView(now))).Warnings {

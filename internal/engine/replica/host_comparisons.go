@@ -55,7 +55,7 @@ func (l *loop) paceComparisons() {
 		return
 	}
 	wanted, running := l.member.Comparison()
-	if r := l.permitRequest; r != nil && (!wanted && !running || r.ended.Load()) {
+	if r := l.permitRequest; r != nil && ((!wanted && !running) || r.ended.Load()) {
 		close(r.withdrawn)
 		l.permitRequest = nil
 	}

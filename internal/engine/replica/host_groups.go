@@ -83,7 +83,8 @@ func (h *Host) unclaim(id raft.GroupID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	g := h.groups[id]
-	if g.claimed = false; !g.stored {
+	g.claimed = false
+	if !g.stored {
 		delete(h.groups, id)
 	}
 	h.changes.Add(1)

@@ -215,7 +215,7 @@ func (h *Host) exchange(
 // Serve implements transport.Server. It answers other Hosts' queries and notifications about deleted groups.
 func (b *livenessLoop) Serve(ctx context.Context, r *transport.Request) ([]byte, func(), error) {
 	if r.Kind != transport.AdminRequest || len(r.Body) == 0 ||
-		r.Body[0] != askNotices && r.Body[0] != tellNotices {
+		(r.Body[0] != askNotices && r.Body[0] != tellNotices) {
 		return nil, nil, errors.New("unknown request: Hosts only exchange requests about deleted groups")
 	}
 	named, err := notice.Decode(r.Body[1:])

@@ -88,11 +88,11 @@ func (h *Host) expectGroups(stored []raft.GroupID) {
 // withheldVersions returns how many of the newest state machine versions the group must not use yet. The highest
 // allowed version is Options.Version minus the result.
 func (l *loop) withheldVersions() uint32 {
-	if o := &l.replica.opts; o.HoldsVersion != nil && o.HoldsVersion() || l.lacksVotersToUpgrade() {
+	if o := &l.replica.opts; (o.HoldsVersion != nil && o.HoldsVersion()) || l.lacksVotersToUpgrade() {
 		return o.Version
 	}
 	limits := l.replica.host.upgrades.limits.Load()
-	if limits == nil || !limits.starting && len(limits.lowest) == 0 {
+	if limits == nil || (!limits.starting && len(limits.lowest) == 0) {
 		return 0
 	}
 	runs := l.replica.opts.Version
@@ -134,7 +134,7 @@ func (l *loop) lacksVotersToUpgrade() bool {
 func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 	r := l.replica
 	o, conf := &r.opts, &s.Configuration
-	if s.Removed || conf.Version >= o.Version || conf.Version == 0 && l.beganEmpty {
+	if s.Removed || conf.Version >= o.Version || (conf.Version == 0 && l.beganEmpty) {
 		return nil
 	}
 	broken := s.leaderless != nil && s.at-s.leaderless.since >= startPatience*s.electionTimeout
@@ -158,7 +158,7 @@ func (l *loop) gapsIn(s *View) (gaps []versionGap) {
 // noteGaps tells the Host which of this group's peers run the new program version, if that has changed.
 func (l *loop) noteGaps(gaps []versionGap) {
 	h, was := l.replica.host, l.gaps
-	if h.upgrades.limits.Load() == nil || l.gapsNoted && slices.Equal(was, gaps) {
+	if h.upgrades.limits.Load() == nil || (l.gapsNoted && slices.Equal(was, gaps)) {
 		return
 	}
 	l.gaps, l.gapsNoted = gaps, true
@@ -169,12 +169,14 @@ func (l *loop) noteGaps(gaps []versionGap) {
 			u.giveUp.Reset(startPatience * h.opts.ElectionTimeout)
 		}
 		for _, gap := range was {
-			if u.gaps[gap]--; u.gaps[gap] == 0 {
+			u.gaps[gap]--
+			if u.gaps[gap] == 0 {
 				delete(u.gaps, gap)
 			}
 		}
 		for _, gap := range gaps {
-			if u.gaps[gap]++; !gap.upgraded && !slices.Contains(was, gap) {
+			u.gaps[gap]++
+			if !gap.upgraded && !slices.Contains(was, gap) {
 				// The peer may have been rolled back, so forget that it once ran the new version.
 				delete(u.upgraded, gap.program)
 			}

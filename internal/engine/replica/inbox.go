@@ -118,7 +118,7 @@ func (in *inbox) receive(msgs []raft.Message) (dropped int) {
 		for i := range msgs {
 			bytes := bulkBytes(&msgs[i])
 			full := len(w.Messages) >= maxInboxMessages ||
-				bytes > 0 && w.bulkBytes > 0 && w.bulkBytes+bytes > maxInboxBulkBytes
+				(bytes > 0 && w.bulkBytes > 0 && w.bulkBytes+bytes > maxInboxBulkBytes)
 			if !full && in.budget.Take(w.charged(), int64(bytes+messageBytes)) {
 				w.Messages = append(w.Messages, msgs[i])
 				w.bulkBytes += bytes

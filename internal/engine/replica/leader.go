@@ -82,7 +82,7 @@ func (r *Replica) awaitLeader(ctx context.Context, orRemoved bool) (raft.Peer, e
 			return raft.Peer{}, err
 		}
 		p, changed := r.leader.watch()
-		if p.ID != "" || orRemoved && r.view.Load().Removed {
+		if p.ID != "" || (orRemoved && r.view.Load().Removed) {
 			return p, nil
 		}
 		select {

@@ -144,7 +144,7 @@ func (r *Replica) whyNoLeader(s *View) string {
 			continue
 		}
 		at, heard := without.heard[p.ID]
-		if p.ID == r.opts.ID || heard && now-at < 4*r.ElectionTimeout() && r.peerError(p.Addr) == nil {
+		if p.ID == r.opts.ID || (heard && now-at < 4*r.ElectionTimeout() && r.peerError(p.Addr) == nil) {
 			up++
 			continue
 		}

@@ -26,7 +26,8 @@ func (r *Replica) watchPause(method string) (end func()) {
 		warn("raft: commands are waiting until the state is pinned")
 	})
 	return func() {
-		if ongoing.Stop(); time.Since(begun) >= longPause {
+		ongoing.Stop()
+		if time.Since(begun) >= longPause {
 			warn("raft: commands have waited long while the state was pinned")
 		}
 	}

@@ -45,7 +45,8 @@ func (r *Replica) AwaitFresh(ctx context.Context, o ReadOptions) (raft.Index, er
 		return 0, r.Wrap("read", raft.NotAppended, err)
 	}
 	from, local := r.localReadIndex(&o)
-	if from = max(from, o.AtLeast); local {
+	from = max(from, o.AtLeast)
+	if local {
 		if applied := r.applied.Load(); from <= applied {
 			if err := r.ended(); err != nil {
 				return 0, r.Wrap("read", raft.NotAppended, err)
@@ -92,12 +93,14 @@ func (r *Replica) localReadIndex(o *ReadOptions) (from raft.Index, local bool) {
 	wall := time.Now()
 	now := wall.Sub(r.epoch)
 	if o.MaxStale > 0 {
-		if from, local = r.published.Within(o.MaxStale, now, wall); local {
+		from, local = r.published.Within(o.MaxStale, now, wall)
+		if local {
 			return from, true
 		}
 	}
 	if o.Mode == Lease {
-		if from, local = r.published.Lease(now, wall); local {
+		from, local = r.published.Lease(now, wall)
+		if local {
 			return from, true
 		}
 		r.leaseMisses.Add(1)

@@ -41,7 +41,7 @@ func (r *Replica) yieldCommands(
 				return err
 			}
 			command, ok, err := r.ledger.Command(&entries[i])
-			if err != nil || ok && !yield(command, nil) {
+			if err != nil || (ok && !yield(command, nil)) {
 				return err
 			}
 			next++
@@ -79,7 +79,8 @@ func (r *Replica) awaitStored(ctx context.Context, i raft.Index) (raft.Index, er
 		if i < first {
 			return 0, fmt.Errorf("%w: the log begins with entry %d, after %d", raft.ErrCompacted, first, i)
 		}
-		if last = min(last, r.applied.Load()); i <= last {
+		last = min(last, r.applied.Load())
+		if i <= last {
 			return last, nil
 		}
 		select {

@@ -64,7 +64,8 @@ func (r *Replica) serveAdmin(
 			return nil, ctx.Err()
 		}
 		if reply.Unauthorized {
-			if reply.Err = r.opts.Owner.Authorize(from, actionOf(req.Op)); reply.Err == nil {
+			reply.Err = r.opts.Owner.Authorize(from, actionOf(req.Op))
+			if reply.Err == nil {
 				req.Allowed = true
 				continue
 			}

@@ -137,7 +137,8 @@ func (r *Replica) finish() {
 func (l *loop) drain(cause error) {
 	// Include l.work, the input that the event loop may have been processing when it failed.
 	for _, w := range []*work{l.work, l.replica.inbox.take()} {
-		if l.work = w; w != nil {
+		l.work = w
+		if w != nil {
 			l.member.Refuse(cause, &w.Inputs)
 		}
 	}

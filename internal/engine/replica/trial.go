@@ -53,7 +53,7 @@ func (r *Replica) tryAsLeader(ctx context.Context, cmd []byte, o CommandOptions)
 	v, committed := r.view.Load(), r.published.Committed()
 	// Require a leader that has committed an entry in its own term. Every leader begins its term by appending a
 	// configuration, so it is enough that the latest configuration is committed.
-	if v.Role != core.Leader || committed < v.Configuration.Index || o.ExpectTerm != 0 && o.ExpectTerm != v.Term {
+	if v.Role != core.Leader || committed < v.Configuration.Index || (o.ExpectTerm != 0 && o.ExpectTerm != v.Term) {
 		return Result{}, false, nil
 	}
 	applied, err := r.Read(ctx, ReadOptions{Mode: Stale, AtLeast: committed})

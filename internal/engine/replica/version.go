@@ -44,7 +44,7 @@ func (r *Replica) awaitSchemas(ctx context.Context, until *time.Duration) bool {
 	pause := r.heartbeatInterval()
 	// Stop retrying shortly before ctx's deadline. The caller then learns why the command was rejected, instead of
 	// getting a timeout with an unknown outcome.
-	if end, ok := ctx.Deadline(); r.now() >= *until || ok && time.Until(end) < 3*pause {
+	if end, ok := ctx.Deadline(); r.now() >= *until || (ok && time.Until(end) < 3*pause) {
 		return false
 	}
 	select {

@@ -104,7 +104,8 @@ func (l *loop) refreshStatus(now time.Duration) time.Duration {
 	if r.onDemand() {
 		outdated := r.lock.outdated.Load()
 		if !l.statusUrgent && l.summary.Stable && l.member.Summary() == l.summary {
-			if l.stale = false; !outdated {
+			l.stale = false
+			if !outdated {
 				r.lock.outdated.Store(true)
 			}
 			return shard.Never

@@ -17,7 +17,7 @@ func (r *Replica) admitRestore(ctx context.Context, size int64) error {
 	v := r.currentView()
 	known := v.WitnessRoom.Limit > 0
 	hasWitness := slices.ContainsFunc(v.Configuration.Voters, func(p raft.Peer) bool { return p.Priority == raft.Witness })
-	if !hasWitness || known && v.WitnessRoom.Fits(size) {
+	if !hasWitness || (known && v.WitnessRoom.Fits(size)) {
 		return nil
 	}
 	// The backup may not fit in the witness's log. That is fine if all other voters keep up, because the witness can

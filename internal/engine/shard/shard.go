@@ -152,7 +152,8 @@ func (s *Shard[M]) Turn(now time.Duration) (served int, waited time.Duration) {
 func (s *Shard[M]) dequeue() *Seat[M] {
 	t := s.first
 	s.first, t.next, t.queued = t.next, nil, false
-	if s.ready--; s.ready == 0 {
+	s.ready--
+	if s.ready == 0 {
 		s.last = nil
 	}
 	return t

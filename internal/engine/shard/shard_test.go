@@ -99,7 +99,8 @@ func TestMemberGetsOneTurnIfWokenOrDue(t *testing.T) {
 	var members []*actor
 	for range 30 {
 		members = append(members, woken(&s, func(a *actor) {
-			if a.deadline = Never; random.IntN(4) > 0 {
+			a.deadline = Never
+			if random.IntN(4) > 0 {
 				a.deadline = now + time.Duration(random.IntN(20))
 			}
 		}))

@@ -282,7 +282,7 @@ func (i *install) charge(ctx context.Context, slot *claim, bytes int) error {
 // warn logs why the install does not progress, once for each reason.
 func (i *install) warn(err error) {
 	if err == nil || errors.Is(err, context.Canceled) ||
-		i.warned != nil && i.warned.Error() == err.Error() {
+		(i.warned != nil && i.warned.Error() == err.Error()) {
 		return
 	}
 	i.warned = err

@@ -44,7 +44,8 @@ func (p *pace) wrote(bytes int) error {
 	if err := p.saver.slot.hold(p.life, machinePatience); err != nil {
 		return err
 	}
-	if p.written += int64(bytes); p.written <= unpacedBytes {
+	p.written += int64(bytes)
+	if p.written <= unpacedBytes {
 		return nil
 	}
 	return sleep(p.life, p.o.Shared.savePacer.pause(time.Now(), bytes, p.urgent()))

@@ -51,7 +51,7 @@ func (s *Snapshotter) Applied(applied raft.Index, bytes int64) {
 	v.mu.Lock()
 	v.schedule.Applied(applied, bytes)
 	at, timed := v.schedule.Deadline()
-	due := v.schedule.Due(v.now()) || timed && at < v.wakeAt
+	due := v.schedule.Due(v.now()) || (timed && at < v.wakeAt)
 	v.mu.Unlock()
 	if due {
 		v.wakeUp()
@@ -184,7 +184,8 @@ func (v *saver) end(
 	if v.failure == nil {
 		v.failedAt = v.now()
 	}
-	if v.failure, v.failsFor = err, v.now()-v.failedAt; postponed(err) {
+	v.failure, v.failsFor = err, v.now()-v.failedAt
+	if postponed(err) {
 		v.failure = nil
 	}
 	return v.schedule.End(v.now(), err)

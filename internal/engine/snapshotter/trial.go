@@ -131,7 +131,8 @@ func (s *Snapshotter) runTrial(
 	s.trials.barrier.Store(&over)
 	var v *apply.Verdict
 	if s.awaitReaders(c) {
-		if v = t.Run(b, own); v == nil {
+		v = t.Run(b, own)
+		if v == nil {
 			// The real state was not restored, so leave reads blocked. They get an error when the member fails.
 			return nil
 		}

@@ -267,7 +267,8 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 		a.setTime(&entries[size])
 		size++
 	}
-	if finished = a.fault != nil || !a.checkNext(&entries[0]); finished {
+	finished = a.fault != nil || !a.checkNext(&entries[0])
+	if finished {
 		return
 	}
 	var err error
@@ -297,7 +298,8 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 // checkNext reports whether e is the next entry to apply, and records a fatal error if not. Skipping or repeating an
 // entry would make the members diverge.
 func (a *Applier) checkNext(e *raft.Entry) bool {
-	if a.at = e.Index; e.Index != a.applied.Index+1 {
+	a.at = e.Index
+	if e.Index != a.applied.Index+1 {
 		a.fault = fmt.Errorf("apply: got entry %d to apply after entry %d", e.Index, a.applied.Index)
 	}
 	return a.fault == nil

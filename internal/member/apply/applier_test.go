@@ -319,7 +319,7 @@ func TestHistoryMatchesAMap(t *testing.T) {
 		}
 		for at, f := range all {
 			value, known, found := h.lookup(raft.LogID{Term: f.term, Index: at})
-			if known != (f.kept && i-at < keptResults) || known && value != at {
+			if known != (f.kept && i-at < keptResults) || (known && value != at) {
 				t.Fatalf("index %d: known %v, value %v", at, known, value)
 			}
 			if found != f.term && found != 0 {
@@ -445,7 +445,8 @@ func testEachWaiterIsNotifiedOnceWhileTheRunnerStops(t *testing.T, start starter
 		const size = 64
 		halfway, applied := make(chan struct{}), 0
 		m := &recorder{fail: func(raft.Entry) {
-			if applied++; applied == round%size+1 {
+			applied++
+			if applied == round%size+1 {
 				close(halfway)
 			}
 		}}

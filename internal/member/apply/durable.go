@@ -20,7 +20,8 @@ func (a *Applier) Begin() (kept raft.Index, err error) {
 	}
 	finished := false
 	defer func() {
-		if a.checkReturned(finished, recover()); a.fault != nil {
+		a.checkReturned(finished, recover())
+		if a.fault != nil {
 			err = a.fault
 		}
 	}()

@@ -116,7 +116,8 @@ func (w *walker) follow(v reflect.Value, depth int) (sum uint64) {
 	if v.IsNil() || ref.address == localZone.Pointer() { // don't read time.Local, which another goroutine may be initializing
 		return uint64(ref.address)
 	}
-	if ref.length = 1; v.Kind() != reflect.Pointer {
+	ref.length = 1
+	if v.Kind() != reflect.Pointer {
 		ref.length = v.Len()
 	}
 	if at, seen := w.path[ref]; seen {
@@ -159,7 +160,8 @@ func (w *walker) fields(v reflect.Value, depth int) (sum uint64) {
 	}
 	for i := range t.NumField() {
 		if !t.Field(i).IsExported() {
-			if w.varied = true; isProtobuf(t) {
+			w.varied = true
+			if isProtobuf(t) {
 				// Skip the unexported fields of a protobuf message. They include caches that change when the message is
 				// marshaled.
 				continue

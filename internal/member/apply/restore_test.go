@@ -214,7 +214,8 @@ func TestStageRefuses(t *testing.T) {
 			require.Equal(t, test.final, errors.Is(err, raft.ErrFailed), "%v", err)
 			require.Empty(t, l.m.restored)
 			l.prepare = func(*fakeStaged) {}
-			if c.Sum = raft.Checksum([]byte("ab")); !test.final {
+			c.Sum = raft.Checksum([]byte("ab"))
+			if !test.final {
 				require.Nil(t, l.apply(first))
 				require.Nil(t, l.apply(c))
 				require.Len(t, l.m.restored, 1)

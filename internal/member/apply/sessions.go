@@ -171,7 +171,8 @@ func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
 	}
 	a := &s.answers[i]
 	a.at, a.result = at, r
-	if t.bytes += a.result.bytes(); t.bytes > maxResultBytes {
+	t.bytes += a.result.bytes()
+	if t.bytes > maxResultBytes {
 		t.forgetResults()
 	}
 }

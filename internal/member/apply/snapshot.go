@@ -74,7 +74,8 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	finished := false
 	a.at = a.applied.Index
 	defer func() {
-		if a.checkReturned(finished, recover()); a.fault != nil {
+		a.checkReturned(finished, recover())
+		if a.fault != nil {
 			err = fmt.Errorf("%w: %w", raft.ErrFailed, a.fault)
 		}
 	}()

@@ -95,7 +95,8 @@ func (t Trial) Run(backup, own Snapshot) *Verdict {
 	a := t.a
 	refusal := a.machine.Restore(a.placed(backup, t.first))
 	err := a.machine.Restore(own)
-	if a.kept = a.applied.Index; err == nil && a.durable != nil {
+	a.kept = a.applied.Index
+	if err == nil && a.durable != nil {
 		// Call Applied only for its side effect, which is to sync the state machine's storage. Otherwise a power loss
 		// could bring back the data of the backup that was just tested.
 		_, err = a.durable.Applied()

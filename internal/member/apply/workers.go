@@ -99,7 +99,8 @@ func (w *Workers) take(wake chan struct{}, called bool) *Runner {
 	r := w.first
 	switch {
 	case r != nil:
-		if w.first, r.next = r.next, nil; w.first == nil {
+		w.first, r.next = r.next, nil
+		if w.first == nil {
 			w.last = nil
 		}
 		w.call()

@@ -80,7 +80,7 @@ func (m *Member) Take(now time.Duration, o *core.Output) bool {
 	if !written && !m.applied {
 		return false
 	}
-	awaited := written && m.Awaits.Written() || m.applied && m.Awaits.Applied()
+	awaited := (written && m.Awaits.Written()) || (m.applied && m.Awaits.Applied())
 	deadline := m.Deadline()
 	m.feed(now)
 	// New output is legitimate only if the member was waiting for this input, time has passed, or a timeout is due.

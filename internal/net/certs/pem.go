@@ -135,7 +135,8 @@ type block struct {
 // decode parses the lines of one PEM block. An error text has no subject, as in "is cut off or damaged", because the
 // caller prepends the block's name.
 func decode(lines []byte) (b block, err error) {
-	if b.Block, _ = pem.Decode(lines); b.Block == nil {
+	b.Block, _ = pem.Decode(lines)
+	if b.Block == nil {
 		return b, errors.New("is cut off or damaged")
 	}
 	switch b.Type {

@@ -21,7 +21,8 @@ func (s *controlStreams) add(id raft.PeerID, n int) {
 	if s.open == nil {
 		s.open = make(map[raft.PeerID]int)
 	}
-	if s.open[id] += n; s.open[id] == 0 {
+	s.open[id] += n
+	if s.open[id] == 0 {
 		delete(s.open, id)
 	}
 }

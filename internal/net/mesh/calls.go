@@ -290,7 +290,7 @@ func (cc *callConn) close(cause error) {
 func (c *calls) retryNow() {
 	inBackoff := func() bool {
 		return c.conn.State() == BackingOff ||
-			c.conn.inProgress == 0 && c.conn.unreachable.Load()
+			(c.conn.inProgress == 0 && c.conn.unreachable.Load())
 	}
 	c.detach(inBackoff).close(errBackoff)
 }

@@ -63,7 +63,8 @@ func (c *frameCompressor) compress(f *Outgoing) {
 	plain, compressed := scratch.Get(f.Bytes), scratch.Get(f.Bytes)
 	defer scratch.Put(plain)
 	var shrunk bool
-	if *compressed, shrunk = c.deflater.compress((*compressed)[:0], f.appendMessages((*plain)[:0])); !shrunk {
+	*compressed, shrunk = c.deflater.compress((*compressed)[:0], f.appendMessages((*plain)[:0]))
+	if !shrunk {
 		scratch.Put(compressed)
 		c.skip, c.backoff = c.backoff, min(2*c.backoff+1, maxSkippedFrames)
 		return

@@ -201,7 +201,8 @@ func (c *Conn) Close() error {
 		c.closed = true
 		delete(t.open, c.RemoteAddr())
 		t.forgetUnproven(c)
-		if c.from.total--; c.from.total == 0 {
+		c.from.total--
+		if c.from.total == 0 {
 			delete(t.origins, c.from.network)
 		}
 	}

@@ -25,7 +25,8 @@ func (t *Transport) watchCertificate() {
 		problem, expires := "", int64(0)
 		if chain, roots := ownChain(t.o.TLS); chain != nil {
 			limit := chain.Limit(roots, time.Now())
-			if problem = expiryProblem(chain[0], limit); problem != "" {
+			problem = expiryProblem(chain[0], limit)
+			if problem != "" {
 				expires = limit.NotAfter.Unix()
 			}
 			if problem != told && problem != "" {

@@ -68,7 +68,8 @@ func (f *tlsFiles) register(m transport.Member, addr string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.groups[m.Group] = m.ID
-	if f.ids[m.ID]++; f.ids[m.ID] > 1 {
+	f.ids[m.ID]++
+	if f.ids[m.ID] > 1 {
 		return
 	}
 	f.cluster, f.used.passed = m.Cluster, false
@@ -85,7 +86,8 @@ func (f *tlsFiles) unregister(group raft.GroupID) {
 	defer f.mu.Unlock()
 	id := f.groups[group]
 	delete(f.groups, group)
-	if f.ids[id]--; f.ids[id] <= 0 {
+	f.ids[id]--
+	if f.ids[id] <= 0 {
 		delete(f.ids, id)
 	}
 }
@@ -112,7 +114,7 @@ func (f *tlsFiles) refresh() {
 			"refused: repair or remove them", errors.Join(next.skipped...))
 	case err == nil:
 		f.used, f.lastWarning = next, ""
-	case next == nil || next != f.used && f.check(f.used) == nil:
+	case next == nil || (next != f.used && f.check(f.used) == nil):
 		f.warn("the certificates on disk are not usable, the earlier ones stay in use", err)
 	// Neither the old nor the new certificate passes local validation. Use the new one anyway, since peers may trust
 	// more CAs than this process does.

@@ -133,7 +133,8 @@ const maxSpareBytes = 1 << 10
 
 func (f *Incoming) decodeMessage(r io.Reader, size int) error {
 	b := f.spare
-	if f.spare = nil; cap(b) < size {
+	f.spare = nil
+	if cap(b) < size {
 		b = make([]byte, size)
 	}
 	if _, err := io.ReadFull(r, b[:size]); err != nil {
@@ -145,7 +146,8 @@ func (f *Incoming) decodeMessage(r io.Reader, size int) error {
 		f.unknown++
 	case err != nil:
 		f.malformedErr = err
-		if f.malformed++; f.malformed > maxMalformed {
+		f.malformed++
+		if f.malformed > maxMalformed {
 			return fmt.Errorf("more than %d messages of a frame are malformed, the last: %w", maxMalformed,
 				err)
 		}

@@ -118,7 +118,8 @@ func (t *Transport) Authenticate(g Greeting, conn *Conn) (r *Remote, err error) 
 	}
 	conn.setMember(t.o.maxPendingBytes())
 	if addr := single(g.Header, keyAddr); addr != "" && len(addr) <= maxAddrBytes {
-		if r.peer = t.peer(addr); r.peer != nil {
+		r.peer = t.peer(addr)
+		if r.peer != nil {
 			r.peer.source.note(conn, r.lane)
 			r.peer.retryNow() // the peer is evidently running, so skip any backoff
 		}

@@ -46,7 +46,8 @@ func (k *keptPeers) swap(group raft.GroupID, peers []keptPeer) []keptPeer {
 		k.groups = make(map[raft.GroupID][]keptPeer)
 	}
 	old := k.groups[group]
-	if k.groups[group] = peers; len(peers) == 0 {
+	k.groups[group] = peers
+	if len(peers) == 0 {
 		delete(k.groups, group)
 	}
 	return old

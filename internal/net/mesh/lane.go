@@ -72,7 +72,7 @@ func (l *lane) stopIfIdle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	needed := !l.queue.empty() || l.peer.isKept() ||
-		l.failure != nil && l.peer.counters.open.Load() > 0
+		(l.failure != nil && l.peer.counters.open.Load() > 0)
 	if l.t.ctx.Err() != nil || !needed {
 		l.running, l.failure = false, nil
 	}

@@ -73,7 +73,8 @@ func (s *outbound) prepare(f *Outgoing) {
 	if f.Bytes > LargeBytes {
 		s.watchdog.addReceivers(f.Msgs)
 	}
-	if f.Whole = s.revision == envelope.Revision0; f.Whole {
+	f.Whole = s.revision == envelope.Revision0
+	if f.Whole {
 		s.watchdog.sendWhole(f)
 	}
 }

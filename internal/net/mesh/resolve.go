@@ -40,7 +40,8 @@ func (p *peer) dialTCP(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", p.addr)
 	}
 	addrs, err := p.resolver.resolve(ctx, p.t, host)
-	if addrs = p.source.appendTo(addrs); len(addrs) == 0 {
+	addrs = p.source.appendTo(addrs)
+	if len(addrs) == 0 {
 		return nil, err
 	}
 	return dialFirst(ctx, addrs, port, min(headStart, p.t.o.Times.Connect/time.Duration(2*len(addrs))))
@@ -106,7 +107,8 @@ func dialFirst(ctx context.Context, addrs []net.IPAddr, port string, headStart t
 		wg.Go(func() {
 			defer close(done)
 			addr := net.JoinHostPort(addrs[i].String(), port)
-			if conns[i], errs[i] = new(net.Dialer).DialContext(ctx, "tcp", addr); errs[i] == nil {
+			conns[i], errs[i] = new(net.Dialer).DialContext(ctx, "tcp", addr)
+			if errs[i] == nil {
 				cancel()
 			}
 		})

@@ -39,7 +39,8 @@ func (s *source) appendTo(addrs []net.IPAddr) []net.IPAddr {
 	defer s.mu.Unlock()
 	ip := s.conn.origin()
 	listed := func(a net.IPAddr) bool { return a.IP.Equal(ip) }
-	if s.offered = nil; ip == nil || ip.Equal(s.wrong) || slices.ContainsFunc(addrs, listed) {
+	s.offered = nil
+	if ip == nil || ip.Equal(s.wrong) || slices.ContainsFunc(addrs, listed) {
 		return addrs
 	}
 	s.offered = ip

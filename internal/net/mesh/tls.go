@@ -45,7 +45,8 @@ func (f TLSSource) Server(protocols ...string) *tls.Config {
 					c = own
 				}
 			}
-			if c = requireCertificate(c); len(protocols) > 0 {
+			c = requireCertificate(c)
+			if len(protocols) > 0 {
 				c.NextProtos = protocols
 			}
 			return c, nil

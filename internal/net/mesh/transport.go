@@ -124,7 +124,7 @@ func (t *Transport) CheckAddr(addr string) error {
 func isLoopback(a net.Addr) bool {
 	tcp, ok := a.(*net.TCPAddr)
 	_, unix := a.(*net.UnixAddr)
-	return unix || ok && tcp.IP.IsLoopback()
+	return unix || (ok && tcp.IP.IsLoopback())
 }
 
 // isUnspecified reports whether an address has no host that peers can dial.
@@ -135,7 +135,7 @@ func isUnspecified(addr string) bool {
 		return false
 	}
 	ip, _ := netip.ParseAddr(host)
-	return host == "" || ip.IsValid() && ip.IsUnspecified()
+	return host == "" || (ip.IsValid() && ip.IsUnspecified())
 }
 
 // warnClosed warns, only once, that an incoming connection was closed because of the connection or memory limit.

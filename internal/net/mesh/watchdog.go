@@ -57,7 +57,8 @@ func (w *watchdog) sendWhole(f *Outgoing) {
 		f.Flags &^= flagPing
 		return
 	}
-	if w.unpinged += f.Bytes; w.unpinged > LargeBytes || f.Flags&flagPing != 0 {
+	w.unpinged += f.Bytes
+	if w.unpinged > LargeBytes || f.Flags&flagPing != 0 {
 		f.Flags |= flagPing
 		w.unpinged, w.pings = 0, append(w.pings, f.Bytes)
 	}

@@ -50,8 +50,8 @@ func (p *planner) predecessor(g *Group, of raft.PeerID) raft.PeerID {
 func (p *planner) moved(g *group) (ids []raft.PeerID) {
 	for _, m := range g.Members {
 		view := g.views[m.ID]
-		left := view != nil && len(view.Members) > 0 && g.Down(m.ID) || slices.Contains(g.Moved, m.ID)
-		if left && p.advertisesOtherAddr(m) || p.staleAddresses[address{m.ID, m.Addr}] {
+		left := (view != nil && len(view.Members) > 0 && g.Down(m.ID)) || slices.Contains(g.Moved, m.ID)
+		if (left && p.advertisesOtherAddr(m)) || p.staleAddresses[address{m.ID, m.Addr}] {
 			ids = append(ids, m.ID)
 		}
 	}

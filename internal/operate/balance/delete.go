@@ -72,7 +72,8 @@ func (c Cluster) lives(id raft.GroupID, b notice.Board) (lives []uint64, holders
 		lives = moved
 	}
 	slices.Sort(lives)
-	switch lives = slices.Compact(lives); {
+	lives = slices.Compact(lives)
+	switch {
 	case len(lives) == 0 || lives[0] != 0:
 		return lives, holders
 	case len(lives) == 1:
@@ -165,7 +166,7 @@ func (c Cluster) CheckDeletion(id raft.GroupID, life uint64, stores func(raft.Pe
 	}
 	// Fail if the voters that miss the deletion could form a majority. During a membership change the quorums are
 	// unknown here, so assume that any two voters could.
-	if 2*len(others) > len(newest.Voters()) || newest.Changing && len(others) > 1 {
+	if 2*len(others) > len(newest.Voters()) || (newest.Changing && len(others) > 1) {
 		return fmt.Errorf("the voters %v could go on without the others: %s", others, needs)
 	}
 	return nil

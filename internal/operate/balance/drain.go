@@ -18,7 +18,7 @@ func (c Cluster) Drain(id raft.PeerID, state notice.State) Plan {
 		}
 	}
 	groups := p.changeable(filter(p.groups, func(g *group) bool {
-		return g.Has(id) || !g.membersKnown() && slices.Contains(g.holders, id)
+		return g.Has(id) || (!g.membersKnown() && slices.Contains(g.holders, id))
 	}), id)
 	groups = filter(groups, func(g *group) bool { return p.evict(g, id) })
 	for _, g := range p.groups {
@@ -51,7 +51,7 @@ func (c Cluster) Remaining(id raft.PeerID) (ids []raft.GroupID) {
 		ids = append(ids, s.Group)
 	}
 	for _, g := range p.groups {
-		if _, member := g.Member(id); member || slices.Contains(g.holders, id) && c[id].Managed {
+		if _, member := g.Member(id); member || (slices.Contains(g.holders, id) && c[id].Managed) {
 			ids = append(ids, g.ID)
 		}
 	}

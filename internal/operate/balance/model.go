@@ -172,7 +172,7 @@ func (g *Group) CheckHealth(leaving raft.PeerID) error {
 		m, ok := g.Member(id)
 		// Group-wide problems (empty id) always count. Problems of the remaining voters count unless the leaving member
 		// is down, because replacing a dead member can only help.
-		return id == "" || ok && id != leaving && !m.Learner && !g.Down(leaving)
+		return id == "" || (ok && id != leaving && !m.Learner && !g.Down(leaving))
 	}
 	var unsettled error
 	for _, p := range g.Problems {

@@ -209,7 +209,7 @@ func (c Cluster) newPlanner() *planner {
 			g.holders = append(g.holders, id)
 			g.views[id] = &c[id].Groups[i]
 			leads := view.Leader == id
-			if leads && (!g.led || view.Term > g.Term) || !g.led && view.Index > g.Index {
+			if (leads && (!g.led || view.Term > g.Term)) || (!g.led && view.Index > g.Index) {
 				g.Group, g.led = view, leads
 			}
 		}
@@ -289,7 +289,7 @@ func (p *planner) planCleanup(g *group, only raft.PeerID) {
 	}
 	for _, id := range g.holders {
 		switch _, member := g.Member(id); {
-		case member || !p.Cluster[id].Managed || only != "" && id != only:
+		case member || !p.Cluster[id].Managed || (only != "" && id != only):
 		case g.otherSide(g.views[id]):
 			g.skipped = cmp.Or(g.skipped, fmt.Errorf("%s keeps %w", id, ErrOtherSide))
 		default:

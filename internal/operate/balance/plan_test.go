@@ -208,7 +208,7 @@ func TestDrainLeavesOnlyReplicasThatItReportsAsSkipped(t *testing.T) {
 		w.run(t, plan.Steps)
 		for id, g := range w.groups {
 			_, member := g.Member("n2")
-			left := g.Leader == "n2" || replicas && (member || w.data[replica{id, "n2"}])
+			left := g.Leader == "n2" || (replicas && (member || w.data[replica{id, "n2"}]))
 			named := slices.ContainsFunc(plan.Skipped, func(s Skip) bool { return s.Group == id })
 			require.Equal(t, left, named, id)
 		}

@@ -70,7 +70,7 @@ func (c Cluster) Repair(goal Goal) Plan {
 	for _, g := range p.groups {
 		from := p.nextToRemove(g, goal)
 		refill := g.membersKnown() && len(p.missing(g)) > 0
-		if refill || from != "" && g.unusable(from) {
+		if refill || (from != "" && g.unusable(from)) {
 			urgency[g] = missesVoter
 		}
 		switch {
@@ -152,7 +152,7 @@ func (p *planner) trustAddresses() {
 func (p *planner) nextToRemove(g *group, goal Goal) (next raft.PeerID) {
 	for _, m := range g.Members {
 		_, closed := goal.States[m.ID]
-		closed = closed || slices.Contains(goal.Crashing, m.ID) && !goal.mayCauseCrashes(g)
+		closed = closed || (slices.Contains(goal.Crashing, m.ID) && !goal.mayCauseCrashes(g))
 		switch {
 		case m.Incoming():
 		case goal.Unusable[Voter{g.ID, m.ID}],
@@ -207,7 +207,7 @@ func (c Cluster) Unusable() (voters []Voter) {
 }
 
 func (g *group) unusable(id raft.PeerID) bool {
-	return g.Down(id) || g.Broken(id) || g.views[id] != nil && g.views[id].Broken(id)
+	return g.Down(id) || g.Broken(id) || (g.views[id] != nil && g.views[id].Broken(id))
 }
 
 // failure returns an error if at least half of the voters are broken. The cause is then unlikely to be one machine, and

@@ -108,7 +108,8 @@ func TestRepairKeepsWorkingVotersAndReplicasOfSplitGroups(t *testing.T) {
 		goal, kept := w.goal(3), map[replica]bool{}
 		for _, id := range slices.Sorted(maps.Keys(w.groups)) {
 			g, other := w.groups[id], w.processes[r.IntN(len(w.processes))].ID
-			if g.Recovery = "7-7"; !g.Has(other) {
+			g.Recovery = "7-7"
+			if !g.Has(other) {
 				w.data[replica{id, other}], kept[replica{id, other}] = true, true
 			}
 			if m := g.Members[r.IntN(3)]; m.ID != g.Leader && r.IntN(2) == 0 {
@@ -132,7 +133,7 @@ func TestRepairKeepsWorkingVotersAndReplicasOfSplitGroups(t *testing.T) {
 		replaced := map[Voter]bool{}
 		for _, s := range c.Repair(goal).Steps {
 			require.False(t, kept[replica{s.Group, s.From}] || kept[replica{s.Group, s.To}], s)
-			if s.Kind == StepRemove || s.Kind == StepMove && len(goal.Unusable) > 0 {
+			if s.Kind == StepRemove || (s.Kind == StepMove && len(goal.Unusable) > 0) {
 				require.True(t, w.groups[s.Group].Down(s.From), s)
 				replaced[Voter{s.Group, s.From}] = true
 			}

@@ -36,7 +36,7 @@ func (c Cluster) CheckAbsence(id raft.PeerID, silent int) error {
 // number of those processes.
 func (c Cluster) CheckEnd(id raft.GroupID, silent int) error {
 	p := c.newPlanner()
-	if g := p.find(id); g != nil && g.configurationIsLatest() || 2*silent <= p.fewestVoters() {
+	if g := p.find(id); (g != nil && g.configurationIsLatest()) || 2*silent <= p.fewestVoters() {
 		return nil
 	}
 	return fmt.Errorf("silent processes may be a majority of %s, and keep the group running: %s", id,

@@ -40,7 +40,7 @@ func (v views) viable(id raft.PeerID) bool {
 		other := v[m.ID]
 		return other != nil && other.Index == own.Index && slices.Equal(other.Members, own.Members)
 	})
-	return own.Leader == id || own.Index > 0 && !own.Changing && len(agreeing) > len(voters)/2
+	return own.Leader == id || (own.Index > 0 && !own.Changing && len(agreeing) > len(voters)/2)
 }
 
 // RecoveryOf identifies the last time that the group was forced to recover from a lost quorum. Replicas that were

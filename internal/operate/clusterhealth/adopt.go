@@ -15,7 +15,8 @@ import (
 func (v *View) Adoptable(ids []string) (leaders []adminjson.GroupRow, err error) {
 	groups, holders := map[string]adminjson.ClusterGroup{}, map[string]raft.GroupID{}
 	for _, g := range v.Groups {
-		if groups[string(g.Group)] = g; g.State != adminjson.Unlisted {
+		groups[string(g.Group)] = g
+		if g.State != adminjson.Unlisted {
 			holders[g.Name] = g.Group
 		}
 	}

@@ -64,7 +64,8 @@ type Group struct {
 // Judge returns the health of the whole group. A failed follower makes the group degraded, not unavailable. Members
 // whose health is merely unknown are listed as problems only if there is no definite problem.
 func (g *Group) Judge() (state string, problems, warnings []adminjson.Finding) {
-	if problems = g.faults(); len(problems) == 0 {
+	problems = g.faults()
+	if len(problems) == 0 {
 		problems = g.doubts()
 	}
 	state = g.Best.State
@@ -112,7 +113,7 @@ func (g *Group) merge(of func(Replica) []adminjson.Finding) (list []adminjson.Fi
 		earlier := list
 		for _, f := range of(r) {
 			same := func(e adminjson.Finding) bool {
-				return e == f || f.Kind != "" && e.Member == f.Member && e.Kind == f.Kind
+				return e == f || (f.Kind != "" && e.Member == f.Member && e.Kind == f.Kind)
 			}
 			if (!onlyOwn || f.Member == r.On) && !slices.ContainsFunc(earlier, same) {
 				list = append(list, f)

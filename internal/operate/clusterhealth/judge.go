@@ -148,7 +148,8 @@ func (j *viewBuilder) listProcesses() {
 		default:
 			p.State = adminjson.Up
 		}
-		if j.processes[p.ID] = p; !p.Drained {
+		j.processes[p.ID] = p
+		if !p.Drained {
 			j.activeProcesses++
 			j.zones[zoneOf(p)] = true
 		}

@@ -139,8 +139,8 @@ func (j *viewBuilder) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replic
 			stored := slices.ContainsFunc(replicas, func(r Replica) bool { return r.On == f.Member })
 			// Drop findings about a leaderless group or a missing replica, which are reported separately. Also drop "no
 			// leader" on a joining learner, where it is normal.
-			return f.Kind == health.NoLeader && (arriving || !best.leads()) ||
-				!stored && slices.Contains(all.Members, f.Member)
+			return (f.Kind == health.NoLeader && (arriving || !best.leads())) ||
+				(!stored && slices.Contains(all.Members, f.Member))
 		})
 		return r
 	}
@@ -150,11 +150,13 @@ func (j *viewBuilder) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replic
 			all.Replicas = append(all.Replicas, relevant(r))
 		}
 	}
-	if all.Best = relevant(best); !best.leads() {
+	all.Best = relevant(best)
+	if !best.leads() {
 		all.Last = append(all.Last, newFinding("", health.NoLeader, "no process that answers leads it: "+
 			"if that lasts, see that a majority of its voters runs"))
 	}
-	if g.State, g.Problems, g.Warnings = all.Judge(); !best.leads() {
+	g.State, g.Problems, g.Warnings = all.Judge()
+	if !best.leads() {
 		g.State = health.Unavailable
 		return nil
 	}
@@ -166,7 +168,8 @@ func (j *viewBuilder) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replic
 			spare--
 		}
 	}
-	if *best.Spare = max(0, min(*best.Spare, spare)); spare < 0 {
+	*best.Spare = max(0, min(*best.Spare, spare))
+	if spare < 0 {
 		g.State = health.Unavailable
 	} else if g.State == health.Removed {
 		g.State = health.Degraded
@@ -198,7 +201,8 @@ func (j *viewBuilder) judgePlacement(g *adminjson.ClusterGroup) {
 	inZone := map[string]int{}
 	for _, id := range g.Voters {
 		if p := j.processes[id]; p != nil && p.Zone != "" {
-			if inZone[p.Zone]++; inZone[p.Zone] == len(g.Voters)/2+1 {
+			inZone[p.Zone]++
+			if inZone[p.Zone] == len(g.Voters)/2+1 {
 				g.Warnings = append(g.Warnings,
 					newFinding("", kindOneZone, "has a majority of its voters in the zone %q", p.Zone))
 			}

@@ -116,7 +116,8 @@ func (o *Monitor) gather(ctx context.Context) *facts {
 	self := o.Host().Status()
 	f := &facts{id: self.ID, cluster: self.Cluster, time: time.Now(), quorum: o.Confirm(ctx),
 		stray: o.Stray, reports: map[raft.PeerID]*report{}, silent: map[raft.PeerID]error{}}
-	if f.intent = o.Intent(); len(f.intent.Processes) == 0 {
+	f.intent = o.Intent()
+	if len(f.intent.Processes) == 0 {
 		f.starting = o.Pilot().Doing()
 	}
 	if _, listed := f.process(self.ID); !listed {

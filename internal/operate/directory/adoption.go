@@ -67,7 +67,8 @@ func (s *State) Awaited(members []raft.PeerID) (ids []raft.PeerID, inherits bool
 	}
 	ids = slices.Clone(members)
 	for id := range s.names {
-		if inherits = Made(id); inherits {
+		inherits = Made(id)
+		if inherits {
 			ids = slices.AppendSeq(ids, maps.Keys(s.load))
 			break
 		}

@@ -91,7 +91,7 @@ func TestAGroupThatWorksKeepsItsNameUntilItEnds(t *testing.T) {
 				}
 			}
 			for _, g := range served {
-				if has := d.record(g.Name).ID == g.ID; has == d.Dead(g.ID) || has && dead[g.ID] {
+				if has := d.record(g.Name).ID == g.ID; has == d.Dead(g.ID) || (has && dead[g.ID]) {
 					t.Fatalf("seed %d: %s has hidden or revived %s", seed, c.Encode(), g.ID)
 				}
 				dead[g.ID] = d.Dead(g.ID)

@@ -225,10 +225,12 @@ func (s *State) change(g Group, ch *Changes) {
 // end removes a group's record, after which [State.Dead] is true for its ID.
 func (s *State) end(g Group, ch *Changes) {
 	s.remove(g.Name)
-	if ch.Names = append(ch.Names, RealName(g.Name)); g.ID == "" {
+	ch.Names = append(ch.Names, RealName(g.Name))
+	if g.ID == "" {
 		return
 	}
-	if ch.Groups = append(ch.Groups, g.ID); !s.Dead(g.ID) {
+	ch.Groups = append(ch.Groups, g.ID)
+	if !s.Dead(g.ID) {
 		s.tombstones[g.ID] = Tombstone{g.ID, g.Life}
 	}
 }
@@ -310,7 +312,7 @@ func (s *State) place(c *Place, ch *Changes) error {
 	for i, p := range c.Groups {
 		g, id := s.groups[p.Name], NewID(RealName(p.Name), c.Tag, c.First+uint64(i))
 		_, taken := s.names[id]
-		if taken || g.Phase != Placing && g.Phase != Founding || g.Changed != p.Was {
+		if taken || (g.Phase != Placing && g.Phase != Founding) || g.Changed != p.Was {
 			continue
 		}
 		s.giveUp(g.ID)

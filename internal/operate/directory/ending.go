@@ -116,7 +116,7 @@ func (c *Collector) Decide(s *State, now time.Duration, p Poll) (commands []Comm
 	allHavePoll := len(p.Behind) == 0 && !p.Partial
 	var release raft.Index
 	for _, at := range s.reserved {
-		if older(at, c.Expiry) || at <= p.Index && allHavePoll {
+		if older(at, c.Expiry) || (at <= p.Index && allHavePoll) {
 			release = max(release, at)
 		}
 	}
@@ -141,8 +141,8 @@ func (p Poll) Awaited() []raft.PeerID {
 func (s *State) Needs(id raft.PeerID, seen map[raft.GroupID]bool) bool {
 	retired := s.processes[id].State == notice.Retired
 	for g := range s.Groups() {
-		if g.Phase == Ready && g.Lists(id) ||
-			!retired && (g.Phase == Ready || g.Phase == Deleting) && (g.Lists(id) || !seen[g.ID]) {
+		if (g.Phase == Ready && g.Lists(id)) ||
+			(!retired && (g.Phase == Ready || g.Phase == Deleting) && (g.Lists(id) || !seen[g.ID])) {
 			return true
 		}
 	}

@@ -37,7 +37,8 @@ func TestTheCollectorWaitsForEveryProcessThatMayServe(t *testing.T) {
 			}
 		}
 		for now < 2*faults {
-			if change(); now < faults && r.IntN(30) == 0 {
+			change()
+			if now < faults && r.IntN(30) == 0 {
 				c = Collector{Patience: patience, Expiry: expiry}
 			}
 			_, due := c.Observe(d.State, now)
@@ -50,7 +51,8 @@ func TestTheCollectorWaitsForEveryProcessThatMayServe(t *testing.T) {
 				}
 			}
 			now += time.Duration(r.Int64N(int64(time.Second)))
-			if change(); !due {
+			change()
+			if !due {
 				continue
 			}
 			for _, cmd := range c.Decide(d.State, now, poll) {

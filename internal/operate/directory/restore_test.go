@@ -27,7 +27,7 @@ func TestStagedGroupIsHiddenUntilActivated(t *testing.T) {
 				{Activate: either.ID}, {Activate: next.ID}, {Release: d.Index},
 				{Ended: []raft.GroupID{old.ID}},
 			}[rng.IntN(10)]
-			if c.Check() != nil || c.Ended != nil && old.Phase != Deleting {
+			if c.Check() != nil || (c.Ended != nil && old.Phase != Deleting) {
 				continue
 			}
 			err := d.try(c)

@@ -382,7 +382,8 @@ func (s *State) remove(name string) {
 	delete(s.names, g.ID)
 	delete(s.phases[g.Phase], name)
 	for _, id := range g.Replicas {
-		if s.load[id]--; s.load[id] == 0 {
+		s.load[id]--
+		if s.load[id] == 0 {
 			delete(s.load, id)
 		}
 	}

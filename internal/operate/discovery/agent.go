@@ -223,7 +223,8 @@ func (a *Agent) learn(told *Record) error {
 func (a *Agent) card() Card {
 	c := Card{Record: a.recordWithIdentity(), Addr: a.o.Self.Addr, Expect: a.o.Expect, Terms: a.o.Terms}
 	c.Witness = a.o.Self.Priority == raft.Witness
-	if c.Ordered = a.ordered && !c.settled(); a.o.Manual && !c.Ordered {
+	c.Ordered = a.ordered && !c.settled()
+	if a.o.Manual && !c.Ordered {
 		c.Expect, c.Awaits = 0, a.o.Expect
 	}
 	if m := a.member; m != nil {
@@ -284,7 +285,7 @@ func (a *Agent) recipients() []string {
 	case a.Idle() && a.leaving, a.Idle() && a.record.Joined < m.Configuration.Index:
 		// Contact only the leader, either to ask to leave or to learn which members were removed; see removal.go.
 		return []string{m.Leader.Addr}
-	case a.Idle() || a.leads() && a.round%announceEvery != 0:
+	case a.Idle() || (a.leads() && a.round%announceEvery != 0):
 		return nil
 	case a.leads():
 		return slices.DeleteFunc(slices.Clone(a.seeds), a.hears)
@@ -328,7 +329,8 @@ func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
 			err = errors.Join(err, a.processReply(&c), a.noteOriginal(addr, &c))
 		}
 	}
-	if a.noteMissed(replies); err != nil || a.record.settled() {
+	a.noteMissed(replies)
+	if err != nil || a.record.settled() {
 		a.attempt = attempt{wait: bootstrapWaitRounds}
 		return false, err
 	}

@@ -86,8 +86,8 @@ func (r *Record) founds() bool {
 
 // otherGroup reports whether two machines are known to belong to different groups.
 func (r *Record) otherGroup(than *Record) bool {
-	return r.Origin != 0 && than.Origin != 0 && r.Origin != than.Origin ||
-		r.Life != 0 && than.Life != 0 && r.Life != than.Life
+	return (r.Origin != 0 && than.Origin != 0 && r.Origin != than.Origin) ||
+		(r.Life != 0 && than.Life != 0 && r.Life != than.Life)
 }
 
 // Card is what a machine says about itself, in a request or a reply.
@@ -178,7 +178,8 @@ func Decode[T encodable](b []byte) (v T, err error) {
 		return v, fmt.Errorf("%w: version %c, and this release reads 2", raft.ErrFormat, b[3])
 	}
 	body := b[min(headBytes, len(b)):]
-	if err = json.Unmarshal(body, &v); !bytes.HasPrefix(b, head(body, v.hasWitness())) {
+	err = json.Unmarshal(body, &v)
+	if !bytes.HasPrefix(b, head(body, v.hasWitness())) {
 		err = errors.New("wrong magic or checksum")
 	} else if err == nil {
 		err = v.check()

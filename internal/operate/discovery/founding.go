@@ -31,7 +31,7 @@ func (a *Agent) matches(c *Card) bool {
 // agrees reports whether this machine and the sender of c may bootstrap a group together. Their settings must match. In
 // manual mode, an operator must have asked one of them.
 func (a *Agent) agrees(c *Card) bool {
-	return a.matches(c) && (a.ordered || c.Ordered || !a.o.Manual && c.Awaits == 0)
+	return a.matches(c) && (a.ordered || c.Ordered || (!a.o.Manual && c.Awaits == 0))
 }
 
 // vote handles request c as a Paxos acceptor, and persists its promise or accepted value.
@@ -40,7 +40,8 @@ func (a *Agent) vote(c *Card) error {
 	if r.settled() || !a.agrees(c) || c.Ballot.N == 0 || c.Ballot.compare(r.Promised) < 0 {
 		return nil
 	}
-	if r.Promised = c.Ballot; len(c.Proposal) > 0 {
+	r.Promised = c.Ballot
+	if len(c.Proposal) > 0 {
 		r.Accepted, r.Value = c.Ballot, c.Proposal
 	}
 	return a.save(r)
@@ -103,7 +104,8 @@ func (t *attempt) grantedBy(c *Card) bool {
 // the ballot first, so that no ballot is used twice.
 func (a *Agent) prepare(votes []Card) (bool, error) {
 	a.waiting = "enough machines have answered: they bootstrap the group unless they discover an existing one"
-	if a.attempt.wait--; a.attempt.wait >= 0 {
+	a.attempt.wait--
+	if a.attempt.wait >= 0 {
 		return false, nil
 	}
 	r := a.record

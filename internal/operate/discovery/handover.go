@@ -20,7 +20,7 @@ func (a *Agent) noteMissed(replies map[string]Card) {
 			c := replies[addr]
 			own, answers := replies[c.Leader]
 			if c.Leader != "" && c.ID != a.o.Self.ID && !a.record.otherGroup(&c.Record) &&
-				(!answers || own.Lists > 0 && m.Leader.ID == "") {
+				(!answers || (own.Lists > 0 && m.Leader.ID == "")) {
 				leader = c.Leader
 			}
 		}

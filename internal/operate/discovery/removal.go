@@ -40,7 +40,7 @@ func (a *Agent) omission(c *Card) raft.Index {
 // Leaves reports whether a member has lately asked to be removed.
 func (a *Agent) Leaves(id raft.PeerID) bool {
 	_, asked := a.leaveRequests[id]
-	return asked || id == a.o.Self.ID && a.leaving
+	return asked || (id == a.o.Self.ID && a.leaving)
 }
 
 // noteLeaving records whether the peer that sent c wants to be removed. It ignores a peer at an unexpected address,

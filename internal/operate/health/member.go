@@ -49,7 +49,7 @@ func (j *judge) judgeSelf() {
 	add(len(s.Awaited) > 0, NoLeader, "the first election waits for %s: start them", s.Awaited)
 	// s.NoVote lists the members that may not vote because they have lost their log. Unaffected members report this
 	// only while there is no leader to do so.
-	add(slices.Contains(s.NoVote, j.ID) || len(s.NoVote) > 0 && s.Leader == "", NoVote,
+	add(slices.Contains(s.NoVote, j.ID) || (len(s.NoVote) > 0 && s.Leader == ""), NoVote,
 		"without a vote until the leader has brought them up to date, because they have lost their "+
 			"log: %s", s.NoVote)
 	add(len(s.MismatchedPeers) > 0, Mismatched, "in another group of the same name, because one side "+
@@ -119,7 +119,7 @@ func (j *judge) judgeFollower(p *core.PeerStatus, seen *core.PeerObservations) {
 	}
 	j.judgeClock(p.ID, seen.Skew)
 	j.confirm(p.ID, seen.Entries.Worked && seen.Log.CaughtUp &&
-		(!reports || seen.Forwards.Worked && seen.Apply.CaughtUp))
+		(!reports || (seen.Forwards.Worked && seen.Apply.CaughtUp)))
 }
 
 // judgeStorage finds the problems that keep a follower from storing entries. It returns true if there are none.
@@ -176,7 +176,7 @@ func (j *judge) judgeApply(id raft.PeerID, applied raft.Index, lag observe.Lag) 
 // lags reports whether a lag has lasted long enough to be a problem. The limit is shorter for a member that has never
 // caught up.
 func (j *judge) lags(l observe.Lag) bool {
-	return l.Behind >= j.patience || !l.CaughtUp && l.Behind >= j.ElectionTimeout
+	return l.Behind >= j.patience || (!l.CaughtUp && l.Behind >= j.ElectionTimeout)
 }
 
 func (j *judge) judgeClock(id raft.PeerID, skew time.Duration) {

@@ -42,7 +42,8 @@ func (j *judge) judgeWitness() {
 	keeps := fmt.Sprintf("the witness keeps %s of entries for %s", Size(log.Bytes), j.awaitedVoters())
 	const advice = "start or replace that voter, or raise the witness's --witness-limit " +
 		"(Snapshot.CatchUpBytes)"
-	if j.witnessFull = log.Full() && j.Status.Configuration.IsVoter(id); j.witnessFull {
+	j.witnessFull = log.Full() && j.Status.Configuration.IsVoter(id)
+	if j.witnessFull {
 		j.problem(id, WitnessFull, "%s, and has reached its limit: %s", keeps, advice)
 	} else {
 		j.warn(id, WitnessHigh, "%s, and at %s the group refuses commands: %s", keeps, Size(log.Limit),

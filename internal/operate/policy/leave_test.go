@@ -28,7 +28,8 @@ func TestMembersLeaveWithoutWeakeningTheGroup(t *testing.T) {
 		for round := range 30 {
 			for i := range g.Members {
 				m := &g.Members[i]
-				if m.HealthyFor, m.AilingFor = time.Hour, 0; round < 15 && random.IntN(3) == 0 {
+				m.HealthyFor, m.AilingFor = time.Hour, 0
+				if round < 15 && random.IntN(3) == 0 {
 					m.HealthyFor, m.AilingFor = 0, time.Duration(1+random.IntN(120))*time.Second
 				}
 			}
@@ -38,7 +39,7 @@ func TestMembersLeaveWithoutWeakeningTheGroup(t *testing.T) {
 			for i, m := range g.Members {
 				in := func(list []raft.Peer) bool { return slices.Contains(list, m.Peer) }
 				require.False(t, m.Leaving && in(s.Promote), "seed %d: %v", seed, s)
-				g.Members[i].Voter = in(s.Promote) || m.Voter && !in(s.Demote)
+				g.Members[i].Voter = in(s.Promote) || (m.Voter && !in(s.Demote))
 			}
 			require.Len(t, filter(g.Members, votes), 3, "seed %d: %v", seed, s)
 			require.GreaterOrEqual(t, spare(filter(g.Members, votes)), before, "seed %d: %v", seed, s)

@@ -31,7 +31,7 @@ func (l *Look) commitsChanges() bool {
 	full := func(f health.Finding) bool { return f.Kind == health.WitnessFull }
 	v := &l.Verdict
 	return v.CanCommit ||
-		v.Leads && !l.Configuration.IsWitness(l.ID) && slices.ContainsFunc(v.Problems, full)
+		(v.Leads && !l.Configuration.IsWitness(l.ID) && slices.ContainsFunc(v.Problems, full))
 }
 
 // Hindrance explains to an operator why the leader can't change the membership now. Call it after [Watch.See] has
@@ -60,7 +60,8 @@ type Watch struct {
 // is true if this member is the leader, and may change the membership now.
 func (w *Watch) See(l *Look) (g Group, ok bool) {
 	before, v := w.members, &l.Verdict
-	if w.members = nil; !l.commitsChanges() {
+	w.members = nil
+	if !l.commitsChanges() {
 		return Group{}, false
 	}
 	if l.Term != w.term {

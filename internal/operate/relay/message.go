@@ -48,7 +48,7 @@ func decode(message []byte) (h head, data []byte, err error) {
 	}
 	line, data, whole := bytes.Cut(message[1:], []byte{'\n'})
 	if !whole || json.Unmarshal(line, &h) != nil || len(data) > pieceBytes ||
-		h.Status != 0 && (h.Status < 200 || h.Status > 599) {
+		(h.Status != 0 && (h.Status < 200 || h.Status > 599)) {
 		return head{}, nil, fmt.Errorf("%w: a relayed request is malformed", raft.ErrFormat)
 	}
 	return h, data, nil

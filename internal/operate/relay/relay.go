@@ -63,7 +63,8 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 			if piece, next.Last, err = readPiece(body); err != nil {
 				return fmt.Errorf("read the request: %w", err)
 			}
-			if next.Sends = true; next.Last {
+			next.Sends = true
+			if next.Last {
 				body = nil
 			}
 		}
@@ -74,7 +75,8 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 		} else if err != nil {
 			return err
 		}
-		if next = (head{ID: id, Sends: next.Sends, Last: next.Last}); answer.Taken {
+		next = head{ID: id, Sends: next.Sends, Last: next.Last}
+		if answer.Taken {
 			next, piece = head{ID: id}, nil
 		}
 		if answer.Status != 0 { // the handler wants no more of the body
@@ -88,7 +90,8 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 			}
 		}
 		if answer.Last {
-			if close(ended); answer.Abort {
+			close(ended)
+			if answer.Abort {
 				return errAborted
 			}
 			return nil

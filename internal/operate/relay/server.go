@@ -58,7 +58,8 @@ func (s *Server) Answer(ctx context.Context, from raft.PeerID, message []byte) (
 	if err != nil {
 		return nil, err
 	}
-	if r.idle.Reset(idleTime); h.Abort {
+	r.idle.Reset(idleTime)
+	if h.Abort {
 		r.cancel()
 	}
 	if h.Abort || h.Keep {
@@ -149,7 +150,8 @@ func (s *Server) forget(from raft.PeerID, id uint64, r *openRequest) {
 	close(r.abandoned)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if delete(s.open[from], id); len(s.open[from]) == 0 {
+	delete(s.open[from], id)
+	if len(s.open[from]) == 0 {
 		delete(s.open, from)
 	}
 }
@@ -223,7 +225,8 @@ func (r *openRequest) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
 		n := min(len(p)-written, pieceBytes-len(r.next.data))
 		r.next.data = append(r.next.data, p[written:written+n]...)
-		if written += n; len(r.next.data) == pieceBytes {
+		written += n
+		if len(r.next.data) == pieceBytes {
 			err = r.send()
 		}
 	}

@@ -27,6 +27,6 @@ func (h *History) effectiveConfiguration(s *step) {
 }
 
 func equal(a, b *raft.Configuration) bool {
-	return a == b || slices.Equal(a.Voters, b.Voters) && slices.Equal(a.Learners, b.Learners) &&
-		slices.Equal(a.Outgoing, b.Outgoing)
+	return a == b || (slices.Equal(a.Voters, b.Voters) && slices.Equal(a.Learners, b.Learners) &&
+		slices.Equal(a.Outgoing, b.Outgoing))
 }

@@ -98,7 +98,7 @@ func (h *History) noteNeeded(s *step) {
 // "Soon" is 15 election timeouts: up to 11 for an overloaded member, plus a margin for a slow clock.
 func (h *History) needed(m *Member) bool {
 	return m.blockingLife == m.Life ||
-		m.grantedAt != 0 && h.Now-m.Suspended-m.grantedAt < 15*h.timeoutOf(m)
+		(m.grantedAt != 0 && h.Now-m.Suspended-m.grantedAt < 15*h.timeoutOf(m))
 }
 
 // timeoutOf returns the longest election timeout that the member has had since its start.

@@ -183,7 +183,7 @@ func (h *History) Transferred(m *Member, t *core.Transferred) *Request {
 		h.Check(!t.Unknown && leads && (r.To == "" || r.To == t.To), name,
 			"m%d reports that %s leads, the target was %q; its own leader is %q", m.Index, t.To, r.To,
 			s.Leader)
-	case errors.Is(t.Err, raft.ErrNotLeader) || errors.Is(t.Err, raft.ErrNoLeader) && !t.Unknown:
+	case errors.Is(t.Err, raft.ErrNotLeader) || (errors.Is(t.Err, raft.ErrNoLeader) && !t.Unknown):
 		h.Check(!r.Led, name, "m%d led when it was asked, and answers %v", m.Index, t.Err)
 	case errors.Is(t.Err, raft.ErrCatchUp) && !t.Unknown:
 		h.Check(s.Role == core.Leader && s.Term == r.Term, name,

@@ -112,14 +112,14 @@ func (h *History) mayRefuse(s *step, o *Op, err error) bool {
 	case errors.Is(err, raft.ErrDiskFull):
 		full := func(p core.PeerStatus) bool {
 			votes := s.config.IsVoter(p.ID) || s.m.Configuration().IsVoter(p.ID)
-			return p.DiskFull || p.Witness.Full() && votes
+			return p.DiskFull || (p.Witness.Full() && votes)
 		}
 		return s.m.ShortOfRoom || slices.ContainsFunc(a.Peers, full) || slices.ContainsFunc(b.Peers, full)
 	case errors.Is(err, raft.ErrTransferring):
 		return a.Transferring != "" || b.Transferring != "" || a.LacksState || b.LacksState ||
 			// If the member handled several inputs, a leadership transfer may have begun and ended without showing in
 			// its status.
-			!s.singleInput && (len(s.out.Transfers) > 0 || s.changesLeader())
+			(!s.singleInput && (len(s.out.Transfers) > 0 || s.changesLeader()))
 	case errors.Is(err, raft.ErrTooLarge):
 		return o.Bytes > h.limits.MaxCommandBytes
 	case errors.Is(err, raft.ErrTermChanged):
@@ -160,7 +160,8 @@ func (h *History) busyIsTrue(m *Member, msg *raft.Message) {
 	if !ok || m.Status.Term != msg.Term || slices.Contains(m.replies, b) {
 		return
 	}
-	if m.replies = append(m.replies, b); len(m.replies) > repliesKept {
+	m.replies = append(m.replies, b)
+	if len(m.replies) > repliesKept {
 		m.replies = m.replies[1:]
 	}
 	largest := max(h.limits.MaxCommandBytes, CommandHead+h.valueBytes)

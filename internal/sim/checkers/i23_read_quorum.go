@@ -102,7 +102,7 @@ func (h *History) confirmed(s *step, r *rounds, q readRequest) {
 				return n.ID == id && (Same(n.Number, Listed(c, id)) || Same(Listed(c, id), n.Number))
 			}
 			answered := func(a roundAnswer) bool { return a.round > q.after && listed(a.from) }
-			return id == s.m.ID || withAsker && listed(q.from) || slices.ContainsFunc(r.answers, answered)
+			return id == s.m.ID || (withAsker && listed(q.from)) || slices.ContainsFunc(r.answers, answered)
 		})
 	}
 	now := s.m.Configuration()

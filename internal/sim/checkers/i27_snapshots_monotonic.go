@@ -31,8 +31,8 @@ func (h *History) snapshotsMonotonic(s *step) {
 		// After snapshot damage, a member may lack entries between its applied index and the start of its log. It may
 		// then load a snapshot at or below its commit index.
 		lacked := a.Applied+1 < a.First && r.Last.Index+1 >= a.First
-		h.Check(lacked || r.Last.Index > a.Committed &&
-			r.Configuration.Index >= h.configurationAt(a.Committed), name,
+		h.Check(lacked || (r.Last.Index > a.Committed &&
+			r.Configuration.Index >= h.configurationAt(a.Committed)), name,
 			"m%d has committed up to %d and goes back to a snapshot at %v", s.m.Index, a.Committed, r.Last)
 	}
 	h.Check(b.First >= a.First && b.Applied >= a.Applied &&

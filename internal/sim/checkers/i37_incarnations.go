@@ -74,7 +74,7 @@ func Listed(c *raft.Configuration, id raft.PeerID) uint64 {
 // Same reports whether two IDs identify the same data directory. They need not be equal: a member derives a new ID when
 // its address changes, so that a copy at the old address can't vote.
 func Same(now, earlier uint64) bool {
-	return now == earlier || now != 0 && earlier != 0 && now>>32 == earlier&(1<<32-1)
+	return now == earlier || (now != 0 && earlier != 0 && now>>32 == earlier&(1<<32-1))
 }
 
 // withFormerDisks returns the member's current state, followed by its state on each disk that it has lost.

@@ -100,7 +100,8 @@ func (s sessions) answers() (n int) {
 // session applies log entry x, which belongs to a client session. It executes the entry's command only if the session
 // is open and the command is not a duplicate.
 func (s *State) session(x *slot, i raft.Index) (effect raft.Index) {
-	if effect = s.sessions.take(x.session, i); effect == i {
+	effect = s.sessions.take(x.session, i)
+	if effect == i {
 		e := raft.Entry{Kind: raft.EntryCommand, Data: x.session.Command}
 		s.Apply(SessionKey, Serial(&e), raft.LogID{Term: x.term, Index: i})
 	}
@@ -122,13 +123,14 @@ type sessionCommands struct {
 func (h *History) commitSessionEntry(x *commitment, i raft.Index) {
 	v := &h.sessionCommands
 	x.inSession = v.now.find(x.session.ID) >= 0
-	if x.effect = v.now.take(x.session, i); x.effect != i {
+	x.effect = v.now.take(x.session, i)
+	if x.effect != i {
 		return
 	}
 	e := raft.Entry{Kind: raft.EntryCommand, Data: x.session.Command}
 	serial := Serial(&e)
 	before, undone := v.effect[serial], h.restores.before(i)
-	h.Check(before == 0 || undone != nil && undone.Index > before, sessionsOnce,
+	h.Check(before == 0 || (undone != nil && undone.Index > before), sessionsOnce,
 		"command %d takes effect at %d and again at %d", serial, before, i)
 	h.Check(!v.refused[serial], sessionsOnce,
 		"command %d takes effect at %d, and was reported as not appended", serial, i)

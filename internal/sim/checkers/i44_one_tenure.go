@@ -25,7 +25,7 @@ func (h *History) ToldLeads(m *Member, term raft.Term, applied raft.Index) {
 	started := m.told.life == m.Life && m.told.term != 0
 	h.Check(started == (term == 0), name, "m%d tells its state machine of term %d, and before of %d",
 		m.Index, term, m.told.term)
-	h.Check(term == 0 || h.led(m.ID, term, term) && h.committed[applied-1].term == term, name,
+	h.Check(term == 0 || (h.led(m.ID, term, term) && h.committed[applied-1].term == term), name,
 		"m%d tells its state machine at %d that it leads term %d", m.Index, applied, term)
 	m.told = toldLeads{m.Life, term}
 }

@@ -153,7 +153,7 @@ func (h *History) relaysAreTrue(m *Member, msg *raft.Message) {
 		h.Check(m.Witness && last <= h.Commit() && (last == 0 || m.Current.chain(last) == h.committed[last-1].chain),
 			KeepsOnlyLacking, "m%d relays entries up to %d, and %d is committed", m.Index, last, h.Commit())
 	case *message.RelayReply:
-		h.Check(b.Stored == 0 || b.Stored <= h.Commit() && h.stores(m, b.Stored), "I11 acks tell the truth",
+		h.Check(b.Stored == 0 || (b.Stored <= h.Commit() && h.stores(m, b.Stored)), "I11 acks tell the truth",
 			"m%d tells the witness that it has stored the committed entries up to %d", m.Index, b.Stored)
 	}
 }

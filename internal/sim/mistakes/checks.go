@@ -127,7 +127,8 @@ func (w *world) recover(before *raft.Configuration) bool {
 	}
 	life := before.Life
 	if w.Excuse(checkers.LostMajority, 2*intact <= len(before.Voters)) {
-		if w.pass(10 * election); w.leader(0) == nil {
+		w.pass(10 * election)
+		if w.leader(0) == nil {
 			w.count("the group stops")
 			w.await(namesCause, "members with data say why nobody leads", func() bool {
 				return w.leader(0) != nil || !slices.ContainsFunc(w.running(), (*machine).unexplained)
@@ -176,8 +177,8 @@ func (w *world) rebuildOthers(life uint64) {
 		}
 		w.await(namesCause, "a member follows, or stops, and both sides say why", func() bool {
 			s, l := m.member.Status(), w.awaitLeader(life).member.Status()
-			return s.Configuration.Life == life || s.Role != core.Leader && len(s.MismatchedPeers) > 0 &&
-				slices.Contains(l.MismatchedPeers, m.ID)
+			return s.Configuration.Life == life || (s.Role != core.Leader && len(s.MismatchedPeers) > 0 &&
+				slices.Contains(l.MismatchedPeers, m.ID))
 		})
 		if m.life() != life {
 			w.count("a member is refused")

@@ -33,7 +33,8 @@ func (d *disk) stored() logmanager.Stored {
 		if i == 0 || e.Term != s.Last.Term {
 			s.Runs = append(s.Runs, logmanager.Run{First: e.Index, Term: e.Term})
 		}
-		if s.Last = e.ID(); e.Kind == raft.EntryConfiguration {
+		s.Last = e.ID()
+		if e.Kind == raft.EntryConfiguration {
 			s.Configurations = append(s.Configurations, e)
 		}
 	}

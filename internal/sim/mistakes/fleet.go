@@ -48,7 +48,8 @@ type fleet struct {
 func RunUnattended(env Env, foundingOnly bool) map[string]int {
 	f := newFleet(env)
 	w := f.world
-	if f.bootstrap(); foundingOnly {
+	f.bootstrap()
+	if foundingOnly {
 		return w.counts
 	}
 	for range episodes {
@@ -107,7 +108,8 @@ func (f *fleet) provision() *machine {
 // machines rely on that address for peer discovery.
 func (f *fleet) provisionSuccessor(old *machine) {
 	m := f.provision()
-	if m.Priority = old.Priority; slices.Contains(f.seeds, old.Addr) {
+	m.Priority = old.Priority
+	if slices.Contains(f.seeds, old.Addr) {
 		m.Addr = old.Addr
 	}
 }
@@ -125,7 +127,8 @@ func (f *fleet) moveMany(conf *raft.Configuration) {
 	}
 	f.quietAt = f.Now() + 6*election + verdictDelay
 	for i, m := range movers {
-		if m.Addr = free[i]; f.draw.Chance(0.5) {
+		m.Addr = free[i]
+		if f.draw.Chance(0.5) {
 			m.Addr = f.newAddr()
 		}
 		f.After(f.draw.Between(time.Millisecond, 6*election), m.start)
@@ -175,7 +178,8 @@ func (f *fleet) bootstrap() {
 		f.seeds = append(f.seeds, m.Addr)
 		f.After(f.draw.Between(time.Millisecond, 3*election), m.start)
 	}
-	if f.seeds = f.seeds[:[...]int{0, 0, 2, 3, 5, all, all}[f.draw.Pick(7)]]; len(f.seeds) == 0 {
+	f.seeds = f.seeds[:[...]int{0, 0, 2, 3, 5, all, all}[f.draw.Pick(7)]]
+	if len(f.seeds) == 0 {
 		f.count("uses a name")
 		f.seeds = nil
 	}
@@ -183,7 +187,8 @@ func (f *fleet) bootstrap() {
 		f.count("another group has used an address")
 		f.reuseAddress()
 	}
-	if f.manual = f.draw.Chance(0.3); f.manual {
+	f.manual = f.draw.Chance(0.3)
+	if f.manual {
 		f.count("needs an order")
 		f.pass(12 * election)
 	}
@@ -236,7 +241,7 @@ func (f *fleet) present() []*machine {
 // restart all machines. A proposer that has just learned the result is always disconnected, unless faults are off.
 func (f *fleet) disturb(proposer *machine) {
 	_, chosen := proposer.pilot.agent.Settled()
-	if !f.stormy || !chosen && f.draw.Chance(0.9) {
+	if !f.stormy || (!chosen && f.draw.Chance(0.9)) {
 		return
 	}
 	proposer.cutOff(20 * election)
@@ -308,7 +313,8 @@ var fleetFaults = []fleetFault{
 		for _, m := range wiped {
 			// Sometimes partition the wiped machines from the rest. In that case turn off automatic bootstrap, because
 			// the empty machines would otherwise form a second group.
-			if m.wipe(false); apart {
+			m.wipe(false)
+			if apart {
 				m.side, f.manual = 1, true
 			}
 			m.start()

@@ -57,7 +57,8 @@ func (f *fleet) runStranger(stranger *discovery.Agent, seeds []string) {
 	card, to := stranger.Begin(seeds)
 	replies := map[string]discovery.Card{}
 	for _, m := range f.machines {
-		if card.To = m.Addr; m.pilot != nil && slices.Contains(to, m.Addr) {
+		card.To = m.Addr
+		if m.pilot != nil && slices.Contains(to, m.Addr) {
 			if reply, err := m.pilot.answer(card); err == nil {
 				replies[m.Addr] = reply
 			}

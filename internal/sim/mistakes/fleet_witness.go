@@ -63,7 +63,8 @@ func (f *fleet) replaceDead(dead *machine) {
 	dead.gone = true
 	dead.stop()
 	f.pass(f.policy.DeadAfter + verdictDelay)
-	if f.provisionSuccessor(dead); f.draw.Chance(0.5) {
+	f.provisionSuccessor(dead)
+	if f.draw.Chance(0.5) {
 		f.machines[len(f.machines)-1].Addr = dead.Addr
 	}
 }

@@ -75,7 +75,8 @@ func (w *world) recoverOn(survivors []*machine) {
 	var voters []raft.Peer
 	chosen := survivors[0]
 	for _, m := range survivors {
-		if voters = append(voters, m.Peer); chosen.member.Status().Last.Less(m.member.Status().Last) {
+		voters = append(voters, m.Peer)
+		if chosen.member.Status().Last.Less(m.member.Status().Last) {
 			chosen = m
 		}
 	}

@@ -167,7 +167,8 @@ func (m *machine) input(f func(now time.Duration)) {
 }
 
 func (m *machine) carryOut(now time.Duration, o *core.Output) {
-	if m.situation = o.Situation; o.SituationChanged {
+	m.situation = o.Situation
+	if o.SituationChanged {
 		m.w.Note(m.index, "role "+o.Situation.Role.String(), uint64(o.Situation.Term))
 	}
 	if write := o.Write; write.Seq != 0 {
@@ -206,7 +207,8 @@ func (m *machine) carryOut(now time.Duration, o *core.Output) {
 
 func (m *machine) apply(e *raft.Entry) {
 	s := &m.state
-	switch s.Last = e.ID(); e.Kind {
+	s.Last = e.ID()
+	switch e.Kind {
 	case raft.EntryConfiguration:
 		before := s.Configuration
 		s.Configuration, _ = raft.DecodeConfiguration(e.Index, e.Data) // can't fail: the core has already decoded it

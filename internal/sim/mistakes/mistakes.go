@@ -38,7 +38,8 @@ func (w *world) importSome(conf *raft.Configuration) {
 		raft.EncodeConfiguration(b.Configuration))
 	imported := w.draw.Number(1, len(all))
 	for i, m := range all {
-		if m.stop(); i < imported {
+		m.stop()
+		if i < imported {
 			m.wipe(false)
 			m.disk = disk{base: b.Last, entries: []raft.Entry{first}, snapshot: b}
 			m.disk.hard = raft.HardState{Term: first.Term, Vote: m.ID}
@@ -87,7 +88,8 @@ func (w *world) replaceAll(conf *raft.Configuration) {
 	for end := w.Now() + 5*election; m.life() == 0 && w.Now() < end; {
 		w.RunUntil(w.Now() + 5*time.Millisecond)
 	}
-	if m.cutOff(3 * election); w.draw.Chance(0.5) {
+	m.cutOff(3 * election)
+	if w.draw.Chance(0.5) {
 		m.restart()
 	}
 	w.storm(6)
@@ -137,7 +139,8 @@ func (w *world) renumber(conf *raft.Configuration) {
 	swap := w.draw.Chance(0.5)
 	for i := range w.peers {
 		p := &w.peers[i]
-		if p.Addr = w.newAddr(); swap {
+		p.Addr = w.newAddr()
+		if swap {
 			p.Addr = conf.Voters[(i+1)%len(w.peers)].Addr
 		}
 		w.machine(p.ID).stop()

@@ -53,7 +53,8 @@ func RunMoved(env Env) map[string]int {
 		})
 	}
 	w.storm(4)
-	if w.calm(); asLearner {
+	w.calm()
+	if asLearner {
 		w.mustChange(message.Edit{Kind: message.EditPromote, Peers: []raft.Peer{image.Peer}})
 	}
 	// Record a gap in test coverage: a cloned member's original is restarted only after all voters know the clone's

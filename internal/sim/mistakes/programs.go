@@ -83,7 +83,8 @@ func (w *world) rollOut(conf *raft.Configuration, version uint32) {
 		m.deploy(version)
 		w.storm(4)
 	}
-	if w.calm(); takesBack {
+	w.calm()
+	if takesBack {
 		w.awaitDescriptions(conf)
 		all[0].deploy(version)
 	}
@@ -129,13 +130,15 @@ func (w *world) addOutdated(conf *raft.Configuration) {
 func (w *world) tamper(conf *raft.Configuration) {
 	all, scheduled := w.withPrograms(conf), w.draw.Chance(0.5)
 	for _, m := range all {
-		if m.verifyInterval = 0; scheduled {
+		m.verifyInterval = 0
+		if scheduled {
 			m.verifyInterval = 2 * election
 		}
 		m.restart()
 	}
 	odd := all[0]
-	if w.awaitWhole(0); w.draw.Chance(0.5) {
+	w.awaitWhole(0)
+	if w.draw.Chance(0.5) {
 		w.count("tampers with the leader")
 		odd = w.awaitLeader(0)
 	}
@@ -221,7 +224,8 @@ func (m *machine) digest() {
 	if d.Index <= m.digested || m.isWitness() {
 		return
 	}
-	if m.digested = d.Index; d.Index == m.state.Last.Index {
+	m.digested = d.Index
+	if d.Index == m.state.Last.Index {
 		state, _ := binary.Append(fmt.Append(nil, m.tampered), binary.BigEndian, m.state.commands)
 		d.Sum = sha256.Sum256(state)
 	}

@@ -177,7 +177,8 @@ func (v *save) next(err error) {
 		s.runSaver()
 		return
 	}
-	if v.steps = v.steps[1:]; len(v.steps) > 0 {
+	v.steps = v.steps[1:]
+	if len(v.steps) > 0 {
 		s.run(v.steps[0], v.next)
 		return
 	}

@@ -66,7 +66,8 @@ func NewVolume(h Host, draw *swarm.Stream) *Volume {
 // Replace empties the shared log of a host that is down. The caller must also call [Disk.Replace] for each of the
 // host's members.
 func (v *Volume) Replace() {
-	if v.fs = vfs.NewMem(rand.New(&v.draw.Pcg)); v.draw.Chance(0.5) {
+	v.fs = vfs.NewMem(rand.New(&v.draw.Pcg))
+	if v.draw.Chance(0.5) {
 		// Simulate direct I/O. In that mode the log store also reuses old segment files.
 		v.fs.UseDirectWrites(1024)
 	}
@@ -202,7 +203,8 @@ func (v *Volume) finish() {
 	}
 	err := v.store.Write(v.flight.Writes)
 	v.fs.ClearFaults()
-	if v.interrupted = errors.Is(err, logmanager.ErrAgain); v.interrupted {
+	v.interrupted = errors.Is(err, logmanager.ErrAgain)
+	if v.interrupted {
 		v.host.Count("a write waits for space")
 		v.finishAfter(env.Swarm.Election / 4)
 		return
@@ -253,7 +255,8 @@ func (v *Volume) Reclaim() {
 			err = v.prepare()
 		}
 		powerless := !v.reclaiming || errors.Is(err, vfs.ErrCrashed)
-		if v.reclaiming = false; powerless {
+		v.reclaiming = false
+		if powerless {
 			v.host.Count("power fails while space is reclaimed")
 			v.host.Crash(true)
 			return

@@ -22,7 +22,7 @@ func (w *Swarm) drawHostile(r *Stream) {
 		Gap: r.Between(w.Heartbeat/4, 2*w.Election), Replays: r.rate(0.05, 0.5),
 	}
 	strict := r.Unit()
-	w.Limits.StrictMembership = strict < 0.1 || h.On && strict < 0.5
+	w.Limits.StrictMembership = strict < 0.1 || (h.On && strict < 0.5)
 	if !h.On {
 		h = Hostile{}
 	}

@@ -97,7 +97,8 @@ func (p *Process) run(started chan<- error) {
 	starting.Lock()
 	err := p.cmd.Start()
 	starting.Unlock()
-	if started <- err; err == nil {
+	started <- err
+	if err == nil {
 		p.exit = p.cmd.Wait()
 		close(p.ended)
 	}
@@ -210,7 +211,8 @@ func (p *Process) AwaitLog(pattern string) (match []string) {
 	wanted := regexp.MustCompile(pattern)
 	Await(p.t, fmt.Sprintf("%s logs %q", p.name, pattern), func() error {
 		ended := p.Ended() // check first, so that the log of an ended process is read completely
-		if match = wanted.FindStringSubmatch(p.Log()); match != nil {
+		match = wanted.FindStringSubmatch(p.Log())
+		if match != nil {
 			return nil
 		}
 		if ended {

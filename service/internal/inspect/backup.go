@@ -33,7 +33,8 @@ func (r *request) printBackup() error {
 func (r *request) verifyBackup() error {
 	var groups atomic.Int64
 	cluster, err := r.eachBackup(r.group == "", func(b snapshot.Staged, _ raft.GroupID) (err error) {
-		if groups.Add(1); r.Machine != nil {
+		groups.Add(1)
+		if r.Machine != nil {
 			_, err = r.restore(b)
 		}
 		return err

@@ -154,7 +154,8 @@ func (r *request) describe(e *raft.Entry, proven raft.Index) line {
 }
 
 func (r *request) describeCommand(l *line, cmd []byte) {
-	switch l.Kind = "command"; {
+	l.Kind = "command"
+	switch {
 	case len(cmd) == 0:
 		l.Kind = "barrier"
 	case r.Machine == nil:
@@ -174,7 +175,8 @@ func (r *request) describeSession(l *line, data []byte) error {
 	if err != nil {
 		return err
 	}
-	switch l.Session = fmt.Sprint(s.ID); s.Op {
+	l.Session = fmt.Sprint(s.ID)
+	switch s.Op {
 	case message.SessionBegin:
 		l.Text = "the session begins"
 	case message.SessionEnd:

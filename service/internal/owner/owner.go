@@ -40,7 +40,8 @@ func Of(local, remote netip.AddrPort) (uid int, err error) {
 				return 0, err
 			}
 			uid, err = find(f, local, remote)
-			if _ = f.Close(); !errors.Is(err, errUnlisted) {
+			_ = f.Close()
+			if !errors.Is(err, errUnlisted) {
 				return uid, err
 			}
 		}

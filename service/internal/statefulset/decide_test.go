@@ -135,7 +135,8 @@ func TestPodsStopOneAtATimeAndAllDo(t *testing.T) {
 			case i == away && !p.Deleted.IsZero():
 				delete(v.Pods, i)
 			case i == away:
-				if v.Pods[i] = (Pod{Ready: exists}); exists {
+				v.Pods[i] = Pod{Ready: exists}
+				if exists {
 					away = -1
 				}
 			case p.Deleted.IsZero():

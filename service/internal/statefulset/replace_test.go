@@ -127,7 +127,8 @@ func (r *rollout) probe() {
 	votes := 0
 	for _, p := range r.pods {
 		if p.fault != crashes && !r.now.Before(p.startsAt) {
-			if p.RunningSince = p.startsAt; p.fault != hangs {
+			p.RunningSince = p.startsAt
+			if p.fault != hangs {
 				votes++
 			}
 		}

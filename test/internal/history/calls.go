@@ -77,7 +77,7 @@ func (c *call) succeeded() bool { return c.ended != never && c.err == nil }
 func (c *call) refused() bool { return c.err != nil && raft.OutcomeOf(c.err) == raft.NotAppended }
 
 // hasState reports whether the call has returned the group's state, as every successful read or write does.
-func (c *call) hasState() bool  { return c.isCurrent() || c.succeeded() && c.kind == staleRead }
+func (c *call) hasState() bool  { return c.isCurrent() || (c.succeeded() && c.kind == staleRead) }
 func (c *call) isCurrent() bool { return c.succeeded() && (c.kind == write || c.kind == read) }
 
 // record lists all calls to one group name, in the order in which they began.

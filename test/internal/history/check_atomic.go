@@ -130,7 +130,8 @@ func (r *run) audit(name raft.GroupID, m *machine, mode node.ReadMode) {
 	defer cancel()
 	var a Audit
 	var err error
-	if r.unlocked(func() { a, err = r.system.(Atomic).Audit(ctx, m.ID, name, mode) }); err != nil {
+	r.unlocked(func() { a, err = r.system.(Atomic).Audit(ctx, m.ID, name, mode) })
+	if err != nil {
 		return
 	}
 	r.Counts["audits"]++

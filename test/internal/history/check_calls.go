@@ -81,7 +81,7 @@ func (j *judge) checkItems(r record, b *call) {
 		if w := j.writes[item]; w.kind == spoiling {
 			j.failf(failuresChangeNothing, "%v has the item %d of %v", b, item, w)
 		} else if slices.Contains(b.items[:i], item) || w.refused() ||
-			w.name != b.name && !copied {
+			(w.name != b.name && !copied) {
 			j.failf(appliedOnce, "in %v, the item %d is there twice, was refused, or is another "+
 				"tenant's. It is from %v", b, item, w)
 		}
@@ -114,7 +114,7 @@ func (j *judge) restores(r record, from, to time.Duration, items []int) bool {
 
 func (j *judge) checkKept(r record, a, b *call) {
 	if extends(b.items, a.items) ||
-		!related(a.items, b.items) && len(r.during(a.began, b.ended, deletion)) > 0 ||
+		(!related(a.items, b.items) && len(r.during(a.began, b.ended, deletion)) > 0) ||
 		j.restores(r, a.began, b.ended, b.items) || j.recovered(r, a.began, b.ended) {
 		return
 	}

@@ -81,7 +81,8 @@ func TestJudge(t *testing.T) {
 		var source *call
 		for i, next := range c.calls {
 			next.began = time.Duration(i+1) * time.Second
-			if next.ended, next.source = next.began+time.Millisecond, source; next.kind == backup {
+			next.ended, next.source = next.began+time.Millisecond, source
+			if next.kind == backup {
 				source = &next
 			}
 			j.records[""], j.writes[next.item] = append(j.records[""], &next), &next

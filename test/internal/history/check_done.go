@@ -17,7 +17,8 @@ import (
 const doneIsTrue = "done is true"
 
 func (r *run) checkDone(c *command) {
-	switch r.observe(); c.Verb {
+	r.observe()
+	switch c.Verb {
 	case Drain, Retire:
 		r.checkDrained(c, r.machine(c.From))
 	case Delete, DeleteByAPI:
@@ -48,7 +49,7 @@ func (r *run) checkDrained(c *command, m *machine) {
 			continue
 		}
 		holds := !r.Unattended && m.changed.Before(c.began) && r.system.Holds(m.ID, g.name)
-		if g.conf.IsVoter(m.ID) || c.alone && (g.lists(m.ID) || holds) {
+		if g.conf.IsVoter(m.ID) || (c.alone && (g.lists(m.ID) || holds)) {
 			r.failf(doneIsTrue, "%v is done, but %s has %v, and data there: %t", c.Command, g.name, g.conf,
 				holds)
 		}
@@ -116,7 +117,7 @@ func (r *run) checkRebalanced(c *command) {
 		}
 		for _, m := range filter(c.reopens, (*machine).serves) {
 			p, member := g.conf.Peer(m.ID)
-			if holds := r.system.Holds(m.ID, g.name); holds != member || member && p.Addr != m.Addr {
+			if holds := r.system.Holds(m.ID, g.name); holds != member || (member && p.Addr != m.Addr) {
 				r.failf(doneIsTrue, "a rebalance is done, but %s has %v, while %s is at %s, and has data: %t",
 					g.name, g.conf, m.ID, m.Addr, holds)
 			}

@@ -52,7 +52,7 @@ func (r *run) checkSent(name raft.GroupID, events []typed.Event[Event]) {
 			r.effects.histories[e.History] = c
 			r.checkNewHistory(name)
 		}
-		if id, sent := c.ids[e.Value.Number]; c.name != name || sent && id != e.Value.ID {
+		if id, sent := c.ids[e.Value.Number]; c.name != name || (sent && id != e.Value.ID) {
 			r.failf(historyIsTold, "%s delivers %+v, and with the same history %s has delivered other events", name, e, c.name)
 		}
 		c.ids[e.Value.Number] = e.Value.ID
@@ -82,7 +82,7 @@ func (r *run) checkDeletionDelivered(c *call) {
 	record := r.judge.records[c.name]
 	createdAgain := len(record.during(c.began, c.ended, creation)) > 0
 	for _, w := range record {
-		if w.kind != write || !w.succeeded() || createdAgain && w.ended > c.began || r.effects.items[w.item] {
+		if w.kind != write || !w.succeeded() || (createdAgain && w.ended > c.began) || r.effects.items[w.item] {
 			continue
 		}
 		if slices.Equal(record.resets(w.began, c.ended), []*call{c}) {

@@ -74,7 +74,7 @@ func (r *run) flaw(g *group) string {
 	switch {
 	case n == nil:
 		return fmt.Sprintf("%s has no leader", g.name)
-	case len(c.Voters) != r.Voters || c.Joint() || len(c.Learners) > 0 && !r.Unattended:
+	case len(c.Voters) != r.Voters || c.Joint() || (len(c.Learners) > 0 && !r.Unattended):
 		return fmt.Sprintf("%s has %v", g.name, c)
 	}
 	used, available := map[string]bool{}, map[string]bool{}
@@ -144,11 +144,15 @@ func (r *run) checkEverythingEnds() {
 		r.finishRemovals()
 	} else if r.Directed {
 		r.awaitMending(pick(r.choices, []time.Duration{0, 0, quietTime}))
-		if limit = verdictDelay; len(r.Failures) > 0 {
+		limit = verdictDelay
+		if len(r.Failures) > 0 {
 			return
 		}
-	} else if limit = verdictDelay; !r.followRunbook() && !r.hasFailed(everythingEnds) {
-		r.failf(everythingEnds, "commands still fail after %d rounds without faults", maxRounds)
+	} else {
+		limit = verdictDelay
+		if !r.followRunbook() && !r.hasFailed(everythingEnds) {
+			r.failf(everythingEnds, "commands still fail after %d rounds without faults", maxRounds)
+		}
 	}
 	if !r.await(limit, func() bool { return r.remains() == "" }) {
 		r.failf(everythingEnds, "without faults, %s", r.remains())
@@ -229,7 +233,7 @@ func (r *run) remains() string {
 	for _, g := range filter(r.groups, func(g *group) bool { return g.doomed }) {
 		reused := slices.ContainsFunc(r.live(), func(other *group) bool { return other.name == g.name })
 		for _, m := range r.machines {
-			if r.member(m, g) != nil || !reused && r.system.Holds(m.ID, g.name) {
+			if r.member(m, g) != nil || (!reused && r.system.Holds(m.ID, g.name)) {
 				return fmt.Sprintf("%s keeps a replica of the deleted group %s", m.ID, g.name)
 			}
 		}
@@ -257,7 +261,8 @@ func (r *run) describe() {
 			}
 		}
 		var why string
-		if r.unlocked(func() { why = r.system.Obstacle(m.ID) }); why != "" {
+		r.unlocked(func() { why = r.system.Obstacle(m.ID) })
+		if why != "" {
 			r.logf("    %s: %s", m.ID, why)
 		}
 	}

@@ -94,14 +94,16 @@ func (r *run) follow(ctx context.Context, f *reader, m *machine, stay time.Durat
 	r.unlocked(func() {
 		waited := false
 		for batch, err := range r.directed.Follow(ctx, m.ID, f.name, f.prefix, f.Cursor) {
-			if end = err; err != nil {
+			end = err
+			if err != nil {
 				return
 			}
 			timer.Reset(readerTimeout)
 			r.mu.Lock()
 			r.checkBatch(f, batch, waited)
 			r.mu.Unlock()
-			if waited = true; time.Now().After(left) {
+			waited = true
+			if time.Now().After(left) {
 				return
 			}
 		}
@@ -124,7 +126,7 @@ func (r *run) checkBatch(f *reader, batch typed.Batch[Event], waited bool) {
 		r.checkEvent(readersMissNothing, e)
 		key := slices.Index(keys[:], e.Key)
 		if !strings.HasPrefix(e.Key, f.prefix) || e.Value.Prev[key] != f.Last[key].ID ||
-			f.prefix == "" && e.Value.After != latest(f.Last).ID {
+			(f.prefix == "" && e.Value.After != latest(f.Last).ID) {
 			r.failf(readersMissNothing, "%v gets %+v after %+v", f, e, f.Last)
 		}
 		f.Last[key] = e.Value
@@ -157,12 +159,13 @@ func (r *run) checkCursorIsLost(f *reader, m *machine, err error) {
 // checkEvent checks that an event agrees with the result of the write that produced it. For example, a rejected write
 // must not produce an event.
 func (r *run) checkEvent(checker string, e typed.Event[Event]) {
-	if r.checkAlarm(e); e.Key != keys[added] {
+	r.checkAlarm(e)
+	if e.Key != keys[added] {
 		return
 	}
 	w := r.judge.writes[e.Value.Item]
-	if w.refused() || w.succeeded() && len(w.items) != e.Value.Items &&
-		len(r.judge.records[w.name].resets(w.began, w.ended)) == 0 {
+	if w.refused() || (w.succeeded() && len(w.items) != e.Value.Items &&
+		len(r.judge.records[w.name].resets(w.began, w.ended)) == 0) {
 		r.failf(checker, "%+v is not the event of %v", e, w)
 	}
 }
@@ -172,7 +175,8 @@ func (r *run) checkEvent(checker string, e typed.Event[Event]) {
 func (r *run) Receive(ctx context.Context, name raft.GroupID, events []typed.Event[Event]) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.checkSent(name, events); time.Now().Before(r.effects.downUntil) {
+	r.checkSent(name, events)
+	if time.Now().Before(r.effects.downUntil) {
 		return errors.New("the receiver is down")
 	}
 	if r.receiver.oneIn(20) {
@@ -190,7 +194,7 @@ func (r *run) Receive(ctx context.Context, name raft.GroupID, events []typed.Eve
 	}
 	for _, e := range events {
 		r.checkEvent(allIsDelivered, e)
-		if e.Value.After != 0 && !r.delivered[e.Value.After] || !slices.Contains(names, name) {
+		if (e.Value.After != 0 && !r.delivered[e.Value.After]) || !slices.Contains(names, name) {
 			r.failf(allIsDelivered, "%s delivers %+v before the event that it follows", name, e)
 		}
 		if !r.delivered[e.Value.ID] {

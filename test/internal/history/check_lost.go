@@ -23,7 +23,8 @@ func (r *run) checkNothingIsLost() {
 				// Skip a member that can't be read. The liveness check, checkEverythingEnds, reports it.
 				continue
 			}
-			if read++; read == 1 {
+			read++
+			if read == 1 {
 				first = commands
 				r.checkCommands(g, p.ID, commands)
 			} else if !slices.Equal(commands, first) {

@@ -36,7 +36,8 @@ func (r *run) checkRepairCrossesACut(d dice) {
 	if ends == nil {
 		return
 	}
-	if r.Counts["cuts in the liveness phase"]++; !repaired() {
+	r.Counts["cuts in the liveness phase"]++
+	if !repaired() {
 		r.Counts["repairs across a cut"]++
 	}
 	if !r.await(mendingLimit, repaired) {
@@ -55,7 +56,8 @@ const changeCrossesACut = "a change crosses a cut"
 // checkChangesCrossACut sends [Resume] through each machine, because that command needs nothing but the catalog.
 // docs/ASSUMPTIONS.md promises success only if the catalog has a second voter, which can take over the leadership.
 func (r *run) checkChangesCrossACut(ends []*machine) {
-	if r.observe(); len(r.directory.conf.Voters) < 2 {
+	r.observe()
+	if len(r.directory.conf.Voters) < 2 {
 		return
 	}
 	for _, m := range ends {
@@ -77,7 +79,7 @@ func (r *run) cutDispensableLink(d dice) []*machine {
 	}
 	// The cut must leave every working group its majority. That includes a recovered or restored group, which r.live
 	// omits until a client has written to it.
-	groups := filter(r.groups, func(g *group) bool { return !g.doomed || !g.deleted && r.keepsMajority(g, true, nil) })
+	groups := filter(r.groups, func(g *group) bool { return !g.doomed || (!g.deleted && r.keepsMajority(g, true, nil)) })
 	ends := filter(r.machines, func(b *machine) bool {
 		needsLink := func(g *group) bool {
 			return !r.keepsMajority(g, true, []*machine{a}) && !r.keepsMajority(g, true, []*machine{b})
@@ -98,7 +100,7 @@ func (r *run) cutDispensableLink(d dice) []*machine {
 	if d.oneIn(2) {
 		a, b = b, a
 	}
-	r.cutLinks(d, func(from, to *machine) bool { return from == a && to == b || both && from == b && to == a })
+	r.cutLinks(d, func(from, to *machine) bool { return (from == a && to == b) || (both && from == b && to == a) })
 	return []*machine{a, b}
 }
 
@@ -132,11 +134,13 @@ func (r *run) crashLoop(d dice) bool {
 		r.pause(down)
 		r.boot(m)
 		r.pause(2*time.Second + d.upTo(DeadAfter/2))
-		if r.observe(); r.votes(m) {
+		r.observe()
+		if r.votes(m) {
 			continue
 		}
 		via := r.anywhere(d)
-		if r.unlocked(func() { named = r.directed.Crashing(via.ID) }); slices.Contains(named, m.ID) {
+		r.unlocked(func() { named = r.directed.Crashing(via.ID) })
+		if slices.Contains(named, m.ID) {
 			return true
 		}
 	}

@@ -79,7 +79,8 @@ func (r *run) trace(machines []*machine, served []raft.GroupID) string {
 		var listed []raft.GroupID
 		var err error
 		r.unlocked(func() { listed, err = r.directed.Names(ctx, m.ID) })
-		if cancel(); err != nil || !slices.Equal(listed, served) {
+		cancel()
+		if err != nil || !slices.Equal(listed, served) {
 			return fmt.Sprintf("%s lists %v, and not %v: %v", m.ID, listed, served, err)
 		}
 	}

@@ -59,7 +59,7 @@ func (r *run) checkChangeKeepsSpare(g *group, before *raft.Configuration) {
 	mayWork := func(p raft.Peer) bool {
 		m := r.machine(p.ID)
 		return r.Excuse(checkers.LateVerdict, m.changed.After(since)) ||
-			m.up && !m.cut && r.system.Holds(m.ID, g.name) && !r.isCutFrom(m, slices.Concat(old, next))
+			(m.up && !m.cut && r.system.Holds(m.ID, g.name) && !r.isCutFrom(m, slices.Concat(old, next)))
 	}
 	gain := len(filter(in, mayWork)) - len(filter(out, works)) - (len(next)/2 - len(old)/2)
 	if gain < 0 {

@@ -68,10 +68,12 @@ func (r *run) ask(k kind, name raft.GroupID, m *machine) *call {
 		}
 		r.unlocked(func() { items, err = r.directed.Items(ctx, m.ID, name, mode) })
 	}
-	if c.items = items; err == nil && r.closeStranded(c, groups) {
+	c.items = items
+	if err == nil && r.closeStranded(c, groups) {
 		return c
 	}
-	if r.close(c, err); k == write && err == nil {
+	r.close(c, err)
+	if k == write && err == nil {
 		r.noteServed(c)
 	}
 	return c

@@ -31,9 +31,9 @@ var errInterrupted = errors.New("the operator has interrupted the command")
 func (r *run) drain(d dice) bool {
 	m := pick(d, filter(r.machines, func(m *machine) bool {
 		return slices.ContainsFunc(r.live(), func(g *group) bool { return g.lists(m.ID) }) ||
-			d.oneIn(3) && m.up && !r.Unattended
+			(d.oneIn(3) && m.up && !r.Unattended)
 	}))
-	if m == nil || r.Unattended && (len(r.groups[0].conf.Members()) <= 3 || !r.awaitSafeToLose(m)) {
+	if m == nil || (r.Unattended && (len(r.groups[0].conf.Members()) <= 3 || !r.awaitSafeToLose(m))) {
 		return false
 	}
 	c := Command{Verb: Drain, From: m.ID}
@@ -148,7 +148,7 @@ func (r *run) begin(c Command) *command {
 		r.trackUpgrades(nil, nil)
 	case Rebalance, Move:
 		own.reopens = filter(r.machines, func(m *machine) bool {
-			return m.ID == c.To || c.Verb == Rebalance && slices.Contains(c.Named, m.ID)
+			return m.ID == c.To || (c.Verb == Rebalance && slices.Contains(c.Named, m.ID))
 		})
 	}
 	for _, m := range own.reopens {

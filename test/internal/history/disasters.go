@@ -51,7 +51,8 @@ func (r *run) loseMajority(d dice) bool {
 	r.pause(d.upTo(3 * time.Second))
 
 	recovered := r.recoverSurvivors(hit)
-	if r.addMissingMachines(); len(r.Failures) > 0 {
+	r.addMissingMachines()
+	if len(r.Failures) > 0 {
 		return false
 	}
 	if d.oneIn(2) {
@@ -62,7 +63,8 @@ func (r *run) loseMajority(d dice) bool {
 	for _, g := range filter(hit, func(g *group) bool { return !slices.Contains(recovered, g) }) {
 		r.replaceLostGroup(g, d)
 	}
-	if ended(); !d.oneIn(3) && r.settle() {
+	ended()
+	if !d.oneIn(3) && r.settle() {
 		r.checkServed(filter(r.machines, (*machine).serves))
 		r.returnGivenUp(lost, recovered, before)
 	}
@@ -108,7 +110,8 @@ func (r *run) recoverSurvivors(hit []*group) []*group {
 	var recovered []raft.GroupID
 	var err error
 	r.unlocked(func() { recovered, err = r.directed.Recover(ids(survivors)) })
-	if r.logf("recover %v on %v", recovered, ids(survivors)); err != nil {
+	r.logf("recover %v on %v", recovered, ids(survivors))
+	if err != nil {
 		r.failf(everythingEnds, "the recovery has failed: %v", err)
 	}
 	for _, m := range outdated {

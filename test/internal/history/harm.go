@@ -86,7 +86,7 @@ func (r *run) keepsMajority(g *group, running bool, victims []*machine) bool {
 		stays := func(p raft.Peer) bool {
 			m := r.machine(p.ID)
 			return !slices.Contains(victims, m) && r.hasVote(g, &c, p) &&
-				(!running || m.up && !m.cut && (r.Directed || m.Addr == p.Addr))
+				(!running || (m.up && !m.cut && (r.Directed || m.Addr == p.Addr)))
 		}
 		for _, voters := range [][]raft.Peer{c.Voters, c.Outgoing} {
 			if len(voters) > 0 && 2*len(filter(voters, stays)) <= len(voters) {
@@ -104,10 +104,10 @@ func (r *run) endangeredGroup(running bool, victims ...*machine) *group {
 	for _, g := range r.withDirectory(r.groups) {
 		held := slices.ContainsFunc(r.machines,
 			func(m *machine) bool { _, holds := m.holdings[g]; return holds && !m.gone })
-		if !held || g.deleted || g == r.broken || g.doomed && r.Directed && running {
+		if !held || g.deleted || g == r.broken || (g.doomed && r.Directed && running) {
 			continue
 		}
-		if g.doomed && !r.Directed || !r.keepsMajority(g, running, victims) {
+		if (g.doomed && !r.Directed) || !r.keepsMajority(g, running, victims) {
 			return g
 		}
 	}

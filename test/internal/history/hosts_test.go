@@ -144,7 +144,8 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	time.Sleep(way)
 	answer, err := w.Fleet.RoundTrip(r)
-	if time.Sleep(way); w.flaky && fate == 1 {
+	time.Sleep(way)
+	if w.flaky && fate == 1 {
 		return nil, errLost
 	}
 	return answer, err

@@ -20,7 +20,8 @@ func (r *run) setLinks(bad bool, link func(from, to *machine) transport.Link) {
 				continue
 			}
 			l := link(from, to)
-			if r.system.Network().SetLink(from.Addr, to.Addr, l); l != soundLink {
+			r.system.Network().SetLink(from.Addr, to.Addr, l)
+			if l != soundLink {
 				r.flawed[[2]*machine{from, to}] = l
 			}
 		}
@@ -137,7 +138,7 @@ func (r *run) cutOneLink(d dice) bool {
 		a, b = b, a
 	}
 	r.cutLinks(d, func(from, to *machine) bool {
-		return from == a && to == b || both && from == b && to == a
+		return (from == a && to == b) || (both && from == b && to == a)
 	})
 	if !joiner && !d.oneIn(3) {
 		r.addMachine(d)

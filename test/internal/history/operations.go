@@ -213,7 +213,8 @@ func (r *run) away() []*machine {
 
 func (r *run) restore(machines []*machine) {
 	for _, m := range machines {
-		if r.setCut(m, false); !m.up {
+		r.setCut(m, false)
+		if !m.up {
 			r.boot(m)
 		}
 	}
@@ -264,7 +265,8 @@ func (r *run) readdress(d dice) bool {
 		return false
 	}
 	if !r.Unattended {
-		if movers = []*machine{pick(d, movers)}; !r.awaitSafeToLose(movers...) {
+		movers = []*machine{pick(d, movers)}
+		if !r.awaitSafeToLose(movers...) {
 			return false
 		}
 	}
@@ -301,7 +303,8 @@ func (r *run) rollBack(d dice) bool {
 
 func (r *run) install(m *machine, version uint32) {
 	r.halt(m, true)
-	if m.Version = version; !m.upgraded {
+	m.Version = version
+	if !m.upgraded {
 		m.upgraded, m.mayRevert = true, true
 		r.trackUpgrades(nil, nil)
 	}

@@ -59,7 +59,7 @@ func (r *run) replaceByProbe(d dice) bool {
 // upgradeByProbe performs a rolling upgrade, paced by the readiness probes. It checks that every group reaches the new
 // version, except a group that the test has broken on purpose.
 func (r *run) upgradeByProbe(d dice) bool {
-	if r.broken == nil && !r.settle() || !r.roll(d, func(m *machine) { r.install(m, newVersion) }) {
+	if (r.broken == nil && !r.settle()) || !r.roll(d, func(m *machine) { r.install(m, newVersion) }) {
 		return false
 	}
 	r.upgradeRest()

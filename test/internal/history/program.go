@@ -63,7 +63,8 @@ func (s *state) Apply(e raft.Entry) any {
 	if w := r.judge.writes[item]; w != nil && !slices.Contains(w.appliedOn, s.id) {
 		w.appliedOn = append(w.appliedOn, s.id)
 	}
-	if r.arrived[item] = s.of; r.failing == s.replica {
+	r.arrived[item] = s.of
+	if r.failing == s.replica {
 		r.failing, r.panicked[s.replica] = replica{}, true
 		panic(plannedPanic)
 	}
@@ -114,7 +115,8 @@ func (r *run) groupOf(s *state, life uint64) *group {
 
 func (r *run) noteCommitted(g *group, c raft.Configuration) {
 	if before := g.conf; newer(&c, &before) {
-		if g.conf = c.Clone(); g == r.directory {
+		g.conf = c.Clone()
+		if g == r.directory {
 			return
 		}
 		if summary(c) != summary(before) {

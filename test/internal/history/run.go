@@ -206,7 +206,8 @@ func Play(seed uint64, open func(Program) System, only ...string) Result {
 		// Give each operation its own random stream, so that skipping one does not change the random choices of the
 		// others.
 		own := newDice(seed, 2+uint64(i))
-		if r.logf("-- %s", o.name); o.play(r, own) {
+		r.logf("-- %s", o.name)
+		if o.play(r, own) {
 			r.Counts[o.name]++
 		}
 		if len(r.commands) > 0 && !own.oneIn(3) {
@@ -239,7 +240,8 @@ func newRun(seed uint64, open func(Program) System) *run {
 	r.effects = effects{items: map[int]bool{}, histories: map[string]*eventHistory{}}
 	r.Counts = map[string]int{}
 	r.system = open(r)
-	if r.Traits = r.system.Traits(); r.Directed {
+	r.Traits = r.system.Traits()
+	if r.Directed {
 		r.directed = r.system.(Directed)
 	}
 	return r

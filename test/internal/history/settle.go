@@ -42,7 +42,7 @@ func (r *run) awaitMending(quiet time.Duration) {
 		}
 		r.learnNames()
 		return len(r.Failures) > 0 ||
-			len(r.commandsToRetry) == 0 && r.remains() == "" && time.Since(r.moved) >= quiet
+			(len(r.commandsToRetry) == 0 && r.remains() == "" && time.Since(r.moved) >= quiet)
 	}
 	restores := func(c Command) bool { return c.Verb == Restore }
 	if r.Excuse(checkers.UpgradeUnderWay, r.upgrading() && slices.ContainsFunc(r.commandsToRetry, restores)) {
@@ -73,7 +73,7 @@ func (r *run) likePartition(silent []*machine) bool {
 		inZone := func(m *machine) bool { return m.Zone == zone }
 		return len(filter(silent, inZone)) > 1 && !slices.ContainsFunc(serving, inZone)
 	}
-	return len(silent) > 1 && 2*len(silent) >= len(serving) || slices.ContainsFunc(zones, wholeZone)
+	return (len(silent) > 1 && 2*len(silent) >= len(serving)) || slices.ContainsFunc(zones, wholeZone)
 }
 
 // learnNames finds out which Raft group each unresolved name refers to, by writing to the name and seeing which group

@@ -41,7 +41,8 @@ func PlayCrash(c Crash, open func(Program) System) Result {
 	}
 	r.foundDirectory()
 	r.retryCommand(Command{Verb: Create, Group: "g1"}, 1, d)
-	if r.pause(verdictDelay); len(r.live()) == 1 && r.awaitSafeToLose() {
+	r.pause(verdictDelay)
+	if len(r.live()) == 1 && r.awaitSafeToLose() {
 		r.crash(c, d)
 	} else {
 		r.failf(everythingEnds, "without faults, g1 has not become whole")
@@ -52,7 +53,7 @@ func PlayCrash(c Crash, open func(Program) System) Result {
 func (r *run) crash(c Crash, d dice) {
 	g, leader := r.live()[0], r.leaderOf(r.directory)
 	command := Command{Verb: c.Verb, Group: g.alias, From: leader.ID}
-	if !c.Own || c.Verb == Drain && !g.lists(leader.ID) {
+	if !c.Own || (c.Verb == Drain && !g.lists(leader.ID)) {
 		command.From = pick(d, filter(r.machines, func(m *machine) bool {
 			return m != leader && (c.Verb != Drain || g.lists(m.ID))
 		})).ID

@@ -42,7 +42,8 @@ func TestLongCrashes(t *testing.T) {
 			}
 			t.Run(fmt.Sprint(verb, "-", name), func(t *testing.T) {
 				bubble.Parallel(t)
-				if c.Verb, c.Step = verb, *stepFlag; c.Step > 0 {
+				c.Verb, c.Step = verb, *stepFlag
+				if c.Step > 0 {
 					crash(t, c)
 					return
 				}
@@ -61,7 +62,8 @@ func crash(t *testing.T, c history.Crash) (crashed bool) {
 	name := t.Name()
 	bubble.Test(t, func(t *testing.T) {
 		r := history.PlayCrash(c, func(p history.Program) history.System { return openCluster(t, 0, p) })
-		if crashed = r.Counts["crashes"] > 0; len(r.Failures) > 0 || *printFlag {
+		crashed = r.Counts["crashes"] > 0
+		if len(r.Failures) > 0 || *printFlag {
 			t.Logf("the history of %+v:\n%s", c, strings.Join(r.Lines, "\n"))
 		}
 		for _, f := range r.Failures {
@@ -94,7 +96,8 @@ type event struct {
 func (p *trap) CrashAt(victim raft.PeerID, step int) <-chan string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.left, p.sprung = step, make(chan string, 1); step > 0 {
+	p.left, p.sprung = step, make(chan string, 1)
+	if step > 0 {
 		p.victim = victim
 	}
 	return p.sprung
@@ -147,7 +150,8 @@ func (p *trap) step(when string, e event) bool {
 	if p.left == 0 {
 		return false
 	}
-	if p.left--; p.left > 0 {
+	p.left--
+	if p.left > 0 {
 		return false
 	}
 	p.sprung <- fmt.Sprintf("%s dies %s %s %s %d", p.victim, when, e.group, e.what, e.index)

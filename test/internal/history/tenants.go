@@ -31,7 +31,8 @@ func (r *run) startCommandAnywhere(c Command, d dice) bool {
 // retryCommand runs a command through random machines, up to tries times, and reports whether it succeeded.
 func (r *run) retryCommand(c Command, tries int, d dice) bool {
 	for ; tries > 0 && r.anywhere(d) != nil; tries-- {
-		if c.From = r.anywhere(d).ID; r.execute(r.begin(c), 0) == nil {
+		c.From = r.anywhere(d).ID
+		if r.execute(r.begin(c), 0) == nil {
 			return true
 		}
 		r.pause(time.Second)
@@ -77,7 +78,8 @@ func (r *run) backUp(name raft.GroupID, d dice) bool {
 	var err error
 	r.unlocked(func() { archive, err = r.directed.Backup(ctx, via.ID, c.name) })
 	r.close(c, err)
-	if r.logf("%v", c); err == nil {
+	r.logf("%v", c)
+	if err == nil {
 		c.archive, r.backups = archive, append(r.backups, c)
 	}
 	return err == nil
@@ -138,9 +140,10 @@ func (r *run) beginByName(c *command) {
 // the command's effect.
 func (r *run) endByName(c *command, err error) {
 	for _, g := range c.ends {
-		g.missed = g.missed || !g.deleted && r.mostAreRetired(g)
+		g.missed = g.missed || (!g.deleted && r.mostAreRetired(g))
 	}
-	if r.close(c.call, err); err != nil {
+	r.close(c.call, err)
+	if err != nil {
 		r.commandsToRetry = append(r.commandsToRetry, Command{Verb: c.Verb, Group: c.Group, Backup: c.Backup, source: c.source})
 		return
 	}
@@ -201,7 +204,8 @@ func (r *run) breakTenant(d dice) bool {
 	r.pause(d.pause())
 	pick(d, []func(dice) bool{r.upgradeByProbe, r.restartMachine, r.tendSoundTenant, r.addMachine})(d)
 	r.checkServed(filter(r.machines, (*machine).serves))
-	if r.awaitProbes(); d.oneIn(2) {
+	r.awaitProbes()
+	if d.oneIn(2) {
 		end := Command{Verb: Delete, Group: g.alias}
 		done := r.retryCommand(end, 2, d)
 		silent := func(m *machine) bool { return m.gone && !m.retiredForSure }

@@ -104,7 +104,7 @@ func (s Snapshot) Entries() iter.Seq[Entry] {
 func (n *node) ascend(from string, yield func(Entry) bool) bool {
 	for i, _ := n.find(from); i < len(n.items); i++ {
 		it := &n.items[i]
-		if it.child == nil && !yield(Entry{it}) || it.child != nil && !it.child.ascend(from, yield) {
+		if (it.child == nil && !yield(Entry{it})) || (it.child != nil && !it.child.ascend(from, yield)) {
 			return false
 		}
 	}
@@ -118,7 +118,7 @@ func (n *node) descend(before string, yield func(Entry) bool) bool {
 	}
 	for ; i >= 0; i-- {
 		it := &n.items[i]
-		if it.child == nil && !yield(Entry{it}) || it.child != nil && !it.child.descend(before, yield) {
+		if (it.child == nil && !yield(Entry{it})) || (it.child != nil && !it.child.descend(before, yield)) {
 			return false
 		}
 	}
@@ -159,7 +159,7 @@ func (t *Tree) Range(key string, descending bool, yield func(key string, value [
 // beginChange prepares the tree for a write, and makes the root safe to modify. If a snapshot or a running Range shares
 // the nodes, it increments t.generation, which marks all existing nodes as copy-on-write.
 func (t *Tree) beginChange() {
-	if t.frozen.Load() || t.ranges.Load() > 0 && t.ranged.Load() {
+	if t.frozen.Load() || (t.ranges.Load() > 0 && t.ranged.Load()) {
 		t.generation++
 		t.frozen.Store(false)
 		t.ranged.Store(false)
@@ -184,7 +184,8 @@ func (t *Tree) own(n **node) *node {
 // Set adds an entry, or replaces its value.
 func (t *Tree) Set(key string, value []byte) {
 	t.beginChange()
-	if t.set(t.root, key, value); len(t.root.items) > maxItems {
+	t.set(t.root, key, value)
+	if len(t.root.items) > maxItems {
 		t.root = t.newNode([]item{{child: t.root}})
 		t.splitIfFull(t.root, 0)
 	}
@@ -224,7 +225,8 @@ func (t *Tree) Delete(key string) {
 	t.record(key, value, true)
 	t.beginChange()
 	t.len--
-	if t.delete(t.root, key); len(t.root.items) == 1 && !t.root.isLeaf() {
+	t.delete(t.root, key)
+	if len(t.root.items) == 1 && !t.root.isLeaf() {
 		t.root = t.root.items[0].child
 	}
 }
@@ -236,7 +238,8 @@ func (t *Tree) delete(n *node, key string) {
 		return
 	}
 	child := t.own(&n.items[i].child)
-	if t.delete(child, key); len(child.items) >= minItems {
+	t.delete(child, key)
+	if len(child.items) >= minItems {
 		return
 	}
 	i = max(i-1, 0) // merge the underfull child with a neighbor

@@ -57,7 +57,7 @@ func requireSound(t *testing.T, s Snapshot, want map[string]string) (height int)
 	for level := []*node{s.root}; len(level) > 0 && level[0] != nil; height++ {
 		var next []*node
 		for _, n := range level {
-			if len(n.items) > maxItems || n != s.root && len(n.items) < minItems ||
+			if len(n.items) > maxItems || (n != s.root && len(n.items) < minItems) ||
 				n.isLeaf() != level[0].isLeaf() {
 				t.Fatalf("a node of level %d has %d items; leaf: %v", height, len(n.items), n.isLeaf())
 			}
@@ -120,7 +120,8 @@ func TestARangeYieldsTheKeysThatRemainWithTheirPresentValues(t *testing.T) {
 				}
 			}
 			p.tree.Range(from, descending, func(key string, value []byte) bool {
-				if skipDeleted(); len(left) == 0 || key != left[0] || string(value) != p.model[key] {
+				skipDeleted()
+				if len(left) == 0 || key != left[0] || string(value) != p.model[key] {
 					t.Fatalf("seed %d: got %q = %q, and %q are left", seed, key, value, left)
 				}
 				left = left[1:]
@@ -167,12 +168,14 @@ func TestALoadedTreeIsLikeAnyOther(t *testing.T) {
 			p.tree.Snapshot = l.Tree().Snapshot
 			loaded, was := p.tree.Freeze(), maps.Clone(p.model)
 			for i := range 1000 {
-				if p.change(90); i < n && i%3 > 0 {
+				p.change(90)
+				if i < n && i%3 > 0 {
 					p.delete(keys[i])
 				}
 			}
 			requireSound(t, p.tree.Snapshot, p.model)
-			if requireSound(t, loaded, was); n > 0 {
+			requireSound(t, loaded, was)
+			if n > 0 {
 				l.Add(keys[p.IntN(n)], nil)
 				require.Nil(t, l.Tree(), "a key is there twice")
 			}

@@ -28,7 +28,8 @@ func (j *Journal) Track(t *Tree) {
 func (j *Journal) Keep() {
 	j.untrack()
 	clear(j.changes)
-	if j.changes = j.changes[:0]; cap(j.changes) > keptChanges {
+	j.changes = j.changes[:0]
+	if cap(j.changes) > keptChanges {
 		j.changes = nil
 	}
 }

@@ -42,7 +42,7 @@ func (l *Loader) Tree() *Tree {
 	level := nodesOf(t.len, func(leaf []item) {
 		for i := range leaf {
 			leaf[i] = left.take()
-			twice = twice || len(left) > 0 && left[0][0].key == leaf[i].key
+			twice = twice || (len(left) > 0 && left[0][0].key == leaf[i].key)
 		}
 	})
 	if twice {
@@ -76,7 +76,8 @@ type runs [][]item
 func (r *runs) take() item {
 	first := &(*r)[0]
 	least := (*first)[0]
-	if *first = (*first)[1:]; len(*first) == 0 {
+	*first = (*first)[1:]
+	if len(*first) == 0 {
 		heap.Pop(r)
 	} else {
 		heap.Fix(r, 0)

@@ -149,7 +149,8 @@ func (p *printer) special(v reflect.Value) bool {
 	if t == reflect.TypeFor[List]() {
 		p.nest("[", "]", true, func(next func()) {
 			for element := range v.Interface().(List) {
-				if next(); !p.detached(reflect.ValueOf(element).Elem()) {
+				next()
+				if !p.detached(reflect.ValueOf(element).Elem()) {
 					return
 				}
 			}
@@ -266,7 +267,8 @@ func (p *printer) detached(v reflect.Value) bool {
 // nest writes a JSON array or object between the given brackets. The callback writes the content, and must call next()
 // before each element to get the separators.
 func (p *printer) nest(open, end string, isLarge bool, elements func(next func())) {
-	if p.depth++; p.depth > maxDepth {
+	p.depth++
+	if p.depth > maxDepth {
 		p.err = cmp.Or(p.err, errDepth)
 	}
 	first, lines := true, p.Lines && (isLarge || p.depth <= lineDepth)
@@ -275,7 +277,8 @@ func (p *printer) nest(open, end string, isLarge bool, elements func(next func()
 		if !first {
 			p.write(",")
 		}
-		if first = false; lines {
+		first = false
+		if lines {
 			p.write("\n")
 		}
 	})

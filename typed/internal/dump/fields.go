@@ -22,8 +22,8 @@ type field struct {
 // isOpaque reports whether the values of a type hold no data.
 func isOpaque(t reflect.Type) bool {
 	k := t.Kind()
-	return k == reflect.Func && t != reflect.TypeFor[List]() || k == reflect.Chan || k == reflect.UnsafePointer ||
-		t.PkgPath() == "sync" && t.Name() != "Map"
+	return (k == reflect.Func && t != reflect.TypeFor[List]()) || k == reflect.Chan || k == reflect.UnsafePointer ||
+		(t.PkgPath() == "sync" && t.Name() != "Map")
 }
 
 // isSkipped reports whether a field is no part of the stored state.
@@ -40,7 +40,8 @@ func appendFields(all []field, t reflect.Type, outer []int) []field {
 		}
 		options := strings.Split(f.Tag.Get("json"), ",")
 		name, index := options[0], append(slices.Clone(outer), f.Index...)
-		if options = options[1:]; f.Tag.Get("json") == "-" {
+		options = options[1:]
+		if f.Tag.Get("json") == "-" {
 			// The tag `json:"-"` does not keep a field out of the stored state, so print the field anyway. Omit it only
 			// if it is zero.
 			name, options = f.Name, []string{"omitzero"}
@@ -73,12 +74,13 @@ func (p *printer) structure(v reflect.Value) {
 		for _, f := range fields {
 			value := v.FieldByIndex(f.index)
 			value = reflect.NewAt(value.Type(), value.Addr().UnsafePointer()).Elem() // readable even if unexported
-			if f.omitZero && isZero(value) || f.omitEmpty && isEmpty(value) {
+			if (f.omitZero && isZero(value)) || (f.omitEmpty && isEmpty(value)) {
 				continue
 			}
 			next()
 			p.write(Quote(f.name) + ":")
-			if p.private = private || f.private; f.quoted {
+			p.private = private || f.private
+			if f.quoted {
 				p.write(p.key(value))
 			} else {
 				p.value(value)
@@ -91,7 +93,7 @@ func (p *printer) structure(v reflect.Value) {
 // isZero reports whether v is zero. It ignores user-defined IsZero methods, which might return true for a value that
 // holds data.
 func isZero(v reflect.Value) bool {
-	return v.IsZero() || v.Type() == timeType && v.Interface().(interface{ IsZero() bool }).IsZero()
+	return v.IsZero() || (v.Type() == timeType && v.Interface().(interface{ IsZero() bool }).IsZero())
 }
 
 func isEmpty(v reflect.Value) bool {

@@ -212,7 +212,8 @@ func (c *compiler) compileComposite(t reflect.Type, at place) (_ *Type, err erro
 		p.form, at.pointer = formPointer, true
 		p.elem, err = c.compile(t.Elem(), at)
 	case reflect.Slice, reflect.Array:
-		if p.form = formList; t.Elem() == reflect.TypeFor[byte]() {
+		p.form = formList
+		if t.Elem() == reflect.TypeFor[byte]() {
 			p.form = formBytes
 		}
 		p.elem, err = c.compile(t.Elem(), at.inside())
@@ -318,7 +319,7 @@ func (c *compiler) addFields(p *Type, t reflect.Type, outer []int, in place) err
 // skips reports whether a field is excluded from the encoding, because it is named _ or tagged "-".
 func (c *compiler) skips(f reflect.StructField) bool {
 	return f.Name == "_" || f.Tag.Get("codec") == "-" ||
-		c.Foreign && strings.Contains(string(f.Tag), `:"-"`)
+		(c.Foreign && strings.Contains(string(f.Tag), `:"-"`))
 }
 
 // unstableKey checks that a map key of type t still equals the original after encoding and decoding. It returns the

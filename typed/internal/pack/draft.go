@@ -143,7 +143,8 @@ type chunks struct {
 
 func (c *chunks) Read(p []byte) (int, error) {
 	for more := true; len(c.rest) == 0; {
-		if c.rest, more = c.next(); c.err != nil {
+		c.rest, more = c.next()
+		if c.err != nil {
 			return 0, c.err
 		} else if !more {
 			return 0, io.EOF
@@ -171,7 +172,8 @@ func (w *writer) flush(least int) bool {
 // expand writes the partial encoding p to w, starting at the given offset, and fills in its placeholders.
 func (w *writer) expand(p piece, from int) {
 	for _, h := range p.holes {
-		if w.b = append(w.b, p.b[from:h.at]...); w.err == nil {
+		w.b = append(w.b, p.b[from:h.at]...)
+		if w.err == nil {
 			h.fill(w)
 		}
 		from = h.at
@@ -210,7 +212,8 @@ type columnEnd struct{ chunk, at int }
 
 func (w *writer) newColumn(t *Type, goType reflect.Type, n int) *column {
 	c := &column{typ: t, depth: w.depth, w: *w}
-	if c.w.piece = (piece{}); !t.flat {
+	c.w.piece = piece{}
+	if !t.flat {
 		c.ends, n = make([]columnEnd, 0, n), 1
 	}
 	c.slots = reflect.MakeSlice(reflect.SliceOf(goType), n, n)

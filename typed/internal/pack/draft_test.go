@@ -28,7 +28,8 @@ func (a amount) MarshalBinary() ([]byte, error) {
 }
 
 func (a *amount) UnmarshalBinary(b []byte) error {
-	if a.n = new(big.Int); string(b) == "13" {
+	a.n = new(big.Int)
+	if string(b) == "13" {
 		return errors.New("unlucky")
 	}
 	return a.n.UnmarshalText(b)
@@ -247,7 +248,8 @@ func likeAGoMap[K comparable, V any](t *testing.T) {
 	for i := range 600 {
 		var key K
 		var value V
-		if f.fill(reflect.ValueOf(&key).Elem(), 1000); i > 0 && f.IntN(4) == 0 {
+		f.fill(reflect.ValueOf(&key).Elem(), 1000)
+		if i > 0 && f.IntN(4) == 0 {
 			key = keys[f.IntN(len(keys))]
 			delete(model.M, key)
 			v.M.Delete(&key)

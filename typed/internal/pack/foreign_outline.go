@@ -60,7 +60,7 @@ func (c foreignCheck) value(p *part, t *Type, v reflect.Value) (err error) {
 	case t.form == formStruct && p.code == partStruct:
 		return c.fields(p, t, v)
 	case t.form == formList &&
-		(p.code == partSlice || p.code == partArray && uint64(v.Len()) <= p.length):
+		(p.code == partSlice || (p.code == partArray && uint64(v.Len()) <= p.length)):
 		for i := 0; i < v.Len() && err == nil; i++ {
 			err = c.value(&c.parts[p.elem], t.elem, v.Index(i))
 		}

@@ -67,7 +67,8 @@ func (t *Type) inspect(v any, limit int, copies map[collection]reflect.Value) *I
 	in.copies = copies
 	root, at := reflect.ValueOf(v), &spot{place: place{path: t.name}, typ: t}
 	in.refer(at, root)
-	if in.value(at, root.Elem()); in.budget < 0 {
+	in.value(at, root.Elem())
+	if in.budget < 0 {
 		return nil
 	}
 	return in
@@ -112,7 +113,8 @@ func (in *Inspection) lose(at *spot, text string) {
 
 func (in *Inspection) value(at *spot, v reflect.Value) {
 	t := at.typ
-	if in.budget--; in.depth > 2*maxLastingDepth {
+	in.budget--
+	if in.depth > 2*maxLastingDepth {
 		in.budget = -1
 	}
 	if t.inert || in.budget < 0 {
@@ -122,7 +124,8 @@ func (in *Inspection) value(at *spot, v reflect.Value) {
 		if v.IsNil() {
 			return
 		}
-		if in.refer(at, v); k != reflect.Pointer && v.Len() >= large && in.postpone(at, v) {
+		in.refer(at, v)
+		if k != reflect.Pointer && v.Len() >= large && in.postpone(at, v) {
 			return
 		}
 	}
@@ -145,7 +148,7 @@ func (in *Inspection) postpone(at *spot, v reflect.Value) bool {
 		return false
 	}
 	elems, copied := in.copies[collectionOf(t, v)]
-	if !copied || t.form == formMap && t.key.hasOwnPart() {
+	if !copied || (t.form == formMap && t.key.hasOwnPart()) {
 		if !t.elem.flat && !t.elem.inert {
 			in.spans = slices.Grow(in.spans, min(v.Len(), in.budget))
 		}
@@ -223,7 +226,8 @@ func (in *Inspection) entries(at *spot, v reflect.Value) {
 	for i := v.MapRange(); in.budget >= 0 && i.Next(); {
 		if ownKeys && at.keysTried < maxKeysTried {
 			at.keysTried++
-			if key.SetIterKey(i); !comesBackEqual(t.key, key) {
+			key.SetIterKey(i)
+			if !comesBackEqual(t.key, key) {
 				in.lose(at, " has a key that changes when it is decoded, so it is not found after a "+
 					"restart: use strings or integers as keys")
 			}
@@ -237,7 +241,7 @@ func (in *Inspection) entries(at *spot, v reflect.Value) {
 
 // hasOwnPart reports whether the map key type t is or contains a type with its own marshaling methods.
 func (t *Type) hasOwnPart() bool {
-	return t.form == formBinary || t.form == formList && t.elem.hasOwnPart() ||
+	return t.form == formBinary || (t.form == formList && t.elem.hasOwnPart()) ||
 		slices.ContainsFunc(t.fields, func(f field) bool { return f.typ.hasOwnPart() })
 }
 
@@ -257,7 +261,7 @@ func (in *Inspection) zone(at *spot, t *time.Time, keepsOffset bool) {
 		return
 	}
 	_, offset := t.Zone()
-	if start, end := t.ZoneBounds(); !start.IsZero() || !end.IsZero() || offset != 0 && !keepsOffset {
+	if start, end := t.ZoneBounds(); !start.IsZero() || !end.IsZero() || (offset != 0 && !keepsOffset) {
 		in.lose(at, " is a time in a zone, which a restart loses: store its UTC(), and the name of the "+
 			"zone if you need it")
 	}

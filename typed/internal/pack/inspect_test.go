@@ -122,7 +122,8 @@ func (g *generator) fill(v reflect.Value) {
 	case *string:
 		*p = fmt.Sprint(g.Int())
 	case *time.Time:
-		if *p = at; g.IntN(12) == 0 {
+		*p = at
+		if g.IntN(12) == 0 {
 			*p, g.lossy = at.In(time.FixedZone("", 3600)), true
 		}
 	case *day:

@@ -275,7 +275,8 @@ func (o *Outline) checkNamed(name []byte, r reader) error {
 
 // check reads one encoded value from r without storing it, and sets r.err if the value does not fit the type p.
 func (o *Outline) check(r *reader, p *part) {
-	if r.depth++; r.depth > 2*maxLastingDepth {
+	r.depth++
+	if r.depth > 2*maxLastingDepth {
 		r.fail(tooDeep(2 * maxLastingDepth))
 	}
 	if p.code == partAny {
@@ -299,8 +300,8 @@ func (o *Outline) fits(r *reader, p *part, it item) bool {
 	case formInt:
 		return c-partInt8 < 4 && int64(n) >= -1<<(8<<(c-partInt8)-1)
 	case formUint:
-		return c-partInt8 < 4 && n>>(8<<(c-partInt8)-1) == 0 ||
-			c-partUint8 < 4 && n>>(8<<(c-partUint8)) == 0
+		return (c-partInt8 < 4 && n>>(8<<(c-partInt8)-1) == 0) ||
+			(c-partUint8 < 4 && n>>(8<<(c-partUint8)) == 0)
 	case formFloat32:
 		return c == partFloat32 || c == partFloat64
 	case formFloat64:
@@ -310,7 +311,7 @@ func (o *Outline) fits(r *reader, p *part, it item) bool {
 	case formTime:
 		return c == partTime
 	case formBytes:
-		return c == partBytes || c == partOwn || c == partByteArray && uint64(len(it.data)) <= p.length
+		return c == partBytes || c == partOwn || (c == partByteArray && uint64(len(it.data)) <= p.length)
 	case formList:
 		if c != partSlice && (c != partArray || n > p.length) {
 			return false
@@ -342,7 +343,8 @@ func (o *Outline) checkField(r *reader, p *part) {
 	case f == nil:
 		r.fail(fieldError{fmt.Errorf("there is no field %.255q", name.data)})
 	default:
-		if o.check(r, &o.parts[f.part]); r.err != nil && !errors.As(r.err, new(fieldError)) {
+		o.check(r, &o.parts[f.part])
+		if r.err != nil && !errors.As(r.err, new(fieldError)) {
 			r.err = fieldError{fmt.Errorf("in the field %.255q, %w", name.data, r.err)}
 		}
 	}

@@ -50,25 +50,27 @@ var foreignMethods = []string{"MarshalJSON", "MarshalText", "GobEncode", "ProtoR
 // marshals reports whether t has its own marshaling methods.
 func (c *compiler) marshals(t reflect.Type) bool {
 	p := reflect.PointerTo(t)
-	return p.Implements(reflect.TypeFor[encoding.BinaryMarshaler]()) &&
-		p.Implements(reflect.TypeFor[encoding.BinaryUnmarshaler]()) ||
-		c.Foreign && slices.ContainsFunc(foreignMethods, func(m string) bool { return hasMethod(t, m) })
+	return (p.Implements(reflect.TypeFor[encoding.BinaryMarshaler]()) &&
+		p.Implements(reflect.TypeFor[encoding.BinaryUnmarshaler]())) ||
+		(c.Foreign && slices.ContainsFunc(foreignMethods, func(m string) bool { return hasMethod(t, m) }))
 }
 
 func (c *compiler) compileBinary(t reflect.Type, at place) (p *Type, err error) {
-	if p = (&Type{form: formBinary}); c.shallow {
+	p = (&Type{form: formBinary})
+	if c.shallow {
 		return p, nil
 	}
 	if t.Kind() == reflect.Struct && t.NumField() > 1 {
 		for f := range t.Fields() {
-			if f.Anonymous && (c.marshals(f.Type) || f.Type.Kind() == reflect.Pointer &&
-				c.marshals(f.Type.Elem())) {
+			if f.Anonymous && (c.marshals(f.Type) || (f.Type.Kind() == reflect.Pointer &&
+				c.marshals(f.Type.Elem()))) {
 				return nil, at.refuse("embeds %v, whose methods would encode nothing but that field: give "+
 					"the field a name", f.Type)
 			}
 		}
 	}
-	if c.callsUserCode = c.callsUserCode || c.Foreign || !holdsPinner(t); !c.Foreign {
+	c.callsUserCode = c.callsUserCode || c.Foreign || !holdsPinner(t)
+	if !c.Foreign {
 		p.own, err = probe(t), c.checkInherited(p, t, at, "MarshalBinary", "UnmarshalBinary")
 	} else {
 		// A marshaling method promoted from an embedded field won't save t's other fields. That deserves only a warning
@@ -94,7 +96,8 @@ func probe(t reflect.Type) (own ownType) {
 		own.zeroReturns = !own.zeroFails && v.IsZero()
 		own.zeroDiffers = !own.zeroFails && !own.zeroReturns && (hasMap(v) || !printsAsZero(v))
 	}
-	if own.pins = holdsPinner(t); isOnlyTime(t) {
+	own.pins = holdsPinner(t)
+	if isOnlyTime(t) {
 		sample := time.Unix(1e9, 1).In(time.FixedZone("", 3600))
 		*timeIn(v) = sample
 		want, _ := sample.MarshalBinary()
@@ -182,7 +185,7 @@ func (w *writer) field(t *Type, v reflect.Value) (omit bool) {
 	}
 	// In a command's argument or result, keep a zero field whose UnmarshalBinary has an effect, such as allocating a
 	// map. Earlier releases wrote such fields, so applications may rely on that effect.
-	keep := w.ownZeros == KeepZero || w.ownZeros == OmitZero && !w.lasting && own.own.zeroDiffers
+	keep := w.ownZeros == KeepZero || (w.ownZeros == OmitZero && !w.lasting && own.own.zeroDiffers)
 	return !keep || own.own.zero == nil || w.value(t, v)
 }
 
@@ -212,7 +215,8 @@ func (w *writer) pinned(v reflect.Value) bool {
 		var head writer
 		b := encode()
 		head.sized(codeBytes8, uint64(len(b)))
-		if w.fail(head.err); w.err == nil {
+		w.fail(head.err)
+		if w.err == nil {
 			w.b = append(append(w.b, head.b[1:]...), b...)
 		}
 	})

@@ -78,7 +78,8 @@ var formNames = [...]string{
 var errShort = errors.New("the value is cut short")
 
 func (r *reader) fail(err error) {
-	if r.b, r.src = nil, nil; r.err == nil {
+	r.b, r.src = nil, nil
+	if r.err == nil {
 		r.err = err
 	}
 }
@@ -94,7 +95,8 @@ func (r *reader) fill(n uint64) bool {
 		b := make([]byte, int(min(n, 2*uint64(len(r.b))))+r.ahead)
 		old := copy(b, r.b)
 		read, err := io.ReadFull(r.src, b[old:])
-		if r.b = b[:old+read]; err == io.EOF || err == io.ErrUnexpectedEOF {
+		r.b = b[:old+read]
+		if err == io.EOF || err == io.ErrUnexpectedEOF {
 			r.src = nil
 		} else if err != nil {
 			r.fail(err)
@@ -179,7 +181,8 @@ func (r *reader) container(f form, length uint64) item {
 
 // value reads into v, which is zero and addressable.
 func (r *reader) value(t *Type, v reflect.Value) {
-	if r.depth++; r.depth > 2*maxLastingDepth {
+	r.depth++
+	if r.depth > 2*maxLastingDepth {
 		r.fail(tooDeep(2 * maxLastingDepth))
 	}
 	if t.form == formPointer && r.has(1) && r.b[0] != codeNil {
@@ -201,7 +204,7 @@ func (r *reader) store(t *Type, v reflect.Value, it item) bool {
 		return k == reflect.Pointer || k == reflect.Slice || k == reflect.Map || t.form == formTable
 	case t.form == formTable && it.form == formMap:
 		r.table(t, TableIn(v), int(n))
-	case t.form == formInt && (it.form == formInt || it.form == formUint && n <= math.MaxInt64):
+	case t.form == formInt && (it.form == formInt || (it.form == formUint && n <= math.MaxInt64)):
 		v.SetInt(int64(n))
 		return v.Int() == int64(n)
 	case t.form == formFloat64 && it.form == formFloat32:

@@ -81,13 +81,15 @@ func (t *Type) shape(goType reflect.Type, around []reflect.Type) *Shape {
 	around = append(around, goType)
 	switch s.Kind {
 	case KindInt, KindUint, KindFloat:
-		if s.Bits = goType.Bits(); goType.Kind() == reflect.Int || goType.Kind() == reflect.Uint {
+		s.Bits = goType.Bits()
+		if goType.Kind() == reflect.Int || goType.Kind() == reflect.Uint {
 			s.Bits = 64
 		}
 	case KindOwn:
 		s.Always = t.own.zeroDiffers
 	case KindBytes, KindList:
-		if s.Array = goType.Kind() == reflect.Array; s.Array {
+		s.Array = goType.Kind() == reflect.Array
+		if s.Array {
 			s.Len = goType.Len()
 		}
 		if s.Kind == KindList {

@@ -108,7 +108,8 @@ func (t *Table) Track(j *btree.Journal) {
 
 // Delete removes an entry, if there is one.
 func (t *Table) Delete(key any) {
-	if t.checkWrite(); t.tree != nil {
+	t.checkWrite()
+	if t.tree != nil {
 		t.tree.Delete(treeKey(reflect.ValueOf(key).Elem()))
 		t.report(key, nil, true)
 	}
@@ -351,7 +352,8 @@ func (r *reader) table(t *Type, table *Table, n int) {
 		}
 		loader.Add(treeKey(key), b)
 	}
-	if table.tree = loader.Tree(); table.tree == nil {
+	table.tree = loader.Tree()
+	if table.tree == nil {
 		r.fail(fmt.Errorf("a %v has the same key twice", t.goMap))
 	}
 }

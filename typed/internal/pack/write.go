@@ -86,7 +86,8 @@ var be = binary.BigEndian
 func (w *writer) value(t *Type, v reflect.Value) (zero bool) {
 	switch t.form {
 	case formBool:
-		if w.b = append(w.b, codeFalse); v.Bool() {
+		w.b = append(w.b, codeFalse)
+		if v.Bool() {
 			w.b[len(w.b)-1] = codeTrue
 		}
 		return !v.Bool()
@@ -116,7 +117,8 @@ func (w *writer) value(t *Type, v reflect.Value) (zero bool) {
 		w.b = append(w.b, codeNil)
 		return true
 	}
-	if w.depth++; w.depth > w.maxDepth {
+	w.depth++
+	if w.depth > w.maxDepth {
 		w.fail(tooDeep(w.maxDepth))
 	}
 	zero = w.err == nil && w.composite(t, v)
@@ -133,7 +135,8 @@ func (w *writer) composite(t *Type, v reflect.Value) (zero bool) {
 		w.value(t.elem, v.Elem())
 	case formList:
 		w.count(codeList, codeList16, v.Len())
-		if zero = v.Kind() == reflect.Array; !zero && w.draft != nil && v.Len() >= large {
+		zero = v.Kind() == reflect.Array
+		if !zero && w.draft != nil && v.Len() >= large {
 			w.draftList(t, v)
 			break
 		}
@@ -180,7 +183,8 @@ func (w *writer) fields(t *Type, v reflect.Value) (zero bool) {
 	if zero {
 		w.b, n = w.b[:head+1], 0
 	}
-	if w.b[head] = codeMap + byte(n); n > 15 {
+	w.b[head] = codeMap + byte(n)
+	if n > 15 {
 		var long writer
 		long.count(codeMap, codeMap16, n)
 		w.b = slices.Replace(w.b, head, head+1, long.b...)

@@ -25,7 +25,8 @@ type zoner struct {
 }
 
 func (z *zoner) value(t *Type, v reflect.Value) {
-	if z.cyclic = z.cyclic || z.depth > 2*maxLastingDepth; z.cyclic || t.inert {
+	z.cyclic = z.cyclic || z.depth > 2*maxLastingDepth
+	if z.cyclic || t.inert {
 		return
 	}
 	z.depth++

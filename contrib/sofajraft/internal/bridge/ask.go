@@ -110,7 +110,7 @@ func (b *Bridge) askVote(c *call, v *message.RequestVote) {
 		if !ok || r.Error != nil || r.Term < 0 {
 			return
 		}
-		granted := r.Granted || v.Pre && v.Transfer && raft.Term(r.Term) < c.term
+		granted := r.Granted || (v.Pre && v.Transfer && raft.Term(r.Term) < c.term)
 		b.deliver(c.to, raft.Term(r.Term), &message.RequestVoteReply{
 			Pre: v.Pre, Granted: granted, Asked: c.term, Incarnation: message.ForeignIncarnation,
 		})
@@ -178,7 +178,7 @@ func (b *Bridge) askHeartbeat(c *call, h *message.Heartbeat) {
 	p := b.peer(c.to, c.term)
 	c.returned = func(response wire.Message) {
 		r, ok := response.(*wire.AppendEntriesResponse)
-		if !ok || r.Error != nil || h.Round == 0 && r.Term <= int64(c.term) {
+		if !ok || r.Error != nil || (h.Round == 0 && r.Term <= int64(c.term)) {
 			return
 		}
 		reply := &message.HeartbeatReply{Incarnation: message.ForeignIncarnation}

@@ -236,7 +236,8 @@ func (b *Bridge) serveAppend(s *incomingCall, r *wire.AppendEntriesRequest) erro
 	if !b.acceptLeader(s) {
 		return nil
 	}
-	if s.kind = entries; len(list) == 0 && r.Data == nil {
+	s.kind = entries
+	if len(list) == 0 && r.Data == nil {
 		s.kind = heartbeat
 	}
 	s.prev, s.last = prev.Index, prev.Index+raft.Index(len(list))
@@ -290,7 +291,7 @@ func (b *Bridge) passAppend(s *incomingCall, body *message.AppendEntries) {
 func (b *Bridge) answerAppend(m *raft.Message, r *message.AppendEntriesReply) {
 	for _, s := range b.served {
 		switch {
-		case s.kind != entries && s.kind != heartbeat || s.from.ID != m.To || s.term != m.Term:
+		case (s.kind != entries && s.kind != heartbeat) || s.from.ID != m.To || s.term != m.Term:
 		case r.Reject && r.Probe == s.probe():
 			hint := int64(r.Hint.Index)
 			if s.kind == heartbeat {

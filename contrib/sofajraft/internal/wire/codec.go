@@ -60,13 +60,15 @@ func Decode(b []byte, m Message) error {
 			return fmt.Errorf("%w: %T: field %d: %w", ErrMalformed, m, number, protowire.ParseError(n))
 		}
 		b = b[n:]
-		if m.fields(&c); c.err != nil {
+		m.fields(&c)
+		if c.err != nil {
 			return fmt.Errorf("%w: %T: field %d: %w", ErrMalformed, m, number, c.err)
 		}
 	}
 	// The required fields are normally recorded as a side effect of decoding. If the input was empty, that has not
 	// happened, so visit the message's fields once now.
-	if c.number = 0; c.required == 0 {
+	c.number = 0
+	if c.required == 0 {
 		m.fields(&c)
 	}
 	if lacks := c.required &^ c.seen; lacks != 0 {
@@ -124,7 +126,8 @@ func (c *coder) optInt64(n protowire.Number, v **int64) {
 
 func (c *coder) int32(n protowire.Number, v *int32) {
 	wide := int64(*v)
-	if c.int64(n, &wide); wide < math.MinInt32 || wide > math.MaxInt32 {
+	c.int64(n, &wide)
+	if wide < math.MinInt32 || wide > math.MaxInt32 {
 		c.err = fmt.Errorf("%d is not an int32", wide)
 	}
 	*v = int32(wide)

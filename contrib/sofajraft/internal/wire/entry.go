@@ -16,7 +16,7 @@ const maxNumber = 1 << 62
 
 // ParseLogID converts a term and an index from a sofa-jraft message to a LogID. It fails if they are out of range.
 func ParseLogID(term, index int64) (raft.LogID, error) {
-	if term < 0 || index < 0 || term >= maxNumber || index >= maxNumber || index == 0 && term != 0 {
+	if term < 0 || index < 0 || term >= maxNumber || index >= maxNumber || (index == 0 && term != 0) {
 		return raft.LogID{}, fmt.Errorf("%w: no entry has term %d and index %d", ErrMalformed, term,
 			index)
 	}

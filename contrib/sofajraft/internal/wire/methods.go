@@ -96,7 +96,7 @@ func ErrorOf(response Message) *Error {
 	if !ok {
 		e, _ = reflect.ValueOf(response).Elem().FieldByName("Error").Interface().(*Error)
 	}
-	if e == nil || e.Code == OK && ok {
+	if e == nil || (e.Code == OK && ok) {
 		return nil
 	}
 	return e

@@ -30,7 +30,7 @@ func ParsePeer(s string) (raft.Peer, error) {
 			continue
 		}
 		n, err := strconv.Atoi(parts[i])
-		if err != nil || n < 0 && i < 3 || n < -1 || strconv.Itoa(n) != parts[i] {
+		if err != nil || (n < 0 && i < 3) || n < -1 || strconv.Itoa(n) != parts[i] {
 			return raft.Peer{}, fmt.Errorf("%w %.100q: %.20q is not a number", ErrPeer, s, parts[i])
 		}
 		numbers[i] = n
