@@ -34,7 +34,8 @@ var claimMutants = []mutant{
 		"internal/core/paper_membership.go",
 		[][2]string{{"&& i > 0 && i <=", "&& i <="}}},
 	{"a non-member is followed as leader", "internal/core/unknown_peers.go", [][2]string{
-		{"c.checkUnknownPeer(m); !c.acceptsAsVoter(m.From) {", "c.checkUnknownPeer(m); false {"}}},
+		{"c.checkUnknownPeer(m)\n\t\t\tif !c.acceptsAsVoter(m.From) {",
+			"c.checkUnknownPeer(m)\n\t\t\tif false {"}}},
 	{"a non-member can raise the term", "internal/core/unknown_peers.go", [][2]string{
 		{"if !c.mayRaiseTerm(m.From) {", "if false {"}}},
 	{"a non-member gets votes", "internal/core/figure2_vote.go", [][2]string{

@@ -12,7 +12,7 @@ var hostScripted = []mutant{
 			{"f.report.Allows() <= conf.Version", "false"}}},
 	{"on a host, a sleeping group misses that its version may rise",
 		"internal/core/metadata/own.go", [][2]string{
-			{"return now < o.tellUntil &&", "return false &&"}}},
+			{"return (now < o.tellUntil &&", "return (false &&"}}},
 	{"on a host, a member compares states out of turn", "internal/core/member_metadata.go",
 		[][2]string{
 			{"c.metadata.Defer(waits)", ""}}},

@@ -44,7 +44,7 @@ var identityScripted = []mutant{
 	{"a moved member keeps its number", "internal/core/hooks.go", [][2]string{
 		{"c.renewAfterMove()", ""}}},
 	{"a move is forgotten with the next configuration", "internal/core/disk_identity.go", [][2]string{
-		{"p.Addr || pending {", "p.Addr || pending && false {"}}},
+		{"p.Addr) || pending {", "p.Addr) || (pending && false) {"}}},
 	{"a majority that was given up is not told", "internal/core/hooks.go", [][2]string{
 		{"c.tellRecovery(m)", ""}}},
 	{"a member that was given up follows again", "internal/core/forced_recovery.go", [][2]string{

@@ -17,7 +17,7 @@ var lostMutants = []mutant{
 		{"conf.Counts(c.o.ID, c.incarnation()) &&", "c.incarnation() != 0 &&"}}},
 	{"a change begins although too many of its voters lost their logs",
 		"internal/core/paper_membership.go", [][2]string{
-			{"c.awaitNewVoters(ch); !ready", "true, error(nil); !ready"},
+			{"ready, err = c.awaitNewVoters(ch)", "ready, err = true, error(nil)"},
 			{"if c.voteStatus(p.ID).suspended() && !slices", "if false && !slices"}}},
 	{"a member with a new disk is rejected for its first peers",
 		"internal/core/group_identity.go", [][2]string{

@@ -11,7 +11,7 @@ var requestMutants = []mutant{
 // requestScripted are found by a scenario.
 var requestScripted = []mutant{
 	{"a request without a reply counts as never delivered", "internal/member/requests_client.go",
-		[][2]string{{"c.unsure || c.lost > 0 || c.accepted", "c.unsure || c.accepted"}}},
+		[][2]string{{"c.unsure || c.lost > 0 || (c.accepted", "c.unsure || (c.accepted"}}},
 	{"a first request for a change names no configuration", "internal/member/requests_client.go",
 		[][2]string{{"if c.unbound && c.request.IfIndex == 0 {",
 			"if c.unbound && c.request.IfIndex == 0 && c.unsure {"}}},

@@ -38,11 +38,11 @@ var snapshotMutants = []mutant{
 
 	{"the last chunk of a backup is sent before the others are staged",
 		"internal/member/restore.go", [][2]string{
-			{"r.next == last && r.staged < last ||", ""}}},
+			{"(r.next == last && r.staged < last) ||", ""}}},
 	{"a backup is restored below its own index", "internal/member/restore.go",
 		[][2]string{{"if r.padding.missing() > 0 {", "if false {"}}},
 	{"a restore with an unknown outcome is reported as having no effect", "internal/member/restore.go",
-		[][2]string{{"r.lost = r.lost || r.ending && raft.OutcomeOf(s.err) != raft.NotAppended", ""}}},
+		[][2]string{{"r.lost = r.lost || (r.ending && raft.OutcomeOf(s.err) != raft.NotAppended)", ""}}},
 }
 
 // snapshotScripted are found by a scenario.
