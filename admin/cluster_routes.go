@@ -58,8 +58,8 @@ func (h *clusterHandler) clusterRoutes(mux *http.ServeMux) {
 	}
 }
 
-// awaitDirectory fails if the Raft group that stores the cluster's catalog has no quorum. Requests that change the
-// cluster call it first, to fail early.
+// awaitDirectory fails if the directory group has no quorum. Requests that change the cluster call it first, to fail
+// early.
 func (h *clusterHandler) awaitDirectory(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaderTime)
 	defer cancel()
@@ -217,7 +217,7 @@ func (h *clusterHandler) reserve(ctx context.Context, r *http.Request) (any, err
 	return adminjson.Done{Done: true}, h.cluster.Reserve(ctx, names)
 }
 
-// adopt adds existing groups to the cluster's catalog. It validates all groups in the request before it adds any.
+// adopt adds existing groups to the cluster's directory. It validates all groups in the request before it adds any.
 func (h *clusterHandler) adopt(ctx context.Context, r *http.Request) (any, error) {
 	if len(r.Form["group"]) == 0 {
 		return nil, badRequest(errors.New("name the groups with group=ID"))

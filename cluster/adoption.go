@@ -12,13 +12,13 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// If the cluster's catalog of groups is lost or rolled back, a process may store groups that the catalog lacks. The
-// process then reserves their names in the catalog at once. Clients are routed to such a group only after it has proved
-// that it can serve requests, because the replica may be left over from a deleted group.
+// If the cluster's directory is lost or rolled back, a process may store groups that the directory lacks. The process
+// then reserves their names in the directory at once. Clients are routed to such a group only after it has proved that
+// it can serve requests, because the replica may be left over from a deleted group.
 
 var errForeign = errors.New("most voters of the group are not processes of this cluster")
 
-// claim adds a locally stored group to the cluster's catalog. n is the local replica, or nil if it can't be started.
+// claim adds a locally stored group to the cluster's directory. n is the local replica, or nil if it can't be started.
 func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	claim := directory.Claim{Adopt: directory.Adopt{
 		ID: id, Replicas: []raft.PeerID{c.hostOpts.ID}, Voters: 1, Limit: directory.MaxGroups,
@@ -36,7 +36,7 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	}
 	if c.dir.group(claim.Name).Phase == "" {
 		err := c.propose(ctx, directory.Command{Claim: &claim})
-		// A catalog in format version 1 rejects the group with ErrVersion until the group is known to serve requests.
+		// A directory in format version 1 rejects the group with ErrVersion until the group is known to serve requests.
 		// Ignore that error: the code below tests the group, and tries again.
 		if err != nil && !errors.Is(err, directory.ErrTaken) &&
 			(n == nil || !errors.Is(err, raft.ErrVersion)) {
@@ -65,13 +65,13 @@ func (c *Cluster) claim(ctx context.Context, id raft.GroupID, n *node.Node) erro
 	}
 	err := c.propose(ctx, directory.Command{Claim: &claim})
 	if errors.Is(err, directory.ErrTaken) {
-		// Another group has the name, so don't retry. The health report shows that the catalog lacks this group.
+		// Another group has the name, so don't retry. The health report shows that the directory lacks this group.
 		return nil
 	}
 	return err
 }
 
-// members returns the members of the Raft group that stores the cluster's catalog, even those not yet in the catalog.
+// members returns the members of the directory group, even those that have not yet registered as processes.
 func (c *Cluster) members() []raft.PeerID {
 	if n := c.pilot.Node(); n != nil {
 		conf := n.Status().Configuration
@@ -87,7 +87,7 @@ func idsOf(peers []raft.Peer) (ids []raft.PeerID) {
 	return ids
 }
 
-// awaitClaims waits until the cluster's catalog lists all locally stored groups. It gives up at the first timeout.
+// awaitClaims waits until the cluster's directory lists all locally stored groups. It gives up at the first timeout.
 func (c *Cluster) awaitClaims() {
 	for _, id := range slices.Collect(c.host.Stored()) {
 		ctx, cancel := context.WithTimeout(c.life, trustTimeouts*c.timeout)
@@ -123,10 +123,10 @@ func (m *metProcesses) allAmong(ids []raft.PeerID) bool {
 	return !slices.ContainsFunc(m.ids, func(id raft.PeerID) bool { return !slices.Contains(ids, id) })
 }
 
-// awaitMet delays this process's registration in a newly created cluster catalog. It waits, with a timeout, until every
-// process found by discovery has joined the catalog's Raft group.
+// awaitMet delays this process's registration in a cluster whose directory is new. It waits, with a timeout, until
+// every process found by discovery has joined the directory group.
 //
-// A new catalog must learn the groups of all running processes, but waits only for its own members to register. The
+// A new directory must learn the groups of all running processes, but waits only for its own members to register. The
 // delay gives the other processes time to become members. None is missed: the initial voters have contacted the seed
 // processes, which have been in contact with every process.
 func (c *Cluster) awaitMet() {
@@ -139,7 +139,7 @@ func (c *Cluster) awaitMet() {
 	}
 }
 
-// lookUp returns the group's up-to-date record in the cluster's catalog, or an empty record. A new catalog may be
+// lookUp returns the group's up-to-date record in the cluster's directory, or an empty record. A new directory may be
 // incomplete, so on a miss lookUp gives the processes time to report their groups.
 func (c *Cluster) lookUp(ctx context.Context, name string) (directory.Group, error) {
 	var why error
@@ -163,7 +163,7 @@ func (c *Cluster) lookUp(ctx context.Context, name string) (directory.Group, err
 	}
 }
 
-// whyIncomplete returns an error if the cluster's catalog is so new that it may still lack some existing groups.
+// whyIncomplete returns an error if the cluster's directory is so new that it may still lack some existing groups.
 func (c *Cluster) whyIncomplete() (why error) {
 	age, settling := c.dir.age(), trustTimeouts*c.timeout
 	if age >= max(settling, c.opts.DeadAfter) {

@@ -37,7 +37,7 @@ type Cluster struct {
 	version    uint32
 
 	host *node.Host // runs the replicas of the application's groups
-	// pilot runs the local member of the Raft group that stores the cluster's catalog.
+	// pilot runs the local member of the directory group.
 	pilot    *autopilot.Pilot
 	launched chan struct{} // closed when pilot.Wait no longer blocks
 	dir      *localCopy
@@ -45,7 +45,7 @@ type Cluster struct {
 	fetcher  fetcher
 	replicas replicas
 	met      metProcesses
-	// overdueChanges counts this process's changes to the catalog that have waited for an election timeout or longer.
+	// overdueChanges counts this process's changes to the directory that have waited for an election timeout or longer.
 	overdueChanges atomic.Int32
 
 	router     router

@@ -18,11 +18,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// localCopy is this process's copy of the cluster catalog, which lists all groups and processes. It is the state
-// machine of the Raft group that replicates the catalog.
+// localCopy is this process's copy of the cluster's directory, which lists all groups and processes. It is the state
+// machine of the directory group.
 //
 // A restarted member can't apply its log until a leader sends the commit index. To work without a leader, localCopy
-// loads the catalog from a journal on disk, or fetches it from another process. Readers see that version until the
+// loads a saved copy from a journal on disk, or fetches one from another process. Readers see that copy until the
 // member catches up.
 type localCopy struct {
 	bridge.VersionHold
@@ -33,9 +33,9 @@ type localCopy struct {
 	journal journal
 	watches []func(directory.Changes)
 
-	// current is true once this copy of the cluster catalog has caught up for the first time since startup.
+	// current is true once this copy of the cluster's directory has caught up for the first time since startup.
 	current atomic.Bool
-	// version is the format version of the cluster catalog, as of the last applied entry.
+	// version is the format version of the cluster's directory, as of the last applied entry.
 	version atomic.Uint32
 	// keysMayExpire is true while all processes advertise that they support expiring idempotency keys; see
 	// [expiringKeysLabel].
@@ -43,20 +43,20 @@ type localCopy struct {
 
 	mu      sync.RWMutex
 	applied *directory.State
-	// saved is a cluster catalog loaded from disk or fetched from another process. Readers see it until replay of the
-	// Raft log catches up. After that it is nil.
+	// saved is a copy of the cluster's directory that was loaded from disk or fetched from another process. Readers see
+	// it until replay of the Raft log catches up. After that it is nil.
 	saved *directory.State
 	// next is closed and replaced whenever the state changes.
 	next chan struct{}
 	// waiters maps a group name to the channels that are signaled when that group's record changes.
 	waiters map[string]map[chan struct{}]bool
-	// fetched counts how often the local catalog was replaced by one from another process.
+	// fetched counts how often the local copy of the directory was replaced by one from another process.
 	fetched int
-	// firstSync is when this copy of the cluster catalog first caught up. lastSync is when the latest successful sync
-	// began. The copy has every command committed before lastSync.
+	// firstSync is when this copy of the cluster's directory first caught up. lastSync is when the latest successful
+	// sync began. The copy has every command committed before lastSync.
 	firstSync, lastSync time.Time
-	// lastForget is when a process may last have been removed from the cluster catalog, by a Forget command or by
-	// replacing the whole catalog. Only a leader needs it, but any process may become the leader.
+	// lastForget is when a process may last have been removed from the cluster's directory, by a Forget command or by
+	// replacing the whole directory. Only a leader needs it, but any process may become the leader.
 	lastForget time.Time
 }
 
@@ -76,7 +76,7 @@ func (d *localCopy) write() (done func()) {
 	return func() { <-d.writing }
 }
 
-// read calls f with the cluster catalog, which may be stale. f must not block or keep the pointer, but may keep
+// read calls f with the cluster's directory, which may be stale. f must not block or keep the pointer, but may keep
 // individual records.
 func (d *localCopy) read(f func(*directory.State)) {
 	d.mu.RLock()
@@ -128,7 +128,7 @@ func (d *localCopy) watch(f func(directory.Changes)) {
 	d.watches = append(d.watches, f)
 }
 
-// syncMark records the start of an attempt to refresh the local copy of the cluster catalog.
+// syncMark records the start of an attempt to refresh the local copy of the cluster's directory.
 type syncMark struct {
 	at      time.Time
 	fetched int
@@ -141,11 +141,11 @@ func (d *localCopy) beginSync() syncMark {
 	return syncMark{at: time.Now(), fetched: d.fetched}
 }
 
-// confirm records a successful refresh of the local cluster catalog, which began at m. The argument peers is the
-// catalog fetched from another process, or nil if none was fetched.
+// confirm records a successful refresh of the local copy of the cluster's directory, which began at m. The argument
+// peers is the copy fetched from another process, or nil if none was fetched.
 //
-// The result replaces a catalog that was cached before the refresh began, even if that catalog has a higher log index,
-// because the catalog may have been rolled back.
+// The result replaces a copy that was cached before the refresh began, even if that copy has a higher log index,
+// because the cluster's directory may have been rolled back.
 func (d *localCopy) confirm(m syncMark, peers *directory.State) {
 	defer d.write()()
 	d.mu.Lock()
@@ -169,21 +169,22 @@ func (d *localCopy) confirm(m syncMark, peers *directory.State) {
 	}
 }
 
-// currentWithin reports whether this copy of the cluster catalog was known to be up to date within the given duration.
+// currentWithin reports whether this copy of the cluster's directory was known to be up to date within the given
+// duration.
 func (d *localCopy) currentWithin(limit time.Duration) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return time.Since(d.lastSync) < limit
 }
 
-// forgotWithin reports whether a process may have been removed from the cluster catalog within the given duration.
+// forgotWithin reports whether a process may have been removed from the cluster's directory within the given duration.
 func (d *localCopy) forgotWithin(limit time.Duration) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return time.Since(d.lastForget) < limit
 }
 
-// age returns the time since this copy of the cluster catalog first caught up.
+// age returns the time since this copy of the cluster's directory first caught up.
 func (d *localCopy) age() time.Duration {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -203,7 +204,8 @@ func (d *localCopy) publish(ch directory.Changes, steps []byte) {
 	d.announce(ch, steps)
 }
 
-// announce writes a change of the cluster catalog to disk, runs the watch callbacks, and wakes the waiting goroutines.
+// announce writes a change of the cluster's directory to disk, runs the watch callbacks, and wakes the waiting
+// goroutines.
 func (d *localCopy) announce(ch directory.Changes, steps []byte) {
 	if ch.All {
 		d.journal.rewrite(cmp.Or(d.saved, d.applied))

@@ -18,7 +18,7 @@ import (
 
 // Deleting a group is final, and would lose the events that it has not yet sent to external receivers. Only the group's
 // leader can check that none remain, and prevent new ones. So Delete first asks the leader to shut the group down, and
-// then records the deletion in the cluster catalog.
+// then records the deletion in the cluster's directory.
 
 // endRequest starts a request to shut a group down once its outgoing events are delivered. A timeout and the group's ID
 // follow. The request is routed to the leader like a command. Release 7 of this library rejects it with raft.ErrFormat.
@@ -160,14 +160,14 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 		return groupAnswer{reply: []byte(waiting)}, nil
 	}
 	// Skip the shutdown entry if the group can't produce events, or if a replica may be too old to understand it. The
-	// group still shuts down once the cluster catalog records its deletion.
+	// group still shuts down once the cluster's directory records its deletion.
 	if !mayDeliver || !c.upgraded() {
 		return groupAnswer{}, nil
 	}
 	// Shut the group down only if the term is unchanged since the check for undelivered events. A later leader may have
 	// added new events.
 	_, err = n.Apply(ctx, []byte(bridge.End), node.NoForward(), node.ExpectTerm(barrier.Term))
-	// Record the group's shutdown in the cluster catalog in the background, in case the caller of Delete is gone.
+	// Record the group's shutdown in the cluster's directory in the background, in case the caller of Delete is gone.
 	c.replicas.enqueue(call.group)
 	return groupAnswer{}, err
 }

@@ -19,14 +19,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// The directory group is the Raft group that stores the cluster's catalog of processes and groups. Every process is a
+// The directory group is the Raft group that stores the cluster's directory of processes and groups. Every process is a
 // member, and the autopilot chooses the voters.
 //
 // It shares the transport of the node.Host that runs the application's groups, but is not run by that Host. So it is
 // never rebalanced, and it sends heartbeats even when idle. These show its leader which processes are alive.
 
 const (
-	// attemptTimeouts limits one attempt to read or update the cluster's catalog, in election timeouts.
+	// attemptTimeouts limits one attempt to read or update the cluster's directory, in election timeouts.
 	attemptTimeouts = 5
 	// retriesPerTimeout is how often a failed request is retried within one election timeout.
 	retriesPerTimeout = 10
@@ -86,8 +86,9 @@ func (c *Cluster) launchDirectory() error {
 	return nil
 }
 
-// bootstrapMode decides whether this process may create a new cluster catalog without an operator's request. It must
-// not if it already stores groups of a cluster, because the old catalog may survive on a process that has yet to start.
+// bootstrapMode decides whether this process may found a new directory group without an operator's request. It must not
+// if it already stores groups of a cluster, because the old directory group may survive on a process that has yet to
+// start.
 func (c *Cluster) bootstrapMode() node.BootstrapMode {
 	for id := range c.host.Stored() {
 		if directory.Made(id) {
@@ -108,7 +109,7 @@ func (c *Cluster) admit(a autopilot.Applicant, conf raft.Configuration) error {
 var errTooManyProcesses = errors.New("the cluster has 256 processes, which is the limit; stop " +
 	"one and wait for Options.DeadAfter, or start another cluster")
 
-// member waits for the local Raft node that replicates the cluster's catalog to start, and returns it.
+// member waits for the local member of the directory group to start, and returns it.
 func (c *Cluster) member(ctx context.Context) (*node.Node, error) {
 	select {
 	case <-c.launched:
@@ -122,7 +123,7 @@ func (c *Cluster) member(ctx context.Context) (*node.Node, error) {
 	}
 }
 
-// ask retries f, a read or update of the cluster's catalog, until it succeeds or fails permanently, or ctx ends.
+// ask retries f, a read or update of the cluster's directory, until it succeeds or fails permanently, or ctx ends.
 func (c *Cluster) ask(ctx context.Context, f func(context.Context, *node.Node) error) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
@@ -146,9 +147,9 @@ func (c *Cluster) ask(ctx context.Context, f func(context.Context, *node.Node) e
 	}
 }
 
-// askLeader is like [Cluster.ask], for an update of the catalog. Updates are Raft messages to the catalog's leader, so
-// they can't go through another process. If the link to the leader is cut, [Cluster.needsLeader] causes a leadership
-// transfer instead.
+// askLeader is like [Cluster.ask], for an update of the directory. Updates are Raft messages to the directory group's
+// leader, so they can't go through another process. If the link to the leader is cut, [Cluster.needsLeader] causes a
+// leadership transfer instead.
 func (c *Cluster) askLeader(ctx context.Context, f func(context.Context, *node.Node) error) error {
 	overdue := time.AfterFunc(c.timeout, func() { c.overdueChanges.Add(1) })
 	defer func() {
@@ -159,8 +160,8 @@ func (c *Cluster) askLeader(ctx context.Context, f func(context.Context, *node.N
 	return c.ask(ctx, f)
 }
 
-// propose commits a change to the cluster's catalog, perhaps more than once, and waits until it is applied locally.
-// After an error the outcome is unknown, unless the catalog rejected the change. [raft.ErrVersion] means that some
+// propose commits a change to the cluster's directory, perhaps more than once, and waits until it is applied locally.
+// After an error the outcome is unknown, unless the directory rejected the change. [raft.ErrVersion] means that some
 // process needs a newer release of this library.
 func (c *Cluster) propose(ctx context.Context, cmd directory.Command) error {
 	if err := cmd.Check(); err != nil {
@@ -193,11 +194,11 @@ func (c *Cluster) proposeOnce(
 	return refusal, err
 }
 
-// upgraded reports whether the cluster's catalog has irreversibly switched to the newest format. It reads local state,
-// which may lag.
+// upgraded reports whether the cluster's directory has irreversibly switched to the newest format. It reads local
+// state, which may lag.
 func (c *Cluster) upgraded() bool { return c.dir.version.Load() >= directory.Version }
 
-// await waits until the local copy of the cluster's catalog satisfies a condition, or ctx ends.
+// await waits until the local copy of the cluster's directory satisfies a condition, or ctx ends.
 func (c *Cluster) await(ctx context.Context, holds func(*directory.State) bool) error {
 	for {
 		changed, ok := c.dir.changed(), false
@@ -233,8 +234,8 @@ func (c *Cluster) awaitGroup(
 	}
 }
 
-// whileLeading calls f whenever this process starts to lead the Raft group that stores the cluster's catalog, once its
-// copy is up to date. f is canceled shortly after leadership ends, so it may briefly run on two processes.
+// whileLeading calls f whenever this process starts to lead the directory group, once its copy is up to date. f is
+// canceled shortly after leadership ends, so it may briefly run on two processes.
 func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {
 	c.spawn(func() {
 		n, err := c.member(c.life)
@@ -268,7 +269,7 @@ func (c *Cluster) whileLeading(f func(ctx context.Context, member *node.Node)) {
 	})
 }
 
-// keepRegistered adds this process to the cluster's catalog at startup, and again whenever it is removed.
+// keepRegistered adds this process to the cluster's directory at startup, and again whenever it is removed.
 func (c *Cluster) keepRegistered() {
 	keeper := notice.Unwrap(c.host)
 	self := directory.Process{
@@ -286,7 +287,7 @@ func (c *Cluster) keepRegistered() {
 	c.awaitMet()
 	for warned := false; c.await(c.life, missing) == nil; {
 		// The local disk records whether this process was taken out of service. Send that state, in case the cluster's
-		// catalog has lost it.
+		// directory has lost it.
 		self.State = keeper.Board().State(self.ID)
 		empty, upgraded := c.isNew(), c.upgraded()
 		err := c.propose(c.life, directory.Command{
@@ -294,7 +295,7 @@ func (c *Cluster) keepRegistered() {
 		})
 		if err == nil && empty && !upgraded && c.drained(self.ID) {
 			// This process was out of service, but has rejoined with an empty disk, so put it back into service. The
-			// old catalog format needs a separate command for that. The command fails harmlessly if the process was
+			// directory's old format needs a separate command for that. The command fails harmlessly if the process was
 			// removed permanently.
 			active := &directory.SetState{ID: self.ID, State: notice.Active}
 			_ = c.propose(c.life, directory.Command{SetState: active})
@@ -303,7 +304,7 @@ func (c *Cluster) keepRegistered() {
 			warned = true
 			c.log.Error("cluster: this process can't join", "error", errTooManyProcesses)
 		} else if err != nil && !errors.Is(err, directory.ErrFull) {
-			// Give up: the local Raft node that replicates the cluster's catalog has stopped.
+			// Give up: the local member of the directory group has stopped.
 			return
 		}
 		if !sleep(c.life, attemptTimeouts*c.timeout) {

@@ -15,11 +15,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// appliedService names an RPC that blocks until the receiver has applied the cluster's catalog up to a given log index.
+// appliedService names an RPC that blocks until the receiver has applied the cluster's directory up to a given log
+// index.
 const appliedService = "applied"
 
 // endGroup shuts down a group that is being deleted. It commits a final command in the group's log, and then updates
-// the cluster's catalog. Committing reaches a majority of the current voters, even if the catalog lists outdated
+// the cluster's directory. Committing reaches a majority of the current voters, even if the directory lists outdated
 // replicas.
 func (c *Cluster) endGroup(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if _, err := n.Apply(ctx, []byte(bridge.End)); err != nil {
@@ -42,8 +43,8 @@ func (c *Cluster) reportEnded(ctx context.Context, id raft.GroupID) error {
 	return c.propose(ctx, directory.Command{Ended: []raft.GroupID{id}})
 }
 
-// collect completes stuck deletions of groups, and frees their names for reuse. It runs on the leader of the cluster's
-// catalog; see [directory.Collector].
+// collect completes stuck deletions of groups, and frees their names for reuse. It runs on the leader of the directory
+// group; see [directory.Collector].
 func (c *Cluster) collect(ctx context.Context, _ *node.Node) {
 	// Keep a deleted group's name reserved until all cached lookups of it have expired. The extra election timeout
 	// allows for clock drift.
@@ -76,7 +77,7 @@ func (c *Cluster) collect(ctx context.Context, _ *node.Node) {
 	}
 }
 
-// poll asks every process whether its copy of the cluster's catalog has caught up with the local copy.
+// poll asks every process whether its copy of the cluster's directory has caught up with the local copy.
 func (c *Cluster) poll(ctx context.Context) (poll directory.Poll) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()

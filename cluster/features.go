@@ -37,11 +37,11 @@ func allUnderstandExpiringKeys(conf *raft.Configuration) bool {
 // KeysMayExpire implements bridge.Router.
 func (r *route) KeysMayExpire() bool { return r.c.dir.keysMayExpire.Load() }
 
-// feedsLabel marks a process whose application sends events to external receivers. The label is in the cluster catalog,
-// so it outlives the process for as long as a group may have a replica there.
+// feedsLabel marks a process whose application sends events to external receivers. The label is in the cluster's
+// directory, so it outlives the process for as long as a group may have a replica there.
 const feedsLabel = "jraft/feeds"
 
-// recordLabels returns the labels to store for this process in the cluster catalog.
+// recordLabels returns the labels to store for this process in the cluster's directory.
 func (c *Cluster) recordLabels() map[string]string {
 	labels := map[string]string{}
 	maps.Copy(labels, c.opts.Labels)
@@ -56,7 +56,7 @@ func (c *Cluster) hasFeeds() bool {
 	return bridge.Find[bridge.Delivering](c.router.sample).MayDeliver()
 }
 
-// anyProcess reports whether any process in the local copy of the cluster catalog matches.
+// anyProcess reports whether any process in the local copy of the cluster's directory matches.
 func (c *Cluster) anyProcess(matches func(directory.Process) bool) (found bool) {
 	c.dir.read(func(s *directory.State) { found = slices.ContainsFunc(s.Processes(), matches) })
 	return found

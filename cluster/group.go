@@ -23,7 +23,7 @@ import (
 // do.
 //
 // Calls wait for a leader until their context ends, and follow leader changes. They need a quorum of the directory
-// group, which stores the catalog of groups, only if this process does not know the group's name. Even a Stale query
+// group, which records the cluster's groups, only if this process does not know the group's name. Even a Stale query
 // waits if, for ten election timeouts, the replica has heard from neither the directory group nor its own leader.
 //
 // A command is retried only if it is known not to be in the log, or if it has a [typed.Key]. Without a key, it fails
@@ -85,8 +85,9 @@ type route struct {
 	// lineage is the original ID of the group that receives the calls, or empty if none is chosen yet. Restoring a
 	// backup changes a group's ID, but not its lineage.
 	lineage raft.GroupID
-	// guessed is true if the group was looked up in a stale catalog, so its name may already belong to a newer group.
-	// Calls stay with the group anyway, because a command that was sent there has an unknown outcome.
+	// guessed is true if the group was looked up in a stale copy of the cluster's directory, so its name may already
+	// belong to a newer group. Calls stay with the group anyway, because a command that was sent there has an unknown
+	// outcome.
 	guessed bool
 }
 
@@ -107,11 +108,12 @@ func (r *route) Query(ctx context.Context, q bridge.Query[node.ReadOption]) ([]b
 	return answer.reply, err
 }
 
-// record returns the catalog entry of the group to call. Its phase is Ready, Deleting or Restoring. It binds later
-// calls to that group only if the local catalog is recent, because a stale one may map the name to a deleted group.
+// record returns the directory's record of the group to call. Its phase is Ready, Deleting or Restoring. It binds later
+// calls to that group only if the local copy of the directory is recent, because a stale one may map the name to a
+// deleted group.
 func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 	if lineage, _ := r.pinned(); lineage == "" {
-		// The cached name may refer to a deleted group. Trust it only if the cache is recent and the catalog's format
+		// The cached name may refer to a deleted group. Trust it only if the cache is recent and the directory's format
 		// is newer than version 1, which allows immediate reuse of names.
 		trusted := r.c.upgraded() && r.c.trusted()
 		if g, err = r.c.findGroup(ctx, r.name); err != nil || !trusted {

@@ -19,7 +19,7 @@ var ErrNoGroup = directory.ErrNoGroup
 // Create makes an empty group, and returns when every process can use it. If the group exists, Create succeeds without
 // changing it. A name has 1 to 48 letters, digits or any of "._-".
 //
-// Create blocks while the cluster's catalog is unavailable, fewer than Options.Replicas processes have joined, or a
+// Create blocks while the cluster's directory is unavailable, fewer than Options.Replicas processes have joined, or a
 // group of that name is being deleted or restored. It gives up when ctx ends. After an error the group may still be
 // created, unless [raft.OutcomeOf] returns NotAppended. It is always safe to retry.
 //
@@ -78,7 +78,7 @@ func tooManyGroups(limit int) error {
 var errCreationOpen = errors.New("the directory's answer was lost, and the group may have been " +
 	"created and deleted meanwhile")
 
-// record adds a new group to the cluster's catalog. If the outcome is unknown, it retries only while the catalog's
+// record adds a new group to the cluster's directory. If the outcome is unknown, it retries only while the directory's
 // entry for that name is unchanged. Otherwise a retry could recreate a group that someone has just deleted.
 func (c *Cluster) record(ctx context.Context, create directory.Create) error {
 	touched, stop := c.dir.follow(create.Name)
@@ -172,7 +172,7 @@ func whyNotDeleted(g directory.Group) string {
 // defines a feed, a group that can't be asked counts as having events left. [Cluster.Discard] deletes such a group
 // anyway.
 //
-// Delete needs the cluster's catalog and a majority of the group, and waits for them until ctx ends. If the group has
+// Delete needs the cluster's directory and a majority of the group, and waits for them until ctx ends. If the group has
 // no majority or hangs, Delete instead waits until every process that may have a replica has learned of the deletion.
 // It skips retired processes, which an operator has declared permanently gone. If [raft.OutcomeOf] returns Committed
 // for the error, the cluster completes the deletion by itself. It is safe to retry, unless the name has been reused.
@@ -232,7 +232,7 @@ func (c *Cluster) delete(ctx context.Context, name string, deliver bool) (raft.O
 // Groups returns the sorted names of the groups. A group is listed once it is fully created, and until it is fully
 // deleted. The list reflects every Create and Delete that has already returned on any process.
 //
-// Groups blocks while the cluster's catalog is unavailable, or is new and still discovering the existing groups. It
+// Groups blocks while the cluster's directory is unavailable, or is new and still discovering the existing groups. It
 // gives up when ctx ends.
 func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	ctx, cancel := c.bound(ctx)
@@ -253,7 +253,7 @@ func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// resolve returns the catalog's record of the named group, if the group is Ready. The record may come from a stale
+// resolve returns the directory's record of the named group, if the group is Ready. The record may come from a stale
 // cache. During a deletion the group may still answer other processes, so resolve waits for the deletion to finish
 // before it returns ErrNoGroup.
 func (c *Cluster) resolve(ctx context.Context, name string) (directory.Group, error) {

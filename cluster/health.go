@@ -15,11 +15,10 @@ import (
 // Health summarizes the health of a whole cluster, as shown by raftctl and the admin web page. Its size does not grow
 // with the number of groups.
 type Health struct {
-	// Quorum is true if the directory group, which stores the catalog of processes and groups, has answered. Otherwise
-	// this report is based on a local copy of the catalog, which may be stale.
+	// Quorum is true if the directory group, which records the cluster's processes and groups, has answered. Otherwise
+	// this report is based on a local copy of those records, which may be stale.
 	Quorum bool
-	// Spare is how many more voters can fail before some group becomes unavailable. That includes the internal group
-	// that stores the cluster's catalog.
+	// Spare is how many more voters can fail before some group becomes unavailable. That includes the directory group.
 	Spare int
 	// Processes counts the processes by state: "up", "failed", "silent" (not answering) and "dead" (silent for
 	// Options.DeadAfter). Groups counts the groups by state: "ok", "creating", "deleting", "unlisted", "unconfirmed",

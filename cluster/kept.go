@@ -25,11 +25,11 @@ import (
 // process, which may still be accepting writes behind a partition. The log can't rule that out, even if it ends with
 // the group's shutdown entry (bridge.End).
 //
-// A marker file stops each kept replica from restarting and taking back its name if the cluster's catalog is lost.
+// A marker file stops each kept replica from restarting and taking back its name if the cluster's directory is lost.
 
 // mustKeep reports whether the local replica of a deleted group must stay on disk, because an operator has
-// decommissioned this process. The cached group catalog is recent enough to decide: if it shows the deletion, it also
-// shows any earlier decommissioning.
+// decommissioned this process. The local copy of the cluster's directory is recent enough to decide: if it shows the
+// deletion, it also shows any earlier decommissioning.
 func (c *Cluster) mustKeep(id raft.GroupID) bool {
 	retired := c.ownNotice() == notice.Retired
 	c.dir.read(func(s *directory.State) { retired = retired || s.Retired(c.hostOpts.ID) })

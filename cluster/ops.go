@@ -178,8 +178,8 @@ func (c operated) Pause(ctx context.Context, paused bool) error {
 	return c.order(ctx, "pause or resume", directory.Command{Pause: &paused})
 }
 
-// order proposes an operator's change to the cluster's catalog. An error has the outcome NotAppended if the change was
-// rejected, and Unknown if it may have taken effect.
+// order proposes an operator's change to the cluster's directory. An error has the outcome NotAppended if the change
+// was rejected, and Unknown if it may have taken effect.
 func (c operated) order(ctx context.Context, op string, cmd directory.Command) error {
 	err := c.propose(ctx, cmd)
 	for _, refusal := range []error{

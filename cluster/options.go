@@ -31,9 +31,9 @@ type Options struct {
 	// of a cluster never bootstraps without "raftctl bootstrap".
 	Bootstrap node.BootstrapMode
 
-	// Replicas is how many voters each group has, including the internal group that stores the cluster catalog. It is
-	// an odd number up to 15. Default 3. If you raise it, existing groups grow. If you lower it, they keep their
-	// voters.
+	// Replicas is how many voters each group has, including the directory group, which records the cluster's processes
+	// and groups. It is an odd number up to 15. Default 3. If you raise it, existing groups grow. If you lower it, they
+	// keep their voters.
 	Replicas int
 	// DeadAfter is how long a voter must have been unusable before it is replaced, as when its process is silent or the
 	// replica has failed. Allow for a reboot. Default 10 minutes.
@@ -46,9 +46,9 @@ type Options struct {
 	// label.
 	Labels map[string]string
 
-	// HoldVersion keeps the cluster's catalog of groups in its current data format, so that you can roll back to the
-	// previous release of this library. Lowering node.Options.Version in Configure has the same effect. Features that
-	// need the new format are unavailable while any process sets HoldVersion; see docs/UPGRADE_NOTES.md.
+	// HoldVersion keeps the cluster's directory in its current data format, so that you can roll back to the previous
+	// release of this library. Lowering node.Options.Version in Configure has the same effect. Features that need the
+	// new format are unavailable while any process sets HoldVersion; see docs/UPGRADE_NOTES.md.
 	HoldVersion bool
 
 	// Configure, if set, is called before each replica starts, to adjust options such as o.Snapshot and

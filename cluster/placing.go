@@ -35,8 +35,7 @@ type attempt struct {
 	patience time.Duration
 }
 
-// placeGroups assigns IDs and initial voters to new groups. It runs on the leader of the Raft group that stores the
-// cluster's catalog.
+// placeGroups assigns IDs and initial voters to new groups. It runs on the leader of the directory group.
 func (c *Cluster) placeGroups(ctx context.Context, member *node.Node) {
 	p := placer{Cluster: c, member: member}
 	for ctx.Err() == nil {

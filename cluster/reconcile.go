@@ -10,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reconcile bootstraps, shuts down or deletes a group's local replica, to match this process's copy of the group
-// catalog. A stale copy is harmless: deletions are final, and a process may bootstrap each group only once (see
+// reconcile bootstraps, shuts down or deletes a group's local replica, to match this process's copy of the cluster's
+// directory. A stale copy is harmless: deletions are final, and a process may bootstrap each group only once (see
 // replicas.permits).
 func (c *Cluster) reconcile(id raft.GroupID) error {
 	permit, current := c.replicas.takePermit(id), c.dir.current.Load()
@@ -28,8 +28,8 @@ func (c *Cluster) reconcile(id raft.GroupID) error {
 			"adopted under that id. It is kept, and not served; check the seeds", "group", string(id))
 	}
 	// founder is true if this process is an initial voter of a group that is being bootstrapped. After a restart
-	// (permit == nil), the process may only join with an empty replica. That requires an up-to-date group catalog,
-	// because a stale one may show a bootstrap that ended long ago.
+	// (permit == nil), the process may only join with an empty replica. That requires an up-to-date copy of the
+	// cluster's directory, because a stale one may show a bootstrap that ended long ago.
 	founder := g.Phase == directory.Founding && g.Lists(c.hostOpts.ID) && (current || permit != nil)
 	n, runs := c.host.Group(id)
 	_, stored := c.replicas.unstarted.Load(id)
@@ -122,8 +122,8 @@ func (c *Cluster) dropDeleted(id raft.GroupID, g directory.Group) error {
 	return c.reportDropped(id, g)
 }
 
-// reportDropped records in the cluster's catalog that this process no longer runs the deleted group g, if the deletion
-// is waiting for that confirmation.
+// reportDropped records in the cluster's directory that this process no longer runs the deleted group g, if the
+// deletion is waiting for that confirmation.
 func (c *Cluster) reportDropped(id raft.GroupID, g directory.Group) error {
 	if !g.Counted() || !g.Lists(c.hostOpts.ID) {
 		return nil
@@ -149,14 +149,14 @@ func (r *replicas) returnPermit(id raft.GroupID, permit []directory.Founder) {
 	}
 }
 
-// milestone is an event in a group's lifecycle that a replica must record in the cluster's catalog.
+// milestone is an event in a group's lifecycle that a replica must record in the cluster's directory.
 type milestone int
 
 const (
 	noMilestone milestone = iota
 	// founding means that a new group has committed its first entry.
 	founding
-	// claiming means that a group on disk is missing from the cluster's catalog. The replica registers the group, and
+	// claiming means that a group on disk is missing from the cluster's directory. The replica registers the group, and
 	// reports again once it serves requests.
 	claiming
 	// restoring means that a group created from a backup has finished loading it.
@@ -166,14 +166,14 @@ const (
 )
 
 // reporter is a goroutine that waits for an event, such as the end of a group's bootstrap, and records it in the
-// cluster's catalog.
+// cluster's directory.
 type reporter struct {
 	milestone milestone
 	replica   *node.Node
 	cancel    context.CancelFunc
 }
 
-// setReporter ensures that a goroutine waits for event e on replica n, and records it in the cluster's catalog. It
+// setReporter ensures that a goroutine waits for event e on replica n, and records it in the cluster's directory. It
 // cancels any other such goroutine of the group.
 func (c *Cluster) setReporter(id raft.GroupID, e milestone, n *node.Node) {
 	r := &c.replicas
@@ -200,8 +200,8 @@ func (c *Cluster) setReporter(id raft.GroupID, e milestone, n *node.Node) {
 	})
 }
 
-// reportFounded waits until a new group has committed an entry, and marks it Ready in the cluster's catalog. It skips
-// the wait if the replica has application data: the group then looks new only because the catalog was rolled back.
+// reportFounded waits until a new group has committed an entry, and marks it Ready in the cluster's directory. It skips
+// the wait if the replica has application data: the group then looks new only because the directory was rolled back.
 func (c *Cluster) reportFounded(ctx context.Context, id raft.GroupID, n *node.Node) error {
 	if used, _ := c.hasData(n); !used {
 		if st := c.recordOf(id); st.Staged() {

@@ -8,16 +8,16 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// replicaRecord describes a local replica, according to this process's copy of the cluster's catalog of groups.
+// replicaRecord describes a local replica, according to this process's copy of the cluster's directory.
 type replicaRecord struct {
-	// Group is the group's entry in the cluster's catalog, or zero if there is none.
+	// Group is the group's entry in the cluster's directory, or zero if there is none.
 	directory.Group
 	// dead is true if the group was deleted. givenUp is true if its bootstrap was abandoned.
 	dead, givenUp bool
-	// otherLife is true if the local replica and the cluster's catalog use the same group ID for two separately
+	// otherLife is true if the local replica and the cluster's directory use the same group ID for two separately
 	// bootstrapped groups.
 	otherLife bool
-	// claimable is true if this process should register the group in the cluster's catalog. Either the group is
+	// claimable is true if this process should register the group in the cluster's directory. Either the group is
 	// unlisted and its name is free, or its entry is still unconfirmed.
 	claimable bool
 	// kept is true if the group was deleted, but this replica was left on disk for an operator. It stays true even if
@@ -49,7 +49,7 @@ func (c *Cluster) recordOf(id raft.GroupID) (st replicaRecord) {
 }
 
 // hasData reports whether a replica stores a command or a snapshot. Such data proves that the group was fully created,
-// whatever the cluster's catalog says, because an unfinished group gets no requests.
+// whatever the cluster's directory says, because an unfinished group gets no requests.
 func (c *Cluster) hasData(n *node.Node) (bool, error) {
 	return bridge.InsideOf[*node.Node, node.ApplyOption, node.ReadOption](c.host).HasData(n)
 }

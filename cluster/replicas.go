@@ -13,9 +13,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Each process bootstraps and deletes its own replicas to match the cluster's catalog of groups. It checks a group when
-// the group's catalog record changes, and all groups after a start or a snapshot. Package placement moves and rebuilds
-// replicas.
+// Each process bootstraps and deletes its own replicas to match the cluster's directory. It checks a group when the
+// group's record changes, and all groups after a start or a snapshot. Package placement moves and rebuilds replicas.
 
 // maxReconciling is how many groups a process reconciles at once.
 const maxReconciling = 32
@@ -38,15 +37,14 @@ type replicas struct {
 	busy map[raft.GroupID]bool
 	// failed is the set of groups whose last reconciliation failed and must be retried.
 	failed map[raft.GroupID]bool
-	// permits maps each group that this process may bootstrap to its initial voters. The cluster's catalog grants each
-	// permit for a single use, and a restart of the process invalidates it. So no group is bootstrapped twice, even
-	// after a log replay, a restore of the catalog, or a lost disk.
+	// permits maps each group that this process may bootstrap to its initial voters. The cluster's directory grants
+	// each permit for a single use, and a restart of the process invalidates it. So no group is bootstrapped twice,
+	// even after a log replay, a restore of the directory group, or a lost disk.
 	permits   map[raft.GroupID][]directory.Founder
 	reporters map[raft.GroupID]reporter
 }
 
-// startReplicas starts the replicas on disk, and the goroutine that reconciles them with the cluster's catalog of
-// groups.
+// startReplicas starts the replicas on disk, and the goroutine that reconciles them with the cluster's directory.
 func (c *Cluster) startReplicas() error {
 	c.replicas = replicas{
 		wake: make(chan struct{}, 1), all: true, addresses: true,
@@ -78,8 +76,8 @@ func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 	_, stored := c.replicas.unstarted.Load(o.Group)
 	var err error
 	if !c.upgraded() {
-		// Register the replica in the cluster's catalog first. With catalog format 1, deleting a group waits only for
-		// registered replicas.
+		// Register the replica in the cluster's directory first. With the directory's format 1, deleting a group waits
+		// only for registered replicas.
 		err = c.propose(ctx,
 			directory.Command{Enlist: &directory.Replica{ID: o.Group, On: c.hostOpts.ID}})
 	} else if err = c.sync(ctx); err == nil && c.drained(c.hostOpts.ID) {
@@ -114,8 +112,8 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 	if c.opts.Configure != nil {
 		c.opts.Configure(name(), &all)
 		if all.Version < c.version {
-			// The application pins this group to an older version, so pin the version of the cluster's catalog too.
-			// This is early enough: replicas on disk start before the catalog's replica does.
+			// The application pins this group to an older version, so pin the version of the cluster's directory too.
+			// This is early enough: replicas on disk start before the directory group's replica does.
 			c.dir.HoldVersion()
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // renames it to the original group's name.
 //
 // The new group's replicas also request the rename once they have the backup. That redoes the rename if a rollback of
-// the cluster's catalog has undone it.
+// the cluster's directory has undone it.
 
 var errRestoring = errors.New("the group is being restored from a backup; if that was " +
 	"interrupted, repeat raftctl restore, or delete the group")
@@ -70,7 +70,7 @@ func (c operated) proposeStage(ctx context.Context, stage directory.Stage) (err 
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
 	// Call lookUp only for its side effect: for an unknown name, it waits until the processes have registered their
-	// existing groups in the cluster's catalog.
+	// existing groups in the cluster's directory.
 	if _, err = c.lookUp(ctx, directory.StagedName(stage.Names[0])); err == nil {
 		stage.Limit, err = c.awaitProcesses(ctx)
 	}

@@ -74,8 +74,8 @@ func (r *router) remember(id raft.GroupID, leader raft.PeerID) {
 	}
 }
 
-// findGroup looks up a group in the cluster's catalog. On a local miss it asks the catalog's leader, because the group
-// may be new.
+// findGroup looks up a group in the cluster's directory. On a local miss it asks the directory group's leader, because
+// the group may be new.
 func (c *Cluster) findGroup(ctx context.Context, name string) (directory.Group, error) {
 	if err := c.awaitFirstSync(ctx); err != nil {
 		return directory.Group{}, err

@@ -16,30 +16,31 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A process's copy of the group catalog may be stale, so it is only a routing hint. Before reporting that a group does
-// not exist, the process refreshes its copy from the catalog's Raft leader, directly or through another process.
+// A process's copy of the cluster's directory may be stale, so it is only a routing hint. Before reporting that a group
+// does not exist, the process refreshes its copy from the directory group's leader, directly or through another
+// process.
 
 const (
-	// trustTimeouts is how long, in election timeouts, a process may rely on its copy of the group catalog after
+	// trustTimeouts is how long, in election timeouts, a process may rely on its copy of the cluster's directory after
 	// updating it. The value is part of the protocol: the name of a deleted group must stay unused for longer than
 	// this.
 	trustTimeouts = 10
-	// syncTimeouts is the interval, in election timeouts, at which a process updates its copy of the group catalog in
-	// the background.
+	// syncTimeouts is the interval, in election timeouts, at which a process updates its copy of the cluster's
+	// directory in the background.
 	syncTimeouts = 3
 
-	// copyService names the RPC service that returns the current group catalog.
+	// copyService names the RPC service that returns a current copy of the cluster's directory.
 	copyService = "copy"
-	// maxCopies limits how many requests for a copy of the group catalog a process serves concurrently.
+	// maxCopies limits how many requests for a copy of the cluster's directory a process serves concurrently.
 	maxCopies = 16
 )
 
-// fetcher downloads the group catalog from other processes, for one caller at a time.
+// fetcher downloads the cluster's directory from other processes, for one caller at a time.
 type fetcher struct {
 	turn chan struct{}
-	// begun is the sequence number of the last catalog download that was started.
+	// begun is the sequence number of the last download that was started.
 	begun atomic.Uint64
-	// succeeded is the sequence number of the last successful catalog download. fetcher.turn guards it.
+	// succeeded is the sequence number of the last successful download. fetcher.turn guards it.
 	succeeded uint64
 }
 
@@ -49,7 +50,7 @@ func (c *Cluster) startSync() error {
 	c.rpc.Handle(appliedService, rpc.Service{Allow: c.allowProcess, Serve: c.serveApplied})
 	c.spawn(func() {
 		for {
-			// Ignore a failed background sync. Code that needs an up-to-date catalog calls sync itself, and handles the
+			// Ignore a failed background sync. Code that needs an up-to-date copy calls sync itself, and handles the
 			// error.
 			_ = c.sync(c.life)
 			if !sleep(c.life, syncTimeouts*c.timeout) {
@@ -60,8 +61,8 @@ func (c *Cluster) startSync() error {
 	return nil
 }
 
-// sync updates this process's copy of the group catalog. On success, the copy includes every change committed before
-// the call.
+// sync updates this process's copy of the cluster's directory. On success, the copy includes every change committed
+// before the call.
 func (c *Cluster) sync(ctx context.Context) error {
 	return c.ask(ctx, func(ctx context.Context, n *node.Node) error {
 		ctx, cancel := context.WithCancel(ctx)
@@ -75,7 +76,7 @@ func (c *Cluster) sync(ctx context.Context) error {
 			}
 		})
 		err := c.readOwn(ctx, n)
-		// A removed member can't serve reads. Wait for the concurrent download of the catalog from another process,
+		// A removed member can't serve reads. Wait for the concurrent download of the directory from another process,
 		// which cancels ctx on success.
 		if errors.Is(err, raft.ErrRemoved) {
 			<-ctx.Done()
@@ -88,7 +89,7 @@ func (c *Cluster) sync(ctx context.Context) error {
 	})
 }
 
-// readOwn brings the local copy of the group catalog up to date, by a linearizable read on its replica n.
+// readOwn brings the local copy of the cluster's directory up to date, by a linearizable read on its replica n.
 func (c *Cluster) readOwn(ctx context.Context, n *node.Node) error {
 	begun := c.dir.beginSync()
 	_, err := n.Read(ctx)
@@ -100,8 +101,8 @@ func (c *Cluster) readOwn(ctx context.Context, n *node.Node) error {
 
 var errNoCopy = errors.New("no other process reaches the directory")
 
-// fetch downloads the group catalog from another process. Downloads are numbered, so that concurrent callers can share
-// one: fetch does nothing if a download after the given number has succeeded.
+// fetch downloads the cluster's directory from another process. Downloads are numbered, so that concurrent callers can
+// share one: fetch does nothing if a download after the given number has succeeded.
 func (c *Cluster) fetch(ctx context.Context, n *node.Node, before uint64) error {
 	f := &c.fetcher
 	select {
@@ -140,7 +141,7 @@ func (c *Cluster) fetch(ctx context.Context, n *node.Node, before uint64) error 
 	return errNoCopy
 }
 
-// serveCopy replies with a snapshot of the group catalog. The reply is empty if the caller is up to date.
+// serveCopy replies with a snapshot of the cluster's directory. The reply is empty if the caller is up to date.
 func (c *Cluster) serveCopy(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
 	r := rpc.Fields{Rest: body}
 	index, life, recovery := raft.Index(r.Number()), r.Number(), raft.Term(r.Number())
@@ -168,8 +169,8 @@ func (c *Cluster) serveCopy(ctx context.Context, _ raft.PeerID, body []byte) ([]
 	return image.Encode(), nil
 }
 
-// awaitFirstSync waits, with a timeout, for the first update of the local group catalog since startup. Otherwise,
-// replicas that were down while their group was deleted could form a majority and serve it again.
+// awaitFirstSync waits, with a timeout, for the first update of the local copy of the cluster's directory since
+// startup. Otherwise, replicas that were down while their group was deleted could form a majority and serve it again.
 func (c *Cluster) awaitFirstSync(ctx context.Context) error {
 	if c.dir.current.Load() {
 		return nil
@@ -182,20 +183,20 @@ func (c *Cluster) awaitFirstSync(ctx context.Context) error {
 	return nil
 }
 
-// trusted reports whether the local copy of the group catalog is so recent that none of its names can have been
+// trusted reports whether the local copy of the cluster's directory is so recent that none of its names can have been
 // reassigned to a new group.
 func (c *Cluster) trusted() bool { return c.dir.currentWithin(trustTimeouts * c.timeout) }
 
-// needsLeader reports whether this process must contact the leader of the cluster's catalog: to register after startup,
-// to refresh a stale copy of the catalog, or to commit a change that is overdue.
+// needsLeader reports whether this process must contact the leader of the directory group: to register after startup,
+// to refresh a stale copy of the directory, or to commit a change that is overdue.
 func (c *Cluster) needsLeader() bool {
 	var own directory.Process
 	c.dir.read(func(s *directory.State) { own, _ = s.Process(c.hostOpts.ID) })
 	return own.Run != c.run || !c.trusted() || c.overdueChanges.Load() > 0
 }
 
-// bounded limits how stale a read may be while the local group catalog is out of date. Otherwise the read could be
-// served by a deleted group whose name now belongs to a new one.
+// bounded limits how stale a read may be while the local copy of the cluster's directory is out of date. Otherwise the
+// read could be served by a deleted group whose name now belongs to a new one.
 func (c *Cluster) bounded(o bridge.Read) bridge.Read {
 	limit := trustTimeouts * c.timeout
 	unbounded := node.ReadMode(o.Mode) == node.Stale && o.MaxStale == 0

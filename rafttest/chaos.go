@@ -77,7 +77,7 @@ func (c *chaos) submit(m *member, cmd []byte) {
 		n.Submit(cmd, func(node.Result, error) { c.pending.Done() })
 		return
 	}
-	// An application with the option typed.Atomic dry-runs a command before proposing it. The asynchronous Node.Submit
+	// An application with the option typed.Atomic tries a command before proposing it. The asynchronous Node.Submit
 	// would skip that step, so call the blocking Node.Apply in a goroutine.
 	c.pending.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)

@@ -12,11 +12,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// With typed.Atomic, a member dry-runs each command before proposing it, and rejects a command that panics. The group
-// survives, but the panic is still a bug, so this file reports it as a warning. It also dry-runs the commands that
+// With typed.Atomic, a member tries each command before proposing it, and rejects a command that panics. The group
+// survives, but the panic is still a bug, so this file reports it as a warning. It also tries the commands that
 // rafttest adds to a log directly.
 
-// panicNote builds the warning for a command that has panicked when it was dry-run before being proposed.
+// panicNote builds the warning for a command that has panicked in the trial before its proposal.
 func panicNote(m fsm.StateMachine, cmd []byte, value string, stack []byte) note {
 	name, _, _ := m.(typedMachine).TypedCommand(cmd)
 	return note{"panic in " + name, fmt.Sprintf("the command %s panics: %s\nWith typed.Atomic its caller gets an error, "+
@@ -34,8 +34,8 @@ func commandFrames(stack string) string {
 	return stack
 }
 
-// panicsOnTrial dry-runs the command in e on the current state of m, as a member does before proposing it. If the
-// command panics, it returns a warning and true.
+// panicsOnTrial tries the command in e on the current state of m, as a member does before proposing it. If the command
+// panics, it returns a warning and true.
 func panicsOnTrial(m fsm.StateMachine, e raft.Entry) (_ note, panics bool) {
 	if t, typed := m.(typedMachine); typed {
 		if value, stack := t.TypedTrial(e); stack != nil {
@@ -64,21 +64,21 @@ func (c *checker) firstReplay() *replayRun {
 	return t
 }
 
-// panicError is the error with which package typed rejects a command that has panicked in the dry run before its
+// panicError is the error with which package typed rejects a command that has panicked in the trial before its
 // proposal. It may be wrapped.
 type panicError interface {
 	error
 	TypedPanic() (value string, stack []byte)
 }
 
-// NeedsTrial reports whether cmd needs a dry run before it is proposed. This wrapper must forward NeedsTrial and Try,
+// NeedsTrial reports whether cmd needs a trial before it is proposed. This wrapper must forward NeedsTrial and Try,
 // because the node finds them by a type assertion.
 func (o *observer) NeedsTrial(cmd []byte) bool {
 	t, typed := typedWithin(o.machine).(typedMachine)
 	return typed && t.NeedsTrial(cmd)
 }
 
-// Try dry-runs a command on the wrapped state machine before the command is proposed. If the command is rejected
+// Try runs a command's trial on the wrapped state machine before the command is proposed. If the command is rejected
 // because it panics, Try records a warning.
 func (o *observer) Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	m := typedWithin(o.machine)
@@ -90,8 +90,8 @@ func (o *observer) Try(ctx context.Context, cmd []byte, next raft.LogID, confirm
 	return proposal, err
 }
 
-// refusedPanics collects warnings about commands that a member has refused to propose, because they panicked in a dry
-// run. It is safe for concurrent use.
+// refusedPanics collects warnings about commands that a member has refused to propose, because they panicked on trial.
+// It is safe for concurrent use.
 type refusedPanics struct {
 	mu    sync.Mutex
 	notes notes
@@ -109,8 +109,8 @@ func (r *refusedPanics) list() notes {
 	return slices.Clone(r.notes)
 }
 
-// reportPanics reports the commands that members have rejected because they panicked in a dry run. Each is reported
-// once: as a test failure with WithStrictChecks, and otherwise as a warning.
+// reportPanics reports the commands that members have rejected because they panicked on trial. Each is reported once:
+// as a test failure with WithStrictChecks, and otherwise as a warning.
 func (g *Group) reportPanics() {
 	g.t.Helper()
 	if !g.strict {

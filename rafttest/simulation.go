@@ -55,7 +55,7 @@ type historyNode struct {
 	after  map[raft.Index]*historyNode
 	// configured is the log index of the newest configuration entry at or before this entry.
 	configured raft.Index
-	// refused is true if the command panics in the dry run that precedes a proposal. A real member would have kept the
+	// refused is true if the command panics in the trial that precedes a proposal. A real member would have kept the
 	// command out of the log, so no simulated member applies it.
 	refused bool
 }

@@ -51,15 +51,15 @@ func drainSelf(ctx context.Context, c clusterhealth.Cluster, dir string) error {
 			return err
 		}
 	}
-	// Retry, because Drain fails until the cluster's catalog lists this process.
+	// Retry, because Drain fails until the cluster's directory lists this process.
 	for err := c.Drain(ctx, self, false); err != nil; err = c.Drain(ctx, self, false) {
 		if !pause(ctx, askPause) {
 			return err
 		}
 	}
 	for {
-		// Check the cluster's catalog as well as the local disk. The catalog may assign a new group's replica to this
-		// process before the process has stored it.
+		// Check the cluster's directory as well as the local disk. The cluster may assign a new group's replica to
+		// this process before the process has stored it.
 		listed := func(g adminjson.ClusterGroup) bool { return slices.Contains(g.Replicas, self) }
 		placed, stored := slices.ContainsFunc(c.Intent().Groups, listed), countStored(c)
 		if !placed && stored == 0 {

@@ -15,8 +15,8 @@ import (
 type keptBackup struct {
 	// taken is when the backup began, in a format that sorts by time.
 	taken string
-	// life is the group's random bootstrap ID, as 16 hex digits. For a whole cluster, it is the ID of the group that
-	// stores the catalog.
+	// life is the group's random bootstrap ID, as 16 hex digits. For a whole cluster, it is the ID of the directory
+	// group.
 	life string
 	// flaw is incompleteSuffix or unverifiedSuffix. It is empty for a good backup.
 	flaw string

@@ -68,7 +68,7 @@ func (l *lazyBody) Read(p []byte) (int, error) {
 }
 
 // toBackUp returns the groups to back up, by name. Its second result names the groups that are skipped because they are
-// on disk, but not in the cluster's catalog.
+// on disk, but not in the cluster's directory.
 func (t *tool) toBackUp(
 	ctx context.Context, c *clusterClient, flags backupFlags,
 ) (groups map[raft.GroupID]adminjson.ClusterGroup, unlisted []raft.GroupID, err error) {
@@ -170,8 +170,8 @@ func (t *tool) downloadCluster(
 		return inContext(err)
 	}
 	if flags.keep > 0 {
-		// Groups that the cluster's catalog does not list were not backed up. Report the backup as incomplete, so that
-		// --keep does not delete older backups that may contain them.
+		// Groups that the cluster's directory does not list were not backed up. Report the backup as incomplete, so
+		// that --keep does not delete older backups that may contain them.
 		missing = append(missing, unlisted...)
 	}
 	if len(missing) == 0 {

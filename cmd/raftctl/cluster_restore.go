@@ -35,8 +35,8 @@ type clusterRestore struct {
 	unfinished map[string]bool                   // the names whose restore is unfinished
 	// stages is true if the cluster can restore a backup into a hidden group, and then swap that group in.
 	stages bool
-	// directoryHasQuorum is true if the Raft group that stores the cluster's catalog had a quorum when it listed the
-	// groups. If not, the list may be stale, and may miss unfinished restores.
+	// directoryHasQuorum is true if the directory group had a quorum when it listed the groups. If not, the list may be
+	// stale, and may miss unfinished restores.
 	directoryHasQuorum bool
 }
 

@@ -53,8 +53,8 @@ func (c *client) finder(v *view, tried map[raft.PeerID]bool) (*client, map[strin
 	finder := c.forGroup(raft.GroupID(c.group), nil)
 	finder.users = map[string]*url.Userinfo{}
 	if base, ok := clusterOfDirectory(guide); ok {
-		// In the group that stores the cluster's catalog, an advertised URL points to a process, not to a member. So
-		// build each member's URL from its ID.
+		// In the directory group, an advertised URL points to a process, not to a member. So build each member's URL
+		// from its ID.
 		for _, id := range guide.members() {
 			if addr := base + "/~" + string(id) + "/directory"; !tried[id] && !v.asked(id) {
 				tried[id], finder.addrs = true, append(finder.addrs, addr)

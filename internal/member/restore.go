@@ -76,10 +76,10 @@ func NewRestore(id uint64, last raft.Index, size int64, sum uint32, chunk int) *
 	}
 }
 
-// TrialID returns the ID of the dry run ([apply.Trial]) that first tests the backup on one member.
+// TrialID returns the ID of the trial ([apply.Trial]) that first tests the backup on one member.
 func (r *Restore) TrialID() uint64 { return ^r.id }
 
-// Pending returns the ID with which to abort the current phase of the restore: the dry run or the real transfer.
+// Pending returns the ID with which to abort the current phase of the restore: the trial or the real transfer.
 func (r *Restore) Pending() uint64 {
 	if r.tried {
 		return r.id
@@ -183,7 +183,7 @@ func (r *Restore) Settled(now time.Duration, number uint32, at raft.Index, resul
 	}
 }
 
-// settleTrial handles the outcome of either of the two log entries of the restore's dry run ([apply.Trial]). The second
+// settleTrial handles the outcome of either of the two log entries of the restore's trial ([apply.Trial]). The second
 // one's result says whether the backup is readable.
 func (r *Restore) settleTrial(now time.Duration, s *sentChunk) {
 	verdict, _ := s.result.(*apply.Verdict)

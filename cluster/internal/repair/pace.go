@@ -11,7 +11,7 @@ import (
 // groups.
 type Situation struct {
 	Decision
-	// Directory increases whenever the cluster's catalog changes.
+	// Directory increases whenever the cluster's directory changes.
 	Directory uint64
 	Pulses    map[raft.PeerID]Pulse
 }

@@ -88,8 +88,8 @@ func (m *Loop) check() {
 func (m *Loop) own() Own {
 	self, r := m.Host.ID(), &m.probe.readiness
 	own := Own{Groups: map[raft.GroupID]Replica{}}
-	// changing is true during a membership change of the group that stores the cluster's catalog. A starting process is
-	// not ready then, because its vote may not count yet.
+	// changing is true during a membership change of the directory group. A starting process is not ready then, because
+	// its vote may not count yet.
 	changing := false
 	if n := m.Member(); n != nil {
 		own.Directory = m.describe(n, true)
@@ -100,8 +100,8 @@ func (m *Loop) own() Own {
 		stored[g] = true
 	}
 	m.Read(func(s *directory.State) {
-		// A starting process is not ready until its copy of the group catalog is up to date. Each start commits a new
-		// ID, m.Start, to the catalog, so a copy without that ID is stale.
+		// A starting process is not ready until its copy of the cluster's directory is up to date. Each start commits a
+		// new ID, m.Start, to the directory, so a copy without that ID is stale.
 		if p, listed := s.Process(self); !listed ||
 			((p.Run != m.Start || changing) && own.Directory.Condition == Working && !r.wasReady) {
 			own.Directory.Condition = Lacking
@@ -150,8 +150,7 @@ func (m *Loop) describe(n *node.Node, mayLearn bool) Replica {
 	return r
 }
 
-// askAbout asks all other processes for the status of the given groups, and whether the group that stores the cluster's
-// catalog has a leader.
+// askAbout asks all other processes for the status of the given groups, and whether the directory group has a leader.
 func (m *Loop) askAbout(groups []raft.GroupID) (a Answers) {
 	var others []directory.Process
 	m.Read(func(s *directory.State) { others = s.Processes() })

@@ -37,13 +37,13 @@ type Replica struct {
 	// Index is the log index of the replica's configuration.
 	Index raft.Index
 	// Voters lists the group's voters. They come from the local configuration if this process is a voter in it, and
-	// otherwise from the cluster catalog.
+	// otherwise from the cluster's directory.
 	Voters []raft.PeerID
 }
 
 // Own holds the readiness facts that a process knows locally.
 type Own struct {
-	// Directory describes the local replica of the cluster catalog. Its Condition is Lacking while that replica may be
+	// Directory describes the local replica of the directory group. Its Condition is Lacking while that replica may be
 	// incomplete.
 	Directory Replica
 	// Groups describes the local replica of each group that this process stores, is a member of, or may be needed by
@@ -58,7 +58,7 @@ type Answers struct {
 	Silent  []raft.PeerID
 	// Drained lists the processes from which an operator wants all replicas moved.
 	Drained []raft.PeerID
-	// Led is true if some process knows a leader of the group that stores the cluster catalog.
+	// Led is true if some process knows a leader of the directory group.
 	Led bool
 }
 

@@ -1,6 +1,6 @@
-// Package repair replaces lost replicas and balances the groups of a cluster. It runs on the leader of the group that
-// stores the cluster catalog. It is stateless: each round starts from the processes' reports, so a new leader can
-// finish or undo its predecessor's work.
+// Package repair replaces lost replicas and balances the groups of a cluster. It runs on the leader of the directory
+// group. It is stateless: each round starts from the processes' reports, so a new leader can finish or undo its
+// predecessor's work.
 //
 // [Watch], [Policy] and [Pace] decide what may be done, package balance plans the steps, and package placement executes
 // them over the Raft transport.
@@ -23,13 +23,13 @@ import (
 
 // Options configures a [Loop]. All fields are required.
 type Options struct {
-	// Read calls a function with the local copy of the cluster catalog. Propose changes the catalog, and waits until
-	// the local copy has the change.
+	// Read calls a function with the local copy of the cluster's directory. Propose changes the directory, and waits
+	// until the local copy has the change.
 	Read    func(func(*directory.State))
 	Propose func(context.Context, directory.Command) error
 
 	Host *node.Host
-	// Member returns the local Raft node that replicates the cluster catalog, or nil until it runs.
+	// Member returns the local member of the directory group, or nil until it runs.
 	Member func() *node.Node
 	// Start is the random ID that this process chose at startup; see directory.Process.Run.
 	Start   uint64
@@ -45,7 +45,7 @@ type Options struct {
 	Voters          int // the minimum number of voters that each group should have
 }
 
-// roster is the cluster catalog without its list of groups.
+// roster is the cluster's directory without its list of groups.
 type roster struct {
 	index     raft.Index
 	paused    bool
@@ -88,8 +88,8 @@ func New(o Options) *Loop {
 	return m
 }
 
-// Run repairs the cluster until ctx ends. Call it while this process leads the group that stores the cluster catalog.
-// Each call restarts failure detection from zero. An old and a new leader may run it concurrently.
+// Run repairs the cluster until ctx ends. Call it while this process leads the directory group. Each call restarts
+// failure detection from zero. An old and a new leader may run it concurrently.
 func (m *Loop) Run(ctx context.Context) {
 	defer m.board.resign()
 	interval := m.ElectionTimeout

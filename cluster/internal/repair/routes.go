@@ -37,8 +37,8 @@ func (m *Loop) record(id raft.GroupID) (g directory.Group) {
 	return g
 }
 
-// reassign copies the groups' committed member lists into the cluster's catalog, which is used to route requests. The
-// catalog ignores outdated lists and deleted groups.
+// reassign copies the groups' committed member lists into the cluster's directory, which is used to route requests. The
+// directory ignores outdated lists and deleted groups.
 func (m *Loop) reassign(ctx context.Context, views []balance.Group) error {
 	var all []directory.Assignment
 	for _, view := range views {

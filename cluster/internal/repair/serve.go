@@ -44,8 +44,8 @@ func (m *Loop) Serve(r admin.Replicas, allow func(raft.PeerID) error, fault func
 	e.Handle(placementService, rpc.Service{Allow: planner, Serve: rpc.ServeHTTP(handler)})
 }
 
-// checkNotExcluded rejects a process that a forced recovery has removed from the group that stores the cluster's
-// catalog. Such processes may elect a rival leader, which would order conflicting replica moves.
+// checkNotExcluded rejects a process that a forced recovery has removed from the directory group. Such processes may
+// elect a rival leader, which would order conflicting replica moves.
 func checkNotExcluded(directory raft.Configuration, from raft.PeerID) error {
 	if _, member := directory.Peer(from); member || directory.Recovery == (raft.LogID{}) {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Status describes one process's repair [Loop]. The loop is Active only on the leader of the group that stores the
-// cluster's catalog. Elsewhere only the counters are set.
+// Status describes one process's repair [Loop]. The loop is Active only on the leader of the directory group. Elsewhere
+// only the counters are set.
 type Status struct {
 	Active      bool `json:"active"`
 	Paused      bool `json:"paused,omitempty"`

@@ -15,8 +15,7 @@ type Pulse struct {
 	// Changes is a counter that rises whenever one of the process's replicas starts, stops or has an event; see
 	// notice.Keeper.Changes.
 	Changes uint64 `json:"changes,string"`
-	// Led is true if the process knows who leads the group that stores the cluster's catalog. Release 6 of this library
-	// omits it.
+	// Led is true if the process knows who leads the directory group. Release 6 of this library omits it.
 	Led bool `json:"led,omitempty"`
 	// Version is the application's version on the process. It is valid only if HasVersion is set, because release 6 of
 	// this library sends neither field. A pointer can't replace the pair, because Pulse values are compared with ==.

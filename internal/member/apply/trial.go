@@ -17,7 +17,7 @@ import (
 // This keeps the applied index increasing. It also reveals a crash during the test: a [fsm.Durable] state machine that
 // restarts at the first index still contains the backup.
 type Trial struct {
-	// ID is the restore ID in the log entries that requested this dry run of a restore.
+	// ID is the restore ID in the log entries that requested this trial of a restore.
 	ID    uint64
 	a     *Applier
 	first raft.LogID

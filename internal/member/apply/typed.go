@@ -11,8 +11,8 @@ import (
 type typedMachine interface {
 	// RunningCommand describes the command being applied, even after it has panicked. The index is 0 if there is none.
 	RunningCommand() (index raft.Index, name, argument string)
-	// BeforeTrial returns cmd as the client submitted it. Package typed may dry-run a command before proposing it, and
-	// add data from that run to the command. BeforeTrial strips that data.
+	// BeforeTrial returns cmd as the client submitted it. Package typed may try a command before proposing it, and
+	// add data from that trial to the command. BeforeTrial strips that data.
 	BeforeTrial(cmd []byte) []byte
 }
 

@@ -128,6 +128,6 @@ const Restoring = "restoring"
 const (
 	Creating = "creating"
 	Deleting = "deleting"
-	// Unlisted means that processes store replicas of the group, but the cluster's catalog does not list it.
+	// Unlisted means that processes store replicas of the group, but the cluster's directory does not list it.
 	Unlisted = "unlisted"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Adoptable checks that the given groups can be added to the cluster's catalog, and returns their leaders' reports. It
-// skips groups that are already listed. Each group must have a leader, and all its members must have joined the
+// Adoptable checks that the given groups can be added to the cluster's directory, and returns their leaders' reports.
+// It skips groups that are already listed. Each group must have a leader, and all its members must have joined the
 // cluster. A member outside the cluster would be considered dead, and be replaced.
 func (v *View) Adoptable(ids []string) (leaders []adminjson.GroupRow, err error) {
 	groups, holders := map[string]adminjson.ClusterGroup{}, map[string]raft.GroupID{}

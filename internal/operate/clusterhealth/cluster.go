@@ -1,6 +1,6 @@
 // Package clusterhealth computes a cluster's health for the web page, raftctl and metrics. A process asks all others
-// for the status of their replicas, and compares the answers with its cached catalog of groups. That needs no quorum,
-// and wakes no idle group.
+// for the status of their replicas, and compares the answers with its copy of the cluster's directory. That needs no
+// quorum, and wakes no idle group.
 //
 // The package also connects packages admin and cluster, so that neither imports the other.
 package clusterhealth
@@ -31,7 +31,7 @@ type Cluster interface {
 	Sync(ctx context.Context) error
 	// Lists reports whether the process belongs to the cluster, according to locally cached metadata.
 	Lists(id raft.PeerID) bool
-	// Stray returns the name of a group that is on some disk but missing from the cluster's catalog. It also reports
+	// Stray returns the name of a group that is on some disk but missing from the cluster's directory. It also reports
 	// whether the group is known to be deleted.
 	Stray(id raft.GroupID) (name string, deleted bool)
 	// Keeps reports whether the local replica of a deleted group is kept until an operator discards it.
@@ -64,7 +64,7 @@ type Cluster interface {
 	// Restored is called after a backup was restored into a group. A group that was hidden during the restore now
 	// becomes visible under its real name.
 	Restored(ctx context.Context, id raft.GroupID) error
-	// Adopt adds a running group to the cluster's catalog, using its leader's report.
+	// Adopt adds a running group to the cluster's directory, using its leader's report.
 	Adopt(ctx context.Context, leader adminjson.GroupRow) error
 	// Drain requests that all replicas move off a process. If retire is true, it never gets replicas again.
 	Drain(ctx context.Context, id raft.PeerID, retire bool) error

@@ -51,7 +51,7 @@ type facts struct {
 	intent Intent
 	// quorum is true if the Raft group that stores the cluster's desired state has confirmed that f.intent is current.
 	quorum bool
-	// unjoined is true if the cluster's catalog does not list this process.
+	// unjoined is true if the cluster's directory does not list this process.
 	unjoined bool
 	// starting says why this process can't join or bootstrap the cluster yet. It is empty once any process is
 	// registered.
@@ -75,7 +75,7 @@ func (f *facts) process(id raft.PeerID) (adminjson.ClusterProcess, bool) {
 type View struct {
 	adminjson.Cluster
 	Groups []adminjson.ClusterGroup // sorted by name and ID
-	// unlisted holds the leader's report for each group that is missing from the cluster's catalog.
+	// unlisted holds the leader's report for each group that is missing from the cluster's directory.
 	unlisted map[raft.GroupID]adminjson.GroupRow
 }
 
@@ -196,7 +196,7 @@ func (j *viewBuilder) judgeDirectory() {
 }
 
 // judgeProcesses adds the problems and warnings about processes. An unresponsive process is a problem only if it has
-// replicas, or votes in the group that stores the cluster's catalog.
+// replicas, or votes in the directory group.
 func (j *viewBuilder) judgeProcesses() {
 	for _, p := range j.Processes {
 		if r := j.reports[p.ID]; r != nil && r.Replicas != j.Replicas {

@@ -38,7 +38,7 @@ func (j *viewBuilder) judgeGroups() {
 }
 
 // judgeRestores reports each unfinished restore of a backup. It advises a retry only if that can't overwrite newer
-// data. A completed restore can look unfinished after the cluster's catalog was rolled back.
+// data. A completed restore can look unfinished after the cluster's directory was rolled back.
 func (j *viewBuilder) judgeRestores() {
 	empty, returned := map[raft.GroupID]bool{"": true}, map[string]bool{}
 	for _, r := range j.reports {
@@ -89,7 +89,7 @@ func (j *viewBuilder) judgeListed(g *adminjson.ClusterGroup, replicas []Replica)
 			j.judgePlacement(g)
 		}
 	}
-	// Include the group's Raft configuration, because a new replica appears there before the cluster's catalog lists
+	// Include the group's Raft configuration, because a new replica appears there before the cluster's directory lists
 	// it.
 	holders := slices.Concat(g.Replicas, g.Voters, g.Learners)
 	slices.Sort(holders)

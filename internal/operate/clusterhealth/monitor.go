@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// SyncTime is how long an operator's request waits for an up-to-date cluster catalog. After that, the possibly
-	// stale local copy is used.
+	// SyncTime is how long an operator's request waits for an up-to-date copy of the cluster's directory. After that,
+	// the possibly stale local copy is used.
 	SyncTime = 2 * time.Second
 	// reportTime is how long the other processes have to answer.
 	reportTime = 3 * time.Second
@@ -102,7 +102,7 @@ func (o *Monitor) Look(ctx context.Context, since time.Time) (*View, error) {
 	return o.last, nil
 }
 
-// Confirm updates the local copy of the cluster's catalog, and reports whether it succeeded within [SyncTime].
+// Confirm updates the local copy of the cluster's directory, and reports whether it succeeded within [SyncTime].
 func (o *Monitor) Confirm(ctx context.Context) bool {
 	if o.Pilot().Node() == nil {
 		return false

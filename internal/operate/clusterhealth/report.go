@@ -13,8 +13,7 @@ type report struct {
 	ID       raft.PeerID `json:"id"`
 	Fault    string      `json:"fault,omitempty"`
 	Replicas int         `json:"replicas"` // the configured number of replicas per group
-	// Directory describes the local replica of the cluster's catalog of groups. It is nil if that replica is not
-	// running.
+	// Directory describes the local replica of the directory group. It is nil if that replica is not running.
 	Directory    *adminjson.GroupRow  `json:"directory,omitempty"`
 	RepairStatus *RepairStatus        `json:"mending,omitempty"`
 	Groups       []adminjson.GroupRow `json:"groups"`

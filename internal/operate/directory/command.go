@@ -9,8 +9,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Command is a change to the cluster's catalog of groups and processes. Exactly one field is set. Commands are safe to
-// repeat.
+// Command is a change to the cluster's directory of groups and processes. Exactly one field is set. Commands are safe
+// to repeat.
 type Command struct {
 	Join     *Join     `json:"join,omitempty"`
 	SetState *SetState `json:"set_state,omitempty"`
@@ -115,7 +115,7 @@ type Replica struct {
 	On raft.PeerID  `json:"on"`
 }
 
-// Adopt adds an existing, working Raft group to the cluster's catalog. See [Group] for the fields.
+// Adopt adds an existing, working Raft group to the cluster's directory. See [Group] for the fields.
 type Adopt struct {
 	Name     string        `json:"name"`
 	ID       raft.GroupID  `json:"id"`
@@ -126,7 +126,7 @@ type Adopt struct {
 	Life     uint64        `json:"life,string,omitempty"`
 }
 
-// Claim adds a group that a process has found on its disk to the cluster's catalog. The group is marked [Ready] if
+// Claim adds a group that a process has found on its disk to the cluster's directory. The group is marked [Ready] if
 // Works is set, and [Found] otherwise.
 type Claim struct {
 	Adopt

@@ -10,7 +10,7 @@ import (
 )
 
 // A group that is being deleted shuts down by committing a final log entry. A replica then records the shutdown in the
-// cluster catalog. The name stays reserved while any process may still resolve it to the old group.
+// cluster's directory. The name stays reserved while any process may still resolve it to the old group.
 
 func (s *State) delete(c *Delete, ch *Changes) {
 	switch g, exists := s.groups[c.Name]; {
@@ -46,26 +46,26 @@ func (s *State) Reserved(name string) bool { return s.reserved[name] != 0 }
 const maxCollected = 256
 
 // Collector finishes deleting groups that can't shut themselves down, for example for lack of a quorum. It also frees
-// deleted names for reuse. It runs on the leader of the group that stores the cluster catalog.
+// deleted names for reuse. It runs on the leader of the directory group.
 type Collector struct {
 	// Patience is how long to wait for a group to shut itself down before forcing its deletion.
 	Patience time.Duration
-	// Expiry is the longest time that a process uses its cached cluster catalog without a refresh.
+	// Expiry is the longest time that a process uses its copy of the cluster's directory without a refresh.
 	Expiry time.Duration
 
 	// since records when each unfinished group deletion or name reservation was first seen, keyed by its log index.
 	since map[raft.Index]time.Duration
 }
 
-// Poll is the result of asking every process whether its copy of the cluster catalog has reached a given log index.
+// Poll is the result of asking every process whether its copy of the cluster's directory has reached a given log index.
 type Poll struct {
 	Index raft.Index
-	// Behind lists the processes whose copy of the cluster catalog is not confirmed to have reached Index.
+	// Behind lists the processes whose copy of the cluster's directory is not confirmed to have reached Index.
 	Behind []raft.PeerID
 	// Lost lists the silent processes that an operator has declared permanently gone.
 	Lost []raft.PeerID
 	// Partial is true if a process may have left the cluster less than Collector.Expiry ago. It was not polled, but may
-	// still use its cached catalog of groups.
+	// still use its copy of the cluster's directory.
 	Partial bool
 }
 
@@ -133,7 +133,7 @@ func (p Poll) Awaited() []raft.PeerID {
 		func(id raft.PeerID) bool { return slices.Contains(p.Lost, id) })
 }
 
-// Needs reports whether a dead process must stay in the cluster catalog because it may still be a voter. If it were
+// Needs reports whether a dead process must stay in the cluster's directory because it may still be a voter. If it were
 // dropped, deleting its group would not wait for it.
 //
 // seen holds the groups that live processes have reported. Any other group may have moved to the dead process. For a

@@ -1,5 +1,5 @@
-// Package directory is the state machine for a cluster's catalog, which lists the processes and the groups that should
-// exist. It has no I/O and no clock. Package cluster replicates it, and acts on it. See
+// Package directory is the state machine for a cluster's directory, which lists the processes and the groups that
+// should exist. It has no I/O and no clock. Package cluster replicates it, and acts on it. See
 // docs/internals/decisions/0025-the-directory.md.
 package directory
 
@@ -17,7 +17,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// GroupID is the ID of the Raft group that stores the cluster's catalog.
+// GroupID is the ID of the directory group, the Raft group that stores the cluster's directory.
 const GroupID raft.GroupID = "jraft.directory"
 
 // These are the size limits of a cluster. Commands carry the limit with them, so that members can't diverge if a later
@@ -171,7 +171,7 @@ func splitID(id raft.GroupID) (name, tag string, number uint64, ok bool) {
 	return string(id[:dot]), tag, number, true
 }
 
-// State is the cluster's catalog of processes and groups at one log index. Create it with [New].
+// State is the cluster's directory of processes and groups at one log index. Create it with [New].
 type State struct {
 	Index raft.Index // the index of the last applied command
 	// Paused is true while an operator has paused automatic repair and balancing.

@@ -2,7 +2,7 @@ package directory
 
 import "slices"
 
-// Version is the newest format version of the cluster catalog's commands and state. Members announce it in
+// Version is the newest format version of the directory group's commands and state. Members announce it in
 // node.Options.Version. Only version 1 commands enter the log until all members support this version.
 const Version = 2
 

@@ -68,8 +68,8 @@ func (h *History) Unreadable(id uint64) {
 	h.restores.unreadable = append(h.restores.unreadable, id)
 }
 
-// Tried checks one member's dry run of restoring a backup. The dry run must fail if and only if the backup is
-// unreadable, and must leave the member's state unchanged.
+// Tried checks one member's trial of restoring a backup. The trial must fail if and only if the backup is unreadable,
+// and must leave the member's state unchanged.
 func (h *History) Tried(m *Member, id uint64, refusal error, applied raft.Index, got *State) {
 	h.Check(slices.Contains(h.restores.unreadable, id) == (refusal != nil), "I36 restored whole",
 		"m%d: the trial of restore %d wrongly accepts or rejects the backup: %v", m.Index, id, refusal)

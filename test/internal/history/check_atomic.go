@@ -14,8 +14,8 @@ import (
 )
 
 // failuresChangeNothing names the check of the typed.Atomic option. A command that fails halfway must not change any
-// replica, and neither must the dry run that precedes a proposal. The caller must get the command's error, and a
-// command that would panic must never enter a log.
+// replica, and neither must the trial that precedes a proposal. The caller must get the command's error, and a command
+// that would panic must never enter a log.
 const failuresChangeNothing = "failures change nothing"
 
 // Atomic is implemented by test clusters that can submit commands that fail halfway, to test rollback. It is used only
@@ -35,7 +35,7 @@ type Spoiler struct {
 	Item   int
 	Panics bool
 	// Race tests a failure after commit. Of two concurrent commands with the same nonzero Race, the first to be applied
-	// succeeds without adding an item, and the second fails. Both usually pass the dry run that precedes a proposal.
+	// succeeds without adding an item, and the second fails. Both usually pass the trial that precedes a proposal.
 	Race int
 }
 

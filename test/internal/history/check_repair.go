@@ -50,11 +50,11 @@ func (r *run) checkRepairCrossesACut(d dice) {
 	r.checkChangesCrossACut(filter(ends, (*machine).serves))
 }
 
-// changeCrossesACut names the check that the machines at both ends of a cut link can change the cluster's catalog.
+// changeCrossesACut names the check that the machines at both ends of a cut link can change the cluster's directory.
 const changeCrossesACut = "a change crosses a cut"
 
-// checkChangesCrossACut sends [Resume] through each machine, because that command needs nothing but the catalog.
-// docs/ASSUMPTIONS.md promises success only if the catalog has a second voter, which can take over the leadership.
+// checkChangesCrossACut sends [Resume] through each machine, because that command needs nothing but the directory.
+// docs/ASSUMPTIONS.md promises success only if the directory group has a second voter, which can take over as leader.
 func (r *run) checkChangesCrossACut(ends []*machine) {
 	r.observe()
 	if len(r.directory.conf.Voters) < 2 {
@@ -62,7 +62,7 @@ func (r *run) checkChangesCrossACut(ends []*machine) {
 	}
 	for _, m := range ends {
 		if err := r.execute(r.begin(Command{Verb: Resume, From: m.ID}), 2*verdictDelay); err != nil {
-			r.failf(changeCrossesACut, "with one link cut, %s can't change the catalog: %v", m.ID, err)
+			r.failf(changeCrossesACut, "with one link cut, %s can't change the directory: %v", m.ID, err)
 			r.describe()
 			return
 		}
@@ -104,7 +104,7 @@ func (r *run) cutDispensableLink(d dice) []*machine {
 	return []*machine{a, b}
 }
 
-// votes reports whether a machine is a voter of any group, not counting the group that stores the cluster's catalog.
+// votes reports whether a machine is a voter of any group, not counting the directory group.
 func (r *run) votes(m *machine) bool {
 	return slices.ContainsFunc(r.live(), func(g *group) bool { return g.conf.IsVoter(m.ID) })
 }

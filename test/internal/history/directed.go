@@ -11,8 +11,8 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Directed is a [System] under test that places and repairs its groups by itself. It keeps a catalog of them in a Raft
-// group, called the directory. Clients address a group by name, while its members use an ID that the system chooses.
+// Directed is a [System] under test that places and repairs its groups by itself. It lists them in a Raft group,
+// the directory group. Clients address a group by name, while its members use an ID that the system chooses.
 //
 // Each group stores a list of numbers in a [Ledger]. Its members also pass each new number, in decimal, to the state
 // machine of the test's [Program].
@@ -47,10 +47,10 @@ type Directed interface {
 	// Recover follows the runbook for a lost majority: it forces a recovery on the given stopped machines, and excludes
 	// all other machines. It returns the IDs of the recovered groups.
 	Recover(survivors []raft.PeerID) ([]raft.GroupID, error)
-	// WipeDirectory deletes a stopped machine's replica of the cluster's catalog.
+	// WipeDirectory deletes a stopped machine's replica of the directory group.
 	WipeDirectory(raft.PeerID)
 
-	// Directory returns a machine's member of the Raft group that stores the cluster's catalog, or nil.
+	// Directory returns a machine's member of the directory group, or nil.
 	Directory(raft.PeerID) *node.Node
 	// Stored returns the ids of the groups of which a running machine has data.
 	Stored(raft.PeerID) []raft.GroupID
@@ -62,7 +62,7 @@ var ErrNoGroup = errors.New("no such group")
 // DeadAfter is how long a machine must be unreachable before the cluster replaces the voters on it.
 const DeadAfter = 15 * time.Second
 
-// foundDirectory bootstraps the Raft group that stores the cluster's catalog, and waits for all its voters.
+// foundDirectory bootstraps the directory group, and waits for all its voters.
 func (r *run) foundDirectory() {
 	r.directory = &group{name: "the directory"}
 	var err error

@@ -198,7 +198,7 @@ func (r *run) returnGivenUp(lost []*machine, recovered []*group, before map[*gro
 	}
 }
 
-// loseDirectory wipes the cluster's catalog of groups, but not the groups themselves, and bootstraps an empty catalog.
+// loseDirectory wipes the directory group, but not the groups that it lists, and bootstraps an empty one.
 // Clients then try to reuse the groups' names before the operator has registered the groups again.
 func (r *run) loseDirectory(d dice) bool {
 	if !r.settle() {

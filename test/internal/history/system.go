@@ -106,7 +106,7 @@ const (
 	Restore Verb = "restore" // restores the named group, whether it exists or not
 	Pause   Verb = "pause"
 	Resume  Verb = "resume"
-	// Adopt registers all running groups that are missing from the cluster's catalog.
+	// Adopt registers all running groups that are missing from the cluster's directory.
 	Adopt Verb = "adopt"
 	// Discard removes the replica named by Command.Replica from the machine in Command.From.
 	Discard Verb = "Host.Remove"
