@@ -2,6 +2,7 @@ package service
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,7 +13,7 @@ import (
 )
 
 // Events answers a request with the events of a feed whose keys begin with prefix, as server-sent
-// events. It returns when the client leaves, the service shuts down, or the feed can't go on.
+// events. It returns when the client leaves, the member is unready or shuts down, or the feed can't go on.
 //
 //	mux.HandleFunc("GET /watch", func(w http.ResponseWriter, r *http.Request) {
 //		service.Events(w, r, changes, n, r.FormValue("prefix"))
@@ -37,8 +38,14 @@ func Events[T any](
 	after := typed.Cursor(cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("after")))
 	// The "cursor" and "expired" events are opt-in, because a simple client might mistake them for application events.
 	forScript := query.Get("cursors") == "true"
-	ctx, begun := StreamContext(r), false
+	ctx, cancel := feedContext(r)
+	defer cancel()
+	begun := false
 	for batch, err := range feed.Follow(ctx, to, prefix, after) {
+		unready := err != nil && context.Cause(ctx) == errUnready
+		if unready {
+			err = errUnready
+		}
 		switch {
 		case forScript && errors.Is(err, typed.ErrCursor):
 			if !begun {
@@ -49,7 +56,7 @@ func Events[T any](
 		case err != nil && !begun:
 			fail(w, err)
 			return
-		case err != nil && ctx.Err() != nil:
+		case err != nil && ctx.Err() != nil && !unready:
 			return
 		case err != nil:
 			writeFailureEvent(w, "error", err)

@@ -34,6 +34,7 @@ func (c *Config) pieceTime() time.Duration {
 // with 413 if the request's body was too long. It implements the optional interfaces that handlers check for.
 type response struct {
 	http.ResponseWriter
+	server    *Server
 	control   http.ResponseController
 	pieceTime time.Duration
 	// unpaced disables the automatic write deadlines. It is true if no timeout is configured, or if the handler sets
@@ -51,9 +52,9 @@ type response struct {
 	cutoff cutoff
 }
 
-func newResponse(w http.ResponseWriter, pieceTime time.Duration) *response {
-	r := &response{ResponseWriter: w, control: *http.NewResponseController(w), pieceTime: pieceTime}
-	r.unpaced.Store(pieceTime == 0)
+func newResponse(w http.ResponseWriter, s *Server) *response {
+	r := &response{ResponseWriter: w, server: s, control: *http.NewResponseController(w), pieceTime: s.config.pieceTime()}
+	r.unpaced.Store(r.pieceTime == 0)
 	return r
 }
 
@@ -88,6 +89,10 @@ func (r *response) end() {
 
 // WriteHeader implements http.ResponseWriter.
 func (r *response) WriteHeader(status int) {
+	if status >= http.StatusInternalServerError {
+		// The member may have become unready while the request was waiting for its group.
+		r.server.closeIfUnready(r.Header())
+	}
 	if r.body == nil || !r.body.exceeded.Load() || status < http.StatusBadRequest {
 		r.ResponseWriter.WriteHeader(status)
 		return

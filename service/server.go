@@ -65,6 +65,7 @@ type Server struct {
 	admin, routes atomic.Pointer[http.Handler] // nil until they are set
 	metrics       atomic.Pointer[http.Handler] // nil without Config.Metrics
 	draining      atomic.Bool
+	readiness     readiness
 	// streams is canceled at shutdown, to end streaming responses.
 	streams    context.Context
 	endStreams context.CancelFunc
@@ -157,13 +158,11 @@ func (s *Server) handler() http.Handler {
 		s.serveRoutes(w.(*response), r)
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.draining.Load() { // make keep-alive clients reconnect to another member
-			w.Header().Set("Connection", "close")
-		}
+		s.closeIfUnready(w.Header())
 		if r.ProtoMajor > 1 {
 			growStack()
 		}
-		paced := newResponse(w, s.config.pieceTime())
+		paced := newResponse(w, s)
 		paced.keyed = isWriteWithKey(r)
 		mux.ServeHTTP(paced, r)
 		paced.finish()
@@ -209,7 +208,7 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		fail(w, errStarting)
 		return
 	}
-	ends := &streamEnds{request: r.Context(), server: s.streams, response: w}
+	ends := &streamEnds{request: r.Context(), server: s.streams, readiness: &s.readiness, response: w}
 	ctx, cancel := s.config.requestContext(context.WithValue(r.Context(), streamKey{}, ends))
 	defer cancel()
 	if isRetry(r) {
@@ -244,6 +243,9 @@ func (c *Config) requestContext(ctx context.Context) (context.Context, context.C
 //
 // If the backend or the listener fails first, Serve skips the first step, and returns the cause.
 // After a graceful shutdown it returns nil. Call it once.
+//
+// Whenever /raft/readyz has failed for a few seconds, the server closes each connection after its response, and ends
+// the streams of [Events]. So the clients of a load balancer leave a member that is cut off.
 func (s *Server) Serve(ctx context.Context, b Backend, routes http.Handler) error {
 	return s.serve(ctx, b, routes, func() error { return stop(b.Stop) })
 }
@@ -257,7 +259,15 @@ func (s *Server) serve(
 		routes = s.withLeaderHint(n, routes)
 	}
 	s.routes.Store(&routes)
-	if err = s.await(ctx, b); err == nil {
+	watching, endWatching := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	if !s.config.Node.Witness {
+		watcher.Go(func() { s.watchReadiness(watching) })
+	}
+	err = s.await(ctx, b)
+	endWatching()
+	if err == nil {
 		s.config.log().Info("service: shutting down", "drain", s.config.Drain)
 		s.draining.Store(true)
 		drain, cancel := context.WithTimeout(context.Background(), s.config.Drain)

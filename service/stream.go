@@ -46,4 +46,5 @@ type streamEnds struct {
 	request, server context.Context
 	body            *requestBody // nil if the request's body has no limit
 	response        *response
+	readiness       *readiness
 }

@@ -1,0 +1,101 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A load balancer sends no new connection to an unready member, but leaves the open ones alone. So the member itself
+// must make its clients reconnect.
+
+const (
+	// readinessPause is the time between two checks of the member's own readiness.
+	readinessPause = 2 * time.Second
+	// unreadyAfter is how many checks in a row must fail. One is not enough, because a short stall would then make all
+	// clients reconnect at once.
+	unreadyAfter = 2
+)
+
+var errUnready = errors.New("this member is not ready, so it may be missing events")
+
+// readiness has the result of the server's checks of /raft/readyz. The zero value is ready.
+type readiness struct {
+	failing atomic.Bool
+
+	mu sync.Mutex
+	// feeds is canceled to end the feeds that are open. It is nil until the next feed is opened.
+	feeds       context.Context
+	cancelFeeds context.CancelFunc
+}
+
+// watchReadiness checks /raft/readyz until ctx ends. While that probe fails, the server keeps no connection alive, and
+// ends its feeds after each check.
+func (s *Server) watchReadiness(ctx context.Context) {
+	for failures := 0; ; {
+		select {
+		case <-time.After(readinessPause):
+		case <-ctx.Done():
+			return
+		}
+		failures++
+		// A program that has not mounted the admin routes has no probe.
+		if s.admin.Load() == nil || s.probe(ctx, "/readyz").Error == "" {
+			failures = 0
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		failing := failures >= unreadyAfter
+		s.readiness.failing.Store(failing)
+		// This also closes the idle HTTP/1 connections. Each would otherwise cost its client one more attempt.
+		s.http.SetKeepAlivesEnabled(!failing)
+		if failing {
+			s.readiness.endFeeds()
+		}
+	}
+}
+
+// closeIfUnready makes a response close its connection, unless the member is ready. Over HTTP/2, net/http sends GOAWAY
+// in place of the header, and lets the open requests finish.
+func (s *Server) closeIfUnready(h http.Header) {
+	if s.readiness.failing.Load() || s.ready() != nil {
+		h.Set("Connection", "close")
+	}
+}
+
+// feedContext is like [StreamContext], but also ends with [errUnready] when the member is found to be unready.
+func feedContext(r *http.Request) (context.Context, context.CancelFunc) {
+	ends, ok := r.Context().Value(streamKey{}).(*streamEnds)
+	if !ok {
+		return r.Context(), func() {}
+	}
+	ctx, cancel := context.WithCancelCause(StreamContext(r))
+	forget := ends.readiness.afterFailure(func() { cancel(errUnready) })
+	return ctx, func() {
+		forget()
+		cancel(nil)
+	}
+}
+
+// afterFailure arranges for f to run at the next call of endFeeds.
+func (r *readiness) afterFailure(f func()) (forget func() bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.feeds == nil {
+		r.feeds, r.cancelFeeds = context.WithCancel(context.Background())
+	}
+	return context.AfterFunc(r.feeds, f)
+}
+
+func (r *readiness) endFeeds() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.feeds != nil {
+		r.cancelFeeds()
+		r.feeds = nil
+	}
+}

@@ -1,0 +1,199 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/client"
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/rafttest"
+	"github.com/jraft-go/jraft/typed"
+)
+
+type bulletin struct{ Notes typed.Log[string] }
+
+var (
+	bulletins = typed.New[bulletin]()
+	pinNote   = typed.Command(bulletins, "pin", func(b *bulletin, e raft.Entry, text string) (struct{}, error) {
+		b.Notes.Append(e, "", text)
+		return struct{}{}, nil
+	})
+	pinnedNotes = typed.Feed(bulletins, "notes", func(b *bulletin) *typed.Log[string] { return &b.Notes })
+)
+
+// balanced is three members in virtual time, behind a load balancer like a Service of Kubernetes: it sends each new
+// connection to the first member that is ready, and leaves open connections alone.
+type balanced struct {
+	*rafttest.Group
+	t         *testing.T
+	protocols *http.Protocols
+	servers   []*Server
+}
+
+func behindBalancer(t *testing.T, test func(*testing.T, *balanced)) {
+	for _, version := range []int{1, 2} {
+		t.Run(fmt.Sprint("HTTP", version), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				b := &balanced{Group: rafttest.New(t, 3, bulletins.NewMachine), t: t, protocols: new(http.Protocols)}
+				b.protocols.SetHTTP1(version == 1)
+				b.protocols.SetUnencryptedHTTP2(version == 2)
+				for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
+					b.serve(id)
+				}
+				b.Leader()
+				time.Sleep(time.Minute)
+				test(t, b)
+			})
+		})
+	}
+}
+
+func (b *balanced) serve(id raft.PeerID) {
+	n, mux := b.Node(id), http.NewServeMux()
+	mux.HandleFunc("POST /{text}", func(w http.ResponseWriter, r *http.Request) {
+		result, err := pinNote.Do(r.Context(), n, r.PathValue("text"), Key(r, ""))
+		Reply(w, result, err)
+	})
+	mux.HandleFunc("GET /slow", func(http.ResponseWriter, *http.Request) { time.Sleep(time.Second) })
+	mux.HandleFunc("GET /watch", func(w http.ResponseWriter, r *http.Request) { Events(w, r, pinnedNotes, n, "") })
+
+	s := &Server{config: Config{RequestTimeout: 10 * time.Second, Password: "secret"}, ended: make(chan struct{}),
+		listener: &pipes{conns: make(chan net.Conn, 100), closed: make(chan struct{})}}
+	s.config.Node.Logger = quiet
+	s.streams, s.endStreams = context.WithCancel(context.Background())
+	s.http = &http.Server{Handler: s.handler(), ConnContext: withConn, Protocols: b.protocols}
+	s.guard = sync.OnceValue(s.newGuard)
+	s.HandleAdmin(func(o ...admin.Option) http.Handler { return admin.Handler(n, o...) })
+	go func() {
+		defer close(s.ended)
+		s.cause = s.http.Serve(s.listener)
+	}()
+	var serving sync.WaitGroup
+	serving.Go(func() { assert.NoError(b.t, s.serve(b.t.Context(), n, mux, func() error { return nil })) })
+	b.t.Cleanup(serving.Wait)
+	b.servers = append(b.servers, s)
+}
+
+func (b *balanced) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	for _, s := range b.servers {
+		if s.probe(ctx, "/readyz").OK {
+			near, far := net.Pipe()
+			s.listener.(*pipes).conns <- far
+			return near, nil
+		}
+	}
+	return nil, &net.OpError{Op: "dial", Err: errUnready}
+}
+
+// ordinaryClient returns a client that knows nothing of this library, as one in another language.
+func (b *balanced) ordinaryClient() *http.Client {
+	return &http.Client{Transport: &http.Transport{Protocols: b.protocols, DialContext: b.dial, MaxIdleConnsPerHost: 100}}
+}
+
+func (b *balanced) client() *http.Client {
+	transport := client.New("http://q")
+	transport.Base = b.ordinaryClient().Transport
+	return &http.Client{Transport: transport}
+}
+
+func statusOf(response *http.Response, err error) int {
+	if err != nil {
+		return 0
+	}
+	defer response.Body.Close()
+	_, _ = io.Copy(io.Discard, response.Body)
+	return response.StatusCode
+}
+
+// warmUp leaves c with several idle connections to n1, or with one over HTTP/2.
+func (b *balanced) warmUp(c *http.Client) {
+	require.Equal(b.t, 200, statusOf(c.Get("http://q/slow")))
+	var requests sync.WaitGroup
+	for range 10 {
+		requests.Go(func() { assert.Equal(b.t, 200, statusOf(c.Get("http://q/slow"))) })
+	}
+	requests.Wait()
+}
+
+func TestAWriteLeavesAMemberThatIsCutOff(t *testing.T) {
+	behindBalancer(t, func(t *testing.T, b *balanced) {
+		c := b.client()
+		b.warmUp(c)
+		b.Partition([]raft.PeerID{"n1"}, []raft.PeerID{"n2", "n3"})
+		begun := time.Now()
+		require.Equal(t, 200, statusOf(c.Post("/note", "", nil)))
+		require.Less(t, time.Since(begun), 25*time.Second)
+	})
+}
+
+func TestAnyClientLosesAtMostOneRequestToAnUnreadyMember(t *testing.T) {
+	behindBalancer(t, func(t *testing.T, b *balanced) {
+		patient, hasty := b.ordinaryClient(), b.ordinaryClient()
+		hasty.Timeout = 2 * time.Second
+		b.warmUp(patient)
+		b.warmUp(hasty)
+		b.Partition([]raft.PeerID{"n1"}, []raft.PeerID{"n2", "n3"})
+		time.Sleep(12 * time.Second)
+		for _, c := range []*http.Client{patient, hasty} {
+			statusOf(c.Post("http://q/first", "", nil))
+			time.Sleep(time.Second)
+			require.Equal(t, 200, statusOf(c.Post("http://q/second", "", nil)))
+		}
+
+		closes := func() bool {
+			w := httptest.NewRecorder()
+			b.servers[0].handler().ServeHTTP(w, httptest.NewRequest("GET", "/slow", nil))
+			return w.Header().Get("Connection") == "close"
+		}
+		require.True(t, closes())
+		b.Heal()
+		time.Sleep(10 * time.Second)
+		require.False(t, closes())
+	})
+}
+
+func TestAFeedLeavesAMemberThatIsCutOff(t *testing.T) {
+	behindBalancer(t, func(t *testing.T, b *balanced) {
+		c := b.client()
+		b.warmUp(c)
+		time.AfterFunc(time.Minute, func() {
+			b.Partition([]raft.PeerID{"n1"}, []raft.PeerID{"n2", "n3"})
+			assert.Equal(t, 200, statusOf(b.client().Post("/news", "", nil)))
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		for event, err := range client.Follow[string](ctx, c, "/watch", "") {
+			require.NoError(t, err)
+			require.Equal(t, "news", event.Value)
+			break
+		}
+	})
+}
+
+// A member that has diverged, for instance, is unready although its feeds work.
+func TestAnUnreadyMemberEndsAFeedThatStillWorks(t *testing.T) {
+	behindBalancer(t, func(t *testing.T, b *balanced) {
+		response, err := b.ordinaryClient().Get("http://q/watch")
+		require.NoError(t, err)
+		defer response.Body.Close()
+		unready := admin.WithReady(func() error { return raft.ErrDiverged })
+		b.servers[0].HandleAdmin(func(...admin.Option) http.Handler { return admin.Handler(b.Node("n1"), unready) })
+		defer time.AfterFunc(time.Minute, func() { _ = response.Body.Close() }).Stop()
+
+		text, err := io.ReadAll(response.Body)
+		require.NoError(t, err)
+		require.Contains(t, string(text), "event: error\ndata: {\"error\":\"this member is not ready")
+	})
+}
