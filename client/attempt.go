@@ -13,6 +13,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,10 +25,14 @@ const smallBody = 64 << 10
 func (c *call) attempt(member int) outcome {
 	c.attempts++
 	ctx, cancel := context.WithCancelCause(c.request.Context())
-	w := startWatchdog(c.t.attemptTimeout(), (c.keyed || !c.write) && c.body.replayable(), cancel)
-	r := c.outgoing(httptrace.WithClientTrace(ctx, w.trace()), member, w)
+	w := startWatchdog(c.t.attemptTimeout(), c.isRepeatable, cancel)
+	ctx = httptrace.WithClientTrace(ctx, w.trace())
+	if c.write && c.keyed && c.body.isAbsent() {
+		ctx = forbidResending(ctx, cancel)
+	}
+	begun, r, pool := time.Now(), c.outgoing(ctx, member, w), c.t.pool()
 
-	response, err := c.t.sender().RoundTrip(r)
+	response, err := pool.RoundTrip(r)
 	var head []byte
 	streams := false
 	if err == nil {
@@ -43,11 +48,15 @@ func (c *call) attempt(member int) outcome {
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
+		silent := c.ranOutOfTime(begun, err)
 		cancel(nil)
+		if silent && connected {
+			c.t.abandon(pool)
+		}
 		// A custom transport may not report its dials, so the request may have been sent although no dial was seen.
 		opaque := c.t.Base != nil && !dialed
 		return outcome{
-			err: fmt.Errorf("%s: %w", r.URL.Host, err), retryable: true,
+			err: fmt.Errorf("%s: %w", r.URL.Host, err), retryable: true, silent: silent,
 			unapplied: response == nil && !connected && (!opaque || isDialError(err)),
 			permanent: isTLSMistake(err) || (response == nil && !dialed && !isTransient(err)),
 		}
@@ -71,6 +80,22 @@ func (c *call) attempt(member int) outcome {
 	return judge(response, head)
 }
 
+// isRepeatable reports whether the request could be retried even if a member had received it.
+func (c *call) isRepeatable() bool { return (c.keyed || !c.write) && c.body.replayable() }
+
+// ranOutOfTime reports whether an attempt has failed because someone has given up waiting for the member. That includes
+// a caller who cancels the request after a long wait, since cancellation is also how timeouts are passed on.
+func (c *call) ranOutOfTime(begun time.Time, err error) bool {
+	ctx := c.request.Context()
+	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
+		return true
+	}
+	if ctx.Err() != nil {
+		return time.Since(begun) >= leastPenalty
+	}
+	return isTimeout(err)
+}
+
 // outgoing returns a copy of the caller's request, addressed to the given member.
 func (c *call) outgoing(ctx context.Context, member int, w *watchdog) *http.Request {
 	r, target := c.request.WithContext(ctx), *c.request.URL
@@ -89,16 +114,38 @@ func (c *call) outgoing(ctx context.Context, member int, w *watchdog) *http.Requ
 		r.Body = &watchedBody{r.Body, w}
 	}
 	if c.write && c.keyed {
-		// Give the request a body that can't be rewound. Otherwise net/http resends a request with an idempotency key
-		// after a broken connection, without our Idempotency-Retry header.
+		// Otherwise net/http resends a request with an idempotency key after a broken connection, without our
+		// Idempotency-Retry header.
 		r.GetBody = nil
-		if r.Body == nil {
-			r.Body = io.NopCloser(strings.NewReader(""))
-			// Force chunked encoding. Otherwise net/http would drop the empty placeholder body.
-			r.TransferEncoding = []string{"chunked"}
-		}
 	}
 	return r
+}
+
+var errResend = errors.New("the connection has failed before the response")
+
+// forbidResending returns a context that cancels a request when net/http is about to send it for the second time.
+// net/http does that by itself for a request that has an idempotency key and no body, but it can't add the
+// Idempotency-Retry header.
+func forbidResending(ctx context.Context, cancel context.CancelCauseFunc) context.Context {
+	var sent, multiplexed atomic.Bool
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		WroteHeaderField: func(name string, _ []string) {
+			if strings.HasPrefix(name, ":") { // only HTTP/2 has such fields
+				multiplexed.Store(true)
+			}
+			sent.Store(true)
+		},
+		GotConn: func(next httptrace.GotConnInfo) {
+			if !sent.Load() {
+				return
+			}
+			cancel(errResend)
+			// HTTP/1 writes a request before it looks at the context. No other request is using its connection.
+			if !multiplexed.Load() {
+				_ = next.Conn.Close()
+			}
+		},
+	})
 }
 
 // readHead reads up to smallBody bytes of a small response or an error response. It reports whether more bytes may
@@ -132,6 +179,11 @@ func (b *streamedBody) Close() error {
 	return b.source.Close()
 }
 
+func isTimeout(err error) bool {
+	cause, ok := errors.AsType[net.Error](err)
+	return ok && cause.Timeout()
+}
+
 func isDialError(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Op == "dial"
@@ -139,7 +191,8 @@ func isDialError(err error) bool {
 
 // isTLSMistake reports whether a connection has failed for a reason that only a change of settings can remove.
 func isTLSMistake(err error) bool {
-	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(tls.RecordHeaderError))
+	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(tls.RecordHeaderError)) ||
+		errors.Is(err, http.ErrSchemeMismatch)
 }
 
 // isTransient reports whether err is a network error, as opposed to a mistake in the request.
@@ -160,14 +213,14 @@ type watchdog struct {
 	conn net.Conn
 }
 
-// startWatchdog calls cancel if the member does not respond within the timeout. If repeatable is false, the request
-// can't be retried once any of it was sent, so it is canceled only while it is still connecting.
-func startWatchdog(timeout time.Duration, repeatable bool, cancel context.CancelCauseFunc) *watchdog {
+// startWatchdog calls cancel if the member does not respond within the timeout. While repeatable returns false, the
+// request can't be retried once any of it was sent, so it is canceled only while it is still connecting.
+func startWatchdog(timeout time.Duration, repeatable func() bool, cancel context.CancelCauseFunc) *watchdog {
 	w := &watchdog{timeout: timeout}
 	w.timer = time.AfterFunc(timeout, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if !w.stopped && (repeatable || (w.dialed && !w.connected)) {
+		if !w.stopped && (repeatable() || (w.dialed && !w.connected)) {
 			cancel(silence(timeout))
 		}
 	})

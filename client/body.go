@@ -33,13 +33,15 @@ func newRequestBody(r *http.Request) *requestBody {
 	return b
 }
 
-// replayable reports whether the body can be sent again after an attempt has read it.
-func (b *requestBody) replayable() bool { return b.stream == nil }
+func (b *requestBody) isAbsent() bool { return b.current == nil }
 
-// isAtMost reports whether the body is absent, or is replayable and has at most size bytes. Such a body can be sent
+// replayable reports whether the body could be sent again now. It may be called concurrently with an attempt.
+func (b *requestBody) replayable() bool { return b.stream == nil || b.stream.replayable() }
+
+// isAtMost reports whether the body is absent, or comes from GetBody and has at most size bytes. Such a body can be sent
 // quickly.
 func (b *requestBody) isAtMost(size int64) bool {
-	return b.current == nil || (b.replayable() && b.length > 0 && b.length <= size)
+	return b.current == nil || (b.stream == nil && b.length > 0 && b.length <= size)
 }
 
 // take returns the body for an attempt, which has to close it.
@@ -77,8 +79,9 @@ func (b *requestBody) release() {
 	}
 }
 
-// stream is a request body that can be read only once, so a retry is possible only until reading begins. The HTTP
-// transport may read and close it concurrently, even after RoundTrip has returned.
+// stream is a request body that can be read only once, and keeps its first [smallBody] bytes for retries. It
+// never reads ahead, because the source may be waiting for the response. The HTTP transport may read and close it
+// concurrently, even after RoundTrip has returned.
 type stream struct {
 	source io.ReadCloser
 
@@ -86,28 +89,44 @@ type stream struct {
 	// borrower is the reader given to the latest attempt. The readers of earlier attempts may no longer read the body.
 	// It is nil once the underlying body is closed.
 	borrower *loan
-	// final is true once the body can't be given to another attempt, because an attempt has begun to read it or the
-	// request has ended.
+	// final is true once the body can't be given to another attempt, because a part of it is lost or the request has
+	// ended.
 	final bool
+	// kept has all bytes that were read from the source before final became true.
+	kept []byte
+	// atEnd is true once the source has returned io.EOF.
+	atEnd bool
+	// reading is true while an attempt waits for the source.
+	reading bool
 	// returned is true once the latest attempt has closed its reader of the body.
 	returned bool
 }
 
 // loan is the handle through which one attempt reads a [stream].
-type loan struct{ stream *stream }
+type loan struct {
+	stream *stream
+	// offset is how many bytes the attempt has read.
+	offset int
+}
 
 var errBodyTaken = errors.New("client: the request's body was closed, or is being read by another attempt")
 
 // lend returns a reader of the body for a new attempt, and invalidates the previous attempt's reader. It returns nil if
-// an attempt has already begun to read.
+// the body can't be sent again.
 func (s *stream) lend() io.ReadCloser {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.final {
+	if s.final || s.reading {
 		return nil
 	}
-	s.borrower, s.returned = &loan{s}, false
+	s.borrower, s.returned = &loan{stream: s}, false
 	return s.borrower
+}
+
+func (s *stream) replayable() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.final && !s.reading
 }
 
 func (s *stream) release() { _ = s.update(func() { s.final = true }) }
@@ -132,17 +151,45 @@ func (s *stream) update(change func()) error {
 func (l *loan) Read(p []byte) (int, error) {
 	s := l.stream
 	s.mu.Lock()
-	valid := s.borrower == l && !s.returned
-	s.final = s.final || valid
-	s.mu.Unlock()
-	if !valid {
+	defer s.mu.Unlock()
+	switch {
+	case s.borrower != l || s.returned:
 		return 0, errBodyTaken
+	case l.offset < len(s.kept):
+		n := copy(p, s.kept[l.offset:])
+		l.offset += n
+		return n, nil
+	case s.atEnd:
+		return 0, io.EOF
 	}
+	n, err := s.readSource(p)
+	l.offset += n
+	s.atEnd = err == io.EOF
+	s.final = s.final || l.offset > smallBody || (err != nil && !s.atEnd)
+	if !s.final {
+		s.kept = append(s.kept, p[:n]...)
+	}
+	return n, err
+}
+
+// readSource reads from the source. The caller holds s.mu, which is released meanwhile.
+func (s *stream) readSource(p []byte) (int, error) {
+	s.reading = true
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		s.reading = false
+	}()
 	return s.source.Read(p)
 }
 
 // Close implements io.Closer.
 func (l *loan) Close() error {
 	s := l.stream
-	return s.update(func() { s.returned = s.returned || s.borrower == l })
+	return s.update(func() {
+		if s.borrower == l {
+			// Only closing the source can interrupt a read that is in progress.
+			s.returned, s.final = true, s.final || s.reading
+		}
+	})
 }

@@ -112,6 +112,7 @@ func (c *call) run() (*http.Response, error) {
 	}
 	member := c.firstMember()
 	for {
+		c.t.startProbes()
 		begun := time.Now()
 		o := c.attempt(member)
 		o.afterDoubt = c.maybeApplied
@@ -122,8 +123,8 @@ func (c *call) run() (*http.Response, error) {
 			members.noteAnswer(member)
 			return c.finish(o)
 		}
-		if !errors.Is(ctx.Err(), context.Canceled) { // a timeout counts as the member's failure; a cancellation does not
-			members.noteFailure(member, time.Since(begun))
+		if o.silent || ctx.Err() == nil {
+			members.noteFailure(member, begun, o.silent)
 		}
 		c.maybeApplied = c.maybeApplied || (c.write && !o.unapplied)
 		now := time.Now()

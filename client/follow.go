@@ -11,8 +11,10 @@ import (
 	"iter"
 	"mime"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"reflect"
+	"sync/atomic"
 	"time"
 )
 
@@ -101,6 +103,8 @@ type follower struct {
 	cursor string
 	// member is where the last stream came from, or nil.
 	member *url.URL
+	// silent is true if the last stream has ended because nothing arrived on it.
+	silent bool
 }
 
 // handler is called with the id and the data of each event. If it returns an error, [Follow] ends.
@@ -137,13 +141,16 @@ func (f *follower) run(ctx context.Context, handle handler) error {
 func (f *follower) readStream(ctx context.Context, handle handler) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	response, err := f.open(ctx)
+	errSilent := silence(streamSilence)
+	defer func() { f.silent = context.Cause(ctx) == errSilent }()
+	timer := time.AfterFunc(streamSilence, func() { cancel(errSilent) })
+	timer.Stop()
+	defer timer.Stop()
+	response, err := f.open(ctx, timer)
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
-	timer := time.AfterFunc(streamSilence, func() { cancel(silence(streamSilence)) })
-	defer timer.Stop()
 	body := &timedReader{response.Body, timer}
 
 	if response.StatusCode != http.StatusOK {
@@ -163,7 +170,19 @@ func (f *follower) readStream(ctx context.Context, handle handler) error {
 	return f.readEvents(body, handle)
 }
 
-func (f *follower) open(ctx context.Context) (*http.Response, error) {
+// open requests a stream. The timer runs whenever the request is waiting for a member.
+func (f *follower) open(ctx context.Context, timer *time.Timer) (*http.Response, error) {
+	var waiting atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) {
+			waiting.Store(true)
+			timer.Reset(streamSilence)
+		},
+		GotFirstResponseByte: func() {
+			waiting.Store(false)
+			timer.Stop()
+		},
+	})
 	// Prefer a different member when reconnecting. The previous one may be cut off from its group, and would then send
 	// no events.
 	if f.member != nil {
@@ -173,6 +192,8 @@ func (f *follower) open(ctx context.Context) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	// An ordinary client may put this request on the same dead HTTP/2 connection. Don't let it do so a third time.
+	r.Close = f.silent
 	r.Header.Set("Accept", "text/event-stream")
 	if f.cursor != "" {
 		r.Header.Set("Last-Event-ID", f.cursor)
@@ -186,9 +207,9 @@ func (f *follower) open(ctx context.Context) (*http.Response, error) {
 		f.member = response.Request.URL
 		return response, nil
 	}
-	// Unwrap the error before classifying it. http.Client.Do wraps every error in a *url.Error, which would always look
-	// like a network error.
-	permanent := isTLSMistake(err) || !isTransient(errors.Unwrap(err))
+	// Whatever fails on the way to a member may pass, such as a reset stream or a proxy's refusal. Unwrap the error,
+	// because http.Client.Do wraps every error in a *url.Error, which would always look like a network error.
+	permanent := isTLSMistake(err) || (!waiting.Load() && !isTransient(errors.Unwrap(err)))
 	if failed, ok := errors.AsType[*failure](err); ok {
 		permanent = failed.permanent
 	}

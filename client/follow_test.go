@@ -107,6 +107,25 @@ func TestFollowOutlastsAnOutageAndASlowLoop(t *testing.T) {
 	})
 }
 
+func TestFollowWithAnOrdinaryClientOutlastsPassingFailures(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		ordinary := &http.Client{Transport: n.transport.Base}
+		n.play(die, die, answer(502, `{"error":"Bad Gateway"}`), hang, stream(1000, hang))
+		for e, err := range client.Follow[int](t.Context(), ordinary, "http://n1/watch", "") {
+			require.NoError(t, err)
+			require.Equal(t, 10, e.Value)
+			break
+		}
+
+		for want, location := range map[string]string{"10 redirects": "/watch", "unsupported protocol": "ftp://n1/"} {
+			n.set(answer(302, "", "Location", location), "n1")
+			for _, err := range client.Follow[int](t.Context(), ordinary, "http://n1/watch", "") {
+				require.ErrorContains(t, err, want)
+			}
+		}
+	})
+}
+
 func TestFollowEndsWithAnErrorAndItsCursor(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
 		for want, second := range map[string]http.HandlerFunc{

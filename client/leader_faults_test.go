@@ -81,6 +81,9 @@ func newSimulatedService(t *testing.T, size int) *simulatedService {
 
 func (s *simulatedService) RoundTrip(r *http.Request) (*http.Response, error) {
 	member := s.transport.members.find(r.URL)
+	if r.URL.Path == probePath {
+		return s.answerProbe(r, member)
+	}
 	b := s.begin(member, r.Header.Get(keyHeader))
 	defer s.end(member, b)
 	if b.silent {
@@ -98,6 +101,19 @@ func (s *simulatedService) RoundTrip(r *http.Request) (*http.Response, error) {
 		response.Header.Set(preferredHeader, "true")
 	}
 	return response, nil
+}
+
+func (s *simulatedService) answerProbe(r *http.Request, member int) (*http.Response, error) {
+	s.mu.Lock()
+	b := s.members[member].behavior
+	s.mu.Unlock()
+	if b.silent {
+		<-r.Context().Done()
+	}
+	if b.status == 0 {
+		return nil, io.ErrUnexpectedEOF
+	}
+	return &http.Response{StatusCode: b.status}, nil
 }
 
 // begin records the start of an attempt, and checks the choice of the member unless the attempt is a retry.
@@ -172,7 +188,9 @@ func (s *simulatedService) checkRecovery(leader int) {
 		s.set(member, asFollower)
 	}
 	s.set(leader, asLeader)
-	time.Sleep(time.Minute) // No member is avoided for longer.
+	time.Sleep(time.Minute) // Every failed member is then due for a probe, which the next write begins.
+	s.write()
+	synctest.Wait()
 	for range len(s.members) + 3 {
 		s.write()
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -12,8 +13,15 @@ import (
 	"time"
 )
 
-// leastPenalty is the shortest time for which requests avoid a member after it has failed.
-const leastPenalty = time.Second
+const (
+	// leastPenalty and maxPenalty bound the penalty of a member that has failed.
+	leastPenalty, maxPenalty = time.Second, time.Minute
+	// silencePenalty is the least penalty of a member that has not answered in time. A member that is cut off still
+	// passes its readiness probe for that long.
+	silencePenalty = 5 * time.Second
+	// maxProbePause is the longest time between two probes of a member.
+	maxProbePause = 10 * time.Second
+)
 
 // members tracks the URLs and recent failures of the service's members, and chooses the member for each attempt. All
 // requests of a [Transport] share it.
@@ -28,14 +36,30 @@ type members struct {
 	health              []health
 }
 
-// health is the backoff state of one member. It is the zero value unless the last attempt on that member has failed.
+// health has the recent failures of one member. After a failed attempt, requests avoid the member until it passes a
+// probe in the background, or until all other members have failed too.
 type health struct {
-	// penalty is how long requests avoid the member. It is based on the duration of the failed attempt, so a member
-	// that hangs is avoided longer than a member that refuses connections.
+	// failingSince is when the first of the failed attempts began. It is zero while the member is in use.
+	failingSince time.Time
+	// penalty ranks the members when all have failed, and paces the probes. It grows with the time for which the member
+	// has been failing. So a member that hangs ranks behind one that has just refused a request, but not for ever.
 	penalty time.Duration
-	// probeAt is when one request may try the failed member again.
+	// probeAt is when the next probe may begin.
 	probeAt time.Time
+	// cancelProbe ends the probe that is under way. It is nil if there is none.
+	cancelProbe context.CancelFunc
 }
+
+func (h *health) hasFailed() bool { return !h.failingSince.IsZero() }
+
+// penalize raises the penalty to at least the given one, and schedules the next probe.
+func (h *health) penalize(penalty time.Duration) {
+	h.penalty = min(max(h.penalty, penalty, leastPenalty), maxPenalty)
+	h.probeAt = time.Now().Add(min(h.penalty, maxProbePause))
+}
+
+// clear puts the member back into use.
+func (h *health) clear() { *h = health{cancelProbe: h.cancelProbe} }
 
 func newMembers(urls []string) (*members, error) {
 	if len(urls) == 0 {
@@ -85,22 +109,15 @@ func (m *members) first(write bool) int {
 }
 
 // choose returns the next available member in round-robin order, starting at the given index. If none is available, it
-// returns the member with the least backoff. The caller must not send to member i before notBefore[i].
+// returns the member with the least sum of wait and penalty. The caller must not send to member i before notBefore[i].
 func (m *members) choose(from int, notBefore []time.Time, now time.Time) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	best, bestCost := 0, time.Duration(0)
 	for step := range m.urls {
 		i := (from + step) % len(m.urls)
-		h := &m.health[i]
-		wait := max(notBefore[i].Sub(now), 0)
-		if wait == 0 && !h.probeAt.After(now) {
-			if h.penalty > 0 {
-				h.probeAt = now.Add(h.penalty) // keep other requests away while this request probes the member
-			}
-			return i
-		}
-		if cost := wait + h.penalty; step == 0 || cost < bestCost {
+		cost := max(notBefore[i].Sub(now), 0) + m.health[i].penalty
+		if step == 0 || cost < bestCost {
 			best, bestCost = i, cost
 		}
 	}
@@ -110,12 +127,19 @@ func (m *members) choose(from int, notBefore []time.Time, now time.Time) int {
 func (m *members) noteAnswer(member int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.health[member] = health{}
+	m.health[member].clear()
 }
 
-func (m *members) noteFailure(member int, took time.Duration) {
+// noteFailure records a failed attempt, which began at the given time.
+func (m *members) noteFailure(member int, begun time.Time, silent bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	penalty := min(max(took, leastPenalty), time.Minute)
-	m.health[member] = health{penalty, time.Now().Add(penalty)}
+	h := &m.health[member]
+	if !h.hasFailed() {
+		h.failingSince = begun
+	}
+	h.penalize(time.Since(h.failingSince))
+	if silent {
+		h.penalize(silencePenalty)
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -33,11 +34,14 @@ type network struct {
 	// refusals is how many of the next connections are refused.
 	refusals int
 	seen     []received
+	// probes counts the requests for /raft/readyz, which skip the script and are not in seen.
+	probes int
 }
 
 // received is a request as a host has got it.
 type received struct {
 	host, target, body string
+	length             int64
 	header             http.Header
 	at                 time.Time
 }
@@ -100,10 +104,14 @@ func (n *network) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	n.mu.Lock()
 	host := r.Host[:2]
-	n.seen = append(n.seen, received{host, r.RequestURI, string(body), r.Header, time.Now()})
 	handler := n.byHost[host]
-	if handler == nil && len(n.script) > 0 {
-		handler, n.script = n.script[0], n.script[1:]
+	if r.URL.Path == "/raft/readyz" {
+		n.probes++
+	} else {
+		n.seen = append(n.seen, received{host, r.RequestURI, string(body), r.ContentLength, r.Header, time.Now()})
+		if handler == nil && len(n.script) > 0 {
+			handler, n.script = n.script[0], n.script[1:]
+		}
 	}
 	n.mu.Unlock()
 	if handler == nil {
@@ -140,6 +148,16 @@ func (n *network) take() []received {
 	seen := slices.Clone(n.seen)
 	n.seen = nil
 	return seen
+}
+
+// readmit lets the client probe the members that have failed. It forgets the requests so far.
+func (n *network) readmit() {
+	n.t.Helper()
+	time.Sleep(time.Minute)
+	n.play()
+	n.succeed("GET", "/")
+	synctest.Wait()
+	n.take()
 }
 
 // do sends a request with pairs of header names and values, and returns the status or the error.

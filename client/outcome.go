@@ -22,7 +22,9 @@ type outcome struct {
 	// afterDoubt says that an earlier attempt may have been applied.
 	afterDoubt bool
 	// permanent says that another attempt on the same member would fail in the same way.
-	permanent  bool
+	permanent bool
+	// silent says that the attempt has run out of time while it was waiting for the member.
+	silent     bool
 	retryAfter time.Duration
 }
 
@@ -37,6 +39,9 @@ type refusal struct {
 // was not applied, although an earlier attempt with the same idempotency key may have been.
 const attemptUnapplied = "this attempt has changed nothing"
 
+// finalHeader marks an error as the program's own, even if gateways use its status too.
+const finalHeader = "Raft-Final"
+
 // judge classifies an HTTP response: whether a retry may succeed, and whether the attempt certainly had no effect. head
 // contains the first bytes of the response's body.
 func judge(response *http.Response, head []byte) outcome {
@@ -47,8 +52,8 @@ func judge(response *http.Response, head []byte) outcome {
 	if json.Unmarshal(head, &o.refusal) != nil {
 		o.refusal = refusal{}
 	}
-	if o.refusal.Error != "" && o.refusal.Changed == "" {
-		// Don't retry an application error. The group stores it under the idempotency key, so a retry would get the
+	if response.Header.Get(finalHeader) != "" {
+		// Don't retry the program's own error. The group stores it under the idempotency key, so a retry would get the
 		// same error.
 		return o
 	}

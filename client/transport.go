@@ -2,12 +2,13 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,8 +23,11 @@ const (
 // the first request.
 //
 // A request is for the service if its URL is only a path, or begins with the URL of any member. It then goes to the next
-// member in turn, except for those that have just failed. Writes go to the leader instead, unless the leader is busy or
-// silent. Requests for other hosts are sent as they are, and only once.
+// member in turn. Writes go to the leader instead, unless the leader is busy or silent. Requests for other hosts are sent
+// as they are, and only once. If the [http.Client] has a cookie jar, use whole URLs, because a jar ignores mere paths.
+//
+// A member that has failed gets no requests until it answers GET /raft/readyz with a status below 500, or until all others
+// have failed too. The Transport sends those probes in the background, and only while it is in use.
 //
 // Every method but GET, HEAD, OPTIONS and TRACE is a write, and gets a new Idempotency-Key unless it has that header.
 // Set your own key if you may repeat the request yourself, for instance after your program has restarted. Set an empty
@@ -32,9 +36,9 @@ const (
 // The Transport retries after a failed connection, a member's silence, and the statuses 502, 503 and 504. It does not
 // return to a member before that member's Retry-After has passed. It never retries in these cases:
 //
-//   - The service's own code has refused the request, with whatever status.
+//   - The service's own code has refused the request through service.Reply, with whatever status.
 //   - A write has no key, and may have been applied.
-//   - The body has been read, and the request has no GetBody. [http.NewRequest] sets that for bytes and strings.
+//   - More than 64 KiB of the body were read, and the request has no GetBody. [http.NewRequest] sets that for bytes and strings.
 //
 // When it stops retrying, it returns the last response or error. A write that has failed with an error may have been
 // applied, unless that error is [ErrNotApplied]. A response has "changed": "no" only if that holds for all attempts.
@@ -70,7 +74,8 @@ type Transport struct {
 	TLSClientConfig *tls.Config
 
 	// Base sends each attempt, and must not repeat writes itself. If it is nil, the Transport has its own connections,
-	// which are faster under load because concurrent requests share system calls.
+	// which are faster under load because concurrent requests share system calls. It also leaves those
+	// at once when a member falls silent behind a load balancer, which may take one more attempt with a Base.
 	Base http.RoundTripper
 
 	members *members
@@ -79,14 +84,16 @@ type Transport struct {
 	// invalid is the error from validating the URLs that were passed to New, or nil.
 	invalid error
 
-	connect     sync.Once
-	connections *http.Transport
+	// dial opens the Transport's own connections. Tests replace it.
+	dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// connections is the pool for new attempts. It is nil before the first attempt.
+	connections atomic.Pointer[pool]
 }
 
 // New returns a Transport for the members with those URLs, such as "https://n1:8080". The URL of a load balancer will
 // do, too. If there is no URL, or one is invalid, every request fails with an error that says so.
 func New(urls ...string) *Transport {
-	t := &Transport{}
+	t := &Transport{dial: dial}
 	t.members, t.invalid = newMembers(urls)
 	return t
 }
@@ -100,44 +107,24 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, &failure{cause: cmp.Or(t.invalid, errors.New("the Transport is not from New")), doubt: initialDoubt(r), permanent: true}
 	}
 	if r.URL.Host != "" && t.members.find(r.URL) < 0 {
-		return t.sender().RoundTrip(withKeyOfRedirect(r))
+		return t.pool().RoundTrip(withKeyOfRedirect(r))
 	}
 	return newCall(t, r).run()
 }
 
-// CloseIdleConnections closes the connections that no request is using. [http.Client.CloseIdleConnections] calls it.
+// CloseIdleConnections closes the connections that no request is using, and ends the probes of failed members.
+// [http.Client.CloseIdleConnections] calls it.
 func (t *Transport) CloseIdleConnections() {
-	if base, ok := t.sender().(interface{ CloseIdleConnections() }); ok {
-		base.CloseIdleConnections()
+	if t.members != nil {
+		t.members.cancelProbes()
 	}
+	t.pool().closeIdle()
 }
 
 func (t *Transport) retryFor() time.Duration { return cmp.Or(t.RetryFor, defaultRetryFor) }
 
 func (t *Transport) attemptTimeout() time.Duration {
 	return cmp.Or(max(t.AttemptTimeout, 0), defaultAttemptTimeout)
-}
-
-// sender returns t.Base if it is set, and otherwise an http.Transport that is created on first use.
-func (t *Transport) sender() http.RoundTripper {
-	if t.Base != nil {
-		return t.Base
-	}
-	t.connect.Do(func() {
-		t.connections = &http.Transport{
-			Proxy:               http.ProxyFromEnvironment,
-			DialContext:         dial,
-			TLSClientConfig:     t.TLSClientConfig.Clone(),
-			TLSHandshakeTimeout: 10 * time.Second,
-			ForceAttemptHTTP2:   true,
-			// Send pings to detect a dead server, so that retries don't keep using its HTTP/2 connection.
-			HTTP2: &http.HTTP2Config{SendPingTimeout: 15 * time.Second},
-			// Keep more than the default two connections, because HTTP/1 needs one for each concurrent request.
-			MaxIdleConnsPerHost: 1024,
-			IdleConnTimeout:     90 * time.Second,
-		}
-	})
-	return t.connections
 }
 
 // ErrNotApplied means that a failed request has certainly changed nothing. Test for it with [errors.Is]. After any
@@ -172,7 +159,4 @@ func (f *failure) Unwrap() error { return f.cause }
 func (f *failure) Is(target error) bool { return target == ErrNotApplied && f.doubt == noDoubt }
 
 // Timeout reports whether the cause is a timeout. It is needed because [url.Error.Timeout] does not unwrap errors.
-func (f *failure) Timeout() bool {
-	cause, ok := errors.AsType[net.Error](f.cause)
-	return ok && cause.Timeout()
-}
+func (f *failure) Timeout() bool { return isTimeout(f.cause) }

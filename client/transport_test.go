@@ -55,6 +55,7 @@ func TestARequestForAnotherHostIsLeftAlone(t *testing.T) {
 func TestWhichFailuresAreRetried(t *testing.T) {
 	// The classes of failures.
 	const final, unapplied, uncertain = "final", "unapplied", "uncertain"
+	small := strings.Repeat("0123456789abcdef", 4<<10)
 	for name, failure := range map[string]struct {
 		handler http.HandlerFunc
 		class   string
@@ -67,7 +68,9 @@ func TestWhichFailuresAreRetried(t *testing.T) {
 		"a proxy's limit":         {answer(429, "", "Retry-After", "1"), uncertain},
 		"a death":                 {die, uncertain},
 		"a death in the response": {dieInTheBody, uncertain},
-		"the program's 503":       {answer(503, `{"error":"sold out"}`, "Retry-After", "1"), final},
+		"the program's 503":       {answer(503, `{"error":"sold out"}`, "Retry-After", "1", "Raft-Final", "true"), final},
+		"a gateway's JSON":        {answer(502, `{"error":"Bad Gateway"}`), uncertain},
+		"a limiter's JSON":        {answer(429, `{"error":"slow down"}`, "Retry-After", "1"), uncertain},
 		"the program's 409":       {answer(409, `{"error":"taken"}`), final},
 		"a panic":                 {answer(500, `{"error":"panic","changed":"no"}`), final},
 		"a lost result":           {answer(500, `{"error":"lost","changed":"yes"}`), final},
@@ -88,7 +91,7 @@ func TestWhichFailuresAreRetried(t *testing.T) {
 						require.Equal(t, seen[0].body, seen[1].body)
 					}
 					require.NotErrorIs(t, err, client.ErrNotApplied)
-					time.Sleep(time.Minute)
+					n.readmit()
 					return seen
 				}
 				attempts := func(retried bool) int { return map[bool]int{false: 1, true: 2}[retried] }
@@ -104,13 +107,16 @@ func TestWhichFailuresAreRetried(t *testing.T) {
 					require.Len(t, seen, attempts(failure.class != final))
 					require.Equal(t, failure.class == uncertain, seen[len(seen)-1].isRetry())
 					require.Equal(t, "mine", seen[0].key())
+					require.Zero(t, seen[0].length, "a write without a body must arrive without one")
 				}
 				for _, none := range []string{"", `""`} {
 					seen := send("PUT", strings.NewReader("job"), "Idempotency-Key", none)
 					require.Len(t, seen, attempts(failure.class == unapplied))
 					require.NotContains(t, seen[0].header, "Idempotency-Key")
 				}
-				require.Len(t, send("POST", iotest.OneByteReader(strings.NewReader("job"))), 1)
+				// These bodies have no GetBody.
+				require.Len(t, send("POST", iotest.HalfReader(strings.NewReader(small))), attempts(failure.class != final))
+				require.Len(t, send("POST", iotest.HalfReader(strings.NewReader(small+"x"))), 1)
 
 				n.client.CloseIdleConnections()
 				require.Len(t, send("GET", nil), attempts(failure.class != final))
@@ -136,6 +142,33 @@ func TestAnyRequestTriesAnotherMemberIfItCouldNotConnect(t *testing.T) {
 		require.Equal(t, "job", n.take()[0].body)
 		synctest.Wait()
 		require.EqualValues(t, 1, body.closed.Load())
+	})
+}
+
+func TestABodyWithoutGetBodyIsRetriedAfterSilence(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.play(hang)
+		body := &countedBody{Reader: strings.NewReader("job")}
+		status, err := n.do(t.Context(), "POST", "/", body)
+		require.Equal(t, 200, status, err)
+		require.Equal(t, "job", n.take()[1].body)
+		synctest.Wait()
+		require.EqualValues(t, 1, body.closed.Load())
+	})
+}
+
+func TestABodyThatWaitsForItsSourceIsNeitherReadAheadNorRetried(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		source, sink := io.Pipe()
+		go func() {
+			_, _ = io.WriteString(sink, "begun, ")
+			time.Sleep(time.Hour)
+			_ = sink.CloseWithError(errors.New("the source has failed"))
+		}()
+		_, err := n.do(t.Context(), "POST", "/", source)
+		require.ErrorContains(t, err, "the source has failed")
+		synctest.Wait()
+		require.Len(t, n.take(), 1)
 	})
 }
 
@@ -193,8 +226,7 @@ func TestAMemberThatHangsIsLeftAndAvoided(t *testing.T) {
 		require.Less(t, time.Since(begun), 13*time.Second, "a short wait for the others is better than that member")
 
 		n.set(nil, "n2")
-		time.Sleep(12 * time.Second)
-		n.take()
+		n.readmit()
 		hosts := map[string]int{}
 		for range 6 {
 			n.succeed("POST", "/")

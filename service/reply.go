@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/cluster"
@@ -67,6 +68,10 @@ func Error(status int, text string) error {
 	return &statusError{status, text}
 }
 
+// finalHeader marks the response for an [Error]. Package client would otherwise take a status such as 503 for a
+// gateway's, and retry.
+const finalHeader = "Raft-Final"
+
 type statusError struct {
 	status int
 	text   string
@@ -120,6 +125,13 @@ func fail(w http.ResponseWriter, err error) {
 		w.Header().Set(expiresHeader, expired.Now.Format(http.TimeFormat))
 	}
 	f := failure{err.Error(), changed, next}
+	if errors.Is(err, bridge.ErrFinal) {
+		// The text of the outcome calls a retry safe, which would contradict the advice in f.Next.
+		f.Error = strings.Replace(f.Error, raft.NotAppended.String(), "not appended", 1)
+	}
+	if errors.As(err, new(*statusError)) {
+		w.Header().Set(finalHeader, "true")
+	}
 	if errors.Is(err, bridge.ErrKeyUnchecked) || (answersWriteWithKey(w) && !errors.Is(err, bridge.ErrKeyUnused)) {
 		f.allowForEarlierAttempt()
 	}
@@ -142,7 +154,7 @@ func classify(err error) (status int, changed, next string) {
 	switch {
 	case isOwn:
 		return own.status, "", ""
-	case errors.Is(err, errWitness):
+	case errors.Is(err, errWitness), errors.Is(err, errUnready):
 		return http.StatusServiceUnavailable, "no", "repeat the request on another member"
 	case errors.Is(err, typed.ErrCursor):
 		return http.StatusGone, "no", "read the state again, and follow from its cursor"

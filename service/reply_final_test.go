@@ -2,13 +2,18 @@ package service
 
 import (
 	"encoding/json"
+	"fmt"
+	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -52,4 +57,29 @@ func TestAQueryThatCanNeverSucceedGets500(t *testing.T) {
 		status, _ := replyTo(t, errOf(chain.Do(t.Context(), (*node.Node)(nil), 1)))
 		require.Equal(t, 503, status, "another member can answer")
 	})
+}
+
+func TestARefusedPanicIsNotCalledSafeToRetry(t *testing.T) {
+	app := typed.New[int](typed.Atomic())
+	broken := typed.Command(app, "broken", func(*int, raft.Entry, int) (int, error) { panic("a bug") })
+	bubble.Test(t, func(t *testing.T) {
+		g := rafttest.New(t, 1, app.NewMachine)
+		_, err := broken.Do(t.Context(), g.Node(g.Leader()), 1)
+		_, body := replyTo(t, err)
+		require.Contains(t, body.Next, "don't repeat")
+		require.Contains(t, body.Error, "would panic")
+		require.NotContains(t, body.Error, "retry")
+	})
+}
+
+func TestTheClientDoesNotRetryTheProgramsOwn503(t *testing.T) {
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			Reply(w, 0, fmt.Errorf("order: %w", Error(http.StatusServiceUnavailable, "sold out")))
+		}
+	}))
+	defer server.Close()
+	c := &http.Client{Transport: client.New(server.URL)}
+	require.Equal(t, http.StatusServiceUnavailable, statusOf(c.Post("/orders", "", nil)))
 }

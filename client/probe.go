@@ -1,0 +1,75 @@
+package client
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"time"
+)
+
+const probePath = "/raft/readyz"
+
+// startProbes begins a probe of each failed member that is due for one. Requests call it, so a Transport that is not
+// in use has no goroutine and sends nothing.
+func (t *Transport) startProbes() {
+	m := t.members
+	if len(m.urls) == 1 {
+		return // the only URL gets every request anyway
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for member := range m.health {
+		h := &m.health[member]
+		if !h.hasFailed() || h.cancelProbe != nil || time.Now().Before(h.probeAt) {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), t.attemptTimeout())
+		h.cancelProbe = cancel
+		go func() {
+			defer cancel()
+			m.noteProbe(member, t.probe(ctx, member))
+		}()
+	}
+}
+
+// probe reports whether a member can serve requests. Any status below 500 will do, because a gateway may hide the
+// route, and a server of the program's own may lack it.
+func (t *Transport) probe(ctx context.Context, member int) bool {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, t.members.urls[member].String()+probePath, nil)
+	if err != nil {
+		return false
+	}
+	response, err := t.pool().RoundTrip(r)
+	if err != nil {
+		return false
+	}
+	if response.Body != nil {
+		_, _ = io.CopyN(io.Discard, response.Body, smallBody) // so that the connection can be used again
+		_ = response.Body.Close()
+	}
+	return response.StatusCode < http.StatusInternalServerError
+}
+
+func (m *members) noteProbe(member int, passed bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h := &m.health[member]
+	h.cancelProbe = nil
+	switch {
+	case passed:
+		h.clear()
+	case h.hasFailed():
+		// Probes alone raise the penalty only a little, because an unready member may still serve requests.
+		h.penalize(min(time.Since(h.failingSince), maxProbePause))
+	}
+}
+
+func (m *members) cancelProbes() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, h := range m.health {
+		if h.cancelProbe != nil {
+			h.cancelProbe()
+		}
+	}
+}
