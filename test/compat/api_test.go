@@ -16,7 +16,7 @@ import (
 // TestLongAPI compares every package that a program could import from a release with this checkout.
 func TestLongAPI(t *testing.T) {
 	long(t)
-	oldestAndNewest(t, withUpgrades, func(t *testing.T, r release) {
+	recentReleases(t, withUpgrades, func(t *testing.T, r release) {
 		old := r.source(t)
 		for _, dir := range modules(t, old) {
 			t.Run(path.Join("jraft", dir), func(t *testing.T) {

@@ -44,7 +44,7 @@ func TestLongClusterStored(t *testing.T) {
 // it can go back only to a release that has the directory's present format.
 func TestLongUpgradeOfACluster(t *testing.T) {
 	long(t)
-	oldestAndNewest(t, withTypedCluster, func(t *testing.T, r release) {
+	recentReleases(t, withTypedCluster, func(t *testing.T, r release) {
 		build := func(name string, s source) version {
 			return version{name, s.buildCluster(t, "process"), s.build(t, "cmd/raftctl")}
 		}

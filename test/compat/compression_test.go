@@ -10,6 +10,7 @@ import (
 // which can't, and then between two members that compress.
 func TestLongCompressionBesideARelease(t *testing.T) {
 	long(t)
+	withWitnesses.skipIfOld(t)
 	t.Run("grpc", func(t *testing.T) {
 		old, current := buildVersions(t, withWitnesses, "member")
 		dir := testdata(t, "service")

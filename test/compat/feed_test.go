@@ -59,6 +59,13 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	}
 }
 
+// count returns the number of events that have been delivered.
+func (r *receiver) count() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.events)
+}
+
 // await returns the first n events, once they are delivered.
 func (r *receiver) await(n uint64) (events []event) {
 	eventually(r.t, "the feed is delivered", func() error {

@@ -38,9 +38,6 @@ func buildVersions(t *testing.T, r release, kind string) (old, current version) 
 
 // process runs testdata/service.
 type process struct {
-	// expectedLine is a part of the log lines that the test provokes on purpose, or is empty.
-	expectedLine string
-
 	t              *testing.T
 	id, addr, http string
 	args           []string
@@ -88,18 +85,21 @@ func (p *process) String() string { return p.id + " (" + p.version.name + ")" }
 // from the clients.
 var misunderstood = regexp.MustCompile(`(?i).*(corrupt|malformed|unknown kind|damaged|panic).*`)
 
+// complaints returns the first lines of a log that match misunderstood. It leaves out the panics of the commands in
+// testdata/typed/atomic.go.
+func complaints(log string) []string {
+	lines := slices.DeleteFunc(misunderstood.FindAllString(log, -1), func(line string) bool {
+		return strings.Contains(line, " command=slip ") || strings.Contains(line, " command=claim ")
+	})
+	return lines[:min(len(lines), 3)]
+}
+
 func (p *process) start(v version) {
 	p.version = v
 	name := p.String()
 	run := launch.Start(p.t, name, exec.Command(v.service, p.args...))
 	p.running = run
-	p.t.Cleanup(func() {
-		lines := misunderstood.FindAllString(run.Log(), -1)
-		if p.expectedLine != "" {
-			lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, p.expectedLine) })
-		}
-		assert.Empty(p.t, lines[:min(len(lines), 3)], "in the log of %s", name)
-	})
+	p.t.Cleanup(func() { assert.Empty(p.t, complaints(run.Log()), "in the log of %s", name) })
 }
 
 func (p *process) shutDown() {

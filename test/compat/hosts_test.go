@@ -16,7 +16,7 @@ import (
 // mixed, groups sleep, and replicas move to a Host of the other version, and back.
 func TestLongUpgradeOfHosts(t *testing.T) {
 	long(t)
-	oldestAndNewest(t, withHosts, func(t *testing.T, r release) {
+	recentReleases(t, withHosts, func(t *testing.T, r release) {
 		old, current := buildVersions(t, r, "host")
 		names := []string{"busy", "idle", "x", "y"}
 		f := &fleet{t: t, old: old, new: current, groups: map[string]*upgrade{},

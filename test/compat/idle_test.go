@@ -10,7 +10,7 @@ import (
 // TestLongIdleLog: a release continues a log whose watermark was raised while it was open.
 func TestLongIdleLog(t *testing.T) {
 	long(t)
-	oldestAndNewest(t, withUpgrades, func(t *testing.T, r release) {
+	recentReleases(t, withUpgrades, func(t *testing.T, r release) {
 		old := r.source(t).buildTestdata(t, ".", "idle")
 		current, dir := checkout(t).buildTestdata(t, ".", "idle"), t.TempDir()
 		for i, run := range [][2]string{{current, "2500ms"}, {old, "0"}, {current, "0"}, {old, "0"}} {

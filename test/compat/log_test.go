@@ -13,7 +13,7 @@ import (
 // old segment, and the other way round.
 func TestLongReusedSegments(t *testing.T) {
 	long(t)
-	oldestAndNewest(t, withUpgrades, func(t *testing.T, r release) {
+	recentReleases(t, withUpgrades, func(t *testing.T, r release) {
 		old, current := r.source(t).buildTestdata(t, ".", "log"), checkout(t).buildTestdata(t, ".", "log")
 		dir := t.TempDir()
 		require.Equal(t, "0", output(t, dir, current, dir))

@@ -10,6 +10,7 @@ import (
 // notices, and takes a Host with notices back to that release.
 func TestLongDrainsAmongOlderHosts(t *testing.T) {
 	long(t)
+	withHosts.skipIfOld(t)
 	old, current := buildVersions(t, withHosts, "host")
 	names := []string{"deleted", "kept"}
 	f := &fleet{t: t, old: old, new: current, groups: map[string]*upgrade{},
@@ -39,7 +40,7 @@ func TestLongDrainsAmongOlderHosts(t *testing.T) {
 // TestLongMissedDeletion: a Host that was down learns of a deletion from the other version.
 func TestLongMissedDeletion(t *testing.T) {
 	long(t)
-	oldestAndNewest(t, withNotices, func(t *testing.T, r release) {
+	recentReleases(t, withNotices, func(t *testing.T, r release) {
 		old, current := buildVersions(t, r, "host")
 		for _, v := range [][2]version{{old, current}, {current, old}} {
 			teller, asker := v[0], v[1]

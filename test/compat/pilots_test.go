@@ -8,7 +8,7 @@ import (
 // leader of the other version. Then each of them changes its version.
 func TestLongUpgradeOfAutopilots(t *testing.T) {
 	long(t)
-	oldestAndNewest(t, withHosts, func(t *testing.T, r release) {
+	recentReleases(t, withHosts, func(t *testing.T, r release) {
 		old, current := buildVersions(t, r, "pilot")
 		u := &upgrade{t: t, old: old, new: current, members: membersOf("", newProcesses(t, 5)...)}
 		founders := u.members[:3]

@@ -18,13 +18,13 @@ const (
 
 	withTypedCluster release = "v0-8c3307c8" // the first whose cluster is recorded
 	withWitnesses    release = "v0-9e341301" // and typed.Map, alarms and feeds
+	withAtomic       release = "v0-7e6833ab" // and keys that expire early, held groups and compression
 )
 
 // releases are the directories in testdata, oldest first.
-var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses}
+var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic}
 
-var allReleases = flag.Bool("all-releases", false,
-	"build and run every release, not only the oldest and the newest one that a test applies to")
+var allReleases = flag.Bool("all-releases", false, "build and run every release, not only the last two")
 
 func TestEveryReleaseIsListed(t *testing.T) {
 	dirs, err := filepath.Glob(filepath.Join("testdata", "v[0-9]*"))
@@ -43,17 +43,17 @@ func eachRelease(t *testing.T, first release, test func(*testing.T, release)) {
 	}
 }
 
-// oldestAndNewest is eachRelease for what is slow. The oldest release understands least, and the
-// newest one offers most. So those in between wait for -all-releases, and a release adds no time.
-func oldestAndNewest(t *testing.T, first release, test func(*testing.T, release)) {
+// recentReleases is eachRelease for a test that builds and runs the release, which is slow.
+func recentReleases(t *testing.T, first release, test func(*testing.T, release)) {
 	eachRelease(t, first, func(t *testing.T, r release) {
-		r.skipIfInBetween(t, first)
+		r.skipIfOld(t)
 		test(t, r)
 	})
 }
 
-func (r release) skipIfInBetween(t *testing.T, first release) {
-	if r != first && r != releases[len(releases)-1] && !*allReleases {
-		t.Skip("neither the oldest release nor the newest: use -all-releases")
+// skipIfOld leaves all but the last two releases to -all-releases, so that a new release adds no time.
+func (r release) skipIfOld(t *testing.T) {
+	if slices.Index(releases, r) < len(releases)-2 && !*allReleases {
+		t.Skip("older than the last two releases: use -all-releases")
 	}
 }

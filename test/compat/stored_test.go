@@ -36,7 +36,7 @@ func TestLongStored(t *testing.T) {
 		current.run(t, "continue", dir, "0")
 
 		t.Run("back", func(t *testing.T) {
-			r.skipIfInBetween(t, withHosts)
+			r.skipIfOld(t)
 			old := buildStored(t, r.source(t))
 			require.Equal(t, current.run(t, "survey", dir), old.run(t, "survey", dir))
 			old.run(t, "continue", dir, "1")
@@ -50,7 +50,7 @@ func TestLongStored(t *testing.T) {
 func TestLongStoredByThisCheckout(t *testing.T) {
 	long(t)
 	current := buildStored(t, checkout(t))
-	oldestAndNewest(t, withHosts, func(t *testing.T, r release) {
+	recentReleases(t, withHosts, func(t *testing.T, r release) {
 		old, dir := buildStored(t, r.source(t)), t.TempDir()
 		current.run(t, "write", dir)
 		requireMoveAndRemoval(t, dir)
@@ -75,7 +75,7 @@ func TestLongNoticesStored(t *testing.T) {
 		current.run(t, "verify", unpack(t, r.file("notices.tar.gz")))
 
 		t.Run("back", func(t *testing.T) {
-			r.skipIfInBetween(t, withNotices)
+			r.skipIfOld(t)
 			old, dir := build(t, r.source(t)), t.TempDir()
 			current.run(t, "write", dir)
 			old.run(t, "verify", dir)
@@ -101,7 +101,7 @@ func buildStored(t *testing.T, s source) stored { return stored(s.buildTestdata(
 func (s stored) run(t *testing.T, args ...string) []string {
 	t.Helper()
 	out, log := outputs(t, ".", string(s), args...)
-	assert.Empty(t, misunderstood.FindAllString(log, 3), "in the log of %v", args)
+	assert.Empty(t, complaints(log), "in the log of %v", args)
 	return lines(out)
 }
 

@@ -20,28 +20,33 @@ func (s source) buildTyped(t *testing.T, names ...string) string {
 	return s.compile(t, ".", "typed-"+strings.Join(names, "-"), files...)
 }
 
-// typedVersion builds the members' program. The file that options names provides the options of typed.New.
-func (s source) typedVersion(t *testing.T, name, options string) version {
-	return version{name, s.buildTyped(t, "process", options), s.build(t, "cmd/raftctl")}
+// typedVersion builds the members' program. One of the named files provides the options of typed.New.
+func (s source) typedVersion(t *testing.T, name string, files ...string) version {
+	return version{name, s.buildTyped(t, append([]string{"process"}, files...)...), s.build(t, "cmd/raftctl")}
 }
 
 // TestLongTypedStored continues from each release's golden directories of a group with Maps, an alarm, a delivery and
 // a witness. Then the release takes them back. testdata/typed/stored.go says what is in them.
 func TestLongTypedStored(t *testing.T) {
 	long(t)
-	build := func(t *testing.T, s source) stored { return stored(s.buildTyped(t, "stored", "options")) }
+	continueTyped(t, withWitnesses, "typed.tar.gz", "stored", "stored_steps", "options")
+}
+
+// continueTyped runs rounds of the program that consists of the named files. The archive has the first round.
+func continueTyped(t *testing.T, first release, archive string, files ...string) {
+	build := func(t *testing.T, s source) stored { return stored(s.buildTyped(t, files...)) }
 	if r := release(*record); r != "" {
 		dir := t.TempDir()
 		build(t, r.source(t)).run(t, dir, "0")
-		pack(t, dir, r.create(t, "typed.tar.gz"))
+		pack(t, dir, r.create(t, archive))
 	}
 	current := build(t, checkout(t))
-	eachRelease(t, withWitnesses, func(t *testing.T, r release) {
-		dir := unpack(t, r.file("typed.tar.gz"))
+	eachRelease(t, first, func(t *testing.T, r release) {
+		dir := unpack(t, r.file(archive))
 		current.run(t, dir, "1")
 
 		t.Run("back", func(t *testing.T) {
-			r.skipIfInBetween(t, withWitnesses)
+			r.skipIfOld(t)
 			build(t, r.source(t)).run(t, dir, "2")
 			current.run(t, dir, "3")
 		})
@@ -52,7 +57,7 @@ func TestLongTypedStored(t *testing.T) {
 // load and one at a time. Meanwhile each version rings alarms, delivers the feed, and continues the other's cursors.
 func TestLongUpgradeOfATypedService(t *testing.T) {
 	long(t)
-	oldestAndNewest(t, withWitnesses, func(t *testing.T, r release) {
+	recentReleases(t, withWitnesses, func(t *testing.T, r release) {
 		g := startTypedGroup(t, r.source(t).typedVersion(t, "old", "options"), checkout(t).typedVersion(t, "new", "options"))
 		a, b := g.members[0], g.members[1]
 		endLoad := g.load("load", g.members)
@@ -81,7 +86,7 @@ func TestLongUpgradeOfATypedService(t *testing.T) {
 	})
 }
 
-// typedGroup runs testdata/typed/process.go. The members of its upgrade are the two full ones.
+// typedGroup runs testdata/typed/process.go. The members of its upgrade are the full ones.
 type typedGroup struct {
 	*upgrade
 	witness  *member
@@ -89,10 +94,10 @@ type typedGroup struct {
 	reader   feedReader
 }
 
-// startTypedGroup starts all three processes with the old version.
+// startTypedGroup starts two full members and a witness with the old version.
 func startTypedGroup(t *testing.T, old, current version) *typedGroup {
 	receiver := startReceiver(t)
-	all := membersOf("", newProcesses(t, 3, "--receiver", receiver.url)...)
+	all := membersOf("", newProcesses(t, 3, "--receiver", receiver.url, "--last-is-witness")...)
 	g := &typedGroup{upgrade: &upgrade{t: t, old: old, new: current, members: all[:2]}, witness: all[2], receiver: receiver}
 	g.witness.args = append(g.witness.args, "--witness")
 	for _, m := range all {

@@ -15,7 +15,7 @@ import (
 // one member at a time. It rolls back twice: half way, and after the upgrade is complete.
 func TestLongUpgrade(t *testing.T) {
 	long(t)
-	oldestAndNewest(t, withUpgrades, func(t *testing.T, r release) {
+	recentReleases(t, withUpgrades, func(t *testing.T, r release) {
 		old, current := buildVersions(t, r, "member")
 		for _, store := range []string{"segments", "bbolt"} {
 			t.Run(store, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 // leader, and on data that lists one. Then it takes the way back of the upgrade notes.
 func TestLongWitnessBesideARelease(t *testing.T) {
 	long(t)
+	withTypedCluster.skipIfOld(t)
 	old, current := buildVersions(t, withTypedCluster, "member")
 	dir := testdata(t, "service")
 	witness := version{"witness", checkout(t).compile(t, ".", "witness",

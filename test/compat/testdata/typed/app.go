@@ -1,5 +1,5 @@
-// The programs in this directory run a typed application with Maps, an alarm and a feed, on two full members and a
-// witness. Each program consists of this file, a file with the function options, and a file with the function main.
+// The programs in this directory run a typed application with Maps, an alarm and a feed.
+// Each program consists of this file, a file with the function options, and the files of its function main.
 // This file is compiled against each version from 9e341301 on, so it may use only what that release has.
 package main
 

@@ -21,8 +21,9 @@ import (
 )
 
 var (
-	peers    = flag.String("peers", "", "the voters, of which the last is the witness")
-	receiver = flag.String("receiver", "", "the URL to which the leader delivers the feed")
+	peers         = flag.String("peers", "", "the voters")
+	lastIsWitness = flag.Bool("last-is-witness", false, "the last of the voters is a witness")
+	receiver      = flag.String("receiver", "", "the URL to which the leader delivers the feed")
 
 	// self is this process's member. It is set before the first request is served.
 	self *node.Node
@@ -38,7 +39,9 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	voters[len(voters)-1].Priority = raft.Witness
+	if *lastIsWitness {
+		voters[len(voters)-1].Priority = raft.Witness
+	}
 	config.Node.Peers = voters
 	changes.Deliver("receiver", deliver)
 

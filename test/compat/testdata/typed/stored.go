@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log"
 	"os"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
 )
 
@@ -23,10 +20,7 @@ const incrementsPerRound, eventsPerRound = 4, 7
 const cursorFile = "cursor"
 
 var (
-	// ctx has a timeout that only ends a run that is stuck.
-	ctx     context.Context
-	network = transport.NewNetwork(1)
-	voters  = []raft.Peer{
+	voters = []raft.Peer{
 		{ID: "n1", Addr: "n1:1"}, {ID: "n2", Addr: "n2:1"}, {ID: "w", Addr: "w:1", Priority: raft.Witness},
 	}
 	inbox receiver
@@ -40,13 +34,8 @@ var (
 // One timer is overdue, and others are due in a century. The newest event is not delivered. Its increment was made
 // while n2 was down, so only n1 and the witness have that entry.
 func main() {
-	log.SetFlags(log.Lshortfile)
-	var cancel context.CancelFunc
-	ctx, cancel = context.WithTimeout(context.Background(), 2*time.Minute)
+	rounds, cancel := begin()
 	defer cancel()
-	check(os.Chdir(os.Args[1]))
-	rounds, err := strconv.ParseUint(os.Args[2], 10, 64)
-	check(err)
 	if rounds > 0 {
 		inbox.received = rounds*eventsPerRound - 2
 		inbox.receivedEarlier, inbox.limit = inbox.received, inbox.received
@@ -194,29 +183,4 @@ func (r *receiver) acceptUpTo(limit uint64) {
 		r.limit = limit
 		return expect(r.refused == limit+1, "the delivery is at event %d, not at %d", r.received, limit)
 	})
-}
-
-// until repeats a step that an election may interrupt.
-func until(step func() error) {
-	for err := step(); err != nil; err = step() {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-			check(err)
-		}
-	}
-}
-
-func expect(ok bool, format string, args ...any) error {
-	if ok {
-		return nil
-	}
-	return fmt.Errorf(format, args...)
-}
-
-func check(err error) {
-	if err != nil {
-		_ = log.Output(2, err.Error())
-		os.Exit(1)
-	}
 }
