@@ -2,8 +2,11 @@ package node_test
 
 import (
 	"context"
-	"os"
-	"path/filepath"
+	"io"
+	"log/slog"
+	"runtime"
+	"runtime/debug"
+	"slices"
 	"testing"
 	"time"
 
@@ -11,41 +14,80 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
-	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
-	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/snapshot"
 )
 
-func TestStoresInMemory(t *testing.T) {
+// This test changes a limit of the whole process, so it must not run in parallel with others.
+func TestMemberWarnsBeforeMemoryRunsOut(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		file := filepath.Join(t.TempDir(), "table")
-		require.NoError(t, os.WriteFile(file, []byte("rows"), 0o600))
-		logs, snapshots := map[raft.PeerID]logmanager.Store{}, map[raft.PeerID]snapshot.Store{}
-		for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
-			var err error
-			logs[id], err = logmanager.OpenMemory(logmanager.SegmentOptions{Cluster: "test", Peer: id})
-			require.NoError(t, err)
-			t.Cleanup(func() { require.NoError(t, logs[id].Close()) })
-			snapshots[id], err = snapshot.OpenMemory(
-				snapshot.Options{Cluster: "test", Group: "default", Peer: id, Keep: 1})
-			require.NoError(t, err)
+		var log logBuffer
+		c := newCluster(t, 1, func(o *node.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		n := c.leader()
+		warns := func() bool {
+			return slices.ContainsFunc(n.Health().Warnings, func(f node.Finding) bool { return f.Kind == "memory-low" })
 		}
-		c := newCluster(t, 3, func(o *node.Options) {
-			o.Dir, o.Store, o.Snapshots = "", logs[o.ID], snapshots[o.ID]
-			o.Snapshot = node.SnapshotPolicy{Keep: 1, TrailingEntries: -1}
+		writeFor := func(d time.Duration) {
+			for range d / time.Second {
+				time.Sleep(time.Second)
+				_, err := n.Apply(t.Context(), []byte("x"))
+				require.NoError(t, err)
+			}
+		}
+		runtime.GC()
+		var before runtime.MemStats
+		runtime.ReadMemStats(&before)
+		size := before.HeapAlloc + 16<<20
+		defer debug.SetMemoryLimit(debug.SetMemoryLimit(int64(2*before.HeapAlloc + size)))
+		writeFor(3 * time.Second)
+		require.False(t, warns())
+
+		state := make([]byte, size)
+		runtime.GC()
+		writeFor(10 * time.Second)
+		require.Equal(t, 1, log.count("memory is running low"))
+		require.True(t, warns())
+		require.True(t, n.Health().OK(), "the member may still be restarted with a higher limit")
+		runtime.KeepAlive(state)
+
+		runtime.GC()
+		c.eventually(func() bool { return !warns() })
+	})
+}
+
+func TestMemberLogsItsProgressWhileItLoads(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var log logBuffer
+		var pause time.Duration
+		c := newCluster(t, 1, func(o *node.Options) {
+			o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			o.StateMachine = &journal{
-				saving: func(_ context.Context, w fsm.SnapshotWriter) error { return w.AddFile("t", file) },
+				saving: func(_ context.Context, w fsm.SnapshotWriter) error {
+					_, err := w.Write(make([]byte, 2000))
+					return err
+				},
+				restoring: func(r fsm.SnapshotReader) (err error) {
+					for i := 0; i < 2 && err == nil; i++ {
+						_, err = io.CopyN(io.Discard, r, 1000)
+						time.Sleep(pause)
+					}
+					return err
+				},
 			}
 		})
-		behind := c.follower().Status().ID
-		c.stop(behind)
-		c.write(c.leader(), 0, 10)
-		_, err := c.leader().Snapshot(t.Context())
+		_, err := c.leader().Apply(t.Context(), []byte("x"))
 		require.NoError(t, err)
-		time.Sleep(time.Second)
-		c.start(behind)
-		require.Len(t, c.converge(), 10)
-		require.EqualValues(t, 1, c.machine[behind].restores.Load())
+		_, err = c.leader().Snapshot(t.Context())
+		require.NoError(t, err)
+		c.stop("n1")
+		c.start("n1")
+		require.Zero(t, log.count("loading the state"), "a short load needs no line")
+
+		c.stop("n1")
+		pause = 2500 * time.Millisecond
+		c.start("n1")
+		require.Equal(t, 2, log.count("loading the state from a snapshot"))
+		require.Equal(t, 1, log.count(" read=1000 "))
+		require.Equal(t, 1, log.count(" read=2000 "))
+		require.Equal(t, 1, log.count("loading the state has ended"))
 	})
 }

@@ -23,6 +23,7 @@ var mayImport = map[string][]string{
 	"internal/envelope":            nil,
 	"internal/vfs":                 nil,
 	"internal/invariant":           nil,
+	"internal/headroom":            nil,
 	"internal/prefetch":            nil,
 	"internal/test/launch":         nil,
 	"internal/test/logtest":        nil,
@@ -99,7 +100,7 @@ var mayImport = map[string][]string{
 	"internal/engine/replica": {
 		"raft", "internal/core", "internal/member", "internal/core/liveness", "internal/operate/health",
 		"internal/engine", "internal/engine/shard", "internal/member/apply",
-		"internal/engine/snapshotter", "internal/prefetch",
+		"internal/engine/snapshotter", "internal/prefetch", "internal/headroom",
 		"internal/disk/datadir", "internal/operate/notice", "internal/logs", "internal/vfs",
 		"replicator", "logmanager", "fsm", "snapshot", "transport",
 	},

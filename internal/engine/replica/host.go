@@ -34,6 +34,8 @@ type Host struct {
 	snapshots *snapshotter.Shared
 	memory    sharedMemory
 
+	memoryWatch memoryWatch
+
 	// The fields in this block are used only by a Host of many groups. They are unset for a standalone replica.
 	files    vfs.FS
 	store    *logmanager.Shared

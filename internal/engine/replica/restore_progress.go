@@ -2,13 +2,55 @@ package replica
 
 import (
 	"io"
+	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/jraft-go/jraft/internal/headroom"
+	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// countedSnapshot counts the bytes that a state machine reads from an installed snapshot. The count distinguishes a
-// slow restore from one that hangs.
+// loadLogInterval is the time between two lines about a snapshot that is being loaded. A shorter load logs nothing.
+const loadLogInterval = 2 * time.Second
+
+// watchLoad logs the progress of the state machine's Restore method, which must read from the returned snapshot. Call
+// end when the method returns. See [apply.Applier].Loading.
+func (r *Replica) watchLoad(s apply.Snapshot) (_ apply.Snapshot, end func()) {
+	var read atomic.Int64
+	if stored, ok := s.(snapshot.Reader); ok {
+		s = countedSnapshot{stored, &read}
+	}
+	meta, begun, logged := s.Meta(), time.Now(), false
+	report := func(text string) {
+		r.log.Info(text, "last", meta.Last.String(), "read", read.Load(), "bytes", meta.Bytes,
+			"heap", headroom.Read().Live, "took", time.Since(begun).Round(time.Millisecond))
+	}
+	var watcher sync.WaitGroup
+	done := make(chan struct{})
+	watcher.Go(func() {
+		for {
+			select {
+			case <-done:
+				return
+			case <-time.After(loadLogInterval):
+				report("raft: loading the state from a snapshot")
+				logged = true
+				r.checkMemory()
+			}
+		}
+	})
+	return s, func() {
+		close(done)
+		watcher.Wait()
+		if logged {
+			report("raft: loading the state has ended")
+		}
+	}
+}
+
+// countedSnapshot counts the bytes that a state machine reads from a snapshot. The count distinguishes a slow restore
+// from one that hangs.
 type countedSnapshot struct {
 	snapshot.Reader
 	bytes *atomic.Int64

@@ -135,6 +135,7 @@ func (r *Replica) boot() error {
 		r.snapshots = member.WitnessStore(r.snapshots)
 	} else {
 		a.Version, a.Compare, a.Pausing = r.opts.Version, r.beginDigest, r.watchPause
+		a.Loading = r.watchLoad
 	}
 	state, err := member.Recover(a, r.snapshots, &stored, r.logSkippedSnapshot)
 	if err != nil {
@@ -264,6 +265,7 @@ func (l *loop) run(a *apply.Applier) {
 		if l.awaitsApplied() {
 			r.inbox.poke()
 		}
+		r.checkMemory()
 	})
 	r.snapshotter.Run(r.applier)
 	l.slot = r.host.engine.Add(r.opts.Group, l)

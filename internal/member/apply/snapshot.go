@@ -133,7 +133,7 @@ func (a *Applier) Restore(r Snapshot) (err error) {
 	defer func() { a.checkReturned(finished, recover()); err = a.fault }()
 	known, err := a.readSessions(r)
 	if err == nil && a.NeedsState(meta) {
-		err = a.machine.Restore(r)
+		err = a.load(r)
 		a.kept = meta.Last.Index
 	}
 	if err != nil {
@@ -153,6 +153,16 @@ func (a *Applier) Restore(r Snapshot) (err error) {
 		a.Progress(meta.Last.Index)
 	}
 	return nil
+}
+
+// load passes a snapshot to the state machine, and reports that to a.Loading.
+func (a *Applier) load(r Snapshot) error {
+	if a.Loading == nil {
+		return a.machine.Restore(r)
+	}
+	watched, end := a.Loading(r)
+	defer end()
+	return a.machine.Restore(watched)
 }
 
 func (a *Applier) readSessions(r Snapshot) (*sessions, error) {

@@ -33,6 +33,7 @@ type Facts struct {
 	Stopped       bool
 	Fault         error
 	WhyNoLeader   string
+	LowMemory     string // the warning that the memory is running low, if it is
 	Unreachable   map[raft.PeerID]error
 	ListenerError error
 	SaveError     error // the error of the last attempt to take a snapshot
@@ -84,6 +85,7 @@ const (
 	Unreported = "unreported"
 	Moved      = "moved"
 	NoSnapshot = "no-snapshot"
+	MemoryLow  = "memory-low"
 )
 
 type judge struct {

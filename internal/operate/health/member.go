@@ -79,6 +79,9 @@ func (j *judge) judgeSelf() {
 		j.warn(j.ID, NoSnapshot, "its snapshots fail, so its log grows until it takes no commands: %v",
 			j.SaveError)
 	}
+	if j.LowMemory != "" {
+		j.warn(j.ID, MemoryLow, "%s", j.LowMemory)
+	}
 	if at := j.CertificateExpires; !at.IsZero() {
 		add(j.Now.After(at), Certificate, "its certificate has expired: renew it")
 		add(!j.Now.After(at), Certificate, "its certificate expires soon, at %v: renew it",
