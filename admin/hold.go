@@ -58,7 +58,7 @@ func (h *handler) release(ctx context.Context, _ http.ResponseWriter, _ *http.Re
 	}
 	// Propose the command that resumes side effects only if they are suspended. A state machine that can't suspend them
 	// would mistake it for an application command.
-	m := bridge.Find[bridge.Holdable](h.node.StateMachine())
+	m := bridge.MachineOf(h.node.StateMachine())
 	held := m != nil && m.Held()
 	if held {
 		if _, err := h.node.Apply(ctx, []byte(bridge.Release)); err != nil {

@@ -117,7 +117,7 @@ func (h *handler) status(w http.ResponseWriter, r *http.Request) {
 	s := h.node.Status()
 	out := statusOf(&s, h.node.Health())
 	out.ReadTime = readTime
-	if m := bridge.Find[bridge.Delivering](h.node.StateMachine()); m != nil {
+	if m := bridge.MachineOf(h.node.StateMachine()); m != nil {
 		out.Undelivered = m.Undelivered()
 	}
 	if h.autopilot != nil {

@@ -20,8 +20,7 @@ func TestLongOnlyGroupsThatHaveChangedWakeToCompareTheirStates(t *testing.T) {
 		a := newActing()
 		r := a.start(t, 3, func(_ *node.HostOptions, o *Options) {
 			o.Configure = func(_ string, o *node.Options) {
-				type comparer interface{ CompareAfterChanges(time.Duration) }
-				bridge.Find[comparer](o.StateMachine).CompareAfterChanges(about)
+				bridge.MachineOf(o.StateMachine).CompareAfterChanges(about)
 			}
 		})
 		n1, written := r.up["n1"], map[raft.GroupID]raft.Index{}

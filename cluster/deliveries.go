@@ -132,7 +132,7 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 	if string(r.Rest) != string(call.group) {
 		return groupAnswer{}, nil // a restore has replaced the group that the request names
 	}
-	m := bridge.Find[bridge.Delivering](n.StateMachine())
+	m := bridge.MachineOf(n.StateMachine())
 	await := func() (waiting string) {
 		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
@@ -154,7 +154,7 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 		return groupAnswer{}, call.refuse(cause)
 	}
 	if waiting := await(); waiting != "" {
-		if bridge.Find[bridge.Holdable](n.StateMachine()).Held() {
+		if bridge.MachineOf(n.StateMachine()).Held() {
 			waiting = heldPrefix + waiting
 		}
 		return groupAnswer{reply: []byte(waiting)}, nil

@@ -35,7 +35,7 @@ func (c *Cluster) endGroup(ctx context.Context, id raft.GroupID, n *node.Node) e
 }
 
 func hasEnded(n *node.Node) bool {
-	m := bridge.Find[bridge.Ending](n.StateMachine())
+	m := bridge.MachineOf(n.StateMachine())
 	return m != nil && m.Ended()
 }
 

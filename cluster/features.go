@@ -53,7 +53,7 @@ func (c *Cluster) recordLabels() map[string]string {
 }
 
 func (c *Cluster) hasFeeds() bool {
-	return bridge.Find[bridge.Delivering](c.router.sample).MayDeliver()
+	return bridge.MachineOf(c.router.sample).MayDeliver()
 }
 
 // anyProcess reports whether any process in the local copy of the cluster's directory matches.

@@ -105,9 +105,9 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 		Group: o.Group, Peers: slices.Clone(o.Peers), Bootstrap: o.Bootstrap,
 		StateMachine: c.newMachine(), Version: c.version,
 	}
-	bridge.Find[bridge.Named](all.StateMachine).SetGroupName(name)
+	bridge.MachineOf(all.StateMachine).SetGroupName(name)
 	if o.FirstIndex > 1 {
-		bridge.Find[bridge.Staged](all.StateMachine).AwaitBackup()
+		bridge.MachineOf(all.StateMachine).AwaitBackup()
 	}
 	if c.opts.Configure != nil {
 		c.opts.Configure(name(), &all)

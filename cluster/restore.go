@@ -38,7 +38,7 @@ func (c operated) Stage(
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
 	// Start the new group's log above index 1, to give the group an initial snapshot. The "waiting for a backup" flag
-	// is stored in that snapshot (see bridge.Staged).
+	// is stored in that snapshot (see bridge.Machine.AwaitBackup).
 	err := c.proposeStage(ctx, directory.Stage{Names: []string{name}, First: max(last, 1) + 1})
 	if err != nil {
 		return adminjson.ClusterGroup{}, err
@@ -162,7 +162,7 @@ func (operated) AwaitsBackup(n *node.Node) bool { return awaitsBackup(n) }
 // awaitsBackup reports whether the replica's group was created as the target of a restore, and the replica has not
 // applied the backup yet.
 func awaitsBackup(n *node.Node) bool {
-	m := bridge.Find[bridge.Staged](n.StateMachine())
+	m := bridge.MachineOf(n.StateMachine())
 	return m == nil || m.AwaitsBackup()
 }
 

@@ -65,7 +65,7 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (answer groupA
 	if err != nil {
 		return groupAnswer{}, err
 	}
-	machine := bridge.Find[bridge.Machine](n.StateMachine())
+	machine := bridge.MachineOf(n.StateMachine())
 	switch {
 	case machine == nil:
 		return groupAnswer{}, call.refuse(bridge.Final(errors.New("Options.Configure has replaced the state " +

@@ -6,23 +6,19 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// actor is a typed state machine with background work, such as firing timers or sending events to other systems.
-type actor = bridge.Actor[*Node]
-
 // started notifies the state machine that the member is running, if the state machine has background work.
 func (n *Node) started() {
-	if n.actor != nil {
-		n.actor.Started()
+	if n.typed != nil {
+		n.typed.Started()
 	}
 }
 
 // Leads implements replica.Owner.
 func (o owner) Leads(term raft.Term) {
-	if a := o.node.actor; a != nil {
+	if a := o.node.typed; a != nil {
 		a.Lead(term)
 	}
 }
@@ -30,7 +26,7 @@ func (o owner) Leads(term raft.Term) {
 // actorsMember implements bridge.Member.
 type actorsMember struct{ node *Node }
 
-func (m actorsMember) Node() *Node                    { return m.node }
+func (m actorsMember) Node() any                      { return m.node }
 func (m actorsMember) Group() raft.GroupID            { return m.node.opts.Group }
 func (m actorsMember) Logger() *slog.Logger           { return m.node.replica.Logger() }
 func (m actorsMember) ElectionTimeout() time.Duration { return m.node.replica.ElectionTimeout() }

@@ -42,7 +42,7 @@ func (n *Node) DeleteGroup(ctx context.Context) error {
 // awaitDeliveries waits until the state machine's pending outgoing events (see typed.Feed) have been delivered, so that
 // deleting the group does not lose them. It times out after bridge.DeletionPatience.
 func (n *Node) awaitDeliveries(ctx context.Context) error {
-	m := bridge.Find[bridge.Delivering](n.opts.StateMachine)
+	m := bridge.MachineOf(n.opts.StateMachine)
 	if m == nil || !m.MayDeliver() || n.replica.Deleted() {
 		return nil
 	}

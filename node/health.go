@@ -3,7 +3,6 @@ package node
 import (
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -57,15 +56,13 @@ func (f Finding) String() string {
 // Health returns this member's assessment. It sends no message, and does not wait.
 func (n *Node) Health() Health {
 	v := n.replica.Health()
-	if keeper := bridge.Find[bridge.KeyKeeper](n.opts.StateMachine); keeper != nil && v.Leads {
-		limit, high, full := keeper.KeyPressure()
-		v.Warnings = append(v.Warnings, health.OfKeys(limit, high, full, time.Now())...)
-	}
-	if inspected := bridge.Find[bridge.Inspected](n.opts.StateMachine); inspected != nil {
-		v.Warnings = append(v.Warnings, health.OfLosses(n.opts.ID, inspected.Losses())...)
-	}
-	if n.actor != nil {
-		for _, w := range n.actor.Warnings() {
+	if n.typed != nil {
+		if v.Leads {
+			limit, high, full := n.typed.KeyPressure()
+			v.Warnings = append(v.Warnings, health.OfKeys(limit, high, full, time.Now())...)
+		}
+		v.Warnings = append(v.Warnings, health.OfLosses(n.opts.ID, n.typed.Losses())...)
+		for _, w := range n.typed.Warnings() {
 			v.Warnings = append(v.Warnings, health.Finding{Kind: w.Kind, Text: w.Text})
 		}
 	}

@@ -24,7 +24,7 @@ type CallMetrics struct {
 // countCallsIn makes a state machine of package typed record its commands and queries in the given counters. Call it
 // before the member starts.
 func (n *Node) countCallsIn(calls *bridge.Calls) {
-	if m := bridge.Find[bridge.Counting](n.opts.StateMachine); m != nil {
+	if m := bridge.MachineOf(n.opts.StateMachine); m != nil {
 		m.CountIn(calls)
 	}
 }
@@ -50,7 +50,7 @@ func (m *Metrics) addCalls(calls *bridge.Calls) {
 }
 
 func (m *Metrics) addUndelivered(n *Node) {
-	if machine := bridge.Find[bridge.Delivering](n.opts.StateMachine); machine != nil {
+	if machine := bridge.MachineOf(n.opts.StateMachine); machine != nil {
 		m.Undelivered += machine.Undelivered()
 	}
 }

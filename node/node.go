@@ -16,8 +16,8 @@ type Node struct {
 	replica *replica.Replica
 	host    *Host // nil for a standalone member, which the function Start creates
 	opts    Options
-	// actor is the state machine's interface for background work, such as timers. It is nil if there is none.
-	actor actor
+	// typed is the state machine of package typed that this member runs, or nil.
+	typed bridge.Machine
 
 	// translated caches work for Node.statusOf, which builds the public Status.
 	translated atomic.Pointer[translation]
@@ -38,15 +38,15 @@ func newNode(given Options, create func(replica.Options, replica.Tuned) *replica
 		StateMachine: o.StateMachine, Transport: o.Transport, Store: o.Store, Snapshots: o.Snapshots,
 		Logger: o.Logger, Owner: owner{n}, FirstIndex: o.FirstIndex, Witness: o.Witness,
 		Labels: o.Labels, Version: o.Version, HoldsVersion: bridge.HoldOf(o.StateMachine),
-		Schema: schema, CheckCommand: checkCommand, Trier: bridge.TrierOf(o.StateMachine),
+		Schema: schema, CheckCommand: checkCommand, Trier: bridge.MachineOf(o.StateMachine),
 		LeaseReads: o.LeaseReads, ClockDrift: o.ClockDrift, StrictMembership: o.StrictMembership,
 		MaxCommandBytes: o.MaxCommandBytes, MaxPendingBytes: o.maxPendingFrames(),
 		MaxEntryBytes: o.Transport.MaxMessageBytes() - o.messageHeadBytes(),
 		Replication:   o.Replication, VerifyInterval: o.VerifyInterval,
 	}, given.tuning().tuned())
-	n.actor = bridge.Find[actor](o.StateMachine)
-	if n.actor != nil {
-		n.actor.Attach(actorsMember{n})
+	n.typed = bridge.MachineOf(o.StateMachine)
+	if n.typed != nil {
+		n.typed.Attach(actorsMember{n})
 	}
 	return n
 }

@@ -57,7 +57,7 @@ func BenchmarkCountingCommands(b *testing.B) {
 		b.Run(fmt.Sprint("counted=", counted), func(b *testing.B) {
 			m := bank.NewMachine()
 			if counted {
-				m.(bridge.Counting).CountIn(new(bridge.Calls))
+				m.(bridge.Machine).CountIn(new(bridge.Calls))
 			}
 			entries := slices.Repeat([]raft.Entry{{Kind: raft.EntryCommand, Data: deposit.Encode(1)}}, 100)
 			var batch fsm.Batch

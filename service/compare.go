@@ -12,17 +12,13 @@ import (
 // same state.
 const compareAfter = time.Hour
 
-// comparer is a state machine that schedules its own checks that all members have the same state. The state machines of
-// package typed do so, because they know when the state changes and how expensive a check is.
-type comparer interface{ CompareAfterChanges(about time.Duration) }
-
 // compareByDefault turns on automatic checks that all members have the same state, unless the user has configured or
 // disabled such checks.
 func (c *Config) compareByDefault(o *node.Options) {
 	if o.VerifyInterval != 0 || c.neverVerify || o.Witness {
 		return
 	}
-	if m := bridge.Find[comparer](o.StateMachine); m != nil {
+	if m := bridge.MachineOf(o.StateMachine); m != nil {
 		m.CompareAfterChanges(compareAfter)
 		return
 	}

@@ -24,6 +24,6 @@ func (c *Config) inspects() bool { return inspect.IsCommand(c.arguments()) }
 // typed, because other state machines might modify files.
 func (c *Config) inspect(ctx context.Context, m fsm.StateMachine) error {
 	p := inspect.Program{Version: c.Node.Version, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
-	p.Machine, _ = m.(bridge.Printable)
+	p.Machine, _ = m.(bridge.Machine)
 	return p.Run(ctx, c.arguments())
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 // generic, and passes the user's state as an interface value.
 type actor struct {
 	app *registry
+	id  raft.PeerID // the member's ID; empty if no member runs the machine
 	// view calls f with the state locked for reading.
 	view func(f func(state any)) error
 
@@ -42,10 +44,15 @@ type actor struct {
 
 	background backgroundWork
 
-	member   bridge.Member[*node.Node] // nil in a simulation
-	name     func() string             // returns the group's name; if nil, the group's ID is used
+	member   *attached     // nil in a simulation
+	name     func() string // returns the group's name; if nil, the group's ID is used
 	leading  atomic.Pointer[leadership]
 	panicked atomic.Pointer[string] // the value of the last panic in background work
+
+	watchers sync.Mutex
+	// changed is closed at the next state change, to wake the goroutines that watch the state. It is nil while none is
+	// waiting.
+	changed chan struct{}
 }
 
 func (a *actor) init(app *registry, view func(func(state any)) error) {
@@ -76,13 +83,22 @@ func (a *actor) now() time.Time {
 	return a.member.Now()
 }
 
-// SetGroupName implements bridge.Named.
+// SetGroupName implements bridge.Machine.
 func (a *actor) SetGroupName(name func() string) { a.name = name }
 
-// Attach implements bridge.Actor.
-func (a *actor) Attach(m bridge.Member[*node.Node]) { a.member = m }
+// Attach implements bridge.Machine.
+func (a *actor) Attach(m bridge.Member) { a.member = &attached{m, m.Node().(*node.Node)} }
 
-// Lead implements bridge.Actor.
+// attached is the Raft member that runs a state machine.
+type attached struct {
+	bridge.Member
+	node *node.Node
+}
+
+// Node returns the member's public interface.
+func (m *attached) Node() *node.Node { return m.node }
+
+// Lead implements bridge.Machine.
 func (a *actor) Lead(term raft.Term) {
 	if former := a.leading.Swap(nil); former != nil {
 		former.end()
@@ -122,8 +138,8 @@ const (
 	warnBackground = "background-failed"
 )
 
-// Warnings implements bridge.Actor.
-func (a *actor) Warnings() (all []bridge.Warning) {
+// workWarnings returns the warnings about timers, deliveries and background work.
+func (a *actor) workWarnings() (all []bridge.Warning) {
 	all = a.heldWarning()
 	if p := a.panicked.Load(); p != nil {
 		all = append(all, bridge.Warning{Kind: warnBackground, Text: fmt.Sprintf("the background work "+
@@ -176,4 +192,24 @@ func (a *actor) catchUp(ctx context.Context, opts ...node.ReadOption) error {
 				"missing changes; continue on another member", raft.ErrNoLeader, patience)}
 	}
 	return err
+}
+
+// NextChange implements bridge.Machine.
+func (a *actor) NextChange() <-chan struct{} {
+	a.watchers.Lock()
+	defer a.watchers.Unlock()
+	if a.changed == nil {
+		a.changed = make(chan struct{})
+	}
+	return a.changed
+}
+
+func (a *actor) notify() {
+	a.wakeWorkers()
+	a.watchers.Lock()
+	defer a.watchers.Unlock()
+	if a.changed != nil {
+		close(a.changed)
+		a.changed = nil
+	}
 }

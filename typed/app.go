@@ -50,7 +50,7 @@ type method struct {
 	since  uint32
 	errors map[string]error // the sentinels declared with [Errors], keyed by text
 	// run calls the user's function, and returns the encoded reply. It fails only if arg can't be decoded. localTimes
-	// makes it decode wrappers of time.Time in the local zone, as older releases do; see [machine.followZones].
+	// makes it decode wrappers of time.Time in the local zone, as older releases do; see [upgrades.followZones].
 	run func(state any, e raft.Entry, arg []byte, localTimes bool) ([]byte, error)
 	// args and results encode the argument and the result.
 	args, results coder
@@ -110,10 +110,7 @@ func (r *registry) newMachine() fsm.StateMachine {
 		r.addUnfedLogs()
 	}
 	r.mu.Unlock()
-	m := &machine{app: r, state: r.state.empty()}
-	m.version.Store(unknownVersion)
-	r.state.setReadOnly(m.state, true)
-	m.actor.init(r, m.view)
+	m := newMachine(r)
 	if r.state.digests {
 		return digester{m}
 	}

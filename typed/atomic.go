@@ -49,7 +49,7 @@ func notAtomicError(own bool) error {
 // noteAtomicSupport records which members are known to run without [Atomic]. Any such member disables the rollback of
 // failed commands. Members that have not reported yet don't count, so that rollback works in a new group from the
 // start.
-func (m *machine) noteAtomicSupport(c *raft.Configuration) {
+func (m upgrades) noteAtomicSupport(c *raft.Configuration) {
 	if !m.app.atomic || m.id == "" {
 		return
 	}
@@ -73,9 +73,7 @@ const (
 	warnNotSmall  = "not-small"
 )
 
-// Warnings implements bridge.Actor.
-func (m *machine) Warnings() []bridge.Warning {
-	all := m.actor.Warnings()
+func (m *store) atomicWarnings() (all []bridge.Warning) {
 	if lacking := m.notAtomic.Load(); lacking != nil {
 		all = append(all, bridge.Warning{Kind: warnNotAtomic, Text: fmt.Sprintf("failed commands are not rolled back, "+
 			"because the program of %v lacks typed.Atomic; finish the upgrade, or remove members that are gone", *lacking)})

@@ -44,8 +44,8 @@ type backgroundCall struct {
 	returned bool
 }
 
-// Started implements bridge.Actor.
-func (a *actor) Started() {
+// startBackground starts the [Background] functions, unless they are suspended.
+func (a *actor) startBackground() {
 	a.background.mu.Lock()
 	defer a.background.mu.Unlock()
 	a.background.started = true

@@ -21,8 +21,8 @@ type callMeter struct {
 	commandBegun time.Duration
 }
 
-// CountIn implements bridge.Counting.
-func (m *machine) CountIn(all *bridge.Calls) {
+// CountIn implements bridge.Machine.
+func (m *store) CountIn(all *bridge.Calls) {
 	methods := make([]bridge.Method, len(m.app.commands)+len(m.app.queries))
 	for name, command := range m.app.commands {
 		methods[command.number] = bridge.Method{Name: name}
@@ -63,8 +63,8 @@ func (c *callMeter) countTrialPanic(m *method) {
 	}
 }
 
-// runCounted calls [machine.run], and records the call in the metrics.
-func (m *machine) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
+// runCounted calls [store.run], and records the call in the metrics.
+func (m *store) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
 	reply, err := m.run(e, c)
 	// replyPanicked means that the command panicked in a dry run on the proposing member. It was counted there, so
 	// don't count it again.
@@ -75,7 +75,7 @@ func (m *machine) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
 }
 
 // runQuery calls the method of a query, and counts the call. The caller holds m.mu.
-func (m *machine) runQuery(q *method, state any, e raft.Entry, arg []byte) (reply []byte, err error) {
+func (m *store) runQuery(q *method, state any, e raft.Entry, arg []byte) (reply []byte, err error) {
 	begun := m.meter.now()
 	defer func() {
 		// Count the call only if the query's method has run. A non-nil err means that the argument could not be

@@ -57,13 +57,11 @@ type comparer struct {
 	restored bool
 }
 
-// CompareAfterChanges makes the members compare their states after a change, with the given delay ±50%. Package service
-// calls it through a type assertion before the member starts.
-func (m *machine) CompareAfterChanges(about time.Duration) { m.comparer.about = about }
+// CompareAfterChanges implements bridge.Machine.
+func (m comparisons) CompareAfterChanges(about time.Duration) { m.comparer.about = about }
 
-// Started implements bridge.Actor.
-func (m *machine) Started() {
-	m.actor.Started()
+// startComparisons lets state changes schedule comparisons, until the member stops.
+func (m comparisons) startComparisons() {
 	if c := &m.comparer; c.about > 0 {
 		// Derive a jitter from the group and member IDs, so that thousands of groups that change together don't all
 		// compare their states at once.
@@ -114,7 +112,7 @@ func (c *comparer) noteRestore(begun time.Time) {
 }
 
 // compare runs a comparison of the members' states. If it can't, it logs why, and schedules another attempt.
-func (m *machine) compare() {
+func (m comparisons) compare() {
 	c, n := &m.comparer, m.member.Node()
 	c.setChanged(false)
 	if conf := n.Status().Configuration; len(conf.Members()) < 2 || m.Ended() {
@@ -157,7 +155,7 @@ func (m *machine) compare() {
 
 // hasUnstableEncoding reports whether the user's encoding is nondeterministic, as gob's is for maps. Members with equal
 // states would then get different hashes, and seem to have diverged.
-func (m *machine) hasUnstableEncoding(ctx context.Context) (found bool) {
+func (m comparisons) hasUnstableEncoding(ctx context.Context) (found bool) {
 	t := &m.app.state
 	if t.savesItself || (t.own == nil && t.packed.ReadsBack()) {
 		return false
@@ -186,9 +184,9 @@ func (m *machine) hasUnstableEncoding(ctx context.Context) (found bool) {
 }
 
 // decodedCopy copies the state, except the contents of any [Map], by encoding and decoding it.
-func (m *machine) decodedCopy(ctx context.Context) (any, error) {
+func (m comparisons) decodedCopy(ctx context.Context) (any, error) {
 	t, copied := &m.app.state, m.app.state.zero()
-	state, err := m.encode(pack.OmitZero)
+	state, err := snapshots(m).encode(pack.OmitZero)
 	if err != nil {
 		return nil, err
 	}

@@ -1,11 +1,7 @@
 package typed
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
@@ -32,7 +28,7 @@ func (s *schema) knowsControl() bool { return s == nil || s.outline.Has([]byte(r
 
 // applyOwn applies the commands that don't reach the application: built-in commands, and timer commands ([Alarm]) while
 // timers are suspended. For all others it returns false.
-func (m *machine) applyOwn(c *envelope) (reply []byte, ok bool) {
+func (m *store) applyOwn(c *envelope) (reply []byte, ok bool) {
 	switch string(c.name) {
 	case releaseName:
 		m.setHeld(false)
@@ -46,41 +42,11 @@ func (m *machine) applyOwn(c *envelope) (reply []byte, ok bool) {
 
 // admitControl rejects a built-in command unless every member is known to support it. Checking the members' schemas is
 // not enough, because release 6 of this library publishes none.
-func (m *machine) admitControl(c *envelope) error {
+func (m gate) admitControl(c *envelope) error {
 	if string(c.name) == releaseName && m.Held() {
 		// Always allow [Release] to resume a suspended group. Any member too old to apply the command has already
 		// stopped, because it can't read a suspended group's snapshot.
 		return nil
 	}
 	return m.conf.Load().checkUpgraded()
-}
-
-// configurationView holds the parts of the applied configuration that goroutines other than the applier need.
-type configurationView struct {
-	life     uint64
-	recovery raft.LogID
-	// outdated lists the other members that are not known to run release 8 or later of this library. It omits
-	// witnesses, which have no state machine.
-	outdated []raft.PeerID
-}
-
-func (m *machine) noteConfiguration(c *raft.Configuration) {
-	v := &configurationView{life: c.Life, recovery: c.Recovery}
-	for _, p := range c.Members() {
-		upgraded := slices.ContainsFunc(c.Schemas, func(s raft.Schema) bool {
-			return slices.Contains(s.Members, p.ID) && m.app.schemas.find(s.Data).knowsControl()
-		})
-		if !upgraded && p.ID != m.id && m.id != "" && p.Priority != raft.Witness {
-			v.outdated = append(v.outdated, p.ID)
-		}
-	}
-	m.conf.Store(v)
-}
-
-func (v *configurationView) checkUpgraded() error {
-	if len(v.outdated) == 0 {
-		return nil
-	}
-	return fmt.Errorf("%w: the members %v are not known to run release 8 of the library; upgrade, start or remove them",
-		raft.ErrVersion, v.outdated)
 }

@@ -5,14 +5,14 @@ import "errors"
 // The methods in this file let package rafttest inspect a state machine. It reaches them through a type assertion.
 
 // TypedVersion returns [App.Version].
-func (m *machine) TypedVersion() uint32 { return m.app.highestVersion() }
+func (m probe) TypedVersion() uint32 { return m.app.highestVersion() }
 
 // TypedState returns a pointer to the application's state.
-func (m *machine) TypedState() any { return m.state }
+func (m probe) TypedState() any { return m.state }
 
 // TypedAlarms returns the command that each timer ([Alarm]) proposes when it fires. Simulations run no timers, and
 // propose these commands directly.
-func (m *machine) TypedAlarms() (commands [][]byte) {
+func (m probe) TypedAlarms() (commands [][]byte) {
 	for _, a := range m.app.alarms {
 		commands = append(commands, a.Encode(struct{}{}))
 	}
@@ -21,7 +21,7 @@ func (m *machine) TypedAlarms() (commands [][]byte) {
 
 // TypedCommand decodes cmd into its name, its argument and the hash of its idempotency key, if it has one. The name is
 // empty if the command is unknown.
-func (m *machine) TypedCommand(cmd []byte) (name string, arg any, key []byte) {
+func (m probe) TypedCommand(cmd []byte) (name string, arg any, key []byte) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
 		return "", nil, nil
@@ -33,7 +33,7 @@ func (m *machine) TypedCommand(cmd []byte) (name string, arg any, key []byte) {
 }
 
 // TypedWithoutKey returns cmd with its idempotency key removed, or nil if cmd has no such key.
-func (m *machine) TypedWithoutKey(cmd []byte) []byte {
+func (m probe) TypedWithoutKey(cmd []byte) []byte {
 	c, err := decodeEnvelope(cmd)
 	if err != nil || !c.keyed {
 		return nil
@@ -43,7 +43,7 @@ func (m *machine) TypedWithoutKey(cmd []byte) []byte {
 }
 
 // TypedResult decodes a value that Apply has returned for cmd into a result or an error.
-func (m *machine) TypedResult(cmd []byte, value any) any {
+func (m probe) TypedResult(cmd []byte, value any) any {
 	_, command := m.lookUp(cmd)
 	reply, _ := value.([]byte)
 	if command == nil || len(reply) == 0 {
@@ -54,15 +54,15 @@ func (m *machine) TypedResult(cmd []byte, value any) any {
 
 // TypedOnQuery lets package rafttest observe queries: f is called with the name and the encoded argument of each. Call
 // it before the member starts.
-func (m *machine) TypedOnQuery(f func(name string, arg []byte)) { m.onQuery = f }
+func (m probe) TypedOnQuery(f func(name string, arg []byte)) { m.onQuery = f }
 
 // TypedQueryArgument decodes arg, the encoded argument of the named query.
-func (m *machine) TypedQueryArgument(name string, arg []byte) any {
+func (m probe) TypedQueryArgument(name string, arg []byte) any {
 	return m.app.queries[name].args.decodeAny(arg)
 }
 
 // TypedAnswer runs a query, and returns its result or its error.
-func (m *machine) TypedAnswer(name string, arg []byte) any {
+func (m probe) TypedAnswer(name string, arg []byte) any {
 	reply, err := m.query(m.app.queries[name], arg)
 	if err != nil {
 		return errors.New(err.Error())
@@ -78,7 +78,7 @@ func (m *method) anyReply(op operation, reply []byte) any {
 	return errors.New(err.Error())
 }
 
-func (m *machine) lookUp(cmd []byte) (envelope, *method) {
+func (m *store) lookUp(cmd []byte) (envelope, *method) {
 	c, err := decodeEnvelope(cmd)
 	if err != nil {
 		return c, nil

@@ -12,7 +12,7 @@ import (
 
 // TypedWatchMaps registers f to be called for each [Map] entry that the next command reads or writes. f gets the Map's
 // field path in the state, such as ".Users", the key, and a pointer to the value; see [pack.Watcher].
-func (m *machine) TypedWatchMaps(f func(field string, key, value any, write bool)) {
+func (m probe) TypedWatchMaps(f func(field string, key, value any, write bool)) {
 	for _, index := range m.app.state.maps {
 		v := fieldOf(m.state, index)
 		if v.Kind() == reflect.Map {
@@ -30,20 +30,20 @@ func (m *machine) TypedWatchMaps(f func(field string, key, value any, write bool
 
 // TypedStoredCopy deep-copies a [Map] value by encoding and decoding it; see [pack.StoredCopy]. The argument must be a
 // pointer obtained through TypedWatchMaps.
-func (m *machine) TypedStoredCopy(value any) (any, error) { return pack.StoredCopy(value) }
+func (m probe) TypedStoredCopy(value any) (any, error) { return pack.StoredCopy(value) }
 
 // TypedRefused reports whether a result of Apply encodes an error from the application's command handler.
-func (m *machine) TypedRefused(value any) bool {
+func (m probe) TypedRefused(value any) bool {
 	reply, _ := value.([]byte)
 	return len(reply) > 0 && reply[0] == replyRefusal
 }
 
 // TypedStateSaver is like Snapshot, but omits the idempotency keys, which even failed commands store. Package rafttest
 // uses it to check that a failed command has changed nothing else.
-func (m *machine) TypedStateSaver() (fsm.Saver, error) {
+func (m probe) TypedStateSaver() (fsm.Saver, error) {
 	if m.app.state.savesItself {
 		return m.state.(snapshotter).Snapshot()
 	}
-	state, err := m.encode(pack.OmitZero)
+	state, err := snapshots(m).encode(pack.OmitZero)
 	return encodedState{draft: state.draft}, err
 }

@@ -18,20 +18,20 @@ func (e panicError) TypedPanic() (value string, stack []byte) { return e.found.v
 
 // TypedTrial runs the command in e and rolls it back, so that package rafttest can imitate a member's dry run before a
 // proposal. It returns the value and stack of a panic, or a nil stack if there was none.
-func (m *machine) TypedTrial(e raft.Entry) (value string, stack []byte) {
+func (m probe) TypedTrial(e raft.Entry) (value string, stack []byte) {
 	c, command := m.lookUp(e.Data)
-	if command == nil || c.refusal != nil || !m.NeedsTrial(e.Data) {
+	if command == nil || c.refusal != nil || !trials(m).NeedsTrial(e.Data) {
 		return "", nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.keyTimeLeft(&c, e.Time) > 0 {
+	if trials(m).keyTimeLeft(&c, e.Time) > 0 {
 		// The command is a retry of one that was already applied. It won't run again, so it can't panic.
 		return "", nil
 	}
 	m.app.state.setReadOnly(m.state, false)
 	defer m.app.state.setReadOnly(m.state, true)
-	if _, p := m.callAndRollBack(&e, &c); p != nil {
+	if _, p := trials(m).callAndRollBack(&e, &c); p != nil {
 		return p.value, p.stack
 	}
 	return "", nil

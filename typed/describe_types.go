@@ -12,7 +12,7 @@ import (
 // TypedSchema lists the application's types and settings for the compatibility check of rafttest.Schema. For example,
 // it may map "state.Jobs.ID" to "uint64". A "!" after the type means that commands encode the field even when it is
 // zero.
-func (m *machine) TypedSchema() map[string]string {
+func (m probe) TypedSchema() map[string]string {
 	app := m.app
 	l := listing{values: map[string]string{}, ownCodec: app.codec != nil}
 	l.values["version"] = fmt.Sprint(app.highestVersion())
@@ -61,7 +61,7 @@ func codecText(own *ownCodec) (text string) {
 	return text
 }
 
-// listing collects the textual descriptions of an application's types that [machine.TypedSchema] returns.
+// listing collects the textual descriptions of an application's types that [probe.TypedSchema] returns.
 type listing struct {
 	values   map[string]string
 	ownCodec bool

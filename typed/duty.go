@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -48,7 +47,7 @@ const (
 
 // worker runs one of the leader's background tasks for one term.
 type worker struct {
-	member bridge.Member[*node.Node]
+	member *attached
 	term   raft.Term
 	// ctx is canceled when this member stops being the leader.
 	ctx     context.Context

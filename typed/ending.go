@@ -13,23 +13,23 @@ var errEnded = fmt.Errorf("%w: it was deleted", bridge.ErrNoGroup)
 
 // ends marks the group as deleted if e is the command [bridge.End]. It reports whether the group is deleted, by e or by
 // an earlier entry.
-func (m *machine) ends(e *raft.Entry) bool {
+func (m *store) ends(e *raft.Entry) bool {
 	if string(e.Data) == bridge.End {
 		m.ended.Store(true)
 	}
 	return m.Ended()
 }
 
-// Ended implements bridge.Ending.
-func (m *machine) Ended() bool { return m.ended.Load() }
+// Ended implements bridge.Machine.
+func (m *store) Ended() bool { return m.ended.Load() }
 
-// AwaitBackup implements bridge.Staged.
-func (m *machine) AwaitBackup() {
+// AwaitBackup implements bridge.Machine.
+func (m *store) AwaitBackup() {
 	m.staged.Store(true)
 	// Suspend the [Background] functions until the backup is restored, because the backup may have a flag that forbids
 	// side effects.
 	m.suspendBackground()
 }
 
-// AwaitsBackup implements bridge.Staged.
-func (m *machine) AwaitsBackup() bool { return m.staged.Load() }
+// AwaitsBackup implements bridge.Machine.
+func (m *store) AwaitsBackup() bool { return m.staged.Load() }

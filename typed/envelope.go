@@ -32,7 +32,7 @@ const (
 	// flagOwnSnapshot marks a snapshot written by the state's own Snapshot method.
 	flagOwnSnapshot = 1 << 1
 	// flagStaged marks the snapshot of a new group that still waits for a backup to be restored into it; see
-	// bridge.Staged.
+	// bridge.Machine.AwaitBackup.
 	flagStaged = 1 << 2
 	// flagHeld marks the snapshot of a group whose timers, outgoing events and background work are suspended until
 	// [Release] is called.

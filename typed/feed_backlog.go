@@ -116,7 +116,7 @@ func (a *actor) fullBacklog(f *feed, delivery string, events uint64) error {
 }
 
 // admit returns an error if the leader must reject the command for now.
-func (m *machine) admit(c *envelope) error {
+func (m gate) admit(c *envelope) error {
 	if isControl(c.name) {
 		return m.admitControl(c)
 	}
@@ -134,10 +134,10 @@ func (m *machine) admit(c *envelope) error {
 	return nil
 }
 
-// MayDeliver reports whether the group may have events to send to consumers. It implements bridge.Delivering.
+// MayDeliver reports whether the group may have events to send to consumers. It implements bridge.Machine.
 func (a *actor) MayDeliver() bool { return len(a.feeds) > 0 || a.lacked.Load() != nil }
 
-// Undelivered implements bridge.Delivering.
+// Undelivered implements bridge.Machine.
 func (a *actor) Undelivered() (events uint64) {
 	for i := range a.backlogs {
 		events += a.backlogs[i].waiting.Load()
@@ -148,16 +148,16 @@ func (a *actor) Undelivered() (events uint64) {
 	return events
 }
 
-// AwaitDeliveries implements bridge.Delivering.
-func (m *machine) AwaitDeliveries(ctx context.Context, discard string) (waiting string) {
+// AwaitDeliveries implements bridge.Machine.
+func (a *actor) AwaitDeliveries(ctx context.Context, discard string) (waiting string) {
 	for {
-		changed := m.NextChange()
-		events := m.Undelivered()
+		changed := a.NextChange()
+		events := a.Undelivered()
 		if events == 0 {
 			return ""
 		}
-		if m.Held() || ctx.Err() != nil {
-			return m.explainWaiting(events, "delete the group with its events by "+discard)
+		if a.Held() || ctx.Err() != nil {
+			return a.explainWaiting(events, "delete the group with its events by "+discard)
 		}
 		select {
 		case <-changed:
@@ -168,18 +168,18 @@ func (m *machine) AwaitDeliveries(ctx context.Context, discard string) (waiting 
 
 // explainWaiting tells an operator that undelivered events block the group's deletion. The last argument says how to
 // force the deletion.
-func (m *machine) explainWaiting(events uint64, discard string) string {
-	switch lacked := m.lacked.Load(); {
-	case m.Held():
+func (a *actor) explainWaiting(events uint64, discard string) string {
+	switch lacked := a.lacked.Load(); {
+	case a.Held():
 		return fmt.Sprintf("%d events wait, and the group is held; if it is a copy, %s; %s", events, discard, releaseActs)
 	case lacked != nil && lacked.waiting > 0:
 		return fmt.Sprintf("%d events wait, %d of them for the deliveries %q, which the program of %s does not have; finish "+
-			"the upgrade that adds them, or, if they were removed on purpose, %s", events, lacked.waiting, lacked.names, m.id, discard)
+			"the upgrade that adds them, or, if they were removed on purpose, %s", events, lacked.waiting, lacked.names, a.id, discard)
 	}
 	return fmt.Sprintf("%d events wait; repair the receiver, or %s", events, discard)
 }
 
-// RefuseCommands implements bridge.Delivering.
+// RefuseCommands implements bridge.Machine.
 func (a *actor) RefuseCommands() (reopen func()) {
 	a.refusing.Add(1)
 	return func() { a.refusing.Add(-1) }

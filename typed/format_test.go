@@ -169,7 +169,7 @@ func TestGoldenAtomicCommands(t *testing.T) {
 	hold := h.hold.Encode(hallHold{User: "ann", Seats: []string{"a", "a"}}, typed.Key("k"))
 	applyAt(m, 1, h.put.Encode(freeSeats("a")))
 	before := snapshotOf(m)
-	refused := must(bridge.TrierOf(m).Try(t.Context(), hold, raft.LogID{Term: 1, Index: 2}, true))
+	refused := must(bridge.MachineOf(m).Try(t.Context(), hold, raft.LogID{Term: 1, Index: 2}, true))
 
 	for name, cmd := range map[string][]byte{"command-atomic": hold, "command-refused-on-trial": refused} {
 		d := newDirect(t, h.NewMachine())

@@ -104,7 +104,7 @@ func (all *schemas) find(data string) *schema {
 
 // Gate returns a description (schema) of the commands that this program can decode, and a function with which the
 // leader checks a new command against each member's schema. See [bridge.GateOf].
-func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
+func (m gate) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
 	m.id = id
 	all := &m.app.schemas
 	return all.own.data, func(cmd []byte, data string, version uint32) error {

@@ -23,12 +23,12 @@ func (a *actor) history() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// NotesRestore implements bridge.RestoreNoter. It reports whether to record the log index at which a backup is
+// NotesRestore implements bridge.Machine. It reports whether to record the log index at which a backup is
 // restored. That is safe only if c.Schemas shows that the members run release 8 or later of this library.
 //
 // Release 7 omits the index from snapshots. Members would then permanently disagree on [Event].History, which is
 // derived from it.
-func (m *machine) NotesRestore(c raft.Configuration) bool {
+func (m upgrades) NotesRestore(c raft.Configuration) bool {
 	return len(c.Schemas) > 0 && !slices.ContainsFunc(c.Schemas, func(s raft.Schema) bool {
 		return !m.app.schemas.find(s.Data).knowsControl()
 	})

@@ -26,12 +26,12 @@ func Release(ctx context.Context, to Target) error {
 	return err
 }
 
-// Held implements bridge.Holdable.
+// Held implements bridge.Machine.
 func (a *actor) Held() bool { return a.held.Load() }
 
 // setHeld pauses or resumes the group's timers, event consumers and background work. The caller holds the state's write
 // lock, so that flag and state change atomically.
-func (m *machine) setHeld(held bool) {
+func (m *store) setHeld(held bool) {
 	m.held.Store(held)
 	if !held && !m.AwaitsBackup() {
 		m.resumeBackground()
@@ -40,7 +40,7 @@ func (m *machine) setHeld(held bool) {
 
 // skipHeldAlarm ignores a timer's command while timers are paused after a restore, and reports whether it did. Such a
 // command can still arrive if it was proposed before the restore.
-func (m *machine) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
+func (m *store) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
 	if !m.Held() {
 		return nil, false
 	}

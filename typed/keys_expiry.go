@@ -31,7 +31,7 @@ var (
 
 // admitsExpiry reports whether a command with an [ExpiringKey] may enter the log. The first such command requires
 // support from all members. Later ones skip the check, or adding a member would block them until its version is known.
-func (m *machine) admitsExpiry() bool {
+func (m gate) admitsExpiry() bool {
 	conf := m.conf.Load()
 	return m.usesExpiry.Load() || (conf != nil && conf.life != 0 && len(conf.outdated) == 0)
 }

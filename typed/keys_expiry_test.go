@@ -61,7 +61,7 @@ func TestExpiringKeysDoNotUseTheCapacityOfOtherKeys(t *testing.T) {
 		_, err = q.enqueue.Do(ctx, d, "flood", d.expiring(fmt.Sprint("flood", i), time.Minute))
 	}
 	requireFails(t, err, raft.ErrBusy, raft.NotAppended)
-	_, _, full := bridge.Find[bridge.KeyKeeper](d.machines[0]).KeyPressure()
+	_, _, full := bridge.MachineOf(d.machines[0]).KeyPressure()
 	require.True(t, full.After(d.entry.Time))
 	must(q.enqueue.Do(ctx, d, "two", typed.Key("another ordinary one")))
 

@@ -17,13 +17,13 @@ func (p *keyPressure) note(s *keyStore, l limits) {
 
 // keysChanged is called after the idempotency keys have changed. It updates m.pressure and m.usesExpiry, which other
 // goroutines read without the lock.
-func (m *machine) keysChanged() {
+func (m *store) keysChanged() {
 	m.pressure.note(&m.keys, m.app.limits)
 	m.usesExpiry.Store(m.keys.usesExpiry)
 }
 
-// KeyPressure implements bridge.KeyKeeper. The limit is the one that this program has set with [KeyLimits].
-func (m *machine) KeyPressure() (limit uint64, high, full time.Time) {
+// KeyPressure implements bridge.Machine. The limit is the one that this program has set with [KeyLimits].
+func (m *store) KeyPressure() (limit uint64, high, full time.Time) {
 	p := &m.pressure
 	return m.app.limits.keys, time.UnixMilli(p.high.Load()), time.UnixMilli(p.full.Load())
 }

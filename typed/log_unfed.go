@@ -91,7 +91,7 @@ func (u unfedLog) begin(a *actor, w *worker) step {
 
 // trimUnfed applies the command that drops old events from the [Log] at the given field path. The command is meant for
 // Logs that no [Feed] consumes. Apply it even if this program has such a Feed, or the replicas would diverge.
-func (m *machine) trimUnfed(path string) {
+func (m *store) trimUnfed(path string) {
 	for _, u := range m.app.logs {
 		if u.path == path {
 			l := u.in(m.state)

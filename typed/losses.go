@@ -27,7 +27,7 @@ const earlyLimit = 10_000
 // inspectEarly searches the state for data that a snapshot would lose, so that the member can warn long before its
 // first snapshot. It does so each time the number of applied commands has doubled, and gives up if the state is large.
 // The caller holds m.mu.
-func (m *machine) inspectEarly(commands int) {
+func (m *store) inspectEarly(commands int) {
 	i := &m.inspections
 	i.commands += uint64(commands)
 	if i.commands >= i.due {
@@ -38,7 +38,7 @@ func (m *machine) inspectEarly(commands int) {
 
 // inspectAll starts searching the whole state for data that a snapshot would lose. draft is the partly encoded
 // snapshot, or nil if the state has its own Snapshot method.
-func (m *machine) inspectAll(draft *pack.Draft) *pack.Inspection {
+func (m snapshots) inspectAll(draft *pack.Draft) *pack.Inspection {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if draft != nil && m.app.codec == nil {
@@ -55,7 +55,7 @@ func (i *inspections) noteLosses(found *pack.Inspection) {
 	}
 }
 
-// Losses implements bridge.Inspected.
+// Losses implements bridge.Machine.
 func (i *inspections) Losses() []string {
 	if losses := i.losses.Load(); losses != nil {
 		return *losses

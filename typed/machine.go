@@ -1,228 +1,63 @@
 package typed
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"math"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// machine is the state machine of an [App].
+// machine is the state machine of an [App]. It has one part for each job, and all parts work on the same [store].
 type machine struct {
-	app *registry
-	id  raft.PeerID // the member's ID; empty if no member runs the machine
-	// version is the group's application version, from the last applied configuration; see [Since].
-	version atomic.Uint64
-	// others lists the members that run a version of the application with a different schema.
-	others otherPrograms
-
-	// zeros selects which zero-valued fields are left out of the state's hash, so that members on different releases
-	// compute the same hash; see digestZeros.
-	zeros pack.Zeros
-	// localTimes makes types that wrap a time.Time decode in the local time zone. It is true while a voter may run
-	// release 6 of this library, which decodes them that way; see followZones.
-	localTimes bool
-
-	mu    sync.RWMutex
-	state any // points to a value of app.state.goType
-	keys  keyStore
-	// latest is the timestamp of the last applied command.
-	latest time.Time
-	// latestIndex is the log index of the last applied command.
-	latestIndex raft.Index
-	// torn is true if a command has panicked, and may have left the state half updated.
-	torn bool
-
-	// running is the entry that is being applied, or whose command has panicked. Only the applier's goroutine uses it.
-	running raft.Entry
-	// runs counts the commands that were applied. It excludes those answered by the idempotency check, such as retries.
-	runs uint64
-	// savepoint saves the state before each [Atomic] command, so that the command can be rolled back.
-	savepoint savepoint
-	trialLock trialLock
-	// notAtomic lists the members that run the application without the option [Atomic]. It is nil if there are none.
-	notAtomic atomic.Pointer[[]raft.PeerID]
-
-	// usesExpiry is true once a command with an [ExpiringKey] has been applied. It mirrors keys.usesExpiry, so that
-	// [machine.Gate] can read it without locking mu.
-	usesExpiry atomic.Bool
-
-	pressure keyPressure
-	comparer comparer
-	meter    callMeter
-	inspections
-	// onQuery, if not nil, is called for each query. Package rafttest sets it through TypedOnQuery.
-	onQuery func(name string, arg []byte)
-
-	// ended is true once the command that deletes the group has been applied. All calls then fail with errEnded.
-	ended atomic.Bool
-	// staged is true while a new group waits for a backup to be restored into it; see bridge.Staged.
-	staged atomic.Bool
-
-	actor
-
-	watchers sync.Mutex
-	// changed is closed at the next state change, to wake the goroutines that watch the state. It is nil while none is
-	// waiting.
-	changed chan struct{}
+	*store
+	gate
+	upgrades
+	trials
+	snapshots
+	comparisons
+	routedCalls
+	printer
+	probe
 }
 
-// unknownVersion is the application version assumed until the first configuration arrives. It enables every command
-// (see [Since]), so that tests can call Apply without a Raft member.
-const unknownVersion = math.MaxUint64
+var _ bridge.Machine = (*machine)(nil)
 
-// OnConfiguration implements [fsm.ConfigurationWatcher].
-func (m *machine) OnConfiguration(c raft.Configuration) {
-	m.version.Store(uint64(c.Version))
-	m.others = m.app.schemas.otherPrograms(&c, m.id)
-	m.zeros = digestZeros(&c)
-	m.noteAtomicSupport(&c)
-	m.followZones(&c)
-	m.noteConfiguration(&c)
-	if c.Verification.Pending == c.Index {
-		m.comparer.setChanged(false)
-	}
-	m.wakeWorkers()
+type (
+	// gate keeps commands out of the log that some member could not apply, or for which there is no room.
+	gate struct{ *store }
+	// upgrades adapts the store to the programs that the other members run.
+	upgrades struct{ *store }
+	// trials runs [Atomic] commands before they enter the log.
+	trials struct{ *store }
+	// snapshots saves and restores the state.
+	snapshots struct{ *store }
+	// comparisons schedules the automatic checks that all members have the same state.
+	comparisons struct{ *store }
+	// routedCalls serves the calls that package cluster routes to this member.
+	routedCalls struct{ *store }
+	// printer shows the state and the commands to an operator.
+	printer struct{ *store }
+	// probe lets package rafttest look into the state machine.
+	probe struct{ *store }
+)
+
+func newMachine(app *registry) *machine {
+	s := &store{state: app.state.empty()}
+	s.version.Store(unknownVersion)
+	app.state.setReadOnly(s.state, true)
+	s.actor.init(app, s.view)
+	return &machine{s, gate{s}, upgrades{s}, trials{s}, snapshots{s}, comparisons{s}, routedCalls{s}, printer{s}, probe{s}}
 }
 
-// Apply implements [fsm.StateMachine]. Raft members call ApplyBatch instead, because it can return an error.
-func (m *machine) Apply(e raft.Entry) any {
-	var b fsm.Batch
-	b.Reset([]raft.Entry{e})
-	if err := m.ApplyBatch(&b); err != nil {
-		panic(err)
-	}
-	return b.Result(0)
+// Started implements bridge.Machine.
+func (m *machine) Started() {
+	m.startBackground()
+	m.startComparisons()
 }
 
-// ApplyBatch implements [fsm.BatchApplier]. A command that this program does not understand fails the member: other
-// members may understand the command, so merely refusing it would let the states diverge.
-func (m *machine) ApplyBatch(b *fsm.Batch) error {
-	defer m.notify()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.torn, m.meter.commandBegun = true, m.meter.now()
-	changed := false
-	m.app.state.setReadOnly(m.state, false)
-	for i := range b.Entries {
-		e := &b.Entries[i]
-		if m.ends(e) {
-			b.SetResult(i, errEnded)
-			continue
-		}
-		m.latest, m.latestIndex = e.Time, e.Index
-		if len(e.Data) == 0 {
-			// An empty command is a no-op that callers use as a barrier.
-			continue
-		}
-		m.running = *e
-		reply, err := m.apply(e)
-		m.running = raft.Entry{}
-		if err != nil {
-			return fmt.Errorf("typed: %w: this program can't apply entry %d: %w; the data is intact: "+
-				"start this member with a release that can, and register new commands with typed.Since",
-				raft.ErrFormat, e.Index, err)
-		}
-		b.SetResult(i, reply)
-		changed = true
-	}
-	if changed {
-		m.comparer.setChanged(true)
-	}
-	m.torn = false
-	m.app.state.setReadOnly(m.state, true)
-	m.keysChanged()
-	m.inspectEarly(len(b.Entries))
-	m.feedsChanged(m.state)
-	return nil
-}
-
-func (m *machine) apply(e *raft.Entry) (reply []byte, err error) {
-	c, err := decodeEnvelope(e.Data)
-	if err != nil {
-		return nil, err
-	}
-	if reply, ok := m.applyOwn(&c); ok {
-		return reply, nil
-	}
-	// Reject a command that needs a higher application version than the group has. The leader normally does so before
-	// appending it, but raw bytes from [CommandOf.Encode] can bypass that check.
-	if version := m.version.Load(); c.since > version {
-		return textReply(replyEarly, "it needs version %d, and the group has %d", c.since, version), nil
-	}
-	now := e.Time.UnixMilli()
-	m.keys.advance(&c, now)
-	if !c.keyed {
-		return m.runCounted(e, &c)
-	}
-	record := keyRecord{c.key, c.fingerprint(), now}
-	reply = m.keys.answer(&c, record)
-	if reply != nil {
-		if reply[0] == replyReused {
-			command := m.app.commands[string(c.name)]
-			if earlier := command.inheritedReply(&m.keys, c.key, c.arg); earlier != nil {
-				return earlier, nil
-			}
-		}
-		return reply, nil
-	}
-	if reply, err = m.runCounted(e, &c); err == nil && reply[0] != replyPanicked {
-		m.keys.add(&c, record, string(reply))
-	}
-	return reply, err
-}
-
-// run executes a committed command. A flag in the entry, not a local option, decides whether a failed command is rolled
-// back, so that all members and replays reach the same state.
-func (m *machine) run(e *raft.Entry, c *envelope) ([]byte, error) {
-	m.runs++
-	if c.refusal != nil {
-		// Return a copy of the error reply, because c.refusal points into the log entry's buffer.
-		return bytes.Clone(c.refusal), nil
-	}
-	if !c.atomic {
-		return m.call(e, c)
-	}
-	if err := m.app.state.rollback.impossible; err != nil {
-		return nil, fmt.Errorf("it is a command of a release with typed.Atomic, and %w", err)
-	}
-	m.savepoint.begin(&m.app.state.rollback, m.state)
-	reply, err := m.call(e, c)
-	if err != nil || reply[0] == replyRefusal {
-		m.savepoint.rollBack()
-	} else {
-		m.savepoint.commit()
-	}
-	return reply, err
-}
-
-func (m *machine) call(e *raft.Entry, c *envelope) ([]byte, error) {
-	command := m.app.commands[string(c.name)]
-	switch {
-	case command == nil:
-		return nil, fmt.Errorf("there is no command %q", c.name)
-	case c.ownCodec != (m.app.codec != nil):
-		return nil, errOtherCodec
-	}
-	given := raft.Entry{Term: e.Term, Index: e.Index, Kind: e.Kind, Time: e.Time.UTC()}
-	reply, err := command.run(m.state, given, c.arg, m.localTimes)
-	if err != nil {
-		return nil, fmt.Errorf("the argument of %q: %w", c.name, err)
-	}
-	m.app.state.makeMaps(m.state)
-	m.noteAppends(m.state, command, e.Index)
-	return reply, nil
-}
+// Warnings implements bridge.Machine.
+func (m *machine) Warnings() []bridge.Warning { return append(m.workWarnings(), m.atomicWarnings()...) }
 
 // local is the interface through which calls such as [QueryOf.Do] access the state machine of a member in this process.
 type local interface {
@@ -236,59 +71,3 @@ type local interface {
 
 // localOf unwraps sm until it finds a state machine of this package. It returns nil if there is none.
 func localOf(sm fsm.StateMachine) local { return bridge.Find[local](sm) }
-
-func (m *machine) registry() *registry { return m.app }
-
-var errTorn = errors.New("its state machine has stopped in the middle of a command")
-
-// view calls f with the read lock held. f must not change the state. view fails if the group is deleted, or if a
-// command has panicked.
-func (m *machine) view(f func(state any)) error {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if m.Ended() {
-		return errEnded
-	}
-	if m.torn {
-		return fmt.Errorf("%w: %w", raft.ErrFailed, errTorn)
-	}
-	f(m.state)
-	return nil
-}
-
-func (m *machine) query(q *method, arg []byte) (reply []byte, err error) {
-	var e raft.Entry
-	if q.timed {
-		e.Time = m.now()
-	}
-	torn := m.view(func(s any) {
-		if q.timed && e.Time.Before(m.latest) {
-			e.Time = m.latest.UTC()
-		}
-		if m.onQuery != nil {
-			m.onQuery(q.name, arg)
-		}
-		reply, err = m.runQuery(q, s, e, arg)
-	})
-	return reply, cmp.Or(torn, err)
-}
-
-// NextChange implements bridge.Machine.
-func (m *machine) NextChange() <-chan struct{} {
-	m.watchers.Lock()
-	defer m.watchers.Unlock()
-	if m.changed == nil {
-		m.changed = make(chan struct{})
-	}
-	return m.changed
-}
-
-func (m *machine) notify() {
-	m.wakeWorkers()
-	m.watchers.Lock()
-	defer m.watchers.Unlock()
-	if m.changed != nil {
-		close(m.changed)
-		m.changed = nil
-	}
-}

@@ -16,21 +16,21 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// This file implements bridge.Printable, for the command "inspect" of package service.
+// This file implements bridge.Machine, for the command "inspect" of package service.
 
-// Blank implements bridge.Printable.
-func (m *machine) Blank() bridge.Printable { return m.app.newMachine().(bridge.Printable) }
+// Blank implements bridge.Machine.
+func (m printer) Blank() bridge.Machine { return m.app.newMachine().(bridge.Machine) }
 
-// PrintState implements bridge.Printable.
-func (m *machine) PrintState(w io.Writer) (err error) {
+// PrintState implements bridge.Machine.
+func (m printer) PrintState(w io.Writer) (err error) {
 	unreadable := m.view(func(state any) {
 		err = dump.Write(w, state, dump.Options{Lines: true, Replace: replaceLog})
 	})
 	return cmp.Or(unreadable, err)
 }
 
-// PrintCommand implements bridge.Printable.
-func (m *machine) PrintCommand(cmd []byte) bridge.PrintedCommand {
+// PrintCommand implements bridge.Machine.
+func (m printer) PrintCommand(cmd []byte) bridge.PrintedCommand {
 	if string(cmd) == bridge.End {
 		return bridge.PrintedCommand{Name: "end", Kind: "library"}
 	}
@@ -86,8 +86,8 @@ func (m *method) printArgument(encoded []byte) (text []byte, err error) {
 	return b.Bytes(), nil
 }
 
-// PrintReply implements bridge.Printable.
-func (m *machine) PrintReply(value any) (bridge.Outcome, string) {
+// PrintReply implements bridge.Machine.
+func (m printer) PrintReply(value any) (bridge.Outcome, string) {
 	if err, ok := value.(error); ok {
 		return bridge.Rejected, err.Error()
 	}
@@ -110,8 +110,8 @@ func (m *machine) PrintReply(value any) (bridge.Outcome, string) {
 	return bridge.Rejected, string(reply[1:])
 }
 
-// Runs implements bridge.Printable.
-func (m *machine) Runs() uint64 {
+// Runs implements bridge.Machine.
+func (m printer) Runs() uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.runs

@@ -166,7 +166,7 @@ func applyAt(m fsm.StateMachine, index int, cmd []byte) any {
 }
 
 func try(m fsm.StateMachine, cmd []byte) error {
-	_, err := bridge.TrierOf(m).Try(context.Background(), cmd, raft.LogID{Term: 1, Index: 1}, true)
+	_, err := bridge.MachineOf(m).Try(context.Background(), cmd, raft.LogID{Term: 1, Index: 1}, true)
 	return err
 }
 

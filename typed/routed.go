@@ -74,7 +74,7 @@ func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node
 
 // Check implements bridge.Machine. It rejects a malformed or unknown command, which would stop every member if it
 // entered the log.
-func (m *machine) Check(cmd []byte) error {
+func (m routedCalls) Check(cmd []byte) error {
 	if len(cmd) == 0 {
 		// An empty command is always valid. It is a no-op that callers use as a barrier.
 		return nil
@@ -97,7 +97,7 @@ func shapeOf(result *pack.Type, goType reflect.Type) []byte {
 
 // CheckQuery implements bridge.Machine. It fails if the caller's result type has a field that this replica's type
 // lacks. The caller would otherwise get a zero in that field, and mistake it for real data.
-func (m *machine) CheckQuery(name string, shape []byte) error {
+func (m routedCalls) CheckQuery(name string, shape []byte) error {
 	q := m.app.queries[name]
 	if q == nil {
 		return fmt.Errorf("%w: the program of the replica that was asked has no query %.255q",
@@ -116,7 +116,7 @@ func (m *machine) CheckQuery(name string, shape []byte) error {
 }
 
 // Ask implements bridge.Machine.
-func (m *machine) Ask(name string, arg []byte) ([]byte, error) {
+func (m routedCalls) Ask(name string, arg []byte) ([]byte, error) {
 	if err := m.CheckQuery(name, nil); err != nil {
 		return nil, err
 	}

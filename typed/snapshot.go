@@ -20,7 +20,7 @@ import (
 const snapshotMagic = format.TypedMagic
 
 // Snapshot implements [fsm.StateMachine].
-func (m *machine) Snapshot() (fsm.Saver, error) {
+func (m snapshots) Snapshot() (fsm.Saver, error) {
 	if m.Ended() {
 		return nil, errEnded
 	}
@@ -39,7 +39,7 @@ func (m *machine) Snapshot() (fsm.Saver, error) {
 
 // encode captures the state for a snapshot or a digest. The result's Save method finishes the encoding later, without
 // blocking commands.
-func (m *machine) encode(z pack.Zeros) (encodedState, error) {
+func (m snapshots) encode(z pack.Zeros) (encodedState, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	defer m.comparer.notePause(time.Now(), false)
@@ -72,7 +72,7 @@ func (encodedState) Release() {}
 
 // pin calls f, which runs the Snapshot or Digest method of the user's state type. It takes the write lock, because
 // those methods may write to the state, for example when they clone a copy-on-write tree.
-func (m *machine) pin(digest bool, f func(any) (fsm.Saver, error)) (fsm.Saver, error) {
+func (m snapshots) pin(digest bool, f func(any) (fsm.Saver, error)) (fsm.Saver, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	defer m.comparer.notePause(time.Now(), digest)
@@ -80,18 +80,18 @@ func (m *machine) pin(digest bool, f func(any) (fsm.Saver, error)) (fsm.Saver, e
 	if err != nil || state == nil {
 		return nil, err
 	}
-	return m.saver(state), nil
+	return m.newSaver(state), nil
 }
 
-func (m *machine) saverOfDraft(state encodedState) *saver {
+func (m snapshots) saverOfDraft(state encodedState) *saver {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.saver(state)
+	return m.newSaver(state)
 }
 
-// saver wraps a point-in-time view of the application's state with the rest of a snapshot: the header flags and the
+// newSaver wraps a point-in-time view of the application's state with the rest of a snapshot: the header flags and the
 // idempotency keys. The caller holds m.mu.
-func (m *machine) saver(state fsm.Saver) *saver {
+func (m snapshots) newSaver(state fsm.Saver) *saver {
 	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot) |
 		flag(m.AwaitsBackup(), flagStaged) | flag(m.Held(), flagHeld) | flag(m.keys.usesExpiry, flagExpiry)
 	return &saver{flags: flags, keys: m.keys.save(), state: state, others: m.others,
@@ -158,7 +158,7 @@ func (m digester) Digest() (pinned fsm.Saver, err error) {
 }
 
 // Restore implements [fsm.StateMachine]. After an error the state is as before.
-func (m *machine) Restore(r fsm.SnapshotReader) error {
+func (m snapshots) Restore(r fsm.SnapshotReader) error {
 	begun := time.Now()
 	state, keys, flags, err := m.read(r, false)
 	if err != nil {
@@ -191,7 +191,7 @@ func (m *machine) Restore(r fsm.SnapshotReader) error {
 
 // CheckBackup implements [fsm.BackupChecker]. It restores the backup into a temporary state, and leaves the live state
 // unchanged.
-func (m *machine) CheckBackup(r fsm.SnapshotReader) error {
+func (m snapshots) CheckBackup(r fsm.SnapshotReader) error {
 	_, _, flags, err := m.read(r, true)
 	if err == nil && flags&flagStaged != 0 {
 		err = errors.New("typed: the backup is of a group whose restore was unfinished, and has no data")
@@ -206,7 +206,7 @@ func (m *machine) CheckBackup(r fsm.SnapshotReader) error {
 
 // read decodes a snapshot, and returns its state, keys and flags. If check is set, it only verifies that all members
 // could restore the snapshot, and returns no state.
-func (m *machine) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, error) {
+func (m snapshots) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, error) {
 	stream := &watchedReader{Reader: r}
 	rest := bufio.NewReader(stream)
 	flags, keys, err := readHead(rest)
@@ -280,7 +280,7 @@ func readHead(r *bufio.Reader) (flags byte, keys keyStore, err error) {
 	return head[n+1], keys, err
 }
 
-func (m *machine) decodeState(r io.Reader, flags byte, state any) error {
+func (m snapshots) decodeState(r io.Reader, flags byte, state any) error {
 	if (flags&flagOwnCodec != 0) != (m.app.codec != nil) {
 		return errOtherCodec
 	}

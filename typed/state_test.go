@@ -62,9 +62,9 @@ func TestAnEmbeddedSnapshotLosesNoField(t *testing.T) {
 	m := app.NewMachine()
 	d := newDirect(t, m)
 	must(set.Do(t.Context(), d, 0))
-	require.Empty(t, m.(bridge.Inspected).Losses())
+	require.Empty(t, m.(bridge.Machine).Losses())
 	must(set.Do(t.Context(), d, 100))
-	require.Contains(t, m.(bridge.Inspected).Losses()[0], "guarded.balance is not saved")
+	require.Contains(t, m.(bridge.Machine).Losses()[0], "guarded.balance is not saved")
 }
 
 func TestAMemberWarnsOfSharedMemory(t *testing.T) {
@@ -165,7 +165,7 @@ func TestDataThatACodecLosesIsReported(t *testing.T) {
 	_, err := move.Do(t.Context(), d, url.URL{User: url.User("bob")})
 	requireFails(t, err, bridge.ErrArgument, raft.NotAppended)
 	must(move.Do(t.Context(), d, url.URL{Host: "a"}))
-	require.Contains(t, d.machines[0].(bridge.Inspected).Losses()[0], "site.Home is lost")
+	require.Contains(t, d.machines[0].(bridge.Machine).Losses()[0], "site.Home is lost")
 }
 
 // readme:begin

@@ -21,8 +21,8 @@ import (
 // That keeps panicking commands out of the log, where they would stop the member. Skipping a committed command is not
 // safe: a later release that fixes the panic would apply it on replay, and reach a different state.
 
-// NeedsTrial implements bridge.Trier.
-func (m *machine) NeedsTrial(cmd []byte) bool {
+// NeedsTrial implements bridge.Machine.
+func (m trials) NeedsTrial(cmd []byte) bool {
 	return m.app.atomic && bytes.HasPrefix(cmd, []byte(commandMagic))
 }
 
@@ -30,16 +30,16 @@ func (m *machine) NeedsTrial(cmd []byte) bool {
 // larger error is left out, and each member runs the command itself.
 const maxRefusalBytes = 4 << 10
 
-// Try implements bridge.Trier. It does a dry run of cmd, and returns the command to propose, marked as atomic if all
+// Try implements bridge.Machine. It does a dry run of cmd, and returns the command to propose, marked as atomic if all
 // members support rollback.
 //
 // An error from the dry run is embedded in the proposal. Members return that error, also to retries, and don't run the
 // command, which might panic on an older release.
-func (m *machine) Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
+func (m trials) Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
 		// This program does not know the command, so it can't test it for panics. Pass it on unchanged: the leader
-		// rejects unknown commands in [machine.Gate].
+		// rejects unknown commands in [gate.Gate].
 		return cmd, nil
 	}
 	e := raft.Entry{Term: next.Term, Index: next.Index, Kind: raft.EntryCommand, Time: m.now()}
@@ -88,9 +88,9 @@ func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
 	return c.append(make([]byte, 0, len(cmd)+len(refusal)+binary.MaxVarintLen16))
 }
 
-// BeforeTrial returns cmd without the fields that its dry run, [machine.Try], may have added. They can differ between
+// BeforeTrial returns cmd without the fields that its dry run, [trials.Try], may have added. They can differ between
 // attempts, so client sessions must ignore them to recognize a retry.
-func (m *machine) BeforeTrial(cmd []byte) []byte {
+func (m trials) BeforeTrial(cmd []byte) []byte {
 	c, err := decodeEnvelope(cmd)
 	if err != nil {
 		return cmd
@@ -99,7 +99,7 @@ func (m *machine) BeforeTrial(cmd []byte) []byte {
 }
 
 // refuse returns the error for the caller of a command that has panicked in its dry run.
-func (m *machine) refuse(command *method, p *trialPanic, keyed bool) error {
+func (m trials) refuse(command *method, p *trialPanic, keyed bool) error {
 	err := bridge.Final(fmt.Errorf("%q would panic, so it was refused, and member %s logs the stack: %s",
 		command.name, m.id, p.value))
 	err = panicError{err, p}
@@ -124,7 +124,7 @@ type trialResult struct {
 
 // runOnTrial does a dry run: it calls the command's method, and rolls back its changes. The caller holds m.mu for
 // writing.
-func (m *machine) runOnTrial(c *envelope, command *method, e raft.Entry) (r trialResult) {
+func (m trials) runOnTrial(c *envelope, command *method, e raft.Entry) (r trialResult) {
 	if m.torn || m.Ended() {
 		// This state machine runs no more commands, because one has panicked or the group was deleted.
 		return r
@@ -148,7 +148,7 @@ func (m *machine) runOnTrial(c *envelope, command *method, e raft.Entry) (r tria
 
 // keyTimeLeft returns for how much longer the group remembers the idempotency key of c. The result is negative if c has
 // no key, or if the key is unused; see [keyStore.timeLeft].
-func (m *machine) keyTimeLeft(c *envelope, now time.Time) time.Duration {
+func (m trials) keyTimeLeft(c *envelope, now time.Time) time.Duration {
 	if !c.keyed {
 		return -1
 	}
@@ -162,7 +162,7 @@ type trialPanic struct {
 	stack []byte
 }
 
-func (m *machine) callAndRollBack(e *raft.Entry, c *envelope) (refusal []byte, p *trialPanic) {
+func (m trials) callAndRollBack(e *raft.Entry, c *envelope) (refusal []byte, p *trialPanic) {
 	defer func() {
 		if value := recover(); value != nil {
 			p = &trialPanic{value: strconv.Quote(shorten(fmt.Sprint(value))), stack: debug.Stack()}
@@ -202,7 +202,7 @@ func (l *panicLog) admit(now time.Time) (unlogged int, ok bool) {
 	return unlogged, true
 }
 
-func (m *machine) logPanic(command *method, arg []byte, p *trialPanic) {
+func (m trials) logPanic(command *method, arg []byte, p *trialPanic) {
 	m.meter.countTrialPanic(command)
 	if m.member == nil {
 		return
@@ -217,7 +217,7 @@ func (m *machine) logPanic(command *method, arg []byte, p *trialPanic) {
 
 // RunningCommand returns the command that was being applied, so that the member can name it after a panic. The index is
 // 0 if no command was being applied.
-func (m *machine) RunningCommand() (index raft.Index, name, argument string) {
+func (m *store) RunningCommand() (index raft.Index, name, argument string) {
 	c, command := m.lookUp(m.running.Data)
 	if command == nil {
 		return 0, "", ""

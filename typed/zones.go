@@ -13,7 +13,7 @@ import (
 // followZones updates m.localTimes for a new configuration. Release 6 of this library decodes types that wrap a
 // time.Time into the local time zone. While any voter may run that release, this member does the same, so that their
 // states don't diverge.
-func (m *machine) followZones(c *raft.Configuration) {
+func (m upgrades) followZones(c *raft.Configuration) {
 	local := m.id != "" && slices.ContainsFunc(c.Voters, func(p raft.Peer) bool {
 		return !hasSchema(c, p.ID)
 	})

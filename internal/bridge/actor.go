@@ -8,35 +8,14 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Actor is a state machine of package typed that also starts work by itself: it fires timers, sends events to
-// consumers, and runs background functions. The type parameter N is *node.Node. No method blocks.
-type Actor[N any] interface {
-	// Attach gives the state machine access to the Raft member that will run it. It is called before that member
-	// starts.
-	Attach(m Member[N])
-	// Started notifies the state machine that its Raft member has started, so that it can start its background work.
-	Started()
-	// Lead is called when the member begins to lead a term, and with 0 when it no longer does.
-	Lead(term raft.Term)
-	// Warnings returns warnings about work that is overdue.
-	Warnings() []Warning
-}
-
-// Named is a state machine that can be told its group's name, for groups that have a name in addition to their ID.
-type Named interface {
-	// SetGroupName gives the state machine a function that returns its group's name. It is called before the member
-	// starts.
-	SetGroupName(name func() string)
-}
-
 // Warning describes a health problem of a group. It is reported as a node.Finding.
 type Warning struct{ Kind, Text string }
 
-// Member gives a state machine (an [Actor]) access to the Raft member that runs it, including internals that node.Node
+// Member gives a state machine (a [Machine]) access to the Raft member that runs it, including internals that node.Node
 // does not export.
-type Member[N any] interface {
-	// Node returns the *node.Node that runs the state machine.
-	Node() N
+type Member interface {
+	// Node returns the *node.Node that runs the state machine. This package can't import that type.
+	Node() any
 	// Group returns the ID of the member's group.
 	Group() raft.GroupID
 	// Logger returns a logger that names the member and its group.

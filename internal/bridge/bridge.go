@@ -64,22 +64,6 @@ func InsideOf[N, A, R any](host interface{ open() Inside[N, A, R] }) Inside[N, A
 	return host.open()
 }
 
-// Machine is a state machine of package typed.
-type Machine interface {
-	// Check returns an error if the state machine would not understand cmd.
-	Check(cmd []byte) error
-	// CheckQuery returns an error that wraps raft.ErrVersion if the query is unknown, or its result lacks a field that
-	// the caller expects. The shape argument describes the expected result type. Older releases leave it empty.
-	CheckQuery(name string, shape []byte) error
-	// Ask runs a query, and returns its encoded reply.
-	Ask(name string, arg []byte) ([]byte, error)
-	// Poll waits up to a few election timeouts for events of a typed.Feed. It needs no prior read barrier, because it
-	// waits for a lagging replica to catch up.
-	Poll(ctx context.Context, name string, arg []byte) ([]byte, error)
-	// NextChange returns a channel that is closed when the state may have changed.
-	NextChange() <-chan struct{}
-}
-
 // Find returns sm as an M. If sm is not an M, Find follows its chain of Unwrap methods, as [errors.As] does. It returns
 // the zero value if the chain has no M.
 func Find[M any](sm fsm.StateMachine) (none M) {

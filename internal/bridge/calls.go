@@ -7,13 +7,6 @@ import (
 	"sync/atomic"
 )
 
-// Counting is implemented by package typed's state machine, to count its commands and queries.
-type Counting interface {
-	// CountIn makes the state machine count its commands and queries in the given Calls. It is called before the member
-	// starts.
-	CountIn(*Calls)
-}
-
 // Method names a command or a query.
 type Method struct {
 	Name    string

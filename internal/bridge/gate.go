@@ -9,22 +9,13 @@ import (
 // decode. The version is the group's application version. No user code runs, except a custom codec.
 type CheckCommand = func(cmd []byte, schema string, version uint32) error
 
-// gated is a state machine that lets the leader check, before appending a command, that every member can decode it.
-// Package typed implements it.
-type gated interface {
-	// Gate returns a description (schema) of the commands that the machine can decode, and a function that checks a
-	// command against any member's schema. Set wrapped if another state machine wraps this one. The function then lets
-	// commands in other formats pass, because they are meant for the wrapper.
-	Gate(id raft.PeerID, wrapped bool) (schema string, check CheckCommand)
-}
-
 // GateOf returns a description (schema) of the commands that sm can decode, and a function that checks a command
 // against any member's schema. Both are zero unless sm is or wraps a state machine of package typed.
 func GateOf(id raft.PeerID, sm fsm.StateMachine) (schema string, check CheckCommand) {
-	g := Find[gated](sm)
+	g := MachineOf(sm)
 	if g == nil {
 		return "", nil
 	}
-	_, direct := sm.(gated)
+	_, direct := sm.(Machine)
 	return g.Gate(id, !direct)
 }

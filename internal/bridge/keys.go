@@ -45,11 +45,3 @@ func WithRetry(ctx context.Context) context.Context { return context.WithValue(c
 
 // IsRetry reports whether [WithRetry] has marked ctx as a client's retry.
 func IsRetry(ctx context.Context) bool { return ctx.Value(retryKey{}) != nil }
-
-// KeyKeeper is a state machine with a table of idempotency keys.
-type KeyKeeper interface {
-	// KeyPressure reports how full the table of idempotency keys is, without waiting for running commands. It returns
-	// the table's capacity and two times. If no key is added, the table stays at least 75% full until the first time,
-	// and completely full until the second.
-	KeyPressure() (limit uint64, high, full time.Time)
-}

@@ -1,28 +1,5 @@
 package bridge
 
-import (
-	"io"
-
-	"github.com/jraft-go/jraft/fsm"
-)
-
-// Printable is a state machine of package typed that can print its state and commands for an operator. Replaying a log
-// on it offline is safe, because side effects run only inside a Raft member.
-type Printable interface {
-	fsm.StateMachine
-	// Blank returns a new, empty state machine of the same application.
-	Blank() Printable
-	// PrintState writes the state as one JSON value, piece by piece.
-	PrintState(w io.Writer) error
-	// PrintCommand describes the data of an entry. It does not depend on the state.
-	PrintCommand(cmd []byte) PrintedCommand
-	// PrintReply describes the result of Apply. If the command was turned down, text says why.
-	PrintReply(value any) (outcome Outcome, text string)
-	// Runs counts the commands that have run. A retry that is answered from the table of idempotency keys does not
-	// count.
-	Runs() uint64
-}
-
 // PrintedCommand is a command as an operator sees it.
 type PrintedCommand struct {
 	// Name is empty if the command can't be decoded.

@@ -38,7 +38,7 @@ var mayPanic = allowance{
 	"typed/command_send.go:method.mustEncode":       "it says so; Do returns the error",
 	"typed/rollback_copy.go:copier.detach":          "it counts as a panic of the command, which a trial finds",
 	"typed/rollback_copy.go:remarshal":              "it counts as a panic of the command, which a trial finds",
-	"typed/machine.go:machine.Apply":                "Apply can't say otherwise that it did nothing",
+	"typed/store.go:store.Apply":                    "Apply can't say otherwise that it did nothing",
 }
 
 // maySleep lists the functions outside tests that may sleep, each with the reason.

@@ -9,7 +9,7 @@ import (
 )
 
 // Trier is a state machine that can do a dry run (a trial) of a command before the command is proposed. It mirrors
-// bridge.Trier.
+// bridge.Machine.
 type Trier interface {
 	// NeedsTrial reports whether cmd needs a dry run before it is proposed.
 	NeedsTrial(cmd []byte) bool

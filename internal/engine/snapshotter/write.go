@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -75,7 +74,7 @@ func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (raft.Snaps
 	if err := s.fill(w, cut, p); err != nil {
 		return raft.SnapshotMeta{}, err
 	}
-	if inspected, ok := cut.Saver.(bridge.Inspected); ok {
+	if inspected, ok := cut.Saver.(interface{ Losses() []string }); ok {
 		for _, loss := range inspected.Losses() {
 			s.log.Warn("raft: the state would be another one after a restart", "cause", loss)
 		}

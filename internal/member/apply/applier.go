@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -35,7 +36,7 @@ type Applier struct {
 	batcher fsm.BatchApplier
 	leader  fsm.LeaderWatcher
 	watcher fsm.ConfigurationWatcher
-	typed   typedMachine // nil unless the state machine is of package typed
+	typed   bridge.Machine // nil unless the state machine is of package typed
 	// witness is true if the member has no state machine, and applies only configuration entries. See [NewWitness].
 	witness bool
 
@@ -116,7 +117,7 @@ func New(m fsm.StateMachine, applied raft.Index) *Applier {
 func NewWithLimits(m fsm.StateMachine, applied raft.Index, limits SessionLimits) *Applier {
 	a := &Applier{machine: m, applied: raft.LogID{Index: applied}, sessions: newSessions(limits)}
 	a.ledger.restart(applied)
-	a.typed = findTyped(m)
+	a.typed = bridge.MachineOf(m)
 	a.durable, _ = m.(fsm.Durable)
 	a.batcher, _ = m.(fsm.BatchApplier)
 	a.leader, _ = m.(fsm.LeaderWatcher)

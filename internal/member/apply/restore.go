@@ -7,7 +7,6 @@ import (
 	"io"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -198,7 +197,7 @@ func (a *Applier) placed(backup Snapshot, at raft.LogID) restored {
 	}
 	meta.Last, meta.Configuration, meta.Time = at, a.members.Clone(), now
 	meta.Restored = a.restored
-	if noter := bridge.Find[bridge.RestoreNoter](a.machine); noter != nil && noter.NotesRestore(a.members) {
+	if a.typed != nil && a.typed.NotesRestore(a.members) {
 		meta.Restored = at.Index
 	}
 	return restored{backup, meta}

@@ -58,7 +58,7 @@ func (r *request) restore(b snapshot.Staged) (*replay, error) {
 	if err := p.applier.Restore(b); err != nil {
 		return nil, p.explain(err)
 	}
-	if bridge.Find[bridge.Staged](p.machine).AwaitsBackup() {
+	if bridge.MachineOf(p.machine).AwaitsBackup() {
 		return nil, errors.New("the backup is of a group whose restore was unfinished, and has no data")
 	}
 	return p, nil

@@ -227,7 +227,7 @@ func FuzzEntry(f *testing.F) {
 	for kind := range uint8(6) {
 		f.Add(kind, a.add.Encode("tea", typed.Key("k")))
 	}
-	r := &request{Program: Program{Machine: a.NewMachine().(bridge.Printable)}}
+	r := &request{Program: Program{Machine: a.NewMachine().(bridge.Machine)}}
 	f.Fuzz(func(t *testing.T, kind uint8, data []byte) {
 		_, err := json.Marshal(r.describe(&raft.Entry{Kind: raft.EntryKind(kind), Data: data}, 0))
 		require.NoError(t, err)

@@ -111,7 +111,7 @@ func (r *request) printDirectory(d *datadir.Stopped) error {
 	}
 	err = d.Entries(start.Index+1, last, func(e *raft.Entry) error {
 		_, err := p.apply(e)
-		if err == nil && bridge.Find[bridge.Ending](p.machine).Ended() {
+		if err == nil && bridge.MachineOf(p.machine).Ended() {
 			err = fmt.Errorf("entry %d deletes the group", e.Index)
 		}
 		if err != nil {

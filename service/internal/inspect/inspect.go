@@ -46,7 +46,7 @@ alarm, delivery or background work starts.
 type Program struct {
 	// Machine is the application's state machine, which decodes and prints the inspected data. It is nil if the program
 	// does not use package typed.
-	Machine bridge.Printable
+	Machine bridge.Machine
 	// Version is the highest state machine version that the program supports.
 	Version uint32
 

@@ -13,7 +13,7 @@ import (
 // replay applies log entries to a state machine offline, without running a Raft member.
 type replay struct {
 	*request
-	machine bridge.Printable
+	machine bridge.Machine
 	applier *apply.Applier
 }
 

@@ -105,7 +105,7 @@ func inspectWith[S any](app *typed.App[S], stdin []byte, args ...any) output {
 		words = append(words, fmt.Sprint(arg))
 	}
 	var stdout, stderr strings.Builder
-	p := Program{Machine: app.NewMachine().(bridge.Printable), Stdin: bytes.NewReader(stdin), Stdout: &stdout, Stderr: &stderr}
+	p := Program{Machine: app.NewMachine().(bridge.Machine), Stdin: bytes.NewReader(stdin), Stdout: &stdout, Stderr: &stderr}
 	err := p.Run(context.Background(), words)
 	return output{stdout.String(), stderr.String(), err}
 }

@@ -1,0 +1,126 @@
+package bridge
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// MachineOf returns the state machine of package typed that sm is or wraps, or nil.
+func MachineOf(sm fsm.StateMachine) Machine { return Find[Machine](sm) }
+
+// Machine is a state machine of package typed. It lists all that the other packages of the library ask of one.
+type Machine interface {
+	fsm.StateMachine
+
+	// These methods are called before the member starts.
+
+	// Attach gives the state machine access to the Raft member that will run it.
+	Attach(m Member)
+	// SetGroupName gives the state machine a function that returns its group's name, for a group that has a name in
+	// addition to its ID.
+	SetGroupName(name func() string)
+	// CountIn makes the state machine count its commands and queries in the given Calls.
+	CountIn(*Calls)
+	// CompareAfterChanges makes the members compare their states after a change, with the given delay ±50%.
+	CompareAfterChanges(about time.Duration)
+	// Gate returns a description (schema) of the commands that the machine can decode, and a function that checks a
+	// command against any member's schema. Set wrapped if another state machine wraps this one. The function then lets
+	// commands in other formats pass, because they are meant for the wrapper.
+	Gate(id raft.PeerID, wrapped bool) (schema string, check CheckCommand)
+
+	// These methods drive and watch the work that the state machine starts by itself, such as timers. None blocks.
+
+	// Started reports that the Raft member has started.
+	Started()
+	// Lead is called when the member begins to lead a term, and with 0 when it no longer does.
+	Lead(term raft.Term)
+	// Warnings returns the health warnings of the state machine, for example about work that is overdue.
+	Warnings() []Warning
+	// Losses describes each field of the state whose data would not survive a snapshot, and how to fix it. It returns
+	// the result of the last check.
+	Losses() []string
+	// KeyPressure reports how full the table of idempotency keys is. It returns the table's capacity and two times. If
+	// no key is added, the table stays at least 75% full until the first time, and completely full until the second.
+	KeyPressure() (limit uint64, high, full time.Time)
+
+	// These methods serve the trial of atomic commands, and the applier.
+
+	// NeedsTrial reports whether cmd needs a trial, by a call of Try, before it is proposed.
+	NeedsTrial(cmd []byte) bool
+	// Try applies cmd to the local state, and rolls it back. It returns the bytes to propose, or an error if cmd must be
+	// rejected. If confirmed is false, the state may be stale, and so the error may be wrong.
+	//
+	// Bytes that come with an error encode only the rejection. Propose them if the request may be a retry in a client
+	// session, because only applying an entry reveals whether an earlier attempt succeeded.
+	Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
+	// BeforeTrial returns cmd without the data that a trial has added to it.
+	BeforeTrial(cmd []byte) []byte
+	// RunningCommand describes the command being applied, even after it has panicked. The index is 0 if there is none.
+	RunningCommand() (index raft.Index, name, argument string)
+
+	// These methods serve the calls that package cluster routes to a replica.
+
+	// Check returns an error if the state machine would not understand cmd.
+	Check(cmd []byte) error
+	// CheckQuery returns an error that wraps raft.ErrVersion if the query is unknown, or its result lacks a field that
+	// the caller expects. The shape argument describes the expected result type. Older releases leave it empty.
+	CheckQuery(name string, shape []byte) error
+	// Ask runs a query, and returns its encoded reply.
+	Ask(name string, arg []byte) ([]byte, error)
+	// Poll waits up to a few election timeouts for events of a typed.Feed. It needs no prior read barrier, because it
+	// waits for a lagging replica to catch up.
+	Poll(ctx context.Context, name string, arg []byte) ([]byte, error)
+	// NextChange returns a channel that is closed when the state may have changed.
+	NextChange() <-chan struct{}
+
+	// These methods serve the restore of a backup.
+
+	// AwaitBackup marks the empty state of a newly bootstrapped group as waiting for a backup. The mark is saved in
+	// snapshots, and only restoring a backup clears it.
+	AwaitBackup()
+	// AwaitsBackup reports whether AwaitBackup was called and no backup has been restored since.
+	AwaitsBackup() bool
+	// NotesRestore reports whether snapshots should record the log index at which a backup was restored, in
+	// raft.SnapshotMeta.Restored. The result depends only on c, so that log replay is deterministic.
+	NotesRestore(c raft.Configuration) bool
+	// Held reports whether the application's timers, outgoing events and background work are paused in this member's
+	// applied state.
+	Held() bool
+
+	// These methods serve the deletion of a group, which waits until all events are sent.
+
+	// MayDeliver reports whether the state lists an event consumer, or the application has a typed.Feed. Even a feed
+	// without consumers counts, because another member's binary may register one.
+	MayDeliver() bool
+	// Undelivered returns the number of unsent typed.Feed events in this member's state, summed over all consumers.
+	// Consumers that this binary has not registered count too.
+	Undelivered() uint64
+	// AwaitDeliveries waits until all typed.Feed events have reached their consumers, and returns "". If sending is
+	// paused or ctx ends first, it returns an error message for the operator. The message includes the string argument,
+	// a hint on how to delete the group anyway.
+	AwaitDeliveries(ctx context.Context, discard string) (waiting string)
+	// RefuseCommands makes the member reject application commands until reopen is called, so that the backlog of unsent
+	// events can't grow.
+	RefuseCommands() (reopen func())
+	// Ended reports whether the state machine has applied [End], the command that marks its group as deleted.
+	Ended() bool
+
+	// These methods show the state and the commands to an operator. Replaying a log offline is safe, because side
+	// effects run only inside a Raft member.
+
+	// Blank returns a new, empty state machine of the same application.
+	Blank() Machine
+	// PrintState writes the state as one JSON value, piece by piece.
+	PrintState(w io.Writer) error
+	// PrintCommand describes the data of an entry. It does not depend on the state.
+	PrintCommand(cmd []byte) PrintedCommand
+	// PrintReply describes the result of Apply. If the command was turned down, text says why.
+	PrintReply(value any) (outcome Outcome, text string)
+	// Runs counts the commands that have run. A retry that is answered from the table of idempotency keys does not
+	// count.
+	Runs() uint64
+}
