@@ -58,7 +58,7 @@ type actor struct {
 func (a *actor) init(app *registry, view func(func(state any)) error) {
 	a.app, a.view, a.feeds = app, view, app.feeds
 	a.readers, a.backlogs = make([]readers, len(app.feeds)), make([]backlog, len(app.feeds))
-	a.conf.Store(&configurationView{})
+	a.conf.Store(&configurationView{lowest: ownLevel})
 }
 
 // leadership holds the background tasks that this member runs during one term as leader.

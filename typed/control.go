@@ -22,10 +22,6 @@ func isControl(name []byte) bool { return string(name) == releaseName || string(
 // commands.
 var controlTypes = []pack.Named{{Name: releaseName}, {Name: trimName}}
 
-// knowsControl reports whether the schema includes the built-in commands, which release 8 of this library added. It is
-// true for nil, which stands for a schema too new to decode.
-func (s *schema) knowsControl() bool { return s == nil || s.outline.Has([]byte(releaseName)) }
-
 // applyOwn applies the commands that don't reach the application: built-in commands, and timer commands ([Alarm]) while
 // timers are suspended. For all others it returns false.
 func (m *store) applyOwn(c *envelope) (reply []byte, ok bool) {
@@ -48,5 +44,5 @@ func (m gate) admitControl(c *envelope) error {
 		// stopped, because it can't read a suspended group's snapshot.
 		return nil
 	}
-	return m.conf.Load().checkUpgraded()
+	return m.conf.Load().checkLevel(levelControl)
 }

@@ -69,6 +69,7 @@ func (r *registry) newSchema() *schema {
 			types[i].Type = nil
 		}
 		s.outline = pack.NewOutline(types)
+		s.outline.SetNumber(levelName, uint64(ownLevel))
 		s.data = string(s.outline.Append([]byte{formatVersion, s.flags}))
 		if len(s.data) <= maxSchemaBytes {
 			break
@@ -125,7 +126,7 @@ func (m gate) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
 			return errOldMembers
 		}
 		s := all.find(data)
-		if c.expires != 0 && !s.knowsControl() {
+		if c.expires != 0 && s.level() < levelControl {
 			// The member is too old to decode a command with an [ExpiringKey], for example because it was just
 			// downgraded.
 			return errNoExpiry

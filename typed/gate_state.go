@@ -110,7 +110,7 @@ func (o otherPrograms) checkBackup(flags byte, state []byte, events []feedEvents
 // state. The state is nil if a custom Snapshot method writes it.
 func (s *schema) checkState(ctx context.Context, flags byte, state *pack.Draft) error {
 	switch {
-	case flags&flagExpiry != 0 && !s.knowsControl():
+	case flags&flagExpiry != 0 && s.level() < levelControl:
 		return errNoExpiry
 	case flags&flagOwnSnapshot != 0 && s.flags&flagOwnSnapshot == 0:
 		return errors.New("its state has no method Restore")

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
@@ -69,6 +70,26 @@ func TestCanaryDoesNotSpreadAnIncompatibleState(t *testing.T) {
 		})
 	}
 }
+
+func TestCanaryIsGuardedBesideAWitness(t *testing.T) {
+	app, _ := till(count1)
+	next, pay := till(countWith)
+	canary := next.NewMachine()
+	earlier, _ := bridge.GateOf("n1", app.NewMachine())
+	own, _ := bridge.GateOf("n2", canary)
+	canary.(fsm.ConfigurationWatcher).OnConfiguration(raft.Configuration{
+		Voters:  []raft.Peer{{ID: "n1"}, {ID: "n2"}, {ID: "w", Priority: raft.Witness}},
+		Schemas: []raft.Schema{{Members: []raft.PeerID{"n1"}, Data: earlier}, {Members: []raft.PeerID{"n2"}, Data: own}},
+	})
+	applyAt(canary, 1, pay.Encode(300))
+
+	require.ErrorIs(t, must(canary.Snapshot()).Save(t.Context(), discardedSnapshot{}), raft.ErrVersion)
+}
+
+// discardedSnapshot is a snapshot writer for a state without files.
+type discardedSnapshot struct{ fsm.SnapshotWriter }
+
+func (discardedSnapshot) Write(p []byte) (int, error) { return len(p), nil }
 
 func TestAnUpgradeOfTheStateGoesOn(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

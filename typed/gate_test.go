@@ -2,6 +2,7 @@ package typed_test
 
 import (
 	"context"
+	"os"
 	"testing"
 	"time"
 
@@ -128,7 +129,8 @@ func TestANewCommandWaitsForTheLastMember(t *testing.T) {
 func TestTheGateRefusesOtherBytesAndIgnoresLaterSchemas(t *testing.T) {
 	s := newShops()
 	own, check := bridge.GateOf("n1", s.app1.NewMachine())
-	golden(t, "schema-release-8", []byte(own))
+	golden(t, "schema-level-3", []byte(own))
+	require.NoError(t, check([]byte(bridge.Release), string(must(os.ReadFile("testdata/v1/schema-release-8"))), 0))
 	earlier := schemaOfRelease7()
 	require.NoError(t, check(s.order1.Encode(order1{"tea", 1}), earlier, 0))
 	require.ErrorContains(t, check([]byte(bridge.Release), earlier, 0), "there is no command")

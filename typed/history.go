@@ -3,7 +3,6 @@ package typed
 import (
 	"encoding/binary"
 	"encoding/hex"
-	"slices"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -29,7 +28,5 @@ func (a *actor) history() string {
 // Release 7 omits the index from snapshots. Members would then permanently disagree on [Event].History, which is
 // derived from it.
 func (m upgrades) NotesRestore(c raft.Configuration) bool {
-	return len(c.Schemas) > 0 && !slices.ContainsFunc(c.Schemas, func(s raft.Schema) bool {
-		return !m.app.schemas.find(s.Data).knowsControl()
-	})
+	return len(c.Schemas) > 0 && m.app.schemas.allAtLeast(&c, levelControl)
 }

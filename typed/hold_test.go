@@ -206,7 +206,7 @@ func TestRestoreChangesTheHistoryOfEvents(t *testing.T) {
 
 // release7 is a machine that reports the schema which release 7 has for the same program.
 type release7 struct {
-	fsm.StateMachine
+	bridge.Machine
 	schema string
 }
 
@@ -220,7 +220,7 @@ func TestGroupWithAMemberOfRelease7IsNotHeld(t *testing.T) {
 		g := newReleases(t, s.app1.NewMachine)
 		must(s.order1.Do(ctx, g.Node("n1"), order1{"tea", 1}))
 		backup := backupOf(t, g.Node("n1"))
-		g.deploy(func() fsm.StateMachine { return release7{s.app1.NewMachine(), schemaOfRelease7()} }, "n3")
+		g.deploy(func() fsm.StateMachine { return release7{bridge.MachineOf(s.app1.NewMachine()), schemaOfRelease7()} }, "n3")
 		g.lead("n1")
 		time.Sleep(time.Second)
 

@@ -33,7 +33,7 @@ var (
 // support from all members. Later ones skip the check, or adding a member would block them until its version is known.
 func (m gate) admitsExpiry() bool {
 	conf := m.conf.Load()
-	return m.usesExpiry.Load() || (conf != nil && conf.life != 0 && len(conf.outdated) == 0)
+	return m.usesExpiry.Load() || (conf != nil && conf.life != 0 && conf.lowest >= levelControl)
 }
 
 // attemptExpiring sends a command that has an [ExpiringKey]. It adds the key's expiry time to cmd, unless some member

@@ -140,35 +140,42 @@ func TestNoDelayOrClockAppliesAnExpiringKeyTwice(t *testing.T) {
 // ofRelease is a machine that reports the schema of a release of this library. Release 6 reports none, and only
 // release 8 may get a command with an expiry.
 type ofRelease struct {
-	fsm.StateMachine
+	bridge.Machine
 	release int
 	t       *testing.T
 }
 
-func (m ofRelease) Unwrap() fsm.StateMachine { return m.StateMachine }
+func (m ofRelease) Unwrap() fsm.StateMachine { return m.Machine }
 
 func (m ofRelease) OnConfiguration(c raft.Configuration) {
-	m.StateMachine.(fsm.ConfigurationWatcher).OnConfiguration(c)
+	m.Machine.(fsm.ConfigurationWatcher).OnConfiguration(c)
 }
 
 func (m ofRelease) Gate(id raft.PeerID, _ bool) (string, bridge.CheckCommand) {
-	schema, check := bridge.GateOf(id, m.StateMachine)
+	schema, check := bridge.GateOf(id, m.Machine)
 	switch m.release {
 	case 6:
 		return "", nil
 	case 7:
-		newCommand := fnv.New32a()
-		newCommand.Write([]byte(bridge.ReleaseName))
-		return strings.Replace(schema, string(newCommand.Sum(nil)), "none", 1), func([]byte, string, uint32) error { return nil }
+		return without(without(schema, "\xc1level"), bridge.ReleaseName), func([]byte, string, uint32) error { return nil }
+	case 8:
+		return without(schema, "\xc1level"), check
 	}
 	return schema, check
+}
+
+// without returns a schema in which the given name can't be found.
+func without(schema, name string) string {
+	h := fnv.New32a()
+	h.Write([]byte(name))
+	return strings.Replace(schema, string(h.Sum(nil)), name[1:5], 1)
 }
 
 func (m ofRelease) Apply(e raft.Entry) any {
 	if m.release < 8 && len(e.Data) > 3 && e.Data[3] > 3 {
 		m.t.Errorf("a member of release %d has got a command with the flags %#x", m.release, e.Data[3])
 	}
-	return m.StateMachine.Apply(e)
+	return m.Machine.Apply(e)
 }
 
 func TestKeysExpireEarlyOnlyOnceAllMembersUnderstandThat(t *testing.T) {
@@ -177,7 +184,7 @@ func TestKeysExpireEarlyOnlyOnceAllMembersUnderstandThat(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			ctx, q := t.Context(), newQueue()
 			program := func(release int) func() fsm.StateMachine {
-				return func() fsm.StateMachine { return ofRelease{q.NewMachine(), release, t} }
+				return func() fsm.StateMachine { return ofRelease{bridge.MachineOf(q.NewMachine()), release, t} }
 			}
 			g := newReleases(t, program(old))
 			// remembered reports whether a key that expires in a minute is still known after two.

@@ -74,7 +74,7 @@ func (u unfedLog) begin(a *actor, w *worker) step {
 		err := a.view(func(s any) { _, due = u.in(s).needsCleaning(nil) })
 		// Wait if there are no events to drop, or if a member's release lacks the trim command. Upgrading that member
 		// changes the configuration, which reruns this function.
-		if err != nil || !due || a.conf.Load().checkUpgraded() != nil {
+		if err != nil || !due || a.conf.Load().checkLevel(levelControl) != nil {
 			w.caughtUp()
 			return untilChange, err
 		}

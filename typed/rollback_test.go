@@ -165,8 +165,12 @@ func applyAt(m fsm.StateMachine, index int, cmd []byte) any {
 	return m.Apply(raft.Entry{Term: 1, Index: raft.Index(index), Time: time.Unix(int64(index), 0), Data: cmd})
 }
 
+func tried(m fsm.StateMachine, cmd []byte) ([]byte, error) {
+	return bridge.MachineOf(m).Try(context.Background(), cmd, raft.LogID{Term: 1, Index: 1}, true)
+}
+
 func try(m fsm.StateMachine, cmd []byte) error {
-	_, err := bridge.MachineOf(m).Try(context.Background(), cmd, raft.LogID{Term: 1, Index: 1}, true)
+	_, err := tried(m, cmd)
 	return err
 }
 
@@ -234,16 +238,23 @@ func TestEntryDecidesWhetherItIsRolledBack(t *testing.T) {
 	require.Equal(t, snapshotOf(original), snapshotOf(upgraded), "an entry from before the option keeps its effect")
 }
 
-func TestProgramThatCannotRollBackStopsAtAnAtomicEntry(t *testing.T) {
+func TestProgramThatCannotRollBackStopsOnlyIfItMust(t *testing.T) {
 	type indexed struct {
 		byName map[string]int `codec:"-"`
 	}
 	app := typed.New[indexed]()
-	typed.Command(app, "do", func(s *indexed, _ raft.Entry, _ chore) (int, error) { return len(s.byName), nil })
-	_, atomicDo := newAttic(typed.Atomic())
+	typed.Command(app, "do", func(s *indexed, _ raft.Entry, c chore) (int, error) {
+		if c.End == "fail" {
+			return 0, errors.New("it has failed")
+		}
+		return len(s.byName), nil
+	})
+	atomicApp, atomicDo := newAttic(typed.Atomic())
+	failing := atomicDo.Encode(chore{End: "fail"})
 
-	err := applyError(app.NewMachine(), atomicDo.Encode(chore{}))
-
+	require.NoError(t, applyError(app.NewMachine(), atomicDo.Encode(chore{})))
+	require.NoError(t, applyError(app.NewMachine(), must(tried(atomicApp.NewMachine(), failing))))
+	err := applyError(app.NewMachine(), failing)
 	require.ErrorIs(t, err, raft.ErrFormat)
 	require.ErrorContains(t, err, "a release with typed.Atomic, and indexed.byName")
 }

@@ -197,7 +197,7 @@ func (m snapshots) CheckBackup(r fsm.SnapshotReader) error {
 		err = errors.New("typed: the backup is of a group whose restore was unfinished, and has no data")
 	}
 	if err == nil && flags&flagHeld != 0 {
-		if err = m.conf.Load().checkUpgraded(); err != nil {
+		if err = m.conf.Load().checkLevel(levelControl); err != nil {
 			err = fmt.Errorf("typed: the group can't be held: %w", err)
 		}
 	}

@@ -170,8 +170,14 @@ func (m *store) run(e *raft.Entry, c *envelope) ([]byte, error) {
 	if !c.atomic {
 		return m.call(e, c)
 	}
-	if err := m.app.state.rollback.impossible; err != nil {
-		return nil, fmt.Errorf("it is a command of a release with typed.Atomic, and %w", err)
+	if impossible := m.app.state.rollback.impossible; impossible != nil {
+		// This program is from before the application adopted [Atomic]. It rarely has anything to roll back, because a
+		// command that fails its trial is not run again.
+		reply, err := m.call(e, c)
+		if err == nil && reply[0] == replyRefusal {
+			return nil, fmt.Errorf("it is a failed command of a release with typed.Atomic, and %w", impossible)
+		}
+		return reply, err
 	}
 	m.savepoint.begin(&m.app.state.rollback, m.state)
 	reply, err := m.call(e, c)

@@ -59,3 +59,35 @@ func TestWrappedTimesAreThoseOfAnEarlierReleaseWhileThatMayVote(t *testing.T) {
 	configure("n1", "n2")
 	require.Equal(t, []int{8, 8, 8}, must(add.Do(t.Context(), d, day)))
 }
+
+func TestWitnessIsNotTakenForAnEarlierRelease(t *testing.T) {
+	app := typed.New[struct{}]()
+	hourNextWeek := typed.Command(app, "add", func(_ *struct{}, _ raft.Entry, day wrappedTime) (int, error) {
+		return day.AddDate(0, 0, 7).UTC().Hour(), nil
+	})
+	defer func(local *time.Location) { time.Local = local }(time.Local)
+	time.Local = must(time.LoadLocation("Europe/Berlin"))
+	day := wrappedTime{time.Date(2027, 3, 25, 9, 0, 0, 0, time.FixedZone("", 3600))}
+	const byLocalZone, byOffset = 7, 8
+
+	m := app.NewMachine()
+	own, _ := bridge.GateOf("n1", m)
+	release8 := without(own, "\xc1level")
+	of := func(data string, ids ...raft.PeerID) raft.Schema { return raft.Schema{Members: ids, Data: data} }
+	d := newDirect(t, m)
+	for name, c := range map[string]struct {
+		schemas []raft.Schema
+		want    int
+	}{
+		"all have the correction":     {[]raft.Schema{of(own, "n1", "n2", "learner")}, byOffset},
+		"a learner is being added":    {[]raft.Schema{of(own, "n1", "n2")}, byOffset},
+		"a voter may run release 6":   {[]raft.Schema{of(own, "n1")}, byLocalZone},
+		"a voter runs release 8":      {[]raft.Schema{of(release8, "n2"), of(own, "n1")}, byLocalZone},
+		"a learner runs release 8":    {[]raft.Schema{of(release8, "learner"), of(own, "n1", "n2")}, byLocalZone},
+		"release 8 wrote the entries": {[]raft.Schema{of(release8, "n1", "n2")}, byLocalZone},
+	} {
+		m.(fsm.ConfigurationWatcher).OnConfiguration(raft.Configuration{Learners: []raft.Peer{{ID: "learner"}},
+			Voters: []raft.Peer{{ID: "n1"}, {ID: "n2"}, {ID: "w", Priority: raft.Witness}}, Schemas: c.schemas})
+		require.Equal(t, c.want, must(hourNextWeek.Do(t.Context(), d, day)), name)
+	}
+}

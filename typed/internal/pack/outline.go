@@ -256,6 +256,21 @@ func DecodeOutline(b []byte) (*Outline, error) {
 // Has reports whether the schema o has a type with the given name.
 func (o *Outline) Has(name []byte) bool { return o.parts[plainParts].field(hashName(name)) != nil }
 
+// SetNumber stores a number in the outline under the given name. Every release can decode the result, because the
+// number is encoded as the length of an array type.
+func (o *Outline) SetNumber(name string, n uint64) {
+	o.parts = append(o.parts, part{code: partByteArray, length: n})
+	o.parts[plainParts].addField(name, len(o.parts)-1)
+}
+
+// Number returns the number that [Outline.SetNumber] has stored under the given name, or 0.
+func (o *Outline) Number(name string) uint64 {
+	if f := o.parts[plainParts].field(hashName(name)); f != nil {
+		return o.parts[f.part].length
+	}
+	return 0
+}
+
 // Check looks up a type by name in the schema o, and returns an error if [Type.Decode] could not decode the given bytes
 // as that type. It can't detect duplicate map keys, or errors that a user's UnmarshalBinary method would return.
 func (o *Outline) Check(name, value []byte) error { return o.checkNamed(name, reader{b: value}) }
