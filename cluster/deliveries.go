@@ -38,12 +38,12 @@ const maxEndTimeouts = 8
 const howToDiscard = "Cluster.Discard or raftctl delete-group --discard-events"
 
 // mustAwaitDeliveries reports whether deleting g must wait until its outgoing events are delivered. That is always so
-// if any process defines an event feed.
+// if any process defines a delivery.
 //
-// Otherwise it asks g's leader, because a removed feed may have left events behind. It returns false if the request
+// Otherwise it asks g's leader, because a removed delivery may have left events behind. It returns false if the request
 // fails, so that a group can be deleted even if it is broken or runs release 7 of this library.
 func (c *Cluster) mustAwaitDeliveries(ctx context.Context, g directory.Group) bool {
-	if c.hasFeeds() || c.anyProcess(func(p directory.Process) bool { return p.Labels[feedsLabel] != "" }) {
+	if c.anyHasDeliveries() {
 		return true
 	}
 	if g.Phase != directory.Ready && g.Phase != directory.Found {
@@ -141,7 +141,8 @@ func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (
 	// First wait for the outgoing events while still accepting commands, because their receivers may need to submit
 	// some. Then reject commands and wait again, so that a steady load can't keep adding events.
 	await()
-	mayDeliver := m.MayDeliver()
+	// The next leader may have a delivery that this process lacks.
+	mayDeliver := m.MayDeliver() || c.anyHasDeliveries()
 	if mayDeliver {
 		defer m.RefuseCommands()()
 	}

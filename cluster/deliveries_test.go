@@ -48,13 +48,28 @@ func newBilling(t *testing.T) *billing {
 		b.delivered.Store(int64(events[len(events)-1].Value))
 		return nil
 	})
-	b.app = app
-	for i := range 3 {
-		b.start(raft.PeerID(fmt.Sprint("n", i+1)))
-	}
-	b.eventually("all have joined", func() bool { return len(b.state("n1").Processes()) == 3 && b.up["n1"].upgraded() })
-	require.NoError(t, b.up["n1"].Create(b.minute(), "acme"))
+	b.startWithAcme(app)
 	return b
+}
+
+// startWithAcme starts three processes, and creates the group acme.
+func (r *rig) startWithAcme(app *typed.App[tally]) {
+	r.app = app
+	for i := range 3 {
+		r.start(raft.PeerID(fmt.Sprint("n", i+1)))
+	}
+	r.eventually("all have joined", func() bool { return len(r.state("n1").Processes()) == 3 && r.up["n1"].upgraded() })
+	require.NoError(r.t, r.up["n1"].Create(r.minute(), "acme"))
+}
+
+// breakAcme stops all replicas of the group acme, and keeps the cluster from repairing it.
+func (r *rig) breakAcme() {
+	require.NoError(r.t, operated{r.up["n1"]}.Pause(r.minute(), true))
+	for _, c := range r.up {
+		if n, runs := c.host.Group(c.dir.group("acme").ID); runs {
+			require.NoError(r.t, n.Stop(r.minute()))
+		}
+	}
 }
 
 func (b *billing) write() (int, error) {
@@ -175,16 +190,22 @@ func TestDeleteUnderLoadLosesNoAcknowledgedEvent(t *testing.T) {
 	})
 }
 
+func TestBrokenGroupOfAProgramWithoutDeliveriesIsDeleted(t *testing.T) {
+	slow.Test(t)
+	inBubble(t, func(t *testing.T) {
+		r, app := newRig(t, 0), typed.New[tally]()
+		addInvoices(app)
+		r.startWithAcme(app)
+		r.breakAcme()
+		require.NoError(t, r.up["n1"].Delete(r.within(30*time.Second), "acme"))
+	})
+}
+
 func TestGroupWithUnknownBacklogCanOnlyBeDiscarded(t *testing.T) {
 	slow.Test(t)
 	inBubble(t, func(t *testing.T) {
 		b := newBilling(t)
-		require.NoError(t, operated{b.up["n1"]}.Pause(b.minute(), true))
-		for _, c := range b.up {
-			if n, runs := c.host.Group(c.dir.group("acme").ID); runs {
-				require.NoError(t, n.Stop(b.minute()))
-			}
-		}
+		b.breakAcme()
 		err := b.up["n1"].Delete(b.within(5*time.Second), "acme")
 		require.ErrorIs(t, err, typed.ErrUndelivered)
 		require.ErrorContains(t, err, "the group does not answer")

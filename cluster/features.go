@@ -46,14 +46,19 @@ func (c *Cluster) recordLabels() map[string]string {
 	labels := map[string]string{}
 	maps.Copy(labels, c.opts.Labels)
 	labels[versionLabel] = strconv.FormatUint(uint64(c.version), 10)
-	if c.hasFeeds() {
+	if c.hasDeliveries() {
 		labels[feedsLabel] = "1"
 	}
 	return labels
 }
 
-func (c *Cluster) hasFeeds() bool {
+func (c *Cluster) hasDeliveries() bool {
 	return bridge.MachineOf(c.router.sample).MayDeliver()
+}
+
+// anyHasDeliveries reports whether the application of any process sends events to external receivers.
+func (c *Cluster) anyHasDeliveries() bool {
+	return c.hasDeliveries() || c.anyProcess(func(p directory.Process) bool { return p.Labels[feedsLabel] != "" })
 }
 
 // anyProcess reports whether any process in the local copy of the cluster's directory matches.

@@ -169,7 +169,7 @@ func whyNotDeleted(g directory.Group) string {
 // If the group sends the events of a [typed.Feed] to receivers, Delete first waits until every receiver has them all,
 // even a receiver that this program does not define. The group rejects some commands meanwhile. If events remain after
 // a minute or when ctx ends, the error wraps [typed.ErrUndelivered], and the group keeps running. If any process
-// defines a feed, a group that can't be asked counts as having events left. [Cluster.Discard] deletes such a group
+// defines a delivery, a group that can't be asked counts as having events left. [Cluster.Discard] deletes such a group
 // anyway.
 //
 // Delete needs the cluster's directory and a majority of the group, and waits for them until ctx ends. If the group has

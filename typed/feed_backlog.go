@@ -135,7 +135,9 @@ func (m gate) admit(c *envelope) error {
 }
 
 // MayDeliver reports whether the group may have events to send to consumers. It implements bridge.Machine.
-func (a *actor) MayDeliver() bool { return len(a.feeds) > 0 || a.lacked.Load() != nil }
+func (a *actor) MayDeliver() bool {
+	return a.lacked.Load() != nil || slices.ContainsFunc(a.feeds, func(f *feed) bool { return len(f.deliveries) > 0 })
+}
 
 // Undelivered implements bridge.Machine.
 func (a *actor) Undelivered() (events uint64) {

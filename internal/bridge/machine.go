@@ -93,8 +93,7 @@ type Machine interface {
 
 	// These methods serve the deletion of a group, which waits until all events are sent.
 
-	// MayDeliver reports whether the state lists an event consumer, or the application has a typed.Feed. Even a feed
-	// without consumers counts, because another member's binary may register one.
+	// MayDeliver reports whether the state lists an event consumer, or the application has registered one.
 	MayDeliver() bool
 	// Undelivered returns the number of unsent typed.Feed events in this member's state, summed over all consumers.
 	// Consumers that this binary has not registered count too.
