@@ -22,7 +22,7 @@ import (
 // cursor that comes with it.
 var ErrCursor = errors.New("the feed can't continue from this cursor")
 
-// Event is an event of a feed. Its fields are those of typed.Event.
+// Event is an event of a feed. Its fields are those that typed.Event has for readers.
 type Event[T any] struct {
 	// Cursor is the position in the feed just after this event. Pass it to [Follow] to resume from there.
 	Cursor string    `json:"cursor"`

@@ -34,6 +34,9 @@ type Event[T any] struct {
 	// when the group is recreated under the same name. The commands and alarms behind earlier events may then have been
 	// undone, and may run again. Their events then get new cursors.
 	History string `json:"history,omitempty" codec:"-"`
+	// More is true if this event is the last in a call of a [FeedOf.Deliver] function, and further events of its command
+	// follow in the next call. It is false unless that command had to be split, and always for readers.
+	More bool `json:"more,omitempty" codec:"-"`
 }
 
 // Batch is a list of events that [FeedOf.Follow] yields in one iteration, with the cursor from which to continue.
@@ -189,7 +192,7 @@ func (f *FeedOf[T]) ask(ctx context.Context, to Target, p *poll) (pollAnswer, er
 func (f *FeedOf[T]) decode(encoded []Event[[]byte], history string) ([]Event[T], error) {
 	events := make([]Event[T], len(encoded))
 	for i, e := range encoded {
-		events[i] = Event[T]{Cursor: e.Cursor, Time: e.Time, Key: e.Key, History: history}
+		events[i] = Event[T]{Cursor: e.Cursor, Time: e.Time, Key: e.Key, History: history, More: e.More}
 		if err := f.values.Decode(e.Value, &events[i].Value); err != nil {
 			return nil, fmt.Errorf("%w: this program can't read event %s of the feed %q: %w",
 				raft.ErrFormat, e.Cursor, f.name, err)
@@ -199,13 +202,16 @@ func (f *FeedOf[T]) decode(encoded []Event[[]byte], history string) ([]Event[T],
 }
 
 // Deliver registers a consumer of the feed. The leader of each group calls the send function with the feed's events, in
-// order and at least once. The events of one command are never split across calls. The name identifies the consumer,
-// and a new name starts at the oldest retained event. Call Deliver before the first member starts, in the same way in
-// all processes.
+// order and at least once. The name identifies the consumer, and a new name starts at the oldest retained event. Call
+// Deliver before the first member starts, in the same way in all processes.
 //
 // If the function fails or panics, it is retried with smaller batches, and with a backoff of up to 15 seconds. Its
 // context is canceled after a minute, or when the member loses leadership. Events may also be repeated after an
 // election, and a former leader's last call may arrive late. A repeated event has the same [Event].Cursor.
+//
+// The events of one command come in one call, unless that call keeps failing. After every third failure, the function
+// gets the command's first event alone, without a pause. If that succeeds, the rest follows in parts, and [Event].More
+// marks each part but the last. [FeedOf.DeliverWhole] forbids that.
 //
 // After a backup is restored, alarms may fire again and clients may repeat commands. The resulting events have new
 // cursors, and a new [Event].History reveals the restore. For an effect that must happen only once, such as a payment,
@@ -220,14 +226,29 @@ func (f *FeedOf[T]) decode(encoded []Event[[]byte], history string) ([]Event[T],
 func (f *FeedOf[T]) Deliver(
 	name string, send func(ctx context.Context, group string, events []Event[T]) error,
 ) {
-	if err := f.addDelivery(destination{name, f.sender(send)}); err != nil {
-		panic(fmt.Sprintf("typed: Deliver %q of the feed %q: %v", name, f.name, err))
+	f.deliver(destination{name: name, send: f.sender(send)})
+}
+
+// DeliverWhole is like [FeedOf.Deliver], but never splits the events of a command. Use it for a receiver that must apply
+// them in one transaction. A command that is too large for the receiver then blocks the delivery, until the receiver
+// or the program is changed.
+//
+// A consumer may change between Deliver and DeliverWhole, and keeps its position.
+func (f *FeedOf[T]) DeliverWhole(
+	name string, send func(ctx context.Context, group string, events []Event[T]) error,
+) {
+	f.deliver(destination{name: name, send: f.sender(send), whole: true})
+}
+
+func (f *feed) deliver(d destination) {
+	if err := f.addDelivery(d); err != nil {
+		panic(fmt.Sprintf("typed: Deliver %q of the feed %q: %v", d.name, f.name, err))
 	}
 }
 
 // WithDelivery wraps newMachine so that the state machines that it creates pass the feed's events to the send function.
-// This overrides any consumer of the same name from [FeedOf.Deliver], for those state machines only. So tests that
-// share an application can each have their own receiver:
+// This replaces the function of any consumer of the same name from [FeedOf.Deliver] or [FeedOf.DeliverWhole], for those
+// state machines only. So tests that share an application can each have their own receiver:
 //
 //	g := rafttest.New(t, 3, changes.WithDelivery(app.NewMachine, "webhook", send))
 //
@@ -245,7 +266,7 @@ func (f *FeedOf[T]) WithDelivery(
 			panic(fmt.Sprintf("typed: WithDelivery %q of the feed %q: the state machine, a %T, is not from NewMachine of "+
 				"the feed's App", name, f.name, sm))
 		}
-		m.setDelivery(f.poll.method.feed-1, destination{name, f.sender(send)})
+		m.setDelivery(f.poll.method.feed-1, destination{name: name, send: f.sender(send)})
 		return sm
 	}
 }

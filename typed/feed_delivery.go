@@ -16,6 +16,8 @@ type sender func(ctx context.Context, group, history string, events []Event[[]by
 type destination struct {
 	name string
 	send sender
+	// whole forbids splitting the events of a command; see [FeedOf.DeliverWhole].
+	whole bool
 }
 
 func indexOfDelivery(all []destination, name string) int {
@@ -25,6 +27,9 @@ func indexOfDelivery(all []destination, name string) int {
 // sendTimeout limits one call of the user's [FeedOf.Deliver] callback, which could otherwise hang forever on a dead
 // connection.
 const sendTimeout = time.Minute
+
+// failuresBeforeSplit is how often the events of one command must fail together before a delivery tries to split them.
+const failuresBeforeSplit = 3
 
 // sendGrace is how long a member waits for a user's callback to return after canceling its context.
 const sendGrace = 5 * time.Second
@@ -82,7 +87,7 @@ func (a *actor) setDelivery(feed int, d destination) {
 	f := *a.feeds[feed]
 	f.deliveries = slices.Clone(f.deliveries)
 	if i := indexOfDelivery(f.deliveries, d.name); i >= 0 {
-		f.deliveries[i] = d
+		f.deliveries[i].send = d.send
 	} else {
 		f.deliveries = append(f.deliveries, d)
 	}
@@ -116,6 +121,11 @@ type delivery struct {
 	// recorded as sent.
 	current bool
 	most    int // maximum number of events in one call of send
+	// failures counts the failed calls that began at failedAt, and had all events of one command and no others.
+	failures int
+	failedAt position
+	// loggedSplit is true once a split has been logged in this term.
+	loggedSplit bool
 	// owed is the command that records the last sent batch as delivered. It is nil once that command has been applied.
 	owed *receipt
 }
@@ -128,10 +138,24 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 		}
 		return 0, err
 	}
+	idle, err := d.attempt(ctx, false)
+	if err == nil || d.failures < failuresBeforeSplit || ctx.Err() != nil {
+		return idle, err
+	}
+	// The command may be too large for the receiver, or the receiver may be down. To tell which, send the first event
+	// alone, and without a pause: an outage is unlikely to end between two calls that follow each other directly. If that
+	// call fails too, the next ones have the whole command again.
+	d.failures = 0
+	return d.attempt(ctx, true)
+}
+
+// attempt sends the next batch, if there is one. With split, it sends only the first event of the command that has
+// failed.
+func (d *delivery) attempt(ctx context.Context, split bool) (time.Duration, error) {
 	var (
-		events  []Event[[]byte]
-		upTo    position
-		history string
+		events     []Event[[]byte]
+		from, upTo position
+		history    string
 	)
 	err := d.actor.viewFor(ctx, func(s any) {
 		if d.actor.Held() {
@@ -141,7 +165,17 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 		l := d.feed.log(s)
 		history = d.actor.history()
 		p, _ := l.progressOf(d.name)
-		events, upTo = l.read(l.at(p.count), "", d.most)
+		from = l.at(p.count)
+		split = split && from == d.failedAt // a restore may have replaced the command
+		switch {
+		case split:
+			events, upTo = l.readPart(from, 1)
+		// The recorded progress shows that a command was split, so a new leader carries on in the same way.
+		case !d.whole && l.isInsideCommand(from):
+			events, upTo = l.readPart(from, d.most)
+		default:
+			events, upTo = l.read(from, "", d.most)
+		}
 		d.report(l, p)
 	})
 	switch {
@@ -159,11 +193,60 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	more := min(2*d.most, maxBatchEvents)
 	d.most = max(len(events)/2, 1)
 	if err := d.call(ctx, history, events); err != nil {
+		d.noteFailure(from, upTo, events)
 		return 0, err
 	}
-	d.most, d.owed = more, new(d.feed.newReceipt())
+	if split {
+		more = 2
+		d.logSplit(upTo)
+	}
+	d.most, d.failures, d.owed = more, 0, new(d.feed.newReceipt())
 	d.owed.Deliveries[d.name] = upTo.cursor()
 	return 0, nil
+}
+
+// noteFailure counts a failed call if only splitting a command could make its batch smaller.
+func (d *delivery) noteFailure(from, upTo position, events []Event[[]byte]) {
+	if from != d.failedAt {
+		d.failures, d.failedAt = 0, from
+	}
+	// All events of a command have the same stamp.
+	first, _ := events[0].Cursor.position()
+	if !d.whole && len(events) > 1 && first.stamp == upTo.stamp && from.stamp != upTo.stamp {
+		d.failures++
+	}
+}
+
+func (d *delivery) logSplit(at position) {
+	if !d.loggedSplit {
+		d.loggedSplit = true
+		d.worker.member.Logger().Warn("typed: "+d.worker.name+" keeps failing with all events of a command, and sends "+
+			"them in parts; let commands append fewer events at a time", "cursor", at.cursor())
+	}
+}
+
+// isInsideCommand reports whether p lies between two events of one command. The event before p may have been dropped.
+func (l *eventLog) isInsideCommand(p position) bool {
+	rest := l.after(p.count)
+	return len(rest) > 0 && rest[0].stamp() == p.stamp
+}
+
+// readPart returns up to most events after p, and the position to continue from. The events belong to one command, and
+// the last has More set if that command has further events.
+func (l *eventLog) readPart(p position, most int) ([]Event[[]byte], position) {
+	var part []Event[[]byte]
+	events, bytes := l.after(p.count), 0
+	for i := 0; i < len(events) && events[i].index == events[0].index; i++ {
+		e := &events[i]
+		if len(part) >= most || bytes >= maxBatchBytes {
+			part[i-1].More = true
+			break
+		}
+		p = position{p.count + 1, e.stamp()}
+		part = append(part, e.export(p))
+		bytes += len(e.key) + len(e.value)
+	}
+	return part, p
 }
 
 // call runs the user's [FeedOf.Deliver] callback. As long as this member leads, it waits even for a hung callback, so

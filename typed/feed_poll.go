@@ -60,8 +60,7 @@ func (l *eventLog) read(p position, prefix string, most int) ([]Event[[]byte], p
 			e := &events[0]
 			end = position{end.count + 1, e.stamp()}
 			if strings.HasPrefix(e.key, prefix) {
-				batch = append(batch,
-					Event[[]byte]{Cursor: end.cursor(), Time: time.Unix(0, e.time).UTC(), Key: e.key, Value: []byte(e.value)})
+				batch = append(batch, e.export(end))
 				bytes += len(e.key) + len(e.value)
 			}
 		}
@@ -71,6 +70,11 @@ func (l *eventLog) read(p position, prefix string, most int) ([]Event[[]byte], p
 		p = end
 	}
 	return batch, p
+}
+
+// export returns e as it is sent to readers and consumers. end is the position just after e.
+func (e *storedEvent) export(end position) Event[[]byte] {
+	return Event[[]byte]{Cursor: end.cursor(), Time: time.Unix(0, e.time).UTC(), Key: e.key, Value: []byte(e.value)}
 }
 
 // newAnswer returns an answer with as many of the events as fit into maxAnswerBytes.

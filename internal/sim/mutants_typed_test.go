@@ -21,6 +21,14 @@ var typedMutants = []mutant{
 		{"needed = min(needed, p.count)", "_ = p"}}},
 	{"a receipt names only one of the deliveries", "typed/feed_delivery.go", [][2]string{
 		{`r.Deliveries[d.name] = ""`, "_ = d"}}},
+	{"a command is never split", "typed/feed_delivery.go", [][2]string{
+		{"d.failures++", "d.failures = 0"}}},
+	{"a split command does not shrink any further", "typed/feed_delivery.go", [][2]string{
+		{"case !d.whole && l.isInsideCommand(from):", "case false:"}}},
+	{"a part is not marked", "typed/feed_delivery.go", [][2]string{
+		{"part[i-1].More = true", "part[i-1].More = false"}}},
+	{"an outage splits a command", "typed/feed_delivery.go", [][2]string{
+		{"return d.attempt(ctx, true)", "sleep(ctx, maxBackoff); return d.attempt(ctx, true)"}}},
 	{"a comparison does not stop the timers", "typed/machine.go", [][2]string{
 		{"c.Verification.Pending == c.Index", "false"}}},
 	{"a state with a long pause is compared", "typed/comparison.go", [][2]string{
@@ -34,6 +42,10 @@ var failing = map[string]string{
 	"a reader that is woken skips an event":       "TestFollow",
 	"a feed drops an event that is not delivered": "TestDeliveryThatIsBehindWarnsAndLosesNothing",
 	"a receipt names only one of the deliveries":  "TestDeliveryGetsAllOfALargeFirstBurst",
+	"a command is never split":                    "TestLargeCommandsAreDeliveredThroughFaults",
+	"a split command does not shrink any further": "TestLargeCommandsAreDeliveredThroughFaults",
+	"a part is not marked":                        "TestLargeCommandsAreDeliveredThroughFaults",
+	"an outage splits a command":                  "TestAnOutageSplitsNoCommand",
 	"a comparison does not stop the timers":       "TestStatesAreComparedRarelyAndOnlyAfterChanges",
 	"a state with a long pause is compared":       "TestAStateWithALongPauseIsNotCompared",
 }

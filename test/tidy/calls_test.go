@@ -27,7 +27,7 @@ var mayPanic = allowance{
 	"typed/app.go:registry.addMethod":   "a mistake in the program, found when it starts",
 	"typed/background.go:Background":    "a mistake in the program, found when it starts",
 	"typed/feed.go:Feed":                "a mistake in the program, found when it starts",
-	"typed/feed.go:FeedOf.Deliver":      "a mistake in the program, found when it starts",
+	"typed/feed.go:feed.deliver":        "a mistake in the program, found when it starts",
 	"typed/feed.go:FeedOf.WithDelivery": "a mistake in a test, found when it starts",
 	"typed/log.go:Log.Rewrite":          "it says so; the command must not go on without its events",
 	"typed/log.go:Log.Append":           "it says so; the command must not go on without its event",
