@@ -13,8 +13,8 @@ type CallMetrics struct {
 	Calls uint64
 	// Refusals counts the calls in which the method returned an error.
 	Refusals uint64
-	// Panics counts the calls that panicked on this member. For a command, these are panics in the trial before it is
-	// proposed. Such a command is never applied, and is not counted in Calls.
+	// Panics counts the calls that panicked on this member. For a command, these are panics in the leader's trial.
+	// Such a command is never applied, and is not counted in Calls.
 	Panics uint64
 	// Time is the total time spent in the method that implements the command or query. It excludes queueing and
 	// replication.

@@ -31,6 +31,7 @@ type Node struct {
 func newNode(given Options, create func(replica.Options, replica.Tuned) *replica.Replica) *Node {
 	n := &Node{opts: given.withDefaults()}
 	o := &n.opts
+	n.typed = bridge.MachineOf(o.StateMachine)
 	schema, checkCommand := bridge.GateOf(o.ID, o.StateMachine)
 	n.replica = create(replica.Options{
 		ID: o.ID, Group: o.Group, Cluster: o.Cluster, Dir: o.Dir,
@@ -38,13 +39,12 @@ func newNode(given Options, create func(replica.Options, replica.Tuned) *replica
 		StateMachine: o.StateMachine, Transport: o.Transport, Store: o.Store, Snapshots: o.Snapshots,
 		Logger: o.Logger, Owner: owner{n}, FirstIndex: o.FirstIndex, Witness: o.Witness,
 		Labels: o.Labels, Version: o.Version, HoldsVersion: bridge.HoldOf(o.StateMachine),
-		Schema: schema, CheckCommand: checkCommand, Trier: bridge.MachineOf(o.StateMachine),
+		Schema: schema, CheckCommand: checkCommand, Typed: n.typed,
 		LeaseReads: o.LeaseReads, ClockDrift: o.ClockDrift, StrictMembership: o.StrictMembership,
 		MaxCommandBytes: o.MaxCommandBytes, MaxPendingBytes: o.maxPendingFrames(),
 		MaxEntryBytes: o.Transport.MaxMessageBytes() - o.messageHeadBytes(),
 		Replication:   o.Replication, VerifyInterval: o.VerifyInterval,
 	}, given.tuning().tuned())
-	n.typed = bridge.MachineOf(o.StateMachine)
 	if n.typed != nil {
 		n.typed.Attach(actorsMember{n})
 	}

@@ -71,20 +71,8 @@ func (c *chaos) load() {
 
 // submit passes a command to a member without waiting for the result.
 func (c *chaos) submit(m *member, cmd []byte) {
-	n := m.node
-	if !m.observer.NeedsTrial(cmd) {
-		c.pending.Add(1)
-		n.Submit(cmd, func(node.Result, error) { c.pending.Done() })
-		return
-	}
-	// An application with the option typed.Atomic tries a command before proposing it. The asynchronous Node.Submit
-	// would skip that step, so call the blocking Node.Apply in a goroutine.
-	c.pending.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		// Errors are expected, because Chaos may crash the member at any time.
-		_, _ = n.Apply(ctx, cmd)
-	})
+	c.pending.Add(1)
+	m.node.Submit(cmd, func(node.Result, error) { c.pending.Done() })
 }
 
 func (c *chaos) next() []byte {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -204,7 +205,7 @@ func (g *Group) Apply(cmd []byte) any {
 		if err == nil {
 			return r.Value
 		}
-		if raft.OutcomeOf(err) != raft.NotAppended || errors.As(err, new(panicError)) || ctx.Err() != nil {
+		if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, bridge.ErrFinal) || ctx.Err() != nil {
 			g.fail("%s can't apply %s: %v%s", lead, shown(), err, g.describe())
 		}
 	}

@@ -17,7 +17,6 @@ type observer struct {
 	id      raft.PeerID
 	machine fsm.StateMachine
 	journal *journal
-	panics  *refusedPanics
 	log     logmanager.Store
 	// semaphore is taken while a method of the user's state machine runs. It is not a mutex, because virtual time
 	// stands still while a goroutine waits for a mutex.
@@ -37,8 +36,13 @@ func newObserver(m *member) *observer {
 	if t, ok := machine.(typedMachine); ok {
 		t.TypedOnQuery(m.group.queries.add)
 	}
+	if inner := typedWithin(machine); inner != nil {
+		inner.(typedMachine).TypedOnPanic(func(cmd []byte, value string, stack []byte) {
+			m.group.panics.add(panicNote(inner, cmd, value, stack))
+		})
+	}
 	return &observer{id: m.id, machine: machine, journal: &m.group.journal, log: m.log,
-		panics: &m.group.panics, semaphore: make(chan struct{}, 1)}
+		semaphore: make(chan struct{}, 1)}
 }
 
 // wrapped returns o as a state machine that implements BatchApplier, BackupChecker and Digester exactly if the user's

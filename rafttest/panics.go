@@ -1,8 +1,6 @@
 package rafttest
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,32 +60,6 @@ func (c *checker) firstReplay() *replayRun {
 	}
 	t.results, t.values, t.state = t.results[:len(c.log)], t.values[:len(c.log)], c.stateOf(t.machine)
 	return t
-}
-
-// panicError is the error with which package typed rejects a command that has panicked in the trial before its
-// proposal. It may be wrapped.
-type panicError interface {
-	error
-	TypedPanic() (value string, stack []byte)
-}
-
-// NeedsTrial reports whether cmd needs a trial before it is proposed. This wrapper must forward NeedsTrial and Try,
-// because the node finds them by a type assertion.
-func (o *observer) NeedsTrial(cmd []byte) bool {
-	t, typed := typedWithin(o.machine).(typedMachine)
-	return typed && t.NeedsTrial(cmd)
-}
-
-// Try runs a command's trial on the wrapped state machine before the command is proposed. If the command is rejected
-// because it panics, Try records a warning.
-func (o *observer) Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
-	m := typedWithin(o.machine)
-	proposal, err := m.(typedMachine).Try(ctx, cmd, next, confirmed)
-	if p, panicked := errors.AsType[panicError](err); panicked && confirmed {
-		value, stack := p.TypedPanic()
-		o.panics.add(panicNote(m, cmd, value, stack))
-	}
-	return proposal, err
 }
 
 // refusedPanics collects warnings about commands that a member has refused to propose, because they panicked on trial.

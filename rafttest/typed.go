@@ -1,7 +1,6 @@
 package rafttest
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 
@@ -26,8 +25,7 @@ type typedMachine interface {
 	TypedRefused(value any) bool
 	TypedStateSaver() (fsm.Saver, error)
 	TypedTrial(e raft.Entry) (value string, stack []byte)
-	NeedsTrial(cmd []byte) bool
-	Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
+	TypedOnPanic(f func(cmd []byte, value string, stack []byte))
 	Losses() []string
 }
 

@@ -10,12 +10,13 @@ import (
 
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 )
 
 // told is a typed state machine that notes what it is told.
 type told struct {
-	fsm.StateMachine
+	bridge.Machine
 	about time.Duration
 }
 
@@ -25,14 +26,13 @@ func (m *told) Digest() (fsm.Saver, error) { return m.Snapshot() }
 
 func TestStatesAreComparedUnlessVerifyIsSet(t *testing.T) {
 	t.Parallel()
-	require.Implements(t, new(comparer), bank.NewMachine())
 	never := onLoopback(t)
 	never.Node.VerifyInterval = -1
 	for c, want := range map[*Config]time.Duration{
 		onLoopback(t): time.Hour, never: 0,
 		onLoopback(t, "--verify=0"): 0, onLoopback(t, "--verify=24h"): 0,
 	} {
-		m := &told{StateMachine: fragile{}}
+		m := &told{Machine: bridge.MachineOf(bank.NewMachine())}
 		ctx, stop := context.WithCancel(t.Context())
 		require.NoError(t, RunMachine(ctx, c, m, func(*node.Node, *http.ServeMux) { stop() }))
 		require.Equal(t, want, m.about)

@@ -12,10 +12,9 @@ import (
 // Atomic is an option of [New] that makes commands all-or-nothing: if a command returns an error, its changes are
 // rolled back.
 //
-// Atomic also guards against panics. A member test-runs each command and undoes its changes before proposing it. If
-// that run panics, the caller gets an error with the outcome raft.NotAppended, the member logs the stack, and the group
-// keeps running. The test run sees all commands that completed before the call, but not concurrent ones. So a panic
-// that depends on a concurrent command still stops every member; docs/STATE_MACHINES.md lists all such cases.
+// Atomic also guards against panics. The leader runs each command on trial before it appends it, on exactly the state,
+// index and time with which the command will be applied. If the command panics, the caller gets an error with the outcome
+// raft.NotAppended, the leader logs the stack, and the group keeps running.
 //
 // Numbers, strings, times, a [Map], a [Log], and arrays and structs of those are rolled back at a cost that does not
 // grow with the state. [New] panics for any other field, such as a Go map, a slice or a pointer, unless the field has

@@ -284,24 +284,6 @@ func TestAlarmThatWouldPanicShowsInTheHealthReport(t *testing.T) {
 	})
 }
 
-// The entry of an alarm has a later time than its trial, so it may meet work that was not due at the trial.
-func TestAlarmIsAlsoTriedAheadOfTheClock(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		ctx, h := t.Context(), newHall(typed.Atomic())
-		m := h.NewMachine()
-		d := newDirect(t, m)
-		d.entry.Time = time.Now()
-		must(h.put.Do(ctx, d, freeSeats("a")))
-		must(h.hold.Do(ctx, d, hallHold{"ann", []string{"a"}, time.Second}))
-		must(h.put.Do(ctx, d, map[string]*hallSeat{"a": nil}))
-		require.NoError(t, try(m, h.expire.Encode(none{})))
-
-		time.Sleep(time.Second - time.Millisecond)
-
-		require.ErrorContains(t, try(m, h.expire.Encode(none{})), "would panic")
-	})
-}
-
 func TestOptingInToAtomicInARollingUpgrade(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, old, next := t.Context(), newHall(), newHall(typed.Atomic())

@@ -66,7 +66,7 @@ func (c *callMeter) countTrialPanic(m *method) {
 // runCounted calls [store.run], and records the call in the metrics.
 func (m *store) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
 	reply, err := m.run(e, c)
-	// replyPanicked means that the command panicked in a dry run on the proposing member. It was counted there, so
+	// replyPanicked means that the command panicked on trial. It was counted there, so
 	// don't count it again.
 	if err == nil && reply[0] != replyPanicked {
 		m.meter.commandBegun = m.meter.count(m.app.commands[string(c.name)], m.meter.commandBegun, reply)

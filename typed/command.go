@@ -72,8 +72,8 @@ func (c *CommandOf[A, R]) Encode(arg A, opts ...DoOption) []byte {
 // Use it in a rafttest.Model, or with node.Node.FollowLog. The log also contains commands that returned an error, and
 // each retry of a command with a [Key].
 //
-// Decode returns false for an [Atomic] command that failed in the dry run before it was proposed, because such an entry
-// only records the failure.
+// Decode returns false for an [Atomic] command that failed on trial, because such an entry only records
+// the failure.
 func (c *CommandOf[A, R]) Decode(cmd []byte) (arg A, ok bool) {
 	if !c.method.decodeCommand(cmd, &arg) {
 		return *new(A), false

@@ -24,14 +24,14 @@ var controlTypes = []pack.Named{{Name: releaseName}, {Name: trimName}}
 
 // applyOwn applies the commands that don't reach the application: built-in commands, and timer commands ([Alarm]) while
 // timers are suspended. For all others it returns false.
-func (m *store) applyOwn(c *envelope) (reply []byte, ok bool) {
+func (m *store) applyOwn(c *envelope, held bool) (reply []byte, ok bool) {
 	switch string(c.name) {
 	case releaseName:
-		m.setHeld(false)
+		// The caller has ended the hold, which is not part of the application's state.
 	case trimName:
 		m.trimUnfed(string(c.arg))
 	default:
-		return m.skipHeldAlarm(c)
+		return m.skipHeldAlarm(c, held)
 	}
 	return []byte{replyResult}, true
 }

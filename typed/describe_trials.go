@@ -1,38 +1,31 @@
 package typed
 
-import "github.com/jraft-go/jraft/raft"
+import (
+	"errors"
+	"math"
 
-// With the [Atomic] option, each command gets a dry run before it is proposed. This file exposes panics in those dry
-// runs to package rafttest.
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/raft"
+)
 
-// panicError is the error for a command that was rejected because it panicked in the dry run before its proposal.
-type panicError struct {
-	error
-	found *trialPanic
-}
+// With the [Atomic] option, each command gets a trial before it is appended. This file exposes panics in those trials
+// to package rafttest.
 
-func (e panicError) Unwrap() error { return e.error }
+// TypedOnPanic makes the member call f for each command that panics on trial, with the panic's value as quoted text.
+// Call it before the member starts.
+func (m probe) TypedOnPanic(f func(cmd []byte, value string, stack []byte)) { m.onPanic = f }
 
-// TypedPanic returns the value with which the command has panicked, as quoted text, and the stack trace.
-func (e panicError) TypedPanic() (value string, stack []byte) { return e.found.value, e.found.stack }
-
-// TypedTrial runs the command in e and rolls it back, so that package rafttest can imitate a member's dry run before a
-// proposal. It returns the value and stack of a panic, or a nil stack if there was none.
+// TypedTrial runs the command in e and rolls it back, so that package rafttest can imitate a leader's trial. It returns
+// the value and stack of a panic, or a nil stack if there was none.
 func (m probe) TypedTrial(e raft.Entry) (value string, stack []byte) {
-	c, command := m.lookUp(e.Data)
-	if command == nil || c.refusal != nil || !trials(m).NeedsTrial(e.Data) {
+	if !m.app.atomic {
 		return "", nil
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if trials(m).keyTimeLeft(&c, e.Time) > 0 {
-		// The command is a retry of one that was already applied. It won't run again, so it can't panic.
-		return "", nil
-	}
-	m.app.state.setReadOnly(m.state, false)
-	defer m.app.state.setReadOnly(m.state, true)
-	if _, p := trials(m).callAndRollBack(&e, &c); p != nil {
-		return p.value, p.stack
-	}
-	return "", nil
+	trials(m).Try(bridge.TrialOptions{}, func(t bridge.Trial) {
+		_, err := t.Try(e, math.MaxInt, false)
+		if p, panicked := errors.AsType[*trialPanic](err); panicked {
+			value, stack = p.value, p.stack
+		}
+	})
+	return value, stack
 }

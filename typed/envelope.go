@@ -27,7 +27,7 @@ const (
 	// flagExpiry marks a command with an [ExpiringKey], and the snapshots of a group that has ever applied such a
 	// command.
 	flagExpiry = 1 << 3
-	// flagRefused marks a command that failed a dry run before it was proposed. The entry contains the error reply.
+	// flagRefused marks a command that has failed on trial. The entry contains the error reply.
 	flagRefused = 1 << 4
 	// flagOwnSnapshot marks a snapshot written by the state's own Snapshot method.
 	flagOwnSnapshot = 1 << 1
@@ -57,7 +57,7 @@ type envelope struct {
 	limits limits
 	arg    []byte
 
-	// refusal is the encoded error from the dry run of an [Atomic] command, or nil. If it is set, applying the entry
+	// refusal is the encoded error from the trial of an [Atomic] command, or nil. If it is set, applying the entry
 	// returns this error without running the command again.
 	refusal []byte
 

@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -169,7 +168,7 @@ func TestGoldenAtomicCommands(t *testing.T) {
 	hold := h.hold.Encode(hallHold{User: "ann", Seats: []string{"a", "a"}}, typed.Key("k"))
 	applyAt(m, 1, h.put.Encode(freeSeats("a")))
 	before := snapshotOf(m)
-	refused := must(bridge.MachineOf(m).Try(t.Context(), hold, raft.LogID{Term: 1, Index: 2}, true))
+	refused := must(tried(m, hold))
 
 	for name, cmd := range map[string][]byte{"command-atomic": hold, "command-refused-on-trial": refused} {
 		d := newDirect(t, h.NewMachine())

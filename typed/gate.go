@@ -134,6 +134,11 @@ func (m gate) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
 		if s != nil && c.atomic && !s.isAtomic() {
 			return notAtomicError(s == all.own)
 		}
+		if s == all.own {
+			if err := m.admitCorrected(&c, version); err != nil {
+				return err
+			}
+		}
 		// A nil schema is too new for this program to check against. A command that needs a higher application version
 		// than the group's needs no check, because no member will run it.
 		if s == nil || c.since > uint64(version) {
@@ -144,6 +149,18 @@ func (m gate) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
 		}
 		return err
 	}
+}
+
+// admitCorrected rejects a command from an earlier release of the application, if this release has given the command
+// a higher [Since] that the group has not reached. The higher number marks a changed method, so passing this program's
+// trial does not show that the earlier release can apply the command.
+func (m gate) admitCorrected(c *envelope, version uint32) error {
+	own := m.app.commands[string(c.name)]
+	if !m.app.atomic || own == nil || own.since <= version || c.since > uint64(version) {
+		return nil
+	}
+	return fmt.Errorf("%w: in the program of %s, %q needs version %d, and the group has %d; finish the upgrade",
+		raft.ErrVersion, m.id, c.name, own.since, version)
 }
 
 // checkCommand returns an error if a member whose program has the schema s could not decode the command c, or would

@@ -40,8 +40,8 @@ func (m *store) setHeld(held bool) {
 
 // skipHeldAlarm ignores a timer's command while timers are paused after a restore, and reports whether it did. Such a
 // command can still arrive if it was proposed before the restore.
-func (m *store) skipHeldAlarm(c *envelope) (reply []byte, ok bool) {
-	if !m.Held() {
+func (m *store) skipHeldAlarm(c *envelope, held bool) (reply []byte, ok bool) {
+	if !held {
 		return nil, false
 	}
 	for _, alarm := range m.app.alarms {

@@ -41,6 +41,29 @@ type keyTable struct {
 	// droppedBytes is the size of the replies that were sliced off the front of t.replies. They can't be garbage
 	// collected until that slice is copied.
 	droppedBytes uint64
+
+	// forked is true for the copy that a trial uses; see [keyTable.fork]. Then inherited holds the numbers of the
+	// original table, which the copy must not change.
+	forked    bool
+	inherited map[hash]uint64
+}
+
+// fork returns a table that starts with the keys of t, and whose changes don't affect t. It has no replies, and is valid
+// only until t changes. It takes constant time.
+func (t *keyTable) fork() keyTable {
+	return keyTable{
+		keyList: keyList{keep: t.keep, records: t.records}, first: t.first, indexed: t.indexed,
+		forked: true, inherited: t.numbers,
+	}
+}
+
+// numberOf returns the sequence number of a key's record, or false if the key is unknown or has expired.
+func (t *keyTable) numberOf(key hash) (uint64, bool) {
+	number, known := t.numbers[key]
+	if !known {
+		number, known = t.inherited[key]
+	}
+	return number, known && number >= t.first
 }
 
 // keyList is the part of a [keyTable] that is saved in snapshots. The elements of its slices are never modified, so a
@@ -73,11 +96,15 @@ func (t *keyTable) expire(now int64) {
 	}
 	if n == len(t.records) {
 		// All keys have expired. Reset the table to free its memory.
-		*t = keyTable{keyList: keyList{keep: t.keep}}
+		*t = keyTable{keyList: keyList{keep: t.keep}, forked: t.forked}
 		return
 	}
 	t.records, t.first = t.records[n:], t.first+uint64(n)
 	t.dropReplies(func() bool { return len(t.replies) > len(t.records) })
+	if t.forked {
+		// Delete nothing, so that a trial can go back to an earlier copy of this struct.
+		return
+	}
 
 	swept := min(len(t.indexed)-len(t.records), sweepKeys)
 	for _, r := range t.indexed[:swept] {
@@ -112,20 +139,11 @@ func (t *keyTable) refuseIfFull(now int64, l limits) []byte {
 		len(t.records), l.keepFor(), beforeWait, wait)
 }
 
-// find returns the record of a key, if the table has one.
-func (t *keyTable) find(key hash) (r keyRecord, known bool) {
-	number, known := t.numbers[key]
-	if !known || number < t.first {
-		return r, false
-	}
-	return t.records[number-t.first], true
-}
-
 // recall returns the reply for a command whose idempotency key was used before. It returns nil if the key is new or has
 // expired.
 func (t *keyTable) recall(key, command hash) []byte {
-	number, known := t.numbers[key]
-	if !known || number < t.first {
+	number, known := t.numberOf(key)
+	if !known {
 		return nil
 	}
 	i := int(number - t.first)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"math"
 	"math/bits"
 	"slices"
 	"time"
@@ -53,6 +52,15 @@ func lifetime(c *envelope, now int64) uint64 {
 	return roundLifetime(uint64(c.expires - now))
 }
 
+// fork returns a store for a trial; see [keyTable.fork].
+func (s *keyStore) fork() keyStore {
+	f := keyStore{ordinary: s.ordinary.fork(), usesExpiry: s.usesExpiry}
+	for i := range s.expiring {
+		f.expiring = append(f.expiring, s.expiring[i].fork())
+	}
+	return f
+}
+
 // advance removes expired idempotency keys before the command c is applied. It first adopts the retention time that c
 // carries, if any.
 func (s *keyStore) advance(c *envelope, now int64) {
@@ -78,33 +86,6 @@ func (s *keyStore) recall(key, command hash) []byte {
 		}
 	}
 	return s.ordinary.recall(key, command)
-}
-
-// timeLeft returns how much longer retries of c will be deduplicated. The result is negative if c's idempotency key is
-// unused. It is 0 if the key has expired, so that it is unknown whether c has run.
-func (s *keyStore) timeLeft(c *envelope, now time.Time) time.Duration {
-	const forever = time.Duration(math.MaxInt64)
-	if c.expiryOmitted && s.usesExpiry {
-		return forever
-	}
-	for i := range s.expiring {
-		if r, known := s.expiring[i].find(c.key); known {
-			forgottenAt := r.at + int64(s.expiring[i].keep)
-			if c.expires != 0 && c.expires <= forgottenAt {
-				// This command can never run twice, because its idempotency key is remembered at least until its
-				// expiry. A retry either gets the stored reply, or is rejected as expired.
-				return forever
-			}
-			return max(time.UnixMilli(forgottenAt).Sub(now), 0)
-		}
-	}
-	if r, known := s.ordinary.find(c.key); known {
-		return time.UnixMilli(r.at).Add(c.limits.keepFor()).Sub(now)
-	}
-	if c.expires != 0 && now.UnixMilli() > c.expires {
-		return 0
-	}
-	return -1
 }
 
 // answer returns nil if a command with an idempotency key should run. Otherwise it returns the reply to give instead,

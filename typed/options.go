@@ -121,6 +121,8 @@ func KeyLimits(keep time.Duration, keys, resultBytes int) Option {
 //
 // Commands must keep the computed fields up to date, so that they always match the result of f. The function must not
 // change stored fields. A computed field may point into stored data.
+//
+// The function has no trial: if it panics for a state, no member can restore that state until you deploy a fix.
 func Rebuild[S any](f func(*S)) Option {
 	return Option{"Rebuild", []usage{forNew}, func(o *options) error {
 		if f == nil || o.rebuild != nil {

@@ -43,7 +43,7 @@ const (
 	// replyEarly means that the group has not yet been upgraded to the application version that the command needs; see
 	// [Since]. The rest of the reply is a message.
 	replyEarly = 5
-	// replyPanicked means that the command panicked in the dry run before its proposal. The panic's value follows as
+	// replyPanicked means that the command panicked on trial. The panic's value follows as
 	// text.
 	replyPanicked = 6
 

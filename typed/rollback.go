@@ -15,7 +15,7 @@ import (
 //     [Log].
 //   - A journal records the entries of the Maps that the command changes.
 //   - The command works on a deep copy of each field with the tag `codec:",small"`, and a rollback puts the original
-//     back. Even slice capacities and pointers are then unchanged, so a member that test-runs a command can't diverge.
+//     back. Even slice capacities and pointers are then unchanged, so a member that runs a trial can't diverge.
 //
 // The caller holds the machine's lock for writing from begin to commit or rollBack.
 type savepoint struct {
@@ -39,11 +39,7 @@ const maxSmallBytes = 1 << 20
 // begin saves the state before a command runs. It panics if a field with the tag `codec:",small"` can't be deep-copied.
 // It is safe to call rollBack after such a panic.
 func (s *savepoint) begin(plan *rollbackPlan, state any) {
-	s.plan, s.state = plan, reflect.ValueOf(state).Elem()
-	if !s.before.IsValid() {
-		s.before = reflect.New(s.state.Type()).Elem()
-	}
-	s.before.Set(s.state)
+	s.enclose(plan, state)
 	for _, at := range plan.tables {
 		pack.TableIn(at.in(s.state)).Track(&s.journal)
 	}
@@ -56,6 +52,22 @@ func (s *savepoint) begin(plan *rollbackPlan, state any) {
 		}
 	}
 	s.grown.Store(grown)
+}
+
+// enclose saves the state before several commands. Each of them must have a savepoint of its own, and end that with
+// commitInto or rollBack.
+func (s *savepoint) enclose(plan *rollbackPlan, state any) {
+	s.plan, s.state = plan, reflect.ValueOf(state).Elem()
+	if !s.before.IsValid() {
+		s.before = reflect.New(s.state.Type()).Elem()
+	}
+	s.before.Set(s.state)
+}
+
+// commitInto keeps the command's changes until the enclosing savepoint is rolled back.
+func (s *savepoint) commitInto(outer *savepoint) {
+	s.journal.KeepIn(&outer.journal)
+	s.end()
 }
 
 // commit keeps the command's changes.

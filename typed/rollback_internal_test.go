@@ -1,12 +1,9 @@
 package typed
 
 import (
-	"context"
 	"reflect"
 	"slices"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -33,21 +30,4 @@ func TestFailedAppendsCopyAFullLogOnlyOnce(t *testing.T) {
 	grown := &state.Events.events.events[0]
 	require.Same(t, grown, appendAndRollBack())
 	require.Len(t, state.Events.events.events, 100)
-}
-
-func TestTrialStopsWaitingForTheLockWhenItsContextEnds(t *testing.T) {
-	var l trialLock
-	var mu sync.RWMutex
-	mu.RLock() // a slow query
-	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-	defer cancel()
-
-	for range 3 {
-		require.ErrorIs(t, l.run(ctx, &mu, func() { t.Error("the trial has run") }), context.DeadlineExceeded)
-	}
-
-	mu.RUnlock()
-	ran := false
-	require.NoError(t, l.run(t.Context(), &mu, func() { ran = true }))
-	require.True(t, ran)
 }

@@ -1,7 +1,6 @@
 package typed_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -165,8 +164,11 @@ func applyAt(m fsm.StateMachine, index int, cmd []byte) any {
 	return m.Apply(raft.Entry{Term: 1, Index: raft.Index(index), Time: time.Unix(int64(index), 0), Data: cmd})
 }
 
-func tried(m fsm.StateMachine, cmd []byte) ([]byte, error) {
-	return bridge.MachineOf(m).Try(context.Background(), cmd, raft.LogID{Term: 1, Index: 1}, true)
+func tried(m fsm.StateMachine, cmd []byte) (data []byte, err error) {
+	bridge.MachineOf(m).Try(bridge.TrialOptions{}, func(trial bridge.Trial) {
+		data, err = trial.Try(raft.Entry{Term: 1, Index: 1, Time: time.Now(), Data: cmd}, 1<<20, false)
+	})
+	return data, err
 }
 
 func try(m fsm.StateMachine, cmd []byte) error {

@@ -34,8 +34,6 @@ type store struct {
 	keys  keyStore
 	// latest is the timestamp of the last applied command.
 	latest time.Time
-	// latestIndex is the log index of the last applied command.
-	latestIndex raft.Index
 	// torn is true if a command has panicked, and may have left the state half updated.
 	torn bool
 
@@ -45,7 +43,6 @@ type store struct {
 	runs uint64
 	// savepoint saves the state before each [Atomic] command, so that the command can be rolled back.
 	savepoint savepoint
-	trialLock trialLock
 	// notAtomic lists the members that run the application without the option [Atomic]. It is nil if there are none.
 	notAtomic atomic.Pointer[[]raft.PeerID]
 
@@ -59,6 +56,8 @@ type store struct {
 	inspections
 	// onQuery, if not nil, is called for each query. Package rafttest sets it through TypedOnQuery.
 	onQuery func(name string, arg []byte)
+	// onPanic, if not nil, is called for each panic that a trial logs. Package rafttest sets it through TypedOnPanic.
+	onPanic func(cmd []byte, value string, stack []byte)
 
 	// ended is true once the command that deletes the group has been applied. All calls then fail with errEnded.
 	ended atomic.Bool
@@ -97,7 +96,7 @@ func (m *store) ApplyBatch(b *fsm.Batch) error {
 			b.SetResult(i, errEnded)
 			continue
 		}
-		m.latest, m.latestIndex = e.Time, e.Index
+		m.latest = e.Time
 		if len(e.Data) == 0 {
 			// An empty command is a no-op that callers use as a barrier.
 			continue
@@ -129,7 +128,18 @@ func (m *store) apply(e *raft.Entry) (reply []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if reply, ok := m.applyOwn(&c); ok {
+	if string(c.name) == releaseName {
+		m.setHeld(false)
+	}
+	return m.dispatch(e, &c, m.Held(), &m.keys, m.runCounted)
+}
+
+// dispatch decides whether an entry reaches the application's method, and if so, calls run. A trial passes its own
+// copies of held and keys, so it makes exactly the decisions that applying the entry will make.
+func (m *store) dispatch(
+	e *raft.Entry, c *envelope, held bool, keys *keyStore, run func(*raft.Entry, *envelope) ([]byte, error),
+) (reply []byte, err error) {
+	if reply, ok := m.applyOwn(c, held); ok {
 		return reply, nil
 	}
 	// Reject a command that needs a higher application version than the group has. The leader normally does so before
@@ -138,23 +148,23 @@ func (m *store) apply(e *raft.Entry) (reply []byte, err error) {
 		return textReply(replyEarly, "it needs version %d, and the group has %d", c.since, version), nil
 	}
 	now := e.Time.UnixMilli()
-	m.keys.advance(&c, now)
+	keys.advance(c, now)
 	if !c.keyed {
-		return m.runCounted(e, &c)
+		return run(e, c)
 	}
 	record := keyRecord{c.key, c.fingerprint(), now}
-	reply = m.keys.answer(&c, record)
+	reply = keys.answer(c, record)
 	if reply != nil {
 		if reply[0] == replyReused {
 			command := m.app.commands[string(c.name)]
-			if earlier := command.inheritedReply(&m.keys, c.key, c.arg); earlier != nil {
+			if earlier := command.inheritedReply(keys, c.key, c.arg); earlier != nil {
 				return earlier, nil
 			}
 		}
 		return reply, nil
 	}
-	if reply, err = m.runCounted(e, &c); err == nil && reply[0] != replyPanicked {
-		m.keys.add(&c, record, string(reply))
+	if reply, err = run(e, c); err == nil && reply[0] != replyPanicked {
+		keys.add(c, record, string(reply))
 	}
 	return reply, err
 }

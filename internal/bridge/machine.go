@@ -49,16 +49,17 @@ type Machine interface {
 
 	// These methods serve the trial of atomic commands, and the applier.
 
-	// NeedsTrial reports whether cmd needs a trial, by a call of Try, before it is proposed.
-	NeedsTrial(cmd []byte) bool
-	// Try applies cmd to the local state, and rolls it back. It returns the bytes to propose, or an error if cmd must be
-	// rejected. If confirmed is false, the state may be stale, and so the error may be wrong.
-	//
-	// Bytes that come with an error encode only the rejection. Propose them if the request may be a retry in a client
-	// session, because only applying an entry reveals whether an earlier attempt succeeded.
-	Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
+	// Tries reports whether a member with the given schema, while it leads, tries each command before it appends it.
+	Tries(schema string) bool
+	// Prepare returns cmd in the form that all members accept, and whether it needs a trial.
+	Prepare(cmd []byte) (_ []byte, needsTrial bool)
+	// Try calls run with the state locked, and then undoes all commands that run has tried. The state machine applies no
+	// entry meanwhile, and no query sees those commands.
+	Try(o TrialOptions, run func(Trial))
 	// BeforeTrial returns cmd without the data that a trial has added to it.
 	BeforeTrial(cmd []byte) []byte
+	// FailedOnTrial reports whether a trial has recorded an error or a panic in cmd.
+	FailedOnTrial(cmd []byte) bool
 	// RunningCommand describes the command being applied, even after it has panicked. The index is 0 if there is none.
 	RunningCommand() (index raft.Index, name, argument string)
 

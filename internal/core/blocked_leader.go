@@ -54,7 +54,7 @@ func (c *Core) blockedBy() error {
 	switch {
 	case c.writeStalled(patience):
 		return errDiskStalled
-	case c.applyStalled(patience):
+	case c.applyStalled(patience), c.trialStalled(patience):
 		return errApplyStalled
 	case c.box.Commit() == c.tail.Last().Index || c.now-l.waitingSince < patience:
 		return nil

@@ -69,6 +69,7 @@
 // Serving callers:
 //
 //	forwarding.go         followers accept commands
+//	trials.go             the state machine tries each command before the leader appends it
 //	lease_reads.go        reads without a message: leases, and bounded staleness
 //	wall_clock.go         the time of entries, and clocks that jump
 //	member_metadata.go    versions, labels, schemas, and comparisons of the states

@@ -306,6 +306,7 @@ func (c *Core) Shrink() {
 	c.out.shrink()
 	if l := c.leading; l != nil {
 		trim(&l.pending)
+		trim(&l.trials.queue)
 		for _, p := range l.peers {
 			p.Shrink()
 		}

@@ -40,8 +40,7 @@ func (c *Core) takeProposals(ps []Proposal) {
 		}
 		return
 	}
-	r := entryBatch{data: make([][]byte, 0, len(ps))}
-	next := raft.LogID{Term: c.term(), Index: c.tail.Last().Index + 1}
+	r, tries := entryBatch{data: make([][]byte, 0, len(ps))}, c.triesCommands()
 	for i := range ps {
 		p := &ps[i]
 		err := c.admit(p.Kind, p.Data, p.ExpectTerm)
@@ -54,13 +53,15 @@ func (c *Core) takeProposals(ps []Proposal) {
 		if err == nil {
 			err = c.admitSchemas(p.Kind, p.Data)
 		}
-		if err != nil {
+		switch {
+		case err != nil:
 			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: err})
-			continue
+		case tries:
+			c.queueForTrial(untried{Command: p.command(), id: p.ID})
+		default:
+			at := c.addToBatch(&r, p.Data, p.Kind, raft.FrameHead+len(p.Data))
+			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, At: at})
 		}
-		c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, At: next})
-		next.Index++
-		c.addToBatch(&r, p.Data, p.Kind)
 	}
 	c.appendBatch(&r)
 }
@@ -68,6 +69,17 @@ func (c *Core) takeProposals(ps []Proposal) {
 // admit returns an error if a command can't be accepted now. expect, if nonzero, is the only term in which the
 // command may be appended.
 func (c *Core) admit(kind raft.EntryKind, data []byte, expect raft.Term) error {
+	if err := c.admitNow(kind, data, expect); err != nil {
+		return err
+	}
+	if c.pendingBytes+int64(raft.FrameHead+len(data)) > c.o.MaxPendingBytes {
+		return raft.ErrBusy
+	}
+	return nil
+}
+
+// admitNow is admit for a command that already counts against Options.MaxPendingBytes.
+func (c *Core) admitNow(kind raft.EntryKind, data []byte, expect raft.Term) error {
 	switch bytes := len(data); {
 	case c.role == Leader && c.leading.transfer.to != "":
 		return raft.ErrTransferring
@@ -83,8 +95,6 @@ func (c *Core) admit(kind raft.EntryKind, data []byte, expect raft.Term) error {
 		return raft.ErrDiskFull
 	case c.role == Leader && c.witnessFull() && !abortsRestore(kind, data):
 		return errWitnessFull
-	case c.pendingBytes+int64(raft.FrameHead+bytes) > c.o.MaxPendingBytes:
-		return raft.ErrBusy
 	}
 	return nil
 }
@@ -125,17 +135,22 @@ func (c *Core) admitKind(from raft.PeerID, kind raft.EntryKind, data []byte) err
 type entryBatch struct {
 	data [][]byte
 	kind raft.EntryKind // 0 means raft.EntryCommand
+	// bytes is how much the commands count against Options.MaxPendingBytes.
+	bytes int
+	// time is the timestamp of the entries. If it is zero, they get the time at which they are appended.
+	time time.Time
 }
 
-// addToBatch adds an accepted command to the batch. A batch holds only one kind of entry, so a change of kind first
-// flushes the batch to the log.
-func (c *Core) addToBatch(r *entryBatch, data []byte, kind raft.EntryKind) {
+// addToBatch adds an accepted command to the batch, counts the given bytes as pending, and returns the place that the
+// command gets. A batch holds only one kind of entry, so a change of kind first flushes the batch to the log.
+func (c *Core) addToBatch(r *entryBatch, data []byte, kind raft.EntryKind, bytes int) raft.LogID {
 	if kind != r.kind {
 		c.appendBatch(r)
 		r.kind = kind
 	}
-	r.data = append(r.data, data)
-	c.pendingBytes += int64(raft.FrameHead + len(data))
+	r.data, r.bytes = append(r.data, data), r.bytes+bytes
+	c.pendingBytes += int64(bytes)
+	return raft.LogID{Term: c.term(), Index: c.tail.Last().Index + raft.Index(len(r.data))}
 }
 
 // appendBatch appends the batch to the log, and empties it.
@@ -143,18 +158,18 @@ func (c *Core) appendBatch(r *entryBatch) {
 	if len(r.data) == 0 {
 		return
 	}
-	kind, bytes := r.kind, 0
+	kind, at := r.kind, r.time
 	if kind == 0 {
 		kind = raft.EntryCommand
 	}
-	for _, d := range r.data {
-		bytes += raft.FrameHead + len(d)
+	if at.IsZero() {
+		at = c.entryTime()
 	}
 	invariant.Check(c.pendingBytes <= c.o.MaxPendingBytes, "pending commands are bounded",
 		uint64(c.pendingBytes))
-	c.appendEntries(kind, r.data)
-	c.leading.pending = append(c.leading.pending, span{c.tail.Last().Index, bytes})
-	r.data = r.data[:0]
+	c.appendEntriesAt(at, kind, r.data)
+	c.leading.pending = append(c.leading.pending, span{c.tail.Last().Index, r.bytes})
+	r.data, r.bytes = r.data[:0], 0
 }
 
 // settlePending stops counting commands against Options.MaxPendingBytes once they are durable and applied, which makes
@@ -180,6 +195,11 @@ func (c *Core) settlePending() {
 
 // appendEntries adds entries of the current term to the leader's log.
 func (c *Core) appendEntries(kind raft.EntryKind, data [][]byte) {
+	c.appendEntriesAt(c.entryTime(), kind, data)
+}
+
+// appendEntriesAt is appendEntries with the given timestamp.
+func (c *Core) appendEntriesAt(at time.Time, kind raft.EntryKind, data [][]byte) {
 	invariant.Check(c.role == Leader, "only a leader appends entries of its own", uint64(c.role))
 	size := 0
 	for _, d := range data {
@@ -190,7 +210,6 @@ func (c *Core) appendEntries(kind raft.EntryKind, data [][]byte) {
 	}
 	// Encode all entries into one buffer, to allocate only once.
 	slab := make([]byte, 0, size)
-	at := c.entryTime()
 	for _, d := range data {
 		e := raft.Entry{
 			Term: c.term(), Index: c.tail.Last().Index + 1, Kind: kind, Time: at, Data: d,

@@ -157,6 +157,7 @@ func (c *Core) Take(o *Output) bool {
 		c.writes = append(c.writes, inflightWrite{c.out.Write.Seq, c.now, c.room.takeGathered()})
 	}
 	c.dispatchCommitted()
+	c.beginTrial()
 	c.out.Committed = c.box.Commit()
 	readableChanged := c.extendOutput()
 	c.out.Situation = c.situation()
@@ -166,7 +167,7 @@ func (c *Core) Take(o *Output) bool {
 	return o.Write.Seq != 0 || len(o.Messages) > 0 || len(o.Apply) > 0 || len(o.Fetches) > 0 ||
 		len(o.Placed) > 0 || len(o.Reads) > 0 || len(o.Changes) > 0 || len(o.Transfers) > 0 ||
 		o.SituationChanged || readableChanged || o.OutcomeUnknown != 0 || o.Install != nil ||
-		o.Restore != nil || o.Save || o.MakeRoom || resumes
+		o.Restore != nil || o.Trial != nil || o.Save || o.MakeRoom || resumes
 }
 
 // reuse empties an output that was carried out, so that its slices can be used again.

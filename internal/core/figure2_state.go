@@ -269,6 +269,7 @@ type leadership struct {
 	// pending lists the appended commands that are not yet durable and applied, oldest first.
 	pending   []span
 	forwarded forward.Receiver
+	trials    trials
 
 	// change is the membership change in progress, or nil.
 	change *change
@@ -354,6 +355,7 @@ func (c *Core) endLeadership(l *leadership, obstacle, cause error) {
 	c.out.Cause = cmp.Or(obstacle, cause)
 	c.box.Retire()
 	c.rememberBlockage(obstacle != nil)
+	c.failUntried(&l.trials)
 	if ch := l.change; ch != nil {
 		c.answerChange(ch, Changed{Err: raft.ErrLeadershipLost, Unknown: ch.appended})
 	}

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 	"time"
@@ -27,6 +26,8 @@ func (c *Core) enqueue(p *Proposal) error {
 		return raft.ErrNoLeader
 	case p.NoForward || c.o.Foreign:
 		return raft.ErrNotLeader
+	case p.NeedsTrial && !c.leaderTriesCommands():
+		return message.ErrNoTrial
 	}
 	if err := c.admit(p.Kind, p.Data, p.ExpectTerm); err != nil {
 		return err
@@ -39,8 +40,7 @@ func (c *Core) enqueue(p *Proposal) error {
 	if err := c.admitSchemas(p.Kind, p.Data); err != nil {
 		return err
 	}
-	c.forwards.Add(p.ID,
-		message.Command{Data: bytes.Clone(p.Data), ExpectTerm: p.ExpectTerm, Kind: p.Kind})
+	c.forwards.Add(p.ID, p.command())
 	c.pendingBytes = c.forwards.Bytes()
 	return nil
 }
@@ -138,7 +138,8 @@ func (c *Core) roomForBatch(b *message.Propose) bool {
 		c.leading.transfer.to != ""
 }
 
-// appendForwarded appends a follower's batch to the log and sends the reply. It implements [forward.Append].
+// appendForwarded appends a follower's batch to the log and sends the reply, or queues the batch for its trial. It
+// implements [forward.Append].
 func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.ProposeReply {
 	if !c.roomForBatch(b) {
 		return nil
@@ -147,8 +148,11 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 		Sender: b.Sender, Seq: b.Seq,
 		At: make([]raft.LogID, len(b.Commands)), Refused: make([]message.Refusal, len(b.Commands)),
 	}
-	next := raft.LogID{Term: c.term(), Index: c.tail.Last().Index + 1}
 	r := entryBatch{data: make([][]byte, 0, len(b.Commands))}
+	var queued *untriedBatch
+	if c.triesCommands() {
+		queued = &untriedBatch{from: from, reply: reply}
+	}
 	for i := range b.Commands {
 		cmd := &b.Commands[i]
 		err := c.admit(cmd.Kind, cmd.Data, cmd.ExpectTerm)
@@ -156,22 +160,32 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 			err = c.admitKind(from, cmd.Kind, cmd.Data)
 		}
 		if err == nil {
-			if err = c.admitSchemas(cmd.Kind, cmd.Data); err != nil && !errors.Is(err, raft.ErrBusy) {
-				err = message.ErrCannotApply
-			}
+			err = forFollower(c.admitSchemas(cmd.Kind, cmd.Data))
 		}
-		if err != nil {
+		switch {
+		case err != nil:
 			reply.Refused[i] = message.RefusalOf(err)
-			continue
+		case queued != nil:
+			c.queueForTrial(untried{Command: *cmd, batch: queued, id: uint64(i)})
+		default:
+			reply.At[i] = c.addToBatch(&r, cmd.Data, cmd.Kind, raft.FrameHead+len(cmd.Data))
 		}
-		reply.At[i] = next
-		next.Index++
-		c.addToBatch(&r, cmd.Data, cmd.Kind)
 	}
 	c.appendBatch(&r)
 	c.waiting.overtaken = len(c.waiting.proposals) > 0
+	if queued != nil && queued.left > 0 {
+		return &message.ProposeReply{Sender: b.Sender, Seq: b.Seq}
+	}
 	c.send(from, reply)
 	return reply
+}
+
+// forFollower converts an error of [Core.admitSchemas] to one that a reply to a follower can carry.
+func forFollower(err error) error {
+	if err != nil && !errors.Is(err, raft.ErrBusy) {
+		return message.ErrCannotApply
+	}
+	return err
 }
 
 // waitingProposals queues local proposals that can't be accepted yet, for example because MaxPendingBytes is reached.

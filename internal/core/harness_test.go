@@ -56,6 +56,7 @@ type member struct {
 	reads      []ReadReady
 	changes    []Changed
 	moved      []Transferred
+	trials     []*message.Trial // that the test has yet to answer
 	lost       raft.Term
 	down       bool
 	starts     uint64
@@ -220,6 +221,9 @@ func (m *member) pump() {
 			if !m.stuck {
 				m.Applied(m.c.now, o.Apply[len(o.Apply)-1].Index)
 			}
+		}
+		if o.Trial != nil {
+			m.trials = append(m.trials, o.Trial)
 		}
 		if o.Install != nil {
 			m.install = o.Install

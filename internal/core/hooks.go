@@ -219,6 +219,7 @@ func (c *Core) beforeEntriesLeave() {
 	c.trackCatchUp()
 	c.advanceChange()
 	c.resumeCommands()
+	c.appendRestoreChunks()
 	c.dropForCaughtUpFollowers()
 	c.advanceWitness()
 	c.relayEntries()

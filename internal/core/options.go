@@ -72,6 +72,9 @@ type Options struct {
 	// CheckCommand returns an error if a state machine with the given Options.Schema could not apply cmd at the given
 	// version. It must be pure, and is set together with Schema.
 	CheckCommand func(cmd []byte, schema string, version uint32) error
+	// Tries reports whether a state machine with the given Options.Schema tries each command while its member leads; see
+	// trials.go. It must be pure. Nil means that none does.
+	Tries func(schema string) bool
 
 	// LeaseReads makes a leader keep a lease, so that reads need no messages; see lease_reads.go.
 	LeaseReads bool

@@ -1,8 +1,10 @@
 package core
 
 import (
+	"bytes"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -28,6 +30,13 @@ type Proposal struct {
 	WaitForRoom bool
 	// Version is the state machine version that the command needs.
 	Version uint32
+	// NeedsTrial makes a follower refuse the command with [message.ErrNoTrial], unless its leader tries commands.
+	NeedsTrial bool
+}
+
+// command returns a copy of the proposal's command.
+func (p *Proposal) command() message.Command {
+	return message.Command{Data: bytes.Clone(p.Data), ExpectTerm: p.ExpectTerm, Kind: p.Kind}
 }
 
 // Placed reports where a proposal was appended or, if Err is set, why it was not. The command is not committed yet:
@@ -109,7 +118,10 @@ type Output struct {
 	Write    logmanager.Write
 	Messages []raft.Message
 	// Apply holds the next committed entries. The caller reports progress with [Core.Applied].
-	Apply   []raft.Entry
+	Apply []raft.Entry
+	// Trial, if not nil, asks the state machine to try commands, once it has applied the entries of this output and of
+	// all earlier ones. The caller answers with [Core.Tried].
+	Trial   *message.Trial
 	Fetches []Fetch
 	// Install, if not nil, asks the caller to install another member's snapshot, and cancels any install in progress.
 	// The caller reports the result with [Core.Installed].

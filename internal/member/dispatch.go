@@ -34,6 +34,9 @@ func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
 		m.changeSituation(now, o)
 	}
 	m.apply(now, o)
+	if o.Trial != nil {
+		m.host.Try(o.Trial)
+	}
 	if o.Install != nil {
 		m.host.Install(*o.Install)
 	}

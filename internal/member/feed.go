@@ -43,6 +43,10 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 	if err := m.feedFetched(now, &in.Storage); err != nil {
 		return err
 	}
+	for _, t := range in.Tried {
+		c.Tried(now, t)
+	}
+	in.Tried = emptied(in.Tried)
 	m.feedMessages(now, in)
 	m.feedCommands(now, in)
 	if l.WantsTenure != m.levels.WantsTenure || l.Working != m.levels.Working {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -21,6 +22,8 @@ type Host interface {
 	Fetch(f core.Fetch)
 	// Apply adds work to the applier's queue. See [apply.Work.Add].
 	Apply(now time.Duration, w *apply.Work)
+	// Try has the applier try commands, after all the work that is in its queue. See [apply.Applier.TryCommands].
+	Try(t *message.Trial)
 
 	// Install fetches a snapshot from another member, and cancels any earlier install.
 	Install(i core.Install)

@@ -18,6 +18,7 @@ type Inputs[C Proposer] struct {
 	Messages []raft.Message
 	Streams  []StreamEvent // filled by AddStreamEvent
 	Commands []C
+	Tried    []message.Tried
 	Admin    []AdminInput
 	Reads    []*Read
 	// Shed asks the member to compact its log, because the shared log needs the space.

@@ -254,8 +254,10 @@ const (
 	// RefusedSchema means that some member runs a version of the application that can't apply the command. Older
 	// releases of this library don't know this code, and report it as a change of term.
 	RefusedSchema Refusal = 8
+	// RefusedTrial means that the command has failed the leader's [Trial]. Older releases report it as a change of term.
+	RefusedTrial Refusal = 9
 
-	refusalsEnd = 9
+	refusalsEnd = 10
 )
 
 // Err returns the error to report to the caller, or nil for [RefusedNot].
@@ -277,6 +279,8 @@ func (r Refusal) Err() error {
 		return raft.ErrDiskFull
 	case RefusedSchema:
 		return ErrCannotApply
+	case RefusedTrial:
+		return ErrFailsTrial
 	}
 	return raft.ErrTermChanged
 }

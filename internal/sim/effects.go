@@ -6,6 +6,7 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/storage"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -60,6 +61,11 @@ func (e effects) Restored(r snapshot.Reader) {
 	if e.up() {
 		e.Discard(r)
 	}
+}
+
+// Try implements member.Host.
+func (e effects) Try(*message.Trial) {
+	e.c.check(false, "I19 answers tell the truth", "m%d asks for a trial, and its state machine needs none", e.Index)
 }
 
 // Discard implements member.Host.

@@ -19,8 +19,8 @@ var claimMutants = []mutant{
 			{"if c.tail.HardState().Vote == \"\" {", "if false {"}}},
 	{"a leader is busy when its buffer is half full", "internal/core/figure2_replication.go",
 		[][2]string{
-			{"case c.pendingBytes+int64(raft.FrameHead+bytes) > c.o.MaxPendingBytes:",
-				"case 2*c.pendingBytes+int64(raft.FrameHead+bytes) > c.o.MaxPendingBytes:"}}},
+			{"if c.pendingBytes+int64(raft.FrameHead+len(data)) > c.o.MaxPendingBytes {",
+				"if 2*c.pendingBytes+int64(raft.FrameHead+len(data)) > c.o.MaxPendingBytes {"}}},
 	{"a blocked leader does not step down", "internal/core/blocked_leader.go", [][2]string{
 		{"blocked() bool { return c.blockedBy() != nil }", "blocked() bool { return false }"}}},
 	{"a late rejection is mistaken for a lost log", "replicator/progress.go", [][2]string{

@@ -275,7 +275,7 @@ var historyMutants = []mutant{
 
 	{"a failed command is undone in the wrong order", "typed/internal/btree/journal.go", [][2]string{
 		{"for i := len(j.changes) - 1; i >= 0; i-- {", "for i := range j.changes {"}}},
-	{"a failed command is undone only on trial", "typed/machine.go", [][2]string{
+	{"a failed command is undone only on trial", "typed/store.go", [][2]string{
 		{"if err != nil || reply[0] == replyRefusal {", "if err != nil {"}}},
 	{"a failed command is undone except for small fields", "typed/rollback.go", [][2]string{
 		{"range plan.small {\n\t\tvar c copying", "range plan.small[:0] { var c copying"}}},

@@ -12,7 +12,7 @@ var programScripted = []mutant{
 	{"a voter of any version is added", "internal/core/member_metadata.go", [][2]string{
 		{"if runs >= conf.Version {", "if true {"}}},
 	{"the leader takes forwarded commands of any schema", "internal/core/forwarding.go", [][2]string{
-		{"err = c.admitSchemas(cmd.Kind, cmd.Data);", "err = nil;"}}},
+		{"err = forFollower(c.admitSchemas(cmd.Kind, cmd.Data))", "err = nil"}}},
 	{"a new group takes commands before it knows the schemas", "internal/core/figure2_state.go",
 		[][2]string{
 			{"c.leading.awaitsSchemas = ", "c.leading.awaitsSchemas = false && "}}},

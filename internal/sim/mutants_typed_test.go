@@ -29,7 +29,7 @@ var typedMutants = []mutant{
 		{"part[i-1].More = true", "part[i-1].More = false"}}},
 	{"an outage splits a command", "typed/feed_delivery.go", [][2]string{
 		{"return d.attempt(ctx, true)", "sleep(ctx, maxBackoff); return d.attempt(ctx, true)"}}},
-	{"a comparison does not stop the timers", "typed/machine.go", [][2]string{
+	{"a comparison does not stop the timers", "typed/upgrades.go", [][2]string{
 		{"c.Verification.Pending == c.Index", "false"}}},
 	{"a state with a long pause is compared", "typed/comparison.go", [][2]string{
 		{"case pause > maxComparedPause:", "case false:"}}},

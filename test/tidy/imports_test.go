@@ -100,7 +100,7 @@ var mayImport = map[string][]string{
 	"internal/engine/replica": {
 		"raft", "internal/core", "internal/member", "internal/core/liveness", "internal/operate/health",
 		"internal/engine", "internal/engine/shard", "internal/member/apply",
-		"internal/engine/snapshotter", "internal/prefetch", "internal/headroom",
+		"internal/engine/snapshotter", "internal/prefetch", "internal/headroom", "internal/bridge",
 		"internal/disk/datadir", "internal/operate/notice", "internal/logs", "internal/vfs",
 		"replicator", "logmanager", "fsm", "snapshot", "transport",
 	},
@@ -147,7 +147,7 @@ var mayImport = map[string][]string{
 	},
 	// for users, who can't open these stores on a disk that loses power
 	"rafttest": {
-		"raft", "fsm", "node", "transport", "logmanager", "snapshot", "internal/vfs",
+		"raft", "fsm", "node", "transport", "logmanager", "snapshot", "internal/vfs", "internal/bridge",
 		"internal/sim", "internal/sim/record", // for users, too
 		"internal/member/apply", // says which results a session keeps
 		"typed",                 // only in tests

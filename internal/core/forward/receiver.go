@@ -49,7 +49,8 @@ func (p *pastSenders) add(member raft.PeerID, starts []batchReplies) {
 }
 
 // Append appends a member's batch to the leader's log, and returns the reply that it has sent. It
-// returns nil if the batch has to wait.
+// returns nil if the batch has to wait. It returns a reply without results if it has taken the batch,
+// but knows the results only later; the caller then passes them to [Receiver.Answered].
 type Append func(from raft.PeerID, b *message.Propose) *message.ProposeReply
 
 // Receive appends a follower's forwarded batches of commands to the log, in sequence order. For a duplicate, it returns
@@ -70,7 +71,7 @@ func (r *Receiver) Receive(
 		return nil, ErrTooManySenders
 	case at >= 0 && b.Seq <= taken:
 		for _, reply := range m.starts[at] {
-			if reply.Seq == b.Seq {
+			if reply.Seq == b.Seq && reply.commands > 0 {
 				return reply.expand(), nil
 			}
 		}
@@ -98,6 +99,20 @@ func (r *Receiver) TakeWaiting(conf *raft.Configuration, log Append) {
 		m.waiting = slices.Delete(m.waiting, 0, at+1)
 		m.remember(b, reply, &r.past)
 		r.members = append(slices.Delete(r.members, turn, turn+1), m)
+	}
+}
+
+// Answered caches the reply to a batch that was taken before its results were known; see [Append].
+func (r *Receiver) Answered(to raft.PeerID, reply *message.ProposeReply) {
+	i := slices.IndexFunc(r.members, func(m *member) bool { return m.id == to })
+	if i < 0 {
+		return
+	}
+	if at, _ := r.members[i].start(reply.Sender); at >= 0 {
+		list := r.members[i].starts[at]
+		if j := slices.IndexFunc(list, func(k keptReply) bool { return k.Seq == reply.Seq }); j >= 0 {
+			list[j] = keepReply(reply)
+		}
 	}
 }
 

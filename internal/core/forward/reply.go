@@ -8,12 +8,14 @@ import (
 )
 
 // keptReply is a compact [message.ProposeReply]. Size matters, because the leader caches one per member for its whole
-// term. Accepted commands have consecutive indexes, so only the first is stored.
+// term. Accepted commands nearly always have consecutive indexes, and then only the first is stored.
 type keptReply struct {
 	Sender, Seq uint64
 	commands    int
 	first       raft.LogID
 	refused     []message.Refusal // nil if no command was refused
+	// scattered holds the places of all commands if other entries lie between them. Otherwise it is nil.
+	scattered []raft.LogID
 }
 
 func keepReply(r *message.ProposeReply) keptReply {
@@ -23,6 +25,16 @@ func keepReply(r *message.ProposeReply) keptReply {
 	}
 	if slices.Contains(r.At, raft.LogID{}) {
 		k.refused = r.Refused
+	}
+	next := k.first.Index
+	for i, at := range r.At {
+		if r.Refused[i] != message.RefusedNot {
+			continue
+		}
+		if at.Index != next {
+			k.scattered = r.At
+		}
+		next++
 	}
 	return k
 }
@@ -34,6 +46,10 @@ func (k *keptReply) expand() *message.ProposeReply {
 		At: make([]raft.LogID, k.commands), Refused: make([]message.Refusal, k.commands),
 	}
 	copy(r.Refused, k.refused)
+	if k.scattered != nil {
+		copy(r.At, k.scattered)
+		return r
+	}
 	next := k.first
 	for i := range r.At {
 		if r.Refused[i] == message.RefusedNot {

@@ -148,6 +148,7 @@ type CommandOptions struct {
 	Version    uint32
 
 	waitForRoom bool
+	needsTrial  bool // see core.Proposal.NeedsTrial
 	restore     bool // the command is a message.RestoreChunk, a part of a backup
 }
 
@@ -168,6 +169,14 @@ func (o *CommandOptions) bytes(cmd []byte) int {
 		return message.SessionHead + len(cmd)
 	}
 	return len(cmd)
+}
+
+// appendData appends the data of the command's entry to b.
+func (o *CommandOptions) appendData(b, cmd []byte) []byte {
+	if o.Session != nil {
+		b = o.Session.Append(b)
+	}
+	return append(b, cmd...)
 }
 
 // NewSessionID returns a cryptographically random session ID.

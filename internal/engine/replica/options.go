@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/logmanager"
@@ -46,8 +47,8 @@ type Options struct {
 	VerifyInterval time.Duration
 	Schema         string // describes the commands that the state machine can apply, see core.Options
 	CheckCommand   func(cmd []byte, schema string, version uint32) error
-	// Trier does a dry run of commands before they are proposed. It is nil if the state machine does not support that.
-	Trier            Trier
+	// Typed is the state machine of package typed that StateMachine is or wraps, or nil.
+	Typed            bridge.Machine
 	LeaseReads       bool
 	ClockDrift       float64
 	StrictMembership bool
@@ -136,4 +137,12 @@ func (o *Options) checkPeer() func(raft.Peer) error {
 		return f.CheckPeer
 	}
 	return nil
+}
+
+// tries returns the value of core.Options.Tries.
+func (o *Options) tries() func(schema string) bool {
+	if o.Typed == nil {
+		return nil
+	}
+	return o.Typed.Tries
 }

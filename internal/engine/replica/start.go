@@ -216,7 +216,7 @@ func (r *Replica) coreOptions() core.Options {
 		Origin: r.opts.Origin,
 		Peers:  r.opts.First, NeverFounds: r.opts.NeverFounds, Witness: r.opts.Witness,
 		Version: r.opts.Version, Labels: r.opts.Labels, VerifyInterval: r.opts.VerifyInterval,
-		Schema: r.opts.Schema, CheckCommand: r.opts.CheckCommand,
+		Schema: r.opts.Schema, CheckCommand: r.opts.CheckCommand, Tries: r.opts.tries(),
 		Checkpoint:       r.loadCheckpoint(),
 		StrictMembership: r.opts.StrictMembership,
 		Seed:             random(), StartNonce: random(),

@@ -1,97 +1,116 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"time"
 
-	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Trier is a state machine that can do a dry run (a trial) of a command before the command is proposed. It mirrors
-// bridge.Machine.
-type Trier interface {
-	// NeedsTrial reports whether cmd needs a dry run before it is proposed.
-	NeedsTrial(cmd []byte) bool
-	// Try does a dry run of cmd on the local state. It returns the bytes to propose, or an error if cmd must be
-	// rejected.
-	Try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error)
+// The leader tries each atomic command of package typed before it appends it; see trials.go in package core. The member
+// that is called runs a trial of its own in only two cases:
+//
+//   - The leader has refused the command. Its reply can't carry the panic, and it may have been deposed. So this member
+//     repeats the trial after a linearizable read, which confirms the refusal and explains it.
+//   - The leader's program or release tries no commands. This member's trial is then the only protection.
+
+// maxRefusedTrials limits how often a command is proposed again although the leader's trial refuses it. This member's own
+// trial may keep passing, because it has another index and time, or another release.
+const maxRefusedTrials = 3
+
+// Try implements member.Host.
+func (e effects) Try(t *message.Trial) {
+	in := &e.replica.inbox
+	e.replica.applier.TryCommands(t, bridge.TrialOptions{}, func(tried message.Tried) {
+		in.note(func(w *work) { w.Tried = append(w.Tried, tried) })
+	})
 }
 
-// tryAndAttempt proposes a command once, after a dry run on the local state if the state machine asks for one.
-//
-// The dry run must see every command that was acknowledged before the call, so a follower first does a linearizable
-// read. A stale state could reject a valid command, or accept a command that then panics on every member.
+// tryAndAttempt proposes a command, and makes sure that it gets a trial if the state machine asks for one. The command
+// enters the log at most once.
 func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOptions) (Result, error) {
-	trier := r.opts.Trier
-	if trier == nil || o.restore || !trier.NeedsTrial(cmd) {
+	if r.opts.Typed == nil || o.restore {
 		return r.attempt(ctx, cmd, o)
 	}
-	if result, done, err := r.tryAsLeader(ctx, cmd, o); done {
-		return result, err
+	cmd, o.needsTrial = r.opts.Typed.Prepare(cmd)
+	for refused := 0; ; {
+		result, err := r.attempt(ctx, cmd, o)
+		var loggedBy raft.PeerID
+		switch {
+		case errors.Is(err, message.ErrNoTrial):
+			o.needsTrial = false
+		case !errors.Is(err, message.ErrFailsTrial):
+			return result, err
+		case refused == maxRefusedTrials:
+			return Result{}, r.Wrap("apply", raft.NotAppended, bridge.Final(message.ErrFailsTrial))
+		default:
+			refused, loggedBy = refused+1, r.leader.load().ID
+		}
+		// Go on with the result of this trial. If this member's release has corrected a panic, it holds the error.
+		if cmd, err = r.ownTrial(ctx, cmd, o, loggedBy); err != nil {
+			return Result{}, r.Wrap("apply", raft.NotAppended, err)
+		}
 	}
-	if err := r.checkMayWait(o); err != nil {
-		return Result{}, r.Wrap("apply", raft.NotAppended, err)
-	}
-	applied, err := r.Read(ctx, ReadOptions{})
-	if err != nil {
-		return Result{}, r.Wrap("apply", raft.NotAppended, errors.Unwrap(err))
-	}
-	cmd, err = r.try(ctx, cmd, raft.LogID{Term: r.view.Load().Term, Index: applied + 1}, true)
-	if err != nil && (o.Session == nil || cmd == nil) {
-		return Result{}, r.Wrap("apply", raft.NotAppended, err)
-	}
-	return r.attempt(ctx, cmd, o)
 }
 
-// tryAsLeader dry-runs and proposes a command on the leader, skipping the linearizable read of [Replica.tryAndAttempt].
-// If it returns false, nothing was appended, and the caller must take the slow path.
-//
-// No read is needed, because a leader that has committed an entry in its term has all acknowledged commands. The
-// proposal is valid only in that term, in case the leader was deposed.
-func (r *Replica) tryAsLeader(ctx context.Context, cmd []byte, o CommandOptions) (_ Result, done bool, _ error) {
-	v, committed := r.view.Load(), r.published.Committed()
-	// Require a leader that has committed an entry in its own term. Every leader begins its term by appending a
-	// configuration, so it is enough that the latest configuration is committed.
-	if v.Role != core.Leader || committed < v.Configuration.Index || (o.ExpectTerm != 0 && o.ExpectTerm != v.Term) {
-		return Result{}, false, nil
+// ownTrial tries a command on a state that has all commands that were acknowledged before the call, and returns the
+// command as the trial has changed it. loggedBy is the leader that has refused the command, if one has.
+func (r *Replica) ownTrial(ctx context.Context, cmd []byte, o CommandOptions, loggedBy raft.PeerID) ([]byte, error) {
+	if _, err := r.Read(ctx, ReadOptions{}); err != nil {
+		return nil, errors.Unwrap(err)
 	}
-	applied, err := r.Read(ctx, ReadOptions{Mode: Stale, AtLeast: committed})
-	if err == nil {
-		cmd, err = r.try(ctx, cmd, raft.LogID{Term: v.Term, Index: applied + 1}, false)
+	tried, err := r.try(ctx, cmd, o, r.EntryTime(), cmp.Or(loggedBy, r.opts.ID))
+	// This member's clock may be wrong. So if only this trial finds fault with the command, repeat it at the leader's time.
+	if (errors.Is(err, bridge.ErrFinal) && loggedBy == "") || (err == nil && r.opts.Typed.FailedOnTrial(tried)) {
+		if err := r.learnTime(ctx); err != nil {
+			return nil, err
+		}
+		return r.try(ctx, cmd, o, time.Time{}, loggedBy)
 	}
-	if err != nil {
-		return Result{}, false, nil
-	}
-	tied := o
-	tied.ExpectTerm = v.Term
-	result, err := r.attempt(ctx, cmd, tied)
-	termEnded := o.ExpectTerm == 0 && errors.Is(err, raft.ErrTermChanged) && raft.OutcomeOf(err) == raft.NotAppended
-	return result, !termEnded, err
+	return tried, err
 }
 
-// try does a dry run of a command on the local state. The command counts as pending meanwhile, so that callers get
-// ErrBusy instead of piling up if the state machine hangs.
-func (r *Replica) try(ctx context.Context, cmd []byte, next raft.LogID, confirmed bool) ([]byte, error) {
-	if err := r.admit(len(cmd)); err != nil {
-		return nil, err
-	}
-	defer r.release(int64(raft.FrameHead + len(cmd)))
-	return r.opts.Trier.Try(ctx, cmd, next, confirmed)
-}
-
-// checkMayWait rejects a command that must not wait for a leader, such as one with NoForward on a follower. Call it
-// before a linearizable read, which would wait.
-func (r *Replica) checkMayWait(o CommandOptions) error {
-	leader := r.leader.load().ID
-	if err := r.CheckMember(); err != nil || !o.NoForward || leader == r.opts.ID {
-		return err
-	}
-	if err := r.ended(); err != nil {
-		return err
-	}
-	if leader == "" {
+// learnTime waits until this member has applied an entry that the leader has stamped after the call.
+func (r *Replica) learnTime(ctx context.Context) error {
+	_, err := r.attempt(ctx, nil, CommandOptions{})
+	if errors.Is(err, raft.ErrLeadershipLost) {
+		// The caller's command has not been sent, so it may wait for the next leader.
 		return raft.ErrNoLeader
 	}
-	return raft.ErrNotLeader
+	return errors.Unwrap(err)
+}
+
+// try runs a command after the applied entries, at the given time or that of the last entry, whichever is later. It
+// returns the command as the trial has changed it.
+func (r *Replica) try(ctx context.Context, cmd []byte, o CommandOptions, at time.Time, loggedBy raft.PeerID) ([]byte, error) {
+	// Count the command as pending until the applier has tried it, so that callers get ErrBusy instead of piling up if
+	// the state machine hangs.
+	if err := r.admit(o.bytes(cmd)); err != nil {
+		return nil, err
+	}
+	c := message.Command{Kind: o.kind(), Data: o.appendData(nil, cmd)}
+	release := context.AfterFunc(r.life, func() { r.release(int64(raft.FrameHead + len(c.Data))) })
+	done := make(chan message.Verdict, 1)
+	r.applier.TryCommands(&message.Trial{Time: at, Commands: []message.Command{c}, MaxBytes: r.opts.MaxCommandBytes},
+		bridge.TrialOptions{Estimate: true, LoggedBy: loggedBy}, func(t message.Tried) {
+			if release() {
+				r.release(int64(raft.FrameHead + len(c.Data)))
+			}
+			done <- t.Verdicts[0]
+		})
+	select {
+	case v := <-done:
+		if v.Err != nil {
+			return nil, v.Err
+		}
+		return v.Data[len(c.Data)-len(cmd):], nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-r.life.Done():
+		return nil, context.Cause(r.life)
+	}
 }

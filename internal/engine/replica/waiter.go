@@ -35,11 +35,7 @@ func (r *Replica) newWaiter(cmd []byte, options CommandOptions) *waiter {
 	if !ok {
 		w = &waiter{call: newCall()}
 	}
-	w.replica, w.command = r, w.command[:0]
-	if options.Session != nil {
-		w.command = options.Session.Append(w.command)
-	}
-	w.command = append(w.command, cmd...)
+	w.replica, w.command = r, options.appendData(w.command[:0], cmd)
 	w.size = int64(raft.FrameHead + len(w.command))
 	w.options = options
 	return w
@@ -67,7 +63,7 @@ func (w *waiter) Proposal(now time.Duration) (core.Proposal, bool) {
 	w.dropLarge()
 	return core.Proposal{
 		Data: data, Kind: w.options.kind(), WaitForRoom: w.options.waitForRoom,
-		Version:    w.options.Version,
+		Version: w.options.Version, NeedsTrial: w.options.needsTrial,
 		ExpectTerm: w.options.ExpectTerm, NoForward: w.options.NoForward,
 	}, !w.Abandoned()
 }

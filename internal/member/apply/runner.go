@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/prefetch"
 )
 
@@ -29,6 +31,8 @@ type Runner struct {
 	mu      sync.Mutex
 	queue   Work
 	current Work // the work that is being applied
+	// trials holds the trials of commands that run once the queued work is done.
+	trials []queuedTrial
 	// pin is the callback of the pending snapshot request ([Runner.Pin]), or nil.
 	pin func(Cut, error)
 	// state is true if the pending [Runner.Pin] request needs the full state, and not only metadata.
@@ -72,6 +76,22 @@ func newRunner(a *Applier, report func(), failed func(error)) *Runner {
 func (r *Runner) Enqueue(w *Work) {
 	r.mu.Lock()
 	r.queue.Add(w)
+	r.mu.Unlock()
+	r.wakeUp()
+}
+
+// queuedTrial holds the arguments of [Runner.TryCommands].
+type queuedTrial struct {
+	trial   *message.Trial
+	options bridge.TrialOptions
+	done    func(message.Tried)
+}
+
+// TryCommands queues a call of [Applier.TryCommands] behind the work that is in the queue. The callback runs on the
+// applier's goroutine, or never if the runner ends first.
+func (r *Runner) TryCommands(t *message.Trial, o bridge.TrialOptions, done func(message.Tried)) {
+	r.mu.Lock()
+	r.trials = append(r.trials, queuedTrial{t, o, done})
 	r.mu.Unlock()
 	r.wakeUp()
 }
@@ -189,7 +209,7 @@ func (r *Runner) drain() {
 
 // step applies one batch of queued work. It returns false if the runner has ended.
 func (r *Runner) step() (alive bool) {
-	now, shrinks := r.swap()
+	now, trials, shrinks := r.swap()
 	returned := false
 	defer func() {
 		if panicked := recover(); !alive {
@@ -207,6 +227,11 @@ func (r *Runner) step() (alive bool) {
 	r.reportFault()
 	if !shrinks || !now.Empty() {
 		r.report()
+	}
+	for _, t := range trials {
+		if r.applier.fault == nil && !r.applier.halted() {
+			t.done(r.applier.TryCommands(t.trial, t.options))
+		}
 	}
 	if shrinks {
 		r.shrink()
@@ -237,7 +262,7 @@ func (r *Runner) abandon(now *Work, panicked any) {
 // state machine that this member no longer leads.
 func (r *Runner) finish() {
 	<-r.stop
-	w, _ := r.swap()
+	w, _, _ := r.swap()
 	w.Leads = r.applier.leads
 	// The runner has stopped, so this call applies nothing. It only closes the snapshots that are still queued.
 	w.Do(haltable{r.applier})
@@ -245,9 +270,9 @@ func (r *Runner) finish() {
 	r.applier.discard()
 }
 
-// swap dequeues all work, and reports whether [Runner.Shrink] has asked to free the buffers. The queue reuses the
+// swap dequeues all work and all trials, and reports whether [Runner.Shrink] has asked to free the buffers. The queue reuses the
 // previous batch's slices.
-func (r *Runner) swap() (w Work, shrinks bool) {
+func (r *Runner) swap() (w Work, trials []queuedTrial, shrinks bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	// Clearing these slices requires the lock, because [Runner.Stop] may read them concurrently.
@@ -255,7 +280,8 @@ func (r *Runner) swap() (w Work, shrinks bool) {
 	clear(r.current.Late)
 	r.begin(r.queue.Take(r.current))
 	shrinks, r.shrinks = r.shrinks, false
-	return r.current, shrinks
+	trials, r.trials = r.trials, nil
+	return r.current, trials, shrinks
 }
 
 // begin makes w the current work. The caller holds the lock.

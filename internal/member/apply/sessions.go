@@ -47,6 +47,7 @@ type sessions struct {
 	answers int
 	// bytes is the total size of the command results stored in all sessions.
 	bytes int
+	undo  sessionsUndo
 }
 
 func newSessions(l SessionLimits) *sessions {
@@ -120,8 +121,9 @@ func (t *sessions) take(c *message.Session) *settled {
 	case e == nil:
 		return refused(raft.Unknown, "%w", raft.ErrSessionExpired)
 	}
-	t.order.MoveToBack(e)
 	s := e.Value.(*session)
+	t.record(s, e)
+	t.order.MoveToBack(e)
 	t.settle(s, c.Answered)
 	i, found := s.find(c.Number)
 	sum := raft.Checksum(c.Command)
@@ -208,6 +210,7 @@ func (t *sessions) settle(s *session, answered uint64) {
 
 // add adds a session as the most recently used, and expires the oldest sessions beyond the limit.
 func (t *sessions) add(s *session) {
+	t.record(s, nil)
 	t.byID[s.id] = t.order.PushBack(s)
 	for len(t.byID) > t.limits.Sessions {
 		t.remove(t.order.Front())
@@ -215,6 +218,7 @@ func (t *sessions) add(s *session) {
 }
 
 func (t *sessions) remove(e *list.Element) {
+	t.record(e.Value.(*session), e)
 	s := t.order.Remove(e).(*session)
 	delete(t.byID, s.id)
 	t.answers -= len(s.answers)

@@ -6,6 +6,7 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -24,6 +25,7 @@ func (nobody) Restored(snapshot.Reader)         {}
 func (nobody) Discard(snapshot.Reader)          {}
 func (nobody) Offer()                           {}
 func (nobody) MakeRoom()                        {}
+func (nobody) Try(*message.Trial)               {}
 func (nobody) MadeRoom(time.Duration)           {}
 func (nobody) SetTenure(member.Tenure)          {}
 

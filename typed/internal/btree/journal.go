@@ -34,6 +34,12 @@ func (j *Journal) Keep() {
 	}
 }
 
+// KeepIn is like Keep, but moves the undo log to the end of outer's, so that outer.Undo also undoes these changes.
+func (j *Journal) KeepIn(outer *Journal) {
+	outer.changes = append(outer.changes, j.changes...)
+	j.Keep()
+}
+
 // Undo stops recording, and gives the trees the entries that they had when they were passed to Track.
 func (j *Journal) Undo() {
 	j.untrack()

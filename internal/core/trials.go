@@ -1,0 +1,249 @@
+package core
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core/metadata"
+	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A committed command that panics stops every member. So a state machine may ask the leader to let it try each command
+// first, on exactly the state, index and time with which the command will be applied. This changes no rule of the
+// paper: it only decides what the leader appends.
+//
+// Such a leader queues the commands that it accepts, its own and those of followers. It passes the front of the queue
+// to the state machine as a [message.Trial], with the uncommitted entries that precede those commands. If its log has
+// not grown when the verdicts return, it appends the commands that have passed. Otherwise it asks again.
+//
+// Invariant: a command is appended only at the index, with the time, and behind the entries that its trial has
+// assumed. By Log Matching (§5.3), every member that applies the command has applied the same entries before it.
+//
+// See docs/internals/decisions/0027-atomic-commands.md.
+
+const (
+	// These limits bound how long a trial occupies the state machine. They equal those of a batch that is applied.
+	maxTrialCommands = 1024
+	maxTrialBytes    = 1 << 20
+
+	// A trial first runs the uncommitted entries again. maxReplays limits how many it runs for each new command, so
+	// that the work does not grow with the latency of commits. A trial that would exceed the limit waits for more
+	// commands, or for a commit.
+	maxReplays = 8
+)
+
+// trials holds the commands that a leader has accepted, but not yet appended. They count against
+// Options.MaxPendingBytes.
+type trials struct {
+	queue []untried
+	// running is set from the output of a trial until its verdicts return. Only one trial runs at a time.
+	running bool
+	// void is set if the commands of the running trial have left the queue.
+	void bool
+	// begunAt is when the running trial was output, and entryTime is the timestamp that it assumes.
+	begunAt   time.Duration
+	entryTime time.Time
+}
+
+// untried is a command that waits for its trial.
+type untried struct {
+	message.Command
+	// batch is the forwarded batch that has the command, or nil for a proposal of this member.
+	batch *untriedBatch
+	// id is the command's position in its batch, or else the ID of its proposal.
+	id uint64
+}
+
+func (u *untried) bytes() int { return raft.FrameHead + len(u.Data) }
+
+// untriedBatch is a follower's batch of commands, whose reply waits until all of them have an outcome.
+type untriedBatch struct {
+	from  raft.PeerID
+	reply *message.ProposeReply
+	left  int
+}
+
+// triesCommands reports whether the state machine of this member needs trials.
+func (c *Core) triesCommands() bool { return c.o.Tries != nil && c.o.Tries(c.o.Schema) }
+
+// leaderTriesCommands reports whether this follower's leader is known to try the commands that it gets.
+func (c *Core) leaderTriesCommands() bool {
+	schema := metadata.SchemaOf(c.configuration(), c.leader)
+	return schema != "" && c.o.Tries != nil && c.o.Tries(schema)
+}
+
+// queueForTrial accepts a command that has passed the leader's checks. It retains u.Data.
+func (c *Core) queueForTrial(u untried) {
+	t := &c.leading.trials
+	t.queue = append(t.queue, u)
+	c.pendingBytes += int64(u.bytes())
+	if u.batch != nil {
+		u.batch.left++
+	}
+}
+
+// beginTrial outputs the next trial, if one is due.
+func (c *Core) beginTrial() {
+	if c.leading == nil || len(c.leading.trials.queue) == 0 {
+		return
+	}
+	t, last, commit := &c.leading.trials, c.tail.Last(), c.box.Commit()
+	// The state machine must have been given all committed entries, and the newest configuration, which may change how
+	// it applies commands. The term's first entry is a configuration, so all later entries are this leader's own.
+	if t.running || c.dispatched < commit || c.configuration().Index > commit {
+		return
+	}
+	count := t.nextCommands()
+	if count == 0 || last.Index-commit > raft.Index(maxReplays*count) {
+		return
+	}
+	inFlight := c.tail.Entries(commit+1, last.Index, math.MaxInt)
+	// Wait for the commit of entries that are no longer in memory, and of those that may replace the whole state.
+	if len(inFlight) < int(last.Index-commit) ||
+		slices.ContainsFunc(inFlight, func(e raft.Entry) bool { return e.Kind == raft.EntryRestore }) {
+		return
+	}
+	t.running, t.begunAt, t.entryTime = true, c.now, c.entryTime()
+	trial := &message.Trial{After: last, Time: t.entryTime, InFlight: slices.Clone(inFlight),
+		Commands: make([]message.Command, count), MaxBytes: c.o.MaxCommandBytes}
+	for i := range count {
+		trial.Commands[i] = t.queue[i].Command
+	}
+	c.out.Trial = trial
+}
+
+// nextCommands returns how many commands at the front of the queue fit into one trial.
+func (t *trials) nextCommands() (count int) {
+	bytes := 0
+	for count < min(len(t.queue), maxTrialCommands) && t.queue[count].Kind != raft.EntryRestore && bytes < maxTrialBytes {
+		bytes += t.queue[count].bytes()
+		count++
+	}
+	return count
+}
+
+// Tried passes the verdicts of a trial to the core, which appends the commands that have passed.
+func (c *Core) Tried(now time.Duration, tried message.Tried) {
+	c.advance(now)
+	if c.leading == nil || tried.After.Term != c.term() {
+		return
+	}
+	t := &c.leading.trials
+	invariant.Check(t.running, "a trial that ends has begun, and ends once", uint64(tried.After.Index))
+	void := t.void
+	t.running, t.void = false, false
+	if void || tried.After != c.tail.Last() {
+		return
+	}
+	r := entryBatch{time: t.entryTime}
+	settled, shifted := 0, false
+	for _, v := range tried.Verdicts {
+		u := &t.queue[settled]
+		// Check the command again: the trial may have changed it, and a transfer may have begun, or a disk filled up.
+		refusal := c.readmit(u, v.Data)
+		if refusal == nil && shifted {
+			break
+		}
+		// The trial has assumed that a command without an error is appended. If that command is refused after all, the
+		// later verdicts are void.
+		shifted = shifted || (refusal != nil && v.Err == nil)
+		if refusal == nil && v.Err != nil {
+			refusal = message.ErrFailsTrial
+		}
+		c.settle(&r, u, v.Data, refusal)
+		settled++
+	}
+	c.finishSettling(&r, settled)
+}
+
+// readmit returns an error if a queued command, with the data that its trial has given it, can't be appended now.
+func (c *Core) readmit(u *untried, data []byte) error {
+	if err := c.admitNow(u.Kind, u.Data, u.ExpectTerm); err != nil || data == nil {
+		return err
+	}
+	err := c.admitSchemas(u.Kind, data)
+	if u.batch != nil {
+		return forFollower(err)
+	}
+	return err
+}
+
+// appendRestoreChunks appends the chunks of a backup that have reached the front of the queue. They need no trial, and
+// are queued only to keep the order of proposals.
+func (c *Core) appendRestoreChunks() {
+	if c.leading == nil {
+		return
+	}
+	t, settled := &c.leading.trials, 0
+	var r entryBatch
+	for ; settled < len(t.queue) && t.queue[settled].Kind == raft.EntryRestore; settled++ {
+		u := &t.queue[settled]
+		c.settle(&r, u, u.Data, c.readmit(u, u.Data))
+	}
+	c.finishSettling(&r, settled)
+}
+
+// refuseUntried refuses all queued commands before this leader hands over, so that their callers can safely try the
+// next leader.
+func (c *Core) refuseUntried() {
+	t := &c.leading.trials
+	var none entryBatch
+	for i := range t.queue {
+		c.settle(&none, &t.queue[i], nil, raft.ErrTransferring)
+	}
+	t.void = t.running
+	c.finishSettling(&none, len(t.queue))
+}
+
+// settle adds a queued command to the batch r with the given data, or refuses it, and tells its proposer.
+func (c *Core) settle(r *entryBatch, u *untried, data []byte, refusal error) {
+	var at raft.LogID
+	c.pendingBytes -= int64(u.bytes())
+	if refusal == nil {
+		// Count the command at the size with which it was accepted, or what its trial has added could exceed the limit.
+		at = c.addToBatch(r, data, u.Kind, u.bytes())
+	}
+	b := u.batch
+	if b == nil {
+		c.out.Placed = append(c.out.Placed, Placed{ID: u.id, At: at, Err: refusal})
+		return
+	}
+	b.reply.At[u.id], b.reply.Refused[u.id] = at, message.RefusalOf(refusal)
+	b.left--
+	if b.left == 0 {
+		c.leading.forwarded.Answered(b.from, b.reply)
+		c.send(b.from, b.reply)
+	}
+}
+
+// finishSettling appends the batch r, and removes the given number of settled commands from the queue.
+func (c *Core) finishSettling(r *entryBatch, settled int) {
+	if settled == 0 {
+		return
+	}
+	c.appendBatch(r)
+	t := &c.leading.trials
+	clear(t.queue[:settled])
+	t.queue = t.queue[settled:]
+	// A refused command has made room.
+	c.takeWaiting()
+}
+
+// trialStalled reports whether the running trial has waited for the given time, without any progress of the state
+// machine.
+func (c *Core) trialStalled(d time.Duration) bool {
+	return c.leading != nil && c.leading.trials.running && c.now-max(c.leading.trials.begunAt, c.appliedAt) >= d
+}
+
+// failUntried fails this member's own queued commands when its leadership ends. Followers give up on theirs when they
+// learn of that.
+func (c *Core) failUntried(t *trials) {
+	for i := range t.queue {
+		if u := &t.queue[i]; u.batch == nil {
+			c.out.Placed = append(c.out.Placed, Placed{ID: u.id, Err: raft.ErrNoLeader})
+		}
+	}
+}

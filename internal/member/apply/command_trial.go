@@ -1,0 +1,93 @@
+package apply
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// TryCommands runs the entries in flight and then the commands of t, as Apply would, and undoes them all. It returns no
+// verdicts if the applied entries are not those that t assumes, because the leader's log has then grown.
+//
+// If t.After is zero, the commands are tried directly after the applied entries.
+func (a *Applier) TryCommands(t *message.Trial, o bridge.TrialOptions) message.Tried {
+	tried, after := message.Tried{After: t.After}, t.After
+	if after.Index == 0 {
+		after = a.applied
+	}
+	if a.fault != nil || after.Index < a.applied.Index || after.Index-a.applied.Index > raft.Index(len(t.InFlight)) {
+		return tried
+	}
+	run := commandTrial{Applier: a, latest: a.time}
+	a.sessions.begin()
+	defer a.sessions.rollBack()
+	a.typed.Try(o, func(m bridge.Trial) {
+		for _, e := range t.InFlight[len(t.InFlight)-int(after.Index-a.applied.Index):] {
+			if command, runs := run.next(e); runs {
+				m.Replay(command)
+			}
+		}
+		tried.Verdicts = run.tryAll(m, t, after)
+	})
+	return tried
+}
+
+// commandTrial decides for the entries of a trial what [Applier.Apply] decides for committed ones: their times, and
+// whether the command of a session runs.
+type commandTrial struct {
+	*Applier
+	// latest is the highest timestamp of the entries so far.
+	latest time.Time
+}
+
+// next returns the entry that the state machine would get for e, or false if it would get none.
+func (r *commandTrial) next(e raft.Entry) (command raft.Entry, runs bool) {
+	if e.Time.After(r.latest) {
+		r.latest = e.Time
+	}
+	e.Time = r.latest
+	if e.Kind != raft.EntrySession {
+		return asCommand(&e, e.Data), true
+	}
+	// The leader has checked that the entry can be decoded.
+	c, _ := message.DecodeSession(e.Data)
+	return asCommand(&e, c.Command), r.sessions.take(r.asSent(&c)) == nil
+}
+
+// tryAll tries the commands of t as the entries that follow the given one.
+func (r *commandTrial) tryAll(m bridge.Trial, t *message.Trial, after raft.LogID) []message.Verdict {
+	verdicts := make([]message.Verdict, 0, len(t.Commands))
+	for _, c := range t.Commands {
+		e, runs := r.next(raft.Entry{Term: after.Term, Index: after.Index + 1, Kind: c.Kind, Time: t.Time, Data: c.Data})
+		v, inSession := message.Verdict{Data: c.Data}, c.Kind == raft.EntrySession
+		if runs {
+			head := c.Data[:len(c.Data)-len(e.Data)]
+			v.Data, v.Err = m.Try(e, t.MaxBytes-len(head), inSession)
+			if inSession && v.Err == nil {
+				v.Data = slices.Concat(head, v.Data)
+			}
+		}
+		verdicts = append(verdicts, v)
+		if v.Err == nil {
+			after.Index++
+		} else if inSession {
+			// The session table has counted a command that gets no entry, so it is wrong for the later commands.
+			break
+		}
+	}
+	return verdicts
+}
+
+// asSent returns c with the command exactly as the client submitted it. A trial may add data to a command, and that
+// data can differ between retries. Stripping the data lets deduplication see that a retry equals the original.
+func (a *Applier) asSent(c *message.Session) *message.Session {
+	if a.typed == nil {
+		return c
+	}
+	sent := *c
+	sent.Command = a.typed.BeforeTrial(c.Command)
+	return &sent
+}

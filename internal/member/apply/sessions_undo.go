@@ -1,0 +1,77 @@
+package apply
+
+import (
+	"container/list"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// sessionsUndo records what [sessions.take] changes during a trial of commands.
+type sessionsUndo struct {
+	// recording is true between begin and rollBack.
+	recording bool
+	// answers and bytes are the totals of the table before the trial.
+	answers, bytes int
+	// originals holds the content that each changed session had before the trial.
+	originals map[*session]session
+	moves     []sessionMove
+}
+
+// sessionMove says where a session was in the table's order before it was added, used or removed.
+type sessionMove struct {
+	session *session
+	// listed is false if the session was not in the table.
+	listed bool
+	// next is the ID of the session that followed, or "" if this one was the last.
+	next raft.SessionID
+}
+
+// begin makes the table record its changes until rollBack is called.
+func (t *sessions) begin() {
+	t.undo = sessionsUndo{recording: true, answers: t.answers, bytes: t.bytes}
+}
+
+// record must be called before a session is changed, moved or removed. e is nil for a session that is being added.
+func (t *sessions) record(s *session, e *list.Element) {
+	u := &t.undo
+	if !u.recording {
+		return
+	}
+	move := sessionMove{session: s, listed: e != nil}
+	if e != nil && e.Next() != nil {
+		move.next = e.Next().Value.(*session).id
+	}
+	u.moves = append(u.moves, move)
+	if _, saved := u.originals[s]; saved {
+		return
+	}
+	if u.originals == nil {
+		u.originals = map[*session]session{}
+	}
+	u.originals[s] = *s
+	s.answers = slices.Clone(s.answers)
+}
+
+// rollBack undoes all changes since begin.
+func (t *sessions) rollBack() {
+	u := t.undo
+	for _, move := range slices.Backward(u.moves) {
+		id := move.session.id
+		if e := t.byID[id]; e != nil {
+			t.order.Remove(e)
+			delete(t.byID, id)
+		}
+		switch {
+		case !move.listed:
+		case move.next == "":
+			t.byID[id] = t.order.PushBack(move.session)
+		default:
+			t.byID[id] = t.order.InsertBefore(move.session, t.byID[move.next])
+		}
+	}
+	for s, original := range u.originals {
+		*s = original
+	}
+	t.answers, t.bytes, t.undo = u.answers, u.bytes, sessionsUndo{}
+}

@@ -1,0 +1,126 @@
+package typed_test
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// mixer depends on all earlier commands, and on their indexes and times.
+type mixer struct {
+	Sum    uint64
+	Cells  typed.Map[uint64, uint64]
+	Recent []uint64 `codec:",small"`
+}
+
+// newMixer returns a program whose command passes what it has seen to the given function, and then fails or panics for
+// some states.
+func newMixer(saw func(raft.Index, uint64), opts ...typed.Option) (*typed.App[mixer], *typed.CommandOf[uint64, none]) {
+	app := typed.New[mixer](opts...)
+	return app, typed.Command(app, "mix", func(m *mixer, e raft.Entry, n uint64) (none, error) {
+		cell, _ := m.Cells.Get(n % 5)
+		m.Sum = (m.Sum+cell+n+uint64(e.Index)+uint64(e.Time.UnixNano())+uint64(len(m.Recent)))*0x9e3779b97f4a7c15 + 1
+		m.Cells.Set(n%5, m.Sum)
+		m.Recent = append(m.Recent[len(m.Recent)/3:], n)
+		saw(e.Index, m.Sum)
+		switch m.Sum >> 61 {
+		case 0:
+			panic("the mixer has jammed")
+		case 1:
+			return none{}, errors.New("the mixer is full")
+		case 2:
+			m.Cells = typed.Map[uint64, uint64]{}
+		}
+		return none{}, nil
+	})
+}
+
+// A leader tries batches of commands behind any number of unapplied entries. Keys repeat, expire and fill their table,
+// and callers disagree on its limits. With odd seeds another member lacks the option, so nothing is rolled back.
+func TestTrialSeesExactlyWhatTheEntryWillSee(t *testing.T) {
+	for seed := range uint64(16) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 2))
+			onTrial, applying := map[raft.Index]uint64{}, false
+			app, mix := newMixer(func(i raft.Index, sum uint64) {
+				if applying {
+					require.Equal(t, onTrial[i], sum, "entry %d", i)
+				}
+				onTrial[i] = sum
+			}, typed.Atomic(), typed.KeyLimits(time.Minute, 6, 100))
+			plain, _ := newMixer(func(raft.Index, uint64) {})
+			_, forgetful := newMixer(nil, typed.Atomic(), typed.KeyLimits(10*time.Second, 6, 100))
+			leader, follower := app.NewMachine(), plain.NewMachine()
+			own, _ := bridge.GateOf("n1", leader)
+			other, _ := bridge.GateOf("n2", follower)
+			conf := raft.Configuration{Schemas: []raft.Schema{{Members: []raft.PeerID{"n2"}, Data: []string{own, other}[seed%2]}}}
+			leader.(fsm.ConfigurationWatcher).OnConfiguration(conf)
+
+			var inFlight []raft.Entry
+			next, panics := raft.Entry{Term: 1, Index: 1, Kind: raft.EntryCommand, Time: time.Unix(1e9, 0)}, 0
+			draw := func() []byte {
+				n := r.Uint64N(12)
+				key := fmt.Sprint(n)
+				switch r.IntN(4) {
+				case 0:
+					return mix.Encode(n)
+				case 1:
+					return encodedFor(t, mix, n, typed.ExpiringKey(key, next.Time.Add(time.Duration(r.IntN(30)-3)*time.Second)))
+				case 2:
+					return forgetful.Encode(n, typed.Key(key))
+				}
+				return mix.Encode(n, typed.Key(key))
+			}
+			for range 100 {
+				next.Time = next.Time.Add(time.Duration(r.IntN(9000)) * time.Millisecond)
+				bridge.MachineOf(leader).Try(bridge.TrialOptions{}, func(trial bridge.Trial) {
+					for _, e := range inFlight {
+						trial.Replay(e)
+					}
+					for range r.IntN(5) {
+						e := next
+						e.Data = draw()
+						data, err := trial.Try(e, 1<<20, false)
+						if err != nil {
+							require.ErrorContains(t, err, "jammed")
+							delete(onTrial, e.Index)
+							panics++
+							continue
+						}
+						e.Data = data
+						inFlight = append(inFlight, e)
+						next.Index++
+					}
+				})
+				applying = true
+				for range r.IntN(len(inFlight) + 1) {
+					require.Equal(t, follower.Apply(inFlight[0]), leader.Apply(inFlight[0]))
+					inFlight = inFlight[1:]
+				}
+				applying = false
+				require.Equal(t, snapshotOf(follower), snapshotOf(leader))
+			}
+			require.Positive(t, panics)
+		})
+	}
+}
+
+// encodedFor returns the bytes that Do sends with an option that Encode does not take.
+func encodedFor(t *testing.T, c *typed.CommandOf[uint64, none], n uint64, o typed.DoOption) []byte {
+	app, _ := newMixer(func(raft.Index, uint64) {})
+	d := newDirect(t, app.NewMachine())
+	func() {
+		defer func() { _ = recover() }()
+		_, _ = c.Do(t.Context(), d, n, o)
+	}()
+	return d.entry.Data
+}
