@@ -54,6 +54,8 @@ type method struct {
 	run func(state any, e raft.Entry, arg []byte, localTimes bool) ([]byte, error)
 	// args and results encode the argument and the result.
 	args, results coder
+	// hasRandom is true if a command's argument has a field with the tag "random"; see [Key].
+	hasRandom bool
 
 	// shape describes a query's result type, so that a remote replica can check that its own type is compatible. It is
 	// nil for a command.
@@ -222,6 +224,7 @@ func (r *registry) addMethod(kind usage, m *method, arg, result reflect.Type, op
 		m.shape = shapeOf(m.results.packed, result)
 	} else {
 		m.results.packed.WriteZeros()
+		m.hasRandom = hasRandomField(arg, map[reflect.Type]bool{})
 	}
 	check("", r.register(kind, m, opts))
 }

@@ -25,6 +25,9 @@ func (m *method) doCommand(ctx context.Context, to Target, arg any, o DoOption, 
 
 func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result any) error {
 	cmd, err := m.encode(arg, o.key)
+	if err == nil && o.key != "" && m.hasRandom {
+		cmd, err = m.withRequestHash(cmd)
+	}
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = m.machineOf(n)
 	} else if r := routerOf(to); err == nil && r != nil {
@@ -62,6 +65,11 @@ func (m *method) send(ctx context.Context, to Target, cmd []byte, o DoOption, re
 		gate = append(gate, node.ExpectTerm(o.term))
 	}
 	r, err := to.Apply(ctx, cmd, gate...)
+	if err != nil {
+		if plain := withoutRequestHash(cmd, err); plain != nil {
+			r, err = to.Apply(ctx, plain, gate...)
+		}
+	}
 	if err != nil {
 		return err
 	}

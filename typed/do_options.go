@@ -22,8 +22,13 @@ type DoOption struct {
 // Key sets an idempotency key. The command is applied only once, however often and on whichever member it is called
 // with that key. Every such call gets the same result or error, even after restarts, for the time set by [KeyLimits].
 //
-// Using the key with another command or argument fails with [ErrKeyReused]. So a retry must not put a new timestamp or
-// random number into the argument. To retry across an upgrade that replaces the command, see [Replaces].
+// Using the key with another command or argument fails with [ErrKeyReused]. To retry across an upgrade that replaces
+// the command, see [Replaces].
+//
+// If each attempt puts a new secret, id or timestamp into the argument, give that field the tag `codec:",random"`. A
+// retry may then differ in the field. It gets the first result, and its own value is never used, so have the command
+// return the value. The tag has no effect in [CommandOf.Encode], and while a member runs release 7 or 8 of this
+// library. A member of an earlier release stops at such a command.
 //
 // A key is any string, such as one from crypto/rand.Text. The empty string means no key. All callers of a group share
 // one namespace of keys, so use service.Key for a key that a client has sent.

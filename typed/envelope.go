@@ -29,6 +29,8 @@ const (
 	flagExpiry = 1 << 3
 	// flagRefused marks a command that has failed on trial. The entry contains the error reply.
 	flagRefused = 1 << 4
+	// flagRequest marks a command that has the hash of its request; see [method.requestHash].
+	flagRequest = 1 << 5
 	// flagOwnSnapshot marks a snapshot written by the state's own Snapshot method.
 	flagOwnSnapshot = 1 << 1
 	// flagStaged marks the snapshot of a new group that still waits for a backup to be restored into it; see
@@ -66,6 +68,11 @@ type envelope struct {
 	// expiryOmitted is true if the command has an [ExpiringKey], but the sender has left out the expiry time because
 	// older members could not decode it.
 	expiryOmitted bool
+
+	// request is the sender's hash of the name and of the argument without its random fields. It is valid only if
+	// hasRequest is true.
+	request    hash
+	hasRequest bool
 }
 
 // hash is a SHA-256 hash, truncated to its first 16 bytes.
@@ -78,6 +85,9 @@ func hashOf(b []byte) hash {
 
 // fingerprint hashes the name and the argument, to distinguish a retry from another command with the same key.
 func (c *envelope) fingerprint() hash {
+	if c.hasRequest {
+		return c.request
+	}
 	var room [256]byte
 	return hashOf(append(appendBytes(room[:0], c.name), c.arg...))
 }
@@ -92,7 +102,7 @@ func flag(set bool, bit byte) byte {
 func (c *envelope) append(b []byte) []byte {
 	b = append(b, commandMagic...)
 	b = append(b, formatVersion, flag(c.ownCodec, flagOwnCodec)|flag(c.keyed, flagKey)|flag(c.atomic, flagAtomic)|
-		flag(c.expires != 0, flagExpiry)|flag(c.refusal != nil, flagRefused))
+		flag(c.expires != 0, flagExpiry)|flag(c.refusal != nil, flagRefused)|flag(c.hasRequest, flagRequest))
 	b = binary.AppendUvarint(b, c.since)
 	// Encode the boolean c.expiryOmitted by padding the preceding varint with a redundant zero byte. Older members
 	// would reject a new flag bit, but they decode the padded varint as the same number.
@@ -110,6 +120,9 @@ func (c *envelope) append(b []byte) []byte {
 	if c.expires != 0 {
 		b = binary.AppendUvarint(b, uint64(c.expires))
 	}
+	if c.hasRequest {
+		b = append(b, c.request[:]...)
+	}
 	if c.refusal != nil {
 		b = appendBytes(b, c.refusal)
 	}
@@ -122,7 +135,7 @@ func decodeEnvelope(b []byte) (c envelope, err error) {
 		return c, errors.New("it was not made by package typed")
 	}
 	flags := rest[1]
-	if err := checkFormat(rest[0], flags&^(flagAtomic|flagExpiry|flagRefused)); err != nil {
+	if err := checkFormat(rest[0], flags&^(flagAtomic|flagExpiry|flagRefused|flagRequest)); err != nil {
 		return c, err
 	}
 	r := fields{rest: rest[2:]}
@@ -139,6 +152,10 @@ func decodeEnvelope(b []byte) (c envelope, err error) {
 	if flags&flagExpiry != 0 {
 		c.expires = int64(r.number())
 	}
+	c.hasRequest = flags&flagRequest != 0
+	if c.hasRequest {
+		copy(c.request[:], r.take(uint64(len(c.request))))
+	}
 	if flags&flagRefused != 0 {
 		c.refusal = r.bytes()
 	}
@@ -151,6 +168,9 @@ func decodeEnvelope(b []byte) (c envelope, err error) {
 	}
 	if flags&flagExpiry != 0 && (!c.keyed || c.expires <= 0 || c.expiryOmitted) {
 		return c, errors.New("the expiry of its key is invalid")
+	}
+	if c.hasRequest && !c.keyed {
+		return c, errors.New("it has the hash of a request, but no key")
 	}
 	return c, nil
 }

@@ -126,6 +126,9 @@ func (m gate) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
 			return errOldMembers
 		}
 		s := all.find(data)
+		if c.hasRequest && s.level() < levelRandomFields {
+			return errNoRequestHash
+		}
 		if c.expires != 0 && s.level() < levelControl {
 			// The member is too old to decode a command with an [ExpiringKey], for example because it was just
 			// downgraded.

@@ -21,6 +21,8 @@ const (
 	// levelLeaderTrial means that the member, as a leader, tries each [Atomic] command at its exact place in the log.
 	// Such a member also knows that a witness runs no program.
 	levelLeaderTrial
+	// levelRandomFields means that the member decodes the hash of a request. It came with the same release.
+	levelRandomFields = levelLeaderTrial
 
 	ownLevel = levelLeaderTrial
 )

@@ -83,6 +83,9 @@ func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 	if m == nil {
 		return nil
 	}
+	if reply := m.recallRandom(t, key, arg); reply != nil {
+		return reply
+	}
 	if released, ok := m.withZeros(arg); ok {
 		earlier := envelope{name: []byte(m.name), arg: released}
 		if reply := t.recall(key, earlier.fingerprint()); reply[0] != replyReused {

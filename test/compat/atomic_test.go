@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/typed"
 )
 
 // TestLongAtomicStored continues from each release's golden directories of groups with atomic commands, keys that
@@ -27,8 +29,8 @@ func TestLongAtomicStored(t *testing.T) {
 func TestLongUpgradeOfAnAtomicService(t *testing.T) {
 	long(t)
 	recentReleases(t, withAtomic, func(t *testing.T, r release) {
-		build := func(name string, s source) version { return s.typedVersion(t, name, "atomic", "atomic_routes") }
-		g := startHeldAtomicGroup(t, build("old", r.source(t)), build("new", checkout(t)))
+		g := startHeldAtomicGroup(t, r.source(t).typedVersion(t, "old", "atomic", "atomic_routes", "token_plain"),
+			checkout(t).typedVersion(t, "new", "atomic", "atomic_routes", "token_random"))
 		a, b, c := g.members[0], g.members[1], g.members[2]
 		// The long name of the counter makes each command worth compressing.
 		endLoad, endBadLoad := g.load(strings.Repeat("load", 100), g.members), g.badLoad()
@@ -37,6 +39,7 @@ func TestLongUpgradeOfAnAtomicService(t *testing.T) {
 		for _, pair := range [][2]*member{{a, b}, {b, a}} {
 			g.catchUpBySnapshot(pair[0], pair[1])
 			g.verifyAtomicUnder(pair[0])
+			g.under(pair[0], func() { g.verifyToken(a) })
 			require.Zero(t, g.summary(pair[0]).Expired, "timers that have expired in a held group")
 			require.Zero(t, g.receiver.count(), "events that a held group has delivered")
 		}
@@ -72,7 +75,7 @@ func TestLongUpgradeOfAnAtomicService(t *testing.T) {
 func TestLongUpgradeThatOptsInToAtomic(t *testing.T) {
 	long(t)
 	withWitnesses.skipIfOld(t)
-	g := startTypedGroup(t, withWitnesses.source(t).typedVersion(t, "old", "options"), checkout(t).typedVersion(t, "new", "atomic", "atomic_routes"))
+	g := startTypedGroup(t, withWitnesses.source(t).typedVersion(t, "old", "options"), checkout(t).typedVersion(t, "new", "atomic", "atomic_routes", "token_random"))
 	a, b := g.members[0], g.members[1]
 	endLoad := g.load("load", g.members)
 
@@ -180,6 +183,24 @@ func (g *typedGroup) verifyClaim(first, second *member) {
 	g.mustFail(second, path(name, "second", expires), `"claim" would panic`)
 	require.Equal(g.t, answer, claim(second), "the answer of %v to a retry", second)
 	g.mustFail(second, path("slips", name, 1), "expired")
+}
+
+// verifyToken sends a command with a random field twice. A member that can't decode the hash of its request must never
+// get that hash, so the retry may be refused. But the command runs once.
+func (g *typedGroup) verifyToken(m *member) {
+	c := g.client(rand.Text())
+	c.least, c.most = 1, 1
+	for range 2 {
+		g.must("a token", func(m *member) error {
+			if _, err := m.call("POST", "/tokens/"+c.counter); err != nil && !strings.Contains(err.Error(), typed.ErrKeyReused.Error()) {
+				return err
+			}
+			return nil
+		}, m)
+	}
+	for _, m := range g.members {
+		g.must("a read", c.read, m)
+	}
 }
 
 // mustFail repeats a write until its error has the wanted text. The write must never succeed.

@@ -248,6 +248,9 @@ type Tag struct {
 	// Small is set by the tag `codec:",small"`. With it, the user declares that the field is cheap to copy, so
 	// typed.Atomic may deep-copy it before each command in order to roll back a failed command.
 	Small bool
+	// Random is set by the tag `codec:",random"`. With it, the user declares that the field of a command's argument may
+	// differ between the attempts of one request.
+	Random bool
 	// Unknown is the first unrecognized option in the struct tag, or empty if there is none.
 	Unknown string
 }
@@ -262,6 +265,8 @@ func TagOf(f reflect.StructField) Tag {
 			tag.Unshared = true
 		case "small":
 			tag.Small = true
+		case "random":
+			tag.Random = true
 		default:
 			tag.Unknown = cmp.Or(tag.Unknown, option)
 		}
