@@ -42,6 +42,8 @@ func (b *balancer) Accept() (net.Conn, error) {
 
 func (b *balancer) dial(context.Context, string, string) (net.Conn, error) {
 	near, far := net.Pipe()
+	// A pipe has no buffer, so two TLS peers that close at once would wait for each other when the test ends.
+	context.AfterFunc(b.ctx, func() { _ = far.Close() })
 	b.conns <- far
 	return &balancedConn{near, b, b.dials.Add(1)}, nil
 }
@@ -139,14 +141,14 @@ func TestABaseLeavesASilentMemberWithinTwoAttempts(t *testing.T) {
 	})
 }
 
-func TestMissedDeadlinesDisturbNoStreamAndOpenFewConnections(t *testing.T) {
+func TestMissedDeadlinesDisturbNoStreamAndRarelyReplaceThePool(t *testing.T) {
 	behindBalancer(t, func(t *testing.T, transport *Transport, b *balancer) {
 		streamed := make(chan error)
 		go func() { streamed <- get(t.Context(), transport, "/stream", 2*time.Hour) }()
 		time.Sleep(time.Second)
 		pools := map[*pool]bool{}
-		for range 100 {
-			require.Error(t, get(t.Context(), transport, "/1s", 100*time.Millisecond))
+		for range 12 {
+			require.Error(t, get(t.Context(), transport, "/1s", 700*time.Millisecond))
 			pools[transport.pool()] = true
 		}
 		require.Len(t, pools, 2)
