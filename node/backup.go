@@ -89,8 +89,9 @@ func (g guardedWriter) Write(p []byte) (int, error) {
 // and [raft.ErrFormat], and the group keeps its state.
 //
 // Later commands must get higher indexes than the backup's last index. So a shorter log, as in a new group, is first
-// padded with no-op entries. Padding is slow if the backup's index is high: use [Import], or bootstrap the group with
-// [Options].FirstIndex.
+// padded with no-op entries. If it lacks more than 100,000, it skips them instead: all members restore a snapshot of the
+// present state that has the higher index. Until a majority has done so, the group can't replace its leader. A group
+// with a witness skips only if it has two full voters, and both run.
 //
 // Then the backup is sent through the log, so every member's log grows by the size of the backup. Commands that are
 // committed before the backup's last chunk are lost with the old state, although their callers got a result. No

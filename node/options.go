@@ -48,8 +48,8 @@ type Options struct {
 	// may under [Start], and may not in a [Host].
 	Bootstrap BootstrapMode
 	// FirstIndex is the first log index of a group that this member bootstraps with an empty directory. It must be the
-	// same on all of Peers. If you plan to restore a backup, set it above the backup's index, so that [Node.Restore]
-	// need not fill the gap with no-op entries. Default: 1.
+	// same on all of Peers. If it is above the index of a backup, [Node.Restore] need not first advance the log.
+	// Default: 1.
 	FirstIndex raft.Index
 	// Origin, if set, restricts which group a member without data may join. It must equal the group's
 	// [raft.Configuration].Origin, a checksum of its initial configuration. Package autopilot sets it.

@@ -170,7 +170,7 @@ func explainChunk(data []byte) string {
 	switch {
 	case err != nil:
 		return "a piece of a backup that this version can't read: " + err.Error()
-	case c.Number == message.RestorePadding:
+	case c.Number >= message.RestoreSkip:
 		return "padding up to the index of a backup"
 	case c.Abandon:
 		return "a restore is abandoned: the state stays as it is"

@@ -72,6 +72,7 @@ func (c *Core) askForState() {
 func (c *Core) offerSnapshot(to raft.PeerID, i raft.Index) {
 	i = max(i, c.firstToOffer())
 	switch {
+	case c.skipWithholds(to):
 	case c.o.Witness:
 	case c.snapshot.Last.Index >= i:
 		c.send(to, &message.InstallSnapshot{Meta: c.snapshot})

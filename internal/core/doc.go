@@ -72,6 +72,7 @@
 //	trials.go             the state machine tries each command before the leader appends it
 //	lease_reads.go        reads without a message: leases, and bounded staleness
 //	wall_clock.go         the time of entries, and clocks that jump
+//	index_skip.go         the log skips ahead to the index of a backup
 //	member_metadata.go    versions, labels, schemas, and comparisons of the states
 //
 // Surviving trouble:

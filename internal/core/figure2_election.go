@@ -63,6 +63,8 @@ func (c *Core) electable() bool {
 	// A member that has lost its configuration can't tell whether it has a quorum of votes.
 	case !c.knowsConfiguration():
 		return false
+	case c.role != Leader && c.awaitsSkipSnapshot():
+		return false
 	// This member has lost its disk, and is catching up. Its outdated configuration wrongly shows it as the sole voter,
 	// so it must not campaign.
 	case c.foundedElsewhere():

@@ -201,6 +201,7 @@ func (c *Core) appendEntries(kind raft.EntryKind, data [][]byte) {
 // appendEntriesAt is appendEntries with the given timestamp.
 func (c *Core) appendEntriesAt(at time.Time, kind raft.EntryKind, data [][]byte) {
 	invariant.Check(c.role == Leader, "only a leader appends entries of its own", uint64(c.role))
+	invariant.Check(!c.awaitsSkipSnapshot(), "the log stays as it is while the snapshot of a skip is written")
 	size := 0
 	for _, d := range data {
 		size += raft.FrameHead + len(d)
@@ -218,6 +219,7 @@ func (c *Core) appendEntriesAt(at time.Time, kind raft.EntryKind, data [][]byte)
 		err := c.tail.Append(e)
 		invariant.Check(err == nil, "a leader's own entries are well formed")
 		c.room.countAppended([]raft.Entry{e})
+		c.noteSkipRequest(&e)
 	}
 	invariant.Check(len(slab) <= size, "the slab was sized for the entries",
 		uint64(len(slab)), uint64(size))

@@ -167,7 +167,7 @@ func (c *Core) Take(o *Output) bool {
 	return o.Write.Seq != 0 || len(o.Messages) > 0 || len(o.Apply) > 0 || len(o.Fetches) > 0 ||
 		len(o.Placed) > 0 || len(o.Reads) > 0 || len(o.Changes) > 0 || len(o.Transfers) > 0 ||
 		o.SituationChanged || readableChanged || o.OutcomeUnknown != 0 || o.Install != nil ||
-		o.Restore != nil || o.Trial != nil || o.Save || o.MakeRoom || resumes
+		o.Restore != nil || o.Trial != nil || o.Save || o.MakeRoom || o.Skip.Index != 0 || resumes
 }
 
 // reuse empties an output that was carried out, so that its slices can be used again.

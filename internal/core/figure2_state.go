@@ -278,6 +278,7 @@ type leadership struct {
 	drained  bool
 	leavers  []leaver
 	transfer transfer
+	skip     skipRequest
 
 	// reviewAt is the earliest time for the leader's next check of the members' reported versions and labels.
 	reviewAt time.Duration

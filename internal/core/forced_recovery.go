@@ -39,6 +39,9 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	if c.heardLately() {
 		return fmt.Errorf("%w: the leader is %s", raft.ErrQuorumAvailable, c.leader)
 	}
+	if c.awaitsSkipSnapshot() {
+		return fmt.Errorf("%w: %s is writing a snapshot for the restore of a backup; try again", raft.ErrBusy, c.o.ID)
+	}
 	if err := message.CheckNoWitness(c.configuration(), voters); err != nil {
 		return err
 	}

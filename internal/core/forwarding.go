@@ -227,7 +227,9 @@ func (c *Core) queueProposals(ps []Proposal) {
 		switch {
 		case len(p.Data) > c.o.MaxCommandBytes:
 			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrTooLarge})
-		case h.bytes+bytes > c.o.MaxPendingBytes:
+		// A delayed proposal shares the limit with the appended ones, unless its caller has asked to wait for room.
+		case h.bytes+bytes > c.o.MaxPendingBytes,
+			!p.WaitForRoom && c.delaysCommands() && c.pendingBytes+h.bytes+bytes > c.o.MaxPendingBytes:
 			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrBusy})
 		default:
 			p.Data = slices.Clone(p.Data)

@@ -72,6 +72,11 @@ type extensions struct {
 	// damaged_snapshot.go.
 	baseLost bool
 
+	// skipSnapshot identifies the snapshot that is being written so that the log can skip ahead to it, or is zero.
+	// skipSeq is the sequence number of the disk write that resets the log to that snapshot. See index_skip.go.
+	skipSnapshot raft.LogID
+	skipSeq      uint64
+
 	// mismatches lists peers from a separately bootstrapped group with this group's name; see group_identity.go.
 	mismatches []mismatch
 	// coveredLives holds the group's random bootstrap IDs, as found at startup in log entries that the snapshot covers;
@@ -251,7 +256,7 @@ func (c *Core) extendOutput() bool {
 // screenMessage reports whether m should be passed to the basic Raft rules. It must come from an authorized sender in
 // this group, and have a term.
 func (c *Core) screenMessage(m *raft.Message) bool {
-	if !c.openEnvelope(m) {
+	if c.ignoresDuringSkip(m) || !c.openEnvelope(m) {
 		return false
 	}
 	c.tellRecovery(m)

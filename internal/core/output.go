@@ -133,6 +133,10 @@ type Output struct {
 	Save bool
 	// MakeRoom asks for a snapshot because the disk has just become full, so that old entries can be compacted.
 	MakeRoom bool
+	// Skip, unless it is zero, asks for a full snapshot of the applied state that has Skip as its last entry; see
+	// index_skip.go. The caller reports the result with [Core.Installed]. If it can't tell whether the snapshot is
+	// durable, it must stop the member instead.
+	Skip raft.LogID
 
 	Placed    []Placed
 	Reads     []ReadReady

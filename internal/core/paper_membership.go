@@ -210,6 +210,10 @@ func (c *Core) advanceChange() {
 	if l == nil || !c.box.OwnTermCommitted() || conf.Index > c.box.Commit() {
 		return
 	}
+	if c.preparesSkip() {
+		c.requestSkipSnapshot()
+		return
+	}
 	if conf.Joint() {
 		next := conf.Clone()
 		next.Outgoing = nil
@@ -220,6 +224,9 @@ func (c *Core) advanceChange() {
 		return
 	}
 	if l.change == nil && l.transfer.until == 0 && c.votes() && c.adoptLife() {
+		return
+	}
+	if c.beginSkip() {
 		return
 	}
 	if ch := l.change; ch != nil {

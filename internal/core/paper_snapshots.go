@@ -121,7 +121,7 @@ func (c *Core) largestInstall() (bytes int64) {
 // startInstall tells a follower that needs compacted entries to install the newest snapshot. The follower must wait for
 // a fresh snapshot if the newest has an outdated group identity, or may contain diverged state.
 func (c *Core) startInstall(p *follower) {
-	if !c.mayBeSentState(p) {
+	if !c.mayBeSentState(p) || c.skipWithholds(p.ID) {
 		return
 	}
 	if end := c.firstToOffer(); c.snapshot.Last.Index < end {
@@ -143,7 +143,7 @@ func (c *Core) repeatInstall(p *follower) {
 	if !p.InstallDue(c.now, c.o.HeartbeatInterval) {
 		return
 	}
-	if c.replacesInstall(p) && c.stuck(p) {
+	if c.replacesInstall(p) && c.stuck(p) && !c.skipWithholds(p.ID) {
 		// The follower is stuck on an old snapshot. Send the newest, because the log may no longer reach back to the
 		// old one.
 		p.Install(c.now, c.snapshot)
@@ -254,6 +254,10 @@ func (c *Core) InstallProgress(now time.Duration, last raft.LogID, bytes int64) 
 // logmanager.NewTail finishes the reset. So the entries that the snapshot covers may be acknowledged at once.
 func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 	c.advance(now)
+	if c.awaitsSkipSnapshot() && meta.Last == c.skipSnapshot {
+		c.endSkip(meta, ok)
+		return
+	}
 	from := c.installing.From
 	if c.installing.Meta.Last == meta.Last {
 		c.installing, c.installedBytes = Install{}, 0
@@ -280,13 +284,7 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 	} else if c.suppliesState(meta.Last.Index) {
 		c.tail.SetConfiguration(meta.Configuration)
 	}
-	c.box.Learn(meta.Last.Index)
-	invariant.Check(c.dispatched < meta.Last.Index, "a restored snapshot has later entries",
-		uint64(c.dispatched), uint64(meta.Last.Index))
-	c.verified = max(c.verified, meta.Last.Index)
-	c.noteDispatched(meta.Last.Index, 0)
-	restore := meta
-	c.out.Restore = &restore
+	c.restoreFrom(meta)
 	if (c.role == PreCandidate || c.role == Candidate) && !c.electable() {
 		// Stop campaigning, because the configuration in the snapshot does not allow this member to lead.
 		c.setRole(Follower, "", nil)
@@ -294,6 +292,17 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 	if c.leader != "" && c.leader != c.o.ID {
 		c.answerInstalled(c.leader, meta.Last)
 	}
+}
+
+// restoreFrom commits the entries that a snapshot covers, and has the state machine load the snapshot.
+func (c *Core) restoreFrom(meta raft.SnapshotMeta) {
+	c.box.Learn(meta.Last.Index)
+	invariant.Check(c.dispatched < meta.Last.Index, "a restored snapshot has later entries",
+		uint64(c.dispatched), uint64(meta.Last.Index))
+	c.verified = max(c.verified, meta.Last.Index)
+	c.noteDispatched(meta.Last.Index, 0)
+	restore := meta
+	c.out.Restore = &restore
 }
 
 // abortInstall cancels the snapshot download in progress, if any.

@@ -72,7 +72,7 @@ const (
 func NewRestore(id uint64, last raft.Index, size int64, sum uint32, chunk int) *Restore {
 	return &Restore{
 		id: id, size: size, sum: sum, chunk: int64(chunk), pause: firstRestorePause,
-		padding: padding{goal: last},
+		padding: padding{goal: last, skipAbove: defaultSkipAbove},
 	}
 }
 
@@ -149,7 +149,7 @@ func (r *Restore) Settled(now time.Duration, number uint32, at raft.Index, resul
 	if err == nil {
 		r.padding.reached = max(r.padding.reached, at)
 	}
-	if number == message.RestorePadding {
+	if number >= message.RestoreSkip {
 		r.settlePadding(now, err)
 		return
 	}

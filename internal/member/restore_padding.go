@@ -11,23 +11,49 @@ import (
 // index.
 const PaddingWindow = 4096
 
+// defaultSkipAbove is the number of missing entries above which a restore asks the leader to skip them. A group can't
+// replace its leader during a skip, so the restore appends the entries if that takes only about a second.
+const defaultSkipAbove = 100_000
+
 // padding tracks the no-op entries that extend the log to a backup's last index before a restore. State machines use
 // log indexes as IDs and revisions, so later commands must not reuse an index from the backup. Older releases also
 // treat these entries as no-ops.
+//
+// If the log is far behind, each entry also asks the leader to skip the rest (internal/core/index_skip.go). The restore
+// need not know whether the leader can do that: it goes on until one of its entries gets a high enough index.
 type padding struct {
 	goal     raft.Index // the index of the last entry in the backup
 	reached  raft.Index // the highest index that is known to be committed
 	inFlight int
+	// appended counts the no-op entries that are known to be committed.
+	appended raft.Index
+	// skipAbove is the number of missing entries above which the leader is asked to skip them.
+	skipAbove raft.Index
 }
 
 func (p *padding) missing() raft.Index { return p.goal - min(p.goal, p.reached) }
 
+// SkipAbove makes the restore ask for a skip if the log lacks more than n entries. The simulator uses it, because its
+// logs are short.
+func (r *Restore) SkipAbove(n raft.Index) { r.padding.skipAbove = n }
+
+// Missing returns how many entries the log is known to lack up to the backup's index.
+func (r *Restore) Missing() raft.Index { return r.padding.missing() }
+
 func (r *Restore) nextPadding() (p RestoreProposal, ok bool) {
-	if raft.Index(r.padding.inFlight) >= min(r.padding.missing(), PaddingWindow) {
+	skips, window := r.padding.missing() > r.padding.skipAbove, raft.Index(PaddingWindow)
+	if skips {
+		// Open the window gradually. A leader that skips needs only one entry.
+		window = min(window, r.padding.appended+1)
+	}
+	if raft.Index(r.padding.inFlight) >= min(r.padding.missing(), window) {
 		return p, false
 	}
 	r.padding.inFlight++
 	p.Chunk = message.RestoreChunk{ID: r.TrialID(), Number: message.RestorePadding, Abandon: true}
+	if skips {
+		p.Chunk.ID, p.Chunk.Number = uint64(r.padding.goal), message.RestoreSkip
+	}
 	return p, true
 }
 
@@ -39,6 +65,7 @@ func (r *Restore) settlePadding(now time.Duration, err error) {
 	case r.padding.missing() == 0:
 	case err == nil:
 		r.pause = firstRestorePause
+		r.padding.appended++
 	case !isTransient(err):
 		r.End(err)
 	case !r.resend:

@@ -29,6 +29,18 @@ type RestoreChunk struct {
 // index. No real backup has this many chunks, so even old releases ignore the entry as out of sequence.
 const RestorePadding = math.MaxUint32
 
+// RestoreSkip is the chunk number of a no-op entry that also asks the leader to let the log skip ahead. The chunk's ID is
+// the index to skip to. Earlier releases reject any new field or flag, but treat this number like [RestorePadding].
+const RestoreSkip = RestorePadding - 1
+
+// SkipTo returns the index to which the chunk asks the log to skip, or 0 if it is another kind of chunk.
+func (c *RestoreChunk) SkipTo() raft.Index {
+	if c.Number != RestoreSkip {
+		return 0
+	}
+	return raft.Index(c.ID)
+}
+
 // A [RestoreChunk] is encoded as follows. The first column is the byte offset, and integers are little endian.
 //
 //	0   id      uint64

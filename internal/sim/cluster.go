@@ -35,6 +35,8 @@ type Config struct {
 	// OneGroup simulates only the main Raft group. It skips the later phases, which create new groups to test operator
 	// mistakes and shared hosts.
 	OneGroup bool
+	// Skips makes restores frequent, and every backup so far ahead that the log skips to its index.
+	Skips bool
 
 	// Protocol, if not nil, makes the members communicate in the wire protocol of another Raft library.
 	Protocol Protocol
@@ -168,6 +170,9 @@ func (c *Cluster) build() {
 	if c.drawsWitnesses() {
 		c.swarm.DrawWitnesses(c.Seed)
 		c.report.Witnesses.Runs++
+	}
+	if c.Skips {
+		c.swarm.Gap[swarm.Restore] /= 4
 	}
 	if c.Protocol != nil {
 		c.swarm.MakeForeign()

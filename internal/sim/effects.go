@@ -74,6 +74,9 @@ func (e effects) Discard(r snapshot.Reader) { e.snapshots.Close(r) }
 // Offer implements member.Host.
 func (e effects) Offer() { e.snapshots.Offer() }
 
+// Skip implements member.Host.
+func (e effects) Skip(to raft.LogID) { e.snapshots.Skip(to) }
+
 // MakeRoom implements member.Host.
 func (e effects) MakeRoom() {
 	e.c.check(e.host == nil || e.askedToShed, storage.Bounded,

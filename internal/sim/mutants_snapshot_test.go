@@ -67,6 +67,18 @@ var snapshotScripted = []mutant{
 			"case err == nil || raft.OutcomeOf(err) == raft.Unknown:\n\t\t\tr.staged++"}}},
 	{"a lost chunk of a backup is not sent again", "internal/member/restore.go",
 		[][2]string{{"r.resend, r.next = false, r.staged\n", "r.resend = false\n"}}},
+	{"the log skips although a quorum exists without the leader", "internal/core/index_skip.go",
+		[][2]string{{"return []raft.Peer{self}", "return conf.Voters"}}},
+	{"a member votes while the snapshot of its skip is written", "internal/core/index_skip.go",
+		[][2]string{{"\tif !c.awaitsSkipSnapshot() {\n\t\treturn false", "\tif true {\n\t\treturn false"}}},
+	{"a member campaigns while the snapshot of its skip is written", "internal/core/figure2_election.go",
+		[][2]string{{"case c.role != Leader && c.awaitsSkipSnapshot():", "case false:"}}},
+	{"commands are appended during a skip", "internal/core/witness.go",
+		[][2]string{{" || c.preparesSkip()", ""}}},
+	{"a skip ends before the second full voter beside a witness has the snapshot", "internal/core/index_skip.go",
+		[][2]string{{"case !c.hasVotingWitness():", "case true:"}}},
+	{"a witness installs the snapshot of a skip before the second full voter", "internal/core/index_skip.go",
+		[][2]string{{"return needsBoth &&", "return false && needsBoth &&"}}},
 	{"unfinished installs are never removed", "snapshot/collect.go", [][2]string{
 		{"errors.Join(err, f.collectInstalls())", "err"}}},
 }

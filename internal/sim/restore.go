@@ -49,7 +49,7 @@ type chunk struct {
 const maxChunks = 60
 
 // maxAhead limits how far a backup's index may exceed the restoring member's log. Such a backup imitates one from
-// another group.
+// another group. A backup for which the log is to skip ahead is further ahead, by up to as much again.
 const maxAhead = 256
 
 // restoreOld takes a backup now, and has some member restore it later.
@@ -101,7 +101,14 @@ func (c *Cluster) backup(m *member, e *episode) *restore {
 	if r.id%4 == 0 { // pretend that the backup comes from an earlier group with a longer log
 		last = m.snapshots.At() + raft.Index(r.id>>8%maxAhead)
 	}
+	skips := r.id%8 == 0 || c.Skips
+	if skips {
+		last = m.snapshots.At() + maxAhead + raft.Index(r.id>>8%maxAhead)
+	}
 	r.machine = decide.NewRestore(r.id, last, int64(len(r.backup)), r.sum, size)
+	if skips {
+		r.machine.SkipAbove(0)
+	}
 	c.history.TakenAt(r.id, last)
 	state := c.history.StateAt(newest.Last.Index)
 	c.history.Backup(r.id, &state)

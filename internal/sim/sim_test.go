@@ -349,6 +349,7 @@ func (s *totals) requireTraffic(t *testing.T, n int) {
 	require.Greater(t, s.degraded.Served, 5*n, "I35 not vacuous: writes of degraded clusters")
 	require.Greater(t, s.fired[swarm.Forged], 5*n, "I35 not vacuous: messages of hostile machines")
 	if n >= 100 {
+		require.Positive(t, x.Skips, "I35 not vacuous: skips to the index of a backup")
 		require.Positive(t, x.Abandoned, "I35 not vacuous: aborted restores")
 		require.Positive(t, x.Measured, "I35 not vacuous: logs measured at the end")
 		require.Positive(t, x.Older, "I35 not vacuous: starts from an older snapshot")

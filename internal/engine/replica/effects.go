@@ -84,6 +84,9 @@ func (r *Replica) closeSnapshot(s snapshot.Reader) {
 // Offer implements member.Host.
 func (e effects) Offer() { e.replica.snapshotter.Offer() }
 
+// Skip implements member.Host.
+func (e effects) Skip(to raft.LogID) { e.replica.snapshotter.Skip(to) }
+
 // MakeRoom implements member.Host.
 func (e effects) MakeRoom() { e.replica.snapshotter.Save() }
 

@@ -200,11 +200,16 @@ func (i *install) publish() error {
 	if err != nil {
 		return err
 	}
+	i.log.Info("raft: received a snapshot", "bytes", meta.Bytes)
+	return s.announce(meta)
+}
+
+// announce passes a published snapshot that is ahead of the log to the member's loop.
+func (s *Snapshotter) announce(meta raft.SnapshotMeta) error {
 	reader, err := s.o.Store.Open(meta.Last)
 	if err != nil {
 		return err
 	}
-	i.log.Info("raft: received a snapshot", "bytes", meta.Bytes)
 	s.saver.covered(meta, 0)
 	if !s.o.Listener.InstallEnded(meta, stoppable{reader, s.life}) {
 		s.close(reader)

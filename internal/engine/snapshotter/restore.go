@@ -19,9 +19,9 @@ import (
 // restoreChunkBytes is the size of the chunks in which a backup is sent through the log.
 const restoreChunkBytes = 512 << 10
 
-// slowPadding is the number of no-op entries above which a restore warns that it will take more than a few seconds. A
-// restore first fills the log with no-ops up to the backup's index.
-const slowPadding = 1_000_000
+// slowPadding is the number of no-op entries after which a restore warns that the log does not skip ahead to the
+// backup's index, if as many are still missing.
+const slowPadding = 200_000
 
 // Propose submits one log entry of a backup restore, without blocking. It calls done once, with the entry's index and
 // result, or with a [*raft.Error].
@@ -60,13 +60,7 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	}
 	log := s.log.With("last", backup.Meta().Last.String(), "bytes", b.size)
 	log.Info("raft: restoring a backup")
-	last := backup.Meta().Last.Index
-	if gap := last - min(last, s.o.Applied()); gap > slowPadding {
-		log.Warn("raft: the backup is far ahead of the log, which is first padded up to its index. To "+
-			"avoid that, import the backup, or bootstrap the group with Options.FirstIndex",
-			"entries", uint64(gap))
-	}
-	restore := member.NewRestore(rand.Uint64(), last, b.size, b.sum, chunk)
+	restore := member.NewRestore(rand.Uint64(), backup.Meta().Last.Index, b.size, b.sum, chunk)
 	s.trials.add(restore.TrialID(), c)
 	defer s.trials.remove(restore.TrialID())
 	if outcome, err = b.run(ctx, restore); err != nil {
@@ -92,6 +86,8 @@ type sender struct {
 	size        int64
 	sum         uint32
 	buffer      []byte
+	// skipRequests counts the committed no-op entries that have asked the leader to skip ahead.
+	skipRequests int
 }
 
 // read copies the backup from r to disk, so that all of it can be verified before any of it is replicated.
@@ -162,16 +158,35 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 				refused = e.Err
 			}
 			r.Settled(now(), o.number, o.at, o.result, o.err)
+			if o.number == message.RestoreSkip && o.err == nil {
+				b.countSkipRequest(r.Missing())
+			}
 		case <-timer.C:
 		case <-ctx.Done():
 			cause := b.stopCause(ctx)
 			if refused != nil {
 				cause = fmt.Errorf("%w; a chunk last failed with: %v", cause, refused)
 			}
+			if n := r.Missing(); n > 0 && b.skipRequests > 0 {
+				cause = fmt.Errorf("%w; the log still lacks %d entries up to the backup's index, and %s", cause, n, noSkip)
+			}
 			r.End(cause)
 		case <-life.Done():
 			r.End(b.stopCause(ctx))
 		}
+	}
+}
+
+// noSkip explains why a restore pads the log entry by entry.
+const noSkip = "the leader has not skipped them. It needs release 9 or later, and a witness needs exactly two full " +
+	"voters, both running. Otherwise import the backup as a new group"
+
+// countSkipRequest logs a warning once if the leader keeps ignoring the requests to skip ahead.
+func (b *sender) countSkipRequest(missing raft.Index) {
+	b.skipRequests++
+	if b.skipRequests == slowPadding && missing > slowPadding {
+		b.snapshotter.log.Warn("raft: the restore appends an entry for each index up to the backup's, because "+noSkip,
+			"entries", uint64(missing))
 	}
 }
 

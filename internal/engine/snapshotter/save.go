@@ -20,6 +20,8 @@ type saver struct {
 
 	savesState atomic.Bool
 	unsaved    atomic.Bool
+	// skipTo holds the argument of [Snapshotter.Skip] until that snapshot is begun.
+	skipTo atomic.Pointer[raft.LogID]
 
 	mu       sync.Mutex
 	schedule *member.SaveSchedule
@@ -195,6 +197,10 @@ func (v *saver) end(
 // the state machine fails the member.
 func (s *Snapshotter) runSaver() {
 	for s.life.Err() == nil {
+		if to := s.saver.skipTo.Swap(nil); to != nil {
+			s.skip(*to)
+			continue
+		}
 		newest, _ := s.o.Store.Newest()
 		begins, withState, wait := s.saver.begin(s.o.Applied(), newest)
 		if !begins {

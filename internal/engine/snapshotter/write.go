@@ -38,7 +38,7 @@ func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
 		return raft.SnapshotMeta{}, err
 	}
 	p := s.newPace(&cut)
-	meta, err := s.write(&cut, p, withState)
+	meta, _, err := s.write(&cut, p, withState)
 	if err != nil {
 		return raft.SnapshotMeta{}, err
 	}
@@ -53,26 +53,27 @@ func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
 	return meta, nil
 }
 
-// write stores a point-in-time view of the state as a snapshot, and releases the view.
-func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (raft.SnapshotMeta, error) {
+// write stores a point-in-time view of the state as a snapshot, and releases the view. commits is true if it has
+// tried to publish the snapshot, which may then be on the disk even after an error.
+func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (meta raft.SnapshotMeta, commits bool, err error) {
 	release := sync.OnceFunc(cut.Saver.Release)
 	defer release()
 	if err := s.saver.slot.hold(s.life, untilReleased); err != nil {
-		return raft.SnapshotMeta{}, err
+		return meta, false, err
 	}
 	w, err := s.o.Store.Create(cut.Meta())
 	if err != nil {
 		// Free the concurrency slot now. The deferred Saver.Release is user code, and could block other groups'
 		// snapshots.
 		s.saver.slot.release()
-		return raft.SnapshotMeta{}, err
+		return meta, false, err
 	}
 	defer w.Abort() // does nothing after Commit
 	if withState {
 		s.log.Info("raft: taking a snapshot", "last", cut.Last.String())
 	}
 	if err := s.fill(w, cut, p); err != nil {
-		return raft.SnapshotMeta{}, err
+		return meta, false, err
 	}
 	if inspected, ok := cut.Saver.(interface{ Losses() []string }); ok {
 		for _, loss := range inspected.Losses() {
@@ -82,9 +83,10 @@ func (s *Snapshotter) write(cut *apply.Cut, p *pace, withState bool) (raft.Snaps
 	// Release the state machine's point-in-time view now. It may use much memory, and w.Commit may take long.
 	release()
 	if err := s.saver.slot.hold(s.life, untilReleased); err != nil {
-		return raft.SnapshotMeta{}, err
+		return meta, false, err
 	}
-	return w.Commit()
+	meta, err = w.Commit()
+	return meta, true, err
 }
 
 // fill writes the client sessions and the state machine's data into a snapshot.

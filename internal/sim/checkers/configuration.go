@@ -122,7 +122,7 @@ func (h *History) configurations(s *step) {
 		h.incarnations(s.m, before, next)
 		// If the members have changed, check that a caller requested it. A leader may change a configuration's other
 		// fields without a request.
-		if !next.SameMembers(before) {
+		if !settled(next).SameMembers(settled(before)) {
 			h.askedFor(s, before, next)
 		}
 	}

@@ -137,6 +137,12 @@ type History struct {
 	sessionCommands sessionCommands
 	// reset is the last forced reconfiguration after a lost quorum, or nil.
 	reset *reset
+	// skips maps the last entry of each snapshot that a leader has requested for a skip to the index at which the
+	// leader's log ended.
+	skips map[raft.LogID]raft.Index
+	// beforeSkip is the commit index before a skip whose snapshot is durable, until a member reports the new commit index.
+	// Otherwise it is 0.
+	beforeSkip raft.Index
 }
 
 // New returns an empty History. valueBytes limits the size of the clients' commands, and keys is the size of their key
@@ -144,7 +150,7 @@ type History struct {
 func New(members []*Member, limits core.Options, valueBytes, keys int) *History {
 	return &History{
 		members: members, limits: limits, valueBytes: valueBytes,
-		leaders: map[raft.Term]*leadership{}, chains: map[raft.LogID]uint64{},
+		leaders: map[raft.Term]*leadership{}, chains: map[raft.LogID]uint64{}, skips: map[raft.LogID]raft.Index{},
 		restores:        restores{known: map[uint64]*State{}, refused: map[uint64]bool{}},
 		sessionCommands: sessionCommands{effect: map[uint64]raft.Index{}, refused: map[uint64]bool{}},
 		floor:           make([]raft.Index, keys),
@@ -262,6 +268,7 @@ func (h *History) Observe(
 	h.handsOver(s)
 	h.leaderCompleteness(s)
 	h.commits(s)
+	h.skipRequested(s)
 	h.followerCommit(s)
 	h.readQuorum(s)
 	h.oldTermInert(s)

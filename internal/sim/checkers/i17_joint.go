@@ -12,6 +12,9 @@ import (
 func (h *History) jointFirst(s *step, before, next *raft.Configuration) {
 	const name = "I17 joint rules"
 	switch {
+	// A skip begins with a joint configuration that only adds a condition to each quorum, and later repeats it.
+	case next.Joint() && equal(settled(next), settled(before)) && !before.Joint():
+	case equal(next, before) && h.skips[s.out.Write.Reset] != 0:
 	case before.Joint():
 		h.Check(!next.Joint() && equal(next, settled(before)), name,
 			"m%d: the joint configuration %v is followed by %v", s.m.Index, before, next)

@@ -73,6 +73,7 @@ func (h *History) StateAt(i raft.Index) State {
 // its configuration and timestamp must be the latest ones as of that entry. The timestamp is not checked on a witness,
 // which has no state machine to track it.
 func (h *History) described(m *Member, meta raft.SnapshotMeta) {
+	h.skipped(m, meta.Last)
 	i := meta.Last.Index
 	h.Check(i > 0 && i <= h.Commit() && h.committed[i-1].term == meta.Last.Term,
 		"I26 snapshot equivalence", "m%d has a snapshot at %v, which was not committed", m.Index,

@@ -57,6 +57,7 @@ func (h *History) Published(m *Member, meta raft.SnapshotMeta) {
 // passedOver is the damaged snapshot, if the member skipped one. The member may still reset its log to that snapshot's
 // index.
 func (h *History) SnapshotRecovered(m *Member, meta, passedOver raft.SnapshotMeta, damaged bool) {
+	h.skipped(m, passedOver.Last)
 	i := meta.Last.Index
 	h.Check(damaged || i >= m.newestSnapshot, "I27 snapshots never go back",
 		"m%d restarts from the snapshot at %d, and the one at %d was durable", m.Index, i,

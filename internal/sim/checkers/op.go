@@ -1,6 +1,7 @@
 package checkers
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -65,5 +66,5 @@ type Op struct {
 func (h *History) Begin(o *Op) {
 	h.ops = append(h.ops, o)
 	o.Serial, o.Life = uint64(len(h.ops)), o.Member.Life
-	o.Floor, o.Committed = h.floor[o.Key], h.Commit()
+	o.Floor, o.Committed = h.floor[o.Key], cmp.Or(h.beforeSkip, h.Commit())
 }

@@ -111,6 +111,8 @@ type Snapshots struct {
 	// Restored counts the backup restores that were acknowledged as successful.
 	Restored  int
 	Abandoned int // restores that were aborted
+	// Skips counts the times that a log has skipped ahead to the index of a backup.
+	Skips int
 	// Postponed counts the snapshots that were delayed because a backup was being restored.
 	Postponed int
 	// Marks counts the snapshots that contain only metadata.
@@ -134,7 +136,7 @@ func (s *Snapshots) all() []*int {
 	return []*int{&s.Saves, &s.Installs, &s.Restores, &s.Starts, &s.Served, &s.Gone, &s.Interrupted,
 		&s.Older, &s.Refused, &s.Lacking, &s.Compactions, &s.Resets, &s.Audits,
 		&s.Measured, &s.Backups, &s.Restored, &s.Abandoned, &s.Postponed, &s.Marks, &s.Continued,
-		&s.Withheld}
+		&s.Withheld, &s.Skips}
 }
 
 // Failure says which invariant was violated, where and when.

@@ -147,14 +147,20 @@ func (i *install) onPublished(err error) {
 	s.schedule.Covered(s.scheduleClock(), i.published, 0)
 	env.Note("installed", uint64(i.published.Last.Index))
 	env.Report.Snapshots.Installs++
-	s.notePublished(i.published)
+	s.announce(i.published)
+}
+
+// announce reports a published snapshot that is ahead of the log to the core.
+func (s *Snapshots) announce(meta raft.SnapshotMeta) {
+	env := s.env
+	s.notePublished(meta)
 	s.audit()
-	r, err := s.Files.Open(i.published.Last)
+	r, err := s.Files.Open(meta.Last)
 	env.check(err == nil, "I27 snapshots never go back", "m%d: open what was published: %v", env.Index,
 		err)
 	// Report the finished install after a random delay, to simulate a busy event loop.
 	env.After(s.draw.Wait(env.Swarm.SnapshotTime), func() {
-		s.installEnded(member.InstallEnd{Meta: i.published, Reader: r})
+		s.installEnded(member.InstallEnd{Meta: meta, Reader: r})
 	})
 	s.collect()
 }

@@ -22,6 +22,8 @@ type save struct {
 	w     snapshot.Writer
 	meta  raft.SnapshotMeta
 	steps []func() error
+	// skips is set if the log is to skip ahead to this snapshot.
+	skips bool
 }
 
 func (s *Snapshots) policy() snapshot.Policy {
@@ -88,6 +90,9 @@ func (s *Snapshots) wakeSaver() { s.env.After(0, s.runSaver) }
 
 // runSaver begins a snapshot if the schedule calls for one, or else sets a timer for the schedule's deadline.
 func (s *Snapshots) runSaver() {
+	if s.beginSkip() {
+		return
+	}
 	for rounds := 0; ; rounds++ {
 		newest, _ := s.Files.Newest()
 		step := s.schedule.Next(s.scheduleClock(), s.Applier.Applied(), newest)
@@ -173,6 +178,10 @@ func (v *save) next(err error) {
 		if v.w != nil {
 			v.w.Abort()
 		}
+		if v.skips {
+			v.failSkip(err)
+			return
+		}
 		s.end(err)
 		s.runSaver()
 		return
@@ -183,6 +192,10 @@ func (v *save) next(err error) {
 		return
 	}
 	s.schedule.Covered(s.scheduleClock(), v.meta, v.cut.Bytes)
+	if v.skips {
+		v.finishSkip()
+		return
+	}
 	s.end(nil)
 	v.published()
 	s.runSaver()

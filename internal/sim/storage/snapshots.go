@@ -49,6 +49,9 @@ type Snapshots struct {
 	wakeSaverAt time.Duration
 	// save is the snapshot being taken, or nil.
 	save *save
+	// skipTo is the last entry of a snapshot that the core has requested so that its log can skip ahead. It is zero once
+	// that snapshot is begun.
+	skipTo raft.LogID
 	// saved is the newest snapshot that was reported to the core.
 	saved raft.SnapshotMeta
 	// unreported holds the saved snapshots of which the Raft core has not been notified yet, oldest first.
@@ -187,7 +190,7 @@ func (s *Snapshots) crash() {
 		s.database.LosePower()
 	}
 	s.Files, s.Trap, s.schedule, s.save, s.saved = nil, nil, nil, nil, raft.SnapshotMeta{}
-	s.install, s.lastInstall, s.unreported = nil, nil, nil
+	s.install, s.lastInstall, s.unreported, s.skipTo = nil, nil, nil, raft.LogID{}
 	s.steps, s.parked, s.reply = nil, nil, nil
 }
 

@@ -1,0 +1,91 @@
+package node_test
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// farIndex is an index that no restore can reach entry by entry.
+const farIndex raft.Index = 1_000_000_000_000
+
+func farBackup(t *testing.T) []byte {
+	old, _, backup := groupWithBackup(t, 1, beginningAt(farIndex))
+	old.stopAll()
+	return backup
+}
+
+func TestRestoreSkipsToTheIndexOfTheBackup(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		backup := farBackup(t)
+		for _, size := range []int{1, 3} {
+			c := newCluster(t, size, nil)
+			c.setLinks(lan)
+			c.write(c.leader(), 0, 3)
+			on, down := c.leader(), raft.PeerID("")
+			if size > 1 {
+				down = c.follower().Status().ID
+				c.stop(down)
+				on = c.follower()
+			}
+
+			require.NoError(t, on.Restore(within(t, time.Minute), bytes.NewReader(backup)))
+
+			if down != "" {
+				c.start(down)
+			}
+			require.Len(t, c.converge(), 30)
+			require.Greater(t, c.nextIndex(), farIndex+30)
+			conf := c.leader().Status().Configuration
+			require.Len(t, conf.Voters, size)
+			require.False(t, conf.Joint())
+
+			c.stopAll()
+			for _, p := range conf.Voters {
+				c.start(p.ID)
+			}
+			c.nextIndex()
+			require.Len(t, c.converge(), 32)
+			c.stopAll()
+		}
+	})
+}
+
+func TestRestoreSkipsBesideAWitness(t *testing.T) {
+	slow.Test(t)
+	withWitness(t, nil, func(t *testing.T, g *trio) {
+		backup := farBackup(t)
+		require.NoError(t, g.nodes["n2"].Restore(g.soon(), bytes.NewReader(backup)))
+		g.awaitSpare()
+
+		g.crash("n1")
+		g.eventually(func() bool { return g.nodes["n2"].Status().Role == node.Leader })
+		g.write("n2", "later")
+		require.Greater(t, g.nodes["n2"].Status().Applied, farIndex)
+	})
+}
+
+func TestRestoreSaysWhyTheLogDoesNotSkip(t *testing.T) {
+	slow.Test(t)
+	withWitness(t, nil, func(t *testing.T, g *trio) {
+		backup := farBackup(t)
+		g.crash("n2")
+		time.Sleep(10 * time.Second)
+		g.setLinks(lan)
+
+		err := g.nodes["n1"].Restore(within(t, 20*time.Millisecond), bytes.NewReader(backup))
+
+		require.ErrorContains(t, err, "a witness needs exactly two full voters")
+		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+		g.write("n1", "later")
+	})
+}
