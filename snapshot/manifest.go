@@ -45,7 +45,9 @@ type manifest struct {
 	mark bool
 	// restored is the log index at which a backup was last restored, or 0. See [raft.SnapshotMeta].Restored.
 	restored raft.Index
-	files    []fileInfo // files[0] is the stream that the state machine wrote
+	// taken is when a backup was taken. It is zero unless [StampExport] has set it.
+	taken time.Time
+	files []fileInfo // files[0] is the stream that the state machine wrote
 
 	raw []byte // the encoded form
 	sum uint32 // the checksum of raw
@@ -86,6 +88,7 @@ type wireManifest[F []fileInfo | codec.Raw] struct {
 	State      uint64 `codec:"state,omitempty"`
 	Mark       bool   `codec:"mark,omitempty"`
 	Restored   uint64 `codec:"restored,omitempty"`
+	Taken      uint64 `codec:"taken,omitempty"`
 	ChunkBytes uint32 `codec:"chunk_bytes"`
 	Files      F      `codec:"files"`
 }
@@ -113,7 +116,8 @@ func (m *manifest) meta() raft.SnapshotMeta {
 func (m *manifest) encode() error {
 	w := wireManifest[[]fileInfo]{m.cluster, string(m.group), string(m.peer), uint64(m.last.Term),
 		uint64(m.last.Index), raft.EncodeConfiguration(m.configuration),
-		uint64(m.configuration.Index), raft.EncodeTime(m.time), 0, m.mark, uint64(m.restored), chunkBytes, m.files}
+		uint64(m.configuration.Index), raft.EncodeTime(m.time), 0, m.mark, uint64(m.restored),
+		raft.EncodeTime(m.taken), chunkBytes, m.files}
 	if m.state != m.last.Index {
 		w.State = uint64(m.state)
 	}
@@ -195,6 +199,9 @@ func (m *manifest) fill(w *wireManifest[codec.Raw]) (err error) {
 	ok := false
 	if m.time, ok = raft.DecodeTime(w.Time); !ok {
 		return fmt.Errorf("invalid time %d", w.Time)
+	}
+	if m.taken, ok = raft.DecodeTime(w.Taken); !ok {
+		return fmt.Errorf("invalid time of the backup, %d", w.Taken)
 	}
 	if n := listLength(w.Files); n > len(w.Files)/minFileBytes {
 		return fmt.Errorf("%d files in %d bytes", n, len(w.Files))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -30,7 +31,7 @@ func ReconfigureExport(
 	r io.Reader, next func(raft.SnapshotMeta) raft.Configuration,
 ) (io.Reader, error) {
 	return editExport(r, func(m *manifest) bool {
-		m.configuration, m.restored = next(m.meta()), 0
+		m.configuration, m.restored, m.taken = next(m.meta()), 0, time.Time{}
 		return true
 	})
 }

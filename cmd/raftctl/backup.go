@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -34,7 +35,12 @@ FILE.incomplete, and exits with 4.
 
 With --keep, which is meant for a scheduler, FILE is a directory. The command adds a verified backup,
 deletes the oldest, and reports the time to the members for their metrics. A failed or partial backup
-deletes no good one, and neither does a backup of a group that was bootstrapped again.`,
+deletes no good one, and neither does a backup of a group that was bootstrapped again.
+
+A partial or unverified backup is stored, and should be copied off the machine too. If your scheduler
+ends a job at the first step that fails, let RAFTCTL_DEFER_FAILURE name a file. With --keep, the
+command then writes such a failure to that file, and exits with 0. The next run of raftctl with that
+variable, such as raftctl --version in the job's last step, does nothing but report the failure.`,
 		Example: `  raftctl backup state.backup
   raftctl backup /backups --keep 48 --verify-with /usr/local/bin/queue`,
 		Args: cobra.ExactArgs(1),
@@ -96,6 +102,7 @@ func (c *client) download(ctx context.Context, stale bool, w io.Writer) error {
 	if c.diverged {
 		r.parameters.Set("diverged", "true")
 	}
+	began := time.Now().Truncate(time.Second)
 	body, err := c.post(ctx, r)
 	if err != nil {
 		return err
@@ -106,6 +113,9 @@ func (c *client) download(ctx context.Context, stale bool, w io.Writer) error {
 		return failed(fmt.Errorf("read the answer: %w", err), checkAddress)
 	}
 	named, err := c.renameToName(b)
+	if err == nil {
+		named, err = store.StampExport(named, began)
+	}
 	if err != nil {
 		return r.unconfirmed(fmt.Errorf("the backup did not arrive intact: %w", err))
 	}
@@ -163,6 +173,21 @@ func (b *backupInput) Close() error {
 		b.archive.Close()
 	}
 	return b.source.Close()
+}
+
+// when says how old the backup is, as a clause that begins with a comma. Only raftctl records when a backup is taken.
+// For other backups it gives the time of the last entry, which is earlier if the group was idle.
+func (b *backupInput) when() string {
+	const layout = time.DateTime + " MST"
+	switch {
+	case b.archive != nil:
+		return ", taken at " + b.archive.Time.Local().Format(layout)
+	case !b.Taken.IsZero():
+		return ", taken at " + b.Taken.Local().Format(layout)
+	case !b.Time.IsZero():
+		return ", whose last entry is of " + b.Time.Local().Format(layout)
+	}
+	return ""
 }
 
 // openBackup opens a file, an unpacked archive or the standard input, and checks that it begins

@@ -9,10 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
+	store "github.com/jraft-go/jraft/snapshot"
 )
 
 // pipeIn makes a short text the standard input.
@@ -58,7 +61,7 @@ func TestBackupsThroughPipesAndGzip(t *testing.T) {
 	var exported bytes.Buffer
 	require.Zero(t, run(t.Context(), []string{"dir", "export", dir, "-"}, &exported, &messages))
 	pipeIn(t, exported.Bytes())
-	require.Contains(t, ctl(t, 0, "restore", "-"), "of group default")
+	require.Contains(t, ctl(t, 0, "restore", "-"), "of group default, whose last entry is of ")
 	require.NoFileExists(t, "-")
 }
 
@@ -92,4 +95,26 @@ func TestStalledInputCanBeInterrupted(t *testing.T) {
 	stalled := func(to io.Writer) error { _, err := io.Copy(to, r); return err }
 	_, err = interruptible(ctx, stalled).Read(make([]byte, 1))
 	require.ErrorIs(t, err, context.Canceled)
+}
+
+func TestRestoreShowsWhenTheBackupWasTaken(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, dir := virtualSite(t, "shop", 3, "n1", "n2", "n3"), t.TempDir()
+		s.fill("a")
+		time.Sleep(time.Hour)
+		taken, file := time.Now(), filepath.Join(dir, "a.backup")
+		ctl(t, 0, "backup", file, "--group=a")
+		require.NoError(t, os.Chtimes(file, time.Time{}, taken.AddDate(1, 0, 0))) // as after a download
+		require.Contains(t, ctl(t, 0, "restore", file, "--group=a"), "taken at "+taken.Local().Format(time.DateTime))
+
+		// A backup of an earlier release, or of Node.Backup, has only the time of its last entry.
+		stamped, err := os.ReadFile(file)
+		require.NoError(t, err)
+		plain, err := store.StampExport(bytes.NewReader(stamped), time.Time{})
+		require.NoError(t, err)
+		old, err := io.ReadAll(plain)
+		require.NoError(t, err)
+		plan := ctl(t, 0, "restore", fileWith(t, dir, "old.backup", string(old)), "--group=a")
+		require.Contains(t, plan, "whose last entry is of "+taken.Add(-time.Hour).Local().Format("2006-01-02 15:"))
+	})
 }

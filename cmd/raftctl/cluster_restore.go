@@ -266,10 +266,7 @@ func (r *clusterRestore) plan(b *backupInput, isNew bool) string {
 			replaced = append(replaced, raft.GroupID(name))
 		}
 	}
-	plan := fmt.Sprintf("restore %s from the backup %s", countGroups(len(r.names)), b.name)
-	if b.archive != nil {
-		plan += ", of " + b.archive.Time.Local().Format(time.DateTime)
-	}
+	plan := fmt.Sprintf("restore %s from the backup %s%s", countGroups(len(r.names)), b.name, b.when())
 	plan += fmt.Sprintf(", and create %d of them first", len(r.names)-len(replaced))
 	if isNew {
 		plan = "bootstrap a new cluster, " + plan

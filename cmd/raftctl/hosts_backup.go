@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -202,9 +201,8 @@ func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, 
 		return err
 	}
 	if !yes {
-		plan := fmt.Sprintf("replace the state of %s by the backup %s, from %s. What they have now is "+
-			"lost, unless you back it up first", verdicts.Some(groups, len(groups)), b.name,
-			b.archive.Time.Local().Format(time.DateTime))
+		plan := fmt.Sprintf("replace the state of %s by the backup %s%s. What they have now is "+
+			"lost, unless you back it up first", verdicts.Some(groups, len(groups)), b.name, b.when())
 		if others := len(v.groups) - len(groups); others > 0 {
 			plan += ". That leaves " + countGroups(others) + " unchanged"
 		}

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"os"
 	"sync/atomic"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -98,13 +97,9 @@ func (t *tool) planRestore(ctx context.Context, b *backupInput) error {
 	if err != nil {
 		return err
 	}
-	written := ""
-	if b.file != nil {
-		written = ", from " + b.file.ModTime().Format(time.DateTime)
-	}
 	return t.planned(fmt.Sprintf("replace the state of all members (%s) by the backup %s of %d "+
-		"bytes%s, of group %s%s. What they have now is lost, unless you back it up first",
-		g.best().names(), b.name, size, written, b.Group, ofCluster(b.Cluster)))
+		"bytes, of group %s%s%s. What they have now is lost, unless you back it up first",
+		g.best().names(), b.name, size, b.Group, ofCluster(b.Cluster), b.when()))
 }
 
 func (t *tool) restore(ctx context.Context, b *backupInput) (err error) {
@@ -114,6 +109,9 @@ func (t *tool) restore(ctx context.Context, b *backupInput) (err error) {
 		if u.size, err = t.verify(ctx, b); err != nil {
 			return err
 		}
+	}
+	if !t.json {
+		fmt.Fprintf(t.messages, "restoring the backup of group %s%s\n", printable(string(b.Group)), b.when())
 	}
 	stop := t.showProgress(ctx, u.progress)
 	raw, err := t.sendBackup(ctx, u)

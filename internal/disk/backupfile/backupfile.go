@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/raft"
@@ -27,6 +28,8 @@ type Backup struct {
 	Last    raft.Index // the last entry that the backup covers
 	// Life is the random ID that the backed-up group got at its bootstrap. See [raft.Configuration].
 	Life uint64
+	// Taken is when the backup was taken, or zero if it does not say. Time is the time of its last entry.
+	Taken, Time time.Time
 
 	// content reads the data after the header.
 	content *bufio.Reader
@@ -143,10 +146,13 @@ func openBackup(buffered *bufio.Reader) (*Backup, error) {
 	if b.Size, err = snapshot.SizeOfExport(bytes.NewReader(head.Bytes())); err != nil {
 		return nil, err
 	}
+	if b.Taken, err = snapshot.StampOfExport(bytes.NewReader(head.Bytes())); err != nil {
+		return nil, err
+	}
 	_, err = snapshot.ReconfigureExport(bytes.NewReader(head.Bytes()),
 		// This callback only reads the backup's metadata, and changes nothing.
 		func(meta raft.SnapshotMeta) raft.Configuration {
-			b.Last, b.Life = meta.Last.Index, meta.Configuration.Life
+			b.Last, b.Life, b.Time = meta.Last.Index, meta.Configuration.Life, meta.Time
 			return meta.Configuration
 		})
 	return b, err
