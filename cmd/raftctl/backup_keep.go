@@ -80,7 +80,8 @@ func (t *tool) keepBackup(ctx context.Context, dir string, flags backupFlags) er
 			Changed: "yes", Next: "delete them before the disk is full", code: exitUnknown, partly: true}
 	}
 	if err := cmp.Or(flaw, err); err != nil {
-		return err
+		// The backup is stored, so let the next step of a job copy it.
+		return t.deferFailure(err)
 	}
 	return t.print(map[string]any{"file": file, "bytes": size},
 		fmt.Sprintf("done. %s has %d bytes\n%s", file, size, describeKept(dir, kept)))

@@ -224,6 +224,15 @@ func TestKeptBackupsOfACluster(t *testing.T) {
 		}
 		require.Equal(t, []string{good}, filesLike(t, dir, "*.backup"))
 		require.Len(t, filesLike(t, dir, "*.incomplete"), 1)
+
+		// In the chart's job, the copy runs between these two commands, with this pattern.
+		t.Setenv(deferVariable, filepath.Join(t.TempDir(), "failure"))
+		time.Sleep(time.Second)
+		require.Contains(t, ctl(t, 0, "backup", dir, "--keep=1", "--timeout=1m"), "lacks group b")
+		require.Len(t, filesLike(t, dir, "*.backup*"), 2)
+		require.Contains(t, ctl(t, exitDamage, "--version"), "lacks group b")
+		ctl(t, 0, "--version")
+
 		s.stops["n4"]()
 		s.start("n4")
 		for _, process := range s.up {

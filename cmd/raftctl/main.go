@@ -92,7 +92,10 @@ func run(ctx context.Context, args []string, out, messages io.Writer) int {
 		}
 	}
 
-	err := root.ExecuteContext(ctx)
+	err := takeDeferredFailure()
+	if err == nil {
+		err = root.ExecuteContext(ctx)
+	}
 	if err == nil {
 		return 0
 	}

@@ -58,7 +58,7 @@ backup: {schedule: "@daily", keep: 7, storage: {existingClaim: safe}, rclone: {d
 		`"readOnlyRootFilesystem":false`, `"drop":["ALL"]`, `{"name":"extra"}`, "/extra"}
 	for kind, texts := range map[string][]string{
 		"StatefulSet": append(shared, `"rack"`, `"kubernetes.io/hostname"`, `"jraft"}},"topologyKey":"row"`, "proxy"),
-		"CronJob":     append(shared, "--keep=7", "--verify-with", `claimName: "safe"`, `copy, /backups, "s:b"`),
+		"CronJob":     append(shared, "--keep=7", "--verify-with", `claimName: "safe"`, `copy, /backups, "s:b", "--include=/*.backup*"`),
 		"Service":     {`type: "LoadBalancer"`, "port: 8443", `{"a":"b"}`},
 		"Role":        {`resourceNames: ["q-0","q-1","q-2"], verbs: [delete]`},
 		"RoleBinding": {`name: "robot"`},

@@ -39,6 +39,9 @@ env:
   - {name: RAFTCTL_HEADER, value: "Authorization: Bearer $(RAFTCTL_PASSWORD)"}
   - {name: RAFTCTL_ADDR, value: {{ join "," $addresses | quote }}}
   - {name: RAFTCTL_CA, value: /secrets/tls/ca.crt}
+  {{- if .Values.backup.rclone.destination }}
+  - {name: RAFTCTL_DEFER_FAILURE, value: /tmp/backup-failure}
+  {{- end }}
   {{- range .Values.env }}
   - {{ toJson . }}
   {{- end }}

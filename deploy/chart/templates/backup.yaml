@@ -43,10 +43,9 @@ spec:
                 - --verify-with=/bin/service
                 {{- end }}
           {{- if $backup.rclone.destination }}
-          containers:
             - name: copy
               image: {{ quote $backup.rclone.image }}
-              command: [rclone, copy, /backups, {{ quote $backup.rclone.destination }}, "--include=/*.backup", --immutable, --verbose]
+              command: [rclone, copy, /backups, {{ quote $backup.rclone.destination }}, "--include=/*.backup*", --immutable, --verbose]
               env:
                 - {name: HOME, value: /tmp}
               {{- with $backup.rclone.envSecret }}
@@ -59,6 +58,11 @@ spec:
                 - {name: backups, mountPath: /backups, readOnly: true}
                 - {name: tmp, mountPath: /tmp}
                 {{- include "jraft.backupMounts" . | nindent 16 }}
+          containers:
+            # A backup that lacks a group, or that the program has rejected, is copied too. Only then does the job fail.
+            - name: result
+              {{- include "jraft.backupContainer" . | nindent 14 }}
+              args: [--version]
           {{- end }}
 ---
 # The manual passes this pod to kubectl run. A restore is no value of the chart, because a rollback could repeat it.
