@@ -3,9 +3,12 @@ package service
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/snapshot"
 )
 
 // stdoutOf returns what run prints. Tests that use it must not be parallel.
@@ -42,6 +45,15 @@ func TestInspectNamesAGroupOfACluster(t *testing.T) {
 		require.NoError(t, err)
 		require.JSONEq(t, `{"Balance":5}`, state)
 	}
+	// A recovered backup has the group's name, as those of raftctl do.
+	recovered, err := stdoutOf(t, func() error {
+		return Run(t.Context(), parse(t, "inspect", "state", c.Node.Dir, "--group", "ann", "--backup", "-"), bank, nil)
+	})
+	require.NoError(t, err)
+	_, group, err := snapshot.OwnerOfExport(strings.NewReader(recovered))
+	require.NoError(t, err)
+	require.EqualValues(t, "ann", group)
+
 	require.ErrorContains(t, RunMachine(t.Context(), inspecting, fragile{}, nil), "package typed")
 	require.Equal(t, exitConfig, ExitCode(Run(t.Context(), parse(t, "inspect", "verify"), bank, nil)))
 }

@@ -30,6 +30,8 @@ var drills = map[string]func(*drill){
 	"The disks are full":            fullDisks,
 	"The certificates have expired": expiredCertificates,
 
+	"A command has deleted too much": deletedTooMuch,
+
 	"A member belongs to another group":                importedMember,
 	"The first member has bootstrapped a second group": secondFounding,
 	"All addresses have changed":                       newAddresses,

@@ -110,8 +110,8 @@ const patience = time.Minute
 func (d *drill) follow() {
 	d.Helper()
 	require.NotEmpty(d, d.script, "the manual has no such section")
-	translate := strings.NewReplacer(d.real...)
 	for i := 0; i < len(d.script); {
+		translate := strings.NewReplacer(d.real...) // a step may add to d.real
 		line := d.script[i]
 		want := []string{}
 		for i++; i < len(d.script) && !strings.HasPrefix(d.script[i], "$ ") &&

@@ -139,6 +139,7 @@ var mayImport = map[string][]string{
 	"service": {
 		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
 		"internal/bridge",
+		"snapshot", // only in tests
 		"service/internal/inspect", "service/internal/owner", "internal/vfs", "service/internal/statefulset",
 		"internal/operate/adminjson", "internal/operate/health", "internal/operate/clusterhealth",
 		"internal/address", "internal/net/mesh", // to read certificates as the transport does

@@ -27,6 +27,7 @@ type Report struct {
 
 	HardState     raft.HardState
 	First         raft.Index // the oldest entry in the log; Last.Index+1 if the log is empty
+	Base          raft.LogID // the entry before First
 	Last          raft.LogID // the last entry, of the log or the newest snapshot
 	Configuration raft.Configuration
 
@@ -181,5 +182,7 @@ func (r *Report) load(store logmanager.Store) error {
 	}
 	r.HardState, r.Configuration = tail.HardState(), tail.Configuration().Clone()
 	r.First, r.Last = tail.First(), tail.Last()
+	r.Base.Index = r.First - 1
+	r.Base.Term, _ = tail.TermAt(r.Base.Index)
 	return nil
 }

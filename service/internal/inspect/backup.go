@@ -16,10 +16,10 @@ import (
 
 func (r *request) printBackup() error {
 	var restored *replay
-	_, err := r.eachBackup(false, func(b snapshot.Staged, group raft.GroupID) (err error) {
+	_, err := r.eachBackup(r.path, false, func(b snapshot.Staged, group raft.GroupID) (err error) {
 		if restored, err = r.restore(b); err == nil {
 			meta := b.Meta()
-			r.note("the state of group %s after entry %d, of %s", group, meta.Last.Index,
+			r.note("the state of group %s after entry %d, of %s", group, meta.State,
 				meta.Time.UTC().Format(time.RFC3339))
 		}
 		return err
@@ -32,7 +32,7 @@ func (r *request) printBackup() error {
 
 func (r *request) verifyBackup() error {
 	var groups atomic.Int64
-	cluster, err := r.eachBackup(r.group == "", func(b snapshot.Staged, _ raft.GroupID) (err error) {
+	cluster, err := r.eachBackup(r.path, r.group == "", func(b snapshot.Staged, _ raft.GroupID) (err error) {
 		groups.Add(1)
 		if r.Machine != nil {
 			_, err = r.restore(b)
@@ -55,8 +55,8 @@ func (r *request) verifyBackup() error {
 
 func (r *request) restore(b snapshot.Staged) (*replay, error) {
 	p := r.newReplay()
-	if err := p.applier.Restore(b); err != nil {
-		return nil, p.explain(err)
+	if err := p.load(b); err != nil {
+		return nil, err
 	}
 	if bridge.MachineOf(p.machine).AwaitsBackup() {
 		return nil, errors.New("the backup is of a group whose restore was unfinished, and has no data")
@@ -66,18 +66,20 @@ func (r *request) restore(b snapshot.Staged) (*replay, error) {
 
 // eachBackup verifies each selected group's backup, and passes it to the callback. It handles either all groups,
 // concurrently, or the one named by --group. It returns the backup's cluster name.
-func (r *request) eachBackup(all bool, use func(snapshot.Staged, raft.GroupID) error) (cluster string, err error) {
+func (r *request) eachBackup(
+	path string, all bool, use func(snapshot.Staged, raft.GroupID) error,
+) (cluster string, err error) {
 	in := r.Stdin
 	var file *os.File
 	switch {
-	case r.path == "-":
-	case backupfile.IsUnpacked(r.path):
+	case path == "-":
+	case backupfile.IsUnpacked(path):
 		packed, w := io.Pipe()
 		defer packed.Close()
-		go func() { w.CloseWithError(backupfile.PackDir(w, r.path)) }()
+		go func() { w.CloseWithError(backupfile.PackDir(w, path)) }()
 		in = packed
 	default:
-		if file, err = os.Open(r.path); err != nil {
+		if file, err = os.Open(path); err != nil {
 			return "", errors.Unwrap(err)
 		}
 		defer file.Close()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"os"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -33,6 +34,9 @@ func (r *request) inspectDirectory() error {
 	if slices.Contains(d.Configuration.Verification.Diverged, d.Member.ID) {
 		r.note("warning: the state of member %s was found to differ from that of the majority", d.Member.ID)
 	}
+	if err := r.resolveTimes(d); err != nil {
+		return err
+	}
 	if r.verb == "log" {
 		return r.printLog(d)
 	}
@@ -41,8 +45,8 @@ func (r *request) inspectDirectory() error {
 
 // lastEntry returns the last entry to apply or to print.
 func (r *request) lastEntry(d *datadir.Stopped) raft.Index {
-	if r.before != 0 && (r.before <= d.Last.Index || d.LogError != nil) {
-		return r.before - 1
+	if r.before.index != 0 && (r.before.index <= d.Last.Index || d.LogError != nil) {
+		return r.before.index - 1
 	}
 	return d.Last.Index
 }
@@ -87,29 +91,56 @@ func startFor(d *datadir.Stopped, last raft.Index) (raft.LogID, error) {
 		return raft.LogID{}, fmt.Errorf("%w: the log begins with entry %d, and no intact snapshot has the state before "+
 			"that; inspect another member", raft.ErrCorrupt, d.First)
 	}
-	return raft.LogID{}, fmt.Errorf("%w: the oldest state that it still has is the one before entry %d; inspect another "+
-		"member, or an older backup", raft.ErrCompacted, all[0].Index+1)
+	return raft.LogID{}, fmt.Errorf("%w: no snapshot is old enough. %s", raft.ErrCompacted, available(d))
 }
 
+// printDirectory prints the member's state, or writes it as a backup.
 func (r *request) printDirectory(d *datadir.Stopped) error {
-	if d.Witness() {
+	if _, err := os.Lstat(r.backup); err == nil && r.backup != "-" {
+		return fmt.Errorf("%s exists already: name a new file for --backup", r.backup)
+	}
+	if d.Witness() && r.base == "" {
 		return fmt.Errorf(`member %s is a witness, which has no state: inspect a full member, or use "inspect log"`,
 			d.Member.ID)
 	}
-	if d.LogError == nil && r.before > d.Last.Index+1 {
+	if d.LogError == nil && r.before.index > d.Last.Index+1 {
 		return fmt.Errorf("its log ends with entry %d, so it does not have the state before entry %d", d.Last.Index,
-			r.before)
+			r.before.index)
 	}
 	last := r.lastEntry(d)
-	start, err := startFor(d, last)
+	p, err := r.replayTo(d, last)
 	if err != nil {
 		return err
 	}
-	p, err := r.replayFrom(d, start)
-	if err != nil {
-		return err
+	r.note("the state of group %s on member %s after entry %d", d.Member.Group, d.Member.ID, last)
+	if proven := max(d.Committed(), p.start.Last.Index); proven < last {
+		r.note("the directory can't prove that entries %d to %d are committed: the group may have replaced the last of "+
+			"them, and may have later ones. To leave them out, use --before %[1]d", proven+1, last)
 	}
-	err = d.Entries(start.Index+1, last, func(e *raft.Entry) error {
+	if r.backup != "" {
+		return p.writeBackup(d)
+	}
+	return p.printState()
+}
+
+// replayTo returns the member's state after the given entry.
+func (r *request) replayTo(d *datadir.Stopped, last raft.Index) (p *replay, err error) {
+	if r.base != "" {
+		p, err = r.replayFromBackup(d, last)
+	} else if start, missing := startFor(d, last); missing != nil {
+		err = missing
+	} else {
+		p, err = r.replayFrom(d, start)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// The log's first entry is not always the first from the requested time on: earlier ones may be compacted.
+	if t := r.before.time; !t.IsZero() && !p.start.Time.Before(t) {
+		return nil, fmt.Errorf("%w: the state after entry %d is already of %s. %s", raft.ErrCompacted, p.start.Last.Index,
+			formatTime(p.start.Time), available(d))
+	}
+	return p, d.Entries(p.start.Last.Index+1, last, func(e *raft.Entry) error {
 		_, err := p.apply(e)
 		if err == nil && bridge.MachineOf(p.machine).Ended() {
 			err = fmt.Errorf("entry %d deletes the group", e.Index)
@@ -119,13 +150,17 @@ func (r *request) printDirectory(d *datadir.Stopped) error {
 		}
 		return r.ctx.Err()
 	})
-	if err != nil {
-		return err
+}
+
+// available says which states the directory can give, alone and together with a backup.
+func available(d *datadir.Stopped) string {
+	text := fmt.Sprintf("Its log has entries %d to %d", d.First, d.Last.Index)
+	if first, err := entryAt(d, d.First); err == nil && !first.Time.IsZero() {
+		text += ", from " + formatTime(first.Time) + " on"
 	}
-	r.note("the state of group %s on member %s after entry %d", d.Member.Group, d.Member.ID, last)
-	if proven := d.Committed(); proven < last {
-		r.note("the directory can't prove that entries %d to %d are committed: the group may have replaced the last of "+
-			"them, and may have later ones. To leave them out, use --before %[1]d", proven+1, last)
+	if all := starts(d); len(all) > 0 && !d.Witness() {
+		text += fmt.Sprintf(", and the oldest state that it still has is the one before entry %d", all[0].Index+1)
 	}
-	return p.printState()
+	return text + fmt.Sprintf(". Any backup of entry %d or later will do for --base. For an earlier state, inspect another "+
+		"member, or take an older backup as it is", d.Base.Index)
 }

@@ -1,5 +1,6 @@
 // Package inspect implements the "inspect" subcommand of every program that is built on package service. It prints the
-// state of a backup or of a stopped member, prints a member's log, and verifies backups.
+// state of a backup or of a stopped member, prints a member's log, and verifies backups. It also writes an earlier
+// state of a member as a backup.
 //
 // It applies entries with the same code as a running member, so client sessions and restores have the same effect as in
 // the group. But it starts no member, so the application's timers, event delivery and background work don't run.
@@ -26,9 +27,9 @@ import (
 )
 
 const usage = `Usage:
-  PROGRAM inspect state FILE|DIR [--group NAME] [--before INDEX]
+  PROGRAM inspect state FILE|DIR [--group NAME] [--before ENTRY] [--base FILE] [--backup NEW-FILE]
       Print the state of a backup, or of a stopped member, as JSON.
-  PROGRAM inspect log DIR [--group NAME] [--from INDEX] [--before INDEX] [--no-replay]
+  PROGRAM inspect log DIR [--group NAME] [--from ENTRY] [--before ENTRY] [--no-replay]
       Print the log of a stopped member, one JSON object for each entry.
   PROGRAM inspect verify FILE [--group NAME]
       Check that a backup is complete, and that this program can restore it.
@@ -36,8 +37,12 @@ const usage = `Usage:
   --group      one group of a cluster
   --from       begin with this entry
   --before     stop before this entry
+  --base       apply the member's log to this older backup, instead of to the member's own snapshot
+  --backup     write the member's state to a backup for "raftctl restore", instead of printing it; - is the
+               standard output
   --no-replay  run no command, and so print no outcomes
 
+ENTRY is an index, or a time such as 2027-01-04T15:30:00+01:00, which stands for the first entry from then on.
 FILE may be compressed with gzip or bzip2, and - is the standard input. Nothing is changed, no port is opened, and no
 alarm, delivery or background work starts.
 `
@@ -82,8 +87,9 @@ type request struct {
 	out *bufio.Writer
 
 	verb, path, group string
-	// These are the values of --from and --before, or 0 if unset.
-	from, before raft.Index
+	from, before      point
+	// base and backup are the files that the flags of those names give.
+	base, backup string
 	noReplay     bool
 }
 
@@ -132,11 +138,13 @@ func (r *request) parse(args []string) error {
 	set.StringVar(&r.group, "group", "", "")
 	switch r.verb {
 	case "log":
-		set.Func("from", "", setIndex(&r.from))
+		set.Func("from", "", r.from.set)
+		set.Func("before", "", r.before.set)
 		set.BoolVar(&r.noReplay, "no-replay", false, "")
-		fallthrough
 	case "state":
-		set.Func("before", "", setIndex(&r.before))
+		set.Func("before", "", r.before.set)
+		set.Func("base", "", setFile(&r.base))
+		set.Func("backup", "", setFile(&r.backup))
 	case "verify":
 	default:
 		if slices.Contains(helpWords, r.verb) {
@@ -157,20 +165,21 @@ func (r *request) parse(args []string) error {
 	switch {
 	case len(paths) != 1:
 		return fmt.Errorf("need one path, and got %q", paths)
-	case r.before != 0 && r.from >= r.before:
+	case r.before.index != 0 && r.from.index >= r.before.index,
+		!r.before.time.IsZero() && !r.from.time.Before(r.before.time):
 		return errors.New("--from must be less than --before")
 	}
 	r.path = paths[0]
 	return nil
 }
 
-func setIndex(index *raft.Index) func(string) error {
+// setFile rejects an empty name. Otherwise an unset shell variable would make "--backup" print the whole state.
+func setFile(name *string) func(string) error {
 	return func(text string) error {
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil || n == 0 {
-			return errors.New("need the index of an entry, which is 1 or more")
+		if text == "" {
+			return errors.New("need the name of a file")
 		}
-		*index = raft.Index(n)
+		*name = text
 		return nil
 	}
 }
@@ -194,8 +203,9 @@ func (r *request) run() error {
 		return r.verifyBackup()
 	case isDir:
 		return r.inspectDirectory()
-	case r.verb == "log" || r.before != 0:
-		return errors.New("a backup has one state and no log: name the directory of a stopped member")
+	case r.verb == "log" || r.before != (point{}) || r.base != "" || r.backup != "":
+		return errors.New("a backup has one state and no log: name the directory of a stopped member. To apply " +
+			"its log to a backup, add --base FILE")
 	}
 	return r.printBackup()
 }
@@ -224,14 +234,18 @@ func (r *request) chooseGroup(groups []raft.GroupID) (raft.GroupID, error) {
 	return "", fmt.Errorf("choose one group with --group: it has %s", some(matches))
 }
 
-// hasName reports whether id belongs to a group with the given name. A cluster's group IDs have the form
-// NAME.TAG-NUMBER.
-func hasName(id raft.GroupID, name string) bool {
+// hasName reports whether id belongs to a cluster's group with the given name.
+func hasName(id raft.GroupID, name string) bool { return name != "" && nameOf(id) == name }
+
+// nameOf returns the name in the ID of a cluster's group, which has the form NAME.TAG-NUMBER. It returns "" for other IDs.
+func nameOf(id raft.GroupID) string {
 	const tagBytes = 6
-	suffix, ok := strings.CutPrefix(string(id), name+".")
-	tag, number, _ := strings.Cut(suffix, "-")
-	_, err := strconv.ParseUint(number, 10, 64)
-	return ok && len(tag) == tagBytes && !strings.Contains(tag, ".") && err == nil
+	dot := strings.LastIndexByte(string(id), '.')
+	tag, number, _ := strings.Cut(string(id[dot+1:]), "-")
+	if _, err := strconv.ParseUint(number, 10, 64); dot < 0 || len(tag) != tagBytes || err != nil {
+		return ""
+	}
+	return string(id[:dot])
 }
 
 func some(groups []raft.GroupID) string {

@@ -46,7 +46,7 @@ func (r *request) printLog(d *datadir.Stopped) error {
 	if d.LogError != nil {
 		return fmt.Errorf(`%w; "raftctl dir log" shows the records before the damage`, d.LogError)
 	}
-	first, last, proven := max(r.from, d.First), r.lastEntry(d), d.Committed()
+	first, last, proven := max(r.from.index, d.First), r.lastEntry(d), d.Committed()
 	r.note("member %s has entries %d to %d of group %s", d.Member.ID, d.First, d.Last.Index, d.Member.Group)
 	if first > last {
 		return nil
@@ -193,7 +193,7 @@ func describeChunk(data []byte) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case c.Number == message.RestorePadding:
+	case c.Number >= message.RestoreSkip:
 		return "padding up to the index of a backup", nil
 	case c.Number == 0 && len(c.Data) == 0 && !c.Abandon, c.Number == 1 && c.Abandon:
 		// These two entries begin and end the test of a backup that precedes every restore. An abandoned real restore

@@ -15,6 +15,8 @@ type replay struct {
 	*request
 	machine bridge.Machine
 	applier *apply.Applier
+	// start describes the snapshot or backup with which the replay has begun. It is zero for the empty state.
+	start raft.SnapshotMeta
 }
 
 func (r *request) newReplay() *replay {
@@ -39,10 +41,16 @@ func (r *request) replayFrom(d *datadir.Stopped, start raft.LogID) (*replay, err
 		return nil, err
 	}
 	defer s.Close()
-	if err := p.applier.Restore(s); err != nil {
-		return nil, p.explain(err)
+	if err := p.load(s); err != nil {
+		return nil, err
 	}
 	return p, nil
+}
+
+// load begins the replay with the state of a snapshot or a backup.
+func (p *replay) load(s apply.Snapshot) error {
+	p.start = s.Meta()
+	return p.explain(p.applier.Restore(s))
 }
 
 // result is the outcome of applying one log entry.
