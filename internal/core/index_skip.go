@@ -109,13 +109,19 @@ func (c *Core) neededForSkip() []raft.Peer {
 // preparesSkip reports whether this leader has begun a skip, and has not reset its log yet.
 func (c *Core) preparesSkip() bool { return c.leading != nil && c.leading.skip.begun }
 
-// requestSkipSnapshot asks the caller for the snapshot of a skip, once the whole log is applied and durable. The joint
-// configuration is committed.
-func (c *Core) requestSkipSnapshot() {
-	if last := c.tail.Last().Index; !c.awaitsSkipSnapshot() && min(c.applied, c.tail.Durable()) == last {
-		c.skipSnapshot = raft.LogID{Term: c.term(), Index: c.leading.skip.to}
+// requestSkipSnapshot asks the caller for the snapshot of a skip, once every accepted command is in the log, and the whole
+// log is applied and durable. It returns false if the log has reached the requested index anyway.
+func (c *Core) requestSkipSnapshot() (skips bool) {
+	s, last := &c.leading.skip, c.tail.Last().Index
+	if s.to <= last {
+		*s = skipRequest{}
+		return false
+	}
+	if !c.awaitsSkipSnapshot() && c.pendingBytes == 0 && min(c.applied, c.tail.Durable()) == last {
+		c.skipSnapshot = raft.LogID{Term: c.term(), Index: s.to}
 		c.out.Skip = c.skipSnapshot
 	}
+	return true
 }
 
 // awaitsSkipSnapshot reports whether the snapshot of a skip is being written. This member must then not vote, campaign
