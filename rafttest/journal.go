@@ -24,6 +24,9 @@ type journal struct {
 	// backup is true once the group has restored a backup. From then on, replaying the log no longer reproduces the
 	// members' state.
 	backup bool
+	// upgraded is true once members have run different releases of a typed application. release is the latest one.
+	upgraded bool
+	release  any
 }
 
 // event is a committed command or configuration entry.
@@ -34,6 +37,10 @@ type event struct {
 	by raft.PeerID
 	// result is the command's result, as text, on the first member that applied it.
 	result string
+	// reply is that result as it was returned, and machine is the state machine that returned it. They are set only for
+	// package typed, to compare the result with that of another release.
+	reply   any
+	machine typedMachine
 	// restored is true if a member restored a snapshot that ends at this entry. A replay of the log takes and restores
 	// a snapshot here too.
 	restored bool
@@ -43,13 +50,21 @@ type event struct {
 
 // applied records the result of a command, and compares it with the result of the first member that applied it.
 func (j *journal) applied(id raft.PeerID, m fsm.StateMachine, e raft.Entry, result any) {
-	got := resultText(m, e.Data, result)
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	t, typed := m.(typedMachine)
+	if typed {
+		j.upgraded = j.upgraded || (j.release != nil && j.release != t.TypedRelease())
+		j.release = t.TypedRelease()
+	}
 	first, known := j.events[e.Index]
 	if !known {
 		e.Data = slices.Clone(e.Data)
-		j.add(event{Entry: e, by: id, result: got})
+		first = event{Entry: e, by: id, result: resultText(m, e.Data, result)}
+		if typed {
+			first.reply, first.machine = result, t
+		}
+		j.add(first)
 		return
 	}
 	switch {
@@ -59,14 +74,15 @@ func (j *journal) applied(id raft.PeerID, m fsm.StateMachine, e raft.Entry, resu
 			"ResetPeers, that is a bug of the library, please report it",
 			e.Index, short(first.Data), first.by, short(e.Data), id)
 	default:
-		j.mismatch = first.compare(id, m, got)
+		j.mismatch = first.compare(id, m, result)
 	}
 }
 
 // compare checks a member's result for this command against the result on the first member that applied it. It returns
 // a description of the difference, or "" if they are equal.
-func (e *event) compare(id raft.PeerID, m fsm.StateMachine, got string) string {
-	if e.result == got {
+func (e *event) compare(id raft.PeerID, m fsm.StateMachine, result any) string {
+	got := resultText(m, e.Data, result)
+	if e.result == got || e.agreesAcrossReleases(m, result) {
 		return ""
 	}
 	again := ""

@@ -298,7 +298,8 @@ func (c *checker) dependsOnPast(first *replayRun) string {
 	}
 	differ := c.mismatch
 	for i, e := range c.log[:c.numApplied] {
-		if e.Kind == raft.EntryCommand && e.result != first.results[i] && differ == "" {
+		if e.Kind == raft.EntryCommand && e.result != first.results[i] && differ == "" &&
+			!e.agreesAcrossReleases(first.machine, first.values[i]) {
 			differ = fmt.Sprintf("%s has returned %s on %s, and returns %s if the whole log is applied at "+
 				"once", c.event(i), brief(e.result), e.by, brief(first.results[i]))
 		}
@@ -335,7 +336,8 @@ func (c *checker) compare(want *replayRun, whose string) string {
 		if err := c.resume(t, c.numApplied, m.content); err != nil {
 			return fmt.Sprintf("Restore of the snapshot of %s fails: %v", m.id, err)
 		}
-		if t.state != want.state {
+		// The results that are stored for idempotency keys may differ between releases.
+		if t.state != want.state && (!c.upgraded || c.state != nil || storedState(t) != storedState(want)) {
 			return fmt.Sprintf("%s's state differs from %s: %s", m.id, whose, stateDifference(t, want))
 		}
 	}

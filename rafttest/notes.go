@@ -12,6 +12,7 @@ import (
 //     afterwards. A forgotten Set after an assignment to the copy itself is not noticed: use Map.Update.
 //   - The command changes the state and then returns an error, in an application without typed.Atomic.
 //   - The command panics in an application with typed.Atomic, which refuses the command and goes on.
+//   - The command leaves a typed.Map that is not stored different from what the function of typed.Rebuild makes.
 //
 // [Group.SameState], [Group.Chaos] and [Simulate] look for these bugs. With this option, a [Group] also looks for them
 // when its test ends.
@@ -68,6 +69,7 @@ func (c *checker) findSlips(first *replayRun) {
 	}
 	c.findLostChanges()
 	c.findChangesBeforeErrors(first)
+	c.findStaleMaps()
 }
 
 // commandName returns the name of the command in c.log[i]. The state machine must come from package typed.

@@ -55,6 +55,7 @@ func (c *checker) firstReplay() *replayRun {
 			c.log = slices.Delete(c.log, i, i+1)
 			continue
 		}
+		c.log[i].Data = refuseDuplicate(t.machine, c.log[i].Entry)
 		c.apply(t, i, i+1, 1)
 		i++
 	}

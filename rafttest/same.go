@@ -109,6 +109,7 @@ func (g *Group) checker() *checker {
 	defer g.journal.mu.Unlock()
 	c := newChecker(&g.settings, g.journal.log())
 	c.empty, c.mismatch, c.backup = g.empty, g.journal.mismatch, g.journal.backup
+	c.upgraded = g.journal.upgraded
 	c.queries, c.canSetZone = g.queries.list(), g.canSetZone
 	c.repeat()
 	return c

@@ -123,7 +123,7 @@ func (s schema) paths() []string {
 }
 
 func sectionOf(path string) int {
-	return slices.IndexFunc([]string{"state", "command ", "query ", "error "},
+	return slices.IndexFunc([]string{"state", "keys of ", "index ", "command ", "query ", "error "},
 		func(prefix string) bool { return strings.HasPrefix(path, prefix) })
 }
 
@@ -133,6 +133,7 @@ var (
 	schemaLine = regexp.MustCompile(`^((?:[^":]|` + quotedName + `)+): +(.+)$`)
 	methodPath = regexp.MustCompile(`^(?:command|query) (?:[^" ]+|` + quotedName + `)`)
 	lastField  = regexp.MustCompile(`(?:\.\(key\))*\.([\w/-]+|` + quotedName + `)$`)
+	plainName  = regexp.MustCompile(`^[\w/-]+$`)
 )
 
 func parseSchema(text string) (schema, error) {

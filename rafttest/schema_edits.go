@@ -23,6 +23,10 @@ const (
 	inResult
 	inQuery
 	isError
+	isIndex
+	// isKeyOrder marks a schema line that says how the keys of a typed.Map are sorted, if they are neither strings nor
+	// integers.
+	isKeyOrder
 )
 
 func roleOf(path string) role {
@@ -33,6 +37,10 @@ func roleOf(path string) role {
 		return inQuery
 	case strings.HasPrefix(path, "error "):
 		return isError
+	case strings.HasPrefix(path, "index "):
+		return isIndex
+	case strings.HasPrefix(path, "keys of "):
+		return isKeyOrder
 	case strings.HasPrefix(rest, " argument"):
 		return inArgument
 	case strings.HasPrefix(rest, " result"):
@@ -47,7 +55,7 @@ func roleOf(path string) role {
 // result belongs to. It returns "" for a path without a parent.
 func parentOf(path string) string {
 	owner := methodPath.FindString(path)
-	if roleOf(path) == isError || owner == path {
+	if r := roleOf(path); r == isError || r == isIndex || r == isKeyOrder || owner == path {
 		return ""
 	}
 	if field := lastField.FindString(path); field != "" {
@@ -150,6 +158,10 @@ func (c *comparison) removed(path string) {
 	case isError:
 		c.allow("%s is gone. In a retry of a command from before the upgrade, errors.Is fails for it.",
 			path)
+	case isIndex:
+		c.removedIndex(path)
+	case isKeyOrder:
+		c.movedKeys(path)
 	default:
 		if successor := c.successorOf(path); successor != "" && !c.ownCodec() {
 			name := strings.Trim(lastField.FindStringSubmatch(path)[1], `"`)
@@ -179,6 +191,12 @@ func (c *comparison) changed(path string) {
 	switch r := roleOf(path); {
 	case r == setting:
 		c.changedSetting(path, edit)
+	case r == isIndex:
+		c.changedIndex(path)
+	case r == isKeyOrder:
+		c.refuse("the %s were sorted %s, and are now sorted %s. Members of the two releases would read them in different "+
+			"orders, so commands are refused. Keep the fields of the key and their order, or move the data to a new Map.",
+			path, was, now)
 	case r == inQuery:
 		c.allow("%s %s", edit, queryNote)
 	case r == isCommand && c.was["atomic"] != "" && c.raisesVersion() && now == "since "+c.now["version"]:
@@ -239,6 +257,10 @@ func (c *comparison) added(path string) {
 		c.addedToArgument(path)
 	case inState:
 		c.addedToState(path)
+	case isIndex:
+		c.addedIndex(path)
+	case isKeyOrder:
+		c.movedKeys(path)
 	case inQuery:
 		c.allow("%s is new. %s", path, queryNote)
 	case inResult:

@@ -90,16 +90,18 @@ func (m *simulated) Apply(e raft.Entry) any {
 			if next.refused {
 				m.notes.add(n)
 			}
+			next.Data = refuseDuplicate(m.machine, e)
 		}
 		if next.refused {
 			return nil
 		}
+		e.Data = next.Data
 		result, err := applyOne(m.machine, e)
 		switch got := resultText(m.machine, e.Data, result); {
 		case isNew:
 			next.result = got
 		case m.mismatch == "":
-			m.mismatch = next.compare(m.id, m.machine, got)
+			m.mismatch = next.compare(m.id, m.machine, result)
 			// Two members may have returned different results because of a faulty snapshot. Mark the entries at which
 			// snapshots were restored, so that the later diagnosis tests a restore at each.
 			if m.mismatch != "" {

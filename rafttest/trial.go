@@ -34,6 +34,8 @@ type checker struct {
 	mismatch string
 	// backup is true if the group has restored a backup. Replaying the log then does not reproduce the members' state.
 	backup bool
+	// upgraded is true if the members have run different releases of a typed application.
+	upgraded bool
 	// hint warns, without failing the test, that a command's result can't be serialized. A client that retries the
 	// command after a member's restart would not get the result.
 	hint string

@@ -12,6 +12,7 @@ import (
 // commands and results.
 type typedMachine interface {
 	TypedVersion() uint32
+	TypedRelease() any
 	TypedState() any
 	TypedAlarms() [][]byte
 	TypedCommand(cmd []byte) (name string, arg any, key []byte)
@@ -26,6 +27,8 @@ type typedMachine interface {
 	TypedStateSaver() (fsm.Saver, error)
 	TypedTrial(e raft.Entry) (value string, stack []byte)
 	TypedOnPanic(f func(cmd []byte, value string, stack []byte))
+	TypedRefuseDuplicate(e raft.Entry) []byte
+	TypedStaleMaps() []string
 	Losses() []string
 }
 

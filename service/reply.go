@@ -22,9 +22,9 @@ import (
 // the error with an HTTP status.
 //
 //	any  the status of an [Error]
-//	400  the request is no valid JSON, its argument can't be encoded, or its group's name is invalid
+//	400  the request is no valid JSON, its argument can't be encoded, or its group's name or page is invalid
 //	404  the cluster has no such group
-//	409  the command or query has itself returned the error, or a session has expired
+//	409  the command or query has itself returned the error, a key is a duplicate, or a session has expired
 //	410  a feed can't continue from the cursor
 //	413  the request or the command is too large
 //	422  the idempotency key belongs to another request, has expired, or is ignored by the route
@@ -158,6 +158,8 @@ func classify(err error) (status int, changed, next string) {
 		return http.StatusServiceUnavailable, "no", "repeat the request on another member"
 	case errors.Is(err, typed.ErrCursor):
 		return http.StatusGone, "no", "read the state again, and follow from its cursor"
+	case errors.Is(err, typed.ErrPage):
+		return http.StatusBadRequest, "no", "correct the request"
 	case errors.Is(err, typed.ErrRefused):
 		return http.StatusConflict, "", ""
 	case isLong:

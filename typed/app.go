@@ -108,6 +108,7 @@ func (a *App[S]) NewMachine() fsm.StateMachine { return a.newMachine() }
 func (r *registry) newMachine() fsm.StateMachine {
 	r.mu.Lock()
 	if !r.sealed {
+		r.schemas.orderings = r.state.orderings()
 		r.sealed, r.schemas.own = true, r.newSchema()
 		r.addUnfedLogs()
 	}

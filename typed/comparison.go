@@ -185,21 +185,13 @@ func (m comparisons) hasUnstableEncoding(ctx context.Context) (found bool) {
 
 // decodedCopy copies the state, except the contents of any [Map], by encoding and decoding it.
 func (m comparisons) decodedCopy(ctx context.Context) (any, error) {
-	t, copied := &m.app.state, m.app.state.zero()
 	state, err := snapshots(m).encode(pack.OmitZero)
 	if err != nil {
 		return nil, err
 	}
-	if t.own == nil {
-		err = state.draft.Check(ctx, copied)
-	} else {
-		var b bytes.Buffer
-		if err = state.draft.Save(ctx, &b); err == nil {
-			err = t.decode(&b, copied)
-		}
-	}
+	copied, err := m.app.state.decodeDraft(ctx, state.draft)
 	if err != nil {
 		return nil, err
 	}
-	return copied, t.tryDerive(copied)
+	return copied, m.app.state.tryDerive(copied)
 }

@@ -1,11 +1,17 @@
 package typed
 
-import "errors"
+import (
+	"errors"
+	"reflect"
+)
 
 // The methods in this file let package rafttest inspect a state machine. It reaches them through a type assertion.
 
 // TypedVersion returns [App.Version].
 func (m probe) TypedVersion() uint32 { return m.app.highestVersion() }
+
+// TypedRelease returns a value that is the same for all state machines of one [App], and differs for any other.
+func (m probe) TypedRelease() any { return m.app }
 
 // TypedState returns a pointer to the application's state.
 func (m probe) TypedState() any { return m.state }
@@ -72,7 +78,12 @@ func (m probe) TypedAnswer(name string, arg []byte) any {
 
 func (m *method) anyReply(op operation, reply []byte) any {
 	if reply[0] == replyResult {
-		return m.results.decodeAny(reply[1:])
+		// The reply may be that of a later release, with fields that this one lacks.
+		result := reflect.New(m.results.goType)
+		if m.results.decodeResult(reply[1:], result.Interface()) != nil {
+			return reply[1:]
+		}
+		return result.Elem().Interface()
 	}
 	err := decodeReply(op, m, m.results, reply, nil)
 	return errors.New(err.Error())

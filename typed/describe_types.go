@@ -27,6 +27,12 @@ func (m probe) TypedSchema() map[string]string {
 		l.values["atomic"] = "yes"
 	}
 	l.addType("state", app.state.goType)
+	for _, o := range app.schemas.orderings {
+		l.values[o.name] = o.definition
+		if o.unique {
+			l.values[o.name] = "unique, " + o.definition
+		}
+	}
 	for _, f := range app.feeds {
 		l.addType("state."+strconv.Quote("the events of "+f.name), f.eventType)
 	}

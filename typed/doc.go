@@ -33,7 +33,7 @@
 // interface, and say what to do.
 //
 // Keep a collection in a [Map]: it is ordered, [Atomic] can roll it back cheaply, and its snapshots don't block
-// commands.
+// commands. To find its values by their fields, or to keep a field unique, declare an [Index].
 //
 // A field is stored under its name, or under that of its tag `codec:"Name"`. With `codec:"-"` it is
 // not stored, and [Rebuild] can derive it. Tags for JSON have no effect.

@@ -36,6 +36,8 @@ type schema struct {
 type schemas struct {
 	// own describes this program's commands and types. It is set when the first state machine is created.
 	own *schema
+	// orderings lists this program's indexes and compound keys. It is set together with own.
+	orderings []ordering
 
 	mu sync.Mutex
 	// others caches the type descriptions (schemas) that other members have published. It maps the encoded form to the
@@ -61,6 +63,9 @@ func (r *registry) newSchema() *schema {
 	}
 	if r.atomic {
 		types = append(types, pack.Named{Name: atomicMark})
+	}
+	for _, o := range r.schemas.orderings {
+		types = append(types, pack.Named{Name: string(o.named)}, pack.Named{Name: string(o.defined)})
 	}
 	s := &schema{}
 	s.flags = flag(r.codec != nil, flagOwnCodec) | flag(r.state.savesItself, flagOwnSnapshot)
@@ -178,6 +183,9 @@ func (r *registry) checkCommand(s *schema, c *envelope) (err error) {
 	}
 	if c.ownCodec != (s.flags&flagOwnCodec != 0) {
 		return errOtherCodec
+	}
+	if err := r.schemas.checkOrderings(s); err != nil {
+		return err
 	}
 	switch own := r.commands[string(c.name)]; {
 	case !c.ownCodec:

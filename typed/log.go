@@ -123,8 +123,8 @@ func eventType[T any]() (*valueType, error) {
 	return t, nil
 }
 
-// Cursor is a place in a [Feed]: just after an event, or before the first one. It is a short text
-// that is safe in URLs and headers. It is valid on every member, and a reader may store it.
+// Cursor is a place in a [Feed], just after an event or before the first one, or the place after a [Page]. It is a
+// text that is safe in URLs and headers. It is valid on every member, and a reader may store it.
 type Cursor string
 
 // position is a parsed [Cursor].

@@ -2,6 +2,7 @@ package typed
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
@@ -57,7 +58,9 @@ func (m *machine) Started() {
 }
 
 // Warnings implements bridge.Machine.
-func (m *machine) Warnings() []bridge.Warning { return append(m.workWarnings(), m.atomicWarnings()...) }
+func (m *machine) Warnings() []bridge.Warning {
+	return slices.Concat(m.workWarnings(), m.atomicWarnings(), m.indexWarnings())
+}
 
 // local is the interface through which calls such as [QueryOf.Do] access the state machine of a member in this process.
 type local interface {

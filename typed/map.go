@@ -3,6 +3,7 @@ package typed
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"iter"
 
 	"github.com/jraft-go/jraft/typed/internal/pack"
@@ -11,25 +12,28 @@ import (
 // Map is an ordered map for large collections in the state. The time for which a snapshot or a digest blocks commands
 // does not grow with the size of a Map. The zero value is empty and ready to use.
 //
-// Keys are strings or integers. Values may have any type that this package can store. A Map keeps its values encoded,
-// so Set stores a copy and each read returns a new copy, even if V is a pointer. Use [Map.Update] to change a value.
+// Keys are strings, integers, booleans, times, arrays of bytes, or structs of those. Structs are ordered by their first
+// field, then by their second, and so on. Times are compared by their instant, and come back in UTC. To find values by
+// something other than their key, declare an [Index].
+//
+// Values may have any type that this package can store. A Map keeps its values encoded, so Set stores a copy and each
+// read returns a new copy, even if V is a pointer. Use [Map.Update] to change a value.
 //
 // A Map must be a field of the state, directly or in a nested struct. [New] and [Command] panic for a Map anywhere
 // else, or in a state with a [Codec] or its own Snapshot method. As with a Go map, a copy of the field refers to the
 // same entries. Don't use such a copy after the command or query has returned. To clear a Map, assign the zero value.
 // In a query, Set and Delete panic.
 //
-// A Map is encoded exactly like a map[K]V, so a new release may change a field from one type to the other.
+// A Map is encoded like a map[K]V, so a new release may change a field from one type to the other. Unless K is a string
+// or an integer, that changes the state's digest; see [Since].
 type Map[K mapKey, V any] struct {
 	// This zero-size field lets package pack find the types K and V by reflection; see pack.Table.
 	_     [0]func(K) V
 	table pack.Table
 }
 
-// mapKey excludes floats, because NaN can't be ordered.
-type mapKey interface {
-	~string | ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64
-}
+// mapKey can't exclude unsuitable types, because a constraint can't describe a struct's fields. [New] rejects them.
+type mapKey interface{ comparable }
 
 // Len returns the number of entries.
 func (m *Map[K, V]) Len() int { return m.table.Len() }
@@ -83,18 +87,43 @@ func (m *Map[K, V]) Delete(key K) { m.table.Delete(&key) }
 //
 // The loop may change the map. It skips keys that were added or deleted since it began, and yields the current value of
 // each other key.
-func (m *Map[K, V]) All() iter.Seq2[K, V] { return m.span(pack.All, *new(K)) }
+func (m *Map[K, V]) All() iter.Seq2[K, V] { return m.Range(Range[K]{}) }
 
-// From is like [Map.All], but starts at the smallest key >= first. It has no upper bound, so break out of the loop to
-// end a range.
-func (m *Map[K, V]) From(first K) iter.Seq2[K, V] { return m.span(pack.From, first) }
+// From is like [Map.All], but starts at the smallest key >= first.
+func (m *Map[K, V]) From(first K) iter.Seq2[K, V] { return m.Range(Range[K]{}.From(first)) }
 
 // Before is like [Map.All], but yields only the keys less than limit, in descending order.
-func (m *Map[K, V]) Before(limit K) iter.Seq2[K, V] { return m.span(pack.Before, limit) }
+func (m *Map[K, V]) Before(limit K) iter.Seq2[K, V] {
+	return m.Range(Range[K]{}.Before(limit).Reverse())
+}
 
-func (m *Map[K, V]) span(span pack.Span, start K) iter.Seq2[K, V] {
+// Range is like [Map.All], but yields only the keys in r, in the order of r.
+func (m *Map[K, V]) Range(r Range[K]) iter.Seq2[K, V] { return m.entries(nil, r.keys) }
+
+// Page returns at most limit values whose keys are in r. Pass the empty cursor for the first page, and then the
+// [Page].Next of the previous one. Page fails only with [ErrPage].
+func (m *Map[K, V]) Page(r Range[K], cursor Cursor, limit int) (Page[V], error) {
+	return m.page(nil, r.keys, cursor, limit)
+}
+
+// entries yields the entries that r selects from the index x, or from the Map itself if x is nil.
+func (m *Map[K, V]) entries(x *pack.Index, r pack.Range) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
-		key, value := start, *new(V)
-		m.table.Range(span, &key, &value, func() bool { return yield(key, value) })
+		var key K
+		var value V
+		m.table.Range(x, r, &key, &value, func() bool { return yield(key, value) })
 	}
+}
+
+// page returns a page of the values that r selects from the index x, or from the Map itself if x is nil.
+func (m *Map[K, V]) page(x *pack.Index, r pack.Range, cursor Cursor, limit int) (Page[V], error) {
+	var key K
+	var value V
+	// An empty page is [] in JSON, rather than null.
+	items := []V{}
+	next, err := m.table.Page(x, r, string(cursor), limit, &key, &value, func() { items = append(items, value) })
+	if err != nil {
+		return Page[V]{}, fmt.Errorf("%w: %w", ErrPage, err)
+	}
+	return Page[V]{items, Cursor(next)}, nil
 }

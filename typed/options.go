@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// Option configures [New], [Command] or [Query]. The documentation of each option says which of these functions accept
-// it.
+// Option configures [New], [Command], [Query] or [Index]. The documentation of each option says which of these
+// functions accept it.
 type Option struct {
 	name  string
 	usage []usage
 	set   func(*options) error
 }
 
-// usage is the name of a function to which an [Option] can be passed: New, Command or Query.
+// usage is the name of a function to which an [Option] can be passed: New, Command, Query or Index.
 type usage string
 
-const forNew, forCommand, forQuery usage = "New", "Command", "Query"
+const forNew, forCommand, forQuery, forIndex usage = "New", "Command", "Query", "Index"
 
 type options struct {
 	errors []error
@@ -32,6 +32,10 @@ type options struct {
 	fallback *fallback
 	// rebuild is the function that was passed to [Rebuild], or nil. Its type is func(*S), where S is the state's type.
 	rebuild any
+
+	unique bool
+	// where holds the arguments of [Where].
+	where []string
 }
 
 func (o *options) set(u usage, opts []Option) error {
@@ -113,14 +117,15 @@ func KeyLimits(keep time.Duration, keys, resultBytes int) Option {
 	}}
 }
 
-// Rebuild is an option of [New] for state fields that are not stored, such as an index with the tag `codec:"-"`. The
-// function f computes them from the stored fields. It is called for each new state and after each restore, before any
-// command or query:
+// Rebuild is an option of [New] for state fields that are not stored, such as a heap with the tag `codec:"-"`. For
+// an index of a [Map], use [Index] instead. The function f computes the fields from the stored ones. It is called for
+// each new state and after each restore, before any command or query:
 //
 //	typed.New[Users](typed.Rebuild((*Users).index))
 //
 // Commands must keep the computed fields up to date, so that they always match the result of f. The function must not
-// change stored fields. A computed field may point into stored data.
+// change stored fields. A computed field may point into stored data. If a computed field is a Map, f is also called on
+// copies of the state, and node.Node.Health warns if the results differ.
 //
 // The function has no trial: if it panics for a state, no member can restore that state until you deploy a fix.
 func Rebuild[S any](f func(*S)) Option {

@@ -1,6 +1,7 @@
 package typed_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -175,4 +176,41 @@ func TestAnApplicationRaisesItsVersionWithoutANewCommand(t *testing.T) {
 	q := newQueue(typed.Since(3))
 	require.EqualValues(t, 3, q.Version())
 	require.Equal(t, newQueue().enqueue.Encode("a"), q.enqueue.Encode("a"), "it needs no version")
+}
+
+func TestSameStateAcceptsResultsThatALaterReleaseHasExtended(t *testing.T) {
+	type (
+		short struct{ Count int }
+		long  struct {
+			Count  int
+			Absent *string
+			Double int
+		}
+	)
+	old, next := typed.New[int](), typed.New[int]()
+	add := typed.Command(old, "add", func(count *int, _ raft.Entry, n int) (short, error) {
+		if n == 0 {
+			return short{}, errors.New("zero")
+		}
+		*count += n
+		return short{*count}, nil
+	})
+	typed.Command(next, "add", func(count *int, _ raft.Entry, n int) (long, error) {
+		if n == 0 {
+			return long{}, errors.New("the number must not be zero")
+		}
+		*count += n
+		return long{Count: *count, Double: 2 * *count}, nil
+	})
+	bubble.Test(t, func(t *testing.T) {
+		g := newReleases(t, old.NewMachine)
+		for _, id := range threeIDs {
+			g.Apply(add.Encode(0))
+			g.Apply(add.Encode(1, typed.Key(string(id))))
+			time.Sleep(time.Second)
+			must(g.Node(id).Snapshot(t.Context()))
+			g.deploy(next.NewMachine, id)
+		}
+		g.SameState()
+	})
 }

@@ -75,7 +75,36 @@ func (m *method) refusalReply(err error) []byte {
 			reply = appendBytes(reply, text)
 		}
 	}
+	for _, sentinel := range ownSentinels {
+		if errors.Is(err, sentinel) {
+			reply = appendBytes(reply, ownSentinelMark+sentinel.Error())
+		}
+	}
 	return reply
+}
+
+// ownSentinels lists the errors of this package that reach the caller of any command or query, without [Errors].
+var ownSentinels = []error{ErrDuplicate, ErrPage}
+
+// ownSentinelMark precedes the text of such an error in a reply, so that it differs from an application's sentinel.
+const ownSentinelMark = "\xc1"
+
+// refusalOf decodes what follows the first byte of a reply of the kind replyRefusal.
+func (m *method) refusalOf(op operation, encoded []byte) *refusal {
+	r := fields{rest: encoded}
+	refused := &refusal{op: op, text: string(r.bytes())}
+	for len(r.rest) > 0 {
+		text := string(r.bytes())
+		if sentinel := m.errors[text]; sentinel != nil {
+			refused.sentinels = append(refused.sentinels, sentinel)
+		}
+		for _, sentinel := range ownSentinels {
+			if text == ownSentinelMark+sentinel.Error() {
+				refused.sentinels = append(refused.sentinels, sentinel)
+			}
+		}
+	}
+	return refused
 }
 
 // operation holds the parts of a [raft.Error] that differ between commands and queries.
@@ -125,14 +154,7 @@ func decodeReply(op operation, m *method, results coder, reply []byte, result an
 		}
 		return nil
 	case replyRefusal:
-		r := fields{rest: rest}
-		refused := &refusal{op: op, text: string(r.bytes())}
-		for len(r.rest) > 0 {
-			if sentinel := m.errors[string(r.bytes())]; sentinel != nil {
-				refused.sentinels = append(refused.sentinels, sentinel)
-			}
-		}
-		return refused
+		return m.refusalOf(op, rest)
 	case replyLost:
 		return op.fail(m, op.done, "it has run, but its result is lost: %s", rest)
 	case replyReused:

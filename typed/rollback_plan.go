@@ -98,7 +98,7 @@ func (p *rollbackPlan) add(t reflect.Type, f planned) {
 		}
 	case !f.stored:
 		p.impossible = cmp.Or(p.impossible, fmt.Errorf("%s is a %v that is not stored, so typed.Atomic can't roll it back: "+
-			"make an index a typed.Map with the tag `codec:\"-\"`, and keep anything else outside the state", f.path, t))
+			"declare an index with typed.Index, or make it a typed.Map with the tag `codec:\"-\"`, and keep anything else outside the state", f.path, t))
 	default:
 		c, err := newCopier(t, f.path, map[reflect.Type]*copier{})
 		if err == nil && p.rebuilds && c.remarshals {
@@ -120,7 +120,7 @@ func (p *rollbackPlan) noteCostly(t reflect.Type, f planned) {
 	case k == reflect.Map:
 		instead = fmt.Sprintf("use a typed.Map[%v, %v], which is stored in the same way", t.Key(), t.Elem())
 		if key := reflect.Zero(t.Key()); key.Kind() != reflect.String && !key.CanInt() && !key.CanUint() {
-			instead = "use a typed.Map with strings or integers as keys"
+			instead = "use a typed.Map, whose keys may be strings, integers, times, or structs of those"
 		}
 	case k == reflect.Slice || k == reflect.Array:
 		instead = fmt.Sprintf("use a typed.Map[uint64, %v] with a number as the key, which keeps the order", t.Elem())

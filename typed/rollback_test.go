@@ -290,14 +290,14 @@ func TestAtomicRefusesFieldsThatItCannotRollBack(t *testing.T) {
 	for want, got := range map[string]string{
 		".Seats is a map[string]int, which typed.Atomic would have to copy before each command: use a typed.Map[string, int], " +
 			"which is stored in the same way, or tag the field `codec:\",small\"`": refusalOf[struct{ Seats map[string]int }](),
-		"use a typed.Map with strings or integers as keys": refusalOf[struct{ Seats map[pair]int }](),
-		".In.Jobs is a []string":                           refusalOf[struct{ In struct{ Jobs []string } }](),
-		"use a typed.Map[uint64, string]":                  refusalOf[struct{ Jobs []string }](),
-		"use the typed_test.pair itself":                   refusalOf[struct{ Last *pair }](),
-		"keep it as a value of a typed.Map":                refusalOf[struct{ Sum bigNumber }](),
-		".Slots is a [100000]int":                          refusalOf[struct{ Slots [100_000]int }](),
-		"use a typed.Map[string, bool]":                    refusalOf[map[string]bool](),
-		"make an index a typed.Map": refusalOf[struct {
+		"use a typed.Map, whose keys may be": refusalOf[struct{ Seats map[pair]int }](),
+		".In.Jobs is a []string":             refusalOf[struct{ In struct{ Jobs []string } }](),
+		"use a typed.Map[uint64, string]":    refusalOf[struct{ Jobs []string }](),
+		"use the typed_test.pair itself":     refusalOf[struct{ Last *pair }](),
+		"keep it as a value of a typed.Map":  refusalOf[struct{ Sum bigNumber }](),
+		".Slots is a [100000]int":            refusalOf[struct{ Slots [100_000]int }](),
+		"use a typed.Map[string, bool]":      refusalOf[map[string]bool](),
+		"declare an index with typed.Index": refusalOf[struct {
 			ByMail map[string]int `codec:"-"`
 		}](),
 		".Parts[].cache is a []int that is unexported or not stored": refusalOf[struct {

@@ -33,7 +33,7 @@ func (m snapshots) Snapshot() (fsm.Saver, error) {
 		return nil, err
 	}
 	s := m.saverOfDraft(state)
-	s.found = m.inspectAll(state.draft)
+	s.found, s.rebuild = m.inspectAll(state.draft), m.beginRebuildCheck(state.draft)
 	return s, nil
 }
 
@@ -111,12 +111,15 @@ type saver struct {
 	// found is an unfinished search for data that this snapshot would lose, or nil. Save finishes it, and records the
 	// warnings.
 	found *pack.Inspection
+	// rebuild is a check of the unstored Maps that Save has yet to run, or nil.
+	rebuild *rebuildCheck
 	*inspections
 }
 
 func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 	s.noteLosses(s.found)
-	s.found = nil
+	s.runRebuildCheck(ctx, s.rebuild)
+	s.found, s.rebuild = nil, nil
 	if err := s.others.checkSaved(ctx, s.state, s.events, s.digest); err != nil {
 		return cmp.Or(ctx.Err(), err)
 	}
@@ -169,6 +172,8 @@ func (m snapshots) Restore(r fsm.SnapshotReader) error {
 		m.app.state.setLocalTimes(state, true)
 	}
 	m.app.state.derive(state)
+	// Duplicates in a snapshot were stored before the index was unique. They only cause a warning.
+	_ = m.app.state.settleIndexes(state)
 	m.app.state.setReadOnly(state, true)
 	if flags&(flagHeld|flagStaged) != 0 {
 		m.suspendBackground()
@@ -185,6 +190,8 @@ func (m snapshots) Restore(r fsm.SnapshotReader) error {
 	}
 	m.setHeld(flags&flagHeld != 0)
 	m.keysChanged()
+	m.noteDuplicates()
+	m.staleMaps.Store(nil)
 	m.feedsChanged(m.state)
 	return nil
 }

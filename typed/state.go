@@ -32,6 +32,9 @@ type stateType struct {
 	// maps holds the reflect index path of each map field of the state. An empty path means that the state itself is a
 	// map. makeMaps keeps these maps allocated.
 	maps [][]int
+	// mapFields describes each [Map] in the state, with its indexes. indexed is true if there is any index.
+	mapFields []*mapField
+	indexed   bool
 	// inspected describes the state's type, for detecting data that a snapshot would lose. It equals t.packed, unless
 	// the state has its own Snapshot method.
 	inspected *pack.Type
@@ -100,6 +103,7 @@ func (t *stateType) compile() (err error) {
 	}
 	t.savesItself, t.digests = saves, digests || !saves
 	t.maps = mapsOf(t.goType, nil)
+	t.mapFields = mapFieldsOf(mapField{path: cmp.Or(t.goType.Name(), "state"), storedPath: "state", goType: t.goType, stored: true})
 	t.packed, t.unfit = compileType(t.goType, t.own, !saves)
 	if saves {
 		for _, index := range t.maps {
@@ -145,6 +149,8 @@ func (t *stateType) empty() any {
 	s := t.zero()
 	t.makeMaps(s)
 	t.derive(s)
+	// An empty state has no duplicates.
+	_ = t.settleIndexes(s)
 	return s
 }
 

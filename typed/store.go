@@ -45,6 +45,11 @@ type store struct {
 	savepoint savepoint
 	// notAtomic lists the members that run the application without the option [Atomic]. It is nil if there are none.
 	notAtomic atomic.Pointer[[]raft.PeerID]
+	// conflict is the reason why this program must not run commands under the last applied configuration, or nil; see
+	// [schemas.checkOrderingsInForce].
+	conflict atomic.Pointer[error]
+	// duplicates lists the unique indexes that have duplicates. It is nil if there are none.
+	duplicates atomic.Pointer[[]duplicateCount]
 
 	// usesExpiry is true once a command with an [ExpiringKey] has been applied. It mirrors keys.usesExpiry, so that
 	// [gate.Gate] can read it without locking mu.
@@ -118,6 +123,7 @@ func (m *store) ApplyBatch(b *fsm.Batch) error {
 	m.torn = false
 	m.app.state.setReadOnly(m.state, true)
 	m.keysChanged()
+	m.noteDuplicates()
 	m.inspectEarly(len(b.Entries))
 	m.feedsChanged(m.state)
 	return nil
@@ -178,19 +184,19 @@ func (m *store) run(e *raft.Entry, c *envelope) ([]byte, error) {
 		return bytes.Clone(c.refusal), nil
 	}
 	if !c.atomic {
-		return m.call(e, c)
+		return m.call(e, c, false)
 	}
 	if impossible := m.app.state.rollback.impossible; impossible != nil {
 		// This program is from before the application adopted [Atomic]. It rarely has anything to roll back, because a
 		// command that fails its trial is not run again.
-		reply, err := m.call(e, c)
+		reply, err := m.call(e, c, false)
 		if err == nil && reply[0] == replyRefusal {
 			return nil, fmt.Errorf("it is a failed command of a release with typed.Atomic, and %w", impossible)
 		}
 		return reply, err
 	}
 	m.savepoint.begin(&m.app.state.rollback, m.state)
-	reply, err := m.call(e, c)
+	reply, err := m.call(e, c, m.isStandalone())
 	if err != nil || reply[0] == replyRefusal {
 		m.savepoint.rollBack()
 	} else {
@@ -199,9 +205,19 @@ func (m *store) run(e *raft.Entry, c *envelope) ([]byte, error) {
 	return reply, err
 }
 
-func (m *store) call(e *raft.Entry, c *envelope) ([]byte, error) {
+// isStandalone reports whether a test applies commands directly. No leader has tried such commands.
+func (m *store) isStandalone() bool { return m.id == "" && m.version.Load() == unknownVersion }
+
+// call runs the method of a command. If enforceUnique is set, a command that leaves a duplicate in a unique index is
+// refused.
+//
+// Only a trial may set enforceUnique, and its refusal must be recorded in the entry. Members may declare different
+// indexes, so they would diverge if each checked a committed entry for itself.
+func (m *store) call(e *raft.Entry, c *envelope, enforceUnique bool) ([]byte, error) {
 	command := m.app.commands[string(c.name)]
-	switch {
+	switch conflict := m.conflict.Load(); {
+	case conflict != nil:
+		return nil, *conflict
 	case command == nil:
 		return nil, fmt.Errorf("there is no command %q", c.name)
 	case c.ownCodec != (m.app.codec != nil):
@@ -213,6 +229,9 @@ func (m *store) call(e *raft.Entry, c *envelope) ([]byte, error) {
 		return nil, fmt.Errorf("the argument of %q: %w", c.name, err)
 	}
 	m.app.state.makeMaps(m.state)
+	if duplicate := m.app.state.settleIndexes(m.state); duplicate != nil && enforceUnique && reply[0] != replyRefusal {
+		reply = command.refusalReply(duplicate)
+	}
 	m.noteAppends(m.state, command, e.Index)
 	return reply, nil
 }

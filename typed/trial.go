@@ -86,10 +86,14 @@ type trial struct {
 
 	// ran is true if the last entry has reached the application's method.
 	ran bool
+	// replaying is true while an entry runs that is already in the log, and so can no longer be refused.
+	replaying bool
 }
 
 // Replay implements bridge.Trial.
 func (t *trial) Replay(e raft.Entry) {
+	t.replaying = true
+	defer func() { t.replaying = false }()
 	if c, ok := t.open(&e); ok {
 		// The entry has passed its own trial. If it fails now, it is not deterministic, and nothing can be done.
 		_, _ = t.step(&e, &c)
@@ -139,6 +143,8 @@ func (t *trial) Try(e raft.Entry, maxBytes int, inSession bool) ([]byte, error) 
 			return data, nil
 		}
 		err = t.refusePanic(command, p, c.keyed)
+	} else if errors.Is(err, errOrdering) {
+		err = fmt.Errorf("%w: %w", raft.ErrVersion, err)
 	} else if err != nil {
 		err = bridge.Final(fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err))
 	}
@@ -152,6 +158,11 @@ func (t *trial) Try(e raft.Entry, maxBytes int, inSession bool) ([]byte, error) 
 	case t.ran && c.atomic && reply[0] == replyRefusal && len(reply) <= maxRefusalBytes:
 		if data, fits := withReply(reply); fits {
 			return data, nil
+		}
+		// No member would find the duplicate, so the command must not be appended without its refusal.
+		if command.refusesDuplicate(reply) {
+			t.keys = keys
+			return nil, fmt.Errorf("%w: the entry has no room to record that the command leaves a duplicate", raft.ErrTooLarge)
 		}
 	}
 	return given.proposal(e.Data, c.atomic, nil), nil
@@ -202,7 +213,7 @@ func (t *trial) runMethod(e *raft.Entry, c *envelope) ([]byte, error) {
 		}
 	}()
 	t.savepoint.begin(plan, t.state)
-	reply, err := t.call(e, c)
+	reply, err := t.call(e, c, c.atomic && !t.replaying)
 	if err != nil || (c.atomic && reply[0] == replyRefusal) {
 		return reply, err
 	}

@@ -14,6 +14,7 @@ func (m upgrades) OnConfiguration(c raft.Configuration) {
 	m.others = m.app.schemas.otherPrograms(&full, m.id)
 	m.noteAtomicSupport(&full)
 	m.noteConfiguration(&full)
+	m.noteOrderings(&full)
 
 	// All members must choose the same digest and the same time zones, also in a replay. Earlier releases take a witness
 	// for a member of release 6 when they make these choices, so do the same until all members have the correction.

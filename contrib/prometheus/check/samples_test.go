@@ -66,7 +66,7 @@ func TestAlertsOnSamples(t *testing.T) {
 	fires("too many keys", values{`jraft_finding{group="*",kind="keys-full"}`: 1},
 		"RaftIdempotencyKeys")
 	for _, kind := range []string{
-		"lossy-state", "no-snapshot", "alarm-late", "delivery-behind", "held", "background-failed", "not-small",
+		"lossy-state", "no-snapshot", "alarm-late", "delivery-behind", "held", "background-failed", "not-small", "not-unique",
 		"memory-low",
 	} {
 		fires(kind, values{`jraft_finding{group="*",kind="` + kind + `"}`: 1}, "RaftApplication")

@@ -1,4 +1,4 @@
-// Package btree is the B+ tree of typed.Map. It copies on write, so a snapshot takes constant time.
+// Package btree is the B+ tree of typed.Map and its indexes. It copies on write, so a snapshot takes constant time.
 //
 // The tree is not generic, so that a program compiles it only once. It is implemented here rather than imported, so
 // that package typed depends on no more modules than package node.
@@ -33,6 +33,8 @@ type Tree struct {
 
 	// journal records each change of an entry. It is nil unless the changes may have to be undone.
 	journal *Journal
+	// indexes are updated with each change of an entry, including those that undo a change.
+	indexes []*Index
 }
 
 // Snapshot is a read-only view of the entries of a [Tree]. [Tree.Freeze] returns one that later writes don't affect.
@@ -111,14 +113,18 @@ func (n *node) ascend(from string, yield func(Entry) bool) bool {
 	return true
 }
 
-func (n *node) descend(before string, yield func(Entry) bool) bool {
-	i, _ := n.find(before)
-	if n.isLeaf() {
-		i--
+// descend yields the entries that are not beyond the span's upper bound, in descending order.
+func (n *node) descend(span *Span, yield func(Entry) bool) bool {
+	i := len(n.items) - 1
+	if span.Bounded {
+		i, _ = n.find(span.Before)
+		if n.isLeaf() {
+			i--
+		}
 	}
 	for ; i >= 0; i-- {
 		it := &n.items[i]
-		if (it.child == nil && !yield(Entry{it})) || (it.child != nil && !it.child.descend(before, yield)) {
+		if (it.child == nil && !yield(Entry{it})) || (it.child != nil && !it.child.descend(span, yield)) {
 			return false
 		}
 	}
@@ -131,10 +137,19 @@ func (t *Tree) Freeze() Snapshot {
 	return t.Snapshot
 }
 
-// Range yields the entries from key onward in ascending order or, if descending is set, the entries before key in
-// descending order. The yield function may modify the tree. Range visits the keys that existed when it was called and
-// have not been deleted since, with their current values.
-func (t *Tree) Range(key string, descending bool, yield func(key string, value []byte) bool) {
+// Clone returns an independent tree with the same entries and indexes. The two trees share their nodes until they
+// change them, so the time does not depend on the number of entries. No [Journal] tracks the clone.
+func (t *Tree) Clone() *Tree {
+	clone := &Tree{Snapshot: t.Freeze(), generation: t.generation + 1}
+	for _, x := range t.indexes {
+		clone.indexes = append(clone.indexes, &Index{keyer: x.keyer, entries: x.entries.Clone(), duplicates: x.duplicates})
+	}
+	return clone
+}
+
+// Range yields the entries in a span. The yield function may modify the tree. Range visits the keys that existed when
+// it was called and have not been deleted since, with their current values.
+func (t *Tree) Range(span Span, yield func(key string, value []byte) bool) {
 	root := t.root
 	if root == nil {
 		return
@@ -143,16 +158,19 @@ func (t *Tree) Range(key string, descending bool, yield func(key string, value [
 	t.ranges.Add(1)
 	defer t.ranges.Add(-1)
 	visit := func(e Entry) bool {
+		if !span.contains(e.Key()) {
+			return false
+		}
 		if t.root == root {
 			return yield(e.Key(), e.Value())
 		}
 		value, ok := t.Get(e.Key())
 		return !ok || yield(e.Key(), value)
 	}
-	if descending {
-		root.descend(key, visit)
+	if span.Descending {
+		root.descend(&span, visit)
 	} else {
-		root.ascend(key, visit)
+		root.ascend(span.From, visit)
 	}
 }
 
@@ -184,26 +202,30 @@ func (t *Tree) own(n **node) *node {
 // Set adds an entry, or replaces its value.
 func (t *Tree) Set(key string, value []byte) {
 	t.beginChange()
-	t.set(t.root, key, value)
+	old, existed := t.set(t.root, key, value)
 	if len(t.root.items) > maxItems {
 		t.root = t.newNode([]item{{child: t.root}})
 		t.splitIfFull(t.root, 0)
 	}
+	t.record(key, old, existed)
+	for _, x := range t.indexes {
+		x.set(key, old, existed, value)
+	}
 }
 
-func (t *Tree) set(n *node, key string, value []byte) {
+func (t *Tree) set(n *node, key string, value []byte) (old []byte, existed bool) {
 	switch i, found := n.find(key); {
 	case !n.isLeaf():
-		t.set(t.own(&n.items[i].child), key, value)
+		old, existed = t.set(t.own(&n.items[i].child), key, value)
 		t.splitIfFull(n, i)
 	case found:
-		t.record(key, n.items[i].value, true)
+		old, existed = n.items[i].value, true
 		n.items[i].value = value
 	default:
-		t.record(key, nil, false)
 		n.items = slices.Insert(n.items, i, item{key: key, value: value})
 		t.len++
 	}
+	return old, existed
 }
 
 // splitIfFull halves a child that has too many items. Neither half gets spare capacity, because keys are often inserted
@@ -228,6 +250,9 @@ func (t *Tree) Delete(key string) {
 	t.delete(t.root, key)
 	if len(t.root.items) == 1 && !t.root.isLeaf() {
 		t.root = t.root.items[0].child
+	}
+	for _, x := range t.indexes {
+		x.delete(key, value)
 	}
 }
 

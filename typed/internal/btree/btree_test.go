@@ -119,7 +119,11 @@ func TestARangeYieldsTheKeysThatRemainWithTheirPresentValues(t *testing.T) {
 					left = left[1:]
 				}
 			}
-			p.tree.Range(from, descending, func(key string, value []byte) bool {
+			span := Span{From: from}
+			if descending {
+				span = Span{Before: from, Bounded: true, Descending: true}
+			}
+			p.tree.Range(span, func(key string, value []byte) bool {
 				skipDeleted()
 				if len(left) == 0 || key != left[0] || string(value) != p.model[key] {
 					t.Fatalf("seed %d: got %q = %q, and %q are left", seed, key, value, left)
@@ -145,7 +149,7 @@ func TestARangeThatHasEndedCostsNoCopy(t *testing.T) {
 	var tree Tree
 	tree.Set("a", nil)
 	root := tree.root
-	tree.Range("", false, func(string, []byte) bool { return false })
+	tree.Range(Span{}, func(string, []byte) bool { return false })
 	tree.Set("b", nil)
 	require.Same(t, root, tree.root)
 }

@@ -49,6 +49,8 @@ func (j *Journal) Undo() {
 		} else {
 			c.tree.Delete(c.key)
 		}
+		// A duplicate that returns was not made by the next command.
+		j.changes[i].tree.ForgetCollisions()
 	}
 	j.Keep()
 }
@@ -61,7 +63,7 @@ func (j *Journal) untrack() {
 	j.trees = j.trees[:0]
 }
 
-// record saves an entry's old value in the undo log, if there is one. Call it before changing the entry.
+// record saves an entry's old value in the undo log, if there is one.
 func (t *Tree) record(key string, value []byte, existed bool) {
 	if j := t.journal; j != nil {
 		j.changes = append(j.changes, change{t, key, value, existed})

@@ -303,7 +303,7 @@ func (p *printer) table(v reflect.Value) {
 	types := v.Type().Field(0).Type.Elem()
 	key, value := reflect.New(types.In(0)), reflect.New(types.Out(0))
 	p.nest("{", "}", true, func(next func()) {
-		pack.TableIn(v).Range(pack.All, key.Interface(), value.Interface(), func() bool {
+		pack.TableIn(v).Range(nil, pack.Range{}, key.Interface(), value.Interface(), func() bool {
 			next()
 			p.write(p.key(key.Elem()) + ":")
 			return p.detached(value.Elem())

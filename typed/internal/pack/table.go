@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"reflect"
 	"slices"
@@ -22,6 +23,9 @@ type Table struct {
 	tree     *btree.Tree // nil until the table is first used
 	readOnly bool
 	watcher  Watcher // nil outside tests
+	// indexes belongs to the field of the state in which the table was at the end of the last command. It reveals that
+	// a command has assigned another table to a field; see [Table.Settle].
+	indexes *Indexes
 }
 
 // IsTable reports whether t is a typed.Map.
@@ -38,6 +42,28 @@ func (t *Table) Make() {
 	if t.tree == nil {
 		t.tree = new(btree.Tree)
 	}
+}
+
+// Clone returns a writable table with the same entries and indexes, in constant time. Changes of either table don't
+// affect the other.
+func (t *Table) Clone() Table {
+	if t.tree == nil {
+		return Table{}
+	}
+	return Table{tree: t.tree.Clone(), indexes: t.indexes}
+}
+
+// Equal reports whether two tables have the same entries.
+func (t *Table) Equal(other *Table) bool {
+	if t.Len() != other.Len() || t.Len() == 0 {
+		return t.Len() == other.Len()
+	}
+	for e := range t.tree.Entries() {
+		if value, ok := other.tree.Get(e.Key()); !ok || !bytes.Equal(value, e.Value()) {
+			return false
+		}
+	}
+	return true
 }
 
 // SetReadOnly sets whether Set and Delete panic. Queries run concurrently, so a write from a query would corrupt the
@@ -115,72 +141,9 @@ func (t *Table) Delete(key any) {
 	}
 }
 
-// Span says which entries [Table.Range] visits.
-type Span uint8
-
-// These are the ranges of keys that [Table.Range] can visit.
-const (
-	// All visits every key, in ascending order.
-	All Span = iota
-	// From visits the given key and all greater keys, in ascending order.
-	From
-	// Before visits the keys less than the given key, in descending order.
-	Before
-)
-
-// Range decodes each entry of a span into key and value, and calls yield. See [btree.Tree.Range] for the effect of
-// changes during the iteration.
-func (t *Table) Range(span Span, key, value any, yield func() bool) {
-	if t.tree == nil {
-		return
-	}
-	k, v := reflect.ValueOf(key).Elem(), reflect.ValueOf(value).Elem()
-	start, typ := "", valueTypeOf(value)
-	if span != All {
-		start = treeKey(k)
-	}
-	t.tree.Range(start, span == Before, func(stored string, b []byte) bool {
-		setKey(k, stored)
-		v.SetZero()
-		must(typ.Decode(b, value))
-		t.report(key, value, false)
-		return yield()
-	})
-}
-
 func must(err error) {
 	if err != nil {
 		panic(fmt.Sprintf("typed: a value can't be stored in a Map: %v", err))
-	}
-}
-
-const signBit = 1 << 63
-
-// treeKey converts a string or integer key to the string under which the B-tree stores it. The conversion preserves the
-// order of keys.
-func treeKey(key reflect.Value) string {
-	var b [8]byte
-	switch {
-	case key.Kind() == reflect.String:
-		return key.String()
-	case key.CanInt():
-		be.PutUint64(b[:], uint64(key.Int())^signBit)
-	default:
-		be.PutUint64(b[:], key.Uint())
-	}
-	return string(b[:])
-}
-
-// setKey converts the B-tree key s back to the original string or integer, and stores it in key. It is the inverse of
-// treeKey.
-func setKey(key reflect.Value, s string) {
-	switch {
-	case key.Kind() == reflect.String:
-		key.SetString(s)
-	case key.CanInt():
-		key.SetInt(int64(be.Uint64([]byte(s)) ^ signBit))
-	default:
-		key.SetUint(be.Uint64([]byte(s)))
 	}
 }
 
@@ -235,9 +198,9 @@ func (c *compiler) compileTable(t reflect.Type, at place) (p *Type, err error) {
 	if p.key, err = c.compile(p.goMap.Key(), at.inside()); err != nil {
 		return nil, err
 	}
-	if f := p.key.form; f != formString && f != formInt && f != formUint {
-		return nil, at.refuse("has keys of the type %v: use strings or integers that have no "+
-			"MarshalBinary", p.goMap.Key())
+	if keys, err := compileKey(p.goMap.Key()); err != nil || keys.hasOwnPart() {
+		return nil, at.refuse("has keys of the type %v: use strings, integers, booleans, times, arrays of bytes, or a "+
+			"struct of those, without MarshalBinary and without fields that are not stored", p.goMap.Key())
 	}
 	if !c.shallow {
 		p.elem, err = compileValue(p.goMap.Elem(), at.inside())
@@ -291,21 +254,36 @@ func (w *writer) frozen(t *Type, s btree.Snapshot) {
 	}
 	w.count(codeMap, codeMap16, s.Len())
 	key, elem := reflect.New(t.goMap.Key()).Elem(), reflect.New(t.goMap.Elem()).Elem()
-	for _, run := range byEncoding(t.key, key, s) {
-		for _, e := range run {
-			setKey(key, e.Key())
-			w.value(t.key, key)
-			// The stored bytes were encoded with OmitZero, and can usually be copied. Re-encode them if the writer uses
-			// another mode, which matters for zero fields with a MarshalBinary method.
-			if t.elem.callsUserCode && w.ownZeros != OmitZero {
-				elem.SetZero()
-				w.fail(t.elem.Decode(e.Value(), elem.Addr().Interface()))
-				w.value(t.elem, elem)
-			} else {
-				w.b = append(w.b, e.Value()...)
-			}
-			if !w.flush(chunkBytes) {
-				return
+	for e := range inWrittenOrder(t.key, key, s) {
+		setKey(key, e.Key())
+		w.value(t.key, key)
+		// The stored bytes were encoded with OmitZero, and can usually be copied. Re-encode them if the writer uses
+		// another mode, which matters for zero fields with a MarshalBinary method.
+		if t.elem.callsUserCode && w.ownZeros != OmitZero {
+			elem.SetZero()
+			w.fail(t.elem.Decode(e.Value(), elem.Addr().Interface()))
+			w.value(t.elem, elem)
+		} else {
+			w.b = append(w.b, e.Value()...)
+		}
+		if !w.flush(chunkBytes) {
+			return
+		}
+	}
+}
+
+// inWrittenOrder yields the entries of s in the order in which a snapshot has them. Strings and integers are ordered as
+// in an encoded Go map. Other keys stay in their own order, so that writing them needs no sorting.
+func inWrittenOrder(t *Type, key reflect.Value, s btree.Snapshot) iter.Seq[btree.Entry] {
+	if t.form != formString && t.form != formInt && t.form != formUint {
+		return s.Entries()
+	}
+	return func(yield func(btree.Entry) bool) {
+		for _, run := range byEncoding(t, key, s) {
+			for _, e := range run {
+				if !yield(e) {
+					return
+				}
 			}
 		}
 	}
@@ -339,6 +317,7 @@ func (r *reader) table(t *Type, table *Table, n int) {
 	key, elem := reflect.New(t.goMap.Key()).Elem(), reflect.New(t.goMap.Elem()).Elem()
 	var b, buffer []byte
 	for range n {
+		key.SetZero()
 		elem.SetZero()
 		r.value(t.key, key)
 		r.value(t.elem, elem)

@@ -1,0 +1,23 @@
+package rafttest
+
+import "github.com/jraft-go/jraft/fsm"
+
+// agreesAcrossReleases reports whether the command's first result, and the given result from the state machine m, come
+// from different releases of a typed application, and differ only as such results may. A release may add a field to a
+// result, and may reword an error.
+func (e *event) agreesAcrossReleases(m fsm.StateMachine, result any) bool {
+	other, typed := m.(typedMachine)
+	if !typed || e.machine == nil || e.machine.TypedRelease() == other.TypedRelease() {
+		return false
+	}
+	if other.TypedRefused(e.reply) && other.TypedRefused(result) {
+		return true
+	}
+	// A release drops the fields that it lacks, so the results look the same to the older one.
+	for _, reader := range []typedMachine{e.machine, other} {
+		if text(reader.TypedResult(e.Data, e.reply)) == text(reader.TypedResult(e.Data, result)) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,138 @@
+package btree
+
+import (
+	"slices"
+	"strings"
+)
+
+// Keyer defines an [Index]. Its methods depend only on their arguments. No index key may be a prefix of another.
+type Keyer interface {
+	// Positions returns the index keys of a value, each followed by the value's key in the tree. They are sorted and
+	// distinct.
+	Positions(key string, value []byte) []string
+	// Split splits a position into the index key, and the value's key in the tree.
+	Split(position string) (indexKey, key string)
+	// Unique reports whether the index keeps track of values that have the same index key.
+	Unique() bool
+}
+
+// Index orders the entries of a [Tree] by keys that are derived from their values. The tree updates its indexes with
+// each change, so the content of an index depends only on the tree's entries, and needs no undo log of its own.
+//
+// A unique index stores duplicates like any other. It only reports them, and the caller decides what to do.
+type Index struct {
+	keyer Keyer
+	// entries maps each position to the value, which it shares with the tree. Looking each value up in the tree would
+	// make a range several times slower once the tree exceeds the processor's caches.
+	entries *Tree
+	// duplicates is the number of positions minus the number of distinct index keys. It is 0 unless the index is unique.
+	duplicates int
+	// collisions holds the positions that were added while their index key was taken, since [Tree.ForgetCollisions].
+	collisions []string
+}
+
+// Index returns the index that k defines. If the tree lacks that index, Index builds it, which needs exclusive access.
+func (t *Tree) Index(k Keyer) *Index {
+	for _, x := range t.indexes {
+		if x.keyer == k {
+			return x
+		}
+	}
+	x := buildIndex(t.Snapshot, k)
+	t.indexes = append(t.indexes, x)
+	return x
+}
+
+func buildIndex(s Snapshot, k Keyer) *Index {
+	x, items := &Index{keyer: k}, make([]item, 0, s.Len())
+	for e := range s.Entries() {
+		for _, position := range k.Positions(e.Key(), e.Value()) {
+			items = append(items, item{key: position, value: e.Value()})
+		}
+	}
+	slices.SortFunc(items, func(a, b item) int { return strings.Compare(a.key, b.key) })
+	for i := 1; i < len(items) && k.Unique(); i++ {
+		if indexKey, _ := k.Split(items[i].key); strings.HasPrefix(items[i-1].key, indexKey) {
+			x.duplicates++
+		}
+	}
+	x.entries = (&Loader{items: items}).Tree()
+	return x
+}
+
+// set updates the index after a key of the tree was set to value. old is the key's previous value, if it existed.
+func (x *Index) set(key string, old []byte, existed bool, value []byte) {
+	var before []string
+	if existed {
+		before = x.keyer.Positions(key, old)
+	}
+	after := x.keyer.Positions(key, value)
+	for _, position := range before {
+		if _, stays := slices.BinarySearch(after, position); !stays {
+			x.remove(position)
+		}
+	}
+	for _, position := range after {
+		x.entries.Set(position, value)
+		if _, stays := slices.BinarySearch(before, position); !stays && x.keyer.Unique() && x.isShared(position) {
+			x.duplicates++
+			x.collisions = append(x.collisions, position)
+		}
+	}
+}
+
+// delete updates the index after a key with the value old was deleted from the tree.
+func (x *Index) delete(key string, old []byte) {
+	for _, position := range x.keyer.Positions(key, old) {
+		x.remove(position)
+	}
+}
+
+func (x *Index) remove(position string) {
+	if x.duplicates > 0 && x.isShared(position) {
+		x.duplicates--
+	}
+	x.entries.Delete(position)
+}
+
+// isShared reports whether another position has the same index key as the given one. The index must not be empty.
+func (x *Index) isShared(position string) (shared bool) {
+	indexKey, _ := x.keyer.Split(position)
+	x.entries.root.ascend(indexKey, func(e Entry) bool {
+		shared = e.Key() != position && strings.HasPrefix(e.Key(), indexKey)
+		return e.Key() == position
+	})
+	return shared
+}
+
+// Duplicates returns how many positions would have to be removed from a unique index to leave no duplicate.
+func (x *Index) Duplicates() int { return x.duplicates }
+
+// Collides reports whether a unique index has a duplicate that was added since [Tree.ForgetCollisions].
+func (x *Index) Collides() bool {
+	return slices.ContainsFunc(x.collisions, func(position string) bool {
+		_, present := x.entries.Get(position)
+		return present && x.isShared(position)
+	})
+}
+
+// ForgetCollisions makes [Index.Collides] ignore the present duplicates, in all indexes of the tree.
+func (t *Tree) ForgetCollisions() {
+	for _, x := range t.indexes {
+		x.collisions = nil
+	}
+}
+
+// Range yields the positions in a span, and their values. See [Tree.Range] for the effect of changes during the
+// iteration.
+func (x *Index) Range(span Span, yield func(position string, value []byte) bool) {
+	x.entries.Range(span, yield)
+}
+
+// IsFirst reports whether position is the first of a value's positions that a range over the span visits.
+func (x *Index) IsFirst(span Span, position string, value []byte) bool {
+	_, key := x.keyer.Split(position)
+	return !slices.ContainsFunc(x.keyer.Positions(key, value), func(other string) bool {
+		return other != position && span.contains(other) && (other < position) != span.Descending
+	})
+}

@@ -1,0 +1,191 @@
+package pack
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"reflect"
+
+	"github.com/jraft-go/jraft/typed/internal/btree"
+)
+
+// Range is the non-generic implementation of typed.Range. Its keys are pointers, and nil means no restriction.
+type Range struct {
+	// Like selects the keys that match it in the way that Match says.
+	Like  any
+	Match Match
+	// Leading is the number of fields that [MatchLeading] compares.
+	Leading      int
+	From, Before any
+	Reverse      bool
+}
+
+// Match says how the keys of a [Range] resemble its key Like.
+type Match uint8
+
+const (
+	// MatchEqual selects the key itself.
+	MatchEqual Match = iota
+	// MatchLeading selects the keys that have the same leading fields.
+	MatchLeading
+	// MatchPrefix selects the strings that begin with the key.
+	MatchPrefix
+)
+
+// span returns the positions that r selects in the index x, or the keys that it selects in a table if x is nil.
+func (r Range) span(x *Index) btree.Span {
+	span := r.matching(x)
+	if r.From != nil {
+		span.StartAt(positionOf(x, r.From))
+	}
+	if r.Before != nil {
+		span.StopAt(positionOf(x, r.Before))
+	}
+	return span
+}
+
+// matching is like [Range.span], but ignores the bounds From and Before.
+func (r Range) matching(x *Index) (span btree.Span) {
+	switch {
+	case r.Like == nil:
+	case r.Match == MatchPrefix && x == nil:
+		span = btree.Prefix(positionOf(x, r.Like))
+	case r.Match == MatchPrefix:
+		whole := positionOf(x, r.Like)
+		span = btree.Prefix(whole[:len(whole)-len(terminator)])
+	case r.Match == MatchLeading:
+		span = r.leading(x)
+	case x == nil:
+		span = btree.Only(positionOf(x, r.Like))
+	default:
+		span = btree.Prefix(positionOf(x, r.Like))
+	}
+	span.Descending = r.Reverse
+	return span
+}
+
+func (r Range) leading(x *Index) btree.Span {
+	key := reflect.ValueOf(r.Like).Elem()
+	k := keyTypeOf(key.Type())
+	if r.Leading < 0 || r.Leading > len(k.parts) {
+		panic(fmt.Sprintf("typed.Leading: a %v does not have %d fields", key.Type(), r.Leading))
+	}
+	if r.Leading == len(k.parts) {
+		return Range{Like: r.Like}.matching(x)
+	}
+	return btree.Prefix(string(k.append(nil, key, r.Leading)))
+}
+
+// positionOf encodes *key as a key of the index x, or as a key of a table if x is nil.
+func positionOf(x *Index, key any) string {
+	v := reflect.ValueOf(key).Elem()
+	if x == nil {
+		return treeKey(v)
+	}
+	return string(x.key.append(make([]byte, 0, 64), v, len(x.key.parts)))
+}
+
+// Range decodes each entry that r selects into *key and *value, and calls yield. It reads the index x, or the table
+// itself if x is nil. See [btree.Tree.Range] for the effect of changes during the iteration.
+func (t *Table) Range(x *Index, r Range, key, value any, yield func() bool) {
+	span := r.span(x)
+	t.scan(x, span, span, func(_, stored string, b []byte) bool {
+		t.load(stored, b, key, value)
+		return yield()
+	})
+}
+
+// scan yields the entries at the positions in rest, which is the part of the span whole that has not been visited yet.
+// If an entry has several positions in whole, it is yielded only at the first.
+func (t *Table) scan(x *Index, whole, rest btree.Span, yield func(position, key string, value []byte) bool) {
+	switch {
+	case t.tree == nil:
+	case x == nil:
+		t.tree.Range(rest, func(key string, value []byte) bool { return yield(key, key, value) })
+	default:
+		index := t.tree.Index(x)
+		index.Range(rest, func(position string, value []byte) bool {
+			if x.list != nil && !index.IsFirst(whole, position, value) {
+				return true
+			}
+			_, key := x.Split(position)
+			return yield(position, key, value)
+		})
+	}
+}
+
+// load decodes an entry of the tree into *key and *value.
+func (t *Table) load(stored string, b []byte, key, value any) {
+	setKey(reflect.ValueOf(key).Elem(), stored)
+	reflect.ValueOf(value).Elem().SetZero()
+	must(valueTypeOf(value).Decode(b, value))
+	t.report(key, value, false)
+}
+
+// Page is like [Table.Range], but begins after the cursor, and ends after limit entries. It returns the cursor for the
+// next page, or "" if no entry is left.
+func (t *Table) Page(x *Index, r Range, cursor string, limit int, key, value any, yield func()) (next string, err error) {
+	if limit < 1 {
+		return "", fmt.Errorf("the limit is %d, and must be at least 1", limit)
+	}
+	whole, listing := r.span(x), r.listing(x)
+	rest := whole
+	if cursor != "" {
+		position, err := decodeCursor(cursor, listing)
+		if err != nil {
+			return "", err
+		}
+		rest.SkipThrough(position)
+	}
+	var last string
+	t.scan(x, whole, rest, func(position, stored string, b []byte) bool {
+		if limit == 0 {
+			next = encodeCursor(last, listing)
+			return false
+		}
+		t.load(stored, b, key, value)
+		yield()
+		last = position
+		limit--
+		return true
+	})
+	return next, nil
+}
+
+// listing returns a checksum of all that must stay the same from one page to the next. It leaves out the bounds From
+// and Before, which may move, as "before now" does.
+func (r Range) listing(x *Index) uint32 {
+	span := r.matching(x)
+	b := appendBoolKey(appendTextKey(make([]byte, 0, 128), span.From), span.Descending)
+	if x != nil {
+		b = appendTextKey(b, x.name)
+		for i := range x.key.parts {
+			b = appendTextKey(b, string(kinds[x.key.parts[i].typ.form]))
+		}
+	}
+	return crc32.ChecksumIEEE(b)
+}
+
+// cursorVersion is the first byte of a decoded cursor. The last position of the previous page and a checksum follow.
+const cursorVersion = 1
+
+var errCursor = errors.New("the cursor is damaged, or belongs to another listing; begin again without a cursor")
+
+func encodeCursor(position string, listing uint32) string {
+	b := append([]byte{cursorVersion}, position...)
+	return base64.RawURLEncoding.EncodeToString(be.AppendUint32(b, crc32.Update(listing, crc32.IEEETable, b)))
+}
+
+// decodeCursor returns the position in a cursor. The position is only ever compared, so a forged one does no harm.
+func decodeCursor(cursor string, listing uint32) (position string, err error) {
+	b, err := base64.RawURLEncoding.DecodeString(cursor)
+	if err != nil || len(b) < 1+crc32.Size {
+		return "", errCursor
+	}
+	position = string(b[1 : len(b)-crc32.Size])
+	if encodeCursor(position, listing) != cursor {
+		return "", errCursor
+	}
+	return position, nil
+}
