@@ -85,6 +85,10 @@ var caught = map[string]catch{
 	"a delivery that has failed counts as done":      {"cluster", "all is delivered", 1},
 	"a new leader leaves earlier events undelivered": {"cluster", "all is delivered", 1},
 
+	"indexes: each member checks for duplicates": {"cluster", "indexes agree", 1},
+	"indexes: the leader misses a duplicate":     {"cluster", "indexes agree", 1},
+	"indexes: an old key stays":                  {"cluster", "indexes agree", 1},
+
 	"a failed command is undone in the wrong order":      {"cluster", "failures change nothing", 1},
 	"a failed command is undone only on trial":           {"cluster", "failures change nothing", 1},
 	"a failed command is undone except for small fields": {"cluster", "failures change nothing", 1},
@@ -118,6 +122,9 @@ var aimed = map[string]string{
 	"repair loop: restarts are not counted":              "crash in a loop",
 	"repair loop: a crashing voter stays":                "crash in a loop",
 	"a cursor outlasts a restore":                        "restore a backup",
+	"indexes: each member checks for duplicates":         "upgrade,restart a machine",
+	"indexes: the leader misses a duplicate":             "upgrade,restart a machine",
+	"indexes: an old key stays":                          "upgrade,restart a machine",
 	"side effects: a held group acts":                    "restore a backup",
 	"side effects: a snapshot forgets the hold":          "restore a backup",
 	"side effects: a restore keeps the history":          "restore a backup",
@@ -272,6 +279,13 @@ var historyMutants = []mutant{
 	{"a new leader leaves earlier events undelivered", "typed/feed_delivery.go", [][2]string{
 		{"d.current = err == nil", "d.current, d.owed = err == nil, " +
 			"&receipt{Deliveries: map[string]Cursor{d.name: upTo.cursor()}}"}}},
+
+	{"indexes: each member checks for duplicates", "typed/store.go", [][2]string{
+		{"m.call(e, c, m.isStandalone())", "m.call(e, c, true)"}}},
+	{"indexes: the leader misses a duplicate", "typed/internal/btree/index.go", [][2]string{
+		{"return e.Key() == position", "return false"}}},
+	{"indexes: an old key stays", "typed/internal/btree/index.go", [][2]string{
+		{"	if existed {", "if false {"}}},
 
 	{"a failed command is undone in the wrong order", "typed/internal/btree/journal.go", [][2]string{
 		{"for i := len(j.changes) - 1; i >= 0; i-- {", "for i := range j.changes {"}}},

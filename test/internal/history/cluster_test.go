@@ -131,6 +131,8 @@ type release struct {
 
 	spoil *typed.CommandOf[history.Spoiler, struct{}]
 	audit *typed.QueryOf[struct{}, history.Audit]
+
+	badges badgeCalls
 }
 
 func newRelease(version uint32, atomic bool, p history.Program) *release {
@@ -145,6 +147,7 @@ func newRelease(version uint32, atomic bool, p history.Program) *release {
 	r := &release{app: typed.New[ledger](opts...)}
 	r.spoil = typed.Command(r.app, "spoil", (*ledger).Spoil)
 	r.audit = typed.Query(r.app, "audit", (*ledger).Audit)
+	r.badges = newBadgeCalls(r.app, version, atomic)
 	r.list = typed.Query(r.app, "list",
 		func(l *ledger, _ struct{}) ([]int, error) { return l.Items, nil })
 	r.tail = typed.Query(r.app, "tail", (*ledger).Tail)

@@ -26,6 +26,7 @@ type Ledger struct {
 	// Last has the latest event of each of the two kinds: an item was added, or a timer has fired.
 	Last   [2]Event
 	Events typed.Log[Event]
+	Badges Badges
 }
 
 // These are the two kinds of event: an item was added, or an item's timer has fired (rung).
