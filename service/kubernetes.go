@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/autopilot"
@@ -36,7 +37,7 @@ const (
 	// permitPause is how often, once the group exists, a pod rechecks the ConfigMap that grants the right to bootstrap.
 	permitPause = 20 * time.Second
 	// replacePause is the average time between checks for broken pods across the whole StatefulSet. Each pod waits this
-	// long times the number of ready pods.
+	// long times the number of pods that share the work.
 	replacePause = 3 * time.Second
 )
 
@@ -157,14 +158,15 @@ func (p *pod) tryBootstrap(ctx context.Context, order func(context.Context) erro
 }
 
 // replaceBroken deletes broken pods that stall a rollout, until ctx ends. It runs on every pod, since all others may be
-// down. The polling interval grows with the number of ready pods.
+// down. The polling interval grows with the number of ready pods, and with the size of the set, because each check
+// costs a request for every pod.
 func (p *pod) replaceBroken(ctx context.Context) {
-	for ready := 0; pause(ctx, time.Duration(max(1, ready))*replacePause); {
+	for sharers := 1; pause(ctx, time.Duration(sharers)*replacePause); {
 		view, err := p.View(ctx)
 		if err != nil {
 			continue
 		}
-		ready = len(view.Ready())
+		sharers = max(1, len(view.Ready()), view.Replicas/4)
 		for _, i := range view.ToReplace(time.Now()) {
 			if deleted, err := p.Delete(ctx, i, view.Pods[i]); deleted {
 				p.log.Info("service: deleted a broken pod, so that it gets the newest revision", "pod", i)
@@ -234,9 +236,8 @@ func (p *pod) decideWhile(
 		}
 		f.Needs = time.Since(p.told) + p.shutdown
 		action, why := statefulset.Decide(f)
-		if broken := f.ToReplaceByHand(time.Now()); action == statefulset.Wait && len(broken) > 0 {
-			why += ". If a pod stays broken, roll back or correct the release, or replace the pod: " +
-				p.DeleteCommand(broken...)
+		if action == statefulset.Wait {
+			why += p.advice()
 		}
 		if why != logged && (action != statefulset.Leave || !f.Leaving) {
 			logged = why
@@ -248,6 +249,19 @@ func (p *pod) decideWhile(
 		}
 	}
 	return statefulset.Stop
+}
+
+// advice tells an operator how to repair the pods for which this pod waits. It returns "" if no pod is broken.
+func (p *pod) advice() string {
+	if nodes := strings.Join(p.facts.DeadNodes(), " "); nodes != "" {
+		return ". Kubernetes can't reach " + nodes + ". Bring that node back, or switch it off and release its pods: " +
+			"kubectl taint node " + nodes + " node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
+	}
+	if broken := p.facts.ToReplaceByHand(time.Now()); len(broken) > 0 {
+		return ". If a pod stays broken, roll back or correct the release, or replace the pod: " +
+			p.DeleteCommand(broken...)
+	}
+	return ""
 }
 
 // checkOtherMembers counts the members of n's group, and describes a problem of another member, if there is any.

@@ -66,6 +66,13 @@ backup:
     # An existing Secret with rclone's environment variables, such as RCLONE_CONFIG_STORE_TYPE.
     envSecret: ""
     image: rclone/rclone:1.71
+  # By default, the jobs have the members' account, without its token. If the bucket needs a cloud identity, give them
+  # their own, so that the members can't reach the bucket.
+  serviceAccount:
+    create: false
+    # With create, the default is NAME-backup.
+    name: ""
+    annotations: {}
 
 # These need the Prometheus Operator, and a program that sets Config.Metrics.
 monitoring:
@@ -90,6 +97,9 @@ serviceAccount:
   # The default is NAME.
   name: ""
   annotations: {}
+  # Whether the pods may read all pods of the namespace, which programs before release 9 need. By default, a new
+  # installation may not, an upgrade keeps the permission, and helm template grants it.
+  # listPods: false
 
 # The next three values apply only to the members' pods.
 affinity: {}

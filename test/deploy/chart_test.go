@@ -73,6 +73,21 @@ backup: {schedule: "@daily", keep: 7, storage: {existingClaim: safe}, rclone: {d
 	require.NotContains(t, objects, "PersistentVolumeClaim")
 }
 
+func TestChartAccounts(t *testing.T) {
+	slow.Test(t)
+	objects := render(t, "deploy/chart", `
+serviceAccount: {listPods: false}
+backup: {schedule: "@daily", serviceAccount: {create: true, annotations: {role: bucket}}}
+`)
+	require.NotContains(t, objects["Role"], "list")
+	require.Contains(t, objects["Role"], `"q-255"], verbs: [get]`)
+	require.Regexp(t, `name: "q-backup"\n.*\n.*\n  annotations: {"role":"bucket"}`, objects["ServiceAccount"])
+	require.Contains(t, objects["CronJob"], `serviceAccountName: "q-backup"`)
+	require.Contains(t, objects["StatefulSet"], `serviceAccountName: "q"`)
+	require.NotContains(t, objects["RoleBinding"], "q-backup")
+	require.Contains(t, render(t, "deploy/chart", "")["Role"], "list", "the image may have an older release")
+}
+
 func TestChartBackupWithEmptyValuesAndDataMount(t *testing.T) {
 	slow.Test(t)
 	objects := render(t, "deploy/chart", `

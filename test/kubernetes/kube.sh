@@ -1,13 +1,16 @@
 #!/usr/bin/env bash
-# A one-node Kubernetes from packages, in network, mount, process and cgroup namespaces of its own, with no route out.
+# A Kubernetes from packages, in network, mount, process and cgroup namespaces of its own, with no route out.
 # It uses no kubeconfig but its own. K is a directory for everything that it makes. "lacks" prints what the machine lacks for it.
 #   K=DIR kube.sh lacks | install | up | image NAME:TAG ENTRYPOINT [PROGRAM...] | in COMMAND... | down
+# It has one node. A command that runs inside can add a second with "$KUBE" addnode, and kill it with "$KUBE" killnode.
 set -euo pipefail
 self=$(readlink -f "$0") here=$(dirname "$(readlink -f "$0")")
 K=$(readlink -f "${K:?set K to a directory}")
 node=10.244.0.1 api=https://10.244.0.1:27443 controllers="cpu cpuacct cpuset memory devices freezer blkio pids systemd"
+# The kubelet wants these values, which belong to the whole machine. It gets plain files instead.
+sysctls="vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000"
 path=$K/bin:$K/conda/bin:$K/deb/usr/bin:$K/deb/usr/sbin:/usr/sbin:/usr/bin:/sbin:/bin
-inner=(env -i K="$K" PATH="$path" HOME="$K" KUBECONFIG="$K/kubeconfig" XTABLES_LIBDIR="$K/deb/usr/lib/x86_64-linux-gnu/xtables")
+inner=(env -i K="$K" KUBE="$self" PATH="$path" HOME="$K" KUBECONFIG="$K/kubeconfig" XTABLES_LIBDIR="$K/deb/usr/lib/x86_64-linux-gnu/xtables")
 
 lacks() {
 	local c
@@ -39,8 +42,9 @@ image() { # FROM scratch, with the programs in /bin; the first is the entry poin
 	cp "$@" "$t/root/bin/" && chmod -R a+rX "$t/root" && tar -C "$t/root" -cf "$t/layer.tar" .
 	echo '{"architecture":"amd64","os":"linux","config":{"Env":["PATH=/bin"],"Entrypoint":["/bin/'"$(basename "$1")"'"]},"rootfs":{"type":"layers","diff_ids":["sha256:'"$(sha256sum <"$t/layer.tar" | cut -c1-64)"'"]}}' >"$t/config.json"
 	echo '[{"Config":"config.json","RepoTags":["'"$name"'"],"Layers":["layer.tar"]}]' >"$t/manifest.json"
-	tar -C "$t" -cf "$t/image.tar" manifest.json config.json layer.tar
-	ctr -a "$K/run/containerd.sock" -n k8s.io images import "$t/image.tar"
+	local archive=$K/run/images/${name/:/-}.tar # the second node imports it, too
+	mkdir -p "$K/run/images" && tar -C "$t" -cf "$archive" manifest.json config.json layer.tar
+	ctr -a "$K/run/containerd.sock" -n k8s.io images import "$archive"
 	rm -r "$t"
 }
 
@@ -71,7 +75,7 @@ configure() {
 	END
 	mkdir cni
 	echo '{"cniVersion":"0.4.0","name":"pods","plugins":[{"type":"bridge","bridge":"cni0","isGateway":true,"hairpinMode":true,
-		"ipam":{"type":"host-local","subnet":"10.244.0.0/24","routes":[{"dst":"10.96.0.0/24"}]}}]}' >cni/pods.conflist
+		"ipam":{"type":"host-local","subnet":"10.244.0.0/24","rangeStart":"10.244.0.2","rangeEnd":"10.244.0.239","routes":[{"dst":"10.96.0.0/24"}]}}]}' >cni/pods.conflist
 	cat >kubelet.yaml <<-END
 		apiVersion: kubelet.config.k8s.io/v1beta1
 		kind: KubeletConfiguration
@@ -123,8 +127,7 @@ inside() { # process 1 of the namespaces: when it ends, everything ends
 	mount -t sysfs -o ro sysfs /sys && mount -t tmpfs tmpfs /sys/fs/cgroup
 	for c in $controllers; do mkdir /sys/fs/cgroup/$c && mount -t cgroup -o ${c/systemd/none,name=systemd} cgroup /sys/fs/cgroup/$c; done
 	echo "nameserver 127.0.0.1" >resolv.conf && mount --bind resolv.conf /etc/resolv.conf
-	# The kubelet wants these values, which belong to the whole machine. It gets plain files instead.
-	for s in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000; do
+	for s in $sysctls; do
 		f=sysctl/$(basename "${s%=*}") && echo "${s#*=}" >"$f" && mount --bind "$f" "/proc/sys/${s%=*}"
 	done
 	mount --make-rshared /
@@ -149,7 +152,7 @@ inside() { # process 1 of the namespaces: when it ends, everything ends
 		--feature-gates SizeBasedListCostEstimate=false # this etcd is too old for that
 	for _ in $(seq 100); do kubectl get --raw /readyz >/dev/null 2>&1 && break; sleep 3; done
 	image pause:1 "$K/bin/pause"
-	start kube-controller-manager "$c" --leader-elect=false --secure-port 0 --root-ca-file ca.crt --service-account-private-key-file accounts.key --node-monitor-grace-period 10m
+	start kube-controller-manager "$c" --leader-elect=false --secure-port 0 --root-ca-file ca.crt --service-account-private-key-file accounts.key --node-monitor-grace-period 2m
 	start kube-scheduler "$c" --leader-elect=false --secure-port 0
 	start kubelet "$c" --config kubelet.yaml --node-ip $node
 	start kube-proxy "$c" --proxy-mode iptables --cluster-cidr 10.244.0.0/24 --conntrack-max-per-core 0 --oom-score-adj 0 \
@@ -168,6 +171,38 @@ inside() { # process 1 of the namespaces: when it ends, everything ends
 	touch started
 	sleep 2h & wait $!
 }
+
+addnode() { # a second kubelet and containerd. They share the network, but have their own mounts and processes
+	local d=$K/run/node2 c g f
+	mkdir -p "$d"/{lib,log,cni}
+	for c in $controllers; do
+		mkdir -p /sys/fs/cgroup/$c/node2/kubepods && echo $$ >/sys/fs/cgroup/$c/cgroup.procs
+		[ $c != cpuset ] || for g in node2 node2/kubepods; do for f in cpus mems; do cat /sys/fs/cgroup/$c/cpuset.$f >/sys/fs/cgroup/$c/$g/cpuset.$f; done; done
+	done
+	echo 10000 >/sys/fs/cgroup/cpu/node2/cpu.shares
+	sed "s|$K/run/|$d/|g" "$K/run/containerd.toml" >"$d/containerd.toml"
+	sed 's|0\.239"|0.250"|; s|0\.2"|0.240"|' "$K/run/cni/pods.conflist" >"$d/cni/pods.conflist"
+	sed "s|$K/run/|$d/|g; s|port: 27250|port: 27252|" "$K/run/kubelet.yaml" >"$d/kubelet.yaml"
+	printf '%s\n' 'cgroupRoot: /node2' 'maxPods: 1' 'registerWithTaints: [{key: mortal, effect: NoSchedule}]' >>"$d/kubelet.yaml"
+	setsid nsenter -t 1 --cgroup --ipc unshare --mount --pid --uts --fork --kill-child --mount-proc --propagation private bash "$self" insidenode </dev/null >"$d/up.log" 2>&1 &
+	kubectl wait --for=create node/node2 --timeout=5m && pgrep -P $! >"$d/pid"
+	until [ "$(kubectl get node node2 -o 'jsonpath={.spec.taints[*].key}')" = mortal ]; do sleep 1; done
+}
+
+insidenode() { # process 1 of the second node
+	cd "$K/run/node2"
+	mount -t tmpfs tmpfs /run && mount --bind lib /var/lib && mount --bind log /var/log
+	for s in $sysctls; do mount --bind "../sysctl/$(basename "${s%=*}")" "/proc/sys/${s%=*}"; done
+	mount --make-rshared /
+	hostname node2
+	containerd --config containerd.toml >log/containerd.log 2>&1 &
+	for archive in ../images/{pause-1,queue-2,queue-1}.tar; do
+		until ctr -a "$PWD/containerd.sock" -n k8s.io images import "$archive"; do sleep 1; done
+	done
+	kubelet --kubeconfig="$K/kubeconfig" --config kubelet.yaml --node-ip $node >log/kubelet.log 2>&1
+}
+
+killnode() { kill -9 "$(cat "$K/run/node2/pid")"; }
 
 up() {
 	[ ! -e "$K/run" ] || { echo "run down first" >&2; exit 1; }
@@ -201,8 +236,9 @@ down() {
 
 case ${1:-} in
 lacks | install | up | inside | down) "$1" ;;
+addnode | insidenode | killnode) [ "${KUBE:-}" = "$self" ] || { echo "run this through: kube.sh in" >&2; exit 2; }; "$1" ;;
 image) shift; enter bash "$self" import "$@" ;;
 import) shift; image "$@" ;;
 in) shift; enter "$@" ;;
-*) sed -n 2,4p "$self"; exit 2 ;;
+*) sed -n 2,5p "$self"; exit 2 ;;
 esac

@@ -51,8 +51,12 @@ func newRelease(t *testing.T, name string) *release {
 		t.Skip("needs a Kubernetes of its own: run .ci/run kubernetes")
 	}
 	require.Equal(t, os.Getenv("K")+"/kubeconfig", os.Getenv("KUBECONFIG"), "kube.sh sets these")
-	manual, err := os.ReadFile("docs/PRODUCTION.md")
-	require.NoError(t, err)
+	var manual []byte
+	for _, page := range []string{"docs/PRODUCTION.md", "docs/HELM.md"} {
+		text, err := os.ReadFile(page)
+		require.NoError(t, err)
+		manual = append(manual, text...)
+	}
 	r := &release{T: t, name: name, manual: string(manual), home: t.TempDir(),
 		namespace: strings.ToLower(strings.NewReplacer("Test", "", "/", "-").Replace(t.Name()))}
 	require.NoError(t, os.CopyFS(filepath.Join(r.home, "deploy"), os.DirFS("deploy")))
@@ -165,6 +169,13 @@ func (r *release) await(what string, holds func() bool) {
 	for end := time.Now().Add(patience); !holds(); time.Sleep(2 * time.Second) {
 		require.True(r, time.Now().Before(end), "waited in vain until %s", what)
 	}
+}
+
+// note adds the time since an event to the table of results.
+func (r *release) note(what string, since time.Time) {
+	line := fmt.Sprintf("%s after %.0f s", what, time.Since(since).Seconds())
+	r.Log(line)
+	fmt.Fprintln(&r.table, line)
 }
 
 func (r *release) report() {

@@ -12,6 +12,7 @@ metadata:
   labels: {{ merge (include "jraft.backupLabels" . | fromYaml) (.Values.podLabels | default dict) | toJson }}
   annotations: {{ toJson .Values.podAnnotations }}
 spec:
+  serviceAccountName: {{ include "jraft.backupAccount" . | quote }}
   {{- include "jraft.podSettings" . | nindent 2 }}
   automountServiceAccountToken: false
   restartPolicy: Never

@@ -8,6 +8,7 @@
 {{- end }}
 {{- include "jraft.checkName" . }}
 {{- include "jraft.checkTrust" . }}
+{{- include "jraft.checkNodes" . }}
 {{- if lt $replicas $voters }}
   {{- fail (printf "replicas is %d, and must be at least voters, which is %d" $replicas $voters) }}
 {{- end }}
@@ -50,6 +51,40 @@
 {{- $storage := dig "metadata" "annotations" "jraft/storage" "" $set }}
 {{- if and $storage (ne $storage (include "jraft.storage" .)) }}
   {{- fail (printf "the StatefulSet has the storage %s, which Kubernetes does not let change. Delete it without its pods, and repeat this command: kubectl delete statefulset --namespace %s %s --cascade=orphan. Only new volumes get the new values; enlarge the others with kubectl edit pvc" $storage .Release.Namespace $name) }}
+{{- end }}
+{{- end }}
+
+{{- /*
+Refuses a rollout while a pod's node is unreachable. Kubernetes would delete a healthy pod, which could wait for the
+unreachable pod only until its grace period ends. If no pod is ready, there is no quorum to protect.
+
+The check reads only pods, because the installer may lack the permission to read nodes. When a node falls silent,
+Kubernetes marks its pods as unready although their containers still count as ready, and later marks them for eviction.
+*/}}
+{{- define "jraft.checkNodes" -}}
+{{- $name := include "jraft.name" . }}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- if ne (dig "metadata" "annotations" "jraft/pod" "" $set) (include "jraft.podHash" .) }}
+  {{- $serves := false }}
+  {{- $lost := dict }}
+  {{- range until (int (max (dig "spec" "replicas" 0 $set) (dig "status" "replicas" 0 $set))) }}
+    {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) }}
+    {{- $holds := dict }}
+    {{- $reasons := list }}
+    {{- range dig "status" "conditions" list $pod }}
+      {{- $_ := set $holds .type (eq .status "True") }}
+      {{- $reasons = append $reasons (.reason | default "") }}
+    {{- end }}
+    {{- $stale := and $holds.ContainersReady (not (has "ReadinessGatesNotReady" $reasons)) }}
+    {{- if $holds.Ready }}
+      {{- $serves = true }}
+    {{- else if or $stale (has "DeletionByTaintManager" $reasons) }}
+      {{- $lost = $pod }}
+    {{- end }}
+  {{- end }}
+  {{- if and $serves $lost }}
+    {{- fail (printf "%s is on the node %s, which is unreachable, so a rollout would stop a pod that the quorum may need. Bring the node back, or switch it off and release its pods: kubectl taint node %[2]s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute. Repeat this command when %[1]s is ready" $lost.metadata.name $lost.spec.nodeName) }}
+  {{- end }}
 {{- end }}
 {{- end }}
 

@@ -50,6 +50,12 @@ size={{ .Values.storage.size }},className={{ .Values.storage.className }}
 {{ (.Values.serviceAccount).name | default (include "jraft.name" .) }}
 {{- end }}
 
+{{- /* The account of the pods that take and restore backups. */}}
+{{- define "jraft.backupAccount" -}}
+{{- $account := (.Values.backup).serviceAccount | default dict }}
+{{- $account.name | default ($account.create | default false | ternary (print (include "jraft.name" .) "-backup") (include "jraft.serviceAccount" .)) }}
+{{- end }}
+
 {{- /* The fields that the specs of all pods share. */}}
 {{- define "jraft.podSettings" -}}
 {{- $security := deepCopy (.Values.podSecurityContext | default dict) }}
@@ -61,7 +67,6 @@ size={{ .Values.storage.size }},className={{ .Values.storage.className }}
     {{- end }}
   {{- end }}
 {{- end -}}
-serviceAccountName: {{ include "jraft.serviceAccount" . | quote }}
 # The variables of service links could be mistaken for the program's settings.
 enableServiceLinks: false
 imagePullSecrets: {{ toJson .Values.imagePullSecrets }}

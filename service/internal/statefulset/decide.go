@@ -30,6 +30,8 @@ type Pod struct {
 	// Unreachable is true if the pod's node seems to be dead. Kubernetes then marks the pod as unready, but still lists
 	// its containers as ready and running.
 	Unreachable bool
+	// Node is the name of the pod's node. It is empty until the pod is scheduled.
+	Node string
 	// version is the pod's resourceVersion.
 	version string
 }
@@ -74,6 +76,16 @@ func (f *Facts) See(v View, now time.Time) {
 		f.changed = now
 	}
 	f.View, f.Steady = v, now.Sub(f.changed)
+}
+
+// others returns all pods except this one.
+func (f *Facts) others() (pods []Pod) {
+	for i, p := range f.Pods {
+		if i != f.Self {
+			pods = append(pods, p)
+		}
+	}
+	return pods
 }
 
 // Ready returns the ordinals of the pods that are ready, in order.
@@ -144,6 +156,8 @@ func Decide(f *Facts) (_ Action, why string) {
 	// of that problem.
 	case self.Ready && f.Trouble != "":
 		return Wait, f.Trouble
+	case slices.ContainsFunc(f.others(), Pod.awaitsRepair):
+		return Stop, "the rollout replaces the unready pods in turn, although the quorum may need this pod's vote"
 	}
 	return Stop, "all other pods are ready"
 }

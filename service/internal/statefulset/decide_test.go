@@ -48,7 +48,7 @@ func TestDecide(t *testing.T) {
 		{3, 0, "up1 up1 up1", Wait, "pod 1 stops first"},
 		{3, 2, "up1 up1 up1", Stop, "all other"},
 		{3, 0, "down1 down up", Wait, "pod 1 is not ready"}, // pod 2 may need its vote
-		{3, 0, "old1 old2 up", Stop, "all other"},
+		{3, 0, "old1 old2 up", Stop, "replaces the unready pods in turn"},
 		{3, 1, "old1 old2 up", Wait, "pod 0 is not ready"},
 		{3, 0, "old1 down up", Wait, "pod 1 is not ready"},
 		{3, 0, "down1 down2 up", Wait, "pod 1 is not ready"},

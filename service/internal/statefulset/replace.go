@@ -6,6 +6,15 @@ import (
 	"time"
 )
 
+// livenessTime is the longest time that the liveness probe of deploy/chart needs to detect a frozen container.
+const livenessTime = 70 * time.Second
+
+// mayBeFrozen reports whether the pod's container has stopped being ready so recently that the liveness probe may still
+// restart it. Deleting the pod would end that probe, and a frozen process would then stay for its whole grace period.
+func (p Pod) mayBeFrozen(now time.Time) bool {
+	return p.runs() && p.RunningSince.Before(p.UnreadySince) && now.Sub(p.UnreadySince) < livenessTime
+}
+
 // broken returns the sorted ordinals of the pods that have been unready for too long for a leader election to be the
 // cause.
 func (v View) broken(now time.Time) []int {
@@ -39,7 +48,21 @@ func (v View) ToReplace(now time.Time) []int {
 		}
 		broken = []int{v.leastNeeded(broken)}
 	}
-	return slices.DeleteFunc(broken, func(i int) bool { return !v.Pods[i].Deleted.IsZero() })
+	return slices.DeleteFunc(broken, func(i int) bool {
+		return !v.Pods[i].Deleted.IsZero() || v.Pods[i].mayBeFrozen(now)
+	})
+}
+
+// DeadNodes returns the sorted names of the unreachable nodes that have pods. Deleting those pods has no effect, because
+// Kubernetes waits for the node's confirmation.
+func (v View) DeadNodes() (names []string) {
+	for _, p := range v.Pods {
+		if p.Unreachable {
+			names = append(names, p.Node)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // ToReplaceByHand returns the ordinals of the long-unready pods that an operator should delete. While any pod is ready,

@@ -22,6 +22,8 @@ func TestToReplace(t *testing.T) {
 		broken   = Pod{Outdated: true, UnreadySince: long}
 		deleted  = Pod{Outdated: true, UnreadySince: long, Deleted: noon}
 		deadNode = Pod{Outdated: true, UnreadySince: long, RunningSince: long, Unreachable: true}
+		frozen   = Pod{Outdated: true, UnreadySince: long, RunningSince: long.Add(-time.Hour)}
+		stalled  = Pod{Outdated: true, UnreadySince: noon.Add(-livenessTime), RunningSince: long.Add(-time.Hour)}
 		newRuns  = Pod{UnreadySince: long, RunningSince: long}
 		newFails = Pod{UnreadySince: long, RunningSince: briefly}
 	)
@@ -36,6 +38,7 @@ func TestToReplace(t *testing.T) {
 		"the pod that will try it is missing":  {[]Pod{broken, healthy}, nil},
 		"a dead node could not try it":         {[]Pod{deadNode, broken, unready}, []int{1}},
 		"a pod is briefly unready":             {[]Pod{electing, healthy, newRuns}, nil},
+		"the liveness probe may restart a pod": {[]Pod{frozen, stalled, newRuns}, []int{1}},
 		"there is no rollout":                  {[]Pod{newFails, newRuns, newRuns}, nil},
 	} {
 		v := View{3, maps.Collect(slices.All(c.pods))}
@@ -64,7 +67,7 @@ func TestRolloutKeepsQuorumBesideDeadNode(t *testing.T) {
 	}
 	s := open(t, nil)
 	s.client.Transport = answers{`{"spec": {"replicas": 3}, "status": {"updateRevision": "new"}}`,
-		fmt.Sprintf(`{"items": [%s, %s, %s]}`, pod(0, "False", "False"), pod(1, "False", "True"), pod(2, "True", "True"))}
+		fmt.Sprintf("[%s, %s, %s]", pod(0, "False", "False"), pod(1, "False", "True"), pod(2, "True", "True"))}
 	v, err := s.View(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, []int{1}, v.ToReplace(noon))

@@ -11,7 +11,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -126,7 +125,6 @@ type (
 		Metadata metadata
 		Spec     struct {
 			Replicas       int
-			Selector       struct{ MatchLabels map[string]string }
 			UpdateStrategy struct {
 				Type          string
 				RollingUpdate struct{ Partition int }
@@ -134,16 +132,19 @@ type (
 		}
 		Status struct {
 			ObservedGeneration int64
-			UpdateRevision     string
+			// Replicas counts the existing pods, including those that a scale-down has yet to remove.
+			Replicas       int
+			UpdateRevision string
 		}
 	}
 	pod struct {
 		Metadata metadata
+		Spec     struct{ NodeName string }
 		Status   struct {
 			PodIP      string
 			Conditions []struct {
-				Type, Status       string
-				LastTransitionTime time.Time
+				Type, Status, Reason string
+				LastTransitionTime   time.Time
 			}
 			ContainerStatuses []struct {
 				Name  string
@@ -151,7 +152,6 @@ type (
 			}
 		}
 	}
-	podList   struct{ Items []pod }
 	configMap struct {
 		Metadata metadata `json:"metadata"`
 		Data     struct {
@@ -171,22 +171,38 @@ func (s *Set) View(ctx context.Context) (View, error) {
 	if err != nil {
 		return View{}, err
 	}
-	var labels []string
-	for key, value := range set.Spec.Selector.MatchLabels {
-		labels = append(labels, key+"="+value)
+	v := View{Replicas: set.Spec.Replicas}
+	if v.Pods, err = s.pods(ctx, &set); err != nil {
+		return View{}, err
 	}
-	list, err := call[podList](ctx, s, http.MethodGet, "api",
-		"pods?labelSelector="+url.QueryEscape(strings.Join(labels, ",")), nil)
-	v := View{Replicas: set.Spec.Replicas, Pods: map[int]Pod{}}
-	for _, p := range list.Items {
-		if i, ok := s.ordinal(p.Metadata.Name); ok {
-			v.Pods[i] = p.view(set.targetRevision())
-		}
-	}
-	if err == nil && len(v.Pods) < v.Replicas && s.namespaceIsDeleted(ctx) {
+	if len(v.Pods) < v.Replicas && s.namespaceIsDeleted(ctx) {
 		return View{}, ErrGone
 	}
-	return v, err
+	return v, nil
+}
+
+// pods fetches the set's pods by name, because the permission to list pods would expose every pod of the namespace.
+//
+// After a scale-down, pods above the set's size still exist, and they disappear in any order. So the search continues
+// until it has found as many of them as the set's status counts, and then up to the next gap, since the status may lag.
+func (s *Set) pods(ctx context.Context, set *statefulSet) (map[int]Pod, error) {
+	pods := map[int]Pod{}
+	surplus := set.Status.Replicas - set.Spec.Replicas
+	for i := range maxPods {
+		p, err := call[pod](ctx, s, http.MethodGet, "api", "pods/"+s.podName(i), nil)
+		switch {
+		case err == nil:
+			pods[i] = p.view(set.targetRevision())
+			if i >= set.Spec.Replicas {
+				surplus--
+			}
+		case !errors.Is(err, errNotFound):
+			return nil, err
+		case i >= max(set.Spec.Replicas, s.Self) && surplus <= 0:
+			return pods, nil
+		}
+	}
+	return pods, nil
 }
 
 // namespaceIsDeleted reports whether the namespace is known to be terminating. The StatefulSet does not show this: it
@@ -211,18 +227,20 @@ func (p *pod) view(targetRevision string) Pod {
 	v := Pod{
 		Outdated:     targetRevision != "" && p.Metadata.Labels[revisionLabel] != targetRevision,
 		UnreadySince: p.Metadata.CreationTimestamp,
+		Node:         p.Spec.NodeName,
 		version:      p.Metadata.ResourceVersion,
 	}
-	var containersReady bool
+	var containersReady, gated bool
 	for _, c := range p.Status.Conditions {
 		switch c.Type {
 		case "Ready":
 			v.Ready, v.UnreadySince = c.Status == "True", c.LastTransitionTime
+			gated = c.Reason == "ReadinessGatesNotReady"
 		case "ContainersReady":
 			containersReady = c.Status == "True"
 		}
 	}
-	v.Unreachable = containersReady && !v.Ready
+	v.Unreachable = containersReady && !v.Ready && !gated
 	if v.Ready {
 		v.UnreadySince = time.Time{}
 	}

@@ -3,14 +3,19 @@ package statefulset
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -52,32 +57,62 @@ func objects(texts map[string]string) http.HandlerFunc {
 }
 
 const (
-	setText  = `{"spec": {"replicas": 3, "selector": {"matchLabels": {"app": "q"}}}}`
-	podsText = `{"items": [
+	setText  = `{"spec": {"replicas": 3}}`
+	podsText = `[
 		{"metadata": {"name": "my-q-0"}, "status": {"conditions": [{"type": "Initialized", "status": "True"}]}},
-		{"metadata": {"name": "my-q-backup-2"}},
 		{"metadata": {"name": "my-q-1", "deletionTimestamp": "2026-01-01T13:00:01Z", "deletionGracePeriodSeconds": 3600},
-		 "status": {"conditions": [{"type": "Ready", "status": "True"}]}}]}`
+		 "status": {"conditions": [{"type": "Ready", "status": "True"}]}}]`
 )
 
 func TestView(t *testing.T) {
-	s := open(t, objects(map[string]string{
-		"/apis/apps/v1/namespaces/ns/statefulsets/my-q":    setText,
-		"/api/v1/namespaces/ns/pods?labelSelector=app%3Dq": podsText,
-	}))
+	s := open(t, nil)
+	s.client.Transport = answers{setText, podsText}
 	v, err := s.View(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, View{3, pods("down up1")}, v)
 	require.Equal(t, 1, s.Self)
 }
 
+func TestViewFindsPodsAboveTheSize(t *testing.T) {
+	for _, c := range []struct {
+		counted  int
+		ordinals []int
+	}{
+		{5, []int{0, 1, 2, 5, 9}},
+		{3, []int{0, 1, 2, 3, 4}}, // the status lags behind the creation of pods
+		{5, []int{0, 1, 2, 4}},    // the status lags behind the removal of a pod
+	} {
+		texts := map[string]string{"/apis/apps/v1/namespaces/ns/statefulsets/my-q": fmt.Sprintf(
+			`{"spec": {"replicas": 3}, "status": {"replicas": %d}}`, c.counted)}
+		for _, i := range c.ordinals {
+			texts[fmt.Sprint("/api/v1/namespaces/ns/pods/my-q-", i)] = "{}"
+		}
+		v, err := open(t, objects(texts)).View(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, c.ordinals, slices.Sorted(maps.Keys(v.Pods)))
+	}
+}
+
+func TestViewOfDeadNode(t *testing.T) {
+	pod := func(ordinal int, reason string) string {
+		return fmt.Sprintf(`{"metadata": {"name": "my-q-%d"}, "spec": {"nodeName": "node%[1]d"}, "status": {"conditions": [
+			{"type": "Ready", "status": "False", "reason": %q}, {"type": "ContainersReady", "status": "True"}]}}`,
+			ordinal, reason)
+	}
+	s := open(t, nil)
+	s.client.Transport = answers{setText, "[" + pod(0, "") + "," + pod(1, "ReadinessGatesNotReady") + "]"}
+	v, err := s.View(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, []string{"node0"}, v.DeadNodes())
+}
+
 func TestViewOfRollout(t *testing.T) {
-	const list = `{"items": [
+	const list = `[
 		{"metadata": {"name": "my-q-0", "creationTimestamp": "2026-01-01T12:00:00Z", "labels": {"controller-revision-hash": "a"}}},
 		{"metadata": {"name": "my-q-1", "resourceVersion": "7", "labels": {"controller-revision-hash": "b"}}, "status": {
 			"conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": "2026-01-01T12:01:00Z"}],
 			"containerStatuses": [{"name": "service", "state": {"running": {"startedAt": "2026-01-01T12:00:00Z"}}},
-				{"name": "sidecar", "state": {"waiting": {}}}]}}]}`
+				{"name": "sidecar", "state": {"waiting": {}}}]}}]`
 	s := open(t, nil)
 	for set, outdated := range map[string]bool{
 		`"metadata": {"generation": 2}`:                                   true,
@@ -123,9 +158,8 @@ func TestASetThatIsGoneIsNotAnOutage(t *testing.T) {
 
 func TestSetInDeletedNamespaceIsGone(t *testing.T) {
 	_, err := open(t, objects(map[string]string{
-		"/apis/apps/v1/namespaces/ns/statefulsets/my-q":    setText,
-		"/api/v1/namespaces/ns/pods?labelSelector=app%3Dq": podsText,
-		"/api/v1/namespaces/ns":                            `{"metadata": {"deletionTimestamp": "2026-01-01T12:00:00Z"}}`,
+		"/apis/apps/v1/namespaces/ns/statefulsets/my-q": setText,
+		"/api/v1/namespaces/ns":                         `{"metadata": {"deletionTimestamp": "2026-01-01T12:00:00Z"}}`,
 	})).View(t.Context())
 	require.ErrorIs(t, err, ErrGone)
 }
@@ -191,15 +225,22 @@ func TestOpenRefusesOtherHosts(t *testing.T) {
 	}
 }
 
-// answers is an API server without a network.
+// answers is an API server without a network. pods is an array in JSON.
 type answers struct{ set, pods string }
 
 func (a answers) RoundTrip(r *http.Request) (*http.Response, error) {
-	text := a.set
-	if r.URL.RawQuery != "" {
-		text = a.pods
+	text, status := a.set, http.StatusOK
+	if _, name, isPod := strings.Cut(r.URL.Path, "/pods/"); isPod {
+		var all []json.RawMessage
+		_ = json.Unmarshal([]byte(a.pods), &all) // the fuzzer's text may have no pod
+		status = http.StatusNotFound
+		for _, p := range all {
+			if strings.Contains(string(p), strconv.Quote(name)) {
+				text, status = string(p), http.StatusOK
+			}
+		}
 	}
-	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(text))}, nil
+	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(text))}, nil
 }
 
 func FuzzView(f *testing.F) {
