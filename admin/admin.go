@@ -33,7 +33,7 @@ type Option func(*handler)
 // WithAuthorize lets f decide on every request except /healthz and /readyz. An error refuses the
 // request with status 403, or 401 for [ErrPassword], and its text is sent to the client. Requests
 // with the methods GET and HEAD only read the status. All others can change the group, or read its
-// data.
+// data. For a request below /debug/, f is called a second time, and must also allow POST /backup.
 //
 // Without this option only GET and HEAD are allowed: whoever reaches the port could otherwise
 // remove members, or take the data. If f asks for no secret, for instance because only trusted
@@ -75,13 +75,18 @@ func WithReady(f func() error) Option {
 //	                may be compressed with gzip. With hold=true the group's side effects are then paused: it fires
 //	                no alarm, delivers no event and runs no background work
 //	POST /release   resumes the side effects that hold=true has paused
+//	POST /debug/pprof/NAME
+//	                the response is a profile of the process, by its name in package runtime/pprof.
+//	                debug=1 or 2 gives text. The name "profile" measures the CPU for seconds=30
+//	POST /debug/metrics
+//	                the versions of Go and this library, [node.Metrics], and the runtime's metrics
 //
 // Parameters may be given in the URL or, except for /restore, in a form. A POST returns when the
 // change is complete. It takes an hour at most, or as long as timeout=30s says, whatever the time
 // limits of the [http.Server] are. It fails after five seconds if no leader is known. If the client
 // closes the connection, the change is canceled if that is still possible.
 //
-// Responses are JSON, apart from backups. Those of failed requests say what happened, whether
+// Responses are JSON, apart from backups and profiles. Those of failed requests say what happened, whether
 // anything was changed ("no", "yes" or "maybe") and what to do next. 503 with Retry-After means
 // that the same request may succeed soon, 409 that another change came first.
 func Handler(n *node.Node, opts ...Option) http.Handler {
@@ -93,6 +98,7 @@ func (h *handler) mux() *http.ServeMux {
 	for pattern, serve := range h.routes() {
 		mux.Handle(pattern, serve)
 	}
+	h.debugRoutes(mux, h.node.Metrics)
 	h.serveFiles(mux, "page.css", "page.js", "icon.svg")
 	return mux
 }

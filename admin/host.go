@@ -29,7 +29,8 @@ import (
 //	               records nothing
 //	POST /restore  restores all groups of the backup in the body, see [node.Host.Restore]
 //
-// The routes below /placement serve package placement, see [WithReplicas].
+// The routes below /debug/ are always about the process. Those below /placement serve package placement, see
+// [WithReplicas].
 //
 // A GET does not wake a sleeping group, except for that group's /readyz, and its /status with read=true. A function
 // passed to [WithAuthorize] can rely on r.URL.Query().Get("group"), because the group is never taken from elsewhere.
@@ -54,6 +55,7 @@ func (h *hostHandler) hostMux() *http.ServeMux {
 		mux.Handle(pattern, h.byGroup(pattern, own[pattern]))
 	}
 	mux.Handle("GET /groups", h.get(h.listGroups))
+	h.debugRoutes(mux, h.host.Metrics)
 	h.serveFiles(mux, "page.css", "page.js", "icon.svg", "host.css", "host.js", "parts.js")
 	return mux
 }

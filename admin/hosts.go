@@ -36,5 +36,8 @@ func (h *handler) admit(r *http.Request) error {
 	if _, notIP := netip.ParseAddr(name); h.hosts != nil && notIP != nil && !h.hosts[name] {
 		return fmt.Errorf("the host %q is not among those of admin.WithHosts", name)
 	}
-	return h.authorize(r)
+	if err := h.authorize(r); err != nil || !strings.HasPrefix(r.URL.Path, debugPath) {
+		return err
+	}
+	return h.authorize(asBackup(r))
 }

@@ -29,7 +29,7 @@ var errStarting = errors.New("the member does not run yet")
 //
 // After [autopilot.Launch] the handler works even before the member starts. Until then /healthz answers 200,
 // /status has "starting", and "seeking" while the machine knows of no group; /readyz and all
-// operations answer 503.
+// operations answer 503, except those below /debug/.
 func PilotHandler(p *autopilot.Pilot, opts ...Option) http.Handler {
 	h := pilotHandler{newHandler(nil, opts), p}
 	starting := http.NewServeMux()
@@ -49,6 +49,7 @@ func PilotHandler(p *autopilot.Pilot, opts ...Option) http.Handler {
 			starting.Handle(pattern, h.get(h.refuse))
 		}
 	}
+	h.debugRoutes(starting, func() node.Metrics { return node.Metrics{} })
 	h.serveFiles(starting, "page.css", "page.js", "icon.svg")
 	running := sync.OnceValue(func() http.Handler {
 		running := *h.handler

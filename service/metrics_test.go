@@ -51,5 +51,6 @@ func TestTheScrapersPasswordOpensOnlyTheMetrics(t *testing.T) {
 		header := "Authorization: Bearer " + password
 		require.Equal(t, want, [2]int{ask("GET", url+"/raft/metrics", header).status,
 			ask("GET", url+"/raft/status", header).status}, password)
+		require.Equal(t, want[1], ask("POST", url+"/raft/debug/pprof/heap", header).status, password)
 	}
 }

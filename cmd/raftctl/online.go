@@ -22,7 +22,7 @@ func (t *tool) onlineCommands() []*cobra.Command {
 		t.transferCommand(), t.snapshotCommand(), t.backupCommand(), t.restoreCommand(),
 		t.releaseCommand(), t.verifyCommand(), t.groupsCommand(),
 		t.rebalanceCommand(), t.drainCommand(), t.moveReplicaCommand(), t.replicateCommand(),
-		t.deleteGroupCommand(), t.bootstrapCommand(),
+		t.deleteGroupCommand(), t.bootstrapCommand(), t.debugCommand(),
 	}
 	all = append(all, t.clusterCommands()...)
 	for _, c := range all {

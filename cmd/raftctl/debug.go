@@ -1,0 +1,349 @@
+package main
+
+import (
+	"archive/zip"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	// debugTime is the timeout for one file of a member, in addition to the duration of a CPU profile.
+	debugTime = 15 * time.Second
+	// debugWorkers is how many members are asked at once.
+	debugWorkers = 32
+	// maxDebugBytes limits one file. Go cuts a goroutine dump off at this size.
+	maxDebugBytes = 64 << 20
+	maxCPUTime    = 10 * time.Minute
+)
+
+const debugContents = `It has no password, key, command line or log, and nothing of the state. It omits the arguments of
+functions, the labels of goroutines, your own labels of members, and every error or panic that may
+quote your program; raftctl members shows those. It does have addresses, and the names of members,
+groups, commands, functions and source files.`
+
+func (t *tool) debugCommand() *cobra.Command {
+	var cpu time.Duration
+	c := &cobra.Command{Use: "debug FILE", Short: "Collect what a bug report needs in a new zip file",
+		Long: `The file gets the verdict, and each member's status, metrics, goroutines and profiles. - is the
+standard output. The command goes on if a member does not answer, and lists what is missing.
+
+` + debugContents,
+		Example: `  raftctl debug report.zip
+  kubectl exec queue-0 -- raftctl debug - >report.zip`,
+		Args: cobra.ExactArgs(1),
+		PreRunE: func(*cobra.Command, []string) error {
+			if cpu < 0 || cpu > maxCPUTime {
+				return fmt.Errorf("--cpu is %v, need a time from 0 to %v", cpu, maxCPUTime)
+			}
+			return nil
+		},
+		RunE: action(func(ctx context.Context, args []string) error { return t.debug(ctx, args[0], cpu) })}
+	c.Flags().DurationVar(&cpu, "cpu", 10*time.Second, "the duration of the CPU profiles; 0 takes none")
+	return c
+}
+
+func (t *tool) debug(ctx context.Context, file string, cpu time.Duration) (err error) {
+	a := &debugArchive{}
+	write := func(w io.Writer) error {
+		defer t.showProgress(ctx, a.saved.line("collected"))()
+		return a.write(ctx, w, &t.client, cpu)
+	}
+	subject := file
+	switch {
+	case file != standardStream:
+		_, err = newFile(file, write)
+	case isTerminal(t.out):
+		return failed(errors.New("the standard output is a terminal"), "redirect it, or name a file")
+	default:
+		err = write(t.out)
+		t.out, subject = t.messages, "The archive" // the standard output holds nothing but the archive
+	}
+	if err != nil {
+		return err
+	}
+	text, missing := "", []string{}
+	for _, g := range a.gaps {
+		missing = append(missing, g.what+": "+g.cause.Error())
+		text += "missing: " + missing[len(missing)-1] + "\n"
+	}
+	return t.print(map[string]any{"file": file, "files": a.files, "missing": missing},
+		fmt.Sprintf("%sdone. %s has %d files", text, subject, a.files))
+}
+
+// debugArchive writes the zip file of "raftctl debug". Its methods add and miss may be called concurrently.
+type debugArchive struct {
+	saved meter
+
+	mu    sync.Mutex
+	zip   *zip.Writer
+	files int
+	gaps  []debugGap
+	// err is the first error from writing the archive.
+	err error
+}
+
+// debugGap is something that could not be collected.
+type debugGap struct {
+	what  string
+	cause error
+}
+
+// write collects everything into w. It fails only if it gets nothing, or can't write.
+func (a *debugArchive) write(ctx context.Context, w io.Writer, c *client, cpu time.Duration) error {
+	a.zip = zip.NewWriter(w)
+	sources, unreached, silent := c.debugSources(ctx)
+	a.gaps = unreached
+
+	var workers sync.WaitGroup
+	workers.Go(func() { a.addVerdict(ctx, c) })
+	slots := make(chan struct{}, debugWorkers)
+	for folder, source := range sources {
+		slots <- struct{}{}
+		workers.Go(func() {
+			a.addMember(ctx, folder, source, cpu)
+			<-slots
+		})
+	}
+	workers.Wait()
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if a.files == 0 {
+		return cmp.Or(silent, errors.New("no member answers"))
+	}
+	slices.SortFunc(a.gaps, func(x, y debugGap) int { return cmp.Compare(x.what, y.what) })
+	a.add("README.txt", a.readme())
+	return cmp.Or(a.err, a.zip.Close())
+}
+
+func (a *debugArchive) readme() []byte {
+	text := fmt.Appendf(nil, "Collected at %s by raftctl %s.\nOpen the profiles with go tool pprof.\n\n%s\n\n",
+		time.Now().UTC().Format(time.RFC3339), version(), debugContents)
+	for _, g := range a.gaps {
+		why := g.cause.Error()
+		// The text of a refusal can come from the program's own check of the password.
+		if _, refused := errors.AsType[*failure](g.cause); refused {
+			why = "the request has failed; raftctl has printed why"
+		}
+		text = fmt.Appendf(text, "missing: %s: %s\n", g.what, why)
+	}
+	return text
+}
+
+func (a *debugArchive) add(name string, data []byte) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	w, err := a.zip.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Deflate, Modified: time.Now()})
+	if err == nil {
+		_, err = io.MultiWriter(w, &a.saved).Write(data)
+	}
+	a.files++
+	a.err = cmp.Or(a.err, err)
+}
+
+func (a *debugArchive) miss(what string, cause error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.gaps = append(a.gaps, debugGap{what, cause})
+}
+
+// addVerdict adds the output of "raftctl members".
+func (a *debugArchive) addVerdict(ctx context.Context, c *client) {
+	report, _, err := c.redacting().examine(ctx)
+	var encoded []byte
+	if err == nil {
+		encoded, err = json.MarshalIndent(report, "", "  ")
+	}
+	if err != nil {
+		a.miss("the verdict", err)
+		return
+	}
+	a.add("members.txt", []byte(printable(report.String())+"\n"))
+	a.add("members.json", encoded)
+}
+
+// debugFile describes one file in a member's folder.
+type debugFile struct {
+	name, path string
+	// parameters is nil if the file is fetched with GET.
+	parameters url.Values
+	redact     func([]byte) ([]byte, error)
+}
+
+// debugFiles lists the files of a member, in the order in which they are fetched.
+func debugFiles(clustered bool, cpu time.Duration) []debugFile {
+	files := []debugFile{
+		// The goroutines come first, because a member that is deadlocked may be unable to send its status.
+		{"goroutines.txt", "/debug/pprof/goroutine", url.Values{"debug": {"2"}}, redactGoroutines},
+		{"status.json", "/status", nil, redactJSON},
+		{"metrics.json", "/debug/metrics", url.Values{}, redactJSON},
+	}
+	if clustered {
+		files = append(files, debugFile{"directory.json", "/directory/status", nil, redactJSON})
+	}
+	for _, name := range []string{"goroutine", "heap", "block", "mutex"} {
+		files = append(files, debugFile{name + ".pprof", "/debug/pprof/" + name, url.Values{}, redactProfile})
+	}
+	if cpu > 0 {
+		seconds := url.Values{"seconds": {fmt.Sprint(math.Ceil(cpu.Seconds()))}}
+		files = append(files, debugFile{"cpu.pprof", "/debug/pprof/profile", seconds, redactProfile})
+	}
+	return files
+}
+
+// addMember adds the files of one member. If the goroutines can't be fetched, as from a member that is down or runs
+// an older release, it asks only for the status.
+func (a *debugArchive) addMember(ctx context.Context, folder string, source debugSource, cpu time.Duration) {
+	servesDebug := true
+	for i, f := range debugFiles(source.clustered, cpu) {
+		if f.parameters != nil && !servesDebug {
+			continue
+		}
+		data, err := source.fetch(ctx, f, cpu)
+		if err == nil {
+			data, err = f.redact(data)
+		}
+		switch {
+		case err == nil:
+			a.add(folder+"/"+f.name, data)
+		case i > 0:
+			a.miss(folder+"/"+f.name, err)
+		default:
+			if _, unanswered := errors.AsType[*url.Error](err); unanswered {
+				a.miss("everything of "+folder, err)
+				return
+			}
+			servesDebug = false
+			a.miss("the goroutines, metrics and profiles of "+folder, err)
+		}
+	}
+}
+
+// debugSource is a member or a process from which files are collected. Its client has one address.
+type debugSource struct {
+	*client
+	clustered bool
+}
+
+func (s debugSource) fetch(ctx context.Context, f debugFile, cpu time.Duration) ([]byte, error) {
+	c := *s.client
+	c.timeout = debugTime
+	if f.parameters.Has("seconds") {
+		c.timeout += cpu
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("no answer within %v", c.timeout))
+	defer cancel()
+	c.deadline, _ = ctx.Deadline()
+	body, err := c.openDebugFile(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	return io.ReadAll(io.LimitReader(body, maxDebugBytes))
+}
+
+func (c *client) openDebugFile(ctx context.Context, f debugFile) (io.ReadCloser, error) {
+	addr := c.addrs[0]
+	if f.parameters == nil {
+		return c.get(ctx, addr, f.path)
+	}
+	response, _, err := c.forGroup("", c.addrs).send(ctx, addr, request{path: f.path, parameters: f.parameters})
+	if err != nil {
+		return nil, err
+	}
+	if refusal := refusalOf(addr, response); refusal != nil {
+		if refusal.Next == checkAddress && strings.Contains(refusal.Text, "answers 404") {
+			refusal.Text += ", as a member before release 9 does"
+		}
+		return nil, refusal
+	}
+	return response.Body, nil
+}
+
+// unsafeInFolder matches what could make a member's ID an invalid or misleading name of a folder.
+var unsafeInFolder = regexp.MustCompile(`^\.|[^\w.-]`)
+
+// debugSources finds all members or processes, and returns them by the names of their folders. It includes those that
+// don't send their status, because they may still send their goroutines. unreached lists the members without a known
+// address. silent is the error for the user if no member answers.
+func (c *client) debugSources(ctx context.Context) (sources map[string]debugSource, unreached []debugGap, silent error) {
+	sources = map[string]debugSource{}
+	added := map[string]bool{}
+	add := func(name, addr string, user *url.Userinfo, clustered bool) {
+		if added[name] {
+			return
+		}
+		added[name] = true
+		one := *c
+		one.addrs, one.users = []string{addr}, map[string]*url.Userinfo{addr: user}
+		folder := unsafeInFolder.ReplaceAllString(name, "_")
+		for sources[folder].client != nil {
+			folder += "_"
+		}
+		sources[folder] = debugSource{&one, clustered}
+	}
+
+	v, silent := c.look(ctx)
+	if errors.Is(silent, errHost) {
+		if cluster := c.findCluster(ctx); cluster != nil {
+			addr := cluster.addrs[0]
+			verdict, err := cluster.verdict(ctx)
+			for _, p := range verdict.Processes {
+				add(string(p.ID), addr+"/~"+string(p.ID), c.users[addr], true)
+			}
+			add(cmp.Or(string(verdict.ID), "process"), addr, c.users[addr], true)
+			return sources, nil, err
+		}
+		v, silent = c.lookAtHosts(ctx)
+	}
+	for _, h := range v.hosts {
+		add(string(h.ID), h.addr, h.user, false)
+	}
+	for _, addr := range slices.Sorted(maps.Keys(v.silent)) {
+		_, name, _ := strings.Cut(addr, "://")
+		add(cmp.Or(c.memberAt(addr), name), addr, c.users[addr], false)
+	}
+	if c.guide != nil {
+		finder, ids := c.finder(v, map[raft.PeerID]bool{})
+		for addr, id := range ids {
+			add(string(id), addr, finder.users[addr], false)
+		}
+	}
+	for _, id := range v.unasked() {
+		if !added[string(id)] {
+			unreached = append(unreached, debugGap{"everything of " + string(id),
+				errors.New("no address that answers is known to be this member's: name its address")})
+		}
+	}
+	return sources, unreached, silent
+}
+
+// memberAt returns the ID of the member that advertises the admin URL, or "" if none is known to.
+func (c *client) memberAt(addr string) string {
+	if c.guide == nil {
+		return ""
+	}
+	for _, d := range c.guide.status.Descriptions {
+		if strings.TrimRight(d.Labels[admin.URLLabel], "/") == addr {
+			return string(d.ID)
+		}
+	}
+	return ""
+}
