@@ -1,7 +1,6 @@
 package check
 
 import (
-	"encoding/json"
 	"os"
 	"strings"
 	"testing"
@@ -161,6 +160,7 @@ func TestAlerts(t *testing.T) {
 func TestNames(t *testing.T) {
 	h := observe(t, func(g *rafttest.Group) { g.Crash("n2") }, defaults)
 	known := append(h.names(), "jraft_log_room_bytes") // the disks of rafttest have no size
+	known = append(known, optionalNames...)
 	check := func(where, expression string) {
 		parsed, err := language.ParseExpr(expression)
 		require.NoError(t, err, where)
@@ -177,21 +177,9 @@ func TestNames(t *testing.T) {
 		require.True(t, strings.HasSuffix(r.Annotations["runbook_url"], "/docs/RUNBOOK.md"), r.Alert)
 	}
 
-	text, err := os.ReadFile("../dashboard.json")
-	require.NoError(t, err)
-	var dashboard struct {
-		Panels []struct {
-			Title   string
-			Targets []struct{ Expr string }
-		}
-	}
-	require.NoError(t, json.Unmarshal(text, &dashboard))
-	require.NotEmpty(t, dashboard.Panels)
-	variables := strings.NewReplacer("$group", ".*", "$__rate_interval", "5m")
-	for _, p := range dashboard.Panels {
-		require.NotEmpty(t, p.Targets, p.Title)
+	for _, p := range readDashboard(t).Panels {
 		for _, target := range p.Targets {
-			check(p.Title, variables.Replace(target.Expr))
+			check(p.Title, expand(target.Expr, nil))
 		}
 	}
 }
