@@ -2,15 +2,20 @@ package node_test
 
 import (
 	"bytes"
+	"context"
+	"io"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // farIndex is an index that no restore can reach entry by entry.
@@ -87,5 +92,35 @@ func TestRestoreSaysWhyTheLogDoesNotSkip(t *testing.T) {
 		require.ErrorContains(t, err, "a witness needs exactly two full voters")
 		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
 		g.write("n1", "later")
+	})
+}
+
+func TestSkipIsRepeatedAfterItsSnapshotHasFailed(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		backup := farBackup(t)
+		var failing atomic.Pointer[journal]
+		c := newCluster(t, 3, func(o *node.Options) {
+			j := &journal{}
+			j.saving = func(context.Context, fsm.SnapshotWriter) error {
+				if failing.CompareAndSwap(j, nil) {
+					return io.ErrShortWrite
+				}
+				return nil
+			}
+			o.StateMachine = j
+			o.MaxCommandBytes, o.MaxPendingBytes = 1<<10, 1<<10 // so that little is padded before the next attempt
+		})
+		c.setLinks(transport.Link{DelayMin: 20 * time.Millisecond, DelayMax: 20 * time.Millisecond})
+		leader := c.leader().Status()
+		failing.Store(c.machine[leader.ID])
+
+		require.NoError(t, c.follower().Restore(within(t, time.Minute), bytes.NewReader(backup)))
+
+		require.Nil(t, failing.Load())
+		require.Len(t, c.converge(), 30)
+		require.Greater(t, c.nextIndex(), farIndex)
+		require.Equal(t, leader.Term, c.leader().Status().Term)
 	})
 }
