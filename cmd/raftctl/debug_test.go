@@ -157,6 +157,19 @@ func TestDebugOmitsTheApplicationsData(t *testing.T) {
 	require.Contains(t, files["n1/cpu.pprof"], "nanoseconds")
 }
 
+func TestDebugOfHosts(t *testing.T) {
+	slow.Test(t)
+	serveHosts(t, threeHosts(t, "text"))
+	_, files := collect(t)
+	requireMembers(t, files, "n1", "n2", "n3")
+	require.Contains(t, files["members.txt"], "3 groups of cluster shop")
+
+	_, files = collect(t, "--group", "A")
+	requireMembers(t, files, "n3")
+	require.Contains(t, files["n3/status.json"], `"group": "A"`)
+	require.NotContains(t, files, "n1/status.json")
+}
+
 func TestDebugOfACluster(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
