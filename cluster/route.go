@@ -13,6 +13,7 @@ import (
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -92,16 +93,20 @@ func (c *Cluster) findGroup(ctx context.Context, name string) (directory.Group, 
 	return g, err
 }
 
-// do tries replicas until one serves the call. Its errors are of type *raft.Error.
-func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
+// tryReplicas tries replicas until one serves the call. It notes in timed when the last attempt began, and where.
+func (r *route) tryReplicas(ctx context.Context, call *groupCall, timed *calltime.Call) (groupAnswer, error) {
 	c := r.c
 	s := search{self: c.hostOpts.ID, timeout: c.timeout, heldAt: time.Now()}
 	for {
+		timed.Skip(calltime.Replica)
+		timed.Peer = ""
 		peer, err := r.next(ctx, call, &s)
 		if err != nil {
 			return groupAnswer{}, r.fail(call, raft.NotAppended, err)
 		}
 		attempt, begun := s.attempt(call, peer.ID), time.Now()
+		timed.Peer = peer.ID
+		timed.Enter(calltime.Replica, begun.Sub(c.router.host.Calls().Epoch))
 		answer, err := c.sendSteps(ctx, &s, peer, &attempt)
 		if err == nil {
 			r.pin(call.lineage, false)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -160,11 +161,12 @@ func (c *Cluster) read(
 	ctx, cancel := context.WithTimeout(ctx, call.patience)
 	defer cancel()
 	o = c.bounded(o)
-	reply, err = node.Query(ctx, n, func() ([]byte, error) {
+	opts := []node.ReadOption{node.Mode(node.ReadMode(o.Mode)), node.AtLeast(o.AtLeast), node.MaxStale(o.MaxStale)}
+	reply, err = bridge.RunQuery(ctx, n, call.name, opts, func() ([]byte, calltime.Span, error) {
 		if call.once {
 			index = n.Status().Applied
 		}
 		return machine.Ask(call.name, call.body)
-	}, node.Mode(node.ReadMode(o.Mode)), node.AtLeast(o.AtLeast), node.MaxStale(o.MaxStale))
+	})
 	return reply, index, err
 }

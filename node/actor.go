@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -33,6 +34,8 @@ func (m actorsMember) ElectionTimeout() time.Duration { return m.node.replica.El
 func (m actorsMember) Now() time.Time                 { return m.node.replica.EntryTime() }
 func (m actorsMember) Life() context.Context          { return m.node.replica.Life() }
 func (m actorsMember) Go(f func())                    { m.node.replica.Go(f) }
+
+func (m actorsMember) StateUses() (*calltime.History, time.Time) { return m.node.replica.StateUses() }
 
 // maxOwnCommands limits a Host's in-flight background commands, such as those that timers (typed.Alarm) propose. It
 // keeps client commands from queuing behind thousands of timers that fire at once.

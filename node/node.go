@@ -12,6 +12,7 @@ import (
 // concurrently.
 type Node struct {
 	backupHandle
+	queryHandle
 
 	replica *replica.Replica
 	host    *Host // nil for a standalone member, which the function Start creates
@@ -30,6 +31,7 @@ type Node struct {
 // newNode returns a Node that is not running yet. The callback builds its replica.
 func newNode(given Options, create func(replica.Options, replica.Tuned) *replica.Replica) *Node {
 	n := &Node{opts: given.withDefaults()}
+	n.queryHandle = bridge.NewQueryHandle[ReadOption](timedQueries{n})
 	o := &n.opts
 	n.typed = bridge.MachineOf(o.StateMachine)
 	schema, checkCommand := bridge.GateOf(o.ID, o.StateMachine)

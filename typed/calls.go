@@ -1,18 +1,22 @@
 package typed
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// callMeter counts and times the calls of commands and queries, for node.Metrics. The overhead for each command is one
-// clock read and two atomic additions.
+// callMeter counts and times the calls of commands and queries, for node.Metrics and to explain slow calls. It reads
+// the clock once for each command.
 type callMeter struct {
 	// counters has one element for each command and query, indexed by method.number. It is nil if the state machine
 	// runs without a member, as in a simulation.
 	counters []bridge.CallCounters
+	// uses records which command or query occupies the state. It is nil without a member.
+	uses *calltime.History
 	// epoch is the base from which times are measured. time.Since(epoch) is cheaper than time.Now, because it reads
 	// only the monotonic clock.
 	epoch time.Time
@@ -31,6 +35,20 @@ func (m *store) CountIn(all *bridge.Calls) {
 		methods[query.number] = bridge.Method{Name: name, IsQuery: true}
 	}
 	m.meter = callMeter{counters: all.CountersOf(methods), epoch: time.Now()}
+	if m.member != nil {
+		m.meter.uses, m.meter.epoch = m.member.StateUses()
+	}
+}
+
+// beginBatch must precede the commands of a batch.
+func (c *callMeter) beginBatch(commands int) {
+	c.commandBegun = c.now()
+	c.uses.BeginBatch(commands)
+}
+
+// begin records that a method has begun to occupy the state. Pass the result to c.uses.End.
+func (c *callMeter) begin(kind calltime.Kind, m *method, index raft.Index, at time.Duration) (slot int) {
+	return c.uses.Begin(calltime.Use{Kind: kind, Name: m.name, Index: index, Span: calltime.Span{Begun: at}})
 }
 
 func (c *callMeter) now() time.Duration {
@@ -40,21 +58,19 @@ func (c *callMeter) now() time.Duration {
 	return time.Since(c.epoch)
 }
 
-// count adds a finished command or query to the metrics, and returns the current time. reply is nil if the call has
-// panicked.
-func (c *callMeter) count(m *method, begun time.Duration, reply []byte) (now time.Duration) {
-	if c.counters == nil || m == nil {
-		return begun
+// count adds a finished command or query to the metrics. reply is nil if the call has panicked.
+func (c *callMeter) count(m *method, took time.Duration, reply []byte) {
+	if c.counters == nil {
+		return
 	}
-	counters, now := &c.counters[m.number], c.now()
+	counters := &c.counters[m.number]
 	counters.Calls.Add(1)
-	counters.Nanoseconds.Add(int64(now - begun))
+	counters.Nanoseconds.Add(int64(took))
 	if len(reply) == 0 {
 		counters.Panics.Add(1)
 	} else if reply[0] == replyRefusal {
 		counters.Refusals.Add(1)
 	}
-	return now
 }
 
 func (c *callMeter) countTrialPanic(m *method) {
@@ -65,24 +81,46 @@ func (c *callMeter) countTrialPanic(m *method) {
 
 // runCounted calls [store.run], and records the call in the metrics.
 func (m *store) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
+	command := m.app.commands[string(c.name)]
+	if command == nil {
+		return m.run(e, c)
+	}
+	begun := m.meter.commandBegun
+	slot := m.meter.begin(calltime.ByCommand, command, e.Index, begun)
 	reply, err := m.run(e, c)
+	m.meter.commandBegun = m.meter.now()
+	m.meter.uses.End(slot, m.meter.commandBegun)
 	// replyPanicked means that the command panicked on trial. It was counted there, so
 	// don't count it again.
 	if err == nil && reply[0] != replyPanicked {
-		m.meter.commandBegun = m.meter.count(m.app.commands[string(c.name)], m.meter.commandBegun, reply)
+		m.meter.count(command, m.meter.commandBegun-begun, reply)
 	}
 	return reply, err
 }
 
-// runQuery calls the method of a query, and counts the call. The caller holds m.mu.
-func (m *store) runQuery(q *method, state any, e raft.Entry, arg []byte) (reply []byte, err error) {
-	begun := m.meter.now()
+// runQuery calls the method of a query, counts the call, and returns when it ran. The caller holds m.mu.
+func (m *store) runQuery(q *method, state any, e raft.Entry, arg []byte) (reply []byte, ran calltime.Span, err error) {
+	ran.Begun = m.meter.now()
+	slot := m.meter.begin(calltime.ByQuery, q, 0, ran.Begun)
 	defer func() {
+		ran.Ended = m.meter.now()
+		m.meter.uses.End(slot, ran.Ended)
 		// Count the call only if the query's method has run. A non-nil err means that the argument could not be
 		// decoded.
 		if err == nil {
-			m.meter.count(q, begun, reply)
+			m.meter.count(q, ran.Length(), reply)
 		}
 	}()
-	return q.run(state, e, arg, m.localTimes)
+	reply, err = q.run(state, e, arg, m.localTimes)
+	return reply, ran, err
+}
+
+// CommandName implements bridge.Machine.
+func (m printer) CommandName(cmd []byte) string {
+	c, err := decodeEnvelope(cmd)
+	if err != nil {
+		return ""
+	}
+	// The name of a built-in command begins with a byte that is not text.
+	return string(bytes.TrimPrefix(c.name, []byte(commandMagic[:1])))
 }

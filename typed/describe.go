@@ -69,7 +69,7 @@ func (m probe) TypedQueryArgument(name string, arg []byte) any {
 
 // TypedAnswer runs a query, and returns its result or its error.
 func (m probe) TypedAnswer(name string, arg []byte) any {
-	reply, err := m.query(m.app.queries[name], arg)
+	reply, _, err := m.query(m.app.queries[name], arg)
 	if err != nil {
 		return errors.New(err.Error())
 	}

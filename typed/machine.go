@@ -7,6 +7,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/calltime"
 )
 
 // machine is the state machine of an [App]. It has one part for each job, and all parts work on the same [store].
@@ -65,7 +66,7 @@ func (m *machine) Warnings() []bridge.Warning {
 // local is the interface through which calls such as [QueryOf.Do] access the state machine of a member in this process.
 type local interface {
 	registry() *registry
-	query(q *method, arg []byte) ([]byte, error)
+	query(q *method, arg []byte) ([]byte, calltime.Span, error)
 	quiet() time.Duration
 	admitsExpiry() bool
 	checkContact(ctx context.Context) error

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -130,6 +131,8 @@ func (m *method) watch(ctx context.Context, to Target, arg any, opts []node.Read
 				return
 			}
 		}
+		// Trace only the first read, because a watch may last for days.
+		ctx = node.WithTrace(ctx, nil)
 		err = r.awaitChange(ctx, changed)
 	}
 	yield(nil, err)
@@ -178,11 +181,11 @@ func (r *reader) awaitChange(ctx context.Context, changed <-chan struct{}) error
 }
 
 func (r *reader) read(ctx context.Context, opts []node.ReadOption) ([]byte, error) {
-	return node.Query(ctx, r.node, func() ([]byte, error) {
-		reply, err := r.machine.query(r.query, r.arg)
+	return bridge.RunQuery(ctx, r.node, r.query.name, opts, func() ([]byte, calltime.Span, error) {
+		reply, ran, err := r.machine.query(r.query, r.arg)
 		if err != nil {
-			return nil, querying.fail(r.query, raft.NotAppended, "%w", err)
+			return nil, ran, querying.fail(r.query, raft.NotAppended, "%w", err)
 		}
-		return reply, nil
-	}, opts...)
+		return reply, ran, nil
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"reflect"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/pack"
@@ -116,14 +117,14 @@ func (m routedCalls) CheckQuery(name string, shape []byte) error {
 }
 
 // Ask implements bridge.Machine.
-func (m routedCalls) Ask(name string, arg []byte) ([]byte, error) {
+func (m routedCalls) Ask(name string, arg []byte) ([]byte, calltime.Span, error) {
 	if err := m.CheckQuery(name, nil); err != nil {
-		return nil, err
+		return nil, calltime.Span{}, err
 	}
-	reply, err := m.query(m.app.queries[name], arg)
+	reply, ran, err := m.query(m.app.queries[name], arg)
 	if err != nil && !errors.Is(err, errTorn) && !errors.Is(err, bridge.ErrNoGroup) {
 		err = fmt.Errorf("%w: the program of the replica that was asked can't read the argument of "+
 			"%q: %w", raft.ErrVersion, name, err)
 	}
-	return reply, err
+	return reply, ran, err
 }

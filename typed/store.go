@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
@@ -92,7 +93,8 @@ func (m *store) ApplyBatch(b *fsm.Batch) error {
 	defer m.notify()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.torn, m.meter.commandBegun = true, m.meter.now()
+	m.torn = true
+	m.meter.beginBatch(len(b.Entries))
 	changed := false
 	m.app.state.setReadOnly(m.state, false)
 	for i := range b.Entries {
@@ -255,7 +257,7 @@ func (m *store) view(f func(state any)) error {
 	return nil
 }
 
-func (m *store) query(q *method, arg []byte) (reply []byte, err error) {
+func (m *store) query(q *method, arg []byte) (reply []byte, ran calltime.Span, err error) {
 	var e raft.Entry
 	if q.timed {
 		e.Time = m.now()
@@ -267,7 +269,7 @@ func (m *store) query(q *method, arg []byte) (reply []byte, err error) {
 		if m.onQuery != nil {
 			m.onQuery(q.name, arg)
 		}
-		reply, err = m.runQuery(q, s, e, arg)
+		reply, ran, err = m.runQuery(q, s, e, arg)
 	})
-	return reply, cmp.Or(torn, err)
+	return reply, ran, cmp.Or(torn, err)
 }

@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -204,6 +205,10 @@ func (t *trial) runMethod(e *raft.Entry, c *envelope) ([]byte, error) {
 		return c.refusal, nil
 	}
 	t.ran = true
+	if command := t.app.commands[string(c.name)]; command != nil {
+		slot := t.meter.begin(calltime.ByTrial, command, e.Index, t.meter.now())
+		defer func() { t.meter.uses.End(slot, t.meter.now()) }()
+	}
 	plan, kept := &t.app.state.rollback, false
 	defer func() {
 		if kept {

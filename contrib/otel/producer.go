@@ -1,5 +1,5 @@
-// Package otel exports the metrics of a member with OpenTelemetry. They are those of
-// contrib/prometheus, under the same names.
+// Package otel connects a member to OpenTelemetry. It exports the metrics of contrib/prometheus under the same names,
+// and records the phases of commands and queries as spans; see [Handler].
 package otel
 
 import (

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -24,6 +25,8 @@ type Member interface {
 	ElectionTimeout() time.Duration
 	// Now returns this member's estimate of the timestamp that a new log entry would get.
 	Now() time.Time
+	// StateUses returns where to record what occupies the state, and the zero point of the clock for those records.
+	StateUses() (_ *calltime.History, epoch time.Time)
 	// Life returns a context that is canceled when the member stops.
 	Life() context.Context
 	// Go runs f in a goroutine that Stop waits for. It does nothing if the member has stopped.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -46,6 +47,8 @@ type Inside[N, A, R any] interface {
 	SetMinVotersToUpgrade(voters int)
 	// SeemsDown reports whether a peer sends no heartbeats, or says that it is stalled.
 	SeemsDown(peer raft.PeerID) bool
+	// Calls returns what logs and traces the calls of the Host's groups.
+	Calls() *calltime.Reporter
 }
 
 // HostHandle is embedded in node.Host. It lets other packages of this module reach the Host's internals through

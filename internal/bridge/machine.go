@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -70,8 +71,8 @@ type Machine interface {
 	// CheckQuery returns an error that wraps raft.ErrVersion if the query is unknown, or its result lacks a field that
 	// the caller expects. The shape argument describes the expected result type. Older releases leave it empty.
 	CheckQuery(name string, shape []byte) error
-	// Ask runs a query, and returns its encoded reply.
-	Ask(name string, arg []byte) ([]byte, error)
+	// Ask runs a query, and returns its encoded reply and when its method ran.
+	Ask(name string, arg []byte) ([]byte, calltime.Span, error)
 	// Poll waits up to a few election timeouts for events of a typed.Feed. It needs no prior read barrier, because it
 	// waits for a lagging replica to catch up.
 	Poll(ctx context.Context, name string, arg []byte) ([]byte, error)
@@ -118,6 +119,8 @@ type Machine interface {
 	PrintState(w io.Writer) error
 	// PrintCommand describes the data of an entry. It does not depend on the state.
 	PrintCommand(cmd []byte) PrintedCommand
+	// CommandName returns the name of the command in the data of an entry, or "". It runs no code of the application.
+	CommandName(cmd []byte) string
 	// PrintReply describes the result of Apply. If the command was turned down, text says why.
 	PrintReply(value any) (outcome Outcome, text string)
 	// Runs counts the commands that have run. A retry that is answered from the table of idempotency keys does not

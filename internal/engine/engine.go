@@ -123,6 +123,9 @@ func (e *Engine) Stats() Stats {
 	return s
 }
 
+// OldestWrite returns when the oldest unfinished write to the log was queued, or [shard.Never] if there is none.
+func (e *Engine) OldestWrite() time.Duration { return e.writer.oldest() }
+
 // Lag returns the age of the oldest unfinished work of the event loops and the log writer.
 func (e *Engine) Lag() time.Duration {
 	now, oldest := e.now(), e.writer.oldest()

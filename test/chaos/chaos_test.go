@@ -37,6 +37,10 @@ func TestMain(m *testing.M) {
 		serveService()
 		return
 	}
+	if *isSluggish {
+		serveSluggish()
+		return
+	}
 	if *bookingRelease != 0 {
 		serveBooking()
 		return

@@ -24,6 +24,7 @@ var mayImport = map[string][]string{
 	"internal/vfs":                 nil,
 	"internal/invariant":           nil,
 	"internal/headroom":            nil,
+	"internal/calltime":            {"raft"},
 	"internal/prefetch":            nil,
 	"internal/test/launch":         nil,
 	"internal/test/logtest":        nil,
@@ -101,6 +102,7 @@ var mayImport = map[string][]string{
 		"raft", "internal/core", "internal/member", "internal/core/liveness", "internal/operate/health",
 		"internal/engine", "internal/engine/shard", "internal/member/apply",
 		"internal/engine/snapshotter", "internal/prefetch", "internal/headroom", "internal/bridge",
+		"internal/calltime",
 		"internal/disk/datadir", "internal/operate/notice", "internal/logs", "internal/vfs",
 		"replicator", "logmanager", "fsm", "snapshot", "transport",
 	},
@@ -111,7 +113,7 @@ var mayImport = map[string][]string{
 		"internal/engine/snapshotter", // checks a policy
 		"internal/address", "internal/disk/backupfile", "internal/disk/datadir",
 		"internal/operate/health",
-		"internal/logs", "internal/operate/notice", "internal/vfs", "internal/bridge",
+		"internal/logs", "internal/operate/notice", "internal/vfs", "internal/bridge", "internal/calltime",
 	},
 	// fsm, rafttest and transport: only in tests
 	"admin": {
@@ -123,9 +125,10 @@ var mayImport = map[string][]string{
 	},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
 	// rafttest, the transports and autopilot: only in tests
-	"internal/bridge": {"raft", "fsm"},
+	"internal/bridge": {"raft", "fsm", "internal/calltime"},
 	"typed": {
 		"raft", "fsm", "node", "typed/internal/pack", "typed/internal/btree", "typed/internal/dump", "rafttest", "transport", "autopilot",
+		"internal/calltime",
 		"transport/tcptransport", "internal/bridge", "snapshot", // snapshot: only in tests
 	},
 	"typed/internal/pack":  {"typed/internal/btree"},
@@ -174,7 +177,7 @@ var mayImport = map[string][]string{
 		"raft", "fsm", "node", "transport", "typed", "autopilot", "admin", "placement",
 		"internal/bridge", "internal/logs", "cluster/internal/rpc", "internal/vfs",
 		"internal/operate/directory", "internal/operate/notice",
-		"cluster/internal/repair",
+		"cluster/internal/repair", "internal/calltime",
 		"internal/operate/adminjson", "internal/operate/clusterhealth", "internal/operate/relay",
 		"transport/tcptransport", "internal/disk/datadir", // only in tests
 	},

@@ -61,6 +61,8 @@ type readCall struct {
 	call
 	member.Read
 	err error
+	// confirmedAt is when the leader's read index arrived, or 0. A caller that gives up may read it at any moment.
+	confirmedAt atomic.Int64
 }
 
 func newReadCall() *readCall {

@@ -9,6 +9,7 @@ import (
 	mathrand "math/rand/v2"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -19,10 +20,19 @@ import (
 func (r *Replica) Apply(
 	ctx context.Context, cmd []byte, o CommandOptions, tries member.Attempts,
 ) (Result, error) {
+	var timed calltime.Call
+	result, err := r.applyWithRetries(ctx, cmd, o, tries, &timed)
+	r.endCall(ctx, &timed, cmd, err)
+	return result, err
+}
+
+func (r *Replica) applyWithRetries(
+	ctx context.Context, cmd []byte, o CommandOptions, tries member.Attempts, timed *calltime.Call,
+) (Result, error) {
 	var schemasBy time.Duration
 	for caughtUp := false; ; {
 		leader, applied := r.leader.load(), r.applied.Load()
-		result, err := r.tryAndAttempt(ctx, cmd, o)
+		result, err := r.tryAndAttempt(ctx, cmd, o, timed)
 		if err == nil {
 			return result, nil
 		}
@@ -44,6 +54,7 @@ func (r *Replica) Apply(
 			}
 			return Result{}, r.Wrap("apply", outcome, cause)
 		}
+		r.noteRetry(timed, retry)
 		if err := r.awaitRetryOf(ctx, retry, leader, applied); err != nil {
 			return Result{}, r.Wrap("apply", outcome, fmt.Errorf("%w: %w", cause, err))
 		}
@@ -56,7 +67,7 @@ func (r *Replica) Apply(
 }
 
 // attempt proposes a command once, and waits for its outcome.
-func (r *Replica) attempt(ctx context.Context, cmd []byte, o CommandOptions) (Result, error) {
+func (r *Replica) attempt(ctx context.Context, cmd []byte, o CommandOptions, timed *calltime.Call) (Result, error) {
 	if err := ctx.Err(); err != nil {
 		return Result{}, r.Wrap("apply", raft.NotAppended, err)
 	}
@@ -72,9 +83,12 @@ func (r *Replica) attempt(ctx context.Context, cmd []byte, o CommandOptions) (Re
 		r.recycle(w)
 		return Result{}, r.Wrap("apply", raft.NotAppended, err)
 	}
-	if err := w.wait(ctx); err != nil {
+	err := w.wait(ctx)
+	w.times.addTo(timed, r.opts.Typed != nil)
+	if err != nil {
 		return Result{}, r.Wrap("apply", raft.Unknown, err)
 	}
+	timed.Ran(w.times.method)
 	result, err := w.result, w.err
 	r.recycle(w)
 	return result, err
@@ -122,7 +136,7 @@ func (r *Replica) awaitRetryOf(
 		pause, cancel := context.WithTimeout(ctx, r.heartbeatInterval())
 		defer cancel()
 		until := applied + 1 + mathrand.N(raft.Index(256))
-		if _, err := r.awaitApplied(pause, until, Stale); errors.Is(err, raft.ErrBusy) {
+		if _, err := r.awaitApplied(pause, until, Stale, nil); errors.Is(err, raft.ErrBusy) {
 			<-pause.Done()
 		}
 		return ctx.Err()

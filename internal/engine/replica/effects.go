@@ -39,6 +39,7 @@ func (e effects) Apply(now time.Duration, w *apply.Work) {
 	}
 	e.noteConfigurations(w.Entries)
 	e.replica.metrics.noteCommitted(now, w)
+	noteCommitted(now, w)
 	if took, ok := e.commitTimer.committed(now, w); ok {
 		e.replica.host.snapshots.Committed(e.replica.epoch.Add(now), took)
 	}

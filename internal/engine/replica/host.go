@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/engine"
@@ -35,6 +36,7 @@ type Host struct {
 	memory    sharedMemory
 
 	memoryWatch memoryWatch
+	calls       calltime.Reporter
 
 	// The fields in this block are used only by a Host of many groups. They are unset for a standalone replica.
 	files    vfs.FS
@@ -128,12 +130,13 @@ func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 }
 
 func newHost(o HostOptions) *Host {
+	// Start the clock 1 ns in the past, so that it never reads 0. The Raft core uses time 0 for "not yet".
+	epoch := time.Now().Add(-1)
 	return &Host{
 		opts: o, groups: map[raft.GroupID]*hosted{},
 		snapshots: snapshotter.NewShared(o.SnapshotBytesPerSecond),
-		// Start the clock 1 ns in the past, so that it never reads 0. The Raft core uses time 0 for "not yet".
-		epoch: time.Now().Add(-1),
-		done:  make(chan struct{}), closed: make(chan struct{}),
+		epoch:     epoch, calls: calltime.Reporter{Epoch: epoch},
+		done: make(chan struct{}), closed: make(chan struct{}),
 	}
 }
 
@@ -152,6 +155,7 @@ func (h *Host) run(store logmanager.Store, shards, readers int, roomChanged func
 		Synced: func(took time.Duration) {
 			h.syncs.add(took, 1)
 			h.snapshots.LogSynced(took)
+			h.calls.Wrote(took)
 		},
 		RoomChanged: roomChanged, Shed: h.shed, Failed: h.End,
 	})

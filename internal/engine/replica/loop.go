@@ -177,10 +177,11 @@ func (l *loop) levels() member.Levels {
 // hooks returns the callbacks that update the logger, the metrics and the status as the member changes.
 func (l *loop) hooks() member.Hooks {
 	return member.Hooks{
-		Situation: l.changeRole, AdminStarted: l.adminStarted, AdminDecided: l.adminDecided,
+		Output: l.notePlaced, Situation: l.changeRole, AdminStarted: l.adminStarted, AdminDecided: l.adminDecided,
 		Reads: func(now time.Duration, group []*member.Read, answer core.ReadReady) {
 			if answer.Err == nil {
 				l.replica.metrics.read.add(now-group[0].Since, len(group))
+				noteConfirmed(now, group)
 			}
 		},
 		FetchFailed: func(peer raft.PeerID, err error) {
@@ -212,6 +213,7 @@ func (l *loop) reportDiskFull() {
 // changeRole logs and publishes a change of role, term or leader. cause is why leadership ended, if it did.
 func (l *loop) changeRole(now time.Duration, s core.Situation, cause error) {
 	l.replica.metrics.noteSituation(&s)
+	l.replica.leaderChangedAt.Store(int64(now))
 	log := l.replica.log
 	if cause != nil {
 		log = log.With("cause", cause)

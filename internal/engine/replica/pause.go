@@ -17,7 +17,7 @@ const (
 // watchPause times a call of the state machine's Snapshot or Digest method, and warns if it blocks commands for long.
 // Call the returned function when the method returns. See [apply.Applier].Pausing.
 func (r *Replica) watchPause(method string) (end func()) {
-	begun := time.Now()
+	begun, endUse := time.Now(), r.useState(method)
 	warn := func(text string) {
 		r.log.Warn(text, "method", method, "pause", time.Since(begun).Round(time.Millisecond),
 			"hint", pauseHint)
@@ -26,6 +26,7 @@ func (r *Replica) watchPause(method string) (end func()) {
 		warn("raft: commands are waiting until the state is pinned")
 	})
 	return func() {
+		endUse()
 		ongoing.Stop()
 		if time.Since(begun) >= longPause {
 			warn("raft: commands have waited long while the state was pinned")

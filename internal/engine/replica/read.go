@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/calltime"
+	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -41,6 +43,11 @@ func (r *Replica) Read(ctx context.Context, o ReadOptions) (raft.Index, error) {
 
 // AwaitFresh waits until this member has applied every entry that the read must see.
 func (r *Replica) AwaitFresh(ctx context.Context, o ReadOptions) (raft.Index, error) {
+	return r.awaitFresh(ctx, o, nil)
+}
+
+// awaitFresh is AwaitFresh. It notes the phases of the wait in timed, unless that is nil.
+func (r *Replica) awaitFresh(ctx context.Context, o ReadOptions, timed *calltime.Call) (raft.Index, error) {
 	if err := cmp.Or(ctx.Err(), r.CheckFull()); err != nil {
 		return 0, r.Wrap("read", raft.NotAppended, err)
 	}
@@ -66,12 +73,15 @@ func (r *Replica) AwaitFresh(ctx context.Context, o ReadOptions) (raft.Index, er
 		if err := r.CheckMember(); err != nil && bounded {
 			return 0, r.Wrap("read", raft.NotAppended, err)
 		}
-		i, err := r.awaitApplied(ctx, from, confirm)
+		i, err := r.awaitApplied(ctx, from, confirm, timed)
 		if err == nil {
 			return i, nil
 		}
 		// A read changes nothing, so it can be repeated with the next leader.
 		if errors.Is(err, raft.ErrNoLeader) || errors.Is(err, raft.ErrLeadershipLost) {
+			if timed != nil {
+				r.noteRetry(timed, member.RetryLeader)
+			}
 			if err = r.awaitRetry(ctx); err == nil {
 				continue
 			}
@@ -112,7 +122,7 @@ func (r *Replica) localReadIndex(o *ReadOptions) (from raft.Index, local bool) {
 func (r *Replica) WaitApplied(ctx context.Context, i raft.Index) error {
 	err := r.CheckFull()
 	if err == nil && i > r.applied.Load() {
-		_, err = r.awaitApplied(ctx, i, Stale)
+		_, err = r.awaitApplied(ctx, i, Stale, nil)
 	}
 	if err == nil {
 		err = r.snapshotter.AwaitState(ctx)
@@ -127,9 +137,10 @@ func (r *Replica) WaitApplied(ctx context.Context, i raft.Index) error {
 const maxPendingReads = 1 << 16
 
 // awaitApplied waits until this member has applied the given index. Unless the mode is Stale, it first gets a read
-// index from the leader, and waits for the higher of the two. It returns the index that it waited for.
+// index from the leader, and waits for the higher of the two. It returns the index that it waited for. timed may be
+// nil.
 func (r *Replica) awaitApplied(
-	ctx context.Context, until raft.Index, confirm ReadMode,
+	ctx context.Context, until raft.Index, confirm ReadMode, timed *calltime.Call,
 ) (raft.Index, error) {
 	defer r.pendingReads.Add(-1)
 	if r.pendingReads.Add(1) > maxPendingReads {
@@ -140,6 +151,12 @@ func (r *Replica) awaitApplied(
 		c = newReadCall()
 	}
 	c.Until, c.err, c.Lease = until, nil, confirm == Lease
+	timesLeader := timed != nil && confirm != Stale
+	if timesLeader {
+		c.confirmedAt.Store(0)
+		timed.Skip(calltime.Queue)
+		timed.Enter(calltime.Confirm, r.now())
+	}
 	var err error
 	if confirm != Stale {
 		err = r.inbox.read(c)
@@ -149,7 +166,11 @@ func (r *Replica) awaitApplied(
 	if err != nil {
 		return 0, err
 	}
-	if err := c.wait(ctx); err != nil {
+	err = c.wait(ctx)
+	if timesLeader {
+		timed.Enter(calltime.Queue, time.Duration(c.confirmedAt.Load()))
+	}
+	if err != nil {
 		r.applied.Remove(&c.Read)
 		if applied := r.applied.Load(); until > applied {
 			err = fmt.Errorf("%w: this member has applied %d, and the call waits for %d", err, applied,

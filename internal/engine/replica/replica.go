@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/engine/snapshotter"
 	"github.com/jraft-go/jraft/internal/member"
@@ -70,6 +71,9 @@ type Replica struct {
 	dropped      atomic.Uint64
 	events       events
 	metrics      metrics
+	// stateUses and leaderChangedAt explain why a call was slow.
+	stateUses       calltime.History
+	leaderChangedAt atomic.Int64
 
 	// expectedLife is the unique ID of the group that this replica was started to join. It is used until the group's
 	// configuration supplies the ID. See notice.Keeper.Expect.

@@ -27,7 +27,7 @@ func (r *Replica) watchLoad(s apply.Snapshot) (_ apply.Snapshot, end func()) {
 			"heap", headroom.Read().Live, "took", time.Since(begun).Round(time.Millisecond))
 	}
 	var watcher sync.WaitGroup
-	done := make(chan struct{})
+	done, endUse := make(chan struct{}), r.useState("Restore")
 	watcher.Go(func() {
 		for {
 			select {
@@ -41,6 +41,7 @@ func (r *Replica) watchLoad(s apply.Snapshot) (_ apply.Snapshot, end func()) {
 		}
 	})
 	return s, func() {
+		endUse()
 		close(done)
 		watcher.Wait()
 		if logged {

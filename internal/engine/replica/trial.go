@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -32,13 +33,15 @@ func (e effects) Try(t *message.Trial) {
 
 // tryAndAttempt proposes a command, and makes sure that it gets a trial if the state machine asks for one. The command
 // enters the log at most once.
-func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOptions) (Result, error) {
+func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOptions, timed *calltime.Call) (Result, error) {
 	if r.opts.Typed == nil || o.restore {
-		return r.attempt(ctx, cmd, o)
+		timed.Propose(r.now(), false)
+		return r.attempt(ctx, cmd, o, timed)
 	}
 	cmd, o.needsTrial = r.opts.Typed.Prepare(cmd)
+	timed.Propose(r.now(), o.needsTrial)
 	for refused := 0; ; {
-		result, err := r.attempt(ctx, cmd, o)
+		result, err := r.attempt(ctx, cmd, o, timed)
 		var loggedBy raft.PeerID
 		switch {
 		case errors.Is(err, message.ErrNoTrial):
@@ -76,7 +79,7 @@ func (r *Replica) ownTrial(ctx context.Context, cmd []byte, o CommandOptions, lo
 
 // learnTime waits until this member has applied an entry that the leader has stamped after the call.
 func (r *Replica) learnTime(ctx context.Context) error {
-	_, err := r.attempt(ctx, nil, CommandOptions{})
+	_, err := r.attempt(ctx, nil, CommandOptions{}, new(calltime.Call))
 	if errors.Is(err, raft.ErrLeadershipLost) {
 		// The caller's command has not been sent, so it may wait for the next leader.
 		return raft.ErrNoLeader

@@ -22,6 +22,7 @@ type waiter struct {
 	// done is the callback that was passed to Submit. It is nil for Apply, whose caller blocks instead.
 	done Callback
 
+	times  commandTimes
 	result Result
 	err    error
 }
@@ -45,6 +46,7 @@ func (r *Replica) newWaiter(cmd []byte, options CommandOptions) *waiter {
 func (r *Replica) recycle(w *waiter) {
 	w.dropLarge()
 	w.reset()
+	w.times = commandTimes{}
 	w.replica, w.options, w.done, w.result, w.err = nil, CommandOptions{}, nil, Result{}, nil
 	r.host.memory.waiters.Put(w)
 }
@@ -84,6 +86,7 @@ func (w *waiter) Applied(at raft.LogID, value any, err error) {
 		r.callBack(done, result, err, size)
 		return
 	}
+	w.times.method = w.replica.stateUses.InBatch(at.Index)
 	w.replica.release(w.size)
 	w.complete()
 }

@@ -1,0 +1,154 @@
+package calltime
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	// longUse is how long a use must last to be remembered. Shorter ones would push out those that explain a slow call.
+	longUse = 10 * time.Millisecond
+	// maxLongUses limits how many finished uses a History remembers.
+	maxLongUses = 32
+)
+
+// Kind says what has used the state or the disk. It is shown to users.
+type Kind string
+
+// The kinds of use.
+const (
+	ByCommand Kind = "command"
+	ByQuery   Kind = "query"
+	ByTrial   Kind = "trial of"
+	ByMachine Kind = "the state machine's" // Snapshot, Digest or Restore
+	ByLog     Kind = "a write to the log"
+)
+
+// Use is one occupation of a group's state, or of the disk.
+type Use struct {
+	Kind  Kind
+	Name  string
+	Index raft.Index // the entry of a command or of its trial
+	Span
+}
+
+// user describes who has made the use, such as "query list".
+func (u *Use) user() string {
+	if u.Name == "" {
+		return string(u.Kind)
+	}
+	return string(u.Kind) + " " + u.Name
+}
+
+// History records the uses that are under way, and the latest long ones. Its methods may be called concurrently, unless
+// they say otherwise. The zero value is ready, and the methods that record do nothing on a nil History.
+type History struct {
+	mu sync.Mutex
+	// running has a slot for each concurrent use. An unused slot is zero, and is listed in free.
+	running []Use
+	free    []int
+	// long holds the finished uses that lasted at least longUse, the oldest first.
+	long []Use
+
+	// batch holds when each command of the latest batch ran, in log order. Only the applier's goroutine uses it.
+	batch []ranCommand
+}
+
+type ranCommand struct {
+	index raft.Index
+	Span
+}
+
+// Begin records that a use has begun, at u.Begun. Pass the result to End.
+func (h *History) Begin(u Use) (slot int) {
+	if h == nil {
+		return 0
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if last := len(h.free) - 1; last >= 0 {
+		slot, h.free = h.free[last], h.free[:last]
+		h.running[slot] = u
+		return slot
+	}
+	h.running = append(h.running, u)
+	return len(h.running) - 1
+}
+
+// End records that a use has ended. For a command, only the applier's goroutine may call it.
+func (h *History) End(slot int, now time.Duration) {
+	if h == nil {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	u := &h.running[slot]
+	u.Ended = now
+	h.remember(u)
+	if u.Kind == ByCommand {
+		h.batch = append(h.batch, ranCommand{u.Index, u.Span})
+	}
+	*u, h.free = Use{}, append(h.free, slot)
+	// Don't keep the slots of a burst of queries for ever.
+	if len(h.free) == len(h.running) && len(h.running) > maxLongUses {
+		h.running, h.free = nil, nil
+	}
+}
+
+func (h *History) remember(u *Use) {
+	if u.Length() < longUse {
+		return
+	}
+	if len(h.long) == maxLongUses {
+		h.long = slices.Delete(h.long, 0, 1)
+	}
+	h.long = append(h.long, *u)
+}
+
+// BeginBatch forgets the previous batch of commands. Only the applier's goroutine may call it.
+func (h *History) BeginBatch(commands int) {
+	if h == nil {
+		return
+	}
+	h.batch = h.batch[:0]
+	if cap(h.batch) > 16*max(commands, 4) {
+		h.batch = nil
+	}
+}
+
+// InBatch returns when the method of a command in the latest batch ran, or the zero Span. Only the applier's goroutine
+// may call it.
+func (h *History) InBatch(index raft.Index) Span {
+	i, found := slices.BinarySearchFunc(h.batch, index, func(c ranCommand, index raft.Index) int {
+		return cmp.Compare(c.index, index)
+	})
+	if !found {
+		return Span{}
+	}
+	return h.batch[i].Span
+}
+
+// during returns the long uses that overlap a period. Uses that are still under way count as ending with the period.
+func (h *History) during(period Span) (all []Use) {
+	if h == nil {
+		return nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, u := range h.long {
+		if u.overlap(period) > 0 {
+			all = append(all, u)
+		}
+	}
+	for _, u := range h.running {
+		u.Ended = period.Ended
+		if u.Kind != "" && u.Length() >= longUse {
+			all = append(all, u)
+		}
+	}
+	return all
+}
