@@ -94,7 +94,15 @@ func (f *Incoming) decodeCompressed(r io.Reader) error {
 		return err
 	}
 	*plain = messages
-	return f.decodeMessages(bytes.NewReader(messages), FrameHeadBytes+len(messages))
+	if err := f.decodeMessages(bytes.NewReader(messages), FrameHeadBytes+len(messages)); err != nil {
+		return err
+	}
+	// A malformed message must end the stream. Its damaged bytes are in the inflater's history, so the message would be
+	// damaged again when the sender repeats it, and refers to them.
+	if f.malformed > 0 {
+		return fmt.Errorf("a compressed frame has a malformed message: %w", f.malformedErr)
+	}
+	return nil
 }
 
 // If both processes have enabled compression, each reply to a snapshot request begins with a byte that says whether the

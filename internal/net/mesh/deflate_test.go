@@ -90,6 +90,23 @@ func TestFrameThatExpandsBeyondTheLimitIsRefused(t *testing.T) {
 	require.ErrorContains(t, decode(huge), "does not end after the 1000 bytes")
 }
 
+// Whichever bit of a frame flips, the stream either ends or delivers the repeated command intact.
+func TestDamagedFrameSpoilsNoLaterOne(t *testing.T) {
+	c, command := newFrameCompressor(), meshtest.Command(append(meshtest.Noise(100), make([]byte, 500)...))
+	first, repeated := compressFrame(c, command), compressFrame(c, command)
+	require.True(t, isCompressed(first) && isCompressed(repeated))
+	for bit := range 8 * len(first) {
+		damaged := slices.Clone(first)
+		damaged[bit/8] ^= 1 << (bit % 8)
+		in := Incoming{MaxMessageBytes: 1 << 10, inflater: new(inflater)}
+		if in.decodeNext(damaged) != nil {
+			continue
+		}
+		require.NoError(t, in.decodeNext(repeated), "bit %d", bit)
+		require.Equal(t, command, in.Msgs, "bit %d", bit)
+	}
+}
+
 // The blocks were made by zlib. The second piece refers to the first.
 func TestCompressedFormatIsStable(t *testing.T) {
 	var in inflater
@@ -113,6 +130,7 @@ func FuzzCompressedFrames(f *testing.F) {
 			if in.decodeNext(append([]byte{FrameVersion, flagCompressed}, compressed...)) != nil {
 				return
 			}
+			require.Zero(t, in.malformed)
 			require.LessOrEqual(t, len((&Outgoing{Msgs: in.Msgs}).Append(nil)), MaxFrameBytes(in.MaxMessageBytes))
 			require.LessOrEqual(t, len(in.inflater.history), historyBytes)
 		}
