@@ -114,10 +114,20 @@ func whyUndelivered(waiting string, failure error, tooOld bool, ended error) err
 func (c *Cluster) askToEnd(ctx context.Context, g directory.Group, wait time.Duration) (waiting string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*wait+attemptTimeouts*c.timeout)
 	defer cancel()
-	body := append(binary.AppendUvarint([]byte(endRequest), uint64(max(wait, 0))), g.ID...)
 	to := route{c: c, name: g.Name, lineage: g.Lineage()}
-	answer, err := to.do(ctx, &groupCall{op: opApply, body: body})
+	answer, err := to.do(ctx, &groupCall{op: opApply, body: encodeEndRequest(wait, g.ID)})
 	return string(answer.reply), err
+}
+
+func encodeEndRequest(wait time.Duration, group raft.GroupID) []byte {
+	return append(binary.AppendUvarint([]byte(endRequest), uint64(max(wait, 0))), group...)
+}
+
+// decodeEndRequest decodes a body that begins with endRequest. It shortens the timeout to at most maxWait.
+func decodeEndRequest(body []byte, maxWait time.Duration) (wait time.Duration, group raft.GroupID, err error) {
+	r := rpc.Fields{Rest: body[len(endRequest):]}
+	wait = time.Duration(min(r.Number(), uint64(maxWait)))
+	return wait, raft.GroupID(r.Rest), r.Err()
 }
 
 func isEndRequest(call *groupCall) bool {
@@ -127,9 +137,11 @@ func isEndRequest(call *groupCall) bool {
 // serveEnd prepares a group for deletion, on its leader. It waits until the outgoing events are delivered, and then
 // appends a shutdown entry if one is needed.
 func (c *Cluster) serveEnd(ctx context.Context, n *node.Node, call *groupCall) (groupAnswer, error) {
-	r := rpc.Fields{Rest: call.body[len(endRequest):]}
-	wait := time.Duration(min(r.Number(), uint64(maxEndTimeouts*c.timeout)))
-	if string(r.Rest) != string(call.group) {
+	wait, group, err := decodeEndRequest(call.body, maxEndTimeouts*c.timeout)
+	if err != nil {
+		return groupAnswer{}, call.refuse(err)
+	}
+	if group != call.group {
 		return groupAnswer{}, nil // a restore has replaced the group that the request names
 	}
 	m := bridge.MachineOf(n.StateMachine())

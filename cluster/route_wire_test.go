@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/binary"
 	"os"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/raft"
 )
 
 var (
@@ -67,5 +69,26 @@ func FuzzRoutedCall(f *testing.F) {
 			require.NoError(t, err)
 			require.Equal(t, answer, again)
 		}
+	})
+}
+
+// FuzzEndRequest: a request is refused, or has a timeout within the limit and survives another encoding.
+func FuzzEndRequest(f *testing.F) {
+	for _, wait := range []time.Duration{0, time.Second, time.Hour} {
+		f.Add(encodeEndRequest(wait, "acme.abcdef-1")[len(endRequest):])
+	}
+	f.Add([]byte{0x80})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		wait, group, err := decodeEndRequest(append([]byte(endRequest), b...), time.Minute)
+		if _, size := binary.Uvarint(b); size <= 0 {
+			require.ErrorIs(t, err, raft.ErrCorrupt)
+			return
+		}
+		require.NoError(t, err)
+		require.True(t, wait >= 0 && wait <= time.Minute, wait)
+		againWait, againGroup, err := decodeEndRequest(encodeEndRequest(wait, group), time.Minute)
+		require.NoError(t, err)
+		require.Equal(t, wait, againWait)
+		require.Equal(t, group, againGroup)
 	})
 }

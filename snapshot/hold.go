@@ -33,6 +33,9 @@ func HoldExport(r io.Reader) (io.Reader, error) {
 			"another state machine", errors.ErrUnsupported)
 	case flags&format.TypedHeld != 0:
 		return io.MultiReader(bytes.NewReader(m.exportHead()), r), nil
+	case slices.ContainsFunc(m.files, func(f fileInfo) bool { return f.Name == format.TypedFile }):
+		return nil, fmt.Errorf("snapshot: %w: the backup can't be held, because the program has added a file named %s, "+
+			"which the library needs for a hold", errors.ErrUnsupported, format.TypedFile)
 	}
 	// Setting the flag in the backup's main file would take two passes, because the file's checksums precede its
 	// content. Instead, rename that file, and add a new main file that contains only a header with the flags.

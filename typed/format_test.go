@@ -1,12 +1,14 @@
 package typed_test
 
 import (
+	"bytes"
 	"errors"
 	"flag"
 	"io"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -144,6 +147,40 @@ func FuzzSnapshot(f *testing.F) {
 			_, _ = q.claim.Do(t.Context(), d, "ann", typed.Key(key))
 		}
 		require.Equal(t, snapshotOf(m), snapshotOf(d.machines[1]))
+	})
+}
+
+// heldBackup is a snapshot that has the file format.TypedFile, as a result of snapshot.HoldExport does.
+type heldBackup struct {
+	*stream
+	file []byte
+}
+
+func (b heldBackup) OpenFile(name string) (io.ReadCloser, error) {
+	if name != format.TypedFile {
+		return nil, os.ErrNotExist
+	}
+	return io.NopCloser(bytes.NewReader(b.file)), nil
+}
+
+// FuzzHeldBackup: the file of a held backup is accepted just as a snapshot is, and gives that state with a hold.
+func FuzzHeldBackup(f *testing.F) {
+	q := newQueue()
+	head := append([]byte(format.TypedMagic), format.TypedVersion, format.TypedHeld|format.TypedInFile)
+	addGolden(f, "snapshot*")
+	f.Add(slices.Concat(head, []byte{0x80}))
+	f.Fuzz(func(t *testing.T, file []byte) {
+		held, plain := q.NewMachine(), q.NewMachine()
+		err := held.Restore(heldBackup{streamOf(slices.Clone(head)), file})
+		flags, _ := format.TypedFlags(file)
+		if flags&format.TypedInFile != 0 || plain.Restore(streamOf(file)) != nil {
+			require.ErrorIs(t, err, raft.ErrFormat)
+			return
+		}
+		require.NoError(t, err)
+		want := snapshotOf(plain)
+		want[format.TypedHeadBytes-1] |= format.TypedHeld
+		require.Equal(t, want, snapshotOf(held))
 	})
 }
 

@@ -227,6 +227,9 @@ func (m snapshots) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, 
 		stream.Reader, rest = file, bufio.NewReader(stream)
 		held := flags & flagHeld
 		flags, keys, err = readHead(rest)
+		if err == nil && flags&flagInFile != 0 {
+			err = fmt.Errorf("its file %s has no state", format.TypedFile)
+		}
 		flags |= held
 	}
 	state := m.app.state.zero()

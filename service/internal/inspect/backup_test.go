@@ -222,6 +222,38 @@ func FuzzBackup(f *testing.F) {
 	})
 }
 
+// FuzzStateInBackup puts any bytes into a backup with correct checksums, so that they reach the code that prints a state.
+func FuzzStateInBackup(f *testing.F) {
+	a := newShop()
+	store, err := snapshot.OpenMemory(snapshot.Options{Cluster: "shops", Group: "default", Peer: "n1"})
+	require.NoError(f, err)
+	meta, err := store.Import(bytes.NewReader(backupOf(f, a, "tea")))
+	require.NoError(f, err)
+	r, err := store.Open(meta.Last)
+	require.NoError(f, err)
+	original, err := io.ReadAll(r)
+	require.NoError(f, errors.Join(err, r.Close(), store.Close()))
+
+	inspectState := func(t testing.TB, state []byte) output {
+		store, err := snapshot.OpenMemory(snapshot.Options{Cluster: "shops", Group: "default", Peer: "n1"})
+		require.NoError(t, err)
+		w, err := store.Create(meta)
+		require.NoError(t, err)
+		_, writeErr := w.Write(state)
+		_, commitErr := w.Commit()
+		var backup bytes.Buffer
+		require.NoError(t, errors.Join(writeErr, commitErr, store.Export(&backup, meta.Last), store.Close()))
+		return inspectWith(a.App, backup.Bytes(), "state", "-")
+	}
+	require.Contains(f, inspectState(f, bytes.Replace(original, []byte("tea"), []byte("pea"), 1)).stdout, "pea")
+	f.Add(original)
+	f.Fuzz(func(t *testing.T, state []byte) {
+		if o := inspectState(t, state); o.err == nil {
+			require.True(t, json.Valid([]byte(o.stdout)), o.stdout)
+		}
+	})
+}
+
 func FuzzEntry(f *testing.F) {
 	a := newShop()
 	for kind := range uint8(6) {
