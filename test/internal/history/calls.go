@@ -36,8 +36,8 @@ type call struct {
 	archive []byte
 	// source is the backup call whose archive a restore uses.
 	source *call
-	// deliver is true for a deletion that waits for the group's deliveries.
-	deliver bool
+	// hold is true for a restore that suspends the group's side effects.
+	hold bool
 }
 
 type kind string

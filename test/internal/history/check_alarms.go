@@ -51,7 +51,7 @@ func (r *run) mayBeCopied(w *call) bool {
 // docs/ASSUMPTIONS.md says, the timer may then be late.
 func (r *run) deletionWaited(w *call) bool {
 	return slices.ContainsFunc(r.judge.records[w.name], func(c *call) bool {
-		return c.deliver && c.ended > w.began+delayOf(w.item)
+		return c.kind == deletion && c.ended > w.began+delayOf(w.item)
 	})
 }
 

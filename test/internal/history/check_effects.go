@@ -76,7 +76,7 @@ func (r *run) checkNewHistory(name raft.GroupID) {
 }
 
 // checkDeletionDelivered checks that the consumer received the event of every acknowledged write before the group was
-// deleted. c is a successful deletion with Command.Deliver set.
+// deleted. c is a successful deletion without Command.DiscardEvents.
 func (r *run) checkDeletionDelivered(c *call) {
 	r.Counts["deletions that wait for deliveries"]++
 	record := r.judge.records[c.name]
@@ -98,7 +98,7 @@ func (r *run) deleteWhileReceiverIsDown(name raft.GroupID, d dice) bool {
 		r.effects.downUntil = time.Now().Add(d.upTo(4 * time.Second))
 		r.ask(write, name, m)
 	}
-	return r.startCommandAnywhere(Command{Verb: Delete, Group: name, Deliver: true}, d)
+	return r.startCommandAnywhere(Command{Verb: Delete, Group: name}, d)
 }
 
 // holdCopy restores a backup with its side effects suspended (--hold), under the original name or another one. It

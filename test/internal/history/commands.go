@@ -166,6 +166,12 @@ func (r *run) execute(c *command, interruption time.Duration) (err error) {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), limit, cause)
 	defer cancel()
 	r.unlocked(func() { err = r.system.Do(ctx, c.Command) })
+	if ctx.Err() == nil && r.shouldDiscardEvents(c, err) {
+		r.logf("  refused: %v: %v", c.Command, err)
+		r.Counts["deletions that discard events"]++
+		c.DiscardEvents = true
+		r.unlocked(func() { err = r.system.Do(ctx, c.Command) })
+	}
 	if err == nil {
 		r.logf("  done: %v", c.Command)
 		r.Counts["done: "+string(c.Verb)]++

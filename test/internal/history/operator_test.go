@@ -119,10 +119,10 @@ func (s *processes) Do(ctx context.Context, c history.Command) error {
 		case history.Create:
 			return p.Create(ctx, string(c.Group))
 		case history.Delete:
-			if c.Deliver {
-				return p.Delete(ctx, string(c.Group))
+			if c.DiscardEvents {
+				return p.Discard(ctx, string(c.Group))
 			}
-			return p.Discard(ctx, string(c.Group))
+			return p.Delete(ctx, string(c.Group))
 		case history.Restore:
 			return p.restore(ctx, string(c.Group), c.Backup, c.Seed%2 == 1, c.Hold)
 		case history.Discard:

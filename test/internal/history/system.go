@@ -133,9 +133,10 @@ type Command struct {
 	// source is the client call that produced Command.Backup.
 	source *call
 
-	// If Hold is set, a restored group fires no timers and sends no events. If Deliver is set, deleting a group first
-	// waits until its events have been sent. A retry clears both.
-	Hold, Deliver bool
+	// If Hold is set, a restored group fires no timers and sends no events. A retry clears it.
+	Hold bool
+	// If DiscardEvents is set, a cluster deletes a group without waiting until its events have been sent.
+	DiscardEvents bool
 }
 
 // MaxDelay is the longest time that a command's delayed requests may still be in flight after the command has returned.
@@ -155,8 +156,8 @@ func (c Command) String() string {
 	if c.Hold {
 		text += " (hold)"
 	}
-	if c.Deliver {
-		text += " (deliver first)"
+	if c.DiscardEvents {
+		text += " (discard events)"
 	}
 	if c.Flaky {
 		text += " (flaky)"

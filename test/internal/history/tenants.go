@@ -2,11 +2,14 @@ package history
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
 )
 
 // The test operations in this file create, delete and restore groups by name, in a self-managing cluster ([Directed]).
@@ -124,7 +127,7 @@ var kinds = map[Verb]kind{Create: creation, Delete: deletion, Restore: restoring
 // restore starts, the checks allow the old group to disappear.
 func (r *run) beginByName(c *command) {
 	c.call = r.open(kinds[c.Verb], c.Group, c.From)
-	c.call.source, c.call.deliver = c.source, c.Deliver
+	c.call.source, c.call.hold = c.source, c.Hold
 	r.commandsToRetry = slices.DeleteFunc(r.commandsToRetry,
 		func(other Command) bool { return other.Verb == c.Verb && other.Group == c.Group })
 	if c.Verb != Create {
@@ -147,13 +150,47 @@ func (r *run) endByName(c *command, err error) {
 		r.commandsToRetry = append(r.commandsToRetry, Command{Verb: c.Verb, Group: c.Group, Backup: c.Backup, source: c.source})
 		return
 	}
-	if c.Deliver {
+	if c.Verb == Delete && !c.DiscardEvents {
 		r.checkDeletionDelivered(c.call)
 	}
 	for _, g := range c.ends {
 		g.deleted = g.deleted || c.Verb == Delete
 	}
 	r.askAll(write, filter(r.machines, (*machine).runs), c.Group)
+}
+
+// shouldDiscardEvents reports whether the operator answers the error of a deletion by giving up the group's events. The
+// operator does so only for a group that is held, broken or without a majority. Any other deletion is retried as it is,
+// so a cluster that keeps refusing to delete a sound group fails the liveness check.
+func (r *run) shouldDiscardEvents(c *command, err error) bool {
+	if c.Verb != Delete || !errors.Is(err, typed.ErrUndelivered) {
+		return false
+	}
+	return r.mayBeHeld(c.Group) || (r.broken != nil && r.broken.alias == c.Group) ||
+		!r.reachesMajority(r.machine(c.From), c.Group)
+}
+
+// mayBeHeld reports whether the named group is held, or whether a restore with a hold has failed since the name's last
+// successful deletion or restore. Such a restore may still have taken effect.
+func (r *run) mayBeHeld(name raft.GroupID) bool {
+	held := false
+	for _, c := range r.judge.records[name] {
+		if c.succeeded() && (c.kind == deletion || c.kind == restoring) {
+			held = false
+		} else if c.hold {
+			held = true
+		}
+	}
+	return held || r.effects.held == name
+}
+
+// reachesMajority reports whether a machine has links to a majority of working voters of a group with the given name.
+func (r *run) reachesMajority(from *machine, name raft.GroupID) bool {
+	r.observe()
+	isDead := func(l transport.Link) bool { return l.Cut || l.Drop == 1 }
+	beyondCut := filter(r.machines, func(m *machine) bool { return slices.ContainsFunc(r.between(from, m), isDead) })
+	return slices.ContainsFunc(r.groups,
+		func(g *group) bool { return g.alias == name && !g.deleted && r.keepsMajority(g, true, beyondCut) })
 }
 
 // mostAreRetired reports whether most of g's voters are unreachable, and were declared permanently gone.
