@@ -74,6 +74,7 @@ var caught = map[string]catch{
 	"side effects: a restore keeps the history": {"cluster", "history is told", 1},
 	"side effects: all groups have one history": {"cluster", "history is told", 1},
 	"side effects: a deletion does not wait":    {"cluster", "a deletion delivers", 1},
+	"a sound group is never deleted":            {"cluster", "everything ends", 1},
 
 	"an alarm goes by the leader's timer alone":      {"cluster", "alarms ring", 1},
 	"an alarm rings again when it is not due":        {"cluster", "alarms ring", 1},
@@ -129,6 +130,7 @@ var aimed = map[string]string{
 	"side effects: a snapshot forgets the hold":          "restore a backup",
 	"side effects: a restore keeps the history":          "restore a backup",
 	"side effects: a deletion does not wait":             "delete by name",
+	"a sound group is never deleted":                     "reuse a name",
 	"a replica that is behind refuses a cursor":          "garble messages",
 	"a reader passes over dropped events":                "cut one link,break a tenant",
 }
@@ -256,6 +258,8 @@ var historyMutants = []mutant{
 	{"side effects: a deletion does not wait", "cluster/deliveries.go", [][2]string{
 		{`waiting := await(); waiting != ""`, `waiting := ""; waiting != ""`},
 		{"\tawait()\n", "_ = await\n"}}},
+	{"a sound group is never deleted", "cluster/deliveries.go", [][2]string{
+		{"context.WithTimeout(ctx, wait+c.timeout)", "context.WithTimeout(ctx, 0)"}}},
 
 	{"an alarm goes by the leader's timer alone", "typed/alarm.go", [][2]string{
 		{"!at.IsZero() && !at.After(e.Time)", "!at.IsZero()"},
