@@ -131,7 +131,7 @@ var mayImport = map[string][]string{
 		"internal/calltime",
 		"transport/tcptransport", "internal/bridge", "snapshot", // snapshot: only in tests
 	},
-	"typed/internal/pack":  {"typed/internal/btree"},
+	"typed/internal/pack":  {"typed/internal/btree", "internal/invariant"},
 	"typed/internal/btree": nil,
 	"typed/internal/dump":  {"typed/internal/pack"},
 	"service/internal/inspect": {
@@ -139,6 +139,7 @@ var mayImport = map[string][]string{
 		"internal/member/apply", "internal/message", "internal/vfs",
 		"node", "fsm", "transport", "typed", // only in tests
 	},
+	"service/testdata/unused": {"service", "typed"},
 	"service": {
 		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
 		"internal/bridge",
