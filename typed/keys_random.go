@@ -71,8 +71,8 @@ func clearRandomFields(v reflect.Value) {
 	}
 }
 
-// requestHash returns the fingerprint that the command would have if the random fields of its encoded argument were zero.
-func (m *method) requestHash(arg []byte) (h hash, err error) {
+// withoutRandomFields encodes an encoded argument again, with its random fields set to zero.
+func (m *method) withoutRandomFields(arg []byte) (cleared []byte, err error) {
 	// The user's marshaling methods may panic for a zero field. Members also call this function while they apply an
 	// entry, and must not stop for that.
 	defer func() {
@@ -82,12 +82,17 @@ func (m *method) requestHash(arg []byte) (h hash, err error) {
 	}()
 	v := m.args.zero()
 	if err := m.args.decode(arg, v); err != nil {
-		return h, err
+		return nil, err
 	}
 	clearRandomFields(reflect.ValueOf(v))
-	cleared := envelope{name: []byte(m.name)}
-	cleared.arg, err = m.args.append(nil, v)
-	return cleared.fingerprint(), err
+	return m.args.append(nil, v)
+}
+
+// requestHash returns the fingerprint that the command would have if the random fields of its encoded argument were zero.
+func (m *method) requestHash(arg []byte) (hash, error) {
+	cleared, err := m.withoutRandomFields(arg)
+	request := envelope{name: []byte(m.name), arg: cleared}
+	return request.fingerprint(), err
 }
 
 // withRequestHash adds the [method.requestHash] to cmd, which this package has just encoded with an idempotency key.

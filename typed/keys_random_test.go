@@ -121,6 +121,15 @@ func TestTheTagOfAMemberChangesNoState(t *testing.T) {
 	require.ErrorIs(t, err, typed.ErrKeyReused, "the first attempt's fingerprint has its secret")
 }
 
+func TestAPanicLogsNoRandomField(t *testing.T) {
+	app := typed.New[issued]()
+	issue := typed.Command(app, "issue", func(s *issued, _ raft.Entry, _ NewToken) (string, error) { return s.Secrets[0], nil })
+	m := app.NewMachine()
+	require.Panics(t, func() { m.Apply(raft.Entry{Index: 1, Data: issue.Encode(NewToken{"ann", "a secret"})}) })
+	_, _, argument := bridge.MachineOf(m).RunningCommand()
+	require.JSONEq(t, `{"Owner": "ann", "Secret": ""}`, argument)
+}
+
 type targetFunc func(cmd []byte) (node.Result, error)
 
 func (f targetFunc) Apply(_ context.Context, cmd []byte, _ ...node.ApplyOption) (node.Result, error) {

@@ -75,6 +75,10 @@ func (m *store) RunningCommand() (index raft.Index, name, argument string) {
 // argumentText returns the beginning of an encoded argument, on one line. It prefers JSON, which shows the values
 // behind pointers.
 func (m *method) argumentText(arg []byte) (text string) {
+	if m.hasRandom {
+		// Random fields may be secrets, so keep them out of the process's log. After an error, show no argument.
+		arg, _ = m.withoutRandomFields(arg)
+	}
 	// Fall back to hexadecimal if one of the argument's methods, such as MarshalJSON, panics.
 	defer func() {
 		if recover() != nil {
