@@ -16,7 +16,7 @@ import (
 // TestLongAPI compares every package that a program could import from a release with this checkout.
 func TestLongAPI(t *testing.T) {
 	long(t)
-	recentReleases(t, withUpgrades, func(t *testing.T, r release) {
+	eachRelease(t, withUpgrades, func(t *testing.T, r release) {
 		old := r.source(t)
 		for _, dir := range modules(t, old) {
 			t.Run(path.Join("jraft", dir), func(t *testing.T) {
@@ -47,11 +47,9 @@ func incompatible(t *testing.T, oldDir, newDir string) []string {
 	if !slices.ContainsFunc(names, func(name string) bool { return name != "main" }) {
 		return nil
 	}
-	apidiff := strings.TrimSpace(output(t, checkout(t).path("tools"), "go", "tool", "-n", "apidiff"))
+	apibreaks := checkout(t).build(t, "tools/apibreaks")
 	name := strings.TrimSpace(output(t, oldDir, "go", "list", "-m"))
-	oldAPI := filepath.Join(t.TempDir(), "api")
-	output(t, oldDir, apidiff, "-m", "-w", oldAPI, name)
-	changes := lines(output(t, newDir, apidiff, "-m", "-incompatible", oldAPI, name))
+	changes := lines(output(t, ".", apibreaks, oldDir, newDir))
 	// The directory test has nothing to import. It was part of the root module in earlier releases.
 	changes = slices.DeleteFunc(changes, func(c string) bool {
 		return strings.HasPrefix(c, "- package "+module+"/test/")
@@ -69,8 +67,7 @@ func incompatible(t *testing.T, oldDir, newDir string) []string {
 	changes = slices.DeleteFunc(changes, func(c string) bool {
 		return strings.HasPrefix(c, "- "+from+".") && strings.Contains(c, ": changed from ")
 	})
-	output(t, oldDir, apidiff, "-w", oldAPI, from)
-	return append(changes, lines(output(t, newDir, apidiff, "-incompatible", oldAPI, "."))...)
+	return append(changes, lines(output(t, ".", apibreaks, oldDir, newDir, path.Join(name, from), name))...)
 }
 
 // movedToRoot has, by module, a package that now only has aliases of the module's root. To apidiff
