@@ -2,7 +2,10 @@ package compat
 
 import (
 	"flag"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -35,6 +38,31 @@ func TestEveryReleaseIsListed(t *testing.T) {
 	}
 	require.ElementsMatch(t, dirs, listed)
 }
+
+// A module of contrib that is fetched alone brings the library that its go.mod requires. That must have the repairs of
+// the newest release.
+func TestContribRequiresTheNewestRelease(t *testing.T) {
+	newest := releases[len(releases)-1]
+	commit := newest.commit(t)
+	files, err := filepath.Glob(checkout(t).path("contrib/*/go.mod"))
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		required := requiredLibrary.FindSubmatch(text)
+		require.NotNil(t, required, "%s requires no version of the library", file)
+		// A version is a tag, or ends in a commit.
+		revision := pseudoVersionPrefix.ReplaceAllString(string(required[1]), "")
+		require.NoError(t, exec.Command("git", "merge-base", "--is-ancestor", commit, revision).Run(),
+			"%s requires %s, which is older than the release: run .ci/require %s", file, required[1], commit)
+	}
+}
+
+var (
+	requiredLibrary     = regexp.MustCompile(regexp.QuoteMeta(module) + ` (v\S+)`)
+	pseudoVersionPrefix = regexp.MustCompile(`^.*\d{14}-`)
+)
 
 // eachRelease tests this checkout against the first release and all later ones.
 func eachRelease(t *testing.T, first release, test func(*testing.T, release)) {

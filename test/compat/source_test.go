@@ -50,14 +50,21 @@ func checkout(t *testing.T) source {
 	return source(dir)
 }
 
-// source unpacks the release into the user's cache directory. The path is part of the keys of Go's
-// build cache, so in a temporary directory the release would be compiled again for each test.
-func (r release) source(t *testing.T) source {
+// commit returns the release's commit. It skips the test if this clone lacks the commit.
+func (r release) commit(t *testing.T) string {
 	t.Helper()
 	commit := string(r[strings.LastIndex(string(r), "-")+1:])
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		t.Skipf("git can't find commit %s here (%v): use a clone with the whole history", commit, err)
 	}
+	return commit
+}
+
+// source unpacks the release into the user's cache directory. The path is part of the keys of Go's
+// build cache, so in a temporary directory the release would be compiled again for each test.
+func (r release) source(t *testing.T) source {
+	t.Helper()
+	commit := r.commit(t)
 	cache, err := os.UserCacheDir()
 	cache = filepath.Join(cache, "jraft-compat")
 	if err != nil || os.MkdirAll(cache, 0o700) != nil {
