@@ -44,6 +44,10 @@ in_every_module() { in_modules ". $(nested_modules)" "$@"; }
 in_library_and_suites() { in_modules '. test' "$@"; }
 other_modules() { nested_modules | grep -Fvx test; }
 
+# The module bench builds the server of etcd and two more libraries, and no user imports it. So a commit must only pass
+# go vet there, and the step bench does the rest.
+without_bench() { grep -Fvx bench; }
+
 need_history() {
     [[ $(git rev-parse --is-shallow-repository 2>/dev/null) == false ]] &&
         git cat-file -e dc34b9a 2>/dev/null || skip 'this is not a git clone with the whole history'
@@ -152,7 +156,14 @@ portable=(./raft ./logmanager/... ./snapshot ./transport ./replicator ./ballotbo
 step_modules() {
     command -v chromium chromium-browser google-chrome google-chrome-stable chrome >/dev/null || install_in_ci chromium
     command -v nginx >/dev/null || install_in_ci nginx-light
-    JRAFT_LONG=1 in_modules "$(other_modules)" gotest ./...
+    JRAFT_LONG=1 in_modules "$(other_modules | without_bench)" gotest ./...
+}
+
+step_bench() {
+    local code=0
+    JRAFT_LONG=1 in_modules bench gotest ./... || code=1
+    staticcheck_in bench || code=1
+    return $code
 }
 
 step_install() { need_history; .ci/install; }
@@ -178,10 +189,12 @@ step_vet() {
     in_every_module go mod verify | uniq
 }
 
-step_staticcheck() {
+step_staticcheck() { staticcheck_in ". $(nested_modules | without_bench)"; }
+
+staticcheck_in() {
     spend_memory
     go -C tools build -o "$WORK/staticcheck" honnef.co/go/tools/cmd/staticcheck
-    in_every_module "$WORK/staticcheck" ./...
+    in_modules "$1" "$WORK/staticcheck" ./...
 }
 
 # The modules that users import must call no code with a known vulnerability. VULNDB names a mirror of the database.
@@ -261,7 +274,10 @@ step_canaries() { cd test && JRAFT_LONG=1 gotest -timeout 0 ./canary -all-edits;
 
 step_explore() { go -C test test -count=1 -vet=off ./explore -run TestExploreLarge -large -timeout 0 -v; }
 
-step_mutants() { spend_memory; gotest ./internal/sim -run 'TestMutants$' -mutants all -timeout 0; }
+step_mutants() { spend_memory; gotest ./internal/sim -run 'TestMutants$' -skip 'TestMutants/histories' -mutants all -timeout 0; }
+
+# Each of these defects needs seconds of a whole cluster. TestMutantsFit checks their texts for every commit.
+step_historymutants() { spend_memory; gotest ./internal/sim -run 'TestMutants$/histories' -mutants all -timeout 0; }
 
 # The steps of .ci/run quick are parts of those above.
 
