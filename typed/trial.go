@@ -85,8 +85,6 @@ type trial struct {
 	keys        keyStore
 	held, ended bool
 
-	// ran is true if the last entry has reached the application's method.
-	ran bool
 	// replaying is true while an entry runs that is already in the log, and so can no longer be refused.
 	replaying bool
 }
@@ -97,13 +95,9 @@ func (t *trial) Replay(e raft.Entry) {
 	defer func() { t.replaying = false }()
 	if c, ok := t.open(&e); ok {
 		// The entry has passed its own trial. If it fails now, it is not deterministic, and nothing can be done.
-		_, _ = t.step(&e, &c)
+		_, _ = t.step(&e, &c, t.runMethod)
 	}
 }
-
-// maxRefusalBytes limits the size of a command's error that is stored in its entry. A larger error is left out, and
-// each member runs the command itself.
-const maxRefusalBytes = 4 << 10
 
 // Try implements bridge.Trial. It marks the command as atomic if all members support rollback.
 //
@@ -117,56 +111,84 @@ func (t *trial) Try(e raft.Entry, maxBytes int, inSession bool) ([]byte, error) 
 	given, command := c, t.app.commands[string(c.name)]
 	if command == nil || (c.refusal != nil && c.refusal[0] == replyPanicked) {
 		// No method will run. The command is built in, or the gate refuses it, or it only records a panic.
-		_, _ = t.step(&e, &c)
+		_, _ = t.step(&e, &c, t.runMethod)
 		return e.Data, nil
 	}
 	// Run the command even if a follower has stored an error, because its trial was only an estimate.
 	c.atomic, c.refusal = t.notAtomic.Load() == nil, nil
-	withReply := func(reply []byte) ([]byte, bool) {
-		data := given.proposal(e.Data, true, reply)
-		return data, len(data) <= maxBytes
+	// failed is the command with its error, if the method has returned one.
+	var failed []byte
+	ran := false
+	run := func(e *raft.Entry, c *envelope) (reply []byte, err error) {
+		ran = true
+		reply, err = t.runMethod(e, c)
+		switch {
+		case errors.Is(err, errOrdering):
+			err = fmt.Errorf("%w: %w", raft.ErrVersion, err)
+		case err != nil:
+			err = bridge.Final(fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err))
+		case c.atomic && reply[0] == replyRefusal:
+			failed, err = given.withRefusal(e.Data, reply, maxBytes)
+		}
+		return reply, err
 	}
 	keys := t.keys
 	keys.expiring = slices.Clone(keys.expiring)
-	reply, err := t.step(&e, &c)
+	reply, err := t.step(&e, &c, run)
 
-	if p, panicked := errors.AsType[*trialPanic](err); panicked {
-		if given.refusal != nil {
-			// The follower's release has corrected the panic, and its error is the better answer.
-			t.keys = keys
-			_, _ = t.step(&e, &given)
-			return e.Data, nil
-		}
-		if t.options.LoggedBy == "" {
+	// The table of keys has answered, but a key may expire, or a full table get room, before an estimated command is
+	// appended. The method would then run, so try it.
+	byTable, usedKey := t.options.Estimate && c.keyed && !ran && err == nil, false
+	if byTable {
+		usedKey = reply[0] != replyFull && reply[0] != replyExpired && reply[0] != replyNeedsExpiry
+		c.keyed = false
+		reply, err = t.step(&e, &c, run)
+	}
+
+	p, panicked := errors.AsType[*trialPanic](err)
+	switch {
+	case panicked && given.refusal != nil:
+		// The follower's release has corrected the panic, and its error is the better answer.
+		t.keys = keys
+		_, _ = t.step(&e, &given, t.runMethod)
+		return e.Data, nil
+	case panicked:
+		// A retry is expected to panic if its first attempt has succeeded.
+		if t.options.LoggedBy == "" && !usedKey {
 			t.logPanic(command, e.Data, c.arg, p)
 		}
-		if data, fits := withReply(textReply(replyPanicked, "%s", p.value)); inSession && c.atomic && fits {
-			return data, nil
+		recorded := given.proposal(e.Data, true, textReply(replyPanicked, "%s", p.value))
+		if (inSession || byTable) && c.atomic && len(recorded) <= maxBytes {
+			return recorded, nil
 		}
 		err = t.refusePanic(command, p, c.keyed)
-	} else if errors.Is(err, errOrdering) {
-		err = fmt.Errorf("%w: %w", raft.ErrVersion, err)
-	} else if err != nil {
-		err = bridge.Final(fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err))
-	}
-	switch {
-	case err != nil:
-		t.keys = keys
-		return nil, err
-	case t.options.Estimate && reply[0] == replyEarly:
+	case err == nil && t.options.Estimate && reply[0] == replyEarly:
 		// The version may rise before the command is appended, and the command would then run without a trial.
 		return nil, fmt.Errorf("%w: %q: %s", raft.ErrVersion, command.name, reply[1:])
-	case t.ran && c.atomic && reply[0] == replyRefusal && len(reply) <= maxRefusalBytes:
-		if data, fits := withReply(reply); fits {
-			return data, nil
-		}
-		// No member would find the duplicate, so the command must not be appended without its refusal.
-		if command.refusesDuplicate(reply) {
-			t.keys = keys
-			return nil, fmt.Errorf("%w: the entry has no room to record that the command leaves a duplicate", raft.ErrTooLarge)
-		}
+	}
+	if err != nil && !usedKey {
+		t.keys = keys
+		return nil, err
+	}
+	if failed != nil {
+		return failed, nil
 	}
 	return given.proposal(e.Data, c.atomic, nil), nil
+}
+
+// withRefusal returns cmd with the reply to the error that its method has returned. It shortens the error's text if the
+// result would exceed maxBytes. c must be the decoded form of cmd.
+func (c envelope) withRefusal(cmd, reply []byte, maxBytes int) ([]byte, error) {
+	if data := c.proposal(cmd, true, reply); len(data) <= maxBytes {
+		return data, nil
+	}
+	sentinels := fields{rest: reply[1:]}
+	text := shorten(string(sentinels.bytes()))
+	if data := c.proposal(cmd, true, append(appendBytes([]byte{replyRefusal}, text), sentinels.rest...)); len(data) <= maxBytes {
+		return data, nil
+	}
+	return nil, bridge.Final(fmt.Errorf("%w: %q has failed, and leaves no room in its entry for the error: %s",
+		raft.ErrTooLarge, c.name, text))
 }
 
 // refusePanic returns the error for the caller of a command that has panicked on trial.
@@ -189,14 +211,14 @@ func (t *trial) open(e *raft.Entry) (envelope, bool) {
 
 // step does to the trial's state what [store.apply] does to the member's. If the method panics, its changes are undone,
 // and the error is a *trialPanic.
-func (t *trial) step(e *raft.Entry, c *envelope) (reply []byte, err error) {
-	t.held, t.ran = t.held && string(c.name) != releaseName, false
+func (t *trial) step(e *raft.Entry, c *envelope, run func(*raft.Entry, *envelope) ([]byte, error)) (reply []byte, err error) {
+	t.held = t.held && string(c.name) != releaseName
 	defer func() {
 		if value := recover(); value != nil {
 			err = &trialPanic{value: strconv.Quote(shorten(fmt.Sprint(value))), stack: debug.Stack()}
 		}
 	}()
-	return t.dispatch(e, c, t.held, &t.keys, t.runMethod)
+	return t.dispatch(e, c, t.held, &t.keys, run)
 }
 
 // runMethod is the trial's counterpart of [store.run].
@@ -204,7 +226,6 @@ func (t *trial) runMethod(e *raft.Entry, c *envelope) ([]byte, error) {
 	if c.refusal != nil {
 		return c.refusal, nil
 	}
-	t.ran = true
 	if command := t.app.commands[string(c.name)]; command != nil {
 		slot := t.meter.begin(calltime.ByTrial, command, e.Index, t.meter.now())
 		defer func() { t.meter.uses.End(slot, t.meter.now()) }()

@@ -45,12 +45,7 @@ func (c *Core) blockedBy() error {
 	if l == nil {
 		return nil
 	}
-	patience := c.times.blocked
-	if c.invited && l.committedAt == 0 {
-		patience = c.times.blockedInvited
-	}
-	patience = c.blockage.patience.scale(patience)
-	patience += c.slack()
+	patience := c.patience()
 	switch {
 	case c.writeStalled(patience):
 		return errDiskStalled
@@ -65,6 +60,15 @@ func (c *Core) blockedBy() error {
 		}
 	}
 	return errCommitStalled
+}
+
+// patience returns how long this leader may make no progress before it counts as blocked.
+func (c *Core) patience() time.Duration {
+	patience := c.times.blocked
+	if c.invited && c.leading.committedAt == 0 {
+		patience = c.times.blockedInvited
+	}
+	return c.blockage.patience.scale(patience) + c.slack()
 }
 
 // commitAwaits reports whether a peer is a voter that lacks the next entry to commit.

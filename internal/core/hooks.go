@@ -55,6 +55,8 @@ type extensions struct {
 
 	// waiting queues the proposals that can't be accepted yet; see forwarding.go.
 	waiting waitingProposals
+	// slowTrial is the longest of this member's recent trials; see trials.go.
+	slowTrial slowTrial
 	// lastForward is the sequence number of the last batch of commands forwarded to a leader.
 	lastForward uint64
 
@@ -224,6 +226,7 @@ func (c *Core) beforeEntriesLeave() {
 	c.trackCatchUp()
 	c.advanceChange()
 	c.resumeCommands()
+	c.abandonStalledTrial()
 	c.appendRestoreChunks()
 	c.dropForCaughtUpFollowers()
 	c.advanceWitness()

@@ -184,7 +184,7 @@ func (c *Core) advanceTransfer() {
 		invariant.Check(p.Match == c.tail.Last().Index, "leadership goes to a member with the whole log",
 			uint64(p.Match), uint64(c.tail.Last().Index))
 		t.askedAt = c.now
-		c.refuseUntried()
+		c.refuseUntried(raft.ErrTransferring)
 		c.send(t.to, &message.TimeoutNow{Round: c.releaseLease()})
 	}
 }

@@ -33,6 +33,10 @@ const (
 	// that the work does not grow with the latency of commits. A trial that would exceed the limit waits for more
 	// commands, or for a commit.
 	maxReplays = 8
+
+	// A member remembers how long a trial took for this many times that duration. In that time, a command that is retried
+	// can reach every other voter, and return.
+	slowTrialMemory = 20
 )
 
 // trials holds the commands that a leader has accepted, but not yet appended. They count against
@@ -46,6 +50,20 @@ type trials struct {
 	// begunAt is when the running trial was output, and entryTime is the timestamp that it assumes.
 	begunAt   time.Duration
 	entryTime time.Time
+}
+
+// slowTrial is the duration of a trial that has ended, and the time until which the member remembers it.
+//
+// A leader can't tell a slow command from one that never returns, so it is replaced in both cases. But once the trial has
+// ended, the member waits longer the next time that it leads. Otherwise the command would depose leaders for ever.
+type slowTrial struct{ took, until time.Duration }
+
+// at returns the duration of the trial, or 0 if the trial is forgotten at the given time.
+func (s slowTrial) at(now time.Duration) time.Duration {
+	if now >= s.until {
+		return 0
+	}
+	return s.took
 }
 
 // untried is a command that waits for its trial.
@@ -71,8 +89,9 @@ func (c *Core) triesCommands() bool { return c.o.Tries != nil && c.o.Tries(c.o.S
 
 // leaderTriesCommands reports whether this follower's leader is known to try the commands that it gets.
 func (c *Core) leaderTriesCommands() bool {
+	// The leader may have restarted with an older program. The first entry of its term has its present schema.
 	schema := metadata.SchemaOf(c.configuration(), c.leader)
-	return schema != "" && c.o.Tries != nil && c.o.Tries(schema)
+	return c.tail.Last().Term == c.term() && schema != "" && c.o.Tries != nil && c.o.Tries(schema)
 }
 
 // queueForTrial accepts a command that has passed the leader's checks. It retains u.Data.
@@ -108,7 +127,7 @@ func (c *Core) beginTrial() {
 	}
 	t.running, t.begunAt, t.entryTime = true, c.now, c.entryTime()
 	trial := &message.Trial{After: last, Time: t.entryTime, InFlight: slices.Clone(inFlight),
-		Commands: make([]message.Command, count), MaxBytes: c.o.MaxCommandBytes}
+		Commands: make([]message.Command, count), MaxBytes: c.o.MaxCommandBytes, Budget: c.o.HeartbeatInterval}
 	for i := range count {
 		trial.Commands[i] = t.queue[i].Command
 	}
@@ -128,6 +147,9 @@ func (t *trials) nextCommands() (count int) {
 // Tried passes the verdicts of a trial to the core, which appends the commands that have passed.
 func (c *Core) Tried(now time.Duration, tried message.Tried) {
 	c.advance(now)
+	if tried.Took >= c.slowTrial.at(c.now) {
+		c.slowTrial = slowTrial{took: tried.Took, until: c.now + slowTrialMemory*tried.Took}
+	}
 	if c.leading == nil || tried.After.Term != c.term() {
 		return
 	}
@@ -186,13 +208,13 @@ func (c *Core) appendRestoreChunks() {
 	c.finishSettling(&r, settled)
 }
 
-// refuseUntried refuses all queued commands before this leader hands over, so that their callers can safely try the
+// refuseUntried refuses all queued commands before this leader is replaced, so that their callers can safely try the
 // next leader.
-func (c *Core) refuseUntried() {
+func (c *Core) refuseUntried(refusal error) {
 	t := &c.leading.trials
 	var none entryBatch
 	for i := range t.queue {
-		c.settle(&none, &t.queue[i], nil, raft.ErrTransferring)
+		c.settle(&none, &t.queue[i], nil, refusal)
 	}
 	t.void = t.running
 	c.finishSettling(&none, len(t.queue))
@@ -233,9 +255,19 @@ func (c *Core) finishSettling(r *entryBatch, settled int) {
 }
 
 // trialStalled reports whether the running trial has waited for the given time, without any progress of the state
-// machine.
+// machine. A trial that has delayed no other command may take as long as it needs.
 func (c *Core) trialStalled(d time.Duration) bool {
-	return c.leading != nil && c.leading.trials.running && c.now-max(c.leading.trials.begunAt, c.appliedAt) >= d
+	t := &c.leading.trials
+	return t.running && (t.void || len(t.queue) > 1) &&
+		c.now-max(t.begunAt, c.appliedAt) >= d+2*c.slowTrial.at(c.now)
+}
+
+// abandonStalledTrial refuses the queued commands when their trial stalls, and this leader is about to be replaced. One
+// of them may never return, and an ordinary retry would carry that command from each leader to the next.
+func (c *Core) abandonStalledTrial() {
+	if l := c.leading; l != nil && l.trials.running && !l.trials.void && !c.alone() && c.trialStalled(c.patience()) {
+		c.refuseUntried(message.ErrTrialStalled)
+	}
 }
 
 // failUntried fails this member's own queued commands when its leadership ends. Followers give up on theirs when they

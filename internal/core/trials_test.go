@@ -134,13 +134,19 @@ func TestTransferRefusesTheCommandsThatWaitForATrial(t *testing.T) {
 }
 
 func TestLeaderWhoseTrialHangsIsReplaced(t *testing.T) {
-	c, a, _ := newTryingCluster(t)
+	c, a, b := newTryingCluster(t)
 	a.propose("1")
-
 	c.pass(30 * testElection)
+	require.Equal(t, Leader, a.role, "no other command waits")
+
+	b.propose("2")
+	c.pass(5 * testElection)
 
 	require.NotEqual(t, Leader, a.role)
-	require.Equal(t, []Placed{{ID: a.placed[0].ID, Err: raft.ErrNoLeader}}, a.placed)
+	for _, m := range []*member{a, b} {
+		require.Len(t, m.placed, 1)
+		require.Equal(t, Placed{ID: m.placed[0].ID, Err: message.ErrTrialStalled}, m.placed[0])
+	}
 }
 
 func TestTrialWaitsWhileItWouldReplayTooMuch(t *testing.T) {
@@ -169,5 +175,19 @@ func TestFollowerKnowsWhetherItsLeaderTriesCommands(t *testing.T) {
 	b.Propose(c.now, []Proposal{{ID: 1, Data: []byte("1"), NeedsTrial: true}})
 	b.pump()
 
+	require.ErrorIs(t, b.placed[0].Err, message.ErrNoTrial)
+}
+
+func TestFollowerDistrustsASchemaFromBeforeItsLeadersTerm(t *testing.T) {
+	c, a, b := newTryingCluster(t)
+	c.lose = only[*message.AppendEntries]
+	a.startTransfer("c")
+	c.pass(testHeartbeat)
+	require.EqualValues(t, "c", b.leader)
+
+	b.Propose(c.now, []Proposal{{ID: 1, Data: []byte("1"), NeedsTrial: true}})
+	b.pump()
+
+	require.Len(t, b.placed, 1)
 	require.ErrorIs(t, b.placed[0].Err, message.ErrNoTrial)
 }

@@ -256,8 +256,10 @@ const (
 	RefusedSchema Refusal = 8
 	// RefusedTrial means that the command has failed the leader's [Trial]. Older releases report it as a change of term.
 	RefusedTrial Refusal = 9
+	// RefusedStalled means that the leader's [Trial] does not end. Older releases report it as a change of term.
+	RefusedStalled Refusal = 10
 
-	refusalsEnd = 10
+	refusalsEnd = 11
 )
 
 // Err returns the error to report to the caller, or nil for [RefusedNot].
@@ -281,6 +283,8 @@ func (r Refusal) Err() error {
 		return ErrCannotApply
 	case RefusedTrial:
 		return ErrFailsTrial
+	case RefusedStalled:
+		return ErrTrialStalled
 	}
 	return raft.ErrTermChanged
 }
@@ -288,6 +292,10 @@ func (r Refusal) Err() error {
 // RefusalOf converts the error that rejected a forwarded command to its wire code. Errors without a code of their own
 // become [RefusedBusy]. [Refusal.Err] converts back.
 func RefusalOf(err error) Refusal {
+	// Check this error first, because it wraps raft.ErrBusy.
+	if errors.Is(err, ErrTrialStalled) {
+		return RefusedStalled
+	}
 	for r := RefusedNot; r < refusalsEnd; r++ {
 		if errors.Is(err, r.Err()) {
 			return r

@@ -2,6 +2,7 @@ package message
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -20,6 +21,8 @@ type Trial struct {
 	Commands []Command
 	// MaxBytes is the size to which a trial may enlarge a command.
 	MaxBytes int
+	// Budget, if it is not zero, is the running time after which the state machine begins no further command.
+	Budget time.Duration
 }
 
 // Verdict is the outcome of one command of a [Trial].
@@ -34,11 +37,15 @@ type Verdict struct {
 type Tried struct {
 	After    raft.LogID
 	Verdicts []Verdict
+	// Took is how long the entries and commands have run. It excludes the wait for other work, such as queries.
+	Took time.Duration
 }
 
 var (
 	// ErrFailsTrial refuses a command that would have stopped the state machine.
 	ErrFailsTrial = errors.New("the command would panic, so it was refused, and the leader logs the stack")
+	// ErrTrialStalled refuses the commands that wait for a trial that does not end. Any of them may be the cause.
+	ErrTrialStalled = fmt.Errorf("%w: a command or a query blocks the leader's state machine", raft.ErrBusy)
 	// ErrNoTrial refuses a command that needs a trial, because the leader is not known to run trials.
 	ErrNoTrial = errors.New("the leader does not try commands")
 )

@@ -258,6 +258,8 @@ func (l *loop) run(a *apply.Applier) {
 	r := l.replica
 	a.Stage, a.Try = r.snapshotter.Stage, r.snapshotter.Try
 	a.Took = func(d time.Duration) { r.metrics.apply.add(d, 1) }
+	epoch := time.Now()
+	a.Elapsed = func() time.Duration { return time.Since(epoch) }
 	r.applier = r.host.mode.attach(r, a, func() {
 		r.metrics.appliedBytes.Store(uint64(a.AppliedBytes()))
 		r.appliedTime.Store(raft.EncodeTime(a.Time()))

@@ -13,10 +13,11 @@ import (
 )
 
 // The leader tries each atomic command of package typed before it appends it; see trials.go in package core. The member
-// that is called runs a trial of its own in only two cases:
+// that is called runs a trial of its own in only three cases:
 //
 //   - The leader has refused the command. Its reply can't carry the panic, and it may have been deposed. So this member
 //     repeats the trial after a linearizable read, which confirms the refusal and explains it.
+//   - The leader's trial has stalled. If the command never returns, it now blocks this member, and no further leader.
 //   - The leader's program or release tries no commands. This member's trial is then the only protection.
 
 // maxRefusedTrials limits how often a command is proposed again although the leader's trial refuses it. This member's own
@@ -46,6 +47,8 @@ func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOption
 		switch {
 		case errors.Is(err, message.ErrNoTrial):
 			o.needsTrial = false
+		case errors.Is(err, message.ErrTrialStalled):
+			// Don't count this refusal. A leader whose trial has ended waits longer the next time, so the retries end.
 		case !errors.Is(err, message.ErrFailsTrial):
 			return result, err
 		case refused == maxRefusedTrials:

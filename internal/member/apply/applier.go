@@ -56,6 +56,8 @@ type Applier struct {
 	Try func(Trial) *Verdict
 	// Took, if set, is called with the duration of each Apply of at least one entry.
 	Took func(time.Duration)
+	// Elapsed, if set, reads a monotonic clock. Without it, a trial of commands seems to take no time.
+	Elapsed func() time.Duration
 	// Pausing, if set, is called before the state machine's Snapshot or Digest method. The function that it returns is
 	// called afterwards.
 	Pausing func(method string) (end func())

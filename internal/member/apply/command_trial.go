@@ -25,14 +25,23 @@ func (a *Applier) TryCommands(t *message.Trial, o bridge.TrialOptions) message.T
 	a.sessions.begin()
 	defer a.sessions.rollBack()
 	a.typed.Try(o, func(m bridge.Trial) {
+		begun := a.elapsed()
 		for _, e := range t.InFlight[len(t.InFlight)-int(after.Index-a.applied.Index):] {
 			if command, runs := run.next(e); runs {
 				m.Replay(command)
 			}
 		}
 		tried.Verdicts = run.tryAll(m, t, after)
+		tried.Took = a.elapsed() - begun
 	})
 	return tried
+}
+
+func (a *Applier) elapsed() time.Duration {
+	if a.Elapsed == nil {
+		return 0
+	}
+	return a.Elapsed()
 }
 
 // commandTrial decides for the entries of a trial what [Applier.Apply] decides for committed ones: their times, and
@@ -57,9 +66,11 @@ func (r *commandTrial) next(e raft.Entry) (command raft.Entry, runs bool) {
 	return asCommand(&e, c.Command), r.sessions.take(r.asSent(&c)) == nil
 }
 
-// tryAll tries the commands of t as the entries that follow the given one.
+// tryAll tries the commands of t as the entries that follow the given one. It stops early when the budget of t is spent,
+// or when the entries, which may have grown by the commands' errors, fill a batch.
 func (r *commandTrial) tryAll(m bridge.Trial, t *message.Trial, after raft.LogID) []message.Verdict {
 	verdicts := make([]message.Verdict, 0, len(t.Commands))
+	begun, bytes := r.elapsed(), 0
 	for _, c := range t.Commands {
 		e, runs := r.next(raft.Entry{Term: after.Term, Index: after.Index + 1, Kind: c.Kind, Time: t.Time, Data: c.Data})
 		v, inSession := message.Verdict{Data: c.Data}, c.Kind == raft.EntrySession
@@ -75,6 +86,10 @@ func (r *commandTrial) tryAll(m bridge.Trial, t *message.Trial, after raft.LogID
 			after.Index++
 		} else if inSession {
 			// The session table has counted a command that gets no entry, so it is wrong for the later commands.
+			break
+		}
+		bytes += len(v.Data)
+		if bytes >= batchBytes || (t.Budget > 0 && r.elapsed()-begun >= t.Budget) {
 			break
 		}
 	}
