@@ -102,7 +102,8 @@ func New[S any](opts ...Option) *App[S] {
 // NewMachine returns an empty state machine for node.Options.StateMachine. Each member needs a new one whenever it
 // starts. All commands and queries must be registered before the first call.
 //
-// If you wrap the result in your own state machine, the wrapper needs a method Unwrap() fsm.StateMachine.
+// If you wrap the result in your own state machine, the wrapper needs a method Unwrap() fsm.StateMachine. The trials of
+// [Atomic] bypass the wrapper, so it must pass on every command of this package unchanged, and apply no others to the result.
 func (a *App[S]) NewMachine() fsm.StateMachine { return a.newMachine() }
 
 func (r *registry) newMachine() fsm.StateMachine {
