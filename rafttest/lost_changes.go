@@ -155,7 +155,7 @@ func (h *heldValue) lostChange(machine typedMachine, result any) string {
 	if (forResult && showsChange(leaves(result), lost, after)) || sharesMemory(h.shallow, machine.TypedState()) {
 		return ""
 	}
-	return fmt.Sprintf("%s[%s]%s from %s to %s", h.entry.field, text(h.entry.key), lost[0], orMissing(before[lost[0]]),
+	return fmt.Sprintf("%s[%s]%s from %s to %s", h.entry.field, keyText(h.entry.key), lost[0], orMissing(before[lost[0]]),
 		orMissing(after[lost[0]]))
 }
 

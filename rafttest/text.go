@@ -196,9 +196,12 @@ const typedPackage = "github.com/jraft-go/jraft/typed"
 // equal Maps that were written in a different order.
 func (w *textWriter) orderedEntries(path string, v reflect.Value) {
 	for key, value := range pointerTo(v).MethodByName("All").Call(nil)[0].Seq2() {
-		w.element(path+"["+text(key.Interface())+"]", value)
+		w.element(path+"["+keyText(key.Interface())+"]", value)
 	}
 }
+
+// keyText formats the key of a typed.Map on one line.
+func keyText(key any) string { return strings.ReplaceAll(text(key), "\n", " ") }
 
 // pointerTo returns a pointer to a value or to its copy, so that its methods can be called.
 func pointerTo(v reflect.Value) reflect.Value {

@@ -159,7 +159,7 @@ func classify(err error) (status int, changed, next string) {
 	case errors.Is(err, typed.ErrCursor):
 		return http.StatusGone, "no", "read the state again, and follow from its cursor"
 	case errors.Is(err, typed.ErrPage):
-		return http.StatusBadRequest, "no", "correct the request"
+		return http.StatusBadRequest, "", "correct the request"
 	case errors.Is(err, typed.ErrRefused):
 		return http.StatusConflict, "", ""
 	case isLong:

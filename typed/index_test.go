@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"net/netip"
 	"net/url"
 	"sync"
 	"sync/atomic"
@@ -346,6 +347,7 @@ func TestIndexIsRefusedWhereItWouldNotWork(t *testing.T) {
 			typed.Index[string](app, "x", records, "Name")
 		}},
 		{"has keys of the type float64", func() { typed.New[typed.Map[float64, int]]() }},
+		{"netip.Addr, has a method MarshalBinary", func() { new(typed.Map[netip.Addr, int]).Set(netip.Addr{}, 1) }},
 		{"has keys of the type *int", func() { typed.New[typed.Map[*int, int]]() }},
 		{"has keys of the type struct", func() { typed.New[typed.Map[struct{ P port }, int]]() }},
 	} {
@@ -369,6 +371,21 @@ func TestIndexOfTheValueItself(t *testing.T) {
 	require.Equal(t, []int64{3, 2, 0, 4, 1}, seconds)
 	_, found := byScore.Get(&s, 1)
 	require.False(t, found)
+}
+
+func TestCompoundKeysArePrinted(t *testing.T) {
+	app := typed.New[Meter]()
+	add := typed.Command(app, "add", func(m *Meter, _ raft.Entry, key ReadingKey) (none, error) {
+		m.Readings.Set(key, Reading{Value: 7})
+		return none{}, nil
+	})
+	m := app.NewMachine()
+	must(add.Do(t.Context(), newDirect(t, m), ReadingKey{"attic", time.Unix(0, 0)}))
+	var printed bytes.Buffer
+
+	require.NoError(t, bridge.MachineOf(m).PrintState(&printed))
+
+	require.Contains(t, printed.String(), `"{\"Sensor\":\"attic\",\"Time\":\"1970-01-01T00:00:00Z\"}":{"Value":7,`)
 }
 
 func TestRangesOfStringKeys(t *testing.T) {

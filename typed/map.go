@@ -115,12 +115,15 @@ func (m *Map[K, V]) entries(x *pack.Index, r pack.Range) iter.Seq2[K, V] {
 	}
 }
 
+// maxReservedItems limits for how many values a [Page] has room before it is filled.
+const maxReservedItems = 128
+
 // page returns a page of the values that r selects from the index x, or from the Map itself if x is nil.
 func (m *Map[K, V]) page(x *pack.Index, r pack.Range, cursor Cursor, limit int) (Page[V], error) {
 	var key K
 	var value V
-	// An empty page is [] in JSON, rather than null.
-	items := []V{}
+	// Most pages are full. The slice is never nil, so that an empty page is [] in JSON.
+	items := make([]V, 0, max(0, min(limit, m.Len(), maxReservedItems)))
 	next, err := m.table.Page(x, r, string(cursor), limit, &key, &value, func() { items = append(items, value) })
 	if err != nil {
 		return Page[V]{}, fmt.Errorf("%w: %w", ErrPage, err)

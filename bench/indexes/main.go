@@ -47,7 +47,7 @@ var systems = []struct {
 
 func main() {
 	records := flag.Int("records", 1_000_000, "how many records the large stores have; a multiple of 200")
-	calls := flag.Int("calls", 30_000, "how many inserts, updates and lookups to measure, and a third as many pages")
+	calls := flag.Int("calls", 30_000, "how many inserts, updates, lookups and pages to measure")
 	flag.Parse()
 	if err := run(os.Stdout, *records, *calls); err != nil {
 		log.Fatal(err)
@@ -55,8 +55,8 @@ func main() {
 }
 
 func run(out io.Writer, records, calls int) error {
-	if records < perOwner || records%perOwner != 0 || calls < 10 {
-		return fmt.Errorf("-records must be a multiple of %d, and -calls at least 10", perOwner)
+	if records < perOwner || records%perOwner != 0 || calls < 1 {
+		return fmt.Errorf("-records must be a multiple of %d, and -calls at least 1", perOwner)
 	}
 	fmt.Fprintln(out, "| | records | insert | update | lookup | page of 100 | heap for each record |\n|---|--:|--:|--:|--:|--:|--:|")
 	for _, n := range []int{1000, records} {
@@ -109,7 +109,7 @@ func measure(open func() (store, error), n, calls int) (row string, err error) {
 		id, err := s.bySerial(serialOf(i))
 		return expect(int(id), i, err)
 	})
-	page := timed(calls/3, func(int) error {
+	page := timed(calls, func(int) error {
 		length, err := s.page(ownerOf(r.IntN(n), n))
 		return expect(length, pageSize, err)
 	})

@@ -207,6 +207,9 @@ func treeKey(key reflect.Value) string {
 	// Work on a copy. keyType.append may call MarshalBinary, so the compiler would allocate every caller's key on the
 	// heap, including strings and integers.
 	k, copied := keyTypeOf(key.Type()), reflect.New(key.Type()).Elem()
+	if k.hasOwnPart() {
+		must(fmt.Errorf("its key, a %v, has a method MarshalBinary", key.Type()))
+	}
 	copied.Set(key)
 	return string(k.append(room[:0], copied, len(k.parts)))
 }
