@@ -7,6 +7,7 @@ import (
 	"flag"
 	"log"
 	"net/http"
+	"strconv"
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -14,7 +15,7 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// This file is an atomic program of package service, with an ordinary bug that its second release fixes.
+// This file is an atomic program of package service, with ordinary bugs. Its second release fixes the one in sell.
 
 // bookingRelease is 1 or 2 in a process that runs the program.
 var bookingRelease = flag.Int("booking", 0, "run that release of the booking service; its flags follow after --")
@@ -23,10 +24,14 @@ type venue struct {
 	Shows   typed.Map[string, *show]
 	Sales   typed.Log[string]
 	Tickets int
+	// Jobs is a queue, whose keys count from 1 to LastJob.
+	Jobs    typed.Map[int, *job]
+	LastJob int
 }
 
 type (
 	show    struct{ Sold int }
+	job     struct{ Number int }
 	newShow struct {
 		Name string
 		Show *show
@@ -52,9 +57,47 @@ func (v *venue) sell(e raft.Entry, name string) (int, error) {
 	})
 }
 
+// cancel panics if the show is already cancelled.
+func (v *venue) cancel(_ raft.Entry, name string) (int, error) {
+	s, _ := v.Shows.Get(name)
+	v.Shows.Delete(name)
+	return s.Sold, nil
+}
+
+func (v *venue) enqueue(_ raft.Entry, j *job) (int, error) {
+	v.LastJob++
+	v.Jobs.Set(v.LastJob, j)
+	return v.LastJob, nil
+}
+
+// claim panics if the oldest job is nil.
+func (v *venue) claim(raft.Entry, struct{}) (int, error) {
+	for key, j := range v.Jobs.All() {
+		v.Jobs.Delete(key)
+		return j.Number, nil
+	}
+	return -1, nil
+}
+
+func (v *venue) dropLastJob(raft.Entry, struct{}) (int, error) {
+	v.Jobs.Delete(v.LastJob)
+	return v.LastJob, nil
+}
+
+// handle serves a command whose argument comes from the request.
+func handle[A any](n *node.Node, c *typed.CommandOf[A, int], arg func(*http.Request) A) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		result, err := c.Do(r.Context(), n, arg(r), service.Key(r, ""))
+		service.Reply(w, result, err)
+	}
+}
+
 func serveBooking() {
 	app := typed.New[venue](typed.Atomic(), typed.Errors(errNoShow))
 	announce, sell := typed.Command(app, "announce", (*venue).announce), typed.Command(app, "sell", (*venue).sell)
+	cancel, enqueue := typed.Command(app, "cancel", (*venue).cancel), typed.Command(app, "enqueue", (*venue).enqueue)
+	claim, drop := typed.Command(app, "claim", (*venue).claim), typed.Command(app, "drop", (*venue).dropLastJob)
+	nothing := func(*http.Request) struct{} { return struct{}{} }
 	tickets := typed.Query(app, "tickets", func(v *venue, _ struct{}) (int, error) { return v.Tickets, nil })
 	routes := func(n *node.Node, mux *http.ServeMux) {
 		mux.HandleFunc("PUT /shows/{name}", func(w http.ResponseWriter, r *http.Request) {
@@ -69,6 +112,15 @@ func serveBooking() {
 			result, err := sell.Do(r.Context(), n, r.PathValue("name"), service.Key(r, ""))
 			service.Reply(w, result, err)
 		})
+		mux.Handle("DELETE /shows/{name}", handle(n, cancel, func(r *http.Request) string { return r.PathValue("name") }))
+		mux.Handle("PUT /jobs", handle(n, enqueue, func(r *http.Request) *job {
+			if number, err := strconv.Atoi(r.FormValue("number")); err == nil {
+				return &job{number}
+			}
+			return nil
+		}))
+		mux.Handle("POST /jobs", handle(n, claim, nothing))
+		mux.Handle("DELETE /jobs", handle(n, drop, nothing))
 		mux.HandleFunc("GET /tickets", func(w http.ResponseWriter, r *http.Request) {
 			result, err := tickets.Do(r.Context(), n, struct{}{})
 			service.Reply(w, result, err)

@@ -80,12 +80,17 @@ func TestLongPanickingRequests(t *testing.T) {
 		launch.Await(t, "the count", func() error { return m.call("GET", "/tickets", &tickets) })
 		require.Equal(t, b.sold.Load(), tickets)
 	}
-	launch.Await(t, "all members agree", func() error {
+	b.requireAgreement()
+}
+
+// requireAgreement has the members compare their states.
+func (b *booking) requireAgreement() {
+	launch.Await(b.t, "all members agree", func() error {
 		var verdict adminjson.Verification
 		if err := b.members[0].call("POST", "/raft/verify", &verdict); err != nil {
 			return err
 		}
-		require.Empty(t, verdict.Diverged)
+		require.Empty(b.t, verdict.Diverged)
 		if !assert.ObjectsAreEqual([]raft.PeerID{"n1", "n2", "n3"}, verdict.Agreed) {
 			return fmt.Errorf("the verdict is %+v", verdict)
 		}
