@@ -93,6 +93,11 @@ var caught = map[string]catch{
 	"a failed command is undone in the wrong order":      {"cluster", "failures change nothing", 1},
 	"a failed command is undone only on trial":           {"cluster", "failures change nothing", 1},
 	"a failed command is undone except for small fields": {"cluster", "failures change nothing", 1},
+
+	"atomic: a trial does not run the entries in flight": {"cluster", "no request stops a member", 1},
+	"atomic: the commands of a trial get the same index": {"cluster", "no request stops a member", 1},
+	"atomic: a trial has the time of the previous entry": {"cluster", "no request stops a member", 1},
+	"atomic: a command of a session gets no trial":       {"cluster", "no request stops a member", 1},
 }
 
 // aimed names the operations that a search on the cluster draws from. Among all, a seed has only a
@@ -297,6 +302,14 @@ var historyMutants = []mutant{
 		{"if err != nil || reply[0] == replyRefusal {", "if err != nil {"}}},
 	{"a failed command is undone except for small fields", "typed/rollback.go", [][2]string{
 		{"range plan.small {\n\t\tvar c copying", "range plan.small[:0] { var c copying"}}},
+	{"atomic: a trial does not run the entries in flight", "typed/trial.go", [][2]string{
+		{"_, _ = t.step(&e, &c)\n\t}\n}", "_ = c\n\t}\n}"}}},
+	{"atomic: the commands of a trial get the same index", "internal/member/apply/command_trial.go", [][2]string{
+		{"after.Index++", "_ = after"}}},
+	{"atomic: a trial has the time of the previous entry", "internal/member/apply/command_trial.go", [][2]string{
+		{"Time: t.Time, ", ""}}},
+	{"atomic: a command of a session gets no trial", "internal/member/apply/command_trial.go", [][2]string{
+		{"\t\tif runs {\n\t\t\thead", "if runs && !inSession { head"}}},
 }
 
 // mutantHistories is how many histories may be needed to find a mutant. They are not deterministic,

@@ -16,6 +16,8 @@ var mayPanic = allowance{
 	"internal/hosttest/hosttest.go:text.Apply":           "a test asks for it",
 	"test/internal/history/program.go:state.Apply":       "a history asks for it",
 	"test/internal/history/check_atomic.go:Ledger.Spoil": "a history asks for it",
+	"test/internal/history/check_trials.go:Ledger.Roll":  "a history asks for it",
+	"test/internal/history/check_trials.go:ReportPanic":  "passes on a panic of the application",
 	"admin/cluster.go:clusterHandler.relay":              "how net/http is told to break a connection",
 	"admin/changes.go:body.end":                          "how net/http is told to break a connection",
 	"internal/sim/heal.go:Cluster.endIfStateWithheld":    "ends a simulated run; recovered by it",

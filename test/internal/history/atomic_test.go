@@ -30,3 +30,17 @@ func (s *processes) Audit(
 	})
 	return a, err
 }
+
+func (s *processes) Roll(ctx context.Context, via raft.PeerID, name raft.GroupID, arg history.Roll) error {
+	return s.call(ctx, via, func(ctx context.Context, p *process) error {
+		_, err := p.roll.Do(ctx, p.Group(string(name)), arg)
+		return err
+	})
+}
+
+func (s *processes) EncodeRoll(arg history.Roll) []byte { return s.caller.roll.Encode(arg) }
+
+func (s *processes) RollResult(value any) error {
+	_, err := s.caller.roll.Result(value)
+	return err
+}

@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -27,6 +28,13 @@ type Atomic interface {
 	// Audit reads the named group's state for a consistency check, by running the [Ledger.Audit] query through the
 	// given machine.
 	Audit(ctx context.Context, via raft.PeerID, name raft.GroupID, mode node.ReadMode) (Audit, error)
+
+	// Roll sends the group the command [Ledger.Roll].
+	Roll(ctx context.Context, via raft.PeerID, name raft.GroupID, arg Roll) error
+	// EncodeRoll returns that command as bytes, for a client that calls a member directly.
+	EncodeRoll(arg Roll) []byte
+	// RollResult returns the error in the result of such a call.
+	RollResult(value any) error
 }
 
 // Spoiler is the argument of [Ledger.Spoil], a command that corrupts the state and then fails, to test that its changes
@@ -35,7 +43,8 @@ type Spoiler struct {
 	Item   int
 	Panics bool
 	// Race tests a failure after commit. Of two concurrent commands with the same nonzero Race, the first to be applied
-	// succeeds without adding an item, and the second fails. Both usually pass the trial that precedes a proposal.
+	// succeeds without adding an item, and the second fails. Its error is too large for the leader to store in the entry,
+	// so every member runs the command, and has to undo it.
 	Race int
 }
 
@@ -61,6 +70,9 @@ func (l *Ledger) Spoil(e raft.Entry, s Spoiler) (struct{}, error) {
 	l.Sums.Set(buckets+s.Item, s.Item)
 	if s.Panics {
 		panic(ErrSpoiled)
+	}
+	if s.Race != 0 {
+		return struct{}{}, fmt.Errorf("%w%s", ErrSpoiled, strings.Repeat(".", 4<<10))
 	}
 	return struct{}{}, ErrSpoiled
 }

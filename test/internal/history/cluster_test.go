@@ -40,6 +40,8 @@ type processes struct {
 	atomic  bool     // the application has the option typed.Atomic
 	repeats bool     // the network delivers some requests twice
 	running sync.Map // *process, by id
+	// caller encodes the commands that clients give directly to a member.
+	caller *release
 	trap
 }
 
@@ -53,6 +55,7 @@ type process struct {
 func openCluster(t *testing.T, seed uint64, p history.Program) history.System {
 	s := &processes{t: t, program: p, network: transport.NewNetwork(seed), dir: t.TempDir(),
 		leases: seed%3 == 1, repeats: seed%4 == 2, atomic: seed%5 != 0}
+	s.caller = newRelease(1, s.atomic, p)
 	t.Cleanup(func() {
 		for id := range s.running.Range {
 			s.Halt(id.(raft.PeerID), false)
@@ -130,6 +133,7 @@ type release struct {
 	feed *typed.FeedOf[history.Event]
 
 	spoil *typed.CommandOf[history.Spoiler, struct{}]
+	roll  *typed.CommandOf[history.Roll, struct{}]
 	audit *typed.QueryOf[struct{}, history.Audit]
 
 	badges badgeCalls
@@ -146,6 +150,8 @@ func newRelease(version uint32, atomic bool, p history.Program) *release {
 	}
 	r := &release{app: typed.New[ledger](opts...)}
 	r.spoil = typed.Command(r.app, "spoil", (*ledger).Spoil)
+	r.roll = typed.Command(r.app, "roll", (*ledger).Roll)
+	typed.Alarm(r.app, "roll again", (*ledger).NextRoll, (*ledger).RollAgain)
 	r.audit = typed.Query(r.app, "audit", (*ledger).Audit)
 	r.badges = newBadgeCalls(r.app, version, atomic)
 	r.list = typed.Query(r.app, "list",
@@ -183,6 +189,7 @@ func (o observed) Apply(e raft.Entry) any {
 			o.observer.Apply(raft.Entry{Data: []byte(strconv.Itoa(item))})
 		}
 	}
+	defer history.ReportPanic(o.observer, e)
 	return o.StateMachine.Apply(e)
 }
 

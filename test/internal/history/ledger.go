@@ -23,6 +23,8 @@ type Ledger struct {
 	// Race is the ID of the last pair of racing commands. The second command of a pair finds its ID here, and fails on
 	// purpose; see [Spoiler].
 	Race int
+	// Dice belongs to the commands of check_trials.go.
+	Dice Dice
 	// Last has the latest event of each of the two kinds: an item was added, or a timer has fired.
 	Last   [2]Event
 	Events typed.Log[Event]

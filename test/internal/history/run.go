@@ -198,6 +198,7 @@ func Play(seed uint64, open func(Program) System, only ...string) Result {
 	if r.Atomic {
 		r.spawn(func() { r.keepSpoiling(writing, newDice(seed, 3<<32)) })
 		r.spawn(func() { r.keepClaiming(writing, newDice(seed, 30<<32)) })
+		r.spawn(func() { r.keepRolling(writing, newDice(seed, 3<<32+1)) })
 	}
 	for i, o := range list {
 		if len(r.Failures) > 0 {
