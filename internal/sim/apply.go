@@ -4,7 +4,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/storage"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
@@ -18,13 +20,13 @@ func (m *member) applyNext() {
 	}
 	a := checkedApplier{m.snapshots.Applier, m}
 	// If there are no entries to apply, do any other queued work at once, without a simulated delay.
-	if m.applyQueue.Empty() {
+	if m.applyQueue.Empty() && len(m.trials) == 0 {
 		rest := m.applyQueue.Take(apply.Work{})
 		rest.Do(a)
 		return
 	}
-	work := m.applyQueue.Take(apply.Work{})
-	m.applying = true
+	work, trials := m.applyQueue.Take(apply.Work{}), m.trials
+	m.applying, m.trials = true, nil
 	slow := m.c.fire(swarm.SlowApply, m.Index, m.draw.Chance(m.c.swarm.Rate[swarm.SlowApply]))
 	d := m.draw.Wait(m.c.swarm.ApplyTime)
 	if more := m.draw.Unit(); slow {
@@ -36,10 +38,28 @@ func (m *member) applyNext() {
 			// An error during work.Do has stopped the member.
 			return
 		}
+		for _, t := range trials {
+			m.tryCommands(t)
+		}
 		m.applying, m.levels.AppliedTime = false, a.Time()
 		m.arrivedIf(m.machine.Awaits.Applied())
 		m.snapshots.Applied()
 		m.applyNext()
+	})
+}
+
+// tryCommands runs a trial of commands. The verdicts reach the member a little later, so its log may grow meanwhile.
+func (m *member) tryCommands(t *message.Trial) {
+	tried := m.snapshots.Applier.TryCommands(t, bridge.TrialOptions{})
+	m.c.history.GaveVerdicts(m.Member, t, tried.Verdicts)
+	m.note("try", uint64(t.After.Index), uint64(len(t.InFlight)), uint64(len(t.Commands)), uint64(len(tried.Verdicts)))
+	d := m.draw.Wait(m.c.swarm.ApplyTime)
+	if slow, more := m.draw.Chance(0.2), m.draw.Wait(m.c.swarm.Heartbeat); slow && m.c.firing {
+		d += more
+	}
+	m.after(d, func() {
+		m.in.Tried = append(m.in.Tried, tried)
+		m.arrived()
 	})
 }
 

@@ -37,6 +37,8 @@ type Config struct {
 	OneGroup bool
 	// Skips makes restores frequent, and every backup so far ahead that the log skips to its index.
 	Skips bool
+	// Trials makes the leaders try each command before they append it. It can't be combined with User or Protocol.
+	Trials bool
 
 	// Protocol, if not nil, makes the members communicate in the wire protocol of another Raft library.
 	Protocol Protocol
@@ -132,7 +134,9 @@ func Run(cfg Config) (r record.Report) {
 		cfg.Finish(c)
 	}
 	if cfg.User == nil && cfg.Protocol == nil && !cfg.OneGroup {
-		c.mistakes()
+		if !cfg.Trials { // the groups of that phase try no commands
+			c.mistakes()
+		}
 		c.hosts()
 	}
 	return
@@ -141,7 +145,8 @@ func Run(cfg Config) (r record.Report) {
 // failure converts the recovered panic value p to a failure report. The panic may come from an invariant checker, or
 // from the code under test.
 func (c *Cluster) failure(p any) *record.Failure {
-	f := &record.Failure{Seed: c.Seed, At: c.now, Trace: c.trace.Last(), Hosts: c.report.Hosts != nil}
+	f := &record.Failure{Seed: c.Seed, At: c.now, Trace: c.trace.Last(), Hosts: c.report.Hosts != nil,
+		Trials: c.Trials}
 	switch v := p.(type) {
 	case *checkers.Broken:
 		f.Invariant, f.What = v.Invariant, v.What
@@ -199,6 +204,9 @@ func (c *Cluster) build() {
 	c.history = checkers.New(watched, c.swarm.Limits, c.swarm.ValueBytes, c.swarm.Keys)
 	c.history.Results, c.history.Databases = c.swarm.Results, c.swarm.Databases != 0
 	c.history.Witnesses = c.swarm.Witnesses.On()
+	if c.Trials {
+		c.history.Trials = checkers.NewTrials()
+	}
 	c.histories = append(c.histories, c.history)
 	for _, w := range watched {
 		c.members = append(c.members, newMember(c, w))

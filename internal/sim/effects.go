@@ -64,8 +64,9 @@ func (e effects) Restored(r snapshot.Reader) {
 }
 
 // Try implements member.Host.
-func (e effects) Try(*message.Trial) {
-	e.c.check(false, "I19 answers tell the truth", "m%d asks for a trial, and its state machine needs none", e.Index)
+func (e effects) Try(t *message.Trial) {
+	e.trials = append(e.trials, t)
+	e.applyNext()
 }
 
 // Discard implements member.Host.

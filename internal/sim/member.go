@@ -8,8 +8,10 @@ import (
 	"github.com/jraft-go/jraft/internal/envelope"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
+	"github.com/jraft-go/jraft/internal/sim/register"
 	"github.com/jraft-go/jraft/internal/sim/storage"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/raft"
@@ -74,7 +76,9 @@ type member struct {
 	admin     admin
 
 	applyQueue apply.Work
-	applying   bool
+	// trials holds the trials of commands that run once the queued work is done.
+	trials   []*message.Trial
+	applying bool
 	// hung is set while the simulated state machine is stuck in a call.
 	hung bool
 
@@ -274,6 +278,9 @@ func (m *member) options() core.Options {
 	if m.Witness && o.Revision >= envelope.Revision4 {
 		o.Checkpoint = m.checkpoint
 	}
+	if m.c.Trials && !m.Witness {
+		o.Tries, o.CheckCommand = func(string) bool { return true }, register.CheckCommand
+	}
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
 	// A sole initial voter abandons its group if a peer claims that the group is a duplicate. Turn that off if a
 	// simulated attacker could fake the claim.
@@ -288,7 +295,7 @@ func (m *member) halt() {
 	m.paused, m.deferred, m.deferredCalls = false, nil, nil
 	m.readers, m.tenure, m.Tenure = nil, decide.Tenure{}, false
 	m.endSuspension()
-	m.applyQueue, m.applying, m.hung = apply.Work{}, false, false
+	m.applyQueue, m.trials, m.applying, m.hung = apply.Work{}, nil, false, false
 	gone := m.open
 	m.open = nil
 	for _, o := range gone {

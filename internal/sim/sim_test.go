@@ -35,6 +35,7 @@ var (
 	onlyFlag = flag.String("only", "",
 		"the only faults that happen in TestSeed: class/source/ordinal,... or none")
 	hostsFlag  = flag.Bool("hosts", false, "TestSeed plays only the phase on hosts")
+	trialsFlag = flag.Bool("trials", false, "in TestSeed, the leaders try commands")
 	shrinkFlag = flag.Duration("shrink", 10*time.Second,
 		"time to shrink the faults of all failing seeds together; 0: don't")
 )
@@ -44,7 +45,7 @@ const defaultSeeds = 8
 
 // TestSeed replays one seed.
 func TestSeed(t *testing.T) {
-	cfg := Config{Seed: uint64(max(*seedFlag, 0))}
+	cfg := Config{Seed: uint64(max(*seedFlag, 0)), Trials: *trialsFlag}
 	if *hostsFlag {
 		cfg.Script, cfg.Finish = (*Cluster).hosts, secondOpinion
 	}

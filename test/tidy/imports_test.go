@@ -163,7 +163,7 @@ var mayImport = map[string][]string{
 		"replicator", "fsm", "snapshot", "transport", "internal/operate/health", "logmanager",
 		"internal/sim/checkers", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
 		"internal/sim/storage", "internal/sim/mistakes", "internal/engine/shard",
-		"internal/core/liveness",
+		"internal/core/liveness", "internal/bridge",
 	},
 	"internal/operate/discovery": {"raft", "internal/address"},
 	"internal/operate/policy":    {"raft", "internal/operate/health"},
@@ -227,7 +227,7 @@ var mayImport = map[string][]string{
 	"internal/sim/checkers": {"raft", "internal/core", "logmanager"},
 	"internal/sim/swarm":    {"raft", "internal/core", "replicator", "internal/sim/checkers"},
 	"internal/sim/record":   {"raft", "internal/sim/checkers", "internal/sim/swarm"},
-	"internal/sim/register": {"raft", "fsm", "internal/sim/checkers"},
+	"internal/sim/register": {"raft", "fsm", "internal/sim/checkers", "internal/bridge"},
 }
 
 // testsMayImport is what a test of any package may import in addition.

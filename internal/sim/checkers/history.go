@@ -108,6 +108,9 @@ type History struct {
 	Databases bool // some state machines persist their own state
 	Witnesses bool // some machines are witnesses
 
+	// Trials is nil unless the leaders try commands before they append them.
+	Trials *Trials
+
 	// absent lists the peers that were ever outside the configuration. No other peer may claim that it was removed.
 	absent []raft.PeerID
 	// forgetful lists the data directories that have lost possibly acknowledged log entries, for example by being
@@ -258,6 +261,7 @@ func (h *History) Observe(
 	h.snapshotsMonotonic(s)
 	m.Current.apply(&out.Write, h.committed)
 	h.logMatching(s)
+	h.appendsAsTried(s)
 	h.electionSafety(s)
 	h.leases(s)
 	h.loyalty(s)

@@ -41,6 +41,8 @@ func (h *History) refusedForAReason(s *step) {
 			o := h.ops[p.ID-1]
 			h.Check(!p.Unknown || o.Forwarded || o.Chunk, refusals,
 				"m%d reports an unknown outcome for %d, and has never forwarded it", s.m.Index, o.Serial)
+			h.Check(!errors.Is(p.Err, message.ErrFailsTrial) || h.failedTrial(o), exactTrials,
+				"m%d reports that %d has failed its trial, and it has not", s.m.Index, o.Serial)
 			byLeader := replied && s.m.refusals[message.RefusalOf(p.Err)]
 			h.Check(byLeader || h.mayRefuse(s, o, p.Err), refusals,
 				"m%d refuses %d of %d bytes with %v: leader %q, then %q, term %d, pending %d, then %d",
@@ -120,6 +122,8 @@ func (h *History) mayRefuse(s *step, o *Op, err error) bool {
 			// If the member handled several inputs, a leadership transfer may have begun and ended without showing in
 			// its status.
 			(!s.singleInput && (len(s.out.Transfers) > 0 || s.changesLeader()))
+	case errors.Is(err, message.ErrFailsTrial), errors.Is(err, message.ErrCannotApply):
+		return h.Trials != nil && a.Role == core.Leader
 	case errors.Is(err, raft.ErrTooLarge):
 		return o.Bytes > h.limits.MaxCommandBytes
 	case errors.Is(err, raft.ErrTermChanged):

@@ -150,7 +150,9 @@ type Failure struct {
 	// Hosts is true if the simulation of several groups per machine failed. The -hosts test flag replays only that
 	// simulation.
 	Hosts bool
-	Trace []string
+	// Trials is true if the leaders tried commands, as they do with the -trials test flag.
+	Trials bool
+	Trace  []string
 	// Stack is the stack trace if the code under test panicked.
 	Stack string
 }
@@ -158,6 +160,9 @@ type Failure struct {
 // Replay returns the command that runs the failing seed again.
 func (f *Failure) Replay() string {
 	cmd := fmt.Sprintf("go test ./internal/sim -run 'TestSeed$' -v -seed %d", f.Seed)
+	if f.Trials {
+		cmd += " -trials"
+	}
 	if f.Hosts {
 		return cmd + " -hosts"
 	}

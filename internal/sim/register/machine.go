@@ -27,6 +27,9 @@ type Machine struct {
 	Results checkers.Results
 	// Leads, if set, is called with the term when the member starts to lead, and with 0 when it stops.
 	Leads func(raft.Term)
+
+	// trier is nil unless [Machine.TryCommands] was called.
+	trier fsm.StateMachine
 }
 
 // NewMachine returns a machine with all registers zero.

@@ -27,6 +27,9 @@ func (s *Snapshots) newApplier() {
 		s.Machine = register.NewMachine(env.Swarm.Keys)
 		s.Machine.User, machine = env.UserMachine(), s.Machine
 	}
+	if env.History.Trials != nil {
+		s.Machine.TryCommands(env.Firing, env.History.PassedTrial)
+	}
 	limits := apply.SessionLimits{Sessions: checkers.MaxSessions, Answers: checkers.MaxAnswers}
 	if env.Swarm.Batchers>>env.Index&1 == 1 {
 		s.Applier = apply.NewWithLimits(machine.InBatches(s.beginBatch), 0, limits)
@@ -35,7 +38,10 @@ func (s *Snapshots) newApplier() {
 	}
 	s.Applier.Version = env.Swarm.Limits.Version
 	s.Machine.Results = env.Swarm.Results
-	s.Machine.Saw = func(e *raft.Entry) { env.History.SawTime(env.Member, e) }
+	s.Machine.Saw = func(e *raft.Entry) {
+		env.History.SawTime(env.Member, e)
+		env.History.RunsAsTried(env.Member, e, s.Machine.Hash)
+	}
 	s.Machine.Leads = func(t raft.Term) { env.History.ToldLeads(env.Member, t, s.Applier.Applied()) }
 	s.Applier.Stage = func() (apply.Staged, error) { return s.Files.Stage() }
 }
