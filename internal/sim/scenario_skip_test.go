@@ -16,7 +16,8 @@ import (
 
 var skipSeedsFlag = flag.Int("skip-seeds", 0, "how many seeds TestSkipSeeds runs")
 
-// TestSkipSeeds runs only seeds that restore backups, and lets the log skip for each backup.
+// TestSkipSeeds runs only seeds that restore backups, and lets the log skip for each backup. With even seeds, leaders
+// also try commands.
 func TestSkipSeeds(t *testing.T) {
 	slow.Test(t)
 	n, skips := cmp.Or(*skipSeedsFlag, 3), 0
@@ -24,7 +25,7 @@ func TestSkipSeeds(t *testing.T) {
 		if w := swarm.Draw(seed); !w.On[swarm.Restore] {
 			continue
 		}
-		r := Run(Config{Seed: seed, Finish: secondOpinion, OneGroup: true, Skips: true})
+		r := Run(Config{Seed: seed, Finish: secondOpinion, OneGroup: true, Skips: true, Trials: seed%2 == 0})
 		runs, skips = runs+1, skips+r.Snapshots.Skips
 		if f := r.Failure; f != nil {
 			t.Errorf("INVARIANT: %s\n  at %v: %s\n%s\nreplay: go test ./internal/sim -run TestSkipSeeds -from %d -skip-seeds 1",
