@@ -303,7 +303,7 @@ var historyMutants = []mutant{
 	{"a failed command is undone except for small fields", "typed/rollback.go", [][2]string{
 		{"range plan.small {\n\t\tvar c copying", "range plan.small[:0] { var c copying"}}},
 	{"atomic: a trial does not run the entries in flight", "typed/trial.go", [][2]string{
-		{"_, _ = t.step(&e, &c)\n\t}\n}", "_ = c\n\t}\n}"}}},
+		{"_, _ = t.step(&e, &c, t.runMethod)\n\t}\n}", "_ = c\n\t}\n}"}}},
 	{"atomic: the commands of a trial get the same index", "internal/member/apply/command_trial.go", [][2]string{
 		{"after.Index++", "_ = after"}}},
 	{"atomic: a trial has the time of the previous entry", "internal/member/apply/command_trial.go", [][2]string{
