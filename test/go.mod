@@ -8,7 +8,7 @@ tool github.com/jraft-go/jraft/cmd/raftctl
 
 require (
 	github.com/anishathalye/porcupine v1.3.1
-	github.com/jraft-go/jraft v0.0.0-20261229173051-7e6833ab983a
+	github.com/jraft-go/jraft v0.0.0-20261229211723-565aa44adf57
 	github.com/stretchr/testify v1.12.1
 )
 

@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/cockroachdb/pebble/v2 v2.1.7
-	github.com/jraft-go/jraft v0.0.0-20261229173051-7e6833ab983a
+	github.com/jraft-go/jraft v0.0.0-20261229211723-565aa44adf57
 )
 
 require (
