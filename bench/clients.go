@@ -54,8 +54,12 @@ func (*clients) stop() error                        { return nil }
 
 func (c *clients) start(peers []peer) error {
 	c.servers = map[string]store{}
-	if c.system == nameServiceClient || c.system == nameServiceAtomic {
-		shared, err := newClientStore(peers)
+	if c.system == nameServiceClient || c.system == nameServiceAtomic || c.system == nameServiceEmpty {
+		route := "/kv/"
+		if c.system == nameServiceEmpty {
+			route = "/empty/"
+		}
+		shared, err := newClientStore(peers, route)
 		for _, p := range peers {
 			c.servers[p.ID] = shared
 		}

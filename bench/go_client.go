@@ -22,9 +22,9 @@ func newClientTransport(servers []peer) (t *retrying.Transport, err error) {
 // clientStore calls the service through package client.
 type clientStore struct{ httpStore }
 
-func newClientStore(servers []peer) (store, error) {
+func newClientStore(servers []peer, route string) (store, error) {
 	t, err := newClientTransport(servers)
-	return clientStore{httpStore{url: "/kv/", client: &http.Client{Transport: t}}}, err
+	return clientStore{httpStore{url: route, client: &http.Client{Transport: t}}}, err
 }
 
 // put stores a value. A non-empty idempotencyKey only indicates that the write needs such a key. Package client

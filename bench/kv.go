@@ -97,6 +97,7 @@ func (p kvProgram) routes(n *node.Node, mux *http.ServeMux) {
 		value, err := p.get.Do(r.Context(), n, r.PathValue("key"))
 		service.Reply(w, value, err)
 	})
+	mux.HandleFunc("GET /empty/{key}", func(http.ResponseWriter, *http.Request) {})
 }
 
 // kvServer is a member of the key-value service. Its clients are in another process.

@@ -13,8 +13,8 @@ import (
 
 var errOlder = errors.New("the baseline's release can't run this system")
 
-func newClientStore([]peer) (store, error)        { return nil, errOlder }
-func newRetryingClients() (system, error)         { return nil, errOlder }
-func newBulkMember(memberOptions) (system, error) { return nil, errOlder }
+func newClientStore([]peer, string) (store, error) { return nil, errOlder }
+func newRetryingClients() (system, error)          { return nil, errOlder }
+func newBulkMember(memberOptions) (system, error)  { return nil, errOlder }
 
 func (wire) listenDeflate(string) (transport.Transport, error) { return nil, errOlder }

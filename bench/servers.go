@@ -12,7 +12,9 @@ const serverCells = "128x64,128x512,k128x64,k128x512,r64,r512"
 
 // serverSystems lists the key-value servers that the -servers benchmark compares. Their clients run in a separate
 // process.
-var serverSystems = []string{nameServiceClient, nameServiceAtomic, nameService, nameServiceH2, nameEtcdServer}
+var serverSystems = []string{
+	nameServiceClient, nameServiceAtomic, nameService, nameServiceH2, nameEtcdServer, nameServiceEmpty,
+}
 
 // isService reports whether a system is the typed service of kv.go.
 func isService(system string) bool { return strings.HasPrefix(system, nameService) }

@@ -30,7 +30,8 @@ var quickServers = []string{
 func TestServiceIsMeasuredWithoutEtcd(t *testing.T) {
 	out := output(t, append(quickServers, "-etcd", filepath.Join(t.TempDir(), "etcd"))...)
 	require.Contains(t, out, "`etcd-server` was skipped: ")
-	require.Contains(t, out, "| service-client | service-atomic | service | service-h2 |\n")
+	require.Contains(t, out, "| service-client | service-atomic | service | service-h2 | service-empty |\n")
+	require.Regexp(t, `\| read x 4( \| [1-9][\d,]*){5} \|\n`, out)
 	for _, row := range []string{"128 B x 4", "keyed write 128 B x 4", "read x 4"} {
 		require.Regexp(t, `\| `+row+`( \| [1-9][\d,]*){2} \|`, out)
 	}

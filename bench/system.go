@@ -53,6 +53,9 @@ const (
 	nameServiceClient = "service-client"
 	// nameServiceAtomic is the key-value service with typed.Atomic, called through package client.
 	nameServiceAtomic = "service-atomic"
+	// nameServiceEmpty is a route of the key-value service that does nothing, called through package client. It shows
+	// the rate that net/http and TLS allow.
+	nameServiceEmpty = "service-empty"
 	// nameServiceBaseline is another version of the key-value service, called through HTTP/1.1. It runs in the
 	// executable that the -baseline flag names.
 	nameServiceBaseline = "service-baseline"
@@ -76,6 +79,9 @@ var (
 
 // supports reports whether the named implementation can run the workload c.
 func supports(name string, c cell) bool {
+	if name == nameServiceEmpty {
+		return c.Kind == kindRead
+	}
 	if isService(name) || name == nameEtcdServer {
 		return c.Kind != kindLease && forwarded[c.Kind] == ""
 	} else if c.Kind == kindKeyed {
