@@ -19,10 +19,24 @@
 //	job, err := enqueue.Do(ctx, n, "payload", typed.Key(idempotencyKey))
 //	jobs, err := list.Do(ctx, n, Filter{})
 //
-// See [Alarm] for replicated timers, and [Feed] for watches and side effects.
-//
 // Test with rafttest.New(t, 3, app.NewMachine). A program that starts its member itself gives
 // [App.NewMachine] and [App.Version] to node.Start.
+//
+// # Names by task
+//
+//   - Declare the application: [New], with the options [Atomic] and [Errors]; then [Command], [Query] and [TimedQuery].
+//   - Keep the state: [Map], and [Index] with the options [Unique] and [Where]. Read both by a [Range], which [Equal],
+//     [Prefix] and [Leading] make, or one [Page] at a time. [Rebuild] derives fields that are not stored, and [Codec]
+//     replaces the encoding.
+//   - Call: [CommandOf.Do], [QueryOf.Do] and [QueryOf.Watch] on a [Target]. [IndexTo] returns the index of a write, and
+//     [ExpectTerm] ties a write to one leader. A method's own error matches [ErrRefused], and a duplicate in a unique
+//     index [ErrDuplicate].
+//   - Retry safely: [Key] and [ExpiringKey], within [KeyLimits]. The tag `codec:",random"` marks a field of the argument
+//     that may differ between attempts.
+//   - Act on time and cause effects: [Alarm] is a replicated timer. A [Feed] publishes the events in a [Log], to readers
+//     with [FeedOf.Follow], and to a receiver with [FeedOf.Deliver] or [FeedOf.DeliverWhole]. [Background] runs a
+//     function beside each member. [Release] lets a group that was restored on hold begin to act.
+//   - Upgrade: [Since] adds a command, and [Fallback] or [Replaces] lets it take the place of an old one.
 //
 // # What can be stored
 //
@@ -41,7 +55,7 @@
 // Two pointers to one value come back as two values, and so do maps and slices that share memory.
 // So New refuses a state with a pointer to a struct type that the state also holds elsewhere,
 // unless the field is tagged `codec:",unshared"`. If a value shares memory all the same, or has a
-// time in a zone, node.Node.Health has a warning that names the field. docs/STATE_MACHINES.md has
+// time in a zone, node.Node.Health has a warning that names the field. docs/TYPED.md has
 // the details.
 //
 // # Changing a released application

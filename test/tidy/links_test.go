@@ -25,6 +25,9 @@ var released = []string{
 	"docs/HEALTH.md", "docs/MIGRATION.md", "docs/OPERATIONS.md", "docs/PERFORMANCE.md",
 	"docs/RUNBOOK.md", "docs/SECURITY.md", "docs/SECURITY.md#certificates", "docs/SHARDING.md",
 	"docs/STATE_MACHINES.md", "docs/TUTORIAL.md",
+	"docs/STATE_MACHINES.md#fix-a-command-that-panics", "docs/STATE_MACHINES.md#large-states",
+	"docs/CLUSTER_OPERATIONS.md", "docs/FINDINGS.md", "docs/NETWORKS.md", "docs/PRODUCTION.md",
+	"docs/RAFTCTL.md", "docs/TIMERS_AND_FEEDS.md", "docs/UPGRADE_NOTES.md", "docs/VERSIONS.md",
 }
 
 // pages returns the Markdown files.
