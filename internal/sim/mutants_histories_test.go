@@ -91,7 +91,6 @@ var caught = map[string]catch{
 	"indexes: an old key stays":                  {"cluster", "indexes agree", 1},
 
 	"a failed command is undone in the wrong order":      {"cluster", "failures change nothing", 1},
-	"a failed command is undone only on trial":           {"cluster", "failures change nothing", 1},
 	"a failed command is undone except for small fields": {"cluster", "failures change nothing", 1},
 
 	"atomic: a trial does not run the entries in flight": {"cluster", "no request stops a member", 1},
@@ -298,8 +297,6 @@ var historyMutants = []mutant{
 
 	{"a failed command is undone in the wrong order", "typed/internal/btree/journal.go", [][2]string{
 		{"for i := len(j.changes) - 1; i >= 0; i-- {", "for i := range j.changes {"}}},
-	{"a failed command is undone only on trial", "typed/store.go", [][2]string{
-		{"if err != nil || reply[0] == replyRefusal {", "if err != nil {"}}},
 	{"a failed command is undone except for small fields", "typed/rollback.go", [][2]string{
 		{"range plan.small {\n\t\tvar c copying", "range plan.small[:0] { var c copying"}}},
 	{"atomic: a trial does not run the entries in flight", "typed/trial.go", [][2]string{

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// typedMutants are defects of alarms, feeds and comparisons, which package typed must find.
+// typedMutants are defects of alarms, feeds, comparisons and rollbacks, which package typed must find.
 var typedMutants = []mutant{
 	{"an alarm rings early", "typed/alarm.go", [][2]string{
 		{"!at.IsZero() && !at.After(e.Time)", "!at.IsZero()"}}},
@@ -33,6 +33,8 @@ var typedMutants = []mutant{
 		{"c.Verification.Pending == c.Index", "false"}}},
 	{"a state with a long pause is compared", "typed/comparison.go", [][2]string{
 		{"case pause > maxComparedPause:", "case false:"}}},
+	{"a failed command is undone only on trial", "typed/store.go", [][2]string{
+		{"if err != nil || reply[0] == replyRefusal {", "if err != nil {"}}},
 }
 
 // failing names the test that each of them must fail.
@@ -48,6 +50,7 @@ var failing = map[string]string{
 	"an outage splits a command":                  "TestAnOutageSplitsNoCommand",
 	"a comparison does not stop the timers":       "TestStatesAreComparedRarelyAndOnlyAfterChanges",
 	"a state with a long pause is compared":       "TestAStateWithALongPauseIsNotCompared",
+	"a failed command is undone only on trial":    "TestFailedCommandsLeaveNoTrace",
 }
 
 // failAll runs the tests of package typed with those of the mutants that they must find.

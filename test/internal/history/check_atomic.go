@@ -3,7 +3,6 @@ package history
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -42,9 +41,8 @@ type Atomic interface {
 type Spoiler struct {
 	Item   int
 	Panics bool
-	// Race tests a failure after commit. Of two concurrent commands with the same nonzero Race, the first to be applied
-	// succeeds without adding an item, and the second fails. Its error is too large for the leader to store in the entry,
-	// so every member runs the command, and has to undo it.
+	// Race tests a failure that a command in flight causes. Of two concurrent commands with the same nonzero Race, the first to be applied
+	// succeeds without adding an item, and the second fails.
 	Race int
 }
 
@@ -70,9 +68,6 @@ func (l *Ledger) Spoil(e raft.Entry, s Spoiler) (struct{}, error) {
 	l.Sums.Set(buckets+s.Item, s.Item)
 	if s.Panics {
 		panic(ErrSpoiled)
-	}
-	if s.Race != 0 {
-		return struct{}{}, fmt.Errorf("%w%s", ErrSpoiled, strings.Repeat(".", 4<<10))
 	}
 	return struct{}{}, ErrSpoiled
 }
