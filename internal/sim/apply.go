@@ -50,14 +50,19 @@ func (m *member) applyNext() {
 
 // tryCommands runs a trial of commands. The verdicts reach the member a little later, so its log may grow meanwhile.
 func (m *member) tryCommands(t *message.Trial) {
+	// In a slow trial, time passes with each command, so the applier may leave some for the next trial.
+	var elapsed, perCommand time.Duration
+	if slow, d := m.draw.Chance(0.2), m.draw.Wait(m.c.swarm.Heartbeat/2); slow && m.c.firing {
+		perCommand = d
+	}
+	m.snapshots.Applier.Elapsed = func() time.Duration {
+		elapsed += perCommand
+		return elapsed
+	}
 	tried := m.snapshots.Applier.TryCommands(t, bridge.TrialOptions{})
 	m.c.history.GaveVerdicts(m.Member, t, tried.Verdicts)
 	m.note("try", uint64(t.After.Index), uint64(len(t.InFlight)), uint64(len(t.Commands)), uint64(len(tried.Verdicts)))
-	d := m.draw.Wait(m.c.swarm.ApplyTime)
-	if slow, more := m.draw.Chance(0.2), m.draw.Wait(m.c.swarm.Heartbeat); slow && m.c.firing {
-		d += more
-	}
-	m.after(d, func() {
+	m.after(tried.Took+m.draw.Wait(m.c.swarm.ApplyTime), func() {
 		m.in.Tried = append(m.in.Tried, tried)
 		m.arrived()
 	})

@@ -46,6 +46,8 @@ type Member struct {
 	// cleared when no command is pending.
 	refusals  [256]bool
 	proposals proposals
+	// trialAt is when the member last asked for a trial of commands, or 0.
+	trialAt time.Duration
 
 	ballot    ballots
 	proved    proof
@@ -282,6 +284,9 @@ func (h *History) Observe(
 	h.statusIsTrue(s)
 	h.witnesses(s)
 	m.proposed, m.ShortOfRoom = 0, false
+	if out.Trial != nil {
+		m.trialAt = h.Now
+	}
 }
 
 // Sent runs the checkers on a message that leaves the core.

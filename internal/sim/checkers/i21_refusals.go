@@ -104,6 +104,9 @@ func (s *step) mostReads() int {
 func (h *History) mayRefuse(s *step, o *Op, err error) bool {
 	a, b := &s.before, &s.after
 	switch {
+	case errors.Is(err, message.ErrTrialStalled):
+		// A leader waits two election timeouts at least, and its clock may be fast.
+		return s.m.trialAt != 0 && a.Role == core.Leader && h.Now-s.m.trialAt > h.limits.ElectionTimeout*3/2
 	case errors.Is(err, raft.ErrBusy) && s.singleInput && !s.changesLeader():
 		return h.full(max(a.PendingBytes, b.PendingBytes), o.Bytes)
 	case errors.Is(err, raft.ErrBusy):
