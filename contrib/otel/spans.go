@@ -32,6 +32,8 @@ func Handler(next http.Handler) http.Handler {
 		next.ServeHTTP(w, traced)
 		// An http.ServeMux stores the route in the request, and otelhttp names its span after that.
 		r.Pattern = traced.Pattern
+		// The server removes the temporary files of an upload only if it finds the form in its own request.
+		r.MultipartForm = traced.MultipartForm
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -84,6 +85,19 @@ func TestSpansArriveBelowTheRequest(t *testing.T) {
 		require.Equal(t, codes.Unset, calls[0].Status().Code)
 		require.Equal(t, codes.Error, calls[2].Status().Code)
 	})
+}
+
+// The server removes the temporary files of an upload only if it finds the form in its own request.
+func TestHandlerPassesBackTheMultipartForm(t *testing.T) {
+	ctx, _ := sdk.NewTracerProvider().Tracer("test").Start(t.Context(), "request")
+	r := httptest.NewRequestWithContext(ctx, "POST", "/upload", strings.NewReader("--end--"))
+	r.Header.Set("Content-Type", "multipart/form-data; boundary=end")
+
+	raftotel.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		require.NoError(t, r.ParseMultipartForm(0))
+	})).ServeHTTP(nil, r)
+
+	require.NotNil(t, r.MultipartForm)
 }
 
 func TestRequestThatIsNotSampledCostsNothing(t *testing.T) {
