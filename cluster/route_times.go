@@ -11,7 +11,7 @@ import (
 // replica, and the wait for another process. Its errors are of type *raft.Error.
 func (r *route) do(ctx context.Context, call *groupCall) (groupAnswer, error) {
 	c, timed := r.c, calltime.Call{Name: call.name, IsQuery: call.op == opQuery}
-	if call.waits() {
+	if call.waits() || isEndRequest(call) {
 		// The call is meant to take long.
 		return r.tryReplicas(calltime.WithTrace(ctx, nil), call, &timed)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
 )
 
 func TestRoutedCallsAreTraced(t *testing.T) {
@@ -49,5 +50,24 @@ func TestRoutedCallsAreTraced(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		r.start(third)
 		require.GreaterOrEqual(t, <-waited, 2*time.Second)
+	})
+}
+
+func TestDeletionThatWaitsForDeliveriesIsNoSlowCommand(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := newBilling(t)
+		b.down.Store(true)
+		_, err := b.write()
+		require.NoError(t, err)
+		group := b.up["n1"].dir.group("acme").ID
+		for _, c := range b.up {
+			// The log line and the trace come from the same report.
+			ctx := node.WithTrace(b.within(2*time.Second), func(_ context.Context, c node.Call) {
+				if c.Group == group {
+					assert.Less(t, c.Phases[len(c.Phases)-1].End.Sub(c.Phases[0].Begin), 250*time.Millisecond)
+				}
+			})
+			require.ErrorIs(t, c.Delete(ctx, "acme"), typed.ErrUndelivered)
+		}
 	})
 }
