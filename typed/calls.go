@@ -101,7 +101,7 @@ func (m *store) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
 // runQuery calls the method of a query, counts the call, and returns when it ran. The caller holds m.mu.
 func (m *store) runQuery(q *method, state any, e raft.Entry, arg []byte) (reply []byte, ran calltime.Span, err error) {
 	ran.Begun = m.meter.now()
-	slot := m.meter.begin(calltime.ByQuery, q, 0, ran.Begun)
+	slot := m.meter.uses.BeginQuery(&q.name, ran.Begun)
 	defer func() {
 		ran.Ended = m.meter.now()
 		m.meter.uses.End(slot, ran.Ended)

@@ -157,6 +157,29 @@ func TestSlowElectionIsLogged(t *testing.T) {
 	})
 }
 
+func TestCallThatFindsNoFirstLeaderIsLogged(t *testing.T) {
+	onEachRole(t, func(t *testing.T, g *rafttest.Group, n *node.Node, log *slowLines) {
+		id := n.Status().ID
+		g.Crash("n1", "n2", "n3")
+		g.Restart(id)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		_, err := doErrand.Do(ctx, g.Node(id), errand{})
+		require.ErrorIs(t, err, raft.ErrNoLeader)
+		log.requireOne(t, "the leader was unknown", "phase.leader=5s", "failed=true")
+	})
+}
+
+func TestMethodThatDoesNotReturnIsLogged(t *testing.T) {
+	onEachRole(t, func(t *testing.T, _ *rafttest.Group, n *node.Node, log *slowLines) {
+		var calling sync.WaitGroup
+		defer calling.Wait()
+		calling.Go(func() { _, _ = countErrands.Do(t.Context(), n, errand{Takes: 10 * time.Second}) })
+		time.Sleep(8 * time.Second)
+		log.requireOne(t, "slow method has not returned", `held_by="query count"`)
+	})
+}
+
 func TestTraceHasThePhases(t *testing.T) {
 	onEachRole(t, func(t *testing.T, _ *rafttest.Group, n *node.Node, _ *slowLines) {
 		var calls []node.Call

@@ -63,7 +63,7 @@ type Call struct {
 	// Tried is set for a command whose method also runs in a trial, here or on the leader.
 	Tried bool
 	// Starting is set if the call has waited for the first leader since the member's start. That is expected, so the
-	// call is not logged.
+	// call is logged only if it fails.
 	Starting bool
 	// Peer is the process that has served the phase [Replica].
 	Peer raft.PeerID

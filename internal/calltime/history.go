@@ -14,6 +14,8 @@ const (
 	longUse = 10 * time.Millisecond
 	// maxLongUses limits how many finished uses a History remembers.
 	maxLongUses = 32
+	// maxGap is the longest pause between two uses that may be remembered as one.
+	maxGap = time.Millisecond
 )
 
 // Kind says what has used the state or the disk. It is shown to users.
@@ -47,6 +49,9 @@ func (u *Use) user() string {
 // History records the uses that are under way, and the latest long ones. Its methods may be called concurrently, unless
 // they say otherwise. The zero value is ready, and the methods that record do nothing on a nil History.
 type History struct {
+	// queries records the running queries while it has room, so that they share no lock.
+	queries [querySlots]querySlot
+
 	mu sync.Mutex
 	// running has a slot for each concurrent use. An unused slot is zero, and is listed in free.
 	running []Use
@@ -84,6 +89,10 @@ func (h *History) End(slot int, now time.Duration) {
 	if h == nil {
 		return
 	}
+	if slot < 0 {
+		h.endQuery(&h.queries[^slot], now)
+		return
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	u := &h.running[slot]
@@ -104,9 +113,24 @@ func (h *History) remember(u *Use) {
 		return
 	}
 	if len(h.long) == maxLongUses {
-		h.long = slices.Delete(h.long, 0, 1)
+		h.makeRoom()
 	}
 	h.long = append(h.long, *u)
+}
+
+// makeRoom joins two uses of one user that follow each other without a pause, so that a backlog of any length can still
+// be blamed on its command. If there are no such uses, it forgets the oldest one.
+func (h *History) makeRoom() {
+	drop := 0
+	for i := 1; i < len(h.long); i++ {
+		a, b := &h.long[i-1], &h.long[i]
+		if a.Kind == b.Kind && a.Name == b.Name && b.Begun-a.Ended <= maxGap {
+			a.Index, a.Span = 0, Span{min(a.Begun, b.Begun), max(a.Ended, b.Ended)}
+			drop = i
+			break
+		}
+	}
+	h.long = slices.Delete(h.long, drop, drop+1)
 }
 
 // BeginBatch forgets the previous batch of commands. Only the applier's goroutine may call it.
@@ -144,11 +168,39 @@ func (h *History) during(period Span) (all []Use) {
 			all = append(all, u)
 		}
 	}
-	for _, u := range h.running {
+	for u := range h.underWay {
 		u.Ended = period.Ended
-		if u.Kind != "" && u.Length() >= longUse {
+		if u.Length() >= longUse {
 			all = append(all, u)
 		}
 	}
 	return all
+}
+
+// underWay yields the uses that have not ended. The caller holds h.mu.
+func (h *History) underWay(yield func(Use) bool) {
+	for _, u := range h.running {
+		if u.Kind != "" && !yield(u) {
+			return
+		}
+	}
+	for i := range h.queries {
+		if u, ok := h.queries[i].load(); ok && !yield(u) {
+			return
+		}
+	}
+}
+
+// OldestMethod describes the command, trial or query that has been running the longest, and returns for how long. That
+// is 0 if none is running.
+func (h *History) OldestMethod(now time.Duration) (user string, age time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	oldest := Use{Span: Span{Begun: now}}
+	for u := range h.underWay {
+		if u.Kind != ByMachine && u.Begun < oldest.Begun {
+			oldest = u
+		}
+	}
+	return oldest.user(), now - oldest.Begun
 }

@@ -78,7 +78,8 @@ func (r *Reporter) Report(ctx context.Context, c *Call, m Member, err error) {
 	if trace := traceOf(ctx); trace != nil {
 		trace(ctx, Traced{Call: *c, Group: m.Group, HeldBy: e.heldBy, Err: err, At: time.Now()})
 	}
-	if c.Length() < max(minSlow, m.ElectionTimeout/4) || c.Starting || !m.Log.Enabled(ctx, slog.LevelWarn) {
+	expected := c.Starting && err == nil
+	if c.Length() < max(minSlow, m.ElectionTimeout/4) || expected || !m.Log.Enabled(ctx, slog.LevelWarn) {
 		return
 	}
 	about := subject{e.cause, e.heldBy}

@@ -3,10 +3,13 @@ package calltime
 import (
 	"fmt"
 	"log/slog"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/raft"
@@ -25,7 +28,12 @@ func command() *Call {
 
 // use records a use of the state. It is still under way if ended is 0.
 func use(h *History, kind Kind, name string, index raft.Index, begun, ended time.Duration) {
-	slot := h.Begin(Use{Kind: kind, Name: name, Index: index, Span: Span{Begun: begun}})
+	var slot int
+	if kind == ByQuery {
+		slot = h.BeginQuery(new(name), begun)
+	} else {
+		slot = h.Begin(Use{Kind: kind, Name: name, Index: index, Span: Span{Begun: begun}})
+	}
 	if ended != 0 {
 		h.End(slot, ended)
 	}
@@ -54,6 +62,12 @@ func TestLineNamesWhatHeldTheState(t *testing.T) {
 			use(h, ByMachine, "Snapshot", 0, 1010*ms, 1300*ms)
 			for i := range time.Duration(3) {
 				use(h, ByCommand, "import", raft.Index(i+1), (1300+200*i)*ms, (1500+200*i)*ms)
+			}
+		}},
+		// A backlog has more commands than the History has room for.
+		{`held_by="command import" held_for=990ms`, func(h *History) {
+			for i := range time.Duration(99) {
+				use(h, ByCommand, "import", raft.Index(i+10), (1010+10*i)*ms, (1020+10*i)*ms)
 			}
 		}},
 		// The caller has given up while its own method runs.
@@ -91,8 +105,9 @@ func TestHistoryIsBounded(t *testing.T) {
 	var h History
 	var slots []int
 	for range 1000 {
-		slots = append(slots, h.Begin(Use{Kind: ByQuery}))
+		slots = append(slots, h.BeginQuery(new(fmt.Sprint(len(slots))), ms))
 	}
+	require.Len(t, h.during(Span{ms, time.Second}), len(slots))
 	for _, slot := range slots {
 		h.End(slot, time.Second)
 	}
@@ -100,15 +115,45 @@ func TestHistoryIsBounded(t *testing.T) {
 	require.Empty(t, h.running)
 }
 
+func TestShortQueryTakesNoLock(t *testing.T) {
+	var h History
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for range 2 * querySlots {
+		use(&h, ByQuery, "get", 0, ms, 2*ms)
+	}
+	require.Empty(t, h.running)
+}
+
+func TestConcurrentQueriesKeepTheirNames(t *testing.T) {
+	var h History
+	var queries sync.WaitGroup
+	for i := range time.Duration(2 * querySlots) {
+		queries.Go(func() {
+			begun := (i + 1) * ms
+			for range 20 {
+				slot := h.BeginQuery(new(begun.String()), begun)
+				runtime.Gosched()
+				user, age := h.OldestMethod(time.Second)
+				assert.Equal(t, "query "+(time.Second-age).String(), user)
+				h.End(slot, begun+ms)
+			}
+		})
+	}
+	queries.Wait()
+	require.Empty(t, h.during(Span{ms, time.Second}))
+}
+
 func TestFastCallAllocatesNothing(t *testing.T) {
 	var state History
-	r, ctx := Reporter{Epoch: time.Now()}, t.Context()
+	r, ctx, name := Reporter{Epoch: time.Now()}, t.Context(), "get"
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		var c Call
 		c.Enter(Commit, r.Now())
 		state.BeginBatch(1)
 		use(&state, ByCommand, "put", 7, ms, 2*ms)
 		c.Ran(state.InBatch(7))
+		state.End(state.BeginQuery(&name, ms), 2*ms)
 		if r.End(ctx, &c) {
 			r.Report(ctx, &c, Member{Log: slog.New(slog.DiscardHandler)}, nil)
 		}

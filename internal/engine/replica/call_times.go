@@ -134,3 +134,24 @@ func (r *Replica) endCall(ctx context.Context, c *calltime.Call, cmd []byte, err
 		LeaderChanged: time.Duration(r.leaderChangedAt.Load()), Writing: r.host.engine.OldestWrite(),
 	}, err)
 }
+
+const (
+	// stuckMethod is how long a method must have been running to be logged before it returns.
+	stuckMethod = 5 * time.Second
+	// stuckLogPause is the minimum time between two such lines of a member.
+	stuckLogPause = time.Minute
+)
+
+// checkMethods logs a command or query that does not return. The callers can't be relied on for that: they may have no
+// deadline, wait for the state's lock, or be on another member.
+func (l *loop) checkMethods(now time.Duration) {
+	if now < l.methodCheckAt {
+		return
+	}
+	l.methodCheckAt = now + time.Second
+	if user, age := l.replica.stateUses.OldestMethod(now); age >= stuckMethod {
+		l.replica.log.Warn("raft: slow method has not returned, and blocks all commands", "held_by", user,
+			"held_for", age.Round(time.Millisecond), "hint", "raftctl debug saves the stacks of all goroutines")
+		l.methodCheckAt = now + stuckLogPause
+	}
+}

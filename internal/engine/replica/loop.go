@@ -48,6 +48,8 @@ type loop struct {
 	statusUrgent bool
 	// clockCheckAt is when checkClocks next looks for wrong clocks.
 	clockCheckAt time.Duration
+	// methodCheckAt is when checkMethods next looks for a method that does not return.
+	methodCheckAt time.Duration
 	// summary is the Raft core's state at the last status update, and publishedAt is the time of that update.
 	summary     core.Summary
 	publishedAt time.Duration

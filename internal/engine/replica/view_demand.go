@@ -98,6 +98,7 @@ func (l *loop) publishBetweenTurns() {
 func (l *loop) refreshStatus(now time.Duration) time.Duration {
 	r := l.replica
 	l.checkClocks(now)
+	l.checkMethods(now)
 	if !l.stale {
 		return shard.Never
 	}
