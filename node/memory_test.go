@@ -21,7 +21,14 @@ import (
 func TestMemberWarnsBeforeMemoryRunsOut(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var log logBuffer
-		c := newCluster(t, 1, func(o *node.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		var snapshotBytes int
+		c := newCluster(t, 1, func(o *node.Options) {
+			o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			o.StateMachine = &journal{saving: func(_ context.Context, w fsm.SnapshotWriter) error {
+				_, err := w.Write(make([]byte, snapshotBytes))
+				return err
+			}}
+		})
 		n := c.leader()
 		warns := func() bool {
 			return slices.ContainsFunc(n.Health().Warnings, func(f node.Finding) bool { return f.Kind == "memory-low" })
@@ -37,12 +44,18 @@ func TestMemberWarnsBeforeMemoryRunsOut(t *testing.T) {
 		var before runtime.MemStats
 		runtime.ReadMemStats(&before)
 		size := before.HeapAlloc + 16<<20
-		defer debug.SetMemoryLimit(debug.SetMemoryLimit(int64(2*before.HeapAlloc + size)))
+		defer debug.SetMemoryLimit(debug.SetMemoryLimit(int64(7 * (before.HeapAlloc + size) / 4)))
 		writeFor(3 * time.Second)
 		require.False(t, warns())
 
 		state := make([]byte, size)
 		runtime.GC()
+		writeFor(3 * time.Second)
+		require.False(t, warns(), "the member's state is too small to be what has grown")
+
+		snapshotBytes = int(size / 5)
+		_, err := n.Snapshot(t.Context())
+		require.NoError(t, err)
 		writeFor(10 * time.Second)
 		require.Equal(t, 1, log.count("memory is running low"))
 		require.True(t, warns())

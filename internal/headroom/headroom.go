@@ -41,19 +41,31 @@ func (u Use) Limit() int64 { return min(u.GoLimit, u.CgroupLimit) }
 // heap fits.
 func (u Use) collectsInTime() bool { return u.GoLimit <= u.CgroupLimit }
 
-// Need estimates the peak while the process installs a snapshot or restores a backup. A state machine then builds a
-// second state beside the first. Without GOMEMLIMIT, garbage comes on top of both.
-func (u Use) Need() int64 {
-	need := 2 * u.Live
+// MaxState returns the most memory that a state is taken to need, given the size of its newest snapshot and of the
+// entries that were applied since. The factors are generous, because a missed warning is worse than an early one.
+func MaxState(snapshot, entries int64) int64 { return 10*snapshot + 3*entries }
+
+// Need estimates the peak while a member installs a snapshot or restores a backup. Its state machine then builds a
+// second state beside the first. The rest of the heap, such as other groups and the application's caches, does not
+// double, so the state counts with at most maxState bytes.
+func (u Use) Need(maxState int64) int64 {
+	state := min(u.Live, maxState)
+	// Add half a state for the backup's log entries and the runtime's own memory. However small the state is, leave
+	// room for the heap to grow by a quarter.
+	need := u.Live + max(state+state/2, u.Live/4)
+	// Without GOMEMLIMIT, garbage comes on top of all that.
 	if !u.collectsInTime() {
 		need += need / 100 * max(u.GCPercent, 0)
 	}
 	return need
 }
 
+// Low reports whether that peak exceeds the limit.
+func (u Use) Low(maxState int64) bool { return u.Need(maxState) > u.Limit() }
+
 // Warning says that the process is close to its limit, and what to do. It returns "" if the memory suffices.
-func (u Use) Warning() string {
-	if u.Need() <= u.Limit() {
+func (u Use) Warning(maxState int64) string {
+	if !u.Low(maxState) {
 		return ""
 	}
 	limit := "the cgroup's limit"
@@ -61,7 +73,8 @@ func (u Use) Warning() string {
 		limit = "GOMEMLIMIT"
 	}
 	return fmt.Sprintf("memory is running low: the process holds %d MiB, so installing a snapshot or restoring a "+
-		"backup may take %d MiB, but %s is %d MiB: %s", u.Live>>20, u.Need()>>20, limit, u.Limit()>>20, u.remedies())
+		"backup may take %d MiB, but %s is %d MiB: %s", u.Live>>20, u.Need(maxState)>>20, limit, u.Limit()>>20,
+		u.remedies())
 }
 
 // remedies lists what an operator can do about a state that outgrows the memory.

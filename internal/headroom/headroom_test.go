@@ -66,21 +66,28 @@ func TestWarning(t *testing.T) {
 	use := func(live, goLimit, cgroupLimit int64) Use {
 		return Use{Live: live * mib, GCPercent: 100, GoLimit: goLimit, CgroupLimit: cgroupLimit}
 	}
-	require.Empty(t, use(1<<20, Unlimited, Unlimited).Warning())
+	require.Empty(t, use(1<<20, Unlimited, Unlimited).Warning(Unlimited))
 
 	// Without GOMEMLIMIT, two states and their garbage must fit.
-	require.Empty(t, use(250, Unlimited, 1000*mib).Warning())
+	require.Empty(t, use(200, Unlimited, 1000*mib).Warning(Unlimited))
 	for _, goLimit := range []int64{Unlimited, 2000 * mib} {
-		require.Contains(t, use(300, goLimit, 1000*mib).Warning(), "holds 300 MiB, so installing a snapshot or "+
-			"restoring a backup may take 1200 MiB, but the cgroup's limit is 1000 MiB: set GOMEMLIMIT")
+		require.Contains(t, use(225, goLimit, 1000*mib).Warning(Unlimited), "holds 225 MiB, so installing a snapshot or "+
+			"restoring a backup may take 1125 MiB, but the cgroup's limit is 1000 MiB: set GOMEMLIMIT")
 	}
 
 	// With GOMEMLIMIT, two states must fit.
 	for _, cgroupLimit := range []int64{Unlimited, 1000 * mib} {
-		require.Empty(t, use(450, 900*mib, cgroupLimit).Warning())
-		require.Contains(t, use(500, 900*mib, cgroupLimit).Warning(),
+		require.Empty(t, use(360, 900*mib, cgroupLimit).Warning(Unlimited))
+		require.Contains(t, use(400, 900*mib, cgroupLimit).Warning(Unlimited),
 			"may take 1000 MiB, but GOMEMLIMIT is 900 MiB: give every member more memory")
 	}
+
+	// A heap that is mostly not the member's state does not double, but must still fit.
+	small := MaxState(mib, mib)
+	require.Empty(t, use(400, Unlimited, 1000*mib).Warning(small))
+	require.NotEmpty(t, use(410, Unlimited, 1000*mib).Warning(small))
+	require.Empty(t, use(720, 900*mib, 1000*mib).Warning(small))
+	require.NotEmpty(t, use(730, 900*mib, 1000*mib).Warning(small))
 }
 
 func TestRead(t *testing.T) {

@@ -279,6 +279,9 @@ func (s *SaveSchedule) Next(
 // the start if that was later.
 func (s *SaveSchedule) Uncovered() int64 { return max(s.bytes-s.coveredBytes, 0) }
 
+// NewestBytes returns the size of the newest snapshot, or 0 if there is none.
+func (s *SaveSchedule) NewestBytes() int64 { return s.newestBytes }
+
 // Since returns how many bytes of entries were applied since a snapshot began, and whether the next snapshot is already
 // due. The arguments are the applied index and the total applied bytes when the snapshot began.
 func (s *SaveSchedule) Since(last raft.Index, bytes int64) (logged int64, overdue bool) {

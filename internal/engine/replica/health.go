@@ -15,7 +15,9 @@ func (r *Replica) Health() health.Verdict {
 	f, v := r.facts(s.View), s.View
 	f.Stopped, f.Fault, f.CertificateExpires = !r.Running(), r.Err(), s.CertificateExpires
 	f.UnsavedFor, f.SaveError = r.snapshotter.Failure()
-	f.LowMemory = r.checkMemory()
+	if use := r.checkMemory(r.maxState); use != nil {
+		f.LowMemory = use.Warning(r.maxState())
+	}
 	if r.longLeaderless(v) || (v.Superseded && v.leaderless != nil) {
 		f.WhyNoLeader = r.whyNoLeader(v)
 	}

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -16,27 +15,21 @@ const (
 )
 
 // memoryWatch warns before the states of a Host's members outgrow the process's memory. It needs no timer, because a
-// state grows only while its member loads a snapshot or applies entries, and the member then calls check.
+// state grows only while its member loads a snapshot or applies entries, and the member then calls checkMemory.
 type memoryWatch struct {
 	// nextCheckAt and nextLogAt are on the Host's clock.
 	nextCheckAt, nextLogAt atomic.Int64
-	// warning is the result of the last check. It is nil or empty if the memory suffices.
-	warning atomic.Pointer[string]
+	// use is the last reading, or nil.
+	use atomic.Pointer[headroom.Use]
 }
 
-// check returns the current warning, or "". It reads files of the kernel, so the event loop must not call it.
-func (w *memoryWatch) check(now time.Duration, log *slog.Logger) string {
+// read returns a recent reading, or nil while the first is under way. It reads files of the kernel, so the event loop
+// must not call it.
+func (w *memoryWatch) read(now time.Duration) *headroom.Use {
 	if claimTurn(&w.nextCheckAt, now, memoryCheckInterval) {
-		text := headroom.Read().Warning()
-		w.warning.Store(&text)
-		if text != "" && claimTurn(&w.nextLogAt, now, memoryLogPause) {
-			log.Warn("raft: " + text)
-		}
+		w.use.Store(new(headroom.Read()))
 	}
-	if text := w.warning.Load(); text != nil {
-		return *text
-	}
-	return ""
+	return w.use.Load()
 }
 
 // claimTurn reports whether the time in next has come, and if so postpones it. Of concurrent callers, only one wins.
@@ -45,10 +38,29 @@ func claimTurn(next *atomic.Int64, now, pause time.Duration) bool {
 	return int64(now) >= due && next.CompareAndSwap(due, int64(now+pause))
 }
 
-// checkMemory returns a warning if this member keeps its state in memory, and the memory is running low.
-func (r *Replica) checkMemory() string {
+// checkMemory logs a warning if this member keeps its state in memory, and the memory is running low. It then returns
+// the reading, and otherwise nil. maxState is the argument of [headroom.Use.Need].
+func (r *Replica) checkMemory(maxState func() int64) *headroom.Use {
 	if r.opts.Witness || r.durable() {
-		return ""
+		return nil
 	}
-	return r.host.memoryWatch.check(r.now(), r.log)
+	w, now := &r.host.memoryWatch, r.now()
+	use := w.read(now)
+	// Assume the worst first, because maxState may take a lock.
+	if use == nil || !use.Low(headroom.Unlimited) {
+		return nil
+	}
+	state := maxState()
+	if !use.Low(state) {
+		return nil
+	}
+	if claimTurn(&w.nextLogAt, now, memoryLogPause) {
+		r.log.Warn("raft: " + use.Warning(state))
+	}
+	return use
+}
+
+// maxState returns the most memory that the running member's state is taken to need.
+func (r *Replica) maxState() int64 {
+	return headroom.MaxState(r.snapshotter.NewestBytes(), r.snapshotter.Uncovered())
 }

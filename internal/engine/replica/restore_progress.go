@@ -36,7 +36,7 @@ func (r *Replica) watchLoad(s apply.Snapshot) (_ apply.Snapshot, end func()) {
 			case <-time.After(loadLogInterval):
 				report("raft: loading the state from a snapshot")
 				logged = true
-				r.checkMemory()
+				r.checkMemory(func() int64 { return headroom.MaxState(meta.Bytes, 0) })
 			}
 		}
 	})

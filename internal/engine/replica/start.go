@@ -267,7 +267,7 @@ func (l *loop) run(a *apply.Applier) {
 		if l.awaitsApplied() {
 			r.inbox.poke()
 		}
-		r.checkMemory()
+		r.checkMemory(r.maxState)
 	})
 	r.snapshotter.Run(r.applier)
 	l.slot = r.host.engine.Add(r.opts.Group, l)

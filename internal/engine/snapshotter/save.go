@@ -97,6 +97,13 @@ func (s *Snapshotter) Failure() (time.Duration, error) {
 	return s.saver.failsFor, s.saver.failure
 }
 
+// NewestBytes returns the size of the newest snapshot, or 0 if there is none.
+func (s *Snapshotter) NewestBytes() int64 {
+	s.saver.mu.Lock()
+	defer s.saver.mu.Unlock()
+	return s.saver.schedule.NewestBytes()
+}
+
 // Uncovered returns the size of the applied entries that no snapshot covers. See [member.SaveSchedule.Uncovered].
 func (s *Snapshotter) Uncovered() int64 {
 	s.saver.mu.Lock()
