@@ -49,10 +49,12 @@ func (t *stateType) orderings() (all []ordering) {
 }
 
 // checkOrderings returns an error if the program with the schema s defines one of this program's orderings differently.
+// The error matches raft.ErrFormat, so that the leader refuses commands until s has left the configuration. Otherwise
+// [schemas.checkOrderingsInForce] could stop every member at such a command.
 func (all *schemas) checkOrderings(s *schema) error {
 	for _, o := range all.orderings {
 		if s.outline.Has(o.named) && !s.outline.Has(o.defined) {
-			return o.conflict()
+			return fmt.Errorf("%w: %w", raft.ErrFormat, o.conflict())
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -324,7 +325,11 @@ func (c *Core) admitSchemas(kind raft.EntryKind, cmd []byte) error {
 		return id == c.o.ID || (p != nil && p.schema != "")
 	}
 	for _, s := range conf.Schemas {
-		if err := c.checkCommand(cmd, s.Data); err != nil {
+		err := c.checkCommand(cmd, s.Data)
+		if errors.Is(err, raft.ErrFormat) {
+			return message.CannotApply(s.Members, err)
+		}
+		if err != nil {
 			if ids := slices.DeleteFunc(slices.Clone(s.Members), outdated); len(ids) > 0 {
 				return message.CannotApply(ids, err)
 			}

@@ -70,7 +70,8 @@ type Options struct {
 	// Schema, if set, describes the commands that the state machine can decode; see member_metadata.go.
 	Schema string
 	// CheckCommand returns an error if a state machine with the given Options.Schema could not apply cmd at the given
-	// version. It must be pure, and is set together with Schema.
+	// version. It must be pure, and is set together with Schema. An error that matches raft.ErrFormat means that cmd must
+	// not follow a configuration with that schema, even if the members have reported another schema since.
 	CheckCommand func(cmd []byte, schema string, version uint32) error
 	// Tries reports whether a state machine with the given Options.Schema tries each command while its member leads; see
 	// trials.go. It must be pure. Nil means that none does.
