@@ -25,7 +25,8 @@ import (
 // repeatedly while the deadline is in the past, so each call may do a part of the work, such as the first thousand
 // items. If the alarm stays overdue for a minute, node.Node.Health warns.
 //
-// With the option [Atomic], an alarm that would panic does not ring. node.Node.Health warns, and other commands go on.
+// With the option [Atomic], an alarm that would panic, or leave a duplicate in a [Unique] index, does not ring.
+// node.Node.Health warns, and other commands go on.
 //
 // Alarm returns the command for use in tests. It does nothing unless the alarm is due. Alarm treats its name and
 // options as [Command] does, and panics in the same cases.

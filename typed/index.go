@@ -33,9 +33,10 @@ type IndexOf[I, S any, K mapKey, V any] struct {
 // is the value itself.
 //
 //   - For a compound key, list several fields, such as "Owner, Added". I is then a struct with one field for each, in
-//     the same order.
+//     the same order. Give them the same names too, so that Index notices when their order changes.
 //   - If a field is a slice, or is in the elements of one, the value has a key for each element. An index can have only
-//     one slice.
+//     one slice. Each of those keys holds a copy of the other fields and of the Map's key. If these have more than 256
+//     bytes, and their copies more than 1 MiB, an [Atomic] command is refused like one that panics.
 //   - If a field is a nil pointer, or is behind one, the value has no key. [Where] leaves out other values.
 //
 // The fields may have the types that the keys of a Map may have, or be a []byte or a type with MarshalBinary, which are
@@ -94,7 +95,7 @@ func (x *IndexOf[I, S, K, V]) Get(state *S, key I) (value V, ok bool) {
 }
 
 // Range yields the entries of the Map whose keys in the index are in r, in the order of those keys, and then in that of
-// the Map. An entry that has several keys in r is yielded once.
+// the Map. It yields the Map's key, not the index's. An entry that has several keys in r is yielded once.
 //
 // The loop may change the Map. It skips the keys that entries have gained or lost since it began.
 func (x *IndexOf[I, S, K, V]) Range(state *S, r Range[I]) iter.Seq2[K, V] {

@@ -91,6 +91,17 @@ func (r *registry) addIndex(spec pack.IndexSpec, state any, m reflect.Value, opt
 	return index, f.at, nil
 }
 
+// limitIndexSizes makes a command panic instead of exhausting the memory with an index. Only a trial may call it, before
+// and after the command's method, because members may declare different indexes.
+func (t *stateType) limitIndexSizes(state any) {
+	if !t.indexed {
+		return
+	}
+	for _, f := range t.mapFields {
+		f.in(state).LimitSizes(&f.indexes)
+	}
+}
+
 // settleIndexes must be called after each command, and on each new or restored state. It builds the indexes that the
 // state lacks, so that queries never have to. It returns an error if the command has left a duplicate in a unique
 // index.

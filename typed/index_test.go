@@ -2,6 +2,7 @@ package typed_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -239,6 +240,41 @@ func TestChangedIndexIsRefusedByTheVersionGate(t *testing.T) {
 	})
 }
 
+// The members report the new definition before the configuration has it. A command in between would stop them all.
+func TestIndexChangesWhileAllMembersAreDown(t *testing.T) {
+	release := func(field string) rosterApp {
+		app := typed.New[roster]()
+		typed.Index[string](app, "login", players, field)
+		return rosterApp{app, typed.Command(app, "put", (*roster).put)}
+	}
+	byMail, byNick := release("Mail"), release("Nick")
+	// Whether a command arrives in that moment depends on the scheduler.
+	for range 4 {
+		bubble.Test(t, func(t *testing.T) {
+			g := startCrew(t, byMail.NewMachine, 0)
+			for i := range g.nodes {
+				g.stop(i)
+			}
+			g.start(byNick.NewMachine, 0, 1, 2)
+
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			var all sync.WaitGroup
+			for _, n := range g.nodes {
+				all.Go(func() {
+					if _, err := byNick.put.Do(ctx, n, nil); err != nil && !errors.Is(err, raft.ErrVersion) {
+						t.Error(err)
+					}
+				})
+			}
+			all.Wait()
+
+			g.requireSound()
+			require.NoError(t, byNick.give(t, g.nodes[0], "bob", "b@"))
+		})
+	}
+}
+
 func TestReorderedKeyFieldsAreRefusedByTheVersionGate(t *testing.T) {
 	type (
 		counts[K comparable] struct{ Counts typed.Map[K, int] }
@@ -305,6 +341,7 @@ func TestIndexIsRefusedWhereItWouldNotWork(t *testing.T) {
 			Derived typed.Map[int, record] `codec:"-"`
 		}
 		twoStrings struct{ A, B string }
+		tagAndName struct{ Tag, Name string }
 	)
 	records := func(s *state) *typed.Map[int, record] { return &s.Records }
 	app := func() *typed.App[state] { return typed.New[state]() }
@@ -327,6 +364,7 @@ func TestIndexIsRefusedWhereItWouldNotWork(t *testing.T) {
 		{"it lists 2 fields, and its key, a string, has 1", index("Name, Age")},
 		{"float64 can't be a key", func() { typed.Index[float64](app(), "x", records, "Score") }},
 		{"Ports.Number is in a second slice", func() { typed.Index[twoStrings](app(), "x", records, "Tags, Ports.Number") }},
+		{`the key has the field Name in the place of "Tags"`, func() { typed.Index[tagAndName](app(), "x", records, "Name, Tags") }},
 		{`Where("Home") needs a field`, index("Name", typed.Where("Home"))},
 		{`Where("Ports.UDP") needs a field`, index("Name", typed.Where("!Ports.UDP"))},
 		{"Unique needs the option typed.Atomic", index("Name", typed.Unique())},
@@ -398,6 +436,7 @@ func TestRangesOfStringKeys(t *testing.T) {
 	require.Equal(t, []string{"a\xff", "ab", "a\x00", "a"}, keysIn(m.Range(typed.Prefix("a").Reverse())))
 	require.Equal(t, []string{"\xff\xff", "\xff"}, keysIn(m.Range(typed.Prefix("\xff").Reverse())))
 	require.Equal(t, []string{"a\x00", "ab"}, keysIn(m.Range(typed.Prefix("a").From("a\x00").Before("ac"))))
+	require.Equal(t, []string{"ab"}, keysIn(m.Range(typed.Range[string]{}.From("ab").Before("ac").From("").Before("c"))))
 	require.Len(t, keysIn(m.Range(typed.Prefix(""))), m.Len())
 	require.Empty(t, keysIn(m.Before("")))
 }
@@ -416,7 +455,7 @@ func TestCursorServesOnlyItsOwnListing(t *testing.T) {
 	r, byMail := pagedRoster()
 	listing := typed.Equal("a@")
 	cursor := must(byMail.Page(r, listing, "", 2)).Next
-	require.Equal(t, typed.Cursor("AWFAAAEyLz8mSt7T5w"), cursor, "clients keep cursors across upgrades")
+	require.Equal(t, typed.Cursor("AWFAAAEyLz8mqGhsNg"), cursor, "clients keep cursors across upgrades")
 	require.Equal(t, string(cursor), url.QueryEscape(string(cursor)))
 	require.Equal(t, typed.Page[player]{Items: []player{{Name: "4/?&", Mail: "a@"}}}, must(byMail.Page(r, listing, cursor, 1)))
 
@@ -433,6 +472,23 @@ func TestCursorServesOnlyItsOwnListing(t *testing.T) {
 	refused(byMail.Page(r, listing.Reverse(), cursor, 2))
 	refused(r.Players.Page(listing, cursor, 2))
 	refused(byMail.Page(r, listing, "", 0))
+}
+
+func TestCursorIsRefusedAfterTheKeysGetASign(t *testing.T) {
+	var before typed.Map[uint32, int]
+	var after typed.Map[int64, int]
+	var wider typed.Map[uint64, int]
+	for i := range 3 {
+		before.Set(uint32(i), i)
+		after.Set(int64(i), i)
+		wider.Set(uint64(i), i)
+	}
+	cursor := must(before.Page(typed.Range[uint32]{}, "", 2)).Next
+
+	_, err := after.Page(typed.Range[int64]{}, cursor, 2)
+
+	require.ErrorIs(t, err, typed.ErrPage)
+	require.Equal(t, []int{2}, must(wider.Page(typed.Range[uint64]{}, cursor, 2)).Items)
 }
 
 func FuzzPageCursor(f *testing.F) {

@@ -2,6 +2,7 @@ package typed
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
@@ -31,15 +32,15 @@ func Leading[K any](key K, n int) Range[K] {
 	return Range[K]{keys: pack.Range{Like: &key, Match: pack.MatchLeading, Leading: n}}
 }
 
-// From returns r with the lower bound first, which is included.
+// From returns r without the keys that are less than first.
 func (r Range[K]) From(first K) Range[K] {
-	r.keys.From = &first
+	r.keys.From = append(slices.Clip(r.keys.From), &first)
 	return r
 }
 
-// Before returns r with the upper bound limit, which is not included.
+// Before returns r without limit and the keys that are greater.
 func (r Range[K]) Before(limit K) Range[K] {
-	r.keys.Before = &limit
+	r.keys.Before = append(slices.Clip(r.keys.Before), &limit)
 	return r
 }
 

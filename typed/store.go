@@ -211,7 +211,7 @@ func (m *store) run(e *raft.Entry, c *envelope) ([]byte, error) {
 func (m *store) isStandalone() bool { return m.id == "" && m.version.Load() == unknownVersion }
 
 // call runs the method of a command. If enforceUnique is set, a command that leaves a duplicate in a unique index is
-// refused.
+// refused, and one that would make an index huge panics.
 //
 // Only a trial may set enforceUnique, and its refusal must be recorded in the entry. Members may declare different
 // indexes, so they would diverge if each checked a committed entry for itself.
@@ -226,11 +226,17 @@ func (m *store) call(e *raft.Entry, c *envelope, enforceUnique bool) ([]byte, er
 		return nil, errOtherCodec
 	}
 	given := raft.Entry{Term: e.Term, Index: e.Index, Kind: e.Kind, Time: e.Time.UTC()}
+	if enforceUnique {
+		m.app.state.limitIndexSizes(m.state)
+	}
 	reply, err := command.run(m.state, given, c.arg, m.localTimes)
 	if err != nil {
 		return nil, fmt.Errorf("the argument of %q: %w", c.name, err)
 	}
 	m.app.state.makeMaps(m.state)
+	if enforceUnique {
+		m.app.state.limitIndexSizes(m.state)
+	}
 	if duplicate := m.app.state.settleIndexes(m.state); duplicate != nil && enforceUnique && reply[0] != replyRefusal {
 		reply = command.refusalReply(duplicate)
 	}

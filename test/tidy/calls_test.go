@@ -35,10 +35,11 @@ var mayPanic = allowance{
 	"typed/log.go:Log.Append":           "it says so; the command must not go on without its event",
 	"typed/internal/pack/table.go:must": "Map.Set says so; the command must not go on",
 
-	"typed/index.go:Index":                       "a mistake in the program, found when it starts",
-	"typed/internal/pack/key.go:keyTypeOf":       "only for a Map outside a state, which New has not checked",
-	"typed/internal/pack/key.go:marshaledKey":    "like Map.Set, a lookup can't go on if MarshalBinary fails",
-	"typed/internal/pack/range.go:Range.leading": "typed.Leading says so",
+	"typed/index.go:Index":                         "a mistake in the program, found when it starts",
+	"typed/internal/pack/index.go:Index.checkSize": "only in a trial, which then refuses the command",
+	"typed/internal/pack/key.go:keyTypeOf":         "only for a Map outside a state, which New has not checked",
+	"typed/internal/pack/key.go:marshaledKey":      "like Map.Set, a lookup can't go on if MarshalBinary fails",
+	"typed/internal/pack/range.go:Range.leading":   "typed.Leading says so",
 
 	"typed/internal/pack/table.go:Table.checkWrite": "a query's mistake, which reaches its caller",
 	"rafttest/text.go:textWriter.value":             "passes on what is no fault of memory",

@@ -78,12 +78,28 @@ func CompileIndex(spec IndexSpec) (*Index, error) {
 			return nil, err
 		}
 	}
+	if err := x.key.checkOrder(spec.Fields); err != nil {
+		return nil, err
+	}
 	for _, name := range spec.Where {
 		if err := x.addCondition(root, name); err != nil {
 			return nil, err
 		}
 	}
 	return x, nil
+}
+
+// checkOrder returns an error if the names of the key's fields show that they are in another order than the listed
+// fields of the value. If their types are the same, nothing else would reveal that, and lookups would swap them.
+func (k *keyType) checkOrder(fields []string) error {
+	for i, part := range k.parts {
+		matches := func(path string) bool { return strings.HasSuffix("."+path, "."+part.goName) }
+		if part.goName != "" && !matches(fields[i]) && slices.ContainsFunc(fields, matches) {
+			return fmt.Errorf("the key has the field %s in the place of %q: give the key's fields the order of the "+
+				"listed ones", part.goName, fields[i])
+		}
+	}
+	return nil
 }
 
 // addColumn makes the named field of the root value the next part of the key. That part has the type want.
@@ -302,14 +318,56 @@ func (r *route) isSet(value []byte) bool {
 	return true
 }
 
+// Each position of a value repeats the Map's key, and the fields that are not in the slice. The memory for a value can
+// thus grow with the square of its size. [Index.checkSize] accepts a value that stays within either of these limits on
+// the repeated bytes.
+const maxRepeatedPerKey, maxRepeatedPerValue = 256, 1 << 20
+
+// checkSize panics if the positions of a value would need far more memory than the value itself.
+func (x *Index) checkSize(key string, value []byte) {
+	if x.list == nil {
+		return
+	}
+	repeated := uint64(len(key))
+	for i := range x.columns {
+		if c := &x.columns[i]; !c.inList {
+			it, _, _ := c.find(value)
+			repeated += uint64(len(it.data))
+		}
+	}
+	list, _, _ := x.list.find(value)
+	if repeated > maxRepeatedPerKey && repeated*list.number > maxRepeatedPerValue {
+		panic(fmt.Sprintf("typed: the index %q would copy %d bytes into each of %d keys; limit the slice or the texts",
+			x.name, repeated, list.number))
+	}
+}
+
 // Indexes lists the indexes of one field of a state. Each field that is a typed.Map has its own, even an empty one.
 type Indexes []*Index
+
+// LimitSizes makes [Table.Set] panic for a value that would take too much memory in an index, until the next call of
+// [Table.Settle]. If a command has assigned the table to the field, LimitSizes checks all its values at once.
+func (t *Table) LimitSizes(field *Indexes) {
+	t.limits = field
+	if t.indexes == field || t.tree == nil || len(*field) == 0 {
+		return
+	}
+	for e := range t.tree.Entries() {
+		field.checkSize(e.Key(), e.Value())
+	}
+}
+
+func (all Indexes) checkSize(key string, value []byte) {
+	for _, x := range all {
+		x.checkSize(key, value)
+	}
+}
 
 // Settle ends a command, or the loading of a state. It builds those of the field's indexes that the table lacks, as it
 // does after an assignment to the field. It returns a unique index in which the command has left a duplicate, or nil.
 func (t *Table) Settle(field *Indexes) (violated *Index) {
 	assigned := t.indexes != field
-	t.indexes = field
+	t.indexes, t.limits = field, nil
 	if t.tree == nil {
 		return nil
 	}

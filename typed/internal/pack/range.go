@@ -16,8 +16,9 @@ type Range struct {
 	Like  any
 	Match Match
 	// Leading is the number of fields that [MatchLeading] compares.
-	Leading      int
-	From, Before any
+	Leading int
+	// From and Before hold the lower and the upper bounds, which all apply.
+	From, Before []any
 	Reverse      bool
 }
 
@@ -36,11 +37,11 @@ const (
 // span returns the positions that r selects in the index x, or the keys that it selects in a table if x is nil.
 func (r Range) span(x *Index) btree.Span {
 	span := r.matching(x)
-	if r.From != nil {
-		span.StartAt(positionOf(x, r.From))
+	for _, first := range r.From {
+		span.StartAt(positionOf(x, first))
 	}
-	if r.Before != nil {
-		span.StopAt(positionOf(x, r.Before))
+	for _, limit := range r.Before {
+		span.StopAt(positionOf(x, limit))
 	}
 	return span
 }
@@ -89,27 +90,41 @@ func positionOf(x *Index, key any) string {
 // Range decodes each entry that r selects into *key and *value, and calls yield. It reads the index x, or the table
 // itself if x is nil. See [btree.Tree.Range] for the effect of changes during the iteration.
 func (t *Table) Range(x *Index, r Range, key, value any, yield func() bool) {
-	span := r.span(x)
-	t.scan(x, span, span, func(_, stored string, b []byte) bool {
+	t.scan(x, r, nil, func(_, stored string, b []byte) bool {
 		t.load(stored, b, key, value)
 		return yield()
 	})
 }
 
-// scan yields the entries at the positions in rest, which is the part of the span whole that has not been visited yet.
-// If an entry has several positions in whole, it is yielded only at the first.
-func (t *Table) scan(x *Index, whole, rest btree.Span, yield func(position, key string, value []byte) bool) {
+// scan yields the entries that r selects, and their positions. If after is not nil, it begins after that position. An
+// entry that has several positions in r is yielded only at the first.
+func (t *Table) scan(x *Index, r Range, after *string, yield func(position, key string, value []byte) bool) {
+	whole := r.span(x)
+	rest := whole
+	if after != nil {
+		rest.SkipThrough(*after)
+	}
 	switch {
 	case t.tree == nil:
 	case x == nil:
 		t.tree.Range(rest, func(key string, value []byte) bool { return yield(key, key, value) })
 	default:
 		index := t.tree.Index(x)
+		mayRepeat := x.list != nil && (r.Like == nil || r.Match != MatchEqual)
+		// Calling IsFirst at every position would take quadratic time for a value with many keys. It would also miss a
+		// repetition after yield has removed the value's first key.
+		seen := map[string]bool{}
 		index.Range(rest, func(position string, value []byte) bool {
-			if x.list != nil && !index.IsFirst(whole, position, value) {
-				return true
-			}
 			_, key := x.Split(position)
+			if mayRepeat {
+				if seen[key] {
+					return true
+				}
+				seen[key] = true
+				if after != nil && !index.IsFirst(whole, position, value) {
+					return true
+				}
+			}
 			return yield(position, key, value)
 		})
 	}
@@ -129,17 +144,17 @@ func (t *Table) Page(x *Index, r Range, cursor string, limit int, key, value any
 	if limit < 1 {
 		return "", fmt.Errorf("the limit is %d, and must be at least 1", limit)
 	}
-	whole, listing := r.span(x), r.listing(x)
-	rest := whole
+	listing := r.listing(x, reflect.TypeOf(key).Elem())
+	var after *string
 	if cursor != "" {
 		position, err := decodeCursor(cursor, listing)
 		if err != nil {
 			return "", err
 		}
-		rest.SkipThrough(position)
+		after = &position
 	}
 	var last string
-	t.scan(x, whole, rest, func(position, stored string, b []byte) bool {
+	t.scan(x, r, after, func(position, stored string, b []byte) bool {
 		if limit == 0 {
 			next = encodeCursor(last, listing)
 			return false
@@ -154,17 +169,22 @@ func (t *Table) Page(x *Index, r Range, cursor string, limit int, key, value any
 }
 
 // listing returns a checksum of all that must stay the same from one page to the next. It leaves out the bounds From
-// and Before, which may move, as "before now" does.
-func (r Range) listing(x *Index) uint32 {
+// and Before, which may move, as "before now" does. It covers the kinds of all fields in a position, because a release
+// may widen a uint32 to an int64, which is encoded differently.
+func (r Range) listing(x *Index, mapKey reflect.Type) uint32 {
 	span := r.matching(x)
 	b := appendBoolKey(appendTextKey(make([]byte, 0, 128), span.From), span.Descending)
 	if x != nil {
-		b = appendTextKey(b, x.name)
-		for i := range x.key.parts {
-			b = appendTextKey(b, string(kinds[x.key.parts[i].typ.form]))
-		}
+		b = x.key.appendKinds(appendTextKey(b, x.name))
 	}
-	return crc32.ChecksumIEEE(b)
+	return crc32.ChecksumIEEE(keyTypeOf(mapKey).appendKinds(b))
+}
+
+func (k *keyType) appendKinds(b []byte) []byte {
+	for i := range k.parts {
+		b = appendTextKey(b, string(kinds[k.parts[i].typ.form]))
+	}
+	return b
 }
 
 // cursorVersion is the first byte of a decoded cursor. The last position of the previous page and a checksum follow.

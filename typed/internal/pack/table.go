@@ -26,6 +26,8 @@ type Table struct {
 	// indexes belongs to the field of the state in which the table was at the end of the last command. It reveals that
 	// a command has assigned another table to a field; see [Table.Settle].
 	indexes *Indexes
+	// limits holds the indexes for which Set checks the size of a value, or is nil; see [Table.LimitSizes].
+	limits *Indexes
 }
 
 // IsTable reports whether t is a typed.Map.
@@ -111,7 +113,11 @@ func (t *Table) Set(key, value any) {
 	b, _, err := valueTypeOf(value).stored(make([]byte, 0, 256), reflect.ValueOf(value).Elem())
 	must(err)
 	t.Make()
-	t.tree.Set(treeKey(reflect.ValueOf(key).Elem()), b)
+	stored := treeKey(reflect.ValueOf(key).Elem())
+	if t.limits != nil {
+		t.limits.checkSize(stored, b)
+	}
+	t.tree.Set(stored, b)
 	t.report(key, value, true)
 }
 
