@@ -13,6 +13,7 @@ import (
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -27,6 +28,9 @@ func (r *rig) unready() []raft.PeerID {
 		return w.Code == http.StatusOK
 	})
 }
+
+// isCutOff reports whether package service would make the clients of a process reconnect.
+func (r *rig) isCutOff(id raft.PeerID) bool { return clusterhealth.Unwrap(r.up[id]).CutOff(r.minute()) }
 
 func (r *rig) awaitUnready(ids ...raft.PeerID) {
 	r.t.Helper()
@@ -150,8 +154,11 @@ func TestAProcessThatReachesNobodyIsUnready(t *testing.T) {
 		w.awaitUnready()
 		w.net.Partition([]string{rigAddr("n4")})
 		w.awaitUnready("n4")
+		require.True(t, w.isCutOff("n4"))
+		require.False(t, w.isCutOff("n1"))
 		w.net.Heal()
 		w.awaitUnready()
+		require.False(t, w.isCutOff("n4"))
 	})
 }
 

@@ -50,6 +50,11 @@ func (c operated) Ready(ctx context.Context) error {
 	return err
 }
 
+// CutOff implements [clusterhealth.Cluster].
+func (c operated) CutOff(ctx context.Context) bool {
+	return c.life.Err() != nil || c.repairLoop.CutOff(ctx)
+}
+
 func (c *Cluster) fillingPath() string { return filepath.Join(c.hostOpts.Dir, "filling") }
 
 // beginFilling reports whether this process started without replicas and has never been ready since. A marker file

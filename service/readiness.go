@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 )
 
 // A load balancer sends no new connection to an unready member, but leaves the open ones alone. So the member itself
@@ -22,7 +24,7 @@ const (
 
 var errUnready = errors.New("this member is not ready, so it may be missing events")
 
-// readiness has the result of the server's checks of /raft/readyz. The zero value is ready.
+// readiness has the result of the server's checks of its own readiness. The zero value is ready.
 type readiness struct {
 	failing atomic.Bool
 
@@ -32,9 +34,20 @@ type readiness struct {
 	cancelFeeds context.CancelFunc
 }
 
-// watchReadiness checks /raft/readyz until ctx ends. While that probe fails, the server keeps no connection alive, and
-// ends its feeds after each check.
-func (s *Server) watchReadiness(ctx context.Context) {
+// shedsClients reports whether clients would be better off with another member.
+func (s *Server) shedsClients(ctx context.Context, b Backend) bool {
+	// A single replica can make a cluster's process unready. That process still serves every group, through other replicas
+	// if need be, so one broken tenant must not end the connections and feeds of the rest.
+	if process, ok := b.(clusterhealth.Holder); ok {
+		return clusterhealth.Unwrap(process).CutOff(ctx)
+	}
+	// A program that has not mounted the admin routes has no probe.
+	return s.admin.Load() != nil && s.probe(ctx, "/readyz").Error != ""
+}
+
+// watchReadiness calls [Server.shedsClients] until ctx ends. While the answer is yes, the server keeps no connection
+// alive, and ends its feeds after each check.
+func (s *Server) watchReadiness(ctx context.Context, b Backend) {
 	for failures := 0; ; {
 		select {
 		case <-time.After(readinessPause):
@@ -42,8 +55,7 @@ func (s *Server) watchReadiness(ctx context.Context) {
 			return
 		}
 		failures++
-		// A program that has not mounted the admin routes has no probe.
-		if s.admin.Load() == nil || s.probe(ctx, "/readyz").Error == "" {
+		if !s.shedsClients(ctx, b) {
 			failures = 0
 		}
 		if ctx.Err() != nil {

@@ -2,12 +2,14 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,10 +17,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/client"
+	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
+	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
 )
 
@@ -61,7 +69,12 @@ func behindBalancer(t *testing.T, test func(*testing.T, *balanced)) {
 }
 
 func (b *balanced) serve(id raft.PeerID) {
-	n, mux := b.Node(id), http.NewServeMux()
+	n := b.Node(id)
+	b.serveBackend(n, n, func(o ...admin.Option) http.Handler { return admin.Handler(n, o...) })
+}
+
+func (b *balanced) serveBackend(backend Backend, n typed.Target, newAdmin func(...admin.Option) http.Handler) {
+	mux := http.NewServeMux()
 	mux.HandleFunc("POST /{text}", func(w http.ResponseWriter, r *http.Request) {
 		result, err := pinNote.Do(r.Context(), n, r.PathValue("text"), Key(r, ""))
 		Reply(w, result, err)
@@ -75,13 +88,13 @@ func (b *balanced) serve(id raft.PeerID) {
 	s.streams, s.endStreams = context.WithCancel(context.Background())
 	s.http = &http.Server{Handler: s.handler(), ConnContext: withConn, Protocols: b.protocols}
 	s.guard = sync.OnceValue(s.newGuard)
-	s.HandleAdmin(func(o ...admin.Option) http.Handler { return admin.Handler(n, o...) })
+	s.HandleAdmin(newAdmin)
 	go func() {
 		defer close(s.ended)
 		s.cause = s.http.Serve(s.listener)
 	}()
 	var serving sync.WaitGroup
-	serving.Go(func() { assert.NoError(b.t, s.serve(b.t.Context(), n, mux, func() error { return nil })) })
+	serving.Go(func() { assert.NoError(b.t, s.serve(b.t.Context(), backend, mux, func() error { return nil })) })
 	b.t.Cleanup(serving.Wait)
 	b.servers = append(b.servers, s)
 }
@@ -182,6 +195,24 @@ func TestAFeedLeavesAMemberThatIsCutOff(t *testing.T) {
 	})
 }
 
+func TestAnElectionEndsNoConnectionOrFeed(t *testing.T) {
+	behindBalancer(t, func(t *testing.T, b *balanced) {
+		for range 5 {
+			leader := b.Leader()
+			b.Partition([]raft.PeerID{leader})
+			for range 30 {
+				time.Sleep(500 * time.Millisecond)
+				for i, s := range b.servers {
+					id := raft.PeerID(fmt.Sprint("n", i+1))
+					require.False(t, id != leader && s.readiness.failing.Load(), id)
+				}
+			}
+			b.Heal()
+			time.Sleep(10*time.Second + 300*time.Millisecond)
+		}
+	})
+}
+
 // A member that has diverged, for instance, is unready although its feeds work.
 func TestAnUnreadyMemberEndsAFeedThatStillWorks(t *testing.T) {
 	behindBalancer(t, func(t *testing.T, b *balanced) {
@@ -195,5 +226,67 @@ func TestAnUnreadyMemberEndsAFeedThatStillWorks(t *testing.T) {
 		text, err := io.ReadAll(response.Body)
 		require.NoError(t, err)
 		require.Contains(t, string(text), "event: error\ndata: {\"error\":\"this member is not ready")
+	})
+}
+
+// brittle is a state machine that panics at its next command once it is told to.
+type brittle struct {
+	fsm.StateMachine
+	breaks *atomic.Bool
+}
+
+func (m brittle) Unwrap() fsm.StateMachine { return m.StateMachine }
+
+func (m brittle) Apply(e raft.Entry) any {
+	if m.breaks.Load() {
+		panic("a fault of the test")
+	}
+	return m.StateMachine.Apply(e)
+}
+
+func TestOneFailedReplicaEndsNoFeedOfAnotherGroup(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		var breaks atomic.Bool
+		var processes []*cluster.Cluster
+		network, seeds := transport.NewNetwork(1), []string{"n1:1", "n2:1", "n3:1"}
+		for _, addr := range seeds {
+			host := node.HostOptions{ID: raft.PeerID(addr[:2]), Dir: t.TempDir(), Transport: network.Transport(addr), Logger: quiet}
+			process, err := cluster.Start(t.Context(), host, bulletins, cluster.Options{
+				Seeds: seeds, Admit: autopilot.AdmitAll, Bootstrap: node.BootstrapIfEmpty,
+				Configure: func(name string, o *node.Options) {
+					if name == "broken" && host.ID == "n1" {
+						o.StateMachine = brittle{o.StateMachine, &breaks}
+					}
+				}})
+			require.NoError(t, err)
+			t.Cleanup(func() { assert.NoError(t, errors.Join(process.Stop(context.Background()), host.Transport.Close())) })
+			processes = append(processes, process)
+		}
+		first := processes[0]
+		time.Sleep(10 * time.Second)
+		require.NoError(t, errors.Join(first.Create(t.Context(), "sound"), first.Create(t.Context(), "broken")))
+		b := &balanced{t: t, protocols: new(http.Protocols)}
+		b.protocols.SetHTTP1(true)
+		b.serveBackend(first, first.Group("sound"), func(o ...admin.Option) http.Handler { return admin.ClusterHandler(first, o...) })
+		time.Sleep(10 * time.Second)
+		response, err := b.ordinaryClient().Get("http://q/watch")
+		require.NoError(t, err)
+		defer response.Body.Close()
+		ended := make(chan string, 1)
+		go func() {
+			text, _ := io.ReadAll(response.Body)
+			ended <- string(text)
+		}()
+
+		breaks.Store(true)
+		_, _ = pinNote.Do(t.Context(), processes[1].Group("broken"), "note") // the failing replica may lead
+		time.Sleep(30 * time.Second)
+		require.Contains(t, b.servers[0].probe(t.Context(), "/readyz").Error, "miss this process")
+		require.Empty(t, ended)
+
+		network.Partition(seeds[:1])
+		time.Sleep(30 * time.Second)
+		require.Len(t, ended, 1, "a process that is cut off ends its feeds")
 	})
 }

@@ -245,7 +245,8 @@ func (c *Config) requestContext(ctx context.Context) (context.Context, context.C
 // After a graceful shutdown it returns nil. Call it once.
 //
 // Whenever /raft/readyz has failed for a few seconds, the server closes each connection after its response, and ends
-// the streams of [Events]. So the clients of a load balancer leave a member that is cut off.
+// the streams of [Events]. So the clients of a load balancer leave a member that is cut off. A cluster's process does
+// not do so if it is unready only because single groups miss it.
 func (s *Server) Serve(ctx context.Context, b Backend, routes http.Handler) error {
 	return s.serve(ctx, b, routes, func() error { return stop(b.Stop) })
 }
@@ -263,7 +264,7 @@ func (s *Server) serve(
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	if !s.config.Node.Witness {
-		watcher.Go(func() { s.watchReadiness(watching) })
+		watcher.Go(func() { s.watchReadiness(watching, b) })
 	}
 	err = s.await(ctx, b)
 	endWatching()

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"context"
+	"errors"
 	"net/url"
 	"slices"
 	"sync"
@@ -58,6 +59,16 @@ func (m *Loop) Ready(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.verdict
+}
+
+// CutOff reports whether this process is unready because it has lost touch with the cluster. While its replica of the
+// directory group works, the answer takes no look at the other groups, and sends nothing.
+func (m *Loop) CutOff(ctx context.Context) bool {
+	if n := m.Member(); n != nil && m.describe(n, true).Condition == Working {
+		return false
+	}
+	err := m.Ready(ctx)
+	return errors.Is(err, errUnjoined) || errors.Is(err, errNoLeader) || errors.Is(err, errCutOff)
 }
 
 // check runs one readiness check and stores the result. It needs no context, because closing the RPC endpoint cancels

@@ -42,6 +42,8 @@ type Cluster interface {
 	Lookup(name string) (adminjson.ClusterGroup, bool)
 	// Ready returns why this process is not ready, or nil.
 	Ready(ctx context.Context) error
+	// CutOff reports whether this process is unready as a whole, and not just because single groups miss it.
+	CutOff(ctx context.Context) bool
 	// RepairStatus returns nil unless this is the process that repairs the cluster.
 	RepairStatus() *RepairStatus
 
