@@ -113,7 +113,12 @@ func (r *request) printDirectory(d *datadir.Stopped) error {
 		return err
 	}
 	r.note("the state of group %s on member %s after entry %d", d.Member.Group, d.Member.ID, last)
-	if proven := max(d.Committed(), p.start.Last.Index); proven < last {
+	switch proven := max(d.Committed(), p.start.Last.Index); {
+	case proven >= last:
+	// Don't advise leaving the entries out: in a recovery, that would lose acknowledged writes.
+	case r.backup != "" && last < d.Last.Index:
+		r.note("if entry %d has taken effect, then all entries in this state are committed", last+1)
+	default:
 		r.note("the directory can't prove that entries %d to %d are committed: the group may have replaced the last of "+
 			"them, and may have later ones. To leave them out, use --before %[1]d", proven+1, last)
 	}
@@ -139,6 +144,11 @@ func (r *request) replayTo(d *datadir.Stopped, last raft.Index) (p *replay, err 
 	if t := r.before.time; !t.IsZero() && !p.start.Time.Before(t) {
 		return nil, fmt.Errorf("%w: the state after entry %d is already of %s. %s", raft.ErrCompacted, p.start.Last.Index,
 			formatTime(p.start.Time), available(d))
+	}
+	// A wrong year or zone would otherwise give the empty state, and its restore would delete everything.
+	if r.before.precedesLog && p.start.Time.IsZero() {
+		return nil, fmt.Errorf("the group had no state before %s: check the time and its zone. %s",
+			formatTime(r.before.time), available(d))
 	}
 	return p, d.Entries(p.start.Last.Index+1, last, func(e *raft.Entry) error {
 		_, err := p.apply(e)

@@ -173,10 +173,11 @@ func (r *request) parse(args []string) error {
 	return nil
 }
 
-// setFile rejects an empty name. Otherwise an unset shell variable would make "--backup" print the whole state.
+// setFile rejects a name that is empty, or is the next flag. Otherwise an unset shell variable would make "--backup" print
+// the whole state, or swallow "--before=ENTRY" and so save the mistake too.
 func setFile(name *string) func(string) error {
 	return func(text string) error {
-		if text == "" {
+		if text == "" || (text != "-" && strings.HasPrefix(text, "-")) {
 			return errors.New("need the name of a file")
 		}
 		*name = text

@@ -15,6 +15,8 @@ import (
 type point struct {
 	index raft.Index
 	time  time.Time
+	// precedesLog is true if no entry of the log has an earlier time.
+	precedesLog bool
 }
 
 func (p *point) set(text string) error {
@@ -48,7 +50,7 @@ func (r *request) resolveTimes(d *datadir.Stopped) error {
 		p.index = d.Last.Index + 1
 		err := d.Entries(d.First, d.Last.Index, func(e *raft.Entry) error {
 			if !e.Time.Before(p.time) {
-				p.index = e.Index
+				p.index, p.precedesLog = e.Index, latest.IsZero()
 				return errFound
 			}
 			if e.Time.After(latest) {

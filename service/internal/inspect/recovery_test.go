@@ -73,6 +73,24 @@ func TestRecoveredBackupRepeatsNoIndex(t *testing.T) {
 	})
 }
 
+func TestRecoveryDoesNotLeadToTheEmptyState(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a, dir := newShop(), t.TempDir()
+		tooEarly := time.Now().Add(-time.Hour).Format(time.RFC3339)
+		n := start(t, a.App, dir)
+		do(t, n, a.add.Encode("tea"))
+		mistake := do(t, n, a.sell.Encode("tea"))
+		require.NoError(t, n.Stop(t.Context()))
+
+		require.ErrorContains(t, a.inspect("state", dir, "--before", tooEarly, "--backup", "-").err, "check the time and its zone")
+		require.NoError(t, a.inspect("log", dir, "--from", tooEarly).err)
+
+		o := a.inspect("state", dir, "--before", mistake, "--backup", "-")
+		require.NoError(t, o.err)
+		require.NotContains(t, o.stderr, "To leave them out")
+	})
+}
+
 func TestLogContinuesAnOlderBackup(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a, dir := newShop(), t.TempDir()
@@ -122,6 +140,7 @@ func TestLogContinuesAnOlderBackup(t *testing.T) {
 			{[]any{"--before", "2027-01-04T15:30:00"}, "a time with its zone"},
 			{[]any{"--backup", base}, "exists already"},
 			{[]any{"--backup", ""}, "need the name of a file"},
+			{[]any{"--base", "--before=5"}, "need the name of a file"},
 		} {
 			file := filepath.Join(t.TempDir(), "new")
 			o := a.inspect(append([]any{"state", dir, "--backup", file}, c.args...)...)
