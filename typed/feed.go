@@ -209,9 +209,9 @@ func (f *FeedOf[T]) decode(encoded []Event[[]byte], history string) ([]Event[T],
 // context is canceled after a minute, or when the member loses leadership. Events may also be repeated after an
 // election, and a former leader's last call may arrive late. A repeated event has the same [Event].Cursor.
 //
-// The events of one command come in one call, unless that call keeps failing. After every third failure, the function
-// gets the command's first event alone, without a pause. If that succeeds, the rest follows in parts, and [Event].More
-// marks each part but the last. [FeedOf.DeliverWhole] forbids that.
+// The events of one command come in one call, unless that call keeps failing. After three failures, or twelve if an
+// outage is the likelier cause, the function gets the command's first event alone. If that succeeds, the rest follows in
+// parts, and [Event].More marks each part but the last. [FeedOf.DeliverWhole] forbids that.
 //
 // After a backup is restored, alarms may fire again and clients may repeat commands. The resulting events have new
 // cursors, and a new [Event].History reveals the restore. For an effect that must happen only once, such as a payment,

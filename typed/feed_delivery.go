@@ -28,8 +28,15 @@ func indexOfDelivery(all []destination, name string) int {
 // connection.
 const sendTimeout = time.Minute
 
-// failuresBeforeSplit is how often the events of one command must fail together before a delivery tries to split them.
-const failuresBeforeSplit = 3
+// These constants say how often the events of one command must fail together before a delivery tries to split them. An
+// outage that ends just then looks exactly like a command that is too large. So a delivery waits longer if it has a
+// reason to suspect an outage.
+const (
+	failuresBeforeSplit = 3
+	// failuresInOutage applies if the receiver has accepted a call of that size before, or has refused the first event
+	// alone. Calls that hang take a quarter of an hour to get there, and calls that fail at once about a minute.
+	failuresInOutage = 12
+)
 
 // sendGrace is how long a member waits for a user's callback to return after canceling its context.
 const sendGrace = 5 * time.Second
@@ -124,10 +131,24 @@ type delivery struct {
 	// failures counts the failed calls that began at failedAt, and had all events of one command and no others.
 	failures int
 	failedAt position
+	// suspectsOutage is true if the command's size does not explain those failures; see failuresInOutage.
+	suspectsOutage bool
+	// accepted has the most events and the most bytes of any successful call since the last split.
+	accepted callSize
 	// loggedSplit is true once a split has been logged in this term.
 	loggedSplit bool
 	// owed is the command that records the last sent batch as delivered. It is nil once that command has been applied.
 	owed *receipt
+}
+
+type callSize struct{ events, bytes int }
+
+func sizeOfCall(events []Event[[]byte]) callSize {
+	size := callSize{events: len(events)}
+	for i := range events {
+		size.bytes += len(events[i].Key) + len(events[i].Value)
+	}
+	return size
 }
 
 func (d *delivery) step(ctx context.Context) (time.Duration, error) {
@@ -139,13 +160,17 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	idle, err := d.attempt(ctx, false)
-	if err == nil || d.failures < failuresBeforeSplit || ctx.Err() != nil {
+	needed := failuresBeforeSplit
+	if d.suspectsOutage {
+		needed = failuresInOutage
+	}
+	if err == nil || d.failures < needed || ctx.Err() != nil {
 		return idle, err
 	}
 	// The command may be too large for the receiver, or the receiver may be down. To tell which, send the first event
 	// alone, and without a pause: an outage is unlikely to end between two calls that follow each other directly. If that
 	// call fails too, the next ones have the whole command again.
-	d.failures = 0
+	d.failures, d.suspectsOutage = 0, true
 	return d.attempt(ctx, true)
 }
 
@@ -197,9 +222,11 @@ func (d *delivery) attempt(ctx context.Context, split bool) (time.Duration, erro
 		return 0, err
 	}
 	if split {
-		more = 2
+		more, d.accepted = 2, callSize{}
 		d.logSplit(upTo)
 	}
+	size := sizeOfCall(events)
+	d.accepted = callSize{max(d.accepted.events, size.events), max(d.accepted.bytes, size.bytes)}
 	d.most, d.failures, d.owed = more, 0, new(d.feed.newReceipt())
 	d.owed.Deliveries[d.name] = upTo.cursor()
 	return 0, nil
@@ -208,12 +235,14 @@ func (d *delivery) attempt(ctx context.Context, split bool) (time.Duration, erro
 // noteFailure counts a failed call if only splitting a command could make its batch smaller.
 func (d *delivery) noteFailure(from, upTo position, events []Event[[]byte]) {
 	if from != d.failedAt {
-		d.failures, d.failedAt = 0, from
+		d.failures, d.failedAt, d.suspectsOutage = 0, from, false
 	}
 	// All events of a command have the same stamp.
 	first, _ := events[0].Cursor.position()
 	if !d.whole && len(events) > 1 && first.stamp == upTo.stamp && from.stamp != upTo.stamp {
 		d.failures++
+		size := sizeOfCall(events)
+		d.suspectsOutage = d.suspectsOutage || (size.events <= d.accepted.events && size.bytes <= d.accepted.bytes)
 	}
 }
 

@@ -181,6 +181,66 @@ func TestAnOutageSplitsNoCommand(t *testing.T) {
 	})
 }
 
+// hangsUntil returns a receiver whose calls are lost if they begin before a time, so that they wait for their deadline.
+func hangsUntil(end *atomic.Pointer[time.Time]) func(context.Context, []typed.Event[letter]) error {
+	return func(ctx context.Context, _ []typed.Event[letter]) error {
+		if at := end.Load(); at != nil && time.Now().Before(*at) {
+			<-ctx.Done()
+		}
+		return ctx.Err()
+	}
+}
+
+func TestCallsThatHangSplitNoCommandOfAnAcceptedSize(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var end atomic.Pointer[time.Time]
+		m := newMailer(t, false, hangsUntil(&end))
+		n := leaderOf(rafttest.New(t, 1, m.NewMachine, quiet, patient))
+		m.await(must(m.post.Do(t.Context(), n, mailing{Letters: 5, Bytes: 10})))
+		for outage := 30 * time.Second; outage < 12*time.Minute; outage += time.Minute {
+			end.Store(new(time.Now().Add(outage)))
+			last := must(m.post.Do(t.Context(), n, mailing{Letters: 5}))
+			time.Sleep(outage)
+			require.Zero(t, m.await(last), "after an outage of %v", outage)
+		}
+	})
+}
+
+func TestAFirstEventThatFailsAloneDelaysTheNextSplit(t *testing.T) {
+	for outage := 4 * time.Minute; outage < 15*time.Minute; outage += time.Minute {
+		bubble.Test(t, func(t *testing.T) {
+			var end atomic.Pointer[time.Time]
+			m := newMailer(t, false, hangsUntil(&end))
+			n := leaderOf(rafttest.New(t, 1, m.NewMachine, quiet, patient))
+			end.Store(new(time.Now().Add(outage)))
+			last := must(m.post.Do(t.Context(), n, mailing{Letters: 5}))
+			time.Sleep(outage)
+			require.Zero(t, m.await(last), "after an outage of %v", outage)
+		})
+	}
+}
+
+func TestACommandIsSplitAfterItsReceiverHasLoweredItsLimit(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var limit, refused atomic.Int32
+		limit.Store(20)
+		m := newMailer(t, false, func(_ context.Context, events []typed.Event[letter]) error {
+			if len(events) <= int(limit.Load()) {
+				return nil
+			}
+			refused.Add(1)
+			return errTooMany
+		})
+		n := leaderOf(rafttest.New(t, 1, m.NewMachine, quiet, patient))
+		m.await(must(m.post.Do(t.Context(), n, mailing{Letters: 20, Bytes: 10})))
+		limit.Store(10)
+		for _, want := range []int32{12, 3} {
+			m.await(must(m.post.Do(t.Context(), n, mailing{Letters: 11})))
+			require.Equal(t, want, refused.Swap(0))
+		}
+	})
+}
+
 func TestDeliverWholeNeverSplits(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var limit atomic.Int32

@@ -29,6 +29,10 @@ var typedMutants = []mutant{
 		{"part[i-1].More = true", "part[i-1].More = false"}}},
 	{"an outage splits a command", "typed/feed_delivery.go", [][2]string{
 		{"return d.attempt(ctx, true)", "sleep(ctx, maxBackoff); return d.attempt(ctx, true)"}}},
+	{"a delivery splits a command of an accepted size early", "typed/feed_delivery.go", [][2]string{
+		{"size.events <= d.accepted.events", "size.events < 0"}}},
+	{"a delivery splits early although its first event has failed", "typed/feed_delivery.go", [][2]string{
+		{"d.failures, d.suspectsOutage = 0, true", "d.failures = 0"}}},
 	{"a comparison does not stop the timers", "typed/upgrades.go", [][2]string{
 		{"c.Verification.Pending == c.Index", "false"}}},
 	{"a state with a long pause is compared", "typed/comparison.go", [][2]string{
@@ -51,6 +55,9 @@ var failing = map[string]string{
 	"a comparison does not stop the timers":       "TestStatesAreComparedRarelyAndOnlyAfterChanges",
 	"a state with a long pause is compared":       "TestAStateWithALongPauseIsNotCompared",
 	"a failed command is undone only on trial":    "TestFailedCommandsLeaveNoTrace",
+
+	"a delivery splits a command of an accepted size early":       "TestCallsThatHangSplitNoCommandOfAnAcceptedSize",
+	"a delivery splits early although its first event has failed": "TestAFirstEventThatFailsAloneDelaysTheNextSplit",
 }
 
 // failAll runs the tests of package typed with those of the mutants that they must find.
