@@ -28,6 +28,17 @@ func (d database) Applied() (raft.Index, error) {
 	return d.last, nil
 }
 
+// Restore stores the snapshot's index, as [fsm.Durable] demands.
+func (d database) Restore(r fsm.SnapshotReader) error {
+	err := d.journal.Restore(r)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err == nil {
+		d.last = r.Meta().Last.Index
+	}
+	return err
+}
+
 // newDatabases returns a group whose members find their databases again after a restart. Their logs
 // are compacted to the entry.
 func newDatabases(t *testing.T, size int) (*cluster, map[raft.PeerID]*journal) {

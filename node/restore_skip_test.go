@@ -3,7 +3,9 @@ package node_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -89,7 +91,7 @@ func TestRestoreSaysWhyTheLogDoesNotSkip(t *testing.T) {
 
 		err := g.nodes["n1"].Restore(within(t, 20*time.Millisecond), bytes.NewReader(backup))
 
-		require.ErrorContains(t, err, "a witness needs exactly two full voters")
+		require.ErrorContains(t, err, "witness needs exactly two full voters")
 		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
 		g.write("n1", "later")
 	})
@@ -122,5 +124,71 @@ func TestSkipIsRepeatedAfterItsSnapshotHasFailed(t *testing.T) {
 		require.Len(t, c.converge(), 30)
 		require.Greater(t, c.nextIndex(), farIndex)
 		require.Equal(t, leader.Term, c.leader().Status().Term)
+	})
+}
+
+// The state machines keep their state themselves, and one of them misses all restores.
+func TestDatabasesSkipTwice(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		old, _, farther := groupWithBackup(t, 1, beginningAt(2*farIndex))
+		old.stopAll()
+		far := farBackup(t)
+		c, _ := newDatabases(t, 3)
+		c.write(c.leader(), 0, 50)
+		c.converge()
+		down := c.follower().Status().ID
+		c.stop(down)
+
+		for _, backup := range [][]byte{far, farther, far} {
+			require.NoError(t, c.follower().Restore(within(t, time.Minute), bytes.NewReader(backup)))
+		}
+
+		voters := c.leader().Status().Configuration.Voters
+		c.stopAll()
+		for _, p := range voters {
+			c.start(p.ID)
+		}
+		require.Greater(t, c.nextIndex(), 2*farIndex)
+		require.Len(t, c.converge(), 31)
+	})
+}
+
+// The others say whom they wait for. If that member never returns, a forced recovery lets the restore go on.
+func TestLeaderIsLostDuringASkip(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		backup := farBackup(t)
+		var hanging atomic.Pointer[journal]
+		c := newCluster(t, 3, func(o *node.Options) {
+			j := &journal{}
+			j.saving = func(ctx context.Context, _ fsm.SnapshotWriter) error {
+				if hanging.CompareAndSwap(j, nil) {
+					<-ctx.Done()
+				}
+				return ctx.Err()
+			}
+			o.StateMachine = j
+		})
+		c.setLinks(lan)
+		leader, follower := c.leader().Status(), c.follower()
+		hanging.Store(c.machine[leader.ID])
+		ctx, restored := within(t, time.Minute), make(chan error, 1)
+		go func() { restored <- follower.Restore(ctx, bytes.NewReader(backup)) }()
+		c.eventually(func() bool { return hanging.Load() == nil })
+
+		c.stop(leader.ID)
+		delete(c.machine, leader.ID)
+		time.Sleep(20 * time.Second)
+
+		_, err := follower.Apply(within(t, time.Second), []byte("x"))
+		require.ErrorContains(t, err, fmt.Sprintf("a restore depends on: [%s]", leader.ID))
+		others := slices.DeleteFunc(slices.Clone(leader.Configuration.Voters), func(p raft.Peer) bool { return p.ID == leader.ID })
+		require.NoError(t, follower.ResetPeers(within(t, time.Minute), others))
+		require.NoError(t, <-restored)
+		require.Len(t, c.converge(), 30)
+		require.Greater(t, c.nextIndex(), farIndex)
 	})
 }

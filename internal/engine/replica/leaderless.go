@@ -175,7 +175,13 @@ func (r *Replica) whyNoLeader(s *View) string {
 		b.WriteString(", but " + whyAwaitsAll)
 	}
 	if s.Configuration.Joint() {
-		b.WriteString(", and a majority of the voters before the membership change")
+		// Name them, because a restore makes such a change by itself, and lists only its leader here.
+		var outgoing []raft.PeerID
+		for _, p := range s.Configuration.Outgoing {
+			outgoing = append(outgoing, p.ID)
+		}
+		fmt.Fprintf(&b, ", and a majority of the voters before the membership change, or of those that a restore "+
+			"depends on: %v", outgoing)
 	}
 	return b.String()
 }
