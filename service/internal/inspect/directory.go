@@ -147,8 +147,8 @@ func (r *request) replayTo(d *datadir.Stopped, last raft.Index) (p *replay, err 
 	}
 	// A wrong year or zone would otherwise give the empty state, and its restore would delete everything.
 	if r.before.precedesLog && p.start.Time.IsZero() {
-		return nil, fmt.Errorf("the group had no state before %s: check the time and its zone. %s",
-			formatTime(r.before.time), available(d))
+		return nil, fmt.Errorf(`the group had no state before %s: check the time and its zone, which "inspect log" `+
+			"shows for each entry", formatTime(r.before.time))
 	}
 	return p, d.Entries(p.start.Last.Index+1, last, func(e *raft.Entry) error {
 		_, err := p.apply(e)
