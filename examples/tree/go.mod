@@ -3,7 +3,7 @@ module github.com/jraft-go/jraft/examples/tree
 go 1.26.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20261229211723-565aa44adf57
+	github.com/jraft-go/jraft v0.0.0-20261229222216-49f7bb0845bc
 	github.com/tidwall/btree v1.8.2
 )
 
