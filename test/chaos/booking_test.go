@@ -8,6 +8,7 @@ import (
 	"log"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -27,6 +28,8 @@ type venue struct {
 	// Jobs is a queue, whose keys count from 1 to LastJob.
 	Jobs    typed.Map[int, *job]
 	LastJob int
+	// Timers holds jobs that are due at once, by the index of the entry that has scheduled them.
+	Timers typed.Map[raft.Index, *job]
 }
 
 type (
@@ -84,6 +87,34 @@ func (v *venue) dropLastJob(raft.Entry, struct{}) (int, error) {
 	return v.LastJob, nil
 }
 
+func (v *venue) schedule(e raft.Entry, j *job) (int, error) {
+	v.Timers.Set(e.Index, j)
+	return 0, nil
+}
+
+func (v *venue) nextTimer() time.Time {
+	if v.Timers.Len() == 0 {
+		return time.Time{}
+	}
+	return time.Unix(1, 0)
+}
+
+// ring panics if a timer's job is nil.
+func (v *venue) ring(raft.Entry) {
+	for key, j := range v.Timers.All() {
+		v.Timers.Delete(key)
+		v.Tickets += j.Number
+	}
+}
+
+// jobOf returns the job with the request's number, or nil if the request has none.
+func jobOf(r *http.Request) *job {
+	if number, err := strconv.Atoi(r.FormValue("number")); err == nil {
+		return &job{number}
+	}
+	return nil
+}
+
 // handle serves a command whose argument comes from the request.
 func handle[A any](n *node.Node, c *typed.CommandOf[A, int], arg func(*http.Request) A) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -97,6 +128,8 @@ func serveBooking() {
 	announce, sell := typed.Command(app, "announce", (*venue).announce), typed.Command(app, "sell", (*venue).sell)
 	cancel, enqueue := typed.Command(app, "cancel", (*venue).cancel), typed.Command(app, "enqueue", (*venue).enqueue)
 	claim, drop := typed.Command(app, "claim", (*venue).claim), typed.Command(app, "drop", (*venue).dropLastJob)
+	schedule := typed.Command(app, "schedule", (*venue).schedule)
+	typed.Alarm(app, "ring", (*venue).nextTimer, (*venue).ring)
 	nothing := func(*http.Request) struct{} { return struct{}{} }
 	tickets := typed.Query(app, "tickets", func(v *venue, _ struct{}) (int, error) { return v.Tickets, nil })
 	routes := func(n *node.Node, mux *http.ServeMux) {
@@ -113,12 +146,8 @@ func serveBooking() {
 			service.Reply(w, result, err)
 		})
 		mux.Handle("DELETE /shows/{name}", handle(n, cancel, func(r *http.Request) string { return r.PathValue("name") }))
-		mux.Handle("PUT /jobs", handle(n, enqueue, func(r *http.Request) *job {
-			if number, err := strconv.Atoi(r.FormValue("number")); err == nil {
-				return &job{number}
-			}
-			return nil
-		}))
+		mux.Handle("PUT /timers", handle(n, schedule, jobOf))
+		mux.Handle("PUT /jobs", handle(n, enqueue, jobOf))
 		mux.Handle("POST /jobs", handle(n, claim, nothing))
 		mux.Handle("DELETE /jobs", handle(n, drop, nothing))
 		mux.HandleFunc("GET /tickets", func(w http.ResponseWriter, r *http.Request) {

@@ -69,6 +69,48 @@ func TestLongRacingPanics(t *testing.T) {
 	b.requireAllRun()
 }
 
+// TestLongBadTimer schedules one bad timer among many that are due at once, so that the alarm's command follows it while
+// it is in flight. The next leader meets the same timer.
+func TestLongBadTimer(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("it starts three processes: set JRAFT_LONG=1")
+	}
+	b := startBooking(t)
+	b.restarting.Store(true)
+	var clients sync.WaitGroup
+	for client := range 8 {
+		clients.Go(func() {
+			for i := range 40 {
+				path := "/timers?number=1"
+				if client == 0 && i == 20 {
+					path = "/timers"
+				}
+				status, body := b.send(client, "PUT", path)
+				assert.Equal(t, http.StatusOK, status, body)
+			}
+		})
+	}
+	clients.Wait()
+	awaitRefusal := func() {
+		launch.Await(t, "the leader refuses the alarm", func() error {
+			if m := b.members[b.leader()]; !strings.Contains(m.Log(), "has panicked on trial") {
+				return fmt.Errorf("%s has logged no panic", m.id)
+			}
+			return nil
+		})
+		b.requireAllRun()
+	}
+	awaitRefusal()
+
+	leader := b.leader()
+	b.members[leader].Kill()
+	b.start(leader, 1)
+
+	awaitRefusal()
+	b.requireOK(leader, "PUT", "/jobs?number=1")
+	b.requireAgreement()
+}
+
 // claimUntilPanic claims jobs until it meets the bad one.
 func (b *booking) claimUntilPanic(member int, claims chan<- int) {
 	for {
