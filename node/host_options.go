@@ -122,6 +122,7 @@ func (o *HostOptions) validateMember(m Options) error {
 	refuse("Dir", m.Dir != "", stored)
 	refuse("Store", m.Store != nil, stored)
 	refuse("Snapshots", m.Snapshots != nil, stored)
+	refuse("State", m.State != nil, "only a member from node.Start can keep its Maps on disk")
 	refuse("Transport", m.Transport != nil, shared)
 	refuse("ElectionTimeout", m.ElectionTimeout != 0, shared)
 	refuse("HeartbeatInterval", m.HeartbeatInterval != 0, shared)

@@ -60,9 +60,13 @@ type Options struct {
 
 	// StateMachine applies the commands. Don't share it between members.
 	StateMachine fsm.StateMachine
+	// State, if set, keeps the Maps of StateMachine on disk, below Dir, so that they may outgrow the memory. It needs a
+	// state machine of package typed, and changes no result, so each member may choose for itself. A [Host] refuses it.
+	// See docs/STATE_MACHINES.md#keep-the-state-on-disk.
+	State StateStorage
 	// Witness makes this member a voter that stores the log but has no state machine. Give it the priority
-	// [raft.Witness] in Peers, or when you add it. StateMachine, Version and VerifyInterval are ignored, and calls that
-	// need the state fail with [raft.ErrNotLeader].
+	// [raft.Witness] in Peers, or when you add it. StateMachine, State, Version and VerifyInterval are ignored, and
+	// calls that need the state fail with [raft.ErrNotLeader].
 	//
 	// While a regular voter is down, the witness keeps the entries that this voter lacks, up to Snapshot.CatchUpBytes
 	// (default 4 GiB). Beyond that, the group refuses commands with [raft.ErrDiskFull] until the voter has caught up or
@@ -188,7 +192,7 @@ func (o Options) withDefaults() Options {
 	o.Replication = o.Replication.WithDefaults()
 	o.Snapshot = o.Snapshot.WithDefaults()
 	if o.Witness {
-		o.StateMachine, o.Version, o.VerifyInterval = nil, 0, 0
+		o.StateMachine, o.State, o.Version, o.VerifyInterval = nil, nil, 0, 0
 	}
 	if o.Logger == nil {
 		o.Logger = logs.Default()
@@ -245,6 +249,7 @@ func (o Options) Validate() error {
 	if p, listed := first.Peer(o.ID); listed && o.Witness != (p.Priority == raft.Witness) {
 		bad("Witness", o.Witness, "true exactly if Peers give this member the priority raft.Witness")
 	}
+	o.validateState(bad)
 	o.validateForeign(bad)
 	o.validateMessages(bad)
 	return errors.Join(errs...)

@@ -23,6 +23,8 @@ var mayImport = map[string][]string{
 	"internal/envelope":            nil,
 	"internal/vfs":                 nil,
 	"internal/invariant":           nil,
+	"internal/kv":                  nil,
+	"internal/kv/kvtest":           {"raft", "internal/kv"},
 	"internal/headroom":            nil,
 	"internal/calltime":            {"raft"},
 	"internal/prefetch":            nil,
@@ -114,6 +116,7 @@ var mayImport = map[string][]string{
 		"internal/address", "internal/disk/backupfile", "internal/disk/datadir",
 		"internal/operate/health",
 		"internal/logs", "internal/operate/notice", "internal/vfs", "internal/bridge", "internal/calltime",
+		"internal/kv",
 	},
 	// fsm, rafttest and transport: only in tests
 	"admin": {
