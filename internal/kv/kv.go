@@ -84,7 +84,7 @@ type Iterator interface {
 }
 
 // Batch collects changes that take effect together, in the order of the calls. Its methods copy their arguments. End
-// it with either Commit or Discard.
+// it with either Commit or Discard. The key of a Set must not be empty.
 type Batch interface {
 	Set(key, value []byte)
 	Delete(key []byte)

@@ -1,0 +1,71 @@
+package pebblestate
+
+import (
+	"bytes"
+	"runtime/debug"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
+)
+
+// pebbleFormat is part of formatVersion. It doesn't follow the version of Pebble that a program is built with, so that
+// the program can be rolled back.
+const pebbleFormat = pebble.FormatValueSeparation
+
+// never is a threshold that a store doesn't reach.
+const never = 1 << 20
+
+// pebbleOptions suits a store that is written by a few large batches, and read by many Gets and short scans.
+func pebbleOptions(d *disk, c *compactor, cacheBytes int64) *pebble.Options {
+	o := &pebble.Options{
+		FS:                 d,
+		Logger:             pebbleLogger{d},
+		FormatMajorVersion: pebbleFormat,
+		CacheSize:          cacheBytes,
+		// The Raft log is the write-ahead log.
+		DisableWAL: true,
+		// A batch of more than half this size bypasses the memtable, which is cheaper. Memtables count against the cache.
+		MemTableSize: 2 << 20,
+		// Commit does the waiting itself.
+		MemTableStopWritesThreshold: never,
+		L0StopWritesThreshold:       never,
+		L0CompactionThreshold:       4,
+		// The manifest is replayed at each start.
+		MaxManifestFileSize: 1 << 20,
+		EventListener: &pebble.EventListener{
+			DataCorruption:  func(info pebble.DataCorruptionInfo) { _ = d.checkPebble(info.Details) },
+			BackgroundError: d.handleBackgroundError,
+			CompactionEnd: func(info pebble.CompactionInfo) {
+				if info.Err != nil {
+					c.hasFailed.Store(true)
+				}
+			},
+		},
+	}
+	o.Experimental.CompactionScheduler = c
+	// Reads trigger no compactions.
+	o.Experimental.ReadSamplingMultiplier = -1
+	// The other levels inherit these settings.
+	o.Levels[0] = pebble.LevelOptions{
+		BlockSize:    4 << 10,
+		FilterPolicy: bloom.FilterPolicy(10),
+		Compression:  func() *sstable.CompressionProfile { return sstable.SnappyCompression },
+	}
+	o.EnsureDefaults()
+	return o
+}
+
+// handleBackgroundError handles a failed read of a compaction, or of the job that collects statistics about tables.
+func (d *disk) handleBackgroundError(err error) {
+	d.warn("background work on the state has failed, and will be repeated", d.checkPebble(err))
+	// Pebble repeats the job for statistics at once, for ever. Only that job may be delayed here, since the others hold
+	// Pebble's main lock, and only the stack tells them apart.
+	if bytes.Contains(debug.Stack(), []byte(".collectTableStats(")) {
+		select {
+		case <-time.After(time.Second):
+		case <-d.closing:
+		}
+	}
+}

@@ -1,0 +1,63 @@
+// Package pebblestate keeps the Maps of a typed state machine, and their indexes, on disk, so that they may outgrow
+// the memory. It takes one setting, and no change to the commands:
+//
+//	config.Node.State = pebblestate.New(pebblestate.Cache(256 << 20))
+//
+// The files are a [Pebble] database below the member's directory. Each member chooses for itself, so a service moves to
+// disk, and back, by a rolling restart. See docs/STATE_MACHINES.md#keep-the-state-on-disk.
+//
+// No fault of the disk ends the process. While the disk is full, reads go on and writes wait. Any other fault stops the
+// member. If that fault was in a read, the next start verifies all files, and sets them aside if they are damaged. The
+// leader then refills the member.
+//
+// [Pebble]: https://github.com/cockroachdb/pebble
+package pebblestate
+
+import (
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/jraft-go/jraft/node"
+)
+
+const (
+	defaultCacheBytes = 128 << 20
+	// The limits catch a size that was given in the wrong unit.
+	minCacheBytes = 1 << 20
+	maxCacheBytes = 1 << 42
+)
+
+// Option is a setting for [New].
+type Option func(*engine)
+
+// Cache sets how many bytes of the files each member caches in its own memory. The default is 128 MiB. With less than
+// 1 MiB, the member refuses to start.
+//
+// Reads are fastest if the cache holds the records that are in frequent use, and 4 bytes for each other record. Without
+// cgo, the cache is part of Go's heap, which the garbage collector lets grow to twice its live size by default.
+func Cache(bytes int64) Option { return func(e *engine) { e.cacheBytes = bytes } }
+
+// New returns a value for [node.Options].State. Several members may share it; each has its own files and cache.
+func New(opts ...Option) node.StateStorage {
+	e := engine{fs: vfs.Default, cacheBytes: defaultCacheBytes}
+	for _, opt := range opts {
+		opt(&e)
+	}
+	return e
+}
+
+type engine struct {
+	fs         vfs.FS
+	cacheBytes int64
+}
+
+// WithFS returns an engine that keeps its files in fs, such as [vfs.NewCrashableMem] below an errorfs. It is for this
+// project's tests, which reach it by an assertion, and is no part of the API:
+//
+//	state := pebblestate.New().(interface{ WithFS(vfs.FS) node.StateStorage }).WithFS(fs)
+//
+// Stores also work inside a synctest bubble. To fill the disk, inject syscall.ENOSPC. Of the errors of reads, only
+// syscall.EIO and its like count as damage, and only if they recur in the next OpenStore.
+func (e engine) WithFS(fs vfs.FS) node.StateStorage {
+	e.fs = fs
+	return e
+}

@@ -1,0 +1,174 @@
+package pebblestate
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/jraft-go/jraft/internal/kv"
+)
+
+// maxUnflushedBytes bounds the memory of committed batches: beyond it, Commit first waits until they are on the disk.
+const maxUnflushedBytes = 16 << 20
+
+// store implements [kv.Store].
+type store struct {
+	disk      *disk
+	db        *pebble.DB
+	compactor *compactor
+	lock      io.Closer
+	// background holds the goroutines that must end before db is closed.
+	background sync.WaitGroup
+	tempFiles  atomic.Uint64
+
+	// writer is the lock of Commit and Sync. It is a channel so that time passes in a synctest bubble while they wait.
+	writer chan struct{}
+	// unflushedBytes is the size of the batches since the last flush that the store has waited for. Writer guards it.
+	unflushedBytes int
+}
+
+func (s *store) Get(key []byte) ([]byte, bool, error) { return get(s.disk, s.db, key) }
+
+func (s *store) Scan(from, before []byte, descending bool) kv.Iterator {
+	return scan(s.disk, s.db, from, before, descending)
+}
+
+func (s *store) View() kv.View { return &view{s, s.db.NewSnapshot()} }
+
+func (s *store) NewBatch() kv.Batch { return &batch{store: s, batch: s.db.NewBatch()} }
+
+func (s *store) IsFull() bool { return s.disk.waitingForRoom.Load() > 0 }
+
+func (s *store) Sync() error {
+	s.writer <- struct{}{}
+	defer func() { <-s.writer }()
+	return s.flush()
+}
+
+// flush waits until the committed batches are durable. The caller holds writer.
+func (s *store) flush() error {
+	if err := s.disk.err(); err != nil || s.unflushedBytes == 0 {
+		return err
+	}
+	flushed, err := s.db.AsyncFlush()
+	if err != nil {
+		return s.disk.stop(fmt.Errorf("writing the state in %s: %w", s.disk.dir, err))
+	}
+	select {
+	case <-flushed:
+		s.unflushedBytes = 0
+	case <-s.disk.stopped:
+	}
+	return s.disk.err()
+}
+
+func (s *store) commit(b *pebble.Batch) error {
+	s.writer <- struct{}{}
+	defer func() { <-s.writer }()
+	if s.unflushedBytes >= maxUnflushedBytes {
+		if err := s.flush(); err != nil {
+			return err
+		}
+	}
+	if err := s.compactor.waitUntilCaughtUp(); err != nil || b.Empty() {
+		return err
+	}
+	s.unflushedBytes += b.Len()
+	if err := b.Commit(pebble.NoSync); err != nil {
+		return s.disk.stop(fmt.Errorf("writing the state in %s: %w", s.disk.dir, err))
+	}
+	return s.disk.err()
+}
+
+// Close also releases a store that has failed to open. It doesn't repeat the error that has stopped the store.
+func (s *store) Close() error {
+	s.disk.beginClose()
+	s.background.Wait()
+	var err error
+	if s.db != nil {
+		err = s.db.Close()
+	}
+	return errors.Join(err, s.lock.Close())
+}
+
+// batch implements [kv.Batch]. The methods of a Pebble batch without an index return no errors.
+type batch struct {
+	store *store
+	batch *pebble.Batch
+	// hasEmptyKey makes Commit fail, because Pebble panics when it writes the empty key to a table.
+	hasEmptyKey bool
+}
+
+func (b *batch) Set(key, value []byte) {
+	b.hasEmptyKey = b.hasEmptyKey || len(key) == 0
+	_ = b.batch.Set(key, value, nil)
+}
+
+func (b *batch) Delete(key []byte) {
+	if len(key) > 0 {
+		_ = b.batch.Delete(key, nil)
+	}
+}
+
+func (b *batch) DeleteRange(from, before []byte) {
+	if len(from) == 0 {
+		from = []byte{0}
+	}
+	if bytes.Compare(from, before) < 0 {
+		_ = b.batch.DeleteRange(from, before, nil)
+	}
+}
+
+func (b *batch) Commit() error {
+	defer b.Discard()
+	if b.hasEmptyKey {
+		return errors.New("pebblestate can't store the empty key, so the batch was not committed")
+	}
+	return b.store.commit(b.batch)
+}
+
+func (b *batch) Discard() {
+	// Pebble reuses a closed batch, so a second Close could hit another caller's.
+	if b.batch != nil {
+		_ = b.batch.Close()
+		b.batch = nil
+	}
+}
+
+func (s *store) TempFile() (kv.File, error) {
+	if err := s.disk.err(); err != nil {
+		return nil, err
+	}
+	path := s.disk.path(tempPrefix + strconv.FormatUint(s.tempFiles.Add(1), 10))
+	f, err := s.disk.FS.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return nil, err
+	}
+	return &tempFile{fs: s.disk.FS, path: path, file: f}, nil
+}
+
+// tempFile implements [kv.File], directly on the real file system.
+type tempFile struct {
+	fs   vfs.FS
+	path string
+	file vfs.File
+}
+
+func (f *tempFile) Write(p []byte) (int, error) {
+	if f.fs != vfs.Default {
+		// Unlike an io.Writer, Pebble's files in memory may change the bytes.
+		p = bytes.Clone(p)
+	}
+	return f.file.Write(p)
+}
+
+func (f *tempFile) ReadAt(p []byte, offset int64) (int, error) { return f.file.ReadAt(p, offset) }
+
+func (f *tempFile) Close() error { return errors.Join(f.file.Close(), f.fs.Remove(f.path)) }
