@@ -43,17 +43,22 @@ func (c *Core) sendAt(to raft.PeerID, addr string, body raft.Body) {
 // answerAt replies both to the sender's known address and to the address in m. It does not store the latter: the sender
 // may be from another group, and share its ID with a real member.
 func (c *Core) answerAt(m *raft.Message, body raft.Body) {
-	named := ""
-	switch b := m.Body.(type) {
-	case *message.Heartbeat:
-		named = b.Addr
-	case *message.RequestVote:
-		named = b.Addr
-	}
+	named := senderAddr(m.Body)
 	c.send(m.From, body)
 	if known, _ := c.Address(m.From); named != "" && named != known {
 		c.sendAt(m.From, named, body)
 	}
+}
+
+// senderAddr returns the address that a leader or candidate reports for itself in body, or "" if there is none.
+func senderAddr(body raft.Body) string {
+	switch b := body.(type) {
+	case *message.Heartbeat:
+		return b.Addr
+	case *message.RequestVote:
+		return b.Addr
+	}
+	return ""
 }
 
 // knownAddress returns a peer's configured address, or a newer one that the peer has reported. A leader has the newest
@@ -97,14 +102,27 @@ func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 	return "", false
 }
 
-// rememberAddr stores the address that a peer has reported for itself. It overrides the configured address only if the
-// peer's log is at least as new as ours (current is true).
-func (c *Core) rememberAddr(id raft.PeerID, addr string, current bool) {
-	var index raft.Index
-	if current {
-		index = c.configuration().Index
+// rememberAddr stores the address that a peer with an older log has reported for itself. The configured address takes
+// precedence.
+func (c *Core) rememberAddr(id raft.PeerID, addr string) { c.addresses.Learn(id, addr, 0, 0) }
+
+// adoptAddr stores the address that m's sender has reported for itself. The sender leads, or its log is at least as new
+// as ours, so addr overrides the configured address. If the sender has earlier answered elsewhere, it may have moved
+// back, or a clone may have answered, so adoptAddr probes the sender's addresses again.
+func (c *Core) adoptAddr(m *raft.Message, addr string) {
+	c.addresses.Learn(m.From, addr, m.Envelope.Incarnation, c.configuration().Index)
+	if _, elsewhere := c.addresses.Relocated(m.From, addr); elsewhere {
+		c.lookFor(m.From)
 	}
-	c.addresses.Learn(id, addr, index)
+}
+
+// noteCandidateAddr stores the address in a vote request.
+func (c *Core) noteCandidateAddr(m *raft.Message, b *message.RequestVote) {
+	if b.Last.Less(c.tail.Last()) {
+		c.rememberAddr(m.From, b.Addr)
+	} else {
+		c.adoptAddr(m, b.Addr)
+	}
 }
 
 // The functions below try other addresses for peers that don't answer.
@@ -125,9 +143,7 @@ func (c *Core) onLocate(from raft.PeerID, b *message.Locate) {
 }
 
 func (c *Core) onLocated(m *raft.Message, b *message.Located) {
-	// Check the sender's data directory ID, because another process with the peer's name may still run at an old
-	// address. A leader skips the check, because it must also find peers whose disk was replaced.
-	wanted := c.role == Leader || c.configuration().Counts(m.From, m.Envelope.Incarnation)
+	wanted := c.fromWantedDataDir(m)
 	for _, r := range c.searchRoutes(m.From) {
 		if wanted && r.ID(0) == b.ID {
 			c.relocate(m.From, r.There)
@@ -143,6 +159,18 @@ func (c *Core) onLocated(m *raft.Message, b *message.Located) {
 	c.confirmMove(m.From, func(id uint64, _ addresses.Route) bool { return id == b.ID })
 }
 
+// fromWantedDataDir reports whether m comes from the peer that this member looks for, and not from another process with
+// that name, which may still run at an old address.
+//
+// A leader accepts any data directory, because it must also find peers whose disk was replaced. Other members may have
+// an outdated configuration, so they also accept the directory of a leader or candidate that has reported its address.
+func (c *Core) fromWantedDataDir(m *raft.Message) bool {
+	conf, incarnation := c.configuration(), m.Envelope.Incarnation
+	reported := c.addresses.NewerIncarnation(m.From, conf.Index)
+	return c.role == Leader || conf.Counts(m.From, incarnation) ||
+		(reported != 0 && sameDataDir(incarnation, reported))
+}
+
 // SetHints replaces the alternative addresses to try for unreachable members. The list may include this member.
 func (c *Core) SetHints(now time.Duration, hints []raft.Peer) {
 	c.advance(now)
@@ -154,6 +182,17 @@ func (c *Core) relocate(id raft.PeerID, addr string) {
 	known, _ := c.knownAddress(id)
 	listed, _ := c.configuration().Peer(id)
 	c.addresses.Relocate(id, addr, known, listed.Addr)
+}
+
+// dropStoredRelocations forgets that a member has moved, once its new address is committed. Otherwise messages would
+// still be redirected after the member has returned to its earlier address.
+func (c *Core) dropStoredRelocations() {
+	c.addresses.DropRelocations(func(p raft.Peer) bool {
+		conf := c.configuration()
+		listed, _ := conf.Peer(p.ID)
+		known, _ := c.knownAddress(p.ID)
+		return conf.Index <= c.box.Commit() && listed.Addr == p.Addr && known == p.Addr
+	})
 }
 
 // searchRoutes returns the address pairs to try for an unreachable peer: each possible address of the peer, combined
@@ -189,15 +228,6 @@ func (c *Core) search() {
 func (c *Core) lookFor(id raft.PeerID) {
 	for _, r := range c.searchRoutes(id) {
 		c.tryRoute(id, r, 0)
-	}
-}
-
-// noteLeaderAddr stores the leader's address, which a leader adds to its heartbeats when it gets no replies. If our
-// replies went elsewhere, perhaps to a clone of the leader, it probes the leader's addresses again.
-func (c *Core) noteLeaderAddr(id raft.PeerID, addr string) {
-	c.rememberAddr(id, addr, true)
-	if _, elsewhere := c.addresses.Relocated(id, addr); elsewhere {
-		c.lookFor(id)
 	}
 }
 

@@ -80,3 +80,85 @@ func TestLearnedAddressesAreBounded(t *testing.T) {
 	}
 	c.inFlight = nil
 }
+
+func TestMemberIsNoLongerRelocatedOnceItsAddressIsStored(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a, b := c.elect("a"), c.member("b")
+	move := b.moveTo("new:1")
+	a.SetHints(c.now, []raft.Peer{{ID: "b", Addr: "new:1"}})
+	c.pass(3 * testElection)
+	require.Equal(t, []raft.Peer{{ID: "b", Addr: "new:1"}}, a.Status().Relocated)
+	a.must(move)
+	a.SetHints(c.now, nil)
+	c.pass(testElection)
+
+	a.change(b.moveTo("b:1"))
+	c.settle()
+	require.Equal(t, "b:1", a.configuration().Voters[1].Addr)
+
+	addr, _ := a.Address("b")
+	require.Equal(t, "b:1", addr)
+	require.Empty(t, a.Status().Relocated, "an autopilot would store that address")
+}
+
+// missReturn returns a group in which c has found b at a new address, and was then cut off. Meanwhile b has returned to
+// its first address with a new disk, which the configuration of c does not list. Member a leads, and c is still cut off.
+func missReturn(t *testing.T) *cluster {
+	c := newCluster(t, "a", "b", "c", "d", "e")
+	a, b, lagging := c.elect("a"), c.member("b"), c.member("c")
+	c.pass(testElection)
+	c.lose = func(m *raft.Message) bool { return m.To == "c" && m.From != "b" }
+	b.moveTo("new:1")
+	lagging.SetHints(c.now, []raft.Peer{{ID: "b", Addr: "new:1"}})
+	c.pass(5 * testElection)
+	require.Equal(t, []raft.Peer{{ID: "b", Addr: "new:1"}}, lagging.Status().Relocated)
+	lagging.SetHints(c.now, nil)
+
+	c.lose = func(m *raft.Message) bool { return m.To == "c" || m.From == "c" }
+	b.addr = "b:1"
+	b.wipe()
+	c.pass(10 * testElection)
+	require.True(t, a.configuration().Counts("b", b.incarnation()))
+	require.False(t, lagging.configuration().Counts("b", b.incarnation()))
+	return c
+}
+
+func TestLaggingMemberAnswersALeaderThatReturnedToItsFirstAddress(t *testing.T) {
+	c := missReturn(t)
+	c.member("a").crash()
+	b := c.elect("b")
+	c.lose = nil
+	b.propose("x")
+	c.pass(5 * testElection)
+	require.Equal(t, []string{"x"}, c.member("c").commands())
+}
+
+func TestLaggingMemberVotesForACandidateThatReturnedToItsFirstAddress(t *testing.T) {
+	c := missReturn(t)
+	c.member("a").crash()
+	c.member("e").crash()
+	c.lose = func(m *raft.Message) bool { return m.From == "d" && only[*message.RequestVote](m) }
+	c.pass(20 * testElection)
+	require.Equal(t, Leader, c.member("b").role)
+}
+
+func TestLeaderIsNotMistakenForAnotherProcessAtItsConfiguredAddress(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a, b := c.elect("a"), c.member("b")
+	b.relocate("a", "new:1")
+	// The leader gets no replies, and names a:1. A process with its name but another disk answers there.
+	c.lose = func(m *raft.Message) bool {
+		if only[*message.Located](m) {
+			m.Envelope.Incarnation = a.incarnation() + 1
+		}
+		return false
+	}
+	c.pass(3 * testElection)
+	addr, _ := b.Address("a")
+	require.Equal(t, "new:1", addr)
+
+	c.lose = nil
+	c.pass(3 * testElection)
+	addr, _ = b.Address("a")
+	require.Equal(t, "a:1", addr)
+}

@@ -256,7 +256,7 @@ func (c *Core) won() bool {
 // onRequestVote answers a request for a vote or a pre-vote, by the rules in figure2_vote.go. This member answers even
 // if its own configuration gives it no vote, because the candidate may have a newer configuration.
 func (c *Core) onRequestVote(m *raft.Message, b *message.RequestVote) {
-	c.rememberAddr(m.From, b.Addr, !b.Last.Less(c.tail.Last()))
+	c.noteCandidateAddr(m, b)
 	c.checkUnknownPeer(m)
 	r := &voteRequest{from: m.From, term: m.Term, last: b.Last, pre: b.Pre, transfer: b.Transfer}
 	v := c.voteFacts(r, b.Released)

@@ -120,7 +120,8 @@ func (c *Core) identify(m *raft.Message) {
 	}
 	if e := &m.Envelope; e.Understands > envelope.Revision0 {
 		_, located := m.Body.(*message.Located)
-		if _, members := m.Body.(*message.Members); located || members || originOf(m.Body) != 0 {
+		_, members := m.Body.(*message.Members)
+		if located || members || originOf(m.Body) != 0 || senderAddr(m.Body) != "" {
 			e.Incarnation = c.incarnation()
 		}
 		_, e.Member = conf.Peer(m.To)

@@ -221,6 +221,7 @@ func (c *Core) beforeEntriesLeave() {
 	c.checkBacklog()
 	c.advanceSchemas()
 	c.releaseProposals()
+	c.dropStoredRelocations()
 	c.search()
 	c.startReads()
 	c.trackCatchUp()
@@ -330,7 +331,7 @@ func (c *Core) receiveInAnyTerm(m *raft.Message) bool {
 func (c *Core) beforeMessage(m *raft.Message) {
 	c.dropTentativeLife(m)
 	if b, ok := m.Body.(*message.Heartbeat); ok {
-		c.noteLeaderAddr(m.From, b.Addr)
+		c.adoptAddr(m, b.Addr)
 	}
 }
 

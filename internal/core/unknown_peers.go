@@ -271,7 +271,7 @@ func (c *Core) askMembers() {
 func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
 	conf, last := c.configuration(), c.tail.Last()
 	if conf.Index > b.Newest && c.knowsConfiguration() {
-		c.rememberAddr(from, b.Addr, false)
+		c.rememberAddr(from, b.Addr)
 		c.send(from, &message.Members{
 			Configuration: conf.Clone(), Last: last, Led: c.heardLately() && last.Term == c.term(),
 		})

@@ -28,6 +28,8 @@ type Book struct {
 type learned struct {
 	peer raft.PeerID
 	addr string
+	// incarnation is the ID of the data directory from which the peer gave addr, or 0 if the peer did not send it.
+	incarnation uint64
 	// current is the log index of the last configuration that addr overrides. If it is 0, addr overrides none.
 	current raft.Index
 }
@@ -43,7 +45,7 @@ const MaxLearned = 16
 
 // Learn stores a peer's self-reported address. The address overrides configurations up to the log index in the last
 // argument. Pass the index of this member's configuration, or 0 if the peer's log is older than this member's.
-func (b *Book) Learn(peer raft.PeerID, addr string, current raft.Index) {
+func (b *Book) Learn(peer raft.PeerID, addr string, incarnation uint64, current raft.Index) {
 	if addr == "" {
 		return
 	}
@@ -51,18 +53,32 @@ func (b *Book) Learn(peer raft.PeerID, addr string, current raft.Index) {
 	if len(b.learned) == MaxLearned {
 		b.learned = slices.Delete(b.learned, 0, 1)
 	}
-	b.learned = append(b.learned, learned{peer, addr, current})
+	b.learned = append(b.learned, learned{peer, addr, incarnation, current})
 }
 
 // Learned returns the address that a peer gave for itself, or "". It also reports whether that address is newer than
 // the configuration with the given index.
 func (b *Book) Learned(peer raft.PeerID, than raft.Index) (addr string, newer bool) {
+	l, newer := b.find(peer, than)
+	return l.addr, newer
+}
+
+// NewerIncarnation returns the ID of the data directory from which a peer gave its address. It returns 0 unless that
+// address is newer than the configuration with the given index.
+func (b *Book) NewerIncarnation(peer raft.PeerID, than raft.Index) uint64 {
+	if l, newer := b.find(peer, than); newer {
+		return l.incarnation
+	}
+	return 0
+}
+
+func (b *Book) find(peer raft.PeerID, than raft.Index) (_ learned, newer bool) {
 	for _, l := range b.learned {
 		if l.peer == peer {
-			return l.addr, l.current != 0 && l.current >= than
+			return l, l.current != 0 && l.current >= than
 		}
 	}
-	return "", false
+	return learned{}, false
 }
 
 // Len returns how many addresses were learned.
@@ -78,6 +94,14 @@ func (b *Book) Relocate(id raft.PeerID, at, known, listed string) {
 	if known != at {
 		b.relocations = append(b.relocations, relocation{id, at, known}, relocation{id, at, listed})
 	}
+}
+
+// DropRelocations deletes the relocations for which obsolete returns true. Its argument is a member, with the address
+// at which that member has answered.
+func (b *Book) DropRelocations(obsolete func(raft.Peer) bool) {
+	b.relocations = slices.DeleteFunc(b.relocations, func(r relocation) bool {
+		return obsolete(raft.Peer{ID: r.id, Addr: r.at})
+	})
 }
 
 // Relocated returns the address that replaces addr for a member, or addr itself if there is none.
