@@ -33,7 +33,8 @@ const (
 	// maxReasons limits how many errors Pilot.Doing lists to explain why this machine can't join.
 	maxReasons = 4
 
-	// handoverPauses is the minimum time between two requests to transfer leadership, measured in discovery rounds.
+	// handoverPauses is the minimum time between two leadership transfers that a member requests, measured in discovery
+	// rounds.
 	handoverPauses = 10 * discovery.RoundsPerTimeout
 )
 
@@ -212,13 +213,18 @@ func (j *joiner) handOver(ctx context.Context) {
 		return
 	}
 	var to raft.PeerID
-	j.handedOver = time.Now()
+	askedAt := time.Now()
 	if s.Configuration.IsVoter(s.ID) {
 		to = s.ID
 	}
 	ctx, cancel := context.WithTimeout(ctx, callPauses*j.pause)
 	defer cancel()
 	to, err := n.TransferLeadership(ctx, to)
+	// A busy leader has started no transfer, so ask again at the next report. It is often busy just then, because it
+	// demotes the voter that it can't reach.
+	if !errors.Is(err, raft.ErrChangeInProgress) && !errors.Is(err, raft.ErrTransferring) {
+		j.handedOver = askedAt
+	}
 	j.log.Info("autopilot: a machine can't reach the leader, which was asked to transfer leadership",
 		"leader", missed.ID, "to", to, "error", err)
 }

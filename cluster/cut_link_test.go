@@ -1,13 +1,16 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
@@ -77,6 +80,48 @@ func TestAProcessJoinsWithoutALinkToTheLeader(t *testing.T) {
 			})
 		})
 	}
+}
+
+// beforeAdminCall is a transport that calls a function before it sends an admin request to the directory group.
+type beforeAdminCall struct {
+	transport.Transport
+	hook func()
+}
+
+func (b beforeAdminCall) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
+	if r.Kind == transport.AdminRequest && r.Group == directory.GroupID {
+		b.hook()
+	}
+	return b.Transport.Call(ctx, addr, r)
+}
+
+func TestHandoverIsRetriedSoonIfTheLeaderWasChangingMembers(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		net, asks := transport.NewNetwork(1), make(chan struct{})
+		hook := sync.OnceFunc(func() { close(asks) })
+		r := newRig(t, 3, func(h *node.HostOptions, _ *Options) {
+			h.Transport = beforeAdminCall{net.Transport(rigAddr(h.ID)), hook}
+		})
+		r.net = net
+		leader := r.leader()
+		others := slices.DeleteFunc(r.ids(), func(id raft.PeerID) bool { return id == leader.hostOpts.ID })
+		// n4 reaches one follower only. A request takes one delay to reach the leader, and a change two to commit.
+		const delay = 100 * time.Millisecond
+		for _, id := range others {
+			r.cut(leader.hostOpts.ID, id, transport.Link{DelayMin: delay, DelayMax: delay})
+		}
+		r.cut("n4", leader.hostOpts.ID, transport.Link{Cut: true})
+		r.cut("n4", others[0], transport.Link{Cut: true})
+		far := r.start("n4")
+
+		<-asks
+		_, err := leader.pilot.Node().ChangePeers(r.minute(), node.AddLearner(raft.Peer{ID: "n5", Addr: "n5:1"}))
+		require.NoError(t, err)
+
+		// After a transfer, the follower would wait for ten timeouts before it asks again.
+		require.NoError(t, far.sync(r.within(5*leader.timeout)))
+	})
 }
 
 func TestAProcessThatHearsNobodyMovesNoLeader(t *testing.T) {
