@@ -22,6 +22,8 @@ type staged struct {
 	file  vfs.File
 	size  int64
 	dirty int64 // the number of trailing bytes whose writeback has not been started
+	// pace is the function that was passed to Pace, or nil.
+	pace func(bytes int) error
 }
 
 // Stage creates an empty temporary file into which a backup can be copied before it is restored.
@@ -87,6 +89,16 @@ func (s *staged) Receive(r io.Reader) (int64, error) {
 	return s.size, nil
 }
 
+// Pace makes Verify call read after each chunk that it has read, and stop if read returns an error.
+func (s *staged) Pace(read func(bytes int) error) { s.pace = read }
+
+func (s *staged) verified(chunk []byte) error {
+	if s.pace == nil {
+		return nil
+	}
+	return s.pace(len(chunk))
+}
+
 // Verify reads the whole backup, checks its owner and checksums, and opens it for reading.
 func (s *staged) Verify() error {
 	in := io.NewSectionReader(s, 0, s.size)
@@ -103,7 +115,7 @@ func (s *staged) Verify() error {
 		snap.starts = append(snap.starts, at)
 		at += m.files[i].Size
 	}
-	if err := s.store.contents(snap, func([]byte) error { return nil }); err != nil {
+	if err := s.store.contents(snap, s.verified); err != nil {
 		return err
 	}
 	if err := readExportEnd(io.NewSectionReader(s, at, max(s.size-at, 0)), m); err != nil {

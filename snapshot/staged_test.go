@@ -127,3 +127,19 @@ func TestBackupThatDoesNotFitIsNotReceived(t *testing.T) {
 	require.ErrorIs(t, err, raft.ErrDiskFull)
 	require.Greater(t, backup.Len(), 10_000, "only the head was read")
 }
+
+func TestVerifyOfABackupShowsProgressAndCanBeStopped(t *testing.T) {
+	stream := exported(t, state{"": noise(1, 2*chunk+5)})
+	staged := stage(t, open(t, mem(2), "snap"), stream, len(stream))
+	var read []int
+	staged.(interface{ Pace(func(int) error) }).Pace(func(bytes int) error {
+		read = append(read, bytes)
+		if len(read) == 2 {
+			return raft.ErrStopped
+		}
+		return nil
+	})
+	require.ErrorIs(t, staged.Verify(), raft.ErrStopped)
+	require.Equal(t, []int{chunk, chunk}, read)
+	require.NoError(t, staged.Close())
+}

@@ -59,7 +59,7 @@ type Core struct {
 	// is their size.
 	applying      []span
 	applyingBytes int
-	// appliedAt is when the applied index last rose, or when the idle state machine last got work.
+	// appliedAt is when the state machine last made progress, or when the idle state machine last got work.
 	appliedAt time.Duration
 
 	// snapshot is this member's newest snapshot, or zero if it has none.

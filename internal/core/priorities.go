@@ -155,6 +155,14 @@ func (c *Core) fitness() fitness {
 // takesNoCommands reports whether this member would refuse commands as a leader.
 func (c *Core) takesNoCommands() bool { return c.room.full() || c.stateless() }
 
+// Progressed reports that the state machine has advanced in a long task, such as reading a backup, although it has
+// finished no entry.
+func (c *Core) Progressed(now time.Duration) {
+	c.advance(now)
+	c.appliedAt = c.now
+	c.observer.In(c.term()).Progressed(c.now)
+}
+
 // applyStalled reports whether the state machine has had work for d, and made no progress.
 func (c *Core) applyStalled(d time.Duration) bool {
 	return c.applied < c.dispatched && c.now-c.appliedAt >= d

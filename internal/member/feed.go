@@ -29,6 +29,9 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 		m.applied = i
 		c.Applied(now, i)
 	}
+	if l.Progress != m.levels.Progress {
+		c.Progressed(now)
+	}
 	c.AppliedTime(now, l.AppliedTime)
 	c.Saving(now, l.Saving)
 	c.Unsaved(now, l.Unsaved)

@@ -54,6 +54,8 @@ type Levels struct {
 	Room int64
 	// AppliedTime is the latest timestamp that the state machine has seen.
 	AppliedTime time.Time
+	// Progress is a counter that grows while the state machine advances in a long task, such as reading a backup.
+	Progress uint64
 	// Saving is set while the state is being written to a snapshot.
 	Saving bool
 	// Unsaved is set while a snapshot is being taken, and after a failed attempt.

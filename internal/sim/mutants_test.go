@@ -124,7 +124,7 @@ var scripted = []mutant{
 	{"the congestion window ignores an earlier loss", "replicator/progress.go", [][2]string{
 		{"p.slowStartThreshold = max(p.bytes/2, p.limits.BatchBytes)", ""}}},
 	{"a backup is not verified before it is restored", "snapshot/staged.go", [][2]string{
-		{"if err := s.store.contents(snap, func([]byte) error { return nil }); err != nil {",
+		{"if err := s.store.contents(snap, s.verified); err != nil {",
 			"if err := error(nil); err != nil {"}}},
 	{"a leader without a quorum never steps down", "internal/core/figure2_replication.go", [][2]string{
 		{"c.now-quorumAt > c.o.ElectionTimeout {", "c.now < quorumAt {"}}},

@@ -54,6 +54,9 @@ func (s *Self) Lead(now time.Duration, applied raft.Index, log Log) {
 	}
 }
 
+// Progressed records that the state machine is not stalled, although its applied index stands still.
+func (s *Self) Progressed(now time.Duration) { s.apply.movedAt, s.apply.Stalled = now, 0 }
+
 // TakePing reports whether a ping to the leader is due, and if so schedules the next one.
 func (s *Self) TakePing(now, interval time.Duration) bool {
 	if now < s.pingAt {

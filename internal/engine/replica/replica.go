@@ -37,6 +37,8 @@ type Replica struct {
 	applied  *member.Applied
 	// appliedTime is the latest entry timestamp that the state machine has seen, in the format of raft.EncodeTime.
 	appliedTime atomic.Uint64
+	// loaded counts the bytes that restores have read or written on behalf of the state machine.
+	loaded      atomic.Int64
 	snapshotter *snapshotter.Snapshotter
 	verifier    verifier
 	tenure      tenure

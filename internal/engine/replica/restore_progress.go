@@ -14,12 +14,21 @@ import (
 // loadLogInterval is the time between two lines about a snapshot that is being loaded. A shorter load logs nothing.
 const loadLogInterval = 2 * time.Second
 
-// watchLoad logs the progress of the state machine's Restore method, which must read from the returned snapshot. Call
-// end when the method returns. See [apply.Applier].Loading.
-func (r *Replica) watchLoad(s apply.Snapshot) (_ apply.Snapshot, end func()) {
+// progress returns a counter that grows while the state machine advances in a long task. See [member.Levels].
+func (r *Replica) progress() uint64 {
+	n := uint64(r.loaded.Load())
+	if m, ok := r.opts.Typed.(interface{ Progress() uint64 }); ok {
+		n += m.Progress()
+	}
+	return n
+}
+
+// watchLoad counts and logs the progress of a method of the state machine, which must read from the returned snapshot.
+// Call end when the method returns. See [apply.Applier].Loading.
+func (r *Replica) watchLoad(s apply.Snapshot, load apply.Load) (_ apply.Snapshot, end func()) {
 	var read atomic.Int64
 	if stored, ok := s.(snapshot.Reader); ok {
-		s = countedSnapshot{stored, &read}
+		s = countedSnapshot{countedSnapshot{stored, &read}, &r.loaded}
 	}
 	meta, begun, logged := s.Meta(), time.Now(), false
 	report := func(text string) {
@@ -27,14 +36,14 @@ func (r *Replica) watchLoad(s apply.Snapshot) (_ apply.Snapshot, end func()) {
 			"heap", headroom.Read().Live, "took", time.Since(begun).Round(time.Millisecond))
 	}
 	var watcher sync.WaitGroup
-	done, endUse := make(chan struct{}), r.useState("Restore")
+	done, endUse := make(chan struct{}), r.useState(load.Method)
 	watcher.Go(func() {
 		for {
 			select {
 			case <-done:
 				return
 			case <-time.After(loadLogInterval):
-				report("raft: loading the state from a snapshot")
+				report("raft: loading the state from " + load.From)
 				logged = true
 				r.checkMemory(func() int64 { return headroom.MaxState(meta.Bytes, 0) })
 			}

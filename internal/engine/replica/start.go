@@ -162,7 +162,7 @@ func (r *Replica) boot() error {
 		Listener: &r.inbox, Now: r.now, Applied: r.applied.Load, Fail: r.End, Recover: r.catch,
 		ReadGrace: r.heartbeatInterval(), Shared: r.host.snapshots,
 		Propose: r.proposeRestore, AdmitRestore: r.admitRestore, MaxCommandBytes: r.opts.MaxCommandBytes,
-		Took: func(d time.Duration) { r.metrics.snapshot.add(d, 1) },
+		Took: func(d time.Duration) { r.metrics.snapshot.add(d, 1) }, Loaded: &r.loaded,
 	}, meta)
 	// Publish a status before registering: requests may arrive immediately, and are authorized from the status.
 	l.updateStatus(r.now())

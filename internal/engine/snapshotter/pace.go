@@ -18,10 +18,10 @@ const (
 	freeingGain = 4
 )
 
-// pacedWriter is a [snapshot.Writer] that calls a function after each piece that it has written to disk, even within a
-// large file.
-type pacedWriter interface {
-	Pace(wrote func(bytes int) error)
+// paceable is a [snapshot.Writer] that calls a function after each piece that it has written to disk, even within a
+// large file, or a [snapshot.Staged] that does so after each piece that it has verified.
+type paceable interface {
+	Pace(func(bytes int) error)
 }
 
 // pace throttles the writing of one snapshot, so that it does not slow down log writes. It stops throttling if the log
@@ -33,6 +33,8 @@ type pace struct {
 	last     raft.Index
 	logBytes int64
 	written  int64
+	// skips is set for the snapshot with which the log skips ahead. Commands wait until it is written.
+	skips bool
 }
 
 func (s *Snapshotter) newPace(cut *apply.Cut) *pace {
@@ -45,6 +47,9 @@ func (p *pace) wrote(bytes int) error {
 		return err
 	}
 	p.written += int64(bytes)
+	if p.trials.saving.Load() {
+		p.o.Loaded.Add(int64(bytes))
+	}
 	if p.written <= unpacedBytes {
 		return nil
 	}
@@ -55,11 +60,11 @@ func (p *pace) wrote(bytes int) error {
 func (p *pace) freed(bytes int) bool { return p.wrote(bytes/freeingGain) == nil }
 
 // urgent reports whether to write the snapshot at full speed, because it is falling behind the log's growth or is
-// delaying other work. That work may be another snapshot, or the test restore of a backup.
+// delaying other work. That work may be another snapshot, or the restore of a backup.
 func (p *pace) urgent() bool {
 	p.saver.mu.Lock()
 	logged, due := p.saver.schedule.Since(p.last, p.logBytes)
 	p.saver.mu.Unlock()
-	return due || p.written < leadOverLog*logged || p.trials.saving.Load() ||
+	return due || p.written < leadOverLog*logged || p.trials.saving.Load() || p.skips ||
 		p.o.Shared.saves.congested()
 }

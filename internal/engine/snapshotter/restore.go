@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/member"
@@ -22,6 +23,9 @@ const restoreChunkBytes = 512 << 10
 // slowPadding is the number of no-op entries after which a restore warns that the log does not skip ahead to the
 // backup's index, if as many are still missing.
 const slowPadding = 200_000
+
+// sendLogInterval is the time between two lines about a backup that is being sent.
+const sendLogInterval = 5 * time.Second
 
 // Propose submits one log entry of a backup restore, without blocking. It calls done once, with the entry's index and
 // result, or with a [*raft.Error].
@@ -49,6 +53,9 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	b := &sender{snapshotter: s, backup: backup, buffer: make([]byte, chunk)}
 	if err := b.read(ctx, r); err != nil {
 		return raft.NotAppended, err
+	}
+	if p, ok := backup.(paceable); ok {
+		p.Pace(func(int) error { return b.stopCause(ctx) })
 	}
 	if err := backup.Verify(); err != nil {
 		return raft.NotAppended, err
@@ -135,6 +142,7 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 	// refused is the latest error from proposing a chunk of the backup. It is added to a timeout error as a likely
 	// cause.
 	var refused error
+	loggedAt := now()
 	for {
 		for {
 			p, ok := r.Next(now())
@@ -160,6 +168,11 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 			r.Settled(now(), o.number, o.at, o.result, o.err)
 			if o.number == message.RestoreSkip && o.err == nil {
 				b.countSkipRequest(r.Missing())
+			}
+			sent := int64(r.Staged()) * int64(len(b.buffer))
+			if sent > 0 && sent < b.size && now()-loggedAt >= sendLogInterval {
+				b.snapshotter.log.Info("raft: sending a backup through the log", "sent", sent, "bytes", b.size)
+				loggedAt = now()
 			}
 		case <-timer.C:
 		case <-ctx.Done():
@@ -212,18 +225,45 @@ func (s *Snapshotter) Stage() (apply.Staged, error) {
 	if err != nil {
 		return nil, err
 	}
-	return staged{backup, s.life}, nil
+	counter := loadCounter{s.life, s.o.Loaded}
+	if p, ok := backup.(paceable); ok {
+		p.Pace(counter.add)
+	}
+	return staged{backup, counter}, nil
 }
+
+// loadCounter counts the bytes that are verified while the state machine waits, so that it does not seem stalled. It
+// fails once its context has ended.
+type loadCounter struct {
+	life  context.Context
+	bytes *atomic.Int64
+}
+
+func (c loadCounter) add(bytes int) error {
+	c.bytes.Add(int64(bytes))
+	return context.Cause(c.life)
+}
+
+// Write implements io.Writer.
+func (c loadCounter) Write(p []byte) (int, error) { return len(p), c.add(len(p)) }
 
 type staged struct {
 	snapshot.Staged
-	life context.Context
+	counter loadCounter
+}
+
+// ReadAt implements io.ReaderAt.
+func (s staged) ReadAt(p []byte, at int64) (int, error) {
+	if err := s.counter.add(len(p)); err != nil {
+		return 0, err
+	}
+	return s.Staged.ReadAt(p, at)
 }
 
 // Read implements io.Reader.
-func (s staged) Read(p []byte) (int, error) { return stoppable{s.Staged, s.life}.Read(p) }
+func (s staged) Read(p []byte) (int, error) { return stoppable{s.Staged, s.counter.life}.Read(p) }
 
 // OpenFile implements fsm.SnapshotReader.
 func (s staged) OpenFile(name string) (io.ReadCloser, error) {
-	return stoppable{s.Staged, s.life}.OpenFile(name)
+	return stoppable{s.Staged, s.counter.life}.OpenFile(name)
 }

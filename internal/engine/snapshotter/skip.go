@@ -21,7 +21,9 @@ func (s *Snapshotter) skip(to raft.LogID) {
 	var meta raft.SnapshotMeta
 	if err == nil {
 		cut.Last = to
-		meta, commits, err = s.write(&cut, s.newPace(&cut), true)
+		p := s.newPace(&cut)
+		p.skips = true
+		meta, commits, err = s.write(&cut, p, true)
 	}
 	if err != nil && !commits {
 		if s.life.Err() == nil {

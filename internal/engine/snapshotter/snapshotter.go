@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/member/apply"
@@ -53,6 +54,8 @@ type Options struct {
 	// MaxCommandBytes limits the data of an entry that is passed to Propose.
 	MaxCommandBytes int
 	Took            func(time.Duration) // called with the duration of each full snapshot
+	// Loaded counts the bytes that the snapshotter reads or writes while the state machine waits for it.
+	Loaded *atomic.Int64
 	// Fail stops the member with an error. Only the first call counts.
 	Fail func(error)
 	// Recover stops the member if a snapshot goroutine panics. Each of them defers it.
@@ -82,6 +85,9 @@ type Snapshotter struct {
 func New(life context.Context, o Options, from raft.SnapshotMeta) *Snapshotter {
 	if o.Shared == nil {
 		o.Shared = NewShared(-1)
+	}
+	if o.Loaded == nil {
+		o.Loaded = new(atomic.Int64)
 	}
 	o.VerifyEvery = cmp.Or(o.VerifyEvery, defaultVerifyEvery)
 	s := &Snapshotter{o: o, log: o.Logger, life: life, saver: newSaver(&o, from)}

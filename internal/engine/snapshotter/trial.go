@@ -109,7 +109,7 @@ func (s *Snapshotter) Try(t apply.Trial) *apply.Verdict {
 func (s *Snapshotter) try(c *candidate, t apply.Trial) *apply.Verdict {
 	b := stoppable{c.backup, c.ctx}
 	return member.Trial{
-		Store: s.o.Store, Damaged: s.replaceDamaged,
+		Store: countedStore{s.o.Store, loadCounter{c.ctx, s.o.Loaded}}, Damaged: s.replaceDamaged,
 		Save: func() (meta raft.SnapshotMeta, err error) {
 			s.trials.saving.Store(true)
 			defer s.trials.saving.Store(false)
@@ -119,6 +119,15 @@ func (s *Snapshotter) try(c *candidate, t apply.Trial) *apply.Verdict {
 		Run: func(own snapshot.Reader) *apply.Verdict { return s.runTrial(c, t, b, own) },
 	}.Try(t, b)
 }
+
+// countedStore is a store whose Verify method shows its progress.
+type countedStore struct {
+	snapshot.Store
+	counter loadCounter
+}
+
+// Verify implements snapshot.Store. An export verifies every chunk of the snapshot.
+func (s countedStore) Verify(last raft.LogID) error { return s.Export(s.counter, last) }
 
 // runTrial tests a backup by loading it into the state machine, and then restores the member's real state. It blocks
 // reads meanwhile.

@@ -94,7 +94,7 @@ func (s *Snapshotter) fill(w snapshot.Writer, cut *apply.Cut, p *pace) error {
 	if err := s.saver.slot.hold(s.life, machinePatience); err != nil {
 		return err
 	}
-	if paced, ok := w.(pacedWriter); ok {
+	if paced, ok := w.(paceable); ok {
 		paced.Pace(p.wrote)
 		defer paced.Pace(nil)
 	}

@@ -61,9 +61,9 @@ type Applier struct {
 	// Pausing, if set, is called before the state machine's Snapshot or Digest method. The function that it returns is
 	// called afterwards.
 	Pausing func(method string) (end func())
-	// Loading, if set, is called before the state machine restores a snapshot. The state machine reads from the
-	// snapshot that Loading returns, and end is called afterwards.
-	Loading func(Snapshot) (_ Snapshot, end func())
+	// Loading, if set, is called before the state machine reads a snapshot or a backup. The state machine reads from
+	// the snapshot that Loading returns, and end is called afterwards.
+	Loading func(Snapshot, Load) (_ Snapshot, end func())
 	// Compare, if set, is called at each log index where the members compare hashes of their state. The function pin
 	// captures the state for hashing. It is nil if this member can't provide a hash.
 	Compare func(at raft.Index, pin PinDigest)

@@ -142,12 +142,12 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 		a.fault = fmt.Errorf("apply: read the staged backup: %w", err)
 		return nil, false
 	}
-	backup := a.placed(s.backup, e.ID())
-	a.time, a.restored = backup.meta.Time, backup.meta.Restored
+	meta := a.placed(s.backup, e.ID())
+	a.time, a.restored = meta.Time, meta.Restored
 	if e.Index > a.kept {
 		// An error here is fatal. The backup was tested before it was sent, so the other members will restore it, and
 		// this member would diverge if it continued with its old state.
-		if err := a.machine.Restore(backup); err != nil {
+		if err := a.readBackup(s.backup, meta, loadBackup, a.machine.Restore); err != nil {
 			a.fault = fmt.Errorf("apply: state machine failed to restore the backup of entry %d: %w; the "+
 				"group has accepted the backup: check the disk, and start this member with a program that "+
 				"can read it", e.Index, err)
@@ -188,8 +188,11 @@ type restored struct {
 	meta raft.SnapshotMeta
 }
 
-// placed wraps a backup so that it looks like a snapshot of this group that ends at the given entry.
-func (a *Applier) placed(backup Snapshot, at raft.LogID) restored {
+// Meta implements SnapshotReader.
+func (r restored) Meta() raft.SnapshotMeta { return r.meta }
+
+// placed returns the metadata with which a backup looks like a snapshot of this group that ends at the given entry.
+func (a *Applier) placed(backup Snapshot, at raft.LogID) raft.SnapshotMeta {
 	meta, now := backup.Meta(), a.time
 	if meta.Time.After(a.time) {
 		// Advance to the backup's timestamp, so that time does not go backwards for the restored state machine.
@@ -200,8 +203,10 @@ func (a *Applier) placed(backup Snapshot, at raft.LogID) restored {
 	if a.typed != nil && a.typed.NotesRestore(a.members) {
 		meta.Restored = at.Index
 	}
-	return restored{backup, meta}
+	return meta
 }
 
-// Meta implements SnapshotReader.
-func (r restored) Meta() raft.SnapshotMeta { return r.meta }
+// readBackup is like [Applier.read], but the method sees the given metadata instead of the backup's own.
+func (a *Applier) readBackup(backup Snapshot, meta raft.SnapshotMeta, load Load, method func(fsm.SnapshotReader) error) error {
+	return a.read(backup, load, func(r fsm.SnapshotReader) error { return method(restored{r, meta}) })
+}

@@ -133,7 +133,7 @@ func (a *Applier) Restore(r Snapshot) (err error) {
 	defer func() { a.checkReturned(finished, recover()); err = a.fault }()
 	known, err := a.readSessions(r)
 	if err == nil && a.NeedsState(meta) {
-		err = a.load(r)
+		err = a.read(r, loadSnapshot, a.machine.Restore)
 		a.kept = meta.Last.Index
 	}
 	if err != nil {
@@ -155,14 +155,29 @@ func (a *Applier) Restore(r Snapshot) (err error) {
 	return nil
 }
 
-// load passes a snapshot to the state machine, and reports that to a.Loading.
-func (a *Applier) load(r Snapshot) error {
+// Load tells [Applier].Loading why the state machine reads a snapshot or a backup.
+type Load struct {
+	// From names the source, for the log.
+	From string
+	// Method is the method of the state machine that holds up commands meanwhile.
+	Method string
+}
+
+var (
+	loadSnapshot = Load{"a snapshot", "Restore"}
+	loadBackup   = Load{"a backup", "Restore"}
+	tryBackup    = Load{"a backup, to check it", "Restore"}
+	checkBackup  = Load{"a backup, to check it", "CheckBackup"}
+)
+
+// read passes a snapshot or a backup to a method of the state machine, and reports that to a.Loading.
+func (a *Applier) read(r Snapshot, load Load, method func(fsm.SnapshotReader) error) error {
 	if a.Loading == nil {
-		return a.machine.Restore(r)
+		return method(r)
 	}
-	watched, end := a.Loading(r)
+	watched, end := a.Loading(r, load)
 	defer end()
-	return a.machine.Restore(watched)
+	return method(watched)
 }
 
 func (a *Applier) readSessions(r Snapshot) (*sessions, error) {

@@ -65,7 +65,7 @@ func (t Trial) Check(backup Snapshot) *Verdict {
 		return &Verdict{err}
 	}
 	if c, ok := t.a.machine.(fsm.BackupChecker); ok {
-		return verdictOf(c.CheckBackup(t.a.placed(backup, t.first)))
+		return verdictOf(t.a.readBackup(backup, t.a.placed(backup, t.first), checkBackup, c.CheckBackup))
 	}
 	return nil
 }
@@ -93,8 +93,8 @@ func (t Trial) CanReturnTo(own raft.SnapshotMeta) bool {
 // If the snapshot can't be restored, the member fails and Run returns nil.
 func (t Trial) Run(backup, own Snapshot) *Verdict {
 	a := t.a
-	refusal := a.machine.Restore(a.placed(backup, t.first))
-	err := a.machine.Restore(own)
+	refusal := a.readBackup(backup, a.placed(backup, t.first), tryBackup, a.machine.Restore)
+	err := a.read(own, loadSnapshot, a.machine.Restore)
 	a.kept = a.applied.Index
 	if err == nil && a.durable != nil {
 		// Call Applied only for its side effect, which is to sync the state machine's storage. Otherwise a power loss
