@@ -1,0 +1,97 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
+)
+
+const (
+	// peakCopies is how many copies of the records a group needs during a restore. Each member has the old and the new
+	// state, and twice the backup. The sender has the backup once more, and so has the benchmark.
+	peakCopies = 4*groupSize + 2
+	// waitingCopies is what a loaded group needs while another one is measured: a state and a log for each member.
+	waitingCopies = 2 * groupSize
+)
+
+func freeBytes(dir string) (int64, error) {
+	var s syscall.Statfs_t
+	if err := syscall.Statfs(dir, &s); err != nil {
+		return 0, fmt.Errorf("%s: %w", dir, err)
+	}
+	return int64(s.Bavail) * int64(s.Bsize), nil
+}
+
+func checkSpace(o options) error {
+	free, err := freeBytes(o.dir)
+	copies := int64(peakCopies + waitingCopies*(len(o.systems)-1))
+	need := copies*int64(o.count)*recordBytes + int64(len(o.systems))<<30
+	if err == nil && free < need {
+		err = fmt.Errorf("the run needs about %d MB in %s, and %d MB are free; name another directory with -dir",
+			need/megabyte, o.dir, free/megabyte)
+	}
+	return err
+}
+
+// eachFile calls visit for the regular files below root. It skips files that a running member removes meanwhile.
+func eachFile(root string, visit func(path string, info fs.FileInfo)) {
+	_ = filepath.Walk(root, func(path string, info fs.FileInfo, err error) error {
+		if err == nil && info.Mode().IsRegular() {
+			visit(path, info)
+		}
+		return nil
+	})
+}
+
+// diskBytes returns the space that is allocated to the files below root.
+func diskBytes(root string) (sum int64) {
+	eachFile(root, func(_ string, info fs.FileInfo) { sum += 512 * info.Sys().(*syscall.Stat_t).Blocks })
+	return sum
+}
+
+// The benchmark shares its disk with the members. It writes and frees files in synced steps, because the members' syncs
+// would otherwise wait for gigabytes of the benchmark's own work.
+const (
+	writeStep = 8 << 20
+	eraseStep = 64 << 20
+)
+
+// erase removes a file or a directory in steps.
+func erase(root string) (err error) {
+	var unsynced int64
+	eachFile(root, func(path string, info fs.FileInfo) {
+		f, failed := os.OpenFile(path, os.O_WRONLY, 0)
+		if failed != nil {
+			return // RemoveAll removes a file that is read-only
+		}
+		for size := info.Size(); size > 0 && failed == nil; {
+			step := min(size, eraseStep)
+			size, unsynced = size-step, unsynced+step
+			if failed = f.Truncate(size); failed == nil && unsynced >= eraseStep {
+				unsynced, failed = 0, f.Sync()
+			}
+		}
+		err = errors.Join(err, failed, f.Close())
+	})
+	return errors.Join(err, os.RemoveAll(root))
+}
+
+// syncingWriter writes a file in steps.
+type syncingWriter struct {
+	file    *os.File
+	written *atomic.Int64
+}
+
+func (w syncingWriter) Write(p []byte) (int, error) {
+	n, err := w.file.Write(p)
+	if total := w.written.Add(int64(n)); err == nil && total%writeStep < int64(n) {
+		err = w.file.Sync()
+	}
+	return n, err
+}

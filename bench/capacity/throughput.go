@@ -1,0 +1,138 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// workload is a kind of request whose rate is measured.
+type workload struct {
+	name    string
+	request func(g *group, ctx context.Context) error
+	// rates has the requests per second of each group, in each round.
+	rates map[*group][]float64
+}
+
+// measureThroughput measures puts and gets in one group right after the other, so that a disturbance affects all alike.
+// It prints a row for each group, and returns the table of the rates.
+func (b *benchmark) measureThroughput(groups []*group) string {
+	workloads := []workload{
+		{"puts", func(g *group, ctx context.Context) error { return g.system.put(ctx, g.at(g.random())) }, map[*group][]float64{}},
+		{"gets", func(g *group, ctx context.Context) error { return g.system.get(ctx, g.key(g.random())) }, map[*group][]float64{}},
+	}
+	observations, failures := map[*group]*observation{}, map[*group]error{}
+	for _, g := range groups {
+		observations[g] = &observation{note: fmt.Sprintf("%d clients", b.clients)}
+	}
+	for round := 1; round <= b.rounds; round++ {
+		for _, w := range workloads {
+			for _, i := range rand.Perm(len(groups)) {
+				g := groups[i]
+				if failures[g] != nil {
+					continue
+				}
+				b.settle(g.ctx, groups)
+				var rate float64
+				failures[g] = g.observe(phase{name: w.name, id: fmt.Sprint(w.name, round),
+					run: func(g *group, ctx context.Context, o *observation) (err error) {
+						rate, err = g.press(ctx, w, o)
+						return err
+					}}, observations[g])
+				if failures[g] == nil {
+					w.rates[g] = append(w.rates[g], rate)
+					b.logf("%s, round %d of %d: %s %s/s", g.name, round, b.rounds, thousands(int64(rate)), w.name)
+				}
+			}
+		}
+	}
+	for _, g := range groups {
+		g.printRow("puts and gets", observations[g], failures[g])
+	}
+	return rateTable(slices.DeleteFunc(slices.Clone(groups), func(g *group) bool { return failures[g] != nil }), workloads)
+}
+
+// settle waits until the members have finished their background work, such as snapshots and compactions, which would
+// slow down another system. It gives up after a few times the duration of a measurement.
+func (b *benchmark) settle(ctx context.Context, groups []*group) {
+	ticks := func() (sum int64) {
+		for _, g := range groups {
+			for _, m := range g.members {
+				sum += m.cpuTicks()
+			}
+		}
+		return sum
+	}
+	// Four ticks in this window are a fifth of one processor.
+	const window, idleTicks = 200 * time.Millisecond, 4
+	for end := time.Now().Add(4 * b.time); time.Until(end) > window; {
+		if before := ticks(); !sleep(ctx, window) || ticks()-before <= idleTicks {
+			return
+		}
+	}
+}
+
+// press lets the clients send requests as fast as they can, and returns the rate after a warm-up. A failed put is
+// counted, and a failed get is an error.
+func (g *group) press(ctx context.Context, w workload, o *observation) (float64, error) {
+	from := time.Now().Add(g.time / 6)
+	until := from.Add(g.time)
+	var served atomic.Int64
+	err := together(g.clients, func(int) error {
+		for {
+			err := w.request(g, ctx)
+			if err != nil && (w.name != "puts" || ctx.Err() != nil) {
+				return err
+			}
+			g.countFailure(w.name, o, err)
+			if now := time.Now(); now.After(until) {
+				return nil
+			} else if err == nil && now.After(from) {
+				served.Add(1)
+			}
+		}
+	})
+	return float64(served.Load()) / g.time.Seconds(), err
+}
+
+// rateTable has the median rate of each group, and the medians of the rounds' ratios of the first group to the others.
+func rateTable(groups []*group, workloads []workload) string {
+	if len(groups) == 0 {
+		return ""
+	}
+	first, header := groups[0], []string{"per second"}
+	for _, g := range groups {
+		header = append(header, g.name)
+	}
+	for _, g := range groups[1:] {
+		header = append(header, first.name+" / "+g.name)
+	}
+	var table strings.Builder
+	table.WriteString(tableHeader(header...))
+	for _, w := range workloads {
+		cells := []string{w.name}
+		for _, g := range groups {
+			cells = append(cells, thousands(int64(median(w.rates[g]))))
+		}
+		for _, g := range groups[1:] {
+			var ratios []float64
+			for round, rate := range w.rates[g] {
+				ratios = append(ratios, w.rates[first][round]/rate)
+			}
+			cells = append(cells, fmt.Sprintf("%.2f", median(ratios)))
+		}
+		table.WriteString(tableRow(cells...))
+	}
+	return table.String()
+}
+
+func median(values []float64) float64 {
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
