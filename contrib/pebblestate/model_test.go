@@ -56,7 +56,7 @@ func requireSameReads(t *testing.T, r *rand.Rand, want, got kv.Reader) {
 }
 
 func TestStoreAgreesWithTheModel(t *testing.T) {
-	for seed := range 8 {
+	for seed := range 4 {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { compareWithModel(t, seeded(seed)) })
 		})

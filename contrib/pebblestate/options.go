@@ -31,7 +31,12 @@ func pebbleOptions(d *disk, c *compactor, cacheBytes int64) *pebble.Options {
 		// Commit does the waiting itself.
 		MemTableStopWritesThreshold: never,
 		L0StopWritesThreshold:       never,
-		L0CompactionThreshold:       4,
+		// Level 0 is compacted when its depth is half of this.
+		L0CompactionThreshold: 8,
+		// Sorted batches don't deepen level 0. Without this limit they would pile up there, for one huge compaction.
+		L0CompactionFileThreshold: 16,
+		// Tables are opened on demand. This keeps them all open up to about 30 GB.
+		MaxOpenFiles: 4096,
 		// The manifest is replayed at each start.
 		MaxManifestFileSize: 1 << 20,
 		EventListener: &pebble.EventListener{
@@ -49,9 +54,14 @@ func pebbleOptions(d *disk, c *compactor, cacheBytes int64) *pebble.Options {
 	o.Experimental.ReadSamplingMultiplier = -1
 	// The other levels inherit these settings.
 	o.Levels[0] = pebble.LevelOptions{
-		BlockSize:    4 << 10,
+		// With the header that Pebble adds in its cache, a block fits into an allocation of 4 KiB.
+		BlockSize:    4<<10 - 384,
 		FilterPolicy: bloom.FilterPolicy(10),
 		Compression:  func() *sstable.CompressionProfile { return sstable.SnappyCompression },
+	}
+	// A table's filter is one block, which a Get may have to read. So tables don't grow with their level.
+	for i := range o.TargetFileSizes {
+		o.TargetFileSizes[i] = 8 << 20
 	}
 	o.EnsureDefaults()
 	return o

@@ -10,6 +10,9 @@
 // member. If that fault was in a read, the next start verifies all files, and sets them aside if they are damaged. The
 // leader then refills the member.
 //
+// With cgo and the GNU C library, importing this package limits malloc to one arena, since the cache could otherwise
+// take several times its size. To choose another limit, set MALLOC_ARENA_MAX.
+//
 // [Pebble]: https://github.com/cockroachdb/pebble
 package pebblestate
 

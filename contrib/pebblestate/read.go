@@ -24,17 +24,23 @@ func (v *view) Scan(from, before []byte, descending bool) kv.Iterator {
 // Close doesn't wait for Pebble, which needs the lock of the manifest. A write that waits for room may hold that lock.
 func (v *view) Close() { v.store.background.Go(func() { _ = v.snapshot.Close() }) }
 
+// getOptions are for an iterator that stands in for Pebble's Get. That Get ignores the filters of the last level, so it
+// reads a block for each missing key.
+var getOptions = &pebble.IterOptions{UseL6Filters: true}
+
 func get(d *disk, r pebble.Reader, key []byte) (value []byte, found bool, err error) {
 	if err := d.err(); err != nil {
 		return nil, false, err
 	}
-	borrowed, closer, err := r.Get(key)
-	switch err {
-	case nil:
-		value, found = append([]byte{}, borrowed...), true
-		err = closer.Close()
-	case pebble.ErrNotFound:
-		err = nil
+	iter, err := r.NewIter(getOptions)
+	if err == nil {
+		// The prefix of a key is the whole key.
+		found = len(key) > 0 && iter.SeekPrefixGE(key)
+		if found {
+			value, err = iter.ValueAndErr()
+			value = append([]byte{}, value...)
+		}
+		err = cmp.Or(err, iter.Close())
 	}
 	if err := d.checkPebble(err); err != nil {
 		return nil, false, err
