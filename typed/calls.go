@@ -106,8 +106,8 @@ func (m *store) runQuery(q *method, state any, e raft.Entry, arg []byte) (reply 
 		ran.Ended = m.meter.now()
 		m.meter.uses.End(slot, ran.Ended)
 		// Count the call only if the query's method has run. A non-nil err means that the argument could not be
-		// decoded.
-		if err == nil {
+		// decoded. An error of the disk is no panic of the query.
+		if err == nil && m.disk.Err() == nil {
 			m.meter.count(q, ran.Length(), reply)
 		}
 	}()

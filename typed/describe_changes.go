@@ -44,6 +44,7 @@ func (m probe) TypedStateSaver() (fsm.Saver, error) {
 	if m.app.state.savesItself {
 		return m.state.(snapshotter).Snapshot()
 	}
-	state, err := snapshots(m).encode(pack.OmitZero)
-	return encodedState{draft: state.draft}, err
+	state, err := snapshots(m).capture(pack.OmitZero)
+	state.check = nil
+	return state, err
 }

@@ -23,7 +23,8 @@ func (m probe) TypedRefuseDuplicate(e raft.Entry) []byte {
 		return e.Data
 	}
 	data := e.Data
-	trials(m).Try(bridge.TrialOptions{}, func(t bridge.Trial) {
+	// A state machine without a member has no disk that could fail.
+	_ = trials(m).Try(bridge.TrialOptions{}, func(t bridge.Trial) {
 		// A command that panics has no data here, and is left to TypedTrial.
 		tried, _ := t.Try(e, math.MaxInt, false)
 		if c, command := m.lookUp(tried); command != nil && command.refusesDuplicate(c.refusal) {

@@ -21,7 +21,8 @@ func (m probe) TypedTrial(e raft.Entry) (value string, stack []byte) {
 	if !m.app.atomic {
 		return "", nil
 	}
-	trials(m).Try(bridge.TrialOptions{}, func(t bridge.Trial) {
+	// A state machine without a member has no disk that could fail.
+	_ = trials(m).Try(bridge.TrialOptions{}, func(t bridge.Trial) {
 		_, err := t.Try(e, math.MaxInt, false)
 		if p, panicked := errors.AsType[*trialPanic](err); panicked {
 			value, stack = p.value, p.stack

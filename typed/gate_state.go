@@ -94,11 +94,39 @@ func (o otherPrograms) checkSaved(ctx context.Context, state fsm.Saver, events [
 	return nil
 }
 
+// canary describes a member that was upgraded before half of the voters. A canary on disk must go on with its
+// checkpoints. So it marks them instead, and after a rollback the older release gets the state from the leader if it
+// can't use them.
+type canary struct {
+	is bool
+	// onlyFor is the [schema.id] of the canary if it drops data that the older releases store. Its state is then
+	// readable, but incomplete for any other release.
+	onlyFor string
+}
+
+func (o otherPrograms) canary(events []feedEvents) (c canary) {
+	earlier, storeMore := 0, 0
+	for _, p := range o.list {
+		if !p.earlier {
+			continue
+		}
+		earlier += p.voters
+		if o.own.checkKeeps(p.schema, events) != nil {
+			storeMore += p.voters
+		}
+	}
+	c.is = earlier > 0 && 2*earlier >= o.voters
+	if storeMore > 0 && 2*storeMore >= o.voters {
+		c.onlyFor = o.own.id()
+	}
+	return c
+}
+
 // checkBackup returns an error if some member runs a release of the application that could not restore the given
 // backup.
-func (o otherPrograms) checkBackup(flags byte, state []byte, events []feedEvents) error {
+func (o otherPrograms) checkBackup(flags byte, state *pack.Draft, events []feedEvents) error {
 	for _, p := range o.list {
-		if err := cmp.Or(p.checkState(context.Background(), flags, pack.Finished(state)), p.checkEvents(events)); err != nil {
+		if err := cmp.Or(p.checkState(context.Background(), flags, state), p.checkEvents(events)); err != nil {
 			return fmt.Errorf("typed: %w: the program of %v could not restore the backup: %w",
 				raft.ErrVersion, p.members, err)
 		}

@@ -56,7 +56,7 @@ func (m *store) inspectEarly(commands int) {
 }
 
 // beginRebuildCheck returns the check of the unstored Maps for a snapshot with the given draft, or nil if none is due.
-func (m snapshots) beginRebuildCheck(draft *pack.Draft) *rebuildCheck {
+func (m snapshots) beginRebuildCheck(draft encodedState) *rebuildCheck {
 	if next := m.nextRebuildCheck.Load(); next != nil && time.Now().Before(*next) {
 		return nil
 	}

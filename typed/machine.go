@@ -17,6 +17,7 @@ type machine struct {
 	upgrades
 	trials
 	snapshots
+	checkpoints
 	comparisons
 	routedCalls
 	printer
@@ -34,6 +35,8 @@ type (
 	trials struct{ *store }
 	// snapshots saves and restores the state.
 	snapshots struct{ *store }
+	// checkpoints keeps the state on disk, for a member that has that option.
+	checkpoints struct{ *store }
 	// comparisons schedules the automatic checks that all members have the same state.
 	comparisons struct{ *store }
 	// routedCalls serves the calls that package cluster routes to this member.
@@ -49,7 +52,9 @@ func newMachine(app *registry) *machine {
 	s.version.Store(unknownVersion)
 	app.state.setReadOnly(s.state, true)
 	s.actor.init(app, s.view)
-	return &machine{s, gate{s}, upgrades{s}, trials{s}, snapshots{s}, comparisons{s}, routedCalls{s}, printer{s}, probe{s}}
+	return &machine{
+		s, gate{s}, upgrades{s}, trials{s}, snapshots{s}, checkpoints{s}, comparisons{s}, routedCalls{s}, printer{s}, probe{s},
+	}
 }
 
 // Started implements bridge.Machine.
@@ -60,7 +65,7 @@ func (m *machine) Started() {
 
 // Warnings implements bridge.Machine.
 func (m *machine) Warnings() []bridge.Warning {
-	return slices.Concat(m.workWarnings(), m.atomicWarnings(), m.indexWarnings())
+	return slices.Concat(m.workWarnings(), m.atomicWarnings(), m.indexWarnings(), m.diskWarnings())
 }
 
 // local is the interface through which calls such as [QueryOf.Do] access the state machine of a member in this process.

@@ -26,15 +26,15 @@ func (t *stateType) rebuildsMaps() bool {
 	return t.rebuild != nil && !t.savesItself && slices.ContainsFunc(t.mapFields, func(f *mapField) bool { return !f.stored })
 }
 
-// beginRebuildCheck returns a check of the state, of which draft is an up-to-date draft. It returns nil if there is
+// beginRebuildCheck returns a check of the state, of which encoded is an up-to-date draft. It returns nil if there is
 // nothing to check. The caller holds the state's lock.
-func (t *stateType) beginRebuildCheck(state any, draft *pack.Draft) *rebuildCheck {
+func (t *stateType) beginRebuildCheck(state any, encoded encodedState) *rebuildCheck {
 	if !t.rebuildsMaps() {
 		return nil
 	}
-	c := &rebuildCheck{t: t, draft: draft}
+	c := &rebuildCheck{t: t, draft: encoded.draft}
 	for _, f := range t.mapFields {
-		c.tables = append(c.tables, f.in(state).Clone())
+		c.tables = append(c.tables, f.in(state).Clone(encoded.view))
 	}
 	return c
 }
@@ -76,7 +76,7 @@ func (t *stateType) decodeDraft(ctx context.Context, draft *pack.Draft) (any, er
 	if err := draft.Save(ctx, &b); err != nil {
 		return nil, err
 	}
-	return state, t.decode(&b, state)
+	return state, t.decode(nil, &b, state)
 }
 
 // checkRebuild checks the unstored Maps of the state at once, and returns the messages of [rebuildCheck.run]. The
@@ -91,7 +91,7 @@ func (t *stateType) checkRebuild(state any) []string {
 	if err != nil {
 		return nil
 	}
-	return t.beginRebuildCheck(state, encoded.draft).run(context.Background())
+	return t.beginRebuildCheck(state, encoded).run(context.Background())
 }
 
 // mapEntries returns the number of entries in all Maps of the state.

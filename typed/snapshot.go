@@ -2,18 +2,15 @@ package typed
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/format"
-	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/internal/kv"
+	"github.com/jraft-go/jraft/typed/internal/btree"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
@@ -28,13 +25,27 @@ func (m snapshots) Snapshot() (fsm.Saver, error) {
 		m.noteLosses(m.inspectAll(nil))
 		return m.pin(false, func(s any) (fsm.Saver, error) { return s.(snapshotter).Snapshot() })
 	}
-	state, err := m.encode(pack.OmitZero)
+	if m.disk != nil {
+		// Without a checkpoint that is as new as this snapshot, the next start would load the whole snapshot.
+		m.beginCheckpoint()
+	}
+	state, err := m.capture(pack.OmitZero)
 	if err != nil {
 		return nil, err
 	}
 	s := m.saverOfDraft(state)
-	s.found, s.rebuild = m.inspectAll(state.draft), m.beginRebuildCheck(state.draft)
+	s.found, s.rebuild = m.inspectAll(state.draft), m.beginRebuildCheck(state)
 	return s, nil
+}
+
+// capture is like encode, but the result can also save the entries of a Map on disk. The caller must release it.
+func (m snapshots) capture(z pack.Zeros) (encodedState, error) {
+	state, err := m.encode(z)
+	if err == nil && m.disk != nil {
+		state.view = m.disk.View()
+		state.draft.ReadFrom(state.view)
+	}
+	return state, err
 }
 
 // encode captures the state for a snapshot or a digest. The result's Save method finishes the encoding later, without
@@ -56,6 +67,8 @@ type encodedState struct {
 	draft *pack.Draft
 	// check verifies that the encoded state can be decoded again. It is nil if decoding can't fail.
 	check func(context.Context) error
+	// view holds the entries of the Maps on disk, or is nil.
+	view kv.View
 }
 
 func (s encodedState) Save(ctx context.Context, w fsm.SnapshotWriter) error {
@@ -68,7 +81,11 @@ func (s encodedState) Save(ctx context.Context, w fsm.SnapshotWriter) error {
 	return s.draft.Save(ctx, w)
 }
 
-func (encodedState) Release() {}
+func (s encodedState) Release() {
+	if s.view != nil {
+		s.view.Close()
+	}
+}
 
 // pin calls f, which runs the Snapshot or Digest method of the user's state type. It takes the write lock, because
 // those methods may write to the state, for example when they clone a copy-on-write tree.
@@ -94,7 +111,7 @@ func (m snapshots) saverOfDraft(state encodedState) *saver {
 func (m snapshots) newSaver(state fsm.Saver) *saver {
 	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot) |
 		flag(m.AwaitsBackup(), flagStaged) | flag(m.Held(), flagHeld) | flag(m.keys.usesExpiry, flagExpiry)
-	return &saver{flags: flags, keys: m.keys.save(), state: state, others: m.others,
+	return &saver{flags: flags, keys: m.keys.save(), state: state, disk: m.disk, others: m.others,
 		events: m.app.eventsOf(m.state), inspections: &m.inspections}
 }
 
@@ -103,6 +120,7 @@ type saver struct {
 	flags byte
 	keys  savedKeys
 	state fsm.Saver
+	disk  *btree.Disk // nil for a state in memory
 
 	others otherPrograms
 	// events holds the state's outgoing events. Save checks that members with older programs can decode them.
@@ -116,7 +134,12 @@ type saver struct {
 	*inspections
 }
 
-func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) error {
+func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) (err error) {
+	failure := s.disk.Guard(func() { err = s.save(ctx, w) })
+	return cmp.Or(failure, err)
+}
+
+func (s *saver) save(ctx context.Context, w fsm.SnapshotWriter) error {
 	s.noteLosses(s.found)
 	s.runRebuildCheck(ctx, s.rebuild)
 	s.found, s.rebuild = nil, nil
@@ -147,189 +170,16 @@ func (m digester) Digest() (pinned fsm.Saver, err error) {
 			return s.(fsm.Digester).Digest()
 		})
 	} else {
-		state, err := m.encode(m.zeros)
+		state, err := m.capture(m.zeros)
 		if err != nil {
 			return nil, err
 		}
-		pinned = m.saverOfDraft(encodedState{draft: state.draft})
+		state.check = nil
+		pinned = m.saverOfDraft(state)
 	}
 	if s, ok := pinned.(*saver); ok {
 		s.keys.dropReplies()
 		s.digest = true
 	}
 	return pinned, err
-}
-
-// Restore implements [fsm.StateMachine]. After an error the state is as before.
-func (m snapshots) Restore(r fsm.SnapshotReader) error {
-	begun := time.Now()
-	state, keys, flags, err := m.read(r, false)
-	if err != nil {
-		return err
-	}
-	m.comparer.noteRestore(begun)
-	if m.localTimes {
-		m.app.state.setLocalTimes(state, true)
-	}
-	m.app.state.derive(state)
-	// Duplicates in a snapshot were stored before the index was unique. They only cause a warning.
-	_ = m.app.state.settleIndexes(state)
-	m.app.state.setReadOnly(state, true)
-	if flags&(flagHeld|flagStaged) != 0 {
-		m.suspendBackground()
-	}
-	defer m.notify()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.state, m.keys, m.torn = state, keys, false
-	m.staged.Store(flags&flagStaged != 0)
-	// Read the snapshot's metadata only if a real member runs this state machine. Tests without a member may pass a
-	// reader that has no metadata.
-	if m.member != nil {
-		m.restored = r.Meta().Restored
-	}
-	m.setHeld(flags&flagHeld != 0)
-	m.keysChanged()
-	m.noteDuplicates()
-	m.staleMaps.Store(nil)
-	m.feedsChanged(m.state)
-	return nil
-}
-
-// CheckBackup implements [fsm.BackupChecker]. It restores the backup into a temporary state, and leaves the live state
-// unchanged.
-func (m snapshots) CheckBackup(r fsm.SnapshotReader) error {
-	_, _, flags, err := m.read(r, true)
-	if err == nil && flags&flagStaged != 0 {
-		err = errors.New("typed: the backup is of a group whose restore was unfinished, and has no data")
-	}
-	if err == nil && flags&flagHeld != 0 {
-		if err = m.conf.Load().checkLevel(levelControl); err != nil {
-			err = fmt.Errorf("typed: the group can't be held: %w", err)
-		}
-	}
-	return err
-}
-
-// read decodes a snapshot, and returns its state, keys and flags. If check is set, it only verifies that all members
-// could restore the snapshot, and returns no state.
-func (m snapshots) read(r fsm.SnapshotReader, check bool) (any, keyStore, byte, error) {
-	stream := &watchedReader{Reader: r}
-	rest := bufio.NewReader(stream)
-	flags, keys, err := readHead(rest)
-	// Backups from snapshot.HoldExport have only a header here. The actual snapshot is in an attached file.
-	if err == nil && flags&flagInFile != 0 {
-		var file io.ReadCloser
-		if file, err = r.OpenFile(format.TypedFile); err != nil {
-			return nil, keys, flags, fmt.Errorf("typed: read a held backup: %w", err)
-		}
-		defer file.Close()
-		stream.Reader, rest = file, bufio.NewReader(stream)
-		held := flags & flagHeld
-		flags, keys, err = readHead(rest)
-		if err == nil && flags&flagInFile != 0 {
-			err = fmt.Errorf("its file %s has no state", format.TypedFile)
-		}
-		flags |= held
-	}
-	state := m.app.state.zero()
-	// encoded gets a copy of the state's bytes, if needed to check that other releases can decode them.
-	var encoded bytes.Buffer
-	switch {
-	case err != nil:
-	case flags&flagOwnSnapshot == 0 && check && len(m.others.list) > 0:
-		err = m.decodeState(io.TeeReader(rest, &encoded), flags, state)
-	case flags&flagOwnSnapshot == 0:
-		err = m.decodeState(rest, flags, state)
-	case !m.app.state.savesItself:
-		err = errors.New("it was written by a state with its own method Snapshot")
-	default:
-		m.app.state.makeMaps(state)
-		restore := state.(restorer).Restore
-		if checker, ok := state.(fsm.BackupChecker); ok && check {
-			restore = checker.CheckBackup
-		}
-		if err := restore(stateReader{r, rest}); err != nil {
-			return nil, keys, flags, err
-		}
-	}
-	if _, checksItself := state.(fsm.BackupChecker); check && err == nil && !checksItself {
-		err = m.app.state.tryDerive(state)
-	}
-	switch {
-	case stream.err != nil:
-		return nil, keys, flags, stream.err
-	case err != nil:
-		return nil, keys, flags, fmt.Errorf("typed: %w: this program can't read the snapshot: %w; "+
-			"keep the data, and run a release that can", raft.ErrFormat, err)
-	case check:
-		var events []feedEvents
-		// Collect the backup's events, to check that other members can decode them. None are loaded if the state's
-		// CheckBackup method ran instead of Restore.
-		if _, checksItself := state.(fsm.BackupChecker); !checksItself {
-			events = m.app.eventsOf(state)
-		}
-		return nil, keys, flags, m.others.checkBackup(flags, encoded.Bytes(), events)
-	}
-	m.app.state.makeMaps(state)
-	return state, keys, flags, nil
-}
-
-func readHead(r *bufio.Reader) (flags byte, keys keyStore, err error) {
-	const n = len(snapshotMagic)
-	var head [n + 2]byte
-	if _, err := io.ReadFull(r, head[:]); err != nil || string(head[:n]) != snapshotMagic {
-		return 0, keys, errors.New("it was not written by package typed")
-	}
-	if err := checkFormat(head[n], head[n+1]&^(flagStaged|flagHeld|flagInFile|flagExpiry)); err != nil {
-		return 0, keys, err
-	}
-	if head[n+1]&flagInFile == 0 {
-		keys, err = readKeyStore(r, head[n+1])
-	}
-	return head[n+1], keys, err
-}
-
-func (m snapshots) decodeState(r io.Reader, flags byte, state any) error {
-	if (flags&flagOwnCodec != 0) != (m.app.codec != nil) {
-		return errOtherCodec
-	}
-	if err := m.app.state.unfit; err != nil {
-		return fmt.Errorf("it is from before the state had its own method Snapshot, and %w", err)
-	}
-	err := m.app.state.decode(r, state)
-	if err != nil {
-		// Read to the end, so that the snapshot's checksum is verified. A mismatch shows that the data is corrupt,
-		// rather than in an unknown format.
-		_, _ = io.Copy(io.Discard, r)
-	}
-	return err
-}
-
-// watchedReader records read errors, to distinguish them from format errors.
-type watchedReader struct {
-	io.Reader
-	err error
-}
-
-func (r *watchedReader) Read(p []byte) (int, error) {
-	n, err := r.Reader.Read(p)
-	if err != nil && err != io.EOF {
-		r.err = err
-	}
-	return n, err
-}
-
-// stateReader is a snapshot reader that is positioned at the start of the state.
-type stateReader struct {
-	fsm.SnapshotReader
-	rest io.Reader
-}
-
-func (r stateReader) Read(p []byte) (int, error) { return r.rest.Read(p) }
-
-// Files returns the names of the files that the user's code has attached to the snapshot. It hides format.TypedFile,
-// which belongs to this library.
-func (r stateReader) Files() []string {
-	return slices.DeleteFunc(r.SnapshotReader.Files(), func(name string) bool { return name == format.TypedFile })
 }

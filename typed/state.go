@@ -12,6 +12,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/btree"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
@@ -154,6 +155,17 @@ func (t *stateType) empty() any {
 	return s
 }
 
+// finishLoading prepares a decoded state for commands and queries. localTimes is the field of [store].
+func (t *stateType) finishLoading(s any, localTimes bool) {
+	if localTimes {
+		t.setLocalTimes(s, true)
+	}
+	t.derive(s)
+	// Duplicates in a snapshot were stored before the index was unique. They only cause a warning.
+	_ = t.settleIndexes(s)
+	t.setReadOnly(s, true)
+}
+
 // tryDerive runs the user's [Rebuild] function on the state from a backup, and returns any panic as an error. That
 // rejects the backup before it enters the log, where the panic would fail every member.
 func (t *stateType) tryDerive(s any) (err error) {
@@ -213,7 +225,7 @@ func (t *stateType) draft(s any, z pack.Zeros) (state encodedState, err error) {
 		// Copy the bytes, because the user's codec may reuse its buffer.
 		b = bytes.Clone(b)
 		check := func(context.Context) error { return t.own.unmarshal(bytes.Clone(b), t.zero()) }
-		return encodedState{pack.Finished(b), check}, err
+		return encodedState{draft: pack.Finished(b), check: check}, err
 	}
 	draft, err := t.packed.Draft(shallow, z)
 	state.draft = draft
@@ -223,10 +235,11 @@ func (t *stateType) draft(s any, z pack.Zeros) (state encodedState, err error) {
 	return state, err
 }
 
-// decode reads an encoded state from r into s, with the application's codec.
-func (t *stateType) decode(r io.Reader, s any) error {
+// decode reads an encoded state from r into s, with the application's codec. It puts the entries of each [Map] onto the
+// disk, unless that is nil.
+func (t *stateType) decode(disk *btree.Disk, r io.Reader, s any) error {
 	if t.own == nil {
-		return t.packed.DecodeFrom(r, s)
+		return t.packed.DecodeOnto(disk, r, s)
 	}
 	b, err := io.ReadAll(r)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/btree"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
@@ -37,6 +38,15 @@ type store struct {
 	latest time.Time
 	// torn is true if a command has panicked, and may have left the state half updated.
 	torn bool
+
+	// disk holds the Maps, or is nil if they are in memory. It is set before the member starts. Everything that reads a
+	// Map must run inside disk.Guard.
+	disk *btree.Disk
+	// closed is true once disk is closed. Changing it requires the write lock.
+	closed atomic.Bool
+	// applied is the index of the last entry in the state. It and schedule belong to the applier's goroutine.
+	applied  raft.Index
+	schedule checkpointSchedule
 
 	// running is the entry that is being applied, or whose command has panicked. Only the applier's goroutine uses it.
 	running raft.Entry
@@ -89,16 +99,23 @@ func (m *store) Apply(e raft.Entry) any {
 
 // ApplyBatch implements [fsm.BatchApplier]. A command that this program does not understand fails the member: other
 // members may understand the command, so merely refusing it would let the states diverge.
-func (m *store) ApplyBatch(b *fsm.Batch) error {
+func (m *store) ApplyBatch(b *fsm.Batch) (err error) {
+	m.boundChanges()
 	defer m.notify()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	failure := m.disk.Guard(func() { err = m.applyAll(b) })
+	return cmp.Or(failure, err)
+}
+
+func (m *store) applyAll(b *fsm.Batch) error {
 	m.torn = true
 	m.meter.beginBatch(len(b.Entries))
 	changed := false
 	m.app.state.setReadOnly(m.state, false)
 	for i := range b.Entries {
 		e := &b.Entries[i]
+		m.applied = e.Index
 		if m.ends(e) {
 			b.SetResult(i, errEnded)
 			continue
@@ -248,18 +265,27 @@ func (m *store) registry() *registry { return m.app }
 
 var errTorn = errors.New("its state machine has stopped in the middle of a command")
 
-// view calls f with the read lock held. f must not change the state. view fails if the group is deleted, or if a
-// command has panicked.
+// view calls f with the read lock held. f must not change the state. view fails if the group is deleted, if a
+// command has panicked, or if the disk has failed.
 func (m *store) view(f func(state any)) error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if m.Ended() {
 		return errEnded
 	}
-	if m.torn {
-		return fmt.Errorf("%w: %w", raft.ErrFailed, errTorn)
+	err := m.disk.Err()
+	switch {
+	case err != nil:
+	case m.closed.Load():
+		return raft.ErrStopped
+	case m.torn:
+		err = errTorn
+	default:
+		err = m.disk.Guard(func() { f(m.state) })
 	}
-	f(m.state)
+	if err != nil {
+		return fmt.Errorf("%w: %w", raft.ErrFailed, err)
+	}
 	return nil
 }
 

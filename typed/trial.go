@@ -64,9 +64,15 @@ func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
 }
 
 // Try implements bridge.Machine.
-func (m trials) Try(o bridge.TrialOptions, run func(bridge.Trial)) {
+func (m trials) Try(o bridge.TrialOptions, run func(bridge.Trial)) error {
+	// Undone changes take memory too.
+	m.boundChanges()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	return m.disk.Guard(func() { m.try(o, run) })
+}
+
+func (m trials) try(o bridge.TrialOptions, run func(bridge.Trial)) {
 	m.app.state.setReadOnly(m.state, false)
 	defer m.app.state.setReadOnly(m.state, true)
 	t := &trial{trials: m, options: o, keys: m.keys.fork(), held: m.Held(), ended: m.Ended()}
@@ -214,6 +220,10 @@ func (t *trial) open(e *raft.Entry) (envelope, bool) {
 func (t *trial) step(e *raft.Entry, c *envelope, run func(*raft.Entry, *envelope) ([]byte, error)) (reply []byte, err error) {
 	t.held = t.held && string(c.name) != releaseName
 	defer func() {
+		if t.disk.Err() != nil {
+			// The panic is not the command's, so let it end the whole trial.
+			return
+		}
 		if value := recover(); value != nil {
 			err = &trialPanic{value: strconv.Quote(shorten(fmt.Sprint(value))), stack: debug.Stack()}
 		}

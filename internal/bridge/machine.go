@@ -7,6 +7,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/calltime"
+	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -33,6 +34,20 @@ type Machine interface {
 	// commands in other formats pass, because they are meant for the wrapper.
 	Gate(id raft.PeerID, wrapped bool) (schema string, check CheckCommand)
 
+	// These methods serve a member that keeps its Maps on disk.
+
+	// OpenState opens the store for the Maps, and continues with the state that the store has. Call it after Gate, and
+	// before any entry is applied. It calls o.Failed with the first error of the disk after it has returned. Once life
+	// has ended, nothing waits for the disk to have room.
+	OpenState(life context.Context, engine kv.Engine, o kv.Options) error
+	// CloseState closes that store, if there is one. All savers must have been released.
+	CloseState() error
+	// Durable returns nil unless OpenState has succeeded.
+	Durable() Durable
+	// Progress returns a counter that grows while long work on the disk advances, such as building an index. Any
+	// goroutine may call it.
+	Progress() uint64
+
 	// These methods drive and watch the work that the state machine starts by itself, such as timers. None blocks.
 
 	// Started reports that the Raft member has started.
@@ -55,8 +70,9 @@ type Machine interface {
 	// Prepare returns cmd in the form that all members accept, and whether it needs a trial.
 	Prepare(cmd []byte) (_ []byte, needsTrial bool)
 	// Try calls run with the state locked, and then undoes all commands that run has tried. The state machine applies no
-	// entry meanwhile, and no query sees those commands.
-	Try(o TrialOptions, run func(Trial))
+	// entry meanwhile, and no query sees those commands. After an error of the disk, Try returns that error. All that run
+	// has found is then void, and the member must fail.
+	Try(o TrialOptions, run func(Trial)) error
 	// BeforeTrial returns cmd without the data that a trial has added to it.
 	BeforeTrial(cmd []byte) []byte
 	// FailedOnTrial reports whether a trial has recorded an error or a panic in cmd.
@@ -126,4 +142,12 @@ type Machine interface {
 	// Runs counts the commands that have run. A retry that is answered from the table of idempotency keys does not
 	// count.
 	Runs() uint64
+}
+
+// Durable is the side of a [Machine] that keeps its state on disk.
+type Durable interface {
+	fsm.Durable
+	// Checkpoint begins to make the present state durable. The Saver writes nothing, and only waits until that is done.
+	// So entries are applied meanwhile, which they are not during Applied.
+	Checkpoint() (fsm.Saver, error)
 }

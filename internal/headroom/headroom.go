@@ -79,7 +79,8 @@ func (u Use) Warning(maxState int64) string {
 
 // remedies lists what an operator can do about a state that outgrows the memory.
 func (u Use) remedies() string {
-	const always = "give every member more memory, delete data, or split the state over the groups of a cluster"
+	const always = "give every member more memory, keep the Maps on disk with contrib/pebblestate, delete data, or split " +
+		"the state over the groups of a cluster"
 	if u.collectsInTime() {
 		return always
 	}

@@ -79,7 +79,7 @@ func TestWarning(t *testing.T) {
 	for _, cgroupLimit := range []int64{Unlimited, 1000 * mib} {
 		require.Empty(t, use(360, 900*mib, cgroupLimit).Warning(Unlimited))
 		require.Contains(t, use(400, 900*mib, cgroupLimit).Warning(Unlimited),
-			"may take 1000 MiB, but GOMEMLIMIT is 900 MiB: give every member more memory")
+			"may take 1000 MiB, but GOMEMLIMIT is 900 MiB: give every member more memory, keep the Maps on disk")
 	}
 
 	// A heap that is mostly not the member's state does not double, but must still fit.

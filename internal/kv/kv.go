@@ -101,3 +101,9 @@ type File interface {
 	io.ReaderAt
 	io.Closer
 }
+
+// Eager is an optional interface of an [Engine]. Tests use it to get checkpoints of a small state.
+type Eager interface {
+	// CheckpointBytes returns the size of the changes at which package typed begins a checkpoint.
+	CheckpointBytes() int
+}

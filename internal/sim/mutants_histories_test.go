@@ -251,7 +251,7 @@ var historyMutants = []mutant{
 	{"repair loop: a crashing voter stays", "cluster/internal/repair/round.go", [][2]string{
 		{"Crashing: r.decision.Crashing, ", ""}}},
 
-	{"side effects: a held group acts", "typed/snapshot.go", [][2]string{
+	{"side effects: a held group acts", "typed/snapshot_restore.go", [][2]string{
 		{"m.setHeld(flags&flagHeld != 0)", "m.setHeld(false)"}}},
 	{"side effects: a snapshot forgets the hold", "typed/snapshot.go", [][2]string{
 		{" | flag(m.Held(), flagHeld)", ""}}},
@@ -291,7 +291,7 @@ var historyMutants = []mutant{
 	{"indexes: each member checks for duplicates", "typed/store.go", [][2]string{
 		{"m.call(e, c, m.isStandalone())", "m.call(e, c, true)"}}},
 	{"indexes: the leader misses a duplicate", "typed/internal/btree/index.go", [][2]string{
-		{"return e.Key() == position", "return false"}}},
+		{"return !shared", "return false"}}},
 	{"indexes: an old key stays", "typed/internal/btree/index.go", [][2]string{
 		{"	if existed {", "if false {"}}},
 

@@ -104,7 +104,7 @@ var mayImport = map[string][]string{
 		"raft", "internal/core", "internal/member", "internal/core/liveness", "internal/operate/health",
 		"internal/engine", "internal/engine/shard", "internal/member/apply",
 		"internal/engine/snapshotter", "internal/prefetch", "internal/headroom", "internal/bridge",
-		"internal/calltime",
+		"internal/calltime", "internal/kv",
 		"internal/disk/datadir", "internal/operate/notice", "internal/logs", "internal/vfs",
 		"replicator", "logmanager", "fsm", "snapshot", "transport",
 	},
@@ -128,14 +128,15 @@ var mayImport = map[string][]string{
 	},
 	"admin/grpchealth": {"raft", "node", "fsm", "transport"},
 	// rafttest, the transports and autopilot: only in tests
-	"internal/bridge": {"raft", "fsm", "internal/calltime"},
+	"internal/bridge": {"raft", "fsm", "internal/calltime", "internal/kv"},
 	"typed": {
 		"raft", "fsm", "node", "typed/internal/pack", "typed/internal/btree", "typed/internal/dump", "rafttest", "transport", "autopilot",
-		"internal/calltime",
-		"transport/tcptransport", "internal/bridge", "snapshot", // snapshot: only in tests
+		"internal/calltime", "internal/kv", "internal/kv/kvtest",
+		"transport/tcptransport", "internal/bridge",
+		"snapshot", "logmanager/boltlog", // only in tests
 	},
-	"typed/internal/pack":  {"typed/internal/btree", "internal/invariant"},
-	"typed/internal/btree": nil,
+	"typed/internal/pack":  {"typed/internal/btree", "internal/invariant", "internal/kv", "internal/kv/kvtest"},
+	"typed/internal/btree": {"raft", "internal/kv", "internal/kv/kvtest"},
 	"typed/internal/dump":  {"typed/internal/pack"},
 	"service/internal/inspect": {
 		"raft", "snapshot", "internal/bridge", "internal/disk/backupfile", "internal/disk/datadir",

@@ -20,6 +20,7 @@ import (
 const (
 	logDir      = "log"
 	snapshotDir = "snapshot"
+	stateDir    = "typed-state"
 )
 
 // Dir is the data directory of a member.
@@ -42,6 +43,15 @@ type Dir struct {
 	// Synced makes OpenSnapshots skip the fsync of the snapshot directory. Set it only if [Dir.SyncGroups] has synced
 	// that directory, and no snapshot has been added since.
 	Synced bool
+}
+
+// StatePath returns the directory in which a member keeps the Maps of package typed, if it keeps them on disk. It
+// returns "" if d has no Path.
+func (d Dir) StatePath() string {
+	if d.Path == "" {
+		return ""
+	}
+	return filepath.Join(d.Path, stateDir)
 }
 
 func (d Dir) files() vfs.FS {

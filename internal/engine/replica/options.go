@@ -7,6 +7,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/core/liveness"
+	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -32,7 +33,9 @@ type Options struct {
 
 	Witness      bool
 	StateMachine fsm.StateMachine // nil for a witness
-	Transport    transport.Transport
+	// State, if set, keeps the Maps of Typed on disk.
+	State     kv.Engine
+	Transport transport.Transport
 	// Store is the log store. If it is nil, the replica uses the Host's shared log or, if standalone, files in Dir.
 	Store     logmanager.Store
 	Snapshots snapshot.Store // if nil, files in Dir are used

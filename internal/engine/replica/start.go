@@ -67,6 +67,9 @@ func (r *Replica) start(dir datadir.Dir) error {
 	r.links = r.host.mode.links(r.opts.Group)
 	err := r.openStores(dir)
 	if err == nil {
+		err = r.openState(dir)
+	}
+	if err == nil {
 		err = r.boot()
 	}
 	if err != nil {
@@ -112,15 +115,15 @@ func (r *Replica) covered(dir datadir.Dir, id raft.GroupID) raft.Index {
 	return datadir.Covered(r.snapshots, r.opts.ID)
 }
 
-// closeStores waits for reads of the log to finish, and closes the snapshot store unless the user supplied it. The log
-// itself is closed by the [Host].
+// closeStores waits for reads of the log to finish, and closes the state on disk, and the snapshot store unless the user
+// supplied it. The log itself is closed by the [Host].
 func (r *Replica) closeStores() error {
 	r.storeInUse.Lock()
 	defer r.storeInUse.Unlock()
 	if r.closeSnapshots == nil {
-		return nil
+		return r.closeState()
 	}
-	return r.closeSnapshots()
+	return errors.Join(r.closeState(), r.closeSnapshots())
 }
 
 // boot restores the state, creates the member, and registers it with the transport and the Host.
@@ -145,14 +148,17 @@ func (r *Replica) boot() error {
 	if stored.Base.Index > meta.Last.Index {
 		r.log.Error("raft: the newest snapshot is damaged or missing, and the log begins after older "+
 			"ones; this member votes, but serves no reads until it has installed the leader's snapshot, "+
-			"which happens by itself; check the disk",
+			"which happens by itself; check the disk"+r.unusedStateHint(),
 			"state", meta.Last.String(), "log", stored.Base.String())
 	}
 	l, err := newLoop(r, stored, state, a)
 	if err != nil {
-		return fmt.Errorf("raft: recover from the log: %w", err)
+		return fmt.Errorf("raft: recover from the log: %w%s", err, r.unusedStateHint())
 	}
 	l.initial = initial
+	if !l.member.Status().LacksState && !l.beganEmpty {
+		r.deleteUnusedStates()
+	}
 	r.reportUnlistedPeers(l.member.Status().Configuration)
 	r.applied, r.published = &l.member.Applied, &l.member.Readable
 	r.snapshotter = snapshotter.New(r.life, snapshotter.Options{
@@ -237,7 +243,7 @@ func (r *Replica) coreOptions() core.Options {
 // durable reports whether the state machine stores its own state on disk.
 func (r *Replica) durable() bool {
 	_, ok := r.opts.StateMachine.(fsm.Durable)
-	return ok
+	return ok || r.opts.State != nil
 }
 
 // checkStateExists returns an error if this member has lost its state, and knows of no peer to fetch it from. That is

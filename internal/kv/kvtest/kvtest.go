@@ -28,6 +28,9 @@ type Disk struct {
 	damaged    bool
 }
 
+// CheckpointBytes implements [kv.Eager]. A few changes are enough.
+func (d *Disk) CheckpointBytes() int { return 1 << 10 }
+
 // FailRead makes one read fail, after n others. Each step of an iterator counts as a read.
 func (d *Disk) FailRead(n int) { d.update(func() { d.readsLeft = n + 1 }) }
 
@@ -289,7 +292,9 @@ type file struct {
 	bytes.Buffer
 }
 
-func (f *file) ReadAt(p []byte, at int64) (int, error) { return bytes.NewReader(f.Bytes()).ReadAt(p, at) }
+func (f *file) ReadAt(p []byte, at int64) (int, error) {
+	return bytes.NewReader(f.Bytes()).ReadAt(p, at)
+}
 
 func (f *file) Close() error {
 	f.store.count(-1)

@@ -121,6 +121,9 @@ func NewWithLimits(m fsm.StateMachine, applied raft.Index, limits SessionLimits)
 	a.ledger.restart(applied)
 	a.typed = bridge.MachineOf(m)
 	a.durable, _ = m.(fsm.Durable)
+	if a.typed != nil && a.typed.Durable() != nil {
+		a.durable = a.typed.Durable()
+	}
 	a.batcher, _ = m.(fsm.BatchApplier)
 	a.leader, _ = m.(fsm.LeaderWatcher)
 	a.watcher, _ = m.(fsm.ConfigurationWatcher)

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -24,16 +25,21 @@ func (a *Applier) TryCommands(t *message.Trial, o bridge.TrialOptions) message.T
 	run := commandTrial{Applier: a, latest: a.time}
 	a.sessions.begin()
 	defer a.sessions.rollBack()
-	a.typed.Try(o, func(m bridge.Trial) {
+	err := a.typed.Try(o, func(m bridge.Trial) {
 		begun := a.elapsed()
 		for _, e := range t.InFlight[len(t.InFlight)-int(after.Index-a.applied.Index):] {
-			if command, runs := run.next(e); runs {
+			// After a restart, a state on disk may already have entries that this member has not yet seen committed.
+			if command, runs := run.next(e); runs && e.Index > a.kept {
 				m.Replay(command)
 			}
 		}
 		tried.Verdicts = run.tryAll(m, t, after)
 		tried.Took = a.elapsed() - begun
 	})
+	if err != nil {
+		a.fault = fmt.Errorf("apply: state machine failed on a trial after index %d: %w", a.applied.Index, err)
+		return message.Tried{After: t.After}
+	}
 	return tried
 }
 

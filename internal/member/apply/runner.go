@@ -229,10 +229,14 @@ func (r *Runner) step() (alive bool) {
 		r.report()
 	}
 	for _, t := range trials {
-		if r.applier.fault == nil && !r.applier.halted() {
-			t.done(r.applier.TryCommands(t.trial, t.options))
+		if r.applier.fault != nil || r.applier.halted() {
+			break
+		}
+		if tried := r.applier.TryCommands(t.trial, t.options); r.applier.fault == nil {
+			t.done(tried)
 		}
 	}
+	r.reportFault()
 	if shrinks {
 		r.shrink()
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -79,7 +80,10 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 			err = fmt.Errorf("%w: %w", raft.ErrFailed, a.fault)
 		}
 	}()
-	err = a.makeDurable()
+	checkpoints, inBackground := a.durable.(bridge.Durable)
+	if !inBackground {
+		err = a.makeDurable()
+	}
 	state := a.kept
 	// A backup is about to be restored as a test ([Trial]). This snapshot is the rollback point, so it needs the full
 	// state. It also gets a higher index than the backup, so that a restart during the test prefers the snapshot.
@@ -89,7 +93,9 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	// Write only metadata if the state machine has already persisted its state in its own storage.
 	mark := a.durable != nil && !withState && a.kept > 0
 	var saver fsm.Saver = fsm.Bytes(nil)
-	if err == nil && !mark {
+	if mark && inBackground {
+		saver, err = a.pause("Snapshot", checkpoints.Checkpoint)
+	} else if err == nil && !mark {
 		saver, err = a.pause("Snapshot", a.machine.Snapshot)
 		if err != nil {
 			err = fmt.Errorf("apply: Snapshot of the state machine failed at index %d: %w", a.at, err)

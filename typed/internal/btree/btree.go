@@ -1,4 +1,5 @@
-// Package btree is the B+ tree of typed.Map and its indexes. It copies on write, so a snapshot takes constant time.
+// Package btree is the B+ tree of typed.Map and its indexes. It copies on write, so a snapshot takes constant time. A
+// tree may keep most of its entries in a store on disk; see disk.go.
 //
 // The tree is not generic, so that a program compiles it only once. It is implemented here rather than imported, so
 // that package typed depends on no more modules than package node.
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/jraft-go/jraft/internal/kv"
 )
 
 // Every node except the root has between minItems and maxItems items. A write after a snapshot thus copies at most 3 kB
@@ -35,12 +38,24 @@ type Tree struct {
 	journal *Journal
 	// indexes are updated with each change of an entry, including those that undo a change.
 	indexes []*Index
+
+	// size is roughly how much memory the nodes take.
+	size int
+	// The remaining fields are used only by a tree on disk.
+	gaps gaps
+	// dormant lists the stored indexes that [Tree.Index] may still adopt.
+	dormant []StoredIndex
 }
+
+// itemBytes is roughly how much memory an entry takes in addition to its key and its value.
+const itemBytes = 80
 
 // Snapshot is a read-only view of the entries of a [Tree]. [Tree.Freeze] returns one that later writes don't affect.
 type Snapshot struct {
 	root *node // nil until the first Set
 	len  int
+	// base is nil unless the tree is on disk.
+	base *base
 }
 
 type node struct {
@@ -76,7 +91,19 @@ func (s Snapshot) Len() int { return s.len }
 
 // Get returns the value of a key.
 func (s Snapshot) Get(key string) (value []byte, ok bool) {
-	for n := s.root; n != nil; {
+	value, ok = s.root.get(key)
+	if s.base == nil {
+		return value, ok
+	}
+	if !ok {
+		value = s.base.get(key)
+	}
+	return value, value != nil
+}
+
+// get looks a key up below n, which may be nil.
+func (n *node) get(key string) (value []byte, ok bool) {
+	for n != nil {
 		i, found := n.find(key)
 		if !n.isLeaf() {
 			n = n.items[i].child
@@ -100,7 +127,36 @@ func (e Entry) Value() []byte { return e.item.value }
 
 // Entries yields all entries in ascending order.
 func (s Snapshot) Entries() iter.Seq[Entry] {
-	return func(yield func(Entry) bool) { _ = s.root == nil || s.root.ascend("", yield) }
+	return func(yield func(Entry) bool) { s.visit(Span{}, yield) }
+}
+
+// visit yields the entries in a span.
+func (s Snapshot) visit(span Span, yield func(Entry) bool) {
+	if s.base == nil {
+		s.root.visit(&span, yield)
+	} else {
+		s.merge(&span, nil, yield)
+	}
+}
+
+// visit yields the items below n that are in the span, and reports whether it has reached the span's end. n may be nil.
+func (n *node) visit(span *Span, yield func(Entry) bool) bool {
+	more := true
+	inSpan := func(e Entry) bool {
+		if !span.contains(e.Key()) {
+			return false
+		}
+		more = yield(e)
+		return more
+	}
+	switch {
+	case n == nil:
+	case span.Descending:
+		n.descend(span, inSpan)
+	default:
+		n.ascend(span.From, inSpan)
+	}
+	return more
 }
 
 func (n *node) ascend(from string, yield func(Entry) bool) bool {
@@ -138,11 +194,12 @@ func (t *Tree) Freeze() Snapshot {
 }
 
 // Clone returns an independent tree with the same entries and indexes. The two trees share their nodes until they
-// change them, so the time does not depend on the number of entries. No [Journal] tracks the clone.
-func (t *Tree) Clone() *Tree {
-	clone := &Tree{Snapshot: t.Freeze(), generation: t.generation + 1}
+// change them, so the time does not depend on the number of entries. No [Journal] tracks the clone. See [Snapshot.In]
+// for the view.
+func (t *Tree) Clone(view kv.View) *Tree {
+	clone := &Tree{Snapshot: t.Freeze().In(view), generation: t.generation + 1}
 	for _, x := range t.indexes {
-		clone.indexes = append(clone.indexes, &Index{keyer: x.keyer, entries: x.entries.Clone(), duplicates: x.duplicates})
+		clone.indexes = append(clone.indexes, &Index{keyer: x.keyer, tree: clone, entries: x.entries.Clone(view), duplicates: x.duplicates})
 	}
 	return clone
 }
@@ -151,26 +208,27 @@ func (t *Tree) Clone() *Tree {
 // it was called and have not been deleted since, with their current values.
 func (t *Tree) Range(span Span, yield func(key string, value []byte) bool) {
 	root := t.root
-	if root == nil {
-		return
-	}
 	t.ranged.Store(true)
 	t.ranges.Add(1)
 	defer t.ranges.Add(-1)
 	visit := func(e Entry) bool {
-		if !span.contains(e.Key()) {
-			return false
-		}
 		if t.root == root {
 			return yield(e.Key(), e.Value())
 		}
-		value, ok := t.Get(e.Key())
-		return !ok || yield(e.Key(), value)
+		// A key that the nodes of a tree on disk lack has not changed.
+		value, inNodes := t.root.get(e.Key())
+		switch {
+		case t.base == nil:
+			return !inNodes || yield(e.Key(), value)
+		case !inNodes:
+			return yield(e.Key(), e.Value())
+		}
+		return value == nil || yield(e.Key(), value)
 	}
-	if span.Descending {
-		root.descend(&span, visit)
+	if t.base == nil {
+		root.visit(&span, visit)
 	} else {
-		root.ascend(span.From, visit)
+		t.visitOnDisk(span, visit)
 	}
 }
 
@@ -201,16 +259,36 @@ func (t *Tree) own(n **node) *node {
 
 // Set adds an entry, or replaces its value.
 func (t *Tree) Set(key string, value []byte) {
-	t.beginChange()
-	old, existed := t.set(t.root, key, value)
-	if len(t.root.items) > maxItems {
-		t.root = t.newNode([]item{{child: t.root}})
-		t.splitIfFull(t.root, 0)
+	var old []byte
+	var existed bool
+	if t.base == nil {
+		old, existed = t.put(key, value)
+	} else {
+		old, existed = t.Get(key)
+		t.change(key, value)
+	}
+	if !existed {
+		t.len++
 	}
 	t.record(key, old, existed)
 	for _, x := range t.indexes {
 		x.set(key, old, existed, value)
 	}
+}
+
+// put stores an item in the nodes, and returns the value of the item that it has replaced.
+func (t *Tree) put(key string, value []byte) (old []byte, existed bool) {
+	t.beginChange()
+	old, existed = t.set(t.root, key, value)
+	if len(t.root.items) > maxItems {
+		t.root = t.newNode([]item{{child: t.root}})
+		t.splitIfFull(t.root, 0)
+	}
+	t.size += len(value) - len(old)
+	if !existed {
+		t.size += len(key) + itemBytes
+	}
+	return old, existed
 }
 
 func (t *Tree) set(n *node, key string, value []byte) (old []byte, existed bool) {
@@ -223,7 +301,6 @@ func (t *Tree) set(n *node, key string, value []byte) (old []byte, existed bool)
 		n.items[i].value = value
 	default:
 		n.items = slices.Insert(n.items, i, item{key: key, value: value})
-		t.len++
 	}
 	return old, existed
 }
@@ -245,15 +322,25 @@ func (t *Tree) Delete(key string) {
 		return
 	}
 	t.record(key, value, true)
-	t.beginChange()
 	t.len--
-	t.delete(t.root, key)
-	if len(t.root.items) == 1 && !t.root.isLeaf() {
-		t.root = t.root.items[0].child
+	if t.base == nil {
+		t.remove(key, value)
+	} else {
+		t.change(key, nil)
 	}
 	for _, x := range t.indexes {
 		x.delete(key, value)
 	}
+}
+
+// remove takes an item out of the nodes.
+func (t *Tree) remove(key string, value []byte) {
+	t.beginChange()
+	t.delete(t.root, key)
+	if len(t.root.items) == 1 && !t.root.isLeaf() {
+		t.root = t.root.items[0].child
+	}
+	t.size -= len(key) + len(value) + itemBytes
 }
 
 func (t *Tree) delete(n *node, key string) {

@@ -1,6 +1,7 @@
 package btree
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -14,6 +15,11 @@ type Keyer interface {
 	Split(position string) (indexKey, key string)
 	// Unique reports whether the index keeps track of values that have the same index key.
 	Unique() bool
+	// Name names the index in messages.
+	Name() string
+	// Content is equal for two Keyers, also of different programs, only if their other methods, except for Name, give
+	// the same results.
+	Content() string
 }
 
 // Index orders the entries of a [Tree] by keys that are derived from their values. The tree updates its indexes with
@@ -22,8 +28,11 @@ type Keyer interface {
 // A unique index stores duplicates like any other. It only reports them, and the caller decides what to do.
 type Index struct {
 	keyer Keyer
+	tree  *Tree
 	// entries maps each position to the value, which it shares with the tree. Looking each value up in the tree would
 	// make a range several times slower once the tree exceeds the processor's caches.
+	//
+	// On disk, the values would be copies, so the index has none. It does not count its entries either.
 	entries *Tree
 	// duplicates is the number of positions minus the number of distinct index keys. It is 0 unless the index is unique.
 	duplicates int
@@ -38,7 +47,18 @@ func (t *Tree) Index(k Keyer) *Index {
 			return x
 		}
 	}
-	x := buildIndex(t.Snapshot, k)
+	var x *Index
+	switch i := slices.IndexFunc(t.dormant, func(s StoredIndex) bool { return s.Content == k.Content() }); {
+	case t.base == nil:
+		x = buildIndex(t.Snapshot, k)
+	case i < 0:
+		x = t.base.disk.buildIndex(t.Snapshot, k)
+	default:
+		stored := t.dormant[i]
+		x = &Index{keyer: k, entries: t.base.disk.Tree(Stored{Range: stored.Range}), duplicates: stored.Duplicates}
+		t.dormant = slices.Delete(t.dormant, i, i+1)
+	}
+	x.tree = t
 	t.indexes = append(t.indexes, x)
 	return x
 }
@@ -73,8 +93,13 @@ func (x *Index) set(key string, old []byte, existed bool, value []byte) {
 		}
 	}
 	for _, position := range after {
-		x.entries.Set(position, value)
-		if _, stays := slices.BinarySearch(before, position); !stays && x.keyer.Unique() && x.isShared(position) {
+		_, stays := slices.BinarySearch(before, position)
+		if !x.entries.OnDisk() {
+			x.entries.Set(position, value)
+		} else if !stays {
+			x.entries.change(position, present)
+		}
+		if !stays && x.keyer.Unique() && x.isShared(position) {
 			x.duplicates++
 			x.collisions = append(x.collisions, position)
 		}
@@ -92,15 +117,19 @@ func (x *Index) remove(position string) {
 	if x.duplicates > 0 && x.isShared(position) {
 		x.duplicates--
 	}
-	x.entries.Delete(position)
+	if x.entries.OnDisk() {
+		x.entries.change(position, nil)
+	} else {
+		x.entries.Delete(position)
+	}
 }
 
-// isShared reports whether another position has the same index key as the given one. The index must not be empty.
+// isShared reports whether another position has the same index key as the given one.
 func (x *Index) isShared(position string) (shared bool) {
 	indexKey, _ := x.keyer.Split(position)
-	x.entries.root.ascend(indexKey, func(e Entry) bool {
-		shared = e.Key() != position && strings.HasPrefix(e.Key(), indexKey)
-		return e.Key() == position
+	x.entries.visit(Prefix(indexKey), func(e Entry) bool {
+		shared = e.Key() != position
+		return !shared
 	})
 	return shared
 }
@@ -126,7 +155,18 @@ func (t *Tree) ForgetCollisions() {
 // Range yields the positions in a span, and their values. See [Tree.Range] for the effect of changes during the
 // iteration.
 func (x *Index) Range(span Span, yield func(position string, value []byte) bool) {
-	x.entries.Range(span, yield)
+	if !x.entries.OnDisk() {
+		x.entries.Range(span, yield)
+		return
+	}
+	x.entries.Range(span, func(position string, _ []byte) bool {
+		_, key := x.keyer.Split(position)
+		value, ok := x.tree.Get(key)
+		if !ok {
+			x.tree.base.disk.check(fmt.Errorf("the index %s has an entry that its Map lacks", x.keyer.Name()))
+		}
+		return yield(position, value)
+	})
 }
 
 // IsFirst reports whether position is the first of a value's positions that a range over the span visits.

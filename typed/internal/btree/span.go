@@ -46,3 +46,8 @@ func (s *Span) SkipThrough(key string) {
 }
 
 func (s *Span) contains(key string) bool { return key >= s.From && (!s.Bounded || key < s.Before) }
+
+func (s *Span) isEmpty() bool { return s.Bounded && s.From >= s.Before }
+
+// precedes reports whether a visit in the span's direction reaches a before b.
+func (s *Span) precedes(a, b string) bool { return a != b && (a < b) != s.Descending }

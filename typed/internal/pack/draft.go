@@ -10,6 +10,8 @@ import (
 	"reflect"
 	"slices"
 	"sort"
+
+	"github.com/jraft-go/jraft/internal/kv"
 )
 
 // Draft is a partly encoded copy of a value. It defers most of the encoding, so that a snapshot blocks commands only
@@ -25,7 +27,14 @@ type Draft struct {
 	// copies holds the elements of large maps and slices as they were when the Draft was made. [Draft.Inspect] examines
 	// these copies instead of the originals.
 	copies map[collection]reflect.Value
+	// view and refers are set by [Draft.ReadFrom] and [Draft.Refer].
+	view   kv.View
+	refers bool
 }
+
+// ReadFrom makes d read the entries of each typed.Map on disk from a view, so that d stays valid while the state
+// changes; see btree.Snapshot.In.
+func (d *Draft) ReadFrom(view kv.View) { d.view = view }
 
 // piece is an incomplete encoding: the bytes written so far, and placeholders for the parts that will be inserted
 // later.
@@ -120,10 +129,15 @@ func (d *Draft) read(ctx context.Context, skipTables bool, f func(reader) error)
 	if len(d.holes) == 0 {
 		return f(reader{b: d.b})
 	}
+	return readWritten(func(out func([]byte) error) error { return d.finish(ctx, skipTables, out) }, f)
+}
+
+// readWritten calls f with a reader of the bytes that write passes to out. The two functions take turns.
+func readWritten(write func(out func([]byte) error) error, f func(reader) error) error {
 	var src chunks
 	var stop func()
 	src.next, stop = iter.Pull(func(yield func([]byte) bool) {
-		src.err = d.finish(ctx, skipTables, func(b []byte) error {
+		src.err = write(func(b []byte) error {
 			if !yield(b) {
 				return errors.New("the reader has stopped")
 			}

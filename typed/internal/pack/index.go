@@ -173,7 +173,7 @@ func (r route) field(name string) (field, error) {
 
 func (r route) isSlice() bool { return r.typ.form == formList && r.goType.Kind() == reflect.Slice }
 
-// Name returns the name of the index.
+// Name implements btree.Keyer.
 func (x *Index) Name() string { return x.name }
 
 // Unique implements btree.Keyer.
@@ -203,6 +203,11 @@ func (x *Index) Definition() string {
 		text += " where " + strings.Join(conditions, ", ")
 	}
 	return text
+}
+
+// Content implements btree.Keyer. It is stored on disk, and a change makes members build their indexes again.
+func (x *Index) Content() string {
+	return fmt.Sprintf("%s; %q; unique: %t", x.Definition(), x.key.appendKinds(nil), x.unique)
 }
 
 // Split implements btree.Keyer.

@@ -105,7 +105,7 @@ func (t *Table) scan(x *Index, r Range, after *string, yield func(position, key 
 		rest.SkipThrough(*after)
 	}
 	switch {
-	case t.tree == nil:
+	case t.Len() == 0:
 	case x == nil:
 		t.tree.Range(rest, func(key string, value []byte) bool { return yield(key, key, value) })
 	default:

@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"slices"
 	"time"
+
+	"github.com/jraft-go/jraft/typed/internal/btree"
 )
 
 // Decode decodes all of b into *v, which must be zero. The result shares no memory with b. Decode fails if b has a
@@ -55,6 +57,10 @@ type reader struct {
 	// sets it to mimic release 6 of this library, which has no such workaround.
 	literal bool
 	depth   int
+	// disk, if set, receives the entries of each typed.Map.
+	disk *btree.Disk
+	// referred holds the trees that a checkpoint has referred to, by their range. It is nil for any other input.
+	referred map[uint64]*btree.Tree
 	// err is the first decoding error. Setting it also discards the remaining input, so that all further reads fail.
 	err error
 }
@@ -170,13 +176,22 @@ func (r *reader) next() item {
 	}
 }
 
-// container returns the item for a list or map. It fails if length exceeds the remaining bytes, before any memory is
-// allocated for the elements.
+// container returns the item for a list or map. It reads only a little ahead to check the length, because a typed.Map
+// may be larger than the memory.
 func (r *reader) container(f form, length uint64) item {
-	if !r.has(length) {
+	if length > math.MaxInt {
 		r.fail(errShort)
 	}
+	r.holds(min(length, chunkBytes))
 	return item{form: f, number: length}
+}
+
+// holds fails the reader unless the remaining bytes suffice for n elements. Call it before allocating memory for them.
+func (r *reader) holds(n uint64) bool {
+	if !r.has(n) {
+		r.fail(errShort)
+	}
+	return r.err == nil
 }
 
 // value reads into v, which is zero and addressable.
@@ -185,7 +200,9 @@ func (r *reader) value(t *Type, v reflect.Value) {
 	if r.depth > 2*maxLastingDepth {
 		r.fail(tooDeep(2 * maxLastingDepth))
 	}
-	if t.form == formPointer && r.has(1) && r.b[0] != codeNil {
+	if r.referred != nil && r.has(1) && r.b[0] == codeReference {
+		r.reference(t, v)
+	} else if t.form == formPointer && r.has(1) && r.b[0] != codeNil {
 		v.Set(reflect.New(v.Type().Elem()))
 		r.value(t.elem, v.Elem())
 	} else if it := r.next(); r.err == nil && !r.store(t, v, it) {
@@ -240,7 +257,7 @@ func (r *reader) storeSame(t *Type, v reflect.Value, it item) bool {
 		}
 		v.SetBytes(append([]byte{}, it.data...))
 	case formList:
-		if v.Kind() == reflect.Slice {
+		if v.Kind() == reflect.Slice && r.holds(n) {
 			v.Set(reflect.MakeSlice(v.Type(), int(n), int(n)))
 		}
 		for i := 0; i < min(int(n), v.Len()) && r.err == nil; i++ {
@@ -262,6 +279,9 @@ func timeOf(b []byte) time.Time {
 }
 
 func (r *reader) entries(t *Type, v reflect.Value, n int) {
+	if !r.holds(uint64(n)) {
+		return
+	}
 	v.Set(reflect.MakeMapWithSize(v.Type(), n))
 	key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 	for i := 0; i < n && r.err == nil; i++ {

@@ -2,14 +2,11 @@ package pack
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
-	"iter"
-	"maps"
 	"reflect"
-	"slices"
 	"sync"
 
+	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/typed/internal/btree"
 )
 
@@ -47,12 +44,12 @@ func (t *Table) Make() {
 }
 
 // Clone returns a writable table with the same entries and indexes, in constant time. Changes of either table don't
-// affect the other.
-func (t *Table) Clone() Table {
+// affect the other. A clone of a table on disk reads the view; see [btree.Snapshot.In].
+func (t *Table) Clone(view kv.View) Table {
 	if t.tree == nil {
 		return Table{}
 	}
-	return Table{tree: t.tree.Clone(), indexes: t.indexes}
+	return Table{tree: t.tree.Clone(view), indexes: t.indexes}
 }
 
 // Equal reports whether two tables have the same entries.
@@ -248,96 +245,59 @@ func (w *writer) table(t *Type, table *Table) (empty bool) {
 	frozen := table.tree.Freeze()
 	if w.draft == nil {
 		w.frozen(t, frozen)
-	} else {
-		w.later(func(w *writer) { w.frozen(t, frozen) })
+		return false
 	}
+	var stored btree.Stored
+	if frozen.OnDisk() {
+		stored = table.tree.Stored()
+	}
+	d := w.draft
+	w.later(func(w *writer) {
+		switch {
+		case w.skipTables:
+			w.count(codeMap, codeMap16, 0)
+		case d.refers:
+			w.reference(t, stored)
+		default:
+			w.frozen(t, frozen.In(d.view))
+		}
+	})
 	return false
-}
-
-func (w *writer) frozen(t *Type, s btree.Snapshot) {
-	if w.skipTables {
-		s = btree.Snapshot{}
-	}
-	w.count(codeMap, codeMap16, s.Len())
-	key, elem := reflect.New(t.goMap.Key()).Elem(), reflect.New(t.goMap.Elem()).Elem()
-	for e := range inWrittenOrder(t.key, key, s) {
-		setKey(key, e.Key())
-		w.value(t.key, key)
-		// The stored bytes were encoded with OmitZero, and can usually be copied. Re-encode them if the writer uses
-		// another mode, which matters for zero fields with a MarshalBinary method.
-		if t.elem.callsUserCode && w.ownZeros != OmitZero {
-			elem.SetZero()
-			w.fail(t.elem.Decode(e.Value(), elem.Addr().Interface()))
-			w.value(t.elem, elem)
-		} else {
-			w.b = append(w.b, e.Value()...)
-		}
-		if !w.flush(chunkBytes) {
-			return
-		}
-	}
-}
-
-// inWrittenOrder yields the entries of s in the order in which a snapshot has them. Strings and integers are ordered as
-// in an encoded Go map. Other keys stay in their own order, so that writing them needs no sorting.
-func inWrittenOrder(t *Type, key reflect.Value, s btree.Snapshot) iter.Seq[btree.Entry] {
-	if t.form != formString && t.form != formInt && t.form != formUint {
-		return s.Entries()
-	}
-	return func(yield func(btree.Entry) bool) {
-		for _, run := range byEncoding(t, key, s) {
-			for _, e := range run {
-				if !yield(e) {
-					return
-				}
-			}
-		}
-	}
-}
-
-// byEncoding returns the entries of s sorted by the MessagePack encoding of their keys, like all encoded maps. Keys
-// whose encodings have the same first byte and length are already in order, so it sorts only buckets of such keys.
-func byEncoding(t *Type, key reflect.Value, s btree.Snapshot) (sorted [][]btree.Entry) {
-	type class struct{ first, length int }
-	runs := map[class][]btree.Entry{}
-	var w writer
-	for e := range s.Entries() {
-		setKey(key, e.Key())
-		w.b = w.b[:0]
-		w.value(t, key)
-		c := class{int(w.b[0]), len(w.b)}
-		runs[c] = append(runs[c], e)
-	}
-	for _, c := range slices.SortedFunc(maps.Keys(runs), func(a, b class) int {
-		return cmp.Or(a.first-b.first, a.length-b.length)
-	}) {
-		sorted = append(sorted, runs[c])
-	}
-	return sorted
 }
 
 // table decodes n map entries into a [Table]. A Table stores encoded values, but each value is still decoded and
 // encoded again, because another release may have encoded it differently.
 func (r *reader) table(t *Type, table *Table, n int) {
-	loader := btree.NewLoader(n)
 	key, elem := reflect.New(t.goMap.Key()).Elem(), reflect.New(t.goMap.Elem()).Elem()
-	var b, buffer []byte
-	for range n {
-		key.SetZero()
-		elem.SetZero()
-		r.value(t.key, key)
-		r.value(t.elem, elem)
-		err := r.err
-		if err == nil {
-			b, buffer, err = t.elem.stored(buffer, elem)
+	entries := func(yield func(string, []byte) bool) {
+		var b, buffer []byte
+		for range n {
+			key.SetZero()
+			elem.SetZero()
+			r.value(t.key, key)
+			r.value(t.elem, elem)
+			err := r.err
+			if err == nil {
+				b, buffer, err = t.elem.stored(buffer, elem)
+			}
+			if err != nil {
+				r.fail(err)
+				return
+			}
+			if !yield(treeKey(key), b) {
+				return
+			}
 		}
-		if err != nil {
-			r.fail(err)
-			return
-		}
-		loader.Add(treeKey(key), b)
 	}
-	table.tree = loader.Tree()
+	if r.disk != nil {
+		table.tree = r.disk.Load(n, entries)
+	} else if r.holds(uint64(n)) {
+		loader := btree.NewLoader(n)
+		for key, value := range entries {
+			loader.Add(key, value)
+		}
+		table.tree = loader.Tree()
+	}
 	if table.tree == nil {
 		r.fail(fmt.Errorf("a %v has the same key twice", t.goMap))
 	}

@@ -1,0 +1,73 @@
+package replica
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/kv"
+	"github.com/jraft-go/jraft/internal/member/apply"
+)
+
+// This file opens and closes the store in which a member keeps the Maps of package typed; see node.Options.State.
+
+func (r *Replica) openState(dir datadir.Dir) (err error) {
+	if r.opts.State == nil {
+		return nil
+	}
+	// The user's function of typed.Rebuild runs here.
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("raft: %w", apply.Recovered("the state machine, while it opened its state on disk", p))
+		}
+	}()
+	err = r.opts.Typed.OpenState(r.life, r.opts.State, kv.Options{Dir: dir.StatePath(), Logger: r.log, Failed: r.End})
+	if err != nil {
+		return fmt.Errorf("raft: %w", err)
+	}
+	return nil
+}
+
+func (r *Replica) closeState() error {
+	if r.opts.State == nil {
+		return nil
+	}
+	return r.opts.Typed.CloseState()
+}
+
+
+// isLeft reports whether the directory of a store exists, and belongs to this library.
+func (r *Replica) isLeft(store string) bool {
+	_, err := os.Stat(store)
+	return err == nil && r.opts.Dir != "" && r.opts.Typed != nil && !r.host.mode.settings().sharedLog
+}
+
+// unusedStateHint returns the end of a message about a member that lacks its state. It is empty unless the member has
+// a state on disk that it does not use.
+func (r *Replica) unusedStateHint() string {
+	path := r.dataDir().StatePath()
+	if r.opts.State != nil || !r.isLeft(path) {
+		return ""
+	}
+	return fmt.Sprintf("; it has a state in %s, but Options.State is not set. Unless a leader can send the state, start it "+
+		"with its state on disk, take a backup, which also leaves the state in a snapshot, and then move it to memory", path)
+}
+
+// deleteUnusedStates deletes a damaged store, and the member's own store if it has moved back to memory. Call it only if
+// the member has its state, because each of them might otherwise be the last copy.
+func (r *Replica) deleteUnusedStates() {
+	path := r.dataDir().StatePath()
+	unused := []string{kv.DamagedDir(path)}
+	if r.opts.State == nil {
+		unused = append(unused, path)
+	}
+	for _, store := range unused {
+		if !r.isLeft(store) {
+			continue
+		}
+		r.log.Info("raft: deleting a state on disk that is no longer needed", "dir", store)
+		if err := os.RemoveAll(store); err != nil {
+			r.log.Warn("raft: deleting an unused state failed", "dir", store, "error", err)
+		}
+	}
+}

@@ -1,0 +1,275 @@
+package btree
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/jraft-go/jraft/internal/kv"
+)
+
+// This file connects trees to a store on disk. The nodes of such a tree hold only its recent changes, in which a nil
+// value marks a deleted key. All other entries are in the tree's base, a range of the store. So a change, and its
+// rollback, never writes to the store. A [Checkpoint] does that later, for all trees at once.
+//
+// The methods of a tree have no error result, because they run inside users' commands. They panic instead, and the
+// [Disk] remembers the error, because a command may recover the panic. Run them with [Disk.Guard].
+
+// Disk is a store that holds the bases of trees. It divides the keys into ranges, each with a number as its prefix.
+type Disk struct {
+	store kv.Store
+	// life ends when the member stops.
+	life context.Context
+	log  *slog.Logger
+
+	err    atomic.Pointer[error]
+	onFail atomic.Pointer[func(error)]
+	// progress counts the entries that long work has read or written.
+	progress atomic.Uint64
+
+	mu sync.Mutex
+	// ranges holds the numbers of the ranges that may have entries, except for rootRange.
+	ranges map[uint64]struct{}
+	// nextRange is higher than every number in ranges.
+	nextRange uint64
+	// stream is the range with the stream of the last checkpoint, or 0.
+	stream uint64
+	// holds counts the calls of [Disk.Hold] that are in effect, by the value that nextRange had.
+	holds map[uint64]int
+}
+
+// rootRange has a single entry, which the last checkpoint has written.
+const rootRange = 0
+
+func prefixOf(number uint64) []byte { return binary.BigEndian.AppendUint64(nil, number) }
+
+const prefixBytes = 8
+
+// keyIn returns the store's key for the given key of a range.
+func keyIn(number uint64, key string) []byte {
+	return append(binary.BigEndian.AppendUint64(make([]byte, 0, prefixBytes+len(key)), number), key...)
+}
+
+// OpenDisk opens a store, and returns the data that was passed to the last durable [Checkpoint.Commit], or nil. It
+// deletes whatever was written after that checkpoint.
+func OpenDisk(life context.Context, engine kv.Engine, o kv.Options) (_ *Disk, root []byte, err error) {
+	d := &Disk{life: life, log: o.Logger, ranges: map[uint64]struct{}{}, nextRange: rootRange + 1, holds: map[uint64]int{}}
+	o.Failed = d.fail
+	if d.store, err = engine.OpenStore(life, o); err != nil {
+		return nil, nil, err
+	}
+	if err := d.Guard(func() { root = d.recover() }); err != nil {
+		// The first error is the one that matters.
+		_ = d.Close()
+		return nil, nil, err
+	}
+	return d, root, nil
+}
+
+// Close closes the store. No tree may use it afterwards.
+func (d *Disk) Close() error { return d.store.Close() }
+
+// View returns the store's present content, for [Snapshot.In] and [Tree.Clone]. The caller closes it.
+func (d *Disk) View() kv.View { return d.store.View() }
+
+// IsFull reports whether a write is waiting for room on the disk.
+func (d *Disk) IsFull() bool { return d.store.IsFull() }
+
+// Progress returns a counter that grows while a long scan or load advances.
+func (d *Disk) Progress() uint64 { return d.progress.Load() }
+
+// OnFail makes the Disk call f with its first error, at once if it has already failed.
+func (d *Disk) OnFail(f func(error)) {
+	d.onFail.Store(&f)
+	if err := d.Err(); err != nil {
+		f(err)
+	}
+}
+
+// Err returns the first error of the store. It returns nil if d is nil.
+func (d *Disk) Err() error {
+	if d == nil || d.err.Load() == nil {
+		return nil
+	}
+	return *d.err.Load()
+}
+
+func (d *Disk) fail(err error) {
+	err = fmt.Errorf("the state on disk has failed: %w", err)
+	if d.err.CompareAndSwap(nil, &err) {
+		if f := d.onFail.Load(); f != nil {
+			(*f)(err)
+		}
+	}
+}
+
+// check fails the Disk and panics, unless err is nil.
+func (d *Disk) check(err error) {
+	if err != nil {
+		d.fail(err)
+		panic(d.Err())
+	}
+}
+
+// Guard calls f, and returns [Disk.Err]. If that is not nil, all that f has computed is void, and Guard recovers any
+// panic of f. If d is nil, Guard only calls f.
+func (d *Disk) Guard(f func()) (err error) {
+	defer func() {
+		err = d.Err()
+		if err != nil {
+			_ = recover()
+		}
+	}()
+	f()
+	return nil
+}
+
+// Hold keeps checkpoints from deleting the trees that are created from now on, until release is called. Use it while
+// such trees are not yet part of the state.
+func (d *Disk) Hold() (release func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	first := d.nextRange
+	d.holds[first]++
+	return sync.OnceFunc(func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.holds[first]--
+		if d.holds[first] == 0 {
+			delete(d.holds, first)
+		}
+	})
+}
+
+// newRange returns the number of an empty range.
+func (d *Disk) newRange() uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	number := d.nextRange
+	d.nextRange++
+	d.ranges[number] = struct{}{}
+	return number
+}
+
+// base is the range of the store that holds a tree's entries, except for its recent changes.
+type base struct {
+	disk   *Disk
+	number uint64
+	// reader is usually the store itself. A checkpoint may change that at any time, but only in keys that are still
+	// among the tree's recent changes, and so hidden.
+	reader kv.Reader
+	// last is the latest lookup. Commands often read a key and then set it, which reads it again.
+	last atomic.Pointer[item]
+}
+
+func (d *Disk) baseAt(number uint64) *base { return &base{disk: d, number: number, reader: d.store} }
+
+// present is the value of each entry in an index on disk.
+var present = []byte{}
+
+// get returns the value of a key, or nil if the key is missing.
+func (b *base) get(key string) []byte {
+	if last := b.last.Load(); last != nil && last.key == key {
+		return last.value
+	}
+	value, found, err := b.reader.Get(keyIn(b.number, key))
+	b.disk.check(err)
+	if found && value == nil {
+		value = present
+	}
+	b.last.Store(&item{key: key, value: value})
+	return value
+}
+
+// OnDisk reports whether the entries are on disk. If so, the value that an iteration yields is valid only until the
+// next one.
+func (s Snapshot) OnDisk() bool { return s.base != nil }
+
+// In returns a snapshot that later checkpoints don't affect. No checkpoint may have begun between [Tree.Freeze] and
+// [Disk.View]. If view is nil, In returns s, which is valid only until the next checkpoint begins.
+func (s Snapshot) In(view kv.View) Snapshot {
+	if s.base != nil && view != nil {
+		s.base = &base{disk: s.base.disk, number: s.base.number, reader: view}
+	}
+	return s
+}
+
+// TempFile creates a temporary file beside the entries, which must be on disk.
+func (s Snapshot) TempFile() (kv.File, error) { return s.base.disk.store.TempFile() }
+
+// cursor reads a span of a base, one entry ahead.
+type cursor struct {
+	disk *Disk
+	// entries is nil once the cursor is at the end.
+	entries kv.Iterator
+	item    item
+}
+
+func (b *base) scan(span *Span) *cursor {
+	before := prefixOf(b.number + 1)
+	if span.Bounded {
+		before = keyIn(b.number, span.Before)
+	}
+	return &cursor{disk: b.disk, entries: b.reader.Scan(keyIn(b.number, span.From), before, span.Descending)}
+}
+
+func (c *cursor) advance() {
+	key, value, ok := c.entries.Next()
+	if !ok {
+		c.close()
+		return
+	}
+	c.item = item{key: string(key[prefixBytes:]), value: value}
+}
+
+func (c *cursor) close() {
+	if entries := c.entries; entries != nil {
+		c.entries = nil
+		c.disk.check(entries.Close())
+	}
+}
+
+// merge yields the entries of a span on disk, and reports whether it has reached the span's end. It passes the keys
+// that are marked as deleted to skipped, unless that is nil.
+func (s Snapshot) merge(span *Span, skipped func(key string), yield func(Entry) bool) bool {
+	if span.isEmpty() {
+		return true
+	}
+	stored := s.base.scan(span)
+	defer stored.close()
+	stored.advance()
+	more := s.root.visit(span, func(change Entry) bool {
+		for stored.entries != nil && span.precedes(stored.item.key, change.Key()) {
+			if !yield(Entry{&stored.item}) {
+				return false
+			}
+			stored.advance()
+		}
+		if stored.entries != nil && stored.item.key == change.Key() {
+			stored.advance()
+		}
+		if change.Value() == nil && skipped != nil {
+			skipped(change.Key())
+		}
+		return change.Value() == nil || yield(change)
+	})
+	for more && stored.entries != nil {
+		more = yield(Entry{&stored.item})
+		if more {
+			stored.advance()
+		}
+	}
+	return more
+}
+
+// change records a new value, or with nil a deletion, in a tree on disk. It does not read the base.
+func (t *Tree) change(key string, value []byte) {
+	t.dormant = nil
+	t.put(key, value)
+	if value != nil {
+		t.gaps.fill(key)
+	}
+}
