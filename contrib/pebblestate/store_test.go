@@ -81,25 +81,25 @@ func TestDeleteRangeGivesTheRoomBack(t *testing.T) {
 		fs := vfs.NewMem()
 		s := open(t, fs)
 		r := seeded(1)
-		for i := range 10 {
+		// These overlapping batches cause a compaction. Tables in level 0 would stay until the next one.
+		for i := range 4 {
 			b := s.NewBatch()
 			for j := range 1000 {
-				b.Set(fmt.Appendf(nil, "old/%d/%03d", i, j), fmt.Append(nil, r.Uint64()))
+				b.Set(fmt.Appendf(nil, "old/%03d/%d", j, i), fmt.Append(nil, r.Uint64()))
 			}
 			require.NoError(t, b.Commit())
 			require.NoError(t, s.Sync())
 		}
 		synctest.Wait()
 		before := tablesIn(t, fs, testDir)
+		require.Len(t, before, 1)
 
 		b := s.NewBatch()
 		b.DeleteRange([]byte("old/"), []byte("old0"))
 		require.NoError(t, b.Commit())
 		require.NoError(t, s.Sync())
 		synctest.Wait()
-		for _, name := range before {
-			require.NotContains(t, tablesIn(t, fs, testDir), name)
-		}
+		require.NotContains(t, tablesIn(t, fs, testDir), before[0])
 		require.NoError(t, s.Close())
 	})
 }
