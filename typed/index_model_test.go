@@ -372,14 +372,14 @@ func TestIndexesMatchAModelThatScans(t *testing.T) {
 					t.Logf("replay: go test ./typed -run 'TestIndexesMatchAModelThatScans/^%d$' -index-seeds %d", seed, seed+1)
 				}
 			})
-			playDepot(t, partDice{rand.New(rand.NewPCG(seed, 0))})
+			onBothStorages(t, func(t *testing.T, on storage) { playDepot(t, on, partDice{rand.New(rand.NewPCG(seed, 0))}) })
 		})
 	}
 }
 
-func playDepot(t *testing.T, d partDice) {
+func playDepot(t *testing.T, on storage, d partDice) {
 	// The first machine only ever applies commands. The second is often replaced by one that is restored.
-	group, model := newDirect(t, depotApp.NewMachine(), depotApp.NewMachine()), depotModel{}
+	group, model := newDirect(t, on.machine(depotApp), depotApp.NewMachine()), depotModel{}
 	var pager *partPager
 	var pinned fsm.Saver
 	var pinnedModel depotModel
@@ -408,16 +408,19 @@ func playDepot(t *testing.T, d partDice) {
 		}
 		switch n := d.IntN(40); {
 		case n == 0:
-			group.machines[1] = restored(depotApp.NewMachine(), oneOf(d, group.machines...))
+			group.machines[1] = on.restored(depotApp, oneOf(d, group.machines...))
 			require.Equal(t, digestOf(group.machines[0]), digestOf(group.machines[1]))
 		case n < 4 && pinned == nil:
 			pinned, pinnedModel = must(oneOf(d, group.machines...).Snapshot()), model
 		case n < 4:
-			m := depotApp.NewMachine()
+			m := on.machine(depotApp)
 			require.NoError(t, m.Restore(streamOf(written(pinned, nil))))
 			requireListing(t, d, depotOf(m), pinnedModel)
 			pinned = nil
 		}
+	}
+	if pinned != nil {
+		pinned.Release()
 	}
 	require.Len(t, outcomes, 3, "commands have succeeded, and have failed in both ways")
 }

@@ -88,7 +88,7 @@ func (d *delaying) Apply(_ context.Context, cmd []byte, _ ...node.ApplyOption) (
 
 // appliedTwice plays requests whose attempts are delayed and reordered at will, while the log's time jumps and the
 // clients' clocks are wrong. Early attempts meet a group with an old member. Tamper may change each command.
-func appliedTwice(t *testing.T, seed uint64, tamper func(cmd []byte, plain []byte) []byte) (twice bool) {
+func appliedTwice(t *testing.T, on storage, seed uint64, tamper func(cmd []byte, plain []byte) []byte) (twice bool) {
 	q, r := newQueue(typed.KeyLimits(24*time.Hour, 0, 2000)), rand.New(rand.NewPCG(seed, 1))
 	d, seconds := newDirect(t, q.NewMachine(), q.NewMachine()), func(n int) time.Duration { return time.Duration(r.IntN(n)) * time.Second }
 	var underWay [][]byte
@@ -110,7 +110,7 @@ func appliedTwice(t *testing.T, seed uint64, tamper func(cmd []byte, plain []byt
 			}
 		}
 		if i%10 == 0 {
-			d.machines[1] = restored(q.NewMachine(), d.machines[0])
+			d.machines[1] = on.restored(q, d.machines[0])
 		}
 	}
 	require.Equal(t, snapshotOf(d.machines[0]), snapshotOf(d.machines[1]))
@@ -123,11 +123,15 @@ func appliedTwice(t *testing.T, seed uint64, tamper func(cmd []byte, plain []byt
 }
 
 func TestNoDelayOrClockAppliesAnExpiringKeyTwice(t *testing.T) {
+	onBothStorages(t, testNoExpiringKeyIsAppliedTwice)
+}
+
+func testNoExpiringKeyIsAppliedTwice(t *testing.T, on storage) {
 	found := false
 	for seed := range uint64(10) {
-		require.False(t, appliedTwice(t, seed, func(cmd, _ []byte) []byte { return cmd }), "seed %d", seed)
+		require.False(t, appliedTwice(t, on, seed, func(cmd, _ []byte) []byte { return cmd }), "seed %d", seed)
 		// The planted defect: a command whose expiry was left out does not say so.
-		found = found || appliedTwice(t, seed, func(cmd, plain []byte) []byte {
+		found = found || appliedTwice(t, on, seed, func(cmd, plain []byte) []byte {
 			if len(cmd) == len(plain)+1 {
 				return plain
 			}

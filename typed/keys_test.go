@@ -113,6 +113,10 @@ func TestADroppedResultIsNotAppliedAgain(t *testing.T) {
 
 // Each release proposes with its own limits, and all apply what any has proposed.
 func TestReleasesWithOtherLimitsAgree(t *testing.T) {
+	onBothStorages(t, testReleasesWithOtherLimitsAgree)
+}
+
+func testReleasesWithOtherLimitsAgree(t *testing.T, on storage) {
 	releases := []queueApp{newQueue(typed.KeyLimits(time.Second, 3, 100)),
 		newQueue(typed.KeyLimits(5*time.Second, 8, 200)), newQueue()}
 	d := newDirect(t, releases[0].NewMachine(), releases[1].NewMachine(), releases[2].NewMachine())
@@ -123,7 +127,7 @@ func TestReleasesWithOtherLimitsAgree(t *testing.T) {
 			typed.Key(fmt.Sprint(r.IntN(12))))
 		seen[fmt.Sprint(raft.OutcomeOf(err), err == nil, errors.Is(err, raft.ErrBusy))] = true
 		d.pass(time.Duration(r.IntN(300)) * time.Millisecond)
-		d.machines[i] = restored(releases[i].NewMachine(), d.machines[r.IntN(3)])
+		d.machines[i] = on.restored(releases[i], d.machines[r.IntN(3)])
 	}
 	require.Len(t, seen, 4, "applied, full, reused, and result lost")
 	require.Equal(t, snapshotOf(d.machines[0]), snapshotOf(d.machines[2]))

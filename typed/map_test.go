@@ -76,15 +76,24 @@ func randomTagging(r *rand.Rand) tagging {
 }
 
 func TestSnapshotsOfAMapAndOfAGoMapAreEqualWhileBothChange(t *testing.T) {
+	onBothStorages(t, testSnapshotsOfAMapAndOfAGoMapAreEqual)
+}
+
+func testSnapshotsOfAMapAndOfAGoMapAreEqual(t *testing.T, on storage) {
 	plain, ordered, tag := catalogs()
-	d, r := newDirect(t, plain.NewMachine(), ordered.NewMachine()), rand.New(rand.NewPCG(1, 2))
+	d, r := newDirect(t, plain.NewMachine(), on.machine(ordered)), rand.New(rand.NewPCG(1, 2))
 	var saving sync.WaitGroup
 	for range 12 {
 		want, wantDigest := snapshotOf(d.machines[0]), digestOf(d.machines[0])
 		for _, m := range d.machines {
 			snapshot, digest := must(m.Snapshot()), must(m.(fsm.Digester).Digest())
 			saving.Go(func() {
-				if !bytes.Equal(want, written(snapshot, nil)) {
+				got := written(snapshot, nil)
+				if reader := plain.NewMachine(); on.onDisk {
+					// A Map on disk writes its entries in the order of their keys.
+					got = snapshotOf(must(reader, reader.Restore(streamOf(got))))
+				}
+				if !bytes.Equal(want, got) {
 					t.Errorf("the snapshot of %T differs", m)
 				}
 			})

@@ -127,6 +127,7 @@ type stream struct {
 }
 
 func (s *stream) Read(p []byte) (int, error)   { return s.Buffer.Read(p) }
+func (s *stream) Meta() raft.SnapshotMeta      { return raft.SnapshotMeta{} }
 func (s *stream) AddFile(string, string) error { return errors.ErrUnsupported }
 
 func streamOf(b []byte) *stream { return &stream{Buffer: *bytes.NewBuffer(b)} }

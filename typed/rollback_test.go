@@ -178,14 +178,16 @@ func try(m fsm.StateMachine, cmd []byte) error {
 
 // TestFailedCommandsLeaveNoTrace compares a machine that runs every command on trial and then applies it with a machine
 // without the option that gets only the commands that succeed.
-func TestFailedCommandsLeaveNoTrace(t *testing.T) {
+func TestFailedCommandsLeaveNoTrace(t *testing.T) { onBothStorages(t, testFailedCommandsLeaveNoTrace) }
+
+func testFailedCommandsLeaveNoTrace(t *testing.T, on storage) {
 	atomicApp, atomicDo := newAttic(typed.Atomic())
 	plainApp, plainDo := newAttic()
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
-			m, reference := atomicApp.NewMachine(), plainApp.NewMachine()
-			replayer := plainApp.NewMachine() // a release without the option, which replays the atomic entries
+			m, reference := on.machine(atomicApp), plainApp.NewMachine()
+			replayer := on.machine(plainApp) // a release without the option, which replays the atomic entries
 			var saving sync.WaitGroup
 			defer saving.Wait()
 			var pinned fsm.Saver
@@ -206,18 +208,19 @@ func TestFailedCommandsLeaveNoTrace(t *testing.T) {
 				if r.IntN(6) > 0 {
 					continue
 				}
-				// The snapshot that was pinned some commands ago is written while the next commands run.
+				// The state that was pinned some commands ago is written while the next commands run.
 				if saver, want := pinned, wantPinned; saver != nil {
 					saving.Go(func() {
 						if !slices.Equal(want, written(saver, nil)) {
-							t.Errorf("a later command has changed a snapshot from before command %d", i)
+							t.Errorf("a later command has changed a pinned state from before command %d", i)
 						}
 					})
 				}
-				pinned, wantPinned = must(m.Snapshot()), snapshotOf(reference)
+				pinned, wantPinned = must(m.(fsm.Digester).Digest()), digestOf(reference)
 			}
-			require.Equal(t, snapshotOf(reference), snapshotOf(m))
-			require.Equal(t, snapshotOf(reference), snapshotOf(replayer))
+			require.Equal(t, wantPinned, written(pinned, nil))
+			require.Equal(t, snapshotOf(reference), snapshotOf(restored(plainApp.NewMachine(), m)))
+			require.Equal(t, snapshotOf(reference), snapshotOf(restored(plainApp.NewMachine(), replayer)))
 			require.Equal(t, maps.Collect(atticOf(reference).index.All()), maps.Collect(atticOf(m).index.All()))
 		})
 	}

@@ -47,6 +47,10 @@ func newMixer(saw func(raft.Index, uint64), opts ...typed.Option) (*typed.App[mi
 // A leader tries batches of commands behind any number of unapplied entries. Keys repeat, expire and fill their table,
 // and callers disagree on its limits. With odd seeds another member lacks the option, so nothing is rolled back.
 func TestTrialSeesExactlyWhatTheEntryWillSee(t *testing.T) {
+	onBothStorages(t, testTrialSeesWhatTheEntryWillSee)
+}
+
+func testTrialSeesWhatTheEntryWillSee(t *testing.T, on storage) {
 	for seed := range uint64(16) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
@@ -59,7 +63,7 @@ func TestTrialSeesExactlyWhatTheEntryWillSee(t *testing.T) {
 			}, typed.Atomic(), typed.KeyLimits(time.Minute, 6, 100))
 			plain, _ := newMixer(func(raft.Index, uint64) {})
 			_, forgetful := newMixer(nil, typed.Atomic(), typed.KeyLimits(10*time.Second, 6, 100))
-			leader, follower := app.NewMachine(), plain.NewMachine()
+			leader, follower := on.machine(app), plain.NewMachine()
 			own, _ := bridge.GateOf("n1", leader)
 			other, _ := bridge.GateOf("n2", follower)
 			conf := raft.Configuration{Schemas: []raft.Schema{{Members: []raft.PeerID{"n2"}, Data: []string{own, other}[seed%2]}}}

@@ -96,6 +96,9 @@ func (t *Table) Range(x *Index, r Range, key, value any, yield func() bool) {
 	})
 }
 
+// smallValueBytes is the size up to which [Table.scan] may derive all keys of a value again for each of them.
+const smallValueBytes = 1 << 10
+
 // scan yields the entries that r selects, and their positions. If after is not nil, it begins after that position. An
 // entry that has several positions in r is yielded only at the first.
 func (t *Table) scan(x *Index, r Range, after *string, yield func(position, key string, value []byte) bool) {
@@ -116,6 +119,10 @@ func (t *Table) scan(x *Index, r Range, after *string, yield func(position, key 
 		seen := map[string]bool{}
 		index.Range(rest, func(position string, value []byte) bool {
 			_, key := x.Split(position)
+			// On disk, a query may read more keys than fit into memory. It changes nothing, and a small value has few keys.
+			if mayRepeat && t.readOnly && t.tree.OnDisk() && len(value) <= smallValueBytes {
+				return !index.IsFirst(whole, position, value) || yield(position, key, value)
+			}
 			if mayRepeat {
 				if seen[key] {
 					return true
