@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -75,6 +76,10 @@ func Start[S any](
 	}
 	if err != nil {
 		return nil, err
+	}
+	build, _ := debug.ReadBuildInfo()
+	if err := o.checkStateInMemory(build, app.NewMachine, app.Version()); err != nil {
+		return nil, bridge.Setting(err)
 	}
 	c := &Cluster{
 		opts: o, hostOpts: host, timeout: cmp.Or(host.ElectionTimeout, time.Second), run: rand.Uint64(),

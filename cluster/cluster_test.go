@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/kv/kvtest"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/test/slow"
@@ -203,6 +205,15 @@ func TestStartRefusesWrongOptions(t *testing.T) {
 			require.ErrorContains(t, err, want, "each attempt has released the directory, too")
 		}
 	})
+}
+
+func TestOnlyAProgramWithTheEngineIsCheckedForStateOnDisk(t *testing.T) {
+	o := Options{Configure: func(_ string, o *node.Options) { o.State = &kvtest.Disk{} }}
+	build := &debug.BuildInfo{Deps: []*debug.Module{{Path: "github.com/jraft-go/jraft"}}}
+	require.NoError(t, o.checkStateInMemory(build, tallyApp.NewMachine, 0))
+
+	build.Deps = append(build.Deps, &debug.Module{Path: "github.com/jraft-go/jraft/contrib/pebblestate"})
+	require.ErrorContains(t, o.checkStateInMemory(build, tallyApp.NewMachine, 0), "a cluster can't keep its state on disk")
 }
 
 func TestAProcessBeyondTheLimitIsRefused(t *testing.T) {

@@ -6,9 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime/debug"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
 )
 
@@ -55,6 +59,9 @@ type Options struct {
 	// o.VerifyInterval. It may also lower o.Version, and wrap o.StateMachine as described at [typed.App.NewMachine].
 	// Changes to o.Group, o.Peers, o.Learners and o.Bootstrap are ignored. If it sets o.Witness, the replica does not
 	// start. Configure is called concurrently.
+	//
+	// It must not set o.State, because a cluster keeps its states in memory. To check that, [Start] calls it once with an
+	// empty name if the program imports contrib/pebblestate.
 	Configure func(name string, o *node.Options)
 }
 
@@ -84,4 +91,20 @@ func (o *Options) validate() error {
 	zone, labeled := o.Labels[autopilot.ZoneLabel]
 	refuse(labeled && zone != o.Zone, "Options.Labels has the zone %q; set Options.Zone instead", zone)
 	return errors.Join(errs...)
+}
+
+// checkStateInMemory returns an error if Configure sets a state on disk. Otherwise a new cluster would start, and then
+// fail to create any group. A program that is built without the storage engine is spared this call of Configure.
+func (o *Options) checkStateInMemory(build *debug.BuildInfo, newMachine func() fsm.StateMachine, version uint32) error {
+	isEngine := func(m *debug.Module) bool { return strings.HasSuffix(m.Path, "/contrib/pebblestate") }
+	if o.Configure == nil || build == nil || !(isEngine(&build.Main) || slices.ContainsFunc(build.Deps, isEngine)) {
+		return nil
+	}
+	sample := node.Options{StateMachine: newMachine(), Version: version}
+	o.Configure("", &sample)
+	if sample.State != nil {
+		return errors.New("cluster: Options.Configure sets State, but a cluster can't keep its state on disk, " +
+			"only a service with one group can: leave State unset")
+	}
+	return nil
 }

@@ -30,7 +30,7 @@ const never = 100 * 365 * 24 * time.Hour
 // which is allowed only on loopback.
 //
 // The per-group options in Config.Node, such as Snapshot, apply to every group. Group, Peers, Learners, Store,
-// Snapshots and Witness must not be set. The optional adjust functions may change the options that RunCluster has
+// Snapshots, State and Witness must not be set. The optional adjust functions may change the options that RunCluster has
 // derived from the Config, for instance to raise MaxGroups.
 func RunCluster[S any](
 	ctx context.Context, config *Config, app *typed.App[S],
@@ -66,6 +66,9 @@ func (c *Config) checkCluster() error {
 	if n.Witness {
 		return errors.New("service: a cluster can't have a witness, only a service with one group can: " +
 			"start this process without --witness")
+	}
+	if c.stateLocation == onDisk || c.stateStorage() != nil {
+		return errClusterOnDisk
 	}
 	if n.Group != "" || len(n.Peers)+len(n.Learners) > 0 || n.Store != nil || n.Snapshots != nil {
 		return errors.New("service: a cluster chooses its groups, their members and their stores: " +

@@ -97,6 +97,8 @@ type Config struct {
 	// equal about an hour after a change. They skip the check if it would block commands for more than 50 ms. A
 	// negative VerifyInterval disables the checks.
 	//
+	// With Node.State, the member keeps its Maps on disk, unless it runs with --typed-state=memory.
+	//
 	// With Node.Witness, the process has no state, and serves none of the program's routes; see [Run].
 	Node node.Options
 	// Autopilot configures automatic membership management. It is enabled if it has seeds, the addresses through which
@@ -106,6 +108,8 @@ type Config struct {
 
 	holdVersion  *uint32 // upper limit for Node.Version, or nil
 	witnessLimit int64   // overrides Node.Snapshot.CatchUpBytes on a witness, unless it is 0
+	// stateLocation can override Node.State.
+	stateLocation stateLocation
 	// neverVerify disables the automatic checks that all members have the same state, which run by default.
 	neverVerify bool
 	environment error // errors from reading environment variables in Flags

@@ -29,6 +29,7 @@ import (
 //	--plain-raft          let members talk beyond loopback without TLS
 //	--plain-http          serve HTTP instead of HTTPS, also beyond loopback
 //	--compress-raft       compress entries and snapshots between the members that have this flag
+//	--typed-state         memory or disk; default: disk if the program sets Node.State
 //	--seeds               the --addr of the first machines, with commas; otherwise a group of one
 //	--seed-name           instead of --seeds, a name:port that resolves to all machines
 //	--voters              how many members vote; default 3
@@ -118,6 +119,8 @@ func (c *Config) defineProcess(f *flag.FlagSet) {
 		"serve HTTP instead of HTTPS, also beyond loopback")
 	f.BoolVar(&c.CompressRaft, "compress-raft", c.CompressRaft,
 		"compress entries and snapshots between the members that have this flag")
+	f.Func("typed-state", "`place` of this member's state, memory or disk (default: disk if the program supports that)",
+		c.stateLocation.set)
 	f.Func("label", "`key=value` about this member, such as zone=a; may be repeated", c.setLabel)
 	f.DurationVar(&c.RequestTimeout, "request-timeout", cmp.Or(c.RequestTimeout, 10*time.Second),
 		"`time` after which a client's request fails; 0 disables the timeout")

@@ -193,6 +193,7 @@ func (c *Config) isAlone() bool {
 func (c *Config) complete() error {
 	n := &c.Node
 	n.Cluster, n.Logger = c.cluster(), c.log()
+	n.State = c.stateStorage()
 	if c.holdVersion != nil {
 		n.Version = min(n.Version, *c.holdVersion)
 	}
@@ -211,7 +212,7 @@ func (c *Config) complete() error {
 			return err
 		}
 	}
-	errs := []error{c.check(), c.checkHTTP()}
+	errs := []error{c.check(), c.checkHTTP(), c.checkStateStorage()}
 	if n.Transport == nil {
 		errs = append(errs, c.checkRaft())
 	}

@@ -14,6 +14,10 @@ voters: 3
 # Never put two pods on one node. Set this in production, before the pods get volumes that tie them to their nodes.
 onePodPerNode: false
 
+# Where the pods keep the state: memory, or disk for their volumes. By default the program decides. A program that
+# runs a cluster, or doesn't set Config.Node.State, refuses disk. One from before release 9 refuses both.
+typedState: ""
+
 # More flags, such as --verify=1h, and more variables.
 args: []
 env: []

@@ -73,6 +73,15 @@ backup: {schedule: "@daily", keep: 7, storage: {existingClaim: safe}, rclone: {d
 	require.NotContains(t, objects, "PersistentVolumeClaim")
 }
 
+func TestChartChoosesWhereTheStateIs(t *testing.T) {
+	slow.Test(t)
+	require.NotContains(t, render(t, "deploy/chart", "")["StatefulSet"], "typed-state", "an older image lacks the flag")
+	require.Contains(t, render(t, "deploy/chart", "typedState: disk")["StatefulSet"], "- --typed-state=disk\n")
+	out, err := run(t, "helm", "template", "q", "deploy/chart", "--set", "typedState=pebble")
+	require.Error(t, err)
+	require.Contains(t, out, "typedState")
+}
+
 func TestChartAccounts(t *testing.T) {
 	slow.Test(t)
 	objects := render(t, "deploy/chart", `

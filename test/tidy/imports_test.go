@@ -145,6 +145,7 @@ var mayImport = map[string][]string{
 	},
 	"service/testdata/unused": {"service", "typed"},
 	"service": {
+		"internal/kv/kvtest",
 		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
 		"internal/bridge",
 		"snapshot", // only in tests
@@ -179,6 +180,7 @@ var mayImport = map[string][]string{
 		"raft", "internal/bridge", "internal/format", "internal/operate/notice",
 	},
 	"cluster": {
+		"internal/kv/kvtest",
 		"raft", "fsm", "node", "transport", "typed", "autopilot", "admin", "placement",
 		"internal/bridge", "internal/logs", "cluster/internal/rpc", "internal/vfs",
 		"internal/operate/directory", "internal/operate/notice",

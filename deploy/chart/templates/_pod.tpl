@@ -46,6 +46,9 @@ spec:
         - --voters={{ .Values.voters }}
         - --label=zone=$(POD_ZONE)
         - --drain=7s # longer than the readiness probe needs to fail
+        {{- with .Values.typedState }}
+        - --typed-state={{ . }}
+        {{- end }}
         {{- range .Values.args }}
         - {{ quote . }}
         {{- end }}

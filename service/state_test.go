@@ -1,0 +1,62 @@
+package service
+
+import (
+	"flag"
+	"io"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/kv/kvtest"
+)
+
+func TestStateFollowsTheProgramAndTheFlag(t *testing.T) {
+	for arg, wantsDisk := range map[string]bool{"--id=n1": true, "--typed-state=disk": true, "--typed-state=memory": false} {
+		c, disk := onLoopback(t, arg), &kvtest.Disk{}
+		c.Node.State = disk
+		url, stop := runBank(t, c)
+		awaitStatus(t, 200, url+"/raft/readyz")
+		require.Equal(t, "5", ask("POST", url+"/deposit/5").body)
+		require.Equal(t, 200, ask("POST", url+"/raft/snapshot").status)
+		stop()
+		require.Equal(t, wantsDisk, disk.Entries() > 0, arg)
+	}
+}
+
+func TestDiskNeedsStorageExceptOnAWitness(t *testing.T) {
+	t.Setenv("JOB_QUEUE_TYPED_STATE", "disk")
+	err := Run(t.Context(), onLoopback(t), bank, bankRoutes)
+	require.ErrorContains(t, err, "contrib/pebblestate, and add the line config.Node.State = pebblestate.New()")
+	require.Equal(t, exitConfig, ExitCode(err))
+
+	require.NoError(t, parse(t, "--witness", "--seeds=127.0.0.1:1", "--id=w", "--dir=d").complete())
+	require.NoError(t, parse(t, "--typed-state=memory").complete())
+}
+
+func TestClusterRefusesStateOnDisk(t *testing.T) {
+	byProgram := onLoopback(t)
+	byProgram.Node.State = &kvtest.Disk{}
+	for _, c := range []*Config{byProgram, onLoopback(t, "--typed-state=disk")} {
+		err := RunCluster(t.Context(), c, bank, accountRoutes)
+		require.ErrorIs(t, err, errClusterOnDisk)
+		require.Equal(t, exitConfig, ExitCode(err))
+	}
+
+	c := onLoopback(t, "--typed-state=memory", "--election-timeout=200ms")
+	c.Node.State = &kvtest.Disk{}
+	url, _ := runAccounts(t, c)
+	awaitStatus(t, 200, url+"/raft/readyz")
+	require.Equal(t, 200, ask("PUT", url+"/accounts/ann").status)
+}
+
+func TestProgramKeepsItsOwnFlagState(t *testing.T) {
+	t.Setenv("JOB_QUEUE_STATE", "texas")
+	set := flag.NewFlagSet("", flag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	c := Flags(set, Config{Name: "job-queue"})
+	own := set.String("state", "", "")
+	require.NoError(t, set.Parse([]string{"--state=ohio"}))
+	require.NoError(t, c.complete())
+	require.Equal(t, "ohio", *own)
+	require.ErrorContains(t, set.Parse([]string{"--typed-state=ohio"}), "need memory or disk")
+}
