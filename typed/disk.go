@@ -16,7 +16,7 @@ import (
 )
 
 // This file opens and closes the store of a member that keeps its Maps on disk. The design is in
-// docs/internals/decisions/0032-maps-on-disk.md.
+// docs/internals/decisions/0031-maps-on-disk.md.
 
 var errNoMaps = errors.New("typed: a state with the option Codec or its own method Snapshot can't have a typed.Map, so " +
 	"nothing of it could be on disk: leave Options.State unset")

@@ -47,7 +47,8 @@
 // interface, and say what to do.
 //
 // Keep a collection in a [Map]: it is ordered, [Atomic] can roll it back cheaply, and its snapshots don't block
-// commands. To find its values by their fields, or to keep a field unique, declare an [Index].
+// commands. To find its values by their fields, or to keep a field unique, declare an [Index]. If the Maps may outgrow the
+// memory, set node.Options.State, which keeps them on disk.
 //
 // A field is stored under its name, or under that of its tag `codec:"Name"`. With `codec:"-"` it is
 // not stored, and [Rebuild] can derive it. Tags for JSON have no effect.

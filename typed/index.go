@@ -42,7 +42,7 @@ type IndexOf[I, S any, K mapKey, V any] struct {
 // The fields may have the types that the keys of a Map may have, or be a []byte or a type with MarshalBinary, which are
 // ordered by their bytes. To index something that is computed, such as an address in lower case, store it in a field.
 //
-// An index is not stored: each member builds it when it loads a snapshot. So a release may add and remove indexes
+// No snapshot has an index: each member builds those that it lacks when it starts. So a release may add and remove them
 // freely. To change the fields of an index, give it a new name. Index panics if the name is taken, or if the fields
 // don't fit I.
 func Index[I, S any, K mapKey, V any](

@@ -10,7 +10,8 @@ import (
 )
 
 // Map is an ordered map for large collections in the state. The time for which a snapshot or a digest blocks commands
-// does not grow with the size of a Map. The zero value is empty and ready to use.
+// does not grow with the size of a Map. The zero value is empty and ready to use. With node.Options.State, a member keeps
+// the entries on disk.
 //
 // Keys are strings, integers, booleans, times, arrays of bytes, or structs of those. Structs are ordered by their first
 // field, then by their second, and so on. Times are compared by their instant, and come back in UTC. To find values by
