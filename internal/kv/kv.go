@@ -86,12 +86,15 @@ type Iterator interface {
 // Batch collects changes that take effect together, in the order of the calls. Its methods copy their arguments. End
 // it with either Commit or Discard. The key of a Set must not be empty.
 type Batch interface {
+	// Set adds an entry, or replaces its value.
 	Set(key, value []byte)
+	// Delete removes an entry, if there is one.
 	Delete(key []byte)
 	// DeleteRange deletes the keys k with from <= k < before, in a time that does not depend on their number.
 	DeleteRange(from, before []byte)
 	// Commit applies the changes. It may wait until earlier batches are written to the disk.
 	Commit() error
+	// Discard drops the changes.
 	Discard()
 }
 

@@ -35,7 +35,6 @@ func (r *Replica) closeState() error {
 	return r.opts.Typed.CloseState()
 }
 
-
 // isLeft reports whether the directory of a store exists, and belongs to this library.
 func (r *Replica) isLeft(store string) bool {
 	_, err := os.Stat(store)

@@ -55,7 +55,7 @@ type Snapshot struct {
 	root *node // nil until the first Set
 	len  int
 	// base is nil unless the tree is on disk.
-	base *base
+	base *storedRange
 }
 
 type node struct {

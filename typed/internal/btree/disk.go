@@ -154,8 +154,8 @@ func (d *Disk) newRange() uint64 {
 	return number
 }
 
-// base is the range of the store that holds a tree's entries, except for its recent changes.
-type base struct {
+// storedRange is a tree's base: the range of the store that holds its entries, except for its recent changes.
+type storedRange struct {
 	disk   *Disk
 	number uint64
 	// reader is usually the store itself. A checkpoint may change that at any time, but only in keys that are still
@@ -165,13 +165,15 @@ type base struct {
 	last atomic.Pointer[item]
 }
 
-func (d *Disk) baseAt(number uint64) *base { return &base{disk: d, number: number, reader: d.store} }
+func (d *Disk) baseAt(number uint64) *storedRange {
+	return &storedRange{disk: d, number: number, reader: d.store}
+}
 
 // present is the value of each entry in an index on disk.
 var present = []byte{}
 
 // get returns the value of a key, or nil if the key is missing.
-func (b *base) get(key string) []byte {
+func (b *storedRange) get(key string) []byte {
 	if last := b.last.Load(); last != nil && last.key == key {
 		return last.value
 	}
@@ -192,7 +194,7 @@ func (s Snapshot) OnDisk() bool { return s.base != nil }
 // [Disk.View]. If view is nil, In returns s, which is valid only until the next checkpoint begins.
 func (s Snapshot) In(view kv.View) Snapshot {
 	if s.base != nil && view != nil {
-		s.base = &base{disk: s.base.disk, number: s.base.number, reader: view}
+		s.base = &storedRange{disk: s.base.disk, number: s.base.number, reader: view}
 	}
 	return s
 }
@@ -208,7 +210,7 @@ type cursor struct {
 	item    item
 }
 
-func (b *base) scan(span *Span) *cursor {
+func (b *storedRange) scan(span *Span) *cursor {
 	before := prefixOf(b.number + 1)
 	if span.Bounded {
 		before = keyIn(b.number, span.Before)

@@ -178,7 +178,7 @@ func (f writerFunc) Write(p []byte) (int, error) {
 
 // streamReader reads what [Disk.writeStream] has stored. Each chunk is stored under its offset.
 type streamReader struct {
-	base   *base
+	base   *storedRange
 	offset uint64
 	rest   []byte
 }
