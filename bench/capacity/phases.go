@@ -159,6 +159,9 @@ func (g *group) eraseBackup(context.Context) error { return erase(g.backupFile()
 func (g *group) check(ctx context.Context, o *observation) error {
 	o.note = "the count, and " + thousands(samples) + " records of each member"
 	for _, m := range g.members {
+		if g.name == nameDisk && diskBytes(filepath.Join(m.data(), "typed-state")) == 0 {
+			return fmt.Errorf("member %s does not keep its state on disk", m.id)
+		}
 		if count, err := g.system.count(ctx, m); err != nil {
 			return err
 		} else if count != g.count+g.surplus {
