@@ -14,8 +14,8 @@ import (
 
 const (
 	// peakCopies is how many copies of the records a group needs during a restore. Each member has the old and the new
-	// state, and twice the backup. The sender has the backup once more, and so has the benchmark.
-	peakCopies = 4*groupSize + 2
+	// state, twice the backup, and a snapshot from an earlier phase. The sender has the upload, and its trial of it.
+	peakCopies = 5*groupSize + 2
 	// waitingCopies is what a loaded group needs while another one is measured: a state and a log for each member.
 	waitingCopies = 2 * groupSize
 )

@@ -150,7 +150,16 @@ func (s *typedService) restore(ctx context.Context, leader *member, file string)
 		return err
 	}
 	defer f.Close()
-	return send(ctx, s.direct, http.MethodPost, leader.url()+"/raft/restore"+noTimeout, f, io.Discard)
+	// Erase the file as soon as it is uploaded, because the members need the most space after that.
+	body, upload := io.Pipe()
+	erased := make(chan error, 1)
+	go func() {
+		_, err := io.Copy(upload, f)
+		upload.CloseWithError(err)
+		erased <- erase(file)
+	}()
+	err = send(ctx, s.direct, http.MethodPost, leader.url()+"/raft/restore"+noTimeout, body, io.Discard)
+	return errors.Join(err, body.Close(), <-erased)
 }
 
 // saveProfile writes the response of a member's route for profiles into a file.
