@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/kv"
+	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -108,7 +109,7 @@ func isDamaged(t *testing.T, fs vfs.FS) bool {
 
 func TestDamagedFilesAreFoundOrHarmless(t *testing.T) {
 	slow.Test(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		intact := filled(t)
 		files := filesIn(t, intact, testDir)
 		var newestManifest string
@@ -144,7 +145,7 @@ func TestDamagedFilesAreFoundOrHarmless(t *testing.T) {
 
 func TestVerificationFindsEachFlippedByteThatAReadFinds(t *testing.T) {
 	slow.Test(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		intact := filled(t)
 		name := tablesIn(t, intact, testDir)[0]
 		content := filesIn(t, intact, testDir)[name]
@@ -165,7 +166,7 @@ func TestVerificationFindsEachFlippedByteThatAReadFinds(t *testing.T) {
 }
 
 func TestCompactionThatMeetsDamageStopsTheStore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fs := filled(t)
 		name := tablesIn(t, fs, testDir)[0]
 		writeFile(t, fs, name, flip(filesIn(t, fs, testDir)[name], 10))
@@ -186,7 +187,7 @@ func TestCompactionThatMeetsDamageStopsTheStore(t *testing.T) {
 func TestUnreadableTableIsDamageOnlyIfItStaysSo(t *testing.T) {
 	for _, recurs := range []bool{false, true} {
 		t.Run(fmt.Sprint("recurs=", recurs), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				var isBroken atomic.Bool
 				mem := filled(t)
 				fs := inject(mem, func(op errorfs.Op) error {
@@ -220,7 +221,7 @@ func TestUnreadableTableIsDamageOnlyIfItStaysSo(t *testing.T) {
 
 func TestLackOfAccessIsNeverDamage(t *testing.T) {
 	slow.Test(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		intact := filled(t)
 		writeFile(t, intact, suspectFile, "")
 		var calls atomic.Int64
@@ -252,7 +253,7 @@ func TestLackOfAccessIsNeverDamage(t *testing.T) {
 }
 
 func TestStoreRecoversFromALackOfFileDescriptors(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var refusals atomic.Int64
 		until := time.Now().Add(time.Minute)
 		s := open(t, inject(filled(t), func(op errorfs.Op) error {
@@ -273,7 +274,7 @@ func TestStoreRecoversFromALackOfFileDescriptors(t *testing.T) {
 
 func TestNewerFormatIsRefusedAndKept(t *testing.T) {
 	for _, name := range []string{"format.2", "marker.format-version.000099.099"} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			fs := filled(t)
 			writeFile(t, fs, name, "")
 			before := filesIn(t, fs, testDir)
@@ -286,7 +287,7 @@ func TestNewerFormatIsRefusedAndKept(t *testing.T) {
 }
 
 func TestRestartsLeaveNoFilesBehind(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		var w writer
 		for range 30 {
