@@ -85,8 +85,11 @@ func (g guardedWriter) Write(p []byte) (int, error) {
 // see the backup or later state. If two restores overlap, the later one wins.
 //
 // This member first verifies the backup, and checks that its state machine can restore it; see fsm.BackupChecker.
-// Meanwhile this member applies nothing, and its reads wait. If the state machine returns an error, Restore wraps that
-// and [raft.ErrFormat], and the group keeps its state.
+// If the state machine returns an error, Restore wraps that and [raft.ErrFormat], and the group keeps its state.
+//
+// A state machine of package typed checks and loads the backup while it serves commands and reads, unless it is wrapped
+// or its state has its own Restore method. With any other, they wait meanwhile. A leader keeps its role for as long as
+// its state machine goes on reading the backup.
 //
 // Later commands must get higher indexes than the backup's last index. So a shorter log, as in a new group, is first
 // padded with no-op entries. If it lacks more than 100,000, it skips them instead: all members restore a snapshot of the

@@ -99,7 +99,8 @@ func (s *staged) verified(chunk []byte) error {
 	return s.pace(len(chunk))
 }
 
-// Verify reads the whole backup, checks its owner and checksums, and opens it for reading.
+// Verify reads the whole backup, checks its owner and checksums, and opens it for reading. A second call starts
+// again at the beginning.
 func (s *staged) Verify() error {
 	in := io.NewSectionReader(s, 0, s.size)
 	m, err := readExportHead(in)
@@ -124,6 +125,12 @@ func (s *staged) Verify() error {
 	if end := at + exportTail; s.size != end {
 		return fmt.Errorf("snapshot: %w: the exported snapshot ends at offset %d, but %d bytes follow",
 			raft.ErrCorrupt, end, s.size-end)
+	}
+	if stream := s.reader.stream; stream != nil {
+		s.reader.stream = nil
+		if err := stream.Close(); err != nil {
+			return err
+		}
 	}
 	s.snap = snap
 	s.reader.stream, err = s.openFile(0)

@@ -3,7 +3,9 @@ package typed_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"log/slog"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,7 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/kv/kvtest"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -21,9 +25,12 @@ import (
 )
 
 const (
-	crates = 40
-	// crateTime is how long one crate takes to decode. So a backup takes 20 election timeouts.
-	crateTime = 500 * time.Millisecond
+	crates = 20
+	// decodes is how often one pass over the backup calls UnmarshalBinary.
+	decodes = 2 * crates
+	// crateTime is how long UnmarshalBinary takes. So a backup takes longer than members wait for an orphaned restore.
+	crateTime = time.Second
+	loadTime  = decodes * crateTime
 )
 
 // crate is a large value that is slow to decode. It begins with the name of its test.
@@ -77,16 +84,28 @@ type wharfGroup struct {
 	machine func() fsm.StateMachine
 	nodes   map[raft.PeerID]*node.Node
 	backup  []byte
-	// decoded counts the crates that the members have begun to decode.
+	// decoded counts the calls of UnmarshalBinary.
 	decoded atomic.Int64
+	// fault, if set, is called for the first crate after the backup's check. The leader decodes that crate, because it
+	// learns first of each commit.
+	fault func() error
+	disks []*kvtest.Disk
 }
 
-func newWharfGroup(t *testing.T, machine func() fsm.StateMachine) *wharfGroup {
+func newWharfGroup(t *testing.T, machine func() fsm.StateMachine, onDisk bool) *wharfGroup {
 	g := &wharfGroup{t: t, machine: machine, options: map[raft.PeerID]node.Options{}, nodes: map[raft.PeerID]*node.Node{}}
 	network, peers := transport.NewNetwork(1), []raft.Peer{{ID: "n1", Addr: "n1:1"}, {ID: "n2", Addr: "n2:1"}, {ID: "n3", Addr: "n3:1"}}
 	for _, p := range peers {
-		g.options[p.ID] = node.Options{ID: p.ID, Dir: t.TempDir(), Peers: peers, Transport: network.Transport(p.Addr),
+		for _, to := range peers {
+			network.SetLink(p.Addr, to.Addr, transport.Link{DelayMin: time.Millisecond, DelayMax: time.Millisecond})
+		}
+		o := node.Options{ID: p.ID, Dir: t.TempDir(), Peers: peers, Transport: network.Transport(p.Addr),
 			Logger: slog.New(slog.DiscardHandler)}
+		if onDisk {
+			disk := new(kvtest.Disk)
+			o.State, g.disks = disk, append(g.disks, disk)
+		}
+		g.options[p.ID] = o
 		g.start(p.ID)
 	}
 	t.Cleanup(func() {
@@ -112,7 +131,9 @@ func newWharfGroup(t *testing.T, machine func() fsm.StateMachine) *wharfGroup {
 }
 
 func (g *wharfGroup) decode() error {
-	g.decoded.Add(1)
+	if g.decoded.Add(1) == decodes+1 && g.fault != nil {
+		return g.fault()
+	}
 	time.Sleep(crateTime)
 	return nil
 }
@@ -129,6 +150,37 @@ func (g *wharfGroup) stop(id raft.PeerID) {
 
 func (g *wharfGroup) leader() *node.Node {
 	return g.nodes[must(g.nodes["n1"].WaitLeader(g.t.Context())).ID]
+}
+
+func (g *wharfGroup) follower() *node.Node {
+	return g.nodes[map[raft.PeerID]raft.PeerID{"n1": "n2", "n2": "n3", "n3": "n1"}[g.leader().Status().ID]]
+}
+
+// awaitLoad returns when the members are in the middle of loading the backup.
+func (g *wharfGroup) awaitLoad() {
+	for g.decoded.Load() < 2*decodes {
+		time.Sleep(crateTime)
+	}
+}
+
+// requireAborted checks that the members have kept their state, have stopped decoding, and have no rest of the backup.
+func (g *wharfGroup) requireAborted() {
+	g.t.Helper()
+	// The decoder may have read a few crates ahead.
+	time.Sleep(loadTime / 8)
+	decoded := g.decoded.Load()
+	time.Sleep(loadTime)
+	require.Equal(g.t, decoded, g.decoded.Load())
+	require.Less(g.t, decoded, int64(4*decodes))
+	must(visitWharf.Do(g.t.Context(), g.leader(), none{}))
+	g.requireCrates(0)
+	for id, n := range g.nodes {
+		must(n.Snapshot(g.t.Context()))
+		require.Empty(g.t, must(filepath.Glob(filepath.Join(g.options[id].Dir, "*", "new-staged-*"))))
+	}
+	for _, disk := range g.disks {
+		require.Less(g.t, disk.Entries(), crates/2)
+	}
 }
 
 // restore begins to restore the backup through n.
@@ -154,7 +206,7 @@ func (g *wharfGroup) callDuring(restore <-chan error) (slowest time.Duration) {
 	for _, n := range g.nodes {
 		callers.Go(func() {
 			for len(restore) == 0 {
-				time.Sleep(300 * time.Millisecond)
+				time.Sleep(900 * time.Millisecond)
 				begun := time.Now()
 				_, err := visitWharf.Do(ctx, n, none{})
 				if err == nil {
@@ -178,8 +230,146 @@ func (g *wharfGroup) callDuring(restore <-chan error) (slowest time.Duration) {
 
 // The library can't know what a wrapper does with a backup, so commands wait while the wrapper restores one.
 func TestAtomicCommandsOutwaitALongRestore(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
-		g := newWharfGroup(t, func() fsm.StateMachine { return wrapper{wharfApp.NewMachine()} })
-		require.Greater(t, g.callDuring(g.restore(t.Context(), g.leader())), crates*crateTime/2)
+		g := newWharfGroup(t, func() fsm.StateMachine { return wrapper{wharfApp.NewMachine()} }, false)
+		require.Greater(t, g.callDuring(g.restore(t.Context(), g.leader())), loadTime/2)
+	})
+}
+
+// inWharfGroups runs a test with states in memory, and on disk.
+func inWharfGroups(t *testing.T, test func(*testing.T, *wharfGroup)) {
+	for _, storage := range []string{"memory", "disk"} {
+		bubble.Run(t, storage, func(t *testing.T) { test(t, newWharfGroup(t, wharfApp.NewMachine, storage == "disk")) })
+	}
+}
+
+func TestCallsGoOnDuringALongRestore(t *testing.T) {
+	slow.Test(t)
+	for name, through := range map[string]func(*wharfGroup) *node.Node{"leader": (*wharfGroup).leader, "follower": (*wharfGroup).follower} {
+		t.Run(name, func(t *testing.T) {
+			inWharfGroups(t, func(t *testing.T, g *wharfGroup) {
+				require.Less(t, g.callDuring(g.restore(t.Context(), through(g))), crateTime)
+				require.EqualValues(t, 4*decodes, g.decoded.Load(), "one check, and one load on each member")
+			})
+		})
+	}
+}
+
+func TestLongLoadIsNoOrphan(t *testing.T) {
+	slow.Test(t)
+	inWharfGroups(t, func(t *testing.T, g *wharfGroup) {
+		restore := g.restore(t.Context(), g.leader())
+		for g.decoded.Load() <= decodes {
+			time.Sleep(crateTime)
+		}
+		// Only a member that wants a snapshot aborts a restore.
+		for g.decoded.Load() < 4*decodes-6 {
+			_, err := g.follower().Snapshot(t.Context())
+			require.ErrorIs(t, err, raft.ErrBusy)
+			time.Sleep(crateTime)
+		}
+		require.NoError(t, <-restore)
+		g.requireCrates(crates)
+	})
+}
+
+func TestCanceledRestoreEndsTheCheckAndTheLoad(t *testing.T) {
+	slow.Test(t)
+	inWharfGroups(t, func(t *testing.T, g *wharfGroup) {
+		for _, patience := range []time.Duration{loadTime / 4, loadTime + loadTime/4} {
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			begun := time.Now()
+			err := <-g.restore(ctx, g.follower())
+			cancel()
+			require.Equal(t, patience, time.Since(begun))
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+			g.requireAborted()
+		}
+		require.NoError(t, <-g.restore(t.Context(), g.follower()))
+		g.requireCrates(crates)
+	})
+}
+
+func TestLoadOfAnOrphanedRestoreIsDiscarded(t *testing.T) {
+	slow.Test(t)
+	inWharfGroups(t, func(t *testing.T, g *wharfGroup) {
+		sender := g.follower().Status().ID
+		restore := g.restore(t.Context(), g.nodes[sender])
+		g.awaitLoad()
+		begun := time.Now()
+		g.stop(sender)
+		require.Less(t, time.Since(begun), loadTime/8, "a stop cancels the load")
+		require.Equal(t, raft.NotAppended, raft.OutcomeOf(<-restore))
+		g.start(sender)
+		for {
+			if _, err := g.leader().Snapshot(t.Context()); err == nil {
+				break
+			}
+			time.Sleep(crateTime)
+		}
+		g.decoded.Store(0)
+		g.requireAborted()
+	})
+}
+
+func TestRestoreOutlastsARestartOfTheLeaderDuringTheLoad(t *testing.T) {
+	slow.Test(t)
+	inWharfGroups(t, func(t *testing.T, g *wharfGroup) {
+		old, sender := g.leader().Status().ID, g.follower()
+		restore := g.restore(t.Context(), sender)
+		g.awaitLoad()
+		must(visitWharf.Do(t.Context(), sender, none{}))
+		g.stop(old)
+		g.start(old)
+		require.NoError(t, <-restore)
+		require.Equal(t, 1, must(visitWharf.Do(t.Context(), sender, none{})), "the visit is lost with the old state")
+		g.requireCrates(crates)
+		require.Len(t, must(sender.Verify(t.Context())).Agreed, 3)
+
+		for id := range g.nodes {
+			g.stop(id)
+			g.start(id)
+		}
+		g.requireCrates(crates)
+	})
+}
+
+func TestFailedLoadOfTheSenderAbortsTheRestore(t *testing.T) {
+	slow.Test(t)
+	inWharfGroups(t, func(t *testing.T, g *wharfGroup) {
+		g.fault = func() error { panic("no memory") }
+		err := <-g.restore(t.Context(), g.leader())
+		require.ErrorContains(t, err, "no memory")
+		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+		g.requireAborted()
+	})
+}
+
+func TestFailedLoadOfAnotherMemberIsRepeatedAtTheLastChunk(t *testing.T) {
+	slow.Test(t)
+	inWharfGroups(t, func(t *testing.T, g *wharfGroup) {
+		g.fault = func() error { return errors.New("no memory") }
+		require.Greater(t, g.callDuring(g.restore(t.Context(), g.follower())), loadTime/2)
+	})
+}
+
+func TestHungLoadDeposesTheLeader(t *testing.T) {
+	slow.Test(t)
+	inWharfGroups(t, func(t *testing.T, g *wharfGroup) {
+		hang, release := context.WithTimeout(t.Context(), 4*loadTime)
+		defer release()
+		g.fault = func() error {
+			<-hang.Done()
+			return nil
+		}
+		old, sender := g.leader().Status().ID, g.follower()
+		require.NoError(t, <-g.restore(hang, sender))
+		time.Sleep(10 * time.Second)
+		require.NotEqual(t, old, must(sender.WaitLeader(t.Context())).ID)
+		must(visitWharf.Do(t.Context(), sender, none{}))
+		release()
+		g.requireCrates(crates)
 	})
 }

@@ -44,17 +44,21 @@ type loadedState struct {
 }
 
 // load decodes a snapshot, and builds its indexes. It does not touch the store's state, so commands may run meanwhile.
-func (m snapshots) load(r fsm.SnapshotReader, localTimes bool) (*loadedState, error) {
+func (m snapshots) load(r fsm.SnapshotReader, localTimes bool) (loaded *loadedState, err error) {
 	l := m.newLoadedState()
-	var err error
+	// Use defer, because a load in the background may panic without stopping the member.
+	defer func() {
+		if loaded == nil {
+			m.discard(l)
+		}
+	}()
 	failure := m.disk.Guard(func() {
-		l.keys, l.flags, err = m.read(r, l.state, false)
+		l.keys, l.flags, err = m.read(r, l.state, nil)
 		if err == nil {
 			m.app.state.finishLoading(l.state, localTimes)
 		}
 	})
 	if err := cmp.Or(failure, err); err != nil {
-		m.discard(l)
 		return nil, err
 	}
 	return l, nil
@@ -109,11 +113,14 @@ func (m snapshots) replace(state any, keys keyStore, flags byte, restored raft.I
 
 // CheckBackup implements [fsm.BackupChecker]. It restores the backup into a temporary state, and leaves the live state
 // unchanged.
-func (m snapshots) CheckBackup(r fsm.SnapshotReader) (err error) {
+func (m snapshots) CheckBackup(r fsm.SnapshotReader) error { return m.checkFor(&m.others, r) }
+
+// checkFor returns an error unless this program and the others can restore a backup. Commands may run meanwhile.
+func (m snapshots) checkFor(others *otherPrograms, r fsm.SnapshotReader) (err error) {
 	l := m.newLoadedState()
 	defer m.discard(l)
 	var flags byte
-	failure := m.disk.Guard(func() { _, flags, err = m.read(r, l.state, true) })
+	failure := m.disk.Guard(func() { _, flags, err = m.read(r, l.state, others) })
 	err = cmp.Or(failure, err)
 	if err == nil && flags&flagStaged != 0 {
 		err = errors.New("typed: the backup is of a group whose restore was unfinished, and has no data")
@@ -126,9 +133,10 @@ func (m snapshots) CheckBackup(r fsm.SnapshotReader) (err error) {
 	return err
 }
 
-// read decodes a snapshot into the zero state, and returns its keys and flags. If check is set, it verifies that all
-// members could restore the snapshot, and the state must not be used.
-func (m snapshots) read(r fsm.SnapshotReader, state any, check bool) (keyStore, byte, error) {
+// read decodes a snapshot into the zero state, and returns its keys and flags. If others is not nil, it verifies that
+// all members could restore the snapshot, and the state must not be used.
+func (m snapshots) read(r fsm.SnapshotReader, state any, others *otherPrograms) (keyStore, byte, error) {
+	check := others != nil
 	stream := &watchedReader{Reader: r}
 	rest := bufio.NewReader(stream)
 	flags, keys, err := readHead(rest)
@@ -151,7 +159,7 @@ func (m snapshots) read(r fsm.SnapshotReader, state any, check bool) (keyStore, 
 	var encoded bytes.Buffer
 	switch {
 	case err != nil:
-	case flags&flagOwnSnapshot == 0 && check && len(m.others.list) > 0 && m.disk == nil:
+	case flags&flagOwnSnapshot == 0 && check && len(others.list) > 0 && m.disk == nil:
 		err = m.decodeState(io.TeeReader(rest, &encoded), flags, state)
 	case flags&flagOwnSnapshot == 0:
 		err = m.decodeState(rest, flags, state)
@@ -191,7 +199,7 @@ func (m snapshots) read(r fsm.SnapshotReader, state any, check bool) (keyStore, 
 		if err != nil {
 			return keys, flags, err
 		}
-		return keys, flags, m.others.checkBackup(flags, saved.draft, events)
+		return keys, flags, others.checkBackup(flags, saved.draft, events)
 	}
 	m.app.state.makeMaps(state)
 	return keys, flags, nil

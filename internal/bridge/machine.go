@@ -97,6 +97,8 @@ type Machine interface {
 
 	// These methods serve the restore of a backup.
 
+	// NewLoader returns nil if the state can't be loaded while commands run. Only the applier may call it.
+	NewLoader() Loader
 	// AwaitBackup marks the empty state of a newly bootstrapped group as waiting for a backup. The mark is saved in
 	// snapshots, and only restoring a backup clears it.
 	AwaitBackup()

@@ -19,7 +19,8 @@ import (
 // twice. See [padding].
 //
 // Third, the backup is sent in chunks. Chunks with an unknown outcome are resent, and members ignore duplicates. The
-// final chunk replaces the state, so it is sent only after all others are confirmed.
+// final chunk replaces the state, so it is sent only after all others are confirmed. If this member loads the backup in
+// the background, chunks without data come before the final one, until that load has ended ([apply.Preloading]).
 type Restore struct {
 	id    uint64
 	size  int64
@@ -29,6 +30,8 @@ type Restore struct {
 	tried bool
 
 	padding padding
+	// polls is the number of chunks that follow the data, and ask whether this member has loaded the backup.
+	polls uint32
 
 	next uint32 // the chunk to send next
 	// staged is the number of backup chunks that are known to be committed and accepted.
@@ -96,7 +99,7 @@ type RestoreProposal struct {
 }
 
 // total returns the number of chunks, including the last one, which has no data.
-func (r *Restore) total() uint32 { return uint32((r.size+r.chunk-1)/r.chunk) + 1 }
+func (r *Restore) total() uint32 { return uint32((r.size+r.chunk-1)/r.chunk) + r.polls + 1 }
 
 // Next returns the next chunk to propose, or false if there is none yet. See [Restore.Deadline].
 func (r *Restore) Next(now time.Duration) (p RestoreProposal, ok bool) {
@@ -169,6 +172,10 @@ func (r *Restore) Settled(now time.Duration, number uint32, at raft.Index, resul
 		switch err := r.stagingError(&oldest); {
 		// An earlier chunk has failed, so this chunk will be resent too. Ignore its outcome.
 		case r.resend:
+		case err == nil && oldest.result == apply.Preloading{}:
+			r.staged++
+			r.polls++
+			r.resendLater(now)
 		case err == nil:
 			r.staged++
 			r.pause = firstRestorePause
@@ -197,6 +204,9 @@ func (r *Restore) settleTrial(now time.Duration, s *sentChunk) {
 		r.End(verdict.Err)
 	default:
 		r.tried, r.next, r.pause = true, 0, firstRestorePause
+		if verdict.Preloads {
+			r.polls = 1
+		}
 	}
 }
 

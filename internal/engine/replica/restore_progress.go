@@ -17,8 +17,8 @@ const loadLogInterval = 2 * time.Second
 // progress returns a counter that grows while the state machine advances in a long task. See [member.Levels].
 func (r *Replica) progress() uint64 {
 	n := uint64(r.loaded.Load())
-	if m, ok := r.opts.Typed.(interface{ Progress() uint64 }); ok {
-		n += m.Progress()
+	if r.opts.State != nil {
+		n += r.opts.Typed.Progress()
 	}
 	return n
 }
@@ -36,7 +36,10 @@ func (r *Replica) watchLoad(s apply.Snapshot, load apply.Load) (_ apply.Snapshot
 			"heap", headroom.Read().Live, "took", time.Since(begun).Round(time.Millisecond))
 	}
 	var watcher sync.WaitGroup
-	done, endUse := make(chan struct{}), r.useState(load.Method)
+	done, endUse := make(chan struct{}), func() {}
+	if load.Method != "" {
+		endUse = r.useState(load.Method)
+	}
 	watcher.Go(func() {
 		for {
 			select {

@@ -168,7 +168,7 @@ func (r *Replica) boot() error {
 		Listener: &r.inbox, Now: r.now, Applied: r.applied.Load, Fail: r.End, Recover: r.catch,
 		ReadGrace: r.heartbeatInterval(), Shared: r.host.snapshots,
 		Propose: r.proposeRestore, AdmitRestore: r.admitRestore, MaxCommandBytes: r.opts.MaxCommandBytes,
-		Took: func(d time.Duration) { r.metrics.snapshot.add(d, 1) }, Loaded: &r.loaded,
+		Took: func(d time.Duration) { r.metrics.snapshot.add(d, 1) }, Loaded: &r.loaded, Go: r.Go,
 	}, meta)
 	// Publish a status before registering: requests may arrive immediately, and are authorized from the status.
 	l.updateStatus(r.now())
@@ -262,7 +262,7 @@ func (r *Replica) checkStateExists(s core.Status) error {
 // run starts the applier and the snapshotter, and schedules the first iteration of the member's event loop.
 func (l *loop) run(a *apply.Applier) {
 	r := l.replica
-	a.Stage, a.Try = r.snapshotter.Stage, r.snapshotter.Try
+	a.Stage, a.Try, a.Go = r.snapshotter.Stage, r.snapshotter.Try, r.Go
 	a.Took = func(d time.Duration) { r.metrics.apply.add(d, 1) }
 	epoch := time.Now()
 	a.Elapsed = func() time.Duration { return time.Since(epoch) }

@@ -47,10 +47,10 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 		return raft.NotAppended, err
 	}
 	call, cancel := context.WithCancel(s.life)
-	c := &candidate{ctx: call, backup: backup}
+	c := &candidate{ctx: call, backup: backup, inUse: make(chan struct{}, 1)}
 	defer s.discard(c)
 	defer cancel()
-	b := &sender{snapshotter: s, backup: backup, buffer: make([]byte, chunk)}
+	b := &sender{snapshotter: s, candidate: c, backup: backup, buffer: make([]byte, chunk)}
 	if err := b.read(ctx, r); err != nil {
 		return raft.NotAppended, err
 	}
@@ -89,6 +89,7 @@ func (s *Snapshotter) abandon(id uint64) {
 // sender replicates one backup as a series of log entries.
 type sender struct {
 	snapshotter *Snapshotter
+	candidate   *candidate
 	backup      snapshot.Staged
 	size        int64
 	sum         uint32
@@ -161,6 +162,13 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 		}
 		select {
 		case o := <-outcomes:
+			if v, ok := o.result.(*apply.Verdict); ok && v.Finish != nil {
+				b.snapshotter.finishCheck(b.candidate, v, func(final *apply.Verdict) {
+					o.result = final
+					outcomes <- o
+				})
+				continue
+			}
 			if e, ok := errors.AsType[*raft.Error](o.err); ok {
 				// Keep only the cause. The outcome in e describes this one chunk, and not the whole restore.
 				refused = e.Err
@@ -225,11 +233,30 @@ func (s *Snapshotter) Stage() (apply.Staged, error) {
 	if err != nil {
 		return nil, err
 	}
-	counter := loadCounter{s.life, s.o.Loaded}
-	if p, ok := backup.(paceable); ok {
-		p.Pace(counter.add)
+	p, ok := backup.(paceable)
+	if !ok {
+		return staged{backup, loadCounter{s.life, s.o.Loaded}}, nil
 	}
-	return staged{backup, counter}, nil
+	life, cancel := context.WithCancel(s.life)
+	counter := loadCounter{life, s.o.Loaded}
+	p.Pace(counter.add)
+	return preloadable{staged{backup, counter}, cancel}, nil
+}
+
+// preloadable is a staged backup of package snapshot, which the applier may load in the background. Other stores don't
+// promise that a backup can be read twice.
+type preloadable struct {
+	staged
+	cancel context.CancelFunc
+}
+
+// Interrupt makes all reads fail from now on.
+func (p preloadable) Interrupt() { p.cancel() }
+
+// Close implements io.Closer.
+func (p preloadable) Close() error {
+	p.cancel()
+	return p.staged.Close()
 }
 
 // loadCounter counts the bytes that are verified while the state machine waits, so that it does not seem stalled. It

@@ -56,6 +56,8 @@ type Options struct {
 	Took            func(time.Duration) // called with the duration of each full snapshot
 	// Loaded counts the bytes that the snapshotter reads or writes while the state machine waits for it.
 	Loaded *atomic.Int64
+	// Go is the function [apply.Applier].Go. It may do nothing once the member has stopped.
+	Go func(func())
 	// Fail stops the member with an error. Only the first call counts.
 	Fail func(error)
 	// Recover stops the member if a snapshot goroutine panics. Each of them defers it.

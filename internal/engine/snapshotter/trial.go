@@ -58,8 +58,9 @@ type candidate struct {
 	// ctx is canceled when the Restore call for this backup returns, or the member stops.
 	ctx context.Context
 
-	// mu is held while the backup is being test-restored, so that it is not deleted meanwhile.
-	mu     sync.Mutex
+	// inUse is a lock that is held while the backup is being tested, so that it is not deleted meanwhile. It is a channel,
+	// because virtual time would stand still while a goroutine waits for a mutex.
+	inUse  chan struct{}
 	backup snapshot.Staged
 	// verdict caches whether the state machine could load the backup, because that test may be requested more than
 	// once.
@@ -68,23 +69,44 @@ type candidate struct {
 	retries int
 }
 
+func (c *candidate) lock()   { c.inUse <- struct{}{} }
+func (c *candidate) unlock() { <-c.inUse }
+
 // discard deletes the local copy of a backup. If the state machine is still reading the copy, it is deleted later in
 // the background. Cancel c.ctx first.
 func (s *Snapshotter) discard(c *candidate) {
 	remove := func() {
-		defer c.mu.Unlock()
+		defer c.unlock()
 		if err := c.backup.Close(); err != nil {
 			s.log.Warn("raft: removing the local copy of a backup failed", "error", err)
 		}
 	}
-	if c.mu.TryLock() {
+	select {
+	case c.inUse <- struct{}{}:
 		remove()
-		return
+	default:
+		go func() {
+			c.lock()
+			remove()
+		}()
 	}
-	go func() {
-		c.mu.Lock()
-		remove()
-	}()
+}
+
+// finishCheck runs v.Finish in the background. It drops the verdict of a check that was canceled, and may have failed
+// only for that reason.
+func (s *Snapshotter) finishCheck(c *candidate, v *apply.Verdict, done func(*apply.Verdict)) {
+	s.o.Go(func() {
+		c.lock()
+		defer c.unlock()
+		if c.ctx.Err() != nil {
+			return
+		}
+		v.Finish(func(final *apply.Verdict) {
+			if c.ctx.Err() == nil {
+				done(final)
+			}
+		})
+	})
 }
 
 // Try checks that the state machine can restore a backup. It does nothing unless Restore was called on this member with
@@ -94,8 +116,8 @@ func (s *Snapshotter) Try(t apply.Trial) *apply.Verdict {
 	if c == nil {
 		return nil
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.lock()
+	defer c.unlock()
 	if c.verdict == nil && c.ctx.Err() == nil {
 		c.verdict = s.try(c, t)
 	}

@@ -54,6 +54,9 @@ type Applier struct {
 	// Try, if set, tests whether the state machine can restore a backup (see [Trial]). It returns nil if the current
 	// log entry turns out not to request a test on this member.
 	Try func(Trial) *Verdict
+	// Go, if set, runs a function in a new goroutine, which must end before the member's stores are closed. Without it,
+	// no backup is read in the background.
+	Go func(func())
 	// Took, if set, is called with the duration of each Apply of at least one entry.
 	Took func(time.Duration)
 	// Elapsed, if set, reads a monotonic clock. Without it, a trial of commands seems to take no time.
@@ -62,7 +65,7 @@ type Applier struct {
 	// called afterwards.
 	Pausing func(method string) (end func())
 	// Loading, if set, is called before the state machine reads a snapshot or a backup. The state machine reads from
-	// the snapshot that Loading returns, and end is called afterwards.
+	// the snapshot that Loading returns, and end is called afterwards. Any goroutine may call it.
 	Loading func(Snapshot, Load) (_ Snapshot, end func())
 	// Compare, if set, is called at each log index where the members compare hashes of their state. The function pin
 	// captures the state for hashing. It is nil if this member can't provide a hash.

@@ -62,13 +62,16 @@ type staging struct {
 	sum   hash.Hash32 // the checksum of the chunks so far
 	// backup stores the chunks received so far. It is nil if no restore is in progress.
 	backup Staged
+	// preload is nil unless the backup is being loaded in the background, or has been. Unlike the other fields, it
+	// differs between members.
+	preload *preload
 	// done is the ID of the last completed restore, so that a retry of its final chunk succeeds. It must never affect
 	// the replicated state, because snapshots don't store it.
 	done uint64
 }
 
-// stage stores the backup chunk in e, and restores the backup after its last chunk. result is nil, or an error that is
-// the same on every member. ok is false after a fatal error.
+// stage stores the backup chunk in e, and restores the backup after its last chunk. result is nil, an error that is the
+// same on every member, or that of [staging.preloadResult]. ok is false after a fatal error.
 //
 // Duplicate chunks are ignored, so that the sender can retry. A chunk after a gap is rejected, so that the sender
 // resends the missing ones.
@@ -100,9 +103,12 @@ func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 	case c.Abandon:
 		return a.abort(e)
 	case c.Number < s.next:
-		return nil, true
+		return s.preloadResult(&c), true
 	}
-	if err == nil {
+	if len(c.Data) > 0 {
+		s.dropPreload()
+	}
+	if err == nil && s.preload == nil {
 		_, err = s.backup.Write(c.Data)
 	}
 	if err != nil {
@@ -113,8 +119,11 @@ func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 	s.next++
 	s.bytes += uint64(len(c.Data))
 	s.sum.Write(c.Data)
+	if asksToPreload(&c) {
+		a.startPreload(e)
+	}
 	if !c.Last {
-		return nil, true
+		return s.preloadResult(&c), true
 	}
 	return a.replace(e, &c)
 }
@@ -127,7 +136,11 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 		return fmt.Errorf("apply: %w: the backup has %d bytes and checksum %08x, expected %d and "+
 			"%08x", raft.ErrCorrupt, s.bytes, s.sum.Sum32(), last.Bytes, last.Sum), true
 	}
-	err := s.backup.Verify()
+	var err error
+	loader := s.awaitPreload()
+	if loader == nil {
+		err = s.backup.Verify()
+	}
 	var known *sessions
 	if err == nil {
 		known, err = a.readSessions(s.backup)
@@ -145,9 +158,14 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 	meta := a.placed(s.backup, e.ID())
 	a.time, a.restored = meta.Time, meta.Restored
 	if e.Index > a.kept {
+		if loader != nil {
+			loader.Install(meta)
+		} else {
+			err = a.readBackup(s.backup, meta, loadBackup, a.machine.Restore)
+		}
 		// An error here is fatal. The backup was tested before it was sent, so the other members will restore it, and
 		// this member would diverge if it continued with its old state.
-		if err := a.readBackup(s.backup, meta, loadBackup, a.machine.Restore); err != nil {
+		if err != nil {
 			a.fault = fmt.Errorf("apply: state machine failed to restore the backup of entry %d: %w; the "+
 				"group has accepted the backup: check the disk, and start this member with a program that "+
 				"can read it", e.Index, err)
@@ -172,12 +190,21 @@ func (s *staging) intact() bool {
 	return err == nil && uint64(n) == s.bytes && sum.Sum32() == s.sum.Sum32()
 }
 
-// discard deletes the temporary copy of the backup being restored, if any. Files that can't be removed now are removed
-// at the next start.
+// discard deletes the temporary copy of the backup being restored, if any, and cancels its preload. Files that can't be
+// removed now are removed at the next start.
 func (a *Applier) discard() {
-	if s := &a.staging; s.backup != nil {
-		_ = s.backup.Close()
-		*s = staging{done: s.done}
+	old := a.staging
+	a.staging = staging{done: old.done}
+	switch {
+	case old.preload != nil:
+		// Don't wait for the load, which ends only at its next read.
+		old.backup.(interruptible).Interrupt()
+		a.Go(func() {
+			old.dropPreload()
+			_ = old.backup.Close()
+		})
+	case old.backup != nil:
+		_ = old.backup.Close()
 	}
 }
 

@@ -165,7 +165,7 @@ func (a *Applier) Restore(r Snapshot) (err error) {
 type Load struct {
 	// From names the source, for the log.
 	From string
-	// Method is the method of the state machine that holds up commands meanwhile.
+	// Method is the method of the state machine that holds up commands meanwhile, or "" if they go on.
 	Method string
 }
 
@@ -174,6 +174,9 @@ var (
 	loadBackup   = Load{"a backup", "Restore"}
 	tryBackup    = Load{"a backup, to check it", "Restore"}
 	checkBackup  = Load{"a backup, to check it", "CheckBackup"}
+
+	preloadBackup     = Load{From: loadBackup.From}
+	checkInBackground = Load{From: checkBackup.From}
 )
 
 // read passes a snapshot or a backup to a method of the state machine, and reports that to a.Loading.

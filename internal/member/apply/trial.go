@@ -28,6 +28,11 @@ type Trial struct {
 type Verdict struct {
 	// Err is the reason why the backup was rejected. It is nil if the backup can be restored.
 	Err error
+	// Finish, if not nil, does the rest of the test while entries are applied, and passes the final verdict to done. The
+	// proposer must call it, in a new goroutine.
+	Finish func(done func(*Verdict))
+	// Preloads is set if this member will load the backup in the background, once it has all data.
+	Preloads bool
 }
 
 // ErrUnreadable means that the state machine rejected a backup in the test ([Trial]) that precedes a restore.
@@ -59,13 +64,20 @@ func (a *Applier) abort(e *raft.Entry) (result any, ok bool) {
 // must then test the backup with [Trial.Run].
 func (t Trial) Check(backup Snapshot) *Verdict {
 	if err := t.a.checkBackupVersion(backup.Meta()); err != nil {
-		return &Verdict{err}
+		return &Verdict{Err: err}
 	}
 	if _, err := t.a.readSessions(backup); err != nil {
-		return &Verdict{err}
+		return &Verdict{Err: err}
+	}
+	meta := t.a.placed(backup, t.first)
+	if loader := t.a.newLoader(); loader != nil {
+		check := func() error { return t.a.readBackup(backup, meta, checkInBackground, loader.CheckBackup) }
+		return &Verdict{Finish: func(done func(*Verdict)) {
+			runGuarded(check, func(err error) { done(&Verdict{Err: verdictOf(err).Err, Preloads: true}) })
+		}}
 	}
 	if c, ok := t.a.machine.(fsm.BackupChecker); ok {
-		return verdictOf(t.a.readBackup(backup, t.a.placed(backup, t.first), checkBackup, c.CheckBackup))
+		return verdictOf(t.a.readBackup(backup, meta, checkBackup, c.CheckBackup))
 	}
 	return nil
 }
@@ -115,7 +127,7 @@ func verdictOf(refusal error) *Verdict {
 	if refusal != nil {
 		refusal = fmt.Errorf("%w, so the group keeps its state: %w", ErrUnreadable, refusal)
 	}
-	return &Verdict{refusal}
+	return &Verdict{Err: refusal}
 }
 
 // errLeftByTrial means that a test restore was interrupted, and the snapshot needed to undo it is lost.
