@@ -34,9 +34,13 @@ type trier struct {
 }
 
 // Try implements bridge.Machine.
-func (t *trier) Try(_ bridge.TrialOptions, run func(bridge.Trial)) {
+func (t *trier) Try(_ bridge.TrialOptions, run func(bridge.Trial)) error {
 	run(&trial{State: checkers.State{Hash: t.machine.Hash}, mayFail: t.mayFail(), passed: t.passed})
+	return nil
 }
+
+// Durable implements bridge.Machine.
+func (*trier) Durable() bridge.Durable { return nil }
 
 // BeforeTrial implements bridge.Machine. The applier calls it only for commands of sessions, which have no padding.
 func (*trier) BeforeTrial(cmd []byte) []byte { return cmd[:min(len(cmd), checkers.CommandHead)] }
