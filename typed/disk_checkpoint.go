@@ -26,6 +26,9 @@ const (
 	// maxCheckpointGrowth bounds by what factor that limit grows. It grows with the rest of the state, such as the
 	// idempotency keys, because each checkpoint writes all of that.
 	maxCheckpointGrowth = 4
+	// Changes that are older than checkpointAge get a checkpoint once they take a quarter of checkpointBytes. So a member that
+	// is not under full load has little to apply again.
+	checkpointAge = 5 * time.Second
 )
 
 // checkpointSchedule decides when the next checkpoint begins.
@@ -59,7 +62,8 @@ func newCheckpointSchedule(engine kv.Engine, log *slog.Logger) checkpointSchedul
 
 // checkpoint is one checkpoint. It is the fsm.Saver of a snapshot that has only metadata.
 type checkpoint struct {
-	head checkpointHead
+	head  checkpointHead
+	begun time.Time
 	// trees is nil once [store.endCheckpoint] has dealt with the checkpoint.
 	trees *btree.Checkpoint
 
@@ -129,9 +133,16 @@ func (m *store) boundChanges() {
 		<-s.last.done
 	}
 	m.endCheckpoint()
-	if m.unwritten() >= s.due {
+	if unwritten := m.unwritten(); unwritten >= s.due || s.isWorthwhile(unwritten) {
 		m.startCheckpoint()
 	}
+}
+
+// isWorthwhile reports whether changes of the given size get a checkpoint before one is due. The latest checkpoint must
+// not be running.
+func (s *checkpointSchedule) isWorthwhile(unwritten int) bool {
+	last := s.last
+	return last != nil && last.written && unwritten >= max(s.least/4, last.restBytes) && time.Since(last.begun) >= checkpointAge
 }
 
 // unwritten returns roughly how much memory a checkpoint would free.
@@ -212,7 +223,7 @@ func (m *store) startCheckpoint() *checkpoint {
 	if s.last != nil && !s.last.isRunning() {
 		m.endCheckpoint()
 	}
-	previous, c := s.last, &checkpoint{head: m.checkpointHead(), done: make(chan struct{})}
+	previous, c := s.last, &checkpoint{head: m.checkpointHead(), begun: time.Now(), done: make(chan struct{})}
 	s.last, s.replaced = c, false
 	trees, rest, err := m.captureCheckpoint()
 	c.trees = trees

@@ -264,8 +264,11 @@ func (t *Tree) Set(key string, value []byte) {
 	if t.base == nil {
 		old, existed = t.put(key, value)
 	} else {
-		old, existed = t.Get(key)
-		t.change(key, value)
+		old, existed = t.change(key, value)
+		if !existed {
+			old = t.base.get(key)
+		}
+		existed = old != nil
 	}
 	if !existed {
 		t.len++

@@ -267,11 +267,12 @@ func (s Snapshot) merge(span *Span, skipped func(key string), yield func(Entry) 
 	return more
 }
 
-// change records a new value, or with nil a deletion, in a tree on disk. It does not read the base.
-func (t *Tree) change(key string, value []byte) {
+// change records a new value, or with nil a deletion, in a tree on disk. It returns the key's previous change, and does
+// not read the base.
+func (t *Tree) change(key string, value []byte) (previous []byte, changed bool) {
 	t.dormant = nil
-	t.put(key, value)
 	if value != nil {
 		t.gaps.fill(key)
 	}
+	return t.put(key, value)
 }
