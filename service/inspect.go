@@ -3,6 +3,8 @@ package service
 import (
 	"context"
 	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -25,5 +27,30 @@ func (c *Config) inspects() bool { return inspect.IsCommand(c.arguments()) }
 func (c *Config) inspect(ctx context.Context, m fsm.StateMachine) error {
 	p := inspect.Program{Version: c.Node.Version, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
 	p.Machine, _ = m.(bridge.Machine)
+	p.State = c.stateStorage()
+	if p.State != nil {
+		var release func()
+		ctx, release = catchSignals(ctx)
+		defer release()
+	}
 	return p.Run(ctx, c.arguments())
+}
+
+// catchSignals keeps signals from killing the process before it has removed its temporary files. The first interrupt
+// ends the context, and the second one the process.
+func catchSignals(ctx context.Context) (_ context.Context, release func()) {
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	// Under nohup, a hangup must stay ignored.
+	if !signal.Ignored(syscall.SIGHUP) {
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(ctx, signals...)
+	context.AfterFunc(ctx, stop)
+	// Make a write to a closed pipe, as with "| head", return an error.
+	pipes := make(chan os.Signal, 1)
+	signal.Notify(pipes, syscall.SIGPIPE)
+	return ctx, func() {
+		stop()
+		signal.Stop(pipes)
+	}
 }

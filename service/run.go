@@ -42,7 +42,8 @@ import (
 // poll /raft/readyz?witness=true. Node.Peers must give a witness the priority [raft.Witness].
 //
 // If the flags on the command line are followed by "inspect state", "inspect log" or "inspect verify", Run starts no
-// member. It prints or verifies a backup or the data of a stopped member, and returns. "inspect help" has the details.
+// member. It prints or verifies a backup or the data of a stopped member, and returns. With a state on disk, it works
+// in a temporary directory, and catches signals so that it can remove that directory. "inspect help" has the details.
 // "inspect" alone, or with an existing path but none of these verbs, is a usage error.
 func Run[S any](
 	ctx context.Context, c *Config, app *typed.App[S], routes func(*node.Node, *http.ServeMux),

@@ -140,8 +140,8 @@ var mayImport = map[string][]string{
 	"typed/internal/dump":  {"typed/internal/pack"},
 	"service/internal/inspect": {
 		"raft", "snapshot", "internal/bridge", "internal/disk/backupfile", "internal/disk/datadir",
-		"internal/member/apply", "internal/message", "internal/vfs",
-		"node", "fsm", "transport", "typed", // only in tests
+		"internal/member/apply", "internal/message", "internal/vfs", "internal/kv", "fsm",
+		"node", "transport", "typed", "internal/kv/kvtest", // only in tests
 	},
 	"service/testdata/unused": {"service", "typed"},
 	"service": {

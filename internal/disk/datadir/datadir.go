@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
@@ -53,6 +54,18 @@ func (d Dir) StatePath() string {
 	}
 	return filepath.Join(d.Path, stateDir)
 }
+
+// HasState reports whether there are files in [Dir.StatePath].
+func (d Dir) HasState() bool {
+	if d.Path == "" {
+		return false
+	}
+	names, _ := d.files().List(d.StatePath())
+	return slices.ContainsFunc(names, isData)
+}
+
+// isData reports whether a file in one of a member's directories may belong to the member.
+func isData(name string) bool { return name != "lost+found" && !strings.HasPrefix(name, ".") }
 
 func (d Dir) files() vfs.FS {
 	switch {
@@ -135,7 +148,7 @@ func (d Dir) OpenSnapshots() (*snapshot.Files, error) {
 	return s, nil
 }
 
-// Export writes the newest undamaged snapshot to w.
+// Export writes the newest undamaged snapshot that has a state to w.
 func (d Dir) Export(w io.Writer) (meta raft.SnapshotMeta, err error) {
 	if _, err := os.Stat(d.Path); err != nil {
 		return meta, err
@@ -154,6 +167,12 @@ func (d Dir) Export(w io.Writer) (meta raft.SnapshotMeta, err error) {
 		if newest.Mark && newest.Configuration.IsWitness(d.Member.ID) {
 			return meta, fmt.Errorf("%w: %s is a witness, which has no state; export from a full member",
 				gone, d.Member.ID)
+		}
+		// A member on disk has a snapshot with a state for a while after a backup, a refill or its move to disk.
+		if newest.Mark && d.HasState() {
+			gone = fmt.Errorf("%w with a state in %s, because the member keeps its state on disk: run its own program with "+
+				"the arguments inspect state %[2]s --backup FILE", snapshot.ErrGone, d.Path)
+			continue
 		}
 		damage := s.Verify(newest.Last) // verify before anything is written to w
 		if damage == nil {

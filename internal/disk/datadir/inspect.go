@@ -36,6 +36,9 @@ type Report struct {
 	// LacksState is set if no undamaged snapshot covers the compacted entries. Only other members have that part of the
 	// state.
 	LacksState bool
+	// StateDir is the directory in which the member keeps the Maps of package typed, or "" if there is none. Only the
+	// member's own program can read that directory.
+	StateDir string
 }
 
 // Inspect reads the data directory of a member, and changes nothing. It verifies the whole log. It verifies the
@@ -47,6 +50,9 @@ type Report struct {
 func Inspect(dir string, all bool, logger *slog.Logger) (*Report, error) {
 	r := &Report{}
 	d := Dir{Path: dir, Logger: logger, ReadOnly: true}
+	if d.HasState() {
+		r.StateDir = d.StatePath()
+	}
 	err := d.identify()
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, none := os.Stat(filepath.Join(dir, snapshotDir)); none != nil {

@@ -32,10 +32,14 @@ func (r *request) printBackup() error {
 
 func (r *request) verifyBackup() error {
 	var groups atomic.Int64
-	cluster, err := r.eachBackup(r.path, r.group == "", func(b snapshot.Staged, _ raft.GroupID) (err error) {
+	cluster, err := r.eachBackup(r.path, r.group == "", func(b snapshot.Staged, _ raft.GroupID) error {
 		groups.Add(1)
-		if r.Machine != nil {
-			_, err = r.restore(b)
+		if r.Machine == nil {
+			return nil
+		}
+		p, err := r.restore(b)
+		if err == nil {
+			p.close()
 		}
 		return err
 	})
@@ -54,7 +58,10 @@ func (r *request) verifyBackup() error {
 }
 
 func (r *request) restore(b snapshot.Staged) (*replay, error) {
-	p := r.newReplay()
+	p, err := r.newReplay(nil, "")
+	if err != nil {
+		return nil, err
+	}
 	if err := p.load(b); err != nil {
 		return nil, err
 	}
@@ -131,12 +138,13 @@ func uncompressedFile(f *os.File) io.ReaderAt {
 func (r *request) useBackup(
 	b *backupfile.Backup, original io.ReaderAt, use func(snapshot.Staged, raft.GroupID) error,
 ) error {
-	staged, err := stage(b.Cluster, b.Group, original)
+	staged, err := r.stage(b.Cluster, b.Group, original)
 	if err != nil {
 		return err
 	}
 	defer staged.Close()
-	n, err := io.Copy(contextWriter{r.ctx, staged}, io.LimitReader(b, b.Size+1))
+	n, err := io.Copy(io.MultiWriter(contextWriter{r.ctx, staged}, r.beginBytes("reading the backup", b.Size)),
+		io.LimitReader(b, b.Size+1))
 	switch {
 	case err != nil:
 		return err

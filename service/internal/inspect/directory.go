@@ -37,6 +37,9 @@ func (r *request) inspectDirectory() error {
 	if err := r.resolveTimes(d); err != nil {
 		return err
 	}
+	if r.Machine != nil && !r.noReplay && r.base == "" {
+		r.openStored(d)
+	}
 	if r.verb == "log" {
 		return r.printLog(d)
 	}
@@ -51,47 +54,12 @@ func (r *request) lastEntry(d *datadir.Stopped) raft.Index {
 	return d.Last.Index
 }
 
-// starts returns the points from which the log can be replayed, oldest first. Each is the ID of a snapshot's last
-// entry, or zero for a replay from the empty state.
-func starts(d *datadir.Stopped) (all []raft.LogID) {
-	if d.First == 1 {
-		all = append(all, raft.LogID{})
+// committed returns the last entry that the directory proves to be committed.
+func (r *request) committed(d *datadir.Stopped) raft.Index {
+	if stored, ok := r.storedStart(d); ok && !stored.isolated {
+		return max(d.Committed(), stored.index)
 	}
-	for _, s := range slices.Backward(d.Snapshots) {
-		if !s.Mark && s.Last.Index+1 >= d.First {
-			all = append(all, s.Last)
-		}
-	}
-	return all
-}
-
-// startFor picks the newest snapshot from which the log can be replayed up to the given index. It returns the ID of the
-// snapshot's last entry, or zero to replay from the empty state.
-func startFor(d *datadir.Stopped, last raft.Index) (raft.LogID, error) {
-	for _, s := range d.Snapshots {
-		if s.Last.Index == last && !s.Mark {
-			// This snapshot ends exactly at the requested index, so the log is not needed.
-			return s.Last, nil
-		}
-	}
-	if d.LogError != nil {
-		if len(d.Snapshots) > 0 {
-			return raft.LogID{}, fmt.Errorf("%w; for the state of the newest snapshot, use --before %d", d.LogError,
-				d.Snapshots[0].Last.Index+1)
-		}
-		return raft.LogID{}, d.LogError
-	}
-	all := starts(d)
-	for _, start := range slices.Backward(all) {
-		if start.Index <= last {
-			return start, nil
-		}
-	}
-	if len(all) == 0 {
-		return raft.LogID{}, fmt.Errorf("%w: the log begins with entry %d, and no intact snapshot has the state before "+
-			"that; inspect another member", raft.ErrCorrupt, d.First)
-	}
-	return raft.LogID{}, fmt.Errorf("%w: no snapshot is old enough. %s", raft.ErrCompacted, available(d))
+	return d.Committed()
 }
 
 // printDirectory prints the member's state, or writes it as a backup.
@@ -103,17 +71,26 @@ func (r *request) printDirectory(d *datadir.Stopped) error {
 		return fmt.Errorf(`member %s is a witness, which has no state: inspect a full member, or use "inspect log"`,
 			d.Member.ID)
 	}
-	if d.LogError == nil && r.before.index > d.Last.Index+1 {
+	last := r.lastEntry(d)
+	stored, hasStored := r.storedStart(d)
+	switch {
+	case hasStored && r.before.index == stored.index+1:
+		last = stored.index
+	case d.LogError != nil:
+	case hasStored && r.before.index == 0 && stored.index > last:
+		return fmt.Errorf("%w: the log ends with entry %d, but the state on disk has entry %d, so a part of the directory was "+
+			"lost or replaced. For the state on disk, use --before %d; for that of the log, use --before %d", raft.ErrLostLog,
+			last, stored.index, stored.index+1, last+1)
+	case r.before.index > d.Last.Index+1:
 		return fmt.Errorf("its log ends with entry %d, so it does not have the state before entry %d", d.Last.Index,
 			r.before.index)
 	}
-	last := r.lastEntry(d)
 	p, err := r.replayTo(d, last)
 	if err != nil {
 		return err
 	}
 	r.note("the state of group %s on member %s after entry %d", d.Member.Group, d.Member.ID, last)
-	switch proven := max(d.Committed(), p.start.Last.Index); {
+	switch proven := max(r.committed(d), p.start.Last.Index); {
 	case proven >= last:
 	// Don't advise leaving the entries out: in a recovery, that would lose acknowledged writes.
 	case r.backup != "" && last < d.Last.Index:
@@ -132,7 +109,7 @@ func (r *request) printDirectory(d *datadir.Stopped) error {
 func (r *request) replayTo(d *datadir.Stopped, last raft.Index) (p *replay, err error) {
 	if r.base != "" {
 		p, err = r.replayFromBackup(d, last)
-	} else if start, missing := startFor(d, last); missing != nil {
+	} else if start, missing := r.startFor(d, last); missing != nil {
 		err = missing
 	} else {
 		p, err = r.replayFrom(d, start)
@@ -143,14 +120,16 @@ func (r *request) replayTo(d *datadir.Stopped, last raft.Index) (p *replay, err 
 	// The log's first entry is not always the first from the requested time on: earlier ones may be compacted.
 	if t := r.before.time; !t.IsZero() && !p.start.Time.Before(t) {
 		return nil, fmt.Errorf("%w: the state after entry %d is already of %s. %s", raft.ErrCompacted, p.start.Last.Index,
-			formatTime(p.start.Time), available(d))
+			formatTime(p.start.Time), r.available(d))
 	}
 	// A wrong year or zone would otherwise give the empty state, and its restore would delete everything.
 	if r.before.precedesLog && p.start.Time.IsZero() {
 		return nil, fmt.Errorf(`the group had no state before %s: check the time and its zone, which "inspect log" `+
 			"shows for each entry", formatTime(r.before.time))
 	}
+	progress := r.beginReplay(int64(last - p.start.Last.Index))
 	return p, d.Entries(p.start.Last.Index+1, last, func(e *raft.Entry) error {
+		progress.done.Add(1)
 		_, err := p.apply(e)
 		if err == nil && bridge.MachineOf(p.machine).Ended() {
 			err = fmt.Errorf("entry %d deletes the group", e.Index)
@@ -160,17 +139,4 @@ func (r *request) replayTo(d *datadir.Stopped, last raft.Index) (p *replay, err 
 		}
 		return r.ctx.Err()
 	})
-}
-
-// available says which states the directory can give, alone and together with a backup.
-func available(d *datadir.Stopped) string {
-	text := fmt.Sprintf("Its log has entries %d to %d", d.First, d.Last.Index)
-	if first, err := entryAt(d, d.First); err == nil && !first.Time.IsZero() {
-		text += ", from " + formatTime(first.Time) + " on"
-	}
-	if all := starts(d); len(all) > 0 && !d.Witness() {
-		text += fmt.Sprintf(", and the oldest state that it still has is the one before entry %d", all[0].Index+1)
-	}
-	return text + fmt.Sprintf(". Any backup of entry %d or later will do for --base. For an earlier state, inspect another "+
-		"member, or take an older backup as it is", d.Base.Index)
 }

@@ -19,10 +19,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"unicode"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
+	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -45,6 +47,9 @@ const usage = `Usage:
 ENTRY is an index, or a time such as 2027-01-04T15:30:00+01:00, which stands for the first entry from then on.
 FILE may be compressed with gzip or bzip2, and - is the standard input. Nothing is changed, no port is opened, and no
 alarm, delivery or background work starts.
+
+A program that keeps its state on disk does so here too, in a temporary directory below $TMPDIR. That needs room for the
+state, unless it is the member's own state on disk, and for FILE if that is compressed or piped.
 `
 
 // Program provides the "inspect" subcommand with the application's state machine and standard streams.
@@ -54,6 +59,8 @@ type Program struct {
 	Machine bridge.Machine
 	// Version is the highest state machine version that the program supports.
 	Version uint32
+	// State opens the stores for a program that keeps its state on disk. It is nil if the state is in memory.
+	State kv.Engine
 
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
@@ -84,7 +91,14 @@ var errNoVerb = errors.New(`need "state", "log" or "verify", and then a path`)
 type request struct {
 	Program
 	ctx context.Context
-	out *bufio.Writer
+	// cancel ends the request with an error.
+	cancel context.CancelCauseFunc
+	out    *bufio.Writer
+
+	cleanups cleanups
+	// step is the work that is under way, or nil.
+	step   atomic.Pointer[step]
+	stored storedState
 
 	verb, path, group string
 	from, before      point
@@ -98,7 +112,11 @@ func (p Program) Run(ctx context.Context, args []string) error {
 	if len(args) == 1 {
 		return bridge.Setting(fmt.Errorf(`inspect: %w; see "inspect help"`, errNoVerb))
 	}
-	r := &request{Program: p, ctx: ctx, verb: args[1]}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	p.Stderr = &lockedWriter{w: p.Stderr}
+	r := &request{Program: p, ctx: ctx, cancel: cancel, verb: args[1]}
+	defer r.cleanups.run()
 	r.out = bufio.NewWriterSize(contextWriter{ctx, p.Stdout}, 64<<10)
 	err := r.parse(args[2:])
 	if errors.Is(err, flag.ErrHelp) {
@@ -108,9 +126,16 @@ func (p Program) Run(ctx context.Context, args []string) error {
 	if err != nil {
 		return bridge.Setting(fmt.Errorf(`inspect %s: %w; see "inspect help"`, r.verb, err))
 	}
+	if r.State != nil {
+		defer r.showProgress()()
+	}
 	err = r.run()
 	if flushed := r.out.Flush(); err == nil {
 		err = flushed
+	}
+	if err != nil && ctx.Err() != nil {
+		// The error is only a consequence, such as a missing temporary file.
+		err = interruption{context.Cause(ctx), ctx.Err()}
 	}
 	if err != nil {
 		return printableError{fmt.Errorf("inspect %s: %s: %w%s", r.verb, r.path, err, pathHint(r.path))}
@@ -269,6 +294,15 @@ func escapeText(text string) string {
 	}
 	return b.String()
 }
+
+// interruption has the text of a context's cause, and also matches the context's error.
+type interruption struct{ cause, err error }
+
+// Error implements error.
+func (i interruption) Error() string { return i.cause.Error() }
+
+// Unwrap returns the cause and the context's error.
+func (i interruption) Unwrap() []error { return []error{i.cause, i.err} }
 
 type printableError struct{ error }
 

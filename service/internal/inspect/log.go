@@ -46,7 +46,7 @@ func (r *request) printLog(d *datadir.Stopped) error {
 	if d.LogError != nil {
 		return fmt.Errorf(`%w; "raftctl dir log" shows the records before the damage`, d.LogError)
 	}
-	first, last, proven := max(r.from.index, d.First), r.lastEntry(d), d.Committed()
+	first, last, proven := max(r.from.index, d.First), r.lastEntry(d), r.committed(d)
 	r.note("member %s has entries %d to %d of group %s", d.Member.ID, d.First, d.Last.Index, d.Member.Group)
 	if first > last {
 		return nil
@@ -55,7 +55,9 @@ func (r *request) printLog(d *datadir.Stopped) error {
 	if p != nil {
 		begin = min(first, p.applier.Applied()+1)
 	}
+	progress := r.beginReplay(int64(last - begin + 1))
 	return d.Entries(begin, last, func(e *raft.Entry) error {
+		progress.done.Add(1)
 		var l line
 		if e.Index >= first {
 			l = r.describe(e, proven)
@@ -80,15 +82,15 @@ func (r *request) replayForLog(d *datadir.Stopped, first, last raft.Index) *repl
 	if r.noReplay || r.Machine == nil {
 		return nil
 	}
-	all := starts(d)
-	if d.Witness() || len(all) == 0 || all[0].Index >= last {
+	all := r.starts(d)
+	if d.Witness() || len(all) == 0 || all[0].index >= last {
 		r.note("the entries have no outcome, because the member lacks the state before them")
 		return nil
 	}
-	start, err := startFor(d, first-1)
-	if err != nil || start.Index < all[0].Index {
+	start, err := r.startFor(d, first-1)
+	if err != nil || start.isolated {
 		start = all[0]
-		r.note("the entries up to %d have no outcome, because the member lacks the state before them", start.Index)
+		r.note("the entries up to %d have no outcome, because the member lacks the state before them", start.index)
 	}
 	p, err := r.replayFrom(d, start)
 	if err != nil {
@@ -108,6 +110,8 @@ func (p *replay) addOutcome(l *line, e *raft.Entry) error {
 		l.Outcome, l.Error = bridge.Panicked, panicked.Cause.Error()
 	case err != nil:
 		l.Outcome, l.Error = bridge.Failed, err.Error()
+	// The state on disk already had the effect of the entry, so the command has not run again.
+	case e.Index <= p.kept:
 	// The entry is not a command, and has no result to print.
 	case l.Command == "" && (r.value == nil || r.value == apply.ErrRestoreEnded):
 	case r.err != nil && raft.OutcomeOf(r.err) == raft.Committed, r.err == nil && r.at != e.ID():

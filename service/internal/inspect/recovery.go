@@ -3,6 +3,7 @@ package inspect
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -23,7 +24,7 @@ func (r *request) replayFromBackup(d *datadir.Stopped, last raft.Index) (*replay
 	if d.LogError != nil {
 		return nil, d.LogError
 	}
-	p, err := r.replayFrom(d, raft.LogID{})
+	p, err := r.replayFrom(d, startPoint{})
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +32,7 @@ func (r *request) replayFromBackup(d *datadir.Stopped, last raft.Index) (*replay
 		if group != d.Member.Group && !hasName(d.Member.Group, string(group)) {
 			return fmt.Errorf("%w: it is a backup of group %s", raft.ErrWrongCluster, group)
 		}
-		if err := checkContinues(d, b.Meta(), last); err != nil {
+		if err := r.checkContinues(d, b.Meta(), last); err != nil {
 			return err
 		}
 		return p.load(b)
@@ -46,7 +47,7 @@ func (r *request) replayFromBackup(d *datadir.Stopped, last raft.Index) (*replay
 }
 
 // checkContinues returns an error unless the member's log leads from a backup to the given entry.
-func checkContinues(d *datadir.Stopped, base raft.SnapshotMeta, last raft.Index) error {
+func (r *request) checkContinues(d *datadir.Stopped, base raft.SnapshotMeta, last raft.Index) error {
 	own, its := &d.Configuration, &base.Configuration
 	switch at := base.Last.Index; {
 	case its.Origin != own.Origin || (its.Life != own.Life && its.Life != 0 && own.Life != 0):
@@ -56,7 +57,7 @@ func checkContinues(d *datadir.Stopped, base raft.SnapshotMeta, last raft.Index)
 		return fmt.Errorf("it already has entry %d, of %s: use an older backup", at, formatTime(base.Time))
 	case at < d.Base.Index:
 		return fmt.Errorf("%w: the backup ends with entry %d, of %s, and the member's log does not reach back that far. %s",
-			raft.ErrCompacted, at, formatTime(base.Time), available(d))
+			raft.ErrCompacted, at, formatTime(base.Time), r.available(d))
 	}
 	inLog := d.Base
 	if base.Last.Index > inLog.Index {
@@ -104,11 +105,11 @@ func (p *replay) writeBackup(d *datadir.Stopped) error {
 	if p.backup == "-" {
 		parent = os.TempDir()
 	}
-	scratch, err := os.MkdirTemp(parent, ".inspect-")
+	scratch, remove, err := p.tempDir(parent)
 	if err != nil {
 		return fmt.Errorf("--backup %s: %w", p.backup, err)
 	}
-	defer os.RemoveAll(scratch)
+	defer remove()
 	store, err := snapshot.Open(vfs.OS(), filepath.ToSlash(filepath.Join(scratch, "snapshots")),
 		snapshot.Options{Cluster: d.Member.Cluster, Group: p.nameInBackup(d), Peer: "inspect"})
 	if err != nil {
@@ -119,7 +120,7 @@ func (p *replay) writeBackup(d *datadir.Stopped) error {
 		return fmt.Errorf("save the state: %w", err)
 	}
 	if p.backup == "-" {
-		return store.Export(p.out, meta.Last)
+		return store.Export(io.MultiWriter(p.out, p.beginBytes("writing the backup", 0)), meta.Last)
 	}
 	if err := p.export(store, meta.Last, filepath.Join(scratch, "backup")); err != nil {
 		return fmt.Errorf("--backup %s: %w", p.backup, err)
@@ -150,7 +151,7 @@ func (p *replay) save(store *snapshot.Files, cut *apply.Cut, meta raft.SnapshotM
 		}
 	}
 	// A state machine that is interrupted may return nil although it has written only a part.
-	if err := errors.Join(cut.Saver.Save(p.ctx, w), p.ctx.Err()); err != nil {
+	if err := errors.Join(cut.Saver.Save(p.ctx, countedWriter{w, p.beginBytes("saving the state", 0)}), p.ctx.Err()); err != nil {
 		return err
 	}
 	_, err = w.Commit()
@@ -163,7 +164,8 @@ func (p *replay) export(store *snapshot.Files, last raft.LogID, temporary string
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(store.Export(contextWriter{p.ctx, f}, last), f.Sync(), f.Close()); err != nil {
+	counted := io.MultiWriter(contextWriter{p.ctx, f}, p.beginBytes("writing the backup", 0))
+	if err := errors.Join(store.Export(counted, last), f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	if err := os.Rename(temporary, p.backup); err != nil {

@@ -3,6 +3,7 @@ package inspect
 import (
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
@@ -17,34 +18,68 @@ type replay struct {
 	applier *apply.Applier
 	// start describes the snapshot or backup with which the replay has begun. It is zero for the empty state.
 	start raft.SnapshotMeta
+	// kept is the last entry in the member's state on disk, if the replay has begun with that state, and otherwise 0.
+	kept raft.Index
+	// close frees the replay's temporary store before the request ends.
+	close func()
 }
 
-func (r *request) newReplay() *replay {
-	p := &replay{request: r, machine: r.Machine.Blank()}
+// newReplay returns the empty state, or the state on disk in the directory copyOf. d is nil if no member's log will be
+// applied.
+func (r *request) newReplay(d *datadir.Stopped, copyOf string) (_ *replay, err error) {
+	p := &replay{request: r, machine: r.Machine.Blank(), close: func() {}}
+	if d != nil {
+		// Call GateOf only to give the state machine its member's ID. Without the ID, entries from older releases could
+		// replay differently than on the real member.
+		bridge.GateOf(d.Member.ID, p.machine)
+	}
+	if r.State != nil {
+		if err := p.openState(copyOf); err != nil {
+			p.close()
+			return nil, err
+		}
+	}
 	p.applier = apply.New(p.machine, 0)
 	p.applier.Version = r.Version
-	return p
+	if r.State != nil {
+		p.applier.Loading = r.watchLoad
+	}
+	if d != nil {
+		p.applier.Stage = func() (apply.Staged, error) { return r.stage(d.Member.Cluster, d.Member.Group, nil) }
+	}
+	p.kept, err = p.applier.Begin()
+	return p, err
 }
 
-// replayFrom returns the member's state at one of its snapshots, or the empty state if start is zero.
-func (r *request) replayFrom(d *datadir.Stopped, start raft.LogID) (*replay, error) {
-	p := r.newReplay()
-	// Call GateOf only to give the state machine its member's ID. Without the ID, entries from older releases could
-	// replay differently than on the real member.
-	bridge.GateOf(d.Member.ID, p.machine)
-	p.applier.Stage = func() (apply.Staged, error) { return stage(d.Member.Cluster, d.Member.Group, nil) }
-	if start.Index == 0 {
-		return p, nil
+// replayFrom begins a replay of the member's log. Call it at most once.
+func (r *request) replayFrom(d *datadir.Stopped, from startPoint) (p *replay, err error) {
+	p = r.stored.replay
+	if !from.stored {
+		if p != nil {
+			p.close()
+		}
+		p, err = r.newReplay(d, "")
 	}
-	s, err := d.OpenSnapshot(start)
+	switch {
+	case err != nil:
+	case from.stored && from.isolated:
+		err = p.isolate(d, from)
+	case from.snapshot.Index != 0:
+		err = p.loadSnapshot(d, from.snapshot)
+	}
 	if err != nil {
 		return nil, err
 	}
-	defer s.Close()
-	if err := p.load(s); err != nil {
-		return nil, err
-	}
 	return p, nil
+}
+
+func (p *replay) loadSnapshot(d *datadir.Stopped, last raft.LogID) error {
+	s, err := d.OpenSnapshot(last)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	return p.load(s)
 }
 
 // load begins the replay with the state of a snapshot or a backup.
@@ -82,7 +117,7 @@ func (p *replay) explain(err error) error {
 }
 
 func (p *replay) printState() error {
-	if err := p.machine.PrintState(p.out); err != nil {
+	if err := p.machine.PrintState(io.MultiWriter(p.out, p.beginBytes("printing the state", 0))); err != nil {
 		return fmt.Errorf("print the state: %w", err)
 	}
 	return p.out.WriteByte('\n')

@@ -1,17 +1,62 @@
 package inspect
 
 import (
+	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// stage returns temporary storage for a backup that is about to be restored, without writing to the disk. If original
-// is nil, written bytes are kept in memory. Otherwise writes are discarded and reads are served from original, which
-// must contain the same bytes.
-func stage(cluster string, group raft.GroupID, original io.ReaderAt) (snapshot.Staged, error) {
+// stage returns temporary storage for a backup that is about to be restored. If original is not nil, it must contain
+// the bytes that will be written. Otherwise they are kept where the program keeps its state, in memory or on disk.
+func (r *request) stage(cluster string, group raft.GroupID, original io.ReaderAt) (snapshot.Staged, error) {
+	if original != nil || r.State == nil {
+		return stageWithoutFile(cluster, group, original)
+	}
+	dir, remove, err := r.tempDir("")
+	if err != nil {
+		return nil, fmt.Errorf("%w%s", err, tempDirHint)
+	}
+	f, err := os.Create(filepath.Join(dir, "backup"))
+	if err != nil {
+		return nil, err
+	}
+	s := stagedInFile{file: f, discard: r.cleanups.add(func() {
+		// The content is no longer needed.
+		_ = f.Close()
+		remove()
+	})}
+	s.Staged, err = stageWithoutFile(cluster, group, f)
+	return s, err
+}
+
+// stagedInFile keeps a backup in a temporary file, from which the embedded Staged reads.
+type stagedInFile struct {
+	snapshot.Staged
+	file    *os.File
+	discard func()
+}
+
+// Write implements io.Writer.
+func (s stagedInFile) Write(p []byte) (int, error) {
+	if n, err := s.file.Write(p); err != nil {
+		return n, fmt.Errorf("%w%s", err, tempDirHint)
+	}
+	return s.Staged.Write(p)
+}
+
+// Close implements io.Closer.
+func (s stagedInFile) Close() error {
+	defer s.discard()
+	return s.Staged.Close()
+}
+
+// stageWithoutFile keeps written bytes in memory if original is nil. Otherwise it discards them, and reads from original.
+func stageWithoutFile(cluster string, group raft.GroupID, original io.ReaderAt) (snapshot.Staged, error) {
 	files := stagingFS{FS: vfs.ReadOnly(), file: &stagingFile{original: original}}
 	// Create can't fail here: vfs.ReadOnly only pretends to create the file, and discards all writes.
 	files.file.File, _ = files.FS.Create("")

@@ -1,0 +1,90 @@
+package inspect
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// startPoint is a state from which the log can be replayed. The zero value is the empty state.
+type startPoint struct {
+	// index is the last entry in the state.
+	index raft.Index
+	// snapshot is the last entry of the snapshot to load, or zero.
+	snapshot raft.LogID
+	// stored is true if the state is the member's state on disk. The snapshot then supplies only metadata, and may be
+	// older than index.
+	stored bool
+	// isolated is true if the log is damaged or incomplete, so that no entry can be applied to the state.
+	isolated bool
+}
+
+// allStarts returns all states that the directory has, oldest first.
+func (r *request) allStarts(d *datadir.Stopped) (all []startPoint) {
+	if d.First == 1 {
+		all = append(all, startPoint{})
+	}
+	for _, s := range slices.Backward(d.Snapshots) {
+		if !s.Mark {
+			all = append(all, startPoint{index: s.Last.Index, snapshot: s.Last, isolated: d.LogError != nil || s.Last.Index+1 < d.First})
+		}
+	}
+	if s, ok := r.storedStart(d); ok {
+		all = append(all, s)
+	}
+	slices.SortStableFunc(all, func(a, b startPoint) int { return cmp.Compare(a.index, b.index) })
+	return all
+}
+
+// starts returns the states from which the log can be replayed, oldest first.
+func (r *request) starts(d *datadir.Stopped) []startPoint {
+	return slices.DeleteFunc(r.allStarts(d), func(s startPoint) bool { return s.isolated })
+}
+
+// startFor picks the newest state from which the log can be replayed up to the given index.
+func (r *request) startFor(d *datadir.Stopped, last raft.Index) (startPoint, error) {
+	all := r.allStarts(d)
+	for _, s := range slices.Backward(all) {
+		if s.index == last || (s.index < last && !s.isolated) {
+			return s, nil
+		}
+	}
+	var err error
+	switch {
+	case d.LogError != nil:
+		err = d.LogError
+	case len(r.starts(d)) > 0:
+		return startPoint{}, fmt.Errorf("%w: no snapshot is old enough. %s", raft.ErrCompacted, r.available(d))
+	case r.stored.err == nil:
+		err = fmt.Errorf("%w: the log begins with entry %d, and no intact snapshot has the state before "+
+			"that; inspect another member", raft.ErrCorrupt, d.First)
+	default:
+		err = r.stored.err
+	}
+	switch {
+	case len(all) == 0:
+		return startPoint{}, err
+	case all[len(all)-1].stored:
+		return startPoint{}, fmt.Errorf("%w; for the state on disk, use --before %d", err, all[len(all)-1].index+1)
+	}
+	return startPoint{}, fmt.Errorf("%w; for the state of the newest snapshot, use --before %d", err, all[len(all)-1].index+1)
+}
+
+// available says which states the directory can give, alone and together with a backup.
+func (r *request) available(d *datadir.Stopped) string {
+	text := fmt.Sprintf("Its log has entries %d to %d", d.First, d.Last.Index)
+	if first, err := entryAt(d, d.First); err == nil && !first.Time.IsZero() {
+		text += ", from " + formatTime(first.Time) + " on"
+	}
+	if all := r.starts(d); len(all) > 0 && !d.Witness() {
+		text += fmt.Sprintf(", and the oldest state that it still has is the one before entry %d", all[0].index+1)
+		if all[0].stored {
+			text += ", because a state on disk keeps no earlier versions"
+		}
+	}
+	return text + fmt.Sprintf(". Any backup of entry %d or later will do for --base. For an earlier state, inspect another "+
+		"member, or take an older backup as it is", d.Base.Index)
+}

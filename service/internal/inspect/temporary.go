@@ -1,0 +1,48 @@
+package inspect
+
+import (
+	"context"
+	"os"
+	"slices"
+	"sync"
+)
+
+const tempDirHint = "; a state on disk needs room for temporary files, in the directory that the variable TMPDIR names"
+
+// cleanups holds the functions that release what a request has opened. A function may be added concurrently.
+type cleanups struct {
+	mu   sync.Mutex
+	list []func()
+}
+
+// add arranges for f to run at the end of the request. The result runs f earlier instead.
+func (c *cleanups) add(f func()) (now func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now = sync.OnceFunc(f)
+	c.list = append(c.list, now)
+	return now
+}
+
+func (c *cleanups) run() {
+	for _, f := range slices.Backward(c.list) {
+		f()
+	}
+}
+
+// tempDir creates a directory in parent, or with "" in os.TempDir. It is removed at the end of the request. After an
+// interrupt it is removed at once, because the request may be blocked, and a second interrupt kills the process.
+func (r *request) tempDir(parent string) (dir string, remove func(), err error) {
+	dir, err = os.MkdirTemp(parent, ".inspect-")
+	if err != nil {
+		return "", nil, err
+	}
+	// An error is reported by the second attempt.
+	stop := context.AfterFunc(r.ctx, func() { _ = os.RemoveAll(dir) })
+	return dir, r.cleanups.add(func() {
+		stop()
+		if err := os.RemoveAll(dir); err != nil {
+			r.note("warning: temporary files are left: %v", err)
+		}
+	}), nil
+}
