@@ -160,13 +160,20 @@ func (c *client) clusterLife(ctx context.Context) (uint64, error) {
 	return life, nil
 }
 
-// verifyWith runs "PROGRAM inspect verify FILE", which checks that the user's service can restore the backup in memory.
+// verifyWith runs "PROGRAM inspect verify FILE", which checks that the user's service can restore the backup.
 // It does nothing if program is empty.
 func verifyWith(ctx context.Context, program, file string) error {
 	if program == "" {
 		return nil
 	}
 	cmd := exec.CommandContext(ctx, program, "inspect", "verify", file)
+	// Let the program remove its temporary files. It is killed after the delay, or if the system has no such signal.
+	cmd.Cancel = func() error {
+		if cmd.Process.Signal(os.Interrupt) != nil {
+			return cmd.Process.Kill()
+		}
+		return nil
+	}
 	cmd.WaitDelay = graceTime
 	out, err := cmd.CombinedOutput()
 	if err == nil {
@@ -175,7 +182,8 @@ func verifyWith(ctx context.Context, program, file string) error {
 	return &failure{
 		Text: fmt.Sprintf("%s has not accepted the backup, so the file's name ends with %s: %v\n%s",
 			program, unverifiedSuffix, cmp.Or(context.Cause(ctx), err), bytes.TrimSpace(out)),
-		Next:    "see that --verify-with names the program that the members run, and that it has as much memory as a member",
+		Next: "see that --verify-with names the program that the members run, and that it has as much memory as a member, " +
+			"and room in TMPDIR if it keeps its state on disk",
 		Changed: "no", code: exitDamage,
 	}
 }

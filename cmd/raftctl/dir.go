@@ -54,6 +54,8 @@ type directory struct {
 	Members   string         `json:"members"`
 	Snapshots []snapshotInfo `json:"snapshots"`
 	Damage    []damage       `json:"damage"`
+	// StateDir is the directory of the member's state on disk, which raftctl can't verify.
+	StateDir string `json:"state_dir,omitempty"`
 	// Notes are the warnings that the member will log when it starts on this directory.
 	Notes []string `json:"notes,omitempty"`
 
@@ -70,6 +72,8 @@ type snapshotInfo struct {
 	Last  position `json:"last"`
 	Bytes int64    `json:"bytes"`
 	Files int      `json:"files"`
+	// Mark is true if the snapshot has only metadata, because the state machine keeps the state itself.
+	Mark bool `json:"mark,omitempty"`
 }
 
 // damage describes corrupt or missing data in a data directory.
@@ -97,10 +101,11 @@ func newDirectory(dir string, r *datadir.Report) *directory {
 	d.report, d.Cluster, d.Group, d.ID = r, r.Member.Cluster, r.Member.Group, r.Member.ID
 	d.Term, d.Vote, d.First = r.HardState.Term, r.HardState.Vote, r.First
 	d.Last, d.Members, d.Witness = position(r.Last), r.Configuration.String(), r.Witness()
+	d.StateDir = r.StateDir
 	for _, s := range r.Snapshots {
 		// Don't list a witness's snapshots, because they contain only metadata.
 		if !d.Witness {
-			d.Snapshots = append(d.Snapshots, snapshotInfo{position(s.Last), s.Bytes, s.Files})
+			d.Snapshots = append(d.Snapshots, snapshotInfo{position(s.Last), s.Bytes, s.Files, s.Mark})
 		}
 	}
 	d.explainDamage(r)
@@ -127,9 +132,10 @@ const startEmpty = "keep the directory elsewhere, and start this member with an 
 func (d *directory) explainDamage(r *datadir.Report) {
 	if err := r.LogError; err != nil {
 		costs := "this member does not start. Entries that exist only in its log are lost"
-		if len(d.Snapshots) > 0 {
-			costs += ", but raftctl dir export gets the state up to entry " +
-				raft.LogID(d.Snapshots[0].Last).String()
+		if d.StateDir != "" {
+			costs += ", but " + d.inspectCommand() + " gets its state on disk"
+		} else if s, ok := d.newestWithState(); ok {
+			costs += ", but raftctl dir export gets the state up to entry " + raft.LogID(s.Last).String()
 		}
 		// Strip the advice from the end of the error message, because raftctl prints its own advice.
 		what, _, _ := strings.Cut(err.Error(), ". Keep the directory")
@@ -180,7 +186,14 @@ func (d *directory) String() string {
 		}
 	}
 	for _, s := range d.Snapshots {
-		line("snapshot", "up to %v, %d bytes", raft.LogID(s.Last), s.Bytes)
+		size := fmt.Sprintf("%d bytes", s.Bytes)
+		if s.Mark {
+			size += ", without the state"
+		}
+		line("snapshot", "up to %v, %s", raft.LogID(s.Last), size)
+	}
+	if note := d.stateNote(); note != "" {
+		line("state", "%s", note)
 	}
 	describeDamage(&b, d.Notes, d.Damage)
 	return strings.TrimRight(b.String(), "\n")
@@ -249,7 +262,9 @@ func (t *tool) exportCommand() *cobra.Command {
 	c := &cobra.Command{Use: "export DIR FILE", Args: cobra.ExactArgs(2),
 		Short: "Write the newest intact snapshot to a new file, as a backup",
 		Long: `What was applied after that snapshot is missing in the backup. If the member can be started,
-use raftctl backup. - as FILE is the standard output.`,
+use raftctl backup. - as FILE is the standard output.
+
+If the member keeps its state on disk, use its own program: PROGRAM inspect state DIR --backup FILE.`,
 		RunE: action(func(_ context.Context, args []string) error {
 			d, err := t.inspectGroup(args[0], false)
 			if err != nil {
@@ -258,6 +273,11 @@ use raftctl backup. - as FILE is the standard output.`,
 			if d.Witness {
 				return failed(fmt.Errorf("%s is the directory of a witness, which has no state", args[0]),
 					"export from a full member")
+			}
+			saved, hasState := d.newestWithState()
+			if !hasState && d.StateDir != "" {
+				return failed(fmt.Errorf("%s has its state on disk, which only the member's own program can read", args[0]),
+					"run "+d.inspectCommand()+", or start the member and use raftctl backup")
 			}
 			if len(d.Snapshots) == 0 {
 				return &failure{Text: args[0] + " has no intact snapshot", Changed: "no", code: exitDamage,
@@ -280,7 +300,7 @@ use raftctl backup. - as FILE is the standard output.`,
 				return nil
 			})
 			if err == nil {
-				t.reportLeftOut(args[0], d)
+				t.reportLeftOut(d, saved.Last.Index)
 			}
 			return err
 		})}

@@ -8,10 +8,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// reportLeftOut prints how many commands in the log are missing from an export of the newest snapshot.
-func (t *tool) reportLeftOut(dir string, d *directory) {
-	saved := d.Snapshots[0].Last.Index
-	commands, restores, err := countAfter(dir, d.Group, saved)
+// reportLeftOut prints how many commands in the log are missing from an export of the snapshot that ends with saved.
+func (t *tool) reportLeftOut(d *directory, saved raft.Index) {
+	if d.StateDir != "" {
+		defer fmt.Fprintf(t.messages, "the member keeps its state on disk; %s gets the latest state\n", printable(d.inspectCommand()))
+	}
+	commands, restores, err := countAfter(d.Dir, d.Group, saved)
 	switch {
 	case err != nil:
 		fmt.Fprintf(t.messages, "warning: the backup lacks the commands after entry %d. They can't be counted: %s\n", saved,

@@ -170,9 +170,11 @@ func (r *recovery) decide(voters []raft.Peer) error {
 				"make a new group from one with raftctl dir import"}
 	}
 	if r.survivor == nil {
-		return &failure{Text: "no directory has a sound log with all of the state", Changed: "no",
-			Next: "make a new group from the newest snapshot: raftctl dir export, then raftctl dir import",
-			code: exitDamage}
+		next := "make a new group from the newest snapshot: raftctl dir export, then raftctl dir import"
+		if i := slices.IndexFunc(r.Directories, func(d *directory) bool { return d.StateDir != "" }); i >= 0 {
+			next = "make a new group from a state on disk: " + r.Directories[i].inspectCommand() + ", then raftctl dir import"
+		}
+		return &failure{Text: "no directory has a sound log with all of the state", Changed: "no", Next: next, code: exitDamage}
 	}
 	r.Survivor, r.Dir = r.survivor.ID, r.survivor.Dir
 	before := &r.survivor.report.Configuration
@@ -353,6 +355,9 @@ func (r *recovery) String() string {
 		add("The longest log (*) is that of %s.", r.Survivor)
 	}
 	lines = append(lines, r.unusedLogs...)
+	if note := r.survivor.stateNote(); note != "" {
+		add("Make sure that %s has its state, which is %s.", r.Survivor, note)
+	}
 	last := r.survivor.Last
 	if w := r.witness; w != nil {
 		last = w.Last

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/internal/message"
@@ -45,6 +44,9 @@ func (d Dir) Import(own Stores, first raft.Configuration, r io.Reader) (raft.Sna
 			"Import like that of snapshot.Files; start a new group, and call Restore",
 			errors.ErrUnsupported, own.Snapshots)
 	}
+	if err := d.checkNoState(); err != nil {
+		return raft.SnapshotMeta{}, err
+	}
 	var undo []func() error
 	if own.Log == nil {
 		undo = append(undo, d.undoer(logDir))
@@ -68,6 +70,15 @@ func (d Dir) Import(own Stores, first raft.Configuration, r io.Reader) (raft.Sna
 		}
 	}
 	return raft.SnapshotMeta{}, err
+}
+
+// checkNoState returns an error if the directory has a state on disk. A member would take that state for the result of a
+// new log's first entries, and skip those.
+func (d Dir) checkNoState() error {
+	if d.HasState() {
+		return fmt.Errorf("%s %w (it has a state on disk, in %s)", d.Path, errOccupied, d.StatePath())
+	}
+	return nil
 }
 
 func (d Dir) importInto(
@@ -193,7 +204,6 @@ func (d Dir) undoer(store string) func() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return func() error { return removeAll(files, dir) }
 	}
-	isData := func(name string) bool { return name != "lost+found" && !strings.HasPrefix(name, ".") }
 	if err != nil || slices.ContainsFunc(before, isData) {
 		return func() error { return nil }
 	}

@@ -156,6 +156,9 @@ func (d Dir) UnpackForRecovery(backup io.Reader, witnessDir string) (meta raft.S
 	if (Dir{Path: d.Path}).HasLog() {
 		return meta, fmt.Errorf("%s %w", d.Path, errOccupied)
 	}
+	if err := d.checkNoState(); err != nil {
+		return meta, err
+	}
 	if d.ReadOnly {
 		return meta, nil
 	}

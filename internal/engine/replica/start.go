@@ -156,6 +156,11 @@ func (r *Replica) boot() error {
 		return fmt.Errorf("raft: recover from the log: %w%s", err, r.unusedStateHint())
 	}
 	l.initial = initial
+	if l.beganEmpty {
+		if err := r.setAsideUnusedState(); err != nil {
+			return err
+		}
+	}
 	if !l.member.Status().LacksState && !l.beganEmpty {
 		r.deleteUnusedStates()
 	}

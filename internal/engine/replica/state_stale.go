@@ -1,0 +1,29 @@
+package replica
+
+import (
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/vfs"
+)
+
+// setAsideUnusedState renames the store that a member in memory finds beside an empty log. The new log may be of another
+// life of the group, so a later start on disk must not continue that state. The store may also be its last copy.
+func (r *Replica) setAsideUnusedState() error {
+	path := r.dataDir().StatePath()
+	if r.opts.State != nil || !r.isLeft(path) {
+		return nil
+	}
+	aside := path + time.Now().UTC().Format(".20060102T150405.000000000")
+	err := os.Rename(path, aside)
+	if err == nil {
+		err = vfs.OS().SyncDir(r.opts.Dir)
+	}
+	if err != nil {
+		return fmt.Errorf("raft: the state in %s belongs to no log; move it away: %w", path, err)
+	}
+	r.log.Warn("raft: a state on disk belongs to no log, and was moved aside; delete it once the group has all its data",
+		"dir", aside)
+	return nil
+}
