@@ -97,6 +97,16 @@ var caught = map[string]catch{
 	"atomic: the commands of a trial get the same index": {"cluster", "no request stops a member", 1},
 	"atomic: a trial has the time of the previous entry": {"cluster", "no request stops a member", 1},
 	"atomic: a command of a session gets no trial":       {"cluster", "no request stops a member", 1},
+
+	"disk: a checkpoint is not synced":                   {"storage", "nothing is lost", 1},
+	"disk: a checkpoint has an earlier index":            {"storage", "orders run once", 1},
+	"disk: a checkpoint lacks the keys":                  {"storage", "nothing is lost", 1},
+	"disk: a snapshot reads later checkpoints":           {"storage", "states agree", 1},
+	"disk: pruning drops a later change":                 {"storage", "answers are true", 1},
+	"disk: a gap is not filled":                          {"storage", "answers are true", 1},
+	"disk: a checkpoint deletes a state that is loading": {"storage", "states agree", 1},
+	"disk: a command that recovers hides a read error":   {"storage", "answers are true", 1},
+	"disk: a query that recovers hides a read error":     {"storage", "answers are true", 1},
 }
 
 // aimed names the operations that a search on the cluster draws from. Among all, a seed has only a
@@ -137,6 +147,10 @@ var aimed = map[string]string{
 	"a sound group is never deleted":                     "reuse a name",
 	"a replica that is behind refuses a cursor":          "garble messages",
 	"a reader passes over dropped events":                "cut one link,break a tenant",
+	"disk: a checkpoint deletes a state that is loading": "restore a backup",
+	"disk: a snapshot reads later checkpoints":           "compare the states",
+	"disk: a command that recovers hides a read error":   "fail a read of a command",
+	"disk: a query that recovers hides a read error":     "fail a call of a store",
 }
 
 var unaimedFlag = flag.Bool("unaimed", false, "let the histories of TestMutants draw from all "+
@@ -307,6 +321,26 @@ var historyMutants = []mutant{
 		{"Time: t.Time, ", ""}}},
 	{"atomic: a command of a session gets no trial", "internal/member/apply/command_trial.go", [][2]string{
 		{"\t\tif runs {\n\t\t\thead", "if runs && !inSession { head"}}},
+
+	{"disk: a checkpoint is not synced", "typed/internal/btree/checkpoint.go", [][2]string{
+		{"d.check(d.store.Sync())", ""}}},
+	{"disk: a checkpoint has an earlier index", "typed/store.go", [][2]string{
+		{"m.applied = e.Index", "m.applied = b.Entries[0].Index"}}},
+	{"disk: a checkpoint lacks the keys", "typed/disk_checkpoint.go", [][2]string{
+		{"rest.others = otherPrograms{}", "rest.others, rest.keys = otherPrograms{}, new(keyStore).save()"}}},
+	{"disk: a snapshot reads later checkpoints", "typed/snapshot.go", [][2]string{
+		{"state.draft.ReadFrom(state.view)", ""}}},
+	{"disk: pruning drops a later change", "typed/internal/btree/checkpoint.go", [][2]string{
+		{"if !ok || (old == nil) != (it.value == nil) || !bytes.Equal(old, it.value) {",
+			"if !ok && !bytes.Equal(old, it.value) {"}}},
+	{"disk: a gap is not filled", "typed/internal/btree/disk.go", [][2]string{
+		{"t.gaps.fill(key)", ""}}},
+	{"disk: a checkpoint deletes a state that is loading", "typed/internal/btree/checkpoint.go", [][2]string{
+		{"c.held = min(c.held, first)", "_ = first"}}},
+	{"disk: a command that recovers hides a read error", "typed/internal/btree/disk.go", [][2]string{
+		{"\t\td.fail(err)\n\t\tpanic(d.Err())", "panic(err)"}}},
+	{"disk: a query that recovers hides a read error", "typed/store.go", [][2]string{
+		{"err = m.disk.Guard(func() { f(m.state) })", "_ = m.disk.Guard(func() { f(m.state) })"}}},
 }
 
 // mutantHistories is how many histories may be needed to find a mutant. They are not deterministic,

@@ -17,6 +17,7 @@ var mayPanic = allowance{
 	"test/internal/history/program.go:state.Apply":       "a history asks for it",
 	"test/internal/history/check_atomic.go:Ledger.Spoil": "a history asks for it",
 	"test/internal/history/check_trials.go:Ledger.Roll":  "a history asks for it",
+	"test/internal/history/storage_program.go:runOrder":  "a history asks for it",
 	"test/internal/history/check_trials.go:ReportPanic":  "passes on a panic of the application",
 	"typed/internal/btree/disk.go:Disk.check":            "a Map has no error result; Disk.Guard recovers it",
 	"internal/kv/kvtest/kvtest.go:store.check":           "fails the test that misuses a store",
@@ -60,6 +61,8 @@ var maySleep = allowance{
 	"rafttest/group.go:Group.wait":       "in virtual time",
 	"rafttest/member.go:slowLog.Write":   "in virtual time",
 	"rafttest/simulated.go:simulated.do": "in virtual time",
+
+	"test/internal/history/storage_members.go:storeFaults.before": "in virtual time",
 }
 
 // inFunctions calls look for each syntax node outside tests, with the name of the function that it

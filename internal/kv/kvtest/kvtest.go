@@ -3,6 +3,7 @@ package kvtest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,11 @@ var ErrInjected = errors.New("injected fault of the disk")
 
 // Disk is a [kv.Engine] that keeps each store in memory, under the name of its directory. The zero value is empty.
 type Disk struct {
+	// Before, if set, is called before each read, commit and sync. It may block. If it returns an error, the call fails.
+	Before func(isWrite bool) error
+	// ChangeBytes is the size of the changes at which a checkpoint begins. By default, a few changes are enough.
+	ChangeBytes int
+
 	mu     sync.Mutex
 	stores map[string]*store
 	// readsLeft is one more than the number of reads that succeed before one fails. It is 0 if none will fail.
@@ -28,8 +34,15 @@ type Disk struct {
 	damaged    bool
 }
 
-// CheckpointBytes implements [kv.Eager]. A few changes are enough.
-func (d *Disk) CheckpointBytes() int { return 1 << 10 }
+// CheckpointBytes implements [kv.Eager].
+func (d *Disk) CheckpointBytes() int { return cmp.Or(d.ChangeBytes, 1<<10) }
+
+func (d *Disk) before(isWrite bool) error {
+	if d.Before == nil {
+		return nil
+	}
+	return d.Before(isWrite)
+}
 
 // FailRead makes one read fail, after n others. Each step of an iterator counts as a read.
 func (d *Disk) FailRead(n int) { d.update(func() { d.readsLeft = n + 1 }) }
@@ -155,9 +168,10 @@ func (s *store) NewBatch() kv.Batch {
 	return &batch{store: s}
 }
 
-func (s *store) Sync() (err error) {
+func (s *store) Sync() error {
+	err := s.disk.before(true)
 	s.disk.update(func() {
-		s.err = s.check(&s.disk.writesLeft)
+		s.err = cmp.Or(s.check(&s.disk.writesLeft), err)
 		if s.err == nil {
 			s.history = []content{s.now()}
 		}
@@ -188,8 +202,9 @@ type view struct {
 	content content
 }
 
-func (v view) read() (err error) {
-	v.store.disk.update(func() { err = v.store.check(&v.store.disk.readsLeft) })
+func (v view) read() error {
+	err := v.store.disk.before(false)
+	v.store.disk.update(func() { err = cmp.Or(v.store.check(&v.store.disk.readsLeft), err) })
 	return err
 }
 
@@ -267,11 +282,12 @@ func (b *batch) DeleteRange(from, before []byte) {
 	})
 }
 
-func (b *batch) Commit() (err error) {
+func (b *batch) Commit() error {
 	defer b.Discard()
 	s := b.store
+	err := s.disk.before(true)
 	s.disk.update(func() {
-		s.err = s.check(&s.disk.writesLeft)
+		s.err = cmp.Or(s.check(&s.disk.writesLeft), err)
 		err = s.err
 		if err != nil {
 			return

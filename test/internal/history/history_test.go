@@ -25,7 +25,7 @@ var (
 	fromFlag    = flag.Uint64("from", 1, "the first seed")
 	freshFlag   = flag.Bool("fresh", false, "draw the first seed from the clock")
 	printFlag   = flag.Bool("print", false, "print the histories that pass, too")
-	onlyFlag    = flag.String("only", "", "the operations to draw from on the cluster, with commas")
+	onlyFlag    = flag.String("only", "", "the operations to draw from on the cluster or on storage, with commas")
 	logsFlag    = flag.Bool("logs", false, "print the members' logs")
 	raftctlFlag = flag.String("raftctl", "", "that program, so that a recovery need not build it")
 )
@@ -46,17 +46,29 @@ func logger(t *testing.T) *slog.Logger {
 }
 
 type system struct {
-	name     string
-	traits   history.Traits
-	open     func(t *testing.T, seed uint64, p history.Program) history.System
+	name string
+	// events are the operations and faults that its histories have.
+	events   []string
+	history  func(t *testing.T, seed uint64, only []string) history.Result
 	long     uint64 // how many histories TestLongHistories plays
 	complete int    // so many are enough for every operation to take place
 }
 
 var systems = []system{
-	{"hosts", history.Traits{}, openHosts, 40, 40},
-	{"autopilots", history.Traits{Unattended: true}, openPilots, 40, 40},
-	{"cluster", history.Traits{Directed: true}, openCluster, 15, 300},
+	{"hosts", history.Operations(history.Traits{}), playOn(openHosts), 40, 40},
+	{"autopilots", history.Operations(history.Traits{Unattended: true}), playOn(openPilots), 40, 40},
+	{"cluster", history.Operations(history.Traits{Directed: true}), playOn(openCluster), 15, 300},
+	{"storage", history.StorageEvents(), playStorage, 30, 300},
+}
+
+func playOn(open func(*testing.T, uint64, history.Program) history.System) func(*testing.T, uint64, []string) history.Result {
+	return func(t *testing.T, seed uint64, only []string) history.Result {
+		return history.Play(seed, func(p history.Program) history.System { return open(t, seed, p) }, only...)
+	}
+}
+
+func playStorage(t *testing.T, seed uint64, only []string) history.Result {
+	return history.PlayStorage(seed, t.TempDir(), logger(t), only...)
 }
 
 // TestMain keeps the directories in memory if there is room. Real syncs would take long, and so
@@ -118,8 +130,7 @@ func (s system) play(t *testing.T, seed uint64) map[string]int {
 		}
 	})
 	only := strings.FieldsFunc(*onlyFlag, func(r rune) bool { return r == ',' })
-	open := func(p history.Program) history.System { return s.open(t, seed, p) }
-	r := history.Play(seed, open, only...)
+	r := s.history(t, seed, only)
 	if len(r.Failures) > 0 || *printFlag {
 		t.Logf("the history of seed %d on %s:\n%s", seed, s.name, strings.Join(r.Lines, "\n"))
 	}
@@ -136,7 +147,7 @@ func (s system) report(t *testing.T, totals map[string]int) {
 		parts = append(parts, fmt.Sprintf("%s: %d", name, totals[name]))
 	}
 	t.Log(strings.Join(parts, "; "))
-	for _, name := range history.Operations(s.traits) {
+	for _, name := range s.events {
 		if totals["histories"] >= s.complete && *onlyFlag == "" && totals[name] == 0 {
 			t.Errorf("the operation %q never took place", name)
 		}

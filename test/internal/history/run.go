@@ -2,10 +2,8 @@ package history
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/node"
@@ -30,14 +28,11 @@ type Failure struct{ Checker, Text string }
 // the lag at 9 election timeouts plus some round trips.
 const verdictDelay = 10 * time.Second
 
-// run is the state of one randomized test run. Each of its goroutines holds mu at all times, except while it sleeps or
-// blocks.
+// run is the state of one randomized test run.
 type run struct {
-	mu sync.Mutex
-	Result
+	recorder
 	Traits
 	system System
-	began  time.Time
 
 	// directed is the system under test if that is a self-managing cluster, and otherwise nil. The fields from here to
 	// run.effects apply only to such a cluster.
@@ -94,8 +89,7 @@ type run struct {
 	lostVotes map[vote]bool
 	vacated   []string // addresses that may be reused
 
-	commands   []*command // the commands in progress
-	background sync.WaitGroup
+	commands []*command // the commands in progress
 	// operated is when the last test operation began.
 	//
 	// disturbed is when a machine last started, stopped, or lost or regained its network.
@@ -233,7 +227,7 @@ func Play(seed uint64, open func(Program) System, only ...string) Result {
 }
 
 func newRun(seed uint64, open func(Program) System) *run {
-	r := &run{began: time.Now(), states: map[replica]*state{}, left: map[replica]bool{},
+	r := &run{recorder: recorder{began: time.Now()}, states: map[replica]*state{}, left: map[replica]bool{},
 		byID: map[raft.GroupID]*group{}, arrived: map[int]*group{}, lostVotes: map[vote]bool{},
 		panicked: map[replica]bool{}, changes: make(chan change), choices: newDice(seed, 1<<32),
 		receiver: newDice(seed, 1<<32+1), delivered: map[uint64]bool{}, rings: map[uint64]bool{}}
@@ -278,49 +272,6 @@ func (r *run) setUp(d dice) {
 	}
 	for r.create(d); !r.Unattended && len(r.groups) < 3 && r.create(d); {
 	}
-}
-
-func (r *run) logf(format string, args ...any) {
-	r.Lines = append(r.Lines,
-		fmt.Sprintf("%8.3f ", time.Since(r.began).Seconds())+fmt.Sprintf(format, args...))
-}
-
-func (r *run) failf(checker, format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	r.logf("FAILED %s: %s", checker, text)
-	if !r.hasFailed(checker) {
-		r.Failures = append(r.Failures, Failure{checker, text})
-	}
-}
-
-func (r *run) hasFailed(checker string) bool {
-	return slices.ContainsFunc(r.Failures, func(f Failure) bool { return f.Checker == checker })
-}
-
-func (r *run) unlocked(f func()) {
-	r.mu.Unlock()
-	defer r.mu.Lock()
-	f()
-}
-
-func (r *run) spawn(f func()) {
-	r.background.Go(func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		f()
-	})
-}
-
-func (r *run) pause(d time.Duration) { r.unlocked(func() { <-time.After(d) }) }
-
-// await polls the condition, and reports whether it became true within the limit.
-func (r *run) await(limit time.Duration, holds func() bool) bool {
-	for end := time.Now().Add(limit); !holds(); r.pause(250 * time.Millisecond) {
-		if time.Now().After(end) {
-			return false
-		}
-	}
-	return true
 }
 
 func (r *run) machine(id raft.PeerID) *machine {
