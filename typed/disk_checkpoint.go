@@ -46,8 +46,10 @@ type checkpointSchedule struct {
 	resumed raft.Index
 	// floor is the index of a checkpoint in the store that this program can't use, or 0. No earlier state replaces it.
 	floor raft.Index
-	// canary is the value for the next [checkpointHead].
+	// canary is the value in the head of the latest checkpoint.
 	canary canary
+	// configured is the index of the configuration that was applied last.
+	configured raft.Index
 	// replaced is true if the state was loaded or restored after the latest checkpoint began.
 	replaced bool
 }
@@ -199,20 +201,29 @@ func (m *store) beginCheckpoint() *checkpoint {
 }
 
 func (m *store) checkpointHead() checkpointHead {
-	return checkpointHead{m.applied, m.restored, m.schedule.canary}
+	return checkpointHead{m.applied, m.restored, m.canary()}
+}
+
+// canary returns the value for the head of a checkpoint of the present state.
+func (m *store) canary() canary {
+	// After a start, the member applies configurations again that are older than its state, and so say nothing about it.
+	if s := &m.schedule; m.applied == s.resumed && s.configured <= s.resumed {
+		return s.canary
+	}
+	return m.others.canary(m.app.eventsOf(m.state))
 }
 
 // checkpointForConfiguration begins a checkpoint if this member has become a canary, or has ceased to be one.
 //
 // It also begins the first checkpoint of a loaded state, since a configuration follows each of those. Nothing waits for
 // that checkpoint. Until it is durable, the last one, a snapshot or the log still has the state.
-func (m *store) checkpointForConfiguration() {
+func (m *store) checkpointForConfiguration(index raft.Index) {
 	if m.disk == nil {
 		return
 	}
-	s, now := &m.schedule, m.others.canary(m.app.eventsOf(m.state))
-	if s.replaced || s.canary != now {
-		s.canary = now
+	s := &m.schedule
+	s.configured = index
+	if s.replaced || s.canary != m.canary() {
 		m.startCheckpoint()
 	}
 }
@@ -224,7 +235,7 @@ func (m *store) startCheckpoint() *checkpoint {
 		m.endCheckpoint()
 	}
 	previous, c := s.last, &checkpoint{head: m.checkpointHead(), begun: time.Now(), done: make(chan struct{})}
-	s.last, s.replaced = c, false
+	s.last, s.replaced, s.canary = c, false, c.head.canary
 	trees, rest, err := m.captureCheckpoint()
 	c.trees = trees
 	go func(floor raft.Index, log *slog.Logger) {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
@@ -330,6 +331,34 @@ func TestACanaryOnDiskIsRolledBack(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			must(pay.Do(t.Context(), g.nodes["n1"], 300))
 			g.compact()
+
+			g.program = app
+			g.restart("n3")
+
+			time.Sleep(5 * time.Second)
+			g.requireSameStates()
+		})
+	}
+}
+
+// After a restart, the member applies configurations again that are older than its state, and don't yet make it a canary.
+func TestACanaryOnDiskIsRolledBackAfterAnInterruptedRestart(t *testing.T) {
+	for writes := range 7 {
+		bubble.Run(t, fmt.Sprint(writes, " writes"), func(t *testing.T) {
+			app, pay := till(count1)
+			g := newDiskGroup(t, app, 3, "n3")
+			g.program, _ = till(countWith)
+			g.restart("n3")
+			time.Sleep(5 * time.Second)
+			must(pay.Do(t.Context(), g.nodes["n1"], 300))
+			must(g.nodes["n3"].Read(t.Context()))
+			must(g.nodes["n3"].StateMachine().(interface{ Durable() bridge.Durable }).Durable().Applied())
+			g.stop("n3")
+			g.disks["n3"].FailWrite(writes)
+			g.restart("n3")
+			time.Sleep(5 * time.Second)
+			g.stop("n3")
+			g.disks["n3"].Heal()
 
 			g.program = app
 			g.restart("n3")

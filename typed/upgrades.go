@@ -28,7 +28,7 @@ func (m upgrades) OnConfiguration(c raft.Configuration) {
 	if c.Verification.Pending == c.Index {
 		m.comparer.setChanged(false)
 	}
-	m.checkpointForConfiguration()
+	m.checkpointForConfiguration(c.Index)
 	m.wakeWorkers()
 }
 
