@@ -141,7 +141,7 @@ func (m *store) diskWarnings() []bridge.Warning {
 		return nil
 	}
 	return []bridge.Warning{{Kind: warnStateWaits, Text: fmt.Sprintf("the state of %s waits for room on its disk, and "+
-		"commands will soon wait too; enlarge the disk", m.id)}}
+		"that disk counts as full meanwhile; enlarge it", m.id)}}
 }
 
 // checkpointHead holds what a checkpoint stores in addition to the content of a snapshot.

@@ -121,6 +121,9 @@ func (m durable) Checkpoint() (fsm.Saver, error) {
 	return m.beginCheckpoint(), nil
 }
 
+// IsFull implements bridge.Durable.
+func (m durable) IsFull() bool { return !m.closed.Load() && m.disk.IsFull() }
+
 // boundChanges bounds the memory that the changes of the Maps take. It begins a checkpoint if one is due, and waits if
 // the disk is too slow for the commands. Call it without the lock, before commands run.
 func (m *store) boundChanges() {

@@ -152,4 +152,6 @@ type Durable interface {
 	// Checkpoint begins to make the present state durable. The Saver writes nothing, and only waits until that is done.
 	// So entries are applied meanwhile, which they are not during Applied.
 	Checkpoint() (fsm.Saver, error)
+	// IsFull reports whether the store waits for room on the disk. Any goroutine may call it.
+	IsFull() bool
 }

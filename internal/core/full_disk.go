@@ -31,6 +31,8 @@ const (
 	// commands in flight, without which a new leader could commit nothing. It is less than the smallest preallocated
 	// log segment.
 	lowBytes = 3 * reserveBytes
+	// BarelyFull is the most free log space with which a member counts as full.
+	BarelyFull = lowBytes - 1
 )
 
 // room tracks the free space in this member's log, in bytes.

@@ -170,7 +170,7 @@ func (l *loop) levels() member.Levels {
 	verifying.Paced = r.host.comparisons.permits != nil
 	seen, _ := raft.DecodeTime(r.appliedTime.Load())
 	return member.Levels{
-		Room: r.host.engine.Room(), AppliedTime: seen, Saving: r.snapshotter.SavingState(),
+		Room: r.room(), AppliedTime: seen, Saving: r.snapshotter.SavingState(),
 		WantsTenure: r.tenure.wanted.Load() > 0, Working: r.tenure.working.Load() > 0,
 		Unsaved: r.snapshotter.Unsaved(), Verifying: verifying, WithheldVersions: l.withheldVersions(),
 		Progress: r.progress(),
