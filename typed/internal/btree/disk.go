@@ -3,6 +3,7 @@ package btree
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -98,7 +99,10 @@ func (d *Disk) Err() error {
 }
 
 func (d *Disk) fail(err error) {
-	err = fmt.Errorf("the state on disk has failed: %w", err)
+	// A stop that interrupts long work is no fault of the disk.
+	if !errors.Is(err, context.Cause(d.life)) {
+		err = fmt.Errorf("the state on disk has failed: %w", err)
+	}
 	if d.err.CompareAndSwap(nil, &err) {
 		if f := d.onFail.Load(); f != nil {
 			(*f)(err)

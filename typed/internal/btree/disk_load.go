@@ -82,8 +82,6 @@ func (d *Disk) buildIndex(s Snapshot, k Keyer) *Index {
 	count := 0
 	number := d.fill(func(yield func(string, []byte) bool) {
 		for e := range s.Scan("building the index " + k.Name()) {
-			// Nothing else would end this loop when the member stops.
-			d.check(context.Cause(d.life))
 			for _, position := range k.Positions(e.Key(), e.Value()) {
 				count++
 				if !yield(position, present) {
@@ -107,7 +105,7 @@ func (d *Disk) buildIndex(s Snapshot, k Keyer) *Index {
 }
 
 // Scan is like [Snapshot.Entries]. If the entries are on disk and the loop takes long, Scan logs its progress under the
-// given description.
+// given description. Like an error of the disk, a stop of the member makes it panic.
 func (s Snapshot) Scan(work string) iter.Seq[Entry] {
 	if s.base == nil {
 		return s.Entries()
@@ -121,7 +119,7 @@ func (s Snapshot) Scan(work string) iter.Seq[Entry] {
 	}
 }
 
-// task reports the progress of work whose duration grows with a tree.
+// task reports the progress of work whose duration grows with a tree, and ends that work when the member stops.
 type task struct {
 	disk        *Disk
 	work        string
@@ -144,6 +142,7 @@ func (t *task) step() {
 	if t.done%taskSteps != 0 {
 		return
 	}
+	t.disk.check(context.Cause(t.disk.life))
 	t.disk.progress.Add(taskSteps)
 	if time.Since(t.loggedAt) >= taskLogInterval {
 		t.loggedAt = time.Now()

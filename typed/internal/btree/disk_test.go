@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"maps"
 	"slices"
@@ -153,10 +154,7 @@ func TestAQueueOnDiskDoesNotReadItsDeletedEntriesAgain(t *testing.T) {
 	for _, descending := range []bool{false, true} {
 		engine := &kvtest.Disk{}
 		d, _ := openDisk(t, engine)
-		tree := d.Load(length, func(yield func(string, []byte) bool) {
-			for i := 0; i < length && yield(fmt.Sprintf("%04d", i), []byte{1}); i++ {
-			}
-		})
+		tree := d.Load(length, numbered(length, false))
 		// Without gaps, the loop below would read millions of entries.
 		engine.FailRead(length * minGapKeys)
 
@@ -169,6 +167,90 @@ func TestAQueueOnDiskDoesNotReadItsDeletedEntriesAgain(t *testing.T) {
 			}
 		}))
 	}
+}
+
+// byValue is a unique index of values that have one byte.
+type byValue struct{}
+
+func (byValue) Positions(key string, value []byte) []string { return []string{string(value) + key} }
+func (byValue) Split(position string) (string, string)      { return position[:1], position[1:] }
+func (byValue) Unique() bool                                { return true }
+func (byValue) Name() string                                { return "value" }
+func (byValue) Content() string                             { return "value" }
+
+// numbered yields n entries with the same value, in ascending or descending order.
+func numbered(n int, descending bool) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		for i := range n {
+			if descending {
+				i = n - 1 - i
+			}
+			if !yield(fmt.Sprintf("%04d", i), []byte{1}) {
+				return
+			}
+		}
+	}
+}
+
+func TestAUniqueIndexOnDiskDoesNotReadItsDeletedPositionsAgain(t *testing.T) {
+	const length = 3000
+	engine := &kvtest.Disk{}
+	d, _ := openDisk(t, engine)
+	tree := d.Load(length, numbered(length, false))
+	x := tree.Index(byValue{})
+	// Without gaps, the loop below would read millions of entries.
+	engine.FailRead(length * minGapKeys)
+
+	require.NoError(t, d.Guard(func() {
+		for key := range numbered(length, false) {
+			require.Equal(t, tree.Len()-1, x.Duplicates())
+			tree.Delete(key)
+		}
+	}))
+}
+
+func TestAStopEndsLongWorkOnDisk(t *testing.T) {
+	const length = 10 * taskSteps
+	// Each kind of work reads or writes all entries twice, and the stop comes in one of these passes.
+	for name, work := range map[string]func(*Disk, *Tree){
+		"load":  func(d *Disk, _ *Tree) { d.Load(length, numbered(length, true)) },
+		"index": func(_ *Disk, tree *Tree) { tree.Index(byValue{}) },
+		"scan": func(_ *Disk, tree *Tree) {
+			for range 2 {
+				for range tree.Scan("") {
+				}
+			}
+		},
+	} {
+		for _, stopAt := range []uint64{length / 2, 3 * length / 2} {
+			t.Run(fmt.Sprint(name, " ", stopAt), func(t *testing.T) {
+				d, _ := openDisk(t, &kvtest.Disk{})
+				tree := d.Load(length, numbered(length, false))
+				d.progress.Store(0)
+				d.life = endsAtProgress{d.life, d, stopAt}
+
+				err := d.Guard(func() { work(d, tree) })
+
+				require.Equal(t, context.Canceled, err)
+				require.Equal(t, stopAt, d.Progress())
+				require.NoError(t, d.Close())
+			})
+		}
+	}
+}
+
+// endsAtProgress is a context that is canceled once a disk has made the given progress.
+type endsAtProgress struct {
+	context.Context
+	disk *Disk
+	at   uint64
+}
+
+func (c endsAtProgress) Err() error {
+	if c.disk.Progress() >= c.at {
+		return context.Canceled
+	}
+	return nil
 }
 
 func TestLoadFindsAKeyThatComesTwice(t *testing.T) {

@@ -127,10 +127,16 @@ func (x *Index) remove(position string) {
 // isShared reports whether another position has the same index key as the given one.
 func (x *Index) isShared(position string) (shared bool) {
 	indexKey, _ := x.keyer.Split(position)
-	x.entries.visit(Prefix(indexKey), func(e Entry) bool {
+	check := func(e Entry) bool {
 		shared = e.Key() != position
 		return !shared
-	})
+	}
+	if x.entries.OnDisk() {
+		// An index key that passes from value to value, such as the name of a lock, leaves a deleted position each time.
+		x.entries.visitOnDisk(Prefix(indexKey), check)
+	} else {
+		x.entries.visit(Prefix(indexKey), check)
+	}
 	return shared
 }
 
