@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -102,17 +103,33 @@ func (s *store) Close() error {
 type batch struct {
 	store *store
 	batch *pebble.Batch
-	// hasEmptyKey makes Commit fail, because Pebble panics when it writes the empty key to a table.
-	hasEmptyKey bool
+	// err makes Commit fail. It is set in the cases in which Pebble would panic.
+	err error
+}
+
+// maxBatchBytes leaves some room below the size at which Pebble panics. Tests lower it.
+var maxBatchBytes int64 = min(math.MaxUint32, math.MaxInt) - 1<<20
+
+// admits reports whether the batch has room for a change with the given key and value.
+func (b *batch) admits(key, value []byte) bool {
+	if int64(b.batch.Len())+int64(len(key))+int64(len(value)) > maxBatchBytes {
+		b.err = fmt.Errorf("pebblestate can't write more than %d bytes of changes at once: run this member in memory until it "+
+			"has a snapshot beyond the command that made them, and let commands do such work in parts", maxBatchBytes)
+	}
+	return b.err == nil
 }
 
 func (b *batch) Set(key, value []byte) {
-	b.hasEmptyKey = b.hasEmptyKey || len(key) == 0
-	_ = b.batch.Set(key, value, nil)
+	if len(key) == 0 {
+		b.err = errors.New("pebblestate can't store the empty key, so the batch was not committed")
+	}
+	if b.admits(key, value) {
+		_ = b.batch.Set(key, value, nil)
+	}
 }
 
 func (b *batch) Delete(key []byte) {
-	if len(key) > 0 {
+	if len(key) > 0 && b.admits(key, nil) {
 		_ = b.batch.Delete(key, nil)
 	}
 }
@@ -121,15 +138,15 @@ func (b *batch) DeleteRange(from, before []byte) {
 	if len(from) == 0 {
 		from = []byte{0}
 	}
-	if bytes.Compare(from, before) < 0 {
+	if bytes.Compare(from, before) < 0 && b.admits(from, before) {
 		_ = b.batch.DeleteRange(from, before, nil)
 	}
 }
 
 func (b *batch) Commit() error {
 	defer b.Discard()
-	if b.hasEmptyKey {
-		return errors.New("pebblestate can't store the empty key, so the batch was not committed")
+	if b.err != nil {
+		return b.err
 	}
 	return b.store.commit(b.batch)
 }

@@ -37,6 +37,24 @@ func TestEmptyKeyIsRefused(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
+func TestOversizedBatchIsRefused(t *testing.T) {
+	defer func(usual int64) { maxBatchBytes = usual }(maxBatchBytes)
+	maxBatchBytes = 1000
+	s, large := open(t, vfs.NewMem()), make([]byte, 600)
+	for _, change := range []func(kv.Batch){
+		func(b kv.Batch) { b.Set([]byte("b"), large) },
+		func(b kv.Batch) { b.Delete(large) },
+		func(b kv.Batch) { b.DeleteRange(large, []byte("z")) },
+	} {
+		b := s.NewBatch()
+		b.Set([]byte("a"), large)
+		change(b)
+		require.ErrorContains(t, b.Commit(), "more than 1000 bytes")
+	}
+	require.Empty(t, content(t, s))
+	require.NoError(t, s.Close())
+}
+
 func TestDirectoryIsPrivateAndLocked(t *testing.T) {
 	options := kv.Options{Dir: filepath.Join(t.TempDir(), "member", "state"), Logger: quiet}
 	s, err := New().OpenStore(t.Context(), options)
