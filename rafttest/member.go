@@ -2,6 +2,7 @@ package rafttest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -105,6 +106,11 @@ func (m *member) start() error {
 	}
 	if m.group.options != nil {
 		m.group.options(&o)
+	}
+	if o.State != nil {
+		m.close()
+		return errors.New("rafttest keeps every state in memory, where commands give the same results as on disk: " +
+			"leave Options.State unset")
 	}
 	if m.node, err = node.Start(o); err != nil {
 		m.node = nil

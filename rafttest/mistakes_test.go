@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/kv/kvtest"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -329,4 +330,10 @@ func TestWaitingForTheNodeIsFound(t *testing.T) {
 		})
 	require.Contains(t, message, `has not returned from Apply of entry`)
 	require.Contains(t, message, "it must not wait for the node")
+}
+
+func TestAStateOnDiskIsExplained(t *testing.T) {
+	onDisk := rafttest.WithOptions(func(o *node.Options) { o.State = &kvtest.Disk{} })
+
+	require.Contains(t, failure(t, newTally, func(*rafttest.Group) {}, onDisk), "rafttest keeps every state in memory")
 }
