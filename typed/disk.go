@@ -69,6 +69,7 @@ func (m checkpoints) resume(root []byte, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
+	m.schedule.life = head.life
 	var loaded *loadedState
 	unusable := errors.New("it is of a release that has removed a field")
 	if head.canary.onlyFor == "" || head.canary.onlyFor == m.app.schemas.own.id() {
@@ -151,16 +152,25 @@ type checkpointHead struct {
 	// restored is the index at which a backup was last restored, or 0.
 	restored raft.Index
 	canary   canary
+	// life is the group's random ID (raft.Configuration.Life), or 0 if it had none.
+	life uint64
 }
 
 func (h checkpointHead) encode() []byte {
 	b := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(h.applied)), uint64(h.restored))
-	return appendBytes(append(b, flag(h.canary.is, 1)), h.canary.onlyFor)
+	b = appendBytes(append(b, flag(h.canary.is, 1)), h.canary.onlyFor)
+	if h.life != 0 {
+		b = binary.AppendUvarint(b, h.life)
+	}
+	return b
 }
 
 func decodeCheckpointHead(b []byte) (checkpointHead, error) {
 	r := fields{rest: b}
-	h := checkpointHead{raft.Index(r.number()), raft.Index(r.number()), canary{r.number() != 0, string(r.bytes())}}
+	h := checkpointHead{raft.Index(r.number()), raft.Index(r.number()), canary{r.number() != 0, string(r.bytes())}, 0}
+	if len(r.rest) > 0 {
+		h.life = r.number()
+	}
 	if r.short || len(r.rest) > 0 {
 		return h, fmt.Errorf("%w: the head of its checkpoint can't be read", raft.ErrFormat)
 	}

@@ -44,6 +44,8 @@ type checkpointSchedule struct {
 
 	// resumed is the index of the checkpoint with which the member has started, or 0.
 	resumed raft.Index
+	// life is the group's ID in the checkpoint that the store had at the start, or 0.
+	life uint64
 	// floor is the index of a checkpoint in the store that this program can't use, or 0. No earlier state replaces it.
 	floor raft.Index
 	// canary is the value in the head of the latest checkpoint.
@@ -111,6 +113,9 @@ func (m durable) Applied() (raft.Index, error) {
 	}
 	return m.applied, m.beginCheckpoint().Save(context.Background(), nil)
 }
+
+// StoredLife implements bridge.Durable.
+func (m durable) StoredLife() uint64 { return m.schedule.life }
 
 // Checkpoint implements bridge.Durable.
 func (m durable) Checkpoint() (fsm.Saver, error) {
@@ -204,7 +209,7 @@ func (m *store) beginCheckpoint() *checkpoint {
 }
 
 func (m *store) checkpointHead() checkpointHead {
-	return checkpointHead{m.applied, m.restored, m.canary()}
+	return checkpointHead{m.applied, m.restored, m.canary(), m.conf.Load().life}
 }
 
 // canary returns the value for the head of a checkpoint of the present state.

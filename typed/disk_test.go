@@ -15,6 +15,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
@@ -258,6 +259,71 @@ func TestALostOrDamagedStateIsRefilled(t *testing.T) {
 			g.requireSameStates()
 		})
 	}
+}
+
+// storeAt opens the store in dir, as if it had been moved into the member's directory.
+type storeAt struct {
+	kv.Engine
+	dir string
+}
+
+func (s storeAt) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
+	o.Dir = s.dir
+	return s.Engine.OpenStore(ctx, o)
+}
+
+func TestTheStateOfAnotherGroupIsRefused(t *testing.T) {
+	for _, compacts := range []bool{false, true} {
+		bubble.Run(t, fmt.Sprint("compacts=", compacts), func(t *testing.T) {
+			app := newGuild()
+			other, g := newDiskGroup(t, app, 1, "n1"), newDiskGroup(t, app, 3, "n1", "n2", "n3")
+			app.joinAll(other, 100, 120)
+			other.compact()
+			other.stop("n1")
+			if compacts {
+				app.joinAll(g, 200, 201)
+				g.compact()
+			}
+			app.joinAll(g, 0, 30)
+			must(g.nodes["n2"].Read(t.Context()))
+			g.stop("n2")
+
+			// A refused start must leave the state as it was.
+			for range 2 {
+				o := g.options("n2")
+				o.State = storeAt{other.disks["n1"], filepath.Join(other.dir, "n1", "typed-state")}
+
+				_, err := node.Start(o)
+
+				require.ErrorIs(t, err, raft.ErrWrongCluster)
+			}
+			require.Equal(t, "p119", must(app.find.Do(t.Context(), other.restart("n1"), "119@example.com")))
+			g.disks["n2"] = &kvtest.Disk{}
+			g.restart("n2")
+			g.requireSameStates()
+		})
+	}
+}
+
+func TestAMoveToMemoryDoesNotBlameTheDisk(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		app := newGuild()
+		g := newDiskGroup(t, app, 3, "n2")
+		require.NoError(t, os.Mkdir(filepath.Join(g.dir, "n2", "typed-state"), 0o700))
+		app.joinAll(g, 0, 5)
+		g.compact()
+		g.stop("n2")
+		var log bytes.Buffer
+		inMemory := g.options("n2")
+		inMemory.State, inMemory.Logger = nil, slog.New(slog.NewTextHandler(&log, nil))
+
+		g.nodes["n2"] = must(node.Start(inMemory))
+
+		g.requireSameStates()
+		g.stop("n2")
+		require.Contains(t, log.String(), "has moved to memory")
+		require.NotRegexp(t, "check the disk|corrupt|level=ERROR", log.String())
+	})
 }
 
 func TestAReadErrorStopsOneMemberAndIsNoAnswer(t *testing.T) {

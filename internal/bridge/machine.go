@@ -154,4 +154,7 @@ type Durable interface {
 	Checkpoint() (fsm.Saver, error)
 	// IsFull reports whether the store waits for room on the disk. Any goroutine may call it.
 	IsFull() bool
+	// StoredLife returns the ID (raft.Configuration.Life) of the group that wrote the state which OpenState has found. It
+	// returns 0 if there was no state, or if the group had no ID.
+	StoredLife() uint64
 }

@@ -132,6 +132,9 @@ func (r *Replica) boot() error {
 	if err != nil {
 		return err
 	}
+	if err := r.checkStateIsOwn(&stored); err != nil {
+		return err
+	}
 	a := r.newApplier(0)
 	r.ledger = a.Ledger()
 	if r.opts.Witness {
@@ -141,14 +144,21 @@ func (r *Replica) boot() error {
 		a.Loading = r.watchLoad
 	}
 	state, err := member.Recover(a, r.snapshots, &stored, r.logSkippedSnapshot)
+	if errors.Is(err, raft.ErrLostLog) && r.opts.State != nil {
+		return fmt.Errorf("raft: %w. The data of the state machine is in %s", err, r.dataDir().StatePath())
+	}
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
 	meta := state.Snapshot
-	if stored.Base.Index > meta.Last.Index {
+	if lacksState := stored.Base.Index > meta.Last.Index; lacksState && r.hasUnusedState() {
+		r.log.Warn("raft: this member has moved to memory; it votes, but serves no reads until it has installed the "+
+			"leader's snapshot, which happens by itself if another member has the state; otherwise start it with its state "+
+			"on disk again", "dir", r.dataDir().StatePath())
+	} else if lacksState {
 		r.log.Error("raft: the newest snapshot is damaged or missing, and the log begins after older "+
 			"ones; this member votes, but serves no reads until it has installed the leader's snapshot, "+
-			"which happens by itself; check the disk"+r.unusedStateHint(),
+			"which happens by itself; check the disk",
 			"state", meta.Last.String(), "log", stored.Base.String())
 	}
 	l, err := newLoop(r, stored, state, a)
@@ -287,6 +297,11 @@ func (l *loop) run(a *apply.Applier) {
 
 // logSkippedSnapshot warns about a snapshot that can't be used at startup.
 func (r *Replica) logSkippedSnapshot(meta raft.SnapshotMeta, err error) {
+	if meta.Mark && !r.durable() && !r.opts.Witness {
+		r.log.Info("raft: a snapshot has no state, because the state was on disk when it was taken; the state comes from an "+
+			"older one, the log or another member", "last", meta.Last.String())
+		return
+	}
 	r.log.Warn("raft: a snapshot can't be used; the state comes from an older one, the log or "+
 		"another member; check the disk", "last", meta.Last.String(), "error", err)
 }

@@ -3,11 +3,14 @@ package replica
 import (
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // This file opens and closes the store in which a member keeps the Maps of package typed; see node.Options.State.
@@ -22,11 +25,39 @@ func (r *Replica) openState(dir datadir.Dir) (err error) {
 			err = fmt.Errorf("raft: %w", apply.Recovered("the state machine, while it opened its state on disk", p))
 		}
 	}()
+	r.log.Info("raft: opening the state on disk", "dir", dir.StatePath())
 	err = r.opts.Typed.OpenState(r.life, r.opts.State, kv.Options{Dir: dir.StatePath(), Logger: r.log, Failed: r.End})
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
 	return nil
+}
+
+// checkStateIsOwn returns an error if the state on disk was written by another group than the log and the snapshots. The
+// member would take that state for the result of its own entries. Call it before anything is restored or applied, which
+// would store this group's ID.
+func (r *Replica) checkStateIsOwn(log *logmanager.Stored) error {
+	if r.opts.State == nil {
+		return nil
+	}
+	var lives []uint64
+	for _, meta := range r.snapshots.All() {
+		lives = append(lives, meta.Configuration.Life)
+	}
+	for _, e := range log.Configurations {
+		// The core reports a configuration that can't be decoded.
+		if c, err := raft.DecodeConfiguration(e.Index, e.Data); err == nil {
+			lives = append(lives, c.Life)
+		}
+	}
+	lives = slices.DeleteFunc(lives, func(life uint64) bool { return life == 0 })
+	stored := r.opts.Typed.Durable().StoredLife()
+	if stored == 0 || len(lives) == 0 || slices.Contains(lives, stored) {
+		return nil
+	}
+	return fmt.Errorf("raft: %w: the state in %s was written by another group than this member's log. Move it away: the "+
+		"member then gets its state from a snapshot, the log or the leader. To give this group another group's data, restore "+
+		"a backup", raft.ErrWrongCluster, r.dataDir().StatePath())
 }
 
 func (r *Replica) closeState() error {
@@ -53,15 +84,20 @@ func (r *Replica) isLeft(store string) bool {
 	return err == nil && r.opts.Dir != "" && r.opts.Typed != nil && !r.host.mode.settings().sharedLog
 }
 
+// hasUnusedState reports whether the member is in memory, and its directory still has a state on disk.
+func (r *Replica) hasUnusedState() bool {
+	return r.opts.State == nil && r.isLeft(r.dataDir().StatePath())
+}
+
 // unusedStateHint returns the end of a message about a member that lacks its state. It is empty unless the member has
 // a state on disk that it does not use.
 func (r *Replica) unusedStateHint() string {
-	path := r.dataDir().StatePath()
-	if r.opts.State != nil || !r.isLeft(path) {
+	if !r.hasUnusedState() {
 		return ""
 	}
 	return fmt.Sprintf("; it has a state in %s, but Options.State is not set. Unless a leader can send the state, start it "+
-		"with its state on disk, take a backup, which also leaves the state in a snapshot, and then move it to memory", path)
+		"with its state on disk, take a backup, which also leaves the state in a snapshot, and then move it to memory",
+		r.dataDir().StatePath())
 }
 
 // deleteUnusedStates deletes a damaged store, and the member's own store if it has moved back to memory. Call it only if

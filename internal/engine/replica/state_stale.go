@@ -11,10 +11,10 @@ import (
 // setAsideUnusedState renames the store that a member in memory finds beside an empty log. The new log may be of another
 // life of the group, so a later start on disk must not continue that state. The store may also be its last copy.
 func (r *Replica) setAsideUnusedState() error {
-	path := r.dataDir().StatePath()
-	if r.opts.State != nil || !r.isLeft(path) {
+	if !r.hasUnusedState() {
 		return nil
 	}
+	path := r.dataDir().StatePath()
 	aside := path + time.Now().UTC().Format(".20060102T150405.000000000")
 	err := os.Rename(path, aside)
 	if err == nil {
