@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/kv/kvtest"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -333,7 +332,7 @@ func TestWaitingForTheNodeIsFound(t *testing.T) {
 }
 
 func TestAStateOnDiskIsExplained(t *testing.T) {
-	onDisk := rafttest.WithOptions(func(o *node.Options) { o.State = &kvtest.Disk{} })
+	onDisk := rafttest.WithOptions(func(o *node.Options) { o.State = struct{ node.StateStorage }{} })
 
 	require.Contains(t, failure(t, newTally, func(*rafttest.Group) {}, onDisk), "rafttest keeps every state in memory")
 }
