@@ -1,13 +1,16 @@
 package service
 
 import (
+	"context"
 	"flag"
 	"io"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
+	"github.com/jraft-go/jraft/node"
 )
 
 func TestStateFollowsTheProgramAndTheFlag(t *testing.T) {
@@ -59,4 +62,39 @@ func TestProgramKeepsItsOwnFlagState(t *testing.T) {
 	require.NoError(t, c.complete())
 	require.Equal(t, "ohio", *own)
 	require.ErrorContains(t, set.Parse([]string{"--typed-state=ohio"}), "need memory or disk")
+}
+
+// slowDisk opens a store only once the channel is closed, like a member that builds an index for minutes.
+type slowDisk struct {
+	kv.Engine
+	entered, proceed chan struct{}
+}
+
+func (d slowDisk) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
+	close(d.entered)
+	<-d.proceed
+	return d.Engine.OpenStore(ctx, o)
+}
+
+func TestMemberIsAliveWhileItOpensItsState(t *testing.T) {
+	for _, hasSeeds := range []bool{false, true} {
+		c := onLoopback(t, "--id=n1", "--voters=1", "--election-timeout=100ms")
+		if hasSeeds {
+			c.Autopilot.Seeds, c.Node.Bootstrap = []string{c.Addr}, node.BootstrapIfEmpty
+		}
+		disk := slowDisk{&kvtest.Disk{}, make(chan struct{}), make(chan struct{})}
+		c.Node.State = disk
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		ended, url := make(chan error, 1), "http://"+c.HTTP
+		go func() { ended <- Run(ctx, c, bank, bankRoutes) }()
+
+		<-disk.entered
+		require.Equal(t, 200, ask("GET", url+"/raft/healthz").status)
+		require.Equal(t, 503, ask("GET", url+"/raft/readyz").status)
+		close(disk.proceed)
+		awaitStatus(t, 200, url+"/raft/readyz")
+		cancel()
+		require.NoError(t, <-ended)
+	}
 }

@@ -145,7 +145,7 @@ var mayImport = map[string][]string{
 	},
 	"service/testdata/unused": {"service", "typed"},
 	"service": {
-		"internal/kv/kvtest",
+		"internal/kv", "internal/kv/kvtest",
 		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
 		"internal/bridge",
 		"snapshot", // only in tests
