@@ -134,15 +134,22 @@ func (m checkpoints) Progress() uint64 {
 	return m.disk.Progress()
 }
 
-// warnStateWaits is the health warning about a state that has no room on the disk. See docs/FINDINGS.md.
-const warnStateWaits = "state-waits"
+// These are the health warnings about a state on disk. See docs/FINDINGS.md.
+const (
+	warnStateWaits = "state-waits"
+	warnNoSnapshot = "no-snapshot"
+)
 
-func (m *store) diskWarnings() []bridge.Warning {
-	if m.disk == nil || m.closed.Load() || !m.disk.IsFull() {
-		return nil
+func (m *store) diskWarnings() (all []bridge.Warning) {
+	if m.disk != nil && (durable{m}).IsFull() {
+		all = append(all, bridge.Warning{Kind: warnStateWaits, Text: fmt.Sprintf("the state of %s waits for room on its "+
+			"disk, and that disk counts as full meanwhile; enlarge it", m.id)})
 	}
-	return []bridge.Warning{{Kind: warnStateWaits, Text: fmt.Sprintf("the state of %s waits for room on its disk, and "+
-		"that disk counts as full meanwhile; enlarge it", m.id)}}
+	if err := m.unwritable.Load(); err != nil {
+		all = append(all, bridge.Warning{Kind: warnNoSnapshot, Text: fmt.Sprintf("the state of %s can't be written to its "+
+			"disk, so its snapshots fail, and its memory and its log grow: %v", m.id, *err)})
+	}
+	return all
 }
 
 // checkpointHead holds what a checkpoint stores in addition to the content of a snapshot.

@@ -257,7 +257,10 @@ func (m *store) startCheckpoint() *checkpoint {
 		}
 		c.err = err
 		// Don't stop the member. Only a method MarshalBinary can fail here, and it would do so on all members.
-		if !c.written && m.disk.Err() == nil {
+		if c.written {
+			m.unwritable.Store(nil)
+		} else if m.disk.Err() == nil {
+			m.unwritable.Store(&err)
 			log.Error("typed: the state can't be written to the disk, so its changes stay in memory", "error", err)
 		}
 	}(s.floor, s.log)

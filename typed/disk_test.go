@@ -500,3 +500,41 @@ func TestWhatCannotBeOnDiskIsRefused(t *testing.T) {
 	_, err = host.Start(node.Options{Group: "g", StateMachine: newGuild().NewMachine(), State: o.State})
 	require.ErrorContains(t, err, "Options.State must be zero in a Host")
 }
+
+// brittle can't be encoded while it is set.
+type brittle bool
+
+func (b brittle) MarshalBinary() ([]byte, error) {
+	if b {
+		return nil, errors.New("it has cracked")
+	}
+	return nil, nil
+}
+
+func (*brittle) UnmarshalBinary([]byte) error { return nil }
+
+func TestAStateThatCannotBeEncodedStopsNoMemberOnDisk(t *testing.T) {
+	type state struct {
+		Counts typed.Map[int, int]
+		Vase   brittle
+	}
+	bubble.Test(t, func(t *testing.T) {
+		ctx, app := t.Context(), typed.New[state]()
+		count := typed.Command(app, "count", func(s *state, _ raft.Entry, crack bool) (int, error) {
+			s.Vase = brittle(crack)
+			s.Counts.Set(s.Counts.Len(), 1)
+			return s.Counts.Len(), nil
+		})
+		g := newDiskGroup(t, app, 1, "n1")
+		for range 50 {
+			must(count.Do(ctx, g.nodes["n1"], true))
+		}
+		require.Contains(t, fmt.Sprint(g.nodes["n1"].Health().Warnings), "it has cracked")
+
+		must(count.Do(ctx, g.nodes["n1"], false))
+		g.compact()
+
+		require.Empty(t, g.nodes["n1"].Health().Warnings)
+		require.Equal(t, 52, must(count.Do(ctx, g.restart("n1"), false)))
+	})
+}

@@ -44,6 +44,8 @@ type store struct {
 	disk *btree.Disk
 	// closed is true once disk is closed. Changing it requires the write lock.
 	closed atomic.Bool
+	// unwritable is why the last checkpoint could not encode the state, or nil.
+	unwritable atomic.Pointer[error]
 	// applied is the index of the last entry in the state. It and schedule belong to the applier's goroutine.
 	applied  raft.Index
 	schedule checkpointSchedule
