@@ -40,10 +40,11 @@ func newCompactor(d *disk, onlyWhenBehind bool) *compactor {
 	return &compactor{disk: d, onlyWhenBehind: onlyWhenBehind, wake: make(chan struct{}, 1), done: make(chan struct{}, 1)}
 }
 
-// run returns when the store has stopped.
-func (c *compactor) run(db *pebble.DB) {
+// run returns when the store has stopped. It calls changed whenever it finds that tables may have been replaced.
+func (c *compactor) run(db *pebble.DB, changed func()) {
 	pause := minCompactionPause
 	for c.disk.err() == nil {
+		changed()
 		c.measure(db)
 		if (c.onlyWhenBehind && !c.isBehind.Load()) || !db.Schedule(c) {
 			c.isBehind.Store(false)

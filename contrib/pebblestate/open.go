@@ -59,7 +59,8 @@ func (e engine) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
 		})
 	}
 	if err == nil {
-		s.background.Go(func() { s.compactor.run(s.db) })
+		s.lookups.db = s.db
+		s.background.Go(func() { s.compactor.run(s.db, s.lookups.reset) })
 		return s, nil
 	}
 

@@ -2,12 +2,15 @@ package pebblestate
 
 import (
 	"bytes"
+	"encoding/binary"
 	"runtime/debug"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/jraft-go/jraft/internal/kv"
 )
 
 // pebbleFormat is part of formatVersion. It doesn't follow the version of Pebble that a program is built with, so that
@@ -50,6 +53,7 @@ func pebbleOptions(d *disk, c *compactor, cacheBytes int64) *pebble.Options {
 		},
 	}
 	o.Experimental.CompactionScheduler = c
+	o.Experimental.SpanPolicyFunc = endOfRange
 	// Reads trigger no compactions.
 	o.Experimental.ReadSamplingMultiplier = -1
 	// The other levels inherit these settings.
@@ -65,6 +69,15 @@ func pebbleOptions(d *disk, c *compactor, cacheBytes int64) *pebble.Options {
 	}
 	o.EnsureDefaults()
 	return o
+}
+
+// endOfRange makes a table end where the range of its first key ends. Each batch has keys of the first and the last range,
+// so its table would otherwise overlap all others, and even ascending keys would be compacted again and again.
+func endOfRange(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	if len(first) >= kv.RangeBytes && first[0] == 0 {
+		end = binary.BigEndian.AppendUint64(nil, binary.BigEndian.Uint64(first)+1)
+	}
+	return pebble.SpanPolicy{}, end, nil
 }
 
 // handleBackgroundError handles a failed read of a compaction, or of the job that collects statistics about tables.

@@ -15,7 +15,17 @@ type view struct {
 	snapshot *pebble.Snapshot
 }
 
-func (v *view) Get(key []byte) ([]byte, bool, error) { return get(v.store.disk, v.snapshot, key) }
+func (v *view) Get(key []byte) (value []byte, found bool, err error) {
+	if err := v.store.disk.err(); err != nil {
+		return nil, false, err
+	}
+	it, err := v.snapshot.NewIter(getOptions)
+	if err == nil {
+		value, found, err = seek(it, key)
+		err = cmp.Or(err, it.Close())
+	}
+	return v.store.disk.checkGet(value, found, err)
+}
 
 func (v *view) Scan(from, before []byte, descending bool) kv.Iterator {
 	return scan(v.store.disk, v.snapshot, from, before, descending)
@@ -24,24 +34,29 @@ func (v *view) Scan(from, before []byte, descending bool) kv.Iterator {
 // Close doesn't wait for Pebble, which needs the lock of the manifest. A write that waits for room may hold that lock.
 func (v *view) Close() { v.store.background.Go(func() { _ = v.snapshot.Close() }) }
 
-// getOptions are for an iterator that stands in for Pebble's Get. That Get ignores the filters of the last level, so it
-// reads a block for each missing key.
-var getOptions = &pebble.IterOptions{UseL6Filters: true}
-
-func get(d *disk, r pebble.Reader, key []byte) (value []byte, found bool, err error) {
-	if err := d.err(); err != nil {
+func (s *store) Get(key []byte) (value []byte, found bool, err error) {
+	if err := s.disk.err(); err != nil {
 		return nil, false, err
 	}
-	iter, err := r.NewIter(getOptions)
+	it, err := s.lookups.take()
 	if err == nil {
-		// The prefix of a key is the whole key.
-		found = len(key) > 0 && iter.SeekPrefixGE(key)
-		if found {
-			value, err = iter.ValueAndErr()
-			value = append([]byte{}, value...)
-		}
-		err = cmp.Or(err, iter.Close())
+		value, found, err = seek(it.Iterator, key)
+		err = cmp.Or(err, s.lookups.release(it))
 	}
+	return s.disk.checkGet(value, found, err)
+}
+
+// seek returns a copy of a key's value. An error may also be left in the iterator.
+func seek(it *pebble.Iterator, key []byte) (value []byte, found bool, err error) {
+	// The prefix of a key is the whole key.
+	if len(key) == 0 || !it.SeekPrefixGE(key) {
+		return nil, false, nil
+	}
+	value, err = it.ValueAndErr()
+	return append([]byte{}, value...), true, err
+}
+
+func (d *disk) checkGet(value []byte, found bool, err error) ([]byte, bool, error) {
 	if err := d.checkPebble(err); err != nil {
 		return nil, false, err
 	}

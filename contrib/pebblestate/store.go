@@ -24,6 +24,7 @@ type store struct {
 	disk      *disk
 	db        *pebble.DB
 	compactor *compactor
+	lookups   lookups
 	lock      io.Closer
 	// background holds the goroutines that must end before db is closed.
 	background sync.WaitGroup
@@ -34,8 +35,6 @@ type store struct {
 	// unflushedBytes is the size of the batches since the last flush that the store has waited for. Writer guards it.
 	unflushedBytes int
 }
-
-func (s *store) Get(key []byte) ([]byte, bool, error) { return get(s.disk, s.db, key) }
 
 func (s *store) Scan(from, before []byte, descending bool) kv.Iterator {
 	return scan(s.disk, s.db, from, before, descending)
@@ -82,6 +81,7 @@ func (s *store) commit(b *pebble.Batch) error {
 		return err
 	}
 	s.unflushedBytes += b.Len()
+	defer s.lookups.reset()
 	if err := b.Commit(pebble.NoSync); err != nil {
 		return s.disk.stop(fmt.Errorf("writing the state in %s: %w", s.disk.dir, err))
 	}
@@ -92,6 +92,7 @@ func (s *store) commit(b *pebble.Batch) error {
 func (s *store) Close() error {
 	s.disk.beginClose()
 	s.background.Wait()
+	s.lookups.reset()
 	var err error
 	if s.db != nil {
 		err = s.db.Close()

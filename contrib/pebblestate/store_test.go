@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"encoding/binary"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -180,4 +181,22 @@ func TestCopyOfADamagedStoreLeavesItInPlace(t *testing.T) {
 		require.ErrorIs(t, err, raft.ErrCorrupt)
 		require.Equal(t, before, filesIn(t, fs, testDir))
 	})
+}
+
+func TestNoTableSpansTwoRanges(t *testing.T) {
+	s := open(t, vfs.NewMem())
+	b := s.NewBatch()
+	for number := range uint64(3) {
+		for _, key := range []string{"", "a", "b"} {
+			b.Set(append(binary.BigEndian.AppendUint64(nil, number), key...), nil)
+		}
+	}
+	require.NoError(t, b.Commit())
+	require.NoError(t, s.Sync())
+
+	levels, err := s.(*store).db.SSTables()
+
+	require.NoError(t, err)
+	require.Len(t, levels[0], 3)
+	require.NoError(t, s.Close())
 }

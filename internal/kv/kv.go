@@ -59,6 +59,10 @@ type Store interface {
 	Close() error
 }
 
+// RangeBytes is the length of the small big-endian number with which package typed begins each key. A store has few ranges of
+// keys with the same number, and each is filled and deleted independently of the others.
+const RangeBytes = 8
+
 // Reader reads a [Store] or a [View]. Its methods may be called concurrently.
 type Reader interface {
 	// Get returns the value of a key, which belongs to the caller.

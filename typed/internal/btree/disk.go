@@ -47,7 +47,7 @@ const rootRange = 0
 
 func prefixOf(number uint64) []byte { return binary.BigEndian.AppendUint64(nil, number) }
 
-const prefixBytes = 8
+const prefixBytes = kv.RangeBytes
 
 // keyIn returns the store's key for the given key of a range.
 func keyIn(number uint64, key string) []byte {
