@@ -435,6 +435,25 @@ func TestACanaryOnDiskIsRolledBackAfterAnInterruptedRestart(t *testing.T) {
 	}
 }
 
+// The upgraded member saves no snapshot while the other one is known to have the removed field.
+func TestAMemberWithoutItsStateCompletesAnUpgradeThatRemovesAField(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		old, pay := till(func(s *tillWith, n int64) { s.Sum += n })
+		g := newDiskGroup(t, old, 2, "n1", "n2")
+		must(pay.Do(t.Context(), g.nodes["n1"], 300))
+		g.compact()
+		g.program, _ = till(func(s *till1, n int64) { s.Sum += n })
+		g.restart("n1")
+		time.Sleep(5 * time.Second)
+		g.stop("n2")
+		g.disks["n2"] = &kvtest.Disk{}
+
+		g.restart("n2")
+
+		g.requireSameStates()
+	})
+}
+
 func TestAStateThatNoMemberCanReadIsKept(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()

@@ -215,10 +215,14 @@ func (c *Core) ownSchema(conf *raft.Configuration) string {
 //
 // A recorded schema restricts the whole group's commands, so the member first proves that its program works by applying
 // the log. A follower also waits for the leader's schema, as proof that the leader supports schemas.
+//
+// A member that lacks its state does not wait until it has applied the log. Its former schema could keep the leader from
+// saving the snapshot that the member needs.
 func (c *Core) schemaNews() string {
 	conf := c.configuration()
 	own := c.ownSchema(conf)
-	if own == "" || own == metadata.SchemaOf(conf, c.o.ID) || c.arriving() || c.needsReplay() {
+	unproven := (c.arriving() || c.needsReplay()) && !c.lacksState()
+	if own == "" || own == metadata.SchemaOf(conf, c.o.ID) || unproven {
 		return ""
 	}
 	if c.role != Leader &&
