@@ -251,7 +251,12 @@ func (r *storageRun) failCommand(d dice) bool {
 }
 
 func (r *storageRun) failStore(d dice) bool {
-	return r.failAt(pick(d, sites), d) && r.failAt(pick(d, sites), d)
+	for range 2 {
+		if !r.failAt(pick(d, sites), d) {
+			return false
+		}
+	}
+	return true
 }
 
 // failAt makes a call of a store fail at the given site, and makes the member get there.
