@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -365,7 +366,7 @@ func TestAReadErrorInAQueryIsAnErrorOfTheMember(t *testing.T) {
 	})
 }
 
-func TestALeaderTriesCommandsOnAStateThatIsAheadOfItsCommitIndex(t *testing.T) {
+func TestAGroupOnDiskGoesOnAfterAllMembersHaveStopped(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		app := newGuild()
 		g := newDiskGroup(t, app, 3, "n1", "n2", "n3")
@@ -555,5 +556,30 @@ func TestAStateThatCannotBeEncodedStopsNoMemberOnDisk(t *testing.T) {
 
 		require.Empty(t, g.nodes["n1"].Health().Warnings)
 		require.Equal(t, 52, must(count.Do(ctx, g.restart("n1"), false)))
+	})
+}
+
+func TestChangesThatHaveWaitedGetACheckpointBeforeOneIsDue(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		app, disk := typed.New[typed.Map[int, int]](), &kvtest.Disk{}
+		set := typed.Command(app, "set", func(m *typed.Map[int, int], _ raft.Entry, key int) (none, error) {
+			m.Set(key, 1)
+			return none{}, nil
+		})
+		d := newDirect(t, must(openOn(t, disk, app)))
+		written(bridge.MachineOf(d.machines[0]).Durable().Checkpoint())
+		empty := disk.Entries()
+		const keys = 5
+		for key := range keys {
+			must(set.Do(t.Context(), d, key))
+		}
+		synctest.Wait()
+		require.Equal(t, empty, disk.Entries())
+
+		time.Sleep(5 * time.Second)
+		must(set.Do(t.Context(), d, 0))
+
+		synctest.Wait()
+		require.Equal(t, empty+keys, disk.Entries())
 	})
 }

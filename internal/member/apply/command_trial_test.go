@@ -1,0 +1,47 @@
+package apply
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// aheadOfItsLog is a typed state machine whose disk has the entries up to 2. It records the entries that a trial replays.
+type aheadOfItsLog struct {
+	bridge.Machine
+	replays replayRecorder
+}
+
+type replayRecorder struct {
+	bridge.Trial
+	indexes []raft.Index
+}
+
+func (r *replayRecorder) Replay(e raft.Entry) { r.indexes = append(r.indexes, e.Index) }
+
+func (*aheadOfItsLog) Durable() bridge.Durable      { return nil }
+func (*aheadOfItsLog) Applied() (raft.Index, error) { return 2, nil }
+
+func (m *aheadOfItsLog) Try(_ bridge.TrialOptions, run func(bridge.Trial)) error {
+	run(&m.replays)
+	return nil
+}
+
+func TestATrialDoesNotReplayEntriesThatTheStateOnDiskHas(t *testing.T) {
+	m := &aheadOfItsLog{}
+	a := New(m, 0)
+	_, err := a.Begin()
+	require.NoError(t, err)
+	trial := &message.Trial{After: raft.LogID{Term: 1, Index: 3}}
+	for i := range raft.Index(3) {
+		trial.InFlight = append(trial.InFlight, raft.Entry{Term: 1, Index: i + 1, Kind: raft.EntryCommand})
+	}
+
+	a.TryCommands(trial, bridge.TrialOptions{})
+
+	require.Equal(t, []raft.Index{3}, m.replays.indexes)
+}
