@@ -42,7 +42,7 @@ type store struct {
 	// disk holds the Maps, or is nil if they are in memory. It is set before the member starts. Everything that reads a
 	// Map must run inside disk.Guard.
 	disk *btree.Disk
-	// closed is true once disk is closed. Changing it requires the write lock.
+	// closed is true once the store of the Maps is closed, so that no query may read them. Setting it requires mu.
 	closed atomic.Bool
 	// unwritable is why the last checkpoint could not encode the state, or nil.
 	unwritable atomic.Pointer[error]

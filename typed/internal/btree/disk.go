@@ -28,7 +28,7 @@ type Disk struct {
 
 	err    atomic.Pointer[error]
 	onFail atomic.Pointer[func(error)]
-	// progress counts the entries that long work has read or written.
+	// progress counts the entries that scans, loads and builds of indexes have read or written.
 	progress atomic.Uint64
 
 	mu sync.Mutex
@@ -38,7 +38,7 @@ type Disk struct {
 	nextRange uint64
 	// stream is the range with the stream of the last checkpoint, or 0.
 	stream uint64
-	// holds counts the calls of [Disk.Hold] that are in effect, by the value that nextRange had.
+	// holds maps the first range that a call of [Disk.Hold] protects to the number of such calls that are not released.
 	holds map[uint64]int
 }
 

@@ -68,8 +68,8 @@ func (w *writer) reference(t *Type, tree btree.Stored) {
 	w.bytes(b)
 }
 
-// DecodeOnto is like [Type.DecodeFrom], but puts the entries of each typed.Map onto the disk, unless that is nil. Run it
-// with btree.Disk.Guard.
+// DecodeOnto is like [Type.Decode] for a stream, of which it buffers only a small part at a time. If disk is not nil, the
+// entries of each typed.Map go there, and the call must run inside btree.Disk.Guard.
 func (t *Type) DecodeOnto(disk *btree.Disk, src io.Reader, v any) error {
 	return t.decode(reader{src: src, disk: disk}, v)
 }

@@ -179,12 +179,12 @@ func TestDraftIsUnaffectedByLaterChanges(t *testing.T) {
 		require.NoError(t, d.Check(t.Context(), new(drafted)))
 		require.NoError(t, outline.CheckDraft(t.Context(), nil, d))
 		require.True(t, bytes.Equal(want, saved(t, d)), "seed %d", seed)
-		require.NoError(t, typ.DecodeFrom(iotest.HalfReader(bytes.NewReader(want)), &again))
+		require.NoError(t, typ.DecodeOnto(nil, iotest.HalfReader(bytes.NewReader(want)), &again))
 		require.True(t, bytes.Equal(want, appended(t, typ, &again, z)), "seed %d", seed)
 
 		short, long := want[:f.IntN(len(want))], append(want, 0)
-		require.ErrorIs(t, typ.DecodeFrom(bytes.NewReader(short), new(drafted)), errShort)
-		require.ErrorContains(t, typ.DecodeFrom(bytes.NewReader(long), new(drafted)), "follow")
+		require.ErrorIs(t, typ.DecodeOnto(nil, bytes.NewReader(short), new(drafted)), errShort)
+		require.ErrorContains(t, typ.DecodeOnto(nil, bytes.NewReader(long), new(drafted)), "follow")
 	}
 	require.Greater(t, holes, 20)
 }
@@ -298,7 +298,7 @@ func FuzzDecodeTable(f *testing.F) {
 		var ordered table[int16, []string]
 		plainType, orderedType := stateFor[map[int16][]string](t), stateFor[table[int16, []string]](t)
 		want := plainType.Decode(b, &plain)
-		got := orderedType.DecodeFrom(bytes.NewReader(b), &ordered)
+		got := orderedType.DecodeOnto(nil, bytes.NewReader(b), &ordered)
 		require.Equal(t, want == nil, got == nil, "%v, %v", want, got)
 		if got == nil && len(plain) > 0 {
 			require.Equal(t, appended(t, plainType, &plain, OmitZero),

@@ -16,9 +16,6 @@ import (
 // field that *v lacks, or a number that does not fit.
 func (t *Type) Decode(b []byte, v any) error { return t.decode(reader{b: b}, v) }
 
-// DecodeFrom is like [Type.Decode] for a stream. It buffers only a small part of the stream at a time.
-func (t *Type) DecodeFrom(src io.Reader, v any) error { return t.decode(reader{src: src}, v) }
-
 // DecodeKnown is [Type.Decode], but drops the fields that v does not have.
 func (t *Type) DecodeKnown(b []byte, v any) error {
 	return t.decode(reader{b: b, lenient: true, zeros: t.zeros}, v)
