@@ -193,5 +193,8 @@ func (m comparisons) decodedCopy(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The function of Rebuild must not run beside a command.
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	return copied, m.app.state.tryDerive(copied)
 }

@@ -124,8 +124,11 @@ func KeyLimits(keep time.Duration, keys, resultBytes int) Option {
 //	typed.New[Users](typed.Rebuild((*Users).index))
 //
 // Commands must keep the computed fields up to date, so that they always match the result of f. The function must not
-// change stored fields. A computed field may point into stored data. If a computed field is a Map, f is also called on
-// copies of the state, and node.Node.Health warns if the results differ.
+// change stored fields. A computed field may point into stored data. If a computed field is a Map, package rafttest
+// compares it with the result of f.
+//
+// A member also calls f on temporary states, for example to check a backup. It never does so beside one of its
+// commands, so commands wait while it checks or loads a backup.
 //
 // The function has no trial: if it panics for a state, no member can restore that state until you deploy a fix.
 func Rebuild[S any](f func(*S)) Option {

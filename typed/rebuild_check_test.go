@@ -1,14 +1,22 @@
 package typed_test
 
 import (
+	"bytes"
+	"context"
 	"fmt"
+	"log/slog"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
+	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
 )
 
@@ -39,35 +47,57 @@ func newPhonebook(opts ...typed.Option) (*typed.App[phonebook], *typed.CommandOf
 	return app, typed.Command(app, "set", (*phonebook).set)
 }
 
-func TestMemberWarnsOfAnIndexThatDiffersFromRebuild(t *testing.T) {
-	const stale = "phonebook.byNumber differs from what typed.Rebuild makes"
-	bubble.Run(t, "at once while the state is small", func(t *testing.T) {
-		app, set := newPhonebook()
-		n := rafttest.New(t, 1, app.NewMachine, quiet).Node("n1")
-		must(set.Do(t.Context(), n, map[string]string{"ann": "1"}))
-		require.Empty(t, warning(n, "lossy-state"))
+func TestCommandsAndSnapshotsDoNotCallRebuild(t *testing.T) {
+	calls := 0
+	app := typed.New[phonebook](typed.Rebuild(func(*phonebook) { calls++ }))
+	set := typed.Command(app, "set", (*phonebook).set)
+	m := app.NewMachine()
 
-		must(set.Do(t.Context(), n, map[string]string{"ann": "2"}))
+	m.Apply(raft.Entry{Index: 1, Data: set.Encode(map[string]string{"ann": "1"})})
+	saver := must(m.Snapshot())
+	defer saver.Release()
+	require.NoError(t, saver.Save(t.Context(), discardedSnapshot{}))
 
-		require.Contains(t, warning(n, "lossy-state"), stale)
-	})
-	bubble.Run(t, "at the next snapshot", func(t *testing.T) {
-		app, set := newPhonebook(typed.Atomic())
-		g := rafttest.New(t, 1, app.NewMachine, quiet)
-		many := map[string]string{}
-		for i := range 600 {
-			many[fmt.Sprint(i)] = fmt.Sprint(i)
+	require.Equal(t, 1, calls, "only for the new state")
+	require.Empty(t, bridge.MachineOf(m).Losses())
+}
+
+func TestRebuildForABackupRunsInSequenceWithCommands(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		// outside mirrors the state, as a search index beside it would.
+		var outside, overlaps atomic.Int64
+		type counter struct{ N int64 }
+		app := typed.New[counter](typed.Rebuild(func(c *counter) {
+			outside.Store(c.N)
+			time.Sleep(100 * time.Millisecond)
+			overlaps.Add(outside.Load() - c.N)
+		}))
+		add := typed.Command(app, "add", func(c *counter, _ raft.Entry, _ none) (int64, error) {
+			c.N++
+			outside.Add(1)
+			return c.N, nil
+		})
+		// Package rafttest would wrap the state machine, and a wrapper never loads a backup in the background.
+		tr := transport.NewNetwork(1).Transport("n1:1")
+		defer tr.Close()
+		n := must(node.Start(node.Options{ID: "n1", Dir: t.TempDir(), Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}},
+			Transport: tr, StateMachine: app.NewMachine(), Logger: slog.New(slog.DiscardHandler)}))
+		defer n.Stop(context.Background())
+		must(add.Do(t.Context(), n, none{}))
+		var backup bytes.Buffer
+		must(n.Backup(t.Context(), &backup))
+
+		restored := make(chan error, 1)
+		go func() { restored <- n.Restore(t.Context(), &backup) }()
+		for len(restored) == 0 {
+			must(add.Do(t.Context(), n, none{}))
+			time.Sleep(30 * time.Millisecond)
 		}
-		must(set.Do(t.Context(), g.Node("n1"), many))
-		must(g.Node("n1").Snapshot(t.Context()))
-		must(set.Do(t.Context(), g.Node("n1"), map[string]string{"7": "new"}))
-		require.Empty(t, warning(g.Node("n1"), "lossy-state"))
 
-		must(g.Node("n1").Snapshot(t.Context()))
-
-		require.Contains(t, warning(g.Node("n1"), "lossy-state"), stale+" of the stored fields (601 entries, and 600 when rebuilt)")
-		g.Restart("n1")
-		require.Empty(t, warning(g.Node("n1"), "lossy-state"))
+		require.NoError(t, <-restored)
+		require.Zero(t, overlaps.Load())
+		count := must(add.Do(t.Context(), n, none{}))
+		require.Equal(t, count, outside.Load())
 	})
 }
 

@@ -34,7 +34,7 @@ func (m snapshots) Snapshot() (fsm.Saver, error) {
 		return nil, err
 	}
 	s := m.saverOfDraft(state)
-	s.found, s.rebuild = m.inspectAll(state.draft), m.beginRebuildCheck(state)
+	s.found = m.inspectAll(state.draft)
 	return s, nil
 }
 
@@ -129,8 +129,6 @@ type saver struct {
 	// found is an unfinished search for data that this snapshot would lose, or nil. Save finishes it, and records the
 	// warnings.
 	found *pack.Inspection
-	// rebuild is a check of the unstored Maps that Save has yet to run, or nil.
-	rebuild *rebuildCheck
 	*inspections
 }
 
@@ -141,8 +139,7 @@ func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) (err error) {
 
 func (s *saver) save(ctx context.Context, w fsm.SnapshotWriter) error {
 	s.noteLosses(s.found)
-	s.runRebuildCheck(ctx, s.rebuild)
-	s.found, s.rebuild = nil, nil
+	s.found = nil
 	if err := s.others.checkSaved(ctx, s.state, s.events, s.digest); err != nil {
 		return cmp.Or(ctx.Err(), err)
 	}

@@ -8,8 +8,8 @@ import (
 
 // NewLoader implements bridge.Machine.
 func (m snapshots) NewLoader() bridge.Loader {
-	// The user's own Restore and CheckBackup methods are promised to run in sequence with the commands.
-	if m.app.state.savesItself {
+	// The user's Restore, CheckBackup and Rebuild are promised to run in sequence with the commands.
+	if m.app.state.savesItself || m.app.state.rebuild != nil {
 		return nil
 	}
 	return &backupLoader{machine: m, others: m.others, localTimes: m.localTimes}

@@ -107,7 +107,6 @@ func (m snapshots) replace(state any, keys keyStore, flags byte, restored raft.I
 	m.setHeld(flags&flagHeld != 0)
 	m.keysChanged()
 	m.noteDuplicates()
-	m.staleMaps.Store(nil)
 	m.feedsChanged(m.state)
 }
 
