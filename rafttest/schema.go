@@ -27,7 +27,7 @@ import (
 // Schema compares only types. It can't detect a change in the behavior of a command, or in a type's own MarshalBinary.
 func Schema(t testing.TB, app interface{ NewMachine() fsm.StateMachine }, file string) {
 	t.Helper()
-	m, ok := app.NewMachine().(interface{ TypedSchema() map[string]string })
+	m, ok := app.NewMachine().(typedMachine)
 	if !ok {
 		t.Errorf("rafttest.Schema needs a *typed.App, not a %T", app)
 		return

@@ -5,32 +5,12 @@ import (
 	"math/rand/v2"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/internal/bridge"
 )
 
 // typedMachine has the methods that a state machine of package typed provides for tests, for example to decode its
 // commands and results.
-type typedMachine interface {
-	TypedVersion() uint32
-	TypedRelease() any
-	TypedState() any
-	TypedAlarms() [][]byte
-	TypedCommand(cmd []byte) (name string, arg any, key []byte)
-	TypedWithoutKey(cmd []byte) []byte
-	TypedResult(cmd []byte, value any) any
-	TypedOnQuery(f func(name string, arg []byte))
-	TypedQueryArgument(name string, arg []byte) any
-	TypedAnswer(name string, arg []byte) any
-	TypedWatchMaps(f func(field string, key, value any, write bool))
-	TypedStoredCopy(value any) (any, error)
-	TypedRefused(value any) bool
-	TypedStateSaver() (fsm.Saver, error)
-	TypedTrial(e raft.Entry) (value string, stack []byte)
-	TypedOnPanic(f func(cmd []byte, value string, stack []byte))
-	TypedRefuseDuplicate(e raft.Entry) []byte
-	TypedStaleMaps() []string
-	Losses() []string
-}
+type typedMachine = bridge.Probe
 
 // typedWithin unwraps m until it finds a state machine of package typed. It returns nil if there is none.
 func typedWithin(m fsm.StateMachine) fsm.StateMachine {

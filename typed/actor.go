@@ -11,20 +11,22 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/eventlog"
+	"github.com/jraft-go/jraft/typed/internal/schema"
+	"github.com/jraft-go/jraft/typed/internal/store"
 )
 
 // actor runs the state machine's timers, event delivery and [Background] functions. To save compile time it is not
 // generic, and passes the user's state as an interface value.
 type actor struct {
-	app *registry
-	id  raft.PeerID // the member's ID; empty if no member runs the machine
-	// view calls f with the state locked for reading.
-	view func(f func(state any)) error
+	app   *registry
+	store readOnlyStore
+	gate  *schema.Gate
 
 	// feeds holds the application's event streams. Other state machines share them, so copy one before changing it.
 	feeds []*feed
 	// readers tracks the waiting long polls of each event stream.
-	readers []readers
+	readers []eventlog.Readers
 	// backlogs tracks the undelivered events of each event stream.
 	backlogs []backlog
 	// lacked describes the event consumers that appear in the state, but that this program has not registered with
@@ -33,14 +35,6 @@ type actor struct {
 	// refusing counts the requests to delete the group that are waiting for its outgoing events to be delivered. While
 	// it is positive, the leader rejects application commands.
 	refusing atomic.Int32
-
-	// conf holds parts of the last applied configuration, for use without a lock. It is never nil.
-	conf atomic.Pointer[configurationView]
-	// held is true while timers, event delivery and background work are suspended; see [Release]. Changing it requires
-	// the state's write lock.
-	held atomic.Bool
-	// restored is the log index at which a backup was last restored, or 0. It is guarded by the state's lock.
-	restored raft.Index
 
 	background backgroundWork
 
@@ -55,17 +49,23 @@ type actor struct {
 	changed chan struct{}
 }
 
-func (a *actor) init(app *registry, view func(func(state any)) error) {
-	a.app, a.view, a.feeds = app, view, app.feeds
-	a.readers, a.backlogs = make([]readers, len(app.feeds)), make([]backlog, len(app.feeds))
-	a.conf.Store(&configurationView{lowest: ownLevel})
+// readOnlyStore is the part of a [store.Store] that an actor may use. An actor changes the state only by proposing
+// commands.
+type readOnlyStore interface {
+	View(func(store.View)) error
+	Held() bool
+	Staged() bool
+}
+
+func (a *actor) init(app *registry, s readOnlyStore, gate *schema.Gate) {
+	a.app, a.store, a.gate, a.feeds = app, s, gate, app.feeds
+	a.readers, a.backlogs = make([]eventlog.Readers, len(app.feeds)), make([]backlog, len(app.feeds))
 }
 
 // leadership holds the background tasks that this member runs during one term as leader.
 type leadership struct {
-	end context.CancelFunc
-	// workers run the leader's background tasks, one task each.
-	workers []*worker
+	end   context.CancelFunc
+	tasks []*task
 }
 
 func (a *actor) group() string {
@@ -85,9 +85,6 @@ func (a *actor) now() time.Time {
 
 // SetGroupName implements bridge.Machine.
 func (a *actor) SetGroupName(name func() string) { a.name = name }
-
-// Attach implements bridge.Machine.
-func (a *actor) Attach(m bridge.Member) { a.member = &attached{m, m.Node().(*node.Node)} }
 
 // attached is the Raft member that runs a state machine.
 type attached struct {
@@ -113,10 +110,7 @@ func (a *actor) Lead(term raft.Term) {
 	ctx, end := context.WithCancel(a.member.Life())
 	l := &leadership{end: end}
 	for _, d := range duties {
-		w := &worker{member: a.member, term: term, ctx: ctx, name: d.name, warning: d.warning, rest: settle}
-		w.step = a.unlessHeld(w, d.begin(a, w))
-		context.AfterFunc(ctx, w.stop)
-		l.workers = append(l.workers, w)
+		l.tasks = append(l.tasks, a.newTask(ctx, d, term))
 	}
 	a.leading.Store(l)
 	a.wakeWorkers()
@@ -125,8 +119,8 @@ func (a *actor) Lead(term raft.Term) {
 // wakeWorkers makes the leader's background tasks check the state for new work. It does nothing on a follower.
 func (a *actor) wakeWorkers() {
 	if l := a.leading.Load(); l != nil {
-		for _, w := range l.workers {
-			w.wake()
+		for _, w := range l.tasks {
+			w.Wake()
 		}
 	}
 }
@@ -150,8 +144,8 @@ func (a *actor) workWarnings() (all []bridge.Warning) {
 	if l == nil {
 		return all
 	}
-	for _, w := range l.workers {
-		if text := w.trouble(); text != "" && w.ctx.Err() == nil {
+	for _, w := range l.tasks {
+		if text := w.Trouble(); text != "" {
 			all = append(all, bridge.Warning{Kind: w.warning, Text: text})
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/store"
+	"github.com/jraft-go/jraft/typed/internal/worker"
 )
 
 // Alarm registers a replicated timer: a command that the leader proposes when a deadline in the state has passed. The
@@ -50,8 +52,8 @@ func (app *registry) addAlarm(command *CommandOf[struct{}, struct{}], next func(
 		app.alarms = append(app.alarms, command)
 		app.duties = append(app.duties, duty{
 			name: fmt.Sprintf("the alarm %q", command.method.name), warning: warnAlarm,
-			begin: func(a *actor, w *worker) step {
-				return (&alarm{actor: a, worker: w, next: next, command: command}).step
+			begin: func(a *actor, w *task) worker.Step {
+				return (&alarm{actor: a, task: w, next: next, command: command}).step
 			},
 		})
 	})
@@ -61,7 +63,7 @@ func (app *registry) addAlarm(command *CommandOf[struct{}, struct{}], next func(
 // deadline again when it is applied.
 type alarm struct {
 	actor   *actor
-	worker  *worker
+	task    *task
 	next    func(state any) time.Time
 	command *CommandOf[struct{}, struct{}]
 
@@ -83,21 +85,21 @@ const recheck = time.Minute
 
 func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	var due time.Time
-	err := a.actor.view(func(s any) {
+	err := a.actor.store.View(func(v store.View) {
 		begun := time.Now()
-		due = a.next(s)
+		due = a.next(v.State)
 		// The user's function a.next runs under the state's lock, and so blocks commands. Pause nine times as long as
 		// it took, so that it holds the lock for only about 10% of the time.
-		a.worker.rest = min(max(settle, 9*time.Since(begun)), time.Second)
+		a.task.SetRest(min(max(worker.Settle, 9*time.Since(begun)), time.Second))
 	})
 	if err != nil {
 		return 0, err
 	}
 	if wait := due.Sub(a.actor.now()); due.IsZero() || wait > 0 {
 		a.busySince, a.rungFor = time.Time{}, time.Time{}
-		a.worker.caughtUp()
+		a.task.CaughtUp()
 		if due.IsZero() {
-			return untilChange, nil
+			return worker.UntilChange, nil
 		}
 		return min(wait, recheck), nil
 	}
@@ -107,8 +109,8 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	case due.Equal(a.rungFor):
 		pause = ringPause(time.Since(a.first))
 	// The deadline is recent, so there is no backlog. Pause briefly, so that one proposal can handle several deadlines.
-	case due.After(a.asked.Add(-settle)):
-		pause, a.busySince = settle, time.Time{}
+	case due.After(a.asked.Add(-worker.Settle)):
+		pause, a.busySince = worker.Settle, time.Time{}
 	}
 	pause -= time.Since(a.last)
 	if pause > 0 {
@@ -121,9 +123,9 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	if a.busySince.IsZero() {
 		a.busySince = time.Now()
 	}
-	a.worker.behind(time.Since(a.busySince), fmt.Sprintf("it has been due since %s; make sure that "+
+	a.task.Behind(time.Since(a.busySince), fmt.Sprintf("it has been due since %s; make sure that "+
 		"it handles what is due, and enough of that at a time", due.UTC().Format(time.RFC3339)))
-	err = apply(ctx, a.worker, a.command, struct{}{})
+	err = apply(ctx, a.task, a.command, struct{}{})
 	a.last = time.Now()
 	return 0, err
 }
@@ -132,8 +134,8 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 // The delay is short at first, because the handler may be doing a large job in parts. After a minute it grows, so that
 // a stuck handler can't flood the log.
 func ringPause(ringing time.Duration) time.Duration {
-	if ringing < tolerated {
-		return settle
+	if ringing < worker.Tolerated {
+		return worker.Settle
 	}
 	return time.Second
 }

@@ -12,6 +12,10 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/pack"
+	"github.com/jraft-go/jraft/typed/internal/schema"
+	"github.com/jraft-go/jraft/typed/internal/statetype"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // App is an application with the state S: its commands and queries. It holds no state itself, so
@@ -21,7 +25,7 @@ type App[S any] struct{ registry }
 // registry is the non-generic part of an [App].
 type registry struct {
 	options
-	state stateType
+	state *statetype.Type
 
 	mu sync.Mutex
 	// sealed is set when the first state machine is created. Nothing can be registered after that.
@@ -29,7 +33,8 @@ type registry struct {
 	version  uint32
 	commands map[string]*method
 	queries  map[string]*method
-	schemas  schemas
+	// catalog is set together with sealed.
+	catalog *schema.Catalog
 
 	// The following fields are modified only inside [registry.add], under mu, and never once a state machine exists.
 	alarms []*CommandOf[struct{}, struct{}]
@@ -37,7 +42,7 @@ type registry struct {
 	// duties lists the leader's background tasks, such as firing timers. The tasks of a [Feed] are kept separately, in
 	// [feed.duties].
 	duties     []duty
-	logs       []unfedLog
+	logs       []statetype.LogField
 	background []func(ctx context.Context, group string, n *node.Node)
 }
 
@@ -45,15 +50,17 @@ type registry struct {
 type method struct {
 	app  *registry
 	name string
+	// nameBytes is name, for use in a [wire.Envelope].
+	nameBytes []byte
 	// number is the index of this command or query among all those of the application, in order of registration.
 	number int
 	since  uint32
 	errors map[string]error // the sentinels declared with [Errors], keyed by text
 	// run calls the user's function, and returns the encoded reply. It fails only if arg can't be decoded. localTimes
-	// makes it decode wrappers of time.Time in the local zone, as older releases do; see [upgrades.followZones].
+	// makes it decode wrappers of time.Time in the local zone, as older releases do; see [schema.Group].LocalTimes.
 	run func(state any, e raft.Entry, arg []byte, localTimes bool) ([]byte, error)
 	// args and results encode the argument and the result.
-	args, results coder
+	args, results wire.Coder
 	// hasRandom is true if a command's argument has a field with the tag "random"; see [Key].
 	hasRandom bool
 
@@ -99,6 +106,16 @@ func New[S any](opts ...Option) *App[S] {
 	return a
 }
 
+func newStateType[S any](o *options) (*statetype.Type, error) {
+	given := statetype.Options{Codec: o.codec, Atomic: o.atomic}
+	if rebuild, _ := o.rebuild.(func(*S)); rebuild != nil {
+		given.Rebuild = func(s any) { rebuild(s.(*S)) }
+	} else if o.rebuild != nil {
+		return nil, fmt.Errorf("the function of Rebuild is a %T, not a %T", o.rebuild, rebuild)
+	}
+	return statetype.New(reflect.TypeFor[S](), given)
+}
+
 // NewMachine returns an empty state machine for node.Options.StateMachine. Each member needs a new one whenever it
 // starts. All commands and queries must be registered before the first call.
 //
@@ -109,16 +126,27 @@ func (a *App[S]) NewMachine() fsm.StateMachine { return a.newMachine() }
 func (r *registry) newMachine() fsm.StateMachine {
 	r.mu.Lock()
 	if !r.sealed {
-		r.schemas.orderings = r.state.orderings()
-		r.sealed, r.schemas.own = true, r.newSchema()
+		r.sealed, r.catalog = true, schema.NewCatalog(r.program())
 		r.addUnfedLogs()
 	}
 	r.mu.Unlock()
 	m := newMachine(r)
-	if r.state.digests {
+	if r.state.Digests() {
 		return digester{m}
 	}
 	return m
+}
+
+// program describes the registered commands and types.
+func (r *registry) program() schema.Program {
+	p := schema.Program{OwnCodec: r.codec != nil, Atomic: r.atomic, State: r.state, Commands: map[string]schema.Command{}}
+	for _, f := range r.feeds {
+		p.Feeds = append(p.Feeds, pack.Named{Name: f.name, Type: f.values, GoType: f.eventType})
+	}
+	for name, c := range r.commands {
+		p.Commands[name] = schema.Command{Since: c.since, Args: c.args}
+	}
+	return p
 }
 
 // Version returns the application's version, which is the highest number in any of its [Since] options. Use it for
@@ -186,24 +214,24 @@ func (r *registry) register(kind usage, m *method, opts []Option) error {
 // newMethod registers f with app as a command or a query, depending on kind. It wraps f in code that decodes the
 // argument and encodes the reply.
 func newMethod[S, A, R any](app *App[S], kind usage, name string, f func(*S, raft.Entry, A) (R, error), opts []Option) *method {
-	m := &method{name: name}
+	m := &method{name: name, nameBytes: []byte(name)}
 	m.run = func(state any, e raft.Entry, encoded []byte, localTimes bool) ([]byte, error) {
 		// Keep the argument and the result in one struct, so that they need only one heap allocation.
 		var call struct {
 			arg    A
 			result R
 		}
-		err := m.args.decode(encoded, &call.arg)
+		err := m.args.Decode(encoded, &call.arg)
 		if err != nil {
 			return nil, err
 		}
 		if localTimes {
-			m.args.packed.SetLocalTimes(&call.arg, true)
+			m.args.Packed.SetLocalTimes(&call.arg, true)
 		}
 		if call.result, err = f(state.(*S), e, call.arg); err != nil {
 			return m.refusalReply(err), nil
 		}
-		return resultReply(m.results, &call.result), nil
+		return wire.EncodeResult(m.results, &call.result), nil
 	}
 	app.addMethod(kind, m, reflect.TypeFor[A](), reflect.TypeFor[R](), opts)
 	return m
@@ -218,14 +246,14 @@ func (r *registry) addMethod(kind usage, m *method, arg, result reflect.Type, op
 		}
 	}
 	var err error
-	m.args, err = newCoder(arg, r.codec)
+	m.args, err = wire.NewCoder(arg, r.codec)
 	check("in the argument, ", err)
-	m.results, err = newCoder(result, r.codec)
+	m.results, err = wire.NewCoder(result, r.codec)
 	check("in the result, ", err)
 	if kind == forQuery {
-		m.shape = shapeOf(m.results.packed, result)
+		m.shape = shapeOf(m.results.Packed, result)
 	} else {
-		m.results.packed.WriteZeros()
+		m.results.Packed.WriteZeros()
 		m.hasRandom = hasRandomField(arg, map[reflect.Type]bool{})
 	}
 	check("", r.register(kind, m, opts))

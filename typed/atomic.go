@@ -1,12 +1,10 @@
 package typed
 
 import (
-	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/statetype"
 )
 
 // Atomic is an option of [New] that makes commands all-or-nothing: if a command returns an error, its changes are
@@ -29,57 +27,20 @@ func Atomic() Option {
 	}}
 }
 
-// atomicMark is a fake command name. A member adds it to its published list of commands to announce that it uses
-// [Atomic]. A header flag would not work: release 7 of this library would ignore the whole list.
-const atomicMark = "\xc1atomic"
-
-func (s *schema) isAtomic() bool { return s.outline.Has([]byte(atomicMark)) }
-
-// notAtomicError returns the error for an atomic command that is rejected because a member does not use [Atomic]. own
-// is true if that member runs the same program as the leader.
-func notAtomicError(own bool) error {
-	err := errors.New("the command is atomic, and the program lacks typed.Atomic")
-	if own {
-		return fmt.Errorf("%w: %w", raft.ErrVersion, err)
-	}
-	return err
-}
-
-// noteAtomicSupport records which members are known to run without [Atomic]. Any such member disables the rollback of
-// failed commands. Members that have not reported yet don't count, so that rollback works in a new group from the
-// start.
-func (m upgrades) noteAtomicSupport(c *raft.Configuration) {
-	if !m.app.atomic || m.id == "" {
-		return
-	}
-	var lacking []raft.PeerID
-	for _, noted := range c.Schemas {
-		if s := m.app.schemas.find(noted.Data); s != nil && !s.isAtomic() {
-			lacking = append(lacking, noted.Members...)
-		}
-	}
-	slices.Sort(lacking)
-	if lacking == nil {
-		m.notAtomic.Store(nil)
-	} else {
-		m.notAtomic.Store(&lacking)
-	}
-}
-
 // These are the health warnings about [Atomic]. See docs/FINDINGS.md.
 const (
 	warnNotAtomic = "not-atomic"
 	warnNotSmall  = "not-small"
 )
 
-func (m *store) atomicWarnings() (all []bridge.Warning) {
-	if lacking := m.notAtomic.Load(); lacking != nil {
+func (r *runner) atomicWarnings() (all []bridge.Warning) {
+	if lacking := r.gate.Group().NotAtomic; lacking != nil {
 		all = append(all, bridge.Warning{Kind: warnNotAtomic, Text: fmt.Sprintf("failed commands are not rolled back, "+
-			"because the program of %v lacks typed.Atomic; finish the upgrade, or remove members that are gone", *lacking)})
+			"because the program of %v lacks typed.Atomic; finish the upgrade, or remove members that are gone", lacking)})
 	}
-	if field := m.savepoint.grown.Load(); field != nil && m.app.atomic {
+	if field := r.savepoint.Oversized(); field != "" && r.app.atomic {
 		all = append(all, bridge.Warning{Kind: warnNotSmall, Text: fmt.Sprintf("%s has grown beyond %d MiB, and each "+
-			"command copies it; move the data into a typed.Map", field.path, maxSmallBytes>>20)})
+			"command copies it; move the data into a typed.Map", field, statetype.MaxSmallBytes>>20)})
 	}
 	return all
 }

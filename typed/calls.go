@@ -7,6 +7,7 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // callMeter counts and times the calls of commands and queries, for node.Metrics and to explain slow calls. It reads
@@ -26,7 +27,7 @@ type callMeter struct {
 }
 
 // CountIn implements bridge.Machine.
-func (m *store) CountIn(all *bridge.Calls) {
+func (m *machine) CountIn(all *bridge.Calls) {
 	methods := make([]bridge.Method, len(m.app.commands)+len(m.app.queries))
 	for name, command := range m.app.commands {
 		methods[command.number] = bridge.Method{Name: name}
@@ -68,7 +69,7 @@ func (c *callMeter) count(m *method, took time.Duration, reply []byte) {
 	counters.Nanoseconds.Add(int64(took))
 	if len(reply) == 0 {
 		counters.Panics.Add(1)
-	} else if reply[0] == replyRefusal {
+	} else if reply[0] == wire.ReplyRefusal {
 		counters.Refusals.Add(1)
 	}
 }
@@ -79,48 +80,12 @@ func (c *callMeter) countTrialPanic(m *method) {
 	}
 }
 
-// runCounted calls [store.run], and records the call in the metrics.
-func (m *store) runCounted(e *raft.Entry, c *envelope) ([]byte, error) {
-	command := m.app.commands[string(c.name)]
-	if command == nil {
-		return m.run(e, c)
-	}
-	begun := m.meter.commandBegun
-	slot := m.meter.begin(calltime.ByCommand, command, e.Index, begun)
-	reply, err := m.run(e, c)
-	m.meter.commandBegun = m.meter.now()
-	m.meter.uses.End(slot, m.meter.commandBegun)
-	// replyPanicked means that the command panicked on trial. It was counted there, so
-	// don't count it again.
-	if err == nil && reply[0] != replyPanicked {
-		m.meter.count(command, m.meter.commandBegun-begun, reply)
-	}
-	return reply, err
-}
-
-// runQuery calls the method of a query, counts the call, and returns when it ran. The caller holds m.mu.
-func (m *store) runQuery(q *method, state any, e raft.Entry, arg []byte) (reply []byte, ran calltime.Span, err error) {
-	ran.Begun = m.meter.now()
-	slot := m.meter.uses.BeginQuery(&q.name, ran.Begun)
-	defer func() {
-		ran.Ended = m.meter.now()
-		m.meter.uses.End(slot, ran.Ended)
-		// Count the call only if the query's method has run. A non-nil err means that the argument could not be
-		// decoded. An error of the disk is no panic of the query.
-		if err == nil && m.disk.Err() == nil {
-			m.meter.count(q, ran.Length(), reply)
-		}
-	}()
-	reply, err = q.run(state, e, arg, m.localTimes)
-	return reply, ran, err
-}
-
 // CommandName implements bridge.Machine.
-func (m printer) CommandName(cmd []byte) string {
-	c, err := decodeEnvelope(cmd)
+func (describer) CommandName(cmd []byte) string {
+	c, err := wire.DecodeEnvelope(cmd)
 	if err != nil {
 		return ""
 	}
 	// The name of a built-in command begins with a byte that is not text.
-	return string(bytes.TrimPrefix(c.name, []byte(commandMagic[:1])))
+	return string(bytes.TrimPrefix(c.Name, []byte(wire.OwnPrefix)))
 }

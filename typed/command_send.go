@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/store"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // This file has the non-generic implementation of [CommandOf]. Parameters named arg and result are pointers to the
@@ -23,40 +26,48 @@ func (m *method) doCommand(ctx context.Context, to Target, arg any, o DoOption, 
 	return err
 }
 
+// do builds the command's envelope, and sends it. The envelope stays decoded until [method.send] proposes it.
 func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result any) error {
-	cmd, err := m.encode(arg, o.key)
-	if err == nil && o.key != "" && m.hasRandom {
-		cmd, err = m.withRequestHash(cmd)
+	buffer := argumentBuffers.Get().(*argumentBuffer)
+	defer argumentBuffers.Put(buffer)
+	c, err := m.envelope(buffer[:0], arg, o.key)
+	if err == nil && c.Keyed && m.hasRandom {
+		err = m.addRequestHash(&c)
 	}
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = m.machineOf(n)
 	} else if r := routerOf(to); err == nil && r != nil {
 		// Forward the command without the flag for the [Atomic] option, which a leader on an older release can't
 		// decode. A newer leader sets the flag again itself.
-		cmd[flagsOffset] &^= flagAtomic
+		c.Atomic = false
 		err = m.checkRouter(r)
 	}
 	if err != nil {
 		return applying.fail(m, raft.NotAppended, "%w", err)
 	}
-	if o.key != "" {
-		return m.doOnce(ctx, to, cmd, o, result)
+	if c.Keyed {
+		return m.doOnce(ctx, to, c, o, result)
 	}
 	if bridge.IsRetry(ctx) {
 		return applying.fail(m, raft.Unknown, "%w", bridge.ErrKeyIgnored)
 	}
-	return m.attempt(ctx, to, cmd, o, result)
+	return m.attempt(ctx, to, c, o, result)
 }
 
-func (m *method) attempt(ctx context.Context, to Target, cmd []byte, o DoOption, result any) error {
+// argumentBuffer holds an encoded argument during a call, unless the argument is larger. No log entry refers to it.
+type argumentBuffer [1024]byte
+
+var argumentBuffers = sync.Pool{New: func() any { return new(argumentBuffer) }}
+
+func (m *method) attempt(ctx context.Context, to Target, c wire.Envelope, o DoOption, result any) error {
 	if o.expires != 0 {
-		return m.attemptExpiring(ctx, to, cmd, o, result)
+		return m.attemptExpiring(ctx, to, c, o, result)
 	}
-	return m.send(ctx, to, cmd, o, result)
+	return m.send(ctx, to, c, o, result)
 }
 
-// send proposes the encoded command once.
-func (m *method) send(ctx context.Context, to Target, cmd []byte, o DoOption, result any) error {
+// send encodes the command, and proposes it.
+func (m *method) send(ctx context.Context, to Target, c wire.Envelope, o DoOption, result any) error {
 	var gate []node.ApplyOption
 	if m.since > 0 {
 		gate = append(gate, node.NeedsVersion(m.since))
@@ -64,11 +75,12 @@ func (m *method) send(ctx context.Context, to Target, cmd []byte, o DoOption, re
 	if o.term != 0 {
 		gate = append(gate, node.ExpectTerm(o.term))
 	}
-	r, err := to.Apply(ctx, cmd, gate...)
-	if err != nil {
-		if plain := withoutRequestHash(cmd, err); plain != nil {
-			r, err = to.Apply(ctx, plain, gate...)
-		}
+	r, err := to.Apply(ctx, c.Encode(), gate...)
+	if c.HasRequest && isTooNew(err) {
+		// Without the request's hash, the random fields count like any others. So a retry may fail with
+		// [ErrKeyReused], but is never applied twice.
+		c.HasRequest = false
+		r, err = to.Apply(ctx, c.Encode(), gate...)
 	}
 	if err != nil {
 		return err
@@ -79,25 +91,31 @@ func (m *method) send(ctx context.Context, to Target, cmd []byte, o DoOption, re
 	return m.decodeValue(r.Value, result)
 }
 
+// isTooNew reports whether a command was rejected because a member (ErrVersion) or the leader (ErrFormat) may be too
+// old to decode it.
+func isTooNew(err error) bool {
+	return (errors.Is(err, raft.ErrVersion) || errors.Is(err, raft.ErrFormat)) && raft.OutcomeOf(err) == raft.NotAppended
+}
+
 // doOnce sends a command that has an idempotency key, and retries while its outcome is unknown. The key ensures that
 // the command is applied only once.
-func (m *method) doOnce(ctx context.Context, to Target, cmd []byte, o DoOption, result any) error {
+func (m *method) doOnce(ctx context.Context, to Target, c wire.Envelope, o DoOption, result any) error {
 	begun, unanswered := time.Now(), unanswered
 	if routerOf(to) != nil {
 		unanswered = unansweredByGroup
 	}
-	err := m.attempt(ctx, to, cmd, o, result)
+	err := m.attempt(ctx, to, c, o, result)
 	if !unanswered(err) {
 		return err
 	}
 	// Stop retrying well before the idempotency key expires, or the command could be applied twice.
-	ctx, cancel := context.WithDeadline(ctx, begun.Add(m.app.limits.keepFor()/2))
+	ctx, cancel := context.WithDeadline(ctx, begun.Add(m.app.limits.KeepFor()/2))
 	defer cancel()
 	earlier := raft.OutcomeOf(err)
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		select {
 		case <-time.After(pause):
-			err = m.attempt(ctx, to, cmd, o, result)
+			err = m.attempt(ctx, to, c, o, result)
 		case <-ctx.Done():
 			return withOutcome(err, earlier, ctx.Err())
 		}
@@ -148,11 +166,11 @@ func withOutcome(err error, earlier raft.Outcome, ended error) error {
 }
 
 // machineOf returns the state machine of n. It fails if n does not run the [App] with which m was registered.
-func (m *method) machineOf(n *node.Node) (local, error) {
+func (m *method) machineOf(n *node.Node) (*machine, error) {
 	if n == nil {
 		return nil, fmt.Errorf("%w: the member is nil", raft.ErrStopped)
 	}
-	if l := localOf(n.StateMachine()); l != nil && l.registry() == m.app {
+	if l := localOf(n.StateMachine()); l != nil && l.app == m.app {
 		return l, nil
 	}
 	if n.StateMachine() == nil {
@@ -163,47 +181,46 @@ func (m *method) machineOf(n *node.Node) (local, error) {
 		n.StateMachine())
 }
 
-func (m *method) encode(arg any, key string) (cmd []byte, err error) {
+// envelope returns a call of the command. It appends the encoded argument to buffer, which must be empty.
+func (m *method) envelope(buffer []byte, arg any, key string) (c wire.Envelope, err error) {
 	app := m.app
-	e := envelope{ownCodec: app.codec != nil, atomic: app.atomic, since: uint64(m.since),
-		name: []byte(m.name), limits: app.limits}
+	c = wire.Envelope{OwnCodec: app.codec != nil, Atomic: app.atomic, Since: uint64(m.since), Name: m.nameBytes, Limits: app.limits}
 	if key != "" {
-		e.keyed, e.key = true, hashOf([]byte(key))
+		c.Keyed, c.Key = true, wire.HashOf([]byte(key))
 	}
-	head := e.append(make([]byte, 0, 256))
-	if cmd, err = m.args.appendWhole(head, arg); err == nil {
+	if c.Arg, err = m.args.AppendWhole(buffer, arg); err == nil {
 		// Check that the argument can be decoded again. Once in the log, an undecodable argument would stop every
 		// member.
-		err = m.args.check(cmd[len(head):])
+		err = m.args.Check(c.Arg)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", bridge.ErrArgument, err)
+		return c, fmt.Errorf("%w: %w", bridge.ErrArgument, err)
 	}
-	return cmd, nil
+	return c, nil
 }
 
 // mustEncode is the non-generic implementation of [CommandOf.Encode].
 func (m *method) mustEncode(arg any, o DoOption) []byte {
-	cmd, err := m.encode(arg, o.key)
+	c, err := m.envelope(make([]byte, 0, 256), arg, o.key)
 	if o.term != 0 || o.index != nil {
 		err = errors.New("ExpectTerm and IndexTo are options of Do; Encode takes only Key")
 	}
 	if err != nil {
 		panic(fmt.Sprintf("typed: %q: %v", m.name, err))
 	}
-	return cmd
+	return c.Encode()
 }
 
 // decodeCommand is the non-generic implementation of [CommandOf.Decode].
 func (m *method) decodeCommand(cmd []byte, arg any) (ok bool) {
-	e, err := decodeEnvelope(cmd)
-	return err == nil && string(e.name) == m.name && e.refusal == nil && m.args.decode(e.arg, arg) == nil
+	e, err := wire.DecodeEnvelope(cmd)
+	return err == nil && string(e.Name) == m.name && e.Refusal == nil && m.args.Decode(e.Arg, arg) == nil
 }
 
 // decodeValue is the non-generic implementation of [CommandOf.Result].
 func (m *method) decodeValue(value, result any) error {
-	if value == errEnded {
-		return applying.fail(m, raft.NotAppended, "%w", errEnded)
+	if value == store.ErrEnded {
+		return applying.fail(m, raft.NotAppended, "%w", store.ErrEnded)
 	}
 	reply, _ := value.([]byte)
 	return decodeReply(applying, m, m.results, reply, result)

@@ -3,53 +3,53 @@ package typed
 import (
 	"errors"
 	"reflect"
+
+	"github.com/jraft-go/jraft/typed/internal/pack"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
-// The methods in this file let package rafttest inspect a state machine. It reaches them through a type assertion.
+// describer implements the methods of bridge.Machine and bridge.Probe that depend only on the application, and not on
+// a member's state.
+type describer struct{ app *registry }
 
-// TypedVersion returns [App.Version].
-func (m probe) TypedVersion() uint32 { return m.app.highestVersion() }
+// TypedVersion implements bridge.Probe.
+func (m describer) TypedVersion() uint32 { return m.app.highestVersion() }
 
-// TypedRelease returns a value that is the same for all state machines of one [App], and differs for any other.
-func (m probe) TypedRelease() any { return m.app }
+// TypedRelease implements bridge.Probe.
+func (m describer) TypedRelease() any { return m.app }
 
-// TypedState returns a pointer to the application's state.
-func (m probe) TypedState() any { return m.state }
-
-// TypedAlarms returns the command that each timer ([Alarm]) proposes when it fires. Simulations run no timers, and
-// propose these commands directly.
-func (m probe) TypedAlarms() (commands [][]byte) {
+// TypedAlarms implements bridge.Probe.
+func (m describer) TypedAlarms() (commands [][]byte) {
 	for _, a := range m.app.alarms {
 		commands = append(commands, a.Encode(struct{}{}))
 	}
 	return commands
 }
 
-// TypedCommand decodes cmd into its name, its argument and the hash of its idempotency key, if it has one. The name is
-// empty if the command is unknown.
-func (m probe) TypedCommand(cmd []byte) (name string, arg any, key []byte) {
+// TypedCommand implements bridge.Probe.
+func (m describer) TypedCommand(cmd []byte) (name string, arg any, key []byte) {
 	c, command := m.lookUp(cmd)
 	if command == nil {
 		return "", nil, nil
 	}
-	if c.keyed {
-		key = c.key[:]
+	if c.Keyed {
+		key = c.Key[:]
 	}
-	return command.name, command.args.decodeAny(c.arg), key
+	return command.name, command.args.DecodeAny(c.Arg), key
 }
 
-// TypedWithoutKey returns cmd with its idempotency key removed, or nil if cmd has no such key.
-func (m probe) TypedWithoutKey(cmd []byte) []byte {
-	c, err := decodeEnvelope(cmd)
-	if err != nil || !c.keyed {
+// TypedWithoutKey implements bridge.Probe.
+func (m describer) TypedWithoutKey(cmd []byte) []byte {
+	c, err := wire.DecodeEnvelope(cmd)
+	if err != nil || !c.Keyed {
 		return nil
 	}
-	c.keyed = false
-	return c.append(nil)
+	c.Keyed = false
+	return c.Encode()
 }
 
-// TypedResult decodes a value that Apply has returned for cmd into a result or an error.
-func (m probe) TypedResult(cmd []byte, value any) any {
+// TypedResult implements bridge.Probe.
+func (m describer) TypedResult(cmd []byte, value any) any {
 	_, command := m.lookUp(cmd)
 	reply, _ := value.([]byte)
 	if command == nil || len(reply) == 0 {
@@ -58,29 +58,16 @@ func (m probe) TypedResult(cmd []byte, value any) any {
 	return command.anyReply(applying, reply)
 }
 
-// TypedOnQuery lets package rafttest observe queries: f is called with the name and the encoded argument of each. Call
-// it before the member starts.
-func (m probe) TypedOnQuery(f func(name string, arg []byte)) { m.onQuery = f }
-
-// TypedQueryArgument decodes arg, the encoded argument of the named query.
-func (m probe) TypedQueryArgument(name string, arg []byte) any {
-	return m.app.queries[name].args.decodeAny(arg)
-}
-
-// TypedAnswer runs a query, and returns its result or its error.
-func (m probe) TypedAnswer(name string, arg []byte) any {
-	reply, _, err := m.query(m.app.queries[name], arg)
-	if err != nil {
-		return errors.New(err.Error())
-	}
-	return m.app.queries[name].anyReply(querying, reply)
+// TypedQueryArgument implements bridge.Probe.
+func (m describer) TypedQueryArgument(name string, arg []byte) any {
+	return m.app.queries[name].args.DecodeAny(arg)
 }
 
 func (m *method) anyReply(op operation, reply []byte) any {
-	if reply[0] == replyResult {
+	if reply[0] == wire.ReplyResult {
 		// The reply may be that of a later release, with fields that this one lacks.
-		result := reflect.New(m.results.goType)
-		if m.results.decodeResult(reply[1:], result.Interface()) != nil {
+		result := reflect.New(m.results.GoType)
+		if m.results.DecodeResult(reply[1:], result.Interface()) != nil {
 			return reply[1:]
 		}
 		return result.Elem().Interface()
@@ -89,10 +76,19 @@ func (m *method) anyReply(op operation, reply []byte) any {
 	return errors.New(err.Error())
 }
 
-func (m *store) lookUp(cmd []byte) (envelope, *method) {
-	c, err := decodeEnvelope(cmd)
+func (m describer) lookUp(cmd []byte) (wire.Envelope, *method) {
+	c, err := wire.DecodeEnvelope(cmd)
 	if err != nil {
 		return c, nil
 	}
-	return c, m.app.commands[string(c.name)]
+	return c, m.app.commands[string(c.Name)]
+}
+
+// TypedStoredCopy implements bridge.Probe.
+func (m describer) TypedStoredCopy(value any) (any, error) { return pack.StoredCopy(value) }
+
+// TypedRefused implements bridge.Probe.
+func (m describer) TypedRefused(value any) bool {
+	reply, _ := value.([]byte)
+	return len(reply) > 0 && reply[0] == wire.ReplyRefusal
 }

@@ -3,22 +3,21 @@ package typed
 import (
 	"fmt"
 	"reflect"
-	"regexp"
 	"strconv"
 
 	"github.com/jraft-go/jraft/typed/internal/pack"
+	"github.com/jraft-go/jraft/typed/internal/statetype"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
-// TypedSchema lists the application's types and settings for the compatibility check of rafttest.Schema. For example,
-// it may map "state.Jobs.ID" to "uint64". A "!" after the type means that commands encode the field even when it is
-// zero.
-func (m probe) TypedSchema() map[string]string {
+// TypedSchema implements bridge.Probe.
+func (m describer) TypedSchema() map[string]string {
 	app := m.app
 	l := listing{values: map[string]string{}, ownCodec: app.codec != nil}
 	l.values["version"] = fmt.Sprint(app.highestVersion())
 	l.values["codec"] = codecText(app.codec)
 	l.values["snapshots"] = "typed"
-	if app.state.savesItself {
+	if app.state.SavesItself() {
 		l.values["snapshots"] = "own"
 	}
 	// Write no "atomic" entry when the option is off, so that users' golden files from before the option existed still
@@ -26,11 +25,11 @@ func (m probe) TypedSchema() map[string]string {
 	if app.atomic {
 		l.values["atomic"] = "yes"
 	}
-	l.addType("state", app.state.goType)
-	for _, o := range app.schemas.orderings {
-		l.values[o.name] = o.definition
-		if o.unique {
-			l.values[o.name] = "unique, " + o.definition
+	l.addType("state", app.state.GoType())
+	for _, o := range app.state.Orderings() {
+		l.values[o.Name] = o.Definition
+		if o.Unique {
+			l.values[o.Name] = "unique, " + o.Definition
 		}
 	}
 	for _, f := range app.feeds {
@@ -40,10 +39,10 @@ func (m probe) TypedSchema() map[string]string {
 		"command": app.commands, "query": app.queries,
 	} {
 		for name, method := range methods {
-			path := kind + " " + quoteUnlessPlain(name)
+			path := kind + " " + statetype.QuoteUnlessPlain(name)
 			l.values[path] = fmt.Sprint("since ", method.since)
-			l.addType(path+" argument", method.args.goType)
-			l.addType(path+" result", method.results.goType)
+			l.addType(path+" argument", method.args.GoType)
+			l.addType(path+" result", method.results.GoType)
 			for text := range method.errors {
 				l.values["error "+strconv.Quote(text)] = "declared"
 			}
@@ -54,20 +53,20 @@ func (m probe) TypedSchema() map[string]string {
 
 // codecText describes the application's codec for rafttest.Schema. A custom codec has no name, so it is identified by
 // the bytes that it produces for a fixed sample value.
-func codecText(own *ownCodec) (text string) {
+func codecText(own *wire.Codec) (text string) {
 	if own == nil {
 		return "MessagePack"
 	}
 	// Ignore a panic: a custom codec may accept only certain types, and not the sample struct below.
 	defer func() { _ = recover() }()
 	text = "own"
-	if sample, err := own.marshal(&struct{ A uint8 }{1}); err == nil {
+	if sample, err := own.Marshal(&struct{ A uint8 }{1}); err == nil {
 		text = fmt.Sprintf("own, which writes {A 1} as %q", sample)
 	}
 	return text
 }
 
-// listing collects the textual descriptions of an application's types that [probe.TypedSchema] returns.
+// listing collects the textual descriptions of an application's types that [describer.TypedSchema] returns.
 type listing struct {
 	values   map[string]string
 	ownCodec bool
@@ -105,7 +104,7 @@ func (l listing) typeText(path string, s *pack.Shape) string {
 		return fmt.Sprintf("recursive(%d)", s.Up)
 	case pack.KindStruct:
 		for _, f := range s.Fields {
-			at := path + "." + quoteUnlessPlain(f.Name)
+			at := path + "." + statetype.QuoteUnlessPlain(f.Name)
 			l.values[at] = l.typeText(at, f.Shape)
 			if l.ownCodec && f.Tag != "" {
 				// Include the struct tag, because a custom codec may take the field's stored name from it.
@@ -117,13 +116,4 @@ func (l listing) typeText(path string, s *pack.Shape) string {
 		}
 	}
 	return string(s.Kind)
-}
-
-var plainName = regexp.MustCompile(`^[\w/-]+$`)
-
-func quoteUnlessPlain(name string) string {
-	if plainName.MatchString(name) {
-		return name
-	}
-	return strconv.Quote(name)
 }

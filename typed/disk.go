@@ -1,18 +1,16 @@
 package typed
 
 import (
-	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/btree"
+	"github.com/jraft-go/jraft/typed/internal/checkpoint"
 )
 
 // This file opens and closes the store of a member that keeps its Maps on disk. The design is in
@@ -22,11 +20,10 @@ var errNoMaps = errors.New("typed: a state with the option Codec or its own meth
 	"nothing of it could be on disk: leave Options.State unset")
 
 // OpenState implements bridge.Machine.
-func (m checkpoints) OpenState(life context.Context, engine kv.Engine, o kv.Options) error {
-	if m.app.state.savesItself || m.app.codec != nil {
+func (m *machine) OpenState(life context.Context, engine kv.Engine, o kv.Options) error {
+	if m.app.state.SavesItself() || m.app.codec != nil {
 		return bridge.Setting(errNoMaps)
 	}
-	m.schedule = newCheckpointSchedule(engine, o.Logger)
 	err := m.open(life, engine, o)
 	// The engine confirms damage at the next opening, and then starts afresh at the one after that.
 	for attempt := 0; attempt < 2 && errors.Is(err, raft.ErrCorrupt) && o.CopyOf == ""; attempt++ {
@@ -38,22 +35,24 @@ func (m checkpoints) OpenState(life context.Context, engine kv.Engine, o kv.Opti
 		return fmt.Errorf("typed: open the state in %s: %w", o.Dir, err)
 	}
 	if o.Failed != nil {
-		m.disk.OnFail(o.Failed)
+		m.store.Disk().OnFail(o.Failed)
 	}
 	return nil
 }
 
-func (m checkpoints) open(life context.Context, engine kv.Engine, o kv.Options) error {
+func (m *machine) open(life context.Context, engine kv.Engine, o kv.Options) error {
 	disk, root, err := btree.OpenDisk(life, engine, o)
 	if err != nil {
 		return err
 	}
-	m.disk = disk
+	m.store.SetDisk(disk)
+	m.checkpoints = checkpoint.NewWriter(checkpointSource{m.app, m.store, m.gate, &m.snapshots}, disk, engine, o.Logger)
 	if root != nil {
 		err = m.resume(root, o.Logger)
 	}
 	if err != nil {
-		m.disk = nil
+		m.store.SetDisk(nil)
+		m.checkpoints = nil
 		// The first error is the one that matters.
 		_ = disk.Close()
 	}
@@ -62,76 +61,55 @@ func (m checkpoints) open(life context.Context, engine kv.Engine, o kv.Options) 
 
 // resume continues with the state of the store's last checkpoint.
 //
-// If a [canary] has written that checkpoint and this program can't use it, the member starts as if it had lost its
+// If a [schema.Canary] has written that checkpoint and this program can't use it, the member starts as if it had lost its
 // state. The checkpoint stays in effect until the member has got as far again, in case it is the last copy.
-func (m checkpoints) resume(root []byte, log *slog.Logger) error {
-	head, err := decodeCheckpointHead(root)
+func (m *machine) resume(root []byte, log *slog.Logger) error {
+	head, err := checkpoint.DecodeHead(root)
 	if err != nil {
 		return err
 	}
-	m.schedule.life = head.life
+	m.storedLife = head.Life
 	var loaded *loadedState
 	unusable := errors.New("it is of a release that has removed a field")
-	if head.canary.onlyFor == "" || head.canary.onlyFor == m.app.schemas.own.id() {
-		if err := m.disk.Guard(func() { loaded, unusable = m.readCheckpoint() }); err != nil {
+	if head.Canary.IsCompleteFor(m.app.catalog) {
+		if err := m.store.Disk().Guard(func() { loaded, unusable = m.newLoader().readCheckpoint() }); err != nil {
 			return err
 		}
 	}
 	switch {
 	case unusable == nil:
-		m.schedule.resumed, m.schedule.canary = head.applied, head.canary
-		snapshots(m).install(loaded, head.applied, head.restored)
-	case head.canary.is:
-		m.schedule.floor = head.applied
+		m.checkpoints.Resume(head)
+		m.install(loaded, head.Applied, head.Restored)
+	case head.Canary.Is:
+		m.checkpoints.Preserve(head)
 		log.Warn("typed: this program can't use the state that a canary has left on disk, so it gets the state from a "+
-			"snapshot, the log or the leader", "index", uint64(head.applied), "error", unusable)
+			"snapshot, the log or the leader", "index", uint64(head.Applied), "error", unusable)
 	default:
 		return fmt.Errorf("%w: this program can't read it: %w; keep the data, and run a release that can", raft.ErrFormat, unusable)
 	}
 	return nil
 }
 
-func (m checkpoints) readCheckpoint() (_ *loadedState, err error) {
-	l, r := &loadedState{state: m.app.state.zero(), begun: time.Now()}, bufio.NewReader(m.disk.Stream())
-	if l.flags, l.keys, err = readHead(r); err != nil {
-		return nil, err
-	}
-	if err := m.app.state.packed.DecodeCheckpoint(m.disk, r, l.state); err != nil {
-		return nil, err
-	}
-	m.app.state.makeMaps(l.state)
-	m.app.state.finishLoading(l.state, false)
-	return l, nil
-}
-
 // CloseState implements bridge.Machine. It writes no last checkpoint, so each start recovers as it would after a crash.
-func (m checkpoints) CloseState() error {
-	if m.disk == nil || m.closed.Load() {
-		return nil
-	}
-	if last := m.schedule.last; last != nil {
-		<-last.done
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.closed.Store(true)
-	return m.disk.Close()
+func (m *machine) CloseState() error {
+	m.checkpoints.Wait()
+	return m.store.Close()
 }
 
 // Durable implements bridge.Machine.
-func (m checkpoints) Durable() bridge.Durable {
-	if m.disk == nil {
+func (m *machine) Durable() bridge.Durable {
+	if m.store.Disk() == nil {
 		return nil
 	}
-	return durable(m)
+	return durable{m.store, m.checkpoints, &m.inspections, m.storedLife}
 }
 
 // Progress implements bridge.Machine.
-func (m checkpoints) Progress() uint64 {
-	if m.disk == nil {
+func (m *machine) Progress() uint64 {
+	if m.store.Disk() == nil {
 		return 0
 	}
-	return m.disk.Progress()
+	return m.store.Disk().Progress()
 }
 
 // These are the health warnings about a state on disk. See docs/FINDINGS.md.
@@ -140,52 +118,17 @@ const (
 	warnNoSnapshot = "no-snapshot"
 )
 
-func (m *store) diskWarnings() (all []bridge.Warning) {
-	if m.disk != nil && (durable{m}).IsFull() {
-		all = append(all, bridge.Warning{Kind: warnStateWaits, Text: fmt.Sprintf("the state of %s waits for room on its "+
-			"disk, and that disk counts as full meanwhile; enlarge it", m.id)})
+func (m *machine) diskWarnings() (all []bridge.Warning) {
+	if m.checkpoints == nil {
+		return nil
 	}
-	if err := m.unwritable.Load(); err != nil {
+	if m.store.IsFull() {
+		all = append(all, bridge.Warning{Kind: warnStateWaits, Text: fmt.Sprintf("the state of %s waits for room on its "+
+			"disk, and that disk counts as full meanwhile; enlarge it", m.gate.ID())})
+	}
+	if err := m.checkpoints.Unwritable(); err != nil {
 		all = append(all, bridge.Warning{Kind: warnNoSnapshot, Text: fmt.Sprintf("the state of %s can't be written to its "+
-			"disk, so its snapshots fail, and its memory and its log grow: %v", m.id, *err)})
+			"disk, so its snapshots fail, and its memory and its log grow: %v", m.gate.ID(), err)})
 	}
 	return all
-}
-
-// checkpointHead holds what a checkpoint stores in addition to the content of a snapshot.
-type checkpointHead struct {
-	// applied is the index of the last entry in the state.
-	applied raft.Index
-	// restored is the index at which a backup was last restored, or 0.
-	restored raft.Index
-	canary   canary
-	// life is the group's random ID (raft.Configuration.Life), or 0 if it had none.
-	life uint64
-}
-
-func (h checkpointHead) encode() []byte {
-	b := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(h.applied)), uint64(h.restored))
-	b = appendBytes(append(b, flag(h.canary.is, 1)), h.canary.onlyFor)
-	if h.life != 0 {
-		b = binary.AppendUvarint(b, h.life)
-	}
-	return b
-}
-
-func decodeCheckpointHead(b []byte) (checkpointHead, error) {
-	r := fields{rest: b}
-	h := checkpointHead{raft.Index(r.number()), raft.Index(r.number()), canary{r.number() != 0, string(r.bytes())}, 0}
-	if len(r.rest) > 0 {
-		h.life = r.number()
-	}
-	if r.short || len(r.rest) > 0 {
-		return h, fmt.Errorf("%w: the head of its checkpoint can't be read", raft.ErrFormat)
-	}
-	return h, nil
-}
-
-// id is equal for two programs that have the same commands and types.
-func (s *schema) id() string {
-	sum := hashOf([]byte(s.data))
-	return string(sum[:])
 }

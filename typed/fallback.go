@@ -8,6 +8,7 @@ import (
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // Fallback lets a [Command] replace an old one without downtime. Until the group has reached the version of the
@@ -31,16 +32,16 @@ func Fallback[A, R, OldA, OldR any](
 		if old == nil || argument == nil || result == nil || o.fallback != nil {
 			return errors.New("it needs one command and two functions, and may be given once")
 		}
-		args, err := newCoder(reflect.TypeFor[A](), old.method.app.codec)
+		args, err := wire.NewCoder(reflect.TypeFor[A](), old.method.app.codec)
 		if err != nil {
 			return err
 		}
-		results, err := newCoder(reflect.TypeFor[R](), old.method.app.codec)
+		results, err := wire.NewCoder(reflect.TypeFor[R](), old.method.app.codec)
 		if err != nil {
 			return err
 		}
 		o.replaces = append(o.replaces, predecessor{
-			method: old.method, from: args.goType, convert: recode(args, old.method.args, argument),
+			method: old.method, from: args.GoType, convert: recode(args, old.method.args, argument),
 			convertResult: recode(old.method.results, results, func(r OldR) (R, bool) { return result(r), true }),
 		})
 		send := func(ctx context.Context, to Target, arg any, o DoOption, converted any) (sent bool, err error) {
@@ -54,7 +55,7 @@ func Fallback[A, R, OldA, OldR any](
 			}
 			return true, err
 		}
-		o.fallback = &fallback{args.goType, results.goType, send}
+		o.fallback = &fallback{args.GoType, results.GoType, send}
 		return nil
 	}}
 }
@@ -68,9 +69,9 @@ type fallback struct {
 }
 
 func (m *method) setFallback(f *fallback) error {
-	if f != nil && (f.argType != m.args.goType || f.resultType != m.results.goType) {
+	if f != nil && (f.argType != m.args.GoType || f.resultType != m.results.GoType) {
 		return fmt.Errorf("the functions of Fallback take a %v and return a %v, but the command takes a %v and returns a %v",
-			f.argType, f.resultType, m.args.goType, m.results.goType)
+			f.argType, f.resultType, m.args.GoType, m.results.GoType)
 	}
 	if f != nil && m.since == 0 {
 		return errors.New("a command with a Fallback needs the option Since")

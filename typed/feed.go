@@ -10,9 +10,10 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/eventlog"
 	"github.com/jraft-go/jraft/typed/internal/pack"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // ErrCursor means that a [Feed] can't continue from a cursor without a gap. Either the events after the cursor were
@@ -57,8 +58,8 @@ type feed struct {
 	name       string
 	eventType  reflect.Type
 	values     *pack.Type
-	log        func(state any) *eventLog
-	answers    coder
+	log        func(state any) *eventlog.Log
+	answers    wire.Coder
 	receipt    *CommandOf[receipt, struct{}]
 	deliveries []destination
 }
@@ -75,7 +76,7 @@ type feed struct {
 // Feed panics if T would not survive encoding, if the name or the Log is taken, or if the
 // application has a [Codec].
 func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Option) *FeedOf[T] {
-	state := app.state.empty().(*S)
+	state := app.state.Empty().(*S)
 	values, err := eventType[T]()
 	if app.codec != nil {
 		err = errors.New("it needs the default codec")
@@ -92,7 +93,7 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 		panic(fmt.Sprintf("typed.Feed %q: %v", name, err))
 	}
 	f := &feed{name: name, eventType: reflect.TypeFor[T](), values: values.packed}
-	f.log = func(s any) *eventLog { return &log(s.(*S)).events }
+	f.log = func(s any) *eventlog.Log { return &log(s.(*S)).events }
 	f.receipt = Command(app, "feed/"+name, func(s *S, _ raft.Entry, r receipt) (struct{}, error) {
 		r.apply(f.log(s))
 		return struct{}{}, nil
@@ -103,7 +104,7 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 		return polled{}, errors.ErrUnsupported
 	}, Errors(ErrCursor))
 	// Ignore the error, because pollAnswer is a fixed type that can always be encoded.
-	f.answers, _ = newCoder(reflect.TypeFor[pollAnswer](), nil)
+	f.answers, _ = wire.NewCoder(reflect.TypeFor[pollAnswer](), nil)
 	// Ignore the error. app.add fails only if registration is closed, and in that case the calls above have already
 	// panicked.
 	_ = app.add(func() {
@@ -258,11 +259,8 @@ func (f *FeedOf[T]) WithDelivery(
 ) func() fsm.StateMachine {
 	return func() fsm.StateMachine {
 		sm := newMachine()
-		m := bridge.Find[interface {
-			registry() *registry
-			setDelivery(feed int, d destination)
-		}](sm)
-		if m == nil || m.registry() != f.poll.method.app {
+		m := localOf(sm)
+		if m == nil || m.app != f.poll.method.app {
 			panic(fmt.Sprintf("typed: WithDelivery %q of the feed %q: the state machine, a %T, is not from NewMachine of "+
 				"the feed's App", name, f.name, sm))
 		}

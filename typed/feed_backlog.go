@@ -9,6 +9,8 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/eventlog"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // ErrUndelivered means that a group was not deleted, because it has events that [FeedOf.Deliver] has not sent yet, or
@@ -40,16 +42,16 @@ type lackedDeliveries struct {
 
 // add records the consumers of l that this binary has not registered. Like append, it accepts a nil d and returns the
 // result.
-func (d *lackedDeliveries) add(l *eventLog, known []destination) *lackedDeliveries {
-	for _, p := range l.deliveries {
-		if indexOfDelivery(known, p.name) >= 0 {
+func (d *lackedDeliveries) add(l *eventlog.Log, known []destination) *lackedDeliveries {
+	for name, events := range l.Consumers {
+		if indexOfDelivery(known, name) >= 0 {
 			continue
 		}
 		if d == nil {
 			d = &lackedDeliveries{}
 		}
-		if events := l.count() - p.count; events > 0 {
-			d.names, d.waiting = append(d.names, p.name), d.waiting+events
+		if events > 0 {
+			d.names, d.waiting = append(d.names, name), d.waiting+events
 		}
 	}
 	return d
@@ -62,7 +64,7 @@ func (a *actor) noteAppends(state any, command *method, entry raft.Index) {
 		if len(f.deliveries) == 0 {
 			continue
 		}
-		if events := f.log(state).events; len(events) > 0 && events[len(events)-1].index == entry {
+		if f.log(state).EndsWith(entry) {
 			if _, known := a.backlogs[i].appenders.Load(command); !known {
 				a.backlogs[i].appenders.Store(command, nil)
 			}
@@ -76,24 +78,24 @@ func (a *actor) feedsChanged(state any) {
 	var lacked *lackedDeliveries
 	for i, f := range a.feeds {
 		l := f.log(state)
-		a.readers[i].notify(l)
+		a.readers[i].Notify(l)
 		lacked = lacked.add(l, f.deliveries)
 		var waiting uint64
 		var full *error
 		for _, d := range f.deliveries {
-			p, _ := l.progressOf(d.name)
-			waiting += l.count() - p.count
+			b := l.Backlog(d.name)
+			waiting += b.Events
 			// Reject further events once the backlog is full, except in a simulation (a.member is nil), where it would
 			// never shrink.
-			if l.backlogShare(p) >= 1 && a.member != nil {
-				full = new(a.fullBacklog(f, p.name, l.count()-p.count))
+			if b.Share >= 1 && a.member != nil {
+				full = new(a.fullBacklog(f, d.name, b.Events))
 			}
 		}
 		a.backlogs[i].waiting.Store(waiting)
 		a.backlogs[i].full.Store(full)
 	}
 	for _, u := range a.app.logs {
-		l := u.in(state)
+		l := u.In(state)
 		if !slices.ContainsFunc(a.feeds, func(f *feed) bool { return f.log(state) == l }) {
 			lacked = lacked.add(l, nil)
 		}
@@ -116,17 +118,17 @@ func (a *actor) fullBacklog(f *feed, delivery string, events uint64) error {
 }
 
 // admit returns an error if the leader must reject the command for now.
-func (m gate) admit(c *envelope) error {
-	if isControl(c.name) {
-		return m.admitControl(c)
+func (a *actor) admit(c *wire.Envelope) error {
+	if wire.IsControl(c.Name) {
+		return a.admitControl(c)
 	}
-	isReceipt := func(f *feed) bool { return f.receipt.method.name == string(c.name) }
-	if m.refusing.Load() > 0 && !slices.ContainsFunc(m.feeds, isReceipt) {
+	isReceipt := func(f *feed) bool { return f.receipt.method.name == string(c.Name) }
+	if a.refusing.Load() > 0 && !slices.ContainsFunc(a.feeds, isReceipt) {
 		return fmt.Errorf("%w: the group is being deleted, and waits for its deliveries", raft.ErrBusy)
 	}
-	for i := range m.backlogs {
-		if refusal := m.backlogs[i].full.Load(); refusal != nil {
-			if _, appends := m.backlogs[i].appenders.Load(m.app.commands[string(c.name)]); appends {
+	for i := range a.backlogs {
+		if refusal := a.backlogs[i].full.Load(); refusal != nil {
+			if _, appends := a.backlogs[i].appenders.Load(a.app.commands[string(c.Name)]); appends {
 				return *refusal
 			}
 		}
@@ -176,7 +178,7 @@ func (a *actor) explainWaiting(events uint64, discard string) string {
 		return fmt.Sprintf("%d events wait, and the group is held; if it is a copy, %s; %s", events, discard, releaseActs)
 	case lacked != nil && lacked.waiting > 0:
 		return fmt.Sprintf("%d events wait, %d of them for the deliveries %q, which the program of %s does not have; finish "+
-			"the upgrade that adds them, or, if they were removed on purpose, %s", events, lacked.waiting, lacked.names, a.id, discard)
+			"the upgrade that adds them, or, if they were removed on purpose, %s", events, lacked.waiting, lacked.names, a.gate.ID(), discard)
 	}
 	return fmt.Sprintf("%d events wait; repair the receiver, or %s", events, discard)
 }

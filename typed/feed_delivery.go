@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/jraft-go/jraft/typed/internal/eventlog"
+	"github.com/jraft-go/jraft/typed/internal/store"
+	"github.com/jraft-go/jraft/typed/internal/worker"
 )
 
 // sender is the non-generic form of the callback that the user passes to [FeedOf.Deliver]. It takes the events still
@@ -63,15 +67,15 @@ func (f *feed) newReceipt() receipt {
 	return r
 }
 
-func (r receipt) apply(l *eventLog) {
+func (r receipt) apply(l *eventlog.Log) {
 	for name, cursor := range r.Deliveries { // order: any map order works, because l sorts its deliveries by name
-		upTo, _ := cursor.position()
-		l.delivered(name, upTo)
+		upTo, _ := eventlog.ParsePosition(string(cursor))
+		l.Delivered(name, upTo)
 	}
 	for _, name := range r.Ended {
-		l.forget(name)
+		l.Forget(name)
 	}
-	l.trim(l.maxBytes())
+	l.Trim()
 }
 
 func (f *feed) addDelivery(d destination) error {
@@ -109,8 +113,8 @@ func (f *feed) duties() []duty {
 	for _, to := range f.deliveries {
 		all = append(all, duty{
 			name: fmt.Sprintf("the delivery %q of the feed %q", to.name, f.name), warning: warnDelivery,
-			begin: func(a *actor, w *worker) step {
-				return (&delivery{actor: a, worker: w, feed: f, destination: to, most: maxBatchEvents}).step
+			begin: func(a *actor, w *task) worker.Step {
+				return (&delivery{actor: a, task: w, feed: f, destination: to, most: maxBatchEvents}).step
 			},
 		})
 	}
@@ -119,9 +123,9 @@ func (f *feed) duties() []duty {
 
 // delivery is the leader's task that sends a feed's events to one consumer registered with [FeedOf.Deliver].
 type delivery struct {
-	actor  *actor
-	worker *worker
-	feed   *feed
+	actor *actor
+	task  *task
+	feed  *feed
 	destination
 
 	// current is true once this leader has done a linearizable read, and so knows which events earlier leaders have
@@ -130,7 +134,7 @@ type delivery struct {
 	most    int // maximum number of events in one call of send
 	// failures counts the failed calls that began at failedAt, and had all events of one command and no others.
 	failures int
-	failedAt position
+	failedAt eventlog.Position
 	// suspectsOutage is true if the command's size does not explain those failures; see failuresInOutage.
 	suspectsOutage bool
 	// accepted has the most events and the most bytes of any successful call since the last split.
@@ -143,7 +147,7 @@ type delivery struct {
 
 type callSize struct{ events, bytes int }
 
-func sizeOfCall(events []Event[[]byte]) callSize {
+func sizeOfCall(events []eventlog.Event) callSize {
 	size := callSize{events: len(events)}
 	for i := range events {
 		size.bytes += len(events[i].Key) + len(events[i].Value)
@@ -153,7 +157,7 @@ func sizeOfCall(events []Event[[]byte]) callSize {
 
 func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 	if d.owed != nil {
-		err := apply(ctx, d.worker, d.feed.receipt, *d.owed)
+		err := apply(ctx, d.task, d.feed.receipt, *d.owed)
 		if err == nil {
 			d.owed = nil
 		}
@@ -178,38 +182,38 @@ func (d *delivery) step(ctx context.Context) (time.Duration, error) {
 // failed.
 func (d *delivery) attempt(ctx context.Context, split bool) (time.Duration, error) {
 	var (
-		events     []Event[[]byte]
-		from, upTo position
+		events     []eventlog.Event
+		from, upTo eventlog.Position
 		history    string
 	)
-	err := d.actor.viewFor(ctx, func(s any) {
+	err := d.actor.viewFor(ctx, func(v store.View) {
 		if d.actor.Held() {
 			// Send nothing: a backup has just been restored with sending paused (raftctl's --hold).
 			return
 		}
-		l := d.feed.log(s)
-		history = d.actor.history()
-		p, _ := l.progressOf(d.name)
-		from = l.at(p.count)
+		l := d.feed.log(v.State)
+		history = d.actor.history(v.Restored)
+		backlog := l.Backlog(d.name)
+		from = backlog.From
 		split = split && from == d.failedAt // a restore may have replaced the command
 		switch {
 		case split:
-			events, upTo = l.readPart(from, 1)
+			events, upTo = l.ReadPart(from, 1)
 		// The recorded progress shows that a command was split, so a new leader carries on in the same way.
-		case !d.whole && l.isInsideCommand(from):
-			events, upTo = l.readPart(from, d.most)
+		case !d.whole && l.IsInsideCommand(from):
+			events, upTo = l.ReadPart(from, d.most)
 		default:
-			events, upTo = l.read(from, "", d.most)
+			events, upTo = l.Read(from, "", d.most)
 		}
-		d.report(l, p)
+		d.report(backlog)
 	})
 	switch {
 	case err != nil:
 		return 0, err
 	case len(events) == 0:
-		return untilChange, nil
+		return worker.UntilChange, nil
 	case !d.current:
-		_, err = d.worker.member.Node().Read(ctx)
+		_, err = d.task.member.Node().Read(ctx)
 		d.current = err == nil
 		return 0, err
 	}
@@ -228,64 +232,38 @@ func (d *delivery) attempt(ctx context.Context, split bool) (time.Duration, erro
 	size := sizeOfCall(events)
 	d.accepted = callSize{max(d.accepted.events, size.events), max(d.accepted.bytes, size.bytes)}
 	d.most, d.failures, d.owed = more, 0, new(d.feed.newReceipt())
-	d.owed.Deliveries[d.name] = upTo.cursor()
+	d.owed.Deliveries[d.name] = cursorOf(upTo)
 	return 0, nil
 }
 
 // noteFailure counts a failed call if only splitting a command could make its batch smaller.
-func (d *delivery) noteFailure(from, upTo position, events []Event[[]byte]) {
+func (d *delivery) noteFailure(from, upTo eventlog.Position, events []eventlog.Event) {
 	if from != d.failedAt {
 		d.failures, d.failedAt, d.suspectsOutage = 0, from, false
 	}
-	// All events of a command have the same stamp.
-	first, _ := events[0].Cursor.position()
-	if !d.whole && len(events) > 1 && first.stamp == upTo.stamp && from.stamp != upTo.stamp {
+	if !d.whole && len(events) > 1 && events[0].End.SameCommand(upTo) && !from.SameCommand(upTo) {
 		d.failures++
 		size := sizeOfCall(events)
 		d.suspectsOutage = d.suspectsOutage || (size.events <= d.accepted.events && size.bytes <= d.accepted.bytes)
 	}
 }
 
-func (d *delivery) logSplit(at position) {
+func (d *delivery) logSplit(at eventlog.Position) {
 	if !d.loggedSplit {
 		d.loggedSplit = true
-		d.worker.member.Logger().Warn("typed: "+d.worker.name+" keeps failing with all events of a command, and sends "+
-			"them in parts; let commands append fewer events at a time", "cursor", at.cursor())
+		d.task.member.Logger().Warn("typed: "+d.task.name+" keeps failing with all events of a command, and sends "+
+			"them in parts; let commands append fewer events at a time", "cursor", cursorOf(at))
 	}
-}
-
-// isInsideCommand reports whether p lies between two events of one command. The event before p may have been dropped.
-func (l *eventLog) isInsideCommand(p position) bool {
-	rest := l.after(p.count)
-	return len(rest) > 0 && rest[0].stamp() == p.stamp
-}
-
-// readPart returns up to most events after p, and the position to continue from. The events belong to one command, and
-// the last has More set if that command has further events.
-func (l *eventLog) readPart(p position, most int) ([]Event[[]byte], position) {
-	var part []Event[[]byte]
-	events, bytes := l.after(p.count), 0
-	for i := 0; i < len(events) && events[i].index == events[0].index; i++ {
-		e := &events[i]
-		if len(part) >= most || bytes >= maxBatchBytes {
-			part[i-1].More = true
-			break
-		}
-		p = position{p.count + 1, e.stamp()}
-		part = append(part, e.export(p))
-		bytes += len(e.key) + len(e.value)
-	}
-	return part, p
 }
 
 // call runs the user's [FeedOf.Deliver] callback. As long as this member leads, it waits even for a hung callback, so
 // that calls for one consumer never overlap within a term.
-func (d *delivery) call(term context.Context, history string, events []Event[[]byte]) error {
+func (d *delivery) call(term context.Context, history string, events []eventlog.Event) error {
 	ctx, cancel := context.WithTimeout(term, sendTimeout)
 	defer cancel()
 	done := make(chan error, 1)
-	send := func() error { return d.send(ctx, d.actor.group(), history, events) }
-	go func() { done <- d.worker.guard(send) }()
+	send := func() error { return d.send(ctx, d.actor.group(), history, exportEvents(events)) }
+	go func() { done <- d.task.Guard(send) }()
 	select {
 	case err := <-done:
 		return err
@@ -295,39 +273,41 @@ func (d *delivery) call(term context.Context, history string, events []Event[[]b
 	case err := <-done:
 		return err
 	case <-time.After(sendGrace):
-		d.worker.member.Logger().Error("typed: " + d.worker.name + " ignores the cancellation of its context, and is left running; correct the program")
+		d.task.member.Logger().Error("typed: " + d.task.name + " ignores the cancellation of its context, and is left running; correct the program")
 		return term.Err()
 	}
 }
 
 // report records the number and the age of the events not yet sent to this consumer, for the health warning.
-func (d *delivery) report(l *eventLog, p progress) {
-	waiting := l.after(p.count)
-	if len(waiting) == 0 {
-		d.worker.caughtUp()
+func (d *delivery) report(b eventlog.Backlog) {
+	if b.Events == 0 {
+		d.task.CaughtUp()
 		return
 	}
-	oldest, share := time.Unix(0, waiting[0].time).UTC(), l.backlogShare(p)
-	by := d.actor.now().Sub(oldest)
-	if share >= 0.5 {
-		by = max(by, tolerated)
+	by := d.actor.now().Sub(b.Oldest)
+	if b.Share >= 0.5 {
+		by = max(by, worker.Tolerated)
 	}
-	d.worker.behind(by, fmt.Sprintf("%d events wait, the oldest since %s; they take %.0f%% of the backlog limit, "+
-		"and at 100%% commands that append events are refused; repair the receiver", len(waiting),
-		oldest.Format(time.RFC3339), 100*share))
+	d.task.Behind(by, fmt.Sprintf("%d events wait, the oldest since %s; they take %.0f%% of the backlog limit, "+
+		"and at 100%% commands that append events are refused; repair the receiver", b.Events,
+		b.Oldest.Format(time.RFC3339), 100*b.Share))
 }
 
 // cleaning returns the leader's task that proposes commands to drop the feed's old events, and to add or remove its
 // consumers.
 func (f *feed) cleaning() duty {
-	begin := func(a *actor, w *worker) step {
+	var registered []string
+	for _, d := range f.deliveries {
+		registered = append(registered, d.name)
+	}
+	begin := func(a *actor, w *task) worker.Step {
 		return func(ctx context.Context) (time.Duration, error) {
 			var ended []string
 			var due bool
-			err := a.view(func(s any) { ended, due = f.log(s).needsCleaning(f.deliveries) })
+			err := a.store.View(func(v store.View) { ended, due = f.log(v.State).NeedsCleaning(registered) })
 			if err != nil || !due {
-				w.caughtUp()
-				return untilChange, err
+				w.CaughtUp()
+				return worker.UntilChange, err
 			}
 			r := f.newReceipt()
 			r.Ended = ended
@@ -342,24 +322,4 @@ func (f *feed) cleaning() duty {
 		}
 	}
 	return duty{fmt.Sprintf("the trimming of the feed %q", f.name), warnDelivery, begin}
-}
-
-// needsCleaning reports whether old events should be dropped, or consumers added or removed. It takes the consumers
-// that this binary has registered, and also returns the names to remove.
-//
-// An unregistered consumer is removed only when its backlog is full, because the next leader's binary may still
-// register it. A new consumer is added at the first event, so that it misses none.
-func (l *eventLog) needsCleaning(deliveries []destination) (ended []string, due bool) {
-	for _, p := range l.deliveries {
-		if indexOfDelivery(deliveries, p.name) < 0 && l.backlogShare(p) >= 1 {
-			ended = append(ended, p.name)
-		}
-	}
-	for _, d := range deliveries {
-		if _, begun := l.findDelivery(d.name); !begun && len(l.events) > 0 {
-			due = true
-		}
-	}
-	surplus := l.bytesUpTo(l.surplus(l.maxBytes())) - l.droppedBytes
-	return ended, due || ended != nil || surplus > l.maxBytes()/4
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/store"
+	"github.com/jraft-go/jraft/typed/internal/wire"
+	"github.com/jraft-go/jraft/typed/internal/worker"
 )
 
 // A group can be restored from a backup "on hold": it fires no timers, sends no events to consumers, and runs no
@@ -20,33 +23,31 @@ import (
 // Otherwise Release does nothing, so it is always safe to call again.
 func Release(ctx context.Context, to Target) error {
 	r, err := to.Apply(ctx, []byte(bridge.Release))
-	if r.Value == errEnded {
-		return &raft.Error{Op: applying.name, Outcome: raft.NotAppended, Err: errEnded}
+	if r.Value == store.ErrEnded {
+		return &raft.Error{Op: applying.name, Outcome: raft.NotAppended, Err: store.ErrEnded}
 	}
 	return err
 }
 
 // Held implements bridge.Machine.
-func (a *actor) Held() bool { return a.held.Load() }
+func (a *actor) Held() bool { return a.store.Held() }
 
-// setHeld pauses or resumes the group's timers, event consumers and background work. The caller holds the state's write
-// lock, so that flag and state change atomically.
-func (m *store) setHeld(held bool) {
-	m.held.Store(held)
-	if !held && !m.AwaitsBackup() {
-		m.resumeBackground()
+// resumeUnlessHeld lets the [Background] functions run, unless the group is held or waits for a backup.
+func (a *actor) resumeUnlessHeld() {
+	if !a.store.Held() && !a.store.Staged() {
+		a.resumeBackground()
 	}
 }
 
 // skipHeldAlarm ignores a timer's command while timers are paused after a restore, and reports whether it did. Such a
 // command can still arrive if it was proposed before the restore.
-func (m *store) skipHeldAlarm(c *envelope, held bool) (reply []byte, ok bool) {
+func (r *runner) skipHeldAlarm(c *wire.Envelope, held bool) (reply []byte, ok bool) {
 	if !held {
 		return nil, false
 	}
-	for _, alarm := range m.app.alarms {
-		if alarm.method.name == string(c.name) {
-			return resultReply(alarm.method.results, &struct{}{}), true
+	for _, alarm := range r.app.alarms {
+		if alarm.method.name == string(c.Name) {
+			return wire.EncodeResult(alarm.method.results, &struct{}{}), true
 		}
 	}
 	return nil, false
@@ -54,11 +55,11 @@ func (m *store) skipHeldAlarm(c *envelope, held bool) (reply []byte, ok bool) {
 
 // unlessHeld wraps a background task of the leader, so that it does nothing while the group is paused after a restore.
 // It need not poll: every applied command wakes all tasks, including the one that [Release] sends.
-func (a *actor) unlessHeld(w *worker, next step) step {
+func (a *actor) unlessHeld(w *task, next worker.Step) worker.Step {
 	return func(ctx context.Context) (time.Duration, error) {
 		if a.Held() {
-			w.caughtUp()
-			return untilChange, nil
+			w.CaughtUp()
+			return worker.UntilChange, nil
 		}
 		return next(ctx)
 	}

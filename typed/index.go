@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/jraft-go/jraft/typed/internal/pack"
+	"github.com/jraft-go/jraft/typed/internal/statetype"
 )
 
 // ErrDuplicate means that a command was rolled back, because it would have given two values the same key in a [Unique]
@@ -48,7 +49,7 @@ type IndexOf[I, S any, K mapKey, V any] struct {
 func Index[I, S any, K mapKey, V any](
 	app *App[S], name string, m func(*S) *Map[K, V], fields string, opts ...Option,
 ) *IndexOf[I, S, K, V] {
-	state := app.state.zero()
+	state := app.state.Zero()
 	spec := pack.IndexSpec{Name: name, Key: reflect.TypeFor[I](), Value: reflect.TypeFor[V]()}
 	for field := range strings.SplitSeq(fields, ",") {
 		spec.Fields = append(spec.Fields, strings.TrimSpace(field))
@@ -109,5 +110,5 @@ func (x *IndexOf[I, S, K, V]) Page(state *S, r Range[I], cursor Cursor, limit in
 }
 
 func (x *IndexOf[I, S, K, V]) in(state *S) *Map[K, V] {
-	return (*Map[K, V])(fieldOf(state, x.at).Addr().UnsafePointer())
+	return (*Map[K, V])(statetype.Field(state, x.at).Addr().UnsafePointer())
 }

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/jraft-go/jraft/typed/internal/pack"
+	"github.com/jraft-go/jraft/typed/internal/statetype"
+	"github.com/jraft-go/jraft/typed/internal/store"
 )
 
 // This file warns about state that would change if it were saved and restored, such as two pointers to one value, or a
@@ -15,6 +17,7 @@ import (
 // inspections tracks the checks of the state for data that a snapshot would lose: when the next check is due, and what
 // the last check has found.
 type inspections struct {
+	typ *statetype.Type
 	// commands counts the applied commands. When commands >= due, the state is checked for data that a snapshot would
 	// lose.
 	commands, due uint64
@@ -27,25 +30,20 @@ const earlyLimit = 10_000
 
 // inspectEarly searches the state for data that a snapshot would lose, so that the member can warn long before its
 // first snapshot. It does so each time the number of applied commands has doubled, and gives up if the state is large.
-// The caller holds m.mu.
-func (m *store) inspectEarly(commands int) {
-	i := &m.inspections
+// The caller holds the write lock.
+func (i *inspections) inspectEarly(state any, commands int) {
 	i.commands += uint64(commands)
 	if i.commands >= i.due {
 		i.due = 2 * i.commands
-		i.noteLosses(m.app.state.inspected.Inspect(m.state, earlyLimit))
+		i.noteLosses(i.typ.Inspect(state, earlyLimit))
 	}
 }
 
-// inspectAll starts searching the whole state for data that a snapshot would lose. draft is the partly encoded
-// snapshot, or nil if the state has its own Snapshot method.
-func (m snapshots) inspectAll(draft *pack.Draft) *pack.Inspection {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if draft != nil && m.app.codec == nil {
-		return draft.Inspect(m.state)
-	}
-	return m.app.state.inspected.Inspect(m.state, math.MaxInt)
+// inspectAll searches the whole state for data that a snapshot would lose.
+func (i *inspections) inspectAll(s *store.Store) {
+	var found *pack.Inspection
+	s.Capture(func(d *store.Data) { found = i.typ.Inspect(d.State, math.MaxInt) })
+	i.noteLosses(found)
 }
 
 // noteLosses stores warnings about data that a snapshot would lose. It does nothing if the search was abandoned (found

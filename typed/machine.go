@@ -1,82 +1,132 @@
 package typed
 
 import (
-	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/internal/calltime"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/checkpoint"
+	"github.com/jraft-go/jraft/typed/internal/compare"
+	"github.com/jraft-go/jraft/typed/internal/keytable"
+	"github.com/jraft-go/jraft/typed/internal/schema"
+	"github.com/jraft-go/jraft/typed/internal/store"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
-// machine is the state machine of an [App]. It has one part for each job, and all parts work on the same [store].
+// machine is the state machine of an [App]. It connects the parts below, and passes the member's calls on to them. No
+// part refers to the machine.
 type machine struct {
-	*store
-	gate
-	upgrades
-	trials
-	snapshots
-	checkpoints
-	comparisons
-	routedCalls
-	printer
-	probe
+	app   *registry
+	store *store.Store
+	gate  *schema.Gate
+
+	runner    runner
+	queries   queries
+	snapshots snapshots
+	comparer  compare.Comparer
+	// checkpoints is nil for a state in memory.
+	checkpoints *checkpoint.Writer
+	// storedLife is the group's ID in the checkpoint that the disk had at the start, or 0.
+	storedLife uint64
+
+	// These fields serve metrics and health checks, which never wait for the state's lock.
+	meter      callMeter
+	pressure   keytable.Pressure
+	duplicates duplicateWarning
+
+	// These parts are embedded, because they implement methods of bridge.Machine by themselves.
+	actor
+	describer
+	inspections
 }
 
 var _ bridge.Machine = (*machine)(nil)
 
-type (
-	// gate keeps commands out of the log that some member could not apply, or for which there is no room.
-	gate struct{ *store }
-	// upgrades adapts the store to the programs that the other members run.
-	upgrades struct{ *store }
-	// trials runs [Atomic] commands before they enter the log.
-	trials struct{ *store }
-	// snapshots saves and restores the state.
-	snapshots struct{ *store }
-	// checkpoints keeps the state on disk, for a member that has that option.
-	checkpoints struct{ *store }
-	// comparisons schedules the automatic checks that all members have the same state.
-	comparisons struct{ *store }
-	// routedCalls serves the calls that package cluster routes to this member.
-	routedCalls struct{ *store }
-	// printer shows the state and the commands to an operator.
-	printer struct{ *store }
-	// probe lets package rafttest look into the state machine.
-	probe struct{ *store }
-)
-
 func newMachine(app *registry) *machine {
-	s := &store{state: app.state.empty()}
-	s.version.Store(unknownVersion)
-	app.state.setReadOnly(s.state, true)
-	s.actor.init(app, s.view)
-	return &machine{
-		s, gate{s}, upgrades{s}, trials{s}, snapshots{s}, checkpoints{s}, comparisons{s}, routedCalls{s}, printer{s}, probe{s},
-	}
+	m := &machine{app: app, store: store.New(app.state), gate: schema.NewGate(app.catalog)}
+	m.actor.init(app, m.store, m.gate)
+	m.describer = describer{app}
+	m.inspections = inspections{typ: app.state}
+	m.runner = runner{app: app, gate: m.gate, meter: &m.meter, noteAppends: m.actor.noteAppends}
+	m.queries = queries{store: m.store, meter: &m.meter, now: m.actor.now}
+	m.snapshots = snapshots{app, m.store, m.gate, &m.comparer, &m.inspections}
+	return m
 }
+
+func (m *machine) self() *machine { return m }
+
+// localOf unwraps sm until it finds a state machine of this package. It returns nil if there is none.
+func localOf(sm fsm.StateMachine) *machine {
+	if m := bridge.Find[interface{ self() *machine }](sm); m != nil {
+		return m.self()
+	}
+	return nil
+}
+
+// Attach implements bridge.Machine.
+func (m *machine) Attach(member bridge.Member) {
+	m.actor.member = &attached{member, member.Node().(*node.Node)}
+	m.runner.logger = member.Logger
+}
+
+// CompareAfterChanges implements bridge.Machine.
+func (m *machine) CompareAfterChanges(about time.Duration) { m.comparer.Enable(about) }
 
 // Started implements bridge.Machine.
 func (m *machine) Started() {
-	m.startBackground()
-	m.startComparisons()
+	m.actor.startBackground()
+	name := string(m.member.Group()) + "/" + string(m.gate.ID())
+	m.comparer.Start(comparedMember{m.member, m.app.state, m.store, &m.snapshots}, name)
+}
+
+// Gate implements bridge.Machine. The leader calls the returned function for each new command, without the state's lock.
+func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckCommand) {
+	m.gate.SetID(id)
+	return m.app.catalog.Own(), func(cmd []byte, data string, version uint32) error {
+		if len(cmd) == 0 || string(cmd) == bridge.End || (wrapped && !wire.IsCommand(cmd)) {
+			// Accept commands that this package did not encode: empty ones, the group's deletion, and those of a
+			// wrapping state machine.
+			return nil
+		}
+		c, err := wire.DecodeEnvelope(cmd)
+		if err != nil {
+			return fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err)
+		}
+		if err := m.actor.admit(&c); err != nil {
+			return err
+		}
+		return m.gate.Check(&c, data, version)
+	}
+}
+
+// OnConfiguration implements [fsm.ConfigurationWatcher].
+func (m *machine) OnConfiguration(c raft.Configuration) {
+	before := m.gate.Group()
+	m.gate.Configure(c)
+	if local := m.gate.Group().LocalTimes; local != before.LocalTimes {
+		m.store.SetLocalTimes(local)
+	}
+	if c.Verification.Pending == c.Index {
+		m.comparer.SetChanged(false)
+	}
+	m.checkpoints.NoteConfiguration(c.Index)
+	m.actor.wakeWorkers()
+}
+
+// Ended implements bridge.Machine.
+func (m *machine) Ended() bool { return m.store.Ended() }
+
+// KeyPressure implements bridge.Machine. The limit is the one that this program has set with [KeyLimits].
+func (m *machine) KeyPressure() (limit uint64, high, full time.Time) {
+	high, full = m.pressure.Until()
+	return m.app.limits.Keys, high, full
 }
 
 // Warnings implements bridge.Machine.
 func (m *machine) Warnings() []bridge.Warning {
-	return slices.Concat(m.workWarnings(), m.atomicWarnings(), m.indexWarnings(), m.diskWarnings())
+	return slices.Concat(m.actor.workWarnings(), m.runner.atomicWarnings(), m.duplicates.warnings(), m.diskWarnings())
 }
-
-// local is the interface through which calls such as [QueryOf.Do] access the state machine of a member in this process.
-type local interface {
-	registry() *registry
-	query(q *method, arg []byte) ([]byte, calltime.Span, error)
-	quiet() time.Duration
-	admitsExpiry() bool
-	checkContact(ctx context.Context) error
-	bridge.Machine
-}
-
-// localOf unwraps sm until it finds a state machine of this package. It returns nil if there is none.
-func localOf(sm fsm.StateMachine) local { return bridge.Find[local](sm) }

@@ -1,10 +1,13 @@
 package typed
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // Option configures [New], [Command], [Query] or [Index]. The documentation of each option says which of these
@@ -23,9 +26,9 @@ const forNew, forCommand, forQuery, forIndex usage = "New", "Command", "Query", 
 type options struct {
 	errors []error
 	since  uint32
-	limits limits
+	limits wire.Limits
 	// codec holds the functions that were passed to [Codec]. It is nil if the application uses the default encoding.
-	codec  *ownCodec
+	codec  *wire.Codec
 	atomic bool
 
 	replaces []predecessor
@@ -89,6 +92,8 @@ func Since(version uint32) Option {
 	}}
 }
 
+var defaultLimits = wire.Limits{Keep: uint64(time.Hour / time.Millisecond), Keys: 1 << 20, ResultBytes: 64 << 20}
+
 // KeyLimits is an option of [New] that limits the idempotency keys (see [Key]) that each group remembers. A zero
 // argument selects the default.
 //
@@ -112,7 +117,11 @@ func KeyLimits(keep time.Duration, keys, resultBytes int) Option {
 			return fmt.Errorf("%v, %d and %d must not be negative, and the time at least 1ms", keep, keys,
 				resultBytes)
 		}
-		o.limits = limits{uint64(keep.Milliseconds()), uint64(keys), uint64(resultBytes)}.orDefault()
+		o.limits = wire.Limits{
+			Keep:        cmp.Or(uint64(keep.Milliseconds()), defaultLimits.Keep),
+			Keys:        cmp.Or(uint64(keys), defaultLimits.Keys),
+			ResultBytes: cmp.Or(uint64(resultBytes), defaultLimits.ResultBytes),
+		}
 		return nil
 	}}
 }
@@ -160,7 +169,7 @@ func Codec(marshal func(any) ([]byte, error), unmarshal func([]byte, any) error)
 		if marshal == nil || unmarshal == nil {
 			return errors.New("a function is nil")
 		}
-		o.codec = &ownCodec{marshal, unmarshal}
+		o.codec = &wire.Codec{Marshal: marshal, Unmarshal: unmarshal}
 		return nil
 	}}
 }

@@ -46,16 +46,16 @@ func (l *panicLog) admit(now time.Time) (unlogged int, ok bool) {
 }
 
 // logPanic counts and logs a panic that a trial has found in cmd.
-func (m trials) logPanic(command *method, cmd, arg []byte, p *trialPanic) {
-	m.meter.countTrialPanic(command)
-	if m.onPanic != nil {
-		m.onPanic(cmd, p.value, p.stack)
+func (r *runner) logPanic(command *method, cmd, arg []byte, p *trialPanic) {
+	r.meter.countTrialPanic(command)
+	if r.onPanic != nil {
+		r.onPanic(cmd, p.value, p.stack)
 	}
-	if m.member == nil {
+	if r.logger == nil {
 		return
 	}
 	if unlogged, ok := command.panics.admit(time.Now()); ok {
-		m.member.Logger().Error("typed: a command has panicked on trial, and was refused; see "+
+		r.logger().Error("typed: a command has panicked on trial, and was refused; see "+
 			"docs/STATE_MACHINES.md#fix-a-command-that-panics",
 			"command", command.name, "argument", command.argumentText(arg), "panic", p.value, "unlogged", unlogged,
 			"stack", string(p.stack))
@@ -64,12 +64,12 @@ func (m trials) logPanic(command *method, cmd, arg []byte, p *trialPanic) {
 
 // RunningCommand returns the command that was being applied, so that the member can name it after a panic. The index is
 // 0 if no command was being applied.
-func (m *store) RunningCommand() (index raft.Index, name, argument string) {
-	c, command := m.lookUp(m.running.Data)
+func (m *machine) RunningCommand() (index raft.Index, name, argument string) {
+	c, command := m.lookUp(m.runner.running.Data)
 	if command == nil {
 		return 0, "", ""
 	}
-	return m.running.Index, command.name, command.argumentText(c.arg)
+	return m.runner.running.Index, command.name, command.argumentText(c.Arg)
 }
 
 // argumentText returns the beginning of an encoded argument, on one line. It prefers JSON, which shows the values
@@ -85,7 +85,7 @@ func (m *method) argumentText(arg []byte) (text string) {
 			text = shorten(fmt.Sprintf("0x%x", arg))
 		}
 	}()
-	value := m.args.decodeAny(arg)
+	value := m.args.DecodeAny(arg)
 	if b, err := json.Marshal(value); err == nil {
 		return shorten(string(b))
 	}

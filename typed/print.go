@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -13,52 +14,55 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/dump"
+	"github.com/jraft-go/jraft/typed/internal/eventlog"
 	"github.com/jraft-go/jraft/typed/internal/pack"
+	"github.com/jraft-go/jraft/typed/internal/store"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // This file implements bridge.Machine, for the command "inspect" of package service.
 
 // Blank implements bridge.Machine.
-func (m printer) Blank() bridge.Machine { return m.app.newMachine().(bridge.Machine) }
+func (m describer) Blank() bridge.Machine { return m.app.newMachine().(bridge.Machine) }
 
 // PrintState implements bridge.Machine.
-func (m printer) PrintState(w io.Writer) (err error) {
-	unreadable := m.view(func(state any) {
-		err = dump.Write(w, state, dump.Options{Lines: true, Replace: replaceLog})
+func (m *machine) PrintState(w io.Writer) (err error) {
+	unreadable := m.store.View(func(v store.View) {
+		err = dump.Write(w, v.State, dump.Options{Lines: true, Replace: replaceLog})
 	})
 	return cmp.Or(unreadable, err)
 }
 
 // PrintCommand implements bridge.Machine.
-func (m printer) PrintCommand(cmd []byte) bridge.PrintedCommand {
+func (m describer) PrintCommand(cmd []byte) bridge.PrintedCommand {
 	if string(cmd) == bridge.End {
 		return bridge.PrintedCommand{Name: "end", Kind: "library"}
 	}
-	c, err := decodeEnvelope(cmd)
+	c, err := wire.DecodeEnvelope(cmd)
 	if err != nil {
 		return bridge.PrintedCommand{Kind: "command", Err: err}
 	}
-	name, own := bytes.CutPrefix(c.name, []byte(commandMagic[:1]))
+	name, own := bytes.CutPrefix(c.Name, []byte(wire.OwnPrefix))
 	p := bridge.PrintedCommand{Name: string(name), Kind: "command"}
-	command := m.app.commands[string(c.name)]
-	if own || slices.ContainsFunc(m.feeds, func(f *feed) bool { return f.receipt.method == command }) {
+	command := m.app.commands[string(c.Name)]
+	if own || slices.ContainsFunc(m.app.feeds, func(f *feed) bool { return f.receipt.method == command }) {
 		p.Kind = "library"
 	} else if command != nil && command.alarm {
 		p.Kind = "alarm"
 	}
-	if c.keyed {
-		p.Key = c.key[:]
+	if c.Keyed {
+		p.Key = c.Key[:]
 	}
 	switch {
-	case string(c.name) == trimName:
-		p.Argument = []byte(dump.Quote(string(c.arg)))
-	case isControl(c.name):
+	case string(c.Name) == wire.TrimName:
+		p.Argument = []byte(dump.Quote(string(c.Arg)))
+	case wire.IsControl(c.Name):
 	case command == nil:
 		p.Err = errors.New("this program has no such command")
-	case c.ownCodec != (m.app.codec != nil):
-		p.Err = errOtherCodec
+	case c.OwnCodec != (m.app.codec != nil):
+		p.Err = wire.ErrOtherCodec
 	default:
-		p.Argument, p.Err = command.printArgument(c.arg)
+		p.Argument, p.Err = command.printArgument(c.Arg)
 	}
 	return p
 }
@@ -70,12 +74,8 @@ func (m *method) printArgument(encoded []byte) (text []byte, err error) {
 			err = fmt.Errorf("decoding the argument panics: %v", p)
 		}
 	}()
-	arg := reflect.New(m.args.goType).Interface()
-	if own := m.app.codec; own != nil {
-		err = own.unmarshal(bytes.Clone(encoded), arg)
-	} else {
-		err = m.args.packed.Decode(encoded, arg)
-	}
+	arg := m.args.Zero()
+	err = m.args.Decode(encoded, arg)
 	var b bytes.Buffer
 	if err == nil {
 		err = dump.Write(&b, arg, dump.Options{})
@@ -87,35 +87,31 @@ func (m *method) printArgument(encoded []byte) (text []byte, err error) {
 }
 
 // PrintReply implements bridge.Machine.
-func (m printer) PrintReply(value any) (bridge.Outcome, string) {
+func (m describer) PrintReply(value any) (bridge.Outcome, string) {
 	if err, ok := value.(error); ok {
 		return bridge.Rejected, err.Error()
 	}
 	reply, _ := value.([]byte)
 	switch {
-	case len(reply) == 0, reply[0] == replyResult, reply[0] == replyLost:
+	case len(reply) == 0, reply[0] == wire.ReplyResult, reply[0] == wire.ReplyLost:
 		return bridge.Applied, ""
-	case reply[0] == replyRefusal:
-		r := fields{rest: reply[1:]}
-		return bridge.Refused, string(r.bytes())
-	case reply[0] == replyPanicked:
+	case reply[0] == wire.ReplyRefusal:
+		r := wire.NewReader(reply[1:])
+		return bridge.Refused, string(r.Bytes())
+	case reply[0] == wire.ReplyPanicked:
 		return bridge.Rejected, "it has panicked on trial: " + string(reply[1:])
-	case reply[0] == replyExpired:
+	case reply[0] == wire.ReplyExpired:
 		return bridge.Rejected, "its key has expired"
-	case reply[0] == replyNeedsExpiry:
+	case reply[0] == wire.ReplyNeedsExpiry:
 		return bridge.Rejected, errNeedsExpiry.Error()
-	case reply[0] == replyReused:
+	case reply[0] == wire.ReplyReused:
 		return bridge.Rejected, ErrKeyReused.Error()
 	}
 	return bridge.Rejected, string(reply[1:])
 }
 
 // Runs implements bridge.Machine.
-func (m printer) Runs() uint64 {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.runs
-}
+func (m *machine) Runs() uint64 { return m.runner.runs.Load() }
 
 // printedLog is a [Log] as an operator sees it.
 type printedLog struct {
@@ -135,12 +131,12 @@ type printedEvent struct {
 	Value  any        `json:"value"`
 }
 
-func (l *Log[T]) content() (*eventLog, reflect.Type) { return &l.events, reflect.TypeFor[T]() }
+func (l *Log[T]) content() (*eventlog.Log, reflect.Type) { return &l.events, reflect.TypeFor[T]() }
 
 // replaceLog returns a *printedLog for a *Log, and nil for anything else.
 func replaceLog(pointer any) any {
 	holder, ok := pointer.(interface {
-		content() (*eventLog, reflect.Type)
+		content() (*eventlog.Log, reflect.Type)
 	})
 	// Leave anything but a Log unchanged. That includes a struct that embeds a Log, because its other fields must be
 	// printed too.
@@ -148,19 +144,15 @@ func replaceLog(pointer any) any {
 		return nil
 	}
 	l, valueType := holder.content()
-	p := &printedLog{Dropped: l.dropped.count, Limit: l.maxBytes(), Undelivered: map[string]uint64{}}
-	for _, d := range l.deliveries {
-		p.Undelivered[d.name] = l.count() - d.count
-	}
+	p := &printedLog{Dropped: l.DroppedAfter(eventlog.Position{}), Limit: l.Limit(), Undelivered: maps.Collect(l.Consumers)}
 	p.Events = func(yield func(any) bool) {
 		packed, unfit := pack.Compile(valueType, pack.Rules{})
-		for i, e := range l.events {
+		for e := range l.All {
 			value := reflect.New(valueType).Interface()
-			if unfit != nil || packed.Decode([]byte(e.value), value) != nil {
-				value = map[string][]byte{"undecodable": []byte(e.value)}
+			if unfit != nil || packed.Decode([]byte(e.Value), value) != nil {
+				value = map[string][]byte{"undecodable": []byte(e.Value)}
 			}
-			cursor := l.at(l.dropped.count + uint64(i) + 1).cursor()
-			if !yield(&printedEvent{cursor, e.index, time.Unix(0, e.time).UTC(), e.key, value}) {
+			if !yield(&printedEvent{cursorOf(e.End), e.Index, e.Time, e.Key, value}) {
 				return
 			}
 		}

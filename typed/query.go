@@ -141,7 +141,7 @@ func (m *method) watch(ctx context.Context, to Target, arg any, opts []node.Read
 // reader runs one query on one member. It passes the argument and the reply in encoded form.
 type reader struct {
 	node    *node.Node
-	machine local
+	machine *machine
 	query   *method
 	arg     []byte
 }
@@ -156,7 +156,7 @@ func (m *method) reader(to Target, arg any) (r reader, err error) {
 	if r.machine, err = m.machineOf(n); err != nil {
 		return r, querying.fail(m, raft.NotAppended, "%w", err)
 	}
-	if r.arg, err = m.args.appendWhole(nil, arg); err != nil {
+	if r.arg, err = m.args.AppendWhole(nil, arg); err != nil {
 		return r, querying.fail(m, raft.NotAppended, "%w: %w", bridge.ErrArgument, err)
 	}
 	return r, nil
@@ -182,7 +182,7 @@ func (r *reader) awaitChange(ctx context.Context, changed <-chan struct{}) error
 
 func (r *reader) read(ctx context.Context, opts []node.ReadOption) ([]byte, error) {
 	return bridge.RunQuery(ctx, r.node, r.query.name, opts, func() ([]byte, calltime.Span, error) {
-		reply, ran, err := r.machine.query(r.query, r.arg)
+		reply, ran, err := r.machine.queries.run(r.query, r.arg)
 		if err != nil {
 			return nil, ran, querying.fail(r.query, raft.NotAppended, "%w", err)
 		}

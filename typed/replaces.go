@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/jraft-go/jraft/typed/internal/keytable"
 	"github.com/jraft-go/jraft/typed/internal/pack"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // Replaces keeps retries working across an upgrade that replaces an old [Command] with a new one. Suppose that a
@@ -25,7 +27,7 @@ func Replaces[A, B, R any](old *CommandOf[B, R], argument func(A) B) Option {
 		if old == nil || argument == nil {
 			return errors.New("the command or the function is nil")
 		}
-		args, err := newCoder(reflect.TypeFor[A](), old.method.app.codec)
+		args, err := wire.NewCoder(reflect.TypeFor[A](), old.method.app.codec)
 		convert := recode(args, old.method.args, func(arg A) (B, bool) { return argument(arg), true })
 		o.replaces = append(o.replaces, predecessor{method: old.method, from: reflect.TypeFor[A](), convert: convert})
 		return err
@@ -34,20 +36,20 @@ func Replaces[A, B, R any](old *CommandOf[B, R], argument func(A) B) Option {
 
 // recode returns a function that decodes a value, converts it, and encodes the result. That function reports whether
 // all three steps have succeeded.
-func recode[A, B any](from, to coder, convert func(A) (B, bool)) func([]byte) ([]byte, bool) {
+func recode[A, B any](from, to wire.Coder, convert func(A) (B, bool)) func([]byte) ([]byte, bool) {
 	return func(encoded []byte) (recoded []byte, ok bool) {
 		// Treat a panic in the user's conversion function as a failed conversion. This code runs while an entry is
 		// applied, so the panic would otherwise stop every member.
 		defer func() { _ = recover() }()
 		var value A
-		if from.decode(encoded, &value) != nil {
+		if from.Decode(encoded, &value) != nil {
 			return nil, false
 		}
 		converted, expressible := convert(value)
 		if !expressible {
 			return nil, false
 		}
-		recoded, err := to.append(nil, &converted)
+		recoded, err := to.Append(nil, &converted)
 		return recoded, err == nil
 	}
 }
@@ -69,8 +71,8 @@ func (m *method) inherit(list []predecessor) error {
 		if p.app != m.app {
 			return fmt.Errorf("the command %q, which it replaces, belongs to another App", p.name)
 		}
-		if p.from != m.args.goType {
-			return fmt.Errorf("the function of Replaces takes a %v, and the command a %v", p.from, m.args.goType)
+		if p.from != m.args.GoType {
+			return fmt.Errorf("the function of Replaces takes a %v, and the command a %v", p.from, m.args.GoType)
 		}
 	}
 	m.replaces = list
@@ -79,7 +81,7 @@ func (m *method) inherit(list []predecessor) error {
 
 // inheritedReply returns the stored reply if this request was already applied as an older command that m [Replaces].
 // Otherwise it returns nil. The answer may differ between releases, which is safe because no state changes.
-func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
+func (m *method) inheritedReply(t *keytable.Store, key wire.Hash, arg []byte) []byte {
 	if m == nil {
 		return nil
 	}
@@ -87,8 +89,8 @@ func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 		return reply
 	}
 	if released, ok := m.withZeros(arg); ok {
-		earlier := envelope{name: []byte(m.name), arg: released}
-		if reply := t.recall(key, earlier.fingerprint()); reply[0] != replyReused {
+		earlier := wire.Envelope{Name: []byte(m.name), Arg: released}
+		if reply := t.Recall(key, earlier.Fingerprint()); reply[0] != wire.ReplyReused {
 			return reply
 		}
 	}
@@ -97,19 +99,19 @@ func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 		if !ok {
 			continue
 		}
-		earlier := envelope{name: []byte(p.name), arg: converted}
-		reply := t.recall(key, earlier.fingerprint())
-		if reply[0] == replyReused {
+		earlier := wire.Envelope{Name: []byte(p.name), Arg: converted}
+		reply := t.Recall(key, earlier.Fingerprint())
+		if reply[0] == wire.ReplyReused {
 			reply = p.inheritedReply(t, key, converted)
 		}
-		if reply != nil && reply[0] == replyResult && p.convertResult != nil {
+		if reply != nil && reply[0] == wire.ReplyResult && p.convertResult != nil {
 			if result, ok := p.convertResult(reply[1:]); ok {
-				return append([]byte{replyResult}, result...)
+				return append([]byte{wire.ReplyResult}, result...)
 			}
-			return textReply(replyLost, "the request was applied as %q, whose result can't be converted", p.name)
+			return wire.TextReply(wire.ReplyLost, "the request was applied as %q, whose result can't be converted", p.name)
 		}
-		if reply != nil && reply[0] == replyResult && p.results.goType != m.results.goType {
-			return textReply(replyLost, "the request was applied as %q, whose result has another type",
+		if reply != nil && reply[0] == wire.ReplyResult && p.results.GoType != m.results.GoType {
+			return wire.TextReply(wire.ReplyLost, "the request was applied as %q, whose result has another type",
 				p.name)
 		}
 		if reply != nil {
@@ -122,13 +124,13 @@ func (m *method) inheritedReply(t *keyStore, key hash, arg []byte) []byte {
 // withZeros re-encodes arg as release 6 of this library did, with some zero fields included; see [pack.KeepZero].
 // Retries are recognized by a hash of the encoding, and the first attempt may have come from that release.
 func (m *method) withZeros(arg []byte) ([]byte, bool) {
-	if m.app.codec != nil || m.args.packed.ReadsBack() {
+	if m.app.codec != nil || m.args.Packed.ReadsBack() {
 		return nil, false
 	}
-	v := reflect.New(m.args.goType).Interface()
-	if m.args.packed.Decode(arg, v) != nil {
+	v := reflect.New(m.args.GoType).Interface()
+	if m.args.Packed.Decode(arg, v) != nil {
 		return nil, false
 	}
-	released, err := m.args.packed.AppendWith(nil, v, pack.KeepZero)
+	released, err := m.args.Packed.AppendWith(nil, v, pack.KeepZero)
 	return released, err == nil
 }

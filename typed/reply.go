@@ -10,6 +10,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 var (
@@ -23,61 +24,16 @@ var (
 	ErrKeyReused = errors.New("the key was used for another command or argument, which has run")
 )
 
-// These constants are the values of the first byte of a reply, the encoded outcome of a command or a query. They are
-// stored in snapshots, and must not change.
-//
-// Replies are kept as bytes for two reasons: a retry gets exactly the same result as the first call, and no result
-// shares memory with the state.
-const (
-	// replyResult means that the command or query has succeeded. The encoded result follows.
-	replyResult = 0
-	// replyRefusal means that the command or query has returned an error. Length-prefixed strings follow: the error's
-	// text, then the text of each sentinel that it wraps.
-	replyRefusal = 1
-	// replyLost means that the command or query has run, but its result is unavailable, for example because it can't be
-	// encoded. The rest of the reply is the reason, as text.
-	replyLost   = 2
-	replyReused = 3
-	// replyFull means that there is no room for another idempotency key. The details follow as text.
-	replyFull = 4
-	// replyEarly means that the group has not yet been upgraded to the application version that the command needs; see
-	// [Since]. The rest of the reply is a message.
-	replyEarly = 5
-	// replyPanicked means that the command panicked on trial. The panic's value follows as
-	// text.
-	replyPanicked = 6
-
-	// replyExpired means that the idempotency key has expired. The entry's time follows, in Unix milliseconds.
-	replyExpired     = 8
-	replyNeedsExpiry = 9
-)
-
-// beforeWait precedes the retry delay in the error message for a full idempotency key table. The delay is sent as text
-// for the caller to parse, because older releases show the whole reply to the user.
-const beforeWait = " retry in "
-
-func textReply(kind byte, format string, args ...any) []byte {
-	return fmt.Appendf([]byte{kind}, format, args...)
-}
-
-func resultReply(results coder, result any) []byte {
-	reply, err := results.appendWhole(append(make([]byte, 0, 48), replyResult), result)
-	if err != nil {
-		return textReply(replyLost, "it can't be encoded: %v", err)
-	}
-	return reply
-}
-
 func (m *method) refusalReply(err error) []byte {
-	reply := appendBytes([]byte{replyRefusal}, err.Error())
+	reply := wire.AppendBytes([]byte{wire.ReplyRefusal}, err.Error())
 	for _, text := range slices.Sorted(maps.Keys(m.errors)) {
 		if errors.Is(err, m.errors[text]) {
-			reply = appendBytes(reply, text)
+			reply = wire.AppendBytes(reply, text)
 		}
 	}
 	for _, sentinel := range ownSentinels {
 		if errors.Is(err, sentinel) {
-			reply = appendBytes(reply, ownSentinelMark+sentinel.Error())
+			reply = wire.AppendBytes(reply, ownSentinelMark+sentinel.Error())
 		}
 	}
 	return reply
@@ -89,12 +45,12 @@ var ownSentinels = []error{ErrDuplicate, ErrPage}
 // ownSentinelMark precedes the text of such an error in a reply, so that it differs from an application's sentinel.
 const ownSentinelMark = "\xc1"
 
-// refusalOf decodes what follows the first byte of a reply of the kind replyRefusal.
+// refusalOf decodes what follows the first byte of a reply of the kind wire.ReplyRefusal.
 func (m *method) refusalOf(op operation, encoded []byte) *refusal {
-	r := fields{rest: encoded}
-	refused := &refusal{op: op, text: string(r.bytes())}
-	for len(r.rest) > 0 {
-		text := string(r.bytes())
+	r := wire.NewReader(encoded)
+	refused := &refusal{op: op, text: string(r.Bytes())}
+	for len(r.Rest()) > 0 {
+		text := string(r.Bytes())
 		if sentinel := m.errors[text]; sentinel != nil {
 			refused.sentinels = append(refused.sentinels, sentinel)
 		}
@@ -143,36 +99,36 @@ var memberConditions = []error{raft.ErrNotLeader, raft.ErrBusy, raft.ErrVersion,
 
 // decodeReply decodes the reply to a command or a query. If the call has succeeded, it stores the returned value in
 // *result. Otherwise it returns the call's error.
-func decodeReply(op operation, m *method, results coder, reply []byte, result any) error {
+func decodeReply(op operation, m *method, results wire.Coder, reply []byte, result any) error {
 	if len(reply) == 0 {
 		return op.fail(m, raft.Unknown, "the state machine is not one of package typed")
 	}
 	switch kind, rest := reply[0], reply[1:]; kind {
-	case replyResult:
-		if err := results.decodeResult(rest, result); err != nil {
+	case wire.ReplyResult:
+		if err := results.DecodeResult(rest, result); err != nil {
 			return op.fail(m, op.done, "%w: the result can't be decoded: %w", raft.ErrFormat, err)
 		}
 		return nil
-	case replyRefusal:
+	case wire.ReplyRefusal:
 		return m.refusalOf(op, rest)
-	case replyLost:
+	case wire.ReplyLost:
 		return op.fail(m, op.done, "it has run, but its result is lost: %s", rest)
-	case replyReused:
+	case wire.ReplyReused:
 		return reusedError{op.fail(m, raft.NotAppended, "%w", ErrKeyReused)}
-	case replyFull:
-		_, text, _ := strings.Cut(string(rest), beforeWait)
+	case wire.ReplyFull:
+		_, text, _ := strings.Cut(string(rest), wire.BeforeWait)
 		// Ignore a parse error and use 0, because replies from earlier releases contain no retry delay.
 		wait, _ := time.ParseDuration(text)
 		full := bridge.KeyUnused(bridge.Delayed{Err: raft.ErrBusy, Wait: wait})
 		return op.fail(m, raft.NotAppended, "%w: %s", full, rest)
-	case replyExpired:
-		r := fields{rest: rest}
-		return op.fail(m, raft.Unknown, "%w", bridge.KeyExpired{Now: time.UnixMilli(int64(r.number())).UTC()})
-	case replyNeedsExpiry:
+	case wire.ReplyExpired:
+		r := wire.NewReader(rest)
+		return op.fail(m, raft.Unknown, "%w", bridge.KeyExpired{Now: time.UnixMilli(int64(r.Number())).UTC()})
+	case wire.ReplyNeedsExpiry:
 		return op.fail(m, raft.NotAppended, "%w", errNeedsExpiry)
-	case replyPanicked:
+	case wire.ReplyPanicked:
 		return op.fail(m, raft.NotAppended, "%w", bridge.KeyUnused(fmt.Errorf("it would panic, so it was refused: %s", rest)))
-	case replyEarly:
+	case wire.ReplyEarly:
 		return op.fail(m, raft.NotAppended, "%w: %s", raft.ErrVersion, rest)
 	}
 	return op.fail(m, raft.Unknown, "%w: a reply of kind %d", raft.ErrFormat, reply[0])

@@ -13,6 +13,8 @@ import (
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/pack"
+	"github.com/jraft-go/jraft/typed/internal/store"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // This file implements calls whose target is a group of package cluster.
@@ -27,7 +29,7 @@ func routerOf(to Target) router { return bridge.RouterOf[node.ReadOption](to) }
 
 // checkRouter returns an error unless the cluster behind r runs the [App] with which m was registered.
 func (m *method) checkRouter(r router) error {
-	if l := localOf(r.StateMachine()); l == nil || l.registry() != m.app {
+	if l := localOf(r.StateMachine()); l == nil || l.app != m.app {
 		return errors.New("the cluster was started with another App")
 	}
 	return nil
@@ -47,7 +49,7 @@ func (m *method) routed(r router, arg any, opts []node.ReadOption) (routedQuery,
 	if err != nil {
 		return call, querying.fail(m, raft.NotAppended, "%w", err)
 	}
-	if call.Arg, err = m.args.appendWhole(nil, arg); err != nil {
+	if call.Arg, err = m.args.AppendWhole(nil, arg); err != nil {
 		return call, querying.fail(m, raft.NotAppended, "%w: %w", bridge.ErrArgument, err)
 	}
 	return call, nil
@@ -75,17 +77,17 @@ func (m *method) watchRouted(ctx context.Context, r router, arg any, opts []node
 
 // Check implements bridge.Machine. It rejects a malformed or unknown command, which would stop every member if it
 // entered the log.
-func (m routedCalls) Check(cmd []byte) error {
+func (m describer) Check(cmd []byte) error {
 	if len(cmd) == 0 {
 		// An empty command is always valid. It is a no-op that callers use as a barrier.
 		return nil
 	}
-	switch c, err := decodeEnvelope(cmd); {
+	switch c, err := wire.DecodeEnvelope(cmd); {
 	case err != nil:
 		return bridge.Final(fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err))
-	case m.app.commands[string(c.name)] == nil && !isControl(c.name):
+	case m.app.commands[string(c.Name)] == nil && !wire.IsControl(c.Name):
 		return fmt.Errorf("%w: the program of the group's leader has no command %q", raft.ErrVersion,
-			c.name)
+			c.Name)
 	}
 	return nil
 }
@@ -98,7 +100,7 @@ func shapeOf(result *pack.Type, goType reflect.Type) []byte {
 
 // CheckQuery implements bridge.Machine. It fails if the caller's result type has a field that this replica's type
 // lacks. The caller would otherwise get a zero in that field, and mistake it for real data.
-func (m routedCalls) CheckQuery(name string, shape []byte) error {
+func (m describer) CheckQuery(name string, shape []byte) error {
 	q := m.app.queries[name]
 	if q == nil {
 		return fmt.Errorf("%w: the program of the replica that was asked has no query %.255q",
@@ -117,12 +119,12 @@ func (m routedCalls) CheckQuery(name string, shape []byte) error {
 }
 
 // Ask implements bridge.Machine.
-func (m routedCalls) Ask(name string, arg []byte) ([]byte, calltime.Span, error) {
+func (m *machine) Ask(name string, arg []byte) ([]byte, calltime.Span, error) {
 	if err := m.CheckQuery(name, nil); err != nil {
 		return nil, calltime.Span{}, err
 	}
-	reply, ran, err := m.query(m.app.queries[name], arg)
-	if err != nil && !errors.Is(err, errTorn) && !errors.Is(err, bridge.ErrNoGroup) {
+	reply, ran, err := m.queries.run(m.app.queries[name], arg)
+	if err != nil && !errors.Is(err, store.ErrTorn) && !errors.Is(err, bridge.ErrNoGroup) {
 		err = fmt.Errorf("%w: the program of the replica that was asked can't read the argument of "+
 			"%q: %w", raft.ErrVersion, name, err)
 	}

@@ -5,131 +5,169 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/format"
-	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/typed/internal/btree"
+	"github.com/jraft-go/jraft/typed/internal/compare"
+	"github.com/jraft-go/jraft/typed/internal/keytable"
 	"github.com/jraft-go/jraft/typed/internal/pack"
+	"github.com/jraft-go/jraft/typed/internal/schema"
+	"github.com/jraft-go/jraft/typed/internal/statetype"
+	"github.com/jraft-go/jraft/typed/internal/store"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
-const snapshotMagic = format.TypedMagic
-
 // Snapshot implements [fsm.StateMachine].
-func (m snapshots) Snapshot() (fsm.Saver, error) {
-	if m.Ended() {
-		return nil, errEnded
+func (m *machine) Snapshot() (fsm.Saver, error) {
+	// Without snapshots, the entry that deletes the group stays in the log, and reaches every replica.
+	if m.store.Ended() {
+		return nil, store.ErrEnded
 	}
-	if m.app.state.savesItself {
-		m.noteLosses(m.inspectAll(nil))
-		return m.pin(false, func(s any) (fsm.Saver, error) { return s.(snapshotter).Snapshot() })
-	}
-	if m.disk != nil {
+	if m.checkpoints != nil {
 		// Without a checkpoint that is as new as this snapshot, the next start would load the whole snapshot.
-		m.beginCheckpoint()
+		m.checkpoints.Begin()
 	}
-	state, err := m.capture(pack.OmitZero)
+	return m.snapshots.snapshot()
+}
+
+// digester wraps a [machine] to add the method of [fsm.Digester]. It is used only if the application's state can be
+// hashed.
+type digester struct{ *machine }
+
+// Digest implements [fsm.Digester].
+func (m digester) Digest() (fsm.Saver, error) { return m.snapshots.digest() }
+
+// snapshots captures the state for snapshots, digests and checkpoints. Its savers finish the encoding later, without
+// the state's lock.
+type snapshots struct {
+	app   *registry
+	store *store.Store
+	gate  *schema.Gate
+	// comparer is told for how long each capture has blocked commands.
+	comparer    *compare.Comparer
+	inspections *inspections
+}
+
+func (m *snapshots) snapshot() (pinned fsm.Saver, err error) {
+	if m.app.state.SavesItself() {
+		m.inspections.inspectAll(m.store)
+		return m.pin(false, func(s any) (fsm.Saver, error) { return s.(statetype.Snapshotter).Snapshot() })
+	}
+	m.store.Capture(func(d *store.Data) {
+		var state statetype.Encoded
+		if state, err = m.capture(d, pack.OmitZero); err != nil {
+			return
+		}
+		s := m.newSaver(d, state, false)
+		if m.app.codec == nil {
+			s.found = state.Draft.Inspect(d.State)
+		} else {
+			s.found = m.app.state.Inspect(d.State, math.MaxInt)
+		}
+		pinned = s
+	})
+	return pinned, err
+}
+
+func (m *snapshots) digest() (pinned fsm.Saver, err error) {
+	if m.app.state.SavesItself() {
+		return m.pin(true, func(s any) (fsm.Saver, error) { return s.(fsm.Digester).Digest() })
+	}
+	m.store.Capture(func(d *store.Data) {
+		var state statetype.Encoded
+		if state, err = m.capture(d, m.gate.Group().Zeros); err == nil {
+			pinned = m.newSaver(d, state.Unchecked(), true)
+		}
+	})
+	return pinned, err
+}
+
+// withoutMaps returns the saver for a checkpoint, which only refers to the Maps on the disk.
+func (m *snapshots) withoutMaps(d *store.Data) (fsm.Saver, error) {
+	state, err := m.draft(d, pack.OmitZero)
 	if err != nil {
 		return nil, err
 	}
-	s := m.saverOfDraft(state)
-	s.found = m.inspectAll(state.draft)
-	return s, nil
+	state.Draft.Refer()
+	rest := m.newSaver(d, state, false)
+	// No other member reads a checkpoint.
+	rest.others = schema.Others{}
+	return rest, nil
 }
 
-// capture is like encode, but the result can also save the entries of a Map on disk. The caller must release it.
-func (m snapshots) capture(z pack.Zeros) (encodedState, error) {
-	state, err := m.encode(z)
-	if err == nil && m.disk != nil {
-		state.view = m.disk.View()
-		state.draft.ReadFrom(state.view)
+// capture is like draft, but the result can also save the entries of a Map on disk. The caller must release it.
+func (m *snapshots) capture(d *store.Data, z pack.Zeros) (statetype.Encoded, error) {
+	state, err := m.draft(d, z)
+	if disk := m.store.Disk(); err == nil && disk != nil {
+		state.ReadFrom(disk.View())
 	}
 	return state, err
 }
 
-// encode captures the state for a snapshot or a digest. The result's Save method finishes the encoding later, without
-// blocking commands.
-func (m snapshots) encode(z pack.Zeros) (encodedState, error) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	defer m.comparer.notePause(time.Now(), false)
-	state, err := m.app.state.draft(m.state, z)
+// draft does the part of the state's encoding that blocks commands.
+func (m *snapshots) draft(d *store.Data, z pack.Zeros) (statetype.Encoded, error) {
+	defer m.comparer.NotePause(time.Now(), false)
+	state, err := m.app.state.Draft(d.State, z)
 	if err != nil {
 		err = fmt.Errorf("typed: the state can't be encoded: %w", err)
 	}
 	return state, err
 }
 
-// encodedState is the fsm.Saver for a partly encoded state. If user code took part in the encoding, Save first checks
-// that the state can be decoded. An unreadable snapshot would lose data once the log is compacted.
-type encodedState struct {
-	draft *pack.Draft
-	// check verifies that the encoded state can be decoded again. It is nil if decoding can't fail.
-	check func(context.Context) error
-	// view holds the entries of the Maps on disk, or is nil.
-	view kv.View
-}
-
-func (s encodedState) Save(ctx context.Context, w fsm.SnapshotWriter) error {
-	if s.check != nil {
-		if err := s.check(ctx); err != nil {
-			return cmp.Or(ctx.Err(),
-				fmt.Errorf("typed: the state is not saved, because it could not be restored: %w", err))
-		}
-	}
-	return s.draft.Save(ctx, w)
-}
-
-func (s encodedState) Release() {
-	if s.view != nil {
-		s.view.Close()
-	}
-}
-
 // pin calls f, which runs the Snapshot or Digest method of the user's state type. It takes the write lock, because
 // those methods may write to the state, for example when they clone a copy-on-write tree.
-func (m snapshots) pin(digest bool, f func(any) (fsm.Saver, error)) (fsm.Saver, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	defer m.comparer.notePause(time.Now(), digest)
-	state, err := f(m.state)
-	if err != nil || state == nil {
-		return nil, err
+func (m *snapshots) pin(digest bool, f func(any) (fsm.Saver, error)) (pinned fsm.Saver, err error) {
+	m.store.Exclusive(func(d *store.Data) {
+		defer m.comparer.NotePause(time.Now(), digest)
+		var state fsm.Saver
+		if state, err = f(d.State); err == nil && state != nil {
+			pinned = m.newSaver(d, state, digest)
+		}
+	})
+	return pinned, err
+}
+
+// newSaver wraps a point-in-time view of the application's state with the rest of a snapshot: the head and the
+// idempotency keys.
+func (m *snapshots) newSaver(d *store.Data, state fsm.Saver, digest bool) *saver {
+	head := wire.SnapshotHead{
+		OwnCodec: m.app.codec != nil, OwnSnapshot: m.app.state.SavesItself(),
+		Staged: m.store.Staged(), Held: m.store.Held(), Expiry: d.Keys.UsesExpiry(),
 	}
-	return m.newSaver(state), nil
+	keys := d.Keys.Save()
+	if digest {
+		// The error texts in the replies may differ between releases.
+		keys.DropReplies()
+	}
+	return &saver{head: head, keys: keys, state: state, disk: m.store.Disk(), others: m.gate.Group().Others,
+		events: m.app.eventsOf(d.State), digest: digest, inspections: m.inspections}
 }
 
-func (m snapshots) saverOfDraft(state encodedState) *saver {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.newSaver(state)
-}
-
-// newSaver wraps a point-in-time view of the application's state with the rest of a snapshot: the header flags and the
-// idempotency keys. The caller holds m.mu.
-func (m snapshots) newSaver(state fsm.Saver) *saver {
-	flags := flag(m.app.codec != nil, flagOwnCodec) | flag(m.app.state.savesItself, flagOwnSnapshot) |
-		flag(m.AwaitsBackup(), flagStaged) | flag(m.Held(), flagHeld) | flag(m.keys.usesExpiry, flagExpiry)
-	return &saver{flags: flags, keys: m.keys.save(), state: state, disk: m.disk, others: m.others,
-		events: m.app.eventsOf(m.state), inspections: &m.inspections}
+// eventsOf returns the events that the state stores for each [Feed], without copying them.
+func (r *registry) eventsOf(state any) (all []schema.FeedEvents) {
+	for _, f := range r.feeds {
+		all = append(all, schema.FeedEvents{Feed: f.name, Log: *f.log(state)})
+	}
+	return all
 }
 
 // saver is the fsm.Saver of a typed state machine. It writes a header, the idempotency keys, and then the state.
 type saver struct {
-	flags byte
-	keys  savedKeys
+	head  wire.SnapshotHead
+	keys  keytable.Saved
 	state fsm.Saver
 	disk  *btree.Disk // nil for a state in memory
 
-	others otherPrograms
+	others schema.Others
 	// events holds the state's outgoing events. Save checks that members with older programs can decode them.
-	events []feedEvents
+	events []schema.FeedEvents
 	digest bool
 	// found is an unfinished search for data that this snapshot would lose, or nil. Save finishes it, and records the
 	// warnings.
-	found *pack.Inspection
-	*inspections
+	found       *pack.Inspection
+	inspections *inspections
 }
 
 func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) (err error) {
@@ -138,15 +176,16 @@ func (s *saver) Save(ctx context.Context, w fsm.SnapshotWriter) (err error) {
 }
 
 func (s *saver) save(ctx context.Context, w fsm.SnapshotWriter) error {
-	s.noteLosses(s.found)
+	s.inspections.noteLosses(s.found)
 	s.found = nil
-	if err := s.others.checkSaved(ctx, s.state, s.events, s.digest); err != nil {
+	encoded, _ := s.state.(statetype.Encoded)
+	if err := s.others.CheckSaved(ctx, encoded.Draft, s.events, s.digest); err != nil {
 		return cmp.Or(ctx.Err(), err)
 	}
 	head := bufio.NewWriter(w)
 	// Ignore the error here, because head.Flush returns it below.
-	_, _ = head.Write(append([]byte(snapshotMagic), formatVersion, s.flags))
-	s.keys.write(head)
+	_, _ = head.Write(s.head.Encode())
+	s.keys.Write(head)
 	if err := head.Flush(); err != nil {
 		return err
 	}
@@ -155,28 +194,5 @@ func (s *saver) save(ctx context.Context, w fsm.SnapshotWriter) error {
 
 func (s *saver) Release() { s.state.Release() }
 
-// digester wraps a [machine] to add the method of [fsm.Digester]. It is used only if the application's state can be
-// hashed.
-type digester struct{ *machine }
-
-// Digest implements [fsm.Digester]. It leaves out the replies that are cached for idempotency keys, because their error
-// texts may differ between releases.
-func (m digester) Digest() (pinned fsm.Saver, err error) {
-	if m.app.state.savesItself {
-		pinned, err = m.pin(true, func(s any) (fsm.Saver, error) {
-			return s.(fsm.Digester).Digest()
-		})
-	} else {
-		state, err := m.capture(m.zeros)
-		if err != nil {
-			return nil, err
-		}
-		state.check = nil
-		pinned = m.saverOfDraft(state)
-	}
-	if s, ok := pinned.(*saver); ok {
-		s.keys.dropReplies()
-		s.digest = true
-	}
-	return pinned, err
-}
+// Losses lets the member log the findings of Save; see bridge.Machine.Losses.
+func (s *saver) Losses() []string { return s.inspections.Losses() }

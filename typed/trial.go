@@ -1,18 +1,21 @@
 package typed
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"slices"
 	"strconv"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/btree"
+	"github.com/jraft-go/jraft/typed/internal/keytable"
+	"github.com/jraft-go/jraft/typed/internal/schema"
+	"github.com/jraft-go/jraft/typed/internal/statetype"
+	"github.com/jraft-go/jraft/typed/internal/store"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // This file implements the trials of [Atomic] applications. Before the leader appends a command, it runs the command
@@ -22,73 +25,66 @@ import (
 // safe: a later release that fixes the panic would apply it on replay, and reach a different state.
 
 // Tries implements bridge.Machine.
-func (m trials) Tries(data string) bool {
-	s := m.app.schemas.find(data)
-	return data != "" && (s == nil || (s.isAtomic() && s.level() >= levelLeaderTrial))
-}
+func (m describer) Tries(data string) bool { return m.app.catalog.Tries(data) }
 
 // Prepare implements bridge.Machine. It clears a command's flag for [Atomic] while some member lacks that option.
-func (m trials) Prepare(cmd []byte) (_ []byte, needsTrial bool) {
-	if !m.app.atomic || !bytes.HasPrefix(cmd, []byte(commandMagic)) {
+func (m *machine) Prepare(cmd []byte) (_ []byte, needsTrial bool) {
+	if !m.app.atomic || !wire.IsCommand(cmd) {
 		return cmd, false
 	}
-	if m.notAtomic.Load() != nil {
+	if m.gate.Group().NotAtomic != nil {
 		cmd = m.BeforeTrial(cmd)
 	}
 	return cmd, true
 }
 
 // BeforeTrial implements bridge.Machine.
-func (m trials) BeforeTrial(cmd []byte) []byte {
-	c, err := decodeEnvelope(cmd)
+func (describer) BeforeTrial(cmd []byte) []byte {
+	c, err := wire.DecodeEnvelope(cmd)
 	if err != nil {
 		return cmd
 	}
-	return c.proposal(cmd, false, nil)
+	return proposal(c, cmd, false, nil)
 }
 
 // FailedOnTrial implements bridge.Machine.
-func (m trials) FailedOnTrial(cmd []byte) bool {
-	c, err := decodeEnvelope(cmd)
-	return err == nil && c.refusal != nil
+func (describer) FailedOnTrial(cmd []byte) bool {
+	c, err := wire.DecodeEnvelope(cmd)
+	return err == nil && c.Refusal != nil
 }
 
-// proposal re-encodes cmd with the given values for the fields c.atomic and c.refusal. c must be the decoded form of
+// proposal re-encodes cmd with the given values for the fields c.Atomic and c.Refusal. c must be the decoded form of
 // cmd.
-func (c envelope) proposal(cmd []byte, atomic bool, refusal []byte) []byte {
-	if c.atomic == atomic && c.refusal == nil && refusal == nil {
+func proposal(c wire.Envelope, cmd []byte, atomic bool, refusal []byte) []byte {
+	if c.Atomic == atomic && c.Refusal == nil && refusal == nil {
 		return cmd
 	}
-	c.atomic, c.refusal = atomic, refusal
-	return c.append(make([]byte, 0, len(cmd)+len(refusal)+binary.MaxVarintLen16))
+	c.Atomic, c.Refusal = atomic, refusal
+	return c.Encode()
 }
 
 // Try implements bridge.Machine.
-func (m trials) Try(o bridge.TrialOptions, run func(bridge.Trial)) error {
+func (m *machine) Try(o bridge.TrialOptions, run func(bridge.Trial)) error {
 	// Undone changes take memory too.
-	m.boundChanges()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.disk.Guard(func() { m.try(o, run) })
+	m.checkpoints.BoundChanges()
+	t := &trial{runner: &m.runner, disk: m.store.Disk(), options: o}
+	return m.store.Try(&t.all, func(v store.View, keys keytable.Store) {
+		t.view, t.keys, t.held, t.ended = v, keys, m.store.Held(), m.store.Ended()
+		run(t)
+	})
 }
 
-func (m trials) try(o bridge.TrialOptions, run func(bridge.Trial)) {
-	m.app.state.setReadOnly(m.state, false)
-	defer m.app.state.setReadOnly(m.state, true)
-	t := &trial{trials: m, options: o, keys: m.keys.fork(), held: m.Held(), ended: m.Ended()}
-	t.all.enclose(&m.app.state.rollback, m.state)
-	defer t.all.rollBack()
-	run(t)
-}
-
-// trial runs commands on the member's state, while the machine's lock is held for writing. It implements bridge.Trial.
+// trial runs commands on the member's state, while the state's lock is held for writing. It implements bridge.Trial.
 type trial struct {
-	trials
+	runner *runner
+	// disk is nil for a state in memory.
+	disk    *btree.Disk
+	view    store.View
 	options bridge.TrialOptions
 	// all undoes the changes of all commands to the application's state.
-	all savepoint
+	all statetype.Savepoint
 	// These fields replace those of the store, which all does not restore.
-	keys        keyStore
+	keys        keytable.Store
 	held, ended bool
 
 	// replaying is true while an entry runs that is already in the log, and so can no longer be refused.
@@ -101,7 +97,7 @@ func (t *trial) Replay(e raft.Entry) {
 	defer func() { t.replaying = false }()
 	if c, ok := t.open(&e); ok {
 		// The entry has passed its own trial. If it fails now, it is not deterministic, and nothing can be done.
-		_, _ = t.step(&e, &c, t.runMethod)
+		t.pass(&e, &c)
 	}
 }
 
@@ -114,61 +110,60 @@ func (t *trial) Try(e raft.Entry, maxBytes int, inSession bool) ([]byte, error) 
 	if !ok {
 		return e.Data, nil
 	}
-	given, command := c, t.app.commands[string(c.name)]
-	if command == nil || (c.refusal != nil && c.refusal[0] == replyPanicked) {
+	given, command := c, t.runner.app.commands[string(c.Name)]
+	if command == nil || (c.Refusal != nil && c.Refusal[0] == wire.ReplyPanicked) {
 		// No method will run. The command is built in, or the gate refuses it, or it only records a panic.
-		_, _ = t.step(&e, &c, t.runMethod)
+		t.pass(&e, &c)
 		return e.Data, nil
 	}
 	// Run the command even if a follower has stored an error, because its trial was only an estimate.
-	c.atomic, c.refusal = t.notAtomic.Load() == nil, nil
+	c.Atomic, c.Refusal = t.runner.gate.Group().NotAtomic == nil, nil
 	// failed is the command with its error, if the method has returned one.
 	var failed []byte
 	ran := false
-	run := func(e *raft.Entry, c *envelope) (reply []byte, err error) {
+	run := func() (reply []byte, err error) {
 		ran = true
-		reply, err = t.runMethod(e, c)
+		reply, err = t.runMethod(&e, &c)
 		switch {
-		case errors.Is(err, errOrdering):
+		case errors.Is(err, schema.ErrOrdering):
 			err = fmt.Errorf("%w: %w", raft.ErrVersion, err)
 		case err != nil:
 			err = bridge.Final(fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err))
-		case c.atomic && reply[0] == replyRefusal:
-			failed, err = given.withRefusal(e.Data, reply, maxBytes)
+		case c.Atomic && reply[0] == wire.ReplyRefusal:
+			failed, err = withRefusal(given, e.Data, reply, maxBytes)
 		}
 		return reply, err
 	}
-	keys := t.keys
-	keys.expiring = slices.Clone(keys.expiring)
+	keys := t.keys.Mark()
 	reply, err := t.step(&e, &c, run)
 
 	// The table of keys has answered, but a key may expire, or a full table get room, before an estimated command is
 	// appended. The method would then run, so try it.
-	byTable, usedKey := t.options.Estimate && c.keyed && !ran && err == nil, false
+	byTable, usedKey := t.options.Estimate && c.Keyed && !ran && err == nil, false
 	if byTable {
-		usedKey = reply[0] != replyFull && reply[0] != replyExpired && reply[0] != replyNeedsExpiry
-		c.keyed = false
+		usedKey = reply[0] != wire.ReplyFull && reply[0] != wire.ReplyExpired && reply[0] != wire.ReplyNeedsExpiry
+		c.Keyed = false
 		reply, err = t.step(&e, &c, run)
 	}
 
 	p, panicked := errors.AsType[*trialPanic](err)
 	switch {
-	case panicked && given.refusal != nil:
+	case panicked && given.Refusal != nil:
 		// The follower's release has corrected the panic, and its error is the better answer.
 		t.keys = keys
-		_, _ = t.step(&e, &given, t.runMethod)
+		t.pass(&e, &given)
 		return e.Data, nil
 	case panicked:
 		// A retry is expected to panic if its first attempt has succeeded.
 		if t.options.LoggedBy == "" && !usedKey {
-			t.logPanic(command, e.Data, c.arg, p)
+			t.runner.logPanic(command, e.Data, c.Arg, p)
 		}
-		recorded := given.proposal(e.Data, true, textReply(replyPanicked, "%s", p.value))
-		if (inSession || byTable) && c.atomic && len(recorded) <= maxBytes {
+		recorded := proposal(given, e.Data, true, wire.TextReply(wire.ReplyPanicked, "%s", p.value))
+		if (inSession || byTable) && c.Atomic && len(recorded) <= maxBytes {
 			return recorded, nil
 		}
-		err = t.refusePanic(command, p, c.keyed)
-	case err == nil && t.options.Estimate && reply[0] == replyEarly:
+		err = t.refusePanic(command, p, c.Keyed)
+	case err == nil && t.options.Estimate && reply[0] == wire.ReplyEarly:
 		// The version may rise before the command is appended, and the command would then run without a trial.
 		return nil, fmt.Errorf("%w: %q: %s", raft.ErrVersion, command.name, reply[1:])
 	}
@@ -179,28 +174,28 @@ func (t *trial) Try(e raft.Entry, maxBytes int, inSession bool) ([]byte, error) 
 	if failed != nil {
 		return failed, nil
 	}
-	return given.proposal(e.Data, c.atomic, nil), nil
+	return proposal(given, e.Data, c.Atomic, nil), nil
 }
 
 // withRefusal returns cmd with the reply to the error that its method has returned. It shortens the error's text if the
 // result would exceed maxBytes. c must be the decoded form of cmd.
-func (c envelope) withRefusal(cmd, reply []byte, maxBytes int) ([]byte, error) {
-	if data := c.proposal(cmd, true, reply); len(data) <= maxBytes {
+func withRefusal(c wire.Envelope, cmd, reply []byte, maxBytes int) ([]byte, error) {
+	if data := proposal(c, cmd, true, reply); len(data) <= maxBytes {
 		return data, nil
 	}
-	sentinels := fields{rest: reply[1:]}
-	text := shorten(string(sentinels.bytes()))
-	if data := c.proposal(cmd, true, append(appendBytes([]byte{replyRefusal}, text), sentinels.rest...)); len(data) <= maxBytes {
+	sentinels := wire.NewReader(reply[1:])
+	text := shorten(string(sentinels.Bytes()))
+	if data := proposal(c, cmd, true, append(wire.AppendBytes([]byte{wire.ReplyRefusal}, text), sentinels.Rest()...)); len(data) <= maxBytes {
 		return data, nil
 	}
 	return nil, bridge.Final(fmt.Errorf("%w: %q has failed, and leaves no room in its entry for the error: %s",
-		raft.ErrTooLarge, c.name, text))
+		raft.ErrTooLarge, c.Name, text))
 }
 
 // refusePanic returns the error for the caller of a command that has panicked on trial.
 func (t *trial) refusePanic(command *method, p *trialPanic, keyed bool) error {
 	err := bridge.Final(fmt.Errorf("%q would panic, so it was refused, and member %s logs the stack: %w",
-		command.name, cmp.Or(t.options.LoggedBy, t.id), p))
+		command.name, cmp.Or(t.options.LoggedBy, t.runner.gate.ID()), p))
 	if keyed {
 		// The method would not have run if the key had been used.
 		return bridge.KeyUnused(err)
@@ -209,16 +204,23 @@ func (t *trial) refusePanic(command *method, p *trialPanic, keyed bool) error {
 }
 
 // open decodes the command in e. It returns false if applying e would run no command of this package.
-func (t *trial) open(e *raft.Entry) (envelope, bool) {
+func (t *trial) open(e *raft.Entry) (wire.Envelope, bool) {
 	t.ended = t.ended || string(e.Data) == bridge.End
-	c, err := decodeEnvelope(e.Data)
+	c, err := wire.DecodeEnvelope(e.Data)
 	return c, err == nil && !t.ended
 }
 
-// step does to the trial's state what [store.apply] does to the member's. If the method panics, its changes are undone,
+func (t *trial) scope() scope { return scope{&t.view, &t.keys, t.held} }
+
+// pass runs a command whose entry is already decided, so that later commands see its effect.
+func (t *trial) pass(e *raft.Entry, c *wire.Envelope) {
+	_, _ = t.step(e, c, func() ([]byte, error) { return t.runMethod(e, c) })
+}
+
+// step does to the trial's state what [machine.apply] does to the member's. If the method panics, its changes are undone,
 // and the error is a *trialPanic.
-func (t *trial) step(e *raft.Entry, c *envelope, run func(*raft.Entry, *envelope) ([]byte, error)) (reply []byte, err error) {
-	t.held = t.held && string(c.name) != releaseName
+func (t *trial) step(e *raft.Entry, c *wire.Envelope, run func() ([]byte, error)) (reply []byte, err error) {
+	t.held = t.held && string(c.Name) != wire.ReleaseName
 	defer func() {
 		if t.disk.Err() != nil {
 			// The panic is not the command's, so let it end the whole trial.
@@ -228,32 +230,33 @@ func (t *trial) step(e *raft.Entry, c *envelope, run func(*raft.Entry, *envelope
 			err = &trialPanic{value: strconv.Quote(shorten(fmt.Sprint(value))), stack: debug.Stack()}
 		}
 	}()
-	return t.dispatch(e, c, t.held, &t.keys, run)
+	return t.runner.dispatch(t.scope(), e, c, run)
 }
 
-// runMethod is the trial's counterpart of [store.run].
-func (t *trial) runMethod(e *raft.Entry, c *envelope) ([]byte, error) {
-	if c.refusal != nil {
-		return c.refusal, nil
+// runMethod is the trial's counterpart of [runner.run].
+func (t *trial) runMethod(e *raft.Entry, c *wire.Envelope) ([]byte, error) {
+	if c.Refusal != nil {
+		return c.Refusal, nil
 	}
-	if command := t.app.commands[string(c.name)]; command != nil {
-		slot := t.meter.begin(calltime.ByTrial, command, e.Index, t.meter.now())
-		defer func() { t.meter.uses.End(slot, t.meter.now()) }()
+	r := t.runner
+	if command := r.app.commands[string(c.Name)]; command != nil {
+		slot := r.meter.begin(calltime.ByTrial, command, e.Index, r.meter.now())
+		defer func() { r.meter.uses.End(slot, r.meter.now()) }()
 	}
-	plan, kept := &t.app.state.rollback, false
+	kept := false
 	defer func() {
 		if kept {
-			t.savepoint.commitInto(&t.all)
+			r.savepoint.CommitInto(&t.all)
 		} else {
-			t.savepoint.rollBack()
+			r.savepoint.RollBack()
 		}
 	}()
-	t.savepoint.begin(plan, t.state)
-	reply, err := t.call(e, c, c.atomic && !t.replaying)
-	if err != nil || (c.atomic && reply[0] == replyRefusal) {
+	r.savepoint.Begin(r.app.state, t.view.State)
+	reply, err := r.call(t.scope(), e, c, c.Atomic && !t.replaying)
+	if err != nil || (c.Atomic && reply[0] == wire.ReplyRefusal) {
 		return reply, err
 	}
-	plan.checkCopies(t.state)
+	r.savepoint.CheckCopies()
 	kept = true
 	return reply, nil
 }

@@ -14,7 +14,8 @@ import (
 // MachineOf returns the state machine of package typed that sm is or wraps, or nil.
 func MachineOf(sm fsm.StateMachine) Machine { return Find[Machine](sm) }
 
-// Machine is a state machine of package typed. It lists all that the other packages of the library ask of one.
+// Machine is a state machine of package typed. It lists all that the other packages of the library ask of one,
+// except for the optional interfaces of package fsm, and for the methods of [Probe], which only tests use.
 type Machine interface {
 	fsm.StateMachine
 
@@ -57,7 +58,7 @@ type Machine interface {
 	// Warnings returns the health warnings of the state machine, for example about work that is overdue.
 	Warnings() []Warning
 	// Losses describes each field of the state whose data would not survive a snapshot, and how to fix it. It returns
-	// the result of the last check.
+	// the result of the last check. The saver of a snapshot has this method too, and the member calls it after Save.
 	Losses() []string
 	// KeyPressure reports how full the table of idempotency keys is. It returns the table's capacity and two times. If
 	// no key is added, the table stays at least 75% full until the first time, and completely full until the second.

@@ -265,14 +265,14 @@ var historyMutants = []mutant{
 	{"repair loop: a crashing voter stays", "cluster/internal/repair/round.go", [][2]string{
 		{"Crashing: r.decision.Crashing, ", ""}}},
 
-	{"side effects: a held group acts", "typed/snapshot_restore.go", [][2]string{
-		{"m.setHeld(flags&flagHeld != 0)", "m.setHeld(false)"}}},
+	{"side effects: a held group acts", "typed/internal/store/store.go", [][2]string{
+		{"d.held.Store(next.Head.Held)", "d.held.Store(false)"}}},
 	{"side effects: a snapshot forgets the hold", "typed/snapshot.go", [][2]string{
-		{" | flag(m.Held(), flagHeld)", ""}}},
+		{" Held: m.store.Held(),", ""}}},
 	{"side effects: a restore keeps the history", "typed/history.go", [][2]string{
-		{"uint64(a.restored)", "0"}}},
+		{"uint64(restored)", "0"}}},
 	{"side effects: all groups have one history", "typed/history.go", [][2]string{
-		{"{conf.life,", "{0,"}}},
+		{"{conf.Life,", "{0,"}}},
 	{"side effects: a deletion does not wait", "cluster/deliveries.go", [][2]string{
 		{`waiting := await(); waiting != ""`, `waiting := ""; waiting != ""`},
 		{"\tawait()\n", "_ = await\n"}}},
@@ -285,14 +285,14 @@ var historyMutants = []mutant{
 	{"an alarm rings again when it is not due", "typed/alarm.go", [][2]string{
 		{"\t\t\tring(s, e)\n", "ring(s, e); if next(s).IsZero() { ring(s, e) }\n"}}},
 	{"an alarm waits for the next command", "typed/alarm.go", [][2]string{
-		{"return min(wait, recheck), nil", "return untilChange, nil"}}},
+		{"return min(wait, recheck), nil", "return worker.UntilChange, nil"}}},
 	{"alarms ring only in the first term", "typed/alarm.go", [][2]string{
 		{"\tvar due time.Time\n",
-			"if a.worker.term > 1 { return untilChange, nil }; var due time.Time\n"}}},
+			"if a.task.term > 1 { return worker.UntilChange, nil }; var due time.Time\n"}}},
 	{"a reader passes over dropped events", "typed/feed_poll.go", [][2]string{
-		{"if !valid && current {", "if at.count < l.dropped.count { at = l.dropped }; " +
+		{"if !valid && current {", "if l.DroppedAfter(at) > 0 { at = l.Backlog(``).From }; " +
 			"if !valid && current {"}}},
-	{"a cursor outlasts a restore", "typed/log.go", [][2]string{
+	{"a cursor outlasts a restore", "typed/internal/eventlog/log.go", [][2]string{
 		{" && l.at(p.count) == p", ""}}},
 	{"a replica that is behind refuses a cursor", "typed/feed_poll.go", [][2]string{
 		{"case gap != nil && current:", "case gap != nil:"}}},
@@ -300,10 +300,10 @@ var historyMutants = []mutant{
 		{"if err := d.call(ctx, history, events); err != nil {", "if err := d.call(ctx, history, events); false {"}}},
 	{"a new leader leaves earlier events undelivered", "typed/feed_delivery.go", [][2]string{
 		{"d.current = err == nil", "d.current, d.owed = err == nil, " +
-			"&receipt{Deliveries: map[string]Cursor{d.name: upTo.cursor()}}"}}},
+			"&receipt{Deliveries: map[string]Cursor{d.name: cursorOf(upTo)}}"}}},
 
-	{"indexes: each member checks for duplicates", "typed/store.go", [][2]string{
-		{"m.call(e, c, m.isStandalone())", "m.call(e, c, true)"}}},
+	{"indexes: each member checks for duplicates", "typed/runner.go", [][2]string{
+		{"r.call(s, e, c, r.gate.IsStandalone())", "r.call(s, e, c, true)"}}},
 	{"indexes: the leader misses a duplicate", "typed/internal/btree/index.go", [][2]string{
 		{"return !shared", "return false"}}},
 	{"indexes: an old key stays", "typed/internal/btree/index.go", [][2]string{
@@ -311,10 +311,10 @@ var historyMutants = []mutant{
 
 	{"a failed command is undone in the wrong order", "typed/internal/btree/journal.go", [][2]string{
 		{"for i := len(j.changes) - 1; i >= 0; i-- {", "for i := range j.changes {"}}},
-	{"a failed command is undone except for small fields", "typed/rollback.go", [][2]string{
-		{"range plan.small {\n\t\tvar c copying", "range plan.small[:0] { var c copying"}}},
+	{"a failed command is undone except for small fields", "typed/internal/statetype/rollback.go", [][2]string{
+		{"range s.plan.small {\n\t\tvar c copying", "range s.plan.small[:0] { var c copying"}}},
 	{"atomic: a trial does not run the entries in flight", "typed/trial.go", [][2]string{
-		{"_, _ = t.step(&e, &c, t.runMethod)\n\t}\n}", "_ = c\n\t}\n}"}}},
+		{"t.pass(&e, &c)\n\t}\n}", "_ = c\n\t}\n}"}}},
 	{"atomic: the commands of a trial get the same index", "internal/member/apply/command_trial.go", [][2]string{
 		{"after.Index++", "_ = after"}}},
 	{"atomic: a trial has the time of the previous entry", "internal/member/apply/command_trial.go", [][2]string{
@@ -324,12 +324,12 @@ var historyMutants = []mutant{
 
 	{"disk: a checkpoint is not synced", "typed/internal/btree/checkpoint.go", [][2]string{
 		{"d.check(d.store.Sync())", ""}}},
-	{"disk: a checkpoint has an earlier index", "typed/store.go", [][2]string{
-		{"m.applied = e.Index", "m.applied = b.Entries[0].Index"}}},
-	{"disk: a checkpoint lacks the keys", "typed/disk_checkpoint.go", [][2]string{
-		{"rest.others = otherPrograms{}", "rest.others, rest.keys = otherPrograms{}, new(keyStore).save()"}}},
-	{"disk: a snapshot reads later checkpoints", "typed/snapshot.go", [][2]string{
-		{"state.draft.ReadFrom(state.view)", ""}}},
+	{"disk: a checkpoint has an earlier index", "typed/apply.go", [][2]string{
+		{"d.Applied = e.Index", "d.Applied = b.Entries[0].Index"}}},
+	{"disk: a checkpoint lacks the keys", "typed/snapshot.go", [][2]string{
+		{"rest.others = schema.Others{}", "rest.others, rest.keys = schema.Others{}, new(keytable.Store).Save()"}}},
+	{"disk: a snapshot reads later checkpoints", "typed/internal/statetype/encoding.go", [][2]string{
+		{"s.Draft.ReadFrom(view)", ""}}},
 	{"disk: pruning drops a later change", "typed/internal/btree/checkpoint.go", [][2]string{
 		{"if !ok || (old == nil) != (it.value == nil) || !bytes.Equal(old, it.value) {",
 			"if !ok && !bytes.Equal(old, it.value) {"}}},
@@ -339,8 +339,8 @@ var historyMutants = []mutant{
 		{"c.held = min(c.held, first)", "_ = first"}}},
 	{"disk: a command that recovers hides a read error", "typed/internal/btree/disk.go", [][2]string{
 		{"\t\td.fail(err)\n\t\tpanic(d.Err())", "panic(err)"}}},
-	{"disk: a query that recovers hides a read error", "typed/store.go", [][2]string{
-		{"err = m.disk.Guard(func() { f(m.state) })", "_ = m.disk.Guard(func() { f(m.state) })"}}},
+	{"disk: a query that recovers hides a read error", "typed/internal/store/store.go", [][2]string{
+		{"err = s.disk.Guard(func() { f(s.data.View) })", "_ = s.disk.Guard(func() { f(s.data.View) })"}}},
 }
 
 // mutantHistories is how many histories may be needed to find a mutant. They are not deterministic,

@@ -12,33 +12,34 @@ var typedMutants = []mutant{
 	{"an alarm rings early", "typed/alarm.go", [][2]string{
 		{"!at.IsZero() && !at.After(e.Time)", "!at.IsZero()"}}},
 	{"an alarm that keeps up is not paced", "typed/alarm.go", [][2]string{
-		{"case due.After(a.asked.Add(-settle)):", "case false:"}}},
-	{"a reader that is woken skips an event", "typed/feed_poll.go", [][2]string{
+		{"case due.After(a.asked.Add(-worker.Settle)):", "case false:"}}},
+	{"a reader that is woken skips an event", "typed/internal/eventlog/readers.go", [][2]string{
 		{"key := events[i].key",
-			"key := events[i].key; r.at = position{r.at.count + 1, events[i].stamp()}"},
-		{"\t\t}\n\t\tr.at = position{r.at.count + 1, events[i].stamp()}", "}"}}},
-	{"a feed drops an event that is not delivered", "typed/log.go", [][2]string{
+			"key := events[i].key; r.at = Position{r.at.count + 1, events[i].stamp()}"},
+		{"\t\t}\n\t\tr.at = Position{r.at.count + 1, events[i].stamp()}", "}"}}},
+	{"a feed drops an event that is not delivered", "typed/internal/eventlog/log.go", [][2]string{
 		{"needed = min(needed, p.count)", "_ = p"}}},
 	{"a receipt names only one of the deliveries", "typed/feed_delivery.go", [][2]string{
 		{`r.Deliveries[d.name] = ""`, "_ = d"}}},
 	{"a command is never split", "typed/feed_delivery.go", [][2]string{
 		{"d.failures++", "d.failures = 0"}}},
 	{"a split command does not shrink any further", "typed/feed_delivery.go", [][2]string{
-		{"case !d.whole && l.isInsideCommand(from):", "case false:"}}},
-	{"a part is not marked", "typed/feed_delivery.go", [][2]string{
+		{"case !d.whole && l.IsInsideCommand(from):", "case false:"}}},
+	{"a part is not marked", "typed/internal/eventlog/read.go", [][2]string{
 		{"part[i-1].More = true", "part[i-1].More = false"}}},
 	{"an outage splits a command", "typed/feed_delivery.go", [][2]string{
-		{"return d.attempt(ctx, true)", "sleep(ctx, maxBackoff); return d.attempt(ctx, true)"}}},
+		{"return d.attempt(ctx, true)",
+			"select { case <-time.After(15 * time.Second): case <-ctx.Done(): }; return d.attempt(ctx, true)"}}},
 	{"a delivery splits a command of an accepted size early", "typed/feed_delivery.go", [][2]string{
 		{"size.events <= d.accepted.events", "size.events < 0"}}},
 	{"a delivery splits early although its first event has failed", "typed/feed_delivery.go", [][2]string{
 		{"d.failures, d.suspectsOutage = 0, true", "d.failures = 0"}}},
-	{"a comparison does not stop the timers", "typed/upgrades.go", [][2]string{
+	{"a comparison does not stop the timers", "typed/machine.go", [][2]string{
 		{"c.Verification.Pending == c.Index", "false"}}},
-	{"a state with a long pause is compared", "typed/comparison.go", [][2]string{
+	{"a state with a long pause is compared", "typed/internal/compare/compare.go", [][2]string{
 		{"case pause > maxComparedPause:", "case false:"}}},
-	{"a failed command is undone only on trial", "typed/store.go", [][2]string{
-		{"if err != nil || reply[0] == replyRefusal {", "if err != nil {"}}},
+	{"a failed command is undone only on trial", "typed/runner.go", [][2]string{
+		{"if err != nil || reply[0] == wire.ReplyRefusal {", "if err != nil {"}}},
 }
 
 // failing names the test that each of them must fail.

@@ -132,12 +132,32 @@ var mayImport = map[string][]string{
 	"typed": {
 		"raft", "fsm", "node", "typed/internal/pack", "typed/internal/btree", "typed/internal/dump", "rafttest", "transport", "autopilot",
 		"internal/calltime", "internal/kv", "internal/kv/kvtest",
+		"typed/internal/wire", "typed/internal/keytable", "typed/internal/eventlog", "typed/internal/statetype",
+		"typed/internal/store", "typed/internal/schema", "typed/internal/checkpoint", "typed/internal/compare", "typed/internal/worker",
 		"transport/tcptransport", "internal/bridge",
 		"snapshot", "logmanager/boltlog", // only in tests
 	},
-	"typed/internal/pack":  {"typed/internal/btree", "internal/invariant", "internal/kv", "internal/kv/kvtest"},
-	"typed/internal/btree": {"raft", "internal/kv", "internal/kv/kvtest"},
-	"typed/internal/dump":  {"typed/internal/pack"},
+	// Only package typed imports typed/internal/store, so no other part can reach the state or its lock.
+	"typed/internal/store": {
+		"raft", "internal/bridge", "typed/internal/btree", "typed/internal/keytable", "typed/internal/statetype", "typed/internal/wire",
+	},
+	"typed/internal/schema": {
+		"raft", "typed/internal/eventlog", "typed/internal/pack", "typed/internal/statetype", "typed/internal/wire",
+	},
+	"typed/internal/statetype": {
+		"fsm", "internal/kv", "typed/internal/btree", "typed/internal/eventlog", "typed/internal/pack", "typed/internal/wire",
+	},
+	"typed/internal/checkpoint": {
+		"raft", "fsm", "internal/kv", "internal/kv/kvtest", "typed/internal/btree", "typed/internal/schema", "typed/internal/wire",
+	},
+	"typed/internal/compare":  {"typed/internal/wire"},
+	"typed/internal/worker":   {"raft", "internal/bridge"},
+	"typed/internal/keytable": {"typed/internal/wire"},
+	"typed/internal/eventlog": {"raft", "typed/internal/pack", "typed/internal/wire"},
+	"typed/internal/wire":     {"internal/bridge", "internal/format", "typed/internal/pack"},
+	"typed/internal/pack":     {"typed/internal/btree", "internal/invariant", "internal/kv", "internal/kv/kvtest"},
+	"typed/internal/btree":    {"raft", "internal/kv", "internal/kv/kvtest"},
+	"typed/internal/dump":     {"typed/internal/pack"},
 	"service/internal/inspect": {
 		"raft", "snapshot", "internal/bridge", "internal/disk/backupfile", "internal/disk/datadir",
 		"internal/member/apply", "internal/message", "internal/vfs", "internal/kv", "fsm",

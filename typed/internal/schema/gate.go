@@ -1,0 +1,158 @@
+package schema
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"sync/atomic"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/wire"
+)
+
+// Gate is one member's knowledge of the programs in its group. Any goroutine may use it, once the member has started.
+type Gate struct {
+	catalog *Catalog
+	// id is empty if no member runs the state machine.
+	id raft.PeerID
+	// group is never nil.
+	group atomic.Pointer[Group]
+	// usesExpiry is true once the member has applied a command with a typed.ExpiringKey.
+	usesExpiry atomic.Bool
+}
+
+// unknownVersion is the application version assumed until the first configuration arrives. It enables every command,
+// so that tests can call Apply without a Raft member.
+const unknownVersion = math.MaxUint64
+
+// NewGate returns the gate of a member that has not applied a configuration yet.
+func NewGate(catalog *Catalog) *Gate {
+	g := &Gate{catalog: catalog}
+	g.group.Store(&Group{Version: unknownVersion, lowest: ownLevel})
+	return g
+}
+
+// SetID names the member. Call it before the member starts.
+func (g *Gate) SetID(id raft.PeerID) { g.id = id }
+
+// ID returns the member's ID, or "" if no member runs the state machine.
+func (g *Gate) ID() raft.PeerID { return g.id }
+
+// IsStandalone reports whether a test applies commands directly. No leader has tried such commands.
+func (g *Gate) IsStandalone() bool { return g.id == "" && g.Group().Version == unknownVersion }
+
+// Configure must be called with each configuration that the member applies.
+func (g *Gate) Configure(c raft.Configuration) { g.group.Store(g.catalog.newGroup(c, g.id)) }
+
+// Group describes the group as of the last applied configuration.
+func (g *Gate) Group() *Group { return g.group.Load() }
+
+// SetUsesExpiry records whether the member's state has ever had a typed.ExpiringKey.
+func (g *Gate) SetUsesExpiry(uses bool) { g.usesExpiry.Store(uses) }
+
+// AdmitsExpiry reports whether a command with a typed.ExpiringKey may enter the log. The first such command requires
+// support from all members. Later ones skip the check, or adding a member would block them until its version is known.
+func (g *Gate) AdmitsExpiry() bool {
+	group := g.Group()
+	return g.usesExpiry.Load() || (group.Life != 0 && group.lowest >= levelControl)
+}
+
+var (
+	errOldMembers = fmt.Errorf("%w: not all members are known to understand keys that expire early", raft.ErrVersion)
+	errNoExpiry   = errors.New("it does not understand keys that expire early")
+)
+
+// errNoRequestHash is why the leader rejects a request's hash, if a member has announced a level that is too low. As for
+// typed.Atomic, members that have announced nothing don't count, so that random fields work in a new group from the start.
+var errNoRequestHash = errors.New("it does not understand random fields")
+
+// Check returns an error if a member with the encoded schema data could not apply the command c, while the group has the
+// given application version. The leader calls it for the schema of each member.
+func (g *Gate) Check(c *wire.Envelope, data string, version uint32) error {
+	all := g.catalog
+	if c.Expires != 0 && !g.AdmitsExpiry() {
+		return errOldMembers
+	}
+	s := all.find(data)
+	if c.HasRequest && s.level() < levelRandomFields {
+		return errNoRequestHash
+	}
+	if c.Expires != 0 && s.level() < levelControl {
+		// The member is too old to decode a command with an typed.ExpiringKey, for example because it was just
+		// downgraded.
+		return errNoExpiry
+	}
+	if s != nil && c.Atomic && !s.isAtomic() {
+		return notAtomicError(s == all.own)
+	}
+	if s == all.own {
+		if err := g.admitCorrected(c, version); err != nil {
+			return err
+		}
+	}
+	// A nil schema is too new for this program to check against. A command that needs a higher application version
+	// than the group's needs no check, because no member will run it.
+	if s == nil || c.Since > uint64(version) {
+		return nil
+	}
+	err := all.checkCommand(s, c)
+	if err != nil && s == all.own {
+		return fmt.Errorf("%w: this member's program can't apply the command: %w", raft.ErrVersion, err)
+	}
+	return err
+}
+
+// notAtomicError returns the error for an atomic command that is rejected because a member does not use typed.Atomic. own
+// is true if that member runs the same program as the leader.
+func notAtomicError(own bool) error {
+	err := errors.New("the command is atomic, and the program lacks typed.Atomic")
+	if own {
+		return fmt.Errorf("%w: %w", raft.ErrVersion, err)
+	}
+	return err
+}
+
+// admitCorrected rejects a command from an earlier release of the application, if this release has given the command
+// a higher typed.Since that the group has not reached. The higher number marks a changed method, so passing this program's
+// trial does not show that the earlier release can apply the command.
+func (g *Gate) admitCorrected(c *wire.Envelope, version uint32) error {
+	own, known := g.catalog.program.Commands[string(c.Name)]
+	if !g.catalog.program.Atomic || !known || own.Since <= version || c.Since > uint64(version) {
+		return nil
+	}
+	return fmt.Errorf("%w: in the program of %s, %q needs version %d, and the group has %d; finish the upgrade",
+		raft.ErrVersion, g.id, c.Name, own.Since, version)
+}
+
+// checkCommand returns an error if a member whose program has the schema s could not decode the command c, or would
+// misread it.
+func (all *Catalog) checkCommand(s *schema, c *wire.Envelope) (err error) {
+	if len(c.Name) == 0 || !s.outline.Has(c.Name) {
+		return fmt.Errorf("there is no command %.255q", c.Name)
+	}
+	if wire.IsControl(c.Name) {
+		// The library's built-in commands don't use the application's codec, so there is nothing more to check.
+		return nil
+	}
+	if c.OwnCodec != (s.flags&flagOwnCodec != 0) {
+		return wire.ErrOtherCodec
+	}
+	if err := all.checkOrderings(s); err != nil {
+		return err
+	}
+	switch own, known := all.program.Commands[string(c.Name)]; {
+	case !c.OwnCodec:
+		err = s.outline.Check(c.Name, c.Arg)
+	// The leader lacks the command or its codec, so it can't check the argument. The command is still rejected, when it
+	// is checked against the leader's schema.
+	case !known || !all.program.OwnCodec:
+	case s == all.own:
+		err = own.Args.CheckForeign(nil, c.Name, c.Arg)
+	default:
+		err = own.Args.CheckForeign(s.outline, c.Name, c.Arg)
+	}
+	if err != nil {
+		return fmt.Errorf("the argument of %q: %w", c.Name, err)
+	}
+	return nil
+}
