@@ -53,7 +53,7 @@ func WithReady(f func() error) Option {
 //
 //	GET  /          a web page that shows the group, with buttons for changes
 //	GET  /healthz   200 while the member works, with or without a leader; 503 when it has failed,
-//	                or its listener is gone
+//	                its listener is gone, or a command has exceeded [node.Options].HangTimeout
 //	GET  /readyz    200 while the member can serve, otherwise 503. With witness=true, a witness
 //	                that is up to date passes, too
 //	GET  /status    what the member knows about itself and its group. With read=true also how long

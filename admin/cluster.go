@@ -21,7 +21,7 @@ type Cluster interface{ clusterhealth.Holder }
 // requests to each other over the Raft transport, so raftctl and the web page need the address of only one process.
 //
 //	GET  /                 a web page with the cluster's health, zones, processes, moves and groups
-//	GET  /healthz          200 unless this process has failed, or its listener is gone
+//	GET  /healthz          200 unless this process should be restarted; see [HostHandler]
 //	GET  /readyz           200 once this process has joined, unless a group lacks a working replica
 //	                       on it. While all processes are ready, any one may be stopped. The check
 //	                       does not need the directory group's quorum

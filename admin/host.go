@@ -16,7 +16,8 @@ import (
 // the group, and 503 if it has not started it. Without a group the routes are about the process:
 //
 //	GET  /         a web page that shows all groups, and opens one
-//	GET  /healthz  200 unless the whole Host has failed, or its listener is gone
+//	GET  /healthz  200 unless the whole Host has failed, its listener is gone, or a command
+//	               has exceeded a [node.Options].HangTimeout that was set
 //	GET  /readyz   200 while the Host is ready, see [node.HostHealth]; otherwise 503
 //	GET  /status   how many groups run, lead and sleep (are quiescent), and the Host's overall health
 //	GET  /groups   the groups by id, each with its state, leader, members and problems. Filters:

@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/node"
 )
@@ -15,6 +17,9 @@ func (h *hostHandler) hostHealthz(w http.ResponseWriter, _ *http.Request) {
 	err := h.host.Err()
 	if cause := h.host.ListenerError(); cause != nil && err == nil {
 		err = fmt.Errorf("the transport accepts no more connections: %w", cause)
+	}
+	if err == nil && bridge.InsideOf[*node.Node, node.ApplyOption, node.ReadOption](h.host).Hung() {
+		err = errors.New("a command does not return from its trial: restart the process. The verdict names the group")
 	}
 	if err != nil {
 		reply(w, http.StatusServiceUnavailable, adminjson.Probe{Error: err.Error()})

@@ -29,7 +29,7 @@ func (h *handler) replyProbe(w http.ResponseWriter, err error) {
 func (h *handler) healthz(w http.ResponseWriter, _ *http.Request) {
 	err := h.node.Err()
 	for _, f := range h.node.Health().Problems {
-		if f.Kind == verdicts.NoListener && err == nil {
+		if (f.Kind == verdicts.NoListener || f.Kind == verdicts.Hung) && err == nil {
 			err = errors.New(f.String())
 		}
 	}

@@ -40,6 +40,9 @@ func NoForward() ApplyOption { return func(a *applyOptions) { a.NoForward = true
 // nevertheless, or whether it is safe to retry. If ctx ends while the command is being replicated,
 // the outcome is unknown, because a command can't be taken back.
 //
+// If commands of package typed overload the group, Apply waits for its turn, and fails with [raft.ErrBusy] shortly
+// before the deadline of ctx. See docs/OVERLOAD.md.
+//
 // Don't call Apply from the state machine: it would wait for itself. Use [Node.Submit] there.
 func (n *Node) Apply(ctx context.Context, cmd []byte, opts ...ApplyOption) (Result, error) {
 	o, err := commandOptions(opts)

@@ -45,7 +45,7 @@ func newNode(given Options, create func(replica.Options, replica.Tuned) *replica
 		LeaseReads: o.LeaseReads, ClockDrift: o.ClockDrift, StrictMembership: o.StrictMembership,
 		MaxCommandBytes: o.MaxCommandBytes, MaxPendingBytes: o.maxPendingFrames(),
 		MaxEntryBytes: o.Transport.MaxMessageBytes() - o.messageHeadBytes(),
-		Replication:   o.Replication, VerifyInterval: o.VerifyInterval,
+		Replication:   o.Replication, VerifyInterval: o.VerifyInterval, HangTimeout: o.HangTimeout,
 	}, given.tuning().tuned())
 	if n.typed != nil {
 		n.typed.Attach(actorsMember{n})

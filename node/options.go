@@ -109,6 +109,11 @@ type Options struct {
 	// ClockDrift is the fraction of ElectionTimeout by which leases are shortened, to allow for clocks that run at
 	// different speeds. At most 0.5, default 0.1.
 	ClockDrift float64
+	// HangTimeout is how long a command of an application with typed.Atomic may run on trial before it counts as one that
+	// never returns. The leader is then replaced if other commands wait. The member also reports the problem "hung", which
+	// fails the liveness probe of package admin; on a [Host] it does so only if HangTimeout is set. The limit does not
+	// apply to queries, or to commands that are committed. Default 1m.
+	HangTimeout time.Duration
 
 	// MaxCommandBytes is the size of the largest command. Larger ones fail with [raft.ErrTooLarge].
 	// Use the same value on all members. Default 4 MiB.
@@ -230,6 +235,9 @@ func (o Options) Validate() error {
 	o.validateTuning(bad)
 	if !(o.ClockDrift >= 0.001 && o.ClockDrift <= 0.5) { // written this way to reject NaN too
 		bad("ClockDrift", o.ClockDrift, "0.001 to 0.5")
+	}
+	if o.HangTimeout < 0 {
+		bad("HangTimeout", o.HangTimeout, "a positive time, or 0 for the default")
 	}
 	if o.MaxCommandBytes < 1 || o.MaxCommandBytes > raft.MaxFrameData {
 		bad("MaxCommandBytes", o.MaxCommandBytes, fmt.Sprintf("1 to %d", raft.MaxFrameData))

@@ -38,6 +38,7 @@ import (
 //	--dead-after          when a silent member is replaced; default 10m, and 0 is never
 //	--label               key=value about this member, such as zone=a; may be repeated, or a list
 //	--election-timeout    default 1s
+//	--typed-hang-timeout  when an atomic command counts as one that never returns; default 1m
 //	--verify              the time between comparisons of the states; 0 is never. Default: about
 //	                      an hour after a change, if that holds up nothing
 //	--hold-version        keeps the group at an older version of the commands, for a rollback
@@ -144,6 +145,9 @@ func (c *Config) defineGroup(f *flag.FlagSet) {
 		"`time` after which a silent member is replaced; 0 disables replacement")
 	f.DurationVar(&n.ElectionTimeout, "election-timeout", cmp.Or(n.ElectionTimeout, time.Second),
 		"`time` after which followers start an election if the leader is silent")
+	f.DurationVar(&n.HangTimeout, "typed-hang-timeout", n.HangTimeout,
+		"`time` after which an atomic command that has not returned from its trial fails the liveness probe "+
+			"(default 1m; a cluster's probe fails only if this is set)")
 	f.DurationVar(&n.VerifyInterval, "verify", n.VerifyInterval,
 		"`time` between comparisons of the members' states; 0 disables them (default: about an hour after a "+
 			"change, if that holds up nothing)")

@@ -46,6 +46,9 @@ func bodyFields(f *fields, body raft.Body) {
 	switch b := body.(type) {
 	case *message.Propose:
 		field(f, &b.Unanswered)
+		if f.reading || b.Retrying != 0 {
+			field(f, &b.Retrying)
+		}
 	case *message.Heartbeat:
 		field(f, &b.Pace.Interval)
 		field(f, &b.Pace.RoundTrip)

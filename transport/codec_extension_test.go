@@ -175,3 +175,11 @@ func goldenOfRevision4() map[string]raft.Message {
 	}
 	return all
 }
+
+// goldenOfRevision5 returns a message of each form that revision 5 has added.
+func goldenOfRevision5() map[string]raft.Message {
+	e := fullEnvelope
+	e.Understands, e.Revision = envelope.Revision5, envelope.Revision5
+	body := &message.Propose{Sender: 11, Seq: 12, Retrying: 1, Commands: []message.Command{{Data: []byte("x")}, {Data: []byte("y")}}}
+	return map[string]raft.Message{"propose_retrying": {Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}}
+}

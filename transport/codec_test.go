@@ -534,6 +534,7 @@ func golden() map[string]raft.Message {
 	maps.Copy(all, goldenOfRevision2())
 	maps.Copy(all, goldenOfRevision3())
 	maps.Copy(all, goldenOfRevision4())
+	maps.Copy(all, goldenOfRevision5())
 	return all
 }
 

@@ -49,6 +49,8 @@ type Inside[N, A, R any] interface {
 	SeemsDown(peer raft.PeerID) bool
 	// Calls returns what logs and traces the calls of the Host's groups.
 	Calls() *calltime.Reporter
+	// Hung reports whether a replica has the problem "hung". It is much cheaper than the Host's verdict.
+	Hung() bool
 }
 
 // HostHandle is embedded in node.Host. It lets other packages of this module reach the Host's internals through

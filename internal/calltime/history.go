@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -58,6 +59,9 @@ type History struct {
 	free    []int
 	// long holds the finished uses that lasted at least longUse, the oldest first.
 	long []Use
+	// costs has an entry for each command that is not quick, and hasCosts is set unless it is empty.
+	costs    map[string]cost
+	hasCosts atomic.Bool
 
 	// batch holds when each command of the latest batch ran, in log order. Only the applier's goroutine uses it.
 	batch []ranCommand
@@ -98,6 +102,7 @@ func (h *History) End(slot int, now time.Duration) {
 	u := &h.running[slot]
 	u.Ended = now
 	h.remember(u)
+	h.addCost(u)
 	if u.Kind == ByCommand {
 		h.batch = append(h.batch, ranCommand{u.Index, u.Span})
 	}
@@ -203,4 +208,16 @@ func (h *History) OldestMethod(now time.Duration) (user string, age time.Duratio
 		}
 	}
 	return oldest.user(), now - oldest.Begun
+}
+
+// RunningTrial returns the command that is on trial, and for how long it has been running. That is 0 if there is none.
+func (h *History) RunningTrial(now time.Duration) (command string, age time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, u := range h.running {
+		if u.Kind == ByTrial {
+			return u.Name, now - u.Begun
+		}
+	}
+	return "", 0
 }

@@ -49,7 +49,7 @@ func (c *Core) blockedBy() error {
 	switch {
 	case c.writeStalled(patience):
 		return errDiskStalled
-	case c.applyStalled(patience), c.trialStalled(patience):
+	case c.applyStalled(c.machinePatience()), c.trialStalled(c.machinePatience()):
 		return errApplyStalled
 	case c.box.Commit() == c.tail.Last().Index || c.now-l.waitingSince < patience:
 		return nil

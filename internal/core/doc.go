@@ -70,6 +70,7 @@
 //
 //	forwarding.go         followers accept commands
 //	trials.go             the state machine tries each command before the leader appends it
+//	trial_queue.go        commands that wait too long for their trials go back to their callers
 //	lease_reads.go        reads without a message: leases, and bounded staleness
 //	wall_clock.go         the time of entries, and clocks that jump
 //	index_skip.go         the log skips ahead to the index of a backup

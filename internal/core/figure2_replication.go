@@ -57,7 +57,7 @@ func (c *Core) takeProposals(ps []Proposal) {
 		case err != nil:
 			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: err})
 		case tries:
-			c.queueForTrial(untried{Command: p.command(), id: p.ID})
+			c.queueForTrial(untried{Command: p.command(), id: p.ID, expires: p.Retries})
 		default:
 			at := c.addToBatch(&r, p.Data, p.Kind, raft.FrameHead+len(p.Data))
 			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, At: at})

@@ -40,7 +40,7 @@ func (c *Core) enqueue(p *Proposal) error {
 	if err := c.admitSchemas(p.Kind, p.Data); err != nil {
 		return err
 	}
-	c.forwards.Add(p.ID, p.command())
+	c.forwards.Add(p.ID, p.command(), p.Retries)
 	c.pendingBytes = c.forwards.Bytes()
 	return nil
 }
@@ -166,7 +166,7 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 		case err != nil:
 			reply.Refused[i] = message.RefusalOf(err)
 		case queued != nil:
-			c.queueForTrial(untried{Command: *cmd, batch: queued, id: uint64(i)})
+			c.queueForTrial(untried{Command: *cmd, batch: queued, id: uint64(i), expires: b.Retries(i)})
 		default:
 			reply.At[i] = c.addToBatch(&r, cmd.Data, cmd.Kind, raft.FrameHead+len(cmd.Data))
 		}

@@ -228,6 +228,7 @@ func (c *Core) beforeEntriesLeave() {
 	c.advanceChange()
 	c.resumeCommands()
 	c.abandonStalledTrial()
+	c.expireUntried()
 	c.appendRestoreChunks()
 	c.dropForCaughtUpFollowers()
 	c.advanceWitness()

@@ -76,6 +76,8 @@ type Options struct {
 	// Tries reports whether a state machine with the given Options.Schema tries each command while its member leads; see
 	// trials.go. It must be pure. Nil means that none does.
 	Tries func(schema string) bool
+	// HangTimeout is how long a trial may execute before its leader counts as blocked.
+	HangTimeout time.Duration
 
 	// LeaseReads makes a leader keep a lease, so that reads need no messages; see lease_reads.go.
 	LeaseReads bool

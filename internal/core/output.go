@@ -32,6 +32,8 @@ type Proposal struct {
 	Version uint32
 	// NeedsTrial makes a follower refuse the command with [message.ErrNoTrial], unless its leader tries commands.
 	NeedsTrial bool
+	// Retries lets the leader refuse the command with [message.ErrOverloaded], because the caller then proposes it again.
+	Retries bool
 }
 
 // command returns a copy of the proposal's command.

@@ -34,6 +34,12 @@ const (
 	// commands, or for a commit.
 	maxReplays = 8
 
+	// Slow commands are not run again at all: the next trial waits for their commit. A trial is slow if it takes a
+	// heartbeat interval divided by slowTrialDivisor, plus that interval divided by slowRunDivisor for each entry or
+	// command. By default these are 10 ms and 0.1 ms, so a large batch of quick commands is not slow.
+	slowTrialDivisor = 10
+	slowRunDivisor   = 1000
+
 	// A member remembers how long a trial took for this many times that duration. In that time, a command that is retried
 	// can reach every other voter, and return.
 	slowTrialMemory = 20
@@ -43,19 +49,26 @@ const (
 // Options.MaxPendingBytes.
 type trials struct {
 	queue []untried
+	clock queueClock
 	// running is set from the output of a trial until its verdicts return. Only one trial runs at a time.
 	running bool
-	// void is set if the commands of the running trial have left the queue.
-	void bool
+	// executing is set once the running trial no longer waits for other work of the state machine.
+	executing bool
+	// commands is how many commands at the front of the queue belong to the running trial.
+	commands int
+	// slowUpTo is the last entry of the latest slow trial.
+	slowUpTo raft.Index
 	// begunAt is when the running trial was output, and entryTime is the timestamp that it assumes.
 	begunAt   time.Duration
 	entryTime time.Time
 }
 
+// void reports whether the commands of the running trial have left the queue.
+func (t *trials) void() bool { return t.running && t.commands == 0 }
+
 // slowTrial is the duration of a trial that has ended, and the time until which the member remembers it.
 //
-// A leader can't tell a slow command from one that never returns, so it is replaced in both cases. But once the trial has
-// ended, the member waits longer the next time that it leads. Otherwise the command would depose leaders for ever.
+// The command will take as long again when it is applied or retried, and the leader must not count that as a stall.
 type slowTrial struct{ took, until time.Duration }
 
 // at returns the duration of the trial, or 0 if the trial is forgotten at the given time.
@@ -73,6 +86,9 @@ type untried struct {
 	batch *untriedBatch
 	// id is the command's position in its batch, or else the ID of its proposal.
 	id uint64
+	// expires is set if the command is refused once it has waited too long since queuedAt, a time of the [queueClock].
+	expires  bool
+	queuedAt time.Duration
 }
 
 func (u *untried) bytes() int { return raft.FrameHead + len(u.Data) }
@@ -97,6 +113,7 @@ func (c *Core) leaderTriesCommands() bool {
 // queueForTrial accepts a command that has passed the leader's checks. It retains u.Data.
 func (c *Core) queueForTrial(u untried) {
 	t := &c.leading.trials
+	u.queuedAt = t.readClock(c.now)
 	t.queue = append(t.queue, u)
 	c.pendingBytes += int64(u.bytes())
 	if u.batch != nil {
@@ -115,6 +132,9 @@ func (c *Core) beginTrial() {
 	if t.running || c.dispatched < commit || c.configuration().Index > commit {
 		return
 	}
+	if commit < t.slowUpTo {
+		return
+	}
 	count := t.nextCommands()
 	if count == 0 || last.Index-commit > raft.Index(maxReplays*count) {
 		return
@@ -125,7 +145,7 @@ func (c *Core) beginTrial() {
 		slices.ContainsFunc(inFlight, func(e raft.Entry) bool { return e.Kind == raft.EntryRestore }) {
 		return
 	}
-	t.running, t.begunAt, t.entryTime = true, c.now, c.entryTime()
+	t.running, t.commands, t.begunAt, t.entryTime = true, count, c.now, c.entryTime()
 	trial := &message.Trial{After: last, Time: t.entryTime, InFlight: slices.Clone(inFlight),
 		Commands: make([]message.Command, count), MaxBytes: c.o.MaxCommandBytes, Budget: c.o.HeartbeatInterval}
 	for i := range count {
@@ -144,6 +164,14 @@ func (t *trials) nextCommands() (count int) {
 	return count
 }
 
+// TrialExecutes reports that the state machine has begun to run the commands of a trial.
+func (c *Core) TrialExecutes(now time.Duration) {
+	c.advance(now)
+	if l := c.leading; l != nil && l.trials.running {
+		l.trials.executing = true
+	}
+}
+
 // Tried passes the verdicts of a trial to the core, which appends the commands that have passed.
 func (c *Core) Tried(now time.Duration, tried message.Tried) {
 	c.advance(now)
@@ -155,8 +183,10 @@ func (c *Core) Tried(now time.Duration, tried message.Tried) {
 	}
 	t := &c.leading.trials
 	invariant.Check(t.running, "a trial that ends has begun, and ends once", uint64(tried.After.Index))
-	void := t.void
-	t.running, t.void = false, false
+	void := t.void()
+	t.running, t.executing, t.commands = false, false, 0
+	// Committed entries may have waited behind the trial, which was no stall.
+	c.appliedAt = c.now
 	if void || tried.After != c.tail.Last() {
 		return
 	}
@@ -179,6 +209,10 @@ func (c *Core) Tried(now time.Duration, tried message.Tried) {
 		settled++
 	}
 	c.finishSettling(&r, settled)
+	heartbeat, runs := c.o.HeartbeatInterval, time.Duration(tried.Replayed+len(tried.Verdicts))
+	if tried.Took >= heartbeat/slowTrialDivisor+runs*heartbeat/slowRunDivisor {
+		t.slowUpTo = c.tail.Last().Index
+	}
 }
 
 // readmit returns an error if a queued command, with the data that its trial has given it, can't be appended now.
@@ -216,7 +250,7 @@ func (c *Core) refuseUntried(refusal error) {
 	for i := range t.queue {
 		c.settle(&none, &t.queue[i], nil, refusal)
 	}
-	t.void = t.running
+	t.commands = 0
 	c.finishSettling(&none, len(t.queue))
 }
 
@@ -254,18 +288,27 @@ func (c *Core) finishSettling(r *entryBatch, settled int) {
 	c.takeWaiting()
 }
 
+// machinePatience returns how long this leader's state machine may make no progress. A trial that executes gets much
+// longer than other work, because the next leader would have to repeat it, and would be no faster.
+func (c *Core) machinePatience() time.Duration {
+	patience := c.patience() + 2*c.slowTrial.at(c.now)
+	if c.leading.trials.executing {
+		return max(patience, c.o.HangTimeout)
+	}
+	return patience
+}
+
 // trialStalled reports whether the running trial has waited for the given time, without any progress of the state
 // machine. A trial that has delayed no other command may take as long as it needs.
 func (c *Core) trialStalled(d time.Duration) bool {
 	t := &c.leading.trials
-	return t.running && (t.void || len(t.queue) > 1) &&
-		c.now-max(t.begunAt, c.appliedAt) >= d+2*c.slowTrial.at(c.now)
+	return t.running && (t.void() || len(t.queue) > 1) && c.now-max(t.begunAt, c.appliedAt) >= d
 }
 
 // abandonStalledTrial refuses the queued commands when their trial stalls, and this leader is about to be replaced. One
 // of them may never return, and an ordinary retry would carry that command from each leader to the next.
 func (c *Core) abandonStalledTrial() {
-	if l := c.leading; l != nil && l.trials.running && !l.trials.void && !c.alone() && c.trialStalled(c.patience()) {
+	if l := c.leading; l != nil && l.trials.commands > 0 && !c.alone() && c.trialStalled(c.machinePatience()) {
 		c.refuseUntried(message.ErrTrialStalled)
 	}
 }

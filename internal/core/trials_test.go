@@ -191,3 +191,35 @@ func TestFollowerDistrustsASchemaFromBeforeItsLeadersTerm(t *testing.T) {
 	require.Len(t, b.placed, 1)
 	require.ErrorIs(t, b.placed[0].Err, message.ErrNoTrial)
 }
+
+func TestTrialThatExecutesKeepsItsLeaderUntilTheHangTimeout(t *testing.T) {
+	c, a, b := newTryingCluster(t)
+	a.o.HangTimeout = 20 * testElection
+	a.propose("1")
+	a.TrialExecutes(c.now)
+	b.propose("2")
+
+	c.pass(19 * testElection)
+	require.Equal(t, Leader, a.role)
+	require.Empty(t, a.placed)
+
+	c.pass(5 * testElection)
+	require.NotEqual(t, Leader, a.role)
+	require.ErrorIs(t, a.placed[0].Err, message.ErrTrialStalled)
+}
+
+func TestSlowCommandIsNotReplayed(t *testing.T) {
+	c, a, _ := newTryingCluster(t)
+	c.lose = only[*message.AppendEntries]
+	a.propose("slow")
+	slow := message.Tried{After: a.trials[0].After, Verdicts: []message.Verdict{{Data: []byte("slow")}}, Took: testHeartbeat / 2}
+	a.trials = nil
+	a.Tried(c.now, slow)
+
+	a.propose("next")
+	require.Empty(t, a.trials)
+
+	c.lose = nil
+	c.pass(testElection / 2)
+	require.Empty(t, a.judge().InFlight)
+}

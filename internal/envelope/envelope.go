@@ -13,8 +13,9 @@ const (
 	Revision2
 	Revision3
 	Revision4
+	Revision5
 
-	Newest = Revision4
+	Newest = Revision5
 )
 
 // MaxBytes is an upper bound on the encoded size of the Envelope in a message that carries log entries.

@@ -46,6 +46,9 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 	if err := m.feedFetched(now, &in.Storage); err != nil {
 		return err
 	}
+	if l.Trials != m.levels.Trials {
+		c.TrialExecutes(now)
+	}
 	for _, t := range in.Tried {
 		c.Tried(now, t)
 	}

@@ -56,6 +56,8 @@ type Levels struct {
 	AppliedTime time.Time
 	// Progress is a counter that grows while the state machine advances in a long task, such as reading a backup.
 	Progress uint64
+	// Trials counts the calls of [apply.Applier].TrialExecutes. It must include the trials whose verdicts are in the inputs.
+	Trials uint64
 	// Saving is set while the state is being written to a snapshot.
 	Saving bool
 	// Unsaved is set while a snapshot is being taken, and after a failed attempt.

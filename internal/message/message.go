@@ -214,7 +214,13 @@ type Propose struct {
 	// Unanswered is the number of earlier Propose messages for which the follower still awaits a reply. To keep
 	// commands in order, the leader must append those first. Old releases (protocol revision 0) always send 0.
 	Unanswered uint32
+	// Retrying is how many commands at the end of Commands may be refused with [RefusedOverloaded]. Releases before
+	// protocol revision 5 send 0, and ignore the field.
+	Retrying uint32
 }
+
+// Retries reports whether the caller of command i proposes it again after [RefusedOverloaded].
+func (p *Propose) Retries(i int) bool { return uint32(len(p.Commands)-i) <= p.Retrying }
 
 // Oldest returns the sequence number of the follower's oldest Propose message that has no reply yet.
 func (p *Propose) Oldest() uint64 { return p.Seq - uint64(p.Unanswered) }
@@ -258,8 +264,10 @@ const (
 	RefusedTrial Refusal = 9
 	// RefusedStalled means that the leader's [Trial] does not end. Older releases report it as a change of term.
 	RefusedStalled Refusal = 10
+	// RefusedOverloaded means that the command has waited too long for its [Trial]; see [Propose].Retrying.
+	RefusedOverloaded Refusal = 11
 
-	refusalsEnd = 11
+	refusalsEnd = 12
 )
 
 // Err returns the error to report to the caller, or nil for [RefusedNot].
@@ -285,6 +293,8 @@ func (r Refusal) Err() error {
 		return ErrFailsTrial
 	case RefusedStalled:
 		return ErrTrialStalled
+	case RefusedOverloaded:
+		return ErrOverloaded
 	}
 	return raft.ErrTermChanged
 }
@@ -292,9 +302,12 @@ func (r Refusal) Err() error {
 // RefusalOf converts the error that rejected a forwarded command to its wire code. Errors without a code of their own
 // become [RefusedBusy]. [Refusal.Err] converts back.
 func RefusalOf(err error) Refusal {
-	// Check this error first, because it wraps raft.ErrBusy.
-	if errors.Is(err, ErrTrialStalled) {
+	// Check these errors first, because they wrap raft.ErrBusy.
+	switch {
+	case errors.Is(err, ErrTrialStalled):
 		return RefusedStalled
+	case errors.Is(err, ErrOverloaded):
+		return RefusedOverloaded
 	}
 	for r := RefusedNot; r < refusalsEnd; r++ {
 		if errors.Is(err, r.Err()) {

@@ -23,6 +23,8 @@ type Trial struct {
 	MaxBytes int
 	// Budget, if it is not zero, is the running time after which the state machine begins no further command.
 	Budget time.Duration
+	// Abandoned, if it is set, reports whether the verdicts are no longer needed. The trial is then skipped.
+	Abandoned func() bool
 }
 
 // Verdict is the outcome of one command of a [Trial].
@@ -37,6 +39,8 @@ type Verdict struct {
 type Tried struct {
 	After    raft.LogID
 	Verdicts []Verdict
+	// Replayed is how many entries in flight have run before the commands.
+	Replayed int
 	// Took is how long the entries and commands have run. It excludes the wait for other work, such as queries.
 	Took time.Duration
 }
@@ -46,6 +50,8 @@ var (
 	ErrFailsTrial = errors.New("the command would panic, so it was refused, and the leader logs the stack")
 	// ErrTrialStalled refuses the commands that wait for a trial that does not end. Any of them may be the cause.
 	ErrTrialStalled = fmt.Errorf("%w: a command or a query blocks the leader's state machine", raft.ErrBusy)
+	// ErrOverloaded refuses a command that has waited too long for the state machine.
+	ErrOverloaded = fmt.Errorf("%w: the group is overloaded", raft.ErrBusy)
 	// ErrNoTrial refuses a command that needs a trial, because the leader is not known to run trials.
 	ErrNoTrial = errors.New("the leader does not try commands")
 )

@@ -129,6 +129,8 @@ func (c *Cluster) write(cl *client, m *member, key, size, burst int, flavour flo
 		case flavour < 0.2:
 			p.NoForward = true
 		}
+		p.Retries = c.history.Trials != nil && flavour < 0.8
+		o.Retries = p.Retries
 		o.ExpectTerm, o.Bytes, o.NoForward = p.ExpectTerm, len(p.Data), p.NoForward
 		ps, ops = append(ps, p), append(ops, o)
 	}

@@ -33,6 +33,7 @@ type Sender struct {
 type queued struct {
 	id uint64
 	message.Command
+	retries bool
 }
 
 // batch is a numbered list of commands that was sent to the leader.
@@ -42,6 +43,8 @@ type batch struct {
 	ids      []uint64
 	bytes    int
 	sentAt   time.Duration
+	// retrying is the value of [message.Propose].Retrying.
+	retrying uint32
 	// asked is set if the follower has asked the leader whether this batch arrived, and has not resent the batch since.
 	asked bool
 	// reply is kept here until all earlier batches are answered.
@@ -71,9 +74,9 @@ type Outcome struct {
 	Unknown bool
 }
 
-// Add queues a command for forwarding. It retains c.Data without copying it.
-func (s *Sender) Add(id uint64, c message.Command) {
-	s.queue = append(s.queue, queued{id, c})
+// Add queues a command for forwarding. It retains c.Data without copying it. See [message.Propose.Retries] for retries.
+func (s *Sender) Add(id uint64, c message.Command, retries bool) {
+	s.queue = append(s.queue, queued{id, c, retries})
 	s.queuedBytes += raft.FrameHead + len(c.Data)
 }
 
@@ -137,6 +140,10 @@ func (s *Sender) cut(maxBytes int) (b batch) {
 	b.commands, b.ids = make([]message.Command, n), make([]uint64, n)
 	for i, q := range s.queue[:n] {
 		b.commands[i], b.ids[i] = q.Command, q.id
+		b.retrying++
+		if !q.retries {
+			b.retrying = 0
+		}
 	}
 	s.queue = slices.Delete(s.queue, 0, n)
 	return b
@@ -150,7 +157,8 @@ func (s *Sender) message(l *Link, i int, commands []message.Command) *message.Pr
 	}
 	b := &s.sent[i]
 	b.asked = commands == nil
-	return &message.Propose{Sender: l.Process, Seq: b.seq, Unanswered: uint32(i), Commands: commands}
+	return &message.Propose{Sender: l.Process, Seq: b.seq, Unanswered: uint32(i), Commands: commands,
+		Retrying: min(b.retrying, uint32(len(commands)))}
 }
 
 // Repeat returns queries that ask the leader whether it has received the batches whose replies are overdue. Normally it

@@ -74,16 +74,18 @@ func (r *Replica) attempt(ctx context.Context, cmd []byte, o CommandOptions, tim
 	if err := r.CheckMember(); err != nil {
 		return Result{}, r.Wrap("apply", raft.NotAppended, err)
 	}
-	if err := r.admit(o.bytes(cmd)); err != nil {
+	ticket, err := r.admitInTurn(ctx, cmd, &o, timed)
+	if err != nil {
 		return Result{}, r.notAdmitted(err)
 	}
 	w := r.newWaiter(cmd, o)
+	w.ticket = ticket
 	if err := r.inbox.propose(w); err != nil {
-		r.release(w.size)
+		w.release()
 		r.recycle(w)
 		return Result{}, r.Wrap("apply", raft.NotAppended, err)
 	}
-	err := w.wait(ctx)
+	err = w.wait(ctx)
 	w.times.addTo(timed, r.opts.Typed != nil)
 	if err != nil {
 		return Result{}, r.Wrap("apply", raft.Unknown, err)
@@ -164,6 +166,8 @@ type CommandOptions struct {
 	waitForRoom bool
 	needsTrial  bool // see core.Proposal.NeedsTrial
 	restore     bool // the command is a message.RestoreChunk, a part of a backup
+	// waitedBefore is set if the command has already waited in an earlier attempt of its call.
+	waitedBefore bool
 }
 
 // kind returns the kind of the command's entry, or 0 for an ordinary command.
@@ -184,6 +188,9 @@ func (o *CommandOptions) bytes(cmd []byte) int {
 	}
 	return len(cmd)
 }
+
+// pendingBytes returns how much the command counts against Options.MaxPendingBytes.
+func (o *CommandOptions) pendingBytes(cmd []byte) int64 { return int64(raft.FrameHead + o.bytes(cmd)) }
 
 // appendData appends the data of the command's entry to b.
 func (o *CommandOptions) appendData(b, cmd []byte) []byte {

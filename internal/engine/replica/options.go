@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -55,6 +56,8 @@ type Options struct {
 	LeaseReads       bool
 	ClockDrift       float64
 	StrictMembership bool
+	// HangTimeout is 0 unless the user has set it; see hangTimeout.
+	HangTimeout time.Duration
 
 	MaxCommandBytes int
 	// MaxPendingBytes limits the total size of unfinished commands, including the headers of their log entries.
@@ -149,3 +152,7 @@ func (o *Options) tries() func(schema string) bool {
 	}
 	return o.Typed.Tries
 }
+
+// hangTimeout returns how long a command may run on trial. The default is the time for which package client retries, so
+// that a request which never returns does not reach one leader after the other.
+func (o *Options) hangTimeout() time.Duration { return cmp.Or(o.HangTimeout, time.Minute) }

@@ -37,6 +37,8 @@ type Replica struct {
 	applied  *member.Applied
 	// appliedTime is the latest entry timestamp that the state machine has seen, in the format of raft.EncodeTime.
 	appliedTime atomic.Uint64
+	// trials is the value of member.Levels.Trials.
+	trials atomic.Uint64
 	// loaded counts the bytes that restores have read or written on behalf of the state machine.
 	loaded      atomic.Int64
 	snapshotter *snapshotter.Snapshotter
@@ -76,6 +78,10 @@ type Replica struct {
 	// stateUses and leaderChangedAt explain why a call was slow.
 	stateUses       calltime.History
 	leaderChangedAt atomic.Int64
+
+	throttle throttle
+	// refusesUntil is the time until which the verdict says that this member has refused commands in an overload.
+	refusesUntil atomic.Int64
 
 	// expectedLife is the unique ID of the group that this replica was started to join. It is used until the group's
 	// configuration supplies the ID. See notice.Keeper.Expect.

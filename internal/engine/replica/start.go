@@ -237,7 +237,8 @@ func (r *Replica) coreOptions() core.Options {
 		Origin: r.opts.Origin,
 		Peers:  r.opts.First, NeverFounds: r.opts.NeverFounds, Witness: r.opts.Witness,
 		Version: r.opts.Version, Labels: r.opts.Labels, VerifyInterval: r.opts.VerifyInterval,
-		Schema: r.opts.Schema, CheckCommand: r.opts.CheckCommand, Tries: r.opts.tries(),
+		HangTimeout: r.opts.hangTimeout(),
+		Schema:      r.opts.Schema, CheckCommand: r.opts.CheckCommand, Tries: r.opts.tries(),
 		Checkpoint:       r.loadCheckpoint(),
 		StrictMembership: r.opts.StrictMembership,
 		Seed:             random(), StartNonce: random(),
@@ -279,6 +280,7 @@ func (l *loop) run(a *apply.Applier) {
 	r := l.replica
 	a.Stage, a.Try, a.Go = r.snapshotter.Stage, r.snapshotter.Try, r.Go
 	a.Took = func(d time.Duration) { r.metrics.apply.add(d, 1) }
+	a.TrialExecutes = func() { r.trials.Add(1) }
 	epoch := time.Now()
 	a.Elapsed = func() time.Duration { return time.Since(epoch) }
 	r.applier = r.host.mode.attach(r, a, func() {

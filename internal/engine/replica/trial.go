@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -45,6 +46,14 @@ func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOption
 		result, err := r.attempt(ctx, cmd, o, timed)
 		var loggedBy raft.PeerID
 		switch {
+		case errors.Is(err, message.ErrOverloaded):
+			timed.Retry(calltime.Busy)
+			if left, limited := r.timeToPropose(ctx, timed); ctx.Err() != nil || (limited && left <= 0) {
+				return Result{}, r.Wrap("apply", raft.NotAppended, r.refuseForOverload(ctx))
+			}
+			o.waitedBefore = true
+			timed.Propose(r.now(), true)
+			continue
 		case errors.Is(err, message.ErrNoTrial):
 			o.needsTrial = false
 		case errors.Is(err, message.ErrTrialStalled):
@@ -95,19 +104,26 @@ func (r *Replica) learnTime(ctx context.Context) error {
 func (r *Replica) try(ctx context.Context, cmd []byte, o CommandOptions, at time.Time, loggedBy raft.PeerID) ([]byte, error) {
 	// Count the command as pending until the applier has tried it, so that callers get ErrBusy instead of piling up if
 	// the state machine hangs.
-	if err := r.admit(o.bytes(cmd)); err != nil {
+	var timed calltime.Call
+	timed.Propose(r.now(), true)
+	ticket, err := r.admitInTurn(ctx, cmd, &o, &timed)
+	if err != nil {
 		return nil, err
 	}
 	c := message.Command{Kind: o.kind(), Data: o.appendData(nil, cmd)}
 	release := context.AfterFunc(r.life, func() { r.release(int64(raft.FrameHead + len(c.Data))) })
 	done := make(chan message.Verdict, 1)
-	r.applier.TryCommands(&message.Trial{Time: at, Commands: []message.Command{c}, MaxBytes: r.opts.MaxCommandBytes},
-		bridge.TrialOptions{Estimate: true, LoggedBy: loggedBy}, func(t message.Tried) {
-			if release() {
-				r.release(int64(raft.FrameHead + len(c.Data)))
-			}
+	trial := &message.Trial{Time: at, Commands: []message.Command{c}, MaxBytes: r.opts.MaxCommandBytes,
+		Abandoned: func() bool { return ctx.Err() != nil }}
+	r.applier.TryCommands(trial, bridge.TrialOptions{Estimate: true, LoggedBy: loggedBy}, func(t message.Tried) {
+		if release() {
+			r.release(int64(raft.FrameHead + len(c.Data)))
+		}
+		r.returnTicket(ticket)
+		if len(t.Verdicts) > 0 {
 			done <- t.Verdicts[0]
-		})
+		}
+	})
 	select {
 	case v := <-done:
 		if v.Err != nil {
@@ -119,4 +135,30 @@ func (r *Replica) try(ctx context.Context, cmd []byte, o CommandOptions, at time
 	case <-r.life.Done():
 		return nil, context.Cause(r.life)
 	}
+}
+
+// Hung returns an error if a command has run on trial for so long that the process should be restarted. That command is
+// in no log, so the restart gets rid of it. A committed command would only run again, and so never counts.
+//
+// The restart of a Host affects other groups too, so there the user has to ask for it by setting the limit.
+func (r *Replica) Hung() error {
+	if r.links != nil && r.opts.HangTimeout == 0 {
+		return nil
+	}
+	command, age := r.stateUses.RunningTrial(r.now())
+	if age < r.opts.hangTimeout() {
+		return nil
+	}
+	return fmt.Errorf("the command %q has not returned from its trial for %v, and is in no log: restart the process. "+
+		"If the command needs that long, raise --typed-hang-timeout (Options.HangTimeout)", command, age.Round(time.Second))
+}
+
+// Hung reports whether [Replica.Hung] returns an error for any group.
+func (h *Host) Hung() bool {
+	for r := range h.Groups() {
+		if r.Hung() != nil {
+			return true
+		}
+	}
+	return false
 }

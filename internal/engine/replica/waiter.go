@@ -21,6 +21,8 @@ type waiter struct {
 	options CommandOptions
 	// done is the callback that was passed to Submit. It is nil for Apply, whose caller blocks instead.
 	done Callback
+	// ticket is set if the command has passed the throttle.
+	ticket *ticket
 
 	times  commandTimes
 	result Result
@@ -46,9 +48,15 @@ func (r *Replica) newWaiter(cmd []byte, options CommandOptions) *waiter {
 func (r *Replica) recycle(w *waiter) {
 	w.dropLarge()
 	w.reset()
-	w.times = commandTimes{}
+	w.times, w.ticket = commandTimes{}, nil
 	w.replica, w.options, w.done, w.result, w.err = nil, CommandOptions{}, nil, Result{}, nil
 	r.host.memory.waiters.Put(w)
+}
+
+// release stops counting a command of Apply as pending.
+func (w *waiter) release() {
+	w.replica.release(w.size)
+	w.replica.returnTicket(w.ticket)
 }
 
 func (w *waiter) dropLarge() {
@@ -63,9 +71,10 @@ func (w *waiter) Proposal(now time.Duration) (core.Proposal, bool) {
 	w.since = now
 	// Don't keep a large buffer alive while the command is pending. The Raft core copies the data.
 	w.dropLarge()
+	// Only tryAndAttempt sets needsTrial, and it also retries.
 	return core.Proposal{
 		Data: data, Kind: w.options.kind(), WaitForRoom: w.options.waitForRoom,
-		Version: w.options.Version, NeedsTrial: w.options.needsTrial,
+		Version: w.options.Version, NeedsTrial: w.options.needsTrial, Retries: w.options.needsTrial,
 		ExpectTerm: w.options.ExpectTerm, NoForward: w.options.NoForward,
 	}, !w.Abandoned()
 }
@@ -87,7 +96,7 @@ func (w *waiter) Applied(at raft.LogID, value any, err error) {
 		return
 	}
 	w.times.method = w.replica.stateUses.InBatch(at.Index)
-	w.replica.release(w.size)
+	w.release()
 	w.complete()
 }
 
@@ -114,6 +123,6 @@ func (r *Replica) refuse(w *waiter, outcome raft.Outcome, cause error) {
 		return
 	}
 	w.err = err
-	r.release(w.size)
+	w.release()
 	w.complete()
 }

@@ -61,6 +61,8 @@ type Applier struct {
 	Took func(time.Duration)
 	// Elapsed, if set, reads a monotonic clock. Without it, a trial of commands seems to take no time.
 	Elapsed func() time.Duration
+	// TrialExecutes, if set, is called when a leader's trial of commands has got hold of the state.
+	TrialExecutes func()
 	// Pausing, if set, is called before the state machine's Snapshot or Digest method. The function that it returns is
 	// called afterwards.
 	Pausing func(method string) (end func())

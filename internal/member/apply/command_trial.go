@@ -22,15 +22,22 @@ func (a *Applier) TryCommands(t *message.Trial, o bridge.TrialOptions) message.T
 	if a.fault != nil || after.Index < a.applied.Index || after.Index-a.applied.Index > raft.Index(len(t.InFlight)) {
 		return tried
 	}
+	if t.Abandoned != nil && t.Abandoned() {
+		return tried
+	}
 	run := commandTrial{Applier: a, latest: a.time}
 	a.sessions.begin()
 	defer a.sessions.rollBack()
 	err := a.typed.Try(o, func(m bridge.Trial) {
+		if a.TrialExecutes != nil && !o.Estimate {
+			a.TrialExecutes()
+		}
 		begun := a.elapsed()
 		for _, e := range t.InFlight[len(t.InFlight)-int(after.Index-a.applied.Index):] {
 			// After a restart, a state on disk may already have entries that this member has not yet seen committed.
 			if command, runs := run.next(e); runs && e.Index > a.kept {
 				m.Replay(command)
+				tried.Replayed++
 			}
 		}
 		tried.Verdicts = run.tryAll(m, t, after)

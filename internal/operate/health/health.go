@@ -36,6 +36,8 @@ type Facts struct {
 	LowMemory     string // the warning that the memory is running low, if it is
 	Unreachable   map[raft.PeerID]error
 	ListenerError error
+	Overload      *Overload
+	Hung          error // says which command does not return from its trial
 	SaveError     error // the error of the last attempt to take a snapshot
 	// UnsavedFor is the time between the first and the latest of the consecutive failed snapshots.
 	UnsavedFor         time.Duration
@@ -118,6 +120,7 @@ func Judge(f *Facts) Verdict {
 	default:
 		j.Leads = f.Status.Role == core.Leader
 		j.judgeSelf()
+		j.judgeCommands()
 		j.judgeStates()
 		if j.Leads {
 			j.judgeGroup()

@@ -43,6 +43,9 @@ func (h *History) refusedForAReason(s *step) {
 				"m%d reports an unknown outcome for %d, and has never forwarded it", s.m.Index, o.Serial)
 			h.Check(!errors.Is(p.Err, message.ErrFailsTrial) || h.failedTrial(o), exactTrials,
 				"m%d reports that %d has failed its trial, and it has not", s.m.Index, o.Serial)
+			// The leader waits an election timeout, and its clock may be fast.
+			h.Check(!errors.Is(p.Err, message.ErrOverloaded) || (o.Retries && h.Now-o.Start > h.limits.ElectionTimeout*3/4), refusals,
+				"m%d reports an overload for %d after %v; its caller retries: %t", s.m.Index, o.Serial, h.Now-o.Start, o.Retries)
 			byLeader := replied && s.m.refusals[message.RefusalOf(p.Err)]
 			h.Check(byLeader || h.mayRefuse(s, o, p.Err), refusals,
 				"m%d refuses %d of %d bytes with %v: leader %q, then %q, term %d, pending %d, then %d",
@@ -104,6 +107,8 @@ func (s *step) mostReads() int {
 func (h *History) mayRefuse(s *step, o *Op, err error) bool {
 	a, b := &s.before, &s.after
 	switch {
+	case errors.Is(err, message.ErrOverloaded):
+		return a.Role == core.Leader
 	case errors.Is(err, message.ErrTrialStalled):
 		// A leader waits two election timeouts at least, and its clock may be fast.
 		return s.m.trialAt != 0 && a.Role == core.Leader && h.Now-s.m.trialAt > h.limits.ElectionTimeout*3/2

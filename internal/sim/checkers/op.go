@@ -39,6 +39,8 @@ type Op struct {
 	Bytes     int // size of a write's command
 	NoForward bool
 	Forwarded bool
+	// Retries is the value of core.Proposal.Retries.
+	Retries bool
 	// ExpectTerm, if nonzero, is the only term in which the write may be appended.
 	ExpectTerm raft.Term
 	Start      time.Duration

@@ -1,0 +1,43 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/message"
+)
+
+func TestOnlyCommandsThatAreRetriedExpire(t *testing.T) {
+	c, a, b := newTryingCluster(t)
+	a.Propose(c.now, []Proposal{{ID: 1, Data: []byte("on trial"), Retries: true}})
+	a.pump()
+	for _, m := range []*member{a, b} {
+		m.Propose(c.now, []Proposal{{ID: 2, Data: []byte("patient")}, {ID: 3, Data: []byte("retried"), Retries: true}})
+		m.pump()
+	}
+
+	c.pass(2 * testElection)
+	a.judge()
+	a.judge()
+	c.pass(testHeartbeat)
+
+	require.Equal(t, []string{"on trial", "patient", "patient"}, b.commands())
+	for _, m := range []*member{a, b} {
+		require.Contains(t, m.placed, Placed{ID: 3, Err: message.ErrOverloaded})
+	}
+	require.Zero(t, a.pendingBytes)
+}
+
+func TestCommandKeepsItsPlaceBehindCommandsThatNeverExpire(t *testing.T) {
+	c, a, _ := newTryingCluster(t)
+	a.propose("patient")
+	a.Propose(c.now, []Proposal{{ID: 100, Data: []byte("retried"), Retries: true}})
+
+	c.pass(3 * testElection)
+	a.judge()
+	a.judge()
+	c.settle()
+
+	require.Equal(t, []string{"patient", "retried"}, a.commands())
+}

@@ -1,0 +1,128 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/calltime"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/operate/health"
+)
+
+// This file keeps the commands of Apply with their callers while the state machine has no time for them, and refuses
+// them shortly before their deadlines. The commands of Submit have no caller that could leave, so they are not affected.
+// See docs/internals/decisions/0035-overload.md.
+
+const (
+	// minWindowTime is the least running time for which a member may have calls of one command under way. The window must
+	// outlast a commit, or the state machine would be idle meanwhile. So it is half an election timeout if that is more.
+	minWindowTime = 500 * time.Millisecond
+
+	// A member reports an overload for refusalMemory after it has refused a command. A leader also does so while commands take
+	// overloadedShare of its time, because other members may be refusing some.
+	refusalMemory   = 15 * time.Second
+	overloadedShare = 0.8
+	// culpritShare is the least share of the time for which a command is blamed.
+	culpritShare = 0.1
+)
+
+// window returns how many calls of a ticket's command may be under way.
+func (r *Replica) window(k *ticket) int {
+	cost := r.stateUses.Cost(k.command)
+	if cost == 0 {
+		return maxPendingCommands
+	}
+	if k.tried {
+		cost *= 2
+	}
+	return 1 + int(max(minWindowTime, r.ElectionTimeout()/2)/cost)
+}
+
+// admitInTurn is like [Replica.admit], but also waits until a slow command may pass the throttle. The ticket is nil for
+// a quick command. Pass it to returnTicket when the command has run or failed, even if its caller leaves earlier.
+func (r *Replica) admitInTurn(ctx context.Context, cmd []byte, o *CommandOptions, timed *calltime.Call) (*ticket, error) {
+	if err := r.admit(o.bytes(cmd)); err != nil || o.restore || !r.stateUses.HasCosts() {
+		return nil, err
+	}
+	name := r.opts.Typed.CommandName(cmd)
+	if r.stateUses.Cost(name) == 0 {
+		return nil, nil
+	}
+	k := &ticket{command: name, tried: timed.Tried, granted: make(chan struct{})}
+	r.throttle.request(r.now(), k, r.window(k), o.waitedBefore)
+	select {
+	case <-k.granted:
+		return k, nil
+	default:
+	}
+	timed.Retry(calltime.Busy)
+	if err := r.awaitTicket(ctx, k, timed); err != nil {
+		r.returnTicket(k)
+		r.release(o.pendingBytes(cmd))
+		return nil, err
+	}
+	timed.Propose(r.now(), timed.Tried)
+	return k, nil
+}
+
+func (r *Replica) awaitTicket(ctx context.Context, k *ticket, timed *calltime.Call) error {
+	var tooLate <-chan time.Time
+	if left, limited := r.timeToPropose(ctx, timed); limited {
+		tooLate = time.After(left)
+	}
+	select {
+	case <-k.granted:
+		return nil
+	case <-r.life.Done():
+		return context.Cause(r.life)
+	case <-tooLate:
+	case <-ctx.Done():
+	}
+	return r.refuseForOverload(ctx)
+}
+
+func (r *Replica) returnTicket(k *ticket) {
+	if k != nil {
+		r.throttle.finish(r.now(), k, r.window(k))
+	}
+}
+
+// timeToPropose returns for how much longer a call may wait for an overloaded group, if the call has a deadline. A command
+// that is proposed later would probably end with an unknown outcome, whereas a refusal is safe to retry.
+func (r *Replica) timeToPropose(ctx context.Context, timed *calltime.Call) (left time.Duration, limited bool) {
+	deadline, limited := ctx.Deadline()
+	if !limited {
+		return 0, false
+	}
+	// The leader tries or refuses a command after little more than an election timeout.
+	reserve := min(r.ElectionTimeout()*3/2, deadline.Sub(r.epoch.Add(timed.Begun))/4)
+	return time.Until(deadline) - reserve, true
+}
+
+// refuseForOverload returns the error for a command that can wait no longer, and records the refusal for the verdict.
+func (r *Replica) refuseForOverload(ctx context.Context) error {
+	now, err := r.now(), message.ErrOverloaded
+	r.refusesUntil.Store(int64(now + refusalMemory))
+	if load := r.stateUses.Load(now); load.Share >= culpritShare {
+		err = fmt.Errorf("%w by the command %q", err, load.Command)
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("%w: %w", err, ctx.Err())
+	}
+	return err
+}
+
+// overload describes the overload that this member sees, or returns nil.
+func (r *Replica) overload(leads bool) *health.Overload {
+	now := r.now()
+	load, refuses := r.stateUses.Load(now), int64(now) < r.refusesUntil.Load()
+	if !refuses && (!leads || load.Total < overloadedShare) {
+		return nil
+	}
+	o := &health.Overload{Refuses: refuses}
+	if load.Share >= culpritShare {
+		o.Command, o.Share, o.Cost = load.Command, load.Share, load.Cost
+	}
+	return o
+}
