@@ -34,7 +34,7 @@ groups:
       - alert: RaftMemberDown
         expr: |
           max by (cluster, namespace, job, raft_cluster, group, follower) (label_replace(
-            jraft_finding{kind=~"failed|silent|unreachable|stalled|behind|no-vote|lacks-state|no-listener|wrong-kind"},
+            jraft_finding{kind=~"failed|silent|unreachable|stalled|behind|no-vote|lacks-state|no-listener|hung|wrong-kind"},
             "follower", "$1", "member", "(.*)"
           ))
           or
@@ -88,6 +88,20 @@ groups:
         annotations:
           summary: The table of idempotency keys of group {{ $labels.group }} is full, or nearly so.
           description: While it is full, writes with new keys fail. Raise the number in typed.KeyLimits, or shorten the time.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
+      - alert: RaftOverloaded
+        expr: |
+          topk by (cluster, namespace, job, raft_cluster, group) (1,
+            max by (cluster, namespace, job, raft_cluster, group, command) (rate(jraft_command_seconds_total[5m]))
+          )
+          and on (cluster, namespace, job, raft_cluster, group) jraft_finding{kind="overloaded"}
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Group {{ $labels.group }} is overloaded, and the command {{ $labels.command }} takes the most time.
+          description: The group refuses the writes that it can't serve in time. Call that command less often, or make it faster.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
       - alert: RaftApplication
@@ -158,7 +172,7 @@ groups:
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
   # For processes that run many groups. RaftMemberDown, RaftStateDiverged, RaftClock, RaftDisk,
-  # RaftCertificate, RaftIdempotencyKeys, RaftApplication and RaftCommandsFail cover them, too:
+  # RaftCertificate, RaftIdempotencyKeys, RaftOverloaded, RaftApplication and RaftCommandsFail cover them, too:
   # once for all groups, with group="*".
   - name: jraft-host
     rules:

@@ -71,6 +71,23 @@ tests:
               description: Run "raftctl members" for the cause. With lossy-state, read it before you restart a member.
               runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
 
+  - name: one of two commands overloads the group
+    interval: 1m
+    input_series:
+      - {series: 'jraft_finding{job="j", group="g", peer="n1", member="n1", kind="overloaded"}', values: 1x9}
+      - {series: 'jraft_command_seconds_total{job="j", group="g", peer="n1", command="put"}', values: 900+1x9}
+      - {series: 'jraft_command_seconds_total{job="j", group="g", peer="n1", command="scan"}', values: 0+29x9}
+    alert_rule_test:
+      - {alertname: RaftOverloaded, eval_time: 1m}
+      - alertname: RaftOverloaded
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, group: g, command: scan}
+            exp_annotations:
+              summary: Group g is overloaded, and the command scan takes the most time.
+              description: The group refuses the writes that it can't serve in time. Call that command less often, or make it faster.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+
   - name: backups stop after two hours and resume after thirty, n2 has missed one, and n3 is new
     interval: 5m
     input_series:

@@ -111,7 +111,7 @@ func TestAlerts(t *testing.T) {
 	all := rules(t)
 	seen := map[string]bool{ // see TestAlertsOnSamples
 		"RaftClock": true, "RaftStateDiverged": true, "RaftIdempotencyKeys": true,
-		"RaftApplication": true, "RaftWitnessFillsUp": true,
+		"RaftApplication": true, "RaftWitnessFillsUp": true, "RaftOverloaded": true,
 	}
 	for _, test := range []struct {
 		name   string
