@@ -69,6 +69,16 @@ var caught = map[string]catch{
 	"repair loop: restarts are not counted": {"cluster", "a crash loop is replaced", 1},
 	"repair loop: a crashing voter stays":   {"cluster", "a crash loop is replaced", 1},
 
+	"overload: the leader keeps the commands of callers that left": {"overload", "an overload ends", 1},
+	"overload: a follower does not say that it retries":            {"overload", "an overload ends", 1},
+	"overload: the throttle lets everything pass":                  {"overload", "an overload ends", 1},
+	"overload: the oldest caller always goes first":                {"overload", "the rest is served", 1},
+	"overload: the commands of Submit expire":                      {"overload", "the rest is served", 1},
+	"overload: a slow command is replayed":                         {"overload", "slow is no fault", 1},
+	"overload: a long trial deposes its leader":                    {"overload", "slow is no fault", 1},
+	"overload: a committed command fails the probe":                {"overload", "slow is no fault", 1},
+	"overload: a trial that hangs passes the probe":                {"overload", "an overload ends", 1},
+
 	"side effects: a held group acts":           {"cluster", "held does nothing", 1},
 	"side effects: a snapshot forgets the hold": {"cluster", "held does nothing", 1},
 	"side effects: a restore keeps the history": {"cluster", "history is told", 1},
@@ -112,6 +122,16 @@ var caught = map[string]catch{
 // aimed names the operations that a search on the cluster draws from. Among all, a seed has only a
 // small chance of the one that matters, and the search would take minutes.
 var aimed = map[string]string{
+	"overload: the leader keeps the commands of callers that left": "a burst",
+	"overload: a follower does not say that it retries":            "a burst",
+	"overload: the throttle lets everything pass":                  "a burst",
+	"overload: the oldest caller always goes first":                "a flood",
+	"overload: the commands of Submit expire":                      "patient callers",
+	"overload: a slow command is replayed":                         "a long command",
+	"overload: a long trial deposes its leader":                    "a long command",
+	"overload: a committed command fails the probe":                "a command beyond the limit",
+	"overload: a trial that hangs passes the probe":                "a command beyond the limit",
+
 	"a repeated creation starts over":                    "create by name",
 	"a routed command never has an open outcome":         "garble messages,split the network",
 	"a cluster moves replicas without its zones":         "add a machine,drain",
@@ -321,6 +341,25 @@ var historyMutants = []mutant{
 		{"Time: t.Time, ", ""}}},
 	{"atomic: a command of a session gets no trial", "internal/member/apply/command_trial.go", [][2]string{
 		{"\t\tif runs {\n\t\t\thead", "if runs && !inSession { head"}}},
+
+	{"overload: the leader keeps the commands of callers that left", "internal/core/trial_queue.go", [][2]string{
+		{"if u.expires && now", "if false && now"}}},
+	{"overload: a follower does not say that it retries", "internal/core/forward/sender.go", [][2]string{
+		{"b.retrying++", ""}}},
+	{"overload: the throttle lets everything pass", "internal/engine/replica/throttle.go", [][2]string{
+		{"q.underWay < window && ", ""}}},
+	{"overload: the oldest caller always goes first", "internal/engine/replica/throttle.go", [][2]string{
+		{"next = q.waiting.Back()", ""}}},
+	{"overload: the commands of Submit expire", "internal/engine/replica/waiter.go", [][2]string{
+		{"Retries: w.options.needsTrial", "Retries: true"}}},
+	{"overload: a slow command is replayed", "internal/core/trials.go", [][2]string{
+		{"if commit < t.slowUpTo {", "if false {"}}},
+	{"overload: a long trial deposes its leader", "internal/core/trials.go", [][2]string{
+		{"l.trials.executing = true", ""}}},
+	{"overload: a committed command fails the probe", "internal/calltime/history.go", [][2]string{
+		{"if u.Kind == ByTrial {", "if u.runsCommand() {"}}},
+	{"overload: a trial that hangs passes the probe", "admin/status.go", [][2]string{
+		{" || f.Kind == verdicts.Hung", ""}}},
 
 	{"disk: a checkpoint is not synced", "typed/internal/btree/checkpoint.go", [][2]string{
 		{"d.check(d.store.Sync())", ""}}},

@@ -37,6 +37,10 @@ func TestMain(m *testing.M) {
 		serveService()
 		return
 	}
+	if *sleeperKind != "" {
+		serveSleeper()
+		return
+	}
 	if *isSluggish {
 		serveSluggish()
 		return

@@ -91,6 +91,10 @@ const (
 	// UpgradeUnderWay lets a test finish a rolling upgrade before it retries a restore, because a group rejects a
 	// backup from a newer version.
 	UpgradeUnderWay
+	// UnmeasuredCommand makes tests run a slow command before they send a burst of it to a group without trials.
+	UnmeasuredCommand
+	// LongCommand lets tests accept one election while a group without trials applies a long command.
+	LongCommand
 	Excuses // the number of excuses
 )
 
@@ -125,6 +129,8 @@ func (e Excuse) String() string {
 		StaleAfterDeletion: "A process misses a deletion",
 		OtherSide:          "A recovery leaves a replica out",
 		UpgradeUnderWay:    "A restore meets an unfinished upgrade",
+		UnmeasuredCommand:  "A command suddenly takes long",
+		LongCommand:        "A command runs for five timeouts",
 	}[e]
 }
 

@@ -144,7 +144,7 @@ func (r *run) wipe(m *machine) {
 
 // Excuse returns its boolean argument. If that is true, it records that the test was relaxed because of e, a known
 // limit of the library.
-func (r *run) Excuse(e checkers.Excuse, applies bool) bool {
+func (r *recorder) Excuse(e checkers.Excuse, applies bool) bool {
 	if applies {
 		r.Counts["excused: "+e.String()] = 1
 	}

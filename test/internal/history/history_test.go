@@ -25,7 +25,7 @@ var (
 	fromFlag    = flag.Uint64("from", 1, "the first seed")
 	freshFlag   = flag.Bool("fresh", false, "draw the first seed from the clock")
 	printFlag   = flag.Bool("print", false, "print the histories that pass, too")
-	onlyFlag    = flag.String("only", "", "the operations to draw from on the cluster or on storage, with commas")
+	onlyFlag    = flag.String("only", "", "the operations to draw from on the cluster, storage or overload, with commas")
 	logsFlag    = flag.Bool("logs", false, "print the members' logs")
 	raftctlFlag = flag.String("raftctl", "", "that program, so that a recovery need not build it")
 )
@@ -59,6 +59,7 @@ var systems = []system{
 	{"autopilots", history.Operations(history.Traits{Unattended: true}), playOn(openPilots), 40, 40},
 	{"cluster", history.Operations(history.Traits{Directed: true}), playOn(openCluster), 15, 300},
 	{"storage", history.StorageEvents(), playStorage, 30, 300},
+	{"overload", history.OverloadEvents(), playOverload, 12, 100},
 }
 
 func playOn(open func(*testing.T, uint64, history.Program) history.System) func(*testing.T, uint64, []string) history.Result {
@@ -69,6 +70,10 @@ func playOn(open func(*testing.T, uint64, history.Program) history.System) func(
 
 func playStorage(t *testing.T, seed uint64, only []string) history.Result {
 	return history.PlayStorage(seed, t.TempDir(), logger(t), only...)
+}
+
+func playOverload(t *testing.T, seed uint64, only []string) history.Result {
+	return history.PlayOverload(seed, t.TempDir(), logger(t), only...)
 }
 
 // TestMain keeps the directories in memory if there is room. Real syncs would take long, and so

@@ -1,0 +1,274 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/sim/checkers"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// overloadRun is the state of one history of [PlayOverload].
+type overloadRun struct {
+	recorder
+	dir     string
+	logger  *slog.Logger
+	network *transport.Network
+	// atomic is true if the program has the option typed.Atomic.
+	atomic  bool
+	members []*workMember
+	// calls holds all calls so far. The index of a call is its job's ID.
+	calls []*workCall
+	runs  runCounts
+}
+
+type overloadOperation struct {
+	name string
+	play func(*overloadRun, dice)
+}
+
+var overloadOperations = []overloadOperation{
+	{"a burst", (*overloadRun).burst},
+	{"a flood", (*overloadRun).flood},
+	{"a flood with a fault", (*overloadRun).floodWithFault},
+	{"a load that fits", (*overloadRun).fittingLoad},
+	{"patient callers", (*overloadRun).patientCallers},
+	{"a long command", (*overloadRun).longCommand},
+	{"a command beyond the limit", (*overloadRun).commandBeyondTheLimit},
+}
+
+// OverloadEvents returns the names in Result.Counts that enough histories of [PlayOverload] must all reach.
+func OverloadEvents() []string {
+	names := []string{refusedCalls, restartsByProbe}
+	for _, o := range overloadOperations {
+		names = append(names, o.name)
+	}
+	return names
+}
+
+// PlayOverload plays a history of one group whose commands take time. They sleep while they hold the state's lock, and
+// virtual time stands still while a goroutine waits for a lock. So they can't be a part of the other histories, which
+// have queries. Call PlayOverload like [PlayStorage].
+func PlayOverload(seed uint64, dir string, logger *slog.Logger, only ...string) Result {
+	r := &overloadRun{recorder: recorder{began: time.Now()}, dir: dir, logger: logger, network: transport.NewNetwork(seed)}
+	r.Counts = map[string]int{}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	d := newDice(seed, 0)
+	r.setUp(d)
+	choices := filter(overloadOperations, func(o overloadOperation) bool { return len(only) == 0 || slices.Contains(only, o.name) })
+	for i := uint64(0); i < 4 && len(choices) > 0 && len(r.Failures) == 0; i++ {
+		o := pick(d, choices)
+		r.logf("-- %s", o.name)
+		o.play(r, newDice(seed, 1+i))
+		r.Counts[o.name]++
+		r.checkRecovery()
+	}
+	if len(r.Failures) == 0 {
+		r.checkJobs()
+	}
+	for _, m := range r.members {
+		r.kill(m)
+	}
+	r.unlocked(r.background.Wait)
+	return r.Result
+}
+
+func (r *overloadRun) setUp(d dice) {
+	r.atomic = !d.oneIn(3)
+	priorities := pick(d, [][]int{{0}, {0, 0, raft.Witness}, {0, 0, 0}, {0, 0, 0}, {0, 0, 0, 0, 0}})
+	r.logf("atomic: %t; priorities: %v", r.atomic, priorities)
+	for i, priority := range priorities {
+		id := fmt.Sprint("n", i+1)
+		r.members = append(r.members, &workMember{Peer: raft.Peer{ID: raft.PeerID(id), Addr: id + ":1", Priority: priority}})
+	}
+	for _, from := range r.members {
+		for _, to := range r.members {
+			r.network.SetLink(from.Addr, to.Addr, transport.Link{DelayMin: time.Millisecond, DelayMax: 5 * time.Millisecond})
+		}
+		r.start(from)
+	}
+	r.pause(10 * time.Second)
+}
+
+// crowd describes callers that all send the same slow command.
+type crowd struct {
+	via   []*workMember
+	takes time.Duration
+	// Each caller leaves after patience. If unannounced is set, it cancels a context without a deadline.
+	patience    time.Duration
+	unannounced bool
+}
+
+// newCrowd draws a crowd, and gives the members a first impression of its command, which may be wrong.
+func (r *overloadRun) newCrowd(d dice) crowd {
+	c := crowd{via: r.full(), takes: 20*time.Millisecond + d.upTo(80*time.Millisecond),
+		patience: 4*time.Second + d.upTo(6*time.Second), unannounced: d.oneIn(2)}
+	if d.oneIn(2) {
+		c.via = []*workMember{pick(d, c.via)}
+	}
+	r.logf("commands of %v through %d members; callers leave after %v, unannounced: %t", c.takes, len(c.via), c.patience, c.unannounced)
+	first, count := c, 30
+	if !r.Excuse(checkers.UnmeasuredCommand, !r.atomic) && d.oneIn(2) {
+		first.takes, count = 0, 300
+	}
+	r.awaitCalls(r.send(first, d, count, r.serviceTime(first.takes)))
+	return c
+}
+
+// serviceTime returns for how long a command occupies the leader.
+func (r *overloadRun) serviceTime(takes time.Duration) time.Duration {
+	if r.atomic {
+		return 2 * takes
+	}
+	return takes
+}
+
+// send begins calls of a crowd at the given interval.
+func (r *overloadRun) send(c crowd, d dice, count int, interval time.Duration) (calls []*workCall) {
+	for range count {
+		calls = append(calls, r.call(pick(d, c.via), slowCommand, c.takes, c.patience, c.unannounced))
+		if interval > 0 {
+			r.pause(interval)
+		}
+	}
+	return calls
+}
+
+// amidTraffic runs f while quick commands arrive, and returns their calls once they have ended.
+func (r *overloadRun) amidTraffic(patience time.Duration, f func()) (calls []*workCall) {
+	done := false
+	r.spawn(func() {
+		for full := r.full(); !done; r.pause(300 * time.Millisecond) {
+			calls = append(calls, r.call(full[len(calls)%len(full)], quickCommand, 0, patience, false))
+		}
+	})
+	f()
+	done = true
+	r.awaitCalls(calls)
+	return calls
+}
+
+func (r *overloadRun) burst(d dice) {
+	c, term := r.newCrowd(d), r.term()
+	r.awaitCalls(r.send(c, d, 500, 0))
+	r.checkNoElection(term)
+}
+
+// flood offers three times what the group can serve.
+func (r *overloadRun) flood(d dice) {
+	const lasts = 20 * time.Second
+	c, term := r.newCrowd(d), r.term()
+	capacity := int(lasts / r.serviceTime(c.takes))
+	var calls []*workCall
+	others := r.amidTraffic(10*time.Second, func() {
+		calls = r.send(c, d, 3*capacity, r.serviceTime(c.takes)/3)
+		r.checkOverloadIsNamed()
+	})
+	r.awaitCalls(calls)
+	r.checkServed(others, len(others))
+	r.checkServed(calls, capacity*3/4)
+	r.checkRefusals(calls)
+	r.checkNoElection(term)
+}
+
+func (r *overloadRun) floodWithFault(d dice) {
+	c, m := r.newCrowd(d), pick(d, r.full())
+	calls := r.send(c, d, 100+d.IntN(200), c.takes/4)
+	if d.oneIn(2) {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		// An overloaded group may be unable to transfer its leadership.
+		r.unlocked(func() { _, _ = m.node.TransferLeadership(ctx, m.ID) })
+		cancel()
+	} else {
+		r.setCut(m, true)
+	}
+	calls = append(calls, r.send(c, d, 100+d.IntN(100), c.takes/4)...)
+	r.setCut(m, false)
+	r.awaitCalls(calls)
+}
+
+func (r *overloadRun) setCut(m *workMember, cut bool) {
+	link := transport.Link{DelayMin: time.Millisecond, DelayMax: 5 * time.Millisecond, Cut: cut}
+	for _, other := range r.members {
+		r.network.SetLink(m.Addr, other.Addr, link)
+		r.network.SetLink(other.Addr, m.Addr, link)
+	}
+}
+
+// fittingLoad offers nine tenths of what the group can serve.
+func (r *overloadRun) fittingLoad(d dice) {
+	c := r.newCrowd(d)
+	calls := r.send(c, d, 200, r.serviceTime(c.takes)*10/9)
+	r.awaitCalls(calls)
+	r.checkServed(calls, len(calls))
+}
+
+// patientCallers mixes a batch of Submit with callers that wait for as long as it takes.
+func (r *overloadRun) patientCallers(d dice) {
+	c, via := r.newCrowd(d), pick(d, r.full())
+	c.patience = 5 * time.Minute
+	var calls []*workCall
+	for range 4 {
+		calls = append(calls, r.send(c, d, 30, time.Millisecond)...)
+		for range 40 {
+			calls = append(calls, r.submit(via, c.takes))
+		}
+	}
+	r.awaitCalls(calls)
+	r.checkServed(calls, len(calls))
+}
+
+func (r *overloadRun) longCommand(d dice) {
+	r.runLong(pick(d, r.full()), time.Second+d.upTo(hangTimeout-2*time.Second))
+}
+
+func (r *overloadRun) runLong(via *workMember, takes time.Duration) {
+	r.logf("a command of %v through %s", takes, via.ID)
+	var long *workCall
+	term, patience := r.term(), r.serviceTime(takes)+5*time.Second
+	others := r.amidTraffic(patience, func() {
+		long = r.call(via, slowCommand, takes, patience, false)
+		r.awaitCalls([]*workCall{long})
+	})
+	r.checkRuns(long)
+	if r.Excuse(checkers.LongCommand, !r.atomic && takes >= 5*time.Second && r.term() == term+1) {
+		return
+	}
+	r.checkNoElection(term)
+	r.checkServed(append(others, long), len(others)+1)
+}
+
+// commandBeyondTheLimit sends a command that never returns, and restarts the members whose liveness probes fail. Without
+// trials such a command would be committed, so it is only long, and no probe may fail.
+func (r *overloadRun) commandBeyondTheLimit(d dice) {
+	if !r.atomic {
+		r.runLong(pick(d, r.full()), 2*hangTimeout)
+		return
+	}
+	r.amidTraffic(5*time.Second, func() {
+		r.call(pick(d, r.full()), slowCommand, 24*time.Hour, time.Second+d.upTo(2*hangTimeout), d.oneIn(2))
+		// The command may block the leader, and then one more member.
+		r.await(2*hangTimeout+10*time.Second, func() bool {
+			for _, m := range filter(r.members, func(m *workMember) bool { return !m.isLive() }) {
+				r.Counts[restartsByProbe]++
+				r.kill(m)
+				r.start(m)
+			}
+			return false
+		})
+	})
+}
+
+func (r *overloadRun) leader() *workMember {
+	i := slices.IndexFunc(r.members, func(m *workMember) bool { return m.node.Status().Role == node.Leader })
+	return r.members[max(i, 0)]
+}
+
+func (r *overloadRun) term() raft.Term { return r.leader().node.Status().Term }

@@ -1,0 +1,176 @@
+package history
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// This file has the program, the members and the calls of [PlayOverload].
+
+const (
+	slowCommand  = "scan"
+	quickCommand = "put"
+	hangTimeout  = 15 * time.Second
+)
+
+// workState holds the IDs of the jobs, in the order in which they were applied.
+type workState struct{ Done typed.Map[int, int] }
+
+type job struct {
+	ID    int
+	Takes time.Duration
+}
+
+// runCounts counts how often the members have run each job, in trials or not.
+type runCounts struct {
+	mu   sync.Mutex
+	byID map[int]int
+}
+
+// add adds n to the count of a job, and returns the sum.
+func (c *runCounts) add(id, n int) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byID == nil {
+		c.byID = map[int]int{}
+	}
+	c.byID[id] += n
+	return c.byID[id]
+}
+
+// workMember is one member. All fields but Peer are replaced at each start.
+type workMember struct {
+	raft.Peer
+	node     *node.Node
+	link     transport.Transport
+	probes   http.Handler
+	commands map[string]*typed.CommandOf[job, int]
+	list     *typed.QueryOf[struct{}, []int]
+	// killed is closed to end the command that is running, as the end of a process would.
+	killed chan struct{}
+}
+
+func (r *overloadRun) full() []*workMember {
+	return filter(r.members, func(m *workMember) bool { return m.Priority != raft.Witness })
+}
+
+func (r *overloadRun) newProgram(m *workMember) *typed.App[workState] {
+	var options []typed.Option
+	if r.atomic {
+		options = append(options, typed.Atomic())
+	}
+	// The entries of earlier operations take no time in a replay, as if a snapshot covered them.
+	app, killed, replayed := typed.New[workState](options...), make(chan struct{}), time.Now().Add(-hangTimeout)
+	work := func(s *workState, e raft.Entry, j job) (int, error) {
+		r.runs.add(j.ID, 1)
+		if j.Takes > 0 && e.Time.After(replayed) {
+			select {
+			case <-time.After(j.Takes):
+			case <-killed:
+			}
+		}
+		s.Done.Set(s.Done.Len(), j.ID)
+		return s.Done.Len(), nil
+	}
+	m.killed, m.commands = killed, map[string]*typed.CommandOf[job, int]{
+		slowCommand: typed.Command(app, slowCommand, work), quickCommand: typed.Command(app, quickCommand, work),
+	}
+	m.list = typed.Query(app, "list", func(s *workState, _ struct{}) (ids []int, _ error) {
+		for _, id := range s.Done.All() {
+			ids = append(ids, id)
+		}
+		return ids, nil
+	})
+	return app
+}
+
+func (r *overloadRun) start(m *workMember) {
+	r.logf("start %s", m.ID)
+	m.link = r.network.Transport(m.Addr)
+	o := node.Options{ID: m.ID, Dir: filepath.Join(r.dir, string(m.ID)), Transport: m.link, Logger: r.logger,
+		Witness: m.Priority == raft.Witness, StateMachine: r.newProgram(m).NewMachine(), HangTimeout: hangTimeout}
+	for _, other := range r.members {
+		o.Peers = append(o.Peers, other.Peer)
+	}
+	n, err := node.Start(o)
+	if err != nil {
+		panic(err) // these histories have no faults of disks
+	}
+	m.node, m.probes = n, admin.Handler(n)
+}
+
+func (r *overloadRun) kill(m *workMember) {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	r.unlocked(func() {
+		// The errors only say that the member was given no time.
+		_, _ = m.link.Close(), m.node.Stop(ended)
+		<-m.node.Done()
+		close(m.killed)
+		_ = m.node.Stop(context.Background())
+	})
+}
+
+func (m *workMember) isLive() bool {
+	w := httptest.NewRecorder()
+	m.probes.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/healthz", nil))
+	return w.Code == http.StatusOK
+}
+
+// workCall is one call of a command.
+type workCall struct {
+	job
+	via       raft.PeerID
+	submitted bool
+	ended     bool
+	err       error
+}
+
+func (r *overloadRun) newCall(m *workMember, takes time.Duration) *workCall {
+	c := &workCall{job: job{len(r.calls), takes}, via: m.ID}
+	r.calls = append(r.calls, c)
+	return c
+}
+
+// call begins a call of Do. See [crowd] for the last two arguments.
+func (r *overloadRun) call(m *workMember, name string, takes, patience time.Duration, unannounced bool) *workCall {
+	c, n, command := r.newCall(m, takes), m.node, m.commands[name]
+	r.spawn(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		if unannounced {
+			ctx = withoutDeadline{ctx}
+		}
+		var err error
+		r.unlocked(func() { _, err = command.Do(ctx, n, c.job) })
+		c.ended, c.err = true, err
+	})
+	return c
+}
+
+// withoutDeadline is a context that ends without notice, like that of a request whose client hangs up.
+type withoutDeadline struct{ context.Context }
+
+// Deadline implements context.Context.
+func (withoutDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
+
+func (r *overloadRun) submit(m *workMember, takes time.Duration) *workCall {
+	c := r.newCall(m, takes)
+	c.submitted = true
+	m.node.Submit(m.commands[slowCommand].Encode(c.job), func(_ node.Result, err error) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		c.ended, c.err = true, err
+	})
+	return c
+}
