@@ -47,7 +47,14 @@ func (m *Map[K, V]) Get(key K) (value V, ok bool) {
 
 // Set stores a copy of a value under a key. It panics if that value can't be encoded and decoded
 // again, as when it contains itself, or its MarshalBinary fails.
-func (m *Map[K, V]) Set(key K, value V) { m.table.Set(&key, &value) }
+func (m *Map[K, V]) Set(key K, value V) {
+	// Keep the key and the value in one struct, so that they need only one heap allocation.
+	entry := struct {
+		key   K
+		value V
+	}{key, value}
+	m.table.Set(&entry.key, &entry.value)
+}
 
 // Update changes the value of a key. It calls change with a copy of the value, or with the zero value if the key is
 // missing, and then stores the result as [Map.Set] does. If change returns an error, Update stores nothing, and returns

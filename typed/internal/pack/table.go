@@ -107,7 +107,9 @@ func (t *Table) Peek(key, value any) (ok bool) {
 // Set adds an entry, or replaces its value.
 func (t *Table) Set(key, value any) {
 	t.checkWrite()
-	b, _, err := valueTypeOf(value).stored(make([]byte, 0, 256), reflect.ValueOf(value).Elem())
+	buffer := valueBuffers.Get().(*valueBuffer)
+	b, _, err := valueTypeOf(value).stored(buffer[:], reflect.ValueOf(value).Elem())
+	valueBuffers.Put(buffer)
 	must(err)
 	t.Make()
 	stored := treeKey(reflect.ValueOf(key).Elem())
@@ -174,6 +176,11 @@ func compileValue(t reflect.Type, at place) (*Type, error) {
 	}
 	return compiled, err
 }
+
+// valueBuffer is the scratch buffer in which [Table.Set] encodes a value, unless the value is larger.
+type valueBuffer [1024]byte
+
+var valueBuffers = sync.Pool{New: func() any { return new(valueBuffer) }}
 
 // stored encodes v for storage in a typed.Map, and fails if the bytes could not be decoded again. It returns the newly
 // allocated encoding, and the scratch buffer for reuse in the next call.

@@ -8,6 +8,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -25,11 +26,18 @@ func (t *Type) Append(b []byte, v any) ([]byte, error) { return t.AppendWith(b, 
 // AppendWith is like [Type.Append], but lets the caller choose how to treat zero-valued fields that have a
 // MarshalBinary method; see [Zeros].
 func (t *Type) AppendWith(b []byte, v any, z Zeros) ([]byte, error) {
-	w := t.newWriter(z)
+	w := writers.Get().(*writer)
+	*w = t.newWriter(z)
 	w.b = b
 	w.value(t, reflect.ValueOf(v).Elem())
-	return w.b, w.err
+	b, err := w.b, w.err
+	*w = writer{}
+	writers.Put(w)
+	return b, err
 }
+
+// writers saves an allocation for each encoded value: a writer can't be on the stack, because it is passed to callbacks.
+var writers = sync.Pool{New: func() any { return new(writer) }}
 
 func (t *Type) newWriter(z Zeros) writer {
 	w := writer{maxDepth: maxDepth, lasting: t.rules.Lasting, zeros: t.zeros, ownZeros: z}
