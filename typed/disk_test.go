@@ -19,7 +19,6 @@ import (
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
 	"github.com/jraft-go/jraft/internal/test/bubble"
-	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -75,118 +74,21 @@ func joiningOf(i int) joining {
 	return joining{fmt.Sprint("p", i), person{Mail: fmt.Sprint(i, "@example.com")}}
 }
 
-// diskGroup is a group whose members keep their logs in files. A member with a disk keeps its Maps there.
-type diskGroup struct {
-	t       *testing.T
-	dir     string
-	links   map[raft.PeerID]transport.Transport
-	peers   []raft.Peer
-	logs    map[raft.PeerID]*boltlog.Store
-	nodes   map[raft.PeerID]*node.Node
-	disks   map[raft.PeerID]*kvtest.Disk
-	program program
-}
-
-// newDiskGroup starts the members n1 to n<size>, of which the given ones have a disk. n1 leads.
-func newDiskGroup(t *testing.T, p program, size int, onDisk ...raft.PeerID) *diskGroup {
-	g := &diskGroup{t: t, dir: t.TempDir(), links: map[raft.PeerID]transport.Transport{}, program: p,
-		logs: map[raft.PeerID]*boltlog.Store{}, nodes: map[raft.PeerID]*node.Node{}, disks: map[raft.PeerID]*kvtest.Disk{}}
-	network := transport.NewNetwork(1)
-	for i := range size {
-		id := fmt.Sprint("n", i+1)
-		g.peers = append(g.peers, raft.Peer{ID: raft.PeerID(id), Addr: id + ":1"})
-		g.links[raft.PeerID(id)] = network.Transport(id + ":1")
-		// Unlike segments, this store does not bring compacted entries back after a restart.
-		g.logs[raft.PeerID(id)] = must(boltlog.Open(filepath.Join(g.dir, id+".log"), boltlog.Options{Peer: raft.PeerID(id)}))
-	}
-	for _, id := range onDisk {
-		g.disks[id] = &kvtest.Disk{}
-	}
-	t.Cleanup(func() {
-		for id := range g.nodes {
-			g.stop(id)
-		}
-		for id, link := range g.links {
-			require.NoError(t, errors.Join(link.Close(), g.logs[id].Close()))
-		}
-	})
-	for _, p := range g.peers {
-		g.restart(p.ID)
-	}
-	g.lead("n1")
-	return g
-}
-
-func (g *diskGroup) options(id raft.PeerID) node.Options {
-	o := node.Options{
-		ID: id, Dir: filepath.Join(g.dir, string(id)), Peers: g.peers, StateMachine: g.program.NewMachine(),
-		Transport: g.links[id], Store: g.logs[id], Logger: slog.New(slog.DiscardHandler),
-		Snapshot: node.SnapshotPolicy{TrailingEntries: -1, Keep: 1},
-	}
-	if disk := g.disks[id]; disk != nil {
-		o.State = disk
-	}
-	return o
-}
-
-func (g *diskGroup) stop(id raft.PeerID) {
-	if n := g.nodes[id]; n != nil {
-		require.NoError(g.t, n.Stop(context.Background()))
-		delete(g.nodes, id)
-	}
-}
-
-func (g *diskGroup) restart(id raft.PeerID) *node.Node {
-	g.stop(id)
-	g.nodes[id] = must(node.Start(g.options(id)))
-	return g.nodes[id]
-}
-
-func (g *diskGroup) lead(id raft.PeerID) {
-	g.t.Helper()
-	require.Eventually(g.t, func() bool {
-		_, _ = g.nodes[id].TransferLeadership(g.t.Context(), id)
-		return g.nodes[id].Status().Role == node.Leader
-	}, time.Minute, 100*time.Millisecond)
-}
-
-// compact makes all members take a snapshot, and so drop their logs.
-func (g *diskGroup) compact() {
-	for _, n := range g.nodes {
-		must(n.Read(g.t.Context()))
-		must(n.Snapshot(g.t.Context()))
-	}
-	time.Sleep(time.Second)
-	for _, n := range g.nodes {
-		require.Greater(g.t, n.Status().First, raft.Index(1))
-	}
-}
-
-func (g *diskGroup) requireSameStates() {
-	g.t.Helper()
-	for _, n := range g.nodes {
-		ctx, cancel := context.WithTimeout(g.t.Context(), time.Minute)
-		defer cancel()
-		must(n.Read(ctx))
-	}
-	require.Len(g.t, must(g.nodes["n1"].Verify(g.t.Context())).Agreed, len(g.peers))
-}
-
-func (a guildApp) joinAll(g *diskGroup, from, to int) {
+func (a guildApp) joinAll(g *crew, from, to int) {
 	for i := from; i < to; i++ {
-		must(a.join.Do(g.t.Context(), g.nodes["n1"], joiningOf(i), typed.Key(fmt.Sprint(i))))
+		must(a.join.Do(g.t.Context(), g.nodes[0], joiningOf(i), typed.Key(fmt.Sprint(i))))
 	}
 }
 
 func TestARestartOnDiskAppliesOnlyTheEndOfTheLog(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, app := t.Context(), newGuild()
-		g := newDiskGroup(t, app, 1, "n1")
+		g := startOnDisk(t, app, 1, 0)
 		app.joinAll(g, 0, 50)
-		require.True(t, must(g.nodes["n1"].Snapshot(ctx)).Mark)
+		require.True(t, must(g.nodes[0].Snapshot(ctx)).Mark)
 		app.joinAll(g, 50, 52)
 
-		n := g.restart("n1")
+		n := g.restart(0)
 
 		require.Equal(t, "p51", must(app.find.Do(ctx, n, "51@example.com")))
 		require.Equal(t, "p7", must(app.find.Do(ctx, n, "7@example.com")))
@@ -201,31 +103,31 @@ func TestARestartOnDiskAppliesOnlyTheEndOfTheLog(t *testing.T) {
 func TestAServiceMovesToDiskAndBackByRollingRestarts(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		app, joined := newGuild(), 0
-		g := newDiskGroup(t, app, 3)
+		g := startOnDisk(t, app, 3)
 		for _, toDisk := range []bool{true, false, true} {
-			for _, p := range g.peers {
+			for i := range g.nodes {
 				app.joinAll(g, joined, joined+10)
 				joined += 10
 				g.compact()
 				if toDisk {
-					g.disks[p.ID] = &kvtest.Disk{}
+					g.disks[i] = &kvtest.Disk{}
 				} else {
-					delete(g.disks, p.ID)
+					delete(g.disks, i)
 				}
-				g.restart(p.ID)
+				g.restart(i)
 				g.requireSameStates()
 			}
 		}
-		require.Equal(t, "p0", must(app.find.Do(t.Context(), g.nodes["n3"], "0@example.com")))
+		require.Equal(t, "p0", must(app.find.Do(t.Context(), g.nodes[2], "0@example.com")))
 	})
 }
 
 func TestMembersInMemoryAndOnDiskRestoreEachOthersBackups(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, app := t.Context(), newGuild()
-		g := newDiskGroup(t, app, 3, "n1", "n2")
+		g := startOnDisk(t, app, 3, 0, 1)
 		app.joinAll(g, 0, 30)
-		for i, ids := range [][2]raft.PeerID{{"n1", "n3"}, {"n3", "n2"}} {
+		for i, ids := range [][2]int{{0, 2}, {2, 1}} {
 			var backup bytes.Buffer
 			must(g.nodes[ids[0]].Backup(ctx, &backup))
 			app.joinAll(g, 100+i, 101+i)
@@ -234,29 +136,29 @@ func TestMembersInMemoryAndOnDiskRestoreEachOthersBackups(t *testing.T) {
 
 			g.requireSameStates()
 			g.compact()
-			n := g.restart("n2")
+			n := g.restart(1)
 			require.Empty(t, must(app.find.Do(ctx, n, joiningOf(100+i).Who.Mail)))
 			require.Equal(t, "p29", must(app.find.Do(ctx, n, "29@example.com")))
-			require.Less(t, g.disks["n2"].Entries(), 2*30+10, "the replaced state is deleted")
+			require.Less(t, g.disks[1].Entries(), 2*30+10, "the replaced state is deleted")
 		}
 	})
 }
 
 func TestALostOrDamagedStateIsRefilled(t *testing.T) {
-	for name, harm := range map[string]func(*diskGroup){
-		"lost":    func(g *diskGroup) { g.disks["n2"] = &kvtest.Disk{} },
-		"damaged": func(g *diskGroup) { g.disks["n2"].Damage() },
+	for name, harm := range map[string]func(*crew){
+		"lost":    func(g *crew) { g.disks[1] = &kvtest.Disk{} },
+		"damaged": func(g *crew) { g.disks[1].Damage() },
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
 			app := newGuild()
-			g := newDiskGroup(t, app, 3, "n1", "n2", "n3")
+			g := startOnDisk(t, app, 3, 0, 1, 2)
 			app.joinAll(g, 0, 30)
 			g.compact()
-			g.stop("n2")
+			g.stop(1)
 
 			harm(g)
 
-			g.restart("n2")
+			g.restart(1)
 			g.requireSameStates()
 		})
 	}
@@ -277,30 +179,30 @@ func TestTheStateOfAnotherGroupIsRefused(t *testing.T) {
 	for _, compacts := range []bool{false, true} {
 		bubble.Run(t, fmt.Sprint("compacts=", compacts), func(t *testing.T) {
 			app := newGuild()
-			other, g := newDiskGroup(t, app, 1, "n1"), newDiskGroup(t, app, 3, "n1", "n2", "n3")
+			other, g := startOnDisk(t, app, 1, 0), startOnDisk(t, app, 3, 0, 1, 2)
 			app.joinAll(other, 100, 120)
 			other.compact()
-			other.stop("n1")
+			other.stop(0)
 			if compacts {
 				app.joinAll(g, 200, 201)
 				g.compact()
 			}
 			app.joinAll(g, 0, 30)
-			must(g.nodes["n2"].Read(t.Context()))
-			g.stop("n2")
+			must(g.nodes[1].Read(t.Context()))
+			g.stop(1)
 
 			// A refused start must leave the state as it was.
 			for range 2 {
-				o := g.options("n2")
-				o.State = storeAt{other.disks["n1"], filepath.Join(other.dir, "n1", "typed-state")}
+				o := g.options(1)
+				o.State = storeAt{other.disks[0], filepath.Join(other.dirs[0], "typed-state")}
 
 				_, err := node.Start(o)
 
 				require.ErrorIs(t, err, raft.ErrWrongCluster)
 			}
-			require.Equal(t, "p119", must(app.find.Do(t.Context(), other.restart("n1"), "119@example.com")))
-			g.disks["n2"] = &kvtest.Disk{}
-			g.restart("n2")
+			require.Equal(t, "p119", must(app.find.Do(t.Context(), other.restart(0), "119@example.com")))
+			g.disks[1] = &kvtest.Disk{}
+			g.restart(1)
 			g.requireSameStates()
 		})
 	}
@@ -309,19 +211,19 @@ func TestTheStateOfAnotherGroupIsRefused(t *testing.T) {
 func TestAMoveToMemoryDoesNotBlameTheDisk(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		app := newGuild()
-		g := newDiskGroup(t, app, 3, "n2")
-		require.NoError(t, os.Mkdir(filepath.Join(g.dir, "n2", "typed-state"), 0o700))
+		g := startOnDisk(t, app, 3, 1)
+		require.NoError(t, os.Mkdir(filepath.Join(g.dirs[1], "typed-state"), 0o700))
 		app.joinAll(g, 0, 5)
 		g.compact()
-		g.stop("n2")
+		g.stop(1)
 		var log bytes.Buffer
-		inMemory := g.options("n2")
+		inMemory := g.options(1)
 		inMemory.State, inMemory.Logger = nil, slog.New(slog.NewTextHandler(&log, nil))
 
-		g.nodes["n2"] = must(node.Start(inMemory))
+		g.nodes[1] = must(node.Start(inMemory))
 
 		g.requireSameStates()
-		g.stop("n2")
+		g.stop(1)
 		require.Contains(t, log.String(), "has moved to memory")
 		require.NotRegexp(t, "check the disk|corrupt|level=ERROR", log.String())
 	})
@@ -329,15 +231,15 @@ func TestAMoveToMemoryDoesNotBlameTheDisk(t *testing.T) {
 
 func TestAReadErrorStopsOneMemberAndIsNoAnswer(t *testing.T) {
 	for _, recovers := range []bool{false, true} {
-		for _, victim := range []raft.PeerID{"n1", "n2"} {
+		for _, victim := range []int{0, 1} {
 			bubble.Run(t, fmt.Sprint(victim, " recovers=", recovers), func(t *testing.T) {
 				ctx, app := t.Context(), newGuild()
-				g := newDiskGroup(t, app, 3, "n1", "n2", "n3")
+				g := startOnDisk(t, app, 3, 0, 1, 2)
 				app.joinAll(g, 0, 5)
 				g.compact()
 				g.disks[victim].FailRead(0)
 
-				count, err := app.join.Do(ctx, g.nodes["n3"], joining{"late", person{"late", recovers}}, typed.Key("late"))
+				count, err := app.join.Do(ctx, g.nodes[2], joining{"late", person{"late", recovers}}, typed.Key("late"))
 
 				require.NoError(t, err)
 				require.Equal(t, 6, count)
@@ -354,31 +256,31 @@ func TestAReadErrorStopsOneMemberAndIsNoAnswer(t *testing.T) {
 func TestAReadErrorInAQueryIsAnErrorOfTheMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		app := newGuild()
-		g := newDiskGroup(t, app, 1, "n1")
+		g := startOnDisk(t, app, 1, 0)
 		app.joinAll(g, 0, 5)
 		g.compact()
-		g.disks["n1"].FailRead(0)
+		g.disks[0].FailRead(0)
 
-		_, err := app.find.Do(t.Context(), g.nodes["n1"], "1@example.com")
+		_, err := app.find.Do(t.Context(), g.nodes[0], "1@example.com")
 
 		requireFails(t, err, raft.ErrFailed, raft.NotAppended)
-		<-g.nodes["n1"].Done()
+		<-g.nodes[0].Done()
 	})
 }
 
 func TestAGroupOnDiskGoesOnAfterAllMembersHaveStopped(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		app := newGuild()
-		g := newDiskGroup(t, app, 3, "n1", "n2", "n3")
+		g := startOnDisk(t, app, 3, 0, 1, 2)
 		app.joinAll(g, 0, 40)
-		for _, p := range g.peers {
-			g.stop(p.ID)
+		for i := range g.nodes {
+			g.stop(i)
 		}
-		for _, p := range g.peers {
-			g.restart(p.ID)
+		for i := range g.nodes {
+			g.restart(i)
 		}
 
-		require.Equal(t, 41, must(app.join.Do(t.Context(), g.nodes["n1"], joiningOf(40))))
+		require.Equal(t, 41, must(app.join.Do(t.Context(), g.nodes[0], joiningOf(40))))
 		g.requireSameStates()
 	})
 }
@@ -392,15 +294,13 @@ func TestACanaryOnDiskIsRolledBack(t *testing.T) {
 	for name, canary := range map[string]program{"added": added, "removed": removed} {
 		bubble.Run(t, name, func(t *testing.T) {
 			app, pay := till(count1)
-			g := newDiskGroup(t, app, 3, "n1", "n2", "n3")
-			g.program = canary
-			g.restart("n3")
+			g := startOnDisk(t, app, 3, 0, 1, 2)
+			g.start(canary.NewMachine, 2)
 			time.Sleep(5 * time.Second)
-			must(pay.Do(t.Context(), g.nodes["n1"], 300))
+			must(pay.Do(t.Context(), g.nodes[0], 300))
 			g.compact()
 
-			g.program = app
-			g.restart("n3")
+			g.start(app.NewMachine, 2)
 
 			time.Sleep(5 * time.Second)
 			g.requireSameStates()
@@ -413,22 +313,21 @@ func TestACanaryOnDiskIsRolledBackAfterAnInterruptedRestart(t *testing.T) {
 	for writes := range 7 {
 		bubble.Run(t, fmt.Sprint(writes, " writes"), func(t *testing.T) {
 			app, pay := till(count1)
-			g := newDiskGroup(t, app, 3, "n3")
-			g.program, _ = till(countWith)
-			g.restart("n3")
+			g := startOnDisk(t, app, 3, 2)
+			next, _ := till(countWith)
+			g.start(next.NewMachine, 2)
 			time.Sleep(5 * time.Second)
-			must(pay.Do(t.Context(), g.nodes["n1"], 300))
-			must(g.nodes["n3"].Read(t.Context()))
-			must(g.nodes["n3"].StateMachine().(interface{ Durable() bridge.Durable }).Durable().Applied())
-			g.stop("n3")
-			g.disks["n3"].FailWrite(writes)
-			g.restart("n3")
+			must(pay.Do(t.Context(), g.nodes[0], 300))
+			must(g.nodes[2].Read(t.Context()))
+			must(g.nodes[2].StateMachine().(interface{ Durable() bridge.Durable }).Durable().Applied())
+			g.stop(2)
+			g.disks[2].FailWrite(writes)
+			g.restart(2)
 			time.Sleep(5 * time.Second)
-			g.stop("n3")
-			g.disks["n3"].Heal()
+			g.stop(2)
+			g.disks[2].Heal()
 
-			g.program = app
-			g.restart("n3")
+			g.start(app.NewMachine, 2)
 
 			time.Sleep(5 * time.Second)
 			g.requireSameStates()
@@ -440,16 +339,16 @@ func TestACanaryOnDiskIsRolledBackAfterAnInterruptedRestart(t *testing.T) {
 func TestAMemberWithoutItsStateCompletesAnUpgradeThatRemovesAField(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		old, pay := till(func(s *tillWith, n int64) { s.Sum += n })
-		g := newDiskGroup(t, old, 2, "n1", "n2")
-		must(pay.Do(t.Context(), g.nodes["n1"], 300))
+		g := startOnDisk(t, old, 2, 0, 1)
+		must(pay.Do(t.Context(), g.nodes[0], 300))
 		g.compact()
-		g.program, _ = till(func(s *till1, n int64) { s.Sum += n })
-		g.restart("n1")
+		next, _ := till(func(s *till1, n int64) { s.Sum += n })
+		g.start(next.NewMachine, 0)
 		time.Sleep(5 * time.Second)
-		g.stop("n2")
-		g.disks["n2"] = &kvtest.Disk{}
+		g.stop(1)
+		g.disks[1] = &kvtest.Disk{}
 
-		g.restart("n2")
+		g.restart(1)
 
 		g.requireSameStates()
 	})
@@ -460,32 +359,32 @@ func TestAStateThatNoMemberCanReadIsKept(t *testing.T) {
 		ctx := t.Context()
 		old, _ := till(count1)
 		later, pay := till(countWith)
-		g := newDiskGroup(t, later, 1, "n1")
-		must(pay.Do(ctx, g.nodes["n1"], 300))
+		g := startOnDisk(t, later, 1, 0)
+		must(pay.Do(ctx, g.nodes[0], 300))
 		g.compact()
-		want := digestOf(g.nodes["n1"].StateMachine())
-		g.stop("n1")
+		want := digestOf(g.nodes[0].StateMachine())
+		g.stop(0)
 
-		g.program = old
-		_, err := node.Start(g.options("n1"))
+		g.machine = old.NewMachine
+		_, err := node.Start(g.options(0))
 
 		require.ErrorIs(t, err, raft.ErrFormat)
 		require.ErrorContains(t, err, `no field "Last"`)
-		g.program = later
-		require.Equal(t, want, digestOf(g.restart("n1").StateMachine()))
+		g.machine = later.NewMachine
+		require.Equal(t, want, digestOf(g.restart(0).StateMachine()))
 	})
 }
 
 func TestTheOnlyMemberDoesNotStartWithoutItsStateOnDisk(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		app := newGuild()
-		g := newDiskGroup(t, app, 1, "n1")
-		store := filepath.Join(g.dir, "n1", "typed-state")
+		g := startOnDisk(t, app, 1, 0)
+		store := filepath.Join(g.dirs[0], "typed-state")
 		require.NoError(t, os.Mkdir(store, 0o700))
 		app.joinAll(g, 0, 5)
 		g.compact()
-		g.stop("n1")
-		inMemory := g.options("n1")
+		g.stop(0)
+		inMemory := g.options(0)
 		inMemory.State = nil
 
 		_, err := node.Start(inMemory)
@@ -493,9 +392,9 @@ func TestTheOnlyMemberDoesNotStartWithoutItsStateOnDisk(t *testing.T) {
 		require.ErrorContains(t, err, "take a backup")
 		require.DirExists(t, store)
 
-		must(g.restart("n1").Backup(t.Context(), new(bytes.Buffer)))
-		delete(g.disks, "n1")
-		require.Equal(t, "p4", must(app.find.Do(t.Context(), g.restart("n1"), "4@example.com")))
+		must(g.restart(0).Backup(t.Context(), new(bytes.Buffer)))
+		delete(g.disks, 0)
+		require.Equal(t, "p4", must(app.find.Do(t.Context(), g.restart(0), "4@example.com")))
 		require.NoDirExists(t, store)
 	})
 }
@@ -545,17 +444,17 @@ func TestAStateThatCannotBeEncodedStopsNoMemberOnDisk(t *testing.T) {
 			s.Counts.Set(s.Counts.Len(), 1)
 			return s.Counts.Len(), nil
 		})
-		g := newDiskGroup(t, app, 1, "n1")
+		g := startOnDisk(t, app, 1, 0)
 		for range 50 {
-			must(count.Do(ctx, g.nodes["n1"], true))
+			must(count.Do(ctx, g.nodes[0], true))
 		}
-		require.Contains(t, fmt.Sprint(g.nodes["n1"].Health().Warnings), "it has cracked")
+		require.Contains(t, fmt.Sprint(g.nodes[0].Health().Warnings), "it has cracked")
 
-		must(count.Do(ctx, g.nodes["n1"], false))
+		must(count.Do(ctx, g.nodes[0], false))
 		g.compact()
 
-		require.Empty(t, g.nodes["n1"].Health().Warnings)
-		require.Equal(t, 52, must(count.Do(ctx, g.restart("n1"), false)))
+		require.Empty(t, g.nodes[0].Health().Warnings)
+		require.Equal(t, 52, must(count.Do(ctx, g.restart(0), false)))
 	})
 }
 

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"log/slog"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,7 +20,6 @@ import (
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
 )
 
@@ -76,45 +75,24 @@ var (
 	countCrates = typed.Query(wharfApp, "count", func(d *wharf, _ none) (int, error) { return d.Crates.Len(), nil })
 )
 
-// wharfGroup is a group of three members with an empty wharf, and a backup of a full one. It does without package
-// rafttest, which wraps the state machines.
+// wharfGroup is a crew of three members with an empty wharf, and a backup of a full one.
 type wharfGroup struct {
-	t       *testing.T
-	options map[raft.PeerID]node.Options
-	machine func() fsm.StateMachine
-	nodes   map[raft.PeerID]*node.Node
-	backup  []byte
+	*crew
+	backup []byte
 	// decoded counts the calls of UnmarshalBinary.
 	decoded atomic.Int64
 	// fault, if set, is called for the first crate after the backup's check. The leader decodes that crate, because it
 	// learns first of each commit.
 	fault func() error
-	disks []*kvtest.Disk
 }
 
 func newWharfGroup(t *testing.T, machine func() fsm.StateMachine, onDisk bool) *wharfGroup {
-	g := &wharfGroup{t: t, machine: machine, options: map[raft.PeerID]node.Options{}, nodes: map[raft.PeerID]*node.Node{}}
-	network, peers := transport.NewNetwork(1), []raft.Peer{{ID: "n1", Addr: "n1:1"}, {ID: "n2", Addr: "n2:1"}, {ID: "n3", Addr: "n3:1"}}
-	for _, p := range peers {
-		for _, to := range peers {
-			network.SetLink(p.Addr, to.Addr, transport.Link{DelayMin: time.Millisecond, DelayMax: time.Millisecond})
-		}
-		o := node.Options{ID: p.ID, Dir: t.TempDir(), Peers: peers, Transport: network.Transport(p.Addr),
-			Logger: slog.New(slog.DiscardHandler)}
-		if onDisk {
-			disk := new(kvtest.Disk)
-			o.State, g.disks = disk, append(g.disks, disk)
-		}
-		g.options[p.ID] = o
-		g.start(p.ID)
+	t.Cleanup(func() { wharfGroups.Delete(t.Name()) })
+	g := &wharfGroup{crew: newCrew(t, 3, 2*time.Millisecond)}
+	if onDisk {
+		g.disks = map[int]*kvtest.Disk{0: {}, 1: {}, 2: {}}
 	}
-	t.Cleanup(func() {
-		for id := range g.nodes {
-			g.stop(id)
-			require.NoError(t, g.options[id].Transport.Close())
-		}
-		wharfGroups.Delete(t.Name())
-	})
+	g.start(machine, 0, 1, 2)
 	n := g.leader()
 	must(fillWharf.Do(t.Context(), n, t.Name()))
 	var backup bytes.Buffer
@@ -138,23 +116,12 @@ func (g *wharfGroup) decode() error {
 	return nil
 }
 
-func (g *wharfGroup) start(id raft.PeerID) {
-	o := g.options[id]
-	o.StateMachine = g.machine()
-	g.nodes[id] = must(node.Start(o))
-}
-
-func (g *wharfGroup) stop(id raft.PeerID) {
-	require.NoError(g.t, g.nodes[id].Stop(context.Background()))
-}
-
 func (g *wharfGroup) leader() *node.Node {
-	return g.nodes[must(g.nodes["n1"].WaitLeader(g.t.Context())).ID]
+	id := must(g.nodes[0].WaitLeader(g.t.Context())).ID
+	return g.nodes[slices.IndexFunc(g.peers, func(p raft.Peer) bool { return p.ID == id })]
 }
 
-func (g *wharfGroup) follower() *node.Node {
-	return g.nodes[map[raft.PeerID]raft.PeerID{"n1": "n2", "n2": "n3", "n3": "n1"}[g.leader().Status().ID]]
-}
+func (g *wharfGroup) follower() *node.Node { return g.nodes[(slices.Index(g.nodes, g.leader())+1)%3] }
 
 // awaitLoad returns when the members are in the middle of loading the backup.
 func (g *wharfGroup) awaitLoad() {
@@ -176,7 +143,7 @@ func (g *wharfGroup) requireAborted() {
 	g.requireCrates(0)
 	for id, n := range g.nodes {
 		must(n.Snapshot(g.t.Context()))
-		require.Empty(g.t, must(filepath.Glob(filepath.Join(g.options[id].Dir, "*", "new-staged-*"))))
+		require.Empty(g.t, must(filepath.Glob(filepath.Join(g.dirs[id], "*", "new-staged-*"))))
 	}
 	for _, disk := range g.disks {
 		require.Less(g.t, disk.Entries(), crates/2)
@@ -295,14 +262,14 @@ func TestCanceledRestoreEndsTheCheckAndTheLoad(t *testing.T) {
 func TestLoadOfAnOrphanedRestoreIsDiscarded(t *testing.T) {
 	slow.Test(t)
 	inWharfGroups(t, func(t *testing.T, g *wharfGroup) {
-		sender := g.follower().Status().ID
+		sender := slices.Index(g.nodes, g.follower())
 		restore := g.restore(t.Context(), g.nodes[sender])
 		g.awaitLoad()
 		begun := time.Now()
 		g.stop(sender)
 		require.Less(t, time.Since(begun), loadTime/8, "a stop cancels the load")
 		require.Equal(t, raft.NotAppended, raft.OutcomeOf(<-restore))
-		g.start(sender)
+		g.restart(sender)
 		for {
 			if _, err := g.leader().Snapshot(t.Context()); err == nil {
 				break
@@ -317,20 +284,18 @@ func TestLoadOfAnOrphanedRestoreIsDiscarded(t *testing.T) {
 func TestRestoreOutlastsARestartOfTheLeaderDuringTheLoad(t *testing.T) {
 	slow.Test(t)
 	inWharfGroups(t, func(t *testing.T, g *wharfGroup) {
-		old, sender := g.leader().Status().ID, g.follower()
+		old, sender := slices.Index(g.nodes, g.leader()), g.follower()
 		restore := g.restore(t.Context(), sender)
 		g.awaitLoad()
 		must(visitWharf.Do(t.Context(), sender, none{}))
-		g.stop(old)
-		g.start(old)
+		g.restart(old)
 		require.NoError(t, <-restore)
 		require.Equal(t, 1, must(visitWharf.Do(t.Context(), sender, none{})), "the visit is lost with the old state")
 		g.requireCrates(crates)
 		require.Len(t, must(sender.Verify(t.Context())).Agreed, 3)
 
 		for id := range g.nodes {
-			g.stop(id)
-			g.start(id)
+			g.restart(id)
 		}
 		g.requireCrates(crates)
 	})

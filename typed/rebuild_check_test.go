@@ -2,9 +2,7 @@ package typed_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
-	"log/slog"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,10 +11,8 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/test/bubble"
-	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
-	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
 )
 
@@ -77,12 +73,9 @@ func TestRebuildForABackupRunsInSequenceWithCommands(t *testing.T) {
 			outside.Add(1)
 			return c.N, nil
 		})
-		// Package rafttest would wrap the state machine, and a wrapper never loads a backup in the background.
-		tr := transport.NewNetwork(1).Transport("n1:1")
-		defer tr.Close()
-		n := must(node.Start(node.Options{ID: "n1", Dir: t.TempDir(), Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}},
-			Transport: tr, StateMachine: app.NewMachine(), Logger: slog.New(slog.DiscardHandler)}))
-		defer n.Stop(context.Background())
+		g := newCrew(t, 1, 0)
+		g.start(app.NewMachine, 0)
+		n := g.nodes[0]
 		must(add.Do(t.Context(), n, none{}))
 		var backup bytes.Buffer
 		must(n.Backup(t.Context(), &backup))

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,7 +18,6 @@ import (
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
 )
 
@@ -99,100 +96,6 @@ func newWorkshop(cancel func(*workshop, raft.Entry, uint64) (int, error), opts .
 	return workshopApp{app, typed.Command(app, "enqueue", (*workshop).Enqueue), typed.Command(app, "claim", (*workshop).Claim),
 		typed.Command(app, "cancel", cancel, opts...), typed.Command(app, "schedule", (*workshop).Schedule),
 		typed.Command(app, "renew", (*workshop).Renew)}
-}
-
-// crew is a group whose messages take time, so that commands are in flight. n1 leads at first.
-type crew struct {
-	t     *testing.T
-	net   *transport.Network
-	peers []raft.Peer
-	dirs  []string
-	nodes []*node.Node
-	links []transport.Transport
-	// lag is how far the wall clock that a member reports is behind the real one.
-	lag []time.Duration
-}
-
-func newCrew(t *testing.T, members int, roundTrip time.Duration) *crew {
-	g := &crew{t: t, net: transport.NewNetwork(1), nodes: make([]*node.Node, members),
-		links: make([]transport.Transport, members), lag: make([]time.Duration, members)}
-	for i := range members {
-		id := fmt.Sprint("n", i+1)
-		g.peers, g.dirs = append(g.peers, raft.Peer{ID: raft.PeerID(id), Addr: id + ":1"}), append(g.dirs, t.TempDir())
-		t.Cleanup(func() { g.stop(i) })
-	}
-	for _, p := range g.peers {
-		for _, q := range g.peers {
-			g.net.SetLink(p.Addr, q.Addr, transport.Link{DelayMin: roundTrip / 2, DelayMax: roundTrip * 3 / 5})
-		}
-	}
-	return g
-}
-
-func startCrew(t *testing.T, machine func() fsm.StateMachine, roundTrip time.Duration) *crew {
-	g := newCrew(t, 3, roundTrip)
-	g.start(machine, 0, 1, 2)
-	g.lead(0)
-	return g
-}
-
-func (g *crew) start(machine func() fsm.StateMachine, members ...int) {
-	for _, i := range members {
-		g.stop(i)
-		m := machine()
-		g.links[i] = lateClock{g.net.Transport(g.peers[i].Addr), g.lag[i]}
-		o := node.Options{ID: g.peers[i].ID, Dir: g.dirs[i], Peers: g.peers, Transport: g.links[i], StateMachine: m,
-			Logger: slog.New(slog.DiscardHandler)}
-		if typed, ok := m.(interface{ TypedVersion() uint32 }); ok {
-			o.Version = typed.TypedVersion()
-		}
-		g.nodes[i] = must(node.Start(o))
-	}
-}
-
-func (g *crew) stop(i int) {
-	if n := g.nodes[i]; n != nil {
-		_ = n.Stop(context.Background())
-		_ = g.links[i].Close()
-		g.nodes[i] = nil
-	}
-}
-
-// lead waits until the members have recorded their schemas, and makes one of them the leader.
-func (g *crew) lead(i int) {
-	must(g.nodes[i].Read(g.t.Context()))
-	time.Sleep(3 * time.Second)
-	must(g.nodes[i].TransferLeadership(g.t.Context(), g.peers[i].ID))
-	time.Sleep(time.Second)
-}
-
-func (g *crew) requireSound() {
-	g.t.Helper()
-	time.Sleep(5 * time.Second)
-	for _, n := range g.nodes {
-		require.NoError(g.t, n.Err())
-	}
-	require.Len(g.t, must(g.nodes[0].Verify(g.t.Context())).Agreed, len(g.nodes))
-}
-
-// lateClock sets back the wall clock in a member's replies. The members of a test share one clock, so this is the only
-// way to make them disagree.
-type lateClock struct {
-	transport.Transport
-	lag time.Duration
-}
-
-func (c lateClock) Send(to string, messages []raft.Message) {
-	messages = slices.Clone(messages)
-	for i, m := range messages {
-		body := reflect.New(reflect.TypeOf(m.Body).Elem())
-		body.Elem().Set(reflect.ValueOf(m.Body).Elem())
-		if wall := body.Elem().FieldByName("Wall"); wall.IsValid() && wall.Uint() != 0 {
-			wall.SetUint(wall.Uint() - uint64(c.lag))
-			messages[i].Body = body.Interface().(raft.Body)
-		}
-	}
-	c.Transport.Send(to, messages)
 }
 
 // eachNetwork runs a test with short and long round trips. With failover, the leader is cut off soon after the test has

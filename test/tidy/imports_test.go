@@ -135,7 +135,7 @@ var mayImport = map[string][]string{
 		"typed/internal/wire", "typed/internal/keytable", "typed/internal/eventlog", "typed/internal/statetype",
 		"typed/internal/store", "typed/internal/schema", "typed/internal/checkpoint", "typed/internal/compare", "typed/internal/worker",
 		"transport/tcptransport", "internal/bridge",
-		"snapshot", "logmanager/boltlog", // only in tests
+		"snapshot", "logmanager", // only in tests
 	},
 	// Only package typed imports typed/internal/store, so no other part can reach the state or its lock.
 	"typed/internal/store": {
