@@ -261,7 +261,7 @@ func TestProgramThatCannotRollBackStopsOnlyIfItMust(t *testing.T) {
 	require.NoError(t, applyError(app.NewMachine(), must(tried(atomicApp.NewMachine(), failing))))
 	err := applyError(app.NewMachine(), failing)
 	require.ErrorIs(t, err, raft.ErrFormat)
-	require.ErrorContains(t, err, "a release with typed.Atomic, and indexed.byName")
+	require.ErrorContains(t, err, "typed.Atomic has proposed it, but indexed.byName")
 }
 
 func TestTrialRefusesAStateThatCannotBeCopied(t *testing.T) {

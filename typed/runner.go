@@ -119,7 +119,8 @@ func (r *runner) run(s scope, e *raft.Entry, c *wire.Envelope) ([]byte, error) {
 		// command that fails its trial is not run again.
 		reply, err := r.call(s, e, c, false)
 		if err == nil && reply[0] == wire.ReplyRefusal {
-			return nil, fmt.Errorf("it is a failed command of a release with typed.Atomic, and %w", impossible)
+			return nil, fmt.Errorf("the command has returned an error and must be rolled back, because a release with "+
+				"typed.Atomic has proposed it, but %w", impossible)
 		}
 		return reply, err
 	}

@@ -45,7 +45,7 @@ func takeDeferredFailure() error {
 	number, text, _ := strings.Cut(string(stored), " ")
 	code, _ := strconv.Atoi(number)
 	if err == nil && (code < exitFailed || code > exitDamage) {
-		err = fmt.Errorf("%s holds no failure of raftctl", file)
+		err = fmt.Errorf("%s was not written by raftctl; delete it, or let %s name another file", file, deferVariable)
 	}
 	if err == nil {
 		err = os.Remove(file)

@@ -158,8 +158,9 @@ func (d *disk) retryWhileFull(op func() error) error {
 	return err
 }
 
-// hide keeps the result of write or writeOnce from Pebble. After an error, it blocks until the store closes. While the
-// store is being opened it doesn't block, because Pebble is then running on the goroutine that will close it.
+// hide takes the result of write or writeOnce, so that Pebble never sees an error. After an error, hide blocks Pebble's
+// goroutine until the store closes, because Pebble would otherwise go on as if the write had succeeded. While the store
+// is being opened, hide returns at once: Pebble then runs on the goroutine that has to close the store.
 func (d *disk) hide(err error) {
 	if err == nil {
 		return

@@ -106,9 +106,11 @@ func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 // precedence.
 func (c *Core) rememberAddr(id raft.PeerID, addr string) { c.addresses.Learn(id, addr, 0, 0) }
 
-// adoptAddr stores the address that m's sender has reported for itself. The sender leads, or its log is at least as new
-// as ours, so addr overrides the configured address. If the sender has earlier answered elsewhere, it may have moved
-// back, or a clone may have answered, so adoptAddr probes the sender's addresses again.
+// adoptAddr stores the address that m's sender has reported for itself. The sender is the leader, or its log is at least
+// as new as this member's, so addr overrides the configured address.
+//
+// If a probe has found the sender at another address, either the sender has moved again, or the probe has reached a
+// clone. adoptAddr then probes the sender's addresses once more.
 func (c *Core) adoptAddr(m *raft.Message, addr string) {
 	c.addresses.Learn(m.From, addr, m.Envelope.Incarnation, c.configuration().Index)
 	if _, elsewhere := c.addresses.Relocated(m.From, addr); elsewhere {

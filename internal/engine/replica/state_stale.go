@@ -21,9 +21,11 @@ func (r *Replica) setAsideUnusedState() error {
 		err = vfs.OS().SyncDir(r.opts.Dir)
 	}
 	if err != nil {
-		return fmt.Errorf("raft: the state in %s belongs to no log; move it away: %w", path, err)
+		return fmt.Errorf("raft: can't rename the state in %s, which is not used because this member's log is empty; "+
+			"move it out of the data directory: %w", path, err)
 	}
-	r.log.Warn("raft: a state on disk belongs to no log, and was moved aside; delete it once the group has all its data",
+	r.log.Warn("raft: the log is empty, so the state on disk is not used, and was moved aside; "+
+		"delete it once the group has all its data",
 		"dir", aside)
 	return nil
 }

@@ -132,7 +132,8 @@ func (d *Draft) read(ctx context.Context, skipTables bool, f func(reader) error)
 	return readWritten(func(out func([]byte) error) error { return d.finish(ctx, skipTables, out) }, f)
 }
 
-// readWritten calls f with a reader of the bytes that write passes to out. The two functions take turns.
+// readWritten calls f with a reader of the chunks that write produces. write runs as a coroutine: it is paused after each
+// chunk until f has read that chunk, so the whole encoding is never in memory.
 func readWritten(write func(out func([]byte) error) error, f func(reader) error) error {
 	var src chunks
 	var stop func()
