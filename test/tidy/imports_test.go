@@ -139,6 +139,7 @@ var mayImport = map[string][]string{
 	},
 	// Only package typed imports typed/internal/store, so no other part can reach the state or its lock.
 	"typed/internal/store": {
+		"internal/kv", "internal/kv/kvtest",
 		"raft", "internal/bridge", "typed/internal/btree", "typed/internal/keytable", "typed/internal/statetype", "typed/internal/wire",
 	},
 	"typed/internal/schema": {

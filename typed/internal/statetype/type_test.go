@@ -83,3 +83,28 @@ func TestFailedAppendsCopyAFullLogOnlyOnce(t *testing.T) {
 	require.Equal(t, grown, appendAndRollBack())
 	require.Equal(t, end, state.Events.events.End())
 }
+
+func TestEnclosingSavepointUndoesCommittedCommands(t *testing.T) {
+	type tagged struct {
+		Count int
+		Tags  map[string]int `codec:",small"`
+	}
+	typ := typeFor[tagged](t, Options{Atomic: true})
+	state := typ.Empty().(*tagged)
+	var all, one Savepoint
+	run := func(tag string) {
+		one.Begin(typ, state)
+		state.Count++
+		state.Tags[tag]++
+	}
+	all.Enclose(typ, state)
+
+	run("kept")
+	one.CommitInto(&all)
+	run("failed")
+	one.RollBack()
+	require.Equal(t, &tagged{1, map[string]int{"kept": 1}}, state)
+
+	all.RollBack()
+	require.Equal(t, typ.Empty(), state)
+}

@@ -1,0 +1,95 @@
+package schema
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/statetype"
+	"github.com/jraft-go/jraft/typed/internal/wire"
+)
+
+type (
+	narrow struct{ A int }
+	wide   struct{ A, B int }
+)
+
+// catalogFor returns the catalog of a program in which T is the state, and the argument of the command "set".
+func catalogFor[T any](t testing.TB, atomic bool) *Catalog {
+	state, err := statetype.New(reflect.TypeFor[T](), statetype.Options{})
+	require.NoError(t, err)
+	args, err := wire.NewCoder(reflect.TypeFor[T](), nil)
+	require.NoError(t, err)
+	return NewCatalog(Program{Atomic: atomic, State: state, Commands: map[string]Command{"set": {Args: args}}})
+}
+
+// gateOfA returns the gate of the member a, in a group with the voters a, b and c.
+func gateOfA(own *Catalog, schemas ...raft.Schema) *Gate {
+	g := NewGate(own)
+	g.SetID("a")
+	g.Configure(raft.Configuration{Life: 1, Voters: []raft.Peer{{ID: "a"}, {ID: "b"}, {ID: "c"}}, Schemas: schemas})
+	return g
+}
+
+func runs(c *Catalog, members ...raft.PeerID) raft.Schema {
+	return raft.Schema{Data: c.Own(), Members: members}
+}
+
+func TestGateRefusesWhatAnotherProgramCannotApply(t *testing.T) {
+	old, own := catalogFor[narrow](t, false), catalogFor[wide](t, true)
+	g := gateOfA(own, runs(old, "b", "c"), runs(own, "a"))
+	set, onlyA, onlyB := []byte("set"), []byte("\x81\xa1A\x01"), []byte("\x81\xa1B\x01")
+
+	require.NoError(t, g.Check(&wire.Envelope{Name: set, Arg: onlyA}, old.Own(), 0))
+	require.NoError(t, g.Check(&wire.Envelope{Name: set, Arg: onlyB, Atomic: true}, own.Own(), 0))
+	for want, c := range map[string]wire.Envelope{
+		`"B"`:                {Name: set, Arg: onlyB},
+		"no command":         {Name: []byte("other")},
+		"lacks typed.Atomic": {Name: set, Arg: onlyA, Atomic: true},
+		"another codec":      {Name: set, OwnCodec: true},
+	} {
+		require.ErrorContains(t, g.Check(&c, old.Own(), 0), want)
+	}
+	require.Equal(t, []raft.PeerID{"b", "c"}, g.Group().NotAtomic)
+}
+
+func TestMemberWithoutASchemaCountsAsOld(t *testing.T) {
+	own := catalogFor[wide](t, true)
+	all, some := gateOfA(own, runs(own, "a", "b", "c")), gateOfA(own, runs(own, "a", "b"))
+
+	require.NoError(t, all.Group().CheckControl())
+	require.True(t, all.AdmitsExpiry())
+	require.False(t, all.Group().LocalTimes)
+
+	require.ErrorContains(t, some.Group().CheckControl(), "[c]")
+	require.False(t, some.AdmitsExpiry())
+	require.True(t, some.Group().LocalTimes)
+	some.SetUsesExpiry(true)
+	require.True(t, some.AdmitsExpiry(), "a new member does not block keys that are in use")
+}
+
+func TestCanaryThatDropsAFieldMarksItsState(t *testing.T) {
+	old, own := catalogFor[wide](t, false), catalogFor[narrow](t, false)
+
+	first := gateOfA(own, runs(old, "b", "c"), runs(own, "a")).Group().Others.Canary(nil)
+	second := gateOfA(own, runs(old, "c"), runs(own, "a", "b")).Group().Others.Canary(nil)
+
+	require.True(t, first.Is)
+	require.True(t, first.IsCompleteFor(own))
+	require.False(t, first.IsCompleteFor(old))
+	require.Zero(t, second)
+}
+
+func FuzzSchema(f *testing.F) {
+	own := catalogFor[wide](f, true)
+	f.Add(catalogFor[narrow](f, false).Own())
+	f.Fuzz(func(t *testing.T, data string) {
+		g := gateOfA(own, raft.Schema{Data: data, Members: []raft.PeerID{"b"}})
+		g.Group().Others.Canary(nil)
+		if g.Check(&wire.Envelope{Name: []byte("set"), Arg: []byte{0x80}}, data, 0) != nil {
+			require.NotNil(t, own.find(data), "a schema of a later release refuses nothing")
+		}
+	})
+}
