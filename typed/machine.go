@@ -18,7 +18,7 @@ import (
 )
 
 // machine is the state machine of an [App]. It connects the parts below, and passes the member's calls on to them. No
-// part refers to the machine.
+// part has a pointer to the machine. docs/internals/TYPED.md is the guide to the parts, their goroutines and locks.
 type machine struct {
 	app   *registry
 	store *store.Store
