@@ -54,17 +54,17 @@ type site struct {
 }
 
 var (
-	readInCommand     = site{"a read error in a command", "(*store).applyAll", false}
-	readInTrial       = site{"a read error in a trial", "trials.try", false}
-	readInQuery       = site{"a read error in a query", "(*store).query", false}
+	readInCommand     = site{"a read error in a command", "(*machine).applyAll", false}
+	readInTrial       = site{"a read error in a trial", "(*Store).Try", false}
+	readInQuery       = site{"a read error in a query", "(*queries).call", false}
 	readInAlarm       = site{"a read error in an alarm", "history.nextTimer", false}
 	readInSnapshot    = site{"a read error in a snapshot", "/snapshotter.", false}
 	readInDigest      = site{"a read error in a digest", "entryWriter).isSorted", false}
-	readInRestore     = site{"a read error in a restore", "snapshots.load", false}
-	readInStart       = site{"a read error in a start", "checkpoints.OpenState", false}
+	readInRestore     = site{"a read error in a restore", "loader.load", false}
+	readInStart       = site{"a read error in a start", "(*machine).OpenState", false}
 	writeInCheckpoint = site{"a write error in a checkpoint", "(*checkpoint).write", true}
-	writeInRestore    = site{"a write error in a restore", "snapshots.load", true}
-	writeInCheck      = site{"a write error in the check of a backup", "snapshots.checkFor", true}
+	writeInRestore    = site{"a write error in a restore", "loader.load", true}
+	writeInCheck      = site{"a write error in the check of a backup", "loader.CheckBackup", true}
 	writeInIndex      = site{"a write error in a new index", "(*Disk).buildIndex", true}
 
 	sites = []site{readInCommand, readInTrial, readInQuery, readInAlarm, readInSnapshot, readInDigest, readInRestore,
