@@ -22,10 +22,11 @@ const (
 	withTypedCluster release = "v0-8c3307c8" // the first whose cluster is recorded
 	withWitnesses    release = "v0-9e341301" // and typed.Map, alarms and feeds
 	withAtomic       release = "v0-7e6833ab" // and keys that expire early, held groups and compression
+	withDisk         release = "v0-e1e812e4" // and indexes, pages, and a log that skips to the index of a backup
 )
 
 // releases are the directories in testdata, oldest first.
-var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic}
+var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk}
 
 var allReleases = flag.Bool("all-releases", false, "build and run every release, not only the last two")
 
@@ -54,7 +55,10 @@ func TestContribRequiresTheNewestRelease(t *testing.T) {
 		require.NotNil(t, required, "%s requires no version of the library", file)
 		// A version is a tag, or ends in a commit.
 		revision := pseudoVersionPrefix.ReplaceAllString(string(required[1]), "")
-		require.NoError(t, exec.Command("git", "merge-base", "--is-ancestor", commit, revision).Run(),
+		isAsNew := exec.Command("git", "merge-base", "--is-ancestor", commit, revision).Run() == nil
+		// A commit can't name itself, so a release requires its parent, which differs only in those requirements.
+		hasSameCode := exec.Command("git", "diff", "--quiet", commit, revision, "--", ":/", ":(top,exclude)*/go.mod").Run() == nil
+		require.True(t, isAsNew || hasSameCode,
 			"%s requires %s, which is older than the release: run .ci/require %s", file, required[1], commit)
 	}
 }

@@ -100,6 +100,9 @@ func surfaceOf(t *testing.T, src source) surface {
 			s.addPackage(dir, service)
 		}
 	}
+	if _, err := os.Stat(src.path("examples/registry")); err == nil {
+		s.addPackage("examples/registry", typeCheck(t, src.path("examples/registry")))
+	}
 	slices.Sort(s)
 	return slices.Compact(s)
 }

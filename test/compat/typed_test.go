@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,11 +14,16 @@ import (
 // buildTyped builds a program from testdata/typed/app.go and the named files beside it.
 func (s source) buildTyped(t *testing.T, names ...string) string {
 	dir := testdata(t, "typed")
-	files := []string{filepath.Join(dir, "app.go")}
+	files, module := []string{filepath.Join(dir, "app.go")}, "."
+	if slices.Contains(names, "devices") {
+		module = "contrib/pebblestate"
+	} else {
+		files = append(files, filepath.Join(dir, "store.go"))
+	}
 	for _, name := range names {
 		files = append(files, filepath.Join(dir, name+".go"))
 	}
-	return s.compile(t, ".", "typed-"+strings.Join(names, "-"), files...)
+	return s.compile(t, module, "typed-"+strings.Join(names, "-"), files...)
 }
 
 // typedVersion builds the members' program. One of the named files provides the options of typed.New.

@@ -1,5 +1,5 @@
 // The programs in this directory run a typed application with Maps, an alarm and a feed.
-// Each program consists of this file, a file with the function options, and the files of its function main.
+// Each program consists of this file, store.go or devices.go, a file with the function options, and the files of its function main.
 // This file is compiled against each version from 9e341301 on, so it may use only what that release has.
 package main
 
@@ -12,20 +12,6 @@ import (
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
-
-// Store has counters. Each increment sets a timer, and each increment and each expired timer is an event.
-type Store struct {
-	Counters typed.Map[string, Counter]
-	// Timers has the timers that have not expired, by the number of the increment that set them.
-	Timers  typed.Map[uint64, Timer]
-	Changes typed.Log[Change]
-
-	Increments, Expired, Events uint64
-	// Index is the index of the entry that caused the newest event.
-	Index raft.Index
-	// Digest covers all events, with their indexes and times.
-	Digest [sha256.Size]byte
-}
 
 type Counter struct {
 	Count   uint64

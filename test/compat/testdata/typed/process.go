@@ -27,6 +27,9 @@ var (
 
 	// self is this process's member. It is set before the first request is served.
 	self *node.Node
+
+	// configure lets another file set options that not every release has.
+	configure = func(*node.Options) {}
 )
 
 // main is one member, with the flags and routes of ../service and some more. It runs until its standard input is closed.
@@ -43,7 +46,10 @@ func main() {
 		voters[len(voters)-1].Priority = raft.Witness
 	}
 	config.Node.Peers = voters
-	changes.Deliver("receiver", deliver)
+	configure(&config.Node)
+	if *receiver != "" {
+		changes.Deliver("receiver", deliver)
+	}
 
 	ctx, stop := context.WithCancel(context.Background())
 	go func() {

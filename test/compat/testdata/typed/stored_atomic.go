@@ -224,8 +224,3 @@ func requireAlarm(n *node.Node) {
 		return expect(got.Expired >= timers, "%d of %d timers have expired", got.Expired, timers)
 	})
 }
-
-func must[T any](value T, err error) T {
-	check(err)
-	return value
-}

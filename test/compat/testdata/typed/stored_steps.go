@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// This file has what stored.go and stored_atomic.go share.
+// This file has what stored.go, stored_atomic.go and stored_disk.go share.
 
 var (
 	// ctx has a timeout that only ends a run that is stuck.
@@ -52,4 +52,9 @@ func check(err error) {
 		_ = log.Output(2, err.Error())
 		os.Exit(1)
 	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
 }
