@@ -145,6 +145,7 @@ func (c *Cluster) supervise() {
 	case <-c.host.Done():
 	}
 	c.end()
+	c.awaitCommands()
 	var stops sync.WaitGroup
 	// The error can be ignored here, because Cluster.Err returns any failure of the Host.
 	stops.Go(func() { _ = c.host.Stop(context.Background()) })

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -30,6 +31,8 @@ type router struct {
 
 	// panicLog limits how often the stack of a query's panic is logged.
 	panicLog rate.Sometimes
+	// commands counts the commands that wait for a replica of this process.
+	commands atomic.Int64
 
 	mu      sync.RWMutex
 	leaders map[raft.GroupID]raft.PeerID // the process that served each group's last call

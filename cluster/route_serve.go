@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -74,6 +75,8 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (answer groupA
 	case isEndRequest(call):
 		return c.serveEnd(ctx, n, call)
 	case call.op == opApply:
+		c.router.commands.Add(1)
+		defer c.router.commands.Add(-1)
 		return serveCommand(ctx, n, machine, call)
 	}
 	if err := machine.CheckQuery(call.name, call.shape); err != nil {
@@ -89,6 +92,14 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (answer groupA
 		answer.reply, _, err = c.read(ctx, n, machine, call, call.read)
 	}
 	return answer, err
+}
+
+// awaitCommands lets the commands in progress finish before their replicas stop, which would lose their results. The
+// wait is short, because this process still leads its groups, and already refuses new calls.
+func (c *Cluster) awaitCommands() {
+	for end := time.Now().Add(c.timeout / 4); c.router.commands.Load() > 0 && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // replicaFor returns the local replica of the call's group, or an error if this process can't serve the call.

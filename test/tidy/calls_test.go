@@ -56,7 +56,8 @@ var mayPanic = allowance{
 
 // maySleep lists the functions outside tests that may sleep, each with the reason.
 var maySleep = allowance{
-	"cluster/internal/rpc/endpoint.go:Endpoint.linger": "briefly, and only in Close",
+	"cluster/internal/rpc/endpoint.go:Endpoint.linger": "briefly, and only while this endpoint or its peer closes",
+	"cluster/route_serve.go:Cluster.awaitCommands":     "briefly, and only in Stop",
 
 	"rafttest/chaos.go:Group.Chaos":      "in virtual time",
 	"rafttest/group.go:Group.wait":       "in virtual time",

@@ -16,7 +16,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -84,6 +83,8 @@ type Endpoint struct {
 
 	mu      sync.Mutex
 	closing bool
+	// leaving is true once Close has begun to send its farewells.
+	leaving bool
 	now     int // current time, in ticks
 	// lastID is the ID of the newest call. It starts at a random value, so that a reply to a call from before a restart
 	// matches no new call.
@@ -117,20 +118,14 @@ func New(o Options) (*Endpoint, error) {
 	return e, nil
 }
 
-// Close rejects new requests, and waits a quarter of [Options].Patience for running requests to be answered. Then it
-// cancels their contexts, fails the outgoing calls, and waits for all handlers. The transport stays open.
+// Close rejects new requests, and waits a quarter of [Options].Patience for running requests to be answered. It waits as
+// long again for its callers to stop sending; see farewell.go. Then it cancels the requests' contexts,
+// fails the outgoing calls, and waits for all handlers. The transport stays open.
 func (e *Endpoint) Close() {
 	e.mu.Lock()
 	e.closing = true
 	e.linger(func() bool { return len(e.requests) > 0 })
-	var told []*link
-	for _, l := range e.links {
-		if l.proven {
-			l.notify(kindFarewell, 0)
-			told = append(told, l)
-		}
-	}
-	e.linger(func() bool { return slices.ContainsFunc(told, (*link).sending) })
+	e.sendFarewells()
 	first := e.ctx.Err() == nil
 	e.cancel()
 	e.stopIdleWorkers()
@@ -223,6 +218,9 @@ func (r receiver) Serve(_ context.Context, req *transport.Request) ([]byte, func
 		return nil, nil, errors.New("the process is stopping")
 	}
 	ack := whole(kindToken, e.stamps.token, nil).append(appendHead(nil, ""))
+	if e.leaving {
+		ack = whole(kindFarewell, 0, nil).append(ack)
+	}
 	switch err := e.stamps.admit(from.ID, b.frames); {
 	case errors.Is(err, errRepeated):
 		return ack, nil, nil
@@ -232,6 +230,10 @@ func (r receiver) Serve(_ context.Context, req *transport.Request) ([]byte, func
 		return nil, nil, err
 	}
 	back := e.links[from]
+	if back == nil {
+		// Even a peer that has only pinged needs a farewell. Without room for its link, it gets none.
+		back, _ = e.link(from)
+	}
 	if back != nil && back.recordIncoming() {
 		ack = whole(kindOneWay, 0, nil).append(ack)
 	}
@@ -250,13 +252,16 @@ func (r receiver) Serve(_ context.Context, req *transport.Request) ([]byte, func
 			}
 		case kindFarewell:
 			if back != nil {
-				back.proven, back.leavingUntil = false, e.now+patienceTicks
+				back.takeFarewell()
 			}
 		case kindProbe:
 			if !e.takeProbe(key) {
 				ack = whole(kindUnknown, f.id, nil).append(ack)
 			}
 		}
+	}
+	if _, farewell := b.find(kindFarewell); farewell && back != nil {
+		e.linger(back.hasRequestsInFlight)
 	}
 	return ack, nil, nil
 }

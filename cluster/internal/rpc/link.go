@@ -43,6 +43,10 @@ type link struct {
 
 	// leavingUntil is the tick at which the peer's shutdown announcement (kindFarewell) expires.
 	leavingUntil int
+	// lastBeforeFarewell is the number of the last batch that was sent before that announcement arrived.
+	lastBeforeFarewell uint64
+	// mayCallUntil is the tick until which the peer may send requests without a ping, because its link is proven.
+	mayCallUntil int
 
 	// detour is the path through another process that requests take while the direct link is down. It is nil if no such
 	// path is known.
@@ -158,6 +162,7 @@ func (l *link) ping() {
 // true.
 func (l *link) recordIncoming() (failed bool) {
 	l.heard++
+	l.mayCallUntil = l.e.now + 3*patienceTicks
 	l.oneWay = false
 	if l.failure != nil {
 		l.usedAt = l.e.now
@@ -218,6 +223,7 @@ func (l *link) fail(cause error) {
 		f.cancel()
 	}
 	clear(l.flights)
+	l.mayCallUntil = 0
 	l.proven, l.failure, l.pingDue, l.notes, l.queues = false, cause, false, nil, nil
 }
 
@@ -407,5 +413,12 @@ func (l *link) finishFlight(f *flight, ack batch, err error) {
 	}
 	for i := range ack.frames {
 		e.takeAck(l.peer.ID, &ack.frames[i])
+	}
+	if _, farewell := ack.find(kindFarewell); farewell {
+		l.takeFarewell()
+	} else if f.stamp.number <= l.lastBeforeFarewell {
+		// The farewell has overtaken this acknowledgement.
+		l.proven = false
+		l.ping()
 	}
 }

@@ -26,7 +26,7 @@ const (
 	// in the acknowledgement of a kindProbe frame.
 	kindUnknown = 7
 
-	// kindFarewell announces that the sender of the batch is shutting down.
+	// kindFarewell announces that the sender of the batch or acknowledgement is shutting down; see farewell.go.
 	kindFarewell = 8
 
 	// kindStamp numbers a batch of frames, so that the receiver can detect duplicates; see stamp.go.
