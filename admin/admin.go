@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -90,7 +91,9 @@ func WithReady(f func() error) Option {
 // anything was changed ("no", "yes" or "maybe") and what to do next. 503 with Retry-After means
 // that the same request may succeed soon, 409 that another change came first.
 func Handler(n *node.Node, opts ...Option) http.Handler {
-	return sameOrigin(newHandler(n, opts).mux())
+	h := newHandler(n, opts)
+	bridge.ShareReadiness(h, func(ctx context.Context) error { return h.isReady(ctx, false) })
+	return sameOrigin(h.mux())
 }
 
 func (h *handler) mux() *http.ServeMux {
@@ -151,6 +154,8 @@ func sameOrigin(mux *http.ServeMux) http.Handler {
 }
 
 type handler struct {
+	bridge.Readiness
+
 	node      *node.Node
 	authorize func(*http.Request) error
 	hosts     map[string]bool // the allowed host names; nil allows all

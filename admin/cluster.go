@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/relay"
@@ -53,6 +54,7 @@ func ClusterHandler(c Cluster, opts ...Option) http.Handler {
 	h.self = h.cluster.Host().ID()
 	h.process = h.processMux()
 	h.cluster.Mount(h.process)
+	bridge.ShareReadiness(h, h.isReady)
 
 	mux := http.NewServeMux()
 	h.clusterRoutes(mux)

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -37,6 +38,7 @@ import (
 // passed to [WithAuthorize] can rely on r.URL.Query().Get("group"), because the group is never taken from elsewhere.
 func HostHandler(host *node.Host, opts ...Option) http.Handler {
 	h := &hostHandler{handler: *newHandler(nil, opts), host: host}
+	bridge.ShareReadiness(h, h.hostIsReady)
 	mux := h.hostMux()
 	h.placementRoutes(mux)
 	return sameOrigin(mux)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -29,17 +30,22 @@ func (h *hostHandler) hostHealthz(w http.ResponseWriter, _ *http.Request) {
 }
 
 // hostReadyz serves /readyz. Its response names no group, because probes need no authorization.
-func (h *hostHandler) hostReadyz(w http.ResponseWriter, _ *http.Request) {
-	switch err := h.serviceReady(); {
-	case err != nil:
+func (h *hostHandler) hostReadyz(w http.ResponseWriter, r *http.Request) {
+	if err := h.hostIsReady(r.Context()); err != nil {
 		reply(w, http.StatusServiceUnavailable, adminjson.Probe{Error: err.Error()})
-	case !h.host.Health().Ready:
-		reply(w, http.StatusServiceUnavailable, adminjson.Probe{
-			Error: "most groups of this process don't run, have no leader, or are behind: see /status",
-		})
-	default:
-		reply(w, http.StatusOK, adminjson.Probe{OK: true})
+		return
 	}
+	reply(w, http.StatusOK, adminjson.Probe{OK: true})
+}
+
+func (h *hostHandler) hostIsReady(context.Context) error {
+	if err := h.serviceReady(); err != nil {
+		return err
+	}
+	if !h.host.Health().Ready {
+		return errors.New("most groups of this process don't run, have no leader, or are behind: see /status")
+	}
+	return nil
 }
 
 func (h *hostHandler) hostStatus(w http.ResponseWriter, _ *http.Request) {

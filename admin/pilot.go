@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	verdicts "github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/node"
@@ -32,6 +33,7 @@ var errStarting = errors.New("the member does not run yet")
 // operations answer 503, except those below /debug/.
 func PilotHandler(p *autopilot.Pilot, opts ...Option) http.Handler {
 	h := pilotHandler{newHandler(nil, opts), p}
+	bridge.ShareReadiness(h, h.memberIsReady)
 	starting := http.NewServeMux()
 	for pattern := range h.routes() {
 		switch pattern {
@@ -89,6 +91,15 @@ func (h pilotHandler) report() (out adminjson.Status) {
 	}
 	out.Autopilot = h.pilot.Doing()
 	return out
+}
+
+func (h pilotHandler) memberIsReady(ctx context.Context) error {
+	running := *h.handler
+	running.node = h.pilot.Node()
+	if running.node == nil {
+		return errStarting
+	}
+	return running.isReady(ctx, false)
 }
 
 // unready answers /readyz with 503 until the member has started. The response gives no details, because /readyz needs

@@ -31,6 +31,10 @@ func (c *call) attempt(member int) outcome {
 		ctx = forbidResending(ctx, cancel)
 	}
 	begun, r, pool := time.Now(), c.outgoing(ctx, member, w), c.t.pool()
+	if c.body.stream != nil {
+		stop := c.waitWhileRunning(r, member, w)
+		defer stop()
+	}
 
 	response, err := pool.RoundTrip(r)
 	var head []byte

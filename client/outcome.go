@@ -42,6 +42,16 @@ const attemptUnapplied = "this attempt has changed nothing"
 // finalHeader marks an error as the program's own, even if gateways use its status too.
 const finalHeader = "Raft-Final"
 
+// routeHeader marks a failure that one of the program's routes has written, and not a gateway.
+const routeHeader = "Raft-Route"
+
+// isOwnRefusal reports whether the program has refused the request. A route also passes on the failures of its group,
+// but those say whether they have changed anything.
+func (o *outcome) isOwnRefusal() bool {
+	h := o.response.Header
+	return h.Get(finalHeader) != "" || (h.Get(routeHeader) != "" && o.refusal.Error != "" && o.refusal.Changed == "")
+}
+
 // judge classifies an HTTP response: whether a retry may succeed, and whether the attempt certainly had no effect. head
 // contains the first bytes of the response's body.
 func judge(response *http.Response, head []byte) outcome {
@@ -52,9 +62,8 @@ func judge(response *http.Response, head []byte) outcome {
 	if json.Unmarshal(head, &o.refusal) != nil {
 		o.refusal = refusal{}
 	}
-	if response.Header.Get(finalHeader) != "" {
-		// Don't retry the program's own error. The group stores it under the idempotency key, so a retry would get the
-		// same error.
+	if o.isOwnRefusal() {
+		// A retry would get the error that is stored under the idempotency key, or repeat the route's side effects.
 		return o
 	}
 	o.retryAfter = parseRetryAfter(response.Header)

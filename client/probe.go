@@ -27,36 +27,38 @@ func (t *Transport) startProbes() {
 		h.cancelProbe = cancel
 		go func() {
 			defer cancel()
-			m.noteProbe(member, t.probe(ctx, member))
+			m.noteProbe(member, t.probe(ctx, member, http.Header{}))
 		}()
 	}
 }
 
-// probe reports whether a member can serve requests. Any status below 500 will do, because a gateway may hide the
-// route, and a server of the program's own may lack it.
-func (t *Transport) probe(ctx context.Context, member int) bool {
+// probe returns a member's response to GET /raft/readyz with its body closed, or nil if there is no response.
+func (t *Transport) probe(ctx context.Context, member int, header http.Header) *http.Response {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, t.members.urls[member].String()+probePath, nil)
 	if err != nil {
-		return false
+		return nil
 	}
+	r.Header = header
 	response, err := t.pool().RoundTrip(r)
 	if err != nil {
-		return false
+		return nil
 	}
 	if response.Body != nil {
 		_, _ = io.CopyN(io.Discard, response.Body, smallBody) // so that the connection can be used again
 		_ = response.Body.Close()
 	}
-	return response.StatusCode < http.StatusInternalServerError
+	return response
 }
 
-func (m *members) noteProbe(member int, passed bool) {
+// noteProbe records the result of [Transport.probe]. Any status below 500 passes, because a gateway may hide the route,
+// and a server of the program's own may lack it.
+func (m *members) noteProbe(member int, response *http.Response) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	h := &m.health[member]
 	h.cancelProbe = nil
 	switch {
-	case passed:
+	case response != nil && response.StatusCode < http.StatusInternalServerError:
 		h.clear()
 	case h.hasFailed():
 		// Probes alone raise the penalty only a little, because an unready member may still serve requests.

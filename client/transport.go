@@ -36,7 +36,8 @@ const (
 // The Transport retries after a failed connection, a member's silence, and the statuses 502, 503 and 504. It does not
 // return to a member before that member's Retry-After has passed. It never retries in these cases:
 //
-//   - The service's own code has refused the request through service.Reply, with whatever status.
+//   - The service's own code has refused the request, with whatever status: with a service.Error, or by writing
+//     {"error": ...} without "changed" in a route of a service.Server.
 //   - A write has no key, and may have been applied.
 //   - More than 64 KiB of the body were read, and the request has no GetBody. [http.NewRequest] sets that for bytes and strings.
 //
@@ -66,7 +67,8 @@ type Transport struct {
 
 	// AttemptTimeout is how long a member may be silent before the request is retried on another member. The default is
 	// 12 seconds. Raise it if a handler takes longer to begin its response. It does not limit streams, downloads, or
-	// requests that can't be retried.
+	// requests that can't be retried. If a request has a body but no GetBody, as with a file, the Transport also waits
+	// for as long as a service.Server confirms that it is ready, and that the route is running.
 	AttemptTimeout time.Duration
 
 	// TLSClientConfig configures TLS for the connections to the members, for instance to trust the CA that signed their

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 )
 
@@ -26,6 +27,8 @@ var errUnready = errors.New("this member is not ready, so it may be missing even
 
 // readiness has the result of the server's checks of its own readiness. The zero value is ready.
 type readiness struct {
+	// check is the check behind /raft/readyz. It is nil until the admin routes are mounted.
+	check   atomic.Pointer[bridge.ReadinessCheck]
 	failing atomic.Bool
 
 	mu sync.Mutex
@@ -41,8 +44,8 @@ func (s *Server) shedsClients(ctx context.Context, b Backend) bool {
 	if process, ok := b.(clusterhealth.Holder); ok {
 		return clusterhealth.Unwrap(process).CutOff(ctx)
 	}
-	// A program that has not mounted the admin routes has no probe.
-	return s.admin.Load() != nil && s.probe(ctx, "/readyz").Error != ""
+	check := s.readiness.check.Load()
+	return check != nil && (*check)(ctx) != nil
 }
 
 // watchReadiness calls [Server.shedsClients] until ctx ends. While the answer is yes, the server keeps no connection

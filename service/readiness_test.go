@@ -48,6 +48,14 @@ type balanced struct {
 	t         *testing.T
 	protocols *http.Protocols
 	servers   []*Server
+	routes    []*http.ServeMux
+}
+
+// handle adds a route to all members.
+func (b *balanced) handle(pattern string, route http.HandlerFunc) {
+	for _, mux := range b.routes {
+		mux.Handle(pattern, route)
+	}
 }
 
 func behindBalancer(t *testing.T, test func(*testing.T, *balanced)) {
@@ -96,7 +104,7 @@ func (b *balanced) serveBackend(backend Backend, n typed.Target, newAdmin func(.
 	var serving sync.WaitGroup
 	serving.Go(func() { assert.NoError(b.t, s.serve(b.t.Context(), backend, mux, func() error { return nil })) })
 	b.t.Cleanup(serving.Wait)
-	b.servers = append(b.servers, s)
+	b.servers, b.routes = append(b.servers, s), append(b.routes, mux)
 }
 
 func (b *balanced) dial(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -220,7 +228,7 @@ func TestAnUnreadyMemberEndsAFeedThatStillWorks(t *testing.T) {
 		require.NoError(t, err)
 		defer response.Body.Close()
 		unready := admin.WithReady(func() error { return raft.ErrDiverged })
-		b.servers[0].HandleAdmin(func(...admin.Option) http.Handler { return admin.Handler(b.Node("n1"), unready) })
+		b.servers[0].HandleAdmin(func(o ...admin.Option) http.Handler { return admin.Handler(b.Node("n1"), append(o, unready)...) })
 		defer time.AfterFunc(time.Minute, func() { _ = response.Body.Close() }).Stop()
 
 		text, err := io.ReadAll(response.Body)

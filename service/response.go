@@ -48,6 +48,8 @@ type response struct {
 	// keyed is true if the request is a write with an idempotency key. An earlier attempt of such a write may already
 	// have been applied.
 	keyed bool
+	// fromRoute is true if one of the program's routes writes the response.
+	fromRoute bool
 
 	cutoff cutoff
 }
@@ -87,8 +89,14 @@ func (r *response) end() {
 	}
 }
 
+// routeHeader marks a failure that a route of the program has written, so that package client can tell it from a gateway's.
+const routeHeader = "Raft-Route"
+
 // WriteHeader implements http.ResponseWriter.
 func (r *response) WriteHeader(status int) {
+	if r.fromRoute && status >= http.StatusBadRequest {
+		r.Header().Set(routeHeader, "true")
+	}
 	if status >= http.StatusInternalServerError {
 		// The member may have become unready while the request was waiting for its group.
 		r.server.closeIfUnready(r.Header())

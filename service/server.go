@@ -66,6 +66,7 @@ type Server struct {
 	metrics       atomic.Pointer[http.Handler] // nil without Config.Metrics
 	draining      atomic.Bool
 	readiness     readiness
+	attempts      attempts
 	// streams is canceled at shutdown, to end streaming responses.
 	streams    context.Context
 	endStreams context.CancelFunc
@@ -134,7 +135,10 @@ func (s *Server) AdminURL() string { return s.url.String() }
 //
 //	server.HandleAdmin(func(opts ...admin.Option) http.Handler { return admin.Handler(n, opts...) })
 func (s *Server) HandleAdmin(f func(...admin.Option) http.Handler) {
-	opts := []admin.Option{admin.WithAuthorize(s.guard().authorize), admin.WithReady(s.ready)}
+	opts := []admin.Option{
+		admin.WithAuthorize(s.guard().authorize), admin.WithReady(s.ready),
+		bridge.WithReadinessReceiver[admin.Option](func(check bridge.ReadinessCheck) { s.readiness.check.Store(&check) }),
+	}
 	if s.guard().local {
 		opts = append(opts, admin.WithHosts())
 	}
@@ -182,6 +186,8 @@ func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
 	switch h, metrics := s.admin.Load(), s.metrics.Load(); {
 	case metrics != nil && r.URL.Path == metricsPath:
 		(*metrics).ServeHTTP(w, r)
+	case r.URL.Path == adminPath+"/readyz" && r.Header.Get(runningHeader) != "":
+		s.confirmAttempt(w, r.Header.Get(runningHeader))
 	// Reject a retried write. The admin routes ignore idempotency keys, so they could apply it twice.
 	case isRetry(r):
 		fail(w, bridge.ErrKeyIgnored)
@@ -208,6 +214,7 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		fail(w, errStarting)
 		return
 	}
+	w.fromRoute = true
 	ends := &streamEnds{request: r.Context(), server: s.streams, readiness: &s.readiness, response: w}
 	ctx, cancel := s.config.requestContext(context.WithValue(r.Context(), streamKey{}, ends))
 	defer cancel()
@@ -259,7 +266,7 @@ func (s *Server) serve(
 	if n, ok := b.(*node.Node); ok {
 		routes = s.withLeaderHint(n, routes)
 	}
-	s.routes.Store(&routes)
+	s.routes.Store(new(s.attempts.track(routes)))
 	watching, endWatching := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	defer watcher.Wait()

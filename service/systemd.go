@@ -75,7 +75,8 @@ func (n notifier) send(lines string) error {
 	return err
 }
 
-// probe calls a health endpoint such as /healthz in process, and returns its answer.
+// probe calls a health endpoint such as /healthz in process, and returns its answer. Use it only under [Run] and its
+// variants, whose admin handlers have no middleware of the program.
 func (s *Server) probe(ctx context.Context, path string) (p adminjson.Probe) {
 	r, _ := http.NewRequestWithContext(ctx, http.MethodGet, adminPath+path, nil) // can't fail: the URL is well-formed
 	var w recorder
