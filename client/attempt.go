@@ -22,7 +22,7 @@ import (
 // sending it.
 const smallBody = 64 << 10
 
-func (c *call) attempt(member int) outcome {
+func (c *call) attempt(member *member) outcome {
 	c.attempts++
 	ctx, cancel := context.WithCancelCause(c.request.Context())
 	w := startWatchdog(c.t.attemptTimeout(), c.isRepeatable, cancel)
@@ -81,6 +81,7 @@ func (c *call) attempt(member int) outcome {
 	if c.write {
 		c.t.clock.observe(member, response)
 	}
+	c.t.learn(member, response)
 	return judge(response, head)
 }
 
@@ -101,16 +102,19 @@ func (c *call) ranOutOfTime(begun time.Time, err error) bool {
 }
 
 // outgoing returns a copy of the caller's request, addressed to the given member.
-func (c *call) outgoing(ctx context.Context, member int, w *watchdog) *http.Request {
+func (c *call) outgoing(ctx context.Context, member *member, w *watchdog) *http.Request {
 	r, target := c.request.WithContext(ctx), *c.request.URL
 	if r.Host == target.Host { // otherwise the caller has set the Host header, so keep it
 		r.Host = ""
 	}
-	target.Scheme, target.Host = c.t.members.urls[member].Scheme, c.t.members.urls[member].Host
+	target.Scheme, target.Host = member.url.Scheme, member.url.Host
 	if target.Path != "" && !strings.HasPrefix(target.Path, "/") {
 		target.Path, target.RawPath = "/"+target.Path, "/"+target.EscapedPath()
 	}
 	r.URL, r.Header, r.Body = &target, c.header.Clone(), c.body.take()
+	if c.t.LearnMembers && c.t.members.wantsList() {
+		r.Header.Set(membersHeader, "?")
+	}
 	if c.maybeApplied {
 		r.Header.Set(retryHeader, "true")
 	}

@@ -35,7 +35,7 @@ type call struct {
 	// lastStart is the latest time at which an attempt may begin.
 	lastStart time.Time
 	// notBefore has the earliest time of the next attempt on each member.
-	notBefore []time.Time
+	notBefore map[*member]time.Time
 	attempts  int
 	// maybeApplied says that the request is a write, and that one of its attempts may have been applied.
 	maybeApplied bool
@@ -46,7 +46,7 @@ type call struct {
 
 func newCall(t *Transport, r *http.Request) *call {
 	c := &call{t: t, request: r, header: withKeyOfRedirect(r).Header.Clone(), body: newRequestBody(r), write: isWrite(r),
-		lastStart: time.Now().Add(t.retryFor()), notBefore: make([]time.Time, len(t.members.urls)), initialDoubt: initialDoubt(r)}
+		lastStart: time.Now().Add(t.retryFor()), notBefore: map[*member]time.Time{}, initialDoubt: initialDoubt(r)}
 	if c.header == nil {
 		c.header = http.Header{}
 	}
@@ -120,7 +120,7 @@ func (c *call) run() (*http.Response, error) {
 			c.t.leader.observe(member, o.response)
 		}
 		if !o.retryable {
-			members.noteAnswer(member)
+			members.noteAnswer(member, o.response)
 			return c.finish(o)
 		}
 		if o.silent || ctx.Err() == nil {
@@ -128,11 +128,11 @@ func (c *call) run() (*http.Response, error) {
 		}
 		c.maybeApplied = c.maybeApplied || (c.write && !o.unapplied)
 		now := time.Now()
-		c.notBefore[member] = now.Add(max(o.retryAfter, backoff((c.attempts-1)/len(members.urls))))
+		c.notBefore[member] = now.Add(max(o.retryAfter, backoff((c.attempts-1)/len(members.list()))))
 		if o.permanent {
 			c.notBefore[member] = c.lastStart.Add(time.Hour)
 		}
-		member = members.choose(member+1, c.notBefore, now)
+		member = members.choose(members.after(member), c.notBefore, now)
 		if (c.maybeApplied && !c.keyed) || c.notBefore[member].After(c.lastStart) || !c.body.rewind() {
 			return c.finish(o)
 		}
@@ -154,10 +154,10 @@ func (c *call) run() (*http.Response, error) {
 // which is tried last.
 type followsKey struct{}
 
-// firstMember returns the index of the member to try first.
-func (c *call) firstMember() int {
+// firstMember returns the member to try first.
+func (c *call) firstMember() *member {
 	members := c.t.members
-	if named := members.find(c.request.URL); named >= 0 && c.request.Response != nil {
+	if named := members.find(c.request.URL); named != nil && c.request.Response != nil {
 		// The request follows an HTTP redirect to this member.
 		return named
 	}
@@ -167,8 +167,8 @@ func (c *call) firstMember() int {
 		}
 	}
 	from := members.first(c.write)
-	if failed, ok := c.request.Context().Value(followsKey{}).(*url.URL); ok && members.find(failed) >= 0 {
-		from = members.find(failed) + 1
+	if failed, ok := c.request.Context().Value(followsKey{}).(*url.URL); ok && members.find(failed) != nil {
+		from = members.after(members.find(failed))
 	}
 	return members.choose(from, c.notBefore, time.Now())
 }

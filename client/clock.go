@@ -1,6 +1,7 @@
 package client
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
@@ -15,7 +16,7 @@ type groupClock struct {
 	mu sync.Mutex
 	// offsets maps each member to how far its clock is ahead of the local clock. The offset comes from the Date header
 	// of the member's last response to a write.
-	offsets map[int]time.Duration
+	offsets map[*member]time.Duration
 	// refused is the group's clock reading from the last response that rejected an idempotency key as expired.
 	// refusedAt is the local time when that response arrived.
 	refused, refusedAt time.Time
@@ -23,7 +24,7 @@ type groupClock struct {
 
 // observe updates the estimate of the group's clock from the headers of a member's response to a write. Responses to
 // reads are not used, because they might come from a cache.
-func (c *groupClock) observe(member int, response *http.Response) {
+func (c *groupClock) observe(from *member, response *http.Response) {
 	date, err := http.ParseTime(response.Header.Get("Date"))
 	if err != nil {
 		return
@@ -32,14 +33,21 @@ func (c *groupClock) observe(member int, response *http.Response) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.offsets == nil {
-		c.offsets = map[int]time.Duration{}
+		c.offsets = map[*member]time.Duration{}
 	}
-	c.offsets[member] = date.Sub(now)
+	c.offsets[from] = date.Sub(now)
 	if response.StatusCode == http.StatusUnprocessableEntity {
 		if refused, err := http.ParseTime(response.Header.Get(expiresHeader)); err == nil {
 			c.refused, c.refusedAt = refused, now
 		}
 	}
+}
+
+// keepOnly forgets the clocks of former members.
+func (c *groupClock) keepOnly(members []*member) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.offsets, func(m *member, _ time.Duration) bool { return !slices.Contains(members, m) })
 }
 
 // now estimates the current time on the group's clock. known is false until a member has responded, because the local

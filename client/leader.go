@@ -18,14 +18,14 @@ const leaderPatience = 500 * time.Millisecond
 type leaderHint struct {
 	mu     sync.Mutex
 	known  bool
-	member int
+	member *member
 	// waitingSince is when the client began to wait for the leader. Each response from the leader resets it to zero,
 	// and the next write sets it.
 	waitingSince time.Time
 }
 
 // pick returns the member for a new write, or false if the leader is unknown or silent.
-func (h *leaderHint) pick() (member int, ok bool) {
+func (h *leaderHint) pick() (member *member, ok bool) {
 	now := time.Now()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -36,7 +36,7 @@ func (h *leaderHint) pick() (member int, ok bool) {
 }
 
 // observe updates the cached leader from a member's response to a write. The response is nil if the attempt failed.
-func (h *leaderHint) observe(member int, response *http.Response) {
+func (h *leaderHint) observe(member *member, response *http.Response) {
 	preferred := response != nil && response.Header.Get(preferredHeader) != "" &&
 		response.StatusCode < http.StatusInternalServerError && response.StatusCode != http.StatusTooManyRequests
 	h.mu.Lock()

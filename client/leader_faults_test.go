@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -80,7 +81,7 @@ func newSimulatedService(t *testing.T, size int) *simulatedService {
 }
 
 func (s *simulatedService) RoundTrip(r *http.Request) (*http.Response, error) {
-	member := s.transport.members.find(r.URL)
+	member := slices.Index(s.transport.members.given, s.transport.members.find(r.URL))
 	if r.URL.Path == probePath {
 		return s.answerProbe(r, member)
 	}

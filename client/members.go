@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -26,14 +27,25 @@ const (
 // members tracks the URLs and recent failures of the service's members, and chooses the member for each attempt. All
 // requests of a [Transport] share it.
 type members struct {
-	// urls holds each member's scheme and host. It is read-only.
-	urls []*url.URL
+	// given has the members that were passed to New. It is read-only.
+	given []*member
 
 	mu sync.Mutex
+	// all has the given members, and then the learned ones. The slice is replaced, and never modified.
+	all []*member
+	// learnedAt is when a response last listed the members.
+	learnedAt time.Time
 	// readTurn and writeTurn are separate round-robin positions for reads and writes. Only a write reveals which member
 	// is the leader, so writes must cycle through all members, whatever reads come between them.
 	readTurn, writeTurn int
-	health              []health
+}
+
+// member is one URL of the service.
+type member struct {
+	// url has only a scheme and a host. It is read-only.
+	url *url.URL
+	// members.mu guards health.
+	health
 }
 
 // health has the recent failures of one member. After a failed attempt, requests avoid the member until it passes a
@@ -44,6 +56,8 @@ type health struct {
 	// penalty ranks the members when all have failed, and paces the probes. It grows with the time for which the member
 	// has been failing. So a member that hangs ranks behind one that has just refused a request, but not for ever.
 	penalty time.Duration
+	// behind is true if the member has served its last request, but has said that it is behind.
+	behind bool
 	// probeAt is when the next probe may begin.
 	probeAt time.Time
 	// cancelProbe ends the probe that is under way. It is nil if there is none.
@@ -67,26 +81,52 @@ func newMembers(urls []string) (*members, error) {
 	}
 	m := &members{}
 	for i, text := range urls {
-		u, err := url.Parse(text)
-		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.User != nil ||
-			strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
+		u, ok := parseMember(text)
+		if !ok {
 			// Don't put the URL into the error, because it may contain a password.
 			return nil, fmt.Errorf("URL number %d of New must have only a scheme, a host and a port, as https://n1:8080 has", i+1)
 		}
-		if m.find(u) < 0 {
-			m.urls = append(m.urls, &url.URL{Scheme: u.Scheme, Host: u.Host})
+		if findIn(m.given, u) == nil {
+			m.given = append(m.given, &member{url: u})
 		}
 	}
-	m.health = make([]health, len(m.urls))
-	m.readTurn, m.writeTurn = rand.IntN(len(m.urls)), rand.IntN(len(m.urls))
+	m.all = m.given
+	m.readTurn, m.writeTurn = rand.IntN(len(m.all)), rand.IntN(len(m.all))
 	return m, nil
 }
 
-// find returns the member to which a URL belongs, or -1.
-func (m *members) find(u *url.URL) int {
-	return slices.IndexFunc(m.urls, func(member *url.URL) bool {
-		return member.Scheme == u.Scheme && strings.EqualFold(member.Hostname(), u.Hostname()) && port(member) == port(u)
-	})
+// parseMember parses a URL that must have only a scheme, a host and a port.
+func parseMember(text string) (_ *url.URL, ok bool) {
+	u, err := url.Parse(text)
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.User != nil ||
+		strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
+		return nil, false
+	}
+	return &url.URL{Scheme: u.Scheme, Host: u.Host}, true
+}
+
+func (m *members) list() []*member {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.all
+}
+
+// find returns the member to which a URL belongs, or nil.
+func (m *members) find(u *url.URL) *member { return findIn(m.list(), u) }
+
+func findIn(members []*member, u *url.URL) *member {
+	for _, m := range members {
+		if m.url.Scheme == u.Scheme && strings.EqualFold(m.url.Hostname(), u.Hostname()) && port(m.url) == port(u) {
+			return m
+		}
+	}
+	return nil
+}
+
+// after returns the next member in round-robin order.
+func (m *members) after(member *member) *member {
+	all := m.list()
+	return all[(slices.Index(all, member)+1)%len(all)]
 }
 
 func port(u *url.URL) string {
@@ -96,47 +136,66 @@ func port(u *url.URL) string {
 	return cmp.Or(u.Port(), "80")
 }
 
-// first picks the member that a new request tries first, round-robin.
-func (m *members) first(write bool) int {
+// first picks the member that a new request tries first, round-robin. It skips the failed members, whose turns would
+// otherwise all go to one neighbor.
+func (m *members) first(write bool) *member {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	turn := &m.readTurn
 	if write {
 		turn = &m.writeTurn
 	}
-	*turn = (*turn + 1) % len(m.urls)
-	return *turn
+	// If all have failed, the extra step still advances the turn.
+	for range len(m.all) + 1 {
+		*turn = (*turn + 1) % len(m.all)
+		if !m.all[*turn].hasFailed() {
+			break
+		}
+	}
+	return m.all[*turn]
 }
 
-// choose returns the next available member in round-robin order, starting at the given index. If none is available, it
-// returns the member with the least sum of wait and penalty. The caller must not send to member i before notBefore[i].
-func (m *members) choose(from int, notBefore []time.Time, now time.Time) int {
+// choose returns the next available member in round-robin order, starting at the given one. If none is available, it
+// returns the member with the least sum of wait and penalty. The caller must not send to it before its time in notBefore.
+func (m *members) choose(from *member, notBefore map[*member]time.Time, now time.Time) (best *member) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	best, bestCost := 0, time.Duration(0)
-	for step := range m.urls {
-		i := (from + step) % len(m.urls)
-		cost := max(notBefore[i].Sub(now), 0) + m.health[i].penalty
+	start, bestCost := max(slices.Index(m.all, from), 0), time.Duration(0)
+	for step := range m.all {
+		next := m.all[(start+step)%len(m.all)]
+		cost := max(notBefore[next].Sub(now), 0) + next.penalty
 		if step == 0 || cost < bestCost {
-			best, bestCost = i, cost
+			best, bestCost = next, cost
 		}
 	}
 	return best
 }
 
-func (m *members) noteAnswer(member int) {
+// behindHeader marks the responses of a member that lags behind its group, or is unready.
+const behindHeader = "Raft-Behind"
+
+func isBehind(response *http.Response) bool { return response.Header.Get(behindHeader) != "" }
+
+// noteAnswer records that a member has served a request. A member that is behind is avoided like a failed one. But its
+// penalty never grows, so it is preferred to a member that is down.
+func (m *members) noteAnswer(member *member, response *http.Response) {
+	behind := isBehind(response)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.health[member].clear()
+	member.clear()
+	if behind {
+		member.behind, member.failingSince = true, time.Now()
+		member.penalize(leastPenalty)
+	}
 }
 
 // noteFailure records a failed attempt, which began at the given time.
-func (m *members) noteFailure(member int, begun time.Time, silent bool) {
+func (m *members) noteFailure(member *member, begun time.Time, silent bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	h := &m.health[member]
-	if !h.hasFailed() {
-		h.failingSince = begun
+	h := &member.health
+	if !h.hasFailed() || h.behind {
+		h.failingSince, h.behind = begun, false
 	}
 	h.penalize(time.Since(h.failingSince))
 	if silent {

@@ -13,13 +13,13 @@ const probePath = "/raft/readyz"
 // in use has no goroutine and sends nothing.
 func (t *Transport) startProbes() {
 	m := t.members
-	if len(m.urls) == 1 {
-		return // the only URL gets every request anyway
-	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for member := range m.health {
-		h := &m.health[member]
+	if len(m.all) == 1 {
+		return // the only URL gets every request anyway
+	}
+	for _, member := range m.all {
+		h := &member.health
 		if !h.hasFailed() || h.cancelProbe != nil || time.Now().Before(h.probeAt) {
 			continue
 		}
@@ -33,8 +33,8 @@ func (t *Transport) startProbes() {
 }
 
 // probe returns a member's response to GET /raft/readyz with its body closed, or nil if there is no response.
-func (t *Transport) probe(ctx context.Context, member int, header http.Header) *http.Response {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, t.members.urls[member].String()+probePath, nil)
+func (t *Transport) probe(ctx context.Context, member *member, header http.Header) *http.Response {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, member.url.String()+probePath, nil)
 	if err != nil {
 		return nil
 	}
@@ -52,14 +52,16 @@ func (t *Transport) probe(ctx context.Context, member int, header http.Header) *
 
 // noteProbe records the result of [Transport.probe]. Any status below 500 passes, because a gateway may hide the route,
 // and a server of the program's own may lack it.
-func (m *members) noteProbe(member int, response *http.Response) {
+func (m *members) noteProbe(member *member, response *http.Response) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	h := &m.health[member]
+	h := &member.health
 	h.cancelProbe = nil
 	switch {
-	case response != nil && response.StatusCode < http.StatusInternalServerError:
+	case response != nil && response.StatusCode < http.StatusInternalServerError && !isBehind(response):
 		h.clear()
+	case response != nil && h.behind:
+		h.penalize(leastPenalty)
 	case h.hasFailed():
 		// Probes alone raise the penalty only a little, because an unready member may still serve requests.
 		h.penalize(min(time.Since(h.failingSince), maxProbePause))
@@ -69,7 +71,7 @@ func (m *members) noteProbe(member int, response *http.Response) {
 func (m *members) cancelProbes() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, h := range m.health {
+	for _, h := range m.all {
 		if h.cancelProbe != nil {
 			h.cancelProbe()
 		}

@@ -17,7 +17,7 @@ const inquiriesPerTimeout = 4
 
 // waitWhileRunning marks the attempt r, and restarts its timeout whenever the member confirms that a route is still
 // running it. That tells a slow import of a small file from a member that is frozen. Call stop when the attempt ends.
-func (c *call) waitWhileRunning(r *http.Request, member int, w *watchdog) (stop func()) {
+func (c *call) waitWhileRunning(r *http.Request, member *member, w *watchdog) (stop func()) {
 	id := rand.Text()
 	r.Header.Set(attemptHeader, id)
 	ctx, stop := context.WithCancel(context.Background())

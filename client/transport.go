@@ -27,7 +27,8 @@ const (
 // as they are, and only once. If the [http.Client] has a cookie jar, use whole URLs, because a jar ignores mere paths.
 //
 // A member that has failed gets no requests until it answers GET /raft/readyz with a status below 500, or until all others
-// have failed too. The Transport sends those probes in the background, and only while it is in use.
+// have failed too. The Transport sends those probes in the background, and only while it is in use. It avoids a member
+// that says it is behind in the same way.
 //
 // Every method but GET, HEAD, OPTIONS and TRACE is a write, and gets a new Idempotency-Key unless it has that header.
 // Set your own key if you may repeat the request yourself, for instance after your program has restarted. Set an empty
@@ -80,6 +81,14 @@ type Transport struct {
 	// at once when a member falls silent behind a load balancer, which may take one more attempt with a Base.
 	Base http.RoundTripper
 
+	// LearnMembers makes the Transport also use the members that the service lists in its responses, so that it outlives
+	// the machines that were passed to New. The service must set service.Config.ListMembers. The Transport learns only
+	// while it is in use.
+	//
+	// A learned member is verified like a given one. If any given URL has HTTPS, the Transport neither learns a URL with
+	// plain HTTP, nor trusts a list that has come over plain HTTP.
+	LearnMembers bool
+
 	members *members
 	leader  leaderHint
 	clock   groupClock
@@ -108,7 +117,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, &failure{cause: cmp.Or(t.invalid, errors.New("the Transport is not from New")), doubt: initialDoubt(r), permanent: true}
 	}
-	if r.URL.Host != "" && t.members.find(r.URL) < 0 {
+	if r.URL.Host != "" && t.members.find(r.URL) == nil {
 		return t.pool().RoundTrip(withKeyOfRedirect(r))
 	}
 	return newCall(t, r).run()

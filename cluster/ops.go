@@ -110,6 +110,18 @@ func intended(g directory.Group) adminjson.ClusterGroup {
 	return out
 }
 
+// ActiveLabels implements [clusterhealth.Cluster].
+func (c operated) ActiveLabels() (labels []map[string]string) {
+	c.dir.read(func(s *directory.State) {
+		for _, p := range s.Processes() {
+			if p.State == notice.Active {
+				labels = append(labels, p.Labels)
+			}
+		}
+	})
+	return labels
+}
+
 // Lookup implements [clusterhealth.Cluster].
 func (c operated) Lookup(name string) (adminjson.ClusterGroup, bool) {
 	g := c.dir.group(name)

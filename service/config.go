@@ -88,6 +88,9 @@ type Config struct {
 	// Drain is how long a stopping process keeps serving while its readiness probe fails. Make it longer than your load
 	// balancer needs to notice the failing probe.
 	Drain time.Duration
+	// ListMembers tells the URLs of all members, or of a cluster's processes, to any client that asks, even if the route
+	// refuses that client. client.Transport.LearnMembers needs it. A member's URL is its label [admin.URLLabel], without /raft.
+	ListMembers bool
 
 	// Node holds the member's options. [Run] sets StateMachine and Version, and adds a Transport and the label
 	// [admin.URLLabel] unless they are set. If you supply a Transport, it replaces Addr and Listen, and you configure

@@ -10,6 +10,8 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // A load balancer sends no new connection to an unready member, but leaves the open ones alone. So the member itself
@@ -30,12 +32,19 @@ type readiness struct {
 	// check is the check behind /raft/readyz. It is nil until the admin routes are mounted.
 	check   atomic.Pointer[bridge.ReadinessCheck]
 	failing atomic.Bool
+	// lagging is true if the member has not applied all that was committed at the previous check.
+	lagging atomic.Bool
 
 	mu sync.Mutex
 	// feeds is canceled to end the feeds that are open. It is nil until the next feed is opened.
 	feeds       context.Context
 	cancelFeeds context.CancelFunc
 }
+
+// behindHeader asks package client to prefer other members.
+const behindHeader = "Raft-Behind"
+
+func (r *readiness) isBehind() bool { return r.lagging.Load() || r.failing.Load() }
 
 // shedsClients reports whether clients would be better off with another member.
 func (s *Server) shedsClients(ctx context.Context, b Backend) bool {
@@ -51,11 +60,17 @@ func (s *Server) shedsClients(ctx context.Context, b Backend) bool {
 // watchReadiness calls [Server.shedsClients] until ctx ends. While the answer is yes, the server keeps no connection
 // alive, and ends its feeds after each check.
 func (s *Server) watchReadiness(ctx context.Context, b Backend) {
+	var committed raft.Index
 	for failures := 0; ; {
 		select {
 		case <-time.After(readinessPause):
 		case <-ctx.Done():
 			return
+		}
+		if n, ok := b.(*node.Node); ok {
+			status := n.Status()
+			s.readiness.lagging.Store(status.Applied < committed)
+			committed = status.LeaderCommit
 		}
 		failures++
 		if !s.shedsClients(ctx, b) {

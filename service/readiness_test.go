@@ -49,6 +49,8 @@ type balanced struct {
 	protocols *http.Protocols
 	servers   []*Server
 	routes    []*http.ServeMux
+	// listMembers is the setting for new servers.
+	listMembers bool
 }
 
 // handle adds a route to all members.
@@ -92,7 +94,7 @@ func (b *balanced) serveBackend(backend Backend, n typed.Target, newAdmin func(.
 
 	s := &Server{config: Config{RequestTimeout: 10 * time.Second, Password: "secret"}, ended: make(chan struct{}),
 		listener: &pipes{conns: make(chan net.Conn, 100), closed: make(chan struct{})}}
-	s.config.Node.Logger = quiet
+	s.config.Node.Logger, s.config.ListMembers = quiet, b.listMembers
 	s.streams, s.endStreams = context.WithCancel(context.Background())
 	s.http = &http.Server{Handler: s.handler(), ConnContext: withConn, Protocols: b.protocols}
 	s.guard = sync.OnceValue(s.newGuard)

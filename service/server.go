@@ -163,6 +163,9 @@ func (s *Server) handler() http.Handler {
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.closeIfUnready(w.Header())
+		if s.readiness.isBehind() {
+			w.Header().Set(behindHeader, "true")
+		}
 		if r.ProtoMajor > 1 {
 			growStack()
 		}
@@ -265,6 +268,9 @@ func (s *Server) serve(
 	s.handleMetrics(b)
 	if n, ok := b.(*node.Node); ok {
 		routes = s.withLeaderHint(n, routes)
+	}
+	if s.config.ListMembers {
+		routes = s.withMemberList(b, routes)
 	}
 	s.routes.Store(new(s.attempts.track(routes)))
 	watching, endWatching := context.WithCancel(ctx)

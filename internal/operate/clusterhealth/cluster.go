@@ -38,6 +38,8 @@ type Cluster interface {
 	Keeps(id raft.GroupID) bool
 	// Intent returns the desired state of the cluster, from this process's cache.
 	Intent() Intent
+	// ActiveLabels returns the labels of each process that is not drained, from the local cache. They are read-only.
+	ActiveLabels() []map[string]string
 	// Lookup finds a group by name in the local cache. It returns false unless the group is ready for requests.
 	Lookup(name string) (adminjson.ClusterGroup, bool)
 	// Ready returns why this process is not ready, or nil.
