@@ -74,5 +74,5 @@ func (o *outcome) isStoredResult() bool {
 		// from the Raft group.
 		return false
 	}
-	return o.refusal.Error != ""
+	return o.refusal.Error != "" || o.response.Header.Get(finalHeader) != ""
 }

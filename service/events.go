@@ -84,7 +84,7 @@ func setStreamHeaders(h http.Header) {
 // writeFailureEvent writes the last event of a stream.
 func writeFailureEvent(w http.ResponseWriter, eventType string, err error) {
 	_, changed, next := classify(err)
-	data, _ := json.Marshal(failure{err.Error(), changed, next}) // strings can always be encoded
+	data, _ := json.Marshal(Failure{err.Error(), changed, next}) // strings can always be encoded
 	_, _ = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", eventType, data)
 }
 

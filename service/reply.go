@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -22,7 +23,7 @@ import (
 // the error with an HTTP status.
 //
 //	any  the status of an [Error]
-//	400  the request is no valid JSON, its argument can't be encoded, or its group's name or page is invalid
+//	400  the request is malformed (see [Decode]), its argument can't be encoded, or its group's name or page is invalid
 //	404  the cluster has no such group
 //	409  the command or query has itself returned the error, a key is a duplicate, or a session has expired
 //	410  a feed can't continue from the cursor
@@ -68,8 +69,8 @@ func Error(status int, text string) error {
 	return &statusError{status, text}
 }
 
-// finalHeader marks the response for an [Error]. Package client would otherwise take a status such as 503 for a
-// gateway's, and retry.
+// finalHeader marks the response for an [Error], or for another error of a command. Package client would otherwise take
+// a status such as 503 for a gateway's, and retry.
 const finalHeader = "Raft-Final"
 
 type statusError struct {
@@ -80,16 +81,19 @@ type statusError struct {
 // Error implements error.
 func (e *statusError) Error() string { return e.text }
 
-// failure is the response to a request that has failed.
-type failure struct {
-	Error   string `json:"error"`
+// Failure is the body of the response to a request that has failed.
+type Failure struct {
+	// Error is the error's text.
+	Error string `json:"error"`
+	// Changed says whether the request has changed the state: "no", "yes" or "maybe". It is empty for the program's own errors.
 	Changed string `json:"changed,omitempty"`
-	Next    string `json:"next,omitempty"`
+	// Next says what the client should do.
+	Next string `json:"next,omitempty"`
 }
 
 // allowForEarlierAttempt changes f.Changed from "no" to "maybe", for a request that failed before its idempotency key
 // was looked up. An earlier attempt may have succeeded, so a retry with a new key could apply the write twice.
-func (f *failure) allowForEarlierAttempt() {
+func (f *Failure) allowForEarlierAttempt() {
 	if f.Changed == "no" {
 		f.Changed = "maybe"
 		f.Next += "; this attempt has changed nothing, but an earlier one with its idempotency key may have, so keep the key"
@@ -113,29 +117,45 @@ var refusals = []struct {
 }
 
 func fail(w http.ResponseWriter, err error) {
+	status, header, body := Status(err)
+	if answersWriteWithKey(w) && !errors.Is(err, bridge.ErrKeyUnused) {
+		body.allowForEarlierAttempt()
+	}
+	maps.Copy(w.Header(), header)
+	_ = write(w, status, body) // strings can always be encoded
+}
+
+// Status returns the response that [Reply] would send for the error of a command or a query, or 200 if err is nil. Use
+// it with an HTTP library that writes the responses itself. Send the headers too, because the retries of package client
+// depend on them. They don't include Content-Type.
+func Status(err error) (status int, header http.Header, body Failure) {
+	header = http.Header{"Cache-Control": {"no-store"}}
+	if err == nil {
+		return http.StatusOK, header, Failure{}
+	}
 	status, changed, next := classify(err)
 	if status == http.StatusServiceUnavailable {
 		delayed, _ := errors.AsType[bridge.Delayed](err)
 		seconds := max(1, (delayed.Wait+time.Second-1)/time.Second)
-		w.Header().Set("Retry-After", strconv.FormatInt(int64(seconds), 10))
+		header.Set("Retry-After", strconv.FormatInt(int64(seconds), 10))
 	}
 	// If the idempotency key has expired, send the current time on the group's clock, so that the client can choose
 	// correct expiry times for later keys.
 	if expired, ok := errors.AsType[bridge.KeyExpired](err); ok {
-		w.Header().Set(expiresHeader, expired.Now.Format(http.TimeFormat))
+		header.Set(expiresHeader, expired.Now.Format(http.TimeFormat))
 	}
-	f := failure{err.Error(), changed, next}
-	if errors.Is(err, bridge.ErrFinal) {
+	f := Failure{err.Error(), changed, next}
+	if next != "" && (status < http.StatusInternalServerError || errors.Is(err, bridge.ErrFinal)) {
 		// The text of the outcome calls a retry safe, which would contradict the advice in f.Next.
 		f.Error = strings.Replace(f.Error, raft.NotAppended.String(), "not appended", 1)
 	}
-	if errors.As(err, new(*statusError)) {
-		w.Header().Set(finalHeader, "true")
+	if errors.As(err, new(*statusError)) || errors.Is(err, typed.ErrRefused) {
+		header.Set(finalHeader, "true")
 	}
-	if errors.Is(err, bridge.ErrKeyUnchecked) || (answersWriteWithKey(w) && !errors.Is(err, bridge.ErrKeyUnused)) {
+	if errors.Is(err, bridge.ErrKeyUnchecked) {
 		f.allowForEarlierAttempt()
 	}
-	_ = write(w, status, f) // strings can always be encoded
+	return status, header, f
 }
 
 // classify maps an error to an HTTP status. It also returns whether the request has changed the state ("no", "yes" or
@@ -164,10 +184,13 @@ func classify(err error) (status int, changed, next string) {
 		return http.StatusConflict, "", ""
 	case isLong:
 		return http.StatusRequestEntityTooLarge, "no", "make the request smaller"
-	case !isRaft && isBadJSON(err):
+	case errors.Is(err, errMalformed), !isRaft && isBadJSON(err):
 		return http.StatusBadRequest, "no", "correct the request"
 	case err == io.EOF, err == io.ErrUnexpectedEOF:
 		// Treat an EOF error as a bad request: readers such as json.Decoder return it for an empty or truncated body.
+		return http.StatusBadRequest, "", "correct the request"
+	case !isRaft && errors.As(err, new(*time.ParseError)):
+		// Without [Decode], it is unknown whether the route has parsed the time before its command.
 		return http.StatusBadRequest, "", "correct the request"
 	case errors.Is(err, typed.ErrKeyReused):
 		// The idempotency key was used for a different command. The write may still have happened: this could be a

@@ -19,10 +19,10 @@ import (
 )
 
 // replyTo returns the status and the body with which Reply answers an error.
-func replyTo(t *testing.T, err error) (int, failure) {
+func replyTo(t *testing.T, err error) (int, Failure) {
 	w := httptest.NewRecorder()
 	Reply(w, "unused", err)
-	var body failure
+	var body Failure
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &body))
 	return w.Code, body
 }

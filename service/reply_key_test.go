@@ -82,7 +82,7 @@ func TestTheServerKnowsThatARequestHasAKey(t *testing.T) {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(method, path, strings.NewReader(body))
 		r.Header.Set("Idempotency-Key", key)
 		s.handler().ServeHTTP(w, r)
-		var f failure
+		var f Failure
 		require.NoError(t, json.Unmarshal(w.Body.Bytes(), &f), w.Body)
 		return f.Changed
 	}

@@ -56,11 +56,15 @@ func TestReplySaysWhetherTheWriteMayHaveHappened(t *testing.T) {
 	} {
 		w := httptest.NewRecorder()
 		Reply(w, "unused", c.err)
-		var got failure
+		var got Failure
 		require.NoError(t, json.Unmarshal(w.Body.Bytes(), &got))
 		require.Equal(t, c.status, w.Code, c.err)
 		require.Equal(t, c.changed, got.Changed, c.err)
-		require.Equal(t, c.err.Error(), got.Error)
+		want := c.err.Error()
+		if w.Code < 500 {
+			want = strings.TrimSuffix(want, ", safe to retry") // a retry would fail again
+		}
+		require.Equal(t, want, got.Error)
 		require.Equal(t, c.status == 503, w.Header().Get("Retry-After") != "", c.err)
 	}
 }

@@ -105,7 +105,7 @@ func (r *response) WriteHeader(status int) {
 		r.ResponseWriter.WriteHeader(status)
 		return
 	}
-	f := failure{Next: "make the request smaller",
+	f := Failure{Next: "make the request smaller",
 		Error: fmt.Sprintf("the request's body is longer than %d bytes", r.body.limit)}
 	// The request surely had no effect only if the handler has read none of its body.
 	if r.body.read.Load() == 0 {

@@ -13,7 +13,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"log"
@@ -79,8 +78,8 @@ func holdLock(ctx context.Context, key string, urls []string) error {
 func routes(mux *http.ServeMux, base string, group func(*http.Request) typed.Target) {
 	mux.HandleFunc("POST "+base+"/keys/{key...}", func(w http.ResponseWriter, r *http.Request) {
 		arg := Write{Key: r.PathValue("key")}
-		if err := json.NewDecoder(r.Body).Decode(&arg); err != nil {
-			http.Error(w, "need a JSON object: "+err.Error(), http.StatusBadRequest)
+		if err := service.Decode(r, &arg); err != nil {
+			service.Reply(w, struct{}{}, err)
 			return
 		}
 		item, err := writeDuringUpgrade(r.Context(), group(r), arg, service.Key(r, ""))

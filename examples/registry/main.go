@@ -8,7 +8,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"flag"
 	"log"
 	"net/http"
@@ -33,7 +32,7 @@ func routes(n *node.Node, mux *http.ServeMux) {
 	write := func(command *typed.CommandOf[Device, Device]) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			var d Device
-			err := json.NewDecoder(r.Body).Decode(&d)
+			err := service.Decode(r, &d)
 			if err == nil {
 				d.ID = idOf(r)
 				d, err = command.Do(r.Context(), n, d, service.Key(r, ""))

@@ -31,7 +31,7 @@ func names(t *tree) []string {
 			if w := vagueWord.FindString(strings.ToUpper(id.Name[:1]) + id.Name[1:]); w != "" {
 				out = append(out, f.at(id)+": "+id.Name+": name what it is, not "+w)
 			}
-			ours := f.dir != "contrib/hashicorp" // that has the names of another library
+			ours := f.dir != "contrib/hashicorp" && f.dir != "examples/frameworks" // those have the names of other libraries
 			if _, fn := n.(*ast.FuncDecl); (fn || isField(n)) && ours && getter.MatchString(id.Name) {
 				out = append(out, f.at(id)+": "+id.Name+": drop the Get")
 			}

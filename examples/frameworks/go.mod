@@ -1,0 +1,17 @@
+module github.com/jraft-go/jraft/examples/frameworks
+
+go 1.26.0
+
+require (
+	connectrpc.com/connect v1.21.1
+	github.com/danielgtaylor/huma/v2 v2.40.0
+	github.com/jraft-go/jraft v0.0.0-20261230020816-125279c31803
+	google.golang.org/protobuf v1.36.12
+)
+
+require (
+	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
+	golang.org/x/time v0.16.0 // indirect
+)
+
+replace github.com/jraft-go/jraft => ../../
