@@ -114,3 +114,9 @@ type Eager interface {
 	// CheckpointBytes returns the size of the changes at which package typed begins a checkpoint.
 	CheckpointBytes() int
 }
+
+// Slow is an optional interface of an [Engine]. Tests use it to make reads overlap without letting time pass.
+type Slow interface {
+	// ReadsAreSlow reports whether package typed treats reads as slow, however long they take.
+	ReadsAreSlow() bool
+}

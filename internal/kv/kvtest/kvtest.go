@@ -24,6 +24,8 @@ type Disk struct {
 	Before func(isWrite bool) error
 	// ChangeBytes is the size of the changes at which a checkpoint begins. By default, a few changes are enough.
 	ChangeBytes int
+	// Slow is the result of ReadsAreSlow.
+	Slow bool
 
 	mu     sync.Mutex
 	stores map[string]*store
@@ -36,6 +38,9 @@ type Disk struct {
 
 // CheckpointBytes implements [kv.Eager].
 func (d *Disk) CheckpointBytes() int { return cmp.Or(d.ChangeBytes, 1<<10) }
+
+// ReadsAreSlow implements [kv.Slow].
+func (d *Disk) ReadsAreSlow() bool { return d.Slow }
 
 func (d *Disk) before(isWrite bool) error {
 	if d.Before == nil {

@@ -22,9 +22,14 @@ const minItems, maxItems = 16, 63
 // concurrently. A value must not be modified once it is stored in the tree.
 type Tree struct {
 	Snapshot
-	// generation is the generation of the nodes that may be modified in place. Older nodes may be shared with a
-	// snapshot or an iteration, and are copied first.
+	// generation is the generation of new nodes.
 	generation uint64
+	// Nodes of a generation below frozenBelow may be shared with a snapshot or an iteration, and are never modified.
+	frozenBelow uint64
+	// pins lists the pins that may share nodes, the oldest first.
+	pins []pinnedNodes
+	// sharedBelow is the lowest generation that the current write may modify in place. Older nodes are copied first.
+	sharedBelow uint64
 
 	// frozen is true if a snapshot (see Freeze) shares the tree's current nodes, so the next write must copy nodes
 	// before modifying them.
@@ -197,7 +202,9 @@ func (t *Tree) Freeze() Snapshot {
 // change them, so the time does not depend on the number of entries. No [Journal] tracks the clone. See [Snapshot.In]
 // for the view.
 func (t *Tree) Clone(view kv.View) *Tree {
-	clone := &Tree{Snapshot: t.Freeze().In(view), generation: t.generation + 1}
+	clone := &Tree{Snapshot: t.Freeze().In(view), generation: t.generation}
+	clone.freezeNodes()
+	clone.gaps.list.Store(t.gaps.list.Load())
 	for _, x := range t.indexes {
 		clone.indexes = append(clone.indexes, &Index{keyer: x.keyer, tree: clone, entries: x.entries.Clone(view), duplicates: x.duplicates})
 	}
@@ -232,26 +239,43 @@ func (t *Tree) Range(span Span, yield func(key string, value []byte) bool) {
 	}
 }
 
-// beginChange prepares the tree for a write, and makes the root safe to modify. If a snapshot or a running Range shares
-// the nodes, it increments t.generation, which marks all existing nodes as copy-on-write.
+// beginChange prepares the tree for a write, and makes the root safe to modify.
 func (t *Tree) beginChange() {
 	if t.frozen.Load() || (t.ranges.Load() > 0 && t.ranged.Load()) {
-		t.generation++
+		t.freezeNodes()
 		t.frozen.Store(false)
 		t.ranged.Store(false)
 	}
+	t.sharedBelow = max(t.frozenBelow, t.pinnedBelow())
+	t.generation = max(t.generation, t.sharedBelow)
 	if t.root == nil {
 		t.root = t.newNode(nil)
 	}
 	t.own(&t.root)
 }
 
+// freezeNodes marks all existing nodes as copy-on-write, for good.
+func (t *Tree) freezeNodes() {
+	t.generation++
+	t.frozenBelow = t.generation
+}
+
+// pinnedBelow returns the lowest generation that no [Pin] shares.
+func (t *Tree) pinnedBelow() uint64 {
+	for last := len(t.pins) - 1; last >= 0; last-- {
+		if !t.pins[last].isReleased() {
+			return t.pins[last].generation + 1
+		}
+		t.pins = slices.Delete(t.pins, last, last+1)
+	}
+	return 0
+}
+
 func (t *Tree) newNode(items []item) *node { return &node{t.generation, slices.Clone(items)} }
 
-// own makes the node *n safe to modify. If the node may be shared with a snapshot or an iteration, it is replaced with
-// a copy.
+// own makes the node *n safe to modify. If the node may be shared, it is replaced with a copy.
 func (t *Tree) own(n **node) *node {
-	if (*n).generation != t.generation {
+	if (*n).generation < t.sharedBelow {
 		*n = t.newNode((*n).items)
 	}
 	return *n

@@ -34,6 +34,9 @@ type frozenTree struct {
 // Begin starts a checkpoint of the saved trees, and moves those to the disk that are still in memory. The unsaved trees
 // are the other ones that are in use. Begin needs exclusive access, and a time that does not grow with the trees.
 func (d *Disk) Begin(saved, unsaved []*Tree) *Checkpoint {
+	for _, p := range d.pins.list() {
+		p.keepView()
+	}
 	c := &Checkpoint{disk: d}
 	for i, t := range slices.Concat(saved, unsaved) {
 		t.dormant = nil
@@ -129,6 +132,7 @@ func (c *Checkpoint) changes() kv.Batch {
 // Prune frees the memory of the changes that the checkpoint has written. It needs exclusive access, and no later
 // checkpoint may have begun.
 func (c *Checkpoint) Prune() {
+	c.disk.fetched.Store(nil)
 	for _, written := range c.trees {
 		t, left, size := written.tree, NewLoader(0), 0
 		t.root.leavesSince(written.root, func(leaf []item) {
@@ -143,7 +147,7 @@ func (c *Checkpoint) Prune() {
 		t.root, t.size = left.Tree().root, size
 		t.base.last.Store(nil)
 		// The new nodes have the generation 0.
-		t.generation++
+		t.freezeNodes()
 	}
 }
 

@@ -8,8 +8,10 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/kv"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // This file connects trees to a store on disk. The nodes of such a tree hold only its recent changes, in which a nil
@@ -30,6 +32,19 @@ type Disk struct {
 	onFail atomic.Pointer[func(error)]
 	// progress counts the entries that scans, loads and builds of indexes have read or written.
 	progress atomic.Uint64
+
+	pins pinSet
+	// commandReads meters the original trees and prefetches, and copyReads all other copies. With one meter, many
+	// queries of cached keys would hide that commands wait.
+	commandReads, copyReads readMeter
+	// alwaysSlow overrides the meters; see [kv.Slow].
+	alwaysSlow bool
+	// fetchers has an element for each goroutine of [storedRange.getAll].
+	fetchers chan struct{}
+	// prefetch is the Prefetch whose runs have not all ended, or nil.
+	prefetch atomic.Pointer[Prefetch]
+	// fetched is nil unless there was a Prefetch since the last [Checkpoint.Prune].
+	fetched atomic.Pointer[fetchedValues]
 
 	mu sync.Mutex
 	// ranges holds the numbers of the ranges that may have entries, except for rootRange.
@@ -58,6 +73,10 @@ func keyIn(number uint64, key string) []byte {
 // deletes whatever was written after that checkpoint.
 func OpenDisk(life context.Context, engine kv.Engine, o kv.Options) (_ *Disk, root []byte, err error) {
 	d := &Disk{life: life, log: o.Logger, ranges: map[uint64]struct{}{}, nextRange: rootRange + 1, holds: map[uint64]int{}}
+	d.fetchers = make(chan struct{}, maxFetchers)
+	if slow, ok := engine.(kv.Slow); ok {
+		d.alwaysSlow = slow.ReadsAreSlow()
+	}
 	o.Failed = d.fail
 	if d.store, err = engine.OpenStore(life, o); err != nil {
 		return nil, nil, err
@@ -70,8 +89,14 @@ func OpenDisk(life context.Context, engine kv.Engine, o kv.Options) (_ *Disk, ro
 	return d, root, nil
 }
 
-// Close closes the store. No tree may use it afterwards.
-func (d *Disk) Close() error { return d.store.Close() }
+// Close revokes all pins, and closes the store. Only their copies may be used afterwards.
+func (d *Disk) Close() error {
+	for _, p := range d.pins.list() {
+		p.Revoke(raft.ErrStopped)
+	}
+	d.pins.open.Wait()
+	return d.store.Close()
+}
 
 // View returns the store's present content, for [Snapshot.In] and [Tree.Clone]. The caller closes it.
 func (d *Disk) View() kv.View { return d.store.View() }
@@ -110,8 +135,11 @@ func (d *Disk) fail(err error) {
 	}
 }
 
-// check fails the Disk and panics, unless err is nil.
+// check fails the Disk and panics, unless err is nil. For errRevoked, it only panics.
 func (d *Disk) check(err error) {
+	if errors.Is(err, errRevoked) {
+		panic(err)
+	}
 	if err != nil {
 		d.fail(err)
 		panic(d.Err())
@@ -165,12 +193,16 @@ type storedRange struct {
 	// reader is usually the store itself. A checkpoint may change that at any time, but only in keys that are still
 	// among the tree's recent changes, and so hidden.
 	reader kv.Reader
+	// isOriginal is true if reader is the store itself.
+	isOriginal bool
+	// prefetch is nil unless the tree is a copy for a Prefetch.
+	prefetch *Prefetch
 	// last is the latest lookup. Commands often read a key and then set it, which reads it again.
 	last atomic.Pointer[item]
 }
 
 func (d *Disk) baseAt(number uint64) *storedRange {
-	return &storedRange{disk: d, number: number, reader: d.store}
+	return &storedRange{disk: d, number: number, reader: d.store, isOriginal: true}
 }
 
 // present is the value of each entry in an index on disk.
@@ -181,13 +213,30 @@ func (b *storedRange) get(key string) []byte {
 	if last := b.last.Load(); last != nil && last.key == key {
 		return last.value
 	}
+	var value []byte
+	b.prefetch.outsideTurn(func() {
+		var err error
+		value, err = b.read(key)
+		b.disk.check(err)
+	})
+	b.last.Store(&item{key: key, value: value})
+	return value
+}
+
+// read is like get, but does not panic, so any goroutine may call it.
+func (b *storedRange) read(key string) ([]byte, error) {
+	if value, ok := b.fetched().get(storedKey{b.number, key}); ok {
+		return value, nil
+	}
+	defer b.recordRead(time.Now())
 	value, found, err := b.reader.Get(keyIn(b.number, key))
-	b.disk.check(err)
 	if found && value == nil {
 		value = present
 	}
-	b.last.Store(&item{key: key, value: value})
-	return value
+	if err == nil && b.prefetch != nil {
+		b.prefetch.fetched.add(storedKey{b.number, key}, value)
+	}
+	return value, err
 }
 
 // OnDisk reports whether the entries are on disk. If so, the value that an iteration yields is valid only until the
@@ -246,7 +295,10 @@ func (s Snapshot) merge(span *Span, skipped func(key string), yield func(Entry) 
 	}
 	stored := s.base.scan(span)
 	defer stored.close()
-	stored.advance()
+	s.base.prefetch.outsideTurn(func() {
+		defer s.base.recordRead(time.Now())
+		stored.advance()
+	})
 	more := s.root.visit(span, func(change Entry) bool {
 		for stored.entries != nil && span.precedes(stored.item.key, change.Key()) {
 			if !yield(Entry{&stored.item}) {

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 	"sort"
+	"sync"
 	"sync/atomic"
 )
 
@@ -16,8 +17,18 @@ type gaps struct {
 	// list holds disjoint spans in ascending order. It is replaced instead of modified, because concurrent queries add
 	// gaps too.
 	list atomic.Pointer[[]gap]
+	// mu orders fill with the gaps that copies of the tree pass on.
+	mu sync.Mutex
 	// fills counts the calls of fill.
 	fills uint64
+	// original is nil unless the tree is the result of [Pin.Copy].
+	original *gaps
+}
+
+// follow makes g the gaps of a copy that never changes. A copy is short-lived, so it passes on the gaps that it finds.
+func (g *gaps) follow(original *gaps) {
+	g.list.Store(original.list.Load())
+	g.original, g.fills = original, original.fills
 }
 
 // gap is the keys k with from <= k < before.
@@ -59,10 +70,19 @@ func (g *gaps) add(added gap) {
 		added = gap{min(added.from, list[j].from), max(added.before, list[j].before)}
 	}
 	g.replace(list, i, j, added)
+	if o := g.original; o != nil {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		if o.fills == g.fills {
+			o.add(added)
+		}
+	}
 }
 
 // fill records that the tree has the key. It needs exclusive access.
 func (g *gaps) fill(key string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	g.fills++
 	list := g.load()
 	if i := endingAfter(list, key); i < len(list) && list[i].from <= key {

@@ -51,6 +51,9 @@ func (t *Tree) Index(k Keyer) *Index {
 	switch i := slices.IndexFunc(t.dormant, func(s StoredIndex) bool { return s.Content == k.Content() }); {
 	case t.base == nil:
 		x = buildIndex(t.Snapshot, k)
+	case t.base.prefetch != nil:
+		// The command has assigned a Map to another field. End its run, which must not write to the store.
+		t.base.disk.check(errRevoked)
 	case i < 0:
 		x = t.base.disk.buildIndex(t.Snapshot, k)
 	default:
@@ -159,16 +162,16 @@ func (t *Tree) ForgetCollisions() {
 }
 
 // Range yields the positions in a span, and their values. See [Tree.Range] for the effect of changes during the
-// iteration.
-func (x *Index) Range(span Span, yield func(position string, value []byte) bool) {
+// iteration. expected is how many positions the caller will probably take, or 0 if that is unknown.
+func (x *Index) Range(span Span, expected int, yield func(position string, value []byte) bool) {
 	if !x.entries.OnDisk() {
 		x.entries.Range(span, yield)
 		return
 	}
+	values := valueReader{index: x, span: span, expected: expected}
 	x.entries.Range(span, func(position string, _ []byte) bool {
-		_, key := x.keyer.Split(position)
-		value, ok := x.tree.Get(key)
-		if !ok {
+		value := values.at(position)
+		if value == nil {
 			x.tree.base.disk.check(fmt.Errorf("the index %s has an entry that its Map lacks", x.keyer.Name()))
 		}
 		return yield(position, value)

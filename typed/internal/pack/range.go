@@ -90,7 +90,7 @@ func positionOf(x *Index, key any) string {
 // Range decodes each entry that r selects into *key and *value, and calls yield. It reads the index x, or the table
 // itself if x is nil. See [btree.Tree.Range] for the effect of changes during the iteration.
 func (t *Table) Range(x *Index, r Range, key, value any, yield func() bool) {
-	t.scan(x, r, nil, func(_, stored string, b []byte) bool {
+	t.scan(x, r, nil, 0, func(_, stored string, b []byte) bool {
 		t.load(stored, b, key, value)
 		return yield()
 	})
@@ -100,8 +100,8 @@ func (t *Table) Range(x *Index, r Range, key, value any, yield func() bool) {
 const smallValueBytes = 1 << 10
 
 // scan yields the entries that r selects, and their positions. If after is not nil, it begins after that position. An
-// entry that has several positions in r is yielded only at the first.
-func (t *Table) scan(x *Index, r Range, after *string, yield func(position, key string, value []byte) bool) {
+// entry that has several positions in r is yielded only at the first. See [btree.Index.Range] for expected.
+func (t *Table) scan(x *Index, r Range, after *string, expected int, yield func(position, key string, value []byte) bool) {
 	whole := r.span(x)
 	rest := whole
 	if after != nil {
@@ -110,14 +110,18 @@ func (t *Table) scan(x *Index, r Range, after *string, yield func(position, key 
 	switch {
 	case t.Len() == 0:
 	case x == nil:
-		t.tree.Range(rest, func(key string, value []byte) bool { return yield(key, key, value) })
+		t.tree.Range(rest, func(key string, value []byte) bool {
+			t.access()
+			return yield(key, key, value)
+		})
 	default:
 		index := t.tree.Index(x)
 		mayRepeat := x.list != nil && (r.Like == nil || r.Match != MatchEqual)
 		// Calling IsFirst at every position would take quadratic time for a value with many keys. It would also miss a
 		// repetition after yield has removed the value's first key.
 		seen := map[string]bool{}
-		index.Range(rest, func(position string, value []byte) bool {
+		index.Range(rest, expected, func(position string, value []byte) bool {
+			t.access()
 			_, key := x.Split(position)
 			// On disk, a query may read more keys than fit into memory. It changes nothing, and a small value has few keys.
 			if mayRepeat && t.readOnly && t.tree.OnDisk() && len(value) <= smallValueBytes {
@@ -161,7 +165,8 @@ func (t *Table) Page(x *Index, r Range, cursor string, limit int, key, value any
 		after = &position
 	}
 	var last string
-	t.scan(x, r, after, func(position, stored string, b []byte) bool {
+	// One more entry shows whether there is another page.
+	t.scan(x, r, after, min(limit, t.Len())+1, func(position, stored string, b []byte) bool {
 		if limit == 0 {
 			next = encodeCursor(last, listing)
 			return false

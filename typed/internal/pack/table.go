@@ -25,6 +25,31 @@ type Table struct {
 	indexes *Indexes
 	// limits holds the indexes for which Set checks the size of a value, or is nil; see [Table.LimitSizes].
 	limits *Indexes
+	// supervisor is nil unless the table is in a copy of the state.
+	supervisor Supervisor
+}
+
+// Supervisor can end a method that runs on a copy of the state.
+type Supervisor interface {
+	// Access is called before each use of a [Table], and each step of a loop over one. It panics to end the method.
+	Access()
+}
+
+// Supervise reports all further uses of the table to s.
+func (t *Table) Supervise(s Supervisor) { t.supervisor = s }
+
+func (t *Table) access() {
+	if t.supervisor != nil {
+		t.supervisor.Access()
+	}
+}
+
+// Pin makes t, which is a shallow copy of a table, read-only and independent of that table; see [btree.Pin.Copy].
+func (t *Table) Pin(p *btree.Pin) {
+	t.readOnly = true
+	if t.tree != nil {
+		t.tree = p.Copy(t.tree)
+	}
 }
 
 // IsTable reports whether t is a typed.Map.
@@ -70,6 +95,7 @@ func (t *Table) Equal(other *Table) bool {
 func (t *Table) SetReadOnly(readOnly bool) { t.readOnly = readOnly }
 
 func (t *Table) checkWrite() {
+	t.access()
 	if t.readOnly {
 		panic("typed: a Map of the state is changed outside a command; a query must change nothing")
 	}
@@ -77,6 +103,7 @@ func (t *Table) checkWrite() {
 
 // Len returns the number of entries.
 func (t *Table) Len() int {
+	t.access()
 	if t.tree == nil {
 		return 0
 	}
@@ -94,6 +121,7 @@ func (t *Table) Get(key, value any) (ok bool) {
 
 // Peek is like Get, but does not call the [Watcher].
 func (t *Table) Peek(key, value any) (ok bool) {
+	t.access()
 	if t.tree == nil {
 		return false
 	}

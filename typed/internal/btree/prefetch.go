@@ -1,0 +1,202 @@
+package btree
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Prefetch overlaps the reads of commands that are about to run one after the other. It runs them on throwaway copies,
+// and keeps the values that they have read for the original trees.
+//
+// The runs take turns: one computes, while the others wait for the store. A run sees another state than its command will,
+// so it may loop for ever, and Go can't end it. With turns, that costs at most one processor.
+type Prefetch struct {
+	pin     *Pin
+	fetched *fetchedValues
+	begun   time.Time
+
+	// turn has an element while a run computes.
+	turn chan struct{}
+	// abandoned is closed if Run has stopped waiting. No run gets a turn after that.
+	abandoned chan struct{}
+	// reading counts the runs that wait for the store, and readTime sums the nanoseconds of their finished reads.
+	reading, readTime atomic.Int64
+	loggedStuck       bool
+}
+
+const (
+	// prefetchGrace is how much longer a Prefetch may take than its reads would have taken one after the other.
+	prefetchGrace = 10 * time.Millisecond
+	// stuckPrefetch is the age at which a Prefetch that has not ended is logged.
+	stuckPrefetch = time.Minute
+	// maxFetchedBytes bounds the memory of [fetchedValues].
+	maxFetchedBytes = 8 << 20
+)
+
+// WantsPrefetch reports whether the recent reads of commands were slow, and all runs of the last [Prefetch] have ended.
+// It returns false if d is nil. Only the goroutine that changes the trees may call it.
+func (d *Disk) WantsPrefetch() bool {
+	if d == nil {
+		return false
+	}
+	last := d.prefetch.Load()
+	if last != nil && !last.loggedStuck && time.Since(last.begun) >= stuckPrefetch {
+		last.loggedStuck = true
+		d.log.Warn("typed: a command that ran ahead on a copy of the state has not returned, so the reads of commands "+
+			"no longer overlap; look for an endless loop", "hint", "raftctl debug saves the stacks of all goroutines")
+	}
+	return last == nil && d.isSlow(&d.commandReads)
+}
+
+// NewPrefetch returns a Prefetch, and the Pin with which to copy the trees for it. The caller must call [Prefetch.Run],
+// which releases the Pin.
+func (d *Disk) NewPrefetch() (*Prefetch, *Pin) {
+	f := &Prefetch{
+		pin: d.NewPin(), fetched: d.fetched.Load(), begun: time.Now(),
+		turn: make(chan struct{}, 1), abandoned: make(chan struct{}),
+	}
+	f.pin.prefetch = f
+	if f.fetched == nil || f.fetched.size() > maxFetchedBytes/8 {
+		f.fetched = &fetchedValues{values: map[storedKey][]byte{}}
+		d.fetched.Store(f.fetched)
+	}
+	return f, f.pin
+}
+
+// Run calls run with each number below n, in other goroutines, and ignores its panics. It begins no further call after the
+// budget, unless that is 0. If the calls cost more time than they save, Run revokes the Pin and returns without them.
+func (f *Prefetch) Run(n int, budget time.Duration, run func(i int)) {
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	for range min(n, maxOverlap) {
+		workers.Go(func() {
+			for i := int(next.Add(1)) - 1; i < n && f.mayBegin(budget) && f.takeTurn(); i = int(next.Add(1)) - 1 {
+				f.runInTurn(i, run)
+			}
+		})
+	}
+	d, done := f.pin.disk, make(chan struct{})
+	d.prefetch.Store(f)
+	go func() {
+		workers.Wait()
+		f.pin.Release()
+		d.prefetch.Store(nil)
+		close(done)
+	}()
+	ticker := time.NewTicker(prefetchGrace)
+	defer ticker.Stop()
+	for f.isWorthwhile() {
+		select {
+		case <-done:
+			return
+		case <-ticker.C:
+		}
+	}
+	f.pin.Revoke(errRevoked)
+	close(f.abandoned)
+}
+
+func (f *Prefetch) mayBegin(budget time.Duration) bool {
+	return (budget == 0 || time.Since(f.begun) < budget) && f.fetched.size() < maxFetchedBytes
+}
+
+func (f *Prefetch) isWorthwhile() bool {
+	saves := f.reading.Load() > 0 || time.Since(f.begun) < prefetchGrace+time.Duration(f.readTime.Load())
+	return saves && f.pin.disk.life.Err() == nil
+}
+
+func (f *Prefetch) runInTurn(i int, run func(i int)) {
+	defer f.endTurn()
+	// The real run reports the command's panic, if it has one too. The Disk remembers its own errors.
+	defer func() { _ = recover() }()
+	run(i)
+}
+
+// takeTurn waits until no other run computes. It returns false if the Prefetch is abandoned.
+func (f *Prefetch) takeTurn() bool {
+	select {
+	case f.turn <- struct{}{}:
+		return f.pin.Err() == nil
+	case <-f.abandoned:
+		return false
+	}
+}
+
+func (f *Prefetch) endTurn() {
+	select {
+	case <-f.turn:
+	case <-f.abandoned:
+	}
+}
+
+// outsideTurn lets other runs compute while read waits for the store. If f is nil, it only calls read.
+func (f *Prefetch) outsideTurn(read func()) {
+	if f == nil {
+		read()
+		return
+	}
+	f.reading.Add(1)
+	f.endTurn()
+	defer func() {
+		f.reading.Add(-1)
+		if !f.takeTurn() {
+			f.pin.disk.check(errRevoked)
+		}
+	}()
+	read()
+}
+
+// fetchedValues holds what prefetches have read from the store. The store's own cache is not enough: it may lose a block
+// at once, and a second lookup costs as much processor time as a small command.
+//
+// A checkpoint overwrites only keys that the trees' changes hide, so the values are valid until [Checkpoint.Prune].
+type fetchedValues struct {
+	mu sync.Mutex
+	// values has nil for a key that the store lacks.
+	values map[storedKey][]byte
+	bytes  int
+}
+
+type storedKey struct {
+	number uint64
+	key    string
+}
+
+// get finds nothing if v is nil.
+func (v *fetchedValues) get(key storedKey) (value []byte, ok bool) {
+	if v == nil {
+		return nil, false
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	value, ok = v.values[key]
+	return value, ok
+}
+
+func (v *fetchedValues) add(key storedKey, value []byte) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.bytes < maxFetchedBytes {
+		v.values[key] = value
+		v.bytes += len(key.key) + len(value) + itemBytes
+	}
+}
+
+func (v *fetchedValues) size() int {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.bytes
+}
+
+// fetched returns the values that stand in for reads of b, or nil. Other copies than those of a Prefetch may be older
+// than the values.
+func (b *storedRange) fetched() *fetchedValues {
+	switch {
+	case b.prefetch != nil:
+		return b.prefetch.fetched
+	case b.isOriginal:
+		return b.disk.fetched.Load()
+	}
+	return nil
+}
