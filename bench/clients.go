@@ -18,6 +18,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // clientsID is the ID of the process that runs the clients, for systems whose members are servers.
@@ -66,7 +68,7 @@ func (c *clients) start(peers []peer) error {
 		return err
 	}
 	for _, p := range peers {
-		config, err := clientTLS()
+		config, err := testbed.ClientTLS()
 		if err != nil {
 			return err
 		}

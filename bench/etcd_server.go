@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // etcdServer runs the real etcd server as a child process, and reads its state from its metrics.
@@ -31,37 +33,18 @@ func buildEtcd(dir string) (string, error) {
 	return program, nil
 }
 
-// findEtcd returns the version of the program, or why it can't be run.
-func findEtcd(program string) (version string, err error) {
-	text, err := exec.Command(program, "--version").Output()
-	if err != nil {
-		return "", fmt.Errorf("%w; -etcd must name etcd 3.4 or later", err)
-	}
-	line, _, _ := strings.Cut(string(text), "\n")
-	return strings.Replace(line, " Version:", "", 1), nil
-}
-
 func (s *etcdServer) start(peers []peer) error {
-	config, err := clientTLS()
+	config, err := testbed.ClientTLS()
 	if err != nil {
 		return err
 	}
 	s.metrics = &http.Client{Transport: &http.Transport{TLSClientConfig: config}, Timeout: stopWithin}
 	url := func(p peer, port int) string { return "https://" + p.port(port) }
-	in := func(name string) string { return filepath.Join(s.dir, name) }
-	var founders []string
+	self := testbed.EtcdMember{ID: s.self.ID, Dir: s.dir, PeerAddr: s.self.port(portMembers), ClientAddr: s.self.port(portClients)}
 	for _, p := range peers {
-		founders = append(founders, p.ID+"="+url(p, portMembers))
+		self.Founders = append(self.Founders, p.ID+"="+url(p, portMembers))
 	}
-	command := exec.Command(s.program, "--name", s.self.ID, "--data-dir", in("data"),
-		"--initial-cluster", strings.Join(founders, ","), "--logger", "zap", "--log-level", "panic",
-		"--listen-peer-urls", url(s.self, portMembers),
-		"--initial-advertise-peer-urls", url(s.self, portMembers),
-		"--listen-client-urls", url(s.self, portClients),
-		"--advertise-client-urls", url(s.self, portClients),
-		"--cert-file", in("tls.crt"), "--key-file", in("tls.key"),
-		"--peer-cert-file", in("tls.crt"), "--peer-key-file", in("tls.key"),
-		"--peer-trusted-ca-file", in("ca.crt"), "--peer-client-cert-auth")
+	command := exec.Command(s.program, append(self.ServerFlags(), "--logger", "zap", "--log-level", "panic")...)
 	// Newer etcd versions serve gRPC faster if HTTP has a separate port, so pass this flag if etcd supports it.
 	const ownPort = "--listen-client-http-urls"
 	help, _ := exec.Command(s.program, "--help").CombinedOutput() // the exit status differs by version

@@ -5,6 +5,7 @@ package main
 import (
 	"net/http"
 
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 	retrying "github.com/jraft-go/jraft/client"
 )
 
@@ -15,7 +16,7 @@ func newClientTransport(servers []peer) (t *retrying.Transport, err error) {
 		urls = append(urls, "https://"+p.port(portClients))
 	}
 	t = retrying.New(urls...)
-	t.TLSClientConfig, err = clientTLS()
+	t.TLSClientConfig, err = testbed.ClientTLS()
 	return t, err
 }
 

@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // groupsColumn is a system with a number of groups, and its result in each round.
@@ -112,7 +114,7 @@ func groupsTable(columns []*groupsColumn) string {
 					values = append(values, v)
 				}
 			}
-			switch v := middleOf(values); {
+			switch v := testbed.Median(values); {
 			case v == 0:
 				return "" // not measured
 			case one.format == "":

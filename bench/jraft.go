@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -22,7 +23,7 @@ type jraft struct {
 	machine
 }
 
-const benchCluster = "bench"
+const benchCluster = testbed.Cluster
 
 func (s *jraft) listen(id, dir string) (addr string, err error) {
 	s.id, s.dir = raft.PeerID(id), dir

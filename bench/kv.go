@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -194,21 +193,6 @@ func (s *kvServer) do(r request) (a answer, err error) {
 		for first := 0; first < r.Count && err == nil; first += atOnce {
 			_, err = s.program.fill.Do(ctx, n, keyRange{first, min(atOnce, r.Count-first), r.Cell.Bytes})
 		}
-	case opVerify:
-		var v raft.Verification
-		v, err = n.Verify(ctx)
-		a.Replica.Agreed = len(v.Agreed)
-		if len(v.Diverged)+len(v.Disputed) > 0 {
-			err = fmt.Errorf("the states differ: %+v", v)
-		}
-	case opPin:
-		began := time.Now()
-		saver, err := n.StateMachine().Snapshot()
-		a.Took = time.Since(began)
-		if err != nil {
-			return a, err
-		}
-		saver.Release()
 	default:
 		return doOnNode(n, r)
 	}

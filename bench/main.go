@@ -57,9 +57,6 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 	if len(o.groups) > 0 {
 		return runGroups(o, out, progress)
 	}
-	if o.large {
-		return runLarge(o, out, progress)
-	}
 	if o.sustain {
 		return runSustain(o, out, progress)
 	}
@@ -125,7 +122,7 @@ func measureAll(o options, out, progress io.Writer) (all []measurement, err erro
 		}
 		clusters = append(clusters, c)
 		if o.servers {
-			if err := c.fill(o.keys[0]); err != nil {
+			if err := c.fill(o.keys); err != nil {
 				return nil, err
 			}
 		}

@@ -74,11 +74,8 @@ const (
 	opSnapshot = "snapshot"
 	opFill     = "fill"
 	// opGrow creates a large state: a file of random bytes on every member.
-	opGrow   = "grow"
-	opSum    = "sum"
-	opVerify = "verify"
-	// opPin measures how long the state machine's Snapshot method takes. No command may run meanwhile.
-	opPin = "pin"
+	opGrow = "grow"
+	opSum  = "sum"
 
 	// opTune sets the rate limit of snapshot transfers to request.Bytes. It also sets Snapshot.TrailingEntries so that
 	// compaction keeps no extra log entries behind a snapshot.
@@ -97,12 +94,9 @@ type replica struct {
 	Arrived  int64
 	Restored uint64 // the last index of the latest restored snapshot
 	// NoVote is the number of voters that have lost their log, and so may not vote until they have caught up.
-	NoVote    int
-	Elections uint64 // the elections in which the member was a candidate
+	NoVote int
 
 	Sum uint32 // for opSum, the checksum of the state
-	// Agreed is the number of members whose states were equal when opVerify compared them.
-	Agreed int
 }
 
 // answer is a process's response to a request. It is one line of JSON on standard output.
@@ -121,7 +115,7 @@ type answer struct {
 	Unknown uint64 `json:"unknown,omitempty"`
 
 	Timeline []slot        `json:"timeline,omitempty"` // answers opMeasure
-	Took     time.Duration `json:"took,omitempty"`     // answers opAdd and opPin
+	Took     time.Duration `json:"took,omitempty"`     // answers opAdd
 	// Attempts counts failed HTTP attempts. Only the client process of the -sustain benchmark sets it, in response to
 	// opStatus.
 	Attempts attempts `json:"attempts,omitzero"`

@@ -30,12 +30,11 @@ type options struct {
 	peers      bool
 	timeline   bool
 	servers    bool
-	large      bool
 	sustain    bool
 	compress   bool
 	refill     bool
 	writes     uint64
-	keys       []int
+	keys       int
 	etcd       string
 	groups     []int
 	idle       time.Duration
@@ -74,8 +73,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		nameJraft+" only")
 	f.StringVar(&o.baseline, "baseline", "", "also measure "+nameJraft+", or with -servers the service, in this `program`, which is "+
 		"bench as built with another version")
-	keys := f.String("keys", "10000", "with -servers: how many keys are put and got; with -large: a "+
-		"`list` of such numbers")
+	f.IntVar(&o.keys, "keys", 10000, "with -servers and -refill: how many keys the service has")
 	o.defineReports(f)
 	if err := f.Parse(args); err != nil {
 		return o, err
@@ -83,18 +81,15 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	if err := o.complete(f); err != nil {
 		return o, err
 	}
-	if f.NArg() > 0 || o.rounds < 1 || o.time <= 0 || o.warm < 0 {
-		return o, errors.New("need -rounds of 1 or more, a positive -time, and no other arguments")
+	if f.NArg() > 0 || o.rounds < 1 || o.keys < 1 || o.time <= 0 || o.warm < 0 {
+		return o, errors.New("need -rounds and -keys of 1 or more, a positive -time, and no other arguments")
 	}
 	reports := len(slices.DeleteFunc([]bool{
-		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.large, o.sustain, o.compress, o.refill,
+		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.sustain, o.compress, o.refill,
 	}, func(asked bool) bool { return !asked }))
 	if reports > 1 || (o.write != "" && reports == 0) {
 		return o, errors.New("ask for at most one of -peers, -timeline, -regions, -groups, -servers, " +
-			"-large, -sustain, -compression and -refill; -write needs one")
-	}
-	if o.keys, err = parseNumbers(*keys); err != nil {
-		return o, err
+			"-sustain, -compression and -refill; -write needs one")
 	}
 	if o.cells, err = parseCells(*cells); err != nil {
 		return o, err
@@ -126,8 +121,6 @@ func (o *options) defineReports(f *flag.FlagSet) {
 	f.BoolVar(&o.servers, "servers", false, "instead, compare a typed service with etcd's server, "+
 		"through TLS")
 	f.StringVar(&o.etcd, "etcd", "", "with -servers: etcd's `program`; default: build the version in go.mod")
-	f.BoolVar(&o.large, "large", false, "instead, take a typed service with many keys through "+
-		"snapshots and restarts, and fail after an election or a failed write")
 	f.BoolVar(&o.sustain, "sustain", false, "instead, load a typed service through package client with more idempotency "+
 		"keys than its table holds, kill its leader, and fail if a write is refused or applied twice")
 	f.BoolVar(&o.compress, "compression", false, "instead, write JSON and random bytes without and with compression, "+
@@ -161,7 +154,7 @@ func (o *options) complete(f *flag.FlagSet) error {
 			o.command += " -baseline " + filepath.Base(o.baseline)
 		case "groups":
 			o.command += " -groups " + strings.ReplaceAll(strings.Trim(fmt.Sprint(o.groups), "[]"), " ", ",")
-		case "peers", "timeline", "regions", "follower", "servers", "large", "sustain", "compression", "refill":
+		case "peers", "timeline", "regions", "follower", "servers", "sustain", "compression", "refill":
 			o.command += " -" + one.Name
 		default:
 			o.command += " -" + one.Name + " " + one.Value.String()
@@ -185,8 +178,6 @@ func (o *options) complete(f *flag.FlagSet) error {
 		defaults = map[string]string{
 			"systems": strings.Join(serverSystems, ","), "cells": serverCells, "time": "3s",
 		}
-	case o.large:
-		defaults = map[string]string{"keys": "200000,2000000", "cells": "128x64"}
 	case o.sustain:
 		defaults = map[string]string{"cells": "k128x256"}
 	case o.compress:

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // refillPause is how long each client of -refill waits between two writes. Eight clients then write about 300 times a
@@ -21,6 +23,15 @@ var refillRates = [...]struct {
 	label          string
 	bytesPerSecond int64
 }{{"the default, which adapts", 0}, {"fixed at 16 MiB/s", 16 << 20}}
+
+// refilled is the service whose follower -refill erases.
+type refilled struct {
+	*cluster
+	o      options
+	leader *process
+	// follower is an index in members.
+	follower int
+}
 
 // refill is the measurement of one empty member that catches up.
 type refill struct {
@@ -67,7 +78,7 @@ func refillColumn(rounds ...refill) (column []figure) {
 		for _, r := range rounds {
 			values = append(values, row.value(r))
 		}
-		column = append(column, figure{row.label, fmt.Sprintf(row.format, middleOf(values))})
+		column = append(column, figure{row.label, fmt.Sprintf(row.format, testbed.Median(values))})
 	}
 	return column
 }
@@ -79,7 +90,7 @@ func measureRefills(o options, progress io.Writer) (all [len(refillRates)][]refi
 		return all, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
-	l := &large{o: o}
+	l := &refilled{o: o}
 	if l.cluster, err = startCluster(nameService, o); err != nil {
 		return all, err
 	}
@@ -87,7 +98,7 @@ func measureRefills(o options, progress io.Writer) (all [len(refillRates)][]refi
 	if l.leader, err = l.cluster.leader(); err != nil {
 		return all, err
 	}
-	l.keys, l.follower = o.keys[0], (slices.Index(l.members, l.leader)+1)%members
+	l.keys, l.follower = o.keys, (slices.Index(l.members, l.leader)+1)%members
 	if err := l.grow(); err != nil {
 		return all, err
 	}
@@ -114,11 +125,11 @@ func measureRefills(o options, progress io.Writer) (all [len(refillRates)][]refi
 }
 
 // refill erases the follower, and lets it catch up while the clients write to the two other members.
-func (l *large) refill(bytesPerSecond int64) (r refill, err error) {
+func (l *refilled) refill(bytesPerSecond int64) (r refill, err error) {
 	if _, err := l.leader.ask(request{Op: opTune, Bytes: bytesPerSecond}); err != nil {
 		return r, err
 	}
-	if err := cmp.Or(l.stopFollower(), os.RemoveAll(memberDir(l.system, l.peers[l.follower].ID, l.o))); err != nil {
+	if err := cmp.Or(l.members[l.follower].stop(), os.RemoveAll(memberDir(l.system, l.peers[l.follower].ID, l.o))); err != nil {
 		return r, err
 	}
 	load := request{
@@ -141,4 +152,34 @@ func (l *large) refill(bytesPerSecond int64) (r refill, err error) {
 		return l.catchUp(l.follower)
 	})
 	return r, err
+}
+
+func (l *refilled) grow() error {
+	_, err := l.leader.ask(request{Op: opFill, Count: l.keys, Cell: l.o.cells[0]})
+	for i := range members {
+		err = cmp.Or(err, l.catchUp(i))
+	}
+	return err
+}
+
+// catchUp polls until the member has reached the leader's applied index from the previous poll, and the leader counts
+// every voter toward the quorum again.
+func (l *refilled) catchUp(member int) error {
+	var leader answer
+	return poll("catching up", func() (bool, error) {
+		target := leader
+		a, err := l.members[member].ask(request{Op: opStatus})
+		if err == nil {
+			leader, err = l.leader.ask(request{Op: opStatus})
+		}
+		return target.Term > 0 && a.Replica.Applied >= target.Replica.Applied &&
+			leader.Replica.NoVote == 0, err
+	})
+}
+
+func undisturbed(elections, failed uint64) error {
+	if elections+failed == 0 {
+		return nil
+	}
+	return fmt.Errorf("there were %d elections, and %d writes have failed", elections, failed)
 }

@@ -16,7 +16,6 @@ func doOnNode(n *node.Node, r request) (a answer, err error) {
 		a.Term, a.Replica = uint64(s.Term), replica{
 			Last: uint64(s.Last), Applied: uint64(s.Applied), Snapshot: uint64(s.Snapshot.Last.Index),
 			Bytes: s.Snapshot.Bytes, Arrived: s.InstallingBytes, NoVote: len(s.NoVote),
-			Elections: n.Metrics().Elections,
 		}
 	case opSnapshot:
 		_, err = n.Snapshot(context.Background())

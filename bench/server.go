@@ -1,13 +1,11 @@
 package main
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // A server's Addr has several addresses, separated by spaces. These constants are their positions.
@@ -51,20 +49,7 @@ func (s *server) listen(id, dir string) (string, error) {
 		s.addr = strings.Join(addrs, " ")
 	}
 	s.self, s.dir = peer{id, s.addr}, dir
-	leaf, authority, err := certify(id)
-	if err != nil {
-		return "", err
-	}
-	key, err := x509.MarshalPKCS8PrivateKey(tlsKey)
-	if err != nil {
-		return "", err
-	}
-	write := func(name, kind string, der []byte) error {
-		text := pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
-		return os.WriteFile(filepath.Join(dir, name), text, 0o600)
-	}
-	return s.addr, errors.Join(write("tls.crt", "CERTIFICATE", leaf.Raw),
-		write("ca.crt", "CERTIFICATE", authority.Raw), write("tls.key", "PRIVATE KEY", key))
+	return s.addr, testbed.WriteCertificates(id, dir)
 }
 
 func (s *server) release() {

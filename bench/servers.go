@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // serverCells lists the default workloads of the -servers benchmark, in the syntax of the -cells flag.
@@ -82,7 +84,7 @@ func withEtcd(o options, progress io.Writer) (options, string) {
 		o.etcd, err = buildEtcd(o.dir)
 	}
 	if err == nil {
-		version, err = findEtcd(o.etcd)
+		version, err = testbed.EtcdVersion(o.etcd)
 	}
 	if err == nil {
 		return o, "`" + nameEtcdServer + "` is " + version + ".\n"

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // output runs the tool, which must succeed and leave nothing in its directory.
@@ -38,20 +40,13 @@ func TestServiceIsMeasuredWithoutEtcd(t *testing.T) {
 }
 
 func TestEtcdServersAreMeasured(t *testing.T) {
-	if _, err := findEtcd("etcd"); err != nil {
+	if _, err := testbed.EtcdVersion("etcd"); err != nil {
 		t.Skip(err)
 	}
 	out := output(t, append(quickServers, "-systems", "service,etcd-server", "-etcd", "etcd")...)
 	require.Regexp(t, `\| read x 4 \| [\d,]+ \([\d.]+\) \| [1-9][\d,]* \|`, out)
 	_, syncs, _ := strings.Cut(out, "Syncs")
 	require.NotRegexp(t, `128 B x 4 .* 0\.000 `, syncs)
-}
-
-func TestALargeStateGoesThroughAllSteps(t *testing.T) {
-	out := output(t, "-large", "-keys", "6000", "-cells", "128x4", "-time", "100ms", "-warm", "20ms")
-	require.Regexp(t, `\| an empty member catches up \| [\d.]+ s; [1-9]`, out)
-	require.Contains(t, out, "| the snapshot | 1 MiB |\n")
-	require.Contains(t, out, "| elections; failed writes | 0; 0 |\n")
 }
 
 func TestAnElectionOrAFailedWriteFailsTheRun(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // measurement is one line of the benchmark's JSON output. It has either the machine's raw disk and network latencies,
@@ -167,7 +169,7 @@ func ratios(mine, others []measurement, f func(mine, other measurement) float64)
 			}
 		}
 	}
-	return middleOf(rs)
+	return testbed.Median(rs)
 }
 
 func only(all []measurement, f func(measurement) bool) (some []measurement) {
@@ -184,14 +186,5 @@ func median(ms []measurement, f func(measurement) float64) float64 {
 	for _, m := range ms {
 		vs = append(vs, f(m))
 	}
-	return middleOf(vs)
-}
-
-// middleOf returns the median.
-func middleOf(vs []float64) float64 {
-	if len(vs) == 0 {
-		return 0
-	}
-	slices.Sort(vs)
-	return (vs[(len(vs)-1)/2] + vs[len(vs)/2]) / 2
+	return testbed.Median(vs)
 }

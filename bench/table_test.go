@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 func TestTheTableShowsMediansAndTheRatiosOfEachRound(t *testing.T) {
@@ -43,9 +45,9 @@ func TestTheTableShowsMediansAndTheRatiosOfEachRound(t *testing.T) {
 }
 
 func TestMedian(t *testing.T) {
-	require.Zero(t, middleOf(nil))
-	require.Equal(t, 2.0, middleOf([]float64{9, 1, 2}))
-	require.Equal(t, 1.5, middleOf([]float64{2, 1}))
+	require.Zero(t, testbed.Median(nil))
+	require.Equal(t, 2.0, testbed.Median([]float64{9, 1, 2}))
+	require.Equal(t, 1.5, testbed.Median([]float64{2, 1}))
 }
 
 func TestCellsAreReadFromText(t *testing.T) {

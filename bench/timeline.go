@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // timeline collects latencies for each tenth of a second in which writes were completed.
@@ -141,7 +143,7 @@ func (r rounds) row() string {
 		sorted = append(sorted, fmt.Sprintf("%.0f", one/1000))
 	}
 	return fmt.Sprintf("| %s | %.2f | %d | %.0f | %s |\n", r.name, median(r.all, p50)/1000, heldUp,
-		middleOf(each)/1000, strings.Join(sorted, ", "))
+		testbed.Median(each)/1000, strings.Join(sorted, ", "))
 }
 
 // latencies builds the -timeline report of latency over time. The "before" argument may name the JSON file of an

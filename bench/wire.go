@@ -1,15 +1,9 @@
 package main
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"net"
-	"net/url"
-	"time"
 
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/transport/grpctransport"
 )
@@ -33,7 +27,7 @@ func (w wire) listen(addr, id string) (_ transport.Transport, err error) {
 	}
 	var config *tls.Config
 	if w.tls {
-		if config, err = mutualTLS(id); err != nil {
+		if config, err = testbed.MutualTLS(id); err != nil {
 			return nil, err
 		}
 	}
@@ -45,51 +39,4 @@ func (w wire) listen(addr, id string) (_ transport.Transport, err error) {
 		opts = append(opts, grpctransport.WithTLS(config, config))
 	}
 	return grpctransport.Listen(addr, opts...)
-}
-
-// tlsKey is the fixed key of every certificate. The benchmark needs only the cost of TLS, not its protection.
-var tlsKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-
-// certify creates a member's certificate, and the CA certificate that signs it.
-func certify(id string) (leaf, authority *x509.Certificate, err error) {
-	sign := func(c, by *x509.Certificate) (*x509.Certificate, error) {
-		c.NotBefore, c.NotAfter = time.Now().Add(-time.Hour), time.Now().AddDate(1, 0, 0)
-		der, err := x509.CreateCertificate(rand.Reader, c, by, tlsKey.Public(), tlsKey)
-		if err != nil {
-			return nil, err
-		}
-		return x509.ParseCertificate(der)
-	}
-	authority = &x509.Certificate{
-		Subject: pkix.Name{CommonName: benchCluster}, IsCA: true, BasicConstraintsValid: true,
-	}
-	if authority, err = sign(authority, authority); err != nil {
-		return nil, nil, err
-	}
-	leaf, err = sign(&x509.Certificate{
-		Subject: pkix.Name{CommonName: id}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		URIs: []*url.URL{{Scheme: "raft", Host: benchCluster, Path: "/" + id}},
-	}, authority)
-	return leaf, authority, err
-}
-
-func mutualTLS(id string) (*tls.Config, error) {
-	leaf, authority, err := certify(id)
-	if err != nil {
-		return nil, err
-	}
-	roots := x509.NewCertPool()
-	roots.AddCert(authority)
-	return &tls.Config{RootCAs: roots, ClientCAs: roots, Certificates: []tls.Certificate{
-		{Certificate: [][]byte{leaf.Raw}, PrivateKey: tlsKey, Leaf: leaf},
-	}}, nil
-}
-
-// clientTLS returns a TLS configuration that trusts the members' CA, and presents no client certificate.
-func clientTLS() (*tls.Config, error) {
-	config, err := mutualTLS(clientsID)
-	if err != nil {
-		return nil, err
-	}
-	return &tls.Config{RootCAs: config.RootCAs}, nil
 }

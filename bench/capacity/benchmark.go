@@ -11,9 +11,10 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // benchmark is one run. Its dir is a directory of its own.
@@ -111,14 +112,14 @@ func (b *benchmark) printHeader(groups []*group) error {
 		order = "ascending"
 	}
 	text := fmt.Sprintf("%s records of %d bytes, loaded in %s order. Measured %s on %d processors with %s.\n\n",
-		thousands(int64(b.count)), valueBytes, order, time.Now().Format(time.DateOnly), runtime.NumCPU(), runtime.Version())
+		testbed.Thousands(int64(b.count)), valueBytes, order, time.Now().Format(time.DateOnly), runtime.NumCPU(), runtime.Version())
 	for _, g := range groups {
 		text += "- `" + g.name + "`: "
 		switch g.name {
 		case nameDisk:
 			text += fmt.Sprintf("a cache of %d MiB, and ", b.cacheMiB)
 		case nameEtcd:
-			version, err := etcdVersion(b.etcd)
+			version, err := testbed.EtcdVersion(b.etcd)
 			if err != nil {
 				return err
 			}
@@ -130,7 +131,7 @@ func (b *benchmark) printHeader(groups []*group) error {
 			text += fmt.Sprintf("a cap of %d MB for each member, with a `GOMEMLIMIT` of %d MB.\n", b.capMB, g.heapLimit()/megabyte)
 		}
 	}
-	_, err := fmt.Fprint(b.out, text, "\n", tableHeader("system", "phase", "duration", "longest write", "failed writes",
+	_, err := fmt.Fprint(b.out, text, "\n", testbed.TableHeader("system", "phase", "duration", "longest write", "failed writes",
 		"peak private memory", "elections", "on disk", "note"))
 	return err
 }
@@ -138,7 +139,7 @@ func (b *benchmark) printHeader(groups []*group) error {
 // printRow prints the row of a phase, and records an error or an election as a failure of the run.
 func (g *group) printRow(phase string, o *observation, err error) {
 	if errors.Is(err, errNotMeasured) {
-		fmt.Fprint(g.out, tableRow(g.name, phase, "", "", "", "", "", "", err.Error()))
+		fmt.Fprint(g.out, testbed.TableRow(g.name, phase, "", "", "", "", "", "", err.Error()))
 		return
 	}
 	if err != nil {
@@ -153,20 +154,7 @@ func (g *group) printRow(phase string, o *observation, err error) {
 	for _, m := range g.members {
 		disk = max(disk, diskBytes(m.data()))
 	}
-	fmt.Fprint(g.out, tableRow(g.name, phase, fmt.Sprintf("%.2f s", o.took.Seconds()),
-		thousands(time.Duration(o.longestWrite.Load()).Milliseconds())+" ms", thousands(o.failedWrites.Load()),
-		thousands(o.peakBytes.Load()/megabyte)+" MB", strconv.FormatUint(o.elections, 10), thousands(disk/megabyte)+" MB", o.note))
-}
-
-func tableRow(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
-
-func tableHeader(cells ...string) string {
-	return tableRow(cells...) + strings.Repeat("|---", len(cells)) + "|\n"
-}
-
-func thousands(n int64) string {
-	if n < 1000 {
-		return strconv.FormatInt(n, 10)
-	}
-	return fmt.Sprintf("%s,%03d", thousands(n/1000), n%1000)
+	fmt.Fprint(g.out, testbed.TableRow(g.name, phase, fmt.Sprintf("%.2f s", o.took.Seconds()),
+		testbed.Thousands(time.Duration(o.longestWrite.Load()).Milliseconds())+" ms", testbed.Thousands(o.failedWrites.Load()),
+		testbed.Thousands(o.peakBytes.Load()/megabyte)+" MB", strconv.FormatUint(o.elections, 10), testbed.Thousands(disk/megabyte)+" MB", o.note))
 }

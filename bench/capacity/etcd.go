@@ -10,9 +10,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -22,6 +20,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // etcd runs etcd's server, and calls its gRPC API over one connection to each member.
@@ -50,33 +50,18 @@ func newEtcd(g *group, config *tls.Config) (*etcd, error) {
 	return e, nil
 }
 
-func etcdVersion(program string) (string, error) {
-	text, err := exec.Command(program, "--version").Output()
-	if err != nil {
-		return "", fmt.Errorf("%w; name etcd's server with -etcd", err)
-	}
-	line, _, _ := strings.Cut(string(text), "\n")
-	return strings.Replace(line, " Version:", "", 1), nil
-}
-
-// identity returns the flags that the server and the restore have in common.
-func (e *etcd) identity(m *member) []string {
-	var all []string
+func (e *etcd) describe(m *member) testbed.EtcdMember {
+	described := testbed.EtcdMember{ID: m.id, Dir: m.dir, PeerAddr: m.peerAddr, ClientAddr: m.clientAddr}
 	for _, m := range e.g.members {
-		all = append(all, m.id+"=https://"+m.peerAddr)
+		described.Founders = append(described.Founders, m.id+"=https://"+m.peerAddr)
 	}
-	return []string{"--name", m.id, "--data-dir", m.data(), "--initial-cluster", strings.Join(all, ","),
-		"--initial-advertise-peer-urls", "https://" + m.peerAddr}
+	return described
 }
 
 func (e *etcd) command(m *member) []string {
-	cert, key := filepath.Join(m.dir, "tls.crt"), filepath.Join(m.dir, "tls.key")
-	args := append(append([]string{e.g.etcd}, e.identity(m)...), "--log-level", "error",
-		"--listen-peer-urls", "https://"+m.peerAddr, "--listen-client-urls", m.url(), "--advertise-client-urls", m.url(),
+	args := append(append([]string{e.g.etcd}, e.describe(m).ServerFlags()...), "--log-level", "error",
 		// etcd serves gRPC faster if HTTP has a separate port.
 		"--listen-client-http-urls", "https://"+m.spareAddr,
-		"--cert-file", cert, "--key-file", key, "--peer-cert-file", cert, "--peer-key-file", key,
-		"--peer-trusted-ca-file", filepath.Join(m.dir, "ca.crt"), "--peer-client-cert-auth",
 		"--max-txn-ops", strconv.Itoa(maxBatch),
 		"--quota-backend-bytes", strconv.FormatInt(2<<30+4*recordBytes*int64(e.g.records.count), 10))
 	if e.formed {
@@ -172,6 +157,10 @@ func whileUnhealthy(ctx context.Context, change func() error) error {
 	}
 }
 
+func (*etcd) snapshot(context.Context, *member) error {
+	return fmt.Errorf("%w: etcd has no such call", errNotMeasured)
+}
+
 // compare hashes the same revision on all members at once.
 func (e *etcd) compare(ctx context.Context, leader *member) error {
 	now, err := e.kv(leader).Range(ctx, &pb.RangeRequest{Key: []byte{0}})
@@ -219,7 +208,7 @@ func (e *etcd) restore(ctx context.Context, _ *member, file string) error {
 		}
 	}
 	err := together(groupSize, func(i int) error {
-		args := append([]string{"snapshot", "restore", file}, e.identity(e.g.members[i])...)
+		args := append([]string{"snapshot", "restore", file}, e.describe(e.g.members[i]).IdentityFlags()...)
 		if text, err := exec.CommandContext(ctx, e.g.etcdutl, args...).CombinedOutput(); err != nil {
 			return fmt.Errorf("etcdutl: %w: %s", err, text)
 		}

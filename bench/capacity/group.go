@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 const (
@@ -50,6 +52,9 @@ func newGroup(ctx context.Context, b *benchmark, name string) (g *group, err err
 		m := &member{id: id, dir: filepath.Join(b.dir, name, id), log: filepath.Join(b.logs, name+"-"+id+".log"),
 			died: g.cancel}
 		g.members = append(g.members, m)
+		if err := testbed.WriteCertificates(id, m.dir); err != nil {
+			return g, err
+		}
 		for _, addr := range []*string{&m.peerAddr, &m.clientAddr, &m.spareAddr} {
 			if *addr, err = b.freeAddr(); err != nil {
 				return g, err
@@ -65,7 +70,7 @@ func newGroup(ctx context.Context, b *benchmark, name string) (g *group, err err
 			}
 		}
 	}
-	config, err := certify(g.members)
+	config, err := testbed.ClientTLS()
 	if err != nil {
 		return g, err
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // TestMain makes the test's own binary the program of the members.
@@ -49,7 +51,7 @@ func TestTheServiceGoesThroughAllPhases(t *testing.T) {
 
 func TestEtcdGoesThroughAllPhases(t *testing.T) {
 	t.Parallel()
-	if _, err := etcdVersion("etcd"); err != nil {
+	if _, err := testbed.EtcdVersion("etcd"); err != nil {
 		t.Skip(err)
 	}
 	out, err := output(t, "-systems", "etcd", "-etcdutl", filepath.Join(t.TempDir(), "missing"))

@@ -12,14 +12,13 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 	"github.com/jraft-go/jraft/contrib/pebblestate"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/service"
 	"github.com/jraft-go/jraft/typed"
 )
-
-const clusterName = "capacity"
 
 // state is the state of the measured service.
 type state struct{ Values typed.Map[string, []byte] }
@@ -50,7 +49,7 @@ func (s *state) count(struct{}) (int, error) { return s.Values.Len(), nil }
 // runMember runs one member of the service, until it gets a signal.
 func runMember(args []string) error {
 	flags := flag.NewFlagSet(memberCommand, flag.ContinueOnError)
-	config := service.Flags(flags, service.Config{Name: clusterName, Node: node.Options{Bootstrap: node.BootstrapIfEmpty}})
+	config := service.Flags(flags, service.Config{Name: testbed.Cluster, Node: node.Options{Bootstrap: node.BootstrapIfEmpty}})
 	cache := flags.Int64("cache", 0, "keep the state on disk, with a cache of so many `bytes`")
 	profile := flags.Bool("profile", false, "profile the CPU from the start")
 	if err := flags.Parse(args); err != nil {

@@ -4,14 +4,18 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // phase is one row of the table.
@@ -33,6 +37,7 @@ var operations = []phase{
 	{name: "restart after a clean stop", id: "restart", run: restartAfter(syscall.SIGTERM)},
 	{name: "refill", id: "refill", prepare: (*group).emptyFollower, run: (*group).refill},
 	{name: "comparison", id: "comparison", run: (*group).compare},
+	{name: "snapshots under load", id: "snapshots", unit: "puts", run: (*group).snapshotUnderLoad},
 	{name: "backup", id: "backup", unit: "bytes", run: (*group).backup},
 	{name: "restore", id: "restore", run: (*group).restore},
 	{name: "check", id: "check", prepare: (*group).eraseBackup, run: (*group).check},
@@ -78,7 +83,7 @@ func (g *group) load(ctx context.Context, o *observation) error {
 	if err == nil {
 		err = g.awaitReads(ctx)
 	}
-	o.note = thousands(int64(float64(o.done.Load())/time.Since(o.began).Seconds())) + " records/s"
+	o.note = testbed.Thousands(int64(float64(o.done.Load())/time.Since(o.began).Seconds())) + " records/s"
 	return err
 }
 
@@ -127,6 +132,35 @@ func (g *group) compare(ctx context.Context, o *observation) error {
 	return g.system.compare(ctx, g.leader.Load())
 }
 
+// snapshotUnderLoad lets the leader and a follower take a snapshot, and all members compare their states, while the
+// clients put as fast as they can.
+func (g *group) snapshotUnderLoad(ctx context.Context, o *observation) error {
+	var finished atomic.Bool
+	var clients sync.WaitGroup
+	for range g.clients {
+		clients.Go(func() {
+			for !finished.Load() {
+				err := g.system.put(ctx, g.at(g.random()))
+				g.countFailure("snapshots under load", o, err)
+				if err == nil {
+					o.done.Add(1)
+				}
+			}
+		})
+	}
+	err := cmp.Or(g.system.snapshot(ctx, g.leader.Load()), g.system.snapshot(ctx, g.follower()))
+	if err == nil {
+		err = g.system.compare(ctx, g.leader.Load())
+	}
+	finished.Store(true)
+	clients.Wait()
+	o.note = testbed.Thousands(int64(float64(o.done.Load())/time.Since(o.began).Seconds())) + " puts/s"
+	if failed := o.failedWrites.Load(); err == nil && failed > 0 {
+		return fmt.Errorf("%d writes have failed", failed)
+	}
+	return err
+}
+
 func (g *group) backupFile() string { return filepath.Join(g.dir, g.name, "backup") }
 
 func (g *group) backup(ctx context.Context, o *observation) error {
@@ -135,7 +169,7 @@ func (g *group) backup(ctx context.Context, o *observation) error {
 		return err
 	}
 	err = errors.Join(g.system.backup(ctx, g.leader.Load(), syncingWriter{f, &o.done}), f.Sync(), f.Close())
-	o.note = thousands(o.done.Load()/megabyte) + " MB"
+	o.note = testbed.Thousands(o.done.Load()/megabyte) + " MB"
 	return err
 }
 
@@ -157,7 +191,7 @@ func (g *group) eraseBackup(context.Context) error { return erase(g.backupFile()
 
 // check compares the count and a sample of the records of every member with what was loaded.
 func (g *group) check(ctx context.Context, o *observation) error {
-	o.note = "the count, and " + thousands(samples) + " records of each member"
+	o.note = "the count, and " + testbed.Thousands(samples) + " records of each member"
 	for _, m := range g.members {
 		if g.name == nameDisk && diskBytes(filepath.Join(m.data(), "typed-state")) == 0 {
 			return fmt.Errorf("member %s does not keep its state on disk", m.id)

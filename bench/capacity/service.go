@@ -131,6 +131,10 @@ func (*typedService) readmit(context.Context, *member, *member) error { return n
 // noTimeout lifts the limit of an hour that the admin routes have by default.
 const noTimeout = "?timeout=1000h"
 
+func (s *typedService) snapshot(ctx context.Context, m *member) error {
+	return send(ctx, s.direct, http.MethodPost, m.url()+"/raft/snapshot"+noTimeout, nil, io.Discard)
+}
+
 func (s *typedService) compare(ctx context.Context, leader *member) error {
 	type verification struct{ Agreed, Diverged, Disputed, Unchecked []string }
 	v, err := call[verification](ctx, s.direct, http.MethodPost, leader.url()+"/raft/verify"+noTimeout)

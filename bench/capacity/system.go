@@ -26,6 +26,8 @@ type system interface {
 
 	// readmit lets a stopped member return without its data.
 	readmit(ctx context.Context, leader, m *member) error
+	// snapshot makes a member take a snapshot. It may return errNotMeasured.
+	snapshot(ctx context.Context, m *member) error
 	// compare fails unless all members have equal states.
 	compare(ctx context.Context, leader *member) error
 	backup(ctx context.Context, leader *member, w io.Writer) error

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // workload is a kind of request whose rate is measured.
@@ -47,7 +49,7 @@ func (b *benchmark) measureThroughput(groups []*group) string {
 					}}, observations[g])
 				if failures[g] == nil {
 					w.rates[g] = append(w.rates[g], rate)
-					b.logf("%s, round %d of %d: %s %s/s", g.name, round, b.rounds, thousands(int64(rate)), w.name)
+					b.logf("%s, round %d of %d: %s %s/s", g.name, round, b.rounds, testbed.Thousands(int64(rate)), w.name)
 				}
 			}
 		}
@@ -114,25 +116,20 @@ func rateTable(groups []*group, workloads []workload) string {
 		header = append(header, first.name+" / "+g.name)
 	}
 	var table strings.Builder
-	table.WriteString(tableHeader(header...))
+	table.WriteString(testbed.TableHeader(header...))
 	for _, w := range workloads {
 		cells := []string{w.name}
 		for _, g := range groups {
-			cells = append(cells, thousands(int64(median(w.rates[g]))))
+			cells = append(cells, testbed.Thousands(int64(testbed.Median(w.rates[g]))))
 		}
 		for _, g := range groups[1:] {
 			var ratios []float64
 			for round, rate := range w.rates[g] {
 				ratios = append(ratios, w.rates[first][round]/rate)
 			}
-			cells = append(cells, fmt.Sprintf("%.2f", median(ratios)))
+			cells = append(cells, fmt.Sprintf("%.2f", testbed.Median(ratios)))
 		}
-		table.WriteString(tableRow(cells...))
+		table.WriteString(testbed.TableRow(cells...))
 	}
 	return table.String()
-}
-
-func median(values []float64) float64 {
-	sorted := slices.Sorted(slices.Values(values))
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }

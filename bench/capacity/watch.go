@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 const (
@@ -99,7 +101,7 @@ func (g *group) countFailure(phase string, o *observation, err error) {
 func (g *group) reportProgress(p phase, o *observation, elapsed time.Duration) {
 	done := ""
 	if n := o.done.Load(); n > 0 {
-		done = fmt.Sprintf(" %s %s;", thousands(n), p.unit)
+		done = fmt.Sprintf(" %s %s;", testbed.Thousands(n), p.unit)
 	}
 	var memory, disk []int64
 	for _, m := range g.members {
