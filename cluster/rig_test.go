@@ -25,6 +25,7 @@ type tally struct {
 	Sum   int
 	Due   time.Time // this and Rings are for [acting]
 	Rings typed.Log[int]
+	Marks typed.Map[int, bool]
 }
 
 var (

@@ -168,16 +168,17 @@ func serveCommand(
 func (c *Cluster) read(
 	ctx context.Context, n *node.Node, machine bridge.Machine, call *groupCall, o bridge.Read,
 ) (reply []byte, index raft.Index, err error) {
-	// Time out, so that the caller can try another replica if this one is cut off from its group.
-	ctx, cancel := context.WithTimeout(ctx, call.patience)
+	// Time out, so that the caller can try another replica if this one is cut off from its group. That does not limit
+	// the query's method.
+	waiting, cancel := context.WithTimeout(ctx, call.patience)
 	defer cancel()
 	o = c.bounded(o)
 	opts := []node.ReadOption{node.Mode(node.ReadMode(o.Mode)), node.AtLeast(o.AtLeast), node.MaxStale(o.MaxStale)}
-	reply, err = bridge.RunQuery(ctx, n, call.name, opts, func() ([]byte, calltime.Span, error) {
+	reply, err = bridge.RunQuery(waiting, n, call.name, opts, func() ([]byte, calltime.Span, error) {
 		if call.once {
 			index = n.Status().Applied
 		}
-		return machine.Ask(call.name, call.body)
+		return machine.Ask(ctx, call.name, call.body)
 	})
 	return reply, index, err
 }

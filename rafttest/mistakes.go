@@ -26,7 +26,7 @@ func (c *checker) firstMistake() string {
 		c.changesEntries, c.changesResults, c.sharesState, c.savesDifferently, c.dependsOnChance,
 		c.dependsOnClock, c.dependsOnZone, c.beginsWithState, c.dependsOnBatches, c.changesWhileSaving,
 		c.queryWrites, c.losesState, c.keepsState, c.losesAnswers, c.losesIndex, c.dependsOnPast,
-		c.contradictsModel, c.digestsDiffer, c.losesResults, c.commandsSlip,
+		c.contradictsModel, c.digestsDiffer, c.losesResults, c.commandsSlip, c.raceIsolatedMethods,
 	} {
 		if mistake := check(first); mistake != "" {
 			c.found = i

@@ -89,7 +89,7 @@ type method struct {
 // node.Node.Verify, also implement [fsm.Digester]. S may then contain anything but a Map. Restore is called on a new S.
 // If S inherits these methods from an embedded field, they save only that field.
 //
-// New applications should use the option [Atomic]. New panics if S would not survive a snapshot, or if an option is
+// New applications should use the option [Isolated]. New panics if S would not survive a snapshot, or if an option is
 // invalid.
 func New[S any](opts ...Option) *App[S] {
 	a := &App[S]{}

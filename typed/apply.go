@@ -25,13 +25,22 @@ func (m *machine) Apply(e raft.Entry) any {
 func (m *machine) ApplyBatch(b *fsm.Batch) error {
 	m.checkpoints.BoundChanges()
 	defer m.actor.notify()
-	return m.store.Update(func(d *store.Data) error { return m.applyAll(d, b) })
+	m.meter.uses.BeginBatch(len(b.Entries))
+	for from := 0; from < len(b.Entries); {
+		to := from + m.prefetcher.beforeApply(b.Entries[from:])
+		if err := m.store.Update(func(d *store.Data) error { return m.applyAll(d, b, from, to) }); err != nil {
+			return err
+		}
+		from = to
+	}
+	return nil
 }
 
-func (m *machine) applyAll(d *store.Data, b *fsm.Batch) error {
-	m.meter.beginBatch(len(b.Entries))
+// applyAll applies b.Entries[from:to].
+func (m *machine) applyAll(d *store.Data, b *fsm.Batch, from, to int) error {
+	m.meter.beginCommands()
 	changed := false
-	for i := range b.Entries {
+	for i := from; i < to; i++ {
 		e := &b.Entries[i]
 		d.Applied = e.Index
 		if string(e.Data) == bridge.End {
@@ -58,7 +67,7 @@ func (m *machine) applyAll(d *store.Data, b *fsm.Batch) error {
 	if changed {
 		m.comparer.SetChanged(true)
 	}
-	m.inspections.inspectEarly(d.State, len(b.Entries))
+	m.inspections.inspectEarly(d.State, to-from)
 	m.publish(d)
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // Atomic is an option of [New] that makes commands all-or-nothing: if a command returns an error, its changes are
-// rolled back.
+// rolled back. [Isolated] includes it.
 //
 // Atomic also guards against panics. The leader runs each command on trial before it appends it, on exactly the state,
 // index and time with which the command will be applied. If the command panics, the caller gets an error with the outcome

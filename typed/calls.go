@@ -41,11 +41,8 @@ func (m *machine) CountIn(all *bridge.Calls) {
 	}
 }
 
-// beginBatch must precede the commands of a batch.
-func (c *callMeter) beginBatch(commands int) {
-	c.commandBegun = c.now()
-	c.uses.BeginBatch(commands)
-}
+// beginCommands must follow the wait for the lock, and precede the commands.
+func (c *callMeter) beginCommands() { c.commandBegun = c.now() }
 
 // begin records that a method has begun to occupy the state. Pass the result to c.uses.End.
 func (c *callMeter) begin(kind calltime.Kind, m *method, index raft.Index, at time.Duration) (slot int) {

@@ -8,7 +8,7 @@
 //	func (q *Queue) List(f Filter) ([]Job, error)                      { ... }
 //
 //	var (
-//		app     = typed.New[Queue](typed.Atomic()) // a command that fails changes nothing
+//		app     = typed.New[Queue](typed.Isolated()) // a command that fails changes nothing
 //		enqueue = typed.Command(app, "enqueue", (*Queue).Enqueue)
 //		list    = typed.Query(app, "list", (*Queue).List)
 //	)
@@ -24,7 +24,8 @@
 //
 // # Names by task
 //
-//   - Declare the application: [New], with the options [Atomic] and [Errors]; then [Command], [Query] and [TimedQuery].
+//   - Declare the application: [New], with the options [Errors] and [Isolated], which includes [Atomic]; then [Command],
+//     [Query] and [TimedQuery].
 //   - Keep the state: [Map], and [Index] with the options [Unique] and [Where]. Read both by a [Range], which [Equal],
 //     [Prefix] and [Leading] make, or one [Page] at a time. [Rebuild] derives fields that are not stored, and [Codec]
 //     replaces the encoding.

@@ -32,7 +32,7 @@ func (t *Tally) Cast(_ raft.Entry, b Ballot) (int, error) {
 }
 
 func ExampleFallback() {
-	tally := typed.New[Tally](typed.Atomic())
+	tally := typed.New[Tally](typed.Isolated())
 	vote := typed.Command(tally, "vote", (*Tally).Vote)
 	cast := typed.Command(tally, "cast", (*Tally).Cast, typed.Since(2),
 		typed.Fallback(vote,

@@ -45,7 +45,7 @@ func (s *Store) Expire(e raft.Entry) {
 func items(s *Store) *typed.Map[string, Item] { return &s.Items }
 
 var (
-	app       = typed.New[Store](typed.Atomic())
+	app       = typed.New[Store](typed.Isolated())
 	deadlines = typed.Index[time.Time](app, "expiry", items, "Expires", typed.Where("Expires"))
 	_         = typed.Alarm(app, "expire", (*Store).NextExpiry, (*Store).Expire)
 )

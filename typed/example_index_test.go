@@ -26,7 +26,7 @@ type Reading struct {
 func readings(m *Meter) *typed.Map[ReadingKey, Reading] { return &m.Readings }
 
 var (
-	meter    = typed.New[Meter](typed.Atomic())
+	meter    = typed.New[Meter](typed.Isolated())
 	byExpiry = typed.Index[time.Time](meter, "expiry", readings, "Expires", typed.Where("Expires"))
 )
 

@@ -34,7 +34,7 @@ func (t *Tokens) Issue(_ raft.Entry, n NewToken) (secret string, err error) {
 
 // A request that issues an API token can be retried, although each attempt draws a new secret.
 func ExampleKey_randomField() {
-	app := typed.New[Tokens](typed.Atomic())
+	app := typed.New[Tokens](typed.Isolated())
 	issue := typed.Command(app, "issue", (*Tokens).Issue)
 	count := typed.Query(app, "count", func(t *Tokens, _ struct{}) (int, error) { return t.Owners.Len(), nil })
 

@@ -24,10 +24,11 @@ type machine struct {
 	store *store.Store
 	gate  *schema.Gate
 
-	runner    runner
-	queries   queries
-	snapshots snapshots
-	comparer  compare.Comparer
+	runner     runner
+	prefetcher prefetcher
+	queries    queries
+	snapshots  snapshots
+	comparer   compare.Comparer
 	// checkpoints is nil for a state in memory.
 	checkpoints *checkpoint.Writer
 	// storedLife is the group's ID in the checkpoint that the disk had at the start, or 0.
@@ -52,6 +53,7 @@ func newMachine(app *registry) *machine {
 	m.describer = describer{app}
 	m.inspections = inspections{typ: app.state}
 	m.runner = runner{app: app, gate: m.gate, meter: &m.meter, noteAppends: m.actor.noteAppends}
+	m.prefetcher = prefetcher{app: app, gate: m.gate, store: m.store}
 	m.queries = queries{store: m.store, meter: &m.meter, now: m.actor.now}
 	m.snapshots = snapshots{app, m.store, m.gate, &m.comparer, &m.inspections}
 	return m

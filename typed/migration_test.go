@@ -78,7 +78,7 @@ func (p *Prices) Convert(raft.Entry) {
 }
 
 var (
-	prices   = typed.New[Prices](typed.Atomic())
+	prices   = typed.New[Prices](typed.Isolated())
 	setEuros = typed.Command(prices, "set", (*Prices).SetEuros)
 	setCents = typed.Command(prices, "set-cents", (*Prices).SetCents, typed.Since(2),
 		typed.Fallback(setEuros,

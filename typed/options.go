@@ -28,8 +28,8 @@ type options struct {
 	since  uint32
 	limits wire.Limits
 	// codec holds the functions that were passed to [Codec]. It is nil if the application uses the default encoding.
-	codec  *wire.Codec
-	atomic bool
+	codec            *wire.Codec
+	atomic, isolated bool
 
 	replaces []predecessor
 	fallback *fallback

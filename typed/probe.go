@@ -32,7 +32,8 @@ func (m *machine) TypedWatchMaps(f func(field string, key, value any, write bool
 
 // TypedAnswer implements bridge.Probe.
 func (m *machine) TypedAnswer(name string, arg []byte) any {
-	reply, _, err := m.queries.run(m.app.queries[name], arg)
+	// A copy would hide that the query changes the state.
+	reply, _, err := m.queries.runLocked(m.app.queries[name], arg)
 	if err != nil {
 		return errors.New(err.Error())
 	}
@@ -49,6 +50,9 @@ func (m *machine) TypedStateSaver() (fsm.Saver, error) {
 	m.store.Capture(func(d *store.Data) { state, err = m.snapshots.capture(d, pack.OmitZero) })
 	return state.Unchecked(), err
 }
+
+// TypedIsolated implements bridge.Probe.
+func (m *machine) TypedIsolated() bool { return m.app.isolated }
 
 // TypedStaleMaps implements bridge.Probe.
 func (m *machine) TypedStaleMaps() (found []string) {

@@ -23,7 +23,8 @@ type QueryOf[A, R any] struct {
 // Query registers a method that reads the state. If the method needs no argument, use struct{} for A.
 //
 // f runs only on the member that answers the query, so it may use the clock. Queries run concurrently, so f must change
-// nothing. Commands are blocked while f runs. The result may be a part of the state, because the caller gets a copy.
+// nothing. Without the option [Isolated], commands are blocked while f runs. The result may be a part of the state,
+// because the caller gets a copy.
 //
 // The member survives a panic in f. If the query was called on a [*node.Node], the panic propagates to the caller. If
 // it was called on a group of package cluster, the caller gets an error.
@@ -182,7 +183,7 @@ func (r *reader) awaitChange(ctx context.Context, changed <-chan struct{}) error
 
 func (r *reader) read(ctx context.Context, opts []node.ReadOption) ([]byte, error) {
 	return bridge.RunQuery(ctx, r.node, r.query.name, opts, func() ([]byte, calltime.Span, error) {
-		reply, ran, err := r.machine.queries.run(r.query, r.arg)
+		reply, ran, err := r.machine.queries.run(ctx, r.query, r.arg)
 		if err != nil {
 			return nil, ran, querying.fail(r.query, raft.NotAppended, "%w", err)
 		}

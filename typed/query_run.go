@@ -2,6 +2,7 @@ package typed
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/calltime"
@@ -20,36 +21,67 @@ type queries struct {
 }
 
 // run runs a query on the member's present state, and returns the encoded reply and when the method ran.
-func (m *queries) run(q *method, arg []byte) (reply []byte, ran calltime.Span, err error) {
-	var e raft.Entry
-	if q.timed {
-		e.Time = m.now()
+func (m *queries) run(ctx context.Context, q *method, arg []byte) ([]byte, calltime.Span, error) {
+	if !q.app.isolated {
+		return m.runLocked(q, arg)
 	}
-	unreadable := m.store.View(func(v store.View) {
-		if q.timed && e.Time.Before(v.Latest) {
-			e.Time = v.Latest.UTC()
-		}
-		if m.onQuery != nil {
-			m.onQuery(q.name, arg)
-		}
-		reply, ran, err = m.call(q, v, e, arg)
-	})
-	return reply, ran, cmp.Or(unreadable, err)
+	c := m.newCall(q, arg)
+	defer m.count(&c)
+	c.unreadable = m.store.ViewCopy(ctx, func(v store.View) { m.call(&c, v, nil) })
+	return c.reply, c.ran, cmp.Or(c.unreadable, c.undecodable)
 }
 
-// call calls the method of a query, counts the call, and returns when it ran.
-func (m *queries) call(q *method, v store.View, e raft.Entry, arg []byte) (reply []byte, ran calltime.Span, err error) {
-	ran.Begun = m.meter.now()
-	slot := m.meter.uses.BeginQuery(&q.name, ran.Begun)
+// runLocked is like run, but commands wait for the query.
+func (m *queries) runLocked(q *method, arg []byte) ([]byte, calltime.Span, error) {
+	c := m.newCall(q, arg)
+	defer m.count(&c)
+	c.unreadable = m.store.View(func(v store.View) { m.call(&c, v, m.meter.uses) })
+	return c.reply, c.ran, cmp.Or(c.unreadable, c.undecodable)
+}
+
+// queryCall is one call of a query.
+type queryCall struct {
+	query *method
+	arg   []byte
+	// now is zero unless the query is a [TimedQuery].
+	now time.Time
+
+	// reply is nil if the method has panicked.
+	reply []byte
+	ran   calltime.Span
+	// unreadable is the store's error, which voids the reply. undecodable is the argument's error.
+	unreadable, undecodable error
+}
+
+func (m *queries) newCall(q *method, arg []byte) queryCall {
+	c := queryCall{query: q, arg: arg}
+	if q.timed {
+		c.now = m.now()
+	}
+	return c
+}
+
+// call calls the method of a query. It records in uses, unless that is nil, that the query occupies the state.
+func (m *queries) call(c *queryCall, v store.View, uses *calltime.History) {
+	q := c.query
+	if q.timed && c.now.Before(v.Latest) {
+		c.now = v.Latest.UTC()
+	}
+	if m.onQuery != nil {
+		m.onQuery(q.name, c.arg)
+	}
+	c.ran.Begun = m.meter.now()
+	slot := uses.BeginQuery(&q.name, c.ran.Begun)
 	defer func() {
-		ran.Ended = m.meter.now()
-		m.meter.uses.End(slot, ran.Ended)
-		// Count the call only if the query's method has run. A non-nil err means that the argument could not be
-		// decoded. An error of the disk is no panic of the query.
-		if err == nil && m.store.Disk().Err() == nil {
-			m.meter.count(q, ran.Length(), reply)
-		}
+		c.ran.Ended = m.meter.now()
+		uses.End(slot, c.ran.Ended)
 	}()
-	reply, err = q.run(v.State, e, arg, v.LocalTimes)
-	return reply, ran, err
+	c.reply, c.undecodable = q.run(v.State, raft.Entry{Time: c.now}, c.arg, v.LocalTimes)
+}
+
+// count adds a call to the metrics if its method has returned or panicked by itself.
+func (m *queries) count(c *queryCall) {
+	if c.unreadable == nil && c.undecodable == nil {
+		m.meter.count(c.query, c.ran.Length(), c.reply)
+	}
 }

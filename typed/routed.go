@@ -119,12 +119,12 @@ func (m describer) CheckQuery(name string, shape []byte) error {
 }
 
 // Ask implements bridge.Machine.
-func (m *machine) Ask(name string, arg []byte) ([]byte, calltime.Span, error) {
+func (m *machine) Ask(ctx context.Context, name string, arg []byte) ([]byte, calltime.Span, error) {
 	if err := m.CheckQuery(name, nil); err != nil {
 		return nil, calltime.Span{}, err
 	}
-	reply, ran, err := m.queries.run(m.app.queries[name], arg)
-	if err != nil && !errors.Is(err, store.ErrTorn) && !errors.Is(err, bridge.ErrNoGroup) {
+	reply, ran, err := m.queries.run(ctx, m.app.queries[name], arg)
+	if err != nil && !errors.Is(err, store.ErrTorn) && !errors.Is(err, store.ErrInterrupted) && !errors.Is(err, bridge.ErrNoGroup) {
 		err = fmt.Errorf("%w: the program of the replica that was asked can't read the argument of "+
 			"%q: %w", raft.ErrVersion, name, err)
 	}

@@ -107,7 +107,7 @@ func TestSlowMethodIsLogged(t *testing.T) {
 		require.NoError(t, err)
 		_, err = countErrands.Do(t.Context(), n, slow)
 		require.NoError(t, err)
-		log.requireOne(t, "slow query", "name=count", "its own method is slow", "phase.method=300ms", "unlogged=1")
+		log.requireOne(t, "slow query", "name=count", "its own method is slow", "phase.method=300ms", "unlogged=1", "typed.Isolated")
 
 		_, err = countErrands.Do(t.Context(), n, errand{Takes: 200 * time.Millisecond})
 		require.NoError(t, err)

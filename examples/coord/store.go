@@ -65,7 +65,7 @@ var (
 	errRevision = service.Error(http.StatusPreconditionFailed, "the key has another revision")
 	errTTL      = service.Error(http.StatusBadRequest, "need a positive ttl, such as ttl=10s")
 
-	app     = typed.New[Store](typed.Atomic(), typed.Errors(errNoKey, errNoLease, errRevision, errTTL))
+	app     = typed.New[Store](typed.Isolated(), typed.Errors(errNoKey, errNoLease, errRevision, errTTL))
 	write   = typed.Command(app, "write2", (*Store).Write, typed.Since(1), replacesCountedWrite)
 	grant   = typed.Command(app, "grant", (*Store).Grant)
 	renew   = typed.Command(app, "renew", (*Store).Renew)

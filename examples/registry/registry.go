@@ -37,7 +37,7 @@ var (
 	errNoDevice = service.Error(http.StatusNotFound, "there is no such device")
 	errNoSerial = service.Error(http.StatusBadRequest, "a device needs a serial number")
 
-	app      = typed.New[Registry](typed.Atomic(), typed.Errors(errNoDevice, errNoSerial))
+	app      = typed.New[Registry](typed.Isolated(), typed.Errors(errNoDevice, errNoSerial))
 	register = typed.Command(app, "register", (*Registry).Register)
 	change   = typed.Command(app, "change", (*Registry).Change)
 	remove   = typed.Command(app, "remove", (*Registry).Remove)

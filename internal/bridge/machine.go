@@ -74,6 +74,8 @@ type Machine interface {
 	// entry meanwhile, and no query sees those commands. After an error of the disk, Try returns that error. All that run
 	// has found is then void, and the member must fail.
 	Try(o TrialOptions, run func(Trial)) error
+	// WantsUpcoming reports whether the next call of Try would use TrialOptions.Upcoming.
+	WantsUpcoming() bool
 	// BeforeTrial returns cmd without the data that a trial has added to it.
 	BeforeTrial(cmd []byte) []byte
 	// FailedOnTrial reports whether a trial has recorded an error or a panic in cmd.
@@ -88,8 +90,9 @@ type Machine interface {
 	// CheckQuery returns an error that wraps raft.ErrVersion if the query is unknown, or its result lacks a field that
 	// the caller expects. The shape argument describes the expected result type. Older releases leave it empty.
 	CheckQuery(name string, shape []byte) error
-	// Ask runs a query, and returns its encoded reply and when its method ran.
-	Ask(name string, arg []byte) ([]byte, calltime.Span, error)
+	// Ask runs a query, and returns its encoded reply and when its method ran. With typed.Isolated, the query ends when
+	// ctx does.
+	Ask(ctx context.Context, name string, arg []byte) ([]byte, calltime.Span, error)
 	// Poll waits up to a few election timeouts for events of a typed.Feed. It needs no prior read barrier, because it
 	// waits for a lagging replica to catch up.
 	Poll(ctx context.Context, name string, arg []byte) ([]byte, error)

@@ -48,6 +48,8 @@ type Probe interface {
 	// TypedStateSaver is like Snapshot, but omits the idempotency keys, which even failed commands store. Package rafttest
 	// uses it to check that a failed command has changed nothing else.
 	TypedStateSaver() (fsm.Saver, error)
+	// TypedIsolated reports whether the application has the option typed.Isolated.
+	TypedIsolated() bool
 	// TypedStaleMaps returns a message for each unstored typed.Map that differs from the result of typed.Rebuild.
 	TypedStaleMaps() (found []string)
 	// TypedRefuseDuplicate returns the data that a leader would append in place of e.Data, if the command in e would leave

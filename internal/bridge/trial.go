@@ -1,6 +1,10 @@
 package bridge
 
-import "github.com/jraft-go/jraft/raft"
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
 
 // Trial runs commands on the state, each after the previous ones. See Machine.Try.
 type Trial interface {
@@ -20,4 +24,8 @@ type TrialOptions struct {
 	Estimate bool
 	// LoggedBy, if it is set, is the member that logs and counts a panic of the command in another trial.
 	LoggedBy raft.PeerID
+	// Upcoming may hold the commands that will be tried, with their likely indexes and times, so that their reads can overlap.
+	// Reading ahead takes about Budget at most, unless that is 0.
+	Upcoming []raft.Entry
+	Budget   time.Duration
 }

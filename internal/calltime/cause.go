@@ -2,6 +2,7 @@ package calltime
 
 import (
 	"cmp"
+	"strings"
 	"time"
 )
 
@@ -24,6 +25,25 @@ type explanation struct {
 	// heldBy names what has occupied the state or the disk during most of the call's longest phase, if anything has.
 	heldBy  string
 	heldFor time.Duration
+}
+
+// Hint returns advice about a user of the state, such as "query list", or "" if there is none.
+func Hint(user string) string {
+	if strings.HasPrefix(user, string(ByQuery)+" ") {
+		return "with the option typed.Isolated, a query holds up no command"
+	}
+	return ""
+}
+
+// hint returns advice about the user that has held up a call. If a query was slow by itself and has occupied the state, the
+// advice is about that query, because the commands that it has held up may be logged on other members.
+func (e explanation) hint(c *Call, state []Use) string {
+	for _, u := range state {
+		if c.IsQuery && e.cause == causeMethod && u.Kind == ByQuery && u.Name == c.Name {
+			return Hint(u.user())
+		}
+	}
+	return Hint(e.heldBy)
 }
 
 // explain finds the cause of the longest phase of a call.

@@ -87,7 +87,7 @@ func (r *Reporter) Report(ctx context.Context, c *Call, m Member, err error) {
 		about.culprit = c.Name
 	}
 	if unlogged, ok := r.admit(about, c.Ended); ok {
-		log(ctx, m.Log, c, e, err, unlogged)
+		log(ctx, m.Log, c, e, e.hint(c, state), err, unlogged)
 	}
 }
 
@@ -107,7 +107,7 @@ func (r *Reporter) admit(about subject, now time.Duration) (unlogged int, ok boo
 	return unlogged, true
 }
 
-func log(ctx context.Context, to *slog.Logger, c *Call, e explanation, err error, unlogged int) {
+func log(ctx context.Context, to *slog.Logger, c *Call, e explanation, hint string, err error, unlogged int) {
 	round := func(d time.Duration) time.Duration { return d.Round(100 * time.Microsecond) }
 	var line, times []slog.Attr
 	add := func(known bool, a ...slog.Attr) {
@@ -127,6 +127,7 @@ func log(ctx context.Context, to *slog.Logger, c *Call, e explanation, err error
 	// Leave out the error's text, which may quote the call's argument.
 	add(err != nil, slog.Bool("failed", true))
 	add(unlogged > 0, slog.Int("unlogged", unlogged))
+	add(hint != "", slog.String("hint", hint))
 	message := "raft: slow command"
 	if c.IsQuery {
 		message = "raft: slow query"

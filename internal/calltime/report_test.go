@@ -83,7 +83,9 @@ func TestLineNamesWhatHeldTheState(t *testing.T) {
 	} {
 		var state History
 		c.record(&state)
-		require.Contains(t, lineOf(t, new(Reporter), command(), &state), c.want)
+		line := lineOf(t, new(Reporter), command(), &state)
+		require.Contains(t, line, c.want)
+		require.Equal(t, strings.Contains(line, `held_by="query`), strings.Contains(line, "typed.Isolated"))
 	}
 }
 

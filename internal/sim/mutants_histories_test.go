@@ -338,7 +338,7 @@ var historyMutants = []mutant{
 	{"atomic: the commands of a trial get the same index", "internal/member/apply/command_trial.go", [][2]string{
 		{"after.Index++", "_ = after"}}},
 	{"atomic: a trial has the time of the previous entry", "internal/member/apply/command_trial.go", [][2]string{
-		{"Time: t.Time, ", ""}}},
+		{"Kind: c.Kind, Time: t.Time, ", "Kind: c.Kind, "}}},
 	{"atomic: a command of a session gets no trial", "internal/member/apply/command_trial.go", [][2]string{
 		{"\t\tif runs {\n\t\t\thead", "if runs && !inSession { head"}}},
 

@@ -40,6 +40,9 @@ var mayPanic = allowance{
 	"typed/log.go:Log.Append":           "it says so; the command must not go on without its event",
 	"typed/internal/pack/table.go:must": "Map.Set says so; the command must not go on",
 
+	"typed/internal/store/copies.go:query.Access":         "a Map has no error result; Store.ViewCopy recovers it",
+	"typed/internal/store/prefetch.go:prefetchRun.Access": "ends a run on a throwaway copy, and is recovered",
+
 	"typed/index.go:Index":                         "a mistake in the program, found when it starts",
 	"typed/internal/pack/index.go:Index.checkSize": "only in a trial, which then refuses the command",
 	"typed/internal/pack/key.go:keyTypeOf":         "only for a Map outside a state, which New has not checked",
@@ -58,6 +61,8 @@ var mayPanic = allowance{
 var maySleep = allowance{
 	"cluster/internal/rpc/endpoint.go:Endpoint.linger": "briefly, and only while this endpoint or its peer closes",
 	"cluster/route_serve.go:Cluster.awaitCommands":     "briefly, and only in Stop",
+
+	"test/internal/history/storage_program.go:takeInventory": "in virtual time",
 
 	"rafttest/chaos.go:Group.Chaos":      "in virtual time",
 	"rafttest/group.go:Group.wait":       "in virtual time",

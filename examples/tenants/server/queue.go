@@ -27,7 +27,7 @@ var (
 	errEmpty = service.Error(http.StatusNotFound, "no job is waiting")
 	errNoJob = service.Error(http.StatusNotFound, "there is no such job")
 
-	app     = typed.New[Queue](typed.Atomic(), typed.Errors(errEmpty, errNoJob))
+	app     = typed.New[Queue](typed.Isolated(), typed.Errors(errEmpty, errNoJob))
 	enqueue = typed.Command(app, "enqueue", (*Queue).Enqueue)
 	claim   = typed.Command(app, "claim", (*Queue).Claim)
 	ack     = typed.Command(app, "ack", (*Queue).Ack)

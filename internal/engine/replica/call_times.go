@@ -150,8 +150,12 @@ func (l *loop) checkMethods(now time.Duration) {
 	}
 	l.methodCheckAt = now + time.Second
 	if user, age := l.replica.stateUses.OldestMethod(now); age >= stuckMethod {
+		hint := "raftctl debug saves the stacks of all goroutines"
+		if more := calltime.Hint(user); more != "" {
+			hint += "; " + more
+		}
 		l.replica.log.Warn("raft: slow method has not returned, and blocks all commands", "held_by", user,
-			"held_for", age.Round(time.Millisecond), "hint", "raftctl debug saves the stacks of all goroutines")
+			"held_for", age.Round(time.Millisecond), "hint", hint)
 		l.methodCheckAt = now + stuckLogPause
 	}
 }

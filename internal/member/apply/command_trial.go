@@ -26,6 +26,9 @@ func (a *Applier) TryCommands(t *message.Trial, o bridge.TrialOptions) message.T
 		return tried
 	}
 	run := commandTrial{Applier: a, latest: a.time}
+	if len(t.Commands) > 1 && a.typed.WantsUpcoming() {
+		o.Upcoming, o.Budget = upcoming(t, after), t.Budget
+	}
 	a.sessions.begin()
 	defer a.sessions.rollBack()
 	err := a.typed.Try(o, func(m bridge.Trial) {
@@ -48,6 +51,20 @@ func (a *Applier) TryCommands(t *message.Trial, o bridge.TrialOptions) message.T
 		return message.Tried{After: t.After}
 	}
 	return tried
+}
+
+// upcoming returns the entries that the state machine gets if all commands of t pass their trial.
+func upcoming(t *message.Trial, after raft.LogID) []raft.Entry {
+	entries := make([]raft.Entry, len(t.Commands))
+	for i, c := range t.Commands {
+		entries[i] = raft.Entry{Term: after.Term, Index: after.Index + raft.Index(i+1), Kind: raft.EntryCommand, Time: t.Time, Data: c.Data}
+		if c.Kind == raft.EntrySession {
+			// The leader has checked that the entry can be decoded.
+			session, _ := message.DecodeSession(c.Data)
+			entries[i].Data = session.Command
+		}
+	}
+	return entries
 }
 
 func (a *Applier) elapsed() time.Duration {

@@ -38,6 +38,8 @@ type Store struct {
 	torn bool
 	// closed is true once the disk is closed, so that no query may read the Maps. Setting it requires mu.
 	closed atomic.Bool
+
+	copies copies
 }
 
 // View is the part of the [Data] that queries, alarms and feeds read.
@@ -114,7 +116,10 @@ func (s *Store) View(f func(View)) error {
 }
 
 // lock takes the write lock. Every writer calls it.
-func (s *Store) lock() { s.mu.Lock() }
+func (s *Store) lock() {
+	s.mu.Lock()
+	s.copies.outdate()
+}
 
 // Update calls apply with the write lock held, and with writable Maps. If apply fails or panics, View fails from then
 // on. An error of the disk takes precedence over that of apply.
@@ -201,7 +206,7 @@ func (s *Store) Disk() *btree.Disk { return s.disk }
 // IsFull reports whether the disk waits for room. It takes no lock.
 func (s *Store) IsFull() bool { return s.disk != nil && !s.closed.Load() && s.disk.IsFull() }
 
-// Close waits for the running calls of View, and closes the disk, if there is one that is still open.
+// Close waits for the running calls of View, but not of ViewCopy, and closes the disk, if there is one that is still open.
 func (s *Store) Close() error {
 	if s.disk == nil {
 		return nil

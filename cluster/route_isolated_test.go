@@ -1,0 +1,71 @@
+package cluster
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed"
+)
+
+func TestIsolatedQueriesOfAGroup(t *testing.T) {
+	slow.Test(t)
+	var begun, running atomic.Int64
+	app := typed.New[tally](typed.Isolated())
+	mark := typed.Command(app, "mark", func(s *tally, _ raft.Entry, n int) (int, error) {
+		s.Marks.Set(n, true)
+		return s.Marks.Len(), nil
+	})
+	report := typed.Query(app, "report", func(s *tally, seconds int) (marks int, _ error) {
+		begun.Add(1)
+		running.Add(1)
+		defer running.Add(-1)
+		for range seconds {
+			time.Sleep(time.Second)
+			marks = s.Marks.Len()
+		}
+		return marks, nil
+	})
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, 0)
+		r.startWithAcme(app)
+		require.NoError(t, operated{r.up["n1"]}.Pause(r.minute(), true))
+		r.start("n4")
+		r.eventually("a process without a replica has joined", func() bool { return len(r.state("n4").Processes()) == 4 })
+		_, err := mark.Do(r.minute(), r.up["n1"].Group("acme"), 1)
+		require.NoError(t, err)
+
+		for _, c := range r.up {
+			_, err := report.Do(r.within(2500*time.Millisecond), c.Group("acme"), 3600)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.NotErrorIs(t, err, raft.ErrVersion)
+			r.eventually("the query of a caller who has left ends", func() bool { return running.Load() == 0 })
+		}
+
+		begun.Store(0)
+		results := make(chan int, len(r.up))
+		for _, c := range r.up {
+			go func() {
+				marks, err := report.Do(t.Context(), c.Group("acme"), 60)
+				assert.NoError(t, err)
+				results <- marks
+			}()
+		}
+		r.eventually("all queries run", func() bool { return running.Load() == 4 })
+		_, err = mark.Do(r.minute(), r.up["n1"].Group("acme"), 2)
+		require.NoError(t, err)
+		require.NoError(t, r.up["n1"].Delete(r.minute(), "acme"))
+		require.EqualValues(t, 4, running.Load())
+		for range r.up {
+			require.Equal(t, 1, <-results)
+		}
+		require.EqualValues(t, 4, begun.Load(), "a replica's patience with its group is no limit on a query")
+	})
+}
