@@ -108,6 +108,12 @@ var caught = map[string]catch{
 	"atomic: a trial has the time of the previous entry": {"cluster", "no request stops a member", 1},
 	"atomic: a command of a session gets no trial":       {"cluster", "no request stops a member", 1},
 
+	"isolated: a command changes pinned nodes":      {"storage", "states agree", 1},
+	"isolated: a query reads later checkpoints":     {"storage", "states agree", 1},
+	"isolated: a query gets an outdated copy":       {"storage", "nothing is lost", 1},
+	"isolated: a query that recovers hides its end": {"storage", "answers are true", 1},
+	"isolated: fetched values outlast a checkpoint": {"storage", "answers are true", 1},
+
 	"disk: a checkpoint is not synced":                   {"storage", "nothing is lost", 1},
 	"disk: a checkpoint has an earlier index":            {"storage", "orders run once", 1},
 	"disk: a checkpoint lacks the keys":                  {"storage", "nothing is lost", 1},
@@ -360,6 +366,17 @@ var historyMutants = []mutant{
 		{"if u.Kind == ByTrial {", "if u.runsCommand() {"}}},
 	{"overload: a trial that hangs passes the probe", "admin/status.go", [][2]string{
 		{" || f.Kind == verdicts.Hung", ""}}},
+
+	{"isolated: a command changes pinned nodes", "typed/internal/btree/btree.go", [][2]string{
+		{"max(t.frozenBelow, t.pinnedBelow())", "t.frozenBelow"}}},
+	{"isolated: a query reads later checkpoints", "typed/internal/btree/checkpoint.go", [][2]string{
+		{"p.keepView()", "_ = p"}}},
+	{"isolated: a query gets an outdated copy", "typed/internal/store/store.go", [][2]string{
+		{"s.copies.outdate()", ""}}},
+	{"isolated: a query that recovers hides its end", "typed/internal/store/copies.go", [][2]string{
+		{"\t\t\t_ = recover()", "if recover() == nil { err = nil }"}}},
+	{"isolated: fetched values outlast a checkpoint", "typed/internal/btree/checkpoint.go", [][2]string{
+		{"c.disk.fetched.Store(nil)", ""}}},
 
 	{"disk: a checkpoint is not synced", "typed/internal/btree/checkpoint.go", [][2]string{
 		{"d.check(d.store.Sync())", ""}}},

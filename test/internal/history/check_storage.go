@@ -201,15 +201,38 @@ func (r *storageRun) checkIsNoAnswer(what string, err error) {
 
 // survey reads the whole state of a member, and compares it with the model. It reports whether the member has answered.
 func (r *storageRun) survey(m *shopMember, mode node.ReadMode, recovers bool) bool {
+	return r.surveyWithin(2*time.Second, m, mode, Stocktaking{Recovers: recovers})
+}
+
+// keepReporting runs long queries on the members that have typed.Isolated, until ctx ends. Some callers leave early.
+func (r *storageRun) keepReporting(ctx context.Context, d dice) {
+	for ; ctx.Err() == nil && len(r.Failures) == 0; r.pause(d.upTo(time.Second)) {
+		m, before := pick(d, r.full()), r.answers
+		how := Stocktaking{Recovers: d.oneIn(2), Pause: d.upTo(2 * time.Second)}
+		if !m.edition.isolated || !r.surveyWithin(d.upTo(15*time.Second), m, node.ReadIndex, how) {
+			continue
+		}
+		if r.tip != before.tip {
+			r.Counts[reportBesideOrders]++
+		}
+		if r.restores != before.restores {
+			r.Counts[reportBesideRestore]++
+		}
+	}
+}
+
+const reportBesideOrders, reportBesideRestore = "a long query beside orders", "a long query beside a restore"
+
+func (r *storageRun) surveyWithin(timeout time.Duration, m *shopMember, mode node.ReadMode, how Stocktaking) bool {
 	n, query, indexed, before := m.node, m.release.inventory, m.edition.indexed, r.answers
 	if n == nil || m.isWitness() {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	var got Inventory
 	var err error
-	r.unlocked(func() { got, err = query.Do(ctx, n, recovers, node.Mode(mode)) })
+	r.unlocked(func() { got, err = query.Do(ctx, n, how, node.Mode(mode)) })
 	what := fmt.Sprint("a query on ", m.ID)
 	if err != nil {
 		r.checkIsNoAnswer(what, err)
@@ -224,6 +247,8 @@ func (r *storageRun) survey(m *shopMember, mode node.ReadMode, recovers bool) bo
 		r.failf(statesAgree, "at %v, %s has the Maps\n%q, and the model\n%q", s, m.ID, got.Maps, s.tables().describe())
 	case indexed && !slices.Equal(got.Indexes, s.indexes()):
 		r.failf(statesAgree, "at %v, %s has the indexes\n%q, and the model\n%q", s, m.ID, got.Indexes, s.indexes())
+	case got.Tally != s.depth || !strings.HasPrefix(string(got.End), fmt.Sprint(s.depth, "-")):
+		r.failf(statesAgree, "at %v, %s has the tally %d, and events up to %s", s, m.ID, got.Tally, got.End)
 	case mode == node.Stale && r.restores == 0:
 		r.noteCommitted(what, s, s)
 	case mode != node.Stale && !before.restoring && before.restores == r.restores:

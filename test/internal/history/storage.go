@@ -66,7 +66,7 @@ func StorageEvents() (names []string) {
 	for _, s := range sites {
 		names = append(names, s.name)
 	}
-	return names
+	return append(names, reportBesideOrders, reportBesideRestore)
 }
 
 // PlayStorage plays a history of one group, whose members keep their Maps in memory or on disk. Such a member can't run
@@ -84,6 +84,9 @@ func PlayStorage(seed uint64, dir string, logger *slog.Logger, only ...string) R
 	calling, stopCalling := context.WithCancel(context.Background())
 	for client := range uint64(3) {
 		r.spawn(func() { r.keepCalling(calling, newDice(seed, 1<<32+client)) })
+	}
+	for client := range uint64(2) {
+		r.spawn(func() { r.keepReporting(calling, newDice(seed, 1<<31+client)) })
 	}
 	choices := filter(storageOperations, func(o storageOperation) bool { return len(only) == 0 || slices.Contains(only, o.name) })
 	for i := uint64(0); i < 10 && len(choices) > 0 && len(r.Failures) == 0; i++ {
@@ -111,7 +114,7 @@ func (r *storageRun) setUp(seed uint64, d dice) {
 	r.policy = node.SnapshotPolicy{Entries: pick(d, []int{16, 64, 512}), TrailingEntries: 2, Keep: 1 + d.IntN(2)}
 	priorities := pick(d, [][]int{{0}, {0, 0, raft.Witness}, {0, 0, 0}, {0, 0, 0}, {0, 0, 0}})
 	r.atomic = !d.oneIn(5)
-	first := edition{atomic: r.atomic, indexed: !d.oneIn(3)}
+	first := edition{atomic: r.atomic, indexed: !d.oneIn(3), isolated: r.atomic && !d.oneIn(3)}
 	for i, priority := range priorities {
 		id, stream := fmt.Sprint("n", i+1), uint64(2+i)<<32
 		m := &shopMember{Peer: raft.Peer{ID: raft.PeerID(id), Addr: id + ":1", Priority: priority}, edition: first,
@@ -329,10 +332,10 @@ func (r *storageRun) isolate(d dice) bool {
 	return len(r.members) > 1
 }
 
-// changeRelease gives one member, or all in turn, a release that adds or drops the indexes. If it gets to all, the
-// release may also add or drop a field.
+// changeRelease gives one member, or all in turn, a release that adds or drops the indexes and typed.Isolated. If it
+// gets to all, the release may also add or drop a field.
 func (r *storageRun) changeRelease(d dice) bool {
-	members, next := r.full(), edition{atomic: r.atomic, indexed: d.oneIn(2), wide: d.oneIn(2)}
+	members, next := r.full(), edition{atomic: r.atomic, indexed: d.oneIn(2), wide: d.oneIn(2), isolated: r.atomic && !d.oneIn(3)}
 	if m := pick(d, members); d.oneIn(2) {
 		members, next.wide = []*shopMember{m}, m.edition.wide
 	}

@@ -44,7 +44,7 @@ type shopMember struct {
 func (m *shopMember) isWitness() bool { return m.Priority == raft.Witness }
 
 func (m *shopMember) replaceStore(d dice) {
-	m.store = &kvtest.Disk{Before: m.faults.before, ChangeBytes: pick(d, []int{1 << 10, 8 << 10, 64 << 10})}
+	m.store = &kvtest.Disk{Before: m.faults.before, ChangeBytes: pick(d, []int{1 << 10, 8 << 10, 64 << 10}), Slow: d.oneIn(2)}
 }
 
 // site is a place in the library that uses the store. It is recognized by the name of a function on the stack.
@@ -67,8 +67,10 @@ var (
 	writeInCheck      = site{"a write error in the check of a backup", "loader.CheckBackup", true}
 	writeInIndex      = site{"a write error in a new index", "(*Disk).buildIndex", true}
 
+	readInPrefetch = site{"a read error in a prefetch", "(*Prefetch).runInTurn", false}
+
 	sites = []site{readInCommand, readInTrial, readInQuery, readInAlarm, readInSnapshot, readInDigest, readInRestore,
-		readInStart, writeInCheckpoint, writeInRestore, writeInCheck, writeInIndex}
+		readInStart, writeInCheckpoint, writeInRestore, writeInCheck, writeInIndex, readInPrefetch}
 )
 
 // isOnStack reports whether the name of a calling function contains one of the given texts.

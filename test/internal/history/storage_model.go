@@ -47,6 +47,10 @@ func newModel() *model {
 
 // noteRun returns the id of the step that follows from running an order after the given step.
 func (m *model) noteRun(after uint64, e raft.Entry, o Order) uint64 {
+	if isOnStack(readInPrefetch.function) {
+		// Nobody may ever see the result of this run, so return the id of no step.
+		return 1
+	}
 	id := after
 	for _, n := range []uint64{uint64(o.ID), uint64(e.Index), uint64(e.Time.UnixNano())} {
 		id = checkers.Mix(id + n + 1)

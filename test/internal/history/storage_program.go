@@ -25,6 +25,8 @@ type Shop[V any] struct {
 	Timers typed.Map[int, int]
 	// Steps has an event for each step.
 	Steps typed.Log[uint64]
+	// Tally counts the steps by the kind of their order.
+	Tally map[orderKind]int `codec:",small"`
 }
 
 // CanaryShop is the state of a careless release, whose old commands set a new field.
@@ -53,15 +55,22 @@ type storedArticle[V any] interface {
 }
 
 // edition selects a release.
-type edition struct{ atomic, indexed, wide, canary bool }
+type edition struct{ atomic, isolated, indexed, wide, canary bool }
 
 // shopRelease is one release of the application.
 type shopRelease struct {
 	newMachine func() fsm.StateMachine
 	version    uint32
 	order      *typed.CommandOf[Order, Receipt]
-	// inventory takes true if the query is to recover any panic.
-	inventory *typed.QueryOf[bool, Inventory]
+	inventory  *typed.QueryOf[Stocktaking, Inventory]
+}
+
+// Stocktaking is the argument of the query for an [Inventory].
+type Stocktaking struct {
+	// Recovers makes the query recover any panic.
+	Recovers bool
+	// Pause is how long the query waits, at several points. It must be 0 without typed.Isolated.
+	Pause time.Duration
 }
 
 // Receipt is the result of an [Order].
@@ -76,6 +85,9 @@ type Inventory struct {
 	Step uint64
 	// Maps describes the entries of each Map, and Indexes those that each index yields, if the release has any.
 	Maps, Indexes []string
+	// Tally is the sum of Shop.Tally, and End is the end of Shop.Steps. Both count the steps.
+	Tally int
+	End   typed.Cursor
 }
 
 // These are the only ways in which an order may fail, apart from typed.ErrDuplicate.
@@ -104,6 +116,9 @@ func declareShop[S any, V storedArticle[V]](
 	if e.atomic {
 		opts, unique = append(opts, typed.Atomic()), []typed.Option{typed.Unique()}
 	}
+	if e.isolated {
+		opts = append(opts, typed.Isolated())
+	}
 	app := typed.New[S](opts...)
 	r := shopRelease{newMachine: app.NewMachine}
 	r.order = typed.Command(app, "order", func(s *S, e raft.Entry, o Order) (_ Receipt, err error) {
@@ -127,20 +142,35 @@ func declareShop[S any, V storedArticle[V]](
 		indexes = append(indexes, typed.Index[int](app, "serial", stock, "Serial", unique...),
 			typed.Index[int](app, "shelf", stock, "Shelf"))
 	}
-	r.inventory = typed.Query(app, "inventory", func(s *S, recovers bool) (_ Inventory, err error) {
-		defer recoverIf(recovers, &err)
-		all := Inventory{Step: shop(s).Step, Maps: tablesOf(shop(s)).describe()}
-		for _, index := range indexes {
-			var keys []string
-			for key, a := range index.Range(s, typed.Range[int]{}) {
-				keys = append(keys, fmt.Sprint(key, a.narrow()))
-			}
-			all.Indexes = append(all.Indexes, fmt.Sprint(keys))
-		}
-		return all, nil
+	r.inventory = typed.Query(app, "inventory", func(s *S, how Stocktaking) (_ Inventory, err error) {
+		defer recoverIf(how.Recovers, &err)
+		return takeInventory(s, shop(s), indexes, how.Pause), nil
 	})
 	r.version = app.Version()
 	return r
+}
+
+// takeInventory pauses after it has read the step, and inside each loop over an index.
+func takeInventory[S any, V storedArticle[V]](
+	state *S, s *Shop[V], indexes []*typed.IndexOf[int, S, string, V], pause time.Duration,
+) Inventory {
+	all := Inventory{Step: s.Step}
+	time.Sleep(pause)
+	for _, index := range indexes {
+		var keys []string
+		for key, a := range index.Range(state, typed.Range[int]{}) {
+			keys = append(keys, fmt.Sprint(key, a.narrow()))
+			if len(keys) == 3 {
+				time.Sleep(pause)
+			}
+		}
+		all.Indexes = append(all.Indexes, fmt.Sprint(keys))
+	}
+	all.Maps, all.End = tablesOf(s).describe(), s.Steps.End()
+	for _, count := range s.Tally {
+		all.Tally += count
+	}
+	return all
 }
 
 // recoverIf turns any panic into an error, as a careless program might.
@@ -153,6 +183,7 @@ func recoverIf(recovers bool, err *error) {
 func runOrder[V storedArticle[V]](s *Shop[V], m *model, e raft.Entry, o Order) (Receipt, error) {
 	before := s.Step
 	s.Step = m.noteRun(before, e, o)
+	s.Tally[o.Kind]++
 	s.Steps.SetLimit(2 << 10)
 	s.Steps.Append(e, "", s.Step)
 	seen := o.run(tablesOf(s), e.Time)
