@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"strconv"
@@ -104,6 +105,12 @@ func (e *etcd) read(ctx context.Context, m *member, key string) ([]byte, error) 
 
 func (e *etcd) count(ctx context.Context, m *member) (int, error) {
 	r, err := e.kv(m).Range(ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true})
+	return int(r.GetCount()), err
+}
+
+// report has a filter that no record passes. etcd applies it after reading the whole range, and so sends no values.
+func (e *etcd) report(ctx context.Context, m *member) (int, error) {
+	r, err := e.kv(m).Range(ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, MinModRevision: math.MaxInt64})
 	return int(r.GetCount()), err
 }
 

@@ -46,6 +46,7 @@ func TestTheServiceGoesThroughAllPhases(t *testing.T) {
 			require.FileExists(t, filepath.Join(profiles, system+"-"+p.id+"-n3.heap"))
 		}
 	}
+	require.Regexp(t, `\| records that those reports read( \| [1-9][\d,]*){2} \|`, out)
 	require.Regexp(t, `\| gets( \| [1-9][\d,]*){2} \| [\d.]+ \|\n`, out)
 }
 

@@ -11,6 +11,7 @@ import (
 	"runtime/pprof"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/jraft-go/jraft/bench/internal/testbed"
 	"github.com/jraft-go/jraft/contrib/pebblestate"
@@ -46,6 +47,16 @@ func (s *state) get(key string) ([]byte, error) {
 
 func (s *state) count(struct{}) (int, error) { return s.Values.Len(), nil }
 
+// report reads every record, and counts those that have a whole value.
+func (s *state) report(struct{}) (records int, _ error) {
+	for _, value := range s.Values.All() {
+		if len(value) == valueBytes {
+			records++
+		}
+	}
+	return records, nil
+}
+
 // runMember runs one member of the service, until it gets a signal.
 func runMember(args []string) error {
 	flags := flag.NewFlagSet(memberCommand, flag.ContinueOnError)
@@ -65,9 +76,10 @@ func runMember(args []string) error {
 		}
 	}
 
-	app := typed.New[state](typed.Atomic())
+	app := typed.New[state](typed.Isolated())
 	put, load := typed.Command(app, "put", (*state).put), typed.Command(app, "load", (*state).load)
 	get, count := typed.Query(app, "get", (*state).get, typed.Errors(errNoKey)), typed.Query(app, "count", (*state).count)
+	report := typed.Query(app, "report", (*state).report)
 	return service.Run(context.Background(), config, app, func(n *node.Node, mux *http.ServeMux) {
 		mux.HandleFunc("PUT /kv/{key}", func(w http.ResponseWriter, r *http.Request) {
 			var at raft.Index
@@ -91,6 +103,12 @@ func runMember(args []string) error {
 		})
 		mux.HandleFunc("GET /count", func(w http.ResponseWriter, r *http.Request) {
 			records, err := count.Do(r.Context(), n, struct{}{})
+			service.Reply(w, records, err)
+		})
+		mux.HandleFunc("GET /report", func(w http.ResponseWriter, r *http.Request) {
+			// A report over many millions of records takes longer than the service's timeout.
+			_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
+			records, err := report.Do(context.WithoutCancel(r.Context()), n, struct{}{})
 			service.Reply(w, records, err)
 		})
 		mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) {

@@ -117,6 +117,10 @@ func (s *typedService) count(ctx context.Context, m *member) (int, error) {
 	return call[int](ctx, s.direct, http.MethodGet, m.url()+"/count")
 }
 
+func (s *typedService) report(ctx context.Context, m *member) (int, error) {
+	return call[int](ctx, s.direct, http.MethodGet, m.url()+"/report")
+}
+
 func (s *typedService) put(ctx context.Context, r record) error {
 	return send(ctx, s.retrying, http.MethodPut, "/kv/"+r.Key, bytes.NewReader(r.Value), io.Discard)
 }

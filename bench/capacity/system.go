@@ -19,6 +19,8 @@ type system interface {
 	// read returns nil for a missing key.
 	read(ctx context.Context, m *member, key string) ([]byte, error)
 	count(ctx context.Context, m *member) (int, error)
+	// report is like count, but makes the member read every value.
+	report(ctx context.Context, m *member) (int, error)
 
 	// put and get choose a member as the system's usual client does. A missing key is an error.
 	put(ctx context.Context, r record) error

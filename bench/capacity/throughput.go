@@ -3,11 +3,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +20,8 @@ import (
 type workload struct {
 	name    string
 	request func(g *group, ctx context.Context) error
+	// reported is nil unless reports run beside the requests. It gets the rates of those reports.
+	reported *workload
 	// rates has the requests per second of each group, in each round.
 	rates map[*group][]float64
 }
@@ -25,9 +29,13 @@ type workload struct {
 // measureThroughput measures puts and gets in one group right after the other, so that a disturbance affects all alike.
 // It prints a row for each group, and returns the table of the rates.
 func (b *benchmark) measureThroughput(groups []*group) string {
+	put := func(g *group, ctx context.Context) error { return g.system.put(ctx, g.at(g.random())) }
+	get := func(g *group, ctx context.Context) error { return g.system.get(ctx, g.key(g.random())) }
+	reported := workload{name: "records that those reports read", rates: map[*group][]float64{}}
 	workloads := []workload{
-		{"puts", func(g *group, ctx context.Context) error { return g.system.put(ctx, g.at(g.random())) }, map[*group][]float64{}},
-		{"gets", func(g *group, ctx context.Context) error { return g.system.get(ctx, g.key(g.random())) }, map[*group][]float64{}},
+		{name: "puts", request: put, rates: map[*group][]float64{}},
+		{name: "gets", request: get, rates: map[*group][]float64{}},
+		{name: "puts beside a report", request: put, reported: &reported, rates: map[*group][]float64{}},
 	}
 	observations, failures := map[*group]*observation{}, map[*group]error{}
 	for _, g := range groups {
@@ -42,7 +50,7 @@ func (b *benchmark) measureThroughput(groups []*group) string {
 				}
 				b.settle(g.ctx, groups)
 				var rate float64
-				failures[g] = g.observe(phase{name: w.name, id: fmt.Sprint(w.name, round),
+				failures[g] = g.observe(phase{name: w.name, id: fmt.Sprint(strings.ReplaceAll(w.name, " ", "-"), round),
 					run: func(g *group, ctx context.Context, o *observation) (err error) {
 						rate, err = g.press(ctx, w, o)
 						return err
@@ -57,6 +65,7 @@ func (b *benchmark) measureThroughput(groups []*group) string {
 	for _, g := range groups {
 		g.printRow("puts and gets", observations[g], failures[g])
 	}
+	workloads = append(workloads, reported)
 	return rateTable(slices.DeleteFunc(slices.Clone(groups), func(g *group) bool { return failures[g] != nil }), workloads)
 }
 
@@ -86,10 +95,15 @@ func (g *group) press(ctx context.Context, w workload, o *observation) (float64,
 	from := time.Now().Add(g.time / 6)
 	until := from.Add(g.time)
 	var served atomic.Int64
+	var reporter sync.WaitGroup
+	var reportErr error
+	if w.reported != nil {
+		reporter.Go(func() { reportErr = g.repeatReport(ctx, w.reported, until) })
+	}
 	err := together(g.clients, func(int) error {
 		for {
 			err := w.request(g, ctx)
-			if err != nil && (w.name != "puts" || ctx.Err() != nil) {
+			if err != nil && (w.name == "gets" || ctx.Err() != nil) {
 				return err
 			}
 			g.countFailure(w.name, o, err)
@@ -100,7 +114,22 @@ func (g *group) press(ctx context.Context, w workload, o *observation) (float64,
 			}
 		}
 	})
-	return float64(served.Load()) / g.time.Seconds(), err
+	reporter.Wait()
+	return float64(served.Load()) / g.time.Seconds(), cmp.Or(err, reportErr)
+}
+
+// repeatReport runs one report after the other on the leader, and adds the records per second to the rates of w.
+func (g *group) repeatReport(ctx context.Context, w *workload, until time.Time) error {
+	begun, total := time.Now(), 0
+	for total == 0 || time.Now().Before(until) {
+		records, err := g.system.report(ctx, g.leader.Load())
+		if err != nil || records != g.count {
+			return cmp.Or(err, fmt.Errorf("a report has read %d of %d records", records, g.count))
+		}
+		total += records
+	}
+	w.rates[g] = append(w.rates[g], float64(total)/time.Since(begun).Seconds())
+	return nil
 }
 
 // rateTable has the median rate of each group, and the medians of the rounds' ratios of the first group to the others.

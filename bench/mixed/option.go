@@ -1,0 +1,7 @@
+//go:build !older
+
+package main
+
+import "github.com/jraft-go/jraft/typed"
+
+var option = typed.Isolated()
