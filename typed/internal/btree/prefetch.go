@@ -64,14 +64,14 @@ func (d *Disk) NewPrefetch() (*Prefetch, *Pin) {
 	return f, f.pin
 }
 
-// Run calls run with each number below n, in other goroutines, and ignores its panics. It begins no further call after the
-// budget, unless that is 0. If the calls cost more time than they save, Run revokes the Pin and returns without them.
+// Run calls run with each number below n, in other goroutines, and ignores its panics. If the calls exceed a budget other
+// than 0, or cost more time than they save, Run revokes the Pin and returns without them.
 func (f *Prefetch) Run(n int, budget time.Duration, run func(i int)) {
 	var next atomic.Int64
 	var workers sync.WaitGroup
 	for range min(n, maxOverlap) {
 		workers.Go(func() {
-			for i := int(next.Add(1)) - 1; i < n && f.mayBegin(budget) && f.takeTurn(); i = int(next.Add(1)) - 1 {
+			for i := int(next.Add(1)) - 1; i < n && f.hasRoom() && f.takeTurn(); i = int(next.Add(1)) - 1 {
 				f.runInTurn(i, run)
 			}
 		})
@@ -86,7 +86,7 @@ func (f *Prefetch) Run(n int, budget time.Duration, run func(i int)) {
 	}()
 	ticker := time.NewTicker(prefetchGrace)
 	defer ticker.Stop()
-	for f.isWorthwhile() {
+	for f.isWorthwhile() && (budget == 0 || time.Since(f.begun) < budget) {
 		select {
 		case <-done:
 			return
@@ -97,9 +97,7 @@ func (f *Prefetch) Run(n int, budget time.Duration, run func(i int)) {
 	close(f.abandoned)
 }
 
-func (f *Prefetch) mayBegin(budget time.Duration) bool {
-	return (budget == 0 || time.Since(f.begun) < budget) && f.fetched.size() < maxFetchedBytes
-}
+func (f *Prefetch) hasRoom() bool { return f.fetched.size() < maxFetchedBytes }
 
 func (f *Prefetch) isWorthwhile() bool {
 	saves := f.reading.Load() > 0 || time.Since(f.begun) < prefetchGrace+time.Duration(f.readTime.Load())

@@ -114,14 +114,21 @@ func TestAPrefetchOverlapsReadsAndKeepsTheValues(t *testing.T) {
 	})
 }
 
-func TestAPrefetchBeginsNoRunAfterItsBudget(t *testing.T) {
+func TestAPrefetchEndsWithItsBudget(t *testing.T) {
 	onSlowDisk(t, func(t *testing.T, d *Disk, tree *Tree, store *slowStore) {
+		const budget = 3 * prefetchGrace
 		f, pin := d.NewPrefetch()
-		copied := pin.Copy(tree)
+		copied, begun := pin.Copy(tree), time.Now()
 
-		f.Run(1000, 3*store.delay, func(i int) { copied.Get(numberedKey(i)) })
+		f.Run(2, budget, func(i int) {
+			for ; ; i += 2 {
+				copied.Get(numberedKey(i))
+			}
+		})
 
-		require.EqualValues(t, 3*maxOverlap, store.gets.Load())
+		require.Equal(t, budget, time.Since(begun))
+		<-time.After(2 * store.delay)
+		require.True(t, d.WantsPrefetch())
 	})
 }
 
