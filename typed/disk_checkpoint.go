@@ -31,7 +31,7 @@ func (s checkpointSource) Unwritten() (bytes int) {
 	return bytes
 }
 
-func (s checkpointSource) Capture() (trees *btree.Checkpoint, rest fsm.Saver, err error) {
+func (s checkpointSource) Freeze() (trees *btree.Checkpoint, rest fsm.Saver, err error) {
 	s.store.Exclusive(func(d *store.Data) {
 		trees = s.store.Disk().Begin(s.app.state.Trees(d.State))
 		// After a read error, a command may have computed anything.

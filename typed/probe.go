@@ -56,7 +56,8 @@ func (m *machine) TypedIsolated() bool { return m.app.isolated }
 
 // TypedStaleMaps implements bridge.Probe.
 func (m *machine) TypedStaleMaps() (found []string) {
-	m.store.Capture(func(d *store.Data) { found = m.app.state.CheckRebuild(d.State) })
+	// A state that can't be read has nothing to compare.
+	_ = m.store.View(func(v store.View) { found = m.app.state.CheckRebuild(v.State) })
 	return found
 }
 

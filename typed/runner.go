@@ -137,8 +137,9 @@ func (r *runner) run(s scope, e *raft.Entry, c *wire.Envelope) ([]byte, error) {
 // call runs the method of a command. If enforceUnique is set, a command that leaves a duplicate in a unique index is
 // refused, and one that would make an index huge panics.
 //
-// Only a trial may set enforceUnique, and its refusal must be recorded in the entry. Members may declare different
-// indexes, so they would diverge if each checked a committed entry for itself.
+// On a member, only a trial may set enforceUnique, and its refusal must be recorded in the entry. Members may declare
+// different indexes, so they would diverge if each checked a committed entry for itself. A state machine that a test
+// calls directly gets no trials, so [runner.run] sets enforceUnique for it.
 func (r *runner) call(s scope, e *raft.Entry, c *wire.Envelope, enforceUnique bool) ([]byte, error) {
 	command := r.app.commands[string(c.Name)]
 	switch conflict := r.gate.Group().Conflict; {

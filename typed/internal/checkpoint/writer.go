@@ -2,7 +2,7 @@
 //
 // Commands change such a state only in memory. A checkpoint stores the changed entries of the Maps, all other fields,
 // the idempotency keys and the applied index in one transaction, while commands go on. Its goroutine touches only the
-// disk, and the frozen copy that [Source].Capture has returned.
+// disk, and the frozen copy that [Source].Freeze has returned.
 package checkpoint
 
 import (
@@ -38,9 +38,9 @@ type Source interface {
 	Head() Head
 	// Unwritten returns roughly how much memory a checkpoint would free.
 	Unwritten() int
-	// Capture freezes the changes of the Maps, and returns a saver for the rest of the state. Later commands affect
+	// Freeze freezes the changes of the Maps, and returns a saver for the rest of the state. Later commands affect
 	// neither. It returns the trees even after an error.
-	Capture() (trees *btree.Checkpoint, rest fsm.Saver, err error)
+	Freeze() (trees *btree.Checkpoint, rest fsm.Saver, err error)
 	// Prune frees the changes that a checkpoint has written.
 	Prune(trees *btree.Checkpoint)
 }
@@ -204,7 +204,7 @@ func (w *Writer) start() *checkpoint {
 	}
 	previous, c := w.last, &checkpoint{head: w.head(), begun: time.Now(), done: make(chan struct{})}
 	w.last, w.replaced, w.canary = c, false, c.head.Canary
-	trees, rest, err := w.source.Capture()
+	trees, rest, err := w.source.Freeze()
 	c.trees = trees
 	go func(floor raft.Index) {
 		defer close(c.done)

@@ -28,7 +28,7 @@ func (s *fakeState) Head() Head              { return s.head }
 func (s *fakeState) Unwritten() int          { return s.unwritten }
 func (s *fakeState) Prune(*btree.Checkpoint) { s.unwritten = 0 }
 
-func (s *fakeState) Capture() (*btree.Checkpoint, fsm.Saver, error) {
+func (s *fakeState) Freeze() (*btree.Checkpoint, fsm.Saver, error) {
 	s.captures++
 	return s.disk.Begin(nil, nil), fsm.Bytes([]byte("rest")), s.err
 }

@@ -129,10 +129,9 @@ func (s *Store) Update(apply func(*Data) error) (err error) {
 	failure := s.disk.Guard(func() {
 		s.torn = true
 		s.typ.SetReadOnly(s.data.State, false)
-		if err = apply(&s.data); err == nil {
-			s.torn = false
-			s.typ.SetReadOnly(s.data.State, true)
-		}
+		defer s.typ.SetReadOnly(s.data.State, true)
+		err = apply(&s.data)
+		s.torn = err != nil
 	})
 	return cmp.Or(failure, err)
 }
