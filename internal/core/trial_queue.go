@@ -39,13 +39,17 @@ func (c *Core) expireUntried() {
 	}
 	t := &c.leading.trials
 	now := t.readClock(c.now)
-	if now-t.clock.sweptAt < c.o.HeartbeatInterval {
+	expired := func(u *untried) bool { return u.expires && now-u.queuedAt >= c.o.ElectionTimeout }
+	// The queue may be long, so search it only now and then. But never let a trial begin with an expired command: each
+	// trial may take the whole queue, and the next one may follow at once.
+	nextExpired := !t.running && len(t.queue) > 0 && expired(&t.queue[0])
+	if !nextExpired && now-t.clock.sweptAt < c.o.HeartbeatInterval {
 		return
 	}
 	t.clock.sweptAt = now
 	kept := t.queue[:t.commands]
 	for _, u := range t.queue[t.commands:] {
-		if u.expires && now-u.queuedAt >= c.o.ElectionTimeout {
+		if expired(&u) {
 			c.settle(nil, &u, nil, message.ErrOverloaded)
 		} else {
 			kept = append(kept, u)

@@ -41,3 +41,16 @@ func TestCommandKeepsItsPlaceBehindCommandsThatNeverExpire(t *testing.T) {
 
 	require.Equal(t, []string{"patient", "retried"}, a.commands())
 }
+
+func TestCommandThatATrialHasLeftOverExpiresBeforeTheNext(t *testing.T) {
+	c, a, _ := newTryingCluster(t)
+	a.Propose(c.now, []Proposal{{ID: 1, Data: []byte("1"), Retries: true}, {ID: 2, Data: []byte("2"), Retries: true}})
+	a.pump()
+	c.pass(2 * testElection)
+
+	a.trials[0].Commands = a.trials[0].Commands[:1]
+	a.judge()
+
+	require.Empty(t, a.trials)
+	require.Contains(t, a.placed, Placed{ID: 2, Err: message.ErrOverloaded})
+}

@@ -349,7 +349,7 @@ var historyMutants = []mutant{
 		{"\t\tif runs {\n\t\t\thead", "if runs && !inSession { head"}}},
 
 	{"overload: the leader keeps the commands of callers that left", "internal/core/trial_queue.go", [][2]string{
-		{"if u.expires && now", "if false && now"}}},
+		{"if expired(&u) {", "if false {"}}},
 	{"overload: a follower does not say that it retries", "internal/core/forward/sender.go", [][2]string{
 		{"b.retrying++", ""}}},
 	{"overload: the throttle lets everything pass", "internal/engine/replica/throttle.go", [][2]string{

@@ -45,3 +45,13 @@ func TestATrialDoesNotReplayEntriesThatTheStateOnDiskHas(t *testing.T) {
 
 	require.Equal(t, []raft.Index{3}, m.replays.indexes)
 }
+
+func TestAbandonedTrialIsSkipped(t *testing.T) {
+	m := &aheadOfItsLog{}
+	trial := &message.Trial{After: raft.LogID{Term: 1, Index: 1}, Abandoned: func() bool { return true },
+		InFlight: []raft.Entry{{Term: 1, Index: 1, Kind: raft.EntryCommand}}}
+
+	New(m, 0).TryCommands(trial, bridge.TrialOptions{})
+
+	require.Empty(t, m.replays.indexes)
+}
