@@ -111,7 +111,9 @@ func (s *sleepers) do(command string, takes, patience time.Duration) error {
 func (s *sleepers) status() (term uint64, warnings string) {
 	path := "/raft/status"
 	if s.kind == "cluster" {
-		path += "?group=g"
+		var list adminjson.GroupList
+		require.NoError(s.t, s.members[0].call("GET", "/raft/groups?prefix=g.", &list))
+		path += "?group=" + string(list.Groups[0].Group)
 	}
 	for _, m := range s.members {
 		var status adminjson.Status
