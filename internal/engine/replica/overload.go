@@ -18,6 +18,10 @@ const (
 	// minWindowTime is the least running time for which a member may have calls of one command under way. The window must
 	// outlast a commit, or the state machine would be idle meanwhile. So it is half an election timeout if that is more.
 	minWindowTime = 500 * time.Millisecond
+	// The windows of several members together can exceed the time for which the leader queues a command. Quick commands
+	// would then lose their places again and again. So after a refusal, a member uses only its part of one window for
+	// sharedWindowTime.
+	sharedWindowTime = 10 * time.Second
 
 	// A member reports an overload for refusalMemory after it has refused a command. A leader also does so while commands take
 	// overloadedShare of its time, because other members may be refusing some.
@@ -35,6 +39,9 @@ func (r *Replica) window(k *ticket) int {
 	}
 	if k.tried {
 		cost *= 2
+	}
+	if int64(r.now()) < r.sharesWindowUntil.Load() {
+		cost *= time.Duration(max(len(r.View().Configuration.Voters), 1))
 	}
 	return 1 + int(max(minWindowTime, r.ElectionTimeout()/2)/cost)
 }

@@ -51,6 +51,7 @@ func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOption
 			if left, limited := r.timeToPropose(ctx, timed); ctx.Err() != nil || (limited && left <= 0) {
 				return Result{}, r.Wrap("apply", raft.NotAppended, r.refuseForOverload(ctx))
 			}
+			r.sharesWindowUntil.Store(int64(r.now() + sharedWindowTime))
 			o.waitedBefore = true
 			timed.Propose(r.now(), true)
 			continue

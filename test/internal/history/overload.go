@@ -167,7 +167,7 @@ func (r *overloadRun) flood(d dice) {
 	c, term := r.newCrowd(d), r.term()
 	capacity := int(lasts / r.serviceTime(c.takes))
 	var calls []*workCall
-	others := r.amidTraffic(10*time.Second, func() {
+	others := r.amidTraffic(5*time.Second, func() {
 		calls = r.send(c, d, 3*capacity, r.serviceTime(c.takes)/3)
 		r.checkOverloadIsNamed()
 	})
