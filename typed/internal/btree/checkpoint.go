@@ -37,6 +37,10 @@ func (d *Disk) Begin(saved, unsaved []*Tree) *Checkpoint {
 	for _, p := range d.pins.list() {
 		p.keepView()
 	}
+	return d.newCheckpoint(saved, unsaved)
+}
+
+func (d *Disk) newCheckpoint(saved, unsaved []*Tree) *Checkpoint {
 	c := &Checkpoint{disk: d}
 	for i, t := range slices.Concat(saved, unsaved) {
 		t.dormant = nil
@@ -281,4 +285,4 @@ func (d *Disk) Tree(s Stored) *Tree {
 }
 
 // Drop deletes trees that were never part of the state, and their indexes, without waiting for a checkpoint.
-func (d *Disk) Drop(trees []*Tree) { d.drop(d.Begin(nil, trees).inUse) }
+func (d *Disk) Drop(trees []*Tree) { d.drop(d.newCheckpoint(nil, trees).inUse) }

@@ -225,16 +225,17 @@ func (b *storedRange) get(key string) []byte {
 
 // read is like get, but does not panic, so any goroutine may call it.
 func (b *storedRange) read(key string) ([]byte, error) {
-	if value, ok := b.fetched().get(storedKey{b.number, key}); ok {
+	if value, ok := b.fetched().get(storedKey{b.number, key}, b.isOriginal); ok {
 		return value, nil
 	}
-	defer b.recordRead(time.Now())
+	begun := time.Now()
+	defer b.recordRead(begun)
 	value, found, err := b.reader.Get(keyIn(b.number, key))
 	if found && value == nil {
 		value = present
 	}
 	if err == nil && b.prefetch != nil {
-		b.prefetch.fetched.add(storedKey{b.number, key}, value)
+		b.prefetch.fetched.add(storedKey{b.number, key}, fetchedValue{value, time.Since(begun)})
 	}
 	return value, err
 }

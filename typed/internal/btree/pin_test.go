@@ -164,3 +164,16 @@ func TestCopiesPassTheirGapsOn(t *testing.T) {
 		}
 	}))
 }
+
+// A view would keep the dropped entries on the disk, in an idle group for ever.
+func TestAPinDoesNotKeepDroppedTrees(t *testing.T) {
+	d, _ := openDisk(t, &kvtest.Disk{})
+	defer d.Close()
+	tree, pin := d.Load(1, numbered(1, false)), d.NewPin()
+	copied := pin.Copy(tree)
+
+	d.Drop([]*Tree{d.Load(3, numbered(3, false))})
+
+	require.Nil(t, pin.view.Load())
+	require.Len(t, contentOf(copied.Snapshot), 1)
+}

@@ -28,14 +28,16 @@ type Prefetch struct {
 const (
 	// prefetchGrace is how much longer a Prefetch may take than its reads would have taken one after the other.
 	prefetchGrace = 10 * time.Millisecond
+	// pauseFactor is how many times its loss a Prefetch that has read in vain delays the next one.
+	pauseFactor = 16
 	// stuckPrefetch is the age at which a Prefetch that has not ended is logged.
 	stuckPrefetch = time.Minute
 	// maxFetchedBytes bounds the memory of [fetchedValues].
 	maxFetchedBytes = 8 << 20
 )
 
-// WantsPrefetch reports whether the recent reads of commands were slow, and all runs of the last [Prefetch] have ended.
-// It returns false if d is nil. Only the goroutine that changes the trees may call it.
+// WantsPrefetch reports whether the recent reads of commands were slow, all runs of the last [Prefetch] have ended, and
+// its pause is over. It returns false if d is nil. Only the goroutine that changes the trees may call it.
 func (d *Disk) WantsPrefetch() bool {
 	if d == nil {
 		return false
@@ -46,7 +48,7 @@ func (d *Disk) WantsPrefetch() bool {
 		d.log.Warn("typed: a command that ran ahead on a copy of the state has not returned, so the reads of commands "+
 			"no longer overlap; look for an endless loop", "hint", "raftctl debug saves the stacks of all goroutines")
 	}
-	return last == nil && d.isSlow(&d.commandReads)
+	return last == nil && d.isSlow(&d.commandReads) && !d.fetched.Load().isPaused()
 }
 
 // NewPrefetch returns a Prefetch, and the Pin with which to copy the trees for it. The caller must call [Prefetch.Run],
@@ -58,7 +60,7 @@ func (d *Disk) NewPrefetch() (*Prefetch, *Pin) {
 	}
 	f.pin.prefetch = f
 	if f.fetched == nil || f.fetched.size() > maxFetchedBytes/8 {
-		f.fetched = &fetchedValues{values: map[storedKey][]byte{}}
+		f.fetched = &fetchedValues{values: map[storedKey]fetchedValue{}}
 		d.fetched.Store(f.fetched)
 	}
 	return f, f.pin
@@ -67,11 +69,13 @@ func (d *Disk) NewPrefetch() (*Prefetch, *Pin) {
 // Run calls run with each number below n, in other goroutines, and ignores its panics. If the calls exceed a budget other
 // than 0, or cost more time than they save, Run revokes the Pin and returns without them.
 func (f *Prefetch) Run(n int, budget time.Duration, run func(i int)) {
+	f.fetched.beginPrefetch()
+	defer f.fetched.endPrefetch(f.begun)
 	var next atomic.Int64
 	var workers sync.WaitGroup
 	for range min(n, maxOverlap) {
 		workers.Go(func() {
-			for i := int(next.Add(1)) - 1; i < n && f.hasRoom() && f.takeTurn(); i = int(next.Add(1)) - 1 {
+			for i := int(next.Add(1)) - 1; i < n && f.WantsReads() && f.takeTurn(); i = int(next.Add(1)) - 1 {
 				f.runInTurn(i, run)
 			}
 		})
@@ -97,7 +101,8 @@ func (f *Prefetch) Run(n int, budget time.Duration, run func(i int)) {
 	close(f.abandoned)
 }
 
-func (f *Prefetch) hasRoom() bool { return f.fetched.size() < maxFetchedBytes }
+// WantsReads reports whether further values would be kept. If not, the runs should end.
+func (f *Prefetch) WantsReads() bool { return f.pin.Err() == nil && f.fetched.size() < maxFetchedBytes }
 
 func (f *Prefetch) isWorthwhile() bool {
 	saves := f.reading.Load() > 0 || time.Since(f.begun) < prefetchGrace+time.Duration(f.readTime.Load())
@@ -150,10 +155,52 @@ func (f *Prefetch) outsideTurn(read func()) {
 //
 // A checkpoint overwrites only keys that the trees' changes hide, so the values are valid until [Checkpoint.Prune].
 type fetchedValues struct {
-	mu sync.Mutex
-	// values has nil for a key that the store lacks.
-	values map[storedKey][]byte
+	mu     sync.Mutex
+	values map[storedKey]fetchedValue
 	bytes  int
+	last   prefetchBalance
+}
+
+type fetchedValue struct {
+	// value is nil if the store lacks the key.
+	value []byte
+	// readTime is how long the read took. It is 0 once an original tree has used the value.
+	readTime time.Duration
+}
+
+// prefetchBalance compares what a [Prefetch] has cost with what it has saved. A run may read keys that its command will
+// not, for example in search of an entry that the previous command adds.
+type prefetchBalance struct {
+	ended time.Time
+	took  time.Duration
+	// fetched sums the read times of the values, and used those of the values that an original tree has needed since.
+	fetched, used time.Duration
+}
+
+// loss returns for how long unused reads have delayed the commands. It may be negative.
+func (b prefetchBalance) loss() time.Duration { return min(b.took, b.fetched) - b.used }
+
+func (v *fetchedValues) beginPrefetch() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.last = prefetchBalance{}
+}
+
+func (v *fetchedValues) endPrefetch(begun time.Time) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.last.ended, v.last.took = time.Now(), time.Since(begun)
+}
+
+// isPaused reports whether the last [Prefetch] has lost so much time that the next must wait. v may be nil.
+func (v *fetchedValues) isPaused() bool {
+	if v == nil {
+		return false
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	loss := v.last.loss()
+	return loss > prefetchGrace && time.Since(v.last.ended) < pauseFactor*loss
 }
 
 type storedKey struct {
@@ -162,22 +209,27 @@ type storedKey struct {
 }
 
 // get finds nothing if v is nil.
-func (v *fetchedValues) get(key storedKey) (value []byte, ok bool) {
+func (v *fetchedValues) get(key storedKey, forOriginal bool) (value []byte, ok bool) {
 	if v == nil {
 		return nil, false
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	value, ok = v.values[key]
-	return value, ok
+	found, ok := v.values[key]
+	if ok && forOriginal {
+		v.last.used += found.readTime
+		v.values[key] = fetchedValue{value: found.value}
+	}
+	return found.value, ok
 }
 
-func (v *fetchedValues) add(key storedKey, value []byte) {
+func (v *fetchedValues) add(key storedKey, read fetchedValue) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.bytes < maxFetchedBytes {
-		v.values[key] = value
-		v.bytes += len(key.key) + len(value) + itemBytes
+	if _, known := v.values[key]; !known && v.bytes < maxFetchedBytes {
+		v.values[key] = read
+		v.bytes += len(key.key) + len(read.value) + itemBytes
+		v.last.fetched += read.readTime
 	}
 }
 

@@ -18,6 +18,8 @@ const (
 
 	// maxOverlap is how many reads one loop over an index, or one [Prefetch], has under way.
 	maxOverlap = 64
+	// maxAheadBytes is roughly how much one loop reads ahead, if the next values are no larger than the earlier ones.
+	maxAheadBytes = 4 << 20
 	// maxFetchers bounds the goroutines that read for all loops together, because each may block a thread.
 	maxFetchers = 256
 )
@@ -97,12 +99,21 @@ type valueReader struct {
 	span  Span
 	// expected is the argument of [Index.Range], and visited the number of positions so far.
 	expected, visited int
+	// largest is the size of the largest value so far.
+	largest int
 	// ahead holds the stored values for the next positions. The tree's changes hide them, as they hide the store.
 	ahead map[string][]byte
 }
 
 // at returns the value for the loop's next position, or nil if the tree lacks it.
 func (r *valueReader) at(position string) []byte {
+	value := r.lookUp(position)
+	r.visited++
+	r.largest = max(r.largest, len(value))
+	return value
+}
+
+func (r *valueReader) lookUp(position string) []byte {
 	t := r.index.tree
 	_, key := r.index.keyer.Split(position)
 	// A loop of unknown length reads at most twice as many values as it uses.
@@ -110,7 +121,7 @@ func (r *valueReader) at(position string) []byte {
 	if r.visited < r.expected {
 		count = r.expected - r.visited
 	}
-	r.visited++
+	count = min(count, maxOverlap, maxAheadBytes/max(r.largest, 1))
 	if value, changed := t.root.get(key); changed {
 		return value
 	}
@@ -120,7 +131,7 @@ func (r *valueReader) at(position string) []byte {
 	if count < 2 || !t.base.disk.isSlow(t.base.meter()) {
 		return t.base.get(key)
 	}
-	r.ahead = t.base.getAll(append(r.keysAfter(position, min(count, maxOverlap)-1), key))
+	r.ahead = t.base.getAll(append(r.keysAfter(position, count-1), key))
 	return r.ahead[key]
 }
 

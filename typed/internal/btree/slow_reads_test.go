@@ -128,6 +128,9 @@ func TestAPrefetchEndsWithItsBudget(t *testing.T) {
 
 		require.Equal(t, budget, time.Since(begun))
 		<-time.After(2 * store.delay)
+		require.Nil(t, d.prefetch.Load())
+		require.False(t, d.WantsPrefetch(), "no command has used the values")
+		<-time.After(pauseFactor * budget)
 		require.True(t, d.WantsPrefetch())
 	})
 }
@@ -147,10 +150,39 @@ func TestOnlyOneRunOfAPrefetchGetsStuck(t *testing.T) {
 		synctest.Wait()
 		require.LessOrEqual(t, time.Since(begun), maxOverlap*store.delay+2*prefetchGrace)
 		require.EqualValues(t, 1, stuck.Load())
+		<-time.After(pauseFactor * time.Since(begun))
 		require.False(t, d.WantsPrefetch())
 		require.Empty(t, d.pins.list())
 		close(unblock)
 		synctest.Wait()
 		require.True(t, d.WantsPrefetch())
+	})
+}
+
+// byFirstByte is like byValue, for values of any length.
+type byFirstByte struct{ byValue }
+
+func (byFirstByte) Positions(key string, value []byte) []string {
+	return []string{string(value[:1]) + key}
+}
+
+func TestALoopOverAnIndexHoldsFewLargeValues(t *testing.T) {
+	onSlowDisk(t, func(t *testing.T, d *Disk, _ *Tree, store *slowStore) {
+		const count = 16
+		large := make([]byte, 1<<20)
+		tree := d.Load(count, func(yield func(string, []byte) bool) {
+			for i := range count {
+				yield(numberedKey(i), large)
+			}
+		})
+		var taken int64
+
+		tree.Index(byFirstByte{}).Range(Span{}, 0, func(string, []byte) bool {
+			require.LessOrEqual(t, store.gets.Load()-taken, int64(4))
+			taken++
+			return true
+		})
+
+		require.EqualValues(t, count, taken)
 	})
 }

@@ -30,7 +30,7 @@ func (s *Store) Prefetch(n int, budget time.Duration, run func(i int, v View)) {
 
 	prefetch.Run(n, budget, func(i int) {
 		v := view
-		v.State = state.ForPrefetch(&prefetchRun{pin: pin})
+		v.State = state.ForPrefetch(&prefetchRun{prefetch: prefetch})
 		// The command may not have had its trial yet.
 		s.typ.LimitIndexSizes(v.State)
 		run(i, v)
@@ -48,14 +48,14 @@ func (s *Store) tryCopy() (state statetype.Copy, ok bool) {
 
 // prefetchRun is the pack.Supervisor of one run on a throwaway copy.
 type prefetchRun struct {
-	pin      *btree.Pin
+	prefetch *btree.Prefetch
 	accesses int
 }
 
 // Access implements pack.Supervisor.
 func (r *prefetchRun) Access() {
 	r.accesses++
-	if r.accesses > maxPrefetchAccesses || r.pin.Err() != nil {
+	if r.accesses > maxPrefetchAccesses || !r.prefetch.WantsReads() {
 		panic(errPrefetchEnded)
 	}
 }
