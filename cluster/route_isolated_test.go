@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"iter"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -49,6 +50,32 @@ func TestIsolatedQueriesOfAGroup(t *testing.T) {
 			r.eventually("the query of a caller who has left ends", func() bool { return running.Load() == 0 })
 		}
 
+		// Sixteen reports keep old states. A command then outdates the copy of a watch, and another revokes it.
+		g := r.up["n4"].Group("acme")
+		markSoon := func(n int) {
+			time.Sleep(1200 * time.Millisecond)
+			_, err := mark.Do(t.Context(), g, n)
+			assert.NoError(t, err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		next, stop := iter.Pull2(report.Watch(ctx, g, 4))
+		defer stop()
+		_, err, _ = next()
+		require.NoError(t, err)
+		for range 16 {
+			go func() { _, _ = report.Do(ctx, g, 3600) }()
+			markSoon(1)
+		}
+		go func() {
+			markSoon(1)
+			markSoon(3)
+		}()
+		marks, err, _ := next()
+		cancel()
+		require.NoError(t, err)
+		require.Equal(t, 2, marks)
+		r.eventually("canceled queries end", func() bool { return running.Load() == 0 })
+
 		begun.Store(0)
 		results := make(chan int, len(r.up))
 		for _, c := range r.up {
@@ -64,7 +91,7 @@ func TestIsolatedQueriesOfAGroup(t *testing.T) {
 		require.NoError(t, r.up["n1"].Delete(r.minute(), "acme"))
 		require.EqualValues(t, 4, running.Load())
 		for range r.up {
-			require.Equal(t, 1, <-results)
+			require.Equal(t, 2, <-results)
 		}
 		require.EqualValues(t, 4, begun.Load(), "a replica's patience with its group is no limit on a query")
 	})

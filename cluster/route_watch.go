@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -52,6 +53,8 @@ func (c *Cluster) serveWatch(
 		changed := machine.NextChange()
 		reply, index, err := c.read(ctx, n, machine, call, o)
 		switch sum := sha256.Sum256(reply); {
+		case errors.Is(err, bridge.ErrLongQueries) && ctx.Err() == nil:
+			continue
 		case err != nil || !bytes.Equal(sum[:], call.unless):
 			return groupAnswer{reply: reply}, err
 		case call.once:

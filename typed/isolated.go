@@ -10,7 +10,7 @@ package typed
 //     overlap. Such a run lacks the changes of the commands just before it. Its result and any panic are ignored.
 //
 // A running query keeps alive what commands have replaced since it began. If 16 such states of a member are over a second
-// old, a further query that takes that long fails with raft.ErrBusy.
+// old, a further query that takes that long fails with raft.ErrBusy. A watch that has yielded a result tries again.
 //
 // The option stores and sends nothing that Atomic does not, so a rolling restart may replace either with the other. To
 // check the declaration, run tests of package rafttest with the race detector.

@@ -123,7 +123,11 @@ func (m *method) watch(ctx context.Context, to Target, arg any, opts []node.Read
 	var last, reply []byte
 	for ; err == nil; opts = []node.ReadOption{node.Mode(node.Stale)} {
 		changed := r.machine.NextChange()
-		if reply, err = r.read(ctx, opts); err != nil {
+		reply, err = r.read(ctx, opts)
+		for last != nil && errors.Is(err, bridge.ErrLongQueries) && ctx.Err() == nil {
+			reply, err = r.read(ctx, opts)
+		}
+		if err != nil {
 			break
 		}
 		if !bytes.Equal(reply, last) {

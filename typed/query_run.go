@@ -3,11 +3,13 @@ package typed
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/store"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // queries runs the methods of queries, each on its caller's goroutine.
@@ -79,9 +81,13 @@ func (m *queries) call(c *queryCall, v store.View, uses *calltime.History) {
 	c.reply, c.undecodable = q.run(v.State, raft.Entry{Time: c.now}, c.arg, v.LocalTimes)
 }
 
-// count adds a call to the metrics if its method has returned or panicked by itself.
+// count adds a call to the metrics if its method has returned, panicked or was interrupted.
 func (m *queries) count(c *queryCall) {
-	if c.unreadable == nil && c.undecodable == nil {
+	switch {
+	case errors.Is(c.unreadable, store.ErrInterrupted):
+		// The call has taken time, but is neither a refusal nor a panic of the method.
+		m.meter.count(c.query, c.ran.Length(), []byte{wire.ReplyResult})
+	case c.unreadable == nil && c.undecodable == nil:
 		m.meter.count(c.query, c.ran.Length(), c.reply)
 	}
 }

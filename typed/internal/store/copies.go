@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/btree"
 	"github.com/jraft-go/jraft/typed/internal/statetype"
@@ -29,7 +30,7 @@ const (
 var ErrInterrupted = errors.New("the query was interrupted")
 
 var errTooManyCopies = fmt.Errorf("%w: %d earlier queries of this member have been running for over %v, each on its own "+
-	"copy of the state; retry later, or ask another member", raft.ErrBusy, maxOldCopies, oldCopyAge)
+	"copy of the state; retry later, or ask another member", bridge.ErrLongQueries, maxOldCopies, oldCopyAge)
 
 // sharedCopy is the state between two uses of the write lock. All queries that begin in that time share it.
 type sharedCopy struct {
@@ -47,6 +48,8 @@ func (c *sharedCopy) leave() bool {
 	if c.users.Add(-1) > 0 {
 		return true
 	}
+	// An idle group keeps c in copies.outdated.
+	c.state = statetype.Copy{}
 	c.pin.Release()
 	return false
 }
