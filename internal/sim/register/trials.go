@@ -91,3 +91,6 @@ func CheckCommand(cmd []byte, _ string, _ uint32) error {
 
 // padding returns the byte that checkers.Command would put at position i of cmd.
 func padding(cmd []byte, i int) byte { return cmd[0] + byte(i) }
+
+// WantsUpcoming implements bridge.Machine.
+func (*trier) WantsUpcoming() bool { return false }
