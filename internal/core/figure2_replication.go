@@ -22,6 +22,8 @@ import (
 // member stops. A follower forwards the commands to its leader.
 func (c *Core) Propose(now time.Duration, ps []Proposal) {
 	c.advance(now)
+	// Commands that have expired must not take the room of new ones.
+	c.expireUntried()
 	n := 0
 	if len(c.waiting.proposals) == 0 {
 		n = c.readyProposals(ps)
