@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -165,6 +166,8 @@ type backupInput struct {
 	name               string
 	// file describes the backup's file or directory. It is nil if the backup can't be read twice, as with a pipe.
 	file os.FileInfo
+	// closeFile closes the file from which source is filled. Every call returns only after the file is closed.
+	closeFile func() error
 }
 
 // Close implements io.Closer.
@@ -172,7 +175,13 @@ func (b *backupInput) Close() error {
 	if b.archive != nil {
 		b.archive.Close()
 	}
-	return b.source.Close()
+	err := b.source.Close()
+	// The caller may rename or remove the file next, which Windows refuses while the file is open. A pipe is left to
+	// its reader, because closing a pipe can block until a stalled read ends.
+	if b.file != nil {
+		err = errors.Join(err, b.closeFile())
+	}
+	return err
 }
 
 // when says how old the backup is, as a clause that begins with a comma. Only raftctl records when a backup is taken.
@@ -201,7 +210,7 @@ func openBackup(ctx context.Context, name string) (_ *backupInput, err error) {
 	} else if isTerminal(f) {
 		return nil, failed(errors.New("the standard input is a terminal"), "redirect it, or name a file")
 	}
-	b := &backupInput{name: name}
+	b := &backupInput{name: name, closeFile: sync.OnceValue(f.Close)}
 	// Treat /dev/stdin and /dev/fd/N as readable only once, because on some systems reopening them does not rewind
 	// them.
 	shared := f == os.Stdin || name == "/dev/stdin" || strings.HasPrefix(name, "/dev/fd/")
@@ -217,18 +226,18 @@ func openBackup(ctx context.Context, name string) (_ *backupInput, err error) {
 		b.file = info
 	}
 	r := interruptible(ctx, func(w io.Writer) error {
-		defer f.Close()
+		defer b.closeFile()
 		if isDir {
 			return backupfile.PackDir(w, name)
 		}
 		_, err := io.Copy(w, f)
 		return err
 	})
+	b.source = r
 	if b.Backup, b.archive, err = backupfile.OpenEither(r); err != nil {
-		r.Close()
+		b.Close()
 		return nil, badBackup(name, err)
 	}
-	b.source = r
 	return b, nil
 }
 
