@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"path"
+	"path/filepath"
 	"slices"
 	"sync"
 )
@@ -69,6 +70,7 @@ func (m *Mem) find(name string) (*memNode, error) {
 
 // parent returns the directory that contains name, and the last part of name.
 func (m *Mem) parent(name string) (*memNames, string, error) {
+	name = filepath.ToSlash(name)
 	d, err := m.find(path.Dir(name))
 	if err != nil {
 		return nil, "", err
@@ -150,7 +152,7 @@ func (m *Mem) openFile(name string, readOnly bool) (File, error) {
 }
 
 func (m *Mem) opened(n *memNode, name string, readOnly bool) File {
-	f := &memFile{mem: m, node: n, name: path.Clean(name), readOnly: readOnly,
+	f := &memFile{mem: m, node: n, name: clean(name), readOnly: readOnly,
 		generation: m.generation}
 	m.open[f] = n
 	return f
@@ -199,11 +201,12 @@ func (m *Mem) Rename(from, to string) error {
 	if err := m.begin(OpRename, from); err != nil {
 		return err
 	}
+	to = clean(to)
 	d, a, err := m.parent(from)
 	if err != nil {
 		return err
 	}
-	if path.Dir(path.Clean(from)) != path.Dir(path.Clean(to)) {
+	if path.Dir(clean(from)) != path.Dir(to) {
 		return pathError("rename", to, fs.ErrInvalid)
 	}
 	n := d.now[a]
@@ -342,7 +345,7 @@ func (m *Mem) Lock(name, holder string) (Lock, error) {
 	if err := m.begin(OpOpen, name); err != nil {
 		return nil, err
 	}
-	name = path.Clean(name)
+	name = clean(name)
 	if by, held := m.locks[name]; held {
 		return nil, pathError("lock", name, fmt.Errorf("%w by %s", ErrLocked, by))
 	}
@@ -377,10 +380,13 @@ func pathError(op, name string, err error) error {
 	return &fs.PathError{Op: op, Path: name, Err: err}
 }
 
+// clean returns the canonical form of a name, which has slashes on every system.
+func clean(name string) string { return path.Clean(filepath.ToSlash(name)) }
+
 // split returns the parts of a cleaned path; the root has none.
 func split(name string) []string {
 	var parts []string
-	for name = path.Clean(name); name != "." && name != "/"; name = path.Dir(name) {
+	for name = clean(name); name != "." && name != "/"; name = path.Dir(name) {
 		parts = append(parts, path.Base(name))
 	}
 	slices.Reverse(parts)

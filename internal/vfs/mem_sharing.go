@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"path"
 	"strings"
 )
 
@@ -21,7 +20,7 @@ func (m *Mem) UseWindowsRules() {
 // checkClosed returns an error if Windows's rules forbid removing or renaming any of the named files.
 func (m *Mem) checkClosed(op Op, names ...string) error {
 	for _, name := range names {
-		if m.windows && m.inUse(path.Clean(name)) {
+		if m.windows && m.inUse(clean(name)) {
 			return pathError(op.String(), name, ErrFileOpen)
 		}
 	}

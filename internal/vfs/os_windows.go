@@ -8,8 +8,11 @@ import (
 	"unsafe"
 )
 
-// syncDir has nothing to do: NTFS writes names to its journal, and directories can't be flushed.
-func syncDir(string) error { return nil }
+// syncDir only checks that dir exists: NTFS writes names to its journal, and directories can't be flushed.
+func syncDir(dir string) error {
+	_, err := os.Stat(dir)
+	return err
+}
 
 type journaled struct{}
 

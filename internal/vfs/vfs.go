@@ -7,7 +7,8 @@ import (
 	"io"
 )
 
-// FS is a file system. Names are slash-separated paths. All methods may be called concurrently.
+// FS is a file system. Names are paths, separated by slashes or by the separator of the operating system.
+// All methods may be called concurrently.
 //
 // Durability follows POSIX. The content of a file is durable after its Sync or SyncData. A name that was created,
 // renamed or removed is durable after SyncDir of its directory. Nothing else is durable, except the directories that

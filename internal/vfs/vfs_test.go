@@ -483,6 +483,9 @@ func TestFilesArePrivateToTheUser(t *testing.T) {
 	if err := os.Symlink(victim, link); err != nil {
 		t.Skipf("can't make a symbolic link here: %v", err)
 	}
+	if _, err := os.Lstat(link); err != nil && runtime.GOOS == "windows" {
+		t.Skip("Wine reports success, but makes no symbolic link")
+	}
 	_, err = files.Lock(link, "me")
 	require.ErrorContains(t, err, link+": it is a symbolic link")
 	b, err := os.ReadFile(victim)
