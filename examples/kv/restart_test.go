@@ -117,12 +117,13 @@ func (s *steady) do(method, path, body string) (string, error) {
 }
 
 // freeAddrs returns addresses that stay free while their member is down. Their ports are below those that the system
-// hands out by itself, and the UDP port of the same number is held as a lock against other tests.
+// hands out by itself. Each port is even, and the odd port above it is held as a lock against other tests.
 func freeAddrs(t *testing.T, n int) (addrs []string) {
 	for tries := 0; len(addrs) < n; tries++ {
 		require.Less(t, tries, 1000, "there are no free ports")
-		addr := fmt.Sprint("127.0.0.1:", 10_000+rand.N(20_000))
-		lock, err := net.ListenPacket("udp", addr)
+		port := 10_000 + 2*rand.N(10_000)
+		addr := fmt.Sprint("127.0.0.1:", port)
+		lock, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port+1))
 		if err != nil {
 			continue
 		}

@@ -14,12 +14,13 @@ var reserved sync.Map
 // FreeAddr returns an unused loopback address. Its port is below the ephemeral range. An ephemeral port could become
 // the source port of a connection before the member listens on it, for instance when a peer dials that member.
 //
-// The UDP port of the same number stays bound, as a lock that keeps other tests from choosing the address.
+// The port is even. The odd port above it stays bound, as a lock that keeps other tests from choosing the address.
 func FreeAddr() (string, error) {
 	var all error
 	for range 100 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 20000+rand.IntN(9000))
-		lock, err := net.ListenPacket("udp", addr)
+		port := 20000 + 2*rand.IntN(4500)
+		addr := fmt.Sprint("127.0.0.1:", port)
+		lock, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port+1))
 		if err == nil {
 			reserved.Store(addr, lock)
 			var probe net.Listener

@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"testing"
 )
 
-// Addr chooses its ports from this range. Operating systems use ports from 32768 up for outgoing connections, so no
+// Addr chooses even ports from this range. Operating systems use ports from 32768 up for outgoing connections, so no
 // outgoing connection can take a process's port while that process is down.
 const firstPort, endOfPorts = 10_000, 32_768
 
@@ -17,7 +18,7 @@ func Addr(t testing.TB) string {
 	t.Helper()
 	var err error
 	for range 1000 {
-		addr := fmt.Sprint("127.0.0.1:", firstPort+rand.N(endOfPorts-firstPort))
+		addr := fmt.Sprint("127.0.0.1:", firstPort+2*rand.N((endOfPorts-firstPort)/2))
 		if err = reserve(t, addr); err == nil {
 			return addr
 		}
@@ -36,10 +37,10 @@ func Addrs(t testing.TB, n int) []string {
 	return addrs
 }
 
-// reserve locks the TCP address addr until the test ends, by binding the UDP port of the same number. All processes
+// reserve locks the TCP address addr until the test ends, by listening on the odd port above it. All processes
 // see that lock, and it is released if its owner dies.
 func reserve(t testing.TB, addr string) error {
-	lock, err := net.ListenPacket("udp", addr)
+	lock, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", netip.MustParseAddrPort(addr).Port()+1))
 	if err != nil {
 		return err
 	}
