@@ -43,7 +43,7 @@ func makeCertificates(dir, id, addr string) (c certificates, err error) {
 	if err != nil {
 		return c, err
 	}
-	authority, err := tls.LoadX509KeyPair(c.authority, c.authority)
+	authority, err := loadAuthority(c.authority)
 	if err != nil {
 		return c, err
 	}
@@ -62,6 +62,18 @@ func makeCertificates(dir, id, addr string) (c certificates, err error) {
 		member.DNSNames = []string{host}
 	}
 	return c, issue(c.own, &authority, member)
+}
+
+// loadAuthority retries for a second if the file can't be opened. Windows refuses to open the file while the member
+// that has issued it removes its temporary name.
+func loadAuthority(file string) (tls.Certificate, error) {
+	for attempt := 1; ; attempt++ {
+		authority, err := tls.LoadX509KeyPair(file, file)
+		if _, unreadable := errors.AsType[*fs.PathError](err); !unreadable || attempt == 100 {
+			return authority, err
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 // issue writes a certificate and its key to a file, unless the file exists. Without a signer the

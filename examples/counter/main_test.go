@@ -68,6 +68,7 @@ func TestLongProgram(t *testing.T) {
 	t.Run("demonstration of a snapshot", func(t *testing.T) {
 		temporary := t.TempDir()
 		t.Setenv("TMPDIR", temporary)
+		t.Setenv("TMP", temporary) // Windows
 		t.Setenv("TMP", temporary)
 		_, text := runDemonstration(t, program, "demo", "--duration", "300ms", "--snapshot-every", "50",
 			"--election-timeout", "600ms", "--keep")
