@@ -1,5 +1,6 @@
 package main
 
-import "github.com/jraft-go/jraft/internal/test/logtest"
+import "log/slog"
 
-func init() { logtest.SilenceDefault() }
+// Members warn of the faults that tests cause on purpose. Those warnings would bury the message of a failed test.
+func init() { slog.SetLogLoggerLevel(slog.LevelError) }
