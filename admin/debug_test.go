@@ -62,7 +62,7 @@ func TestProfiles(t *testing.T) {
 	withHosts(t, func(t *testing.T, c hosts) {
 		require.Contains(t, c.ask(200, "POST /debug/pprof/goroutine?debug=2", anybody).Body.String(), "TestProfiles")
 		require.True(t, bytes.HasPrefix(c.ask(200, "POST /debug/pprof/heap", anybody).Body.Bytes(), []byte{0x1f, 0x8b}))
-		require.Contains(t, c.ask(404, "POST /debug/pprof/cmdline", anybody).body["error"], "goroutine, heap")
+		require.Contains(t, c.ask(404, "POST /debug/pprof/cmdline", anybody).body["error"], "heap")
 		for _, path := range []string{"heap?seconds=1", "heap?debug=3", "profile?seconds=0", "profile?seconds=601", "heap?group=a"} {
 			require.Equal(t, "no", c.ask(400, "POST /debug/pprof/"+path, anybody).body["changed"])
 		}

@@ -196,10 +196,15 @@ func newCluster(t *testing.T, size int, change func(*node.Options)) *cluster {
 	return newRealTimeCluster(t, size, change)
 }
 
+// removeDirsLast makes the cleanups that are registered from now on run before t's temporary directories are removed,
+// because Windows can't remove an open file. The first call of TempDir registers the removal of all of them.
+func removeDirsLast(t *testing.T) { t.TempDir() }
+
 // newRealTimeCluster is for tests that need sockets or several processors. They must tolerate an
 // election at any moment.
 func newRealTimeCluster(t *testing.T, size int, change func(*node.Options)) *cluster {
 	t.Helper()
+	removeDirsLast(t)
 	c := &cluster{
 		t: t, log: logtest.Logger(t), net: transport.NewNetwork(1), change: change, dirs: map[raft.PeerID]string{},
 		nodes: map[raft.PeerID]*node.Node{}, machine: map[raft.PeerID]*journal{},

@@ -159,7 +159,7 @@ func TestFailedBackupReplacesNoGoodOne(t *testing.T) {
 
 func TestBackupIsGoodOnlyIfTheProgramAcceptsIt(t *testing.T) {
 	if runtime.GOOS == "windows" {
-		t.Skip("the verifying program is a shell script")
+		t.Skip("the verifying program is a shell script, and Windows has no sh")
 	}
 	script := func(text string) string {
 		file := filepath.Join(t.TempDir(), "queue")

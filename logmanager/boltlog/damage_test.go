@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -204,6 +205,9 @@ func TestTruncated(t *testing.T) {
 // TestDamageWhileOpen: bbolt panics if a page is lost while the file is open. That is an error of
 // the call, and the store can still be closed and opened.
 func TestDamageWhileOpen(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows can't truncate or remove a mapped file, and the file stays mapped after bbolt has panicked")
+	}
 	d := newDamaged(t)
 	panicked := 0
 	for at := 2 * os.Getpagesize(); at < len(d.whole); at += os.Getpagesize() {

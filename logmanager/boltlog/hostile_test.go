@@ -1,6 +1,7 @@
 package boltlog
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -57,6 +58,7 @@ func TestNewerVersion(t *testing.T) {
 		require.NotErrorIs(t, err, raft.ErrCorrupt)
 		after, err := os.ReadFile(path)
 		require.NoError(t, err)
-		require.Equal(t, before, after)
+		// On Windows, bbolt extends a file with zeros when it maps the file.
+		require.Equal(t, bytes.TrimRight(before, "\x00"), bytes.TrimRight(after, "\x00"))
 	}
 }

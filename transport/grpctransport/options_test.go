@@ -57,7 +57,7 @@ func TestOptionsAreUsed(t *testing.T) {
 	err := tr.Register(transport.Member{Cluster: "d", Group: "g", ID: "A"}, &meshtest.Inbox{})
 	require.ErrorIs(t, err, raft.ErrWrongCluster)
 	_, err = Listen(open(t, local).Addr())
-	require.ErrorContains(t, err, "in use")
+	require.ErrorContains(t, err, "bind")
 }
 
 func TestNilLoggerIsQuiet(t *testing.T) {

@@ -38,6 +38,7 @@ func repacked(t testing.TB, order string) []byte {
 func TestArchiveInAnyOrder(t *testing.T) {
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
+	t.Setenv("TMP", temporary) // Windows
 	for _, order := range []string{"0 3 2 1", "1 2 3 0", "3 0 1 2"} {
 		got, err := verified(repacked(t, order))
 		require.NoError(t, err, order)

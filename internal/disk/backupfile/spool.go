@@ -70,5 +70,5 @@ func (s *spool) close() {
 
 func noRoom(err error) error {
 	return fmt.Errorf("the backups before %[1]s in the archive need a temporary file: %[2]w. Set "+
-		"TMPDIR, or pack it with tar -cf FILE %[1]s *.backup", contentsName, err)
+		"TMPDIR (TMP on Windows), or pack it with tar -cf FILE %[1]s *.backup", contentsName, err)
 }

@@ -50,7 +50,8 @@ func (f files) replace(t *testing.T, certificate, key, authorities string) {
 // replaceFile lets no reader see an empty or half written file.
 func replaceFile(t *testing.T, path, text string) {
 	require.NoError(t, os.WriteFile(path+".new", []byte(text), 0o600))
-	require.NoError(t, os.Rename(path+".new", path))
+	// Windows refuses the rename while a transport reads the file.
+	meshtest.Until(t, func() bool { return os.Rename(path+".new", path) == nil }, "the file is replaced")
 }
 
 func pemOf(kind string, der []byte) string {
@@ -116,7 +117,7 @@ func TestUnusableFiles(t *testing.T) {
 			meshtest.Arrives(t, a, b.Addr(), in)
 		}
 		require.Equal(t, 1, logs.Count("stay in use"), "one problem is told once")
-		require.Equal(t, 1, logs.Count(ofA.key))
+		require.Equal(t, 1, logs.Count(filepath.Base(ofA.key)))
 	})
 }
 

@@ -26,7 +26,7 @@ func cached(ip net.IP) mesh.Option {
 }
 
 func TestAPeerIsReachedWhereItConnectsFrom(t *testing.T) {
-	if runtime.GOOS != "linux" {
+	if runtime.GOOS != "linux" && runtime.GOOS != "windows" {
 		t.Skip("needs 127.0.0.2")
 	}
 	onBoth(t, func(t *testing.T, via carrier) {

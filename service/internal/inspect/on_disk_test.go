@@ -52,6 +52,7 @@ var shortLog = snapshot.Policy{Keep: 1, TrailingEntries: -1}
 func startOnDisk(t *testing.T, policy snapshot.Policy) *shopOnDisk {
 	s := &shopOnDisk{shopApp: newShop(), t: t, disk: &kvtest.Disk{}, dir: t.TempDir(), tmp: t.TempDir()}
 	t.Setenv("TMPDIR", s.tmp)
+	t.Setenv("TMP", s.tmp) // Windows
 	var err error
 	s.n, err = node.Start(node.Options{
 		ID: "n1", Cluster: "shops", Dir: s.dir, StateMachine: s.NewMachine(), State: fakeDisk{s.disk}, Logger: quiet,
@@ -88,7 +89,7 @@ func (s *shopOnDisk) stopAfterTwoMarks() (tea, cup raft.Index) {
 func (s *shopOnDisk) run(ctx context.Context, engine kv.Engine, stdin io.Reader, args ...any) output {
 	var stdout, stderr strings.Builder
 	p := Program{Machine: s.NewMachine().(bridge.Machine), State: engine, Stdin: stdin, Stdout: &stdout, Stderr: &stderr}
-	err := p.Run(ctx, strings.Fields("inspect "+fmt.Sprintln(args...)))
+	err := p.Run(ctx, commandLine(args))
 	left, _ := os.ReadDir(s.tmp)
 	require.Empty(s.t, left)
 	return output{stdout.String(), stderr.String(), err}

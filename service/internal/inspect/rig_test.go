@@ -99,14 +99,18 @@ type output struct {
 	err            error
 }
 
-func inspectWith[S any](app *typed.App[S], stdin []byte, args ...any) output {
+func commandLine(args []any) []string {
 	words := []string{"inspect"}
 	for _, arg := range args {
 		words = append(words, fmt.Sprint(arg))
 	}
+	return words
+}
+
+func inspectWith[S any](app *typed.App[S], stdin []byte, args ...any) output {
 	var stdout, stderr strings.Builder
 	p := Program{Machine: app.NewMachine().(bridge.Machine), Stdin: bytes.NewReader(stdin), Stdout: &stdout, Stderr: &stderr}
-	err := p.Run(context.Background(), words)
+	err := p.Run(context.Background(), commandLine(args))
 	return output{stdout.String(), stderr.String(), err}
 }
 

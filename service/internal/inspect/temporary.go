@@ -7,7 +7,8 @@ import (
 	"sync"
 )
 
-const tempDirHint = "; a state on disk needs room for temporary files, in the directory that the variable TMPDIR names"
+const tempDirHint = "; a state on disk needs room for temporary files, " +
+	"in the directory that the variable TMPDIR names (TMP on Windows)"
 
 // cleanups holds the functions that release what a request has opened. A function may be added concurrently.
 type cleanups struct {
