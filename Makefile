@@ -5,7 +5,7 @@ SEEDS ?= 2000
 .PHONY: help core quick verify nightly fmt vet staticcheck tidy test race sim fix bench
 
 help: ## show this
-	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
+	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "%-14s%s\n", $$1, $$2 }' Makefile
 
 core: ## the checks for an edit of internal/core, in under a minute
 	go test -vet=off ./internal/core/...

@@ -57,7 +57,7 @@ need_history() {
 # Steps that run side by side take turns.
 install_in_ci() {
     [[ -n ${CI:-} && $(id -u) == 0 ]] && command -v apt-get >/dev/null || return 0
-    flock "$WORK/apt.lock" timeout 240 bash -c 'apt-get update && apt-get install -y --no-install-recommends "$@"' - "$@" \
+    flock "$WORK/apt.lock" "$WORK/limit" 240s bash -c 'apt-get update && apt-get install -y --no-install-recommends "$@"' - "$@" \
         >/dev/null 2>&1 || echo "could not install $*"
 }
 
@@ -232,6 +232,40 @@ step_arm64() {
     GOARCH=arm64 CGO_ENABLED=0 gotest -short -run . -timeout 2h -exec qemu-aarch64-static ${ARM64_PACKAGES:-"${portable[@]}"}
 }
 
+# Both commands of the README, with the newest release of Go, or with the release that NEWEST_GO names, such as 1.27.3.
+step_newestgo() {
+    local version=${NEWEST_GO:-} code=0
+    [[ -n $version ]] || version=$(go list -m -f '{{.Version}}' go@latest) || skip 'the newest Go is unknown: set NEWEST_GO'
+    export GOTOOLCHAIN=go$version
+    go version || skip "Go $version could not be fetched"
+    step_test || code=1
+    go run ./examples/counter || code=1
+    return $code
+}
+
+# Both commands of the README, in a build for Windows. Set WINE_ROOT to a directory to keep Wine there for later runs.
+step_wine() {
+    local code=0
+    [[ $(go env GOHOSTOS)/$(go env GOHOSTARCH) == linux/amd64 && $(id -u) == 0 ]] || skip 'it needs linux/amd64, and root'
+    { command -v debootstrap && command -v ip; } >/dev/null || install_in_ci debootstrap debian-archive-keyring iproute2
+    unshare --net --pid --fork --mount-proc ip link set lo up || skip 'it needs namespaces, and the program ip'
+    export WINE_ROOT=${WINE_ROOT:-$WORK/wine}
+    if [[ ! -x $WINE_ROOT/usr/bin/wine-stable ]]; then
+        command -v debootstrap >/dev/null || skip 'debootstrap is not installed'
+        echo "installing Debian 13 and its Wine in $WINE_ROOT"
+        install_wine >"$WORK/wine.log" 2>&1 || { tail "$WORK/wine.log"; skip 'Wine could not be installed'; }
+    fi
+    .ci/wine bash -euo pipefail -c '. .ci/steps.sh; step_test' || code=1
+    .ci/wine go run ./examples/counter || code=1
+    return $code
+}
+
+# The namespace takes the mounts of debootstrap with it, even after an interrupt.
+install_wine() {
+    unshare --mount debootstrap --force-check-gpg --variant=minbase trixie "$WINE_ROOT" &&
+        chroot "$WINE_ROOT" apt-get install -y --no-install-recommends wine wine64
+}
+
 # Builds deploy/Dockerfile without a registry, and runs the image's programs.
 step_image() {
     command -v buildah >/dev/null || install_in_ci buildah
@@ -269,6 +303,8 @@ step_histories() {
 }
 
 step_scale() { JRAFT_LONG=1 go test -count=1 -vet=off ./cluster -run TestLongCostsGrow -large -timeout 0 -v; }
+
+step_overload() { go -C test test -count=1 -vet=off ./chaos -run 'TestSlowCommands$' -slow-commands -parallel 4 -timeout 20m -v; }
 
 step_canaries() { cd test && JRAFT_LONG=1 gotest -timeout 0 ./canary -all-edits; }
 

@@ -4,6 +4,8 @@
 #   K=DIR kube.sh lacks | install | up | image NAME:TAG ENTRYPOINT [PROGRAM...] | in COMMAND... | down
 # It has one node. A command that runs inside can add a second with "$KUBE" addnode, and kill it with "$KUBE" killnode.
 set -euo pipefail
+# Everything below this line may use the tools of Debian.
+[ "$(uname -sm)" = "Linux x86_64" ] || { echo "Linux on amd64"; [ "${1:-}" = lacks ]; exit; }
 self=$(readlink -f "$0") here=$(dirname "$(readlink -f "$0")")
 K=$(readlink -f "${K:?set K to a directory}")
 node=10.244.0.1 api=https://10.244.0.1:27443 controllers="cpu cpuacct cpuset memory devices freezer blkio pids systemd"
@@ -14,7 +16,6 @@ inner=(env -i K="$K" KUBE="$self" PATH="$path" HOME="$K" KUBECONFIG="$K/kubeconf
 
 lacks() {
 	local c
-	[ "$(uname -sm)" = "Linux x86_64" ] || { echo "Linux on amd64"; return; }
 	[ "$(id -u)" = 0 ] || echo root
 	for c in go openssl ip unshare nsenter pgrep micromamba apt-get dpkg; do command -v $c >/dev/null || echo $c; done
 	for c in $controllers; do [ -w /sys/fs/cgroup/$c/cgroup.procs ] || { echo "cgroup v1 with $c"; break; }; done
