@@ -410,13 +410,13 @@ func (p *pipes) dial(context.Context, string, string) (net.Conn, error) {
 	return client, nil
 }
 
-// slow is a body that takes its time.
-type slow struct {
+// slowBody is a body that takes its time.
+type slowBody struct {
 	io.Reader
 	delay time.Duration
 }
 
-func (s slow) Read(p []byte) (int, error) {
+func (s slowBody) Read(p []byte) (int, error) {
 	time.Sleep(s.delay)
 	return s.Reader.Read(p)
 }
@@ -434,7 +434,7 @@ func TestChangesOutlastTheTimeLimitsOfTheServer(t *testing.T) {
 		client := http.Client{Transport: &http.Transport{DialContext: listener.dial}}
 		defer client.CloseIdleConnections()
 
-		r, err := client.Post("http://n1/restore", "", slow{bytes.NewReader(saved), 2 * limit})
+		r, err := client.Post("http://n1/restore", "", slowBody{bytes.NewReader(saved), 2 * limit})
 		require.NoError(t, err)
 		defer r.Body.Close()
 		text, err := io.ReadAll(r.Body)

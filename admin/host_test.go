@@ -17,6 +17,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/hosttest"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -216,6 +217,7 @@ func TestStatusRequestsWakeNoGroup(t *testing.T) {
 }
 
 func TestHostBackupAndRestore(t *testing.T) {
+	slow.Test(t)
 	withHosts(t, func(t *testing.T, old hosts) {
 		large := strings.Repeat("x", 600<<10) // two of them are streamed, and not held in memory
 		old.Apply("n2", "a", large)

@@ -326,6 +326,7 @@ func TestLearnerThatOutlivesARecoveryServesNoReads(t *testing.T) {
 }
 
 func TestEmptyLogDoesNotCountAsExistingGroup(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		require.NoError(s, os.MkdirAll(filepath.Join(s.dir, "0", "log", "lost+found"), 0o700))
 		n, err := node.Start(s.member('1'))

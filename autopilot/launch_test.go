@@ -49,6 +49,7 @@ func (s *site) staySeeking(ids string) {
 }
 
 func TestBootstrapCreatesOneGroup(t *testing.T) {
+	slow.Test(t)
 	inSite(t, func(s *site) {
 		s.template.Bootstrap, s.DeadAfter = node.BootstrapNever, 0
 		s.launch("01")

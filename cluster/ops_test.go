@@ -198,6 +198,7 @@ func TestTheProcessThatIsAskedAuthorizes(t *testing.T) {
 }
 
 func TestBothSidesOfAPartitionReportHealthInTime(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		require.NoError(t, r.up["n1"].Create(r.minute(), "a"))

@@ -10,12 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
 
 func TestRoutedCallsAreTraced(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
 		group := r.createWith("acme", 1)
@@ -54,6 +56,7 @@ func TestRoutedCallsAreTraced(t *testing.T) {
 }
 
 func TestDeletionThatWaitsForDeliveriesIsNoSlowCommand(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		b := newBilling(t)
 		b.down.Store(true)

@@ -70,7 +70,7 @@ func TestBackupBecomesAGroup(t *testing.T) {
 func TestBackupFails(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, snapshotsOnRequest)
+		c := newMemoryCluster(t, 1, snapshotsOnRequest)
 		c.write(c.leader(), 0, 10)
 		boom := errors.New("boom")
 		_, err := c.leader().Backup(within(t, 10*time.Second), failingWriter{boom})

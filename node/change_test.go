@@ -255,7 +255,7 @@ func TestCatchUpFails(t *testing.T) {
 
 func TestChangeWithoutLeader(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, nil)
+		c := newMemoryCluster(t, 3, nil)
 		c.leader()
 		c.net.Partition([]string{"n1:1"}, []string{"n2:1"}, []string{"n3:1"})
 		c.eventually(func() bool { return c.nodes["n1"].Status().Leader.ID == "" })
@@ -381,7 +381,7 @@ func TestRestartedJoiner(t *testing.T) {
 func TestTransfer(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, calm)
+		c := newMemoryCluster(t, 3, calm)
 		lead := c.leader()
 		old := lead.Status().ID
 		target := c.follower()
@@ -535,7 +535,7 @@ func (c *cluster) others(n *node.Node) (out []*node.Node) {
 
 func TestStopOfTheLeaderLeavesNoGap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, calm)
+		c := newMemoryCluster(t, 3, calm)
 		c.setLinks(lan)
 		lead := c.leader()
 		gap := c.gap(c.others(lead), func() { c.stop(lead.Status().ID) })
@@ -572,7 +572,7 @@ func TestStopRightAfterTheElection(t *testing.T) {
 func TestStopWithoutSuccessor(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 2, calm)
+		c := newMemoryCluster(t, 2, calm)
 		lead := c.leader()
 		c.net.Partition([]string{"n1:1"})
 		start := time.Now()
@@ -587,7 +587,7 @@ func TestStopWithoutSuccessor(t *testing.T) {
 // TestFailoverAfterBreak ends the leader's process: its connections break.
 func TestFailoverAfterBreak(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, func(o *node.Options) { o.ElectionTimeout = time.Second })
+		c := newMemoryCluster(t, 3, func(o *node.Options) { o.ElectionTimeout = time.Second })
 		require.Less(t, c.failover(c.leader()), time.Second/10, "well before silence is suspicious")
 	})
 }

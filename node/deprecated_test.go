@@ -32,7 +32,7 @@ func TestDeprecatedStatusDuringASnapshot(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var n *node.Node
 		during := make(chan node.Status, 1)
-		c := newCluster(t, 1, func(o *node.Options) {
+		c := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.StateMachine = &journal{saving: func(context.Context, fsm.SnapshotWriter) error {
 				during <- n.Status()
 				return nil

@@ -144,7 +144,7 @@ func TestSlowReaderLosesOldEvents(t *testing.T) {
 func TestEventsOfAFailure(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, func(o *node.Options) {
+		c := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.StateMachine = &journal{before: func(raft.Entry) { panic("poisoned") }}
 		})
 		n := c.leader()
@@ -162,7 +162,7 @@ func TestEventsOfAFailure(t *testing.T) {
 func TestEventsEndWithTheContext(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, func(o *node.Options) { o.Peers = nil })
+		c := newMemoryCluster(t, 1, func(o *node.Options) { o.Peers = nil })
 		ctx, cancel := context.WithCancel(context.Background())
 		events := watch(ctx, c.nodes["n1"])
 		require.Equal(t, node.EventInitial, (<-events).Kind)

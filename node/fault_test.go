@@ -65,6 +65,7 @@ func troubledCluster(t *testing.T, size int, change func(*node.Options)) (
 	*cluster, map[raft.PeerID]*troubled,
 ) {
 	stores := map[raft.PeerID]*troubled{}
+	removeDirsLast(t)
 	t.Cleanup(func() {
 		for _, s := range stores {
 			require.NoError(t, s.Store.Close())
@@ -233,7 +234,7 @@ func TestStateMachineFailureFailsOneMember(t *testing.T) {
 		"batch": {func() fsm.StateMachine { return &poisonedBatch{} }, "poisoned"},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
-			c := newCluster(t, 3, func(o *node.Options) {
+			c := newMemoryCluster(t, 3, func(o *node.Options) {
 				calm(o)
 				if o.ID == "n1" {
 					o.StateMachine = test.machine()
@@ -322,7 +323,7 @@ func TestPoisonedCommand(t *testing.T) {
 
 func TestPanicInDoneFailsTheMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, nil)
+		c := newMemoryCluster(t, 1, nil)
 		n := c.leader()
 		n.Submit(number(1), func(node.Result, error) { panic("boom") })
 		c.failed(n, "panic in the function given to Submit: boom")
@@ -333,7 +334,7 @@ func TestPanicInDoneFailsTheMember(t *testing.T) {
 // fails, and the other functions are called nevertheless.
 func TestGoexitInDone(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, nil)
+		c := newMemoryCluster(t, 1, nil)
 		n := c.leader()
 		tooLarge, called := make([]byte, 5<<20), make(chan error, 1)
 		n.Submit(tooLarge, func(node.Result, error) {

@@ -66,7 +66,7 @@ func (h leaderLog) Handle(_ context.Context, rec slog.Record) error {
 func TestGapAtHandOver(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := &leaderGaps{}
-		c := newCluster(t, 3, func(o *node.Options) { calm(o); o.Logger = slog.New(leaderLog{r: r}) })
+		c := newMemoryCluster(t, 3, func(o *node.Options) { calm(o); o.Logger = slog.New(leaderLog{r: r}) })
 		c.setLinks(lan)
 		c.write(c.leader(), 0, 10)
 		for range 20 {

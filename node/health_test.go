@@ -94,7 +94,7 @@ func TestHealthWhileAMemberReplays(t *testing.T) {
 
 func TestHealthOfALoneMemberThatHangs(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		n := newCluster(t, 1, func(o *node.Options) {
+		n := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.StateMachine = &journal{before: func(raft.Entry) { time.Sleep(10 * electionTimeout) }}
 		}).leader()
 		n.Submit([]byte("x"), nil)

@@ -100,7 +100,7 @@ func TestMaxStale(t *testing.T) {
 // Nobody tells a removed member how fresh it is, so a bound can't be kept, whatever the mode.
 func TestMaxStaleOnARemovedMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, nil)
+		c := newMemoryCluster(t, 3, nil)
 		c.leader()
 		f := c.follower()
 		id := f.Status().ID
@@ -120,7 +120,7 @@ func TestMaxStaleOnARemovedMember(t *testing.T) {
 
 func TestReadsWithoutMessagesDoNotAllocate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, func(o *node.Options) {
+		c := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.LeaseReads, o.ElectionTimeout = true, 10*time.Second
 		})
 		n := c.leader()

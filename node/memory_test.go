@@ -22,7 +22,7 @@ func TestMemberWarnsBeforeMemoryRunsOut(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var log logBuffer
 		var snapshotBytes int
-		c := newCluster(t, 1, func(o *node.Options) {
+		c := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			o.StateMachine = &journal{saving: func(_ context.Context, w fsm.SnapshotWriter) error {
 				_, err := w.Write(make([]byte, snapshotBytes))

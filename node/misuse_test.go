@@ -18,7 +18,7 @@ import (
 func TestNilArguments(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, calm)
+		c := newMemoryCluster(t, 1, calm)
 		n, voters := c.leader(), c.peers
 		for _, tc := range []struct {
 			call string

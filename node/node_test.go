@@ -31,7 +31,7 @@ func refused(t *testing.T, err error, is error, o raft.Outcome) {
 func TestEveryMemberTakesCommandsAndReads(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, calm)
+		c := newMemoryCluster(t, 3, calm)
 		for i, p := range c.peers {
 			n := c.nodes[p.ID]
 			r, err := n.Apply(within(t, 10*time.Second), number(i))
@@ -78,7 +78,7 @@ func TestRestartRecovers(t *testing.T) {
 func TestReadOptions(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, calm)
+		c := newMemoryCluster(t, 3, calm)
 		r, err := c.leader().Apply(within(t, 10*time.Second), number(1))
 		require.NoError(t, err)
 		f := c.follower()
@@ -108,7 +108,7 @@ func TestReadOptions(t *testing.T) {
 func TestApplyOptions(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, calm)
+		c := newMemoryCluster(t, 3, calm)
 		lead, f := c.leader(), c.follower()
 		_, err := f.Apply(within(t, 10*time.Second), number(1), node.NoForward())
 		refused(t, err, raft.ErrNotLeader, raft.NotAppended)
@@ -130,7 +130,7 @@ func TestApplyOptions(t *testing.T) {
 
 func TestTooLarge(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, func(o *node.Options) { o.MaxCommandBytes, o.MaxPendingBytes = 1000, 1000 })
+		c := newMemoryCluster(t, 1, func(o *node.Options) { o.MaxCommandBytes, o.MaxPendingBytes = 1000, 1000 })
 		n := c.leader()
 		_, err := n.Apply(within(t, 10*time.Second), make([]byte, 1001))
 		refused(t, err, raft.ErrTooLarge, raft.NotAppended)
@@ -148,7 +148,7 @@ func TestTooLarge(t *testing.T) {
 func TestCommandBeyondPendingLimitFailsAtOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
-		c := newCluster(t, 1, func(o *node.Options) {
+		c := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.StateMachine = &journal{before: func(raft.Entry) { <-gate }}
 			o.MaxCommandBytes, o.MaxPendingBytes = 1000, 10_000
 		})
@@ -176,7 +176,7 @@ func TestCommandBeyondPendingLimitFailsAtOnce(t *testing.T) {
 func TestContextEnds(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
-		c := newCluster(t, 1, func(o *node.Options) {
+		c := newMemoryCluster(t, 1, func(o *node.Options) {
 			o.StateMachine = &journal{before: func(raft.Entry) { <-gate }}
 		})
 		n := c.leader()
@@ -341,7 +341,7 @@ func TestStartFails(t *testing.T) {
 
 func TestWaitsToBeAdded(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, func(o *node.Options) { o.Peers = nil })
+		c := newMemoryCluster(t, 1, func(o *node.Options) { o.Peers = nil })
 		n := c.nodes["n1"]
 		require.Equal(t, node.Learner, n.Status().Role)
 		_, err := n.WaitLeader(within(t, 5*electionTimeout))
@@ -356,7 +356,7 @@ func TestWaitsToBeAdded(t *testing.T) {
 func TestStatus(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, calm)
+		c := newMemoryCluster(t, 3, calm)
 		lead := c.leader()
 		r, err := lead.Apply(within(t, 10*time.Second), number(1))
 		require.NoError(t, err)
@@ -492,7 +492,7 @@ func TestValidate(t *testing.T) {
 func TestLearnerFollows(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 2, func(o *node.Options) {
+		c := newMemoryCluster(t, 2, func(o *node.Options) {
 			calm(o)
 			o.Peers, o.Learners = o.Peers[:1], o.Peers[1:]
 		})

@@ -86,7 +86,7 @@ func TestReadLogHasWhatTheStateMachineWasGiven(t *testing.T) {
 
 func TestReadLogEndsAtARestoreOrACompaction(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, func(o *node.Options) { o.Snapshot.Keep = 1 })
+		c := newMemoryCluster(t, 1, func(o *node.Options) { o.Snapshot.Keep = 1 })
 		n := c.leader()
 		applyText(t, n, "a")
 		var backup bytes.Buffer

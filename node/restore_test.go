@@ -119,7 +119,7 @@ func TestRestoredMeta(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		var meta raft.SnapshotMeta
-		c := newCluster(t, 1, func(o *node.Options) { o.StateMachine = metaOf{&journal{}, &meta} })
+		c := newMemoryCluster(t, 1, func(o *node.Options) { o.StateMachine = metaOf{&journal{}, &meta} })
 		n := c.leader()
 		c.write(n, 0, 10)
 		backup := c.backup(n)

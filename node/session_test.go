@@ -119,7 +119,7 @@ func TestSessionsApplyOnce(t *testing.T) {
 func TestSessionErrors(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, nil)
+		c := newMemoryCluster(t, 1, nil)
 		n := c.leader()
 		ctx := within(t, 10*time.Second)
 		s := newSession(t, n)

@@ -338,7 +338,7 @@ func TestStopDuringSave(t *testing.T) {
 
 func TestNothingToSnapshot(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, func(o *node.Options) { snapshotsOnRequest(o); o.Peers = nil })
+		c := newMemoryCluster(t, 1, func(o *node.Options) { snapshotsOnRequest(o); o.Peers = nil })
 		_, err := c.nodes["n1"].Snapshot(within(t, 10*time.Second))
 		require.ErrorContains(t, err, "nothing is applied yet")
 	})

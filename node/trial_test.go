@@ -180,6 +180,7 @@ func TestNoReadSeesABackupOnTrial(t *testing.T) {
 }
 
 func TestMemberThatEndsInATrialGetsItsStateBack(t *testing.T) {
+	slow.Test(t)
 	inTrialGroups(t, func(t *testing.T, g *trialGroup) {
 		g.onBackup(func(raft.PeerID) error { panic(errOtherVersion) })
 		refused(t, g.restore("n2"), raft.ErrFailed, raft.NotAppended)
@@ -215,6 +216,7 @@ func TestMemberThatAloneCannotRestoreStops(t *testing.T) {
 }
 
 func TestTrialRestoreRequiresASnapshotOfOwnState(t *testing.T) {
+	slow.Test(t)
 	inTrialGroups(t, func(t *testing.T, g *trialGroup) {
 		g.machine["n1"].pinning = func() error { return raft.ErrDiskFull }
 		refused(t, g.restore("n1"), raft.ErrDiskFull, raft.NotAppended)

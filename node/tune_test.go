@@ -13,7 +13,7 @@ import (
 
 func TestTuneTimeouts(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 2, func(o *node.Options) { o.LeaseReads = true })
+		c := newMemoryCluster(t, 2, func(o *node.Options) { o.LeaseReads = true })
 		lead, follower := c.leader(), c.follower()
 		term := lead.Status().Term
 		tune := func(timeout time.Duration, members ...*node.Node) {
@@ -34,7 +34,7 @@ func TestTuneTimeouts(t *testing.T) {
 
 func TestTuneSnapshotPolicy(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, func(o *node.Options) { o.Snapshot.Keep = 1 })
+		c := newMemoryCluster(t, 1, func(o *node.Options) { o.Snapshot.Keep = 1 })
 		n := c.leader()
 		usual := n.Tuning()
 		c.write(n, 0, 20)
@@ -57,7 +57,7 @@ func TestTuneSnapshotPolicy(t *testing.T) {
 
 func TestTuneRefuses(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, nil)
+		c := newMemoryCluster(t, 1, nil)
 		n := c.leader()
 		before := n.Tuning()
 		err := n.Tune(node.Tuning{HeartbeatInterval: time.Second, Snapshot: node.SnapshotPolicy{Keep: 5}})

@@ -112,7 +112,7 @@ func TestNewCommandIsRefusedUntilTheLastMemberHasIt(t *testing.T) {
 
 func TestFirstCommandOfAGroupMayNeedAVersion(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, version(2))
+		c := newMemoryCluster(t, 3, version(2))
 		_, err := c.nodes["n1"].Apply(t.Context(), []byte("new"), node.NeedsVersion(2))
 		require.NoError(t, err)
 	})

@@ -54,6 +54,7 @@ func TestLeftoverReplicaDoesNotBlockAnUpgrade(t *testing.T) {
 
 // The deletion would be done in name only, and end the group at some later rebalance.
 func TestGroupIsNotDeletedThroughProcessesThatItHasLeft(t *testing.T) {
+	slow.Test(t)
 	for _, groups := range []int{1, 2} {
 		t.Run(fmt.Sprint(groups), func(t *testing.T) {
 			withFleet(t, groups, func(t *testing.T, f *fleet) {

@@ -18,6 +18,7 @@ import (
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/service/internal/statefulset"
@@ -221,6 +222,7 @@ func TestPodWithoutQuorumReplacesBrokenPods(t *testing.T) {
 }
 
 func TestAPodWaitsForTheOthers(t *testing.T) {
+	slow.Test(t)
 	onPlatform(t, false, func(p *platform) {
 		p.awaitMembers(3)
 		_, err := p.backend(1).(*node.Node).TransferLeadership(p.Context(), "q-1")

@@ -19,6 +19,7 @@ import (
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -101,6 +102,7 @@ func TestARestartOnDiskAppliesOnlyTheEndOfTheLog(t *testing.T) {
 }
 
 func TestAServiceMovesToDiskAndBackByRollingRestarts(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		app, joined := newGuild(), 0
 		g := startOnDisk(t, app, 3)

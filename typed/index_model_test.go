@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -365,6 +366,7 @@ func depotOf(m fsm.StateMachine) *depot {
 }
 
 func TestIndexesMatchAModelThatScans(t *testing.T) {
+	slow.Test(t)
 	for seed := range *indexSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Cleanup(func() {

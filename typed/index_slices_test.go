@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
@@ -63,6 +64,7 @@ func TestLoopThatRemovesKeysVisitsEachValueOnce(t *testing.T) {
 }
 
 func TestCommandThatWouldMakeAnIndexHugeIsRefused(t *testing.T) {
+	slow.Test(t)
 	type ownerAndTag struct{ Owner, Tag string }
 	app := typed.New[album](typed.Atomic())
 	typed.Index[ownerAndTag](app, "tag", wholeAlbum, "Owner, Tags")

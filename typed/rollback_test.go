@@ -16,6 +16,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -178,7 +179,10 @@ func try(m fsm.StateMachine, cmd []byte) error {
 
 // TestFailedCommandsLeaveNoTrace compares a machine that runs every command on trial and then applies it with a machine
 // without the option that gets only the commands that succeed.
-func TestFailedCommandsLeaveNoTrace(t *testing.T) { onBothStorages(t, testFailedCommandsLeaveNoTrace) }
+func TestFailedCommandsLeaveNoTrace(t *testing.T) {
+	slow.Test(t)
+	onBothStorages(t, testFailedCommandsLeaveNoTrace)
+}
 
 func testFailedCommandsLeaveNoTrace(t *testing.T, on storage) {
 	atomicApp, atomicDo := newAttic(typed.Atomic())

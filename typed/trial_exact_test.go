@@ -11,6 +11,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -47,6 +48,7 @@ func newMixer(saw func(raft.Index, uint64), opts ...typed.Option) (*typed.App[mi
 // A leader tries batches of commands behind any number of unapplied entries. Keys repeat, expire and fill their table,
 // and callers disagree on its limits. With odd seeds another member lacks the option, so nothing is rolled back.
 func TestTrialSeesExactlyWhatTheEntryWillSee(t *testing.T) {
+	slow.Test(t)
 	onBothStorages(t, testTrialSeesWhatTheEntryWillSee)
 }
 

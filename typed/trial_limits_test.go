@@ -13,6 +13,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -71,6 +72,7 @@ func TestCommandThatOutlastsTheLeadersPatienceIsApplied(t *testing.T) {
 }
 
 func TestCommandThatNeverReturnsBlocksOnlyTheLeaderAndTheMemberThatWasCalled(t *testing.T) {
+	slow.Test(t)
 	for member, blocked := range []int{1, 2} {
 		bubble.Test(t, func(t *testing.T) {
 			g := startNapper(t)

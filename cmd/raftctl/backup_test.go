@@ -98,10 +98,12 @@ func TestStalledInputCanBeInterrupted(t *testing.T) {
 }
 
 func TestRestoreShowsWhenTheBackupWasTaken(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		s, dir := virtualSite(t, "shop", 3, "n1", "n2", "n3"), t.TempDir()
 		s.fill("a")
-		time.Sleep(time.Hour)
+		filled := time.Now()
+		time.Sleep(time.Minute)
 		taken, file := time.Now(), filepath.Join(dir, "a.backup")
 		ctl(t, 0, "backup", file, "--group=a")
 		require.NoError(t, os.Chtimes(file, time.Time{}, taken.AddDate(1, 0, 0))) // as after a download
@@ -115,6 +117,6 @@ func TestRestoreShowsWhenTheBackupWasTaken(t *testing.T) {
 		old, err := io.ReadAll(plain)
 		require.NoError(t, err)
 		plan := ctl(t, 0, "restore", fileWith(t, dir, "old.backup", string(old)), "--group=a")
-		require.Contains(t, plan, "whose last entry is of "+taken.Add(-time.Hour).Local().Format("2006-01-02 15:"))
+		require.Contains(t, plan, "whose last entry is of "+filled.Local().Format("2006-01-02 15:04:"))
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/jraft-go/jraft/examples/bolt"
 	"github.com/jraft-go/jraft/examples/internal/disktest"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -55,7 +56,11 @@ func ExampleTally() {
 
 func open(path string) (disktest.Tally, error) { return bolt.Open(path) }
 
-func TestKill(t *testing.T)    { disktest.Kill(t, open) }
+func TestKill(t *testing.T) {
+	slow.Test(t)
+	disktest.Kill(t, open)
+}
+
 func TestRestore(t *testing.T) { disktest.Restore(t, open) }
 
 // TestRefusedNames applies what bbolt can't store. An error of ApplyBatch would stop all members.

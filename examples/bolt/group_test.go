@@ -10,11 +10,13 @@ import (
 
 	"github.com/jraft-go/jraft/examples/bolt"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/rafttest"
 )
 
 // TestGroup runs three members with a database each, which crash and are cut off.
 func TestGroup(t *testing.T) {
+	slow.Test(t)
 	const names = 10
 	dir, files := t.TempDir(), 0
 	open := func() fsm.StateMachine {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 )
@@ -43,6 +44,7 @@ func TestALockPassesOnWhenItsLeaseEnds(t *testing.T) {
 }
 
 func TestMembersAgreeThroughFaults(t *testing.T) {
+	slow.Test(t)
 	rafttest.Simulate(t, 1, app.NewMachine, rafttest.WithCommands(func(r *rand.Rand) []byte {
 		key, lease := fmt.Sprint(r.IntN(5)), r.Uint64N(50)
 		commands := [][]byte{

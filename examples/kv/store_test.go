@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"testing"
 
 	"github.com/jraft-go/jraft/fsm"
@@ -13,9 +14,18 @@ import (
 
 // TestStore runs the store in simulated groups whose members crash, lose power and restart, and
 // compares each result with that of a model.
-func TestStore(t *testing.T) {
+func TestStore(t *testing.T) { simulate(t, 2) }
+
+func TestLongStore(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("plays more seeds than TestStore: set JRAFT_LONG=1")
+	}
+	simulate(t, 10)
+}
+
+func simulate(t *testing.T, seeds int) {
 	t.Parallel()
-	rafttest.Simulate(t, 10, func() fsm.StateMachine { return &store{} },
+	rafttest.Simulate(t, seeds, func() fsm.StateMachine { return &store{} },
 		rafttest.WithCommands(anyCommand), rafttest.WithModel(versions))
 }
 

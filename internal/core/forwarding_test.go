@@ -195,6 +195,7 @@ func TestLateCopyOfABatchFromManyRestartsAgo(t *testing.T) {
 }
 
 func TestLeaderThatCanRememberNoMoreSendersEndsItsTerm(t *testing.T) {
+	slow.Test(t)
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")
 	last := a.tail.Last()

@@ -72,6 +72,7 @@ func TestIncompleteRequestsAreClosed(t *testing.T) {
 }
 
 func TestHealthWatchMayLastForever(t *testing.T) {
+	slow.Test(t)
 	b := open(t, local)
 	cc, err := dialPlain(b.Addr())
 	require.NoError(t, err)

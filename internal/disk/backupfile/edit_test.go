@@ -12,10 +12,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestArchiveGoesOnWithoutAGroupThatIsGone(t *testing.T) {
+	slow.Test(t)
 	all, whole := numbered(concurrency+2), sourceOf(golden(t))
 	for _, failing := range [][]raft.GroupID{nil, all[:1], all[3:5], all[len(all)-1:], all} {
 		for _, percent := range []int{0, 90, 100} { // that arrives before the failure
