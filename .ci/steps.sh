@@ -255,7 +255,8 @@ step_wine() {
         echo "installing Debian 13 and its Wine in $WINE_ROOT"
         install_wine >"$WORK/wine.log" 2>&1 || { tail "$WORK/wine.log"; skip 'Wine could not be installed'; }
     fi
-    .ci/wine bash -euo pipefail -c '. .ci/steps.sh; step_test' || code=1
+    # Each operation on a file is a round trip to Wine's server, which is slow on a busy machine.
+    GOFLAGS="$(go env GOFLAGS) -timeout=40m" .ci/wine bash -euo pipefail -c '. .ci/steps.sh; step_test' || code=1
     .ci/wine go run ./examples/counter || code=1
     return $code
 }
