@@ -15,6 +15,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -103,6 +104,7 @@ func TestImportedGroupIsHeldUntilItsRelease(t *testing.T) {
 }
 
 func TestMembersImportedWithAndWithoutTheHoldRefuseEachOther(t *testing.T) {
+	slow.Test(t)
 	for name, majorityHeld := range map[string]bool{"two are held": true, "one is held": false} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {

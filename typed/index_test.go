@@ -242,6 +242,7 @@ func TestChangedIndexIsRefusedByTheVersionGate(t *testing.T) {
 
 // The members report the new definition before the configuration has it. A command in between would stop them all.
 func TestIndexChangesWhileAllMembersAreDown(t *testing.T) {
+	slow.Test(t)
 	release := func(field string) rosterApp {
 		app := typed.New[roster]()
 		typed.Index[string](app, "login", players, field)

@@ -86,6 +86,7 @@ func TestCommandThatNeverReturnsBlocksOnlyTheLeaderAndTheMemberThatWasCalled(t *
 }
 
 func TestManySlowCommandsAtOnceDeposeNoLeader(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		g := startNapper(t)
 		term := g.nodes[0].Status().Term

@@ -275,6 +275,7 @@ func TestFollowerTriesCommandsWhileItsLeaderDoesNot(t *testing.T) {
 
 // The clocks of n1 and n2 are a minute ahead of the majority's. A leader corrects its clock, and a follower can't.
 func TestWrongClockOfAFollowerRefusesNothing(t *testing.T) {
+	slow.Test(t)
 	w := newWorkshop((*workshop).Cancel)
 	for name, leader := range map[string]func() fsm.StateMachine{"this release": w.NewMachine, "release 8": w.ofRelease8} {
 		t.Run(name, func(t *testing.T) {
