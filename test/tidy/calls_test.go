@@ -59,6 +59,8 @@ var mayPanic = allowance{
 
 // maySleep lists the functions outside tests that may sleep, each with the reason.
 var maySleep = allowance{
+	"examples/counter/certificates.go:loadAuthority": "briefly, and no event says that another process has closed a file",
+
 	"cluster/internal/rpc/endpoint.go:Endpoint.linger": "briefly, and only while this endpoint or its peer closes",
 	"cluster/route_serve.go:Cluster.awaitCommands":     "briefly, and only in Stop",
 
