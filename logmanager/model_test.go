@@ -78,7 +78,7 @@ func steps(batch []logmanager.Write) (out []logmanager.Write) {
 			out = append(out, logmanager.Write{Group: w.Group, HardState: w.HardState})
 		}
 		if w.Reset != (raft.LogID{}) {
-			out = append(out, logmanager.Write{Group: w.Group, Reset: w.Reset})
+			out = append(out, logmanager.Write{Group: w.Group, Reset: w.Reset, Rewind: w.Rewind})
 		}
 		if w.Truncate > 0 {
 			out = append(out, logmanager.Write{Group: w.Group, Truncate: w.Truncate})

@@ -20,10 +20,11 @@ type barrier struct{ after, upTo uint64 }
 // range.
 type barriers []barrier
 
-// addBarrier must be called before g's log is cut back to the given index, which must be at least g.base.Index. It
-// protects the segment with the first removed entry from deletion, because format version 1 needs it to replay the cut.
+// addBarrier must be called before g's log is cut back to the given index. It protects the segment
+// with the first removed entry from deletion, because format version 1 needs it to replay the cut.
 // The truncation or reset record must go into the segment that is the last one at the time of the call.
 func (s *Shared) addBarrier(g *sharedGroup, last raft.Index) {
+	last = max(last, g.base.Index) // a rewind removes no entry before the base
 	if !s.dialect.cutsByIndex || last >= g.last.Index {
 		return
 	}

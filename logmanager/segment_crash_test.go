@@ -24,6 +24,9 @@ func randomWrite(rng *rand.Rand, g *modelGroup, id raft.GroupID) logmanager.Writ
 	if rng.IntN(12) == 0 {
 		// Also before the end: a snapshot may replace entries that were never committed.
 		w.Reset = raft.LogID{Term: term, Index: first + raft.Index(rng.IntN(20))}
+		if w.Reset.Index%3 == 0 {
+			w.Reset.Index, w.Rewind = w.Reset.Index/3, true
+		}
 		last, first = w.Reset.Index, w.Reset.Index+1
 	}
 	if last >= first && rng.IntN(4) == 0 {

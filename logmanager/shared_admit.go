@@ -85,7 +85,7 @@ func (o *projectedLog) advance(w *Write, maxEntries raft.Index) string {
 		o.term = hs.Term
 	}
 	if id := w.Reset; id != (raft.LogID{}) {
-		if id.Index < max(o.base.Index, 1) || id.Term < o.base.Term || id.Term > o.term {
+		if id.Index == 0 || (id.Index < o.base.Index && !w.Rewind) || id.Term < o.base.Term || id.Term > o.term {
 			return fmt.Sprintf("reset to %v, the base is %v, the term is %d", id, o.base, o.term)
 		}
 		o.base, o.last, o.runs = id, id, nil

@@ -253,7 +253,7 @@ func (b *sharedBatch) applyGroupRecord(kind byte, body []byte) bool {
 
 func (b *sharedBatch) reset(id raft.LogID) bool {
 	g := b.g
-	if id.Index == 0 || id.Term > g.hard.Term || (b.dialect.cutsByIndex && id.Index < g.base.Index) {
+	if id.Index == 0 || id.Term > g.hard.Term {
 		return false
 	}
 	b.addBarrier(g, id.Index)

@@ -56,6 +56,20 @@ type CheckedStore interface {
 	Check() error
 }
 
+// RewindingStore is a [Store] that can move the beginning of a log back, as [Write].Rewind asks for. If all voters have
+// such a store, a group can replace its leader while its log skips ahead to the index of a backup.
+type RewindingStore interface {
+	Store
+	// CanRewind reports whether the store supports [Write].Rewind.
+	CanRewind() bool
+}
+
+// CanRewind implements [RewindingStore].
+func (s *Segments) CanRewind() bool { return true }
+
+// CanRewind implements [RewindingStore].
+func (s *Shared) CanRewind() bool { return true }
+
 // CompactAhead tries to free space on a full disk by executing the compactions in the queued writes early. That is
 // safe, because they affect only entries that are already durable.
 func CompactAhead(s BoundedStore, queued []Write) {
@@ -82,6 +96,10 @@ type Write struct {
 	Entries []raft.Entry
 	// Compact, if not 0, allows the store to remove the entries up to this index at any time.
 	Compact raft.Index
+
+	// Rewind allows Reset to have a lower index than the entry after which the log begins. It is set only for a
+	// [RewindingStore].
+	Rewind bool
 }
 
 func (w *Write) empty() bool {

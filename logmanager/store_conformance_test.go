@@ -159,6 +159,9 @@ func drawWrite(t *rapid.T, g *modelGroup, id raft.GroupID) logmanager.Write {
 	}
 	if rapid.IntRange(0, 9).Draw(t, "reset") == 0 {
 		w.Reset = raft.LogID{Term: term, Index: drawIndex(t, "after", first, last+20)}
+		if rapid.Bool().Draw(t, "rewind") {
+			w.Reset.Index, w.Rewind = drawIndex(t, "back to", 1, first), true
+		}
 		last, first = w.Reset.Index, w.Reset.Index+1
 	}
 	if rapid.IntRange(0, 4).Draw(t, "truncate") == 0 {

@@ -39,6 +39,7 @@ type Tail struct {
 	pending     bool   // there are changes for TakeWrite to return
 	hardChanged bool
 	reset       raft.LogID
+	rewind      bool
 	truncate    raft.Index
 	compact     raft.Index
 	firstNew    raft.Index // the first unwritten entry, or last.Index+1 if there is none
@@ -71,7 +72,7 @@ func NewTail(s Stored, snapshot raft.SnapshotMeta, cacheBytes int) (*Tail, error
 		return nil, fmt.Errorf("%w: the log ends in term %d, but the hard state has term %d",
 			raft.ErrCorrupt, s.Last.Term, s.HardState.Term)
 	}
-	if s.Base.Index > snapshot.Last.Index {
+	if s.Base.Index > snapshot.Last.Index && s.Base != snapshot.Configuration.SkipTo {
 		return nil, fmt.Errorf("%w: the log begins after entry %d, but the newest snapshot ends at %d: "+
 			"restore the missing snapshot, or remove this member and add it again",
 			raft.ErrCorrupt, s.Base.Index, snapshot.Last.Index)
@@ -136,13 +137,12 @@ func (t *Tail) Configuration() *raft.Configuration {
 	return &t.empty
 }
 
-// TermAt returns the term of the entry at i, which may be the entry just before First. It returns false if i is
-// outside the log.
+// TermAt returns the term of the entry at i, from [Tail.Compacted] on. It returns false if i is outside the log.
 func (t *Tail) TermAt(i raft.Index) (raft.Term, bool) {
 	switch {
 	case i == t.last.Index:
 		return t.last.Term, true
-	case i == t.base.Index:
+	case i == t.base.Index, i < t.base.Index && i >= t.Compacted():
 		return t.base.Term, true
 	case i < t.base.Index || i > t.last.Index:
 		return 0, false
@@ -155,7 +155,10 @@ func (t *Tail) TermAt(i raft.Index) (raft.Term, bool) {
 // paragraph).
 func (t *Tail) NewestWithin(i raft.Index, term raft.Term) raft.LogID {
 	i = min(i, t.last.Index)
-	if i <= t.base.Index {
+	if i < t.base.Index {
+		return raft.LogID{Term: t.base.Term, Index: t.Compacted()}
+	}
+	if i == t.base.Index {
 		return t.base
 	}
 	for n := len(t.runs) - 1; n >= 0; n-- {
@@ -203,8 +206,13 @@ func (t *Tail) reallocate(more int) {
 	t.released = 0
 }
 
-// Truncate removes the entry at i and all later entries, and records the truncation in the next write.
+// Truncate removes the entry at i and all later entries, and records the truncation in the next write. A gap can only be
+// removed as a whole.
 func (t *Tail) Truncate(i raft.Index) {
+	if i <= t.base.Index && i == t.Compacted()+1 {
+		t.removeGap()
+		return
+	}
 	invariant.Check(i > t.base.Index && i <= t.last.Index,
 		"a truncation removes existing entries",
 		uint64(i), uint64(t.base.Index), uint64(t.last.Index))

@@ -19,7 +19,8 @@ func (t *Tail) TakeWrite(w *Write) bool {
 	if !t.pending {
 		return false
 	}
-	*w = Write{Seq: t.seq, Reset: t.reset, Truncate: t.truncate, Compact: t.compact}
+	*w = Write{Seq: t.seq, Reset: t.reset, Truncate: t.truncate, Compact: t.compact, Rewind: t.rewind}
+	t.rewind = false
 	if t.hardChanged {
 		h := t.hard
 		w.HardState = &h

@@ -92,8 +92,9 @@ func (g guardedWriter) Write(p []byte) (int, error) {
 // its state machine goes on reading the backup.
 //
 // Later commands must get higher indexes than the backup's last index. So a shorter log, as in a new group, is first
-// padded with no-op entries. If it lacks more than 100,000, it skips them instead: all members restore a snapshot of the
-// present state that has the higher index. Until a majority has done so, the group can't replace its leader. A group
+// padded with no-op entries. If it lacks more than 100,000, it skips them instead: commands wait while each member
+// takes a snapshot. If a voter runs release 9 or earlier, or its Options.Store is no logmanager.RewindingStore, the
+// members copy the leader's snapshot, and until a majority has done so, the group can't replace its leader. A group
 // with a witness skips only if it has two full voters, and both run.
 //
 // Then the backup is sent through the log, so every member's log grows by the size of the backup. Commands that are

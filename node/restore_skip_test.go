@@ -15,6 +15,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -155,14 +156,59 @@ func TestDatabasesSkipTwice(t *testing.T) {
 	})
 }
 
-// The others say whom they wait for. If that member never returns, a forced recovery lets the restore go on.
-func TestLeaderIsLostDuringASkip(t *testing.T) {
+// The leader is lost at each moment of a restore. The others elect a leader and finish it, and the lost member rejoins.
+func TestSkipSurvivesItsLeader(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		backup := farBackup(t)
+		const delay = time.Millisecond
+		stranded := 0
+		for moment, ended := delay/2, false; !ended; moment += delay {
+			c := newCluster(t, 3, nil)
+			c.write(c.leader(), 0, 3)
+			c.converge()
+			c.setLinks(transport.Link{DelayMin: delay, DelayMax: delay})
+			leader, follower := c.leader(), c.follower()
+			id := leader.Status().ID
+			wait := restoring(within(t, time.Minute), follower, backup)
+			time.Sleep(moment)
+
+			c.net.Partition([]string{c.addr(id)})
+			ended = follower.Status().Applied > farIndex
+			require.NoError(t, wait(), "after %v", moment)
+
+			if s := leader.Status(); s.Last > farIndex && s.Applied < farIndex {
+				stranded++
+			}
+			c.stop(id)
+			c.net.Heal()
+			c.start(id)
+			require.Len(t, c.converge(), 30)
+			require.Greater(t, c.nextIndex(), farIndex)
+			c.stopAll()
+		}
+		require.Positive(t, stranded, "no leader was lost with an uncommitted gap")
+	})
+}
+
+// forwardOnly hides that a store can rewind.
+type forwardOnly struct{ logmanager.Store }
+
+// If one voter's store can't rewind, the skip depends on its leader. The others say whom they wait for. If that member
+// never returns, a forced recovery lets the restore go on.
+func TestLeaderIsLostDuringASkipWithoutAGap(t *testing.T) {
 	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		backup := farBackup(t)
 		var hanging atomic.Pointer[journal]
+		stores := boltStores(t)
 		c := newCluster(t, 3, func(o *node.Options) {
+			if o.ID == "n3" {
+				stores(o)
+				o.Store = forwardOnly{o.Store}
+			}
 			j := &journal{}
 			j.saving = func(ctx context.Context, _ fsm.SnapshotWriter) error {
 				if hanging.CompareAndSwap(j, nil) {
@@ -173,6 +219,9 @@ func TestLeaderIsLostDuringASkip(t *testing.T) {
 			o.StateMachine = j
 		})
 		c.setLinks(lan)
+		_, err := c.leader().TransferLeadership(within(t, time.Minute), "n1")
+		require.NoError(t, err)
+		time.Sleep(electionTimeout)
 		leader, follower := c.leader().Status(), c.follower()
 		hanging.Store(c.machine[leader.ID])
 		ctx, restored := within(t, time.Minute), make(chan error, 1)
@@ -183,8 +232,8 @@ func TestLeaderIsLostDuringASkip(t *testing.T) {
 		delete(c.machine, leader.ID)
 		time.Sleep(20 * time.Second)
 
-		_, err := follower.Apply(within(t, time.Second), []byte("x"))
-		require.ErrorContains(t, err, fmt.Sprintf("a restore depends on: [%s]", leader.ID))
+		_, err = follower.Apply(within(t, time.Second), []byte("x"))
+		require.ErrorContains(t, err, fmt.Sprintf("a restore depends on: [%s]; start them", leader.ID))
 		others := slices.DeleteFunc(slices.Clone(leader.Configuration.Voters), func(p raft.Peer) bool { return p.ID == leader.ID })
 		require.NoError(t, follower.ResetPeers(within(t, time.Minute), others))
 		require.NoError(t, <-restored)

@@ -72,6 +72,10 @@ type Configuration struct {
 	// Schemas lists, for each version of the application that members run, the commands that it can decode. The oldest
 	// version comes first.
 	Schemas []Schema
+
+	// SkipTo is zero, except in the entry with which a leader announces that its log skips ahead to the index of a backup.
+	// The entries after this one and up to SkipTo are then no-ops that are not stored, unless a later leader replaces them.
+	SkipTo LogID `json:",omitzero"`
 }
 
 // Joint reports whether the voters are being changed (§6): decisions need a majority of the old
@@ -122,7 +126,7 @@ func (c *Configuration) Clone() Configuration {
 	return Configuration{
 		c.Index, slices.Clone(c.Voters), slices.Clone(c.Learners), slices.Clone(c.Outgoing), c.Origin,
 		slices.Clone(c.Incarnations), slices.Clone(c.Moved), c.Life, c.Recovery,
-		cloneDescriptions(c.Descriptions), c.Version, c.Verification.clone(), cloneSchemas(c.Schemas),
+		cloneDescriptions(c.Descriptions), c.Version, c.Verification.clone(), cloneSchemas(c.Schemas), c.SkipTo,
 	}
 }
 

@@ -37,6 +37,9 @@ type wireConfiguration struct {
 	Verifying Index    `codec:"verifying,omitempty"`
 
 	Schemas []wireSchema `codec:"schemas,omitempty"`
+
+	SkipTerm  Term  `codec:"skip_term,omitempty"`
+	SkipIndex Index `codec:"skip_index,omitempty"`
 }
 
 type wireSchema struct {
@@ -108,6 +111,7 @@ func EncodeConfiguration(c Configuration) []byte {
 		Origin: c.Origin, Moved: c.Moved, Life: c.Life, Version: c.Version,
 		Verified: v.Index, Agreed: v.Agreed, Diverged: v.Diverged, Disputed: v.Disputed,
 		Verifying: v.Pending, RecoveryTerm: c.Recovery.Term, RecoveryIndex: c.Recovery.Index,
+		SkipTerm: c.SkipTo.Term, SkipIndex: c.SkipTo.Index,
 	}
 	for _, d := range c.Descriptions {
 		w.Descriptions = append(w.Descriptions, wireDescription(d))
@@ -145,6 +149,7 @@ func DecodeConfiguration(i Index, data []byte) (Configuration, error) {
 		Index: i, Voters: fromWire(w.Voters), Learners: fromWire(w.Learners),
 		Outgoing: fromWire(w.Outgoing), Origin: w.Origin, Life: w.Life, Version: w.Version,
 		Moved: orNil(w.Moved), Recovery: LogID{Term: w.RecoveryTerm, Index: w.RecoveryIndex},
+		SkipTo: LogID{Term: w.SkipTerm, Index: w.SkipIndex},
 		Verification: Verification{
 			w.Verified, orNil(w.Agreed), orNil(w.Diverged), orNil(w.Disputed), w.Verifying,
 		},

@@ -67,11 +67,14 @@ func bodyFields(f *fields, body raft.Body) {
 		field(f, &b.Applied)
 		f.flag(&b.Replaying)
 		field(f, &b.Wall)
-		witness := b.Witness != message.WitnessLog{}
+		witness := b.Witness != message.WitnessLog{} || b.ForwardOnly
 		supportFields(f, &b.Support, witness)
 		if f.reading || witness {
 			field(f, &b.Witness.Bytes)
 			field(f, &b.Witness.Limit)
+		}
+		if f.reading || b.ForwardOnly {
+			f.flag(&b.ForwardOnly)
 		}
 	}
 }

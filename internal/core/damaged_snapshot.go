@@ -22,19 +22,19 @@ import (
 // acknowledged no entry after the snapshot.
 
 // lacksState reports whether the log no longer has the next entry that the state machine needs.
-func (c *Core) lacksState() bool { return c.dispatched+1 < c.tail.First() }
+func (c *Core) lacksState() bool { return c.dispatched+1 < c.tail.First() && !c.inGap(c.dispatched+1) }
 
 // suppliesState reports whether this member has lost its state machine's state, and could rebuild it from a snapshot at
 // index i plus the entries in its log.
-func (c *Core) suppliesState(i raft.Index) bool { return c.lacksState() && i+1 >= c.tail.First() }
+func (c *Core) suppliesState(i raft.Index) bool { return c.lacksState() && i >= c.tail.Compacted() }
 
 // start returns the snapshot metadata from which the log starts. That is normally the newest intact snapshot's. If the
 // log was compacted beyond that snapshot, start returns whatever is known of the newer, damaged one.
 func (o *Options) start(s *logmanager.Stored, usable raft.SnapshotMeta) raft.SnapshotMeta {
-	if s.Base.Index <= usable.Last.Index {
+	if message.Reaches(&usable, s.Base) {
 		return usable
 	}
-	if o.Damaged.Last.Index >= s.Base.Index {
+	if message.Reaches(&o.Damaged, s.Base) {
 		return o.Damaged
 	}
 	newest := usable.Configuration
@@ -59,9 +59,9 @@ func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 // transfer from an earlier leader doesn't count, because it may never finish.
 func (c *Core) askForState() {
 	if c.lacksState() && c.installing.From != c.leader && c.leader != "" {
-		term, _ := c.tail.TermAt(c.tail.First() - 1)
+		term, _ := c.tail.TermAt(c.tail.Compacted())
 		c.send(c.leader, &message.InstallSnapshotReply{
-			Failed: true, Last: raft.LogID{Term: term, Index: c.tail.First() - 1},
+			Failed: true, Last: raft.LogID{Term: term, Index: c.tail.Compacted()},
 		})
 	}
 }
@@ -98,7 +98,7 @@ func (c *Core) saveAgain() {
 // losesConfiguration reports whether a configuration entry may be lost, because no snapshot with readable metadata
 // covers all compacted entries.
 func (o *Options) losesConfiguration(s *logmanager.Stored, usable raft.SnapshotMeta) bool {
-	return s.Base.Index > max(usable.Last.Index, o.Damaged.Last.Index)
+	return !message.Reaches(&usable, s.Base) && !message.Reaches(&o.Damaged, s.Base)
 }
 
 // knowsConfiguration returns false if this member's latest configuration may have been lost with a damaged snapshot.

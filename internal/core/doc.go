@@ -74,6 +74,7 @@
 //	lease_reads.go        reads without a message: leases, and bounded staleness
 //	wall_clock.go         the time of entries, and clocks that jump
 //	index_skip.go         the log skips ahead to the index of a backup
+//	index_skip_joint.go   it does so beside voters that can't store a gap
 //	member_metadata.go    versions, labels, schemas, and comparisons of the states
 //
 // Surviving trouble:

@@ -204,6 +204,9 @@ func (c *Core) appendEntries(kind raft.EntryKind, data [][]byte) {
 func (c *Core) appendEntriesAt(at time.Time, kind raft.EntryKind, data [][]byte) {
 	invariant.Check(c.role == Leader, "only a leader appends entries of its own", uint64(c.role))
 	invariant.Check(!c.awaitsSkipSnapshot(), "the log stays as it is while the snapshot of a skip is written")
+	if end := c.configuration().SkipTo; end.Term == c.term() {
+		invariant.Check(c.tail.Last() == end, "only its gap follows a marker in the same term", uint64(end.Index))
+	}
 	size := 0
 	for _, d := range data {
 		size += raft.FrameHead + len(d)
@@ -234,6 +237,7 @@ func (c *Core) appendEntriesAt(at time.Time, kind raft.EntryKind, data [][]byte)
 func (c *Core) replicate(p *follower) {
 	c.withdrawOffer(p)
 	for p.MaySend() {
+		c.probePastGap(p)
 		last := c.tail.Last().Index
 		if p.Next < c.firstToSend() {
 			if !c.stateless() { // a leader without state has no snapshot to offer
@@ -389,7 +393,8 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 	}
 	c.acceptLeader(from, true)
 	c.appendCommit = max(c.appendCommit, b.Commit)
-	if b.Prev.Index < c.tail.First()-1 {
+	c.noteGapOffer(b)
+	if b.Prev.Index < c.tail.Compacted() {
 		// The entry at b.Prev was compacted, so its term can't be checked. Acknowledge the committed entries instead,
 		// which always match the leader's (§5.4).
 		c.send(from, &message.AppendEntriesReply{
@@ -434,12 +439,18 @@ func (c *Core) wellFormed(b *message.AppendEntries) bool {
 	if prev.Index == 0 && prev.Term != 0 {
 		return false
 	}
+	if c.splitsGap(prev) {
+		return false
+	}
 	for i := range b.Entries {
 		e := &b.Entries[i]
 		if e.Index != prev.Index+1 || e.Term < prev.Term || e.Term > c.term() {
 			return false
 		}
 		prev = e.ID()
+		if c.splitsGap(prev) {
+			return false
+		}
 	}
 	return prev.Term <= c.term()
 }
@@ -488,6 +499,10 @@ func (c *Core) accept(entries []raft.Entry) (n int, err error) {
 				uint64(e.Index), uint64(c.box.Commit()))
 			invariant.Check(e.Index > c.verified, "no entry of this term's leader is removed",
 				uint64(e.Index), uint64(c.verified))
+			if c.inGap(e.Index) {
+				c.removeGap()
+				break
+			}
 			c.tail.Truncate(e.Index)
 			break
 		}
@@ -549,6 +564,10 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 			c.sendHeartbeat(p)
 			return
 		}
+		if news && c.inGap(b.Prev) {
+			c.onGapRejected(p)
+			return
+		}
 		if news && b.Hint.Index < b.Prev {
 			// Find the last entry at which the logs could match: neither its index nor its term may exceed those in the
 			// follower's rejection hint. If that entry is compacted, the follower needs a snapshot.
@@ -575,7 +594,7 @@ func (c *Core) countCommit() {
 			return c.tail.Durable()
 		}
 		if p := c.peer(id); p != nil && c.voteStatus(id) == counts {
-			return p.Match
+			return c.countedMatch(p)
 		}
 		return 0
 	})

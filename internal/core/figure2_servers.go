@@ -167,7 +167,7 @@ func (c *Core) Take(o *Output) bool {
 	return o.Write.Seq != 0 || len(o.Messages) > 0 || len(o.Apply) > 0 || len(o.Fetches) > 0 ||
 		len(o.Placed) > 0 || len(o.Reads) > 0 || len(o.Changes) > 0 || len(o.Transfers) > 0 ||
 		o.SituationChanged || readableChanged || o.OutcomeUnknown != 0 || o.Install != nil ||
-		o.Restore != nil || o.Trial != nil || o.Save || o.MakeRoom || o.Skip.Index != 0 || resumes
+		o.Restore != nil || o.Trial != nil || o.Save || o.MakeRoom || o.SaveForGap || o.Skip.Index != 0 || resumes
 }
 
 // reuse empties an output that was carried out, so that its slices can be used again.
@@ -207,6 +207,13 @@ func (c *Core) dispatchCommitted() {
 	}
 	if !c.termDurable() || c.lacksState() || c.dispatched >= commit ||
 		c.applyingBytes >= c.o.MaxApplyBytes || len(c.out.Apply) > 0 || c.out.Restore != nil {
+		return
+	}
+	if c.removesGap() {
+		return
+	}
+	if c.inGap(c.dispatched + 1) {
+		c.dispatchGap()
 		return
 	}
 	entries := c.tail.Entries(c.dispatched+1, commit, c.o.MaxApplyBytes-c.applyingBytes)

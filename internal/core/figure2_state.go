@@ -228,6 +228,8 @@ type roleState struct {
 	toldWitness bool
 	// toldRoom is how full the witness's log is, according to the leader's last heartbeat.
 	toldRoom message.WitnessRoom
+	// offeredGap is the end of a gap that the leader's log has, or zero; see index_skip.go.
+	offeredGap raft.LogID
 }
 
 type leadership struct {
@@ -417,6 +419,8 @@ type follower struct {
 	// records it.
 	schema  string
 	witness message.WitnessLog
+	// forwardOnly is the peer's Options.ForwardOnly.
+	forwardOnly bool
 	// waits is set if the peer has requested a heartbeat that has not been sent yet.
 	waits bool
 }

@@ -152,6 +152,7 @@ func (c *Core) awaitsAll() bool {
 func (c *Core) openingConfiguration() raft.Configuration {
 	first := c.configuration().Clone()
 	first.Life = c.life()
+	first.SkipTo = raft.LogID{}
 	if c.founded() {
 		return first
 	}

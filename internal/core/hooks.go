@@ -75,9 +75,14 @@ type extensions struct {
 	baseLost bool
 
 	// skipSnapshot identifies the snapshot that is being written so that the log can skip ahead to it, or is zero.
-	// skipSeq is the sequence number of the disk write that resets the log to that snapshot. See index_skip.go.
+	// skipSeq is the sequence number of the disk write that resets the log to that snapshot. See index_skip_joint.go.
 	skipSnapshot raft.LogID
 	skipSeq      uint64
+	// skipPausedUntil is the time before which this member ignores requests to skip.
+	skipPausedUntil time.Duration
+	// rewindSeq is the sequence number of the disk write that last removed a gap from the log; see index_skip.go.
+	rewindSeq uint64
+	gapSave   gapSave
 
 	// mismatches lists peers from a separately bootstrapped group with this group's name; see group_identity.go.
 	mismatches []mismatch
@@ -225,6 +230,7 @@ func (c *Core) beforeEntriesLeave() {
 	c.search()
 	c.startReads()
 	c.trackCatchUp()
+	c.advanceGap()
 	c.advanceChange()
 	c.resumeCommands()
 	c.abandonStalledTrial()
@@ -403,7 +409,7 @@ func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatRep
 		DiskFull: c.room.full(), NoRoom: c.room.refuses(),
 		Leased: c.promiseLease(b), Lacks: lacks, Clock: c.clockReading(),
 		Applied: max(c.applied, 1), Replaying: c.needsReplay(),
-		Support: c.answerSupport(b), Witness: c.witnessLog(),
+		Support: c.answerSupport(b), Witness: c.witnessLog(), ForwardOnly: c.o.ForwardOnly,
 	}
 }
 
@@ -413,6 +419,7 @@ func (c *Core) beforeHeartbeatReply(p *follower, b *message.HeartbeatReply) {
 	c.noteReply(p, b.Incarnation)
 	p.DiskFull, p.NoRoom, p.Clock = b.DiskFull, b.NoRoom, b.Clock
 	p.Applied = b.Applied
+	p.forwardOnly = b.ForwardOnly
 	c.noteWitnessLog(p, b.Witness)
 	c.noteSupport(p, b)
 }

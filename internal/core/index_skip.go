@@ -1,39 +1,53 @@
 package core
 
 import (
-	"slices"
+	"errors"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
 )
 
 // This file lets the log skip ahead to the index of a backup, in a time that does not depend on the distance. Without
 // it, a restore appends one no-op entry for each index (internal/member/restore_padding.go).
 //
-// A skip has the effect of appending and committing those no-ops. The leader takes a snapshot of its state, labels it
-// with the higher index, and resets its log to it. Followers then install that snapshot like any other, so they may run
-// any release. But the leader alone decides here what is committed. That is safe only while it belongs to every quorum:
+// A skip appends the same no-ops as a gap, which is neither stored nor sent entry by entry (logmanager/tail_gap.go):
 //
-//  1. The leader delays commands, and appends a joint configuration with the same voters, whose other half is the leader
-//     itself. Once that entry is committed, nobody can be elected or commit an entry without this member.
-//  2. When the leader has applied its whole log, it has the snapshot written. Meanwhile it neither votes nor changes its
-//     log, even if it steps down, because a restart may find the snapshot.
-//  3. The leader resets its log, and repeats the joint configuration. That entry commits when a quorum has installed the
-//     snapshot.
-//  4. The joint configuration ends as usual (§6). After a crash in any step, the next leader ends it.
+//  1. The leader delays commands, and appends a marker: a configuration entry whose SkipTo names the end of the gap.
+//  2. Each member takes a snapshot when it has applied the marker, because a store can have a gap only at its front.
+//  3. The leader appends the gap, and one entry after it.
+//  4. A follower appends the gap when an AppendEntries names the gap's end as the previous entry.
 //
-// The price is that the group can't replace its leader from step 1 to step 4.
+// No rule of Raft changes. The entries of a gap count in elections, are committed by a quorum, and until then can be
+// overwritten by another leader. So any majority can replace the leader at any step. Two invariants make a gap equal to
+// stored no-ops:
+//
+//   - After a marker, its leader appends the gap or nothing. So an entry with the ID in SkipTo is always the end of that
+//     gap (Log Matching, §5.3). A leader that gives up a skip must end its term.
+//   - Only the marker's snapshot tells a restarted member that the entries before its log may be uncommitted. So after a
+//     gap is removed, no later snapshot is begun until the removal is durable.
+//
+// If a voter can't store a gap, the leader uses index_skip_joint.go instead.
 //
 // Docs: docs/internals/decisions/0007-a-backup-goes-through-the-log.md.
 
 // maxSkipIndex is the highest index to which a log skips. It leaves room below the limit of the stored formats, 1<<62.
 const maxSkipIndex = 1 << 61
 
-// skipPause is the number of election timeouts for which a leader ignores requests to skip, after its snapshot for a
-// skip has failed.
-const skipPause = 10
+// These durations are in election timeouts.
+const (
+	// skipPatience is how long a leader delays commands for a gap, unless its snapshot is still being written then. It
+	// allows for a few attempts to take that snapshot.
+	skipPatience = 4
+	// skipPause is how long a member ignores requests to skip, after a skip has failed under its leadership.
+	skipPause = 10
+)
+
+var errSkipAbandoned = errors.New("the log can't skip to the index of a backup, because this leader's snapshots fail, " +
+	"or the other full voter beside the witness does not answer")
 
 // skipRequest is a leader's record of a restore that has asked it to skip indexes.
 type skipRequest struct {
@@ -41,16 +55,23 @@ type skipRequest struct {
 	to raft.Index
 	// entry is the index of the entry that contains the request.
 	entry raft.Index
-	// begun is set once the leader has appended the joint configuration for this request.
+	// begun is set while the leader delays commands for this request.
 	begun bool
-	// pausedUntil is the time before which the leader ignores requests.
-	pausedUntil time.Duration
 }
+
+// gapSave is a member's latest request for a snapshot before or after a gap.
+type gapSave struct {
+	// needed is the index that the snapshot must cover, and covered is that of the newest snapshot at the time.
+	needed, covered raft.Index
+	at              time.Duration
+}
+
+// The following functions run on the leader.
 
 // noteSkipRequest records the request to skip indexes that e may contain. The leader has just appended e.
 func (c *Core) noteSkipRequest(e *raft.Entry) {
 	s := &c.leading.skip
-	if e.Kind != raft.EntryRestore || s.to != 0 || c.now < s.pausedUntil {
+	if e.Kind != raft.EntryRestore || s.to != 0 || c.now < c.skipPausedUntil {
 		return
 	}
 	if chunk, err := message.DecodeRestoreChunk(e.Data); err == nil && chunk.SkipTo() <= maxSkipIndex {
@@ -58,12 +79,12 @@ func (c *Core) noteSkipRequest(e *raft.Entry) {
 	}
 }
 
-// beginSkip appends the joint configuration that starts a skip, and reports whether it has done so. It drops a request
-// that it can't serve now, because the restore repeats its request with each no-op entry.
+// beginSkip starts a requested skip, and reports whether it has done so. It drops a request that it can't serve now,
+// because the restore repeats its request with each no-op entry.
 func (c *Core) beginSkip() bool {
 	s := &c.leading.skip
-	// Wait until the request is stored and applied here. The group must not come to depend on a leader whose disk or state
-	// machine hangs.
+	// Wait until the request is stored and applied here, so that commands don't wait for a disk or state machine that
+	// hangs.
 	if s.to == 0 || s.entry > min(c.applied, c.tail.Durable()) {
 		return false
 	}
@@ -73,108 +94,216 @@ func (c *Core) beginSkip() bool {
 		return false
 	}
 	s.begun = true
+	if c.votersStoreGaps() {
+		return c.advanceSkip()
+	}
 	next := c.configuration().Clone()
 	next.Outgoing = needed
 	c.appendConfiguration(next)
 	return true
 }
 
-// neededForSkip returns the voters that must belong to every quorum during a skip, or nil if the log can't skip now.
-func (c *Core) neededForSkip() []raft.Peer {
-	l, conf := c.leading, c.configuration()
-	self, _ := conf.Peer(c.o.ID)
-	switch {
-	// Other Raft libraries can't read such a joint configuration.
-	case c.o.Foreign, c.portable():
-		return nil
-	case l.change != nil, l.transfer.until != 0, !c.votes(), c.stateless(), self.Priority == raft.NeverLeader,
-		slices.Contains(conf.Verification.Diverged, c.o.ID):
-		return nil
-	case !c.hasVotingWitness():
-		return []raft.Peer{self}
+// votersStoreGaps reports whether a quorum is known to be able to store a gap, and no voter is known to be unable to.
+func (c *Core) votersStoreGaps() bool {
+	conf := c.configuration()
+	able := func(id raft.PeerID) bool {
+		p := c.peer(id)
+		return p == nil || (c.understands(id, envelope.Revision5) && p.AnsweredRound != 0 && !p.forwardOnly)
 	}
-	// A witness can't send the snapshot, so every majority needs a full voter that has it (witness.go). A joint
-	// configuration can demand that of two full voters, but not of three out of four.
-	full := slices.DeleteFunc(slices.Clone(conf.Voters), isWitness)
-	absent := func(v raft.Peer) bool {
-		p := c.peer(v.ID)
-		return p != nil && (!c.caughtUp(p) || c.voteStatus(v.ID) != counts || c.now-p.LastReply >= c.times.responsive)
+	for _, v := range conf.Voters {
+		if p := c.peer(v.ID); p != nil && p.AnsweredRound != 0 && c.peerRevision(v.ID) != nil && !able(v.ID) {
+			return false
+		}
 	}
-	if len(full) > 2 || slices.ContainsFunc(full, absent) {
-		return nil
-	}
-	return full
+	return c.storesGaps() && ballotbox.Agreed(conf, able)
 }
 
 // preparesSkip reports whether this leader has begun a skip, and has not reset its log yet.
 func (c *Core) preparesSkip() bool { return c.leading != nil && c.leading.skip.begun }
 
-// requestSkipSnapshot asks the caller for the snapshot of a skip, once every accepted command is in the log, and the whole
-// log is applied and durable. It returns false if the log has reached the requested index anyway.
-func (c *Core) requestSkipSnapshot() (skips bool) {
-	s, last := &c.leading.skip, c.tail.Last().Index
-	if s.to <= last {
-		*s = skipRequest{}
+// skipDelaysCommands reports whether this leader prepares a skip, or has yet to apply a gap. A trial of commands needs
+// the unapplied entries, and can't read a gap.
+func (c *Core) skipDelaysCommands() bool {
+	return c.preparesSkip() || (c.leading != nil && c.inGap(c.applied+1) && !c.stateless())
+}
+
+// advanceSkip takes the next step of a skip that has begun, once the newest configuration is committed. It returns false
+// if the log has reached the requested index anyway.
+func (c *Core) advanceSkip() (skips bool) {
+	l, conf := c.leading, c.configuration()
+	switch {
+	case conf.Joint():
+		return c.requestSkipSnapshot()
+	// The target of a transfer must be able to catch up with the log.
+	case l.transfer.until != 0:
+	case conf.SkipTo.Index != 0:
+		c.leadIntoGap()
+	case l.skip.to <= c.tail.Last().Index+1:
+		l.skip = skipRequest{}
 		return false
-	}
-	if !c.awaitsSkipSnapshot() && c.pendingBytes == 0 && min(c.applied, c.tail.Durable()) == last {
-		c.skipSnapshot = raft.LogID{Term: c.term(), Index: s.to}
-		c.out.Skip = c.skipSnapshot
+	// No accepted command may follow the marker.
+	case c.pendingBytes == 0:
+		marker := conf.Clone()
+		marker.SkipTo = raft.LogID{Term: c.term(), Index: l.skip.to}
+		c.appendConfiguration(marker)
 	}
 	return true
 }
 
-// awaitsSkipSnapshot reports whether the snapshot of a skip is being written. This member must then not vote, campaign
-// or change its log, because the snapshot may already be durable.
-func (c *Core) awaitsSkipSnapshot() bool { return c.skipSnapshot.Index != 0 }
-
-// ignoresDuringSkip reports whether m could make this member vote or change its log while the snapshot of a skip is
-// being written.
-func (c *Core) ignoresDuringSkip(m *raft.Message) bool {
-	if !c.awaitsSkipSnapshot() {
-		return false
+// leadIntoGap appends the gap after this leader's committed marker as soon as it may, or gives up and steps down.
+func (c *Core) leadIntoGap() {
+	marker := c.configuration().Index
+	// A witness drops its log for the gap, so the marker must be droppable (witness.go).
+	droppable := !c.hasVotingWitness() || c.storedInEveryMajority(c.stored) >= marker
+	waited := c.now - max(c.gapSave.at, c.leading.committedAt)
+	switch {
+	case droppable && c.savedUpTo(marker):
+		c.leading.skip, c.leading.waitingSince = skipRequest{}, c.now
+		c.tail.Skip(c.snapshot)
+		next := c.configuration().Clone()
+		next.SkipTo = raft.LogID{}
+		c.appendConfiguration(next)
+	case !c.saving && waited >= skipPatience*c.o.ElectionTimeout:
+		c.pauseSkips()
+		c.becomeFollower(c.term(), "", errSkipAbandoned)
 	}
-	switch m.Body.(type) {
-	case *message.RequestVote, *message.AppendEntries, *message.InstallSnapshot, *message.Relay:
-		return true
-	}
-	return false
 }
 
-// endSkip resets the log to the snapshot of a skip. If ok is false, the snapshot does not exist, and the log stays.
-func (c *Core) endSkip(meta raft.SnapshotMeta, ok bool) {
-	c.skipSnapshot = raft.LogID{}
-	l := c.leading
-	if !ok {
-		if l != nil {
-			l.skip = skipRequest{pausedUntil: c.now + skipPause*c.o.ElectionTimeout}
-		}
+func (c *Core) pauseSkips() { c.skipPausedUntil = c.now + skipPause*c.o.ElectionTimeout }
+
+// probePastGap makes the next AppendEntries offer the gap to a follower whose next entry is in it.
+func (c *Core) probePastGap(p *follower) {
+	if c.inGap(p.Next) {
+		p.State = replicator.Probe // no message was lost, so Retreat must not shrink the window
+		p.Retreat(c.tail.First())
+	}
+}
+
+// onGapRejected handles a follower that has not appended the gap. If it has the marker, it is still taking its snapshot,
+// or can't store a gap. The probe is then repeated, until a snapshot from after the gap can be sent instead.
+func (c *Core) onGapRejected(p *follower) {
+	if marker := c.tail.Compacted(); p.Match < marker {
+		p.Retreat(marker)
+	} else if !c.stateless() {
+		c.startInstall(p)
+	}
+}
+
+// countedMatch returns the part of a follower's match index that counts toward a commit. A gap is committed only with
+// the entry after it. That keeps a member from acknowledging it that has another leader's gap with the same end, and
+// takes that one for committed because it has lost the marker's snapshot.
+func (c *Core) countedMatch(p *follower) raft.Index {
+	if c.inGap(p.Match) {
+		return c.tail.Compacted()
+	}
+	return p.Match
+}
+
+// The following functions run on followers.
+
+// noteGapOffer appends the gap that the leader's AppendEntries continues, if this member has the marker and its
+// snapshot. Without that snapshot, it remembers the offer for [Core.advanceGap].
+func (c *Core) noteGapOffer(b *message.AppendEntries) {
+	marker := c.markerOf(b.Prev)
+	if marker == 0 {
 		return
 	}
-	invariant.Check(meta.Configuration.Index == c.configuration().Index && meta.Configuration.Joint(),
-		"the snapshot of a skip has the joint configuration", uint64(meta.Configuration.Index))
-	c.setSnapshot(meta)
-	c.tail.Reset(meta)
-	c.skipSeq = c.tail.Seq()
-	c.restoreFrom(meta)
-	if l != nil {
-		l.skip = skipRequest{}
-		c.appendConfiguration(c.configuration().Clone())
+	c.verified, c.offeredGap = marker, b.Prev
+	c.learnCommit(min(b.Commit, marker))
+	if !c.acceptGap(b.Prev) && c.saving {
+		// Report progress, so that the leader does not count as blocked.
+		c.send(c.leader, &message.InstallSnapshotReply{Last: b.Prev, Working: true})
 	}
 }
 
-// skipWithholds reports whether a skip forbids sending a peer the newest snapshot for now.
-func (c *Core) skipWithholds(id raft.PeerID) bool {
-	// Wait until the log's reset is on disk. Otherwise a crash that also damages the snapshot would make this member forget
-	// a skip that the peer regards as committed.
-	if c.skipSeq > c.tail.WrittenSeq() {
-		return true
+// acceptRelayedGap is [Core.noteGapOffer] for a committed entry that a witness names. The witness repeats its message.
+func (c *Core) acceptRelayedGap(end raft.LogID) {
+	if marker := c.markerOf(end); marker != 0 {
+		c.verified = marker
+		c.learnCommit(marker)
+		c.acceptGap(end)
 	}
-	// The witness drops its log for the snapshot, so both full voters must have the snapshot first (witness.go). The
-	// condition reads only the configuration, so that it outlasts a restart. It delays no commit, because every quorum
-	// of such a configuration needs both full voters anyway.
-	conf := c.configuration()
-	needsBoth := len(conf.Voters) == 3 && len(conf.Outgoing) == 2 &&
-		slices.Equal(conf.Outgoing, slices.DeleteFunc(slices.Clone(conf.Voters), isWitness))
-	return needsBoth && conf.IsWitness(id) && inEveryMajority(conf.Voters, c.stored) < c.snapshot.Last.Index
+}
+
+// markerOf returns the index of the marker of the gap with the given end. It returns 0 unless this member has the marker,
+// lacks the gap, and may append it.
+func (c *Core) markerOf(end raft.LogID) raft.Index {
+	if term, ok := c.tail.TermAt(end.Index); (ok && term == end.Term) || end.Index == 0 || !c.storesGaps() {
+		return 0
+	}
+	marker := c.newestConfiguration(func(k *raft.Configuration) bool { return k.SkipTo == end })
+	if marker == nil || marker.Index < max(c.verified, c.box.Commit()) {
+		return 0
+	}
+	if term, _ := c.tail.TermAt(marker.Index); term != end.Term || end.Index <= marker.Index || end.Index > maxSkipIndex {
+		return 0
+	}
+	return marker.Index
+}
+
+// acceptGap appends the gap with the given end, which the current leader's log has, and reports whether it could.
+func (c *Core) acceptGap(end raft.LogID) bool {
+	marker := c.markerOf(end)
+	if marker == 0 || !c.savedUpTo(marker) {
+		return false
+	}
+	c.tail.Skip(c.snapshot)
+	c.verified = end.Index
+	return true
+}
+
+// splitsGap reports whether id names an entry of this log's gap other than the last. No leader sends such an ID.
+func (c *Core) splitsGap(id raft.LogID) bool {
+	return c.inGap(id.Index) && c.inGap(id.Index+1) && id.Term == c.tail.ConfigurationAt(id.Index).SkipTo.Term
+}
+
+// removeGap removes an uncommitted gap, and all entries after it.
+func (c *Core) removeGap() {
+	c.tail.Truncate(c.tail.Compacted() + 1)
+	c.rewindSeq = c.tail.Seq()
+}
+
+// removesGap reports whether the removal of a gap is not durable yet. No snapshot may be taken or installed meanwhile.
+func (c *Core) removesGap() bool { return c.rewindSeq > c.tail.WrittenSeq() }
+
+// The following functions run on all members.
+
+func (c *Core) storesGaps() bool { return c.revision() >= envelope.Revision5 && !c.o.ForwardOnly }
+
+// inGap reports whether the log begins with a gap that contains index i.
+func (c *Core) inGap(i raft.Index) bool { return i < c.tail.First() && i > c.tail.Compacted() }
+
+// savedUpTo reports whether the newest snapshot ends with the given marker, and the state machine needs no entry up to it.
+func (c *Core) savedUpTo(marker raft.Index) bool {
+	return c.snapshot.Last.Index == marker && c.snapshot.Configuration.SkipTo.Index != 0 && c.dispatched == marker
+}
+
+// advanceGap asks for the snapshots that a gap needs, and acknowledges an offered gap once it can be appended.
+func (c *Core) advanceGap() {
+	switch k, first := c.tail.ConfigurationAt(c.applied), c.tail.First(); {
+	case k.SkipTo.Index != 0 && k.Index == c.applied && c.storesGaps():
+		c.saveForGap(k.Index)
+	// A snapshot from after the gap serves the members that can't store gaps, and lets earlier releases use this directory.
+	case c.snapshot.Last.Index+1 < first && c.applied >= first:
+		c.saveForGap(first)
+	}
+	if end := c.offeredGap; end.Index > c.verified && c.acceptGap(end) {
+		c.sendWhenDurable(c.leader, &message.AppendEntriesReply{Match: end.Index, Prev: end.Index})
+	}
+}
+
+// saveForGap asks for a snapshot that covers index i. It asks again if an older snapshot was in progress, and has ended.
+func (c *Core) saveForGap(i raft.Index) {
+	covered := c.snapshot.Last.Index
+	if covered < i && (c.gapSave.needed != i || c.gapSave.covered != covered) {
+		c.gapSave, c.out.SaveForGap = gapSave{i, covered, c.now}, true
+	}
+}
+
+// dispatchGap outputs the last entry of a committed gap, which stands for all of them.
+func (c *Core) dispatchGap() {
+	end := c.tail.ConfigurationAt(c.dispatched).SkipTo
+	e, _ := raft.MakeEntry(nil, end.Term, end.Index, raft.EntryNoop, nil)
+	c.noteDispatched(end.Index, e.FrameBytes())
+	c.out.Apply = []raft.Entry{e}
 }

@@ -106,6 +106,9 @@ type Options struct {
 	// DurableState means that the state machine keeps its state on disk itself. It must never be ahead
 	// of the log after a power loss, so it is only given entries that are durable here.
 	DurableState bool
+	// ForwardOnly is set unless the log's store is a logmanager.RewindingStore. The member then appends no gap, because it
+	// could not remove it; see index_skip.go.
+	ForwardOnly bool
 	// Kept is the last index that the state machine has already persisted at startup, if it stores its own state (see
 	// DurableState). All entries up to that index are committed.
 	Kept raft.Index

@@ -119,7 +119,8 @@ type Output struct {
 	// Write must be stored and then reported with [Core.Written]. There is nothing to write if its Seq is 0.
 	Write    logmanager.Write
 	Messages []raft.Message
-	// Apply holds the next committed entries. The caller reports progress with [Core.Applied].
+	// Apply holds the next committed entries. The caller reports progress with [Core.Applied]. Of a gap in the log, it
+	// holds only the last entry.
 	Apply []raft.Entry
 	// Trial, if not nil, asks the state machine to try commands, once it has applied the entries of this output and of
 	// all earlier ones. The caller answers with [Core.Tried].
@@ -135,8 +136,11 @@ type Output struct {
 	Save bool
 	// MakeRoom asks for a snapshot because the disk has just become full, so that old entries can be compacted.
 	MakeRoom bool
+	// SaveForGap asks for a snapshot of everything that is applied, at full speed; see index_skip.go. It may contain only
+	// metadata.
+	SaveForGap bool
 	// Skip, unless it is zero, asks for a full snapshot of the applied state that has Skip as its last entry; see
-	// index_skip.go. The caller reports the result with [Core.Installed]. If it can't tell whether the snapshot is
+	// index_skip_joint.go. The caller reports the result with [Core.Installed]. If it can't tell whether the snapshot is
 	// durable, it must stop the member instead.
 	Skip raft.LogID
 

@@ -210,7 +210,7 @@ func (c *Core) advanceChange() {
 	if l == nil || !c.box.OwnTermCommitted() || conf.Index > c.box.Commit() {
 		return
 	}
-	if c.preparesSkip() && c.requestSkipSnapshot() {
+	if c.preparesSkip() && c.advanceSkip() {
 		return
 	}
 	if conf.Joint() {

@@ -130,7 +130,10 @@ func (c *Core) startInstall(p *follower) {
 		}
 		return
 	}
-	invariant.Check(p.Next <= c.snapshot.Last.Index && c.snapshot.Last.Index+1 >= c.tail.First(),
+	if c.inGap(p.Next-1) && c.snapshot.Last.Index < p.Next {
+		return // the snapshot from after the gap is not taken yet
+	}
+	invariant.Check(p.Next <= c.snapshot.Last.Index && c.snapshot.Last.Index >= c.tail.Compacted(),
 		"the newest snapshot has what the log lacks", uint64(p.Next), uint64(c.snapshot.Last.Index),
 		uint64(c.tail.First()))
 	p.Install(c.now, c.snapshot)
@@ -181,6 +184,8 @@ func (c *Core) onInstallSnapshotReply(from raft.PeerID, b *message.InstallSnapsh
 		c.startInstall(p)
 	case b.Failed && p.State != replicator.Snapshot:
 		c.offerSnapshot(from, b.Last.Index)
+	case b.Working && p.State == replicator.Probe && c.inGap(b.Last.Index) && c.commitAwaits(p):
+		c.leading.waitingSince = c.now // the follower takes the snapshot that it needs for the gap
 	default:
 		p.InstallProgress(c.now, b.Last, b.Bytes)
 		if b.Working && b.Last == p.Installing.Last {
@@ -204,6 +209,12 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 	c.acceptLeader(from, false)
 	if i := m.Last.Index; i <= c.box.Commit() && !c.suppliesState(i) {
 		c.answerInstalled(from, m.Last)
+		return
+	}
+	if term, _ := c.tail.TermAt(m.Last.Index); c.inGap(m.Last.Index) && term != m.Last.Term {
+		c.removeGap()
+	}
+	if c.removesGap() || c.splitsGap(m.Last) {
 		return
 	}
 	addr, known := c.Address(from)

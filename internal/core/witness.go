@@ -340,7 +340,7 @@ func (c *Core) memberMismatch(p *follower) Hindrance {
 // drains reports whether this leader is delaying new commands so that voters can catch up before a membership change
 // ([Core.awaitFullVoters]), or so that its log can skip ahead (index_skip.go).
 func (c *Core) drains() bool {
-	return (c.leading != nil && c.leading.change != nil && c.leading.change.drains) || c.preparesSkip()
+	return (c.leading != nil && c.leading.change != nil && c.leading.change.drains) || c.skipDelaysCommands()
 }
 
 // resumeCommands processes the queued commands once a membership change has stopped delaying them; see awaitFullVoters.

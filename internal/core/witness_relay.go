@@ -135,7 +135,7 @@ func (c *Core) pollFullVoters() {
 	c.eachVoter(func(id raft.PeerID) {
 		switch {
 		case c.understands(id, envelope.Revision4):
-			c.sendRelay(id, c.tail.First()-1, nil)
+			c.sendRelay(id, min(c.tail.First()-1, c.box.Commit()), nil) // a gap may be uncommitted
 		case c.peerRevision(id) == nil:
 			// Find out the voter's protocol version, which is unknown because followers rarely talk to each other.
 			// Every release answers AskMembers, and the answer shows the version.
@@ -282,6 +282,9 @@ func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
 	}
 	// Leaders and candidates ignore relayed entries. A leader already has all committed entries, and a candidate must
 	// not change the log that its vote requests describe.
+	if c.role != Leader && c.role != Candidate {
+		c.acceptRelayedGap(b.Prev)
+	}
 	if c.continuesLog(b) && c.role != Leader && c.role != Candidate {
 		c.acceptRelayed(b)
 	}

@@ -43,6 +43,9 @@ func (m *Member[C]) Dispatch(now time.Duration, o *core.Output) bool {
 	if o.Save {
 		m.host.Offer()
 	}
+	if o.SaveForGap {
+		m.host.SaveForGap()
+	}
 	if o.Skip.Index != 0 {
 		m.host.Skip(o.Skip)
 	}

@@ -34,6 +34,8 @@ type Host interface {
 	Discard(r snapshot.Reader)
 	// Offer starts creating a full snapshot, because a follower needs to install one.
 	Offer()
+	// SaveForGap starts the snapshot that [core.Output].SaveForGap asks for.
+	SaveForGap()
 	// Skip starts creating the snapshot that [core.Output].Skip asks for. The result is an input like that of Install.
 	Skip(to raft.LogID)
 	// MakeRoom takes a snapshot so that the log can be compacted to free space.

@@ -161,3 +161,9 @@ func CopyMetadata(next, before *raft.Configuration) {
 		}
 	}
 }
+
+// Reaches reports whether a log that begins after base continues a snapshot, directly or after a gap of no-op entries
+// (see [raft.Configuration].SkipTo).
+func Reaches(snapshot *raft.SnapshotMeta, base raft.LogID) bool {
+	return base.Index <= snapshot.Last.Index || base == snapshot.Configuration.SkipTo
+}

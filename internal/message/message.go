@@ -159,6 +159,8 @@ type HeartbeatReply struct {
 	Wall      uint64 // the follower's wall clock (see [raft.EncodeTime]), or 0 if not reported
 	Support   Support
 	Witness   WitnessLog
+	// ForwardOnly means that the follower's log store can't rewind, so the follower appends no gap.
+	ForwardOnly bool
 
 	// Incarnation is the random ID of the sender's data directory, which reveals a lost disk. See [raft.Incarnation].
 	Incarnation uint64

@@ -37,6 +37,8 @@ type Config struct {
 	OneGroup bool
 	// Skips makes restores frequent, and every backup so far ahead that the log skips to its index.
 	Skips bool
+	// Release9 is a bit set of the members that speak at most the protocol of release 9, which knows no gaps.
+	Release9 uint64
 	// Trials makes the leaders try each command before they append it. It can't be combined with User or Protocol.
 	Trials bool
 

@@ -28,6 +28,13 @@ func (e effects) Write(w logmanager.Write) {
 	if w.Reset.Index > 0 {
 		e.c.report.Snapshots.Resets++
 	}
+	if w.Reset.Index > 0 && e.Status.Role == core.Leader && w.Reset == e.Status.Snapshot.Configuration.SkipTo {
+		e.c.report.Snapshots.Skips++
+		e.c.interruptGap(e.member)
+	}
+	if w.Rewind {
+		e.c.report.Snapshots.Rewinds++
+	}
 	e.checkEntryTimes(w.Entries)
 	if e.host != nil {
 		e.writeShared(w)
@@ -77,6 +84,9 @@ func (e effects) Offer() { e.snapshots.Offer() }
 
 // Skip implements member.Host.
 func (e effects) Skip(to raft.LogID) { e.snapshots.Skip(to) }
+
+// SaveForGap implements member.Host.
+func (e effects) SaveForGap() { e.snapshots.MakeRoom() }
 
 // MakeRoom implements member.Host.
 func (e effects) MakeRoom() {

@@ -125,7 +125,10 @@ func (m *member) storageEnv() storage.Env {
 		News: &m.in.Storage, Levels: &m.levels, Arrived: m.arrived, Written: m.written, Call: m.call,
 		FetchFailed: m.fetchFailed,
 		Powerless:   m.crashIfPoweredOff, Fails: m.fails, Abandon: m.abandon,
-		MayDamage: func() bool { return c.mayDamage(m) }, UserMachine: m.userMachine,
+		MayDamage: func() bool {
+			return !c.history.Excuse(checkers.UnreadableGap, c.history.HasUncommittedGap(m.Member)) && c.mayDamage(m)
+		},
+		UserMachine: m.userMachine,
 		Carry: func(addr string, request []byte, got func(reply []byte)) {
 			c.carry(m, c.memberAt(addr), request, got)
 		},
@@ -234,7 +237,7 @@ func (m *member) boot() {
 		}
 		return
 	}
-	if stored.Base.Index > newest.Last.Index {
+	if !message.Reaches(&newest, stored.Base) {
 		m.c.report.Snapshots.Lacking++
 		m.c.report.Witnesses.Lacking += int(record.Bit(m.Witness))
 	}
@@ -264,6 +267,9 @@ func (m *member) options() core.Options {
 	}
 	if m.lacksRelay() {
 		o.Revision = min(o.Revision, envelope.Revision3)
+	}
+	if m.c.Release9>>m.Index&1 == 1 {
+		o.Revision = min(o.Revision, envelope.Revision4)
 	}
 	o.Labels = m.labels()
 	twin := uint64(m.Index)

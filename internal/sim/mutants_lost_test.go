@@ -3,7 +3,7 @@ package sim
 // lostMutants are defects that matter when a member restarts with an empty directory.
 var lostMutants = []mutant{
 	{"an acknowledgement from a lost log counts", "internal/core/figure2_replication.go", [][2]string{
-		{"== counts {\n\t\t\treturn p.Match", "!= mustRenew {\n\t\t\treturn p.Match"}}},
+		{"== counts {\n\t\t\treturn c.countedMatch(p)", "!= mustRenew {\n\t\t\treturn c.countedMatch(p)"}}},
 	{"a vote from a lost log counts", "ballotbox/ballot.go", [][2]string{
 		{"return granted && c.Counts(id, n)", "return granted && n != 0"}}},
 	{"a voter's directory is replaced in a single step", "internal/core/disk_identity.go",

@@ -41,10 +41,20 @@ var searched = map[string]string{
 	"a question is enough wherever there are three voters":             "read_joint",
 	"a new leader answers a question before it has committed an entry": "read_recovery",
 	"a read index also serves reads that came after the question":      "read_late",
+
+	"a restarted member takes its gap for committed":      "skip",
+	"a follower keeps a gap that its leader lacks":        "skip",
+	"a gap is appended before a witness may drop its log": "skip_witness",
 }
 
 // searchMutants are those of them that the simulator is not asked to find.
 var searchMutants = []mutant{
+	{"a restarted member takes its gap for committed", "internal/core/damaged_snapshot.go",
+		[][2]string{{"if message.Reaches(&usable, s.Base) {", "if s.Base.Index <= usable.Last.Index {"}}},
+	{"a follower keeps a gap that its leader lacks", "internal/core/figure2_replication.go",
+		[][2]string{{"if b.Prev.Index < c.tail.Compacted() {", "if b.Prev.Index < c.tail.First()-1 {"}}},
+	{"a gap is appended before a witness may drop its log", "internal/core/index_skip.go",
+		[][2]string{{"case droppable && c.savedUpTo", "case (droppable || true) && c.savedUpTo"}}},
 	{"a new incarnation is not stored", "logmanager/tail.go", [][2]string{
 		{"t.hard.Incarnation, t.hardChanged, t.pending = n, true, true", "t.hard.Incarnation = n"}}},
 	{"what a lost log has acknowledged counts for the next one", "internal/core/disk_identity.go",

@@ -283,3 +283,14 @@ func (c *Cluster) settleRestores(deadline time.Duration) {
 		}
 	}
 }
+
+// interruptGap may cut off a leader that has just appended a gap, together with some followers. Other faults seldom
+// hit the moment at which only a minority has a gap.
+func (c *Cluster) interruptGap(leader *member) {
+	if !c.Skips || c.Script != nil || !c.firing || !leader.draw.Chance(0.6) {
+		return
+	}
+	others := c.others(leader.Index)
+	n := leader.draw.Pick(max(len(others)/2, 1))
+	c.cutFor(time.Duration(1+leader.draw.Pick(5))*c.swarm.Election, append([]int{leader.Index}, others[:n]...), others[n:])
+}

@@ -8,7 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
+	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
@@ -17,22 +19,26 @@ import (
 var skipSeedsFlag = flag.Int("skip-seeds", 0, "how many seeds TestSkipSeeds runs")
 
 // TestSkipSeeds runs only seeds that restore backups, and lets the log skip for each backup. With even seeds, leaders
-// also try commands.
+// also try commands. With every fourth pair of seeds, some members speak the protocol of release 9.
 func TestSkipSeeds(t *testing.T) {
 	slow.Test(t)
-	n, skips := cmp.Or(*skipSeedsFlag, 3), 0
+	n, skips, rewinds := cmp.Or(*skipSeedsFlag, 3), 0, 0
 	for seed, runs := *fromFlag, 0; runs < n && !(t.Failed() && *stopFlag); seed++ {
 		if w := swarm.Draw(seed); !w.On[swarm.Restore] {
 			continue
 		}
-		r := Run(Config{Seed: seed, Finish: secondOpinion, OneGroup: true, Skips: true, Trials: seed%2 == 0})
-		runs, skips = runs+1, skips+r.Snapshots.Skips
+		config := Config{Seed: seed, Finish: secondOpinion, OneGroup: true, Skips: true, Trials: seed%2 == 0}
+		if seed/2%4 == 0 {
+			config.Release9 = checkers.Mix(seed)
+		}
+		r := Run(config)
+		runs, skips, rewinds = runs+1, skips+r.Snapshots.Skips, rewinds+r.Snapshots.Rewinds
 		if f := r.Failure; f != nil {
 			t.Errorf("INVARIANT: %s\n  at %v: %s\n%s\nreplay: go test ./internal/sim -run TestSkipSeeds -from %d -skip-seeds 1",
 				f.Invariant, f.At, f.What, f.Stack, seed)
 		}
 	}
-	t.Logf("%d skips", skips)
+	t.Logf("%d skips, %d gaps removed", skips, rewinds)
 	if n >= 20 {
 		require.Greater(t, skips, n/4, "I35 not vacuous: skips")
 	}
@@ -44,12 +50,23 @@ func (c *Cluster) farBackup() (leader *member, r *restore) {
 	return c.olderBackup()
 }
 
+// rollBack restarts members with the protocol of release 9. Beside them, the log skips with a joint configuration.
+func (c *Cluster) rollBack(members ...*member) {
+	for _, m := range members {
+		c.Release9 |= 1 << m.Index
+		m.crash(false, 0)
+	}
+	c.elapse(c.swarm.Election)
+}
+
 // holdSkip starts a restore, and runs until the leader waits for the snapshot of the skip.
 func (c *Cluster) holdSkip(leader *member, r *restore) {
 	r.skipTrial()
 	leader.snapshots.Held = true
 	r.begin(leader)
-	c.await("the skip has begun", func() bool { return leader.Status.Configuration.Joint() }, c.now+c.swarm.Election)
+	c.await("the skip has begun", func() bool {
+		return leader.Status.Configuration.Joint() || leader.Status.Configuration.SkipTo.Index != 0
+	}, c.now+c.swarm.Election)
 	c.elapse(c.swarm.Heartbeat)
 }
 
@@ -58,28 +75,32 @@ func (c *Cluster) awaitRestored(r *restore) {
 		outcome, _, over := r.machine.Outcome()
 		return over && outcome == raft.Committed
 	}, c.now+30*c.swarm.Election)
-	c.check(c.report.Snapshots.Skips == 1, "I35 not vacuous", "%d skips", c.report.Snapshots.Skips)
+	c.check(c.report.Snapshots.Skips >= 1, "I35 not vacuous", "%d skips", c.report.Snapshots.Skips)
 }
 
 // Commands wait during a skip, and are applied after it. The group keeps its leader.
 func TestScenarioSkipDelaysCommands(t *testing.T) {
-	play(t, 3, func(c *Cluster) {
-		leader, r := c.farBackup()
-		term := leader.Status.Term
-		c.holdSkip(leader, r)
-		o := c.writeTo(leader, commands{n: 1, bytes: 20})
-		c.elapse(c.swarm.Heartbeat)
-		leader.snapshots.Release()
-		c.awaitRestored(r)
-		c.check(o.Fate == checkers.Acked && leader.Status.Term == term && !leader.Status.Configuration.Joint(),
-			"I38 a healthy majority serves", "%v%s", o.err, c.summary())
-	})
+	for old := range 4 {
+		play(t, 3, func(c *Cluster) {
+			c.rollBack(c.members[:old]...)
+			leader, r := c.farBackup()
+			term := leader.Status.Term
+			c.holdSkip(leader, r)
+			o := c.writeTo(leader, commands{n: 1, bytes: 20})
+			c.elapse(c.swarm.Heartbeat)
+			leader.snapshots.Release()
+			c.awaitRestored(r)
+			c.check(o.Fate == checkers.Acked && leader.Status.Term == term && !leader.Status.Configuration.Joint(),
+				"I38 a healthy majority serves", "%v%s", o.err, c.summary())
+		})
+	}
 }
 
-// The leader steps down while its snapshot is written. Nobody may lead until that is over, because the skip would
-// overwrite the next leader's entries.
+// In a skip without a gap, the leader steps down while its snapshot is written. Nobody may lead until that is over,
+// because the skip would overwrite the next leader's entries.
 func TestScenarioSkipOutlastsItsLeadership(t *testing.T) {
 	play(t, 3, func(c *Cluster) {
+		c.rollBack(c.members...)
 		leader, r := c.farBackup()
 		c.holdSkip(leader, r)
 		c.cut([]int{leader.Index}, c.others(leader.Index))
@@ -91,11 +112,13 @@ func TestScenarioSkipOutlastsItsLeadership(t *testing.T) {
 	})
 }
 
-// The leader, or a follower, loses power after each file operation of a restore with a skip.
+// The leader, or a follower, loses power after each file operation of a restore with a skip of either kind.
 func TestScenarioCrashAtEveryStepOfASkip(t *testing.T) {
 	slow.Test(t)
-	for _, leads := range []bool{true, false} {
+	for variant := range 4 {
+		leads, old := variant%2 == 0, variant/2
 		everyStep(t, func(c *Cluster, n int) *member {
+			c.rollBack(c.members[:old]...)
 			leader, r := c.farBackup()
 			m := leader
 			if !leads {
@@ -112,6 +135,7 @@ func TestScenarioCrashAtEveryStepOfASkip(t *testing.T) {
 // A witness can't send the snapshot of a skip. So nothing is committed after the skip until both full voters have it.
 func TestScenarioSkipWaitsForBothFullVoters(t *testing.T) {
 	playIn(t, witnessed(2), func(c *Cluster) {
+		c.rollBack(c.members...)
 		x := c.cast()
 		_, r := c.farBackup()
 		c.holdSkip(x.leader, r)
@@ -121,6 +145,85 @@ func TestScenarioSkipWaitsForBothFullVoters(t *testing.T) {
 		c.elapse(2 * c.swarm.Election)
 		c.check(o.Fate != checkers.Acked, "I36 restored whole", "a command is committed that only the leader can apply")
 		x.others[0].snapshots.Release()
+		c.awaitRestored(r)
+	})
+}
+
+// strandGap cuts off a leader that then appends a gap, which no other member gets. It returns the next leader.
+func (c *Cluster) strandGap(old *member, r *restore) *member {
+	c.holdSkip(old, r)
+	c.cutFor(never, []int{old.Index}, c.others(old.Index))
+	old.snapshots.Release()
+	c.await("the gap is stored", func() bool { return old.Status.Durable > c.history.Commit()+1 }, c.now+c.swarm.Election)
+	old.crash(true, 0)
+	return c.elect(c.but(old)...)
+}
+
+// The others go on without the leader's gap. When that member returns, it removes the gap, for entries or for a snapshot.
+// It loses power while that removal is not durable.
+func TestScenarioGapIsOverwritten(t *testing.T) {
+	for _, compacts := range []bool{false, true} {
+		w := calm(3)
+		w.Limits.TrailingEntries, w.KeepSnapshots = 0, 1
+		playIn(t, w, func(c *Cluster) {
+			old, r := c.farBackup()
+			next := c.strandGap(old, r)
+			c.writeTo(next, commands{n: 3, bytes: 20})
+			c.elapse(c.swarm.Election)
+			if compacts {
+				next.snapshots.Request()
+				c.elapse(c.swarm.Election)
+			}
+			// Let the old leader store the new term first, because it applies and installs nothing before that.
+			c.filter = func(_, _ int, data []byte) int {
+				msg := c.decoded(data)
+				_, entries := msg.Body.(*message.AppendEntries)
+				_, snapshot := msg.Body.(*message.InstallSnapshot)
+				return int(record.Bit(!entries && !snapshot))
+			}
+			c.mend()
+			c.elapse(c.swarm.Election)
+			old.disk.Held, c.filter = true, nil
+			c.await("the gap is removed", func() bool { return c.report.Snapshots.Rewinds > 0 }, c.now+3*c.swarm.Election)
+			c.elapse(2 * c.swarm.Heartbeat)
+			old.snapshots.Request()
+			c.elapse(c.swarm.Election)
+			c.check(old.Status.Snapshot.Configuration.SkipTo.Index != 0, "I27 snapshots never go back",
+				"m%d has replaced the snapshot that explains the gap on its disk", old.Index)
+			old.crash(true, 0)
+			old.disk.Held = false
+		})
+	}
+}
+
+// The other full voter misses the marker, so the witness must keep its log. The leader ends its term.
+func TestScenarioSkipIsAbandoned(t *testing.T) {
+	playIn(t, witnessed(2), func(c *Cluster) {
+		x := c.cast()
+		_, r := c.farBackup()
+		term := x.leader.Status.Term
+		c.filter = func(_, to int, _ []byte) int {
+			return int(record.Bit(to != x.others[0].Index || x.leader.Status.Configuration.SkipTo.Index == 0))
+		}
+		c.holdSkip(x.leader, r)
+		x.leader.snapshots.Release()
+		c.await("the term ends", func() bool { return x.leader.Status.Term > term }, c.now+10*c.swarm.Election)
+		c.check(c.report.Snapshots.Skips == 0, "I36 restored whole", "the log skips without the other full voter")
+	})
+}
+
+// A voter of release 9 is down during a skip with a gap, and catches up from a snapshot.
+func TestScenarioOldVoterMissesAGap(t *testing.T) {
+	play(t, 3, func(c *Cluster) {
+		leader, r := c.farBackup()
+		old := c.but(leader)[0]
+		c.Release9 = 1 << old.Index
+		old.crash(false, 5*c.swarm.Election)
+		c.elapse(4 * c.swarm.Election)
+		c.holdSkip(leader, r)
+		c.check(!leader.Status.Configuration.Joint(), "I35 not vacuous", "the skip has no gap")
+		c.elapse(2 * c.swarm.Election)
+		leader.snapshots.Release()
 		c.awaitRestored(r)
 	})
 }

@@ -297,12 +297,15 @@ func idAt(b *bbolt.Bucket, group raft.GroupID, i raft.Index, r *record) (raft.Lo
 	return e.ID(), err
 }
 
+// CanRewind implements [logmanager.RewindingStore].
+func (s *Store) CanRewind() bool { return true }
+
 // reset removes all of the group's entries if w.Reset is set. The log then continues at w.Reset.Index+1.
 func reset(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 	if w.Reset == (raft.LogID{}) {
 		return nil
 	}
-	if w.Reset.Index < r.base.Index || w.Reset.Term < r.base.Term {
+	if (w.Reset.Index < r.base.Index && !w.Rewind) || w.Reset.Term < r.base.Term {
 		return fmt.Errorf("group %s: can't reset to %v: the log begins after %v", w.Group, w.Reset,
 			r.base)
 	}

@@ -71,6 +71,9 @@ func (e *explorer) firstStart() (p position) {
 		if e.noRelay {
 			o.revision = envelope.Revision3
 		}
+		if strings.Contains(e.release9, string(id)) {
+			o.revision = envelope.Revision4
+		}
 		if first.IsVoter(id) {
 			o.peers = first
 		}

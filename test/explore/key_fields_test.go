@@ -89,7 +89,7 @@ var omissions = []omission{
 // writeNumbers count from the last write that is finished. It does not matter how many came before.
 var writeNumbers = []string{
 	"core.Core.termSeq", "core.extensions.leaseSeq", "core.extensions.renewedSeq",
-	"core.heldMessage.seq",
+	"core.heldMessage.seq", "core.extensions.skipSeq", "core.extensions.rewindSeq",
 	"core.roleState.pendingVoteSeq", "core.inflightWrite.seq", "logmanager.Tail.seq",
 	"logmanager.inflightWrite.seq", "logmanager.Write.Seq",
 }

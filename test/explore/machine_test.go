@@ -124,6 +124,16 @@ func (m *machine) carryOut() {
 		if o.Save {
 			m.save()
 		}
+		// The snapshot from after a gap may be late, so it is left to a step.
+		if o.SaveForGap && m.applied.Index < skipTo {
+			m.save()
+		}
+		if o.Skip.Index != 0 {
+			s := m.snapshot()
+			s.Last = o.Skip
+			m.disk.publish(s)
+			m.member.Installed(m.now, s, true)
+		}
 		m.changing = m.changing && len(o.Changes) == 0
 		for _, p := range o.Placed {
 			m.placed = p.At
@@ -182,13 +192,18 @@ func (m *machine) log() disk {
 
 // save takes a snapshot of what is applied.
 func (m *machine) save() {
-	log, s := m.log(), m.disk.newest
+	s := m.snapshot()
+	m.disk.publish(s)
+	m.member.Saved(m.now, s)
+}
+
+func (m *machine) snapshot() raft.SnapshotMeta {
+	log, s := m.log().withGap(), m.disk.newest
 	if list := configurations(log.between(s.Last.Index+1, m.applied.Index)); len(list) > 0 {
 		s.Configuration = list[len(list)-1]
 	}
 	s.Last, s.Mark = m.applied, m.options.witness
-	m.disk.publish(s)
-	m.member.Saved(m.now, s)
+	return s
 }
 
 func (m *machine) status() core.Status     { return m.member.Status() }
@@ -205,6 +220,11 @@ func (m *machine) loseStream()              { m.member.StreamBroken(m.now, m.sit
 
 func (m *machine) propose() {
 	m.member.Propose(m.now, core.Proposal{Data: []byte("x")})
+}
+
+func (m *machine) requestSkip() {
+	chunk := message.RestoreChunk{ID: skipTo, Number: message.RestoreSkip, Abandon: true}
+	m.member.Propose(m.now, core.Proposal{Kind: raft.EntryRestore, Data: chunk.Encode()})
 }
 
 func (m *machine) change(edits []message.Edit) {

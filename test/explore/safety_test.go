@@ -81,12 +81,15 @@ func (s *safety) observe(p *past, i int, m *state) (fault string) {
 		return "an assertion fails: " + m.broken
 	}
 	h := s.histories[p.committed]
-	length := h.last().Index
-	if !h.agrees(&m.log, min(m.Committed, length)) {
+	length, log := h.last().Index, m.log.withGap()
+	if log.base.Index > length {
+		log = log.withSkipped(h)
+	}
+	if !h.agrees(&log, min(m.Committed, length)) {
 		return fmt.Sprintf("State Machine Safety: %s commits other entries than were committed", m.id)
 	}
 	if m.Committed > length {
-		for _, e := range m.log.between(length+1, m.Committed) {
+		for _, e := range log.between(length+1, m.Committed) {
 			p.committed, p.commitTerm = s.extend(p.committed, e), uint8(m.Term)
 		}
 	}
@@ -97,7 +100,7 @@ func (s *safety) observe(p *past, i int, m *state) (fault string) {
 		return fmt.Sprintf("Election Safety: %s and %s lead term %d", ids[other-1], m.id, m.Term)
 	}
 	p.leaders[m.Term] = uint8(i + 1)
-	if uint8(m.Term) > p.commitTerm && (m.Last.Index < length || !h.agrees(&m.log, length)) {
+	if uint8(m.Term) > p.commitTerm && (m.Last.Index < length || !h.agrees(&log, length)) {
 		return fmt.Sprintf("Leader Completeness: %s leads term %d without all committed entries",
 			m.id, m.Term)
 	}

@@ -24,6 +24,8 @@ type world struct {
 	cutLink bool
 	// noRelay makes all members speak protocol revision 3, in which a witness supplies a voter only as its leader.
 	noRelay bool
+	// release9 has the ids of the members that speak protocol revision 4, which knows no gaps.
+	release9 string
 }
 
 // times says how often a step may happen. One that is not listed does not, unless it is free.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -175,7 +176,7 @@ func (r *Report) load(store logmanager.Store) error {
 		return err
 	}
 	newest := r.newest()
-	if stored.Base.Index > newest.Last.Index {
+	if !message.Reaches(&newest, stored.Base) {
 		r.LacksState = true
 		// No intact snapshot covers the compacted entries. Pretend that one does, so that the remaining log can still
 		// be loaded for the report.

@@ -88,6 +88,9 @@ func (e effects) Offer() { e.replica.snapshotter.Offer() }
 // Skip implements member.Host.
 func (e effects) Skip(to raft.LogID) { e.replica.snapshotter.Skip(to) }
 
+// SaveForGap implements member.Host.
+func (e effects) SaveForGap() { e.replica.snapshotter.Save() }
+
 // MakeRoom implements member.Host.
 func (e effects) MakeRoom() { e.replica.snapshotter.Save() }
 

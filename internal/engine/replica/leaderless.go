@@ -181,7 +181,7 @@ func (r *Replica) whyNoLeader(s *View) string {
 			outgoing = append(outgoing, p.ID)
 		}
 		fmt.Fprintf(&b, ", and a majority of the voters before the membership change, or of those that a restore "+
-			"depends on: %v", outgoing)
+			"depends on: %v; start them, or see ResetPeers if they are gone for good", outgoing)
 	}
 	return b.String()
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/snapshotter"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -151,7 +152,7 @@ func (r *Replica) boot() error {
 		return fmt.Errorf("raft: %w", err)
 	}
 	meta := state.Snapshot
-	if lacksState := stored.Base.Index > meta.Last.Index; lacksState && r.hasUnusedState() {
+	if lacksState := !message.Reaches(&meta, stored.Base); lacksState && r.hasUnusedState() {
 		r.log.Warn("raft: this member has moved to memory; it votes, but serves no reads until it has installed the "+
 			"leader's snapshot, which happens by itself if another member has the state; otherwise start it with its state "+
 			"on disk again", "dir", r.dataDir().StatePath())
@@ -232,7 +233,7 @@ func (r *Replica) coreOptions() core.Options {
 		ElectionTimeout: t.ElectionTimeout, HeartbeatInterval: t.HeartbeatInterval,
 		SuspicionTimeout: t.SuspicionTimeout, Links: r.links,
 		Foreign: r.opts.foreign() != nil, CheckPeer: r.opts.checkPeer(),
-		Revision:   r.opts.revision(),
+		Revision: r.opts.revision(), ForwardOnly: r.opts.forwardOnly(),
 		LeaseReads: r.opts.LeaseReads, ClockDrift: r.opts.ClockDrift,
 		Origin: r.opts.Origin,
 		Peers:  r.opts.First, NeverFounds: r.opts.NeverFounds, Witness: r.opts.Witness,

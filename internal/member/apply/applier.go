@@ -314,6 +314,11 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 func (a *Applier) checkNext(e *raft.Entry) bool {
 	a.at = e.Index
 	if e.Index != a.applied.Index+1 {
+		// The last entry of a gap stands for all of its no-ops.
+		if e.Kind == raft.EntryNoop && e.ID() == a.members.SkipTo && a.applied.Index == a.members.Index {
+			a.history.jump(a.applied.Index+1, e.ID())
+			return a.fault == nil
+		}
 		a.fault = fmt.Errorf("apply: got entry %d to apply after entry %d", e.Index, a.applied.Index)
 	}
 	return a.fault == nil

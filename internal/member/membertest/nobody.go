@@ -26,6 +26,7 @@ func (nobody) Discard(snapshot.Reader)          {}
 func (nobody) Offer()                           {}
 func (nobody) MakeRoom()                        {}
 func (nobody) Try(*message.Trial)               {}
+func (nobody) SaveForGap()                      {}
 func (nobody) Skip(raft.LogID)                  {}
 func (nobody) MadeRoom(time.Duration)           {}
 func (nobody) SetTenure(member.Tenure)          {}

@@ -148,6 +148,8 @@ type History struct {
 	// beforeSkip is the commit index before a skip whose snapshot is durable, until a member reports the new commit index.
 	// Otherwise it is 0.
 	beforeSkip raft.Index
+	// gaps maps the end of each gap that a leader has announced to the index of its marker.
+	gaps map[raft.LogID]raft.Index
 }
 
 // New returns an empty History. valueBytes limits the size of the clients' commands, and keys is the size of their key
@@ -156,6 +158,7 @@ func New(members []*Member, limits core.Options, valueBytes, keys int) *History 
 	return &History{
 		members: members, limits: limits, valueBytes: valueBytes,
 		leaders: map[raft.Term]*leadership{}, chains: map[raft.LogID]uint64{}, skips: map[raft.LogID]raft.Index{},
+		gaps:            map[raft.LogID]raft.Index{},
 		restores:        restores{known: map[uint64]*State{}, refused: map[uint64]bool{}},
 		sessionCommands: sessionCommands{effect: map[uint64]raft.Index{}, refused: map[uint64]bool{}},
 		floor:           make([]raft.Index, keys),
@@ -261,7 +264,8 @@ func (h *History) Observe(
 	m.Status = after
 	h.leaderAppendOnly(s)
 	h.snapshotsMonotonic(s)
-	m.Current.apply(&out.Write, h.committed)
+	m.Current.apply(&out.Write, h)
+	h.markers(s)
 	h.logMatching(s)
 	h.appendsAsTried(s)
 	h.electionSafety(s)
@@ -302,7 +306,7 @@ func (h *History) Sent(m *Member, msg *raft.Message) {
 
 // Durable records that a write of a member is durable.
 func (h *History) Durable(m *Member, w *logmanager.Write) {
-	m.Durable.apply(w, h.committed)
+	m.Durable.apply(w, h)
 	h.monotonicTerm(m)
 }
 
@@ -310,7 +314,7 @@ func (h *History) Durable(m *Member, w *logmanager.Write) {
 // flight when the member went down.
 func (h *History) Recovered(m *Member, got Shadow, maybe []logmanager.Write) {
 	h.recoveryIsPrefix(m, got, maybe)
-	got.reset = m.Durable.reset
+	got.reset = min(m.Durable.reset, got.base) // a write in flight may have removed a gap
 	m.Current, m.Durable, m.startedAs = got, got.Copy(), got.Hard.Incarnation
 	h.monotonicTerm(m)
 }

@@ -13,7 +13,7 @@ func (h *History) leaderAppendOnly(s *step) {
 	next := s.m.Current.Last() + 1
 	if w.Reset.Index > 0 {
 		// A skip only appends: it resets the log to no-op entries that follow its last entry.
-		appends := h.skips[w.Reset] == next-1
+		appends := h.skips[w.Reset] == next-1 || h.gaps[w.Reset] == next-1
 		h.Check((!s.leads() || appends) && w.Truncate == 0, "I4 leader append-only",
 			"m%d resets its log to %v while it leads, or truncates it as well; its term is %d", s.m.Index,
 			w.Reset, s.after.Term)

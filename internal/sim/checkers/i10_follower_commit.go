@@ -33,6 +33,13 @@ func (h *History) followerCommit(s *step) {
 		if !ok || l == nil || l.m.ID != msg.From {
 			continue
 		}
+		// The end of a gap also proves the gap's marker.
+		if i, gap := h.gaps[b.Prev]; gap && s.m.Current.chain(i) == l.chain(i) {
+			allowed = max(allowed, i)
+			if msg.Term == s.after.Term {
+				s.m.proved.upTo, s.m.proved.gap = max(s.m.proved.upTo, i), b.Prev
+			}
+		}
 		// Cap the index at the end of the member's log, because a member with an almost full disk appends only some of
 		// the request's entries.
 		i := min(b.Prev.Index+raft.Index(len(b.Entries)), s.m.Current.Last())
@@ -43,6 +50,9 @@ func (h *History) followerCommit(s *step) {
 		if msg.Term == s.after.Term {
 			s.m.proved.upTo = max(s.m.proved.upTo, i)
 		}
+	}
+	if p := &s.m.proved; p.gap == s.out.Write.Reset {
+		p.upTo = max(p.upTo, p.gap.Index)
 	}
 	if s.before.Role == core.Leader || s.after.Role == core.Leader ||
 		s.after.Committed == s.before.Committed {
@@ -56,4 +66,6 @@ func (h *History) followerCommit(s *step) {
 type proof struct {
 	term raft.Term
 	upTo raft.Index
+	// gap is the end of a gap that the leader has offered. It is proved once the follower appends it.
+	gap raft.LogID
 }

@@ -2,7 +2,7 @@ package checkers
 
 // stateOrder checks that the log indexes in a member's status are ordered as follows (invariant I13, Figure 2, §7):
 //
-//	first <= snapshot+1
+//	first <= snapshot+1, unless a gap lies between them
 //	snapshot <= committed
 //	applied <= committed <= last
 //	durable <= last
@@ -11,7 +11,7 @@ package checkers
 func (h *History) stateOrder(s *step) {
 	a := &s.after
 	snap := a.Snapshot.Last.Index
-	h.Check((a.First <= snap+1 || a.LacksState) && snap <= a.Committed && a.Applied <= a.Committed &&
+	h.Check((h.compacted(&s.m.Current) <= snap || a.LacksState) && snap <= a.Committed && a.Applied <= a.Committed &&
 		a.Committed <= a.Last.Index && a.Durable <= a.Last.Index, "I13 state order",
 		"m%d: snapshot %d first %d applied %d committed %d durable %d last %d", s.m.Index, snap, a.First,
 		a.Applied, a.Committed, a.Durable, a.Last.Index)

@@ -12,8 +12,10 @@ import (
 func (h *History) jointFirst(s *step, before, next *raft.Configuration) {
 	const name = "I17 joint rules"
 	switch {
-	// A skip begins with a joint configuration that only adds a condition to each quorum, and later repeats it.
+	// A requested skip may begin with a joint configuration that only adds a condition to each quorum, and later repeat it.
 	case next.Joint() && equal(settled(next), settled(before)) && !before.Joint():
+		h.Check(len(s.m.Current.skipRequests(next.Index)) > 0, name,
+			"m%d appends the joint configuration %v, and no restore has asked it to skip", s.m.Index, next)
 	case equal(next, before) && h.skips[s.out.Write.Reset] != 0:
 	case before.Joint():
 		h.Check(!next.Joint() && equal(next, settled(before)), name,

@@ -8,6 +8,9 @@ func (h *History) Applied(m *Member, before raft.Index, batch []raft.Entry) {
 	next := before + 1
 	for i := range batch {
 		e := &batch[i]
+		if marker, gap := h.gaps[e.ID()]; gap && marker == next-1 {
+			next = e.Index // the last no-op of a gap stands for all
+		}
 		h.Check(e.Index == next, "I22 exactly-once apply", "m%d applies %d, the next entry is %d",
 			m.Index, e.Index, next)
 		h.Check(e.Index <= h.Commit(), "I22 exactly-once apply", "m%d applies %d, which is not committed",

@@ -13,9 +13,9 @@ func (h *History) snapshotsMonotonic(s *step) {
 	const name = "I27 snapshots never go back"
 	a, b, w := &s.before, &s.after, &s.out.Write
 	if w.Reset.Index > 0 {
-		h.Check(slices.Contains(s.m.snapshots, w.Reset), name,
+		h.Check(slices.Contains(s.m.snapshots, w.Reset) || slices.Contains(s.m.snapshots, h.snapshotFor(w.Reset)), name,
 			"m%d resets its log to %v without a durable snapshot", s.m.Index, w.Reset)
-		h.Check(w.Reset.Index >= a.Committed && w.Reset.Index >= s.m.Current.base, name,
+		h.Check(w.Reset.Index >= a.Committed && w.Reset.Index >= h.compacted(&s.m.Current), name,
 			"m%d resets its log to %v, although it begins after %d and is committed up to %d", s.m.Index,
 			w.Reset, s.m.Current.base, a.Committed)
 	}
@@ -30,12 +30,13 @@ func (h *History) snapshotsMonotonic(s *step) {
 			"m%d restores a snapshot at %v, which it does not have", s.m.Index, r.Last)
 		// After snapshot damage, a member may lack entries between its applied index and the start of its log. It may
 		// then load a snapshot at or below its commit index.
-		lacked := a.Applied+1 < a.First && r.Last.Index+1 >= a.First
+		compacted := h.compacted(&s.m.Current)
+		lacked := (a.Applied < compacted || a.LacksState) && r.Last.Index >= compacted
 		h.Check(lacked || (r.Last.Index > a.Committed &&
 			r.Configuration.Index >= h.configurationAt(a.Committed)), name,
 			"m%d has committed up to %d and goes back to a snapshot at %v", s.m.Index, a.Committed, r.Last)
 	}
-	h.Check(b.First >= a.First && b.Applied >= a.Applied &&
+	h.Check((b.First >= a.First || w.Rewind) && b.Applied >= a.Applied &&
 		b.Snapshot.Last.Index <= s.m.newestSnapshot && b.Snapshot.Last.Index >= a.Snapshot.Last.Index,
 		name, "m%d: first entry %d, then %d; applied %d, then %d; snapshot %d, then %d of %d", s.m.Index,
 		a.First, b.First, a.Applied, b.Applied, a.Snapshot.Last.Index, b.Snapshot.Last.Index,
@@ -62,7 +63,7 @@ func (h *History) SnapshotRecovered(m *Member, meta, passedOver raft.SnapshotMet
 	h.Check(damaged || i >= m.newestSnapshot, "I27 snapshots never go back",
 		"m%d restarts from the snapshot at %d, and the one at %d was durable", m.Index, i,
 		m.newestSnapshot)
-	h.Check(damaged || m.Durable.base <= i, "I27 snapshots never go back",
+	h.Check(damaged || h.compacted(&m.Durable) <= i, "I27 snapshots never go back",
 		"m%d restarts with a log that begins after %d, and a snapshot at %d", m.Index, m.Durable.base, i)
 	if had := m.newestSnapshot; i < had && m.Durable.chain(had) != h.committed[had-1].chain {
 		// The member has lost entries: they were in its damaged snapshot, and are not in its log.

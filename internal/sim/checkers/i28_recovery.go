@@ -27,7 +27,7 @@ func (h *History) recoveryIsPrefix(m *Member, got Shadow, maybe []logmanager.Wri
 			}
 		}
 		if w.Reset.Index > 0 {
-			could.startOver(w.Reset.Index, h.committed)
+			could.startOver(w.Reset, h)
 			if same() {
 				return
 			}
@@ -57,13 +57,14 @@ func (h *History) recoveryIsPrefix(m *Member, got Shadow, maybe []logmanager.Wri
 }
 
 // Shadow returns the checker's model of an empty log that starts after base. It fails the simulation unless base is
-// committed.
+// committed, or is the end of a gap whose marker is committed.
 func (h *History) Shadow(m *Member, hard raft.HardState, base raft.LogID) Shadow {
 	s := Shadow{Hard: hard}
-	h.Check(base.Index <= h.Commit() &&
-		(base.Index == 0 || h.committed[base.Index-1].term == base.Term), "I28 recovery is a prefix",
+	at := h.snapshotFor(base)
+	h.Check(at.Index <= h.Commit() &&
+		(at.Index == 0 || h.committed[at.Index-1].term == at.Term), "I28 recovery is a prefix",
 		"m%d: the log begins after %v, which was not committed", m.Index, base)
-	s.startOver(base.Index, h.committed)
+	s.startOver(base, h)
 	return s
 }
 

@@ -41,7 +41,7 @@ func (h *History) majoritiesRebuild(k *raft.Configuration) {
 		if !w.Witness || !h.keptData(k, w) {
 			continue
 		}
-		base := w.Current.base
+		base := h.compacted(&w.Current)
 		if i := w.newestSnapshot; i > 0 && w.Durable.chain(i) != h.committed[i-1].chain {
 			// The witness's log does not match its snapshot, so a restart would discard the entries up to i. Count them
 			// as compacted already.

@@ -38,12 +38,12 @@ type Shadow struct {
 }
 
 // apply applies a log write to this copy of the log, with the effect that a correct store would give it.
-func (s *Shadow) apply(w *logmanager.Write, committed []commitment) {
+func (s *Shadow) apply(w *logmanager.Write, h *History) {
 	if w.HardState != nil {
 		s.Hard = *w.HardState
 	}
 	if w.Reset.Index > 0 {
-		s.startOver(w.Reset.Index, committed)
+		s.startOver(w.Reset, h)
 	}
 	if w.Truncate > 0 {
 		s.truncate(w.Truncate)
@@ -54,13 +54,17 @@ func (s *Shadow) apply(w *logmanager.Write, committed []commitment) {
 	s.base = max(s.base, w.Compact)
 }
 
-// startOver models installing a snapshot at index i: the log becomes the first i committed entries.
-func (s *Shadow) startOver(i raft.Index, committed []commitment) {
-	s.log = make([]slot, i)
+// startOver models installing a snapshot that ends with base: the log becomes the committed entries up to there. If base
+// is the end of a gap, the log becomes the committed entries up to its marker, followed by no-ops.
+func (s *Shadow) startOver(base raft.LogID, h *History) {
+	s.log = make([]slot, h.snapshotFor(base).Index, base.Index)
 	for n := range s.log {
-		s.log[n] = committed[n].slot
+		s.log[n] = h.committed[n].slot
 	}
-	s.base, s.reset = i, i
+	for s.Last() < base.Index {
+		s.log = append(s.log, s.log[s.Last()-1].noopAfter(base.Term))
+	}
+	s.base, s.reset = base.Index, base.Index
 }
 
 // truncate removes the entries from index i on. It reallocates s.log, because another Shadow may share the array.

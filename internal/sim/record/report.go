@@ -113,6 +113,8 @@ type Snapshots struct {
 	Abandoned int // restores that were aborted
 	// Skips counts the times that a log has skipped ahead to the index of a backup.
 	Skips int
+	// Rewinds counts the uncommitted gaps that members have removed from their logs.
+	Rewinds int
 	// Postponed counts the snapshots that were delayed because a backup was being restored.
 	Postponed int
 	// Marks counts the snapshots that contain only metadata.
@@ -136,7 +138,7 @@ func (s *Snapshots) all() []*int {
 	return []*int{&s.Saves, &s.Installs, &s.Restores, &s.Starts, &s.Served, &s.Gone, &s.Interrupted,
 		&s.Older, &s.Refused, &s.Lacking, &s.Compactions, &s.Resets, &s.Audits,
 		&s.Measured, &s.Backups, &s.Restored, &s.Abandoned, &s.Postponed, &s.Marks, &s.Continued,
-		&s.Withheld, &s.Skips}
+		&s.Withheld, &s.Skips, &s.Rewinds}
 }
 
 // Failure says which invariant was violated, where and when.

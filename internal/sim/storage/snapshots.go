@@ -10,6 +10,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/register"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
@@ -290,7 +291,7 @@ func (s *Snapshots) audit() {
 	}
 	env.check(!meta.Mark || env.Witness || s.database.Synced() >= meta.State, name,
 		"m%d: after a crash the database lacks the state of the metadata-only snapshot %v", env.Index, meta.Last)
-	env.check(err == nil && meta.Last.Index >= stored.Base.Index, name,
+	env.check(err == nil && message.Reaches(&meta, stored.Base), name,
 		"m%d: after a crash the log begins after %v, the newest snapshot is at %v: %v", env.Index,
 		stored.Base, meta.Last, err)
 	env.Report.Snapshots.Audits++
