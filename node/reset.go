@@ -18,11 +18,11 @@ type resetOptions struct{ dryRun, force bool }
 // DryRun checks whether the reset would be refused, and changes nothing.
 func DryRun() ResetOption { return func(o *resetOptions) { o.dryRun = true } }
 
-// Force skips the two election timeouts for which ResetPeers waits to see whether there is a leader, or a witness
+// Force skips the time for which ResetPeers waits to see whether there is a leader, or a new voter or a witness
 // with a longer log. A member that knows a leader still refuses the reset, so stop that leader first.
 func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 
-// ResetPeers makes voters the only members of the group, without asking any other member. It is
+// ResetPeers makes voters the only members of the group, without the consent of a quorum. It is
 // UNSAFE, and meant for a group that has lost its quorum forever. Committed commands that are
 // missing from this member's log are lost. If the other members can still form a quorum, the group
 // splits in two until they reach this member; then they stop.
@@ -37,6 +37,9 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 // error is [raft.ErrQuorumAvailable]: use [Node.ChangePeers]. Unusable voters cause [raft.ErrBadConfiguration]. So
 // does a running witness whose log is longer than this member's, because only "raftctl dir recover" can keep its
 // entries. ResetPeers waits for a silent witness until about ten election timeouts after the loss of the leader.
+//
+// ResetPeers also asks the other new voters for their last entries, and waits up to two election timeouts for them. If
+// one has a longer log, the error is [raft.ErrBadConfiguration], and names the member on which to call it instead.
 //
 // When ResetPeers returns nil, the new configuration is on this member's disk, and the file audit.log in Options.Dir
 // describes the old one.
@@ -58,6 +61,9 @@ func (n *Node) ResetPeers(ctx context.Context, voters []raft.Peer, opts ...Reset
 	} else if err = n.checkNewPeers(voters); err == nil && !o.force {
 		if err = n.replica.CheckNoLeader(ctx); err == nil {
 			err = n.replica.CheckWitnessNotAhead(ctx)
+		}
+		if err == nil {
+			err = n.replica.CheckVotersNotAhead(ctx, next.Voters)
 		}
 	}
 	if err != nil {

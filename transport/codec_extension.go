@@ -67,14 +67,16 @@ func bodyFields(f *fields, body raft.Body) {
 		field(f, &b.Applied)
 		f.flag(&b.Replaying)
 		field(f, &b.Wall)
-		witness := b.Witness != message.WitnessLog{} || b.ForwardOnly
+		flags := b.ForwardOnly || b.Contradicts
+		witness := b.Witness != message.WitnessLog{} || flags
 		supportFields(f, &b.Support, witness)
 		if f.reading || witness {
 			field(f, &b.Witness.Bytes)
 			field(f, &b.Witness.Limit)
 		}
-		if f.reading || b.ForwardOnly {
+		if f.reading || flags {
 			f.flag(&b.ForwardOnly)
+			f.flag(&b.Contradicts)
 		}
 	}
 }

@@ -64,6 +64,7 @@
 //	witness_checkpoint.go a witness remembers across a restart which entries it may discard
 //	addresses.go          members that have moved are found
 //	forced_recovery.go    an operator recovers from a lost quorum
+//	surviving_writes.go   such a recovery destroys no write that a survivor has
 //	compatibility.go      members of earlier releases and of other libraries
 //
 // Serving callers:

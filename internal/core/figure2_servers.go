@@ -38,6 +38,9 @@ func (c *Core) Receive(now time.Duration, m raft.Message) {
 		c.answerOldTerm(&m)
 		return
 	}
+	if c.refusesLeader(&m) {
+		return
+	}
 	c.beforeMessage(&m)
 	switch b := m.Body.(type) {
 	case *message.AppendEntries:

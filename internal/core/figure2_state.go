@@ -421,6 +421,8 @@ type follower struct {
 	witness message.WitnessLog
 	// forwardOnly is the peer's Options.ForwardOnly.
 	forwardOnly bool
+	// contradicts is set while the peer refuses this leader; see [Core.refusesLeader].
+	contradicts bool
 	// waits is set if the peer has requested a heartbeat that has not been sent yet.
 	waits bool
 }

@@ -138,6 +138,13 @@ func (c *Core) awaitedFounders() (list []raft.PeerID) {
 	return list
 }
 
+// refusingFounders returns those of [Core.awaitedFounders] that have refused, unless the election follows a recovery.
+func (c *Core) refusingFounders() []raft.PeerID {
+	return slices.DeleteFunc(c.awaitedFounders(), func(id raft.PeerID) bool {
+		return c.configuration().Recovery.Term != 0 || !slices.Contains(c.founding.objectors, id)
+	})
+}
+
 // awaitsAll reports whether a group's first election has a majority of the pre-votes, but must wait for more. That
 // happens if some come from voters that may have lost their disks; see [Core.blank].
 func (c *Core) awaitsAll() bool {

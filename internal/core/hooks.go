@@ -91,6 +91,10 @@ type extensions struct {
 	coveredLives []lifeAt
 	founding     founding
 
+	// survivors and conflict protect writes from a forced recovery; see surviving_writes.go.
+	survivors []Survivor
+	conflict  conflict
+
 	renewedSeq uint64
 	// rolledBack is set if, at any time since the start, the log lacked entries that this member had acknowledged.
 	rolledBack bool
@@ -350,6 +354,10 @@ func (c *Core) afterMessage(m *raft.Message) {
 		if !isPing(b) {
 			c.onPropose(m.From, b)
 		}
+	case *message.HeartbeatReply:
+		if b.Contradicts && c.peer(m.From) != nil {
+			c.peer(m.From).contradicts = true
+		}
 	case *message.ProposeReply:
 		c.onProposeReply(m.From, b)
 	case *message.Report:
@@ -419,7 +427,7 @@ func (c *Core) beforeHeartbeatReply(p *follower, b *message.HeartbeatReply) {
 	c.noteReply(p, b.Incarnation)
 	p.DiskFull, p.NoRoom, p.Clock = b.DiskFull, b.NoRoom, b.Clock
 	p.Applied = b.Applied
-	p.forwardOnly = b.ForwardOnly
+	p.forwardOnly, p.contradicts = b.ForwardOnly, false
 	c.noteWitnessLog(p, b.Witness)
 	c.noteSupport(p, b)
 }

@@ -72,6 +72,8 @@ type Status struct {
 	// AwaitsAll is set if the first election must wait for every voter in Awaited. Too many of the other voters have no
 	// data, so an awaited voter might have the only copy of an existing log.
 	AwaitsAll bool
+	// Refusing lists the voters in Awaited that have refused, as those of an existing group do.
+	Refusing []raft.PeerID
 	// MismatchedPeers lists the peers from another group of the same name; see group_identity.go.
 	MismatchedPeers []raft.PeerID
 	// Refused lists peers whose messages this member has rejected, up to a fixed number of peers. It must not be
@@ -111,6 +113,10 @@ type Status struct {
 	// RecoveredWithout is set if an operator has recovered the group from a lost quorum without this member. It names
 	// the voter that said so.
 	RecoveredWithout raft.PeerID
+	// ContradictedBy names a leader whose log contradicts entries that this member has committed.
+	ContradictedBy raft.PeerID
+	// Survivors has the results of the last call of [Core.CompareLogs].
+	Survivors []Survivor
 }
 
 // PeerStatus is what a leader knows of another member.
@@ -146,6 +152,8 @@ type PeerStatus struct {
 	// Misfit is set if the peer and the configuration disagree on whether it is a witness, or if its release is too old
 	// for the group's witness. Hindrance says which.
 	Misfit bool
+	// Contradicts is set if the peer has committed entries that a forced recovery has dropped.
+	Contradicts bool
 }
 
 // Settled returns the first index of the log, and the last one that is committed and durable.
@@ -168,7 +176,8 @@ func (c *Core) Status() Status {
 		PendingBytes: c.pendingBytes + c.waiting.bytes,
 		PendingReads: c.pendingReads(), CachedBytes: c.tail.CachedBytes(),
 		Awaited: c.awaitedFounders(), Removed: c.removed(), Blocked: c.blockedBy(),
-		MismatchedPeers: c.mismatchedPeers(), AwaitsAll: c.awaitsAll(),
+		MismatchedPeers: c.mismatchedPeers(), AwaitsAll: c.awaitsAll(), Refusing: c.refusingFounders(),
+		ContradictedBy: c.contradictedBy(), Survivors: slices.Clone(c.survivors),
 		Refused: c.refused[:len(c.refused):len(c.refused)], Refusals: c.refusals,
 		DiskFull: c.room.full(), Backlogged: c.room.backlogged,
 		LeaderHeardAt: c.detector.heardAt,
@@ -198,7 +207,7 @@ func (c *Core) Status() Status {
 			DiskFull: p.DiskFull, Incarnation: p.Incarnation,
 			NoVote: slices.Contains(s.NoVote, p.ID), LostLog: c.voteStatus(p.ID) == mustRenew,
 			Snapshot: p.Installing, SnapshotBytes: p.InstalledBytes, Hindrance: c.catchUpBlocker(p),
-			Witness: p.witness, Misfit: c.memberMismatch(p) != "",
+			Witness: p.witness, Misfit: c.memberMismatch(p) != "", Contradicts: p.contradicts,
 		})
 	}
 	return s
@@ -252,7 +261,7 @@ func (c *Core) Summary() Summary {
 func (c *Core) stable() bool {
 	conf := c.configuration()
 	if c.leader == "" || conf.Joint() || c.installing.Meta.Last.Index != 0 || c.lacksState() ||
-		c.room.full() || c.removed() || c.givenUp() || c.superseded() ||
+		c.room.full() || c.removed() || c.givenUp() || c.superseded() || c.contradictedBy() != "" ||
 		len(c.mismatchedPeers())+len(c.addresses.RelocatedIn(conf)) > 0 {
 		return false
 	}
@@ -266,7 +275,7 @@ func (c *Core) stable() bool {
 		return true
 	}
 	for _, p := range l.peers {
-		if c.catchUpBlocker(p) != "" || p.witness.Full() {
+		if c.catchUpBlocker(p) != "" || p.witness.Full() || p.contradicts {
 			return false
 		}
 	}

@@ -280,6 +280,9 @@ func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
 
 // onMembers handles a peer's answer to askMembers.
 func (c *Core) onMembers(m *raft.Message, b *message.Members) {
+	if c.noteSurvivor(m.From, b) && !c.knownVoter(m.From) {
+		return
+	}
 	if c.learnConfiguration(m.From, b) {
 		return
 	}

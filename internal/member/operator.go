@@ -10,6 +10,8 @@ import (
 // Operator holds the requests that an operator makes to this member directly, without going through the leader.
 type Operator struct {
 	Resets []Reset
+	// Compare lists peers to ask for their last entries. See [core.Core.CompareLogs].
+	Compare []raft.Peer
 	// Tune, if not nil, sets new timeouts and log retention limits. They take effect before [Member.Feed] returns.
 	Tune *Tuning
 	// Hints, if not nil, replaces the list of addresses that members have reported for themselves. See
@@ -44,6 +46,9 @@ func (m *Member[C]) feedOperator(now time.Duration, in *Operator) {
 		}
 		r.until = m.core.Status().Last.Index
 		m.resets = append(m.resets, r)
+	}
+	if in.Compare != nil {
+		m.core.CompareLogs(now, in.Compare)
 	}
 	if t := in.Tune; t != nil {
 		m.core.SetTimeouts(now, t.Timeouts)

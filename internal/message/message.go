@@ -161,6 +161,8 @@ type HeartbeatReply struct {
 	Witness   WitnessLog
 	// ForwardOnly means that the follower's log store can't rewind, so the follower appends no gap.
 	ForwardOnly bool
+	// Contradicts means that the sender does not follow, because it has committed entries that the leader lacks. Round is 0.
+	Contradicts bool
 
 	// Incarnation is the random ID of the sender's data directory, which reveals a lost disk. See [raft.Incarnation].
 	Incarnation uint64

@@ -117,6 +117,8 @@ var scripted = []mutant{
 	{"a probe overtakes the entries that it asks about", "internal/message/message.go",
 		[][2]string{{"func (*AppendEntries) Bulk() bool { return true }",
 			"func (a *AppendEntries) Bulk() bool { return len(a.Entries) > 0 }"}}},
+	{"a reset of the peers overlooks a longer log", "internal/core/surviving_writes.go",
+		[][2]string{{"ahead := last.Less(b.Last)", "ahead := last.Term < b.Last.Term"}}},
 	{"a heartbeat reply ends probing", "internal/core/figure2_replication.go", [][2]string{
 		{"if b.Match > p.Match && b.Match <=", "if b.Match <="}}},
 	{"the congestion window never shrinks", "replicator/progress.go", [][2]string{

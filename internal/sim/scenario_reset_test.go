@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/core"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
@@ -114,6 +115,19 @@ func (c *Cluster) loseMajority(apart bool) (lost, again int) {
 			"m%d resets its peers although it has just heard the leader: %v", on.Index, err)
 	}
 	c.elapse(4 * c.swarm.Election)
+	// The operator tries the survivors in turn. History.Reset checks the last one that finds no longer log.
+	for _, m := range left {
+		m.input(func() {
+			m.in.Compare = of(left).Voters
+			m.feed()
+		})
+		c.elapse(c.swarm.Heartbeat)
+		if !slices.ContainsFunc(m.machine.Status().Survivors, func(s core.Survivor) bool { return s.Ahead }) {
+			on = m
+		} else {
+			c.check(m != longest(left), "I33 convergence", "m%d has the longest log, and finds a longer one", m.Index)
+		}
+	}
 	last, crash, want := on.Status.Last, draw.Chance(0.7), of(left)
 	for !on.Configuration().SameMembers(&want) {
 		again++

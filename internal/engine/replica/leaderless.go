@@ -129,6 +129,8 @@ func (r *Replica) whyNoLeader(s *View) string {
 	case len(s.MismatchedPeers) > 0:
 		return fmt.Sprintf("%s; %v belong to another group of the same name, see the log", &b,
 			s.MismatchedPeers)
+	case len(s.Refusing) > 0:
+		return b.String() + "; " + health.WhyRefused(s.Status)
 	case s.ChecksUnknownPeer:
 		b.WriteString(" (" + r.whyUnknownPeerIsRefused() + ")")
 	case s.Last.Index == 0 && r.opts.NeverFounds:

@@ -49,6 +49,11 @@ func (l *loop) report(before, s *View, refused []core.Refused) {
 	overdue := s.leaderless != nil && s.at-s.leaderless.since >= s.electionTimeout
 	if overdue && len(s.Awaited) > 0 && !slices.Equal(s.Awaited, l.logged.awaited) {
 		l.logged.awaited = s.Awaited
+		if len(s.Refusing) > 0 {
+			log.Warn("raft: the first election of this group waits for voters: "+health.WhyRefused(s.Status)+
+				". If they are gone for good, restart the others", "members", s.Awaited)
+			return
+		}
 		var unreachable []string
 		for _, id := range s.Awaited {
 			p, _ := s.Configuration.Peer(id)
@@ -58,9 +63,7 @@ func (l *loop) report(before, s *View, refused []core.Refused) {
 		}
 		log.Warn("raft: the first election of this group waits for voters that have not agreed yet; "+
 			"start them, or see why they can't be reached. Soon a majority will be enough, not counting "+
-			"empty members with BootstrapNever, unless a voter "+
-			"refuses because it has data: then look for the data that is missing here. If such a voter is "+
-			"gone for good, restart the others, or see ResetPeers",
+			"empty members with BootstrapNever, unless a voter refuses because it has data",
 			"members", s.Awaited, "unreachable", unreachable)
 	}
 }
@@ -87,6 +90,7 @@ func (l *loop) reportVotes(s *View) {
 		}
 		l.logged.noVote[id] = s.Configuration.Incarnation(id)
 		switch {
+		case slices.ContainsFunc(s.Status.Peers, func(p core.PeerStatus) bool { return p.ID == id && p.Contradicts }):
 		case s.Superseded, health.WhyGivenUp(s.Status) != "", slices.Contains(s.MismatchedPeers, id):
 		case id == l.replica.opts.ID && s.Configuration.IsWitness(id) && !l.replica.opts.Witness:
 			log.Error("raft: this member is the witness of its group, but runs as a full member, so its " +

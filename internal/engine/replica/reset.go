@@ -98,6 +98,41 @@ func (r *Replica) CheckNoLeader(ctx context.Context) error {
 	return err
 }
 
+// CheckVotersNotAhead fails if one of the new voters has a newer log than this member's. It waits for two election
+// timeouts for those that don't answer, which an empty member never does.
+func (r *Replica) CheckVotersNotAhead(ctx context.Context, voters []raft.Peer) error {
+	const polls, pollsPerQuestion = 32, 8
+	silent := slices.DeleteFunc(slices.Clone(voters), func(p raft.Peer) bool { return p.ID == r.opts.ID })
+	for n := 0; n < polls && len(silent) > 0; n++ {
+		if n%pollsPerQuestion == 0 {
+			if err := r.inbox.accept(func(w *work) { w.Compare = slices.Clone(voters) }); err != nil {
+				return err
+			}
+		}
+		select {
+		case <-time.After(2 * r.ElectionTimeout() / polls):
+		case <-ctx.Done():
+			return fmt.Errorf("%w while waiting for %s to tell how long its log is; try again", ctx.Err(), silent[0].ID)
+		}
+		s, err := r.viewAfterTurn(ctx)
+		if err != nil {
+			return err
+		}
+		if s.leaderless == nil {
+			return fmt.Errorf("%w: the leader is %s", raft.ErrQuorumAvailable, s.Leader.ID)
+		}
+		for _, v := range s.Survivors {
+			if v.Ahead {
+				return fmt.Errorf("%w: the log of %s ends with entry %v, and that of %s with %v, so the reset may lose "+
+					"acknowledged commands. Reset the peers on %[2]s instead. To accept the loss, leave it out, or use node.Force",
+					raft.ErrBadConfiguration, v.ID, v.Last, r.opts.ID, s.Last)
+			}
+			silent = slices.DeleteFunc(silent, func(p raft.Peer) bool { return v.Answered && p.ID == v.ID })
+		}
+	}
+	return nil
+}
+
 // CheckWitnessNotAhead fails if the group's witness is running, and has a newer log than this member's. A reset would
 // discard those entries, whereas a recovery from both data directories keeps them.
 func (r *Replica) CheckWitnessNotAhead(ctx context.Context) error {

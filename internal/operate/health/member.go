@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -15,6 +16,13 @@ import (
 const WhyBacklogged = "this member takes no commands, because its part of the Host's log has " +
 	"reached its bound, Options.Snapshot.CatchUpBytes: its state machine does not apply the " +
 	"entries, or does not save a snapshot. Check the state machine, or move this replica"
+
+// WhyRefused returns advice for the operator of a member whose first election other voters refuse.
+func WhyRefused(s *core.Status) string {
+	return fmt.Sprintf("%s refused to bootstrap a group with this member, so the group seems to exist already. If this "+
+		"member is new, add it there, with ChangePeers or raftctl add. Otherwise it waits until that group's leader "+
+		"reaches it: look at those voters", s.Refusing)
+}
 
 // judgeSelf finds the problems that a member sees in itself, in any role.
 func (j *judge) judgeSelf() {
@@ -46,7 +54,8 @@ func (j *judge) judgeSelf() {
 		"no leader is known: a majority of the voters must run and reach each other")
 	add(leaderless && j.WhyNoLeader != "", NoLeader, "%s. Calls wait while no leader is known",
 		j.WhyNoLeader)
-	add(len(s.Awaited) > 0, NoLeader, "the first election waits for %s: start them", s.Awaited)
+	add(len(s.Refusing) > 0 && j.WhyNoLeader == "", NoLeader, "%s", WhyRefused(s))
+	add(len(s.Awaited) > 0 && len(s.Refusing) == 0, NoLeader, "the first election waits for %s: start them", s.Awaited)
 	// s.NoVote lists the members that may not vote because they have lost their log. Unaffected members report this
 	// only while there is no leader to do so.
 	add(slices.Contains(s.NoVote, j.ID) || (len(s.NoVote) > 0 && s.Leader == ""), NoVote,
@@ -127,6 +136,10 @@ func (j *judge) judgeFollower(p *core.PeerStatus, seen *core.PeerObservations) {
 
 // judgeStorage finds the problems that keep a follower from storing entries. It returns true if there are none.
 func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bool {
+	if p.Contradicts {
+		j.problem(p.ID, Mismatched, "it has committed entries that the leader lacks, %s", keepDirectory)
+		return false
+	}
 	before := len(j.Problems)
 	silence := p.LastHeard
 	if seen.Absent {
