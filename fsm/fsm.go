@@ -25,7 +25,7 @@ import (
 // rebuilds the state: it calls Restore with its newest snapshot, if there is one, and then Apply
 // for every committed command after that. So remove what an earlier run has left on disk, and let
 // Apply have no effects outside the state: they would happen on every member, and again after a
-// restart.
+// restart. To begin a group with existing data, see node.Options.FirstIndex.
 //
 // The member never calls two of these methods at the same time. But functions passed to node.Query,
 // and the methods of a Saver, run concurrently with them, so guard the state with a lock. If a

@@ -50,6 +50,10 @@ type Options struct {
 	// FirstIndex is the first log index of a group that this member bootstraps with an empty directory. It must be the
 	// same on all of Peers. If it is above the index of a backup, [Node.Restore] need not first advance the log.
 	// Default: 1.
+	//
+	// To begin a group with data that StateMachine already has, set FirstIndex to 2 or more, and list only this member in
+	// Peers. The data becomes the first snapshot, which every member installs when it is added. An [fsm.Durable] should
+	// report the data as entry FirstIndex-1: it is then not restored, and Start refuses any other way to begin.
 	FirstIndex raft.Index
 	// Origin, if set, restricts which group a member without data may join. It must equal the group's
 	// [raft.Configuration].Origin, a checksum of its initial configuration. Package autopilot sets it.

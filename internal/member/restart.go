@@ -94,9 +94,14 @@ func checkNotAhead(log *logmanager.Stored, r Recovered) error {
 	if r.Kept <= last && isCommand {
 		return nil
 	}
+	existing := ""
+	if log.Last.Term == 0 {
+		existing = fmt.Sprintf(". To begin a new group with that data instead, start on an empty directory, as the only "+
+			"voter, with Options.FirstIndex %d", r.Kept+1)
+	}
 	return fmt.Errorf("%w: the state machine has applied another log up to entry %d; the log in the "+
 		"member's directory ends with entry %d. If the directory was moved, mount or restore it. If it "+
 		"is lost, or was replaced by Recover or Import, move the data of the state machine away: the "+
 		"member then gets the state from its snapshot or from the others. Keep that data until the "+
-		"state is there: if no other member has it, this is the only copy", raft.ErrLostLog, r.Kept, last)
+		"state is there: if no other member has it, this is the only copy%s", raft.ErrLostLog, r.Kept, last, existing)
 }

@@ -10,9 +10,10 @@ import (
 )
 
 // This file bootstraps a group whose log starts at Options.FirstIndex instead of 1. Each initial voter takes a snapshot
-// of its empty state machine, and starts its log after that snapshot, as if it had imported a backup.
+// of its state machine, and starts its log after that snapshot, as if it had imported a backup. Every other member
+// installs the snapshot, so a sole voter may begin with existing data.
 
-// beginAtFirstIndex bootstraps a log that starts at Options.FirstIndex. It first writes a snapshot of the empty state,
+// beginAtFirstIndex bootstraps a log that starts at Options.FirstIndex. It first writes a snapshot of the state,
 // unless a crashed attempt has left one. See [Replica.loadLog] for the return values.
 func (r *Replica) beginAtFirstIndex(
 	stored logmanager.Stored,
@@ -22,7 +23,7 @@ func (r *Replica) beginAtFirstIndex(
 	switch newest, found := r.snapshots.Newest(); {
 	case err != nil:
 	case !found:
-		err = r.saveEmptyState(start)
+		err = r.saveFirstState(start)
 	case newest.Last != start.Last || newest.Configuration.Origin != start.Configuration.Origin:
 		err = r.lostLog(newest.Last)
 	}
@@ -40,17 +41,19 @@ func (r *Replica) beginAtFirstIndex(
 	})
 }
 
-func (r *Replica) saveEmptyState(meta raft.SnapshotMeta) (err error) {
+func (r *Replica) saveFirstState(meta raft.SnapshotMeta) (err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("raft: begin the log at Options.FirstIndex: %w", err)
 		}
 	}()
 	a := r.newApplier(meta.Last.Index)
-	if kept, err := a.Begin(); err != nil {
+	kept, err := a.Begin()
+	if err == nil && kept > 0 {
+		err = r.checkExistingData(kept)
+	}
+	if err != nil {
 		return err
-	} else if kept > 0 {
-		return errors.New("the state machine is not empty; move its data away")
 	}
 	cut, err := a.Pin(true)
 	if err != nil {
@@ -67,4 +70,28 @@ func (r *Replica) saveEmptyState(meta raft.SnapshotMeta) (err error) {
 		_, err = w.Commit()
 	}
 	return err
+}
+
+// checkExistingData returns an error unless the group may begin with the data of a state machine that has applied kept.
+func (r *Replica) checkExistingData(kept raft.Index) error {
+	switch {
+	case r.opts.State != nil:
+		return errors.New("the state machine is not empty; move its data away")
+	case kept != r.opts.FirstIndex-1:
+		return fmt.Errorf("the state machine is not empty: it has applied entry %d. If this member has lost its directory, "+
+			"move its data away. To begin a new group with that data, set FirstIndex to %d", kept, kept+1)
+	case len(r.opts.First.Voters) > 1:
+		return errors.New("the state machine is not empty, and the other voters would begin without its data: list only " +
+			"this member in Options.Peers, and add the others with ChangePeers")
+	}
+	return nil
+}
+
+// reportIgnoredFirstIndex warns if the log has entries before Options.FirstIndex.
+func (r *Replica) reportIgnoredFirstIndex(stored *logmanager.Stored) {
+	if r.opts.bootstraps() && stored.Last.Index > 0 && stored.Base.Index+1 < r.opts.FirstIndex {
+		r.log.Warn("raft: Options.FirstIndex has no effect, because the group was bootstrapped without it. If the state "+
+			"machine had data before that, other members lack it: begin a new group on empty directories",
+			"first", uint64(stored.Base.Index+1))
+	}
 }

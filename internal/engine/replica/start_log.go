@@ -18,10 +18,13 @@ func (r *Replica) loadLog() (logmanager.Stored, *logmanager.Write, error) {
 		return stored, nil, fmt.Errorf("raft: load the log: %w", err)
 	}
 	unused := stored.Empty() && stored.HardState.Incarnation == 0
-	if r.opts.FirstIndex > 1 && r.opts.bootstraps() && unused {
+	newest, snapshotted := r.snapshots.Newest()
+	// A learner waits for the leader's snapshot, because it can't know the state with which the voters begin.
+	waits := r.opts.First.IsLearner(r.opts.ID) && !snapshotted
+	if r.opts.FirstIndex > 1 && r.opts.bootstraps() && unused && !waits {
 		return r.beginAtFirstIndex(stored)
 	}
-	newest, snapshotted := r.snapshots.Newest()
+	r.reportIgnoredFirstIndex(&stored)
 	if snapshotted && unused {
 		// A snapshot without a log means that the log was lost. Refuse to start, because the member has forgotten its
 		// vote and the entries that it acknowledged.
