@@ -3,6 +3,7 @@ package typed_test
 import (
 	"testing"
 	"time"
+	_ "time/tzdata" // Windows has no database of zones
 
 	"github.com/stretchr/testify/require"
 
