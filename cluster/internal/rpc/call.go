@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -63,7 +64,8 @@ func (e *Endpoint) callDirectly(
 	case to.ID == e.opts.ID:
 		return e.callSelf(ctx, to, service, body)
 	}
-	c, err := e.begin(to, service, body)
+	deadline, _ := ctx.Deadline()
+	c, err := e.begin(to, service, body, deadline)
 	if err != nil {
 		return nil, callError(to, ErrNotServed, err)
 	}
@@ -152,7 +154,7 @@ func (e *Endpoint) callSelf(
 	return reply, nil
 }
 
-func (e *Endpoint) begin(to raft.Peer, service string, body []byte) (*call, error) {
+func (e *Endpoint) begin(to raft.Peer, service string, body []byte, deadline time.Time) (*call, error) {
 	c := &call{done: make(chan struct{})}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -171,7 +173,7 @@ func (e *Endpoint) begin(to raft.Peer, service string, body []byte) (*call, erro
 	}
 	q.calls++
 	e.lastID++
-	c.outgoing = outgoing{kind: kindRequest, id: e.lastID, body: body, queue: q}
+	c.outgoing = outgoing{kind: kindRequest, id: e.lastID, body: body, queue: q, deadline: deadline}
 	c.link, c.beganAt = l, e.now
 	e.calls[c.id] = c
 	l.push(&c.outgoing)

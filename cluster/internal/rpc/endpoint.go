@@ -241,7 +241,7 @@ func (r receiver) Serve(_ context.Context, req *transport.Request) ([]byte, func
 		f := &b.frames[i]
 		switch key := (requestKey{from.ID, f.id}); f.kind {
 		case kindRequest:
-			if err := e.takeRequest(from, f); err != nil {
+			if err := e.takeRequest(from, f, b.timeoutOf(i)); err != nil {
 				ack = whole(kindRefusal, f.id, e.errors.encode(err)).append(ack)
 			}
 		case kindReply, kindFailure:

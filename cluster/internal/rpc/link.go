@@ -83,6 +83,8 @@ type outgoing struct {
 	body  []byte
 	queue *queue
 	of    *request // the request that this reply answers; nil for a request
+	// deadline is when the caller of a request gives up, or zero.
+	deadline time.Time
 	// taken is how many bytes of the body have been put into batches so far.
 	taken    int
 	allTaken bool
@@ -316,7 +318,8 @@ func (l *link) nextStamp() stamp {
 
 // fill appends frames to a batch, in round-robin order among the queues, and among the bodies in each queue.
 func (l *link) fill(f *flight, b []byte) []byte {
-	room := func() int { return transport.MaxRequestBytes - frameOverhead - len(b) }
+	// Leave room for the headers of a part and of its timeout.
+	room := func() int { return transport.MaxRequestBytes - 2*frameOverhead - len(b) }
 	l.pingDue = false
 	for ; len(l.notes) > 0 && room() > 0; l.notes = l.notes[1:] {
 		b = l.notes[0].append(b)
@@ -338,6 +341,9 @@ func (l *link) fill(f *flight, b []byte) []byte {
 		}
 		o.taken += min(len(o.body)-o.taken, partBytes, room())
 		part.data = o.body[part.offset:o.taken]
+		if !o.deadline.IsZero() {
+			b = whole(kindTimeout, uint64(max(time.Until(o.deadline), 1)), nil).append(b)
+		}
 		b = part.append(b)
 		o.inFlight++
 		f.parts = append(f.parts, o)

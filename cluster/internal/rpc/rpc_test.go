@@ -424,3 +424,26 @@ func TestHTTP(t *testing.T) {
 		require.ErrorIs(t, err, ErrNotServed)
 	})
 }
+
+func TestServiceGetsTheDeadlineOfItsCaller(t *testing.T) {
+	inPair(t, func(t *testing.T, _ *transport.Network, a, b *process) {
+		deadlines := make(chan time.Time, 1)
+		b.Handle("deadline", Service{Serve: func(ctx context.Context, _ raft.PeerID, _ []byte) ([]byte, error) {
+			deadline, _ := ctx.Deadline()
+			deadlines <- deadline
+			return nil, nil
+		}})
+		deadline := time.Now().Add(time.Minute)
+		ctx, cancel := context.WithDeadline(t.Context(), deadline)
+		defer cancel()
+
+		for _, size := range []int{0, 3 * transport.MaxRequestBytes} {
+			_, err := a.Call(ctx, b.peer, "deadline", make([]byte, size))
+			require.NoError(t, err)
+			require.Equal(t, oneWay, (<-deadlines).Sub(deadline))
+		}
+		require.NoError(t, <-a.beginCall(t.Context(), b, "deadline"))
+		require.Zero(t, <-deadlines)
+		requireIdle(t, a, b)
+	})
+}

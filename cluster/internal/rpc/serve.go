@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -16,7 +17,8 @@ type Service struct {
 	// the service.
 	Allow func(from raft.PeerID) error
 	// Serve handles one request in its own goroutine. It may retain body, but must not modify a reply after returning
-	// it. It must return soon after ctx ends, which means that the caller has given up or died.
+	// it. It must return soon after ctx ends, which means that the caller has given up or died. ctx has the
+	// caller's deadline, unless the caller runs release 9 or earlier.
 	Serve func(ctx context.Context, from raft.PeerID, body []byte) ([]byte, error)
 	// MaxRequests limits the number of requests in progress, and MaxBytes the total size of those requests and their
 	// replies. Further requests are refused with raft.ErrBusy. The defaults are 4,096 and 128 MiB.
@@ -112,7 +114,7 @@ type request struct {
 
 // takeRequest stores a part of a request, and starts the handler after the last part. After an error, the request will
 // never be complete.
-func (e *Endpoint) takeRequest(from raft.Peer, f *frame) error {
+func (e *Endpoint) takeRequest(from raft.Peer, f *frame, timeout time.Duration) error {
 	key := requestKey{from.ID, f.id}
 	r := e.requests[key]
 	if r == nil {
@@ -126,7 +128,11 @@ func (e *Endpoint) takeRequest(from raft.Peer, f *frame) error {
 	r.askedAt = e.now
 	if r.cancel == nil && r.add(f) {
 		var ctx context.Context
-		ctx, r.cancel = context.WithCancel(context.Background())
+		if timeout > 0 {
+			ctx, r.cancel = context.WithTimeout(context.Background(), timeout)
+		} else {
+			ctx, r.cancel = context.WithCancel(context.Background())
+		}
 		r.running = true
 		e.spawn(func() { e.answer(ctx, r) })
 	}

@@ -3,6 +3,7 @@ package rpc
 import (
 	"encoding/binary"
 	"fmt"
+	"time"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -41,6 +42,10 @@ const (
 	// kindOneWay, in an acknowledgement, reports a one-way network failure: the batch has arrived, but batches in the
 	// opposite direction don't.
 	kindOneWay = 12
+
+	// kindTimeout directly precedes each part of a request that has a deadline. Its id field is the time left, in
+	// nanoseconds, so the clocks of the two processes need not agree.
+	kindTimeout = 13
 )
 
 const (
@@ -63,6 +68,14 @@ func (b batch) find(kind byte) (id uint64, found bool) {
 		}
 	}
 	return 0, false
+}
+
+// timeoutOf returns how much longer the caller of the request in frame i waits. It is not positive if that is unknown.
+func (b batch) timeoutOf(i int) time.Duration {
+	if i == 0 || b.frames[i-1].kind != kindTimeout {
+		return 0
+	}
+	return time.Duration(b.frames[i-1].id)
 }
 
 // frame is one element of a batch: a part of a request or reply, or a control message.
