@@ -57,6 +57,32 @@ func TestHealthzFailsOnlyWhileATrialExceedsTheHangTimeout(t *testing.T) {
 	}
 }
 
+func TestLongAlarmFailsHealthzOnlyIfTheLimitIsSet(t *testing.T) {
+	const takes = 90 * time.Second
+	for limit, status := range map[time.Duration]int{0: http.StatusOK, time.Minute: http.StatusServiceUnavailable} {
+		bubble.Run(t, limit.String(), func(t *testing.T) {
+			app, due := typed.New[bool](typed.Atomic()), time.Now().Add(10*time.Second)
+			typed.Alarm(app, "purge", func(rung *bool) time.Time {
+				if *rung {
+					return time.Time{}
+				}
+				return due
+			}, func(rung *bool, _ raft.Entry) {
+				time.Sleep(takes)
+				*rung = true
+			})
+			_, handler := startAlone(t, false, node.Options{StateMachine: app.NewMachine(), HangTimeout: limit})
+
+			time.Sleep(takes)
+			w := httptest.NewRecorder()
+			handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/healthz", nil))
+			time.Sleep(2 * takes) // until the alarm is applied
+
+			require.Equal(t, status, w.Code)
+		})
+	}
+}
+
 // startAlone starts a group of one, and returns the admin handler of its process.
 func startAlone(t *testing.T, hosted bool, o node.Options) (*node.Node, http.Handler) {
 	link, logger := transport.NewNetwork(1).Transport("n1:1"), slog.New(slog.DiscardHandler)

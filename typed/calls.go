@@ -46,7 +46,7 @@ func (c *callMeter) beginCommands() { c.commandBegun = c.now() }
 
 // begin records that a method has begun to occupy the state. Pass the result to c.uses.End.
 func (c *callMeter) begin(kind calltime.Kind, m *method, index raft.Index, at time.Duration) (slot int) {
-	return c.uses.Begin(calltime.Use{Kind: kind, Name: m.name, Index: index, Span: calltime.Span{Begun: at}})
+	return c.uses.Begin(calltime.Use{Kind: kind, Name: m.name, Index: index, IsAlarm: m.alarm, Span: calltime.Span{Begun: at}})
 }
 
 func (c *callMeter) now() time.Duration {

@@ -10,7 +10,7 @@ const (
 	// accepts are done in a few seconds.
 	minCost = 100 * time.Microsecond
 	// costSample is how much of a command's latest running time counts for its mean duration.
-	costSample = 250 * time.Millisecond
+	costSample = 2 * time.Second
 	// shareDecay is the time constant of the moving average in [Load].
 	shareDecay = 3 * time.Second
 )
@@ -20,6 +20,8 @@ type cost struct {
 	// The command has taken the time busy for this number of runs. Both are scaled down so that busy stays within costSample.
 	busy time.Duration
 	runs float64
+	// last is the duration of the latest run.
+	last time.Duration
 	// share is the fraction of the time for which the command occupied the state, as a moving average up to endedAt.
 	share   float64
 	endedAt time.Duration
@@ -34,7 +36,7 @@ func decay(d time.Duration) float64 { return math.Exp(-float64(max(d, 0)) / floa
 // with returns the cost after one more run.
 func (c cost) with(run Span) cost {
 	c.share, c.endedAt = c.shareAt(run.Ended)+1-decay(run.Length()), run.Ended
-	c.busy, c.runs = c.busy+run.Length(), c.runs+1
+	c.busy, c.runs, c.last = c.busy+run.Length(), c.runs+1, run.Length()
 	if c.busy > costSample {
 		c.busy, c.runs = costSample, c.runs*float64(costSample)/float64(c.busy)
 	}
@@ -62,16 +64,27 @@ func (h *History) addCost(u *Use) {
 }
 
 // HasCosts reports whether [History.Cost] is positive for any command. It takes no lock.
-func (h *History) HasCosts() bool { return h.hasCosts.Load() }
+func (h *History) HasCosts(now time.Duration) bool {
+	begun := time.Duration(h.commandBegun.Load())
+	return h.hasCosts.Load() || (begun != 0 && now-begun >= longUse)
+}
 
-// Cost returns the mean duration of the latest runs of a command. It is 0 if the command is quick, or has never run.
-func (h *History) Cost(command string) time.Duration {
+// Cost estimates the duration of a command's next run. It is 0 if the command is quick, or has never run.
+//
+// The estimate is the mean of the latest runs, unless the last run or the present one is longer. When a command turns
+// slow, the mean follows only after several runs, and minutes of work could enter the log meanwhile.
+func (h *History) Cost(command string, now time.Duration) (estimate time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if c, tracked := h.costs[command]; tracked {
-		return c.mean()
+		estimate = max(c.mean(), c.last)
 	}
-	return 0
+	for _, u := range h.running {
+		if u.Kind == ByCommand && u.Name == command && now-u.Begun >= longUse {
+			estimate = max(estimate, now-u.Begun)
+		}
+	}
+	return estimate
 }
 
 // Load says how commands and their trials have occupied the state in the last few seconds. It leaves out quick commands.

@@ -36,6 +36,8 @@ type Use struct {
 	Kind  Kind
 	Name  string
 	Index raft.Index // the entry of a command or of its trial
+	// IsAlarm is set for the command of a typed.Alarm.
+	IsAlarm bool
 	Span
 }
 
@@ -62,6 +64,8 @@ type History struct {
 	// costs has an entry for each command that is not quick, and hasCosts is set unless it is empty.
 	costs    map[string]cost
 	hasCosts atomic.Bool
+	// commandBegun is when the committed command that is running began, or 0.
+	commandBegun atomic.Int64
 
 	// batch holds when each command of the latest batch ran, in log order. Only the applier's goroutine uses it.
 	batch []ranCommand
@@ -79,6 +83,9 @@ func (h *History) Begin(u Use) (slot int) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if u.Kind == ByCommand {
+		h.commandBegun.Store(int64(u.Begun))
+	}
 	if last := len(h.free) - 1; last >= 0 {
 		slot, h.free = h.free[last], h.free[:last]
 		h.running[slot] = u
@@ -104,6 +111,7 @@ func (h *History) End(slot int, now time.Duration) {
 	h.remember(u)
 	h.addCost(u)
 	if u.Kind == ByCommand {
+		h.commandBegun.Store(0)
 		h.batch = append(h.batch, ranCommand{u.Index, u.Span})
 	}
 	*u, h.free = Use{}, append(h.free, slot)
@@ -210,14 +218,14 @@ func (h *History) OldestMethod(now time.Duration) (user string, age time.Duratio
 	return oldest.user(), now - oldest.Begun
 }
 
-// RunningTrial returns the command that is on trial, and for how long it has been running. That is 0 if there is none.
-func (h *History) RunningTrial(now time.Duration) (command string, age time.Duration) {
+// RunningTrial returns the trial that is running, if there is one.
+func (h *History) RunningTrial() (trial Use, running bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, u := range h.running {
 		if u.Kind == ByTrial {
-			return u.Name, now - u.Begun
+			return u, true
 		}
 	}
-	return "", 0
+	return Use{}, false
 }

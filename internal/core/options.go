@@ -7,6 +7,7 @@ import (
 	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
 )
@@ -78,6 +79,8 @@ type Options struct {
 	Tries func(schema string) bool
 	// HangTimeout is how long a trial may execute before its leader counts as blocked.
 	HangTimeout time.Duration
+	// CommandCost, if set, estimates the running time of a command that waits for its trial; see trial_queue.go.
+	CommandCost func(message.Command) time.Duration
 
 	// LeaseReads makes a leader keep a lease, so that reads need no messages; see lease_reads.go.
 	LeaseReads bool

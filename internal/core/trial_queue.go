@@ -33,6 +33,9 @@ func (t *trials) readClock(now time.Duration) time.Duration {
 }
 
 // expireUntried refuses the queued commands that have waited too long, except those of the running trial.
+//
+// Between two trials it spares quick commands, up to a heartbeat interval of running time. They add little to the
+// backlog, and would otherwise return to the end of the queue again and again, behind new slow commands.
 func (c *Core) expireUntried() {
 	if c.leading == nil {
 		return
@@ -47,8 +50,14 @@ func (c *Core) expireUntried() {
 		return
 	}
 	t.clock.sweptAt = now
-	kept := t.queue[:t.commands]
+	kept, spare := t.queue[:t.commands], c.o.HeartbeatInterval
 	for _, u := range t.queue[t.commands:] {
+		// During a trial, a command that seems quick may be another call of the one that hangs.
+		if expired(&u) && !t.running && c.o.CommandCost != nil {
+			if cost := c.o.CommandCost(u.Command); cost <= min(spare, c.o.HeartbeatInterval/slowTrialDivisor) {
+				u.queuedAt, spare = now, spare-cost
+			}
+		}
 		if expired(&u) {
 			c.settle(nil, &u, nil, message.ErrOverloaded)
 		} else {

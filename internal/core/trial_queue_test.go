@@ -2,6 +2,7 @@ package core
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -53,4 +54,27 @@ func TestCommandThatATrialHasLeftOverExpiresBeforeTheNext(t *testing.T) {
 
 	require.Empty(t, a.trials)
 	require.Contains(t, a.placed, Placed{ID: 2, Err: message.ErrOverloaded})
+}
+
+func TestQuickCommandsKeepTheirPlacesUpToAHeartbeatOfWork(t *testing.T) {
+	c, a, _ := newTryingCluster(t)
+	costs := map[string]time.Duration{"slow": testHeartbeat / 2, "quick": testHeartbeat / 20}
+	a.o.CommandCost = func(c message.Command) time.Duration { return costs[string(c.Data)] }
+	var proposals []Proposal
+	for id := range uint64(30) {
+		proposals = append(proposals,
+			Proposal{ID: 1 + id, Data: []byte("slow"), Retries: true}, Proposal{ID: 100 + id, Data: []byte("quick"), Retries: true})
+	}
+	a.Propose(c.now, proposals)
+	a.pump()
+	c.pass(2 * testElection)
+
+	a.trials[0].Commands = a.trials[0].Commands[:1]
+	a.judge()
+
+	next := a.judge()
+	require.Len(t, next.Commands, 20)
+	for _, command := range next.Commands {
+		require.Equal(t, "quick", string(command.Data))
+	}
 }

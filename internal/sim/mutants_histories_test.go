@@ -71,8 +71,12 @@ var caught = map[string]catch{
 
 	"overload: the leader keeps the commands of callers that left": {"overload", "an overload ends", 1},
 	"overload: a follower does not say that it retries":            {"overload", "an overload ends", 1},
-	"overload: the throttle lets everything pass":                  {"overload", "an overload ends", 1},
+	"overload: the throttle lets everything pass":                  {"overload", "an overload ends", 3},
 	"overload: the oldest caller always goes first":                {"overload", "the rest is served", 1},
+	"overload: the window never narrows":                           {"overload", "the rest is served", 1},
+	"overload: each command has a whole window":                    {"overload", "the rest is served", 3},
+	"overload: quick commands lose their places":                   {"overload", "the rest is served", 1},
+	"overload: only the mean duration counts":                      {"overload", "the rest is served", 3},
 	"overload: the commands of Submit expire":                      {"overload", "the rest is served", 1},
 	"overload: a slow command is replayed":                         {"overload", "slow is no fault", 1},
 	"overload: a long trial deposes its leader":                    {"overload", "slow is no fault", 1},
@@ -132,6 +136,10 @@ var aimed = map[string]string{
 	"overload: a follower does not say that it retries":            "a burst",
 	"overload: the throttle lets everything pass":                  "a burst",
 	"overload: the oldest caller always goes first":                "a flood",
+	"overload: the window never narrows":                           "a flood of hasty callers",
+	"overload: each command has a whole window":                    "a flood of many commands",
+	"overload: quick commands lose their places":                   "a command turns slow",
+	"overload: only the mean duration counts":                      "a command turns slow",
 	"overload: the commands of Submit expire":                      "patient callers",
 	"overload: a slow command is replayed":                         "a long command",
 	"overload: a long trial deposes its leader":                    "a long command",
@@ -353,9 +361,17 @@ var historyMutants = []mutant{
 	{"overload: a follower does not say that it retries", "internal/core/forward/sender.go", [][2]string{
 		{"b.retrying++", ""}}},
 	{"overload: the throttle lets everything pass", "internal/engine/replica/throttle.go", [][2]string{
-		{"q.underWay < window && ", ""}}},
+		{"for work <= window ||", "for true ||"}}},
 	{"overload: the oldest caller always goes first", "internal/engine/replica/throttle.go", [][2]string{
 		{"next = q.waiting.Back()", ""}}},
+	{"overload: the window never narrows", "internal/engine/replica/throttle.go", [][2]string{
+		{"t.narrowUntil = now + widenTime", ""}}},
+	{"overload: each command has a whole window", "internal/engine/replica/throttle.go", [][2]string{
+		{"window/time.Duration(len(t.queues))", "a.window"}}},
+	{"overload: quick commands lose their places", "internal/engine/replica/start.go", [][2]string{
+		{"CommandCost: r.commandCost,", ""}}},
+	{"overload: only the mean duration counts", "internal/calltime/cost.go", [][2]string{
+		{"estimate = max(c.mean(), c.last)", "return c.mean()"}}},
 	{"overload: the commands of Submit expire", "internal/engine/replica/waiter.go", [][2]string{
 		{"Retries: w.options.needsTrial", "Retries: true"}}},
 	{"overload: a slow command is replayed", "internal/core/trials.go", [][2]string{

@@ -87,6 +87,9 @@ func (r *Replica) attempt(ctx context.Context, cmd []byte, o CommandOptions, tim
 	}
 	err = w.wait(ctx)
 	w.times.addTo(timed, r.opts.Typed != nil)
+	if (err != nil && ticket.tookMostOf(timed.Begun, r.now())) || (err == nil && errors.Is(w.err, message.ErrOverloaded)) {
+		r.throttle.noteLate(r.now())
+	}
 	if err != nil {
 		return Result{}, r.Wrap("apply", raft.Unknown, err)
 	}

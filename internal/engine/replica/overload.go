@@ -8,6 +8,7 @@ import (
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // This file keeps the commands of Apply with their callers while the state machine has no time for them, and refuses
@@ -15,13 +16,9 @@ import (
 // See docs/internals/decisions/0035-overload.md.
 
 const (
-	// minWindowTime is the least running time for which a member may have calls of one command under way. The window must
+	// minWindowTime is the least running time for which a member may have slow commands under way. The window must
 	// outlast a commit, or the state machine would be idle meanwhile. So it is half an election timeout if that is more.
 	minWindowTime = 500 * time.Millisecond
-	// The windows of several members together can exceed the time for which the leader queues a command. Quick commands
-	// would then lose their places again and again. So after a refusal, a member uses only its part of one window for
-	// sharedWindowTime.
-	sharedWindowTime = 10 * time.Second
 
 	// A member reports an overload for refusalMemory after it has refused a command. A leader also does so while commands take
 	// overloadedShare of its time, because other members may be refusing some.
@@ -31,33 +28,41 @@ const (
 	culpritShare = 0.1
 )
 
-// window returns how many calls of a ticket's command may be under way.
-func (r *Replica) window(k *ticket) int {
-	cost := r.stateUses.Cost(k.command)
-	if cost == 0 {
-		return maxPendingCommands
+// commandCost implements core.Options.CommandCost.
+func (r *Replica) commandCost(c message.Command) time.Duration {
+	if c.Kind == raft.EntrySession {
+		// The leader has checked that the entry can be decoded.
+		session, _ := message.DecodeSession(c.Data)
+		c.Data = session.Command
 	}
+	return r.stateUses.Cost(r.opts.Typed.CommandName(c.Data), r.now())
+}
+
+func (r *Replica) allowanceFor(k *ticket) allowance {
+	now := r.now()
+	a := allowance{now: now, cost: r.stateUses.Cost(k.command, now), window: max(minWindowTime, r.ElectionTimeout()/2)}
 	if k.tried {
-		cost *= 2
+		a.cost *= 2
+		// A leader whose trial hangs is replaced only if it sees that another command waits.
+		if r.leader.load().ID == r.opts.ID {
+			a.minCalls = 2
+		}
 	}
-	if int64(r.now()) < r.sharesWindowUntil.Load() {
-		cost *= time.Duration(max(len(r.View().Configuration.Voters), 1))
-	}
-	return 1 + int(max(minWindowTime, r.ElectionTimeout()/2)/cost)
+	return a
 }
 
 // admitInTurn is like [Replica.admit], but also waits until a slow command may pass the throttle. The ticket is nil for
 // a quick command. Pass it to returnTicket when the command has run or failed, even if its caller leaves earlier.
 func (r *Replica) admitInTurn(ctx context.Context, cmd []byte, o *CommandOptions, timed *calltime.Call) (*ticket, error) {
-	if err := r.admit(o.bytes(cmd)); err != nil || o.restore || !r.stateUses.HasCosts() {
+	if err := r.admit(o.bytes(cmd)); err != nil || o.restore || !r.stateUses.HasCosts(timed.Begun) {
 		return nil, err
 	}
 	name := r.opts.Typed.CommandName(cmd)
-	if r.stateUses.Cost(name) == 0 {
+	if r.stateUses.Cost(name, r.now()) == 0 {
 		return nil, nil
 	}
 	k := &ticket{command: name, tried: timed.Tried, granted: make(chan struct{})}
-	r.throttle.request(r.now(), k, r.window(k), o.waitedBefore)
+	r.throttle.request(k, r.allowanceFor(k), o.waitedBefore)
 	select {
 	case <-k.granted:
 		return k, nil
@@ -91,7 +96,7 @@ func (r *Replica) awaitTicket(ctx context.Context, k *ticket, timed *calltime.Ca
 
 func (r *Replica) returnTicket(k *ticket) {
 	if k != nil {
-		r.throttle.finish(r.now(), k, r.window(k))
+		r.throttle.finish(k, r.allowanceFor(k))
 	}
 }
 

@@ -80,8 +80,6 @@ type Replica struct {
 	leaderChangedAt atomic.Int64
 
 	throttle throttle
-	// sharesWindowUntil is the time until which the throttle's windows are divided by the number of voters.
-	sharesWindowUntil atomic.Int64
 	// refusesUntil is the time until which the verdict says that this member has refused commands in an overload.
 	refusesUntil atomic.Int64
 

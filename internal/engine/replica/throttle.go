@@ -2,23 +2,42 @@ package replica
 
 import (
 	"container/list"
+	"slices"
 	"sync"
 	"time"
 )
 
-// throttle limits how many slow commands a member has under way. A command in the log must be applied even if its caller
-// has left, so the excess waits here, where a caller can still take its command back.
+const (
+	// newestFirstFor is how long a queue serves its newest caller first after a caller has given up.
+	newestFirstFor = 2 * time.Second
+
+	// The windows of all members add up, and may exceed the patience of the callers or of the leader. A member that notices
+	// this uses only narrowShare of its window, which suits five flooded members. It returns to the whole window
+	// gradually, over widenTime, so that few calls are late when the window becomes too wide again.
+	narrowShare = 0.2
+	widenTime   = time.Minute
+)
+
+// throttle limits the running time of the slow commands that a member has under way. A command in the log must be applied
+// even if its caller has left, so the excess waits here, where a caller can still take its command back.
 //
-// Each name of a command has its own queue, so a flood of one command delays the others by only one window for each
-// member. The queues are bounded, because their commands count as pending; see [Replica.admit].
+// Each name of a command has its own queue, and the queues take turns. They are bounded, because their commands count
+// as pending; see [Replica.admit].
+//
+// Invariant: while a ticket waits, another one is under way, whose return will grant further tickets.
 type throttle struct {
 	mu sync.Mutex
-	// queues has an entry for each slow command that is under way.
-	queues map[string]*throttleQueue
+	// queues has an element for each command with a ticket, in the order of their turns.
+	queues []*throttleQueue
+	// narrowUntil is the time from which the whole window is used again.
+	narrowUntil time.Duration
 }
 
 type throttleQueue struct {
-	// underWay counts the tickets that were granted and not returned. It is positive while any ticket waits.
+	command string
+	// cost is the latest estimate of the time for which one call occupies the leader.
+	cost time.Duration
+	// underWay counts the tickets that were granted and not returned.
 	underWay int
 	// waiting holds values of type *ticket, the oldest first.
 	waiting list.List
@@ -27,67 +46,118 @@ type throttleQueue struct {
 	newestFirstUntil time.Duration
 }
 
-// newestFirstFor is how long a queue serves its newest caller first after a caller has given up.
-const newestFirstFor = time.Second
-
 // ticket is one command's request to pass the throttle.
 type ticket struct {
 	command string
 	// tried is set if the leader runs the command twice, because of its trial.
 	tried bool
 	// granted is closed when the command may pass.
-	granted chan struct{}
+	granted   chan struct{}
+	grantedAt time.Duration
+	queue     *throttleQueue
 	// place is the ticket's element in its queue, or nil once it is granted.
 	place *list.Element
 }
 
+// tookMostOf reports whether a call has spent most of its time behind the throttle, rather than waiting for it. That is
+// true of a quick command, whose ticket is nil.
+func (k *ticket) tookMostOf(begun, now time.Duration) bool {
+	return k == nil || now-k.grantedAt > k.grantedAt-begun
+}
+
+// allowance has the present figures by which the throttle grants tickets.
+type allowance struct {
+	now time.Duration
+	// cost is the time for which one call of the ticket's command occupies the leader.
+	cost time.Duration
+	// Tickets are granted until their costs exceed window, and at least minCalls of them are under way.
+	window   time.Duration
+	minCalls int
+}
+
 // request queues a ticket, and grants as many as the window has room for. A ticket whose command has waited before goes to
 // the front.
-func (t *throttle) request(now time.Duration, k *ticket, window int, waitedBefore bool) {
+func (t *throttle) request(k *ticket, a allowance, waitedBefore bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.queues == nil {
-		t.queues = map[string]*throttleQueue{}
+	i := slices.IndexFunc(t.queues, func(q *throttleQueue) bool { return q.command == k.command })
+	if i < 0 {
+		i = len(t.queues)
+		t.queues = append(t.queues, &throttleQueue{command: k.command})
 	}
-	q := t.queues[k.command]
-	if q == nil {
-		q = &throttleQueue{}
-		t.queues[k.command] = q
-	}
+	q := t.queues[i]
+	k.queue, q.cost = q, a.cost
 	if waitedBefore {
 		k.place = q.waiting.PushFront(k)
 	} else {
 		k.place = q.waiting.PushBack(k)
 	}
-	q.grant(now, window)
+	t.grant(a)
 }
 
 // finish returns a ticket that was granted, or withdraws one that still waits.
-func (t *throttle) finish(now time.Duration, k *ticket, window int) {
+func (t *throttle) finish(k *ticket, a allowance) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	q := t.queues[k.command]
+	q := k.queue
+	q.cost = a.cost
 	if k.place == nil {
 		q.underWay--
 	} else {
 		q.waiting.Remove(k.place)
-		q.newestFirstUntil = now + newestFirstFor
+		q.newestFirstUntil = a.now + newestFirstFor
 	}
-	q.grant(now, window)
-	if q.underWay == 0 {
-		delete(t.queues, k.command)
+	if q.underWay == 0 && !q.hasWaiting() {
+		t.queues = slices.DeleteFunc(t.queues, func(other *throttleQueue) bool { return other == q })
+	}
+	t.grant(a)
+}
+
+// noteLate records that a proposed command has waited too long for its caller or for the leader. It narrows the window,
+// unless the window has room, and so is unlikely to be the cause.
+func (t *throttle) noteLate(now time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if slices.ContainsFunc(t.queues, (*throttleQueue).hasWaiting) {
+		t.narrowUntil = now + widenTime
 	}
 }
 
-func (q *throttleQueue) grant(now time.Duration, window int) {
-	for q.underWay < window && q.waiting.Len() > 0 {
-		next := q.waiting.Front()
-		if now < q.newestFirstUntil {
-			next = q.waiting.Back()
+func (t *throttle) grant(a allowance) {
+	narrowed := (1 - narrowShare) * float64(max(t.narrowUntil-a.now, 0)) / float64(widenTime)
+	window := a.window - time.Duration(narrowed*float64(a.window))
+	calls, work := 0, time.Duration(0)
+	for _, q := range t.queues {
+		// A command within its equal part of the window does not wait for the others, which may be far slower.
+		for q.hasWaiting() && q.work()+q.cost <= window/time.Duration(len(t.queues)) {
+			q.grantNext(a.now)
 		}
-		k := q.waiting.Remove(next).(*ticket)
-		k.place = nil
-		q.underWay++
-		close(k.granted)
+		calls, work = calls+q.underWay, work+q.work()
 	}
+	for work <= window || calls < a.minCalls {
+		i := slices.IndexFunc(t.queues, (*throttleQueue).hasWaiting)
+		if i < 0 {
+			return
+		}
+		q := t.queues[i]
+		q.grantNext(a.now)
+		calls, work = calls+1, work+q.cost
+		t.queues = append(slices.Delete(t.queues, i, i+1), q)
+	}
+}
+
+func (q *throttleQueue) hasWaiting() bool { return q.waiting.Len() > 0 }
+
+// work returns the estimated running time of the calls under way.
+func (q *throttleQueue) work() time.Duration { return time.Duration(q.underWay) * q.cost }
+
+func (q *throttleQueue) grantNext(now time.Duration) {
+	next := q.waiting.Front()
+	if now < q.newestFirstUntil {
+		next = q.waiting.Back()
+	}
+	k := q.waiting.Remove(next).(*ticket)
+	k.place, k.grantedAt = nil, now
+	q.underWay++
+	close(k.granted)
 }

@@ -51,7 +51,6 @@ func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOption
 			if left, limited := r.timeToPropose(ctx, timed); ctx.Err() != nil || (limited && left <= 0) {
 				return Result{}, r.Wrap("apply", raft.NotAppended, r.refuseForOverload(ctx))
 			}
-			r.sharesWindowUntil.Store(int64(r.now() + sharedWindowTime))
 			o.waitedBefore = true
 			timed.Propose(r.now(), true)
 			continue
@@ -141,17 +140,20 @@ func (r *Replica) try(ctx context.Context, cmd []byte, o CommandOptions, at time
 // Hung returns an error if a command has run on trial for so long that the process should be restarted. That command is
 // in no log, so the restart gets rid of it. A committed command would only run again, and so never counts.
 //
-// The restart of a Host affects other groups too, so there the user has to ask for it by setting the limit.
+// In two cases the user has to ask for the restart by setting the limit. The restart of a Host affects other groups too.
+// And an alarm is due again after a restart, so one that is merely long would restart every leader in turn.
 func (r *Replica) Hung() error {
-	if r.links != nil && r.opts.HangTimeout == 0 {
+	isDefault := r.opts.HangTimeout == 0
+	if isDefault && r.links != nil {
 		return nil
 	}
-	command, age := r.stateUses.RunningTrial(r.now())
-	if age < r.opts.hangTimeout() {
+	trial, running := r.stateUses.RunningTrial()
+	age := r.now() - trial.Begun
+	if !running || age < r.opts.hangTimeout() || (isDefault && trial.IsAlarm) {
 		return nil
 	}
 	return fmt.Errorf("the command %q has not returned from its trial for %v, and is in no log: restart the process. "+
-		"If the command needs that long, raise --typed-hang-timeout (Options.HangTimeout)", command, age.Round(time.Second))
+		"If the command needs that long, raise --typed-hang-timeout (Options.HangTimeout)", trial.Name, age.Round(time.Second))
 }
 
 // Hung reports whether [Replica.Hung] returns an error for any group.

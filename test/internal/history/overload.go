@@ -36,6 +36,9 @@ var overloadOperations = []overloadOperation{
 	{"a burst", (*overloadRun).burst},
 	{"a flood", (*overloadRun).flood},
 	{"a flood with a fault", (*overloadRun).floodWithFault},
+	{"a flood of hasty callers", (*overloadRun).hastyFlood},
+	{"a flood of many commands", (*overloadRun).floodOfManyCommands},
+	{"a command turns slow", (*overloadRun).commandTurnsSlow},
 	{"a load that fits", (*overloadRun).fittingLoad},
 	{"patient callers", (*overloadRun).patientCallers},
 	{"a long command", (*overloadRun).longCommand},
@@ -176,6 +179,39 @@ func (r *overloadRun) flood(d dice) {
 	r.checkServed(calls, capacity*3/4)
 	r.checkRefusals(calls)
 	r.checkNoElection(term)
+}
+
+// hastyFlood has callers with less patience than the windows of all members add up to.
+func (r *overloadRun) hastyFlood(d dice) {
+	const capacity = 600
+	c := crowd{via: r.full(), takes: 20 * time.Millisecond, patience: 1200 * time.Millisecond, unannounced: d.oneIn(2)}
+	calls := r.send(c, d, 2*capacity, r.serviceTime(c.takes)/2)
+	r.awaitCalls(calls)
+	r.checkServed(calls, capacity*2/3)
+}
+
+func (r *overloadRun) floodOfManyCommands(d dice) {
+	const capacity, takes = 300, 50 * time.Millisecond
+	var calls []*workCall
+	for _, name := range manyCommands {
+		r.awaitCalls([]*workCall{r.call(r.leader(), name, takes, time.Minute, false)})
+	}
+	for range 3 * capacity {
+		calls = append(calls, r.call(pick(d, r.full()), pick(d, manyCommands), takes, 5*time.Second, false))
+		r.pause(r.serviceTime(takes) / 3)
+	}
+	r.awaitCalls(calls)
+	r.checkServed(calls, capacity*3/4)
+	r.checkRefusals(calls)
+}
+
+// commandTurnsSlow floods the group with a command whose mean duration has long been low.
+func (r *overloadRun) commandTurnsSlow(d dice) {
+	c := crowd{via: r.full(), takes: time.Millisecond, patience: 10 * time.Second}
+	r.awaitCalls(r.send(c, d, 1500, 0))
+	c.takes = 300 * time.Millisecond
+	others := r.amidTraffic(10*time.Second, func() { r.awaitCalls(r.send(c, d, 400, 30*time.Millisecond)) })
+	r.checkServed(others, len(others))
 }
 
 func (r *overloadRun) floodWithFault(d dice) {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,6 +23,9 @@ const (
 	quickCommand = "put"
 	hangTimeout  = 15 * time.Second
 )
+
+// manyCommands names further slow commands.
+var manyCommands = strings.Split("abcdefghijklmnopqrst", "")
 
 // workState holds the IDs of the jobs, in the order in which they were applied.
 type workState struct{ Done typed.Map[int, int] }
@@ -84,6 +88,9 @@ func (r *overloadRun) newProgram(m *workMember) *typed.App[workState] {
 	}
 	m.killed, m.commands = killed, map[string]*typed.CommandOf[job, int]{
 		slowCommand: typed.Command(app, slowCommand, work), quickCommand: typed.Command(app, quickCommand, work),
+	}
+	for _, name := range manyCommands {
+		m.commands[name] = typed.Command(app, name, work)
 	}
 	m.list = typed.Query(app, "list", func(s *workState, _ struct{}) (ids []int, _ error) {
 		for _, id := range s.Done.All() {

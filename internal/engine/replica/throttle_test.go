@@ -1,0 +1,48 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+)
+
+func (t *throttle) newTicket(command string, a allowance) *ticket {
+	k := &ticket{command: command, granted: make(chan struct{})}
+	t.request(k, a, false)
+	return k
+}
+
+func (k *ticket) isGranted() bool { return k.place == nil }
+
+func TestThrottleNeitherStrandsNorLeaksTickets(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var th throttle
+		var open []*ticket
+		a := allowance{window: time.Second}
+		for step := 0; step < 30 || len(open) > 0; step++ {
+			a.cost = time.Duration(rapid.IntRange(0, 20).Draw(t, "cost")) * a.window / 10
+			if step < 30 && (len(open) == 0 || rapid.Bool().Draw(t, "request")) {
+				open = append(open, th.newTicket(fmt.Sprint(rapid.IntRange(0, 3).Draw(t, "name")), a))
+			} else {
+				i := rapid.IntRange(0, len(open)-1).Draw(t, "ticket")
+				th.finish(open[i], a)
+				open = slices.Delete(open, i, i+1)
+			}
+			require.Equal(t, len(open) > 0, slices.ContainsFunc(open, (*ticket).isGranted))
+		}
+		require.Empty(t, th.queues)
+	})
+}
+
+func TestCommandThatFillsTheWindowDelaysOnlySlowCommands(t *testing.T) {
+	var th throttle
+	long := allowance{window: time.Second, cost: time.Minute}
+	require.True(t, th.newTicket("purge", long).isGranted())
+
+	require.False(t, th.newTicket("scan", long).isGranted())
+	require.True(t, th.newTicket("put", allowance{window: time.Second, cost: time.Millisecond}).isGranted())
+}
