@@ -112,11 +112,11 @@ var caught = map[string]catch{
 	"atomic: a trial has the time of the previous entry": {"cluster", "no request stops a member", 1},
 	"atomic: a command of a session gets no trial":       {"cluster", "no request stops a member", 1},
 
-	"isolated: a command changes pinned nodes":      {"storage", "states agree", 1},
-	"isolated: a query reads later checkpoints":     {"storage", "states agree", 1},
-	"isolated: a query gets an outdated copy":       {"storage", "nothing is lost", 1},
-	"isolated: a query that recovers hides its end": {"storage", "answers are true", 1},
-	"isolated: fetched values outlast a checkpoint": {"storage", "answers are true", 1},
+	"isolated: a command changes pinned nodes":      {"storage", "states agree", 2},
+	"isolated: a query reads later checkpoints":     {"storage", "states agree", 3},
+	"isolated: a query gets an outdated copy":       {"storage", "nothing is lost", 2},
+	"isolated: a query that recovers hides its end": {"storage", "answers are true", 2},
+	"isolated: fetched values outlast a checkpoint": {"storage", "answers are true", 2},
 
 	"disk: a checkpoint is not synced":                   {"storage", "nothing is lost", 1},
 	"disk: a checkpoint has an earlier index":            {"storage", "orders run once", 1},
