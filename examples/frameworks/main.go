@@ -34,7 +34,7 @@ type User struct {
 var (
 	errNoUser = service.Error(http.StatusNotFound, "there is no such user")
 
-	app    = typed.New[Users](typed.Atomic(), typed.Errors(errNoUser))
+	app    = typed.New[Users](typed.Isolated(), typed.Errors(errNoUser))
 	signUp = typed.Command(app, "sign-up", (*Users).SignUp)
 	find   = typed.Query(app, "find", (*Users).Find)
 )
