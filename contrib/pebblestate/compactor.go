@@ -23,8 +23,6 @@ const (
 // scheduler, which repeats a failed compaction without a pause, and Pebble's write stalls, which nothing can interrupt.
 type compactor struct {
 	disk *disk
-	// onlyWhenBehind is set for a copy, where compactions would replace links by files.
-	onlyWhenBehind bool
 
 	// wake signals a flush, or that Pebble has picked a compaction.
 	wake chan struct{}
@@ -36,8 +34,8 @@ type compactor struct {
 	isBehind atomic.Bool
 }
 
-func newCompactor(d *disk, onlyWhenBehind bool) *compactor {
-	return &compactor{disk: d, onlyWhenBehind: onlyWhenBehind, wake: make(chan struct{}, 1), done: make(chan struct{}, 1)}
+func newCompactor(d *disk) *compactor {
+	return &compactor{disk: d, wake: make(chan struct{}, 1), done: make(chan struct{}, 1)}
 }
 
 // run returns when the store has stopped. It calls changed whenever it finds that tables may have been replaced.
@@ -46,7 +44,8 @@ func (c *compactor) run(db *pebble.DB, changed func()) {
 	for c.disk.err() == nil {
 		changed()
 		c.measure(db)
-		if (c.onlyWhenBehind && !c.isBehind.Load()) || !db.Schedule(c) {
+		// In a copy, compactions would replace links by files.
+		if (c.disk.isCopy && !c.isBehind.Load()) || !db.Schedule(c) {
 			c.isBehind.Store(false)
 			select {
 			case <-c.wake:

@@ -24,7 +24,7 @@ func (d *disk) copyFrom(source string) error {
 	if err != nil && !isNotExist(err) {
 		return fmt.Errorf("copying the state in %s: %w", source, err)
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return name == lockFile || strings.HasPrefix(name, tempPrefix) })
+	names = slices.DeleteFunc(names, func(name string) bool { return !belongsInCopy(name) })
 	for i, name := range names {
 		from, to := d.PathJoin(source, name), d.path(name)
 		// Pebble never changes a table. It only removes the name, which here is the link.
@@ -39,6 +39,11 @@ func (d *disk) copyFrom(source string) error {
 		}
 	}
 	return nil
+}
+
+// belongsInCopy leaves out suspectFile too, because the sound parts of a damaged store must stay readable in a copy.
+func belongsInCopy(name string) bool {
+	return name != lockFile && name != suspectFile && name != "lost+found" && !strings.HasPrefix(name, tempPrefix)
 }
 
 // link prefers a symbolic link, which works across file systems and needs no permission on the source.

@@ -252,23 +252,101 @@ func TestLackOfAccessIsNeverDamage(t *testing.T) {
 	})
 }
 
-func TestStoreRecoversFromALackOfFileDescriptors(t *testing.T) {
+func TestStoreWaitsForFileDescriptors(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var refusals atomic.Int64
-		until := time.Now().Add(time.Minute)
+		var isShort, opensTables atomic.Bool
 		s := open(t, inject(filled(t), func(op errorfs.Op) error {
-			if op.Kind == errorfs.OpOpen && isTable(op.Path) && time.Now().Before(until) && refusals.Add(1) < 1000 {
+			opens := op.Kind == errorfs.OpOpen || op.Kind == errorfs.OpOpenDir || op.Kind == errorfs.OpCreate
+			if opens && (isShort.Load() || (isTable(op.Path) && !opensTables.Load())) {
 				return syscall.EMFILE
 			}
 			return nil
 		}))
-		_, _, err := s.Get([]byte("number"))
-		require.ErrorIs(t, err, syscall.EMFILE)
-
-		time.Sleep(time.Until(until))
-		require.Less(t, refusals.Load(), int64(1000), "background work must pause between attempts")
+		time.AfterFunc(time.Minute, func() { opensTables.Store(true) })
 		requirePrefix(t, s, filledBatches, filledBatches)
+		require.True(t, opensTables.Load(), "the read must have waited")
+
+		w := writer{begun: filledBatches}
+		for range maxSublevels {
+			isShort.Store(true)
+			time.AfterFunc(time.Second, func() { isShort.Store(false) })
+			require.NoError(t, w.checkpoint(s))
+		}
+		requirePrefix(t, s, w.begun, w.begun)
+
+		isShort.Store(true)
+		require.ErrorIs(t, w.checkpoint(s), syscall.EMFILE, "a shortage without end stops the store")
 		require.NoError(t, s.Close())
+	})
+}
+
+func TestDamageIsFoundWithoutARead(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fs, failed := filled(t), make(chan error, 1)
+		options := kv.Options{Dir: testDir, Logger: quiet, Failed: func(err error) { failed <- err }}
+		s, err := engineOn(fs).OpenStore(t.Context(), options)
+		require.NoError(t, err)
+		requirePrefix(t, s, filledBatches, filledBatches)
+		time.Sleep(2 * verifyInterval)
+		require.Empty(t, failed)
+
+		name := tablesIn(t, fs, testDir)[0]
+		writeFile(t, fs, name, flip(filesIn(t, fs, testDir)[name], 10))
+		time.Sleep(verifyInterval + time.Minute)
+
+		require.Len(t, failed, 1)
+		require.ErrorIs(t, <-failed, raft.ErrCorrupt)
+		require.NoError(t, s.Close())
+		_, err = tryOpen(fs)
+		requireSetAside(t, fs, err)
+	})
+}
+
+func TestDamagedCopyGivesItsSoundEntriesAndNoStaleOnes(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		// The second table overwrites or deletes two thirds of the first.
+		const records = 1500
+		intact, r := vfs.NewCrashableMem(), seeded(1)
+		s := open(t, intact)
+		for round := range 2 {
+			b := s.NewBatch()
+			for i := range records {
+				key := fmt.Appendf(nil, "%04d", i)
+				if round == 0 || i%3 == 0 {
+					b.Set(key, noise(r, 200))
+				} else if i%3 == 1 {
+					b.Delete(key)
+				}
+			}
+			require.NoError(t, b.Commit())
+			require.NoError(t, s.Sync())
+		}
+		current := content(t, s)
+		require.NoError(t, s.Close())
+
+		for _, name := range tablesIn(t, intact, testDir) {
+			table := filesIn(t, intact, testDir)[name]
+			for damaged, maxLost := range map[string]int{flip(table, 10): 40, flip(table, len(table)/2): 40, "short": records} {
+				fs, gaps := clone(intact), 0
+				writeFile(t, fs, name, damaged)
+				writeFile(t, fs, suspectFile, "")
+				s := openCopy(t, fs, testDir)
+				_, err := entries(s, nil, []byte("z"), false)
+				require.ErrorIs(t, err, raft.ErrCorrupt)
+
+				require.NoError(t, s.SkipDamage(t.Context(), func() { gaps++ }))
+
+				sound := content(t, s)
+				require.Equal(t, 1, gaps)
+				require.LessOrEqual(t, len(current)-len(sound), maxLost)
+				for _, entry := range sound {
+					_, isCurrent := slices.BinarySearch(current, entry)
+					require.True(t, isCurrent, "%.6s is stale", entry)
+				}
+				require.NoError(t, s.Close())
+			}
+		}
 	})
 }
 

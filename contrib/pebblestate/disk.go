@@ -36,6 +36,8 @@ type disk struct {
 	// FS is the real file system.
 	vfs.FS
 	dir string
+	// isCopy is set for a store with kv.Options.CopyOf. Damage then fails only the read that meets it.
+	isCopy bool
 	// ctx ends the waits for room.
 	ctx    context.Context
 	logger *slog.Logger
@@ -53,6 +55,8 @@ type disk struct {
 	fullWarnings, otherWarnings limiter
 
 	manifests manifests
+	// removals is held to remove a file, and to keep files from being removed.
+	removals sync.Mutex
 
 	mu sync.Mutex
 	// onFailure is nil until OpenStore has succeeded.
@@ -124,12 +128,12 @@ func (d *disk) write(op func() error) error {
 }
 
 // writeOnce is like write, for an operation that must not be repeated. A second sync may succeed although the first
-// has dropped the data.
+// has dropped the data. Only an operation that has failed to open its file is repeated.
 func (d *disk) writeOnce(op func() error) error {
 	if err := d.err(); err != nil {
 		return err
 	}
-	if err := op(); err != nil {
+	if err := d.retryWithoutDescriptors(op); err != nil {
 		return d.stop(fmt.Errorf("writing the state in %s: %w", d.dir, err))
 	}
 	return nil
@@ -162,15 +166,16 @@ func (d *disk) retryWhileFull(op func() error) error {
 // goroutine until the store closes, because Pebble would otherwise go on as if the write had succeeded. While the store
 // is being opened, hide returns at once: Pebble then runs on the goroutine that has to close the store.
 func (d *disk) hide(err error) {
-	if err == nil {
-		return
-	}
-	d.mu.Lock()
-	isOpen := d.onFailure != nil
-	d.mu.Unlock()
-	if isOpen {
+	if err != nil && d.isOpen() {
 		<-d.closing
 	}
+}
+
+// isOpen reports whether OpenStore has succeeded.
+func (d *disk) isOpen() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.onFailure != nil
 }
 
 // errAccess marks an error that says nothing about the content of the files, such as a lack of permission or of file
@@ -219,11 +224,14 @@ func (d *disk) corrupt(err error) error {
 	return fmt.Errorf("%w in %s: %w", raft.ErrCorrupt, d.dir, err)
 }
 
-// suspect stops the store, and makes the next OpenStore verify it.
+// suspect stops the store, and makes the next OpenStore verify it. In a copy, it only returns err.
 func (d *disk) suspect(err error) error {
 	// Once the store has stopped, Pebble may miss the files that it believes it has written.
 	if stopErr := d.err(); stopErr != nil {
 		return stopErr
+	}
+	if d.isCopy {
+		return err
 	}
 	markErr := createEmpty(d.FS, d.path(suspectFile))
 	if markErr == nil {

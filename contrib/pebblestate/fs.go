@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -55,6 +56,8 @@ func (d *disk) Remove(path string) error {
 
 func (d *disk) remove(path string) error {
 	return d.write(func() error {
+		d.removals.Lock()
+		defer d.removals.Unlock()
 		if err := d.FS.Remove(path); !isNotExist(err) {
 			return err
 		}
@@ -88,6 +91,13 @@ func (d *disk) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
 		return vfs.NewMemFile(content), nil
 	}
 	f, err := d.FS.Open(path, opts...)
+	// Pebble opens a table a second time to read ahead, and can do without that.
+	if lacksDescriptors(err) && !slices.Contains(opts, vfs.SequentialReadsOption) {
+		err = d.retryWithoutDescriptors(func() (err error) {
+			f, err = d.FS.Open(path, opts...)
+			return err
+		})
+	}
 	if err != nil {
 		return nil, d.checkAccess(err)
 	}

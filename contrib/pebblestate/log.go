@@ -48,5 +48,5 @@ func (l pebbleLogger) Errorf(format string, args ...any) {
 // Fatalf stops the store instead of the process. Since Pebble sees no failed writes, it has found a broken invariant.
 // Whatever it does next reaches neither the files nor a caller.
 func (l pebbleLogger) Fatalf(format string, args ...any) {
-	_ = l.disk.suspect(fmt.Errorf("pebble has failed in %s: %s", l.disk.dir, fmt.Sprintf(format, args...)))
+	_ = l.disk.stop(l.disk.suspect(fmt.Errorf("pebble has failed in %s: %s", l.disk.dir, fmt.Sprintf(format, args...))))
 }

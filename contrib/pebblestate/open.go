@@ -26,6 +26,8 @@ const (
 	suspectFile = "suspect"
 	tempPrefix  = "scratch."
 	lockFile    = "LOCK"
+	// markerPrefix begins the files with which Pebble names its current manifest and its format.
+	markerPrefix = "marker."
 )
 
 // OpenStore implements [kv.Engine].
@@ -37,10 +39,12 @@ func (e engine) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
 		return nil, errors.New("pebblestate needs node.Options.Dir, below which it keeps the state")
 	}
 	d := newDisk(ctx, e.fs, o.Dir, cmp.Or(o.Logger, slog.Default()).With("dir", o.Dir))
+	d.isCopy = o.CopyOf != ""
 	if err := d.makeDir(d.dir); err != nil {
 		return nil, err
 	}
-	s := &store{disk: d, compactor: newCompactor(d, o.CopyOf != ""), writer: make(chan struct{}, 1)}
+	s := &store{disk: d, compactor: newCompactor(d), writer: make(chan struct{}, 1)}
+	s.rewriter = newRewriter(s)
 	err := d.retryWhileFull(func() (err error) {
 		s.lock, err = d.FS.Lock(d.path(lockFile))
 		return err
@@ -60,7 +64,10 @@ func (e engine) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
 	}
 	if err == nil {
 		s.lookups.db = s.db
-		s.background.Go(func() { s.compactor.run(s.db, s.lookups.reset) })
+		s.startBackground()
+		if o.Opened != nil {
+			o.Opened(s)
+		}
 		return s, nil
 	}
 
@@ -72,6 +79,19 @@ func (e engine) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
 		return nil, d.setAside(d.corrupt(err))
 	}
 	return nil, err
+}
+
+func (s *store) startBackground() {
+	ctx, cancel := context.WithCancel(context.Background())
+	s.background.Go(func() {
+		// Pebble panics if the compactor schedules a compaction that the rewriter has canceled.
+		defer cancel()
+		s.compactor.run(s.db, s.lookups.reset)
+	})
+	if !s.disk.isCopy {
+		s.background.Go(func() { s.rewriter.run(ctx) })
+		s.background.Go(func() { s.verifyDaily(ctx) })
+	}
 }
 
 // open opens or creates the database. It also reports whether an earlier read has made the store suspect.
@@ -105,9 +125,12 @@ func (s *store) open(cacheBytes int64, copyOf string) (wasSuspect bool, err erro
 		return wasSuspect, err
 	}
 
-	options := pebbleOptions(d, s.compactor, cacheBytes)
-	options.ErrorIfNotExists = exists
-	s.db, err = pebble.Open(d.dir, options)
+	cache := pebble.NewCache(cacheBytes)
+	// Pebble holds its own reference until it is closed.
+	defer cache.Unref()
+	s.options = pebbleOptions(d, s.compactor, cache)
+	s.options.ErrorIfNotExists = exists
+	s.db, err = pebble.Open(d.dir, s.options)
 	switch {
 	case err != nil && exists:
 		return wasSuspect, d.explain(err)
@@ -116,14 +139,14 @@ func (s *store) open(cacheBytes int64, copyOf string) (wasSuspect bool, err erro
 	case !exists:
 		return false, d.createDurably(formatPrefix + strconv.Itoa(formatVersion))
 	case wasSuspect:
-		return true, d.explain(s.verify(options))
+		return true, d.explain(s.verifySuspect())
 	}
 	return false, nil
 }
 
 // isOwnFile reports whether an unfinished creation of a store may have left the file.
 func isOwnFile(name string) bool {
-	prefixes := []string{manifestPrefix, sealPrefix, suspectFile, "marker.", "OPTIONS-", "temporary."}
+	prefixes := []string{manifestPrefix, sealPrefix, suspectFile, markerPrefix, "OPTIONS-", "temporary."}
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 

@@ -3,6 +3,7 @@ package pebblestate
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"runtime/debug"
 	"time"
 
@@ -17,16 +18,19 @@ import (
 // the program can be rolled back.
 const pebbleFormat = pebble.FormatValueSeparation
 
+// tableBytes is the size at which a table is split.
+const tableBytes = 8 << 20
+
 // never is a threshold that a store doesn't reach.
 const never = 1 << 20
 
 // pebbleOptions suits a store that is written by a few large batches, and read by many Gets and short scans.
-func pebbleOptions(d *disk, c *compactor, cacheBytes int64) *pebble.Options {
+func pebbleOptions(d *disk, c *compactor, cache *pebble.Cache) *pebble.Options {
 	o := &pebble.Options{
 		FS:                 d,
 		Logger:             pebbleLogger{d},
 		FormatMajorVersion: pebbleFormat,
-		CacheSize:          cacheBytes,
+		Cache:              cache,
 		// The Raft log is the write-ahead log.
 		DisableWAL: true,
 		// A batch of more than half this size bypasses the memtable, which is cheaper. Memtables count against the cache.
@@ -42,6 +46,9 @@ func pebbleOptions(d *disk, c *compactor, cacheBytes int64) *pebble.Options {
 		MaxOpenFiles: 4096,
 		// The manifest is replayed at each start.
 		MaxManifestFileSize: 1 << 20,
+		// A copy must open, and stay quiet, even if some of its tables are truncated or damaged.
+		DisableConsistencyCheck: d.isCopy,
+		DisableTableStats:       d.isCopy,
 		EventListener: &pebble.EventListener{
 			DataCorruption:  func(info pebble.DataCorruptionInfo) { _ = d.checkPebble(info.Details) },
 			BackgroundError: d.handleBackgroundError,
@@ -49,12 +56,20 @@ func pebbleOptions(d *disk, c *compactor, cacheBytes int64) *pebble.Options {
 				if info.Err != nil {
 					c.hasFailed.Store(true)
 				}
+				// Damage doesn't stop a copy, so its commits would wait for this compaction for ever.
+				if d.isCopy && info.Err != nil && !errors.Is(info.Err, pebble.ErrCancelledCompaction) {
+					_ = d.stop(d.checkPebble(info.Err))
+				}
 			},
 		},
 	}
 	o.Experimental.CompactionScheduler = c
-	o.Experimental.SpanPolicyFunc = endOfRange
-	// Reads trigger no compactions.
+	// A table ends where the range of its first key ends. Each batch has keys of the first and the last range, so its table
+	// would otherwise overlap all others, and even ascending keys would be compacted again and again.
+	o.Experimental.SpanPolicyFunc = func(first []byte) (pebble.SpanPolicy, []byte, error) {
+		return pebble.SpanPolicy{}, endOfRange(first), nil
+	}
+	// The rewriter decides which reads trigger compactions.
 	o.Experimental.ReadSamplingMultiplier = -1
 	// The other levels inherit these settings.
 	o.Levels[0] = pebble.LevelOptions{
@@ -65,19 +80,18 @@ func pebbleOptions(d *disk, c *compactor, cacheBytes int64) *pebble.Options {
 	}
 	// A table's filter is one block, which a Get may have to read. So tables don't grow with their level.
 	for i := range o.TargetFileSizes {
-		o.TargetFileSizes[i] = 8 << 20
+		o.TargetFileSizes[i] = tableBytes
 	}
 	o.EnsureDefaults()
 	return o
 }
 
-// endOfRange makes a table end where the range of its first key ends. Each batch has keys of the first and the last range,
-// so its table would otherwise overlap all others, and even ascending keys would be compacted again and again.
-func endOfRange(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
-	if len(first) >= kv.RangeBytes && first[0] == 0 {
-		end = binary.BigEndian.AppendUint64(nil, binary.BigEndian.Uint64(first)+1)
+// endOfRange returns the first key of the next range, or nil if the key does not begin with the number of a range.
+func endOfRange(key []byte) []byte {
+	if len(key) < kv.RangeBytes || key[0] != 0 {
+		return nil
 	}
-	return pebble.SpanPolicy{}, end, nil
+	return binary.BigEndian.AppendUint64(nil, binary.BigEndian.Uint64(key)+1)
 }
 
 // handleBackgroundError handles a failed read of a compaction, or of the job that collects statistics about tables.

@@ -6,9 +6,10 @@
 // The files are a [Pebble] database below the member's directory. Each member chooses for itself, so a service moves to
 // disk, and back, by a rolling restart. See docs/STATE_MACHINES.md#keep-the-state-on-disk.
 //
-// No fault of the disk ends the process. While the disk is full, reads go on and writes wait. Any other fault stops the
-// member. If that fault was in a read, the next start verifies all files, and sets them aside if they are damaged. The
-// leader then refills the member.
+// No fault of the disk ends the process. While the disk is full, reads go on and writes wait. Without file descriptors,
+// both wait, for up to five minutes. Any other fault stops the member. If that fault was in a read, the next start
+// verifies all files, and sets them aside if they are damaged. The leader then refills the member. To find damage before
+// a request does, a member reads all its files once a day, and whenever the members compare their states.
 //
 // With cgo and the GNU C library, importing this package limits malloc to one arena, since the cache could otherwise
 // take several times its size. To choose another limit, set MALLOC_ARENA_MAX.

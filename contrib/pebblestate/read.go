@@ -28,7 +28,7 @@ func (v *view) Get(key []byte) (value []byte, found bool, err error) {
 }
 
 func (v *view) Scan(from, before []byte, descending bool) kv.Iterator {
-	return scan(v.store.disk, v.snapshot, from, before, descending)
+	return v.store.scan(v.snapshot, span{from, before}, descending)
 }
 
 // Close doesn't wait for Pebble, which needs the lock of the manifest. A write that waits for room may hold that lock.
@@ -63,23 +63,32 @@ func (d *disk) checkGet(value []byte, found bool, err error) ([]byte, bool, erro
 	return value, found, nil
 }
 
-func scan(d *disk, r pebble.Reader, from, before []byte, descending bool) kv.Iterator {
-	it := &iterator{disk: d, descending: descending, err: d.err()}
+func (s *store) scan(r pebble.Reader, keys span, descending bool) kv.Iterator {
+	if s.salvage != nil && !descending {
+		return newSalvageIterator(s, r, keys)
+	}
+	return newIterator(s, r, keys, descending)
+}
+
+func newIterator(s *store, r pebble.Reader, keys span, descending bool) *iterator {
+	it := &iterator{store: s, keys: keys, descending: descending, err: s.disk.err()}
 	// To Pebble, a nil bound is no bound.
-	if it.err == nil && bytes.Compare(from, before) < 0 {
-		it.iter, it.err = r.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: before})
+	if it.err == nil && bytes.Compare(keys.from, keys.before) < 0 {
+		it.iter, it.err = r.NewIter(&pebble.IterOptions{LowerBound: keys.from, UpperBound: keys.before})
 	}
 	return it
 }
 
 // iterator implements [kv.Iterator].
 type iterator struct {
-	disk *disk
+	store *store
+	keys  span
 	// iter is nil once the iterator has ended.
 	iter       *pebble.Iterator
 	descending bool
-	hasBegun   bool
-	err        error
+	// returned counts the entries that Next has returned.
+	returned int
+	err      error
 }
 
 func (it *iterator) Next() (key, value []byte, ok bool) {
@@ -88,7 +97,8 @@ func (it *iterator) Next() (key, value []byte, ok bool) {
 	}
 	if it.step() {
 		value, it.err = it.iter.ValueAndErr()
-		if it.err == nil && it.disk.err() == nil {
+		if it.err == nil && it.store.disk.err() == nil {
+			it.returned++
 			return it.iter.Key(), value, true
 		}
 	}
@@ -97,8 +107,7 @@ func (it *iterator) Next() (key, value []byte, ok bool) {
 }
 
 func (it *iterator) step() bool {
-	hasBegun := it.hasBegun
-	it.hasBegun = true
+	hasBegun := it.returned > 0
 	switch {
 	case hasBegun && it.descending:
 		return it.iter.Prev()
@@ -110,9 +119,23 @@ func (it *iterator) step() bool {
 	return it.iter.First()
 }
 
+// visited returns the span that the iterator has stepped through. It is valid until the next step.
+func (it *iterator) visited() span {
+	switch {
+	case !it.iter.Valid():
+		return it.keys
+	case it.descending:
+		return span{it.iter.Key(), it.keys.before}
+	}
+	return span{it.keys.from, it.iter.Key()}
+}
+
 func (it *iterator) Close() error {
 	if it.iter != nil {
-		it.err = it.disk.checkPebble(cmp.Or(it.err, it.iter.Close()))
+		stats := it.iter.Stats()
+		steps := stats.ForwardStepCount[pebble.InternalIterCall] + stats.ReverseStepCount[pebble.InternalIterCall]
+		it.store.rewriter.noteScan(it.visited(), steps, it.returned)
+		it.err = it.store.disk.checkPebble(cmp.Or(it.err, it.iter.Close()))
 		it.iter = nil
 	}
 	return it.err

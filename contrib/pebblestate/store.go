@@ -19,16 +19,20 @@ import (
 // maxUnflushedBytes bounds the memory of committed batches: beyond it, Commit first waits until they are on the disk.
 const maxUnflushedBytes = 16 << 20
 
-// store implements [kv.Store].
+// store implements [kv.Store] and [kv.Files].
 type store struct {
 	disk      *disk
 	db        *pebble.DB
+	options   *pebble.Options
 	compactor *compactor
+	rewriter  *rewriter
 	lookups   lookups
 	lock      io.Closer
 	// background holds the goroutines that must end before db is closed.
 	background sync.WaitGroup
 	tempFiles  atomic.Uint64
+	// salvage is nil unless SkipDamage was called.
+	salvage *salvage
 
 	// writer is the lock of Commit and Sync. It is a channel so that time passes in a synctest bubble while they wait.
 	writer chan struct{}
@@ -37,7 +41,7 @@ type store struct {
 }
 
 func (s *store) Scan(from, before []byte, descending bool) kv.Iterator {
-	return scan(s.disk, s.db, from, before, descending)
+	return s.scan(s.db, span{from, before}, descending)
 }
 
 func (s *store) View() kv.View { return &view{s, s.db.NewSnapshot()} }
@@ -45,6 +49,21 @@ func (s *store) View() kv.View { return &view{s, s.db.NewSnapshot()} }
 func (s *store) NewBatch() kv.Batch { return &batch{store: s, batch: s.db.NewBatch()} }
 
 func (s *store) IsFull() bool { return s.disk.waitingForRoom.Load() > 0 }
+
+func (s *store) Stats() kv.Stats {
+	cache := s.options.Cache.Metrics()
+	stats := kv.Stats{CacheHits: uint64(cache.Hits), CacheMisses: uint64(cache.Misses)}
+	// Unlike Pebble's Metrics, SSTables doesn't wait for a write of the manifest. It fails only if a copy lacks a table.
+	levels, _ := s.db.SSTables()
+	for _, tables := range levels {
+		for _, table := range tables {
+			stats.FileBytes += int64(table.Size)
+			// The statistics are zero until Pebble has loaded them.
+			stats.RawBytes += int64(max(table.Size, table.TableStats.RawKeySize+table.TableStats.RawValueSize))
+		}
+	}
+	return stats
+}
 
 func (s *store) Sync() error {
 	s.writer <- struct{}{}
@@ -72,6 +91,35 @@ func (s *store) flush() error {
 func (s *store) commit(b *pebble.Batch) error {
 	s.writer <- struct{}{}
 	defer func() { <-s.writer }()
+	defer s.rewriter.noteCommit()
+	return s.commitLocked(b)
+}
+
+// touch writes each key's present value or absence again, and flushes. The store's content stays the same.
+func (s *store) touch(keys [][]byte) error {
+	s.writer <- struct{}{}
+	defer func() { <-s.writer }()
+	b := s.db.NewBatch()
+	defer b.Close()
+	for _, key := range keys {
+		value, found, err := s.Get(key)
+		switch {
+		case err != nil:
+			return err
+		case found:
+			_ = b.Set(key, value, nil)
+		default:
+			_ = b.Delete(key, nil)
+		}
+	}
+	if err := s.commitLocked(b); err != nil {
+		return err
+	}
+	return s.flush()
+}
+
+// commitLocked commits a batch. The caller holds writer.
+func (s *store) commitLocked(b *pebble.Batch) error {
 	if s.unflushedBytes >= maxUnflushedBytes {
 		if err := s.flush(); err != nil {
 			return err

@@ -16,6 +16,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -177,8 +178,9 @@ func TestCopyOfADamagedStoreLeavesItInPlace(t *testing.T) {
 		fs := filled(t)
 		writeFile(t, fs, tablesIn(t, fs, testDir)[0], "short")
 		before := filesIn(t, fs, testDir)
-		_, err := engineOn(fs).OpenStore(t.Context(), kv.Options{Dir: "/copy", CopyOf: testDir, Logger: quiet})
-		require.ErrorIs(t, err, raft.ErrCorrupt)
+		s := openCopy(t, fs, testDir)
+		require.ErrorIs(t, s.Verify(t.Context()), raft.ErrCorrupt)
+		require.NoError(t, s.Close())
 		require.Equal(t, before, filesIn(t, fs, testDir))
 	})
 }
@@ -199,4 +201,34 @@ func TestNoTableSpansTwoRanges(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, levels[0], 3)
 	require.NoError(t, s.Close())
+}
+
+func TestLinksKeepTheirContentWhileTheStoreChanges(t *testing.T) {
+	slow.Test(t)
+	if runtime.GOOS == "windows" {
+		t.Skip("a store is not linked on Windows")
+	}
+	mem := vfs.NewCrashableMem()
+	s := open(t, inject(mem, func(errorfs.Op) error {
+		runtime.Gosched()
+		return nil
+	})).(*store)
+	const links = 40
+	var w writer
+	for i := range links {
+		done := make(chan error)
+		go func() { done <- w.checkpoint(s) }()
+		require.NoError(t, s.Link(fmt.Sprint("/member/", i)))
+		require.NoError(t, s.Verify(t.Context()))
+		require.NoError(t, <-done)
+	}
+	require.NoError(t, s.Close())
+	require.NoError(t, syncDir(mem, "/member"))
+
+	mem = mem.CrashClone(vfs.CrashCloneCfg{})
+	for i := range links {
+		s := openCopy(t, mem, fmt.Sprint("/member/", i))
+		requirePrefix(t, s, i, i+1)
+		require.NoError(t, s.Close())
+	}
 }

@@ -35,6 +35,13 @@ func open(t *testing.T, fs vfs.FS) kv.Store {
 	return s
 }
 
+func openCopy(t *testing.T, fs vfs.FS, source string) *store {
+	t.Helper()
+	s, err := engineOn(fs).OpenStore(t.Context(), kv.Options{Dir: source + ".copy", CopyOf: source, Logger: quiet})
+	require.NoError(t, err)
+	return s.(*store)
+}
+
 func entries(r kv.Reader, from, before []byte, descending bool) ([]string, error) {
 	var all []string
 	it := r.Scan(from, before, descending)

@@ -34,6 +34,8 @@ type Options struct {
 	// Failed, if set, is called when the store's background work meets an error that it can't recover from. It must not
 	// block, and may be called more than once.
 	Failed func(error)
+	// Opened, if set, is called just before OpenStore succeeds. An engine that does not implement [Files] ignores it.
+	Opened func(Files)
 }
 
 // Store is an ordered map from keys to values. Its methods may be called concurrently, except for Close.
