@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -33,6 +34,9 @@ type SegmentOptions struct {
 	// locked store, its error includes this text.
 	Holder string
 	Logger *slog.Logger // by default, nothing is logged
+
+	// Archive, if not nil, keeps compacted segments for point-in-time recovery. Only this module can set it.
+	Archive *logarchive.Archive
 
 	// visit, if not nil, is called for each replayed record. See Scan.
 	visit func(*Record) error

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"path"
 	"slices"
+
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
 )
 
 // list returns the sorted numbers of the segment files, and checks that they are consecutive. It also deletes unused
@@ -28,7 +30,7 @@ func (s *stream) list() (numbers []uint64, err error) {
 			if err := s.files.Remove(path.Join(s.dir, name)); err != nil {
 				return nil, storageError("remove a spare", err)
 			}
-		} else if name != lockName && name != markName && name != "lost+found" {
+		} else if _, ok := logarchive.Parse(name); !ok && name != lockName && name != markName && name != "lost+found" {
 			others = append(others, name)
 		}
 	}
@@ -51,7 +53,8 @@ func (s *stream) list() (numbers []uint64, err error) {
 			return nil, s.missing(want)
 		}
 	}
-	return numbers, nil
+	s.archive.NoteFiles(names, first)
+	return s.withArchived(numbers), nil
 }
 
 func (s *stream) missing(number uint64) error {

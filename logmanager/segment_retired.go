@@ -90,16 +90,17 @@ func (r *retired) release(s *segment) bool {
 	return s.readers == 0 && len(r.list) > 0 && s.number <= r.list[len(r.list)-1].number
 }
 
-// remove deletes the segment files that the log no longer needs. The deletion must be atomic, so remove does nothing
-// while any of them is being read.
-func (r *retired) remove(files vfs.FS, dir string, names vfs.Dir, spares *spares) error {
+// remove passes the segments that the log no longer needs to removeFiles. Their deletion must be atomic, so remove passes
+// an empty list while any of them is being read.
+func (r *retired) remove(removeFiles func([]*segment) error) error {
 	r.removing.Lock()
 	defer r.removing.Unlock()
-	list, err := r.closeUnread()
-	if len(list) == 0 {
+	// The field closed changes only while both locks are held.
+	if r.closed {
 		return nil
 	}
-	if err := errors.Join(err, removeSegments(files, dir, names, list, spares)); err != nil {
+	list, err := r.closeUnread()
+	if err := errors.Join(err, removeFiles(list)); err != nil {
 		return err
 	}
 	r.mu.Lock()
@@ -113,7 +114,7 @@ func (r *retired) remove(files vfs.FS, dir string, names vfs.Dir, spares *spares
 func (r *retired) closeUnread() (list []*segment, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.closed || slices.ContainsFunc(r.list, func(s *segment) bool { return s.readers > 0 }) {
+	if slices.ContainsFunc(r.list, func(s *segment) bool { return s.readers > 0 }) {
 		return nil, nil
 	}
 	return slices.Clone(r.list), r.closeFiles()
@@ -147,7 +148,8 @@ func (r *retired) close() error {
 //
 // A crash must remove either all of them or none. So the newest of them is first durably renamed to end in
 // retiredSuffix, which tells recovery to ignore that segment and all older ones. The renamed file is deleted last.
-func removeSegments(files vfs.FS, dir string, names vfs.Dir, list []*segment, p *spares) error {
+func (s *stream) removeSegments(list []*segment) error {
+	files, dir, names := s.files, s.dir, s.dirHandle
 	end := list[len(list)-1]
 	if name := path.Join(dir, segmentName(end.number)+retiredSuffix); end.name != name {
 		if err := files.Rename(end.name, name); err != nil {
@@ -158,17 +160,17 @@ func removeSegments(files vfs.FS, dir string, names vfs.Dir, list []*segment, p 
 	if err := names.Sync(); err != nil {
 		return storageError("sync "+dir, err)
 	}
-	for i, s := range list {
-		if i > 0 && s == end {
+	for i, seg := range list {
+		if i > 0 && seg == end {
 			if err := names.Sync(); err != nil {
 				return storageError("sync "+dir, err)
 			}
 		}
-		if p.reuse(s) {
+		if !s.archive.Has(seg.number) && s.spares.reuse(seg) {
 			continue
 		}
-		if err := p.removeFile(s.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return storageError("remove "+s.name, err)
+		if err := s.spares.removeFile(seg.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return storageError("remove "+seg.name, err)
 		}
 	}
 	return storageError("sync "+dir, names.Sync())

@@ -103,6 +103,7 @@ func (s *Shared) undoReplay() {
 	for _, seg := range s.segments {
 		// The segment was only read, so an error from Close is harmless.
 		_ = s.retired.closeLive(seg)
+		s.archive.NoteLoss(seg.number)
 	}
 	s.segments, s.end, s.sequence, s.clean = nil, 0, 0, false
 	s.groups, s.dirty, s.barriers, s.lastNumber = nil, nil, nil, 0

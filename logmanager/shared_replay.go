@@ -73,6 +73,9 @@ func (s *Shared) replay(seg *segment, h *batch, payload []byte) error {
 	if b.opens && (h.group != 0 || b.listed != len(s.groups)) {
 		return corrupt(seg.name, s.end, "the segment does not begin with the state of all groups")
 	}
+	if b.opens {
+		s.noteOpening()
+	}
 	return nil
 }
 
@@ -258,6 +261,7 @@ func (b *sharedBatch) reset(id raft.LogID) bool {
 	}
 	b.addBarrier(g, id.Index)
 	g.reset(id)
+	b.archive.NoteReset(b.last().number, id.Index)
 	g.clearDamage()
 	b.seen.Kind, b.seen.At = RecordReset, id
 	return true
@@ -268,6 +272,7 @@ func (b *sharedBatch) cut(kind byte, body []byte) bool {
 	if ok {
 		b.addBarrier(b.g, last.Index)
 		b.g.cut(last)
+		b.archive.NoteTruncation(last.Index)
 		b.seen.Kind, b.seen.At.Index = RecordTruncate, last.Index+1
 	}
 	return ok
@@ -305,6 +310,7 @@ func (b *sharedBatch) entry(frame []byte) error {
 		return fmt.Errorf("entry %v follows entry %v", e.ID(), l.last)
 	}
 	l.extend(&e, place{b.last(), b.end, b.at}, b.dialect.spanBytes)
+	b.archive.NoteEntry(e.Time)
 	b.extends = true
 	return nil
 }

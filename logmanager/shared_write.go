@@ -46,6 +46,7 @@ func (s *Shared) add(w *Write) error {
 			return err
 		}
 		s.addFrame(&g.groupLog, e)
+		s.archive.NoteEntry(e.Time)
 	}
 	s.compact(g, w.Compact)
 	return nil
@@ -90,6 +91,7 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 		s.buf = appendReset(s.buf, w.Reset)
 		s.noteShrinking(g)
 		g.reset(w.Reset)
+		s.archive.NoteReset(s.last().number, w.Reset.Index)
 	case p == truncateAdded && w.Truncate != 0 && w.Truncate <= g.last.Index:
 		last := g.idAt(w.Truncate - 1)
 		if err := s.reserveRemoval(g, s.dialect.cutBytes(), last.Index); err != nil {
@@ -102,6 +104,7 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 			s.noteShrinking(g)
 		}
 		g.cut(last)
+		s.archive.NoteTruncation(last.Index)
 	}
 	return nil
 }
@@ -185,6 +188,7 @@ func (s *Shared) addOpening() {
 	s.open.records = uint32(len(s.groups) + len(s.tombstones.order))
 	s.endBatch()
 	s.last().hasOpening, s.mayRetire, s.plan.valid = true, true, false
+	s.noteOpening()
 }
 
 // change durably writes the store's internal records, such as the removal of a group. The callback must append them to

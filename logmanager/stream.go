@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -32,6 +33,9 @@ type stream struct {
 	preparer preparer
 	spares   spares
 	retired  retired
+	archive  *logarchive.Archive
+	// archived maps the numbers of the archived segments that are replayed to their files' names.
+	archived map[uint64]string
 
 	// The fields below belong to the goroutine that writes.
 
@@ -86,6 +90,7 @@ func (s *stream) init(files FS, dir string, o SegmentOptions, d *dialect, c cont
 	}
 	s.content, s.dialect, s.files, s.dir, s.batchStart = c, d, files, dir, -1
 	s.log, s.owner, s.covered, s.visit = o.Logger, identity{o.Cluster, o.Peer}, o.Covered, o.visit
+	s.archive = o.Archive
 	if err := files.MkdirAll(dir); err != nil {
 		return storageError("create "+dir, err)
 	}
@@ -118,7 +123,7 @@ func (s *stream) push(seg *segment) {
 }
 
 func (s *stream) prepare() error {
-	removal := s.retired.remove(s.files, s.dir, s.dirHandle, &s.spares)
+	removal := s.retired.remove(s.removeOrArchive)
 	for {
 		if more, err := s.spares.prepare(); !more || err != nil {
 			return errors.Join(removal, err)

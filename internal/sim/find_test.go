@@ -33,7 +33,7 @@ const (
 // TestMutants proves that the simulator, the exhaustive search and the histories can fail: each
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
-	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants)
+	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -60,6 +60,7 @@ func TestMutants(t *testing.T) {
 	t.Run("histories", func(t *testing.T) { catchAll(t, list) })
 	t.Run("typed", func(t *testing.T) { failAll(t, list) })
 	t.Run("pods", func(t *testing.T) { failPods(t, list) })
+	t.Run("archive", func(t *testing.T) { failArchive(t, list) })
 	list = slices.DeleteFunc(list, func(m mutant) bool { return !m.isIn(everyMutant()) })
 	t.Run("simulator", func(t *testing.T) { findAll(t, list) })
 }

@@ -41,7 +41,8 @@ var mayImport = map[string][]string{
 	"fsm":                          {"raft"},
 	"transport":                    {"raft"},
 	"transport/transporttest":      {"raft", "transport"},
-	"logmanager":                   {"raft", "internal/vfs", "internal/invariant"},
+	"internal/disk/logarchive":     {"raft"},
+	"logmanager":                   {"raft", "internal/disk/logarchive", "internal/vfs", "internal/invariant"},
 	"logmanager/boltlog":           {"raft", "logmanager", "internal/vfs", "internal/logs"},
 	"internal/format":              {"raft"},
 	"snapshot":                     {"raft", "internal/vfs", "internal/invariant"},
@@ -85,7 +86,7 @@ var mayImport = map[string][]string{
 		"logmanager", "replicator",
 	},
 	"internal/disk/datadir": {
-		"internal/address", "internal/operate/notice",
+		"internal/address", "internal/operate/notice", "internal/disk/logarchive",
 		"raft", "internal/core", "internal/vfs", "logmanager", "snapshot", "transport",
 	},
 	"internal/engine/shard": {
@@ -104,7 +105,7 @@ var mayImport = map[string][]string{
 		"raft", "internal/core", "internal/member", "internal/core/liveness", "internal/operate/health",
 		"internal/engine", "internal/engine/shard", "internal/member/apply",
 		"internal/engine/snapshotter", "internal/prefetch", "internal/headroom", "internal/bridge",
-		"internal/calltime", "internal/kv",
+		"internal/calltime", "internal/kv", "internal/disk/logarchive",
 		"internal/disk/datadir", "internal/operate/notice", "internal/logs", "internal/vfs",
 		"replicator", "logmanager", "fsm", "snapshot", "transport",
 	},

@@ -16,7 +16,7 @@ var pure = []string{
 	"raft", "internal/invariant", "internal/core", "internal/member", "internal/operate/health",
 	"ballotbox", "replicator", "logmanager", "fsm", "snapshot",
 	"internal/operate/discovery", "internal/operate/policy", "internal/operate/balance",
-	"internal/core/liveness", "internal/engine/shard",
+	"internal/core/liveness", "internal/engine/shard", "internal/disk/logarchive",
 }
 
 // pureFiles are the files that decide in a package that is not pure as a whole.
