@@ -52,6 +52,21 @@ type Metrics struct {
 	// none was reported, and survives restarts. A member misses reports while it is down, so use the latest time of all
 	// members. A Host and its members count only backups of all groups.
 	LastBackup time.Time
+	// EarliestState and EarliestEntry say how far back the command "inspect" of package service can go with this member's
+	// directory: by itself to any moment after EarliestState, and with a backup that was taken after EarliestEntry to any
+	// moment after that backup. They are zero if unknown, as they are in a [Host], and without package typed.
+	EarliestState, EarliestEntry time.Time
+
+	// State describes the state on disk, as of a few seconds ago. It is nil without [Options].State.
+	State *StateMetrics
+}
+
+// StateMetrics describes the store in which a member keeps its state on disk.
+type StateMetrics struct {
+	// Bytes is the size of the store's files.
+	Bytes int64
+	// CacheHits counts the reads of blocks that the store's cache has served, and CacheMisses all others.
+	CacheHits, CacheMisses uint64
 }
 
 // Histogram is a distribution of durations.
@@ -74,6 +89,10 @@ func (n *Node) Metrics() Metrics {
 	m := metricsOf(n.replica.Metrics())
 	m.addCalls(&n.calls)
 	m.addUndelivered(n)
+	m.EarliestState, m.EarliestEntry = n.replica.Recoverable()
+	if s := n.replica.StoreStats(); s != nil {
+		m.State = &StateMetrics{Bytes: s.FileBytes, CacheHits: s.CacheHits, CacheMisses: s.CacheMisses}
+	}
 	if n.host != nil {
 		m.LastBackup = bridge.LastBackupOf(n.host).Time()
 	} else {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -34,6 +35,8 @@ type Dir struct {
 	// Covered, if not nil, returns the last index of a group's newest undamaged snapshot. See
 	// [logmanager.SegmentOptions].
 	Covered func(raft.GroupID) raft.Index
+	// Archive, if not nil, is the archive of the log.
+	Archive *logarchive.Archive
 	// ReadOnly means that the log and the snapshots are never modified. See [vfs.ReadOnly].
 	ReadOnly bool
 	// Files is the file system of the log and the snapshots. If it is nil, the operating system's is used.
@@ -111,7 +114,7 @@ func (d Dir) OpenLog() (*logmanager.Segments, error) {
 		}
 	}
 	s, err := open(filepath.Join(d.Path, logDir), logmanager.SegmentOptions{
-		Cluster: d.Member.Cluster, Peer: d.Member.ID, Logger: d.Logger, Covered: d.Covered,
+		Cluster: d.Member.Cluster, Peer: d.Member.ID, Logger: d.Logger, Covered: d.Covered, Archive: d.Archive,
 		Holder: fmt.Sprintf("member %s of group %s", d.Member.ID, d.Member.Group),
 	})
 	if err != nil {

@@ -5,13 +5,14 @@ import (
 	"io/fs"
 	"log/slog"
 
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
 
 // Stopped is one group in the data directory of a stopped member or Host, opened for reading. No member can start in
-// the directory until Close is called.
+// the directory until Close is called. The log includes its archived segments.
 type Stopped struct {
 	*Report
 	log       logmanager.Store // nil if the log can't be opened
@@ -49,7 +50,13 @@ func (s *Stopped) openMember(d Dir, choose func([]raft.GroupID) (raft.GroupID, e
 		return err
 	}
 	d.Covered = func(raft.GroupID) raft.Index { return s.newest().Last.Index }
+	d.Archive = logarchive.ForReading()
 	log, err := d.OpenLog()
+	if err != nil {
+		// Inspect has opened the live segments, so the archive is at fault.
+		s.CoveredError, d.Archive = errors.Join(s.CoveredError, err), nil
+		log, err = d.OpenLog()
+	}
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/engine/snapshotter"
+	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/logmanager"
@@ -58,6 +59,9 @@ type Replica struct {
 	storeInUse sync.RWMutex
 	ledger     *apply.Ledger
 	snapshots  snapshot.Store
+	// stateFiles is nil unless the state is on disk.
+	stateFiles kv.Files
+	retention  retention
 	// closeSnapshots closes the snapshot store. It is nil if the application owns the store.
 	closeSnapshots func() error
 	discarding     sync.WaitGroup // the goroutines that close discarded snapshots

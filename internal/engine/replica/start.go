@@ -84,6 +84,8 @@ func (r *Replica) start(dir datadir.Dir) error {
 func (r *Replica) openStores(dir datadir.Dir) error {
 	dir.Covered = func(id raft.GroupID) raft.Index { return r.covered(dir, id) }
 	if r.store == nil {
+		r.retention.archive = r.newArchive()
+		dir.Archive = r.retention.archive
 		s, err := dir.OpenLog()
 		if err != nil {
 			return fmt.Errorf("raft: %w", err)
@@ -185,7 +187,9 @@ func (r *Replica) boot() error {
 		ReadGrace: r.heartbeatInterval(), Shared: r.host.snapshots,
 		Propose: r.proposeRestore, AdmitRestore: r.admitRestore, MaxCommandBytes: r.opts.MaxCommandBytes,
 		Took: func(d time.Duration) { r.metrics.snapshot.add(d, 1) }, Loaded: &r.loaded, Go: r.Go,
+		Saved: r.checkDisk,
 	}, meta)
+	r.checkDisk(raft.SnapshotMeta{})
 	// Publish a status before registering: requests may arrive immediately, and are authorized from the status.
 	l.updateStatus(r.now())
 	if err := r.opts.Transport.Register(r.opts.member(), r.handler()); err != nil {
@@ -196,6 +200,9 @@ func (r *Replica) boot() error {
 	if err := r.host.adopt(r, func() { l.run(a) }); err != nil {
 		r.opts.Transport.Unregister(r.opts.Group)
 		return fmt.Errorf("raft: the host has ended: %w", err)
+	}
+	if r.watchesDisk() {
+		r.Go(r.watchDisk)
 	}
 	if r.hasCheckpoint() {
 		r.Go(r.saveCheckpoints)

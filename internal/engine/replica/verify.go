@@ -108,7 +108,14 @@ func (r *Replica) beginDigest(at raft.Index, pin apply.PinDigest) {
 		defer v.pinned.Add(-1)
 		defer budget.unpin()
 		defer r.catch("digest of the state machine")
-		if sum, err := apply.Sum(ctx, state); ctx.Err() == nil {
+		sum, err := apply.Sum(ctx, state)
+		if err == nil && r.stateFiles != nil {
+			// The digest leaves out the indexes, and may have come from the cache.
+			if err = r.stateFiles.Verify(ctx); err != nil {
+				sum = message.Sum{}
+			}
+		}
+		if ctx.Err() == nil {
 			r.endDigest(message.Digest{Index: at, Sum: sum}, err)
 		}
 	})

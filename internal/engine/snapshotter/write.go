@@ -49,6 +49,9 @@ func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
 	}
 	s.saver.covered(meta, cut.Bytes)
 	s.o.Listener.SnapshotSaved(meta)
+	if s.o.Saved != nil {
+		s.o.Saved(meta)
+	}
 	s.collect(p.freed)
 	return meta, nil
 }

@@ -34,6 +34,7 @@ type Facts struct {
 	Fault         error
 	WhyNoLeader   string
 	LowMemory     string // the warning that the memory is running low, if it is
+	LowDisk       string // the warning that the disk is getting too small for the state, if it is
 	Unreachable   map[raft.PeerID]error
 	ListenerError error
 	Overload      *Overload
@@ -88,6 +89,7 @@ const (
 	Moved      = "moved"
 	NoSnapshot = "no-snapshot"
 	MemoryLow  = "memory-low"
+	DiskLow    = "disk-low"
 )
 
 type judge struct {

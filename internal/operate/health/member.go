@@ -88,6 +88,9 @@ func (j *judge) judgeSelf() {
 		j.warn(j.ID, NoSnapshot, "its snapshots fail, so its log grows until it takes no commands: %v",
 			j.SaveError)
 	}
+	if j.LowDisk != "" {
+		j.warn(j.ID, DiskLow, "%s", j.LowDisk)
+	}
 	if j.LowMemory != "" {
 		j.warn(j.ID, MemoryLow, "%s", j.LowMemory)
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,9 +31,13 @@ func (p *replay) openState(copyOf string) (err error) {
 	engine := &impatientEngine{Engine: p.State, onFull: func() {
 		p.cancel(fmt.Errorf("%w: %s%s", raft.ErrDiskFull, os.TempDir(), tempDirHint))
 	}}
+	// inUse keeps an interruption from closing the store during a call of p.useFiles.
+	var inUse sync.Mutex
 	p.close = p.cleanups.add(func() {
 		end()
 		engine.watcher.Wait()
+		inUse.Lock()
+		defer inUse.Unlock()
 		// Nothing in the store is needed any longer.
 		_ = p.machine.CloseState()
 		remove()
@@ -45,7 +50,23 @@ func (p *replay) openState(copyOf string) (err error) {
 	}()
 	// The log shows the progress of long work, such as building an index. The errors of a closing store are noise.
 	logger := slog.New(slog.NewTextHandler(contextWriter{life, p.Stderr}, nil))
-	return p.machine.OpenState(life, engine, kv.Options{Dir: filepath.Join(dir, "state"), CopyOf: copyOf, Logger: logger})
+	var files kv.Files
+	err = p.machine.OpenState(life, engine, kv.Options{
+		Dir: filepath.Join(dir, "state"), CopyOf: copyOf, Logger: logger, Opened: func(opened kv.Files) { files = opened },
+	})
+	if err != nil || copyOf == "" || files == nil {
+		return err
+	}
+	p.useFiles = func(use func(context.Context, kv.Files) error) error {
+		inUse.Lock()
+		defer inUse.Unlock()
+		if err := life.Err(); err != nil {
+			return err
+		}
+		return use(life, files)
+	}
+	p.verifyStore(copyOf)
+	return p.ctx.Err()
 }
 
 // impatientEngine reports a store that waits for room on the disk. A member may wait for an operator, but a command that
@@ -92,22 +113,34 @@ var errNoStorage = errors.New("this program does not read such a state; run the 
 // openStored opens a copy of the member's state on disk, if it has one. A failure is only a warning, because a snapshot
 // or the log may have the state too.
 func (r *request) openStored(d *datadir.Stopped) {
-	if d.StateDir == "" || d.Witness() {
+	dir := datadir.Dir{Path: r.path}.StatePath()
+	_, noneAside := os.Stat(kv.DamagedDir(dir))
+	if (d.StateDir == "" && noneAside != nil) || d.Witness() {
 		return
 	}
 	err := errNoStorage
 	if r.State != nil {
-		r.stored.replay, err = r.newReplay(d, d.StateDir)
+		r.stored.replay, err = r.replayOfStore(d, dir)
 	}
-	if err == nil && r.stored.replay.kept == 0 {
-		// The member has written no checkpoint yet.
-		r.stored.replay.close()
-		r.stored.replay = nil
+	// A member that has found damage has moved its store aside, and begun an empty one.
+	if noneAside == nil && err == nil && r.stored.replay == nil && !slices.ContainsFunc(r.starts(d), startPoint.needsNoStore) {
+		dir = kv.DamagedDir(dir)
+		r.stored.replay, err = r.replayOfStore(d, dir)
 	}
 	if err != nil && r.ctx.Err() == nil {
-		r.stored.err = fmt.Errorf("the member has its state on disk, in %s: %w", d.StateDir, err)
+		r.stored.err = fmt.Errorf("the member has its state on disk, in %s: %w", dir, err)
 		r.note("warning: %v", r.stored.err)
 	}
+}
+
+// replayOfStore opens a copy of the store in dir. It returns nil if the member has written no checkpoint there.
+func (r *request) replayOfStore(d *datadir.Stopped, dir string) (*replay, error) {
+	p, err := r.newReplay(d, dir)
+	if err == nil && p.kept == 0 {
+		p.close()
+		return nil, nil
+	}
+	return p, err
 }
 
 // storedStart returns the start that uses the member's state on disk.

@@ -107,7 +107,7 @@ func TestDirectoryOnDisk(t *testing.T) {
 	require.Equal(t, all, s.onDisk("state", s.dir).stock(t))
 	require.Equal(t, map[string]int{"pot": 1, "tea": 1}, s.onDisk("state", s.dir, "--before", cup).stock(t))
 	require.ErrorContains(t, s.onDisk("state", s.dir, "--before", tea).err,
-		fmt.Sprintf("the one before entry %d, because a state on disk keeps no earlier versions", cup))
+		fmt.Sprintf("the one before entry %d, because it has no earlier version of its state on disk", cup))
 	require.Contains(t, s.onDisk("log", s.dir).commands(t), `add "cup" applied`)
 
 	backup := s.onDisk("state", s.dir, "--backup", "-")

@@ -1,12 +1,14 @@
 package inspect
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -22,6 +24,10 @@ type replay struct {
 	kept raft.Index
 	// close frees the replay's temporary store before the request ends.
 	close func()
+	// useFiles calls a function with the files of the copied store. It is nil unless the replay has begun with a copy.
+	useFiles func(func(context.Context, kv.Files) error) error
+	// isDamaged is set if some of those files are damaged.
+	isDamaged bool
 }
 
 // newReplay returns the empty state, or the state on disk in the directory copyOf. d is nil if no member's log will be
@@ -58,7 +64,7 @@ func (r *request) replayFrom(d *datadir.Stopped, from startPoint) (p *replay, er
 		if p != nil {
 			p.close()
 		}
-		p, err = r.newReplay(d, "")
+		p, err = r.newReplay(d, from.earlier)
 	}
 	switch {
 	case err != nil:

@@ -18,18 +18,27 @@ type startPoint struct {
 	// stored is true if the state is the member's state on disk. The snapshot then supplies only metadata, and may be
 	// older than index.
 	stored bool
+	// earlier, if set, is the directory with the state on disk as it was at the snapshot.
+	earlier string
 	// isolated is true if the log is damaged or incomplete, so that no entry can be applied to the state.
 	isolated bool
 }
+
+func (s startPoint) needsNoStore() bool { return !s.stored && s.earlier == "" }
 
 // allStarts returns all states that the directory has, oldest first.
 func (r *request) allStarts(d *datadir.Stopped) (all []startPoint) {
 	if d.First == 1 {
 		all = append(all, startPoint{})
 	}
+	earlier := datadir.Dir{Path: r.path}.EarlierStates()
 	for _, s := range slices.Backward(d.Snapshots) {
-		if !s.Mark {
-			all = append(all, startPoint{index: s.Last.Index, snapshot: s.Last, isolated: d.LogError != nil || s.Last.Index+1 < d.First})
+		start := startPoint{index: s.Last.Index, snapshot: s.Last, isolated: d.LogError != nil || s.Last.Index+1 < d.First}
+		if s.Mark && r.State != nil && earlier.Has(s.Last) {
+			start.earlier = earlier.Path(s.Last)
+		}
+		if !s.Mark || start.earlier != "" {
+			all = append(all, start)
 		}
 	}
 	if s, ok := r.storedStart(d); ok {
@@ -47,10 +56,16 @@ func (r *request) starts(d *datadir.Stopped) []startPoint {
 // startFor picks the newest state from which the log can be replayed up to the given index.
 func (r *request) startFor(d *datadir.Stopped, last raft.Index) (startPoint, error) {
 	all := r.allStarts(d)
-	for _, s := range slices.Backward(all) {
-		if s.index == last || (s.index < last && !s.isolated) {
+	usable := slices.DeleteFunc(slices.Clone(all), func(s startPoint) bool { return s.index > last || (s.index < last && s.isolated) })
+	// The earlier states share files with the store, so they may have its damage too.
+	trustsStore := r.stored.replay != nil && !r.stored.replay.isDamaged
+	for _, s := range slices.Backward(usable) {
+		if trustsStore || s.needsNoStore() {
 			return s, nil
 		}
+	}
+	if len(usable) > 0 {
+		return usable[len(usable)-1], nil
 	}
 	var err error
 	switch {
@@ -82,7 +97,7 @@ func (r *request) available(d *datadir.Stopped) string {
 	if all := r.starts(d); len(all) > 0 && !d.Witness() {
 		text += fmt.Sprintf(", and the oldest state that it still has is the one before entry %d", all[0].index+1)
 		if all[0].stored {
-			text += ", because a state on disk keeps no earlier versions"
+			text += ", because it has no earlier version of its state on disk"
 		}
 	}
 	return text + fmt.Sprintf(". Any backup of entry %d or later will do for --base. For an earlier state, inspect another "+
