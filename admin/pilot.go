@@ -80,8 +80,7 @@ type pilotHandler struct {
 // report returns the member's status, or a placeholder status if the member has not started yet.
 func (h pilotHandler) report() (out adminjson.Status) {
 	if n := h.pilot.Node(); n != nil {
-		s := n.Status()
-		out = statusOf(&s, n.Health())
+		out = statusOfNode(n)
 	} else {
 		m, seeking := h.pilot.Member()
 		problem := node.Finding{Member: m.ID, Kind: verdicts.NoLeader, Text: errStarting.Error()}

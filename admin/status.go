@@ -114,8 +114,7 @@ func (h *handler) status(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Get("read") == "true" {
 		readTime = h.readTime(r.Context())
 	}
-	s := h.node.Status()
-	out := statusOf(&s, h.node.Health())
+	out := statusOfNode(h.node)
 	out.ReadTime = readTime
 	if m := bridge.MachineOf(h.node.StateMachine()); m != nil {
 		out.Undelivered = m.Undelivered()
@@ -129,6 +128,14 @@ func (h *handler) status(w http.ResponseWriter, r *http.Request) {
 func (h *handler) members(w http.ResponseWriter, _ *http.Request) {
 	s := h.node.Status()
 	reply(w, http.StatusOK, membershipOf(&s, h.node.Health()))
+}
+
+func statusOfNode(n *node.Node) adminjson.Status {
+	s, m := n.Status(), n.Metrics()
+	out := statusOf(&s, n.Health())
+	out.EarliestState, out.EarliestEntry = m.EarliestState, m.EarliestEntry
+	out.Store = (*adminjson.Store)(m.State)
+	return out
 }
 
 func statusOf(s *node.Status, h node.Health) adminjson.Status {

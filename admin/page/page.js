@@ -99,7 +99,7 @@ function understand(body) {
         : named(m, role)),
       keeps: m.witness && m.role === "voter" ? best.witness_log ?? own?.witness_log : undefined,
       term: own?.term, durable: own?.log.durable ?? m.durable ?? old?.durable,
-      total: body.load?.totals[id],
+      total: body.load?.totals[id], store: own?.store,
       findings, description, page: id === body.id ? "" : pageOf(description),
       snapshot: m.witness ? undefined : own?.snapshot?.index, follows: !own || own.leader,
     };
@@ -227,6 +227,13 @@ function kept(log) {
   return ` · keeps ${number(log.bytes / 2 ** 20)}${limit} MiB for full voters`;
 }
 
+function stored(store) {
+  if (!store) return "";
+  const reads = store.cache_hits + store.cache_misses;
+  const hits = reads ? `, ${Math.floor(100 * store.cache_hits / reads)}% cache hits` : "";
+  return ` · ${number(store.bytes / 2 ** 20)} MiB on disk${hits}`;
+}
+
 function showMember(m, view, window) {
   const c = cards.get(m.id) ?? card(m.id);
   const behind = view.newest - m.durable;
@@ -242,7 +249,7 @@ function showMember(m, view, window) {
   show(c.facts, described(m.description) + (m.durable === 0 ? "Its log is empty."
     : !m.durable ? "Only the leader knows how far its log is."
     : `log up to ${number(m.durable)}` + (behind > window / 20 ? `, ${number(behind)} behind` : "") +
-      (m.total === undefined ? "" : ` · counter ${number(m.total)}`)) + kept(m.keeps));
+      (m.total === undefined ? "" : ` · counter ${number(m.total)}`)) + kept(m.keeps) + stored(m.store));
   link(c.link, m.page, `Open the page of ${m.id}`);
   show(c.problems, sentences(m.findings));
   buttons.forEach((b, i) => {

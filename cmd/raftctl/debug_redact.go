@@ -24,13 +24,13 @@ const omitted = "(omitted, because it may quote the program: see raftctl members
 // safeFields are the JSON fields whose strings are names, addresses, times, or words of this library.
 var safeFields = wordSet(`id group life origin role leader addr addrs kind member state cluster zone name from to phase
 	time last_heard read_time changing_to catching_up transfer_to unconfirmed agreed diverged disputed unchecked voters
-	learners examples waiting next changed go library LastBackup`)
+	learners examples waiting next changed go library LastBackup EarliestState EarliestEntry earliest_state earliest_entry`)
 
 // safeKinds are the kinds of findings whose texts never quote an error, a panic or a value of the application.
 var safeKinds = wordSet(`silent unreachable stalled behind blocked no-leader no-vote lacks-state diverged disk-full
 	no-listener witness-full witness-high wrong-kind mismatched certificate changing stopped removed keys-high keys-full
 	not-atomic held clock time-ahead moved unreported unasked missing unconfirmed directory crashing restarts few-voters
-	restoring paused one-zone unlisted retired kept settings memory-low overloaded hung state-waits`)
+	restoring paused one-zone unlisted retired kept settings memory-low overloaded hung state-waits disk-low`)
 
 // safeLabels are the labels of members that this library reads, besides the admin URL.
 var safeLabels = wordSet("zone rank learner jraft/version jraft/feeds jraft/expiring-keys")

@@ -122,6 +122,11 @@ func (r *groupReport) conclusion() (lines []string) {
 		lines = append(lines, fmt.Sprintf("the witness keeps %s of entries that a full voter lacks (%s)",
 			health.Size(w.Bytes), limit))
 	}
+	for _, s := range r.Answers {
+		if text := s.describeData(); text != "" {
+			lines = append(lines, fmt.Sprintf("data of %s: %s", s.ID, text))
+		}
+	}
 	for _, f := range r.group.Warnings {
 		if f.Kind != health.Unreported || r.group.of(f.Member) == nil {
 			// Show all warnings, except "applied index unknown" for a member whose status raftctl has fetched directly.

@@ -63,6 +63,9 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 		describe(durations[i].name, durations[i].help)
 	}
 	describe(logRoom, "How many more bytes of entries the disk can take.")
+	describe(stateBytes, "The size of the state's files. Only a member with its state on disk reports this metric.")
+	describe(cacheHits, "Reads of the state on disk that its cache has served, in blocks.")
+	describe(cacheMisses, "Reads of the state on disk that its cache has not served, in blocks.")
 	describe(lastBackup, "When a good backup was last reported to the member, in Unix time; 0 if none was.")
 	describe(problem, "Whether the member has the problem (1) or not (0).", "problem")
 	describe(failedCommands, "Commands that ended with an error, by cause.", "cause")
@@ -84,6 +87,9 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 const (
 	logRoom         = "jraft_log_room_bytes"
 	lastBackup      = "jraft_last_backup_timestamp_seconds"
+	stateBytes      = "jraft_state_bytes"
+	cacheHits       = "jraft_state_cache_hits_total"
+	cacheMisses     = "jraft_state_cache_misses_total"
 	problem         = "jraft_problem"
 	failedCommands  = "jraft_failed_commands_total"
 	followerLag     = "jraft_follower_lag_entries"
@@ -191,6 +197,11 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 		p := &s.Peers[i]
 		send(followerLag, prometheus.GaugeValue, float64(s.Last-min(p.Match, s.Last)), string(p.ID))
 		send(followerSilence, prometheus.GaugeValue, p.LastHeard.Seconds(), string(p.ID))
+	}
+	if state := m.State; state != nil {
+		send(stateBytes, prometheus.GaugeValue, float64(state.Bytes))
+		send(cacheHits, prometheus.CounterValue, float64(state.CacheHits))
+		send(cacheMisses, prometheus.CounterValue, float64(state.CacheMisses))
 	}
 	if s.WitnessLimit > 0 {
 		send(witnessBytes, prometheus.GaugeValue, float64(s.WitnessBytes))

@@ -27,6 +27,11 @@ type Status struct {
 	Health *Health `json:"health"` // nil if the member's release reports no health verdict
 	// Undelivered counts the events that the state machine has emitted but not yet delivered, once per consumer.
 	Undelivered uint64 `json:"undelivered,omitempty"`
+	// Store is nil unless the member keeps its state on disk.
+	Store *Store `json:"store,omitempty"`
+	// EarliestState and EarliestEntry are the fields of node.Metrics with those names.
+	EarliestState time.Time `json:"earliest_state,omitzero"`
+	EarliestEntry time.Time `json:"earliest_entry,omitzero"`
 
 	// The remaining fields are set by admin.PilotHandler.
 	Autopilot string `json:"autopilot,omitempty"` // what the autopilot is doing or waiting for
@@ -51,6 +56,13 @@ type Log struct {
 	Durable   raft.Index `json:"durable"`
 	Committed raft.Index `json:"committed"`
 	Applied   raft.Index `json:"applied"`
+}
+
+// Store is the JSON form of node.StateMetrics.
+type Store struct {
+	Bytes       int64  `json:"bytes"`
+	CacheHits   uint64 `json:"cache_hits"`
+	CacheMisses uint64 `json:"cache_misses"`
 }
 
 // Snapshot is the newest snapshot of a member, and the answer to POST /snapshot.
