@@ -45,6 +45,7 @@ func (m *machine) open(life context.Context, engine kv.Engine, o kv.Options) err
 	if err != nil {
 		return err
 	}
+	disk.SetProgram(m.app.state.EncoderID())
 	m.store.SetDisk(disk)
 	m.checkpoints = checkpoint.NewWriter(checkpointSource{m.app, m.store, m.gate, &m.snapshots}, disk, engine, o.Logger)
 	if root != nil {

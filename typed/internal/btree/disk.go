@@ -27,6 +27,8 @@ type Disk struct {
 	// life ends when the member stops.
 	life context.Context
 	log  *slog.Logger
+	// program is the argument of [Disk.SetProgram].
+	program string
 
 	err    atomic.Pointer[error]
 	onFail atomic.Pointer[func(error)]

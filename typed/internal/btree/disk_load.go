@@ -164,6 +164,9 @@ func (d *Disk) writeStream(write func(io.Writer) error) (number uint64, size int
 				size, p = size+n, p[n:]
 			}
 		}))
+		if d.program != "" {
+			yield(programKey, []byte(d.program))
+		}
 	})
 	return number, size, err
 }

@@ -1,6 +1,7 @@
 package pack
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -96,7 +97,8 @@ func (r *reader) reference(t *Type, v reflect.Value) {
 		r.referred[ref.Tree.Range] = tree
 	}
 	stored, err := DecodeOutline(ref.Outline)
-	if err == nil && t.form == formTable && slices.Equal(ref.Key, t.keyParts()) && t.mapOutline().encodesLike(stored) {
+	if err == nil && t.form == formTable && slices.Equal(ref.Key, t.keyParts()) && t.mapOutline().encodesLike(stored) &&
+		(!t.elem.callsUserCode || r.disk.IsFromThisProgram() || t.reproduces(tree)) {
 		TableIn(v).tree = tree
 		return
 	}
@@ -108,6 +110,32 @@ func (r *reader) reference(t *Type, v reflect.Value) {
 	if err != nil {
 		r.fail(err)
 	}
+}
+
+// HasMapWithUserCode reports whether t has a typed.Map whose values are encoded with a user's method.
+func (t *Type) HasMapWithUserCode() bool {
+	if t.form == formTable {
+		return t.elem.callsUserCode
+	}
+	return slices.ContainsFunc(t.fields, func(f field) bool { return f.typ.HasMapWithUserCode() })
+}
+
+// reproduces reports whether t, a typed.Map, decodes each value of a tree, and encodes it to the same bytes again. An
+// outline can't show a change in what a method MarshalBinary writes.
+func (t *Type) reproduces(tree *btree.Tree) bool {
+	value := reflect.New(t.goMap.Elem())
+	var encoded []byte
+	for e := range tree.Scan("checking that this program encodes a Map's values as they are stored") {
+		value.Elem().SetZero()
+		err := t.elem.Decode(e.Value(), value.Interface())
+		if err == nil {
+			encoded, err = t.elem.Append(encoded[:0], value.Interface())
+		}
+		if err != nil || !bytes.Equal(encoded, e.Value()) {
+			return false
+		}
+	}
+	return true
 }
 
 // encodesLike reports whether the type with the name "" in o can hold each value of that type in stored, and gives it

@@ -72,6 +72,29 @@ func TestAMapOnDiskIsHashedLikeOneInMemory(t *testing.T) {
 	}
 }
 
+// noTempFiles is an engine whose store has no room for temporary files.
+type noTempFiles struct{ kv.Store }
+
+func (noTempFiles) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
+	s, err := new(kvtest.Disk).OpenStore(ctx, o)
+	return noTempFiles{s}, err
+}
+
+func (noTempFiles) TempFile() (kv.File, error) { return nil, io.ErrShortWrite }
+
+func TestHashingAMapOnDiskUsuallyWritesNothing(t *testing.T) {
+	want := savedDraft(t, randomDiskState(1000), KeepZero, func(*Draft) {})
+	d, _, err := btree.OpenDisk(t.Context(), noTempFiles{}, kv.Options{Logger: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
+	var onDisk diskState
+	require.NoError(t, diskStateType(t).DecodeOnto(d, bytes.NewReader(want), &onDisk))
+	defer func(usual int) { sortBytes = usual }(sortBytes)
+	sortBytes = len(want) / 20
+
+	require.Equal(t, want, savedDraft(t, &onDisk, KeepZero, func(*Draft) {}))
+	require.NoError(t, d.Close())
+}
+
 // largestRead records the size of the largest buffer that it has to fill.
 type largestRead struct {
 	io.Reader

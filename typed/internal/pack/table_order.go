@@ -64,13 +64,17 @@ func (w *writer) frozen(t *Type, s btree.Snapshot) {
 	switch {
 	case mayNeedSorting && !s.OnDisk():
 		m.writeSorted(w, s)
-	case mayNeedSorting && hashed && !m.isSorted(s):
+	case mayNeedSorting && hashed:
 		m.writeSortedOnDisk(w, s)
 	default:
-		for e := range s.Scan("reading a Map for a snapshot or a comparison") {
-			if !m.write(w, e) {
-				return
-			}
+		m.writeInOwnOrder(w, s)
+	}
+}
+
+func (m *entryWriter) writeInOwnOrder(w *writer, s btree.Snapshot) {
+	for e := range s.Scan("reading a Map for a snapshot or a comparison") {
+		if !m.write(w, e) {
+			return
 		}
 	}
 }
@@ -90,21 +94,71 @@ func (m *entryWriter) writeSorted(w *writer, s btree.Snapshot) {
 	}
 }
 
-// isSorted reports whether the keys' own order is that of their encodings, as it is for strings of one length.
-func (m *entryWriter) isSorted(s btree.Snapshot) bool {
+// sortBytes is how many bytes of entries [entryWriter.writeSortedOnDisk] keeps in memory. Tests lower it.
+var sortBytes = 16 << 20
+
+// maxSortPasses is the most times that a Map on disk is read in order to sort it without a temporary file.
+const maxSortPasses = 24
+
+// writeSortedOnDisk is like [entryWriter.writeSorted], with a bounded amount of memory. Members compare their states
+// every hour, so it prefers reading the Map several times to writing it once.
+func (m *entryWriter) writeSortedOnDisk(w *writer, s btree.Snapshot) {
+	sizes, isSorted := map[keyClass]int64{}, true
 	var previous keyClass
 	for e := range s.Scan("checking the order of a Map for a comparison") {
 		c := m.classOf(e)
-		if c.compare(previous) < 0 {
-			return false
-		}
-		previous = c
+		sizes[c] += int64(c.length + len(e.Value()))
+		isSorted, previous = isSorted && c.compare(previous) >= 0, c
 	}
-	return true
+	switch passes := planPasses(sizes); {
+	case isSorted:
+		m.writeInOwnOrder(w, s)
+	case len(passes) > maxSortPasses:
+		m.writeThroughFile(w, s)
+	default:
+		for _, classes := range passes {
+			m.writePass(w, s, classes)
+		}
+	}
 }
 
-// sortBytes is how many bytes of entries [entryWriter.writeSortedOnDisk] keeps in memory. Tests lower it.
-var sortBytes = 4 << 20
+// planPasses sorts the classes, and divides them so that all but the first class of each pass fit into sortBytes.
+func planPasses(sizes map[keyClass]int64) (passes [][]keyClass) {
+	var buffered int64
+	for _, c := range slices.SortedFunc(maps.Keys(sizes), keyClass.compare) {
+		buffered += sizes[c]
+		if len(passes) == 0 || buffered > int64(sortBytes) {
+			passes, buffered = append(passes, nil), 0
+		}
+		passes[len(passes)-1] = append(passes[len(passes)-1], c)
+	}
+	return passes
+}
+
+// writePass writes the entries of the given sorted classes. It buffers all but those of the first class.
+func (m *entryWriter) writePass(w *writer, s btree.Snapshot, classes []keyClass) {
+	later := slices.Repeat([]writer{w.buffering()}, len(classes)-1)
+	for e := range s.Scan("sorting a Map for a comparison") {
+		switch i, found := slices.BinarySearchFunc(classes, m.classOf(e), keyClass.compare); {
+		case w.err != nil:
+			return
+		case found && i == 0:
+			m.write(w, e)
+		case found:
+			m.write(&later[i-1], e)
+		}
+	}
+	for i := range later {
+		w.fail(later[i].err)
+		w.b = append(w.b, later[i].b...)
+		w.flush(chunkBytes)
+	}
+}
+
+// buffering returns a writer that encodes like w, but only into its buffer.
+func (w *writer) buffering() writer {
+	return writer{maxDepth: w.maxDepth, depth: w.depth, lasting: w.lasting, ownZeros: w.ownZeros}
+}
 
 // classRun holds the encoded entries of one class of keys: first those in a temporary file, and then those in memory.
 type classRun struct {
@@ -114,8 +168,8 @@ type classRun struct {
 
 type extent struct{ offset, length int64 }
 
-// writeSortedOnDisk is like [entryWriter.writeSorted], but collects the classes in a temporary file.
-func (m *entryWriter) writeSortedOnDisk(w *writer, s btree.Snapshot) {
+// writeThroughFile is like [entryWriter.writeSorted], but collects the classes in a temporary file.
+func (m *entryWriter) writeThroughFile(w *writer, s btree.Snapshot) {
 	runs := map[keyClass]*classRun{}
 	var file kv.File
 	defer func() {
@@ -139,7 +193,7 @@ func (m *entryWriter) writeSortedOnDisk(w *writer, s btree.Snapshot) {
 		return cmp.Or(err, w.out(nil))
 	}
 
-	buffered, one := 0, writer{maxDepth: w.maxDepth, depth: w.depth, lasting: w.lasting, ownZeros: w.ownZeros}
+	buffered, one := 0, w.buffering()
 	for e := range s.Scan("sorting a Map for a comparison") {
 		c := m.classOf(e)
 		if runs[c] == nil {
