@@ -307,6 +307,13 @@ step_scale() { JRAFT_LONG=1 go test -count=1 -vet=off ./cluster -run TestLongCos
 
 step_overload() { go -C test test -count=1 -vet=off ./chaos -run 'TestSlowCommands$' -slow-commands -parallel 4 -timeout 20m -v; }
 
+# A store through a year of snapshots, and a recovery from far back in the log.
+step_aging() {
+    go -C contrib/pebblestate test -count=1 -vet=off . -run TestAging -days 365 -timeout 0 -v &&
+        go -C contrib/pebblestate test -count=1 -vet=off ./internal/processes -run TestDeletionIsUndone -writes 200000 -timeout 0 &&
+        go test -count=1 -vet=off ./logmanager -run TestArchiveUnderFaults -archive-seeds 1000 -timeout 0
+}
+
 step_canaries() { cd test && JRAFT_LONG=1 gotest -timeout 0 ./canary -all-edits; }
 
 step_explore() { go -C test test -count=1 -vet=off ./explore -run TestExploreLarge -large -timeout 0 -v; }

@@ -31,6 +31,7 @@ var drills = map[string]func(*drill){
 	"The certificates have expired": expiredCertificates,
 
 	"A command has deleted too much": deletedTooMuch,
+	"Copy lost records back":         copiedBack,
 
 	"A member belongs to another group":                importedMember,
 	"The first member has bootstrapped a second group": secondFounding,

@@ -56,6 +56,47 @@ func TestFullDisksLoseNothing(t *testing.T) {
 	}
 }
 
+func TestTightDiskGivesUpThePastAndWarnsWhileABackupStillFits(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	if !hasOwnMounts(t) {
+		return
+	}
+	disk := mountSmallDisk(t)
+	setFree := func(bytes int64) {
+		var s syscall.Statfs_t
+		require.NoError(t, syscall.Statfs(disk, &s))
+		size := int64(s.Blocks-s.Bfree)*int64(s.Bsize) + bytes
+		require.NoError(t, syscall.Mount("tmpfs", disk, "tmpfs", syscall.MS_REMOUNT, fmt.Sprint("size=", size)))
+	}
+	setFree(2 << 30)
+	g := startNotes(t, func() string { return disk }, "disk")
+	m := g.members[0]
+	g.writeNotes(0, agedNotes)
+	g.takeSnapshots()
+	await := func(keepsPast, warns bool) {
+		launch.Await(t, fmt.Sprintf("keeping the past is %t, and warning is %t", keepsPast, warns), func() error {
+			archived, _ := filepath.Glob(filepath.Join(m.dir, "log", "archive-*"))
+			earlier, _ := filepath.Glob(filepath.Join(m.dir, "typed-state.earlier", "*"))
+			var status []byte
+			err := g.call("GET", m.url("/raft/status"), &status)
+			if (archived != nil) != keepsPast || (earlier != nil) != keepsPast || strings.Contains(string(status), "disk-low") != warns {
+				return fmt.Errorf("the member has %v and %v, and reports %s", archived, earlier, status)
+			}
+			return err
+		})
+	}
+	await(true, false)
+
+	setFree(700 << 20)
+	await(false, false)
+
+	// A backup takes about 7 MiB.
+	setFree(15 << 20)
+	await(false, true)
+	g.backUp(m)
+}
+
 const mountsVariable = "JRAFT_OWN_MOUNTS"
 
 // hasOwnMounts reports whether nobody else sees this process's mounts. If not, it runs the test in such a process.

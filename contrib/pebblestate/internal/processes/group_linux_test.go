@@ -31,6 +31,8 @@ type group struct {
 	receiver *receiver
 	// flags are those that all members have.
 	flags []string
+	// env chooses another program than the shop.
+	env []string
 }
 
 type member struct {
@@ -61,20 +63,25 @@ func startGroup(t *testing.T, newDisk func() string, states []string, flags ...s
 	g := &group{t: t, random: newRandom(t), receiver: &receiver{cursors: map[eventID]map[string]bool{}}}
 	server := httptest.NewServer(g.receiver)
 	t.Cleanup(server.Close)
+	g.flags = append(flags, "--receiver", server.URL, "--election-timeout=300ms", "--request-timeout=1s")
+	g.bootstrap(newDisk, states)
+	return g
+}
+
+func (g *group) bootstrap(newDisk func() string, states []string) {
+	t := g.t
 	var seeds []string
 	for i, state := range states {
 		m := &member{id: fmt.Sprint("n", i+1), addr: launch.Addr(t), http: launch.Addr(t), dir: filepath.Join(newDisk(), "data"),
 			state: state}
 		g.members, seeds = append(g.members, m), append(seeds, m.addr)
 	}
-	g.flags = append(flags, "--seeds", strings.Join(seeds, ","), "--receiver", server.URL, "--election-timeout=300ms",
-		"--request-timeout=1s")
+	g.flags = append(g.flags, "--seeds", strings.Join(seeds, ","))
 	for _, m := range g.members {
 		g.start(m)
 	}
 	g.await("the group is bootstrapped", "POST", g.members[0].url("/raft/bootstrap"), nil)
 	g.awaitReady()
-	return g
 }
 
 func program(env []string, args ...string) *exec.Cmd {
@@ -83,7 +90,7 @@ func program(env []string, args ...string) *exec.Cmd {
 
 func (g *group) start(m *member, flags ...string) {
 	flags = append(flags, "--id", m.id, "--addr", m.addr, "--http", m.http, "--dir", m.dir, "--typed-state", m.state)
-	m.Process = launch.Start(g.t, m.id, program(nil, append(flags, g.flags...)...))
+	m.Process = launch.Start(g.t, m.id, program(g.env, append(flags, g.flags...)...))
 }
 
 // kill kills a member, which must not have ended by itself.
@@ -180,7 +187,7 @@ func (g *group) requireEqualStates() {
 func (g *group) inspect(stdin io.Reader, args ...string) []byte {
 	var stderr strings.Builder
 	temporary := g.t.TempDir()
-	cmd := program([]string{"TMPDIR=" + temporary}, append([]string{"inspect"}, args...)...)
+	cmd := program(append([]string{"TMPDIR=" + temporary}, g.env...), append([]string{"inspect"}, args...)...)
 	cmd.Stdin, cmd.Stderr = stdin, &stderr
 	out, err := cmd.Output()
 	require.NoError(g.t, err, stderr.String())

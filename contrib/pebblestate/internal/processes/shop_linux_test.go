@@ -130,6 +130,18 @@ func TestMain(m *testing.M) {
 		m.Run()
 		return
 	}
+	run := runShop
+	if os.Getenv(notesVariable) != "" {
+		run = runNotes
+	}
+	err := run()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+	}
+	os.Exit(service.ExitCode(err))
+}
+
+func runShop() error {
 	set := flag.NewFlagSet("shop", flag.ExitOnError)
 	config := service.Flags(set, service.Config{Name: "shop"})
 	engine := &trappedEngine{Engine: pebblestate.New(pebblestate.Cache(1 << 20))}
@@ -148,11 +160,7 @@ func TestMain(m *testing.M) {
 		}
 		return call(ctx, "POST", *receiver, bytes.NewReader(body), nil)
 	})
-	err := service.Run(context.Background(), config, app, routes)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-	}
-	os.Exit(service.ExitCode(err))
+	return service.Run(context.Background(), config, app, routes)
 }
 
 // trappedEngine takes checkpoints often, and can kill the process while it writes to the store.
