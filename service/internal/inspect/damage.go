@@ -1,10 +1,8 @@
 package inspect
 
 import (
-	"context"
 	"fmt"
 
-	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -13,7 +11,7 @@ import (
 // verifyStore checks the replay's copy of the store in dir. Damage is only a warning, because it may be in an index or in
 // overwritten records, which neither the JSON nor a backup includes.
 func (p *replay) verifyStore(dir string) {
-	err := p.useFiles(func(ctx context.Context, files kv.Files) error { return files.Verify(ctx) })
+	err := p.files.Verify(p.ctx)
 	if err != nil && p.ctx.Err() == nil {
 		p.isDamaged = true
 		p.note("warning: the state in %s is damaged. If that affects records, --backup fails, and without that flag the "+
@@ -25,7 +23,7 @@ func (p *replay) verifyStore(dir string) {
 // the last entry is applied, because a command must never take a damaged record for an absent one.
 func (p *replay) printSoundRecords() error {
 	gaps := 0
-	err := p.useFiles(func(ctx context.Context, files kv.Files) error { return files.SkipDamage(ctx, func() { gaps++ }) })
+	err := p.files.SkipDamage(p.ctx, func() { gaps++ })
 	if err == nil {
 		err = p.printState()
 	}

@@ -31,13 +31,9 @@ func (p *replay) openState(copyOf string) (err error) {
 	engine := &impatientEngine{Engine: p.State, onFull: func() {
 		p.cancel(fmt.Errorf("%w: %s%s", raft.ErrDiskFull, os.TempDir(), tempDirHint))
 	}}
-	// inUse keeps an interruption from closing the store during a call of p.useFiles.
-	var inUse sync.Mutex
 	p.close = p.cleanups.add(func() {
 		end()
 		engine.watcher.Wait()
-		inUse.Lock()
-		defer inUse.Unlock()
 		// Nothing in the store is needed any longer.
 		_ = p.machine.CloseState()
 		remove()
@@ -50,20 +46,11 @@ func (p *replay) openState(copyOf string) (err error) {
 	}()
 	// The log shows the progress of long work, such as building an index. The errors of a closing store are noise.
 	logger := slog.New(slog.NewTextHandler(contextWriter{life, p.Stderr}, nil))
-	var files kv.Files
 	err = p.machine.OpenState(life, engine, kv.Options{
-		Dir: filepath.Join(dir, "state"), CopyOf: copyOf, Logger: logger, Opened: func(opened kv.Files) { files = opened },
+		Dir: filepath.Join(dir, "state"), CopyOf: copyOf, Logger: logger, Opened: func(files kv.Files) { p.files = files },
 	})
-	if err != nil || copyOf == "" || files == nil {
+	if err != nil || copyOf == "" || p.files == nil {
 		return err
-	}
-	p.useFiles = func(use func(context.Context, kv.Files) error) error {
-		inUse.Lock()
-		defer inUse.Unlock()
-		if err := life.Err(); err != nil {
-			return err
-		}
-		return use(life, files)
 	}
 	p.verifyStore(copyOf)
 	return p.ctx.Err()

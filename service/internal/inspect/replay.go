@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -24,8 +23,8 @@ type replay struct {
 	kept raft.Index
 	// close frees the replay's temporary store before the request ends.
 	close func()
-	// useFiles calls a function with the files of the copied store. It is nil unless the replay has begun with a copy.
-	useFiles func(func(context.Context, kv.Files) error) error
+	// files belongs to the temporary store. It is nil if the state is in memory.
+	files kv.Files
 	// isDamaged is set if some of those files are damaged.
 	isDamaged bool
 }

@@ -10,6 +10,9 @@ import (
 const tempDirHint = "; a state on disk needs room for temporary files, " +
 	"in the directory that the variable TMPDIR names (TMP on Windows)"
 
+// removalAttempts limits how often an interrupt tries to remove a temporary directory.
+const removalAttempts = 100
+
 // cleanups holds the functions that release what a request has opened. A function may be added concurrently.
 type cleanups struct {
 	mu   sync.Mutex
@@ -38,8 +41,14 @@ func (r *request) tempDir(parent string) (dir string, remove func(), err error) 
 	if err != nil {
 		return "", nil, err
 	}
-	// An error is reported by the second attempt.
-	stop := context.AfterFunc(r.ctx, func() { _ = os.RemoveAll(dir) })
+	stop := context.AfterFunc(r.ctx, func() {
+		// An open store may create files until its directory is gone. The end of the request reports a lasting error.
+		for range removalAttempts {
+			if os.RemoveAll(dir) == nil {
+				return
+			}
+		}
+	})
 	return dir, r.cleanups.add(func() {
 		stop()
 		if err := os.RemoveAll(dir); err != nil {
