@@ -67,7 +67,6 @@ func (w *archiveWorld) openWith(files *vfs.Mem, a *logarchive.Archive) *Segments
 	s, err := OpenSegments(files, "/log", SegmentOptions{Peer: "a", Salt: w.random.Uint64(), Archive: a,
 		FirstSegmentBytes: archiveSegmentBytes, MaxSegmentBytes: archiveSegmentBytes})
 	require.NoError(w, err)
-	s.all.spares.reusing.Store(w.random.IntN(2) == 0)
 	return s
 }
 
@@ -85,6 +84,8 @@ func (w *archiveWorld) write(write Write) {
 		w.entries[e.Index], write.Entries = e, append(write.Entries, e)
 	}
 	require.NoError(w, w.store.Write([]Write{write}))
+	// A write turns recycling off, because these files have no direct I/O.
+	w.store.all.spares.reusing.Store(w.random.IntN(2) == 0)
 }
 
 // anyLive returns an index from the last compacted entry to the last entry.
