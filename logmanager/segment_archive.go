@@ -31,6 +31,9 @@ func (s *stream) linkIntoArchive(list []*segment) error {
 	if s.archive == nil {
 		return nil
 	}
+	if err := s.renameOutdated(); err != nil {
+		return err
+	}
 	for _, seg := range list {
 		if s.archive.Has(seg.number) {
 			continue
@@ -46,6 +49,22 @@ func (s *stream) linkIntoArchive(list []*segment) error {
 		}
 	}
 	return storageError("sync "+s.dir, s.dirHandle.Sync())
+}
+
+// renameOutdated corrects the times in the names of archived files. Until then a restart learns the right time from the
+// record of the truncation, so this must happen before that record leaves the live log.
+func (s *stream) renameOutdated() error {
+	for {
+		outdated, corrected, found := s.archive.Outdated()
+		if !found {
+			return nil
+		}
+		name := path.Join(s.dir, outdated.Name())
+		if err := s.files.Rename(name, path.Join(s.dir, corrected.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return storageError("rename "+name, err)
+		}
+		s.archive.Add(corrected)
+	}
 }
 
 // evictArchived removes or recycles the files that the archive gives up. The segments in leaving may still have their

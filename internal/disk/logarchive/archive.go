@@ -191,16 +191,37 @@ func (a *Archive) Admit(segment uint64, bytes, free int64) (_ File, wanted bool)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	f := File{Start: Start{Segment: segment}, Bytes: bytes}
-	if i := slices.IndexFunc(a.starts, func(s Start) bool { return s.Segment == segment }); i >= 0 {
+	if i := a.indexOfStart(segment); i >= 0 {
 		f.Start, f.isStart = a.starts[i], true
 	}
 	return f, !a.isUseless(f) && bytes <= limits.Bytes && free >= limits.MinFree
 }
 
-// Add records that a file from [Archive.Admit] exists.
+// Outdated returns a file whose name has the time of an entry that was since replaced, and the corrected file. That can
+// happen to a segment that left the log because all its entries were truncated. The caller continues with [Archive.Add].
+func (a *Archive) Outdated() (outdated, corrected File, found bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, f := range a.files {
+		if i := a.indexOfStart(f.Segment); i >= 0 && !a.starts[i].Time.Equal(f.Time) {
+			return f, File{Start: a.starts[i], isStart: true, Bytes: f.Bytes}, true
+		}
+	}
+	return File{}, File{}, false
+}
+
+func (a *Archive) indexOfStart(segment uint64) int {
+	return slices.IndexFunc(a.starts, func(s Start) bool { return s.Segment == segment })
+}
+
+// Add records that a file from [Archive.Admit] exists, or that a corrected file has replaced the outdated one.
 func (a *Archive) Add(f File) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if i := slices.IndexFunc(a.files, func(old File) bool { return old.Segment == f.Segment }); i >= 0 {
+		a.files[i] = f
+		return
+	}
 	a.files = append(a.files, f)
 }
 
