@@ -230,7 +230,8 @@ func runModel(t *rapid.T, open opener) {
 			for _, w := range batch {
 				stored, err := s.Load(w.Group)
 				require.NoError(t, err)
-				require.GreaterOrEqual(t, stored.Base.Index, w.Compact, "removed at once")
+				// A later write of the batch may have rewound the log.
+				require.GreaterOrEqual(t, stored.Base.Index, min(w.Compact, m.group(w.Group).compact), "removed at once")
 			}
 		}
 		diff, err := m.differs(s, testGroups...)
