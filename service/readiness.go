@@ -60,17 +60,16 @@ func (s *Server) shedsClients(ctx context.Context, b Backend) bool {
 // watchReadiness calls [Server.shedsClients] until ctx ends. While the answer is yes, the server keeps no connection
 // alive, and ends its feeds after each check.
 func (s *Server) watchReadiness(ctx context.Context, b Backend) {
-	var committed raft.Index
+	if n, ok := b.(*node.Node); ok {
+		var watching sync.WaitGroup
+		defer watching.Wait()
+		watching.Go(func() { s.readiness.watchLag(ctx, n) })
+	}
 	for failures := 0; ; {
 		select {
 		case <-time.After(readinessPause):
 		case <-ctx.Done():
 			return
-		}
-		if n, ok := b.(*node.Node); ok {
-			status := n.Status()
-			s.readiness.lagging.Store(status.Applied < committed)
-			committed = status.LeaderCommit
 		}
 		failures++
 		if !s.shedsClients(ctx, b) {
@@ -86,6 +85,22 @@ func (s *Server) watchReadiness(ctx context.Context, b Backend) {
 		if failing {
 			s.readiness.endFeeds()
 		}
+	}
+}
+
+// watchLag updates r.lagging until ctx ends. It has its own timer, because the check of readiness blocks on a member that
+// lags, and a longer interval would hide the lag.
+func (r *readiness) watchLag(ctx context.Context, n *node.Node) {
+	var committed raft.Index
+	for {
+		select {
+		case <-time.After(readinessPause):
+		case <-ctx.Done():
+			return
+		}
+		status := n.Status()
+		r.lagging.Store(status.Applied < committed)
+		committed = status.LeaderCommit
 	}
 }
 
