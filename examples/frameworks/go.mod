@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	connectrpc.com/connect v1.21.1
 	github.com/danielgtaylor/huma/v2 v2.40.0
-	github.com/jraft-go/jraft v0.0.0-20261230082358-f3cdf048b4a3
+	github.com/jraft-go/jraft v0.0.0-20261230093448-4d0480c338b8
 	google.golang.org/protobuf v1.36.12
 )
 
