@@ -1,7 +1,7 @@
 // Package fsm has the interfaces between a member and the state machine that the group replicates.
-// Package typed implements them for any Go type, and most programs should use that. Use this
-// package for a state in files or in a database; docs/advanced/PLAIN_STATE_MACHINES.md is the
-// guide.
+// Implement them to apply commands as bytes, to a state in memory, in files or in a database;
+// docs/library/PLAIN_STATE_MACHINES.md is the guide. Package typed implements them for any Go
+// type.
 //
 // Implement [StateMachine] and its [Saver]; for a small state, [Bytes] is all that you need. The
 // other interfaces are either optional, or implemented by the member and passed to your methods.

@@ -1,13 +1,12 @@
-// Package node runs a member of a Raft group. Most programs don't start one themselves: they write
-// their state with package typed, and run it with package service, which passes them a [*Node]. See
-// docs/TUTORIAL.md. Such a program needs little from here: the options of a read, such as [Mode]
-// and [MaxStale], and [Options] for tuning.
+// Package node runs a member of a Raft group. It is the entry point of the Raft library.
 //
-// # Embedding a member
+// A program that uses packages typed and service is given a running [*Node]; see docs/TUTORIAL.md.
+// It needs only the options of a read, such as [Mode] and [MaxStale], and [Options] for tuning.
 //
-// The rest is for a program with its own server, or with commands as bytes. Implement
-// [fsm.StateMachine], choose a transport, and call [Start]. docs/advanced/EMBEDDING.md is the
-// guide.
+// # Starting a member
+//
+// Implement [fsm.StateMachine], choose a transport, and call [Start]. The guides are in
+// docs/README.md#the-raft-library.
 //
 //	n, err := node.Start(node.Options{
 //		ID: "n1", Dir: "/var/lib/app", Peers: peers,
@@ -44,7 +43,7 @@
 //
 // Package cluster runs many groups, and places and repairs them. It is built on [NewHost], which
 // runs the members of thousands of groups in one process, on one log. [Host.Start] takes the place
-// of [Start], and returns the same kind of [Node]. See docs/advanced/HOSTS.md.
+// of [Start], and returns the same kind of [Node]. See docs/library/HOSTS.md.
 //
 // # Failures
 //

@@ -98,7 +98,7 @@ func TestFirstIndexAfterACrashBetweenSnapshotAndLog(t *testing.T) {
 	})
 }
 
-// TestFencingTokenOutlastsTheLossOfTheGroup follows docs/advanced/EMBEDDING.md. The old group hands
+// TestFencingTokenOutlastsTheLossOfTheGroup follows docs/library/EMBEDDING.md. The old group hands
 // out tokens after its last backup, so neither terms nor indexes will do.
 func TestFencingTokenOutlastsTheLossOfTheGroup(t *testing.T) {
 	slow.Test(t)

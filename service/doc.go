@@ -23,10 +23,10 @@
 // open to whoever reaches the port: authenticate their clients yourself. The duration and size of their requests, and
 // the time for reading a response, are limited.
 //
-// # Advanced use
+// # Using only a part
 //
 // [RunMachine] runs a plain [fsm.StateMachine]. A program with its own main, or with a [node.Host],
 // can use each part without the others: [Flags], [Config.ListenRaft] for the transport,
 // [Config.ListenHTTP] for probes, admin routes and graceful shutdown, and [Reply] for errors.
-// See docs/advanced/EMBEDDING.md.
+// See docs/library/EMBEDDING.md.
 package service

@@ -57,7 +57,7 @@
 // Two pointers to one value come back as two values, and so do maps and slices that share memory.
 // So New refuses a state with a pointer to a struct type that the state also holds elsewhere,
 // unless the field is tagged `codec:",unshared"`. If a value shares memory all the same, or has a
-// time in a zone, node.Node.Health has a warning that names the field. docs/TYPED.md has
+// time in a zone, node.Node.Health has a warning that names the field. docs/STATE_MACHINES.md has
 // the details.
 //
 // # Changing a released application

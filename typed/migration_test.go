@@ -90,7 +90,7 @@ var (
 
 // readme:end
 
-// TestChangeOfAStoredType follows the steps in docs/RECIPES.md.
+// TestChangeOfAStoredType follows the steps in docs/VERSIONS.md.
 func TestChangeOfAStoredType(t *testing.T) {
 	first := typed.New[firstPrices](typed.Atomic())
 	set := typed.Command(first, "set", func(p *firstPrices, _ raft.Entry, price euroPrice) (none, error) {

@@ -9,6 +9,8 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
+// readme:begin
+
 // Registry is the replicated state. Every member has a copy.
 type Registry struct {
 	LastID  uint64
@@ -24,6 +26,8 @@ type Device struct {
 	Tags   []string  `json:"tags,omitempty"`
 	Added  time.Time `json:"added"`
 }
+
+// readme:end
 
 // Listing asks for a page of the devices that have an owner or a tag.
 type Listing struct {

@@ -28,6 +28,8 @@ var released = []string{
 	"docs/STATE_MACHINES.md#fix-a-command-that-panics", "docs/STATE_MACHINES.md#large-states",
 	"docs/CLUSTER_OPERATIONS.md", "docs/FINDINGS.md", "docs/NETWORKS.md", "docs/PRODUCTION.md",
 	"docs/RAFTCTL.md", "docs/TIMERS_AND_FEEDS.md", "docs/UPGRADE_NOTES.md", "docs/VERSIONS.md",
+	"docs/BACKUPS.md", "docs/CLIENTS.md", "docs/TYPED.md", "docs/STATE_MACHINES.md#keep-the-state-on-disk",
+	"docs/advanced/EMBEDDING.md", "docs/advanced/HOSTS.md", "docs/advanced/PLAIN_STATE_MACHINES.md",
 }
 
 // pages returns the Markdown files.
@@ -127,13 +129,17 @@ func TestReleasedLinks(t *testing.T) {
 	}
 }
 
-// indexed requires the index of a directory of pages to link to each of them.
+// indexed requires the index of a directory of pages to link to each of them, except those that only
+// say where a page has moved.
 func indexed(t *tree) []string {
 	var out []string
 	for _, p := range t.pages() {
+		if strings.HasPrefix(t.texts[p], "# Moved\n") {
+			continue
+		}
 		dir, name := path.Split(p)
-		if dir == "docs/advanced/" {
-			dir, name = "docs/", "advanced/"+name
+		if dir == "docs/library/" {
+			dir, name = "docs/", "library/"+name
 		}
 		listed := strings.Contains(t.texts[dir+"README.md"], "]("+name+")")
 		if (dir == "docs/" || dir == "docs/internals/") && name != "README.md" && !listed {
@@ -145,8 +151,8 @@ func indexed(t *tree) []string {
 
 func TestIndexed(t *testing.T) {
 	enforce(t, indexed,
-		files{"docs/README.md": "[b](advanced/B.md)", "docs/advanced/B.md": ""},
+		files{"docs/README.md": "[b](library/B.md)", "docs/library/B.md": "", "docs/C.md": "# Moved\n"},
 		files{"docs/README.md": "[a](A.md)", "docs/B.md": ""},
-		files{"docs/README.md": "[a](A.md)", "docs/advanced/A.md": ""},
+		files{"docs/README.md": "[a](A.md)", "docs/library/A.md": ""},
 	)
 }

@@ -80,7 +80,7 @@ func apiNames(t *tree) []string {
 	}
 	var out []string
 	for _, p := range t.pages() {
-		manual := p == "README.md" || path.Dir(p) == "docs" || path.Dir(p) == "docs/advanced"
+		manual := p == "README.md" || path.Dir(p) == "docs" || path.Dir(p) == "docs/library"
 		if !manual || p == "docs/UPGRADE_NOTES.md" { // has old names
 			continue
 		}
