@@ -34,11 +34,11 @@ func TestLongProduction(t *testing.T) {
 		d.script = append(d.script, guide[title]...)
 	}
 	g := newProcesses(d)
-	n1, trial := g.members["n1"], newProcess(t)
-	g.members["trial"] = trial
+	n1, scratch := g.members["n1"], newProcess(t)
+	g.members["scratch"] = scratch
 	ca := filepath.Join(g.dir, "tls", "n1", "ca.crt")
 	d.env = append(d.env, "QUEUE_PASSWORD=secret")
-	d.real = append(d.real, "localhost:7000", trial.raft, "localhost:8080", trial.http)
+	d.real = append(d.real, "localhost:7000", scratch.raft, "localhost:8080", scratch.http)
 	url := func(id string) string { return "https://" + g.members[id].http }
 	d.asked = func() []string {
 		return []string{url("n1") + "/raft", url("n2") + "/raft", url("n3") + "/raft"}
@@ -77,10 +77,10 @@ func TestLongProduction(t *testing.T) {
 		},
 		"Do the same with n2.": restart("n2"),
 		"Do the same with n3.": restart("n3"),
-		"Check the data at localhost:8080. Then stop the trial, and delete its directory.": func() {
-			require.Contains(t, fetch(t, ca, http.MethodGet, "http://"+trial.http+"/jobs"), "paint")
-			g.kill("trial")
-			g.lose("trial")
+		"Check the data at localhost:8080. Then stop that member, and delete its directory.": func() {
+			require.Contains(t, fetch(t, ca, http.MethodGet, "http://"+scratch.http+"/jobs"), "paint")
+			g.kill("scratch")
+			g.lose("scratch")
 		},
 	}
 	d.follow()
@@ -114,7 +114,7 @@ func fetch(t *testing.T, ca, method, url string) (body string) {
 	return body
 }
 
-// TestRunbookHasAllAlerts: whoever is woken by an alert finds it in the runbook.
+// TestRunbookHasAllAlerts: whoever is woken by an alert finds a section with its name in the runbook.
 func TestRunbookHasAllAlerts(t *testing.T) {
 	guide, err := os.ReadFile("../../docs/RUNBOOK.md")
 	require.NoError(t, err)
@@ -123,6 +123,6 @@ func TestRunbookHasAllAlerts(t *testing.T) {
 	alerts := regexp.MustCompile(`alert: (\w+)`).FindAllSubmatch(rules, -1)
 	require.NotEmpty(t, alerts)
 	for _, a := range alerts {
-		require.Contains(t, string(guide), "`"+string(a[1])+"`")
+		require.Contains(t, string(guide), "\n### `"+string(a[1])+"`\n")
 	}
 }

@@ -52,7 +52,7 @@ func newRelease(t *testing.T, name string) *release {
 	}
 	require.Equal(t, os.Getenv("K")+"/kubeconfig", os.Getenv("KUBECONFIG"), "kube.sh sets these")
 	var manual []byte
-	for _, page := range []string{"docs/PRODUCTION.md", "docs/HELM.md"} {
+	for _, page := range []string{"docs/HELM.md", "docs/BACKUPS.md"} {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
 		manual = append(manual, text...)
