@@ -1,5 +1,5 @@
 // Command plain replicates a state machine of its own on three members, with package node alone. They run in one
-// process. To run them in three, give each a tcptransport.Listen instead of the network in memory.
+// process. For a process per member, see examples/settings.
 package main
 
 import (
@@ -18,6 +18,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
+// readme:begin
+
 // counter is an fsm.StateMachine. Each command adds one.
 type counter struct{ atomic.Int64 }
 
@@ -34,7 +36,7 @@ func (c *counter) Restore(r fsm.SnapshotReader) error {
 
 func run(ctx context.Context, dir string, out io.Writer) error {
 	peers := []raft.Peer{{ID: "a", Addr: "a:7000"}, {ID: "b", Addr: "b:7000"}, {ID: "c", Addr: "c:7000"}}
-	network := transport.NewNetwork(1)
+	network := transport.NewNetwork(1) // in memory; there are also TCP and gRPC
 	var nodes []*node.Node
 	for _, p := range peers {
 		link := network.Transport(p.Addr)
@@ -58,6 +60,8 @@ func run(ctx context.Context, dir string, out io.Writer) error {
 	}
 	return nil
 }
+
+// readme:end
 
 func main() {
 	slog.SetLogLoggerLevel(slog.LevelError)
