@@ -67,7 +67,7 @@ func report(o options, out io.Writer, all []measurement, c circumstances) (err e
 	return s.show(o, out)
 }
 
-// section is a generated part of bench/README.md, and its picture if it has one.
+// section is a generated part of docs/PERFORMANCE.md, and its picture if it has one.
 type section struct {
 	name, text, picture string
 }
@@ -80,18 +80,12 @@ func (s section) show(o options, out io.Writer) error {
 	return s.write(o.write)
 }
 
-// write updates this section in the documentation, by replacing the text between the markers <!-- name --> and <!--
-// /name -->. It looks for the markers in docs/PERFORMANCE.md, and then in bench/README.md. The section's chart always
-// goes to docs/images, where the manual uses it.
+// write replaces the text between the markers <!-- name --> and <!-- /name --> in PERFORMANCE.md of the directory docs.
+// The section's chart goes into the subdirectory images.
 func (s section) write(docs string) error {
 	begin, end := "<!-- "+s.name+" -->\n", "<!-- /"+s.name+" -->"
 	file := filepath.Join(docs, "PERFORMANCE.md")
 	text, err := os.ReadFile(file)
-	if err == nil && !strings.Contains(string(text), begin) {
-		file = filepath.Join(docs, "..", "bench", "README.md")
-		text, err = os.ReadFile(file)
-		s.text = strings.ReplaceAll(s.text, "](images/", "](../"+filepath.Base(docs)+"/images/")
-	}
 	if err != nil {
 		return err
 	}
