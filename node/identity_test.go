@@ -203,6 +203,37 @@ func TestBootstrapNeverWaitsForAMemberThatBootstraps(t *testing.T) {
 	})
 }
 
+func TestUnlistedMemberIsToldHowToJoin(t *testing.T) {
+	slow.Test(t)
+	onSite(t, 1, func(t *testing.T, s *site) {
+		const advice = "if this member is new, add it to its group"
+		for _, s.bootstrap = range []node.BootstrapMode{node.BootstrapIfEmpty, node.BootstrapNever} {
+			s.startEmpty("n2")
+			require.Contains(t, s.refuses("n2"), advice)
+		}
+		require.Equal(t, 1, s.log.count("check its volume; "+advice))
+		require.Zero(t, s.log.count("BootstrapIfEmpty"))
+	})
+}
+
+func TestAddingMemberOfAnotherGroupNamesTheCause(t *testing.T) {
+	slow.Test(t)
+	onSite(t, 1, func(t *testing.T, s *site) {
+		s.dirs["n2"] = t.TempDir()
+		o := s.options("n2")
+		o.Peers = []raft.Peer{peer(2)}
+		other, err := node.Start(o)
+		require.NoError(t, err)
+		defer func() { require.NoError(t, other.Stop(t.Context())) }()
+		_, err = other.Apply(within(t, time.Minute), []byte("other"))
+		require.NoError(t, err)
+
+		_, err = s.leader().ChangePeers(within(t, time.Minute), node.Add(peer(2)))
+		require.ErrorIs(t, err, raft.ErrCatchUp)
+		require.ErrorContains(t, err, "it belongs to another group of the same name")
+	})
+}
+
 func TestMoveThatWouldCostTheQuorumIsRefused(t *testing.T) {
 	slow.Test(t)
 	onSite(t, 3, func(t *testing.T, s *site) {

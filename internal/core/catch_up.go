@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -237,11 +238,16 @@ func (c *Core) catchUpBlocker(p *follower) Hindrance {
 // lags, if that is known.
 func (c *Core) describeCatchUp(peer raft.Peer) string {
 	p := c.peer(peer.ID)
+	if !p.HasReplied {
+		advice := "check that it runs at that address, with that ID"
+		if slices.Contains(c.mismatchedPeers(), peer.ID) {
+			advice = "it belongs to another group of the same name; a new member must start with " +
+				"an empty directory, and must not bootstrap a group"
+		}
+		return fmt.Sprintf("%s at %s has never answered (%s)", peer.ID, peer.Addr, advice)
+	}
 	how := fmt.Sprintf("has %d of %d entries", p.Match, c.box.Commit())
-	switch {
-	case !p.HasReplied:
-		how = "has never answered"
-	case p.State == replicator.Snapshot && !p.catchUp.awaitsSave:
+	if p.State == replicator.Snapshot && !p.catchUp.awaitsSave {
 		how = fmt.Sprintf("has %d of %d bytes of a snapshot", p.InstalledBytes, p.Installing.Bytes)
 	}
 	if h := c.catchUpBlocker(p); h != "" {

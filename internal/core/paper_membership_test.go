@@ -388,7 +388,7 @@ func TestJoinerThatNeverAnswersEndsTheChange(t *testing.T) {
 	c.pass(3 * testElection)
 	r, _ := a.outcome(id)
 	require.ErrorIs(t, r.Err, raft.ErrCatchUp)
-	require.ErrorContains(t, r.Err, "d at d:1 has never answered, was last heard")
+	require.ErrorContains(t, r.Err, "d at d:1 has never answered (check that it runs")
 	require.ErrorContains(t, r.Err, "nothing was changed")
 	require.False(t, r.Unknown)
 	require.Equal(t, last.Index+1, a.Status().Last.Index)

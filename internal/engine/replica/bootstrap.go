@@ -10,6 +10,10 @@ const whyAwaitsAll = "this election needs all of them, because members without d
 	"BootstrapNever, and a missing voter may have the group's log. Start the missing voters. If " +
 	"the group is new, BootstrapIfEmpty on a majority will do; if they are gone, see ResetPeers"
 
+// adviceUnlisted is for a member that has no data, and is not one of the group's first members.
+const adviceUnlisted = "if this member is new, add it to its group with ChangePeers or raftctl add; " +
+	"only a member that is in its own Options.Peers can create a group"
+
 // reportEmptyStart logs why a member with an empty log does not bootstrap a new group.
 func (r *Replica) reportEmptyStart() {
 	o := &r.opts
@@ -17,9 +21,13 @@ func (r *Replica) reportEmptyStart() {
 	case o.NeverFounds && joins && r.host.mode.settings().expectsJoiners:
 		r.log.Info("raft: this member is new to its group, and waits for the leader")
 	case o.NeverFounds:
+		advice := adviceUnlisted
+		if o.isFirst() {
+			advice = "if the group is new, one of its voters must start once with Options.Bootstrap " +
+				"set to BootstrapIfEmpty"
+		}
 		r.log.Warn("raft: this member has no data and may not bootstrap a group, so it waits for a " +
-			"leader; if it should have data, check its volume; if the group is new, start it once with " +
-			"Options.Bootstrap set to BootstrapIfEmpty")
+			"leader; if it should have data, check its volume; " + advice)
 	case joins:
 		r.log.Warn("raft: this member is not in Options.Peers, so it waits until ChangePeers adds it " +
 			"to the group; if it is one of the first members, correct its ID")

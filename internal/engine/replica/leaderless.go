@@ -134,7 +134,13 @@ func (r *Replica) whyNoLeader(s *View) string {
 	case s.ChecksUnknownPeer:
 		b.WriteString(" (" + r.whyUnknownPeerIsRefused() + ")")
 	case s.Last.Index == 0 && r.opts.NeverFounds:
-		return b.String() + "; this member has no data, and Options.Bootstrap is BootstrapNever"
+		b.WriteString("; this member has no data, and Options.Bootstrap is BootstrapNever")
+		if !r.opts.isFirst() {
+			b.WriteString("; " + adviceUnlisted)
+		}
+		return b.String()
+	case s.Last.Index == 0 && !r.opts.isFirst():
+		return b.String() + "; this member has no vote and no data; " + adviceUnlisted
 	}
 	voters := s.Configuration.Voters
 	if !slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.ID == r.opts.ID }) {
