@@ -23,6 +23,7 @@ type Phase uint8
 const (
 	Leader  Phase = iota // waiting for a leader, including the attempts that failed meanwhile
 	Busy                 // waiting until the group has room for the command
+	Upgrade              // waiting until all members run a program that can apply the command
 	Trial                // waiting for the trial of an atomic command, and running that trial
 	Commit               // waiting until this member knows that the command is committed
 	Confirm              // waiting until the leader has confirmed a query's read index
@@ -35,7 +36,7 @@ const (
 )
 
 var phaseNames = [phases]string{
-	"leader", "busy", "trial", "commit", "confirm", "replica", "apply", "queue", "method", "reply",
+	"leader", "busy", "upgrade", "trial", "commit", "confirm", "replica", "apply", "queue", "method", "reply",
 }
 
 // String returns the name under which the phase is logged and traced.

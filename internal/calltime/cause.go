@@ -10,6 +10,7 @@ import (
 const (
 	causeLeader      = "the leader was unknown or has changed"
 	causeOverload    = "the group is overloaded"
+	causeUpgrade     = "not every member's program could apply it"
 	causeDisk        = "this member's disk is slow"
 	causeReplication = "the network or other members are slow"
 	causeReplica     = "the process that served it was slow"
@@ -63,6 +64,8 @@ func explain(c *Call, m *Member, state, disk []Use) explanation {
 		return e
 	case phase == Busy:
 		e.cause = causeOverload
+	case phase == Upgrade:
+		e.cause = causeUpgrade
 	case phase == Replica:
 		e.cause = causeReplica
 	case phase == Leader || (phase <= Confirm && m.LeaderChanged > c.Begun):

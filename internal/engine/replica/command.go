@@ -37,6 +37,7 @@ func (r *Replica) applyWithRetries(
 			return result, nil
 		}
 		if errors.Is(err, message.ErrCannotApply) {
+			timed.Retry(calltime.Upgrade)
 			if r.awaitSchemas(ctx, &schemasBy) {
 				continue
 			}
