@@ -14,7 +14,7 @@ import (
 const (
 	maxControlBytes = 512
 	// maxReportBytes limits a message.Report, which needs space for a member's labels and its command schema.
-	maxReportBytes  = 8 << 10
+	maxReportBytes  = 20 << 10
 	maxInstallBytes = 64 << 10
 
 	maxFiles = 1 << 20 // limits the number of files in a snapshot

@@ -77,6 +77,7 @@
 //	index_skip.go         the log skips ahead to the index of a backup
 //	index_skip_joint.go   it does so beside voters that can't store a gap
 //	member_metadata.go    versions, labels, schemas, and comparisons of the states
+//	program_conflict.go   a member whose program must not apply the log
 //
 // Surviving trouble:
 //

@@ -215,6 +215,9 @@ func (c *Core) dispatchCommitted() {
 	if c.removesGap() {
 		return
 	}
+	if c.programConflict() != nil {
+		return
+	}
 	if c.inGap(c.dispatched + 1) {
 		c.dispatchGap()
 		return

@@ -203,6 +203,8 @@ func (c *Core) checkBacklog() {
 		limit /= 2
 	}
 	over := limit > 0 && from < commit && c.tail.Trailing(commit, limit) > from
+	// A member whose program conflicts needs the rest of the log to learn whether to apply it, or to stop.
+	over = over && c.programConflict() == nil
 	if over == c.room.backlogged {
 		return
 	}

@@ -134,8 +134,9 @@ type extensions struct {
 
 	// metadata holds the facts that this member reports to the leader, such as its version and labels; see
 	// member_metadata.go.
-	metadata   metadata.Own
-	divergence divergenceCache
+	metadata     metadata.Own
+	divergence   divergenceCache
+	programCheck programCheck
 	// arrivedAt is the commit index at which this member first caught up after startup, or 0; see [Core.arriving].
 	arrivedAt raft.Index
 

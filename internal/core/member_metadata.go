@@ -1,7 +1,6 @@
 package core
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -201,14 +200,26 @@ func (c *Core) checkJoinerVersion(j *joiner) (known bool, err error) {
 // A member that has never reported one blocks no commands. See
 // docs/internals/decisions/0016-notes-in-the-configuration.md.
 
-// ownSchema returns Options.Schema, which describes the commands that this member can decode. It returns "" if conf
-// can't store that schema.
+// SchemaFits reports whether a configuration can store Options.Schema.
+func (o *Options) SchemaFits() bool {
+	return metadata.SchemaFits(o.Schema, metadata.MaxBytes(o.MaxEntryBytes))
+}
+
+// ownSchema returns the description of the commands that this member can decode, in the best form that can get into conf.
+// It returns "" if there is no such form.
 func (c *Core) ownSchema(conf *raft.Configuration) string {
-	if conf.Life == 0 || conf.Life == message.PortableLife ||
-		!metadata.SchemaFits(c.o.Schema, metadata.MaxBytes(c.o.MaxEntryBytes)) {
+	if conf.Life == 0 || conf.Life == message.PortableLife {
 		return ""
 	}
-	return c.o.Schema
+	// Before revision 5, a leader refuses a report with a large schema. It does keep one that the configuration has.
+	if c.o.SchemaFits() && (c.o.ShortSchema == "" || c.role == Leader || c.understands(c.leader, envelope.Revision5) ||
+		metadata.SchemaOf(conf, c.o.ID) == c.o.Schema) {
+		return c.o.Schema
+	}
+	if metadata.SchemaFits(c.o.ShortSchema, metadata.MaxBytes(c.o.MaxEntryBytes)) {
+		return c.o.ShortSchema
+	}
+	return ""
 }
 
 // schemaNews returns this member's schema (which commands it can decode) if the leader should record it now, or "".
@@ -222,7 +233,7 @@ func (c *Core) schemaNews() string {
 	conf := c.configuration()
 	own := c.ownSchema(conf)
 	unproven := (c.arriving() || c.needsReplay()) && !c.lacksState()
-	if own == "" || own == metadata.SchemaOf(conf, c.o.ID) || unproven {
+	if own == "" || own == metadata.SchemaOf(conf, c.o.ID) || unproven || c.programConflict() != nil {
 		return ""
 	}
 	if c.role != Leader &&
@@ -252,7 +263,7 @@ func (c *Core) advanceSchemas() {
 	case l == nil && !c.toldSchema && c.schemaNews() != "" &&
 		c.understands(c.leader, envelope.Revision1):
 		c.toldSchema = true
-		c.send(c.leader, &message.Report{Schema: c.o.Schema})
+		c.send(c.leader, &message.Report{Schema: c.schemaNews()})
 	case l != nil && !c.toldSchema && c.schemaNews() != "":
 		c.toldSchema, l.reviewAt = true, 0
 	case l != nil && l.awaitsSchemas &&
@@ -329,11 +340,7 @@ func (c *Core) admitSchemas(kind raft.EntryKind, cmd []byte) error {
 		return id == c.o.ID || (p != nil && p.schema != "")
 	}
 	for _, s := range conf.Schemas {
-		err := c.checkCommand(cmd, s.Data)
-		if errors.Is(err, raft.ErrFormat) {
-			return message.CannotApply(s.Members, err)
-		}
-		if err != nil {
+		if err := c.checkCommand(cmd, s.Data); err != nil {
 			if ids := slices.DeleteFunc(slices.Clone(s.Members), outdated); len(ids) > 0 {
 				return message.CannotApply(ids, err)
 			}

@@ -70,9 +70,13 @@ type Options struct {
 	VerifyInterval time.Duration
 	// Schema, if set, describes the commands that the state machine can decode; see member_metadata.go.
 	Schema string
+	// ShortSchema is reported in place of a Schema that is too large for the leader's release, or for the configuration.
+	ShortSchema string
+	// CheckProgram, if set, returns an error if the state machine must apply no entries while conf is the newest
+	// configuration; see program_conflict.go. It must be pure.
+	CheckProgram func(conf *raft.Configuration) error
 	// CheckCommand returns an error if a state machine with the given Options.Schema could not apply cmd at the given
-	// version. It must be pure, and is set together with Schema. An error that matches raft.ErrFormat means that cmd must
-	// not follow a configuration with that schema, even if the members have reported another schema since.
+	// version. It must be pure, and is set together with Schema.
 	CheckCommand func(cmd []byte, schema string, version uint32) error
 	// Tries reports whether a state machine with the given Options.Schema tries each command while its member leads; see
 	// trials.go. It must be pure. Nil means that none does.

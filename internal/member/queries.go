@@ -45,6 +45,9 @@ func (m *Member[C]) DiskFull() bool { return m.core.DiskFull() }
 // Backlogged reports whether commands are refused because too many entries can't be compacted yet.
 func (m *Member[C]) Backlogged() bool { return m.core.Backlogged() }
 
+// FinalConflict returns an error if the member must stop, because its program conflicts with the group's.
+func (m *Member[C]) FinalConflict() error { return m.core.FinalConflict() }
+
 // Comparison reports whether the member wants to start a comparison of the members' states, and whether one is running.
 func (m *Member[C]) Comparison() (wanted, running bool) { return m.core.Comparison() }
 

@@ -48,8 +48,14 @@ func (r *Review) Revise(next *raft.Configuration, h *Evidence) bool {
 // labels may fill the configuration only to half its size limit, which leaves space to add members.
 func describe(next *raft.Configuration, h *Evidence) (changed bool) {
 	// Leave the schemas out of the size check below, because they have a separate limit.
-	schemas := next.Schemas
+	schemas, limit := next.Schemas, h.MaxBytes/2
 	next.Schemas = nil
+	// Large schemas may take more than the other half.
+	left := h.MaxBytes
+	for _, s := range schemas {
+		left -= len(s.Data)
+	}
+	limit = min(limit, left)
 	defer func() { next.Schemas = schemas }()
 	for _, p := range next.Members() {
 		r, old := h.Reports[p.ID], next.Description(p.ID)
@@ -60,7 +66,7 @@ func describe(next *raft.Configuration, h *Evidence) (changed bool) {
 			{ID: p.ID, Version: r.Version, Labels: r.Labels}, {ID: p.ID, Version: r.Version}, {ID: p.ID},
 		} {
 			setDescription(next, d)
-			if sameDescription(d, old) || len(raft.EncodeConfiguration(*next)) <= h.MaxBytes/2 {
+			if sameDescription(d, old) || len(raft.EncodeConfiguration(*next)) <= limit {
 				break
 			}
 		}

@@ -22,9 +22,9 @@ func SchemaOf(conf *raft.Configuration, id raft.PeerID) string {
 	return ""
 }
 
-// SchemaFits reports whether a schema takes at most a tenth of the configuration's size limit; see [MaxBytes]. That
+// SchemaFits reports whether a schema takes at most 4/15 of the configuration's size limit; see [MaxBytes]. That
 // leaves room for the schemas of three releases, and for other metadata.
-func SchemaFits(schema string, maxBytes int) bool { return len(schema) <= maxBytes/10 }
+func SchemaFits(schema string, maxBytes int) bool { return len(schema) <= maxBytes*4/15 }
 
 // SetSchema replaces the schema of a member, and reports whether that has changed the
 // configuration. If the schema is empty, or there is no room for it, the member has none.

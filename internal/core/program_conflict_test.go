@@ -1,0 +1,64 @@
+package core
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/core/metadata"
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func acceptCommand([]byte, string, uint32) error { return nil }
+
+func TestConflictingMemberStoresEntriesButAppliesNone(t *testing.T) {
+	errConflict := errors.New("another index")
+	c := newClusterOf(t, func(o *Options) {
+		o.Schema, o.CheckCommand = string(o.ID), acceptCommand
+		if o.ID == "c" {
+			o.CheckProgram = func(*raft.Configuration) error { return errConflict }
+		}
+	}, "a", "b", "c")
+	a, canary := c.elect("a"), c.member("c")
+	c.pass(3 * testElection)
+
+	a.propose("1")
+	c.pass(3 * testHeartbeat)
+
+	require.Equal(t, a.index(), canary.box.Commit())
+	require.Less(t, canary.dispatched, a.index())
+	require.Empty(t, metadata.SchemaOf(a.configuration(), "c"))
+	require.ErrorIs(t, canary.FinalConflict(), errConflict)
+	require.NoError(t, a.FinalConflict())
+}
+
+func TestLargeSchemaIsReportedOnlyWhereItFits(t *testing.T) {
+	large := strings.Repeat("x", 16_000)
+	for name, test := range map[string]struct {
+		leader        envelope.Revision
+		maxEntryBytes int
+		want          string
+	}{
+		"three releases fit":    {envelope.Newest, 0, large + "c"},
+		"a leader of release 9": {envelope.Revision4, 0, "short"},
+		"small messages":        {envelope.Newest, 64 << 10, "short"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newClusterOf(t, func(o *Options) {
+				o.Schema, o.ShortSchema, o.CheckCommand = large+string(o.ID), "short", acceptCommand
+				o.MaxEntryBytes = test.maxEntryBytes
+				if o.ID == "a" {
+					o.Revision = test.leader
+				}
+			}, "a", "b", "c")
+			a := c.elect("a")
+
+			c.pass(3 * testElection)
+
+			require.True(t, test.want == metadata.SchemaOf(a.configuration(), "c"))
+		})
+	}
+}
