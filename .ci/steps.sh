@@ -314,7 +314,10 @@ step_aging() {
         go test -count=1 -vet=off ./logmanager -run TestArchiveUnderFaults -archive-seeds 1000 -timeout 0
 }
 
-step_canaries() { cd test && JRAFT_LONG=1 gotest -timeout 0 ./canary -all-edits; }
+step_canaries() {
+    go test -count=1 -vet=off ./typed -run TestEditsCostAtMostTheCanary -edit-seeds 300 -timeout 0 &&
+        cd test && JRAFT_LONG=1 gotest -timeout 0 ./canary -all-edits
+}
 
 step_explore() { go -C test test -count=1 -vet=off ./explore -run TestExploreLarge -large -timeout 0 -v; }
 

@@ -32,12 +32,14 @@ func Schema(t testing.TB, app interface{ NewMachine() fsm.StateMachine }, file s
 		t.Errorf("rafttest.Schema needs a *typed.App, not a %T", app)
 		return
 	}
-	if err := checkSchema(m.TypedSchema(), file); err != nil {
+	if err := checkSchema(t, m, file); err != nil {
 		t.Error(err)
 	}
 }
 
-func checkSchema(now schema, file string) error {
+func checkSchema(t testing.TB, m typedMachine, file string) error {
+	t.Helper()
+	now := schema(m.TypedSchema())
 	text, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -62,12 +64,24 @@ func checkSchema(now schema, file string) error {
 			now[path] = was[path]
 		}
 	}
-	if maps.Equal(was, now) {
+	// A program that exceeds the guard's limits by itself only gets a note, or its test could never pass.
+	sketch, oversized := m.TypedSketch("")
+	_, unguarded := m.TypedSketch(sketchIn(string(text)))
+	differsTooMuch := unguarded != nil && oversized == nil
+	if maps.Equal(was, now) && !differsTooMuch {
+		if oversized != nil {
+			t.Log(oversized)
+		}
 		return nil
 	}
 	var breaks, safe []string
 	if len(was) > 0 {
 		breaks, safe = compareSchemas(was, now, always)
+	}
+	if differsTooMuch {
+		breaks = append(breaks, unguarded.Error()+".")
+	} else if oversized != nil {
+		safe = append(safe, oversized.Error()+".")
 	}
 	if len(breaks) > 0 {
 		return fmt.Errorf("the application is not compatible with the release in %s:\n%sIf the "+
@@ -75,7 +89,7 @@ func checkSchema(now schema, file string) error {
 			"care of all this, delete it", file, bullets(breaks))
 	}
 	if err = os.MkdirAll(filepath.Dir(file), 0o777); err == nil {
-		err = os.WriteFile(file, []byte(now.String()), 0o666)
+		err = os.WriteFile(file, []byte(now.String()+sketchLine(sketch)), 0o666)
 	}
 	if err != nil {
 		return fmt.Errorf("%s is out of date, and can't be written: %w\n%s", file, err, bullets(safe))

@@ -195,7 +195,7 @@ func (c *comparison) changed(path string) {
 		c.changedIndex(path)
 	case r == isKeyOrder:
 		c.refuse("the %s were sorted %s, and are now sorted %s. Members of the two releases would read them in different "+
-			"orders, so commands are refused. Keep the fields of the key and their order, or move the data to a new Map.",
+			"orders, so an upgraded member stops. Keep the fields of the key and their order, or move the data to a new Map.",
 			path, was, now)
 	case r == inQuery:
 		c.allow("%s %s", edit, queryNote)

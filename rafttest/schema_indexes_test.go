@@ -2,6 +2,7 @@ package rafttest_test
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -61,6 +62,54 @@ func TestSchemaJudgesEditsOfIndexesAndKeys(t *testing.T) {
 			require.Equal(t, c.verdict == "", says == "", says)
 			require.Contains(t, says, c.verdict)
 			require.Contains(t, says, c.says)
+		})
+	}
+}
+
+func TestSchemaAsksForWhereInAUniqueIndexOnANewField(t *testing.T) {
+	type (
+		before struct{ Mail string }
+		after  struct {
+			Mail, Lower string
+			Phone       *string
+			Aliases     []string
+		}
+		store struct{ Items typed.Map[int, after] }
+		pair  struct{ A, B string }
+	)
+	items := func(s *store) *typed.Map[int, after] { return &s.Items }
+	next := func(fields string, opts ...typed.Option) application {
+		app := release[store, item, item](typed.Atomic(), typed.Since(2))
+		if strings.Contains(fields, ",") {
+			typed.Index[pair](app, "new", items, fields, append(opts, typed.Unique())...)
+		} else {
+			typed.Index[string](app, "new", items, fields, append(opts, typed.Unique())...)
+		}
+		return app
+	}
+	const asks, accepts = "Add typed.Where", "keep that check until every member has a later snapshot"
+	plain, unique := indexed[before]("", ""), indexed[before]("old", "Mail", typed.Unique())
+	for name, c := range map[string]struct {
+		from, to application
+		says     string
+	}{
+		"a new field":                 {plain, next("Lower"), asks},
+		"a condition on an old field": {plain, next("Lower", typed.Where("Mail")), asks},
+		"a negated condition":         {plain, next("Lower", typed.Where("!Phone")), asks},
+		"a part of a compound key":    {plain, next("Mail, Lower"), asks},
+		"a condition on that field":   {plain, next("Lower", typed.Where("Lower")), accepts},
+		"an old field":                {plain, next("Mail"), accepts},
+		"a pointer":                   {plain, next("Phone"), accepts},
+		"a slice":                     {plain, next("Aliases"), accepts},
+		"a unique key is extended":    {unique, next("Mail, Lower"), accepts},
+		"a new Map":                   {release[struct{}, item, item](typed.Atomic()), next("Lower"), accepts},
+	} {
+		t.Run(name, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "schema.txt")
+			schemaSays(t, c.from, file)
+
+			require.Contains(t, schemaSays(t, c.to, file), c.says)
+			require.Equal(t, c.says == accepts, schemaSays(t, c.to, file) == "")
 		})
 	}
 }

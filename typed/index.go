@@ -12,7 +12,7 @@ import (
 )
 
 // ErrDuplicate means that a command was rolled back, because it would have given two values the same key in a [Unique]
-// index. The error's text names the index. It need not be declared with [Errors], and also matches [ErrRefused].
+// index. [IndexOf.Refused] tells which. It need not be declared with [Errors], and also matches [ErrRefused].
 var ErrDuplicate = errors.New("duplicate key")
 
 // IndexOf is an index with the keys I, of a Map[K, V] in the state S. Use its methods in commands and queries.
@@ -68,6 +68,9 @@ func Index[I, S any, K mapKey, V any](
 // The leader checks commands before they enter the log. So in the rolling upgrade that adds the option, rely on it only
 // when all members are upgraded. Duplicates that are stored by then stay, and node.Node.Health warns about them.
 // Commands may change and delete those values, but can't give their key to a further value.
+//
+// If the option replaces a check in a command, keep that check until every member has a later snapshot, because no index
+// refuses an entry in a replay. In unit tests, use [Call].
 func Unique() Option {
 	return Option{"Unique", []usage{forIndex}, func(o *options) error {
 		o.unique = true
@@ -84,6 +87,13 @@ func Where(field string) Option {
 		o.where = append(o.where, field)
 		return nil
 	}}
+}
+
+// Refused reports whether err is the [ErrDuplicate] of this index. If a command would leave duplicates in several
+// indexes, only one of them refuses it.
+func (x *IndexOf[I, S, K, V]) Refused(err error) bool {
+	refused, ok := errors.AsType[*refusal](err)
+	return ok && errors.Is(refused, ErrDuplicate) && refused.text == duplicateError(x.index).Error()
 }
 
 // Get returns a copy of the value that has the given key, or else the zero value and false. If several values have the

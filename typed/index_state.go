@@ -45,6 +45,12 @@ func (r *registry) addIndex(spec pack.IndexSpec, state any, m reflect.Value, opt
 	return index, at, r.state.AddIndex(at, index)
 }
 
+// duplicateError does not show the key, which may be a secret. Entries and snapshots store its text, by which
+// [IndexOf.Refused] recognizes the index, so the text must never change.
+func duplicateError(x *pack.Index) error {
+	return fmt.Errorf("%w in the unique index %q", ErrDuplicate, x.Name())
+}
+
 // refusesDuplicate reports whether a reply of this command is a refusal with [ErrDuplicate].
 func (m *method) refusesDuplicate(reply []byte) bool {
 	return len(reply) > 0 && reply[0] == wire.ReplyRefusal && errors.Is(m.refusalOf(applying, reply[1:]), ErrDuplicate)
@@ -77,5 +83,5 @@ func (w *duplicateWarning) warnings() []bridge.Warning {
 		counts = append(counts, fmt.Sprintf("%d in %q", d.Count, d.Index))
 	}
 	return []bridge.Warning{{Kind: warnDuplicates, Text: "duplicates were stored before an index became unique: " +
-		strings.Join(counts, ", ") + "; change or delete those values with commands"}}
+		strings.Join(counts, ", ") + `; list them with "inspect state --duplicates INDEX", and change or delete them with commands`}}
 }

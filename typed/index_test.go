@@ -2,7 +2,6 @@ package typed_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -208,92 +207,6 @@ func TestBackupWithDuplicatesIsRestored(t *testing.T) {
 
 		require.Contains(t, warning(n, "not-unique"), `1 in "login"`)
 		require.NoError(t, unique.give(t, n, "cem", "c@"))
-	})
-}
-
-func TestChangedIndexIsRefusedByTheVersionGate(t *testing.T) {
-	const conflict = `two releases differ in the fields of the index login`
-	byMail, byNick := newRoster("Mail"), newRoster("Nick")
-	bubble.Run(t, "a member does not replay commands with another definition", func(t *testing.T) {
-		g := newReleases(t, byMail.NewMachine)
-		require.NoError(t, byMail.give(t, g.Node("n1"), "ann", "a@"))
-		g.lead("n1")
-		g.deploy(byNick.NewMachine, "n3")
-		<-g.Node("n3").Done()
-		require.ErrorIs(t, g.Node("n3").Err(), raft.ErrFormat)
-		require.ErrorContains(t, g.Node("n3").Err(), conflict)
-		require.NoError(t, byMail.give(t, g.Node("n1"), "bob", "b@"))
-
-		g.deploy(byMail.NewMachine, "n3")
-		g.SameState()
-	})
-	bubble.Run(t, "no command is appended while members have different definitions", func(t *testing.T) {
-		g := newReleases(t, byMail.NewMachine)
-		g.deploy(byNick.NewMachine, "n3")
-		for _, leader := range []raft.PeerID{"n1", "n3"} {
-			g.lead(leader)
-			_, err := g.Node(leader).Apply(t.Context(), byMail.put.Encode(nil))
-			requireFails(t, err, raft.ErrVersion, raft.NotAppended)
-			require.ErrorContains(t, err, conflict)
-		}
-		g.requireAllRun()
-	})
-}
-
-// The members report the new definition before the configuration has it. A command in between would stop them all.
-func TestIndexChangesWhileAllMembersAreDown(t *testing.T) {
-	slow.Test(t)
-	release := func(field string) rosterApp {
-		app := typed.New[roster]()
-		typed.Index[string](app, "login", players, field)
-		return rosterApp{app, typed.Command(app, "put", (*roster).put)}
-	}
-	byMail, byNick := release("Mail"), release("Nick")
-	// Whether a command arrives in that moment depends on the scheduler.
-	for range 4 {
-		bubble.Test(t, func(t *testing.T) {
-			g := startCrew(t, byMail.NewMachine, 0)
-			for i := range g.nodes {
-				g.stop(i)
-			}
-			g.start(byNick.NewMachine, 0, 1, 2)
-
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-			defer cancel()
-			var all sync.WaitGroup
-			for _, n := range g.nodes {
-				all.Go(func() {
-					if _, err := byNick.put.Do(ctx, n, nil); err != nil && !errors.Is(err, raft.ErrVersion) {
-						t.Error(err)
-					}
-				})
-			}
-			all.Wait()
-
-			g.requireSound()
-			require.NoError(t, byNick.give(t, g.nodes[0], "bob", "b@"))
-		})
-	}
-}
-
-func TestReorderedKeyFieldsAreRefusedByTheVersionGate(t *testing.T) {
-	type (
-		counts[K comparable] struct{ Counts typed.Map[K, int] }
-		before               struct{ A, B string }
-		after                struct{ B, A string }
-	)
-	old, next := typed.New[counts[before]](), typed.New[counts[after]]()
-	count := typed.Command(old, "count", func(*counts[before], raft.Entry, none) (none, error) { return none{}, nil })
-	typed.Command(next, "count", func(*counts[after], raft.Entry, none) (none, error) { return none{}, nil })
-	bubble.Test(t, func(t *testing.T) {
-		g := newReleases(t, old.NewMachine)
-		g.deploy(next.NewMachine, "n3")
-		g.lead("n1")
-
-		_, err := g.Node("n1").Apply(t.Context(), count.Encode(none{}))
-
-		requireFails(t, err, raft.ErrVersion, raft.NotAppended)
-		require.ErrorContains(t, err, `the fields of the keys of "state.Counts"`)
 	})
 }
 

@@ -112,6 +112,9 @@ func (m *machine) OnConfiguration(c raft.Configuration) {
 	if local := m.gate.Group().LocalTimes; local != before.LocalTimes {
 		m.store.SetLocalTimes(local)
 	}
+	if err := m.gate.Group().Unguarded; err != nil && before.Unguarded == nil && m.member != nil {
+		m.member.Logger().Warn("typed: " + err.Error())
+	}
 	if c.Verification.Pending == c.Index {
 		m.comparer.SetChanged(false)
 	}
@@ -130,5 +133,6 @@ func (m *machine) KeyPressure() (limit uint64, high, full time.Time) {
 
 // Warnings implements bridge.Machine.
 func (m *machine) Warnings() []bridge.Warning {
-	return slices.Concat(m.actor.workWarnings(), m.runner.atomicWarnings(), m.duplicates.warnings(), m.diskWarnings())
+	return slices.Concat(m.actor.workWarnings(), m.runner.atomicWarnings(), m.duplicates.warnings(), m.diskWarnings(),
+		m.guardWarnings())
 }

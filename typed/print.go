@@ -16,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/dump"
 	"github.com/jraft-go/jraft/typed/internal/eventlog"
 	"github.com/jraft-go/jraft/typed/internal/pack"
+	"github.com/jraft-go/jraft/typed/internal/statetype"
 	"github.com/jraft-go/jraft/typed/internal/store"
 	"github.com/jraft-go/jraft/typed/internal/wire"
 )
@@ -29,6 +30,22 @@ func (m describer) Blank() bridge.Machine { return m.app.newMachine().(bridge.Ma
 func (m *machine) PrintState(w io.Writer) (err error) {
 	unreadable := m.store.View(func(v store.View) {
 		err = dump.Write(w, v.State, dump.Options{Lines: true, Replace: replaceLog})
+	})
+	return cmp.Or(unreadable, err)
+}
+
+// PrintDuplicates implements bridge.Machine.
+func (m *machine) PrintDuplicates(w io.Writer, index string) (err error) {
+	unreadable := m.store.View(func(v store.View) {
+		all, unknown := m.app.state.ListDuplicates(v.State, index)
+		if unknown != nil {
+			err = unknown
+			return
+		}
+		list := dump.List(func(yield func(any) bool) {
+			all(func(d statetype.Duplicate) bool { return yield(&d) })
+		})
+		err = dump.Write(w, &list, dump.Options{Lines: true})
 	})
 	return cmp.Or(unreadable, err)
 }

@@ -142,9 +142,7 @@ func (r *runner) run(s scope, e *raft.Entry, c *wire.Envelope) ([]byte, error) {
 // calls directly gets no trials, so [runner.run] sets enforceUnique for it.
 func (r *runner) call(s scope, e *raft.Entry, c *wire.Envelope, enforceUnique bool) ([]byte, error) {
 	command := r.app.commands[string(c.Name)]
-	switch conflict := r.gate.Group().Conflict; {
-	case conflict != nil:
-		return nil, conflict
+	switch {
 	case command == nil:
 		return nil, fmt.Errorf("there is no command %q", c.Name)
 	case c.OwnCodec != (r.app.codec != nil):
@@ -161,10 +159,10 @@ func (r *runner) call(s scope, e *raft.Entry, c *wire.Envelope, enforceUnique bo
 	r.app.state.MakeMaps(s.State)
 	if enforceUnique {
 		r.app.state.LimitIndexSizes(s.State)
+		r.app.state.AllowDuplicates(s.State, r.gate.Group().Unfilled)
 	}
 	if duplicate := r.app.state.SettleIndexes(s.State); duplicate != nil && enforceUnique && reply[0] != wire.ReplyRefusal {
-		// The error does not show the key, which may be a secret.
-		reply = command.refusalReply(fmt.Errorf("%w in the unique index %q", ErrDuplicate, duplicate.Name()))
+		reply = command.refusalReply(duplicateError(duplicate))
 	}
 	r.noteAppends(s.State, command, e.Index)
 	return reply, nil

@@ -12,7 +12,6 @@ import (
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/btree"
 	"github.com/jraft-go/jraft/typed/internal/keytable"
-	"github.com/jraft-go/jraft/typed/internal/schema"
 	"github.com/jraft-go/jraft/typed/internal/statetype"
 	"github.com/jraft-go/jraft/typed/internal/store"
 	"github.com/jraft-go/jraft/typed/internal/wire"
@@ -126,8 +125,6 @@ func (t *trial) Try(e raft.Entry, maxBytes int, inSession bool) ([]byte, error) 
 		ran = true
 		reply, err = t.runMethod(&e, &c)
 		switch {
-		case errors.Is(err, schema.ErrOrdering):
-			err = fmt.Errorf("%w: %w", raft.ErrVersion, err)
 		case err != nil:
 			err = bridge.Final(fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err))
 		case c.Atomic && reply[0] == wire.ReplyRefusal:

@@ -34,6 +34,11 @@ type Machine interface {
 	// command against any member's schema. Set wrapped if another state machine wraps this one. The function then lets
 	// commands in other formats pass, because they are meant for the wrapper.
 	Gate(id raft.PeerID, wrapped bool) (schema string, check CheckCommand)
+	// ShortSchema returns that schema in at most 6,000 bytes, if omitting types achieves that.
+	ShortSchema() string
+	// CheckProgram returns an error if the machine must apply no entries of a log whose newest configuration is c. It does
+	// not depend on the state, and any goroutine may call it at any time.
+	CheckProgram(c *raft.Configuration) error
 
 	// These methods serve a member that keeps its Maps on disk.
 
@@ -139,6 +144,8 @@ type Machine interface {
 	Blank() Machine
 	// PrintState writes the state as one JSON value, piece by piece.
 	PrintState(w io.Writer) error
+	// PrintDuplicates writes the records that share a key of the named index, as a JSON array.
+	PrintDuplicates(w io.Writer, index string) error
 	// PrintCommand describes the data of an entry. It does not depend on the state.
 	PrintCommand(cmd []byte) PrintedCommand
 	// CommandName returns the name of the command in the data of an entry, or "". It runs no code of the application.

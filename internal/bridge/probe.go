@@ -35,6 +35,9 @@ type Probe interface {
 	// it may map "state.Jobs.ID" to "uint64". A "!" after the type means that commands encode the field even when it is
 	// zero.
 	TypedSchema() map[string]string
+	// TypedSketch returns what the members of a very large application publish about their types, or "" for a smaller one.
+	// It takes that result of an earlier release, and returns an error if an upgrade from that release would be unguarded.
+	TypedSketch(earlier string) (sketch string, unguarded error)
 	// TypedState returns a pointer to the application's state. No command may run while the caller uses it.
 	TypedState() (state any)
 	// TypedOnQuery makes the member call f with the name and the encoded argument of each query. Call it before the member

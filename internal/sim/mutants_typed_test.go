@@ -38,6 +38,10 @@ var typedMutants = []mutant{
 		{"c.Verification.Pending == c.Index", "false"}}},
 	{"a state with a long pause is compared", "typed/internal/compare/compare.go", [][2]string{
 		{"case pause > maxComparedPause:", "case false:"}}},
+	{"an indexed field may become a pointer", "typed/internal/schema/conflicts.go", [][2]string{
+		{"found == pack.FieldFound && ours != theirs", "false && found == pack.FieldFound && ours != theirs"}}},
+	{"a canary with a changed index runs", "typed/internal/schema/conflicts.go", [][2]string{
+		{"t := all.tally(&full); t.loses()", "t := all.tally(&full); false"}}},
 	{"a failed command is undone only on trial", "typed/runner.go", [][2]string{
 		{"if err != nil || reply[0] == wire.ReplyRefusal {", "if err != nil {"}}},
 }
@@ -55,6 +59,8 @@ var failing = map[string]string{
 	"an outage splits a command":                  "TestAnOutageSplitsNoCommand",
 	"a comparison does not stop the timers":       "TestStatesAreComparedRarelyAndOnlyAfterChanges",
 	"a state with a long pause is compared":       "TestAStateWithALongPauseIsNotCompared",
+	"an indexed field may become a pointer":       "TestEditsCostAtMostTheCanary",
+	"a canary with a changed index runs":          "TestEditsCostAtMostTheCanary",
 	"a failed command is undone only on trial":    "TestFailedCommandsLeaveNoTrace",
 
 	"a delivery splits a command of an accepted size early":       "TestCallsThatHangSplitNoCommandOfAnAcceptedSize",

@@ -115,7 +115,7 @@ func (s *site) play(saved bool) {
 		may := map[bool]int{true: withSnapshot, false: withLog}[saved]
 		require.Contains(s.t, []int{may, anyData}, s.edit.refuses, "the canary has refused its data")
 	}
-	if s.tenants {
+	if s.tenants && s.edit.refuses != anyData {
 		s.found("young") // whose canary has nothing to read
 	}
 	s.each(func(g *group) {
@@ -204,7 +204,7 @@ func (s *site) awaitSchemas(g *group) {
 
 // awaitCanary waits until the canary works, or has refused its data.
 func (s *site) awaitCanary(g *group) {
-	refusal := regexp.MustCompile(`this program can't (read the snapshot|apply entry)`)
+	refusal := regexp.MustCompile(`this program (can't read the snapshot|can't apply entry|conflicts with the group)`)
 	s.await("the canary works, or refuses", func() error {
 		g.refused = refusal.MatchString(s.processes[canary].Log())
 		if g.refused {
@@ -231,11 +231,8 @@ func (s *site) work(g *group) {
 		if process == nil || (edited && g.refused) {
 			continue
 		}
-		if s.try(p, g, call{"visit", "{}"}, nil) == http.StatusOK {
-			g.visits++
-		} else {
-			require.Equal(s.t, "change-codec", s.edit.name, "%s takes no command", id(p))
-		}
+		require.Equal(s.t, http.StatusOK, s.try(p, g, call{"visit", "{}"}, nil), "%s takes no command", id(p))
+		g.visits++
 		if !edited || !s.edit.withdraws {
 			s.order(p, g)
 		}
@@ -254,7 +251,7 @@ func (s *site) work(g *group) {
 
 func (s *site) order(p int, g *group) {
 	status := s.try(p, g, call{"order", bigPrice}, nil)
-	if s.edited && (s.edit.withdraws || s.edit.refuses == anyData) {
+	if s.edited && s.edit.withdraws {
 		return
 	}
 	require.Equal(s.t, http.StatusOK, status)

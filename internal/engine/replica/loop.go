@@ -159,7 +159,7 @@ func (l *loop) turn(now time.Duration, wall time.Time, out *core.Output) error {
 	}
 	l.reportDiskFull()
 	l.answerViewers(now)
-	return nil
+	return l.member.FinalConflict()
 }
 
 // levels polls the inputs that other goroutines update in place instead of queueing, such as whether a snapshot is

@@ -153,6 +153,22 @@ func (o *Options) tries() func(schema string) bool {
 	return o.Typed.Tries
 }
 
+// checkProgram returns the value of core.Options.CheckProgram.
+func (o *Options) checkProgram() func(*raft.Configuration) error {
+	if o.Typed == nil {
+		return nil
+	}
+	return o.Typed.CheckProgram
+}
+
+// shortSchema returns the value of core.Options.ShortSchema.
+func (o *Options) shortSchema() string {
+	if o.Typed == nil {
+		return ""
+	}
+	return o.Typed.ShortSchema()
+}
+
 // hangTimeout returns how long a command may run on trial. The default is the time for which package client retries, so
 // that a request which never returns does not reach one leader after the other.
 func (o *Options) hangTimeout() time.Duration { return cmp.Or(o.HangTimeout, time.Minute) }

@@ -221,8 +221,14 @@ func (r *Replica) newApplier(applied raft.Index) *apply.Applier {
 func newLoop(r *Replica, stored logmanager.Stored, state member.Recovered, a *apply.Applier) (*loop, error) {
 	l := &loop{replica: r, leaderless: newLeaderless(r.now()), beganEmpty: stored.Last.Term == 0}
 	r.loop = l
+	options := r.coreOptions()
+	if !options.SchemaFits() {
+		r.log.Warn("raft: members can't check each other's types in an upgrade, because the description of this program's "+
+			"types does not fit into a configuration; let the transport carry messages of at least 128 KiB",
+			"bytes", len(options.Schema))
+	}
 	m, err := member.New[*waiter](r.now(), member.Options{
-		Core: r.coreOptions(), Log: stored, State: state, Applier: a,
+		Core: options, Log: stored, State: state, Applier: a,
 		Host: effects{l}, Hooks: l.hooks(), SharedLog: r.host.mode.settings().sharedLog,
 		MinApplyBytes: minApplyBytes,
 	})
@@ -247,6 +253,7 @@ func (r *Replica) coreOptions() core.Options {
 		Version: r.opts.Version, Labels: r.opts.Labels, VerifyInterval: r.opts.VerifyInterval,
 		HangTimeout: r.opts.hangTimeout(), CommandCost: r.commandCost,
 		Schema: r.opts.Schema, CheckCommand: r.opts.CheckCommand, Tries: r.opts.tries(),
+		ShortSchema: r.opts.shortSchema(), CheckProgram: r.opts.checkProgram(),
 		Checkpoint:       r.loadCheckpoint(),
 		StrictMembership: r.opts.StrictMembership,
 		Seed:             random(), StartNonce: random(),

@@ -157,9 +157,12 @@ func (x *Index) Collides() bool {
 // ForgetCollisions makes [Index.Collides] ignore the present duplicates, in all indexes of the tree.
 func (t *Tree) ForgetCollisions() {
 	for _, x := range t.indexes {
-		x.collisions = nil
+		x.ForgetCollisions()
 	}
 }
+
+// ForgetCollisions makes [Index.Collides] ignore the present duplicates.
+func (x *Index) ForgetCollisions() { x.collisions = nil }
 
 // Range yields the positions in a span, and their values. See [Tree.Range] for the effect of changes during the
 // iteration. expected is how many positions the caller will probably take, or 0 if that is unknown.

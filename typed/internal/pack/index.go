@@ -205,6 +205,30 @@ func (x *Index) Definition() string {
 	return text
 }
 
+// Columns returns the number of fields in the index's key.
+func (x *Index) Columns() int { return len(x.columns) }
+
+// Fields returns the stored names on the way from a value to each field of the key, and then to that of each condition.
+func (x *Index) Fields() (paths [][]string) {
+	for _, c := range x.columns {
+		if c.inList {
+			paths = append(paths, slices.Concat(x.list.names, c.names))
+		} else {
+			paths = append(paths, c.names)
+		}
+	}
+	for _, c := range x.conditions {
+		paths = append(paths, c.names)
+	}
+	return paths
+}
+
+// HasKeyForZero reports whether the index has the values in which no field is set.
+func (x *Index) HasKeyForZero() bool {
+	return x.list == nil && !slices.ContainsFunc(x.columns, func(c keyColumn) bool { return c.required > 1 }) &&
+		!slices.ContainsFunc(x.conditions, func(c condition) bool { return c.set })
+}
+
 // Content implements btree.Keyer. It is stored on disk, and a change makes members build their indexes again.
 func (x *Index) Content() string {
 	return fmt.Sprintf("%s; %q; unique: %t", x.Definition(), x.key.appendKinds(nil), x.unique)

@@ -22,6 +22,8 @@ type part struct {
 	length    uint64 // length of an array
 	key, elem int
 	fields    []outlinedField
+	// name is the [stableName] of the Go type. It is not encoded.
+	name string
 }
 
 type outlinedField struct {
@@ -124,6 +126,7 @@ func (b outliner) add(t *Type, goType reflect.Type) int {
 		number = len(b.parts)
 		b.numbers[goType], b.parts = number, append(b.parts, part{})
 		p := b.composite(t, goType)
+		p.name = stableName(goType)
 		b.parts[number] = p
 	}
 	return number

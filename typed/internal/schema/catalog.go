@@ -38,10 +38,6 @@ const (
 	flagOwnSnapshot = 1 << 1
 )
 
-// maxSchemaBytes is the size limit that the Raft core imposes on a member's description of its types. That is enough
-// for about a thousand fields.
-const maxSchemaBytes = 6000
-
 // schema is a decoded [raft.Schema]. It describes the commands and types that a member's program can decode.
 type schema struct {
 	data string
@@ -50,6 +46,10 @@ type schema struct {
 	// outline holds the types of the command arguments (keyed by command name), the state (keyed by ""), and the events
 	// (keyed by eventsName).
 	outline *pack.Outline
+	// partial is true if outline lacks types, because this program could not read their sketch.
+	partial bool
+	// conflict is the result of [Catalog.conflictWith].
+	conflict error
 }
 
 // atomicMark is a fake command name. A member adds it to its published list of commands to announce that it uses
@@ -58,9 +58,9 @@ const atomicMark = "\xc1atomic"
 
 func (s *schema) isAtomic() bool { return s.outline.Has([]byte(atomicMark)) }
 
-// id is equal for two programs that have the same commands and types.
-func (s *schema) id() string {
-	sum := wire.HashOf([]byte(s.data))
+// idOf returns a hash of an encoded schema.
+func idOf(data string) string {
+	sum := wire.HashOf([]byte(data))
 	return string(sum[:])
 }
 
@@ -70,8 +70,13 @@ type Catalog struct {
 	program Program
 	// own is the schema of the program.
 	own *schema
+	// short is the result of [Catalog.Short].
+	short string
+	// sketched is true if own.data has only a sketch of some types. oversized is not nil if it has no room even for that.
+	sketched  bool
+	oversized error
 	// orderings lists this program's indexes and compound keys.
-	orderings []ordering
+	orderings []statetype.Ordering
 
 	mu sync.Mutex
 	// others caches the type descriptions (schemas) that other members have published. It maps the encoded form to the
@@ -81,11 +86,15 @@ type Catalog struct {
 
 // NewCatalog returns the catalog for a program. All state machines of that program share it.
 func NewCatalog(p Program) *Catalog {
-	all := &Catalog{program: p}
-	for _, o := range p.State.Orderings() {
-		all.orderings = append(all.orderings, newOrdering(o))
+	all := &Catalog{program: p, orderings: p.State.Orderings()}
+	var flags byte
+	if p.OwnCodec {
+		flags |= flagOwnCodec
 	}
-	all.own = newSchema(p, all.orderings)
+	if p.State.SavesItself() {
+		flags |= flagOwnSnapshot
+	}
+	all.encodeOwn(flags, typesOf(p, all.orderings))
 	return all
 }
 
@@ -102,9 +111,8 @@ func (all *Catalog) Tries(data string) bool {
 // commands.
 var controlTypes = []pack.Named{{Name: wire.ReleaseName}, {Name: wire.TrimName}}
 
-// newSchema returns the schema of an application. If the schema is too large, newSchema omits types until it fits:
-// first the events' types, then the state's type, and then the arguments' types.
-func newSchema(p Program, orderings []ordering) *schema {
+// typesOf returns the names and types that the schema of a program lists.
+func typesOf(p Program, orderings []statetype.Ordering) []pack.Named {
 	types := slices.SortedFunc(slices.Values(p.Feeds), func(a, b pack.Named) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range types {
 		types[i].Name = string(eventsName(types[i].Name))
@@ -119,27 +127,10 @@ func newSchema(p Program, orderings []ordering) *schema {
 		types = append(types, pack.Named{Name: atomicMark})
 	}
 	for _, o := range orderings {
-		types = append(types, pack.Named{Name: string(o.named)}, pack.Named{Name: string(o.defined)})
+		named, defined := orderingNames(o)
+		types = append(types, pack.Named{Name: named}, pack.Named{Name: defined})
 	}
-	s := &schema{}
-	if p.OwnCodec {
-		s.flags |= flagOwnCodec
-	}
-	if p.State.SavesItself() {
-		s.flags |= flagOwnSnapshot
-	}
-	for _, unsaid := range []int{0, len(p.Feeds), len(p.Feeds) + 1, len(types)} {
-		for i := range unsaid {
-			types[i].Type = nil
-		}
-		s.outline = pack.NewOutline(types)
-		s.outline.SetNumber(levelName, uint64(ownLevel))
-		s.data = string(s.outline.Append([]byte{formatVersion, s.flags}))
-		if len(s.data) <= maxSchemaBytes {
-			break
-		}
-	}
-	return s
+	return types
 }
 
 // find decodes the schema in data, using a cache. It returns nil if the format is unknown, which means that a later
@@ -156,7 +147,9 @@ func (all *Catalog) find(data string) *schema {
 	}
 	if len(data) > 2 && data[0] == formatVersion && data[1]&^(flagOwnCodec|flagOwnSnapshot) == 0 {
 		if outline, err := pack.DecodeOutline([]byte(data[2:])); err == nil {
-			s = &schema{data, data[1], outline}
+			outline, complete := outline.Expand(all.own.outline)
+			s = &schema{data: data, flags: data[1], outline: outline, partial: !complete}
+			s.conflict = all.conflictWith(s)
 		}
 	}
 	const maxKnown = 16

@@ -74,6 +74,15 @@ func (g *Gate) Check(c *wire.Envelope, data string, version uint32) error {
 		return errOldMembers
 	}
 	s := all.find(data)
+	if s != nil && s.conflict != nil {
+		if !g.Group().prevails {
+			return s.conflict
+		}
+		if s.conflict == errCodecs {
+			// The member has founded the group with the wrong codec, and applies nothing.
+			return nil
+		}
+	}
 	if c.HasRequest && s.level() < levelRandomFields {
 		return errNoRequestHash
 	}
@@ -136,9 +145,6 @@ func (all *Catalog) checkCommand(s *schema, c *wire.Envelope) (err error) {
 	}
 	if c.OwnCodec != (s.flags&flagOwnCodec != 0) {
 		return wire.ErrOtherCodec
-	}
-	if err := all.checkOrderings(s); err != nil {
-		return err
 	}
 	switch own, known := all.program.Commands[string(c.Name)]; {
 	case !c.OwnCodec:

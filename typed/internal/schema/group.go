@@ -19,8 +19,10 @@ type Group struct {
 	// NotAtomic lists the members that lack this program's option typed.Atomic. Any such member disables the rollback
 	// of failed commands.
 	NotAtomic []raft.PeerID
-	// Conflict wraps [ErrOrdering] if this program must not run commands under the configuration, and is otherwise nil.
-	Conflict error
+	// Unfilled lists the unique indexes that the leader must not enforce yet; see [Catalog.unfilledIndexes].
+	Unfilled []*pack.Index
+	// Unguarded is the result of [Catalog.CheckGuard].
+	Unguarded error
 	// Zeros selects which zero-valued fields are left out of the state's hash, so that members on different releases
 	// compute the same hash.
 	Zeros pack.Zeros
@@ -33,6 +35,8 @@ type Group struct {
 	behind []memberLevel
 	// lowest is the lowest level of any member.
 	lowest level
+	// prevails is true if a member whose program conflicts with this one is no reason to refuse commands.
+	prevails bool
 }
 
 type memberLevel struct {
@@ -51,7 +55,8 @@ func (all *Catalog) newGroup(c raft.Configuration, self raft.PeerID) *Group {
 	}
 	g := &Group{
 		Version: uint64(c.Version), Life: c.Life, Recovery: c.Recovery, Others: all.othersIn(&full, self),
-		Conflict: all.checkOrderingsInForce(&full), Zeros: digestZeros(agreed), lowest: ownLevel,
+		Unfilled: all.unfilledIndexes(&full), Unguarded: all.CheckGuard(c.Schemas), Zeros: digestZeros(agreed),
+		lowest: ownLevel, prevails: all.tally(&full).prevails(),
 	}
 	if self == "" {
 		return g

@@ -102,13 +102,16 @@ func (o Others) CheckSaved(ctx context.Context, state *pack.Draft, events []Feed
 // can't use them.
 type Canary struct {
 	Is bool
-	// OnlyFor is the [schema.id] of the canary if it drops data that the older releases store. Its state is then
+	// OnlyFor is the hash of the canary's schema if it drops data that the older releases store. Its state is then
 	// readable, but incomplete for any other release.
 	OnlyFor string
 }
 
 // IsCompleteFor reports whether a state with this mark has all the data that the catalog's program stores.
-func (c Canary) IsCompleteFor(all *Catalog) bool { return c.OnlyFor == "" || c.OnlyFor == all.own.id() }
+func (c Canary) IsCompleteFor(all *Catalog) bool {
+	// Release 9 of this library has only the short form of a schema.
+	return c.OnlyFor == "" || c.OnlyFor == idOf(all.own.data) || c.OnlyFor == idOf(all.short)
+}
 
 // Canary returns the mark for a checkpoint of this member, whose state has the given events.
 func (o Others) Canary(events []FeedEvents) (c Canary) {
@@ -124,7 +127,7 @@ func (o Others) Canary(events []FeedEvents) (c Canary) {
 	}
 	c.Is = earlier > 0 && 2*earlier >= o.voters
 	if storeMore > 0 && 2*storeMore >= o.voters {
-		c.OnlyFor = o.own.id()
+		c.OnlyFor = idOf(o.own.data)
 	}
 	return c
 }

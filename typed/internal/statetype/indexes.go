@@ -3,6 +3,8 @@ package statetype
 import (
 	"cmp"
 	"errors"
+	"fmt"
+	"iter"
 	"reflect"
 	"regexp"
 	"slices"
@@ -79,6 +81,49 @@ func (t *Type) Duplicates(state any) (found []DuplicateCount) {
 	return found
 }
 
+// AllowDuplicates keeps the next call of [Type.SettleIndexes] from reporting the given indexes.
+func (t *Type) AllowDuplicates(state any, indexes []*pack.Index) {
+	for _, x := range indexes {
+		for _, f := range t.mapFields {
+			if slices.Contains(f.indexes, x) {
+				f.in(state).AllowDuplicates(x)
+			}
+		}
+	}
+}
+
+// Duplicate is an entry of a Map that shares a key of an index with the other entries of its set.
+type Duplicate struct {
+	Set   int `json:"set"`
+	Key   any `json:"key"`
+	Value any `json:"value"`
+}
+
+// ListDuplicates yields the duplicates in the named index, which need not be unique.
+func (t *Type) ListDuplicates(state any, index string) (iter.Seq[Duplicate], error) {
+	var names []string
+	for _, f := range t.mapFields {
+		for _, x := range f.indexes {
+			if x.Name() == index {
+				return f.duplicates(state, x), nil
+			}
+			names = append(names, x.Name())
+		}
+	}
+	return nil, fmt.Errorf("this program has no index %q; it has %q", index, names)
+}
+
+func (f *mapField) duplicates(state any, x *pack.Index) iter.Seq[Duplicate] {
+	// The first field of a typed.Map has the type [0]func(K) V.
+	types := f.goType.Field(0).Type.Elem()
+	key, value := reflect.New(types.In(0)), reflect.New(types.Out(0))
+	return func(yield func(Duplicate) bool) {
+		f.in(state).RangeDuplicates(x, key.Interface(), value.Interface(), func(set int) bool {
+			return yield(Duplicate{set, key.Elem().Interface(), value.Elem().Interface()})
+		})
+	}
+}
+
 // Ordering is an order in which commands can read the values of a typed.Map: by an index, or by keys that are neither
 // strings nor integers.
 type Ordering struct {
@@ -87,6 +132,13 @@ type Ordering struct {
 	// Definition says which fields are compared, such as "state.Devices by Serial".
 	Definition string
 	Unique     bool
+
+	// The other fields are set only for an index.
+
+	Index *pack.Index
+	// Map has the stored names on the way from the state to the Map, and Fields those to each of [pack.Index.Fields].
+	Map    []string
+	Fields [][]string
 }
 
 // Orderings lists the indexes and compound keys of the state, sorted by name.
@@ -95,11 +147,17 @@ func (t *Type) Orderings() (all []Ordering) {
 		if !f.stored {
 			continue
 		}
+		path := strings.Join(append([]string{"state"}, f.storedPath...), ".")
 		if order := pack.KeyOrder(f.goType); order != "" {
-			all = append(all, Ordering{"keys of " + strconv.Quote(f.storedPath), "by " + order, false})
+			all = append(all, Ordering{Name: "keys of " + strconv.Quote(path), Definition: "by " + order})
 		}
 		for _, x := range f.indexes {
-			all = append(all, Ordering{"index " + QuoteUnlessPlain(x.Name()), f.storedPath + " by " + x.Definition(), x.Unique()})
+			o := Ordering{Name: "index " + QuoteUnlessPlain(x.Name()), Definition: path + " by " + x.Definition(),
+				Unique: x.Unique(), Index: x, Map: f.storedPath}
+			for _, field := range x.Fields() {
+				o.Fields = append(o.Fields, slices.Concat(f.storedPath, field))
+			}
+			all = append(all, o)
 		}
 	}
 	// Programs that declare their indexes in another order must have the same schema.

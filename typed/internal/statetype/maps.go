@@ -13,8 +13,8 @@ import (
 type mapField struct {
 	// path is the field's name in messages, such as "Shop.Orders".
 	path string
-	// storedPath is like path, but consists of stored names, so it is the same in every release of the application.
-	storedPath string
+	// storedPath has the stored names on the way from the state, so it is the same in every release of the application.
+	storedPath []string
 	at         []int
 	goType     reflect.Type
 	// stored is false if the field, or a struct that contains it, is unexported or is tagged `codec:"-"`.
@@ -38,7 +38,7 @@ func mapFieldsOf(f mapField) (all []*mapField) {
 			goType: field.Type, stored: f.stored && (field.IsExported() || inline) && field.Tag.Get("codec") != "-",
 		}
 		if !inline {
-			inner.storedPath += "." + cmp.Or(name, field.Name)
+			inner.storedPath = append(slices.Clip(f.storedPath), cmp.Or(name, field.Name))
 		}
 		all = append(all, mapFieldsOf(inner)...)
 	}

@@ -108,7 +108,7 @@ func (t *Type) compile() (err error) {
 	}
 	t.savesItself, t.digests = saves, digests || !saves
 	t.maps = mapsOf(t.goType, nil)
-	t.mapFields = mapFieldsOf(mapField{path: cmp.Or(t.goType.Name(), "state"), storedPath: "state", goType: t.goType, stored: true})
+	t.mapFields = mapFieldsOf(mapField{path: cmp.Or(t.goType.Name(), "state"), goType: t.goType, stored: true})
 	t.packed, t.unfit = wire.CompileType(t.goType, t.own, !saves)
 	if saves {
 		for _, index := range t.maps {

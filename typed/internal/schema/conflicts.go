@@ -1,0 +1,110 @@
+package schema
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/pack"
+	"github.com/jraft-go/jraft/typed/internal/statetype"
+	"github.com/jraft-go/jraft/typed/internal/wire"
+)
+
+// Two programs conflict if they can't share a log at all: they order the same values differently, or use different
+// codecs. Refusing commands would then stop the whole group. So the program of most voters prevails, and members with
+// the other one stop before they apply anything; see internal/core/program_conflict.go.
+
+// orderingNames returns the two names under which a schema lists an ordering. Only the second has the definition.
+func orderingNames(o statetype.Ordering) (named, defined string) {
+	return wire.OwnPrefix + o.Name, wire.OwnPrefix + o.Name + "=" + o.Definition
+}
+
+var errCodecs = errors.New("only one of two releases has the option typed.Codec; another codec needs a new group")
+
+// conflictWith returns an error if this program conflicts with the one that has the schema s. An ordering that only one
+// of them has is no conflict.
+func (all *Catalog) conflictWith(s *schema) error {
+	if s.flags&flagOwnCodec != all.own.flags&flagOwnCodec {
+		return errCodecs
+	}
+	// A definition has only the names of fields. Their types matter too: a nil pointer has no key, but "" has one.
+	hasOtherType := func(path []string) bool {
+		ours, _ := all.own.outline.Layout(path)
+		theirs, found := s.outline.Layout(path)
+		return found == pack.FieldFound && ours != theirs
+	}
+	for _, o := range all.orderings {
+		named, defined := orderingNames(o)
+		if s.outline.Has([]byte(named)) && (!s.outline.Has([]byte(defined)) || slices.ContainsFunc(o.Fields, hasOtherType)) {
+			return fmt.Errorf("two releases differ in the fields of the %s, or in their types; a changed index needs a "+
+				"new name, and changed keys need a new Map", o.Name)
+		}
+	}
+	return nil
+}
+
+// tally counts the voters whose programs conflict with this one, and those whose programs don't. A voter that has
+// reported no schema is in neither count.
+type tally struct {
+	voters, agree, against int
+	// conflict is the first conflict in the configuration, and withOldest is true if it is with the oldest program.
+	conflict   error
+	withOldest bool
+}
+
+// tally counts the voters of full, a configuration without a witness.
+func (all *Catalog) tally(full *raft.Configuration) tally {
+	t := tally{voters: len(full.Voters)}
+	for i, noted := range full.Schemas {
+		count := &t.agree
+		if s := all.find(noted.Data); s != nil && s.conflict != nil {
+			count = &t.against
+			if t.conflict == nil {
+				t.conflict, t.withOldest = s.conflict, i == 0
+			}
+		}
+		for _, v := range full.Voters {
+			if slices.Contains(noted.Members, v.ID) {
+				*count++
+			}
+		}
+	}
+	return t
+}
+
+func (t tally) loses() bool {
+	return 2*t.against > t.voters || (2*t.against == t.voters && t.withOldest)
+}
+
+// prevails is false, without this program losing, while too few voters of a new group have reported their schemas.
+func (t tally) prevails() bool { return 2*t.agree >= t.voters && !t.loses() }
+
+// CheckProgram returns an error if this program must apply no entries of a log whose newest configuration is c.
+func (all *Catalog) CheckProgram(c *raft.Configuration) error {
+	full := withoutWitness(*c)
+	if t := all.tally(&full); t.loses() {
+		return fmt.Errorf("typed: %w: this program conflicts with the group's: %w. The data is intact: run the group's "+
+			"release again", raft.ErrFormat, t.conflict)
+	}
+	return nil
+}
+
+// unfilledIndexes returns the unique indexes in which all values have the same key, because some member's program has
+// the Map, but none of the indexed fields. Enforcing such an index would let a canary refuse every new value.
+func (all *Catalog) unfilledIndexes(c *raft.Configuration) (unfilled []*pack.Index) {
+	for _, o := range all.orderings {
+		lacksFields := func(noted raft.Schema) bool {
+			s := all.find(noted.Data)
+			has := func(path []string) bool {
+				_, found := s.outline.Layout(path)
+				return found != pack.FieldMissing
+			}
+			return s != nil && has(o.Map) && !slices.ContainsFunc(o.Fields[:o.Index.Columns()], has)
+		}
+		if o.Unique && o.Index.HasKeyForZero() && slices.ContainsFunc(c.Schemas, lacksFields) {
+			unfilled = append(unfilled, o.Index)
+		}
+	}
+	return unfilled
+}

@@ -1,0 +1,40 @@
+package schema
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/wire"
+)
+
+func TestProgramOfMostFullVotersPrevails(t *testing.T) {
+	own := catalogFor[narrow](t, false)
+	program := own.program
+	program.OwnCodec = true
+	other := NewCatalog(program)
+	three := []raft.Peer{{ID: "a"}, {ID: "b"}, {ID: "c"}}
+	withWitness := []raft.Peer{{ID: "a"}, {ID: "b"}, {ID: "w", Priority: raft.Witness}}
+	for name, c := range map[string]struct {
+		voters        []raft.Peer
+		schemas       []raft.Schema
+		stops, admits bool
+	}{
+		"a canary":                     {three, []raft.Schema{runs(other, "a", "b", "c")}, true, false},
+		"a canary beside a witness":    {withWitness, []raft.Schema{runs(other, "a", "b")}, true, false},
+		"a canary has founded a group": {three, []raft.Schema{runs(other, "c")}, false, false},
+		"one more voter has reported":  {three, []raft.Schema{runs(other, "c"), runs(own, "a")}, false, false},
+		"all voters have reported":     {three, []raft.Schema{runs(own, "a", "b"), runs(other, "c")}, false, true},
+		"learners don't count":         {three, []raft.Schema{runs(other, "c", "l", "m"), runs(own, "a", "b")}, false, true},
+		"the older of two halves":      {withWitness, []raft.Schema{runs(own, "a"), runs(other, "b")}, false, true},
+		"the newer of two halves":      {withWitness, []raft.Schema{runs(other, "b"), runs(own, "a")}, true, false},
+	} {
+		conf, g := raft.Configuration{Life: 1, Voters: c.voters, Schemas: c.schemas}, NewGate(own)
+		g.SetID("a")
+		g.Configure(conf)
+
+		require.Equal(t, c.stops, own.CheckProgram(&conf) != nil, name)
+		require.Equal(t, c.admits, g.Check(&wire.Envelope{Name: []byte("set"), Arg: []byte{0x80}}, other.Own(), 0) == nil, name)
+	}
+}

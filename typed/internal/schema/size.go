@@ -1,0 +1,86 @@
+package schema
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/pack"
+)
+
+// This file fits the schema of a large program into the configuration, and reports what the gate can't check.
+
+const (
+	// maxSchemaBytes is the limit of the Raft core, which leaves room for three releases in a configuration.
+	maxSchemaBytes = 16_000
+	// maxShortBytes is the limit of a leader with release 7, 8 or 9 of this library.
+	maxShortBytes = 6000
+)
+
+func newOutline(types []pack.Named) *pack.Outline {
+	o := pack.NewOutline(types)
+	o.SetNumber(levelName, uint64(ownLevel))
+	return o
+}
+
+// encodeOwn sets this program's schema. types begins with the events' types and the state's type.
+//
+// The short form omits types until it fits: first those of the events, then that of the state, and then all. If the
+// complete schema is too large too, the program publishes the short form with a sketch of all its types.
+func (all *Catalog) encodeOwn(flags byte, types []pack.Named) {
+	encode := func(o *pack.Outline) string { return string(o.Append([]byte{formatVersion, flags})) }
+	full := newOutline(types)
+	all.own = &schema{data: encode(full), flags: flags, outline: full}
+
+	short, feeds := full, len(all.program.Feeds)
+	all.short = all.own.data
+	for _, omitted := range []int{feeds, feeds + 1, len(types)} {
+		if len(all.short) <= maxShortBytes {
+			break
+		}
+		for i := range omitted {
+			types[i].Type = nil
+		}
+		short = newOutline(types)
+		all.short = encode(short)
+	}
+	if len(all.own.data) <= maxSchemaBytes {
+		return
+	}
+	short.AddSketch(full)
+	all.own.data, all.sketched = encode(short), true
+	if len(all.own.data) > maxSchemaBytes {
+		all.own.data, all.sketched = all.short, false
+		all.oversized = fmt.Errorf("%s, because the program has too many commands, feeds and indexes; the limit is about "+
+			"1,200, and an index counts twice. %s", unguarded, unguardedAdvice)
+	}
+}
+
+const (
+	unguarded       = "members can't check each other's types in an upgrade"
+	unguardedAdvice = "A new field can stop the members that lack it, so use it only in commands with typed.Since"
+)
+
+// Short returns this program's schema in a form that the leaders of all releases accept. It may omit types.
+func (all *Catalog) Short() string { return all.short }
+
+// Sketch returns this program's schema if only similar programs can read all of it, and otherwise "".
+func (all *Catalog) Sketch() string {
+	if !all.sketched {
+		return ""
+	}
+	return all.own.data
+}
+
+// CheckGuard returns an error if this program is too large for the gate, or differs too much from one of the others.
+func (all *Catalog) CheckGuard(others []raft.Schema) error {
+	isPartial := func(noted raft.Schema) bool {
+		s := all.find(noted.Data)
+		return s != nil && s.partial
+	}
+	if slices.ContainsFunc(others, isPartial) {
+		return fmt.Errorf("%s, because two releases of this large program differ in more than %d fields; those of a "+
+			"renamed type count twice. %s, or upgrade in smaller steps", unguarded, pack.SketchEdits, unguardedAdvice)
+	}
+	return all.oversized
+}
