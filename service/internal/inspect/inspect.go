@@ -29,7 +29,7 @@ import (
 )
 
 const usage = `Usage:
-  PROGRAM inspect state FILE|DIR [--group NAME] [--before ENTRY] [--base FILE] [--backup NEW-FILE]
+  PROGRAM inspect state FILE|DIR [--group NAME] [--before ENTRY] [--base FILE] [--backup NEW-FILE | --duplicates INDEX]
       Print the state of a backup, or of a stopped member, as JSON.
   PROGRAM inspect log DIR [--group NAME] [--from ENTRY] [--before ENTRY] [--no-replay]
       Print the log of a stopped member, one JSON object for each entry.
@@ -42,6 +42,7 @@ const usage = `Usage:
   --base       apply the member's log to this older backup, instead of to the member's own snapshot
   --backup     write the member's state to a backup for "raftctl restore", instead of printing it; - is the
                standard output
+  --duplicates print only the records that share a key of this index, which need not be unique
   --no-replay  run no command, and so print no outcomes
 
 ENTRY is an index, or a time such as 2027-01-04T15:30:00+01:00, which stands for the first entry from then on.
@@ -105,6 +106,8 @@ type request struct {
 	// base and backup are the files that the flags of those names give.
 	base, backup string
 	noReplay     bool
+	// duplicates is the name of the index whose duplicates are printed in place of the state, or nil.
+	duplicates *string
 }
 
 // Run executes a command line that [IsCommand] accepts. It returns usage errors as a [bridge.WrongSetting].
@@ -170,6 +173,10 @@ func (r *request) parse(args []string) error {
 		set.Func("before", "", r.before.set)
 		set.Func("base", "", setFile(&r.base))
 		set.Func("backup", "", setFile(&r.backup))
+		set.Func("duplicates", "", func(index string) error {
+			r.duplicates = &index
+			return nil
+		})
 	case "verify":
 	default:
 		if slices.Contains(helpWords, r.verb) {
@@ -190,6 +197,8 @@ func (r *request) parse(args []string) error {
 	switch {
 	case len(paths) != 1:
 		return fmt.Errorf("need one path, and got %q", paths)
+	case r.duplicates != nil && r.backup != "":
+		return errors.New("use either --backup or --duplicates")
 	case r.before.index != 0 && r.from.index >= r.before.index,
 		!r.before.time.IsZero() && !r.from.time.Before(r.before.time):
 		return errors.New("--from must be less than --before")

@@ -37,6 +37,9 @@ func (r *request) newReplay(d *datadir.Stopped, copyOf string) (_ *replay, err e
 		// Call GateOf only to give the state machine its member's ID. Without the ID, entries from older releases could
 		// replay differently than on the real member.
 		bridge.GateOf(d.Member.ID, p.machine)
+		if err := p.machine.CheckProgram(&d.Configuration); err != nil {
+			return nil, err
+		}
 	}
 	if r.State != nil {
 		if err := p.openState(copyOf); err != nil {
@@ -122,7 +125,11 @@ func (p *replay) explain(err error) error {
 }
 
 func (p *replay) printState() error {
-	if err := p.machine.PrintState(io.MultiWriter(p.out, p.beginBytes("printing the state", 0))); err != nil {
+	write := p.machine.PrintState
+	if p.duplicates != nil {
+		write = func(w io.Writer) error { return p.machine.PrintDuplicates(w, *p.duplicates) }
+	}
+	if err := write(io.MultiWriter(p.out, p.beginBytes("printing the state", 0))); err != nil {
 		return fmt.Errorf("print the state: %w", err)
 	}
 	return p.out.WriteByte('\n')
