@@ -28,6 +28,7 @@ storage:
   size: 10Gi
   className: "" # the cluster's default
 
+# A pod with its state on disk needs more memory than this: at least twice its cache, plus 400 MB.
 resources:
   requests: {cpu: 100m, memory: 128Mi}
 

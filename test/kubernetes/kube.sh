@@ -162,7 +162,7 @@ inside() { # process 1 of the namespaces: when it ends, everything ends
 	{ # volumes to claim; a released one is not used again
 		echo '{"apiVersion":"storage.k8s.io/v1","kind":"StorageClass","provisioner":"kubernetes.io/no-provisioner","volumeBindingMode":"WaitForFirstConsumer",
 			"metadata":{"name":"local","annotations":{"storageclass.kubernetes.io/is-default-class":"true"}}}'
-		for i in $(seq 80); do
+		for i in $(seq 90); do
 			mkdir -p "volumes/$i"
 			echo '{"apiVersion":"v1","kind":"PersistentVolume","metadata":{"name":"v'$i'"},"spec":{"storageClassName":"local","capacity":{"storage":"10Gi"},
 				"accessModes":["ReadWriteOnce"],"local":{"path":"'"$K/run/volumes/$i"'"},
