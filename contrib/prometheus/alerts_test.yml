@@ -18,7 +18,7 @@ tests:
             exp_annotations:
               summary: No member of queue reports any longer.
               description: Start the members, or mend the scraping. If you have removed the service, silence this for a day.
-              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftallmembersgone
       - {alertname: RaftAllMembersGone, eval_time: 59m, exp_alerts: *gone}
       - {alertname: RaftAllMembersGone, eval_time: 61m}
 
@@ -44,7 +44,7 @@ tests:
             exp_annotations:
               summary: Member n3 of g is down, stalled or behind.
               description: Run "raftctl members" for the cause. One more failure may stop the group.
-              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftmemberdown
       - {alertname: RaftNoLeader, eval_time: 4m}
       - alertname: RaftNoLeader
         eval_time: 6m
@@ -53,7 +53,7 @@ tests:
             exp_annotations:
               summary: Group g has no leader, and accepts no commands.
               description: Start members until a majority of the voters runs.
-              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftnoleader
 
   - name: the states of two members would change at a restart
     interval: 1m
@@ -69,7 +69,7 @@ tests:
             exp_annotations:
               summary: The application of group g has the warning lossy-state.
               description: Run "raftctl members" for the cause. With lossy-state, read it before you restart a member.
-              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftapplication
 
   - name: one of two commands overloads the group
     interval: 1m
@@ -86,7 +86,7 @@ tests:
             exp_annotations:
               summary: Group g is overloaded, and the command scan takes the most time.
               description: The group refuses the writes that it can't serve in time. Call that command less often, or make it faster.
-              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftoverloaded
 
   - name: backups stop after two hours and resume after thirty, n2 has missed one, and n3 is new
     interval: 5m
@@ -103,7 +103,7 @@ tests:
             exp_annotations:
               summary: The last good backup of queue is 1d 3h 0m 0s old.
               description: Read the output of the last scheduled "raftctl backup", and check that the schedule still runs.
-              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftbackupold
       - {alertname: RaftNoBackup, eval_time: 29h}
       - {alertname: RaftBackupOld, eval_time: 30h5m}
 
@@ -121,5 +121,5 @@ tests:
             exp_annotations:
               summary: No member of queue knows of a good backup.
               description: Schedule "raftctl backup DIR --keep N". If it is scheduled, read its output.
-              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftnobackup
       - {alertname: RaftBackupOld, eval_time: 27h}

@@ -18,7 +18,7 @@ groups:
         annotations:
           summary: Group {{ $labels.group }} has no leader, and accepts no commands.
           description: Start members until a majority of the voters runs.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftnoleader
 
       - alert: RaftCannotCommit
         expr: max by (cluster, namespace, job, raft_cluster, group) (jraft_can_commit) == 0
@@ -28,7 +28,7 @@ groups:
         annotations:
           summary: Group {{ $labels.group }} has a leader, but commits no commands.
           description: Run "raftctl members". It names the disks or connections that are in the way.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftcannotcommit
 
       # The second part is for leaders of a release without jraft_finding.
       - alert: RaftMemberDown
@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: Member {{ $labels.follower }} of {{ $labels.group }} is down, stalled or behind.
           description: Run "raftctl members" for the cause. One more failure may stop the group.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftmemberdown
 
       - alert: RaftWitnessFillsUp
         expr: max by (cluster, namespace, job, raft_cluster, group) (jraft_finding{kind=~"witness-high|witness-full"})
@@ -58,7 +58,7 @@ groups:
         annotations:
           summary: The witness of group {{ $labels.group }} has used a quarter of its limit, or more.
           description: At the limit, writes fail. Run "raftctl members" to see which full voter is missing, and start or replace it.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftwitnessfillsup
 
       - alert: RaftStateDiverged
         expr: max by (cluster, namespace, job, raft_cluster, group, member) (jraft_finding{kind="diverged"})
@@ -68,7 +68,7 @@ groups:
         annotations:
           summary: Members of group {{ $labels.group }} have different states after the same commands.
           description: Run "raftctl verify" to see which. Rebuild a member that has diverged, and keep its data.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftstatediverged
 
       - alert: RaftClock
         expr: max by (cluster, namespace, job, raft_cluster, group, member, kind) (jraft_finding{kind=~"clock|time-ahead"})
@@ -78,7 +78,7 @@ groups:
         annotations:
           summary: A clock in group {{ $labels.group }} is wrong, or was ahead.
           description: Run "raftctl members" to see which and by how much. Synchronize the clocks.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftclock
 
       - alert: RaftIdempotencyKeys
         expr: max by (cluster, namespace, job, raft_cluster, group) (jraft_finding{kind=~"keys-high|keys-full"})
@@ -88,7 +88,7 @@ groups:
         annotations:
           summary: The table of idempotency keys of group {{ $labels.group }} is full, or nearly so.
           description: While it is full, writes with new keys fail. Raise the number in typed.KeyLimits, or shorten the time.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftidempotencykeys
 
       - alert: RaftOverloaded
         expr: |
@@ -102,7 +102,7 @@ groups:
         annotations:
           summary: Group {{ $labels.group }} is overloaded, and the command {{ $labels.command }} takes the most time.
           description: The group refuses the writes that it can't serve in time. Call that command less often, or make it faster.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftoverloaded
 
       - alert: RaftApplication
         expr: |
@@ -115,7 +115,7 @@ groups:
         annotations:
           summary: The application of group {{ $labels.group }} has the warning {{ $labels.kind }}.
           description: Run "raftctl members" for the cause. With lossy-state, read it before you restart a member.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftapplication
 
       # The room is half of the free space: this fires with less than 512 MiB free.
       - alert: RaftDisk
@@ -131,7 +131,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.peer }} of {{ $labels.group }} is slow or nearly full.
           description: Make room, or find out what else uses the disk. A full one takes no commands.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftdisk
 
       # By default a snapshot is due when as much was applied as the last one is large, or 64 MiB.
       - alert: RaftNoSnapshot
@@ -142,7 +142,7 @@ groups:
         annotations:
           summary: Member {{ $labels.peer }} of {{ $labels.group }} takes no snapshots. Its log grows.
           description: Look for "snapshot failed" in what it logs. The message has the reason.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftnosnapshot
 
       - alert: RaftCertificate
         expr: max by (cluster, namespace, job, raft_cluster, group, peer) (jraft_problem{problem="certificate"}) == 1
@@ -152,7 +152,7 @@ groups:
         annotations:
           summary: The certificate of {{ $labels.peer }} of {{ $labels.group }} expires soon.
           description: Renew it. Peers refuse a member whose certificate has expired.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftcertificate
 
       - alert: RaftCommandsFail
         expr: |
@@ -169,7 +169,7 @@ groups:
         annotations:
           summary: Commands of group {{ $labels.group }} fail, or take more than a second.
           description: The causes and the durations in the dashboard show what has changed.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftcommandsfail
 
   # For processes that run many groups. RaftMemberDown, RaftStateDiverged, RaftClock, RaftDisk,
   # RaftCertificate, RaftIdempotencyKeys, RaftOverloaded, RaftApplication and RaftCommandsFail cover them, too:
@@ -184,7 +184,7 @@ groups:
         annotations:
           summary: '{{ $value }} groups take no commands on {{ $labels.peer }}.'
           description: Run "raftctl members" for the causes, and "raftctl groups --problems" for the groups.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftgroupsunavailable
 
       - alert: RaftGroupsLeftOver
         expr: max by (cluster, namespace, job, raft_cluster, peer, state) (jraft_host_groups{state=~"unstarted|removed"}) > 0
@@ -194,7 +194,7 @@ groups:
         annotations:
           summary: '{{ $labels.peer }} stores {{ $value }} groups that are {{ $labels.state }}.'
           description: Have the program start them, or delete them. "raftctl groups --problems" lists them.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftgroupsleftover
 
       - alert: RaftHostFailed
         expr: max by (cluster, namespace, job, raft_cluster, peer) (jraft_problem{group="*",problem="failed"}) == 1
@@ -203,7 +203,7 @@ groups:
         annotations:
           summary: All groups of {{ $labels.peer }} have ended, because what they share has failed.
           description: Run "raftctl members" for the cause. Check the disk, then restart the process.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#rafthostfailed
 
   - name: jraft-cluster
     rules:
@@ -215,7 +215,7 @@ groups:
         annotations:
           summary: The cluster has had a problem for longer than its repair should take.
           description: Run "raftctl members" for the problem, and for why repair waits.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftclusterunhealthy
 
       - alert: RaftClusterGroupsUnavailable
         expr: min by (cluster, namespace, job, raft_cluster) (jraft_cluster_groups{state="unavailable"}) > 0
@@ -225,7 +225,7 @@ groups:
         annotations:
           summary: '{{ $value }} groups of the cluster take no commands.'
           description: Run "raftctl members" for the causes, and "raftctl groups --state unavailable" for the groups.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftclustergroupsunavailable
 
       - alert: RaftClusterNoDirectory
         expr: max by (cluster, namespace, job, raft_cluster) (jraft_cluster_directory_quorum) == 0
@@ -235,7 +235,7 @@ groups:
         annotations:
           summary: The directory has no quorum, so no group is created, deleted or repaired.
           description: Run "raftctl members", and start the directory's voters.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftclusternodirectory
 
       - alert: RaftClusterPaused
         expr: max by (cluster, namespace, job, raft_cluster) (jraft_cluster_paused) == 1
@@ -245,7 +245,7 @@ groups:
         annotations:
           summary: Repair has been paused for hours.
           description: If the maintenance is over, run "raftctl resume".
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftclusterpaused
 
   # Members that don't run, or that wait for a group, have no metrics, and a pod that does not exist
   # has no "up". So this remembers for a day what there was. The last part is for the upgrade from a
@@ -265,7 +265,7 @@ groups:
         annotations:
           summary: No member of {{ $labels.raft_cluster }} reports any longer.
           description: Start the members, or mend the scraping. If you have removed the service, silence this for a day.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftallmembersgone
 
   # "raftctl backup --keep" reports each good backup to all members that it reaches. A member that
   # was down or is new has missed reports, so the latest time counts. 26 hours suit a daily backup.
@@ -279,7 +279,7 @@ groups:
         annotations:
           summary: The last good backup of {{ $labels.raft_cluster }} is {{ $value | humanizeDuration }} old.
           description: Read the output of the last scheduled "raftctl backup", and check that the schedule still runs.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftbackupold
 
       - alert: RaftNoBackup
         expr: max by (cluster, namespace, job, raft_cluster, group) (jraft_last_backup_timestamp_seconds) == 0
@@ -289,4 +289,4 @@ groups:
         annotations:
           summary: No member of {{ $labels.raft_cluster }} knows of a good backup.
           description: Schedule "raftctl backup DIR --keep N". If it is scheduled, read its output.
-          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftnobackup

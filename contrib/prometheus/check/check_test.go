@@ -156,7 +156,7 @@ func TestAlerts(t *testing.T) {
 }
 
 // TestNames checks that the alerts and the dashboard use only metrics that a group has, and that
-// the alerts link to chapters that exist.
+// each alert links to the runbook's heading with its name. TestRunbookHasAllAlerts in raftctl requires those headings.
 func TestNames(t *testing.T) {
 	h := observe(t, func(g *rafttest.Group) { g.Crash("n2") }, defaults)
 	known := append(h.names(), "jraft_log_room_bytes") // the disks of rafttest have no size
@@ -174,7 +174,7 @@ func TestNames(t *testing.T) {
 
 	for _, r := range rules(t) {
 		check(r.Alert, r.Expr)
-		require.True(t, strings.HasSuffix(r.Annotations["runbook_url"], "/docs/RUNBOOK.md"), r.Alert)
+		require.True(t, strings.HasSuffix(r.Annotations["runbook_url"], "/docs/RUNBOOK.md#"+strings.ToLower(r.Alert)), r.Alert)
 	}
 
 	for _, p := range readDashboard(t).Panels {
