@@ -13,6 +13,7 @@ func (t *tool) membersCommand() *cobra.Command {
 	var check bool
 	var spare uint
 	c := &cobra.Command{Use: "members", Short: "Show who is a member, who leads, and what is wrong",
+		Aliases: []string{"status"},
 		Long: `With --check the exit code says whether a member may be stopped now: 0 if the group commits,
 and every member is reachable, caught up and applying. Name the addresses of all members, unless
 they have the label admin-url.

@@ -23,3 +23,7 @@ func TestDescribeData(t *testing.T) {
 		require.Equal(t, c.want, s.describeData())
 	}
 }
+
+func TestStatusIsAnotherNameForMembers(t *testing.T) {
+	require.Equal(t, ctl(t, 0, "members", "--help"), ctl(t, 0, "status", "--help"))
+}
