@@ -102,7 +102,7 @@ func (h *handler) mux() *http.ServeMux {
 		mux.Handle(pattern, serve)
 	}
 	h.debugRoutes(mux, h.node.Metrics)
-	h.serveFiles(mux, "page.css", "page.js", "icon.svg")
+	h.serveFiles(mux, groupPageFiles...)
 	return mux
 }
 

@@ -59,7 +59,8 @@ func (h *hostHandler) hostMux() *http.ServeMux {
 	}
 	mux.Handle("GET /groups", h.get(h.listGroups))
 	h.debugRoutes(mux, h.host.Metrics)
-	h.serveFiles(mux, "page.css", "page.js", "icon.svg", "host.css", "host.js", "parts.js")
+	h.serveFiles(mux, groupPageFiles...)
+	h.serveFiles(mux, "host.css", "host.js")
 	return mux
 }
 

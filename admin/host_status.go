@@ -64,6 +64,7 @@ func (h *hostHandler) hostStatus(w http.ResponseWriter, _ *http.Request) {
 		},
 	}
 	out.Clustered = h.clustered
+	out.Usage = usageOf(new(h.host.Metrics()))
 	for state, n := range v.Groups {
 		out.Health.Groups[string(state)] = n
 	}

@@ -17,6 +17,9 @@ const URLLabel = "admin-url"
 //go:embed page
 var pageFiles embed.FS
 
+// groupPageFiles are the files that the page of one group loads.
+var groupPageFiles = []string{"page.css", "page.js", "parts.js", "usage.js", "icon.svg"}
+
 // Page returns the web page that shows a group. [Handler] serves the page with the status of its own member. A program
 // that watches several members can serve the page with a /status of its own, as the counter example does.
 func Page() http.Handler {

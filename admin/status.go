@@ -135,6 +135,7 @@ func statusOfNode(n *node.Node) adminjson.Status {
 	out := statusOf(&s, n.Health())
 	out.EarliestState, out.EarliestEntry = m.EarliestState, m.EarliestEntry
 	out.Store = (*adminjson.Store)(m.State)
+	out.Usage = usageOf(&m)
 	return out
 }
 

@@ -1,7 +1,8 @@
 // Shows a cluster: its verdict, its processes by zone, its moves, and a table of some groups. What
 // it loads does not grow with the number of groups, and it wakes none of them.
 
-import { $, count, fill, get, keepShowing, make, named, number, show, showFailure } from "./parts.js";
+import { $, count, fill, finding, get, keepShowing, make, named, number, show, showFailure, size } from "./parts.js";
+import { showUsage } from "./usage.js";
 
 const link = (text, href) => Object.assign(make("a", "", text), { href });
 const pageOf = id => `./~${encodeURIComponent(id)}/`;
@@ -65,8 +66,7 @@ function showMoves({ paused, waiting, moves, pending }) {
 
 function showFindings({ problems = [], warnings = [] }) {
   const item = look => f => make("li", look, make("b", "", f.groups ? count(f.groups) : ""),
-    make("p", "", (f.member ? `${f.member}: ` : "") + f.text),
-    ...(f.examples ?? []).map(name => make("button", "", name)));
+    finding(f), ...(f.examples ?? []).map(name => make("button", "", name)));
   const all = [...problems.map(item("down")), ...warnings.map(item(""))];
   fill($("events"), all.length ? all : [make("li", "facts", "None.")]);
 }
@@ -115,7 +115,7 @@ async function showTable() {
   show($("matches"), count(list.total));
   fill($("rows"), list.groups.map(g => make("tr", "", ...[
     nameOf(g), g.state + (g.sleeping ? ", sleeping" : ""), g.leader ?? "-", number(g.applied ?? 0),
-    g.voters?.join(", ") ?? "-",
+    g.snapshot_bytes ? size(g.snapshot_bytes) : "-", g.voters?.join(", ") ?? "-",
     g.problems?.map(f => `${f.member ?? ""} ${f.kind}`).join(", ") ?? "",
   ].map(cell => make("td", "", cell)))));
 }
@@ -148,5 +148,5 @@ keepShowing(async () => {
   showShares(cluster.health.groups);
   showMoves(cluster.repair);
   showFindings(cluster.health);
-  await showTable();
+  await Promise.all([showTable(), get("status").then(showUsage)]);
 });

@@ -1,6 +1,7 @@
 // Shows all groups of a Host: a square for each, and a table of some. It wakes none of them.
 
-import { $, count, fill, get, keepShowing, make, named, number, show, showFailure } from "./parts.js";
+import { $, count, fill, finding, get, keepShowing, make, named, number, show, showFailure, size } from "./parts.js";
+import { showUsage } from "./usage.js";
 
 const address = group => `?${new URLSearchParams({ group })}`;
 const link = group => Object.assign(make("a", "", group), { href: address(group) });
@@ -93,7 +94,7 @@ function showLeaders() {
 
 function showFindings({ problems = [], warnings = [] }) {
   const item = look => f => make("li", look, make("b", "", count(f.groups)),
-    make("p", "", (f.member ? `${f.member}: ` : "") + f.text), ...f.examples.map(link));
+    finding(f), ...f.examples.map(link));
   const all = [...problems.map(item("down")), ...warnings.map(item(""))];
   fill($("events"), all.length ? all : [make("li", "facts",
     "None. Only the leader of a group knows how its other members are.")]);
@@ -118,7 +119,7 @@ async function showTable() {
   show($("matches"), count(list.total));
   fill($("rows"), list.groups.map(g => make("tr", "", ...[
     link(g.group), state(g), g.leader ?? "-", g.term ?? "-", number(g.applied ?? 0),
-    g.voters?.join(", ") ?? "-",
+    g.snapshot_bytes ? size(g.snapshot_bytes) : "-", g.voters?.join(", ") ?? "-",
     g.problems?.map(f => `${f.member ?? ""} ${f.kind}`).join(", ") ?? "",
   ].map(cell => make("td", "", cell)))));
 }
@@ -148,6 +149,7 @@ async function update() {
   }
   drawMap();
   showLeaders();
+  showUsage(host);
   showFindings(host.health);
 }
 

@@ -2,8 +2,9 @@
 // A program that watches all members answers with {reports: [the status of each], ...}: then it may
 // add processes, which can be killed, and load, which is what its clients saw.
 
-const $ = id => document.getElementById(id);
-const number = n => Math.round(n).toLocaleString("en");
+import { $, fill, finding, make, number, show, size } from "./parts.js";
+import { showUsage } from "./usage.js";
+
 const minute = 60_000;
 
 // One of the groups of a Host is named in the URL. The page does not time reads then: they would
@@ -15,17 +16,6 @@ $("delays").parentElement.hidden = Boolean(hosted);
 
 // A browser refuses to fetch a relative URL if that of the page has a user name and a password.
 const beside = path => new URL(path, location.origin + location.pathname);
-
-function show(element, text) {
-  if (element.textContent !== text) element.textContent = text; // or it would be read aloud again
-}
-
-function make(tag, className, ...children) {
-  const e = document.createElement(tag);
-  e.className = className;
-  e.append(...children);
-  return e;
-}
 
 // millis reads a duration as Go writes it, such as 1m2.5s.
 function millis(text = "") {
@@ -42,8 +32,7 @@ function about(id, ...verdicts) {
   return new Map(all.filter(f => f.member === id).map(f => [f.kind, f.text]));
 }
 
-const sentences = findings => [...findings.values()]
-  .map(text => `${text[0].toUpperCase()}${text.slice(1)}.`).join(" ");
+const showFindings = (element, findings) => fill(element, [...findings].map(([kind, text]) => finding({ kind, text })));
 
 // The label with the URL of a member's own page, see admin.URLLabel.
 const urlLabel = "admin-url";
@@ -198,7 +187,7 @@ const cards = new Map();
 function card(id) {
   const parts = {
     moved: 0, role: make("span", "role"), term: make("span", "term"), bar: make("div", ""),
-    facts: make("p", "facts"), problems: make("p", "problems"), link: make("a", "page"),
+    facts: make("p", "facts"), problems: make("div", "problems"), link: make("a", "page"),
     buttons: buttons.map(b => {
       const e = make("button", "");
       e.onclick = () => b.press(parts.member, e);
@@ -227,12 +216,7 @@ function kept(log) {
   return ` · keeps ${number(log.bytes / 2 ** 20)}${limit} MiB for full voters`;
 }
 
-function stored(store) {
-  if (!store) return "";
-  const reads = store.cache_hits + store.cache_misses;
-  const hits = reads ? `, ${Math.floor(100 * store.cache_hits / reads)}% cache hits` : "";
-  return ` · ${number(store.bytes / 2 ** 20)} MiB on disk${hits}`;
-}
+const stored = store => (store ? ` · ${size(store.bytes)} on disk` : "");
 
 function showMember(m, view, window) {
   const c = cards.get(m.id) ?? card(m.id);
@@ -247,11 +231,11 @@ function showMember(m, view, window) {
   c.durable = m.durable;
   c.bar.style.backgroundPositionX = `${-c.moved}px`; // the log moves while it grows
   show(c.facts, described(m.description) + (m.durable === 0 ? "Its log is empty."
-    : !m.durable ? "Only the leader knows how far its log is."
+    : !m.durable ? `${view.health ? "The leader does not know" : "Only the leader knows"} how far its log is.`
     : `log up to ${number(m.durable)}` + (behind > window / 20 ? `, ${number(behind)} behind` : "") +
       (m.total === undefined ? "" : ` · counter ${number(m.total)}`)) + kept(m.keeps) + stored(m.store));
   link(c.link, m.page, `Open the page of ${m.id}`);
-  show(c.problems, sentences(m.findings));
+  showFindings(c.problems, m.findings);
   buttons.forEach((b, i) => {
     const e = c.buttons[i], text = b.text(m) || "";
     e.hidden = !text;
@@ -329,7 +313,7 @@ function noteChanges(view) {
       note(`${m.id} has a snapshot up to entry ${number(m.snapshot)}`);
     }
     for (const [kind, text] of m.findings) {
-      if (old && m.follows && !m.state && !old.findings.has(kind)) note(`${m.id}: ${text}`, "down");
+      if (old && m.follows && !m.state && !old.findings.has(kind)) note(finding({ member: m.id, kind, text }), "down");
     }
   }
   if (view.leader && (view.leader !== before?.leader || view.term !== before?.term)) {
@@ -436,7 +420,7 @@ function update(view) {
   show($("summary"), summary(view));
   const leader = view.health ? undefined : view.members.find(m => m.id === view.leader);
   link($("to-leader"), leader?.page, `Open the page of the leader, ${view.leader}`);
-  show($("findings"), sentences(about(undefined, view.health)));
+  showFindings($("findings"), about(undefined, view.health));
   $("autopilot").hidden = !view.autopilot;
   show($("autopilot"), view.autopilot ? `Autopilot: ${view.autopilot}.` : "");
   const lag = Math.max(0, ...view.members.map(m => (m.durable ? view.newest - m.durable : 0)));
@@ -468,6 +452,7 @@ async function poll() {
     lost = false;
     service = decodeURIComponent(r.headers.get("Raft-Service") ?? "");
     update(understand(body));
+    if (!body.reports && !body.starting) showUsage(body);
   } catch (e) {
     if (!lost) fail(`The status could not be loaded: ${e.message}`);
     lost = true;

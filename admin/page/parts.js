@@ -1,8 +1,13 @@
-// What the pages of a Host and of a cluster share. Text always enters them as text, never as HTML.
+// What the pages of a group, a Host and a cluster share. Text always enters them as text, never as HTML.
 
 export const $ = id => document.getElementById(id);
-export const number = n => n.toLocaleString("en");
+export const number = n => Math.round(n).toLocaleString("en");
 export const count = n => (n === 1 ? "1 group" : `${number(n)} groups`);
+
+export function size(bytes) {
+  const power = Math.min(4, Math.floor(Math.log2(bytes || 1) / 10));
+  return `${(bytes / 1024 ** power).toFixed(power ? 1 : 0)} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
+}
 
 export function show(element, text) {
   if (element.textContent !== text) element.textContent = text; // or it would be read aloud again
@@ -20,10 +25,24 @@ export function fill(parent, children) {
   while (parent.childNodes.length > children.length) parent.lastChild.remove();
   children.forEach((child, i) => {
     const old = parent.childNodes[i];
+    if (old?.open) child.open = true; // details stay unfolded
     if (!old) parent.append(child);
     else if (old.cloneNode().isEqualNode(child.cloneNode())) fill(old, [...child.childNodes]);
     else old.replaceWith(child);
   });
+}
+
+const sentence = text => `${text[0].toUpperCase()}${text.slice(1)}.`;
+
+// finding returns the element for a problem or a warning. A transport's own error is long, so it is
+// folded away behind the word "unreachable". In a cluster, it ends the text about a silent process.
+export function finding({ member, kind, text }) {
+  const about = words => (member ? `${member}: ${words}` : sentence(words));
+  const folded = (summary, error) => make("details", "", make("summary", "", summary), error);
+  if (kind === "unreachable") return folded(about(kind), sentence(text));
+  const [, advice, error] = (kind === "silent" && text.match(/^(.*?)\. The error is: (.*)/s)) || [];
+  if (error) return make("div", "", make("p", "", about(advice)), folded("Unreachable.", error));
+  return make("p", "", about(text));
 }
 
 export async function get(path, parameters = {}) {

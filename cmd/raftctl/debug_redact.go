@@ -24,7 +24,8 @@ const omitted = "(omitted, because it may quote the program: see raftctl members
 // safeFields are the JSON fields whose strings are names, addresses, times, or words of this library.
 var safeFields = wordSet(`id group life origin role leader addr addrs kind member state cluster zone name from to phase
 	time last_heard read_time changing_to catching_up transfer_to unconfirmed agreed diverged disputed unchecked voters
-	learners examples waiting next changed go library LastBackup EarliestState EarliestEntry earliest_state earliest_entry`)
+	learners examples waiting next changed go library LastBackup EarliestState EarliestEntry earliest_state earliest_entry
+	last_backup`)
 
 // safeKinds are the kinds of findings whose texts never quote an error, a panic or a value of the application.
 var safeKinds = wordSet(`silent unreachable stalled behind blocked no-leader no-vote lacks-state diverged disk-full

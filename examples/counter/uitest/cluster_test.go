@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -44,6 +45,17 @@ func TestPageOfACluster(t *testing.T) {
 	ctx := open(t, browser, server.URL+"/raft/")
 	await(t, ctx, "all groups", summary("groups on 5 processes, no problems"))
 	await(t, ctx, "a zone's name as text", says(".zone h3", markup))
+	post(t, server.URL+"/raft/backup/done")
+	await(t, ctx, "the backup", says("#usage", " ago"))
+	for _, c := range all {
+		for n := range c.Host().Groups() {
+			if strings.Contains(string(n.Status().Group), string(name(1))) {
+				_, err := n.Snapshot(ctx)
+				must(err)
+			}
+		}
+	}
+	await(t, ctx, "the size of a snapshot", says("#rows tr:nth-child(2) td:nth-child(5)", "B"))
 
 	must(chromedp.Do(ctx, chromedp.Click(chromedp.CSS("#next:enabled"))))
 	await(t, ctx, "the second page", says("#rows a", "shard-0025"))
@@ -55,7 +67,7 @@ func TestPageOfACluster(t *testing.T) {
 	must(all[2].Stop(t.Context()))
 	await(t, ctx, "the lost process", summary("1 process is down")+"&&"+says(".member.down", "n3"))
 	await(t, ctx, "the repair", says("#moves", "from n3"))
-	photograph(t, ctx, "cluster", "light")
+	photograph(t, ctx, "cluster.png", "light")
 	must(chromedp.Do(ctx, chromedp.EmulateViewport(390, 800)))
 	await(t, ctx, "a page that fits on a phone", `document.documentElement.scrollWidth <= 390`)
 

@@ -12,41 +12,30 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/jraft-go/jraft/admin"
-	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
 )
 
 var groups = flag.Int("groups", 60, "how many groups the pages of a Host and a cluster show")
 
 // TestPageOfAHost finds the one broken group among many, and operates another one.
 func TestPageOfAHost(t *testing.T) {
-	browser := findBrowser()
-	if browser == "" {
-		t.Skip("needs Chromium or Chrome")
-	}
-	host := startHosts(t)
-	everybody := admin.WithAuthorize(func(*http.Request) error { return nil })
-	server := httptest.NewServer(
-		http.StripPrefix("/raft", admin.HostHandler(host, everybody)))
-	t.Cleanup(server.Close)
-	ctx := open(t, browser, server.URL+"/raft/")
+	host, _, ctx := openHost(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	await(t, ctx, "all groups", summary("groups, no problems"))
 
 	broken := name(*groups * 2 / 3)
 	n, _ := host.Group(broken)
-	n.Submit([]byte("panic"), nil)
+	go func() { _, _ = put.Do(ctx, n, "") }() // stops the members
 	await(t, ctx, "the broken group", summary("1 group takes no commands here"))
 	await(t, ctx, "a link to it", says("#events a", string(broken)))
 	await(t, ctx, "its square", says("#legend", "1 unavailable"))
-	photograph(t, ctx, "host", "light")
 
 	must(chromedp.Do(ctx, chromedp.Click(chromedp.CSS("#next"))))
 	await(t, ctx, "the second page", says("#rows a", "shard-0025"))
@@ -67,12 +56,34 @@ func TestPageOfAHost(t *testing.T) {
 	await(t, ctx, other+" to lead", summary(other+" leads"))
 }
 
-// fragile is a state machine that no command suits.
-type fragile struct{}
+// openHost opens the page of a Host, and waits until all its groups work.
+func openHost(t *testing.T) (*node.Host, string, context.Context) {
+	browser := findBrowser()
+	if browser == "" {
+		t.Skip("needs Chromium or Chrome")
+	}
+	host := startHosts(t)
+	everybody := admin.WithAuthorize(func(*http.Request) error { return nil })
+	server := httptest.NewServer(
+		http.StripPrefix("/raft", admin.HostHandler(host, everybody)))
+	t.Cleanup(server.Close)
+	ctx := open(t, browser, server.URL+"/raft/")
+	await(t, ctx, "all groups", summary("groups, no problems"))
+	return host, server.URL + "/raft/", ctx
+}
 
-func (fragile) Apply(raft.Entry) any             { panic("as told") }
-func (fragile) Snapshot() (fsm.Saver, error)     { return fsm.Bytes(nil), nil }
-func (fragile) Restore(fsm.SnapshotReader) error { return nil }
+type shard struct{ Items []string }
+
+var (
+	shards = typed.New[shard]()
+	put    = typed.Command(shards, "put", func(s *shard, _ raft.Entry, item string) (int, error) {
+		if item == "" {
+			panic("no item")
+		}
+		s.Items = append(s.Items, item)
+		return len(s.Items), nil
+	})
+)
 
 func name(i int) raft.GroupID {
 	if i == 0 {
@@ -90,7 +101,7 @@ func startHosts(t *testing.T) (last *node.Host) {
 			Transport: network.Transport(p.Addr), Logger: slog.New(slog.DiscardHandler)})
 		for i := 0; err == nil && i < *groups; i++ {
 			_, err = h.Start(node.Options{
-				Group: name(i), Peers: peers, Bootstrap: node.BootstrapIfEmpty, StateMachine: fragile{},
+				Group: name(i), Peers: peers, Bootstrap: node.BootstrapIfEmpty, StateMachine: shards.NewMachine(),
 			})
 		}
 		if err != nil {

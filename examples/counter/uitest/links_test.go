@@ -39,7 +39,9 @@ func TestLinksBetweenMembers(t *testing.T) {
 
 	ctx := open(t, browser, follower)
 	await(t, ctx, "a link to the leader", says("#to-leader:not([hidden])", "leader, n1"))
-	photograph(t, ctx, "follower", "light")
+	post(t, "http://"+web[1]+"/jobs?payload=x")
+	await(t, ctx, "the member's calls", says("#usage", "command enqueue"))
+	photograph(t, ctx, "follower.png", "light")
 	if err := chromedp.Do(ctx, chromedp.Click(chromedp.CSS("#to-leader")),
 		chromedp.WaitVisible(chromedp.CSS(`a.page[href="http://`+web[1]+`/raft/"]`))); err != nil {
 		t.Fatal(err)

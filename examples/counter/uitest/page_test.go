@@ -53,11 +53,12 @@ func TestKillTheLeader(t *testing.T) {
 	press(t, ctx, "Kill -9 "+first)
 	await(t, ctx, "the group to keep working", summary(first+" is down, and the group keeps"))
 	await(t, ctx, "increments without "+first, enough(2000))
+	await(t, ctx, "no raw error", says(".member.down summary", "Unreachable")+`&& !document.body.innerText.includes("dial tcp")`)
 	await(t, ctx, "a correct counter", `document.querySelector("#check").className === "" &&
 		document.querySelector("#lost").textContent + document.querySelector("#twice").textContent === "00"`)
 
-	photograph(t, ctx, "page", "light")
-	photograph(t, ctx, "page", "dark")
+	photograph(t, ctx, "page-light.png", "light")
+	photograph(t, ctx, "page-dark.png", "dark")
 	if err := chromedp.Do(ctx, chromedp.EmulateViewport(390, 800)); err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +162,7 @@ func press(t *testing.T, ctx context.Context, name string) {
 }
 
 // photograph takes a picture of the page in light or dark colors, if there is a directory for it.
-func photograph(t *testing.T, ctx context.Context, name, scheme string) {
+func photograph(t *testing.T, ctx context.Context, file, scheme string) {
 	t.Helper()
 	if *pictures == "" {
 		return
@@ -181,7 +182,7 @@ func photograph(t *testing.T, ctx context.Context, name, scheme string) {
 		picture, err = chromedp.Run(ctx, chromedp.FullScreenshot(100))
 	}
 	if err == nil {
-		err = os.WriteFile(filepath.Join(*pictures, name+"-"+scheme+".png"), picture, 0o644)
+		err = os.WriteFile(filepath.Join(*pictures, file), picture, 0o644)
 	}
 	if err != nil {
 		t.Fatal(err)

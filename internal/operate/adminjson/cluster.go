@@ -114,6 +114,8 @@ type ClusterGroup struct {
 	Sleeping bool          `json:"sleeping,omitempty"`
 	Problems []Finding     `json:"problems,omitempty"`
 	Warnings []Finding     `json:"warnings,omitempty"`
+	// SnapshotBytes is the size of the newest snapshot of the most up-to-date replica.
+	SnapshotBytes int64 `json:"snapshot_bytes,omitempty"`
 }
 
 // Done is the response to a cluster change that has no other result.

@@ -8,6 +8,7 @@ type HostStatus struct {
 	Health HostHealth `json:"health"`
 	// Clustered is true if package cluster runs the process, which then serves /cluster.
 	Clustered bool `json:"clustered,omitempty"`
+	Usage
 }
 
 // Process is the JSON form of node.HostStatus.
@@ -69,6 +70,8 @@ type GroupRow struct {
 	Life    string     `json:"life,omitempty"`
 	Term    raft.Term  `json:"term,omitempty"`
 	Applied raft.Index `json:"applied,omitempty"`
+	// SnapshotBytes is the size of the replica's newest snapshot.
+	SnapshotBytes int64 `json:"snapshot_bytes,omitempty"`
 	// Spare is how many more voters the group can lose and stay available. It is nil unless this replica is the leader.
 	Spare       *int          `json:"spare,omitempty"`
 	Index       raft.Index    `json:"configuration_index,omitempty"`

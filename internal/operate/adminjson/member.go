@@ -32,6 +32,7 @@ type Status struct {
 	// EarliestState and EarliestEntry are the fields of node.Metrics with those names.
 	EarliestState time.Time `json:"earliest_state,omitzero"`
 	EarliestEntry time.Time `json:"earliest_entry,omitzero"`
+	Usage
 
 	// The remaining fields are set by admin.PilotHandler.
 	Autopilot string `json:"autopilot,omitempty"` // what the autopilot is doing or waiting for
@@ -63,6 +64,22 @@ type Store struct {
 	Bytes       int64  `json:"bytes"`
 	CacheHits   uint64 `json:"cache_hits"`
 	CacheMisses uint64 `json:"cache_misses"`
+}
+
+// Usage is the part of node.Metrics that the status of both a member and a Host includes.
+type Usage struct {
+	LastBackup time.Time `json:"last_backup,omitzero"`
+	// SlowestCalls lists the commands and queries with the longest mean times, the slowest first.
+	SlowestCalls []Call `json:"slowest_calls,omitempty"`
+}
+
+// Call summarizes the calls of a command or a query since the member or Host was started.
+type Call struct {
+	Name string `json:"name"`
+	// Kind is "command" or "query".
+	Kind        string  `json:"kind"`
+	Calls       uint64  `json:"calls"`
+	MeanSeconds float64 `json:"mean_seconds"`
 }
 
 // Snapshot is the newest snapshot of a member, and the answer to POST /snapshot.

@@ -127,6 +127,7 @@ func (j *viewBuilder) judgeReplicas(g *adminjson.ClusterGroup, replicas []Replic
 			func(a, b Replica) int { return KnowsMore(a.GroupRow, b.GroupRow) })
 	}
 	g.Voters, g.Learners, g.Applied = best.Voters, best.Learners, best.Applied
+	g.SnapshotBytes = best.SnapshotBytes
 	all := Group{Members: slices.Concat(g.Voters, g.Learners), Absent: j.absent}
 	if len(all.Members) == 0 {
 		all.Members = g.Replicas

@@ -69,6 +69,7 @@ func Row(g raft.GroupID, s *node.Status, v node.Health) adminjson.GroupRow {
 	row.Leader, row.Sleeping = s.Leader.ID, s.Sleeping
 	row.Role, row.Term, row.Applied = s.Role.String(), s.Term, s.Applied
 	row.Life, row.Index = adminjson.Hex(c.Life), c.Index
+	row.SnapshotBytes = s.Snapshot.Bytes
 	if v.Leads {
 		row.Spare, row.Unconfirmed = new(v.Spare), v.Unconfirmed
 	}
