@@ -26,7 +26,7 @@ import (
 
 // This file compares a Map and its indexes with a Go map that is scanned and sorted for every question.
 
-var indexSeeds = flag.Uint64("index-seeds", 3, "how many seeds TestIndexesMatchAModelThatScans plays")
+var indexSeeds = flag.Uint64("index-seeds", 3, "how many seeds the tests of indexes and listings against a model play")
 
 type (
 	depot struct{ Parts, Spare typed.Map[partKey, part] }
@@ -72,7 +72,7 @@ type (
 )
 
 var (
-	depotApp  = typed.New[depot](typed.Atomic())
+	depotApp  = typed.New[depot](typed.Isolated())
 	editParts = typed.Command(depotApp, "edit", (*depot).edit, typed.Errors(errAsked))
 	errAsked  = errors.New("the test has asked for it")
 
@@ -235,15 +235,48 @@ type partOrder[I any] struct {
 	random  func(partDice) I
 	// partial returns a range of the keys that resemble a key, and the same as a predicate. It may be nil.
 	partial func(I) (typed.Range[I], func(I) bool)
-	read    func(*depot, typed.Range[I]) iter.Seq2[partKey, part]
-	page    func(*depot, typed.Range[I], typed.Cursor, int) (typed.Page[part], error)
+	reader  partReader[I]
+}
+
+// partReader is an index, or [partsByKey].
+type partReader[I any] interface {
+	Range(*depot, typed.Range[I]) iter.Seq2[partKey, part]
+	Page(*depot, typed.Range[I], typed.Cursor, int) (typed.Page[part], error)
+	List(*depot, typed.Range[I], typed.Cursor, int, ...partFilter) (partPage, error)
+	Count(*depot, typed.Range[I], ...partFilter) int
+}
+
+type (
+	partFilter = func(partKey, part) bool
+	partPage   = typed.Listing[partKey, part]
+)
+
+// partsByKey gives the Map the methods of an index.
+type partsByKey struct{}
+
+func (partsByKey) Range(d *depot, r typed.Range[partKey]) iter.Seq2[partKey, part] {
+	return d.Parts.Range(r)
+}
+
+func (partsByKey) Page(d *depot, r typed.Range[partKey], c typed.Cursor, limit int) (typed.Page[part], error) {
+	return d.Parts.Page(r, c, limit)
+}
+
+func (partsByKey) List(d *depot, r typed.Range[partKey], c typed.Cursor, limit int, f ...partFilter) (partPage, error) {
+	return d.Parts.List(r, c, limit, f...)
+}
+
+func (partsByKey) Count(d *depot, r typed.Range[partKey], f ...partFilter) int {
+	return d.Parts.Count(r, f...)
 }
 
 // partListing is a random range of a [partOrder].
 type partListing struct {
-	want func(depotModel) []part
-	read func(*depot) iter.Seq2[partKey, part]
-	page func(*depot, typed.Cursor, int) (typed.Page[part], error)
+	want  func(depotModel) []part
+	read  func(*depot) iter.Seq2[partKey, part]
+	page  func(*depot, typed.Cursor, int) (typed.Page[part], error)
+	list  func(*depot, typed.Cursor, int, []partFilter) (partPage, error)
+	count func(*depot, []partFilter) int
 }
 
 func (o partOrder[I]) listing(d partDice) partListing {
@@ -282,8 +315,14 @@ func (o partOrder[I]) listing(d partDice) partListing {
 		return all
 	}
 	return partListing{want,
-		func(s *depot) iter.Seq2[partKey, part] { return o.read(s, r) },
-		func(s *depot, c typed.Cursor, limit int) (typed.Page[part], error) { return o.page(s, r, c, limit) }}
+		func(s *depot) iter.Seq2[partKey, part] { return o.reader.Range(s, r) },
+		func(s *depot, c typed.Cursor, limit int) (typed.Page[part], error) {
+			return o.reader.Page(s, r, c, limit)
+		},
+		func(s *depot, c typed.Cursor, limit int, f []partFilter) (partPage, error) {
+			return o.reader.List(s, r, c, limit, f...)
+		},
+		func(s *depot, f []partFilter) int { return o.reader.Count(s, r, f...) }}
 }
 
 func textPrefix(prefix string) (typed.Range[string], func(string) bool) {
@@ -296,14 +335,11 @@ var partOrders = []interface{ listing(partDice) partListing }{
 		func(like partKey) (typed.Range[partKey], func(partKey) bool) {
 			return typed.Leading(like, 1), func(key partKey) bool { return key.Shelf == like.Shelf }
 		},
-		func(d *depot, r typed.Range[partKey]) iter.Seq2[partKey, part] { return d.Parts.Range(r) },
-		func(d *depot, r typed.Range[partKey], c typed.Cursor, limit int) (typed.Page[part], error) {
-			return d.Parts.Page(r, c, limit)
-		},
+		partsByKey{},
 	},
-	partOrder[string]{serialsOf, strings.Compare, partDice.text, textPrefix, partsBySerial.Range, partsBySerial.Page},
+	partOrder[string]{serialsOf, strings.Compare, partDice.text, textPrefix, partsBySerial},
 	partOrder[string]{
-		func(p part) []string { return p.Tags }, strings.Compare, partDice.text, textPrefix, partsByTag.Range, partsByTag.Page,
+		func(p part) []string { return p.Tags }, strings.Compare, partDice.text, textPrefix, partsByTag,
 	},
 	partOrder[port]{
 		portsOf, func(a, b port) int {
@@ -313,7 +349,7 @@ var partOrders = []interface{ listing(partDice) partListing }{
 		func(like port) (typed.Range[port], func(port) bool) {
 			return typed.Leading(like, 1), func(key port) bool { return key.UDP == like.UDP }
 		},
-		partsByPort.Range, partsByPort.Page,
+		partsByPort,
 	},
 	partOrder[makerAndTime]{
 		func(p part) []makerAndTime {
@@ -324,15 +360,15 @@ var partOrders = []interface{ listing(partDice) partListing }{
 		func(like makerAndTime) (typed.Range[makerAndTime], func(makerAndTime) bool) {
 			return typed.Leading(like, 1), func(key makerAndTime) bool { return key.Name == like.Name }
 		},
-		partsByMaker.Range, partsByMaker.Page,
+		partsByMaker,
 	},
 	partOrder[netip.Addr]{
 		func(p part) []netip.Addr { return keyIf(len(p.Tags) > 0, p.Addr) }, netip.Addr.Compare, partDice.addr, nil,
-		partsByAddr.Range, partsByAddr.Page,
+		partsByAddr,
 	},
 	partOrder[[2]byte]{
 		func(p part) [][2]byte { return keyIf(p.Maker != nil, p.Hash) }, func(a, b [2]byte) int { return bytes.Compare(a[:], b[:]) },
-		partDice.hash, nil, partsByHash.Range, partsByHash.Page,
+		partDice.hash, nil, partsByHash,
 	},
 }
 

@@ -43,6 +43,8 @@ func TestValueWithManyKeysIsReadInLinearTime(t *testing.T) {
 	allocations := testing.AllocsPerRun(1, func() {
 		first := must(byTag.Page(&a, typed.Prefix("t"), "", 1))
 		require.Len(t, must(byTag.Page(&a, typed.Prefix("t"), first.Next, 10)).Items, 1)
+		second := must(byTag.List(&a, typed.Prefix("t"), first.Next, 10))
+		require.Equal(t, first.Items, must(byTag.List(&a, typed.Prefix("t"), second.Prev, 10)).Items)
 	})
 
 	require.Less(t, allocations, 20.0*tags)

@@ -111,7 +111,7 @@ func eventType[T any]() (*valueType, error) {
 	return t, nil
 }
 
-// Cursor is a place in a [Feed], just after an event or before the first one, or the place after a [Page]. It is a
+// Cursor is a place in a [Feed], just after an event or before the first one, or a place between two pages. It is a
 // text that is safe in URLs and headers. It is valid on every member, and a reader may store it.
 type Cursor string
 

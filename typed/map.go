@@ -109,7 +109,7 @@ func (m *Map[K, V]) Before(limit K) iter.Seq2[K, V] {
 func (m *Map[K, V]) Range(r Range[K]) iter.Seq2[K, V] { return m.entries(nil, r.keys) }
 
 // Page returns at most limit values whose keys are in r. Pass the empty cursor for the first page, and then the
-// [Page].Next of the previous one. Page fails only with [ErrPage].
+// [Page].Next of the previous one. Page fails only with [ErrPage]. To filter or to go back, use [Map.List].
 func (m *Map[K, V]) Page(r Range[K], cursor Cursor, limit int) (Page[V], error) {
 	return m.page(nil, r.keys, cursor, limit)
 }
@@ -126,13 +126,17 @@ func (m *Map[K, V]) entries(x *pack.Index, r pack.Range) iter.Seq2[K, V] {
 // maxReservedItems limits for how many values a [Page] has room before it is filled.
 const maxReservedItems = 128
 
+// roomForPage returns the capacity to allocate for a page's values. Most pages are full.
+func (m *Map[K, V]) roomForPage(limit int) int { return max(0, min(limit, m.Len(), maxReservedItems)) }
+
 // page returns a page of the values that r selects from the index x, or from the Map itself if x is nil.
 func (m *Map[K, V]) page(x *pack.Index, r pack.Range, cursor Cursor, limit int) (Page[V], error) {
 	var key K
 	var value V
-	// Most pages are full. The slice is never nil, so that an empty page is [] in JSON.
-	items := make([]V, 0, max(0, min(limit, m.Len(), maxReservedItems)))
-	next, err := m.table.Page(x, r, string(cursor), limit, &key, &value, func() { items = append(items, value) })
+	// The slice is never nil, so that an empty page is [] in JSON.
+	items := make([]V, 0, m.roomForPage(limit))
+	s := pack.Selection{Table: &m.table, Index: x, Range: r, Key: &key, Value: &value}
+	next, err := s.Page(string(cursor), limit, func() { items = append(items, value) })
 	if err != nil {
 		return Page[V]{}, fmt.Errorf("%w: %w", ErrPage, err)
 	}

@@ -61,6 +61,6 @@ type Page[V any] struct {
 	Next Cursor `json:"next,omitempty"`
 }
 
-// ErrPage means that a [Page] was requested with a limit below 1, or with a cursor that is damaged or belongs to another
-// listing. It need not be declared with [Errors], and service.Reply answers it with 400.
+// ErrPage means that a [Page] or a [Listing] was requested with a limit below 1, or with a cursor that is damaged or belongs
+// to another listing. It need not be declared with [Errors], and service.Reply answers it with 400.
 var ErrPage = errors.New("invalid request for a page")

@@ -181,10 +181,18 @@ func (x *Index) Range(span Span, expected int, yield func(position string, value
 	})
 }
 
-// IsFirst reports whether position is the first of a value's positions that a range over the span visits.
-func (x *Index) IsFirst(span Span, position string, value []byte) bool {
+// Positions is like [Index.Range], but reads no values.
+func (x *Index) Positions(span Span, yield func(position string) bool) {
+	x.entries.Range(span, func(position string, _ []byte) bool { return yield(position) })
+}
+
+// First takes any of a value's positions in a span, and returns the one that a range over the span visits first.
+func (x *Index) First(span Span, position string, value []byte) string {
 	_, key := x.keyer.Split(position)
-	return !slices.ContainsFunc(x.keyer.Positions(key, value), func(other string) bool {
-		return other != position && span.contains(other) && (other < position) != span.Descending
-	})
+	for _, other := range x.keyer.Positions(key, value) {
+		if span.contains(other) && span.precedes(other, position) {
+			position = other
+		}
+	}
+	return position
 }

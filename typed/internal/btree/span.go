@@ -45,6 +45,17 @@ func (s *Span) SkipThrough(key string) {
 	}
 }
 
+// BackFrom returns the keys that [Span.SkipThrough] would remove, in the opposite direction.
+func (s Span) BackFrom(key string) Span {
+	if s.Descending {
+		s.StartAt(key)
+	} else {
+		s.StopAt(successor(key))
+	}
+	s.Descending = !s.Descending
+	return s
+}
+
 func (s *Span) contains(key string) bool { return key >= s.From && (!s.Bounded || key < s.Before) }
 
 func (s *Span) isEmpty() bool { return s.Bounded && s.From >= s.Before }

@@ -1,10 +1,7 @@
 package pack
 
 import (
-	"encoding/base64"
-	"errors"
 	"fmt"
-	"hash/crc32"
 	"reflect"
 
 	"github.com/jraft-go/jraft/typed/internal/btree"
@@ -78,6 +75,11 @@ func (r Range) leading(x *Index) btree.Span {
 	return btree.Prefix(string(k.append(nil, key, r.Leading)))
 }
 
+// mayRepeat reports whether r can select several positions of one entry in the index x.
+func (r Range) mayRepeat(x *Index) bool {
+	return x.list != nil && (r.Like == nil || r.Match != MatchEqual)
+}
+
 // positionOf encodes *key as a key of the index x, or as a key of a table if x is nil.
 func positionOf(x *Index, key any) string {
 	v := reflect.ValueOf(key).Elem()
@@ -116,8 +118,8 @@ func (t *Table) scan(x *Index, r Range, after *string, expected int, yield func(
 		})
 	default:
 		index := t.tree.Index(x)
-		mayRepeat := x.list != nil && (r.Like == nil || r.Match != MatchEqual)
-		// Calling IsFirst at every position would take quadratic time for a value with many keys. It would also miss a
+		mayRepeat := r.mayRepeat(x)
+		// Calling First at every position would take quadratic time for a value with many keys. It would also miss a
 		// repetition after yield has removed the value's first key.
 		seen := map[string]bool{}
 		index.Range(rest, expected, func(position string, value []byte) bool {
@@ -125,14 +127,14 @@ func (t *Table) scan(x *Index, r Range, after *string, expected int, yield func(
 			_, key := x.Split(position)
 			// On disk, a query may read more keys than fit into memory. It changes nothing, and a small value has few keys.
 			if mayRepeat && t.readOnly && t.tree.OnDisk() && len(value) <= smallValueBytes {
-				return !index.IsFirst(whole, position, value) || yield(position, key, value)
+				return index.First(whole, position, value) != position || yield(position, key, value)
 			}
 			if mayRepeat {
 				if seen[key] {
 					return true
 				}
 				seen[key] = true
-				if after != nil && !index.IsFirst(whole, position, value) {
+				if after != nil && index.First(whole, position, value) != position {
 					return true
 				}
 			}
@@ -147,77 +149,4 @@ func (t *Table) load(stored string, b []byte, key, value any) {
 	reflect.ValueOf(value).Elem().SetZero()
 	must(valueTypeOf(value).Decode(b, value))
 	t.report(key, value, false)
-}
-
-// Page is like [Table.Range], but begins after the cursor, and ends after limit entries. It returns the cursor for the
-// next page, or "" if no entry is left.
-func (t *Table) Page(x *Index, r Range, cursor string, limit int, key, value any, yield func()) (next string, err error) {
-	if limit < 1 {
-		return "", fmt.Errorf("the limit is %d, and must be at least 1", limit)
-	}
-	listing := r.listing(x, reflect.TypeOf(key).Elem())
-	var after *string
-	if cursor != "" {
-		position, err := decodeCursor(cursor, listing)
-		if err != nil {
-			return "", err
-		}
-		after = &position
-	}
-	var last string
-	// One more entry shows whether there is another page.
-	t.scan(x, r, after, min(limit, t.Len())+1, func(position, stored string, b []byte) bool {
-		if limit == 0 {
-			next = encodeCursor(last, listing)
-			return false
-		}
-		t.load(stored, b, key, value)
-		yield()
-		last = position
-		limit--
-		return true
-	})
-	return next, nil
-}
-
-// listing returns a checksum of all that must stay the same from one page to the next. It leaves out the bounds From
-// and Before, which may move, as "before now" does. It covers the kinds of all fields in a position, because a release
-// may widen a uint32 to an int64, which is encoded differently.
-func (r Range) listing(x *Index, mapKey reflect.Type) uint32 {
-	span := r.matching(x)
-	b := appendBoolKey(appendTextKey(make([]byte, 0, 128), span.From), span.Descending)
-	if x != nil {
-		b = x.key.appendKinds(appendTextKey(b, x.name))
-	}
-	return crc32.ChecksumIEEE(keyTypeOf(mapKey).appendKinds(b))
-}
-
-func (k *keyType) appendKinds(b []byte) []byte {
-	for i := range k.parts {
-		b = appendTextKey(b, string(kinds[k.parts[i].typ.form]))
-	}
-	return b
-}
-
-// cursorVersion is the first byte of a decoded cursor. The last position of the previous page and a checksum follow.
-const cursorVersion = 1
-
-var errCursor = errors.New("the cursor is damaged, or belongs to another listing; begin again without a cursor")
-
-func encodeCursor(position string, listing uint32) string {
-	b := append([]byte{cursorVersion}, position...)
-	return base64.RawURLEncoding.EncodeToString(be.AppendUint32(b, crc32.Update(listing, crc32.IEEETable, b)))
-}
-
-// decodeCursor returns the position in a cursor. The position is only ever compared, so a forged one does no harm.
-func decodeCursor(cursor string, listing uint32) (position string, err error) {
-	b, err := base64.RawURLEncoding.DecodeString(cursor)
-	if err != nil || len(b) < 1+crc32.Size {
-		return "", errCursor
-	}
-	position = string(b[1 : len(b)-crc32.Size])
-	if encodeCursor(position, listing) != cursor {
-		return "", errCursor
-	}
-	return position, nil
 }
