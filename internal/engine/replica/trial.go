@@ -137,6 +137,39 @@ func (r *Replica) try(ctx context.Context, cmd []byte, o CommandOptions, at time
 	}
 }
 
+// confirmFailedTrial delays the refusal of a command of Submit that has failed the leader's trial. That leader may have been
+// deposed, or may have run entries that are never committed. So an empty command takes the place of the refused one: its
+// commit in the same term rules out both.
+//
+// A trial of this member, as for Apply, would not do. It would see the effects of the caller's later commands.
+func (r *Replica) confirmFailedTrial(w *waiter) {
+	w.command, w.done = w.command[:0], failedTrial{r, w.done}
+	// Zero would accept any term.
+	w.options = CommandOptions{ExpectTerm: max(w.term, 1), waitForRoom: w.options.waitForRoom}
+	if err := r.inbox.propose(w); err != nil {
+		r.refuse(w, raft.NotAppended, err)
+	}
+}
+
+// failedTrial is the callback for the empty command of [Replica.confirmFailedTrial].
+type failedTrial struct {
+	replica *Replica
+	// done is the callback of the refused command, which is in no log, whatever has become of the empty one.
+	done Callback
+}
+
+// Done implements Callback.
+func (f failedTrial) Done(_ Result, err error) {
+	cause := cmp.Or(errors.Unwrap(err), err)
+	switch {
+	case err == nil, raft.OutcomeOf(err) == raft.Committed:
+		cause = message.ErrFailsTrial
+	case errors.Is(err, raft.ErrTermChanged):
+		cause = raft.ErrLeadershipLost
+	}
+	f.done.Done(Result{}, f.replica.Wrap("apply", raft.NotAppended, cause))
+}
+
 // Hung returns an error if a command has run on trial for so long that the process should be restarted. That command is
 // in no log, so the restart gets rid of it. A committed command would only run again, and so never counts.
 //

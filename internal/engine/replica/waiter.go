@@ -6,6 +6,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -21,6 +22,8 @@ type waiter struct {
 	options CommandOptions
 	// done is the callback that was passed to Submit. It is nil for Apply, whose caller blocks instead.
 	done Callback
+	// term is the member's published term when a command of Submit was proposed to the core.
+	term raft.Term
 	// ticket is set if the command has passed the throttle.
 	ticket *ticket
 
@@ -69,6 +72,9 @@ func (w *waiter) dropLarge() {
 func (w *waiter) Proposal(now time.Duration) (core.Proposal, bool) {
 	data := w.command
 	w.since = now
+	if w.done != nil {
+		w.term = w.replica.View().Term
+	}
 	// Don't keep a large buffer alive while the command is pending. The Raft core copies the data.
 	w.dropLarge()
 	// Only tryAndAttempt sets needsTrial, and it also retries.
@@ -101,7 +107,13 @@ func (w *waiter) Applied(at raft.LogID, value any, err error) {
 }
 
 // Refused implements member.Command.
-func (w *waiter) Refused(o raft.Outcome, cause error) { w.replica.refuse(w, o, cause) }
+func (w *waiter) Refused(o raft.Outcome, cause error) {
+	if w.done != nil && errors.Is(cause, message.ErrFailsTrial) {
+		w.replica.confirmFailedTrial(w)
+		return
+	}
+	w.replica.refuse(w, o, cause)
+}
 
 // outcome returns the outcome to report for a failed command. For a command in a client session, it may downgrade
 // Committed to Unknown: if the session had expired, the entry was committed but had no effect.
