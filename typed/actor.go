@@ -36,6 +36,7 @@ type actor struct {
 	// it is positive, the leader rejects application commands.
 	refusing atomic.Int32
 
+	progress   alarmProgress
 	background backgroundWork
 
 	member   *attached     // nil in a simulation
@@ -59,6 +60,7 @@ type readOnlyStore interface {
 
 func (a *actor) init(app *registry, s readOnlyStore, gate *schema.Gate) {
 	a.app, a.store, a.gate, a.feeds = app, s, gate, app.feeds
+	a.progress = newAlarmProgress(app.alarms)
 	a.readers, a.backlogs = make([]eventlog.Readers, len(app.feeds)), make([]backlog, len(app.feeds))
 }
 

@@ -3,6 +3,7 @@ package typed
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -25,7 +26,9 @@ import (
 //
 // The next function must depend only on the state, must not change it, and should be quick. The ring function is called
 // repeatedly while the deadline is in the past, so each call may do a part of the work, such as the first thousand
-// items. If the alarm stays overdue for a minute, node.Node.Health warns.
+// items. If the alarm stays overdue for a minute, node.Node.Health warns. It goes on at full speed while each call moves
+// the deadline or changes the state, and otherwise rings once a second. A change counts if it is in a [Map] or in an
+// exported field, but of a large slice or Go map, only the length counts.
 //
 // With the option [Atomic], an alarm that would panic, or leave a duplicate in a [Unique] index, does not ring.
 // node.Node.Health warns, and other commands go on.
@@ -75,13 +78,20 @@ type alarm struct {
 	rungFor time.Time
 	// first is when the leader first tried to fire the [Alarm] for the current deadline.
 	first time.Time
-	// last is when the latest proposal of the alarm's command returned.
-	last time.Time
+	// begun and last are when the latest proposal of the alarm's command was made, and when it returned.
+	begun, last time.Time
+	// parts counts the latest rings in a row that were for the deadline rungFor, and have changed the state.
+	parts     int
+	followers followerWindow
 }
 
 // recheck is the longest sleep before an [Alarm]'s deadline is checked again. Go's timers don't notice clock changes,
 // or that the machine was suspended.
 const recheck = time.Minute
+
+// minPartInterval is the least time between the starts of two rings for the same deadline. A useful part of a job takes
+// longer. The limit is for an alarm that changes the state for ever, which would keep a test's virtual time from advancing.
+const minPartInterval = time.Millisecond
 
 func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	var due time.Time
@@ -106,6 +116,8 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	// pause is the minimum time between two firings. It stays zero while there is a backlog of overdue deadlines.
 	var pause time.Duration
 	switch {
+	case due.Equal(a.rungFor) && a.parts > 0:
+		pause = minPartInterval - a.last.Sub(a.begun)
 	case due.Equal(a.rungFor):
 		pause = ringPause(time.Since(a.first))
 	// The deadline is recent, so there is no backlog. Pause briefly, so that one proposal can handle several deadlines.
@@ -116,26 +128,63 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 	if pause > 0 {
 		return pause, nil
 	}
-	a.asked = a.actor.now()
-	if !due.Equal(a.rungFor) {
-		a.rungFor, a.first = due, time.Now()
+	if due.Equal(a.rungFor) && a.parts > 0 {
+		a.followers.await(ctx, a.task.member.Node(), a.task.member.ElectionTimeout())
 	}
-	if a.busySince.IsZero() {
-		a.busySince = time.Now()
-	}
-	a.task.Behind(time.Since(a.busySince), fmt.Sprintf("it has been due since %s; make sure that "+
-		"it handles what is due, and enough of that at a time", due.UTC().Format(time.RFC3339)))
-	err = apply(ctx, a.task, a.command, struct{}{})
-	a.last = time.Now()
-	return 0, err
+	return 0, a.ring(ctx, due)
 }
 
-// ringPause returns the delay before an [Alarm] fires again for the same deadline, given how long it has been firing.
-// The delay is short at first, because the handler may be doing a large job in parts. After a minute it grows, so that
-// a stuck handler can't flood the log.
+// ring proposes the alarm's command for a deadline that has passed, and waits until it is applied.
+func (a *alarm) ring(ctx context.Context, due time.Time) error {
+	a.asked, a.begun = a.actor.now(), time.Now()
+	if !due.Equal(a.rungFor) {
+		a.rungFor, a.first, a.parts = due, a.begun, 0
+	}
+	if a.busySince.IsZero() {
+		a.busySince = a.begun
+	}
+	a.task.Behind(time.Since(a.busySince), a.describeBacklog())
+	err := apply(ctx, a.task, a.command, struct{}{})
+	a.last = time.Now()
+	switch {
+	case err != nil:
+		return err
+	case a.actor.progress[a.command.method].Load():
+		a.parts++
+	default:
+		a.parts = 0
+	}
+	return nil
+}
+
+// describeBacklog returns the text for the warning about an alarm that stays overdue.
+func (a *alarm) describeBacklog() string {
+	if a.parts > 0 {
+		return fmt.Sprintf("it has changed the state %d times in a row, and is still due; that is normal during a "+
+			"backfill or a purge, and otherwise make sure that it handles what is due", a.parts)
+	}
+	return fmt.Sprintf("it has been due since %s; make sure that it handles what is due, and enough of that at a time",
+		a.rungFor.UTC().Format(time.RFC3339))
+}
+
+// ringPause returns the delay after a ring that has changed neither the deadline nor the state, given how long the
+// [Alarm] has been firing for that deadline. The delay is short at first, because the state's fingerprint misses some
+// changes. After a minute it grows, so that a stuck handler can't flood the log.
 func ringPause(ringing time.Duration) time.Duration {
 	if ringing < worker.Tolerated {
 		return worker.Settle
 	}
 	return time.Second
+}
+
+// alarmProgress records for the command of each [Alarm] whether its last committed run has changed the state. That only
+// paces the leader's proposals, so members need not agree on it.
+type alarmProgress map[*method]*atomic.Bool
+
+func newAlarmProgress(alarms []*CommandOf[struct{}, struct{}]) alarmProgress {
+	p := alarmProgress{}
+	for _, command := range alarms {
+		p[command.method] = new(atomic.Bool)
+	}
+	return p
 }

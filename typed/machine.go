@@ -52,7 +52,7 @@ func newMachine(app *registry) *machine {
 	m.actor.init(app, m.store, m.gate)
 	m.describer = describer{app}
 	m.inspections = inspections{typ: app.state}
-	m.runner = runner{app: app, gate: m.gate, meter: &m.meter, noteAppends: m.actor.noteAppends}
+	m.runner = runner{app: app, gate: m.gate, meter: &m.meter, noteAppends: m.actor.noteAppends, progress: m.actor.progress}
 	m.prefetcher = prefetcher{app: app, gate: m.gate, store: m.store}
 	m.queries = queries{store: m.store, meter: &m.meter, now: m.actor.now}
 	m.snapshots = snapshots{app, m.store, m.gate, &m.comparer, &m.inspections}

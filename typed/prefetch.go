@@ -1,6 +1,7 @@
 package typed
 
 import (
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -57,7 +58,12 @@ func (p *prefetcher) run(entries []raft.Entry, budget time.Duration) {
 	calls, version := make([]call, 0, len(entries)), p.gate.Group().Version
 	for _, e := range entries {
 		c, err := wire.DecodeEnvelope(e.Data)
-		if command := p.app.commands[string(c.Name)]; err == nil && command != nil && c.Refusal == nil && c.Since <= version {
+		command := p.app.commands[string(c.Name)]
+		if err != nil || command == nil || c.Refusal != nil || c.Since > version {
+			continue
+		}
+		// All runs begin with the same state, so those of one alarm would all do the same part of its work.
+		if !command.alarm || !slices.ContainsFunc(calls, func(earlier call) bool { return earlier.command == command }) {
 			calls = append(calls, call{command, raft.Entry{Term: e.Term, Index: e.Index, Kind: e.Kind, Time: e.Time.UTC()}, c.Arg})
 		}
 	}

@@ -23,6 +23,8 @@ type runner struct {
 	meter *callMeter
 	// noteAppends is [actor.noteAppends].
 	noteAppends func(state any, command *method, entry raft.Index)
+	// progress is shared with the actor, which paces the alarms.
+	progress alarmProgress
 	// logger is nil if no member runs the state machine.
 	logger func() *slog.Logger
 	// onPanic, if not nil, is called for each panic that a trial logs. Package rafttest sets it through TypedOnPanic.
@@ -89,6 +91,10 @@ func (r *runner) runCounted(s scope, e *raft.Entry, c *wire.Envelope) ([]byte, e
 	command := r.app.commands[string(c.Name)]
 	if command == nil {
 		return r.run(s, e, c)
+	}
+	if command.alarm {
+		before := r.app.state.Fingerprint(s.State)
+		defer func() { r.progress[command].Store(r.app.state.Fingerprint(s.State) != before) }()
 	}
 	begun := r.meter.commandBegun
 	slot := r.meter.begin(calltime.ByCommand, command, e.Index, begun)

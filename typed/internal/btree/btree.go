@@ -6,6 +6,7 @@
 package btree
 
 import (
+	"bytes"
 	"iter"
 	"slices"
 	"strings"
@@ -43,6 +44,8 @@ type Tree struct {
 	journal *Journal
 	// indexes are updated with each change of an entry, including those that undo a change.
 	indexes []*Index
+	// changes is the result of [Tree.Changes].
+	changes uint64
 
 	// size is roughly how much memory the nodes take.
 	size int
@@ -281,6 +284,9 @@ func (t *Tree) own(n **node) *node {
 	return *n
 }
 
+// Changes counts the calls of Set and Delete that have made a difference. A rollback counts too.
+func (t *Tree) Changes() uint64 { return t.changes }
+
 // Set adds an entry, or replaces its value.
 func (t *Tree) Set(key string, value []byte) {
 	var old []byte
@@ -296,6 +302,9 @@ func (t *Tree) Set(key string, value []byte) {
 	}
 	if !existed {
 		t.len++
+	}
+	if !existed || !bytes.Equal(old, value) {
+		t.changes++
 	}
 	t.record(key, old, existed)
 	for _, x := range t.indexes {
@@ -350,6 +359,7 @@ func (t *Tree) Delete(key string) {
 	}
 	t.record(key, value, true)
 	t.len--
+	t.changes++
 	if t.base == nil {
 		t.remove(key, value)
 	} else {

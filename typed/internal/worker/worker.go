@@ -97,12 +97,12 @@ func (w *Worker) run() {
 		})
 		w.note(err)
 		if err != nil {
-			sleep(w.ctx, backoff)
+			Sleep(w.ctx, backoff)
 			backoff = min(2*backoff, maxBackoff)
 			continue
 		}
 		backoff = firstBackoff
-		sleep(w.ctx, min(idle, w.rest))
+		Sleep(w.ctx, min(idle, w.rest))
 		if idle > w.rest && w.retire(idle) {
 			return
 		}
@@ -205,8 +205,8 @@ func (w *Worker) Trouble() string {
 	return text
 }
 
-// sleep returns after d, or when ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
+// Sleep returns after d, or when ctx ends.
+func Sleep(ctx context.Context, d time.Duration) {
 	if d <= 0 {
 		return
 	}
