@@ -7,12 +7,24 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// typedMutants are defects of alarms, feeds, comparisons and rollbacks, which package typed must find.
+// typedMutants are defects of alarms, listings, feeds, comparisons and rollbacks, which package typed must find.
 var typedMutants = []mutant{
 	{"an alarm rings early", "typed/alarm.go", [][2]string{
 		{"!at.IsZero() && !at.After(e.Time)", "!at.IsZero()"}}},
 	{"an alarm that keeps up is not paced", "typed/alarm.go", [][2]string{
 		{"case due.After(a.asked.Add(-worker.Settle)):", "case false:"}}},
+	{"an alarm that makes progress is paced", "typed/alarm.go", [][2]string{
+		{"case due.Equal(a.rungFor) && a.parts > 0:", "case false:"}}},
+	{"a long job outruns a follower", "typed/alarm_followers.go", [][2]string{
+		{"p.Applied < w.commit", "false"}}},
+	{"storing the same value counts as progress", "typed/internal/btree/btree.go", [][2]string{
+		{"!existed || !bytes.Equal(old, value)", "!existed || bytes.Equal(old, old)"}}},
+	{"going back skips the entry at the cursor", "typed/internal/btree/span.go", [][2]string{
+		{"s.StopAt(successor(key))", "s.StopAt(key)"}}},
+	{"going back lists a value at its last key", "typed/internal/pack/listing.go", [][2]string{
+		{"index.First(whole, position, value)", "index.First(back, position, value)"}}},
+	{"a value is counted for each of its keys", "typed/internal/pack/listing.go", [][2]string{
+		{" || s.Range.mayRepeat(x)", ""}}},
 	{"a reader that is woken skips an event", "typed/internal/eventlog/readers.go", [][2]string{
 		{"key := events[i].key",
 			"key := events[i].key; r.at = Position{r.at.count + 1, events[i].stamp()}"},
@@ -50,6 +62,12 @@ var typedMutants = []mutant{
 var failing = map[string]string{
 	"an alarm rings early":                        "TestAlarmRingsOnTime",
 	"an alarm that keeps up is not paced":         "TestAlarmThatIsAlwaysDueAgainIsPacedAndNotLate",
+	"an alarm that makes progress is paced":       "TestAlarmIsPacedOnlyWithoutProgress",
+	"a long job outruns a follower":               "TestLongJobWaitsOnlyForAFollowerThatAdvances",
+	"storing the same value counts as progress":   "TestAlarmIsPacedOnlyWithoutProgress",
+	"going back skips the entry at the cursor":    "TestListingsMatchAModel",
+	"going back lists a value at its last key":    "TestListingsMatchAModel",
+	"a value is counted for each of its keys":     "TestListingsMatchAModel",
 	"a reader that is woken skips an event":       "TestFollow",
 	"a feed drops an event that is not delivered": "TestDeliveryThatIsBehindWarnsAndLosesNothing",
 	"a receipt names only one of the deliveries":  "TestDeliveryGetsAllOfALargeFirstBurst",
