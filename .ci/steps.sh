@@ -307,6 +307,8 @@ step_scale() { JRAFT_LONG=1 go test -count=1 -vet=off ./cluster -run TestLongCos
 
 step_overload() { go -C test test -count=1 -vet=off ./chaos -run 'TestSlowCommands$' -slow-commands -parallel 4 -timeout 20m -v; }
 
+step_bulk() { go -C contrib/pebblestate test -count=1 -vet=off ./internal/processes -run TestBackfillAndPurge -records 1000000 -timeout 0 -v; }
+
 # A store through a year of snapshots, and a recovery from far back in the log.
 step_aging() {
     go -C contrib/pebblestate test -count=1 -vet=off . -run TestAging -days 365 -timeout 0 -v &&

@@ -134,6 +134,9 @@ func TestMain(m *testing.M) {
 	if os.Getenv(notesVariable) != "" {
 		run = runNotes
 	}
+	if os.Getenv(deskVariable) != "" {
+		run = runDesk
+	}
 	err := run()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
