@@ -38,7 +38,8 @@ func (b *benchmark) logf(format string, args ...any) {
 	fmt.Fprintf(b.progress, time.Now().Format(time.TimeOnly)+" "+format+"\n", args...)
 }
 
-// measure loads all systems, compares their throughput, and then takes one after the other through the operations.
+// measure loads all systems, compares their throughput, and then takes one after the other through the operations. With
+// the option growth, it only loads them.
 func (b *benchmark) measure(ctx context.Context) (err error) {
 	var groups, loaded []*group
 	defer func() {
@@ -58,6 +59,13 @@ func (b *benchmark) measure(ctx context.Context) (err error) {
 	}
 	if err := together(len(groups), func(i int) error { return groups[i].start(groups[i].ctx) }); err != nil {
 		return err
+	}
+	if b.growth > 0 {
+		for _, g := range groups {
+			g.measureGrowth()
+			b.failures = append(b.failures, g.close())
+		}
+		return errors.Join(b.failures...)
 	}
 	for _, g := range groups {
 		b.settle(g.ctx, loaded)
@@ -111,8 +119,12 @@ func (b *benchmark) printHeader(groups []*group) error {
 	if b.ascending {
 		order = "ascending"
 	}
-	text := fmt.Sprintf("%s records of %d bytes, loaded in %s order. Measured %s on %d processors with %s.\n\n",
-		testbed.Thousands(int64(b.count)), valueBytes, order, time.Now().Format(time.DateOnly), runtime.NumCPU(), runtime.Version())
+	indexes := ""
+	if b.indexes {
+		indexes = " with two indexes"
+	}
+	text := fmt.Sprintf("%s records of %d bytes%s, loaded in %s order. Measured %s on %d processors with %s.\n\n",
+		testbed.Thousands(int64(b.count)), valueBytes, indexes, order, time.Now().Format(time.DateOnly), runtime.NumCPU(), runtime.Version())
 	for _, g := range groups {
 		text += "- `" + g.name + "`: "
 		switch g.name {

@@ -31,6 +31,12 @@ func freeBytes(dir string) (int64, error) {
 func checkSpace(o options) error {
 	free, err := freeBytes(o.dir)
 	copies := int64(peakCopies + waitingCopies*(len(o.systems)-1))
+	if o.growth > 0 {
+		copies = int64(waitingCopies * len(o.systems))
+	}
+	if o.indexes {
+		copies += copies / 2
+	}
 	need := copies*int64(o.count)*recordBytes + int64(len(o.systems))<<30
 	if err == nil && free < need {
 		err = fmt.Errorf("the run needs about %d MB in %s, and %d MB are free; name another directory with -dir",

@@ -34,6 +34,9 @@ const (
 type options struct {
 	records
 	systems []string
+	indexes bool
+	// growth is the number of records in each step of a run that only loads. It is 0 for a run with all phases.
+	growth int
 	// capMB limits the memory of each member of the systems in capped. Zero means no limit.
 	capMB    int64
 	capped   []string
@@ -71,6 +74,8 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	f.SetOutput(usage)
 	f.IntVar(&o.count, "records", 2_000_000, "how many records of 128 bytes to load")
 	f.BoolVar(&o.ascending, "ascending", false, "load the keys in ascending order, instead of scattered")
+	f.BoolVar(&o.indexes, "indexes", false, "give the service's Map a unique and an ordinary index, with scattered keys")
+	f.IntVar(&o.growth, "growth", 0, "only load and check the records, and print a row for each `step` of so many")
 	systems := f.String("systems", nameDisk+","+nameMemory, "what to measure: a `list` of disk, memory and etcd")
 	f.Int64Var(&o.capMB, "cap", 600, "limit on the memory of each member in `MB`, page cache included; 0: none")
 	capped := f.String("capped", nameDisk, "the systems to which -cap applies: a `list`")
@@ -89,7 +94,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
-	if f.NArg() > 0 || min(o.count, o.batch, o.clients, o.rounds) < 1 || o.cacheMiB < 1 || o.time <= 0 || o.capMB < 0 {
+	if f.NArg() > 0 || min(o.count, o.batch, o.clients, o.rounds) < 1 || o.cacheMiB < 1 || o.time <= 0 || o.capMB < 0 || o.growth < 0 {
 		return o, errors.New("need positive numbers, and no arguments besides flags; -help lists them")
 	}
 	if o.batch > maxBatch {
@@ -102,6 +107,9 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 				return o, fmt.Errorf("the system %q is unknown or repeated: there are disk, memory and etcd", name)
 			}
 		}
+	}
+	if o.indexes && slices.Contains(o.systems, nameEtcd) {
+		return o, errors.New("etcd has no indexes: leave it out of -systems, or leave out -indexes")
 	}
 	return o, nil
 }

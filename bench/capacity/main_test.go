@@ -50,6 +50,15 @@ func TestTheServiceGoesThroughAllPhases(t *testing.T) {
 	require.Regexp(t, `\| gets( \| [1-9][\d,]*){2} \| [\d.]+ \|\n`, out)
 }
 
+func TestGrowthHasARowForEachStep(t *testing.T) {
+	t.Parallel()
+	profiles := t.TempDir()
+	out, err := output(t, "-systems", "disk", "-cap", "0", "-indexes", "-growth", "1500", "-profiles", profiles)
+	require.NoError(t, err, out)
+	require.Regexp(t, `load to 1,500 .* s of CPU.*\n.* load to 2,500 .*\n.* check .*\n$`, out)
+	require.FileExists(t, filepath.Join(profiles, "disk-load2500-n1.cpu"))
+}
+
 func TestEtcdGoesThroughAllPhases(t *testing.T) {
 	t.Parallel()
 	if _, err := testbed.EtcdVersion("etcd"); err != nil {

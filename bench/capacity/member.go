@@ -22,35 +22,40 @@ import (
 )
 
 // state is the state of the measured service.
-type state struct{ Values typed.Map[string, []byte] }
+type state[V value[V]] struct{ Values typed.Map[string, V] }
 
 var errNoKey = service.Error(http.StatusNotFound, "there is no such key")
 
-func (s *state) put(e raft.Entry, r record) (raft.Index, error) {
-	s.Values.Set(r.Key, r.Value)
+func (s *state[V]) set(r record) {
+	var form V
+	s.Values.Set(r.Key, form.from(r.Value))
+}
+
+func (s *state[V]) put(e raft.Entry, r record) (raft.Index, error) {
+	s.set(r)
 	return e.Index, nil
 }
 
-func (s *state) load(e raft.Entry, batch []record) (raft.Index, error) {
+func (s *state[V]) load(e raft.Entry, batch []record) (raft.Index, error) {
 	for _, r := range batch {
-		s.Values.Set(r.Key, r.Value)
+		s.set(r)
 	}
 	return e.Index, nil
 }
 
-func (s *state) get(key string) ([]byte, error) {
+func (s *state[V]) get(key string) ([]byte, error) {
 	if value, ok := s.Values.Get(key); ok {
-		return value, nil
+		return value.bytes(), nil
 	}
 	return nil, errNoKey
 }
 
-func (s *state) count(struct{}) (int, error) { return s.Values.Len(), nil }
+func (s *state[V]) count(struct{}) (int, error) { return s.Values.Len(), nil }
 
 // report reads every record, and counts those that have a whole value.
-func (s *state) report(struct{}) (records int, _ error) {
+func (s *state[V]) report(struct{}) (records int, _ error) {
 	for _, value := range s.Values.All() {
-		if len(value) == valueBytes {
+		if len(value.bytes()) == valueBytes {
 			records++
 		}
 	}
@@ -62,6 +67,7 @@ func runMember(args []string) error {
 	flags := flag.NewFlagSet(memberCommand, flag.ContinueOnError)
 	config := service.Flags(flags, service.Config{Name: testbed.Cluster, Node: node.Options{Bootstrap: node.BootstrapIfEmpty}})
 	cache := flags.Int64("cache", 0, "keep the state on disk, with a cache of so many `bytes`")
+	indexes := flags.Bool("indexes", false, "give the Map two indexes")
 	profile := flags.Bool("profile", false, "profile the CPU from the start")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -75,11 +81,16 @@ func runMember(args []string) error {
 			return err
 		}
 	}
+	if *indexes {
+		return serve(config, newIndexedApp(), &cpu)
+	}
+	return serve(config, typed.New[state[plainValue]](typed.Isolated()), &cpu)
+}
 
-	app := typed.New[state](typed.Isolated())
-	put, load := typed.Command(app, "put", (*state).put), typed.Command(app, "load", (*state).load)
-	get, count := typed.Query(app, "get", (*state).get, typed.Errors(errNoKey)), typed.Query(app, "count", (*state).count)
-	report := typed.Query(app, "report", (*state).report)
+func serve[V value[V]](config *service.Config, app *typed.App[state[V]], cpu *cpuProfiler) error {
+	put, load := typed.Command(app, "put", (*state[V]).put), typed.Command(app, "load", (*state[V]).load)
+	get, count := typed.Query(app, "get", (*state[V]).get, typed.Errors(errNoKey)), typed.Query(app, "count", (*state[V]).count)
+	report := typed.Query(app, "report", (*state[V]).report)
 	return service.Run(context.Background(), config, app, func(n *node.Node, mux *http.ServeMux) {
 		mux.HandleFunc("PUT /kv/{key}", func(w http.ResponseWriter, r *http.Request) {
 			var at raft.Index

@@ -29,7 +29,10 @@ type phase struct {
 	run     func(*group, context.Context, *observation) error
 }
 
-var loadPhase = phase{name: "load", id: "load", unit: "records", run: (*group).load}
+var (
+	loadPhase  = phase{name: "load", id: "load", unit: "records", run: (*group).load}
+	checkPhase = phase{name: "check", id: "check", prepare: (*group).eraseBackup, run: (*group).check}
+)
 
 // operations are the phases after the puts and gets. The kill comes first, when the member has the most to replay.
 var operations = []phase{
@@ -40,7 +43,7 @@ var operations = []phase{
 	{name: "snapshots under load", id: "snapshots", unit: "puts", run: (*group).snapshotUnderLoad},
 	{name: "backup", id: "backup", unit: "bytes", run: (*group).backup},
 	{name: "restore", id: "restore", run: (*group).restore},
-	{name: "check", id: "check", prepare: (*group).eraseBackup, run: (*group).check},
+	checkPhase,
 }
 
 const (
@@ -53,18 +56,23 @@ const (
 	maxAttempts = 100
 )
 
-// load writes all records, and waits until every member has applied them. It repeats a command that fails.
 func (g *group) load(ctx context.Context, o *observation) error {
+	return g.loadRange(ctx, o, 0, g.count)
+}
+
+// loadRange writes the records with from <= number < before, and waits until every member has applied them. It repeats a
+// command that fails.
+func (g *group) loadRange(ctx context.Context, o *observation, from, before int) error {
 	var next atomic.Int64
 	err := together(loaders, func(int) error {
 		batch := make([]record, 0, g.batch)
 		for {
-			first := int(next.Add(int64(g.batch))) - g.batch
-			if first >= g.count {
+			first := from + int(next.Add(int64(g.batch))) - g.batch
+			if first >= before {
 				return nil
 			}
 			batch = batch[:0]
-			for i := first; i < min(first+g.batch, g.count); i++ {
+			for i := first; i < min(first+g.batch, before); i++ {
 				batch = append(batch, g.at(i))
 			}
 			for attempt := 1; ; attempt++ {

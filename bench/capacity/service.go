@@ -46,6 +46,9 @@ func newTypedService(g *group, config *tls.Config) (*typedService, error) {
 	if g.name == nameDisk {
 		s.arguments = append(s.arguments, "--cache", strconv.FormatInt(g.cacheMiB<<20, 10))
 	}
+	if g.indexes {
+		s.arguments = append(s.arguments, "--indexes")
+	}
 	if g.profiles != "" {
 		s.arguments = append(s.arguments, "--profile")
 	}

@@ -74,9 +74,7 @@ func (b *benchmark) measureThroughput(groups []*group) string {
 func (b *benchmark) settle(ctx context.Context, groups []*group) {
 	ticks := func() (sum int64) {
 		for _, g := range groups {
-			for _, m := range g.members {
-				sum += m.cpuTicks()
-			}
+			sum += g.usage().cpuTicks
 		}
 		return sum
 	}
