@@ -51,6 +51,8 @@ type Tree struct {
 	size int
 	// The remaining fields are used only by a tree on disk.
 	gaps gaps
+	// filter is nil unless the tree holds the positions of a unique index.
+	filter *keyFilter
 	// dormant lists the stored indexes that [Tree.Index] may still adopt.
 	dormant []StoredIndex
 }

@@ -148,6 +148,7 @@ func (c *Checkpoint) Prune() {
 				}
 			}
 		})
+		t.filter.addWritten(written.root)
 		t.root, t.size = left.Tree().root, size
 		t.base.last.Store(nil)
 		// The new nodes have the generation 0.

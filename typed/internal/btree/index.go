@@ -130,6 +130,9 @@ func (x *Index) remove(position string) {
 // isShared reports whether another position has the same index key as the given one.
 func (x *Index) isShared(position string) (shared bool) {
 	indexKey, _ := x.keyer.Split(position)
+	if x.entries.OnDisk() && x.isKnownAlone(indexKey, position) {
+		return false
+	}
 	check := func(e Entry) bool {
 		shared = e.Key() != position
 		return !shared
