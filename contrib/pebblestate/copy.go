@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -10,6 +11,47 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
+
+// openCopy opens the database as a copy of the closed store in source. An empty file takes the place of each missing
+// table, which so counts as damaged. Pebble could otherwise not even list the tables.
+func (s *store) openCopy(cacheBytes int64, source string) error {
+	d := s.disk
+	if err := d.copyFrom(source); err != nil {
+		return err
+	}
+	if _, err := s.open(cacheBytes); err != nil {
+		return err
+	}
+	missing := s.missingTables()
+	if len(missing) == 0 {
+		return nil
+	}
+	d.logger.Warn("files of the state are missing", "source", source, "files", missing)
+	// Pebble looks for files only when it is opened.
+	err := s.db.Close()
+	s.db = nil
+	for _, name := range missing {
+		err = cmp.Or(err, d.createDurably(name))
+	}
+	if err == nil {
+		_, err = s.open(cacheBytes)
+	}
+	return err
+}
+
+// missingTables returns the files that the manifest lists, and the directory lacks. No compaction may be running.
+func (s *store) missingTables() (missing []string) {
+	levels := &s.db.DebugCurrentVersion().Levels
+	for i := range levels {
+		for table := range levels[i].All() {
+			name := table.TableBacking.DiskFileNum.String() + ".sst"
+			if _, err := s.disk.Stat(s.disk.path(name)); isNotExist(err) {
+				missing = append(missing, name)
+			}
+		}
+	}
+	return missing
+}
 
 // copyFrom fills the store's empty directory from the closed store in source. A missing source is an empty store.
 func (d *disk) copyFrom(source string) error {

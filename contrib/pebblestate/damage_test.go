@@ -350,6 +350,36 @@ func TestDamagedCopyGivesItsSoundEntriesAndNoStaleOnes(t *testing.T) {
 	})
 }
 
+func TestCopyWithoutATableGivesTheEntriesOutsideItsSpan(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fs, gaps := vfs.NewMem(), 0
+		s := open(t, fs)
+		set := func(value string, keys ...string) {
+			b := s.NewBatch()
+			for _, key := range keys {
+				b.Set([]byte(key), []byte(value))
+			}
+			require.NoError(t, b.Commit())
+			require.NoError(t, s.Sync())
+		}
+		set("old", "a", "b", "c", "d", "e")
+		set("new", "b", "d")
+		current := content(t, s)
+		require.NoError(t, s.Close())
+		require.NoError(t, fs.Remove(fs.PathJoin(testDir, slices.Max(tablesIn(t, fs, testDir)))))
+		before := filesIn(t, fs, testDir)
+
+		copied := openCopy(t, fs, testDir)
+		require.ErrorIs(t, copied.Verify(t.Context()), raft.ErrCorrupt)
+		require.NoError(t, copied.SkipDamage(t.Context(), func() { gaps++ }))
+
+		require.Equal(t, []string{current[0], current[4]}, content(t, copied))
+		require.Equal(t, 1, gaps)
+		require.NoError(t, copied.Close())
+		require.Equal(t, before, filesIn(t, fs, testDir))
+	})
+}
+
 func TestNewerFormatIsRefusedAndKept(t *testing.T) {
 	for _, name := range []string{"format.2", "marker.format-version.000099.099"} {
 		bubble.Test(t, func(t *testing.T) {

@@ -53,7 +53,12 @@ func (e engine) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
 		return nil, fmt.Errorf("can't lock the state in %s, which another member may be using: %w", d.dir, err)
 	}
 
-	wasSuspect, err := s.open(e.cacheBytes, o.CopyOf)
+	wasSuspect := false
+	if d.isCopy {
+		err = s.openCopy(e.cacheBytes, o.CopyOf)
+	} else {
+		wasSuspect, err = s.open(e.cacheBytes)
+	}
 	if err == nil {
 		err = d.start(func(err error) {
 			d.logger.Error("the state on disk has failed", "err", err)
@@ -95,13 +100,8 @@ func (s *store) startBackground() {
 }
 
 // open opens or creates the database. It also reports whether an earlier read has made the store suspect.
-func (s *store) open(cacheBytes int64, copyOf string) (wasSuspect bool, err error) {
+func (s *store) open(cacheBytes int64) (wasSuspect bool, err error) {
 	d := s.disk
-	if copyOf != "" {
-		if err := d.copyFrom(copyOf); err != nil {
-			return false, err
-		}
-	}
 	names, err := d.List(d.dir)
 	if err != nil {
 		return false, err

@@ -53,7 +53,7 @@ func (s *store) IsFull() bool { return s.disk.waitingForRoom.Load() > 0 }
 func (s *store) Stats() kv.Stats {
 	cache := s.options.Cache.Metrics()
 	stats := kv.Stats{CacheHits: uint64(cache.Hits), CacheMisses: uint64(cache.Misses)}
-	// Unlike Pebble's Metrics, SSTables doesn't wait for a write of the manifest. It fails only if a copy lacks a table.
+	// Unlike Pebble's Metrics, SSTables doesn't wait for a write of the manifest. It can't fail once the store is open.
 	levels, _ := s.db.SSTables()
 	for _, tables := range levels {
 		for _, table := range tables {

@@ -3,6 +3,7 @@ package inspect
 import (
 	"fmt"
 
+	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -14,9 +15,19 @@ func (p *replay) verifyStore(dir string) {
 	err := p.files.Verify(p.ctx)
 	if err != nil && p.ctx.Err() == nil {
 		p.isDamaged = true
-		p.note("warning: the state in %s is damaged. If that affects records, --backup fails, and without that flag the "+
-			"sound ones are printed: %v", dir, err)
+		p.note("warning: the state in %s is damaged. If that affects records, and no earlier state is intact, --backup "+
+			"fails, and without that flag the sound ones are printed: %v", dir, err)
 	}
+}
+
+// isIntact reports whether the earlier state in dir can be opened, and has no damage.
+func (r *request) isIntact(d *datadir.Stopped, dir string) bool {
+	p, err := r.newReplay(d, dir)
+	if err != nil {
+		return false
+	}
+	defer p.close()
+	return !p.isDamaged
 }
 
 // printSoundRecords prints the state as valid JSON, and then fails if records may be missing from it. Call it only after

@@ -60,7 +60,7 @@ func (r *request) startFor(d *datadir.Stopped, last raft.Index) (startPoint, err
 	// The earlier states share files with the store, so they may have its damage too.
 	trustsStore := r.stored.replay != nil && !r.stored.replay.isDamaged
 	for _, s := range slices.Backward(usable) {
-		if trustsStore || s.needsNoStore() {
+		if trustsStore || s.needsNoStore() || (s.earlier != "" && r.isIntact(d, s.earlier)) {
 			return s, nil
 		}
 	}

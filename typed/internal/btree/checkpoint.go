@@ -201,15 +201,17 @@ func (d *Disk) recover() (root []byte) {
 		d.ranges[number] = struct{}{}
 	}
 	var garbage []uint64
-	for number, ok := d.rangeFrom(d.nextRange); ok; number, ok = d.rangeFrom(d.nextRange) {
-		if !slices.Contains(inUse, number) {
-			garbage = append(garbage, number)
+	// Read only between the ranges in use, so that damage in one Map doesn't keep the others from being exported.
+	for _, used := range append(slices.Sorted(slices.Values(inUse)), maxRange) {
+		for number, ok := d.firstRange(d.nextRange, used); ok; number, ok = d.firstRange(d.nextRange, used) {
+			garbage, d.nextRange = append(garbage, number), number+1
 		}
-		d.nextRange = number + 1
+		if used < maxRange {
+			d.nextRange = used + 1
+		}
 	}
 	if inUse != nil {
-		// A range that is in use may have no entries.
-		d.stream, d.nextRange = inUse[0], max(d.nextRange, slices.Max(inUse)+1)
+		d.stream = inUse[0]
 	}
 	if garbage != nil {
 		d.drop(garbage)
@@ -217,9 +219,12 @@ func (d *Disk) recover() (root []byte) {
 	return root
 }
 
-// rangeFrom returns the lowest number, at least first, of a range that has an entry.
-func (d *Disk) rangeFrom(first uint64) (number uint64, ok bool) {
-	entries := d.store.Scan(prefixOf(first), prefixOf(maxRange), false)
+// firstRange returns the first range with from <= number < before that has an entry.
+func (d *Disk) firstRange(from, before uint64) (number uint64, ok bool) {
+	if from >= before {
+		return 0, false
+	}
+	entries := d.store.Scan(prefixOf(from), prefixOf(before), false)
 	key, _, ok := entries.Next()
 	if ok {
 		number = binary.BigEndian.Uint64(key)

@@ -169,13 +169,6 @@ func TestDamageIsFoundByAComparisonAndSoundRecordsAreExported(t *testing.T) {
 	slow.Test(t)
 	g, m := startAgedMember(t)
 	g.takeSnapshots()
-	inspect := func(args ...string) (stdout []byte, stderr string, err error) {
-		var text strings.Builder
-		cmd := program(g.env, append([]string{"inspect", "state", m.dir}, args...)...)
-		cmd.Stderr = &text
-		stdout, err = cmd.Output()
-		return stdout, text.String(), err
-	}
 
 	damageLargestTable(t, filepath.Join(m.dir, "typed-state"), false)
 	require.Error(t, g.call("POST", m.url("/raft/verify"), nil))
@@ -185,32 +178,90 @@ func TestDamageIsFoundByAComparisonAndSoundRecordsAreExported(t *testing.T) {
 	m.AwaitLog("the state on disk is damaged")
 	m.Kill()
 
-	backup, stderr, err := inspect("--backup", "-")
+	backup, stderr, err := g.inspectDamaged(m, "--backup", "-")
 	require.NoError(t, err, stderr)
 	require.Contains(t, stderr, "is damaged")
 	require.Equal(t, agedNotes, countPrinted(t, g.inspect(bytes.NewReader(backup), "state", "-")))
 
 	damageLargestTable(t, filepath.Join(m.dir, "typed-state.damaged"), true)
-	_, _, err = inspect("--backup", "-")
+	_, _, err = g.inspectDamaged(m, "--backup", "-")
 	require.Error(t, err, "a backup must never lack records")
-	printed, stderr, err := inspect()
+	printed, stderr, err := g.inspectDamaged(m)
 	require.Error(t, err)
 	require.Contains(t, stderr, "the output has only the sound records (gaps: 1)")
 	require.InDelta(t, agedNotes-10, countPrinted(t, printed), 9, "the notes of one block are missing")
 }
 
-// damageLargestTable flips a bit in the largest table of the notes, or in that of their index.
-func damageLargestTable(t *testing.T, dir string, ofNotes bool) {
+func TestInspectOutlastsMissingFiles(t *testing.T) {
+	slow.Test(t)
+	skipIfDiskIsTight(t)
+	g, m := startAgedMember(t)
+	g.takeSnapshots()
+	g.kill(m)
+	dir := filepath.Join(m.dir, "typed-state")
+	hide := func(paths ...string) (restore func()) {
+		for _, path := range paths {
+			require.NoError(t, os.Rename(path, path+"-hidden"))
+		}
+		return func() {
+			for _, path := range paths {
+				require.NoError(t, os.Rename(path+"-hidden", path))
+			}
+		}
+	}
+	requireCompleteBackup := func() {
+		t.Helper()
+		backup, stderr, err := g.inspectDamaged(m, "--backup", "-")
+		require.NoError(t, err, stderr)
+		require.Contains(t, stderr, "warning")
+		require.Equal(t, agedNotes, countPrinted(t, g.inspect(bytes.NewReader(backup), "state", "-")))
+	}
+	manifests, err := filepath.Glob(filepath.Join(dir, "MANIFEST-*"))
+	require.NoError(t, err)
+	notes, _ := largestTable(t, dir, true)
+	index, _ := largestTable(t, dir, false)
+
+	// An earlier state has its own links to the files.
+	for _, paths := range [][]string{manifests, {notes}} {
+		restore := hide(paths...)
+		requireCompleteBackup()
+		restore()
+	}
+
+	hide(dir+".earlier", index)
+	requireCompleteBackup()
+
+	hide(notes)
+	printed, stderr, err := g.inspectDamaged(m)
+	require.Error(t, err)
+	require.Contains(t, stderr, "the output has only the sound records")
+	require.Less(t, countPrinted(t, printed), agedNotes)
+}
+
+func (g *group) inspectDamaged(m *member, args ...string) (stdout []byte, stderr string, err error) {
+	var text strings.Builder
+	cmd := program(g.env, append([]string{"inspect", "state", m.dir}, args...)...)
+	cmd.Stderr = &text
+	stdout, err = cmd.Output()
+	return stdout, text.String(), err
+}
+
+// largestTable returns the largest table of the notes, or that of their index.
+func largestTable(t *testing.T, dir string, ofNotes bool) (path string, largest []byte) {
 	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
 	require.NoError(t, err)
-	var path string
-	var largest []byte
 	for _, table := range tables {
 		content, _ := os.ReadFile(table) // a compaction may have removed the table
 		if bytes.Contains(content, []byte("text ")) == ofNotes && len(content) > len(largest) {
 			path, largest = table, content
 		}
 	}
+	return path, largest
+}
+
+// damageLargestTable flips a bit in the result of largestTable.
+func damageLargestTable(t *testing.T, dir string, ofNotes bool) {
+	path, largest := largestTable(t, dir, ofNotes)
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	require.NoError(t, err)
 	defer f.Close()
