@@ -29,6 +29,8 @@ type Disk struct {
 	log  *slog.Logger
 	// program is the argument of [Disk.SetProgram].
 	program string
+	// isCopy is set for a store with kv.Options.CopyOf.
+	isCopy bool
 
 	err    atomic.Pointer[error]
 	onFail atomic.Pointer[func(error)]
@@ -75,6 +77,7 @@ func keyIn(number uint64, key string) []byte {
 // deletes whatever was written after that checkpoint.
 func OpenDisk(life context.Context, engine kv.Engine, o kv.Options) (_ *Disk, root []byte, err error) {
 	d := &Disk{life: life, log: o.Logger, ranges: map[uint64]struct{}{}, nextRange: rootRange + 1, holds: map[uint64]int{}}
+	d.isCopy = o.CopyOf != ""
 	d.fetchers = make(chan struct{}, maxFetchers)
 	if slow, ok := engine.(kv.Slow); ok {
 		d.alwaysSlow = slow.ReadsAreSlow()

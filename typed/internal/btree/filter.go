@@ -43,8 +43,8 @@ func newKeyFilter(keyer Keyer, keys int) *keyFilter {
 func (x *Index) isKnownAlone(indexKey, position string) bool {
 	t := x.entries
 	switch {
-	case !t.base.isOriginal:
-		// A copy is too short-lived to fill a filter.
+	case !t.base.isOriginal, t.base.disk.isCopy:
+		// A tree's copy is too short-lived for a filter. A store's copy may have damage that no command would meet.
 		return false
 	case t.filter == nil:
 		t.filter = newKeyFilter(x.keyer, x.tree.len)
