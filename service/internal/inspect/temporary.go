@@ -42,7 +42,8 @@ func (r *request) tempDir(parent string) (dir string, remove func(), err error) 
 		return "", nil, err
 	}
 	stop := context.AfterFunc(r.ctx, func() {
-		// An open store may create files until its directory is gone. The end of the request reports a lasting error.
+		// The replay's last checkpoint runs in the background, and creates files until its directory is gone. The end of
+		// the request reports a lasting error.
 		for range removalAttempts {
 			if os.RemoveAll(dir) == nil {
 				return
