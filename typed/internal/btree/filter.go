@@ -31,8 +31,11 @@ const (
 	maxFilterKeys  = 16 << 20
 	maxScannedKeys = maxFilterKeys / 4 * 3
 	// One check in checksPerStep scans keysPerStep positions, which costs less than those checks do without the filter.
-	checksPerStep, keysPerStep = 16, 512
+	checksPerStep = 16
 )
+
+// keysPerStep is a variable so that tests can lower it.
+var keysPerStep = 512
 
 // newKeyFilter returns a filter that covers nothing, and has room for twice the given number of keys.
 func newKeyFilter(keyer Keyer, keys int) *keyFilter {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
-	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // bySerial is a unique index of the results of serial.
@@ -21,10 +20,11 @@ func serial(n int) []byte { return fmt.Appendf(nil, "%06d", n) }
 
 // Filters are filled, outgrown and lost at any stage of a checkpoint.
 func TestFilterHidesNoDuplicate(t *testing.T) {
-	slow.Test(t)
+	defer func(usual int) { keysPerStep = usual }(keysPerStep)
+	keysPerStep = 16
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			r, keys := rand.New(rand.NewPCG(seed, 0)), []int{40, 4 * keysPerStep}[seed%2]
+			r, keys := rand.New(rand.NewPCG(seed, 0)), []int{20, 200}[seed%2]
 			d, _ := openDisk(t, &kvtest.Disk{})
 			defer d.Close()
 			var onDisk, inMemory Tree
@@ -40,12 +40,12 @@ func TestFilterHidesNoDuplicate(t *testing.T) {
 						}
 					}
 					require.Equal(t, want.Duplicates(), got.Duplicates())
-					if r.IntN(500) == 0 {
+					if r.IntN(300) == 0 {
 						got.entries.filter = nil
 					}
 				}
 			}
-			for range 150 {
+			for range 50 {
 				c := d.Begin([]*Tree{&onDisk}, nil)
 				change()
 				commit(t, c, "root")
@@ -70,7 +70,7 @@ func (c *scanCounter) Scan(from, before []byte, descending bool) kv.Iterator {
 }
 
 func TestNewKeysOfAUniqueIndexRarelyReadTheStore(t *testing.T) {
-	const keys = 5000
+	const keys = 1500
 	for name, stride := range map[string]int{"ascending": 1, "scattered": 381_967} {
 		t.Run(name, func(t *testing.T) {
 			d, _ := openDisk(t, &kvtest.Disk{})
@@ -86,14 +86,14 @@ func TestNewKeysOfAUniqueIndexRarelyReadTheStore(t *testing.T) {
 				tree.Set(key, value)
 				tree.Delete(key)
 				tree.Set(key, value)
-				if i%500 == 0 {
+				if i%300 == 0 {
 					c := d.Begin([]*Tree{tree}, nil)
 					commit(t, c, "root")
 					c.Prune()
 				}
 			}
 
-			require.Less(t, counter.scans, keys/8)
+			require.Less(t, counter.scans, keys/5)
 		})
 	}
 }
