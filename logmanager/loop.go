@@ -128,7 +128,7 @@ func (s *stream) prepareLoop() {
 
 // prepareSome does one step of [Segments.Prepare], and reports whether more work is left.
 func (s *stream) prepareSome() (more bool) {
-	removal := s.retired.remove(s.removeOrArchive)
+	removal := errors.Join(s.retired.remove(s.removeOrArchive), s.eraseSome())
 	more, err := s.spares.prepare()
 	err = errors.Join(removal, err)
 	if err != nil && !s.preparer.failing && !errors.Is(err, raft.ErrStopped) {

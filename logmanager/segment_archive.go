@@ -1,23 +1,86 @@
 package logmanager
 
 import (
+	"bufio"
 	"errors"
+	"io"
 	"io/fs"
 	"path"
+	"slices"
 
-	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
+	"github.com/jraft-go/jraft/internal/vfs"
 )
 
 // This file creates and removes the files that package logarchive decides on.
 
+// loadArchive takes the names in the log's directory, and the number of the first live segment.
+func (s *stream) loadArchive(names []string, firstLive uint64) (err error) {
+	if s.archive == nil {
+		return nil
+	}
+	var index []byte
+	if slices.Contains(names, logarchive.IndexName) {
+		// An unreadable index counts as a missing one, because the member can run without its archive.
+		if index, err = s.readIndex(); vfs.IsTransient(err) {
+			return storageError("read "+logarchive.IndexName, err)
+		}
+	}
+	for _, f := range s.archive.Load(names, index, firstLive, s.dialect.lastKind >= recordRemove) {
+		if f.Segment < firstLive {
+			s.log.Warn("log store: deleted an archived segment, which may have entries of removed groups, because an earlier "+
+				"release has run or the file "+logarchive.IndexName+" is lost; take a new backup", "file", f.Name())
+		}
+		// Windows may refuse this once the segment is open. After an error, evictArchived tries again.
+		_ = s.removeArchived(f)
+	}
+	return nil
+}
+
+func (s *stream) readIndex() ([]byte, error) {
+	const maxBytes = 1 << 30
+	file, err := s.files.OpenRead(path.Join(s.dir, logarchive.IndexName))
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return io.ReadAll(io.NewSectionReader(file, 0, maxBytes))
+}
+
+// writeIndex durably replaces the archive's index, or removes it if the content is nil.
+func (s *stream) writeIndex(content []byte) error {
+	name := path.Join(s.dir, logarchive.IndexName)
+	// The index must not become durable before the removals of files that it reflects.
+	if err := s.dirHandle.Sync(); err != nil {
+		return storageError("sync "+s.dir, err)
+	}
+	if content == nil {
+		if err := s.files.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+			return storageError("remove "+name, err)
+		}
+		return nil
+	}
+	temporary, err := s.writeTemporary(func(w *bufio.Writer) error {
+		_, err := w.Write(content)
+		return err
+	})
+	if err == nil {
+		err = s.files.Rename(temporary, name)
+	}
+	if err == nil {
+		err = s.dirHandle.Sync()
+	}
+	return storageError("write "+name, err)
+}
+
 // removeOrArchive takes the given closed segments out of the log, and keeps the archive within its limits. It may be
 // retried after an error.
 func (s *stream) removeOrArchive(list []*segment) error {
-	// Evict first. After a crash, the segments before a reset would otherwise seem to lead up to the newly archived ones.
-	if err := s.evictArchived(list); err != nil || len(list) == 0 {
+	// Evict first, because a crash may have left files with the names that these segments get.
+	if err := s.evictArchived(list); err != nil {
 		return err
 	}
-	if err := s.linkIntoArchive(list); err != nil {
+	if err := s.linkIntoArchive(list); err != nil || len(list) == 0 {
 		return err
 	}
 	if err := s.removeSegments(list); err != nil {
@@ -26,45 +89,22 @@ func (s *stream) removeOrArchive(list []*segment) error {
 	return s.evictArchived(nil)
 }
 
-// linkIntoArchive gives segments a second name. Unlike a renaming, that leaves the log whole at each step.
+// linkIntoArchive gives segments a second name, and makes that durable. Unlike a renaming, it leaves the log whole at each
+// step.
 func (s *stream) linkIntoArchive(list []*segment) error {
 	if s.archive == nil {
 		return nil
 	}
-	if err := s.renameOutdated(); err != nil {
-		return err
-	}
 	for _, seg := range list {
-		if s.archive.Has(seg.number) {
-			continue
-		}
-		f, wanted := s.archive.Admit(seg.number, seg.size, s.freeForArchive())
-		if !wanted {
-			s.archive.NoteLoss(seg.number)
-		} else if err := s.files.Link(seg.name, path.Join(s.dir, f.Name())); err != nil {
-			s.archive.NoteLoss(seg.number)
-			s.log.Warn("log store: can't keep compacted entries for a recovery; the file system may lack hard links", "error", err)
-		} else {
-			s.archive.Add(f)
-		}
+		s.archive.Retire(seg.number, seg.size, s.freeForArchive(), func(f logarchive.File) bool {
+			err := s.files.Link(seg.name, path.Join(s.dir, f.Name()))
+			if err != nil {
+				s.log.Warn("log store: can't keep compacted entries for a recovery; the file system may lack hard links", "error", err)
+			}
+			return err == nil
+		})
 	}
-	return storageError("sync "+s.dir, s.dirHandle.Sync())
-}
-
-// renameOutdated corrects the times in the names of archived files. Until then a restart learns the right time from the
-// record of the truncation, so this must happen before that record leaves the live log.
-func (s *stream) renameOutdated() error {
-	for {
-		outdated, corrected, found := s.archive.Outdated()
-		if !found {
-			return nil
-		}
-		name := path.Join(s.dir, outdated.Name())
-		if err := s.files.Rename(name, path.Join(s.dir, corrected.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return storageError("rename "+name, err)
-		}
-		s.archive.Add(corrected)
-	}
+	return s.archive.SaveIndex(s.writeIndex)
 }
 
 // evictArchived removes or recycles the files that the archive gives up. The segments in leaving may still have their
@@ -73,16 +113,24 @@ func (s *stream) evictArchived(leaving []*segment) error {
 	if s.archive == nil {
 		return nil
 	}
-	for _, f := range s.archive.Evict(s.freeForArchive()) {
+	for _, f := range s.archive.Evict(s.freeForArchive) {
 		seg := &segment{number: f.Segment, size: f.Bytes, name: path.Join(s.dir, f.Name())}
 		hasOneName := s.archive.Has(seg.number) && (len(leaving) == 0 || seg.number < leaving[0].number)
-		if !hasOneName || !s.hasItsSize(seg) || !s.spares.reuse(seg) {
-			if err := s.spares.removeFile(seg.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return storageError("remove "+seg.name, err)
-			}
+		if hasOneName && !s.archive.NeedsErasure(f) && s.hasItsSize(seg) && s.spares.reuse(seg) {
+			s.archive.Forget(f)
+		} else if err := s.removeArchived(f); err != nil {
+			return err
 		}
-		s.archive.Forget(f)
 	}
+	return nil
+}
+
+func (s *stream) removeArchived(f logarchive.File) error {
+	name := path.Join(s.dir, f.Name())
+	if err := s.spares.removeFile(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return storageError("remove "+name, err)
+	}
+	s.archive.Forget(f)
 	return nil
 }
 
@@ -104,21 +152,20 @@ func (s *stream) freeForArchive() int64 {
 	return s.spares.maker.free()
 }
 
-// withArchived puts the archived segments before the live ones, if the log is opened to read them.
-func (s *stream) withArchived(live []uint64) (numbers []uint64) {
-	s.archived = map[uint64]string{}
-	for _, f := range s.archive.ToRead() {
-		s.archived[f.Segment] = f.Name()
-		numbers = append(numbers, f.Segment)
-	}
-	return append(numbers, live...)
-}
+// temporaryName is a file of the archive while it is being written.
+const temporaryName = "archive-new"
 
-// noteOpening reports to the archive that the last segment has just got its first batch.
-func (s *Shared) noteOpening() {
-	var last raft.Index
-	if len(s.groups) > 0 {
-		last = s.groups[0].last.Index
+// writeTemporary writes and syncs the file temporaryName, and returns its path.
+func (s *stream) writeTemporary(write func(*bufio.Writer) error) (string, error) {
+	name := path.Join(s.dir, temporaryName)
+	_ = s.files.Remove(name) // if a leftover file stays, Create fails
+	file, err := s.files.Create(name)
+	if err != nil {
+		return "", err
 	}
-	s.archive.NoteSegment(s.last().number, last)
+	w := bufio.NewWriterSize(io.NewOffsetWriter(file, 0), windowBytes)
+	if err := errors.Join(write(w), w.Flush(), file.Sync(), file.Close()); err != nil {
+		return "", errors.Join(err, s.files.Remove(name))
+	}
+	return name, nil
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
 )
 
+// fixedNames are the files other than segments that may be in a log's directory.
+var fixedNames = []string{lockName, markName, logarchive.IndexName, "lost+found"}
+
 // list returns the sorted numbers of the segment files, and checks that they are consecutive. It also deletes unused
 // preallocated segments.
 //
@@ -26,11 +29,11 @@ func (s *stream) list() (numbers []uint64, err error) {
 			numbers = append(numbers, number)
 		} else if number, ok := parseSegmentName(name, retiredSuffix); ok {
 			first = max(first, number+1)
-		} else if _, ok := parseSegmentName(name, spareSuffix); ok {
+		} else if _, ok := parseSegmentName(name, spareSuffix); ok || name == temporaryName {
 			if err := s.files.Remove(path.Join(s.dir, name)); err != nil {
 				return nil, storageError("remove a spare", err)
 			}
-		} else if _, ok := logarchive.Parse(name); !ok && name != lockName && name != markName && name != "lost+found" {
+		} else if _, ok := logarchive.Parse(name); !ok && !slices.Contains(fixedNames, name) {
 			others = append(others, name)
 		}
 	}
@@ -53,8 +56,7 @@ func (s *stream) list() (numbers []uint64, err error) {
 			return nil, s.missing(want)
 		}
 	}
-	s.archive.NoteFiles(names, first)
-	return s.withArchived(numbers), nil
+	return numbers, s.loadArchive(names, max(first, 1))
 }
 
 func (s *stream) missing(number uint64) error {

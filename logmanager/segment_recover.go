@@ -1,7 +1,6 @@
 package logmanager
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"path"
@@ -67,7 +66,7 @@ type streamEnd struct {
 func (s *stream) replayFrom(numbers []uint64) (last streamEnd, at int, err error) {
 	w := window{minRead: scanBytes}
 	for i, number := range numbers {
-		name := path.Join(s.dir, cmp.Or(s.archived[number], segmentName(number)+segmentSuffix))
+		name := path.Join(s.dir, segmentName(number)+segmentSuffix)
 		seg := &segment{number: number, name: name}
 		if seg.file, err = s.files.Open(name); err != nil {
 			return last, i, storageError("open "+name, err)

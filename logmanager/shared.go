@@ -113,6 +113,7 @@ func (s *Shared) load(files FS, dir string, o SegmentOptions, d *dialect) error 
 		return err
 	}
 	s.publish()
+	s.archive.NoteSource(historySource{s})
 	return nil
 }
 

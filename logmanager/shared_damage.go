@@ -31,6 +31,7 @@ func (s *Shared) isolate(_ *segment, h *batch, payload []byte) bool {
 	s.log.Warn("log store: a batch is damaged; check the disk",
 		"group", g.id, "file", s.last().name, "offset", s.end)
 	s.markLost(g, fmt.Sprintf("batch %d is damaged", h.sequence))
+	s.archive.NoteLoss(s.last().number)
 	s.clean = false
 	return true
 }

@@ -37,6 +37,7 @@ func (s *Shared) Purge() bool {
 		return false
 	}
 	p.requested, p.removedIn = p.removedIn, 0
+	s.archive.NotePurge()
 	return true
 }
 

@@ -51,6 +51,7 @@ func (s *Shared) remove(id raft.GroupID, note string) {
 		return
 	}
 	s.purge.removedIn = s.last().number
+	s.archive.NoteRemoval(id, g.number)
 	s.noteShrinking(g)
 	g.reset(raft.LogID{})
 	g.removed = true

@@ -51,6 +51,9 @@ func (s *Shared) replay(seg *segment, h *batch, payload []byte) error {
 		opens: s.end == segmentHead,
 	}
 	s.clean, seg.hasOpening = false, true
+	if b.opens {
+		s.archive.NoteSegment(seg.number)
+	}
 	for i := range h.records {
 		b.seen = Record{File: seg.name, Offset: s.end}
 		n, err := b.next(payload)
@@ -72,9 +75,6 @@ func (s *Shared) replay(seg *segment, h *batch, payload []byte) error {
 	}
 	if b.opens && (h.group != 0 || b.listed != len(s.groups)) {
 		return corrupt(seg.name, s.end, "the segment does not begin with the state of all groups")
-	}
-	if b.opens {
-		s.noteOpening()
 	}
 	return nil
 }
@@ -100,6 +100,7 @@ func (b *sharedBatch) next(rest []byte) (int, error) {
 		if b.g == nil {
 			return 0, fmt.Errorf("group %d is not declared", b.number)
 		}
+		b.archive.NoteReset(b.g.id, raft.LogID{})
 		b.seen.Kind, b.seen.Group = RecordGroup, b.g.id
 	default:
 		b.seen.Group = b.g.id
@@ -261,7 +262,7 @@ func (b *sharedBatch) reset(id raft.LogID) bool {
 	}
 	b.addBarrier(g, id.Index)
 	g.reset(id)
-	b.archive.NoteReset(b.last().number, id.Index)
+	b.archive.NoteReset(g.id, id)
 	g.clearDamage()
 	b.seen.Kind, b.seen.At = RecordReset, id
 	return true
@@ -272,7 +273,7 @@ func (b *sharedBatch) cut(kind byte, body []byte) bool {
 	if ok {
 		b.addBarrier(b.g, last.Index)
 		b.g.cut(last)
-		b.archive.NoteTruncation(last.Index)
+		b.archive.NoteTruncation(b.g.id, last.Index)
 		b.seen.Kind, b.seen.At.Index = RecordTruncate, last.Index+1
 	}
 	return ok
@@ -310,7 +311,9 @@ func (b *sharedBatch) entry(frame []byte) error {
 		return fmt.Errorf("entry %v follows entry %v", e.ID(), l.last)
 	}
 	l.extend(&e, place{b.last(), b.end, b.at}, b.dialect.spanBytes)
-	b.archive.NoteEntry(e.Time)
+	if !b.copying {
+		b.archive.NoteEntry(b.g.id, &e)
+	}
 	b.extends = true
 	return nil
 }

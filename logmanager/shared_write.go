@@ -46,7 +46,7 @@ func (s *Shared) add(w *Write) error {
 			return err
 		}
 		s.addFrame(&g.groupLog, e)
-		s.archive.NoteEntry(e.Time)
+		s.archive.NoteEntry(g.id, e)
 	}
 	s.compact(g, w.Compact)
 	return nil
@@ -63,6 +63,7 @@ func (s *Shared) declare(id raft.GroupID) (*sharedGroup, error) {
 	}
 	s.buf = appendGroup(s.buf, number, id)
 	s.open.records++
+	s.archive.NoteReset(id, raft.LogID{})
 	return s.addGroup(number, id), nil
 }
 
@@ -91,7 +92,7 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 		s.buf = appendReset(s.buf, w.Reset)
 		s.noteShrinking(g)
 		g.reset(w.Reset)
-		s.archive.NoteReset(s.last().number, w.Reset.Index)
+		s.archive.NoteReset(g.id, w.Reset)
 	case p == truncateAdded && w.Truncate != 0 && w.Truncate <= g.last.Index:
 		last := g.idAt(w.Truncate - 1)
 		if err := s.reserveRemoval(g, s.dialect.cutBytes(), last.Index); err != nil {
@@ -104,7 +105,7 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 			s.noteShrinking(g)
 		}
 		g.cut(last)
-		s.archive.NoteTruncation(last.Index)
+		s.archive.NoteTruncation(g.id, last.Index)
 	}
 	return nil
 }
@@ -188,7 +189,7 @@ func (s *Shared) addOpening() {
 	s.open.records = uint32(len(s.groups) + len(s.tombstones.order))
 	s.endBatch()
 	s.last().hasOpening, s.mayRetire, s.plan.valid = true, true, false
-	s.noteOpening()
+	s.archive.NoteSegment(s.last().number)
 }
 
 // change durably writes the store's internal records, such as the removal of a group. The callback must append them to

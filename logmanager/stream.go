@@ -34,8 +34,6 @@ type stream struct {
 	spares   spares
 	retired  retired
 	archive  *logarchive.Archive
-	// archived maps the numbers of the archived segments that are replayed to their files' names.
-	archived map[uint64]string
 
 	// The fields below belong to the goroutine that writes.
 
@@ -123,7 +121,7 @@ func (s *stream) push(seg *segment) {
 }
 
 func (s *stream) prepare() error {
-	removal := s.retired.remove(s.removeOrArchive)
+	removal := errors.Join(s.retired.remove(s.removeOrArchive), s.eraseSome())
 	for {
 		if more, err := s.spares.prepare(); !more || err != nil {
 			return errors.Join(removal, err)

@@ -54,7 +54,8 @@ type Metrics struct {
 	LastBackup time.Time
 	// EarliestState and EarliestEntry say how far back the command "inspect" of package service can go with this member's
 	// directory: by itself to any moment after EarliestState, and with a backup that was taken after EarliestEntry to any
-	// moment after that backup. They are zero if unknown, as they are in a [Host], and without package typed.
+	// moment after that backup. They are zero if unknown, as they are without package typed. If the member's log has a
+	// hole, they describe the part after it.
 	EarliestState, EarliestEntry time.Time
 
 	// State describes the state on disk, as of a few seconds ago. It is nil without [Options].State.

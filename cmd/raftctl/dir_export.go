@@ -40,8 +40,8 @@ func countAfter(dir string, group raft.GroupID, index raft.Index) (commands, res
 	if d.LogError != nil {
 		return 0, 0, d.LogError
 	}
-	if d.LacksState {
-		return 0, 0, fmt.Errorf("the log begins with entry %d", d.First)
+	if base := d.Parts[len(d.Parts)-1].Base.Index; d.LacksState && base > index {
+		return 0, 0, fmt.Errorf("the log begins with entry %d", base+1)
 	}
 	err = d.Entries(index+1, d.Last.Index, func(e *raft.Entry) error {
 		switch e.Kind {

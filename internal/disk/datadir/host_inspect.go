@@ -78,7 +78,7 @@ func (d *Dir) openShared() (_ *logmanager.Shared, err error) {
 	}
 	return logmanager.OpenShared(d.files(), dir, logmanager.SegmentOptions{
 		Cluster: d.Member.Cluster, Peer: d.Member.ID, Logger: d.Logger, Holder: "raftctl",
-		Covered: d.coveredInHost,
+		Covered: d.coveredInHost, Archive: d.Archive,
 	})
 }
 

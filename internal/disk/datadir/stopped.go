@@ -1,20 +1,29 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"log/slog"
+	"slices"
 
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
 
 // Stopped is one group in the data directory of a stopped member or Host, opened for reading. No member can start in
-// the directory until Close is called. The log includes its archived segments.
+// the directory until Close is called. The log includes its archived segments, so it may have holes between First and Last.
 type Stopped struct {
 	*Report
+	// Parts has the ranges of the log between its holes, oldest first. It is empty if LogError is set.
+	Parts []logarchive.Part
+
+	// history has the entries before firstLive.
+	history   *logarchive.History
+	firstLive raft.Index
 	log       logmanager.Store // nil if the log can't be opened
 	snapshots *snapshot.Files
 }
@@ -29,10 +38,32 @@ func OpenStopped(
 	if IsHost(dir) {
 		open = s.openHosted
 	}
-	if err := open(Dir{Path: dir, Logger: logger, ReadOnly: true}, choose); err != nil {
+	archive := logarchive.ForReading()
+	if err := open(Dir{Path: dir, Logger: logger, ReadOnly: true, Archive: archive}, choose); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
+	if s.LogError == nil {
+		s.addHistory(archive.History(s.Member.Group, s.Base))
+	}
 	return s, nil
+}
+
+// addHistory puts the compacted entries that the files still have before the live log.
+func (s *Stopped) addHistory(h *logarchive.History) {
+	s.history, s.firstLive, s.Parts = h, s.First, slices.Clone(h.Parts)
+	s.Parts[len(s.Parts)-1].Last = s.Last.Index
+	s.Base, s.First = s.Parts[0].Base, s.Parts[0].Base.Index+1
+	s.CoveredError = cmp.Or(s.CoveredError, h.Damage)
+}
+
+// PartAfter returns the part of the log that continues a snapshot or backup. The zero value stands for the empty state.
+func (s *Stopped) PartAfter(state *raft.SnapshotMeta) (_ logarchive.Part, ok bool) {
+	for _, p := range slices.Backward(s.Parts) {
+		if message.Reaches(state, p.Base) {
+			return p, state.Last.Index <= p.Last
+		}
+	}
+	return logarchive.Part{}, false
 }
 
 func (s *Stopped) openMember(d Dir, choose func([]raft.GroupID) (raft.GroupID, error)) (err error) {
@@ -50,13 +81,7 @@ func (s *Stopped) openMember(d Dir, choose func([]raft.GroupID) (raft.GroupID, e
 		return err
 	}
 	d.Covered = func(raft.GroupID) raft.Index { return s.newest().Last.Index }
-	d.Archive = logarchive.ForReading()
 	log, err := d.OpenLog()
-	if err != nil {
-		// Inspect has opened the live segments, so the archive is at fault.
-		s.CoveredError, d.Archive = errors.Join(s.CoveredError, err), nil
-		log, err = d.OpenLog()
-	}
 	if err != nil {
 		return err
 	}
@@ -109,12 +134,19 @@ func (s *Stopped) OpenSnapshot(last raft.LogID) (snapshot.Reader, error) {
 // readBytes is how much of the log is in memory at a time.
 const readBytes = 1 << 20
 
-// Entries calls visit for the entries from first to last, inclusive, and returns visit's first error. The log must have
-// these entries.
+// Entries calls visit for the entries from first to last, inclusive, and returns visit's first error. It skips holes, and
+// all but the last no-op of a gap. The log must not end before last.
 func (s *Stopped) Entries(first, last raft.Index, visit func(*raft.Entry) error) error {
-	if first <= last && s.LogError != nil {
+	if first > last {
+		return nil
+	}
+	if s.LogError != nil {
 		return s.LogError
 	}
+	if err := s.history.Entries(first, last, visit); err != nil {
+		return err
+	}
+	first = max(first, s.firstLive)
 	var entries []raft.Entry
 	for ; first <= last; first += raft.Index(len(entries)) {
 		var err error
@@ -128,6 +160,14 @@ func (s *Stopped) Entries(first, last raft.Index, visit func(*raft.Entry) error)
 		}
 	}
 	return nil
+}
+
+// Count returns how many entries [Stopped.Entries] visits.
+func (s *Stopped) Count(first, last raft.Index) int64 {
+	if s.LogError != nil {
+		return 0
+	}
+	return s.history.Count(first, last) + int64(last+1-min(max(first, s.firstLive), last+1))
 }
 
 // Committed returns a lower bound for the commit index, which is not stored on disk. The bound is normally the last

@@ -1,21 +1,20 @@
-// Package logarchive decides which segments of a member's log stay on disk after they are compacted, so that "inspect" can
-// apply them to a backup. Package logmanager does the file operations.
+// Package logarchive decides which segments of a log stay on disk after they are compacted, so that "inspect" can apply them
+// to a backup. Package logmanager does the file operations.
 //
-// A running member never reads those segments. So they change neither what it sends nor how long it takes to start. The
-// design is in docs/internals/decisions/0034-the-log-is-archived.md.
+// An [Archive] tracks the files of a running member or Host, which never replays them. A [History] finds one group's entries
+// in the files of a stopped one. The design is in docs/internals/decisions/0034-the-log-is-archived.md.
 package logarchive
 
 import (
 	"cmp"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Limits bound an [Archive]. The zero value keeps nothing.
+// Limits bound an [Archive].
 type Limits struct {
 	// Bytes limits the total size of the files.
 	Bytes int64
@@ -25,153 +24,98 @@ type Limits struct {
 	Since time.Time
 }
 
-// Start is a segment from which the log can be replayed to its end, without a gap.
-type Start struct {
-	Segment uint64
-	// Base is the index before the first entry of that replay.
-	Base raft.Index
-	// Time is the first timestamp after Base, or zero if there is none yet.
-	Time time.Time
-}
+// Admission says which segments enter an [Archive]. It never removes a file. Higher values admit fewer segments.
+type Admission int
 
-// Archive tracks the archived segments of a log with one group. Its methods may be called concurrently. Those whose names
-// begin with "Note" do nothing if the Archive is nil.
+const (
+	// AdmitAll admits every segment.
+	AdmitAll Admission = iota
+	// AdmitFollowing continues an archive, but begins none.
+	AdmitFollowing
+	// AdmitNone admits no segment.
+	AdmitNone
+)
+
+// Archive tracks the archived segments of a log. Only the log's writer calls the methods whose names begin with "Note", which
+// do nothing if the Archive is nil. Other methods may be called concurrently.
 type Archive struct {
-	// limits is nil in the result of ForReading.
-	limits func() Limits
-	// lacksTime is set if some starts may have no time. It spares most calls of NoteEntry the lock.
-	lacksTime atomic.Bool
+	limits    func() Limits
+	admission func() Admission
+	source    Source
+
+	// clock belongs to the log's writer.
+	clock clock
 
 	mu sync.Mutex
-	// starts covers both the archive and the live log, oldest first. Files before the first start are useless.
-	starts []Start
-	// files is sorted by segment.
-	files []File
-	// strays are the files that a crash has left as second names of live segments.
+	// files and live describe the archived and the live segments. Both are sorted.
+	files, live []File
+	// strays must be removed. They are second names of live segments, or may have entries of unknown removed groups.
 	strays []File
+	index  index
+	// isDirty is set while the stored index is out of date.
+	isDirty bool
 }
 
-// New returns the archive of a running member. The function must not block.
-func New(limits func() Limits) *Archive { return &Archive{limits: limits} }
-
-// ForReading returns an archive that makes its segments a part of the log. That log must be opened read-only.
-func ForReading() *Archive { return &Archive{} }
-
-// NoteFiles takes the names in the log's directory, and the number of the first live segment. Call it before the log is
-// replayed.
-func (a *Archive) NoteFiles(names []string, firstLive uint64) {
-	if a == nil {
-		return
+// New returns the archive of a running member or Host. The functions must not block.
+func New(limits func() Limits, admission func() Admission) *Archive {
+	return &Archive{
+		limits: limits, admission: admission,
+		clock: clock{untimed: map[raft.GroupID]bool{}}, index: index{Events: map[raft.GroupID][]event{}},
 	}
+}
+
+// ForReading returns an archive that serves only for [Archive.History]. Its log must be opened read-only.
+func ForReading() *Archive { return New(nil, nil) }
+
+// Load takes the names in the log's directory, the content of the file [IndexName], and the number of the first live segment.
+// removesGroups is true for the log of a Host. Call Load before the log is replayed. Like [Archive.Evict], it returns files
+// to remove.
+func (a *Archive) Load(names []string, stored []byte, firstLive uint64, removesGroups bool) []File {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	x, ok := decodeIndex(stored)
+	// An earlier release removes segments without updating the index.
+	isCurrent := ok && x.FirstLive >= firstLive
 	for _, name := range names {
 		switch f, ok := Parse(name); {
-		case ok && f.Segment < firstLive:
-			a.files = append(a.files, f)
-		case ok:
+		case !ok:
+		case f.Segment >= firstLive, removesGroups && !isCurrent && a.limits != nil:
 			a.strays = append(a.strays, f)
+		default:
+			a.files = append(a.files, f)
 		}
 	}
 	slices.SortFunc(a.files, func(x, y File) int { return cmp.Compare(x.Segment, y.Segment) })
-	// An earlier release leaves a gap, because it archives nothing.
-	next := firstLive
-	for _, f := range slices.Backward(a.files) {
-		if f.Segment+1 != next {
-			break
+	unbroken := firstLive
+	if isCurrent {
+		for unbroken > x.Unbroken && find(a.files, unbroken-1) >= 0 {
+			unbroken--
 		}
-		next = f.Segment
-		if f.isStart {
-			a.starts = slices.Insert(a.starts, 0, f.Start)
-		}
+		// The replay reports the events and removals of the live segments again.
+		x.dropEvents(func(e event) bool { return e.Segment >= firstLive })
+		x.Removals = slices.DeleteFunc(x.Removals, func(r removal) bool { return r.Segment >= firstLive })
+		a.index = x
 	}
+	a.index.FirstLive, a.index.Unbroken = firstLive, unbroken
+	a.isDirty = len(a.files) == 0 && slices.Contains(names, IndexName)
+	a.resumeClock()
+	return slices.Clone(a.strays)
 }
 
-// ToRead returns the files to replay before the live segments. It returns nil unless a is from [ForReading].
-func (a *Archive) ToRead() []File {
-	if a == nil || a.limits != nil {
-		return nil
+// find returns the position of a segment in a sorted list, or -1.
+func find(files []File, segment uint64) int {
+	i, ok := slices.BinarySearchFunc(files, segment, func(f File, n uint64) int { return cmp.Compare(f.Segment, n) })
+	if !ok {
+		return -1
 	}
+	return i
+}
+
+// Files returns the archived segments, oldest first.
+func (a *Archive) Files() []File {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(a.files), a.isUseless)
-}
-
-// NoteSegment records that a segment begins after the given entry.
-func (a *Archive) NoteSegment(segment uint64, last raft.Index) {
-	a.changeStarts(func() { a.starts = append(a.starts, Start{Segment: segment, Base: last}) })
-}
-
-// NoteEntry records the timestamp of an appended entry.
-func (a *Archive) NoteEntry(at time.Time) {
-	if a == nil || !a.lacksTime.Load() || at.IsZero() {
-		return
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for i := range a.starts {
-		if a.starts[i].Time.IsZero() {
-			a.starts[i].Time = at
-		}
-	}
-	a.lacksTime.Store(false)
-}
-
-// NoteTruncation records that the entries after last are removed. A replay must begin before those entries, because the
-// record of the truncation refers to them.
-func (a *Archive) NoteTruncation(last raft.Index) {
-	a.changeStarts(func() {
-		a.starts = slices.DeleteFunc(a.starts, func(s Start) bool { return s.Base > last })
-		for i := range a.starts {
-			if a.starts[i].Base == last {
-				a.starts[i].Time = time.Time{}
-			}
-		}
-	})
-}
-
-// NoteReset records that a snapshot up to last has replaced all entries, by a record in the given segment.
-func (a *Archive) NoteReset(segment uint64, last raft.Index) {
-	a.NoteTruncation(last)
-	a.changeStarts(func() {
-		if n := len(a.starts); n > 0 {
-			segment = a.starts[n-1].Segment
-		}
-		a.starts = []Start{{Segment: segment, Base: last}}
-	})
-}
-
-// NoteLoss records that a segment is damaged, or was deleted without being archived.
-func (a *Archive) NoteLoss(segment uint64) {
-	a.changeStarts(func() { a.dropStartsThrough(segment) })
-}
-
-func (a *Archive) changeStarts(change func()) {
-	if a == nil {
-		return
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	change()
-	a.lacksTime.Store(true)
-}
-
-func (a *Archive) dropStartsThrough(segment uint64) {
-	a.starts = slices.DeleteFunc(a.starts, func(s Start) bool { return s.Segment <= segment })
-}
-
-func (a *Archive) isUseless(f File) bool {
-	return len(a.starts) == 0 || f.Segment < a.starts[0].Segment
-}
-
-// Earliest returns the first start, in the archive or in the live log.
-func (a *Archive) Earliest() (_ Start, ok bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if len(a.starts) == 0 {
-		return Start{}, false
-	}
-	return a.starts[0], true
+	return slices.Clone(a.files)
 }
 
 // Has reports whether a segment is archived. It returns false if a is nil.
@@ -181,78 +125,85 @@ func (a *Archive) Has(segment uint64) bool {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.ContainsFunc(a.files, func(f File) bool { return f.Segment == segment })
+	return find(a.files, segment) >= 0
 }
 
-// Admit returns the file for a segment that leaves the live log, and whether that file is wanted. The disk has the given
-// free space. The caller continues with [Archive.Add] or [Archive.NoteLoss].
-func (a *Archive) Admit(segment uint64, bytes, free int64) (_ File, wanted bool) {
-	limits := a.limits()
+// Retire records that a segment leaves the live log, on a disk with the given free space. If the segment is wanted, Retire
+// calls link, which reports whether it has created the file. A repeated call does nothing.
+func (a *Archive) Retire(segment uint64, bytes, free int64, link func(File) bool) {
+	f := File{Segment: segment}
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	f := File{Start: Start{Segment: segment}, Bytes: bytes}
-	if i := a.indexOfStart(segment); i >= 0 {
-		f.Start, f.isStart = a.starts[i], true
+	isRepeated := segment < a.index.FirstLive
+	if i := find(a.live, segment); i >= 0 {
+		f = a.live[i]
 	}
-	return f, !a.isUseless(f) && bytes <= limits.Bytes && free >= limits.MinFree
-}
-
-// Outdated returns a file whose name has the time of an entry that was since replaced, and the corrected file. That can
-// happen to a segment that left the log because all its entries were truncated. The caller continues with [Archive.Add].
-func (a *Archive) Outdated() (outdated, corrected File, found bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, f := range a.files {
-		if i := a.indexOfStart(f.Segment); i >= 0 && !a.starts[i].Time.Equal(f.Time) {
-			return f, File{Start: a.starts[i], isStart: true, Bytes: f.Bytes}, true
-		}
-	}
-	return File{}, File{}, false
-}
-
-func (a *Archive) indexOfStart(segment uint64) int {
-	return slices.IndexFunc(a.starts, func(s Start) bool { return s.Segment == segment })
-}
-
-// Add records that a file from [Archive.Admit] exists, or that a corrected file has replaced the outdated one.
-func (a *Archive) Add(f File) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if i := slices.IndexFunc(a.files, func(old File) bool { return old.Segment == f.Segment }); i >= 0 {
-		a.files[i] = f
+	a.mu.Unlock()
+	if isRepeated {
 		return
 	}
-	a.files = append(a.files, f)
-}
+	f.Bytes = bytes
+	isKept := a.wants(f, free) && link(f)
 
-// Evict gives up the oldest segments until the rest is within the limits, on a disk with the given free space. It returns
-// the files to remove, and does so again until they are passed to [Archive.Forget].
-func (a *Archive) Evict(free int64) []File {
-	limits := a.limits()
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.live = slices.DeleteFunc(a.live, func(f File) bool { return f.Segment <= segment })
+	a.index.FirstLive = segment + 1
+	if isKept {
+		a.files = append(a.files, f)
+	} else {
+		a.index.lose(segment)
+	}
+	a.isDirty = a.isDirty || len(a.files) > 0
+}
+
+func (a *Archive) wants(f File, free int64) bool {
+	admission := a.admission()
+	if admission == AdmitNone || (admission == AdmitFollowing && !a.Has(f.Segment-1)) {
+		return false
+	}
+	// A segment has no size if the log has skipped it because of damage.
+	limits := a.limits()
+	return f.Bytes > 0 && f.Bytes <= limits.Bytes && free >= limits.MinFree
+}
+
+// Evict gives up the oldest segments until the rest is within the limits. The function returns the disk's free space. Evict
+// returns the files to remove, which the caller then passes to [Archive.Forget].
+func (a *Archive) Evict(free func() int64) []File {
+	a.mu.Lock()
+	files, evicted := slices.Clone(a.files), slices.Clone(a.strays)
+	a.mu.Unlock()
+	if len(files) == 0 {
+		return evicted
+	}
+	limits := a.limits()
 	excess := -limits.Bytes
-	for _, f := range a.files {
+	for _, f := range files {
 		excess += f.Bytes
 	}
-	excess = max(excess, limits.MinFree-free)
-	evicted := slices.Clone(a.strays)
-	for _, f := range a.files {
-		// The next start must itself be old enough, or the entries just after limits.Since would be lost.
-		isExpired := len(a.starts) > 1 && !a.starts[1].Time.IsZero() && a.starts[1].Time.Before(limits.Since)
-		if excess <= 0 && !isExpired && !a.isUseless(f) {
+	excess = max(excess, limits.MinFree-free())
+	for i, f := range files {
+		if excess <= 0 && !beginsExpired(files[i:], limits.Since) {
 			break
 		}
-		a.dropStartsThrough(f.Segment)
 		evicted, excess = append(evicted, f), max(excess, 0)-f.Bytes
 	}
 	return evicted
 }
 
-// Forget records that a file from [Archive.Evict] is removed.
+// beginsExpired reports whether the first file was full before the given time. A file without a time expires with the next.
+func beginsExpired(files []File, since time.Time) bool {
+	i := slices.IndexFunc(files, func(f File) bool { return !f.To.IsZero() })
+	return i >= 0 && files[i].To.Before(since)
+}
+
+// Forget records that a file is removed.
 func (a *Archive) Forget(removed File) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	isRemoved := func(f File) bool { return f == removed }
-	a.files, a.strays = slices.DeleteFunc(a.files, isRemoved), slices.DeleteFunc(a.strays, isRemoved)
+	a.strays = slices.DeleteFunc(a.strays, func(f File) bool { return f == removed })
+	if i := slices.Index(a.files, removed); i >= 0 {
+		a.files = slices.Delete(a.files, i, i+1)
+		a.index.lose(removed.Segment)
+		a.isDirty = a.isDirty || len(a.files) == 0
+	}
 }

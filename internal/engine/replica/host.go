@@ -13,6 +13,7 @@ import (
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/engine"
 	"github.com/jraft-go/jraft/internal/engine/snapshotter"
 	"github.com/jraft-go/jraft/internal/logs"
@@ -41,6 +42,7 @@ type Host struct {
 	// The fields in this block are used only by a Host of many groups. They are unset for a standalone replica.
 	files    vfs.FS
 	store    *logmanager.Shared
+	archive  *logarchive.Archive
 	appliers *apply.Workers
 	lines    *logs.Queue
 	liveness *livenessLoop
@@ -94,6 +96,8 @@ func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	h.inboxes = engine.NewBudget(max(hostInboxBytes, o.MaxPendingBytes))
 	h.appliers = apply.NewWorkers()
 	h.memory.cache = engine.NewBudget(hostCacheBytes)
+	h.archive = h.newArchive()
+	sizes.Archive = h.archive
 	store, err := h.dataDir().OpenHostLog(sizes)
 	if err != nil {
 		lines.Close()
@@ -112,9 +116,11 @@ func OpenHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	// Sync the snapshot directories of all groups. On failure, each group syncs its own directory when it starts, and
 	// reports any error then.
 	synced := h.dataDir().SyncGroups() == nil
+	h.mu.Lock() // the log's goroutine already reads the groups, for the archive
 	for _, id := range store.Groups() {
 		h.groups[id] = &hosted{stored: true, synced: synced}
 	}
+	h.mu.Unlock()
 	h.comparisons.permits = make(chan struct{}, maxComparisons)
 	h.sweep()
 	h.expectGroups(store.Groups())

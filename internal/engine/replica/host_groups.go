@@ -48,6 +48,9 @@ func (h *Host) Start(r *Replica) error {
 		return fmt.Errorf("raft: start group %s: %w", o.Group, err)
 	}
 	r.store = h.store
+	if r.isRecoverable() {
+		r.retention.archive = h.archive
+	}
 	if !before.stored {
 		r.predecessors = h.Board().Lives(o.Group)
 	}

@@ -11,9 +11,11 @@ import (
 
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/kv"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
 )
 
 // This file keeps the data with which "inspect" recovers an earlier moment, for as long as the disk has room: compacted
@@ -36,7 +38,7 @@ const (
 
 // retention is the part of a Replica that this file maintains.
 type retention struct {
-	// archive is nil unless "inspect" can read the member's log and snapshots, and no other group shares the log.
+	// archive is nil unless "inspect" can read the member's log and snapshots. The groups of a Host share it.
 	archive *logarchive.Archive
 	// use is the result of the last checkDisk, or nil.
 	use atomic.Pointer[diskUse]
@@ -54,8 +56,8 @@ type diskUse struct {
 	stateBytes int64
 	// free is math.MaxInt64 if the state is in memory, or the system does not report the free space.
 	free int64
-	// states lists the snapshots whose state the member has, oldest first.
-	states []raft.SnapshotMeta
+	// earlier lists the earlier states on disk, oldest first.
+	earlier []raft.SnapshotMeta
 }
 
 func (u *diskUse) minFree() int64 { return minFreeBytes + freeStates*u.stateBytes }
@@ -67,22 +69,42 @@ func (r *Replica) diskUse() *diskUse {
 	return &diskUse{free: math.MaxInt64}
 }
 
+func (u *diskUse) archiveLimits() logarchive.Limits {
+	return logarchive.Limits{Bytes: maxArchiveBytes, MinFree: u.minFree(), Since: time.Now().Add(-maxArchiveAge)}
+}
+
+// isRecoverable reports whether "inspect" can compute the member's state from its directory.
+func (r *Replica) isRecoverable() bool {
+	return r.opts.Typed != nil && !r.opts.Witness && r.opts.Snapshots == nil
+}
+
 // newArchive returns the archive for a log that the member opens itself, or nil if nothing could read that archive.
 func (r *Replica) newArchive() *logarchive.Archive {
-	if r.opts.Typed == nil || r.opts.Witness || r.opts.Snapshots != nil {
+	if !r.isRecoverable() {
 		return nil
 	}
-	return logarchive.New(r.archiveLimits)
+	return logarchive.New(func() logarchive.Limits { return r.diskUse().archiveLimits() }, r.archiveAdmission)
 }
 
-func (r *Replica) archiveLimits() logarchive.Limits {
-	if own := r.tuned.Load().Given.Snapshot; own.TrailingEntries != 0 || own.TrailingBytes != 0 || own.Keep != 0 {
-		return logarchive.Limits{}
+// archiveAdmission respects a program's own limits for the log. An operator who raises them wants to reach further back, so
+// an existing archive then continues.
+func (r *Replica) archiveAdmission() logarchive.Admission {
+	own, usual := r.tuned.Load().Given.Snapshot, snapshot.Policy{}.WithDefaults()
+	switch {
+	case own.TrailingEntries != 0 && own.TrailingEntries < usual.TrailingEntries,
+		own.TrailingBytes > 0 && own.TrailingBytes < usual.TrailingBytes,
+		own.Keep != 0 && own.Keep < usual.Keep:
+		return logarchive.AdmitNone
+	case own.TrailingEntries > 0 || own.TrailingBytes > 0:
+		return logarchive.AdmitFollowing
 	}
-	return logarchive.Limits{Bytes: maxArchiveBytes, MinFree: r.diskUse().minFree(), Since: time.Now().Add(-maxArchiveAge)}
+	return logarchive.AdmitAll
 }
 
-func (r *Replica) watchesDisk() bool { return r.retention.archive != nil || r.stateFiles != nil }
+// watchesDisk is false in a Host of many groups, where an idle group has no goroutine.
+func (r *Replica) watchesDisk() bool {
+	return r.host.archive == nil && (r.retention.archive != nil || r.stateFiles != nil)
+}
 
 // watchDisk returns when the member stops.
 func (r *Replica) watchDisk() {
@@ -114,9 +136,7 @@ func (r *Replica) checkDisk(taken raft.SnapshotMeta) {
 	if r.retention.archive == nil {
 		return
 	}
-	// Snapshots beyond Keep are about to be removed.
-	snapshots := r.snapshots.All()
-	snapshots = snapshots[:min(len(snapshots), max(r.dataDir().Keep, 1))]
+	snapshots := r.keptSnapshots()
 	switch {
 	case r.stateFiles == nil:
 	case use.free < use.minFree() || r.opts.Typed.Durable().IsFull():
@@ -126,8 +146,8 @@ func (r *Replica) checkDisk(taken raft.SnapshotMeta) {
 		r.updateEarlierStates(snapshots, taken)
 	}
 	for _, s := range slices.Backward(snapshots) {
-		if !s.Mark || r.dataDir().EarlierStates().Has(s.Last) {
-			use.states = append(use.states, s)
+		if s.Mark && r.dataDir().EarlierStates().Has(s.Last) {
+			use.earlier = append(use.earlier, s)
 		}
 	}
 }
@@ -173,16 +193,34 @@ func (r *Replica) Recoverable() (state, entry time.Time) {
 	if r.retention.archive == nil {
 		return state, entry
 	}
-	start, ok := r.retention.archive.Earliest()
-	if !ok || start.Base == 0 {
-		return start.Time, start.Time
+	reach := r.retention.archive.Reach(r.opts.Group)
+	if r.leadsFrom(&raft.SnapshotMeta{}, reach) {
+		return reach.Time, reach.Time
 	}
-	for _, s := range r.diskUse().states {
-		if s.Last.Index >= start.Base {
-			return s.Time, start.Time
+	full := slices.DeleteFunc(r.keptSnapshots(), func(s raft.SnapshotMeta) bool { return s.Mark })
+	for _, s := range append(full, r.diskUse().earlier...) {
+		if r.leadsFrom(&s, reach) && (state.IsZero() || s.Time.Before(state)) {
+			state = s.Time
 		}
 	}
-	return state, start.Time
+	return state, reach.Time
+}
+
+// keptSnapshots returns the snapshots, newest first, except for those beyond Keep, which are about to be removed.
+func (r *Replica) keptSnapshots() []raft.SnapshotMeta {
+	all := r.snapshots.All()
+	return all[:min(len(all), max(r.dataDir().Keep, 1))]
+}
+
+// leadsFrom reports whether the member has all entries after a state.
+func (r *Replica) leadsFrom(state *raft.SnapshotMeta, reach logarchive.Reach) bool {
+	switch v := r.View(); {
+	case reach.HasBase:
+		return message.Reaches(state, reach.Base)
+	case v != nil && state.Last.Index+1 >= v.First:
+		return true
+	}
+	return !reach.Time.IsZero() && state.Time.After(reach.Time)
 }
 
 // StoreStats returns a recent description of the state on disk, or nil if the state is in memory.

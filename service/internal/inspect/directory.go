@@ -62,6 +62,17 @@ func (r *request) committed(d *datadir.Stopped) raft.Index {
 	return d.Committed()
 }
 
+// provenAt lowers the result of [request.committed] if entry i precedes a hole. The member may have had entries there that the
+// group replaced, and later snapshots prove nothing about them.
+func provenAt(d *datadir.Stopped, i, committed raft.Index) raft.Index {
+	for _, p := range d.Parts {
+		if p.Base.Index <= i && i <= p.Last && p.Last < d.Last.Index {
+			return max(p.Committed, p.Base.Index)
+		}
+	}
+	return committed
+}
+
 // printDirectory prints the member's state, or writes it as a backup.
 func (r *request) printDirectory(d *datadir.Stopped) error {
 	if _, err := os.Lstat(r.backup); err == nil && r.backup != "-" {
@@ -90,7 +101,7 @@ func (r *request) printDirectory(d *datadir.Stopped) error {
 		return err
 	}
 	r.note("the state of group %s on member %s after entry %d", d.Member.Group, d.Member.ID, last)
-	switch proven := max(r.committed(d), p.start.Last.Index); {
+	switch proven := max(provenAt(d, last, r.committed(d)), p.start.Last.Index); {
 	case proven >= last:
 	// Don't advise leaving the entries out: in a recovery, that would lose acknowledged writes.
 	case r.backup != "" && last < d.Last.Index:
@@ -135,7 +146,7 @@ func (r *request) replayTo(d *datadir.Stopped, last raft.Index) (p *replay, err 
 		return nil, fmt.Errorf(`the group had no state before %s: check the time and its zone, which "inspect log" `+
 			"shows for each entry", formatTime(r.before.time))
 	}
-	progress := r.beginReplay(int64(last - p.start.Last.Index))
+	progress := r.beginReplay(d.Count(p.start.Last.Index+1, last))
 	return p, d.Entries(p.start.Last.Index+1, last, func(e *raft.Entry) error {
 		progress.done.Add(1)
 		_, err := p.apply(e)

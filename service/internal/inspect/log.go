@@ -48,6 +48,9 @@ func (r *request) printLog(d *datadir.Stopped) error {
 	}
 	first, last, proven := max(r.from.index, d.First), r.lastEntry(d), r.committed(d)
 	r.note("member %s has entries %d to %d of group %s", d.Member.ID, d.First, d.Last.Index, d.Member.Group)
+	if len(d.Parts) > 1 {
+		r.note("warning: %s", describeHoles(d))
+	}
 	if first > last {
 		return nil
 	}
@@ -55,12 +58,12 @@ func (r *request) printLog(d *datadir.Stopped) error {
 	if p != nil {
 		begin = min(first, p.applier.Applied()+1)
 	}
-	progress := r.beginReplay(int64(last - begin + 1))
+	progress := r.beginReplay(d.Count(begin, last))
 	return d.Entries(begin, last, func(e *raft.Entry) error {
 		progress.done.Add(1)
 		var l line
 		if e.Index >= first {
-			l = r.describe(e, proven)
+			l = r.describe(e, provenAt(d, e.Index, proven))
 		}
 		if p != nil && e.Index > p.applier.Applied() {
 			if err := p.addOutcome(&l, e); err != nil {
@@ -82,13 +85,13 @@ func (r *request) replayForLog(d *datadir.Stopped, first, last raft.Index) *repl
 	if r.noReplay || r.Machine == nil {
 		return nil
 	}
-	all := r.starts(d)
+	all := r.starts(d, last)
 	if d.Witness() || len(all) == 0 || all[0].index >= last {
 		r.note("the entries have no outcome, because the member lacks the state before them")
 		return nil
 	}
 	start, err := r.startFor(d, first-1)
-	if err != nil || start.isolated {
+	if err != nil || !start.leadsTo(last) {
 		start = all[0]
 		r.note("the entries up to %d have no outcome, because the member lacks the state before them", start.index)
 	}

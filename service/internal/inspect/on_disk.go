@@ -110,7 +110,7 @@ func (r *request) openStored(d *datadir.Stopped) {
 		r.stored.replay, err = r.replayOfStore(d, dir)
 	}
 	// A member that has found damage has moved its store aside, and begun an empty one.
-	if noneAside == nil && err == nil && r.stored.replay == nil && !slices.ContainsFunc(r.starts(d), startPoint.needsNoStore) {
+	if noneAside == nil && err == nil && r.stored.replay == nil && !slices.ContainsFunc(r.starts(d, d.Last.Index), startPoint.needsNoStore) {
 		dir = kv.DamagedDir(dir)
 		r.stored.replay, err = r.replayOfStore(d, dir)
 	}
@@ -137,15 +137,16 @@ func (r *request) storedStart(d *datadir.Stopped) (_ startPoint, ok bool) {
 	}
 	kept := r.stored.replay.kept
 	s := startPoint{index: kept, stored: true}
-	found := d.First == 1
+	part, found := d.PartAfter(&raft.SnapshotMeta{})
 	// The sessions and the configuration are not in the store. They come from a snapshot, and the log after it.
 	for _, meta := range d.Snapshots {
 		if meta.State <= kept {
-			s.snapshot, s.index, found = meta.Last, max(kept, meta.Last.Index), meta.Last.Index+1 >= d.First
+			s.snapshot, s.index = meta.Last, max(kept, meta.Last.Index)
+			part, found = d.PartAfter(&meta)
 			break
 		}
 	}
-	s.isolated = !found || d.LogError != nil || s.index > d.Last.Index
+	s.isolated, s.end = !found || s.index > part.Last, part.Last
 	return s, true
 }
 

@@ -76,12 +76,12 @@ func (r *request) resolveTimes(d *datadir.Stopped) error {
 
 // entryAt returns the index, term and time of an entry that the log has.
 func entryAt(d *datadir.Stopped, i raft.Index) (found raft.Entry, err error) {
-	if i < d.First || i > d.Last.Index {
-		return found, fmt.Errorf("the log has no entry %d", i)
-	}
-	err = d.Entries(i, i, func(e *raft.Entry) error {
+	err = d.Entries(i, min(i, d.Last.Index), func(e *raft.Entry) error {
 		found = raft.Entry{Index: e.Index, Term: e.Term, Time: e.Time}
 		return nil
 	})
+	if err == nil && found.Index == 0 {
+		err = fmt.Errorf("the log has no entry %d", i)
+	}
 	return found, err
 }

@@ -49,17 +49,28 @@ func (r *request) replayFromBackup(d *datadir.Stopped, last raft.Index) (*replay
 // checkContinues returns an error unless the member's log leads from a backup to the given entry.
 func (r *request) checkContinues(d *datadir.Stopped, base raft.SnapshotMeta, last raft.Index) error {
 	own, its := &d.Configuration, &base.Configuration
+	part, isContinued := d.PartAfter(&base)
 	switch at := base.Last.Index; {
 	case its.Origin != own.Origin || (its.Life != own.Life && its.Life != 0 && own.Life != 0):
 		return fmt.Errorf("%w: the group was bootstrapped again or imported since the backup, or this member is of an "+
 			"earlier group of that name", raft.ErrWrongCluster)
 	case at > last:
 		return fmt.Errorf("it already has entry %d, of %s: use an older backup", at, formatTime(base.Time))
-	case at < d.Base.Index:
+	case !isContinued && at < d.Base.Index:
 		return fmt.Errorf("%w: the backup ends with entry %d, of %s, and the member's log does not reach back that far. %s",
 			raft.ErrCompacted, at, formatTime(base.Time), r.available(d))
+	case !isContinued || part.Last < last:
+		return fmt.Errorf("%w: the backup ends with entry %d, of %s, and the member's log has a hole before entry %d. %s",
+			raft.ErrCompacted, at, formatTime(base.Time), last+1, r.available(d))
+	// The log begins after the gap that the backup announces.
+	case at < part.Base.Index:
+		return nil
 	}
-	inLog := d.Base
+	inLog := part.Base
+	// If the term before the part is unknown, any term that the group has had will do.
+	if inLog.Term == 0 {
+		inLog.Term = min(base.Last.Term, d.Last.Term)
+	}
 	if base.Last.Index > inLog.Index {
 		e, err := entryAt(d, base.Last.Index)
 		if err != nil {

@@ -110,6 +110,12 @@ func (r *result) Applied(at raft.LogID, value any, err error) { *r = result{at, 
 
 // apply applies the next entry. After an error, no further entry can be applied.
 func (p *replay) apply(e *raft.Entry) (r result, err error) {
+	// A log that begins after a gap lacks the no-op that stands for the gap.
+	if gap := p.start.Configuration.SkipTo; e.Index == gap.Index+1 && p.applier.Applied() < gap.Index {
+		if _, err := p.apply(&raft.Entry{Index: gap.Index, Term: gap.Term, Kind: raft.EntryNoop}); err != nil {
+			return r, err
+		}
+	}
 	if err := p.applier.Apply([]raft.Entry{*e}, []apply.Waiter{&r}); err != nil {
 		return r, p.explain(err)
 	}

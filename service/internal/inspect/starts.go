@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/raft"
@@ -22,18 +23,26 @@ type startPoint struct {
 	earlier string
 	// isolated is true if the log is damaged or incomplete, so that no entry can be applied to the state.
 	isolated bool
+	// end is the last entry to which the log leads from the state, unless the state is isolated.
+	end raft.Index
+}
+
+// leadsTo reports whether the state after the given entry can be computed from s.
+func (s startPoint) leadsTo(last raft.Index) bool {
+	return s.index == last || (s.index < last && last <= s.end && !s.isolated)
 }
 
 func (s startPoint) needsNoStore() bool { return !s.stored && s.earlier == "" }
 
 // allStarts returns all states that the directory has, oldest first.
 func (r *request) allStarts(d *datadir.Stopped) (all []startPoint) {
-	if d.First == 1 {
-		all = append(all, startPoint{})
+	if part, ok := d.PartAfter(&raft.SnapshotMeta{}); ok {
+		all = append(all, startPoint{end: part.Last})
 	}
 	earlier := datadir.Dir{Path: r.path}.EarlierStates()
 	for _, s := range slices.Backward(d.Snapshots) {
-		start := startPoint{index: s.Last.Index, snapshot: s.Last, isolated: d.LogError != nil || s.Last.Index+1 < d.First}
+		part, ok := d.PartAfter(&s)
+		start := startPoint{index: s.Last.Index, snapshot: s.Last, isolated: !ok, end: part.Last}
 		if s.Mark && r.State != nil && earlier.Has(s.Last) {
 			start.earlier = earlier.Path(s.Last)
 		}
@@ -48,15 +57,15 @@ func (r *request) allStarts(d *datadir.Stopped) (all []startPoint) {
 	return all
 }
 
-// starts returns the states from which the log can be replayed, oldest first.
-func (r *request) starts(d *datadir.Stopped) []startPoint {
-	return slices.DeleteFunc(r.allStarts(d), func(s startPoint) bool { return s.isolated })
+// starts returns the states from which the log can be replayed at least up to the given entry, oldest first.
+func (r *request) starts(d *datadir.Stopped, last raft.Index) []startPoint {
+	return slices.DeleteFunc(r.allStarts(d), func(s startPoint) bool { return s.isolated || s.end < last })
 }
 
 // startFor picks the newest state from which the log can be replayed up to the given index.
 func (r *request) startFor(d *datadir.Stopped, last raft.Index) (startPoint, error) {
 	all := r.allStarts(d)
-	usable := slices.DeleteFunc(slices.Clone(all), func(s startPoint) bool { return s.index > last || (s.index < last && s.isolated) })
+	usable := slices.DeleteFunc(slices.Clone(all), func(s startPoint) bool { return !s.leadsTo(last) })
 	// The earlier states share files with the store, so they may have its damage too.
 	trustsStore := r.stored.replay != nil && !r.stored.replay.isDamaged
 	for _, s := range slices.Backward(usable) {
@@ -71,7 +80,9 @@ func (r *request) startFor(d *datadir.Stopped, last raft.Index) (startPoint, err
 	switch {
 	case d.LogError != nil:
 		err = d.LogError
-	case len(r.starts(d)) > 0:
+	case len(d.Parts) > 1 && last > d.Parts[0].Last:
+		return startPoint{}, fmt.Errorf("%w: the log leads from no snapshot to entry %d. %s", raft.ErrCompacted, last, r.available(d))
+	case len(r.starts(d, 0)) > 0:
 		return startPoint{}, fmt.Errorf("%w: no snapshot is old enough. %s", raft.ErrCompacted, r.available(d))
 	case r.stored.err == nil:
 		err = fmt.Errorf("%w: the log begins with entry %d, and no intact snapshot has the state before "+
@@ -94,12 +105,24 @@ func (r *request) available(d *datadir.Stopped) string {
 	if first, err := entryAt(d, d.First); err == nil && !first.Time.IsZero() {
 		text += ", from " + formatTime(first.Time) + " on"
 	}
-	if all := r.starts(d); len(all) > 0 && !d.Witness() {
+	if all := r.starts(d, 0); len(all) > 0 && !d.Witness() {
 		text += fmt.Sprintf(", and the oldest state that it still has is the one before entry %d", all[0].index+1)
 		if all[0].stored {
 			text += ", because it has no earlier version of its state on disk"
 		}
 	}
-	return text + fmt.Sprintf(". Any backup of entry %d or later will do for --base. For an earlier state, inspect another "+
-		"member, or take an older backup as it is", d.Base.Index)
+	text += fmt.Sprintf(". Any backup of entry %d or later will do for --base", d.Base.Index)
+	if len(d.Parts) > 1 {
+		return text + ", but only up to the next hole: " + describeHoles(d) + ". Inspect another member, or use a backup from after the hole"
+	}
+	return text + ". For an earlier state, inspect another member, or take an older backup as it is"
+}
+
+// describeHoles lists the entries that are missing between the parts of the log.
+func describeHoles(d *datadir.Stopped) string {
+	var holes []string
+	for i, p := range d.Parts[1:] {
+		holes = append(holes, fmt.Sprintf("%d to %d", d.Parts[i].Last+1, p.Base.Index))
+	}
+	return "the member lacks entries " + strings.Join(holes, " and ") + ", because it got a snapshot instead or has not kept them"
 }
