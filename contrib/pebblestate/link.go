@@ -2,7 +2,7 @@ package pebblestate
 
 import (
 	"errors"
-	"runtime"
+	"os"
 	"strings"
 )
 
@@ -11,10 +11,6 @@ import (
 // The store goes on writing meanwhile. That is harmless, because tables never change once the manifest lists them, and
 // a seal hides what is appended to its manifest later.
 func (s *store) Link(dir string) error {
-	// Windows may refuse to remove a link while the file is open under another name.
-	if runtime.GOOS == "windows" {
-		return errors.ErrUnsupported
-	}
 	d := s.disk
 	if err := d.FS.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -39,12 +35,23 @@ func (d *disk) linkFiles(dir string) error {
 			if linkPass(name) != pass {
 				continue
 			}
-			if err := d.FS.Link(d.path(name), d.PathJoin(dir, name)); err != nil {
+			from, to := d.path(name), d.PathJoin(dir, name)
+			if err := d.FS.Link(from, to); err != nil && !isSameFile(from, to) {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// isSameFile recognizes a link from an earlier call, which Windows may refuse to remove while the store has the file open.
+func isSameFile(a, b string) bool {
+	first, err := os.Stat(a)
+	if err != nil {
+		return false
+	}
+	second, err := os.Stat(b)
+	return err == nil && os.SameFile(first, second)
 }
 
 // linkPass returns the pass of linkFiles that links a file, or -1 if a copy does not need the file.

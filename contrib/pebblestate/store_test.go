@@ -205,9 +205,6 @@ func TestNoTableSpansTwoRanges(t *testing.T) {
 
 func TestLinksKeepTheirContentWhileTheStoreChanges(t *testing.T) {
 	slow.Test(t)
-	if runtime.GOOS == "windows" {
-		t.Skip("a store is not linked on Windows")
-	}
 	mem := vfs.NewCrashableMem()
 	s := open(t, inject(mem, func(errorfs.Op) error {
 		runtime.Gosched()

@@ -12,7 +12,8 @@ type Files interface {
 	// A scan calls skipped at each gap. SkipDamage must not be called concurrently with a scan.
 	SkipDamage(ctx context.Context, skipped func()) error
 	// Link creates the directory dir, with hard links to the store's files. The directory is valid for [Options].CopyOf,
-	// and has all batches up to the last Sync. After an error, the caller removes dir.
+	// and has all batches up to the last Sync. It may already have some of those links. After an error, the caller
+	// removes dir.
 	Link(dir string) error
 	// Stats does not wait for the disk.
 	Stats() Stats

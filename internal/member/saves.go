@@ -176,6 +176,12 @@ func (s *SaveSchedule) interval() time.Duration {
 	return max(minSaveInterval, time.Duration(s.newestBytes/quietBytesPerSecond)*time.Second)
 }
 
+// OutweighsState reports whether enough was logged, or enough time has passed, for a full snapshot of a state of the given
+// size. That is the default policy without its lower bounds.
+func OutweighsState(logged int64, elapsed time.Duration, stateBytes int64) bool {
+	return logged >= stateBytes || elapsed >= time.Duration(stateBytes/quietBytesPerSecond)*time.Second
+}
+
 // Applied records the last index that was applied, and the bytes of all entries applied since the
 // start.
 func (s *SaveSchedule) Applied(i raft.Index, bytes int64) { s.applied, s.bytes = i, bytes }

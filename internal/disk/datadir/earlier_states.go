@@ -1,67 +1,135 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+	"github.com/jraft-go/jraft/transport"
 )
 
-// EarlierStates is the directory that has a subdirectory for each kept snapshot of a member on disk, with hard links to the
-// files that its store had then. Such a snapshot has no state of its own. Only "inspect" reads the links.
-type EarlierStates string
-
-// EarlierStates returns the directory of the member's earlier states, which need not exist.
-func (d Dir) EarlierStates() EarlierStates { return EarlierStates(d.StatePath() + ".earlier") }
-
-// Path returns the directory for the snapshot with the given last entry.
-func (e EarlierStates) Path(last raft.LogID) string {
-	return filepath.Join(string(e), fmt.Sprintf("%d-%d", uint64(last.Index), uint64(last.Term)))
+// EarlierStates is the directory with the earlier versions of a member's state on disk, which only "inspect" loads. Each is a
+// data directory without a log. It has hard links to the store's files, and a copy of the metadata-only snapshot of that time.
+type EarlierStates struct {
+	Path   string
+	member transport.Member
 }
 
-// Has reports whether a snapshot's state is kept.
-func (e EarlierStates) Has(last raft.LogID) bool {
-	_, err := os.Stat(e.Path(last))
-	return err == nil
+// EarlierStates returns the directory of the member's earlier states, which need not exist.
+func (d Dir) EarlierStates() EarlierStates {
+	return EarlierStates{d.StatePath() + ".earlier", d.Member}
+}
+
+func (e EarlierStates) named(name string) Dir {
+	return Dir{Path: filepath.Join(e.Path, name), Member: e.member, ReadOnly: true}
+}
+
+// At returns the read-only directory for the snapshot with the given last entry.
+func (e EarlierStates) At(last raft.LogID) Dir {
+	return e.named(fmt.Sprintf("%d-%d", uint64(last.Index), uint64(last.Term)))
 }
 
 // incomplete is the name of a subdirectory while it is being filled or emptied.
-func (e EarlierStates) incomplete() string { return filepath.Join(string(e), "incomplete") }
+const incomplete = "incomplete"
 
-// Add keeps a snapshot's state. The function link must create and sync the directory that it is given.
-func (e EarlierStates) Add(last raft.LogID, link func(dir string) error) error {
-	if err := os.RemoveAll(e.incomplete()); err != nil || e.Has(last) {
+// List returns the snapshots of the earlier states, oldest first. It leaves out those that it can't read.
+func (e EarlierStates) List() (all []raft.SnapshotMeta) {
+	entries, _ := os.ReadDir(e.Path)
+	for _, entry := range entries {
+		d := e.named(entry.Name())
+		store, err := d.OpenSnapshots()
+		if err != nil {
+			continue
+		}
+		if meta, ok := store.Newest(); ok && e.At(meta.Last).Path == d.Path {
+			all = append(all, meta)
+		}
+		_ = store.Close() // it was only read
+	}
+	slices.SortFunc(all, func(a, b raft.SnapshotMeta) int { return cmp.Compare(a.Last.Index, b.Last.Index) })
+	return all
+}
+
+// Add keeps the state of a metadata-only snapshot. The function link must create and sync the directory that it is given.
+func (e EarlierStates) Add(mark snapshot.Reader, link func(dir string) error) error {
+	d := e.named(incomplete)
+	d.ReadOnly = false
+	if err := removeEarlierState(d.Path); err != nil {
 		return err
 	}
-	if err := link(e.incomplete()); err != nil {
+	if err := link(d.StatePath()); err != nil {
 		return err
 	}
-	return os.Rename(e.incomplete(), e.Path(last))
+	if err := d.copyMark(mark); err != nil {
+		return err
+	}
+	return os.Rename(d.Path, e.At(mark.Meta().Last).Path)
+}
+
+func (d Dir) copyMark(mark snapshot.Reader) (err error) {
+	sessions, err := mark.Sessions()
+	if err != nil {
+		return err
+	}
+	store, err := d.OpenSnapshots()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, store.Close()) }()
+	w, err := store.Create(mark.Meta())
+	if err != nil {
+		return err
+	}
+	defer w.Abort() // does nothing after Commit
+	if len(sessions) > 0 {
+		if err := w.AddSessions(sessions); err != nil {
+			return err
+		}
+	}
+	_, err = w.Commit()
+	return err
 }
 
 // KeepOnly removes everything but the states of the given snapshots.
 func (e EarlierStates) KeepOnly(snapshots []raft.SnapshotMeta) error {
-	if err := os.RemoveAll(e.incomplete()); err != nil {
+	trash := e.named(incomplete).Path
+	if err := removeEarlierState(trash); err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(string(e))
+	entries, err := os.ReadDir(e.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, entry := range entries {
-		dir := filepath.Join(string(e), entry.Name())
-		if slices.ContainsFunc(snapshots, func(s raft.SnapshotMeta) bool { return e.Path(s.Last) == dir }) {
+		dir := e.named(entry.Name()).Path
+		if dir == trash || slices.ContainsFunc(snapshots, func(s raft.SnapshotMeta) bool { return e.At(s.Last).Path == dir }) {
 			continue
 		}
 		// The renaming keeps a crash from leaving half a state. It may fail on a full disk.
-		if os.Rename(dir, e.incomplete()) == nil {
-			dir = e.incomplete()
+		if os.Rename(dir, trash) == nil {
+			dir = trash
 		}
-		err = errors.Join(err, os.RemoveAll(dir))
+		err = errors.Join(err, removeEarlierState(dir))
 	}
 	return err
+}
+
+// removeEarlierState removes the snapshot first, so that what may be left is not listed.
+func removeEarlierState(dir string) error {
+	if err := os.RemoveAll(filepath.Join(dir, snapshotDir)); err != nil {
+		return err
+	}
+	// Windows may refuse to remove a link to a file that the store has open. Such a link takes no space. The next state
+	// takes it over, or a later call removes it.
+	if err := os.RemoveAll(dir); runtime.GOOS != "windows" {
+		return err
+	}
+	return nil
 }

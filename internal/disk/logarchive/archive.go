@@ -156,9 +156,16 @@ func (a *Archive) Retire(segment uint64, bytes, free int64, link func(File) bool
 	a.isDirty = a.isDirty || len(a.files) > 0
 }
 
-func (a *Archive) wants(f File, free int64) bool {
+// IsGrowing reports whether the next segment that leaves the live log is admitted.
+func (a *Archive) IsGrowing() bool {
 	admission := a.admission()
-	if admission == AdmitNone || (admission == AdmitFollowing && !a.Has(f.Segment-1)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return admission == AdmitAll || (admission == AdmitFollowing && find(a.files, a.index.FirstLive-1) >= 0)
+}
+
+func (a *Archive) wants(f File, free int64) bool {
+	if !a.IsGrowing() {
 		return false
 	}
 	// A segment has no size if the log has skipped it because of damage.

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -43,9 +42,9 @@ type retention struct {
 	// use is the result of the last checkDisk, or nil.
 	use atomic.Pointer[diskUse]
 
-	// mu serializes the changes to the earlier states, and guards isFailing.
-	mu        sync.Mutex
-	isFailing bool
+	// mu serializes the changes to the earlier states.
+	mu      sync.Mutex
+	earlier earlierStates
 }
 
 // diskUse is a reading of the member's disk.
@@ -70,7 +69,12 @@ func (r *Replica) diskUse() *diskUse {
 }
 
 func (u *diskUse) archiveLimits() logarchive.Limits {
-	return logarchive.Limits{Bytes: maxArchiveBytes, MinFree: u.minFree(), Since: time.Now().Add(-maxArchiveAge)}
+	limits := logarchive.Limits{Bytes: maxArchiveBytes, MinFree: u.minFree(), Since: time.Now().Add(-maxArchiveAge)}
+	if u.store != nil {
+		// A member in memory has up to this much in its live log, since the older of its two snapshots.
+		limits.Bytes += 2 * u.stateBytes
+	}
+	return limits
 }
 
 // isRecoverable reports whether "inspect" can compute the member's state from its directory.
@@ -83,7 +87,13 @@ func (r *Replica) newArchive() *logarchive.Archive {
 	if !r.isRecoverable() {
 		return nil
 	}
-	return logarchive.New(func() logarchive.Limits { return r.diskUse().archiveLimits() }, r.archiveAdmission)
+	return logarchive.New(func() logarchive.Limits {
+		if use := r.retention.use.Load(); use != nil {
+			return use.archiveLimits()
+		}
+		// The log is opened before the state's size is known.
+		return logarchive.Limits{Bytes: math.MaxInt64, MinFree: minFreeBytes}
+	}, r.archiveAdmission)
 }
 
 // archiveAdmission respects a program's own limits for the log. An operator who raises them wants to reach further back, so
@@ -113,15 +123,16 @@ func (r *Replica) watchDisk() {
 	for {
 		select {
 		case <-tick.C:
-			r.checkDisk(raft.SnapshotMeta{})
+			r.checkDisk(raft.SnapshotMeta{}, 0)
 		case <-r.ending:
 			return
 		}
 	}
 }
 
-// checkDisk takes a new reading, and updates the earlier states. Its argument is the snapshot that was just taken, or zero.
-func (r *Replica) checkDisk(taken raft.SnapshotMeta) {
+// checkDisk takes a new reading, and updates the earlier states. Its arguments are zero, or the snapshot that was just
+// taken and the size of the entries from the member's start to that snapshot.
+func (r *Replica) checkDisk(taken raft.SnapshotMeta, appliedBytes int64) {
 	if !r.watchesDisk() {
 		return
 	}
@@ -133,23 +144,19 @@ func (r *Replica) checkDisk(taken raft.SnapshotMeta) {
 		use.store = new(r.stateFiles.Stats())
 		use.stateBytes = use.store.RawBytes
 	}
-	if r.retention.archive == nil {
+	if r.retention.archive == nil || r.stateFiles == nil {
 		return
 	}
-	snapshots := r.keptSnapshots()
-	switch {
-	case r.stateFiles == nil:
-	case use.free < use.minFree() || r.opts.Typed.Durable().IsFull():
-		r.updateEarlierStates(nil, raft.SnapshotMeta{})
+	if use.free < use.minFree() || r.opts.Typed.Durable().IsFull() {
+		r.keepEarlierStates(nil)
 		use.free = r.freeBytes()
-	default:
-		r.updateEarlierStates(snapshots, taken)
+		return
 	}
-	for _, s := range slices.Backward(snapshots) {
-		if s.Mark && r.dataDir().EarlierStates().Has(s.Last) {
-			use.earlier = append(use.earlier, s)
-		}
+	if taken.Mark && r.isEarlierStateDue(&taken, appliedBytes, use.stateBytes) {
+		r.addEarlierState(&taken, appliedBytes)
 	}
+	use.earlier = r.usefulEarlierStates()
+	r.keepEarlierStates(use.earlier)
 }
 
 func (r *Replica) freeBytes() int64 {
@@ -159,32 +166,6 @@ func (r *Replica) freeBytes() int64 {
 		}
 	}
 	return math.MaxInt64
-}
-
-func (r *Replica) updateEarlierStates(keep []raft.SnapshotMeta, taken raft.SnapshotMeta) {
-	earlier := r.dataDir().EarlierStates()
-	var err error
-	if taken.Mark {
-		err = earlier.Add(taken.Last, r.stateFiles.Link)
-	}
-	if errors.Is(err, errors.ErrUnsupported) {
-		err = nil
-	}
-	err = errors.Join(err, earlier.KeepOnly(keep))
-	if err != nil && !r.retention.isFailing && r.Running() {
-		r.log.Warn("raft: keeping the earlier states on disk failed, so a recovery may need a backup", "error", err)
-	}
-	// Only a new snapshot shows that the trouble is over.
-	if err != nil || taken.Mark {
-		r.retention.isFailing = err != nil
-	}
-}
-
-// dropEarlierStatesIfTight frees space before the store is opened, because that waits while the disk is full.
-func (r *Replica) dropEarlierStatesIfTight() {
-	if free, err := vfs.OS().Free(r.opts.Dir); err == nil && free < minFreeBytes {
-		r.updateEarlierStates(nil, raft.SnapshotMeta{})
-	}
 }
 
 // Recoverable returns the times of the member's oldest state, and of the oldest entry that can be applied to a backup. Each

@@ -189,7 +189,7 @@ func (r *Replica) boot() error {
 		Took: func(d time.Duration) { r.metrics.snapshot.add(d, 1) }, Loaded: &r.loaded, Go: r.Go,
 		Saved: r.checkDisk,
 	}, meta)
-	r.checkDisk(raft.SnapshotMeta{})
+	r.checkDisk(raft.SnapshotMeta{}, 0)
 	// Publish a status before registering: requests may arrive immediately, and are authorized from the status.
 	l.updateStatus(r.now())
 	if err := r.opts.Transport.Register(r.opts.member(), r.handler()); err != nil {

@@ -25,7 +25,7 @@ func (r *Replica) openState(dir datadir.Dir) (err error) {
 			err = fmt.Errorf("raft: %w", apply.Recovered("the state machine, while it opened its state on disk", p))
 		}
 	}()
-	r.dropEarlierStatesIfTight()
+	r.loadEarlierStates()
 	r.log.Info("raft: opening the state on disk", "dir", dir.StatePath())
 	err = r.opts.Typed.OpenState(r.life, r.opts.State, kv.Options{
 		Dir: dir.StatePath(), Logger: r.log, Failed: r.End, Opened: func(files kv.Files) { r.stateFiles = files },
@@ -109,7 +109,7 @@ func (r *Replica) deleteUnusedStates() {
 	path := r.dataDir().StatePath()
 	unused := []string{kv.DamagedDir(path)}
 	if r.opts.State == nil {
-		unused = append(unused, string(r.dataDir().EarlierStates()), path)
+		unused = append(unused, r.dataDir().EarlierStates().Path, path)
 	}
 	for _, store := range unused {
 		if !r.isLeft(store) {

@@ -55,7 +55,8 @@ type Options struct {
 	MaxCommandBytes int
 	Took            func(time.Duration) // called with the duration of each full snapshot
 	// Saved, if not nil, is called after each snapshot of the member's own state. Unlike the Listener, it may block.
-	Saved func(raft.SnapshotMeta)
+	// appliedBytes is the size of the entries from the member's start to that snapshot.
+	Saved func(_ raft.SnapshotMeta, appliedBytes int64)
 	// Loaded counts the bytes that the snapshotter reads or writes while the state machine waits for it.
 	Loaded *atomic.Int64
 	// Go is the function [apply.Applier].Go. It may do nothing once the member has stopped.

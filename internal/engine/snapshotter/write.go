@@ -50,7 +50,7 @@ func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
 	s.saver.covered(meta, cut.Bytes)
 	s.o.Listener.SnapshotSaved(meta)
 	if s.o.Saved != nil {
-		s.o.Saved(meta)
+		s.o.Saved(meta, cut.Bytes)
 	}
 	s.collect(p.freed)
 	return meta, nil

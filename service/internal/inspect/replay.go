@@ -10,6 +10,7 @@ import (
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
 )
 
 // replay applies log entries to a state machine offline, without running a Raft member.
@@ -72,8 +73,10 @@ func (r *request) replayFrom(d *datadir.Stopped, from startPoint) (p *replay, er
 	case err != nil:
 	case from.stored && from.isolated:
 		err = p.isolate(d, from)
+	case from.earlier != "":
+		err = p.loadEarlierSnapshot(d, from.snapshot)
 	case from.snapshot.Index != 0:
-		err = p.loadSnapshot(d, from.snapshot)
+		err = p.loadSnapshot(d.OpenSnapshot, from.snapshot)
 	}
 	if err != nil {
 		return nil, err
@@ -81,8 +84,18 @@ func (r *request) replayFrom(d *datadir.Stopped, from startPoint) (p *replay, er
 	return p, nil
 }
 
-func (p *replay) loadSnapshot(d *datadir.Stopped, last raft.LogID) error {
-	s, err := d.OpenSnapshot(last)
+// loadEarlierSnapshot loads the metadata that is kept with an earlier version of the state on disk.
+func (p *replay) loadEarlierSnapshot(d *datadir.Stopped, last raft.LogID) error {
+	store, err := p.earlierStates(d).At(last).OpenSnapshots()
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	return p.loadSnapshot(store.Open, last)
+}
+
+func (p *replay) loadSnapshot(open func(raft.LogID) (snapshot.Reader, error), last raft.LogID) error {
+	s, err := open(last)
 	if err != nil {
 		return err
 	}

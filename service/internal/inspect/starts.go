@@ -34,22 +34,41 @@ func (s startPoint) leadsTo(last raft.Index) bool {
 
 func (s startPoint) needsNoStore() bool { return !s.stored && s.earlier == "" }
 
+// startAt returns the start that loads a snapshot.
+func startAt(d *datadir.Stopped, s *raft.SnapshotMeta) startPoint {
+	part, ok := d.PartAfter(s)
+	return startPoint{index: s.Last.Index, snapshot: s.Last, isolated: !ok, end: part.Last}
+}
+
+func (r *request) earlierStates(d *datadir.Stopped) datadir.EarlierStates {
+	return datadir.Dir{Path: r.path, Member: d.Member}.EarlierStates()
+}
+
+// earlierStarts returns the earlier versions of the state on disk, as far as a snapshot or the log vouches for them.
+func (r *request) earlierStarts(d *datadir.Stopped) (all []startPoint) {
+	states := r.earlierStates(d)
+	for _, s := range states.List() {
+		isKept := slices.ContainsFunc(d.Snapshots, func(kept raft.SnapshotMeta) bool { return kept.Last == s.Last })
+		if isKept || r.checkContinues(d, s, s.Last.Index) == nil {
+			start := startAt(d, &s)
+			start.earlier = states.At(s.Last).StatePath()
+			all = append(all, start)
+		}
+	}
+	return all
+}
+
 // allStarts returns all states that the directory has, oldest first.
 func (r *request) allStarts(d *datadir.Stopped) (all []startPoint) {
 	if part, ok := d.PartAfter(&raft.SnapshotMeta{}); ok {
 		all = append(all, startPoint{end: part.Last})
 	}
-	earlier := datadir.Dir{Path: r.path}.EarlierStates()
 	for _, s := range slices.Backward(d.Snapshots) {
-		part, ok := d.PartAfter(&s)
-		start := startPoint{index: s.Last.Index, snapshot: s.Last, isolated: !ok, end: part.Last}
-		if s.Mark && r.State != nil && earlier.Has(s.Last) {
-			start.earlier = earlier.Path(s.Last)
-		}
-		if !s.Mark || start.earlier != "" {
-			all = append(all, start)
+		if !s.Mark {
+			all = append(all, startAt(d, &s))
 		}
 	}
+	all = append(all, r.stored.earlier...)
 	if s, ok := r.storedStart(d); ok {
 		all = append(all, s)
 	}

@@ -156,13 +156,6 @@ func TestDeletionOnDiskIsUndoneWithoutABackup(t *testing.T) {
 	require.Equal(t, agedNotes, countPrinted(t, g.inspect(nil, "state", m.dir, "--before", fmt.Sprint(mistake))))
 	earliest := status.EarliestState.Add(1).Format(time.RFC3339Nano)
 	require.Equal(t, agedNotes-1, countPrinted(t, g.inspect(nil, "state", m.dir, "--before", earliest)))
-
-	g.start(m)
-	g.writeNotes(0, 1)
-	g.takeSnapshots()
-	kept, err := os.ReadDir(filepath.Join(m.dir, "typed-state.earlier"))
-	require.NoError(t, err)
-	require.Len(t, kept, 2, "each earlier state goes with its snapshot")
 }
 
 func TestDamageIsFoundByAComparisonAndSoundRecordsAreExported(t *testing.T) {

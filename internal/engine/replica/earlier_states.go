@@ -1,0 +1,89 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file keeps earlier versions of a state on disk. They stand for the snapshots that a member in memory would have, so
+// that both reach equally far back.
+
+// earlierStates is guarded by retention.mu.
+type earlierStates struct {
+	// list is sorted, oldest first. Its elements are never overwritten.
+	list []raft.SnapshotMeta
+	// appliedBytes is the size of the entries from the member's start to the newest state.
+	appliedBytes int64
+	isFailing    bool
+}
+
+// loadEarlierStates frees space if necessary. Call it before the store is opened, because that waits while the disk is full.
+func (r *Replica) loadEarlierStates() {
+	if r.retention.archive == nil {
+		return
+	}
+	r.retention.earlier.list = r.dataDir().EarlierStates().List()
+	if free, err := vfs.OS().Free(r.opts.Dir); err == nil && free < minFreeBytes {
+		r.keepEarlierStates(nil)
+	}
+}
+
+// isEarlierStateDue reports whether a member in memory would have taken a snapshot since the newest earlier state. The
+// snapshots of a member on disk are cheap, so they don't become rarer as its state grows.
+func (r *Replica) isEarlierStateDue(taken *raft.SnapshotMeta, appliedBytes, stateBytes int64) bool {
+	e := &r.retention.earlier
+	if len(e.list) == 0 {
+		return true
+	}
+	newest := &e.list[len(e.list)-1]
+	switch {
+	case taken.Last.Index <= newest.Last.Index:
+		return false
+	// Without an archive, the log leads only from the kept snapshots.
+	case !r.retention.archive.IsGrowing() || !r.leadsFrom(newest, r.retention.archive.Reach(r.opts.Group)):
+		return true
+	}
+	return member.OutweighsState(appliedBytes-e.appliedBytes, taken.Time.Sub(newest.Time), stateBytes)
+}
+
+func (r *Replica) addEarlierState(taken *raft.SnapshotMeta, appliedBytes int64) {
+	mark, err := r.snapshots.Open(taken.Last)
+	if err == nil {
+		defer mark.Close()
+		err = r.dataDir().EarlierStates().Add(mark, r.stateFiles.Link)
+	}
+	if err != nil {
+		r.warnOfEarlierStates(err)
+		return
+	}
+	e := &r.retention.earlier
+	*e = earlierStates{list: append(e.list, *taken), appliedBytes: appliedBytes}
+}
+
+// usefulEarlierStates returns the newest Keep states, unless full snapshots have taken their place.
+func (r *Replica) usefulEarlierStates() []raft.SnapshotMeta {
+	snapshots := r.keptSnapshots()
+	if !slices.ContainsFunc(snapshots, func(s raft.SnapshotMeta) bool { return s.Mark }) {
+		return nil
+	}
+	list := r.retention.earlier.list
+	return list[max(len(list)-r.dataDir().Keep, 0):]
+}
+
+func (r *Replica) keepEarlierStates(keep []raft.SnapshotMeta) {
+	r.retention.earlier.list = keep
+	if err := r.dataDir().EarlierStates().KeepOnly(keep); err != nil {
+		r.warnOfEarlierStates(err)
+	}
+}
+
+// warnOfEarlierStates logs only the first error, until a state was added again.
+func (r *Replica) warnOfEarlierStates(err error) {
+	if !r.retention.earlier.isFailing && r.Running() {
+		r.log.Warn("raft: keeping the earlier states on disk failed, so a recovery may need a backup", "error", err)
+	}
+	r.retention.earlier.isFailing = true
+}
