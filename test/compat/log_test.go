@@ -74,3 +74,22 @@ func TestLongLogTakesTurns(t *testing.T) {
 		}
 	})
 }
+
+// TestLongArchiveTakesTurns: a release and this checkout continue each other's member and Host, whose logs have an archive.
+func TestLongArchiveTakesTurns(t *testing.T) {
+	long(t)
+	recentReleases(t, withWitnesses, func(t *testing.T, r release) {
+		old, current := r.source(t).buildTestdata(t, ".", "archive"), checkout(t).buildTestdata(t, ".", "archive")
+		dir := t.TempDir()
+		require.Equal(t, "1 1", output(t, dir, old, dir))
+		require.Equal(t, "2 2", output(t, dir, current, dir))
+		indexes, err := filepath.Glob(filepath.Join(dir, "*", "log", "archive-index"))
+		require.NoError(t, err)
+		if len(indexes) == 0 {
+			t.Skip("nothing was archived, because the disk is tight or has no hard links")
+		}
+		require.Len(t, indexes, 2)
+		require.Equal(t, "3 3", output(t, dir, old, dir))
+		require.Equal(t, "4 4", output(t, dir, current, dir))
+	})
+}

@@ -41,7 +41,10 @@ func (a *shopApp) soleVoter(dir string) node.Options {
 func startWith(t *testing.T, o node.Options) *node.Node {
 	n, err := node.Start(o)
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = n.Stop(context.Background()) })
+	t.Cleanup(func() {
+		_ = n.Stop(context.Background())
+		_ = o.Transport.Close()
+	})
 	return n
 }
 
