@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -30,7 +31,7 @@ var (
 
 func must[T any](v T, err error) T {
 	if err != nil {
-		panic(err)
+		log.Fatal(err)
 	}
 	return v
 }
@@ -49,7 +50,8 @@ func run(n *node.Node, dir string) int {
 			return runs
 		}
 	}
-	panic(oldest + " is never removed")
+	log.Fatal(oldest + " is never removed")
+	return 0
 }
 
 func main() {
