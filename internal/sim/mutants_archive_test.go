@@ -25,7 +25,7 @@ var archiveMutants = []mutant{
 		{"e.SkipTo == last || e.ID == last", "e.ID == last"}}},
 	{"the archive's reach ends at a removed gap", archiveDir + "reach.go", [][2]string{
 		{"e.SkipTo == last || e.ID == last", "e.SkipTo == last"}}},
-	{"the history leads from replaced entries to a snapshot", archiveDir + "history.go", [][2]string{
+	{"the archive leads from replaced entries to a snapshot", archiveDir + "history.go", [][2]string{
 		{"runs[0].first <= id.Index && runs[0].term == id.Term", "runs[0].first <= id.Index"}}},
 	{"a segment in the archive is recycled", "logmanager/segment_retired.go", [][2]string{
 		{"!s.archive.Has(seg.number) && s.spares.reuse(seg)", "s.spares.reuse(seg)"}}},
