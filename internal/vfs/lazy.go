@@ -3,7 +3,7 @@ package vfs
 import (
 	"errors"
 	"io/fs"
-	"path"
+	"path/filepath"
 	"sync"
 )
 
@@ -41,8 +41,8 @@ func (l *lazy) syncParents() error {
 	if l.durable {
 		return nil
 	}
-	parent := path.Dir(l.dir)
-	err := errors.Join(l.FS.SyncDir(parent), l.FS.SyncDir(path.Dir(parent)))
+	parent := filepath.Dir(l.dir)
+	err := errors.Join(l.FS.SyncDir(parent), l.FS.SyncDir(filepath.Dir(parent)))
 	l.durable = err == nil
 	return err
 }

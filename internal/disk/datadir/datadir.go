@@ -133,7 +133,6 @@ func (d Dir) OpenLog() (*logmanager.Segments, error) {
 func (d Dir) OpenSnapshots() (*snapshot.Files, error) {
 	files, dir := d.files(), filepath.Join(d.Path, snapshotDir)
 	if d.Hosted {
-		dir = filepath.ToSlash(dir)
 		files = vfs.Lazy(files, dir)
 	}
 	if d.Synced {

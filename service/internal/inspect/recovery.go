@@ -121,7 +121,7 @@ func (p *replay) writeBackup(d *datadir.Stopped) error {
 		return fmt.Errorf("--backup %s: %w", p.backup, err)
 	}
 	defer remove()
-	store, err := snapshot.Open(vfs.OS(), filepath.ToSlash(filepath.Join(scratch, "snapshots")),
+	store, err := snapshot.Open(vfs.OS(), filepath.Join(scratch, "snapshots"),
 		snapshot.Options{Cluster: d.Member.Cluster, Group: p.nameInBackup(d), Peer: "inspect"})
 	if err != nil {
 		return err
