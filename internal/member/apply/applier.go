@@ -316,7 +316,6 @@ func (a *Applier) checkNext(e *raft.Entry) bool {
 	if e.Index != a.applied.Index+1 {
 		// The last entry of a gap stands for all of its no-ops.
 		if e.Kind == raft.EntryNoop && e.ID() == a.members.SkipTo && a.applied.Index == a.members.Index {
-			a.history.jump(a.applied.Index+1, e.ID())
 			return a.fault == nil
 		}
 		a.fault = fmt.Errorf("apply: got entry %d to apply after entry %d", e.Index, a.applied.Index)

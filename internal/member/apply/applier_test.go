@@ -239,6 +239,22 @@ func TestLeaderWatcher(t *testing.T) {
 		"stop " + raft.ErrLeadershipLost.Error(), "6", "start 8"}, m.events)
 }
 
+func TestResultsOutlastASkip(t *testing.T) {
+	a, end := New(&recorder{}, 0), raft.LogID{Term: 1, Index: 1 << 40}
+	a.KeepResults(true)
+	list, ws, _ := entries(1, 1, 3)
+	marker := raft.Configuration{Voters: []raft.Peer{{ID: "a", Addr: "a:1"}}, SkipTo: end}
+	list[1].Kind, list[1].Data = raft.EntryConfiguration, raft.EncodeConfiguration(marker)
+	list[2].Kind, list[2].Index = raft.EntryNoop, end.Index
+	require.NoError(t, a.Apply(list, ws))
+
+	late := &outcome{}
+	a.Answer(list[0].ID(), late)
+
+	require.NoError(t, late.err)
+	require.Equal(t, 1, late.value)
+}
+
 func TestLateWaiters(t *testing.T) {
 	a := New(&recorder{}, 0)
 	apply := func(term raft.Term, lo, hi raft.Index) {

@@ -1,6 +1,10 @@
 package apply
 
-import "github.com/jraft-go/jraft/raft"
+import (
+	"sort"
+
+	"github.com/jraft-go/jraft/raft"
+)
 
 const (
 	// keptResults limits how many recent results are cached. A follower needs the cache because it may apply a
@@ -18,16 +22,17 @@ const (
 // history remembers the terms of recently applied entries and, while KeepResults is on, their results.
 type history struct {
 	keeping bool
-	// ring caches recent results, with that of log index i at ring[i%len(ring)]. It is allocated on demand.
+	// ring caches recent results, with result number i at ring[i%len(ring)]. It is allocated on demand.
 	ring []kept
-	// lo and hi are the first and the last log index whose result is cached. The cache is empty if lo > hi.
-	lo, hi raft.Index
+	// lo and hi are the numbers of the first and the last cached result. The cache is empty if lo > hi. Unlike log
+	// indexes, these numbers don't skip.
+	lo, hi uint64
 	// runs records the index at which each recent term begins, oldest first. It has at most keptRuns elements.
 	runs []run
 }
 
 type kept struct {
-	term  raft.Term
+	id    raft.LogID
 	value any
 }
 
@@ -55,7 +60,9 @@ func (h *history) keep(on bool) {
 	h.keeping = on
 }
 
-func (h *history) at(i raft.Index) *kept { return &h.ring[i%raft.Index(len(h.ring))] }
+func (h *history) at(i uint64) *kept { return &h.ring[i%uint64(len(h.ring))] }
+
+func (h *history) count() int { return int(h.hi + 1 - h.lo) }
 
 // grow doubles the size of the ring buffer of cached results.
 func (h *history) grow() {
@@ -73,18 +80,15 @@ func (h *history) add(id raft.LogID, value any) {
 	if !h.keeping {
 		return
 	}
-	if h.lo > h.hi {
-		h.lo = id.Index
-	}
-	if id.Index-h.lo >= raft.Index(len(h.ring)) {
+	if h.count() == len(h.ring) {
 		if len(h.ring) < keptResults {
 			h.grow()
 		} else {
 			h.lo++
 		}
 	}
-	h.hi = id.Index
-	*h.at(id.Index) = kept{id.Term, value}
+	h.hi++
+	*h.at(h.hi) = kept{id, value}
 }
 
 func (h *history) begin(r run) {
@@ -120,9 +124,12 @@ func (h *history) lookup(at raft.LogID) (value any, known bool, term raft.Term) 
 			term = h.runs[i+1].term
 		}
 	}
-	if h.keeping && h.lo <= at.Index && at.Index <= h.hi {
-		k := h.at(at.Index)
-		return k.value, k.term == at.Term, term
+	if !h.keeping {
+		return nil, false, term
+	}
+	n := sort.Search(h.count(), func(n int) bool { return h.at(h.lo+uint64(n)).id.Index >= at.Index })
+	if k := h.at(h.lo + uint64(n)); n < h.count() && k.id == at {
+		return k.value, true, term
 	}
 	return nil, false, term
 }
