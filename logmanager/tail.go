@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -72,7 +73,7 @@ func NewTail(s Stored, snapshot raft.SnapshotMeta, cacheBytes int) (*Tail, error
 		return nil, fmt.Errorf("%w: the log ends in term %d, but the hard state has term %d",
 			raft.ErrCorrupt, s.Last.Term, s.HardState.Term)
 	}
-	if s.Base.Index > snapshot.Last.Index && s.Base != snapshot.Configuration.SkipTo {
+	if !message.Reaches(&snapshot, s.Base) {
 		return nil, fmt.Errorf("%w: the log begins after entry %d, but the newest snapshot ends at %d: "+
 			"restore the missing snapshot, or remove this member and add it again",
 			raft.ErrCorrupt, s.Base.Index, snapshot.Last.Index)

@@ -2,6 +2,7 @@ package logmanager
 
 import (
 	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -9,6 +10,9 @@ import (
 // must already be durable. A crash then leaves either the new log, or the old log and the snapshot. In the second case,
 // NewTail repeats the reset.
 func (t *Tail) Reset(snapshot raft.SnapshotMeta) {
+	if message.Overwrites(snapshot.Last, t.base) {
+		t.base, t.rewind = snapshot.Last, true
+	}
 	invariant.Check(snapshot.Last.Index >= t.base.Index, "a reset never moves the log back",
 		uint64(snapshot.Last.Index), uint64(t.base.Index))
 	t.base, t.last = snapshot.Last, snapshot.Last

@@ -81,6 +81,8 @@ type wireMembers struct {
 	LastTerm      uint64 `codec:"last_term,omitempty"`
 	LastIndex     uint64 `codec:"last_index,omitempty"`
 	Led           bool   `codec:"led,omitempty"`
+	LedTerm       uint64 `codec:"led_term,omitempty"`
+	LedIndex      uint64 `codec:"led_index,omitempty"`
 }
 
 type wireReadIndex struct {
@@ -161,7 +163,7 @@ func appendControl(dst []byte, body raft.Body) []byte {
 		w = &wireHello{b.Mismatched, uint64(b.Recovery.Term), uint64(b.Recovery.Index)}
 	case *message.Members:
 		w = &wireMembers{raft.EncodeConfiguration(b.Configuration), uint64(b.Configuration.Index),
-			uint64(b.Last.Term), uint64(b.Last.Index), b.Led}
+			uint64(b.Last.Term), uint64(b.Last.Index), b.Led, uint64(b.LastLed.Term), uint64(b.LastLed.Index)}
 	case *message.ReadIndex:
 		w = &wireReadIndex{b.ID, b.Lease, b.Incarnation, uint64(b.Received)}
 	case *message.ReadIndexReply:
@@ -239,7 +241,8 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 			return nil, corrupt("%v", err)
 		}
 		last := raft.LogID{Term: raft.Term(w.LastTerm), Index: raft.Index(w.LastIndex)}
-		return &message.Members{Configuration: c, Last: last, Led: w.Led}, nil
+		led := raft.LogID{Term: raft.Term(w.LedTerm), Index: raft.Index(w.LedIndex)}
+		return &message.Members{Configuration: c, Last: last, Led: w.Led, LastLed: led}, nil
 	case kindReadIndex:
 		var w wireReadIndex
 		err := decodeMap(body, &w)

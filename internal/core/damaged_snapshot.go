@@ -20,13 +20,37 @@ import (
 // that it acknowledged is either in its log, or compacted and therefore committed. So it refuses the same candidates as
 // before (§5.4.1). A crash between receiving a snapshot and resetting the log is safe too, because the member has then
 // acknowledged no entry after the snapshot.
+//
+// The entries before the log may also be an uncommitted gap (index_skip.go), which only the lost snapshot could tell.
+// The commit index then stays below the log's start, until a leader confirms the log or its snapshot replaces the log.
 
 // lacksState reports whether the log no longer has the next entry that the state machine needs.
 func (c *Core) lacksState() bool { return c.dispatched+1 < c.tail.First() && !c.inGap(c.dispatched+1) }
 
-// suppliesState reports whether this member has lost its state machine's state, and could rebuild it from a snapshot at
-// index i plus the entries in its log.
-func (c *Core) suppliesState(i raft.Index) bool { return c.lacksState() && i >= c.tail.Compacted() }
+// suppliesState reports whether this member has lost its state machine's state, and could rebuild it from a snapshot with
+// the given last entry. Either the log continues that snapshot, or the snapshot proves that the log was overwritten.
+func (c *Core) suppliesState(last raft.LogID) bool {
+	base := c.lastCompacted()
+	return c.lacksState() && (last.Index >= base.Index || (last.Index > c.box.Commit() && message.Overwrites(last, base)))
+}
+
+// needsSnapshot reports whether this member would restore a snapshot with the given last entry.
+func (c *Core) needsSnapshot(last raft.LogID) bool {
+	return last.Index > max(c.box.Commit(), c.tail.Compacted()) || c.suppliesState(last)
+}
+
+func (c *Core) lastCompacted() raft.LogID {
+	i := c.tail.Compacted()
+	term, _ := c.tail.TermAt(i)
+	return raft.LogID{Term: term, Index: i}
+}
+
+// mayHaveLostMarker reports whether the stored log may begin with a gap that no readable snapshot explains. The entry
+// after a gap is always a configuration.
+func (c *Core) mayHaveLostMarker(s *logmanager.Stored) bool {
+	mayFollowGap := s.Last == s.Base || (len(s.Configurations) > 0 && s.Configurations[0].Index == s.Base.Index+1)
+	return mayFollowGap && c.storesGaps() && c.o.losesConfiguration(s, c.snapshot)
+}
 
 // start returns the snapshot metadata from which the log starts. That is normally the newest intact snapshot's. If the
 // log was compacted beyond that snapshot, start returns whatever is known of the newer, damaged one.
@@ -59,24 +83,25 @@ func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 // transfer from an earlier leader doesn't count, because it may never finish.
 func (c *Core) askForState() {
 	if c.lacksState() && c.installing.From != c.leader && c.leader != "" {
-		term, _ := c.tail.TermAt(c.tail.Compacted())
-		c.send(c.leader, &message.InstallSnapshotReply{
-			Failed: true, Last: raft.LogID{Term: term, Index: c.tail.Compacted()},
-		})
+		c.send(c.leader, &message.InstallSnapshotReply{Failed: true, Last: c.lastCompacted()})
 	}
 }
 
-// offerSnapshot offers a snapshot that covers index i to a follower whose snapshot is damaged. If the leader has none,
+// offerSnapshot offers a snapshot that covers or overwrites base to a follower whose snapshot is damaged. If the leader has none,
 // it takes one for the follower's next request. That is rate-limited, so that a faulty peer can't force constant
 // snapshots.
-func (c *Core) offerSnapshot(to raft.PeerID, i raft.Index) {
-	i = max(i, c.firstToOffer())
+func (c *Core) offerSnapshot(to raft.PeerID, base raft.LogID) {
+	serves := func(last raft.LogID) bool {
+		return last.Index >= c.firstToOffer() && (last.Index >= base.Index || message.Overwrites(last, base))
+	}
+	committed := raft.LogID{Index: c.box.Commit()}
+	committed.Term, _ = c.tail.TermAt(committed.Index)
 	switch {
 	case c.skipWithholds(to):
 	case c.o.Witness:
-	case c.snapshot.Last.Index >= i:
+	case serves(c.snapshot.Last):
 		c.send(to, &message.InstallSnapshot{Meta: c.snapshot})
-	case c.box.Commit() >= i:
+	case serves(committed):
 		c.saveAgain()
 	}
 }

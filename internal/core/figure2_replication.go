@@ -522,8 +522,7 @@ func (c *Core) learnCommit(i raft.Index) {
 	invariant.Check(i <= c.verified, "a follower commits only entries known to match the leader",
 		uint64(i), uint64(c.verified))
 	c.box.Learn(i)
-	if i := c.installing.Meta.Last.Index; c.installing.From != "" && i <= c.box.Commit() &&
-		!c.suppliesState(i) {
+	if c.installing.From != "" && !c.needsSnapshot(c.installing.Meta.Last) {
 		c.abortInstall() // the snapshot is no longer needed, because its entries have arrived through the log
 	}
 }
@@ -640,6 +639,7 @@ func (c *Core) broadcast() {
 			c.sendHeartbeat(p)
 		}
 		c.repeatInstall(p)
+		c.offerPossibleGap(p)
 	}
 	c.readRoundSent()
 }

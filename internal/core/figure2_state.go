@@ -135,7 +135,11 @@ func New(
 		// unknown, so assume the start of the log.
 		c.olderSnapshots = append(c.olderSnapshots, tail.First()-1)
 	}
-	c.box.Learn(max(start.Last.Index, min(o.Kept, tail.Last().Index)))
+	committed := start.Last.Index
+	if c.mayHaveLostMarker(&s) {
+		committed = snapshot.Last.Index
+	}
+	c.box.Learn(max(committed, min(o.Kept, tail.Last().Index)))
 	if err := c.startExtensions(&s); err != nil {
 		return nil, err
 	}

@@ -68,7 +68,7 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	}
 	c.abortInstall() // installing an old leader's snapshot would overwrite the forced configuration
 	skip := raft.Term(1 + c.rand.Uint64N(ResetSkip))
-	c.beginTerm(raft.HardState{Term: c.term() + skip, Vote: c.o.ID})
+	c.beginTerm(raft.HardState{Term: c.termOfSurvivors() + skip, Vote: c.o.ID})
 	c.setRole(Follower, "", nil)
 	if c.givenUp() {
 		c.renewIncarnation()

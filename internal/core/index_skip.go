@@ -179,6 +179,16 @@ func (c *Core) probePastGap(p *follower) {
 	}
 }
 
+// offerPossibleGap names the start of the log to a follower that lacks earlier entries, if this leader can't send a
+// snapshot. Those entries may be a gap: a restart forgets a gap once the marker's snapshot is replaced or lost.
+func (c *Core) offerPossibleGap(p *follower) {
+	first := c.tail.First()
+	if p.Next < first && c.stateless() && c.firstToSend() == first && c.tail.Compacted()+1 == first &&
+		c.understands(p.ID, envelope.Revision5) {
+		c.send(p.ID, &message.AppendEntries{Prev: c.lastCompacted(), Commit: c.box.Commit()})
+	}
+}
+
 // onGapRejected handles a follower that has not appended the gap. If it has the marker, it is still taking its snapshot,
 // or can't store a gap. The probe is then repeated, until a snapshot from after the gap can be sent instead.
 func (c *Core) onGapRejected(p *follower) {
@@ -191,7 +201,7 @@ func (c *Core) onGapRejected(p *follower) {
 
 // countedMatch returns the part of a follower's match index that counts toward a commit. A gap is committed only with
 // the entry after it. That keeps a member from acknowledging it that has another leader's gap with the same end, and
-// takes that one for committed because it has lost the marker's snapshot.
+// takes that one for committed because it was rolled back to release 9.
 func (c *Core) countedMatch(p *follower) raft.Index {
 	if c.inGap(p.Match) {
 		return c.tail.Compacted()
@@ -209,7 +219,7 @@ func (c *Core) noteGapOffer(b *message.AppendEntries) {
 		return
 	}
 	c.verified, c.offeredGap = marker, b.Prev
-	c.learnCommit(min(b.Commit, marker))
+	c.learnCommit(marker) // only a committed marker is followed by its gap
 	if !c.acceptGap(b.Prev) && c.saving {
 		// Report progress, so that the leader does not count as blocked.
 		c.send(c.leader, &message.InstallSnapshotReply{Last: b.Prev, Working: true})

@@ -94,7 +94,7 @@ func TestDivergenceWithdrawsAnOfferedSnapshot(t *testing.T) {
 func TestDivergedLeaderOffersNoStateToAMemberThatLacksIt(t *testing.T) {
 	c, a := compacted(t)
 	a.name("a")
-	a.offerSnapshot("b", 1)
+	a.offerSnapshot("b", raft.LogID{Index: 1})
 	require.Empty(t, a.out.Messages)
 	require.False(t, a.out.Save)
 	c.settle()

@@ -183,7 +183,7 @@ func (c *Core) onInstallSnapshotReply(from raft.PeerID, b *message.InstallSnapsh
 	case b.Failed && p.State == replicator.Snapshot && p.Installing.Last == b.Last:
 		c.startInstall(p)
 	case b.Failed && p.State != replicator.Snapshot:
-		c.offerSnapshot(from, b.Last.Index)
+		c.offerSnapshot(from, b.Last)
 	case b.Working && p.State == replicator.Probe && c.inGap(b.Last.Index) && c.commitAwaits(p):
 		c.leading.waitingSince = c.now // the follower takes the snapshot that it needs for the gap
 	default:
@@ -207,7 +207,7 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 		return
 	}
 	c.acceptLeader(from, false)
-	if i := m.Last.Index; i <= c.box.Commit() && !c.suppliesState(i) {
+	if !c.needsSnapshot(m.Last) {
 		c.answerInstalled(from, m.Last)
 		return
 	}
@@ -240,7 +240,7 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 // answerInstalled tells the leader that this member has every entry that a snapshot covers. It reports the commit index
 // as the match index, because committed entries match the log of every leader (§5.4).
 func (c *Core) answerInstalled(to raft.PeerID, last raft.LogID) {
-	match := c.box.Commit()
+	match := max(c.box.Commit(), last.Index)
 	reply := &message.InstallSnapshotReply{Last: last, Done: true, Match: match}
 	if match <= c.durableInTerm() {
 		c.send(to, reply)
@@ -282,7 +282,7 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 	if meta.Last.Index > c.snapshot.Last.Index {
 		c.setSnapshot(meta)
 	}
-	if i := meta.Last.Index; i <= c.box.Commit() && !c.suppliesState(i) {
+	if !c.needsSnapshot(meta.Last) {
 		c.compact()
 		// Don't restore the snapshot, because its entries have meanwhile arrived through the log.
 		return
@@ -292,7 +292,7 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 			uint64(meta.Last.Index), uint64(c.tail.Last().Index))
 		c.noteLacked(c.tail.Last().Index, meta.Last.Index)
 		c.tail.Reset(meta)
-	} else if c.suppliesState(meta.Last.Index) {
+	} else if c.suppliesState(meta.Last) {
 		c.tail.SetConfiguration(meta.Configuration)
 	}
 	c.restoreFrom(meta)

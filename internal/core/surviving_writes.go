@@ -1,10 +1,12 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -39,28 +41,43 @@ func (c *Core) noteSurvivor(from raft.PeerID, b *message.Members) bool {
 	if at < 0 {
 		return false
 	}
-	last := c.tail.Last()
-	ahead := last.Less(b.Last)
-	// The entry of an earlier recovery that has found no leader has a high term, which says nothing about the entries
-	// before it. Compare only how many of those there are.
-	if !c.founded() || !b.Configuration.Founded() {
-		own, theirs := last.Index, b.Last.Index
-		for own > 0 && isLeaderless(c.tail.ConfigurationAt(own), own) {
-			own--
-		}
-		if theirs > 0 && isLeaderless(&b.Configuration, theirs) {
-			theirs--
-		}
-		ahead = own < theirs
+	own, theirs := LastLed(c.tail), cmp.Or(b.LastLed, b.Last)
+	// Release 9 does not say what precedes its forced recovery. Assume one entry less, of the same term as here.
+	if conf := &b.Configuration; b.LastLed.Index == 0 && conf.Index == theirs.Index && theirs.Index > 0 && !conf.Founded() {
+		theirs = raft.LogID{Term: own.Term, Index: theirs.Index - 1}
 	}
-	c.survivors[at] = Survivor{ID: from, Answered: true, Last: b.Last, Ahead: ahead}
+	c.survivors[at] = Survivor{ID: from, Answered: true, Last: b.Last, Ahead: own.Less(theirs)}
 	return true
 }
 
-// isLeaderless reports whether conf is entry i, and was appended without a leader.
-func isLeaderless(conf *raft.Configuration, i raft.Index) bool {
-	return conf.Index == i && !conf.Founded()
+// LastLed returns the last entry of a log, not counting the forced recoveries at its end that have found no leader. The
+// high term of such an entry says nothing about the entries before it.
+func LastLed(log *logmanager.Tail) raft.LogID {
+	last := log.Last()
+	for {
+		conf := log.ConfigurationAt(last.Index)
+		term, known := log.TermAt(last.Index - 1)
+		if conf.Index != last.Index || conf.Founded() || !known {
+			return last
+		}
+		last = raft.LogID{Term: term, Index: last.Index - 1}
+	}
 }
+
+// termOfSurvivors returns the highest term of this member, and of the logs that it has compared with its own. A forced
+// recovery must exceed it, or the entry of an earlier attempt would win the election.
+func (c *Core) termOfSurvivors() raft.Term {
+	term := c.term()
+	for _, s := range c.survivors {
+		if !s.Ahead && s.Last.Term < c.term()+maxAttempts*ResetSkip {
+			term = max(term, s.Last.Term)
+		}
+	}
+	return term
+}
+
+// maxAttempts is how many forced recoveries a survivor's term may be ahead. It keeps a faulty peer from using up the terms.
+const maxAttempts = 1 << 10
 
 // conflict records a leader whose log contradicts this member's committed entries.
 type conflict struct {
@@ -121,6 +138,5 @@ func (c *Core) contradictsCommitted(id raft.LogID) bool {
 		return term != id.Term
 	}
 	// The entry is compacted, but terms never decrease along a log.
-	later, _ := c.tail.TermAt(c.tail.Compacted())
-	return id.Term > later
+	return id.Term > c.lastCompacted().Term
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -272,9 +273,13 @@ func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
 	conf, last := c.configuration(), c.tail.Last()
 	if conf.Index > b.Newest && c.knowsConfiguration() {
 		c.rememberAddr(from, b.Addr)
-		c.send(from, &message.Members{
+		answer := &message.Members{
 			Configuration: conf.Clone(), Last: last, Led: c.heardLately() && last.Term == c.term(),
-		})
+		}
+		if led := LastLed(c.tail); led != last && c.revision() >= envelope.Revision5 {
+			answer.LastLed = led
+		}
+		c.send(from, answer)
 	}
 }
 

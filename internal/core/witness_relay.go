@@ -102,7 +102,7 @@ func (v *relayed) record(b *message.RelayReply, maxWindow int) {
 // following a leader, or its messages could carry a higher term and depose the leader.
 func (c *Core) relays() bool {
 	return c.o.Witness && c.revision() >= envelope.Revision4 && c.follows() && c.knowsConfiguration() &&
-		c.configuration().IsVoter(c.o.ID)
+		c.configuration().IsVoter(c.o.ID) && c.box.Commit() >= c.tail.Compacted()
 }
 
 // watchStall runs on a witness for each heartbeat. keepFrom is the first entry that the witness must not compact. If it

@@ -163,7 +163,13 @@ func CopyMetadata(next, before *raft.Configuration) {
 }
 
 // Reaches reports whether a log that begins after base continues a snapshot, directly or after a gap of no-op entries
-// (see [raft.Configuration].SkipTo).
+// (see [raft.Configuration].SkipTo), or the snapshot replaces that log.
 func Reaches(snapshot *raft.SnapshotMeta, base raft.LogID) bool {
-	return base.Index <= snapshot.Last.Index || base == snapshot.Configuration.SkipTo
+	return base.Index <= snapshot.Last.Index || base == snapshot.Configuration.SkipTo || Overwrites(snapshot.Last, base)
+}
+
+// Overwrites reports whether a committed entry proves that a log that begins after base has an overwritten gap. No log
+// can have both entries, because terms never decrease along a log.
+func Overwrites(committed, base raft.LogID) bool {
+	return committed.Index < base.Index && committed.Term > base.Term && base.Term != 0
 }

@@ -365,6 +365,8 @@ type Members struct {
 	// Led means that, as far as the sender knows, the group has a working leader. Two conditions must hold: the sender
 	// is the leader or has recently heard from it, and the sender's log has an entry of the current term.
 	Led bool
+	// LastLed is zero, unless the sender's log ends with forced recoveries. It is then the entry before them.
+	LastLed raft.LogID
 }
 
 // Bulk implements [raft.Body].

@@ -125,9 +125,7 @@ func (m *member) storageEnv() storage.Env {
 		News: &m.in.Storage, Levels: &m.levels, Arrived: m.arrived, Written: m.written, Call: m.call,
 		FetchFailed: m.fetchFailed,
 		Powerless:   m.crashIfPoweredOff, Fails: m.fails, Abandon: m.abandon,
-		MayDamage: func() bool {
-			return !c.history.Excuse(checkers.UnreadableGap, c.history.HasUncommittedGap(m.Member)) && c.mayDamage(m)
-		},
+		MayDamage:   func() bool { return c.mayDamage(m) },
 		UserMachine: m.userMachine,
 		Carry: func(addr string, request []byte, got func(reply []byte)) {
 			c.carry(m, c.memberAt(addr), request, got)

@@ -91,6 +91,10 @@ var snapshotScripted = []mutant{
 		[][2]string{{"first.SkipTo = raft.LogID{}", ""}}},
 	{"a gap is offered to a majority that can't store it", "internal/core/index_skip.go",
 		[][2]string{{"if c.votersStoreGaps() {", "if true {"}}},
+	{"a gap whose marker is lost counts as committed", "internal/core/figure2_state.go",
+		[][2]string{{"if c.mayHaveLostMarker(&s) {", "if false {"}}},
+	{"a restarted witness does not pass on its gap", "internal/core/figure2_replication.go",
+		[][2]string{{"c.offerPossibleGap(p)", ""}}},
 	{"a leader skips without a request", "internal/core/index_skip.go",
 		[][2]string{{"\tif e.Kind != raft.EntryRestore ||", "\tif e.Index == 9 && !c.storesGaps() {\n\t\ts.to = 99\n\t}\n\tif e.Kind != raft.EntryRestore ||"}}},
 	{"unfinished installs are never removed", "snapshot/collect.go", [][2]string{

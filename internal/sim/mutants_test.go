@@ -110,7 +110,7 @@ var scripted = []mutant{
 				"c.box.Learn(min(b.Commit, c.tail.Last().Index))"}}},
 	{"an installed snapshot replaces committed entries", "internal/core/paper_snapshots.go",
 		[][2]string{
-			{"if i := meta.Last.Index; i <= c.box.Commit() && !c.suppliesState(i) {", "if false {"}}},
+			{"if !c.needsSnapshot(meta.Last) {", "if false {"}}},
 	{"entries are compacted before they are applied", "internal/core/paper_snapshots.go", [][2]string{
 		{"to := min(c.snapshot.Last.Index, c.tail.Durable(), c.applied)",
 			"to := min(c.snapshot.Last.Index, c.tail.Durable())"}}},
@@ -118,7 +118,7 @@ var scripted = []mutant{
 		[][2]string{{"func (*AppendEntries) Bulk() bool { return true }",
 			"func (a *AppendEntries) Bulk() bool { return len(a.Entries) > 0 }"}}},
 	{"a reset of the peers overlooks a longer log", "internal/core/surviving_writes.go",
-		[][2]string{{"ahead := last.Less(b.Last)", "ahead := last.Term < b.Last.Term"}}},
+		[][2]string{{"own.Less(theirs)", "own.Term < theirs.Term"}}},
 	{"a heartbeat reply ends probing", "internal/core/figure2_replication.go", [][2]string{
 		{"if b.Match > p.Match && b.Match <=", "if b.Match <="}}},
 	{"the congestion window never shrinks", "replicator/progress.go", [][2]string{

@@ -285,7 +285,7 @@ func (c *Cluster) settleRestores(deadline time.Duration) {
 }
 
 // interruptGap may cut off a leader that has just appended a gap, together with some followers. Other faults seldom
-// hit the moment at which only a minority has a gap.
+// hit the moment at which only a minority has a gap. The leader may then also lose the snapshot that explains its gap.
 func (c *Cluster) interruptGap(leader *member) {
 	if !c.Skips || c.Script != nil || !c.firing || !leader.draw.Chance(0.6) {
 		return
@@ -293,4 +293,11 @@ func (c *Cluster) interruptGap(leader *member) {
 	others := c.others(leader.Index)
 	n := leader.draw.Pick(max(len(others)/2, 1))
 	c.cutFor(time.Duration(1+leader.draw.Pick(5))*c.swarm.Election, append([]int{leader.Index}, others[:n]...), others[n:])
+	if leader.draw.Chance(0.5) {
+		leader.after(c.swarm.Election/2, func() {
+			if c.firing && c.mayDamage(leader) && leader.snapshots.DamageMarker() {
+				leader.crash(true, 0)
+			}
+		})
+	}
 }

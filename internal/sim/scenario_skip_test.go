@@ -227,3 +227,46 @@ func TestScenarioOldVoterMissesAGap(t *testing.T) {
 		c.awaitRestored(r)
 	})
 }
+
+// loseMarker restarts a member with a damaged manifest in the snapshot that explains its gap.
+func (m *member) loseMarker() {
+	m.snapshots.DamageMarker()
+	m.crash(true, 0)
+	m.c.elapse(m.c.swarm.Heartbeat)
+	m.c.check(m.Status.LacksState, "I35 not vacuous", "m%d has all of its state", m.Index)
+}
+
+// A member can't tell its overwritten gap from compacted entries. It must not acknowledge them, and gets the leader's
+// snapshot, although that ends before its log. It loses power after each file operation of that repair.
+func TestScenarioOverwrittenGapLosesItsMarker(t *testing.T) {
+	slow.Test(t)
+	everyStep(t, func(c *Cluster, n int) *member {
+		old, r := c.farBackup()
+		next := c.strandGap(old, r)
+		c.elapse(c.swarm.Heartbeat)
+		old.loseMarker()
+		c.check(next.Status.Last.Index+1 < old.Status.First, "I35 not vacuous", "the leader has passed the gap")
+		old.disk.FS.StopAfter(n)
+		c.mend()
+		return old
+	})
+}
+
+// The leader and the witness commit a gap while the other full voter has only the marker. The witness restarts from a
+// later snapshot, and must still pass the gap on when the leader is lost.
+func TestScenarioRestartedWitnessPassesOnAGap(t *testing.T) {
+	playIn(t, witnessed(2), func(c *Cluster) {
+		x := c.cast()
+		_, r := c.farBackup()
+		c.holdSkip(x.leader, r)
+		x.others[0].crash(true, never)
+		x.leader.snapshots.Release()
+		c.awaitRestored(r)
+		x.witness.snapshots.Request()
+		c.elapse(c.swarm.Election)
+		x.leader.crash(true, never)
+		x.witness.crash(true, 0)
+		x.others[0].restartAfter(0)
+		c.await("the other full voter leads", func() bool { return c.leader() == x.others[0] }, c.now+30*c.swarm.Election)
+	})
+}

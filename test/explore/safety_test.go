@@ -81,7 +81,7 @@ func (s *safety) observe(p *past, i int, m *state) (fault string) {
 		return "an assertion fails: " + m.broken
 	}
 	h := s.histories[p.committed]
-	length, log := h.last().Index, m.log.withGap()
+	length, log := h.last().Index, m.log.withGap().withUnexplainedGap(h)
 	if log.base.Index > length {
 		log = log.withSkipped(h)
 	}

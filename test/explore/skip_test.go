@@ -20,6 +20,16 @@ func (d disk) withGap() disk {
 	return d
 }
 
+// withUnexplainedGap is withGap for a member that has lost the snapshot of the marker.
+func (d disk) withUnexplainedGap(h *history) disk {
+	for _, k := range h.configurations {
+		if k.SkipTo == d.base && d.base.Index > 0 {
+			return d.withNoopsAfter(raft.LogID{Term: d.base.Term, Index: k.Index})
+		}
+	}
+	return d
+}
+
 // withSkipped returns the log of a leader that has committed the configuration of a skip, and replaced it by a snapshot,
 // within one step. The result continues the history with that configuration. Any other log is returned as it is.
 func (d disk) withSkipped(h *history) disk {
@@ -81,6 +91,10 @@ var largeSkipWorlds = []*world{
 		steps: times{hangDisk: 1, restart: 1, campaign: 1, loseMessage: 1},
 		only:  takers{hangDisk: "a", restart: "a", campaign: "b"},
 		goals: []goal{gapIsInherited, gapIsRemoved}},
+	{name: "skip_lost_marker", members: 3, prefix: askedToSkip, terms: 2,
+		steps: times{loseSnapshot: 1, campaign: 1, loseMessage: 1},
+		only:  takers{loseSnapshot: "a", campaign: "b"},
+		goals: []goal{lacksState, gapIsInherited}},
 	{name: "skip_damaged", members: 3, prefix: askedToSkip, terms: 2,
 		steps: times{damageSnapshot: 1, campaign: 1, loseMessage: 1},
 		only:  takers{damageSnapshot: "a", campaign: "b"},

@@ -95,8 +95,6 @@ const (
 	UnmeasuredCommand
 	// LongCommand lets tests accept one election while a group without trials applies a long command.
 	LongCommand
-	// UnreadableGap keeps the simulator from damaging the snapshots of a member whose log has an uncommitted gap.
-	UnreadableGap
 	Excuses // the number of excuses
 )
 
@@ -133,7 +131,6 @@ func (e Excuse) String() string {
 		UpgradeUnderWay:    "A restore meets an unfinished upgrade",
 		UnmeasuredCommand:  "A command suddenly takes long",
 		LongCommand:        "A command runs for five timeouts",
-		UnreadableGap:      "A member can't read its skip",
 	}[e]
 }
 

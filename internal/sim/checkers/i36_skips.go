@@ -51,13 +51,6 @@ func (h *History) compacted(s *Shadow) raft.Index {
 	return h.snapshotFor(raft.LogID{Term: s.TermAt(s.base), Index: s.base}).Index
 }
 
-// HasUncommittedGap reports whether m's disk has, or is about to get, a gap that is not committed.
-func (h *History) HasUncommittedGap(m *Member) bool {
-	return slices.ContainsFunc([]*Shadow{&m.Current, &m.Durable}, func(s *Shadow) bool {
-		return h.compacted(s) < s.base && (s.base > h.Commit() || s.chain(s.base) != h.committed[s.base-1].chain)
-	})
-}
-
 // noopAfter returns a skipped entry that follows x.
 func (x *slot) noopAfter(term raft.Term) slot {
 	return slot{term: term, kind: raft.EntryNoop, config: x.config, chain: Mix(x.chain ^ uint64(term))}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"path"
 	"slices"
@@ -340,6 +341,20 @@ func (s *Snapshots) Damage() {
 	}
 	env.check(err == nil, "disk", "m%d: look at %s: %v", env.Index, name, err)
 	s.Flip(name, int64(at*float64(size)), uint(bit))
+}
+
+// DamageMarker damages the manifest of the newest snapshot if a gap may follow it, and reports whether it has done so.
+func (s *Snapshots) DamageMarker() bool {
+	meta, _ := s.Files.Newest()
+	if meta.Configuration.SkipTo.Index == 0 || s.onTrial() {
+		return false
+	}
+	kind := "snap"
+	if meta.Mark {
+		kind = "mark"
+	}
+	s.Flip(fmt.Sprintf("%s/%s-%020d-%010d/manifest", snapshotDir, kind, meta.Last.Index, meta.Last.Term), 30, 3)
+	return true
 }
 
 // Flip inverts a bit of a file.
