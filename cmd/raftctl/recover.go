@@ -160,7 +160,7 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	}
 	r.findRemovedWitnesses()
 	for _, d := range r.Directories {
-		if d.usable() && (r.survivor == nil || raft.LogID(r.survivor.Last).Less(raft.LogID(d.Last))) {
+		if d.usable() && (r.survivor == nil || d.hasMoreThan(r.survivor)) {
 			r.survivor = d
 		}
 	}
@@ -206,6 +206,10 @@ func (r *recovery) decide(voters []raft.Peer) error {
 		if d != r.survivor && d.givenUp() && (&raft.Configuration{Voters: voters}).IsVoter(d.ID) {
 			return failed(fmt.Errorf("%s was given up in an earlier recovery, and would never vote", d.ID),
 				"leave it out of --voter, and add it later with an empty directory")
+		}
+		if d.outvotes(r.survivor) && (&raft.Configuration{Voters: r.voters}).IsVoter(d.ID) {
+			return failed(fmt.Errorf("an earlier recovery on %s could overwrite the newer entries of %s", d.ID, r.Survivor),
+				"name the other voters with --voter, and add it later with an empty directory")
 		}
 	}
 	r.listLost()
@@ -272,6 +276,19 @@ func (r *recovery) checkSameGroup() error {
 	return nil
 }
 
+// hasMoreThan reports whether d has the newer log. A recovery that has found no leader only breaks a tie.
+func (d *directory) hasMoreThan(other *directory) bool {
+	if own, theirs := d.report.LastLed, other.report.LastLed; own != theirs {
+		return theirs.Less(own)
+	}
+	return raft.LogID(other.Last).Less(raft.LogID(d.Last))
+}
+
+// outvotes reports whether d would win an election against a better log, with the entry of an earlier recovery.
+func (d *directory) outvotes(survivor *directory) bool {
+	return d.usable() && raft.LogID(survivor.Last).Less(raft.LogID(d.Last))
+}
+
 // ofOtherLife reports whether two data directories belong to different groups that only share a name, as after a second
 // bootstrap or an import. The logs of such groups can't be compared.
 func (d *directory) ofOtherLife(than *directory) bool {
@@ -291,7 +308,8 @@ func (r *recovery) majorityOf(c *raft.Configuration) string {
 			voter := slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.ID == d.ID })
 			// Don't count a witness if there is a gap between the best full member's log and the witness's log. The
 			// witness would win the election, but could not bring anyone up to date.
-			gap := r.aheadOfSurvivor(d) && d.First > r.survivor.Last.Index+1
+			gap := r.aheadOfSurvivor(d) && d.First > r.survivor.Last.Index+1 &&
+				d.report.Base != r.survivor.report.Configuration.SkipTo
 			if voter && d.report.LogError == nil && d.counts(c) && !gap {
 				n++
 				here = append(here, string(d.ID))

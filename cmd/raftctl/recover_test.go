@@ -31,6 +31,26 @@ func TestRecoverWhileTheGroupHasALeader(t *testing.T) {
 	ctl(t, 0, command...)
 }
 
+func TestRecoveryLooksPastAnEarlierAttempt(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	g := newGroup(t, "n1", "n2", "n3", "n4")
+	g.apply("n1", "a")
+	g.stop("n1")
+	g.apply("n2", "b")
+	for _, id := range []raft.PeerID{"n2", "n3", "n4"} {
+		g.stop(id)
+	}
+	ctl(t, 0, "dir", "recover", g.dir("n1"), "--yes")
+
+	both := []string{"dir", "recover", g.dir("n1"), g.dir("n2"), "--yes"}
+	require.Contains(t, ctl(t, exitFailed, both...), "could overwrite the newer entries of n2")
+	ctl(t, 0, append(both, "--voter", "n2="+peerOf("n2").Addr)...)
+
+	g.start("n2")
+	require.Equal(t, "ab", g.state("n2"))
+}
+
 func TestRecoveryChoosesALearner(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -31,6 +32,8 @@ type Report struct {
 	Base          raft.LogID // the entry before First
 	Last          raft.LogID // the last entry, of the log or the newest snapshot
 	Configuration raft.Configuration
+	// LastLed is Last without the forced recoveries that have found no leader.
+	LastLed raft.LogID
 
 	Snapshots      []raft.SnapshotMeta // the undamaged snapshots, newest first
 	SnapshotErrors []error             // one for each damaged snapshot
@@ -188,7 +191,7 @@ func (r *Report) load(store logmanager.Store) error {
 		return nil
 	}
 	r.HardState, r.Configuration = tail.HardState(), tail.Configuration().Clone()
-	r.First, r.Last = tail.First(), tail.Last()
+	r.First, r.Last, r.LastLed = tail.First(), tail.Last(), core.LastLed(tail)
 	r.Base.Index = r.First - 1
 	r.Base.Term, _ = tail.TermAt(r.Base.Index)
 	return nil

@@ -56,15 +56,26 @@ func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
 	case w.tail.Last().Less(other.Last()):
 		return 0, fmt.Errorf("%w: it has nothing after entry %v", ErrNotContinued, other.Last())
 	}
-	base := max(w.tail.First(), other.First()) - 1
+	base := max(w.tail.Compacted(), other.Compacted())
 	for i := min(w.tail.Last().Index, other.Last().Index); i >= base && i > 0; i-- {
 		a, _ := w.tail.TermAt(i)
 		if b, _ := other.TermAt(i); a == b {
 			return i, nil
 		}
 	}
+	// The witness's snapshot may be too new to tell that its log begins with a gap. The other log's marker tells.
+	if marker := other.Configuration(); marker.SkipTo == w.beforeFirst() && marker.SkipTo.Index != 0 {
+		return marker.Index, nil
+	}
 	return 0, fmt.Errorf("%w: it begins with entry %d, and does not connect to entry %v", ErrNotContinued,
 		w.tail.First(), other.Last())
+}
+
+// beforeFirst returns the entry before the witness's first stored entry.
+func (w *witnessLog) beforeFirst() raft.LogID {
+	i := w.tail.First() - 1
+	term, _ := w.tail.TermAt(i)
+	return raft.LogID{Term: term, Index: i}
 }
 
 // appendTo replaces a member's entries after the given index with the witness's entries. It persists them in batches
@@ -76,7 +87,19 @@ func (w *witnessLog) appendTo(tail *logmanager.Tail, shared raft.Index, store fu
 	if shared < tail.Last().Index {
 		tail.Truncate(shared + 1)
 	}
-	for last := w.tail.Last().Index; tail.Last().Index < last; {
+	for last := w.tail.Last().Index; ; {
+		var write logmanager.Write
+		if tail.TakeWrite(&write) {
+			write.Group = w.dir.Member.Group
+			if err := store(write); err != nil {
+				return err
+			}
+			tail.Written(write.Seq)
+			tail.Release(last)
+		}
+		if tail.Last().Index == last {
+			return nil
+		}
 		entries, err := w.store.Read(w.dir.Member.Group, tail.Last().Index+1, last, copyBytes, nil)
 		if err == nil {
 			err = tail.Append(entries...)
@@ -84,16 +107,7 @@ func (w *witnessLog) appendTo(tail *logmanager.Tail, shared raft.Index, store fu
 		if err != nil {
 			return fmt.Errorf("read the log in %s: %w", w.dir.Path, err)
 		}
-		var write logmanager.Write
-		tail.TakeWrite(&write)
-		write.Group = w.dir.Member.Group
-		if err := store(write); err != nil {
-			return err
-		}
-		tail.Written(write.Seq)
-		tail.Release(last)
 	}
-	return nil
 }
 
 // extend returns the log of the member in directory d, with the witness's newer entries appended. It calls write to
@@ -110,8 +124,18 @@ func (w *witnessLog) extend(d Dir, store logmanager.Store, write func(logmanager
 	if err != nil {
 		return nil, err
 	}
-	if shared < d.covered(d.Member.Group) {
+	covered := d.covered(d.Member.Group)
+	if shared < covered {
 		return nil, fmt.Errorf("%w: it contradicts the snapshot in %s", ErrNotContinued, d.Path)
+	}
+	if end := w.beforeFirst(); shared < end.Index {
+		// A gap follows the shared entry, and can be stored only after a snapshot that ends there.
+		if covered != shared {
+			return nil, fmt.Errorf("%w: it skips from entry %d to %d, and %s has no snapshot of the former; start that "+
+				"member beside the witness, so that it takes one", ErrNotContinued, shared, end.Index, d.Path)
+		}
+		tail.Skip(raft.SnapshotMeta{Last: raft.LogID{Term: end.Term, Index: shared}, Configuration: *tail.ConfigurationAt(shared)})
+		shared = end.Index
 	}
 	return tail, w.appendTo(tail, shared, write)
 }
