@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
@@ -234,10 +236,68 @@ func TestLeaderIsLostDuringASkipWithoutAGap(t *testing.T) {
 
 		_, err = follower.Apply(within(t, time.Second), []byte("x"))
 		require.ErrorContains(t, err, fmt.Sprintf("a restore depends on: [%s]; start them", leader.ID))
+		require.Contains(t, fmt.Sprint(follower.Health().Problems), "start them, or see ResetPeers")
 		others := slices.DeleteFunc(slices.Clone(leader.Configuration.Voters), func(p raft.Peer) bool { return p.ID == leader.ID })
 		require.NoError(t, follower.ResetPeers(within(t, time.Minute), others))
 		require.NoError(t, <-restored)
 		require.Len(t, c.converge(), 30)
 		require.Greater(t, c.nextIndex(), farIndex)
+	})
+}
+
+func TestStopWaitsForASkipWithoutAGap(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		backup, stores, log := farBackup(t), boltStores(t), &logBuffer{}
+		c := newCluster(t, 3, func(o *node.Options) {
+			stores(o)
+			o.Store, o.Logger = forwardOnly{o.Store}, slog.New(slog.NewTextHandler(log, nil))
+			o.StateMachine = &journal{saving: func(context.Context, fsm.SnapshotWriter) error {
+				time.Sleep(2 * electionTimeout)
+				return nil
+			}}
+		})
+		require.Equal(t, 3, log.count("pass CanRewind on"))
+		c.setLinks(lan)
+		leader := c.leader()
+		wait := restoring(within(t, time.Minute), c.follower(), backup)
+		c.eventually(func() bool { return len(leader.Status().Configuration.Outgoing) > 0 })
+
+		c.stop(leader.Status().ID)
+
+		require.NoError(t, wait())
+		require.Len(t, c.converge(), 30)
+	})
+}
+
+// One full voter stops before the gap. Only the witness's log has the writes after it when the leader is lost.
+func TestRecoveryTakesAWitnessLogAcrossAGap(t *testing.T) {
+	slow.Test(t)
+	slowLeader := func(o *node.Options) {
+		if o.ID == "n1" {
+			o.StateMachine = &journal{saving: func(context.Context, fsm.SnapshotWriter) error {
+				time.Sleep(2 * electionTimeout)
+				return nil
+			}}
+		}
+	}
+	withWitness(t, slowLeader, func(t *testing.T, g *trio) {
+		wait := restoring(g.soon(), g.nodes["n1"], farBackup(t))
+		g.eventually(func() bool { return g.nodes["n2"].Status().Configuration.SkipTo.Index != 0 })
+		time.Sleep(electionTimeout)
+		require.Less(t, g.nodes["n2"].Status().Last, farIndex)
+		g.crash("n2")
+		require.NoError(t, wait())
+		g.write("n1", "later")
+		want := g.state("n1")
+		g.crash("n1")
+		g.crash("w1")
+
+		_, err := datadir.RecoverWithWitness(g.dirs["n2"], g.dirs["w1"], []raft.Peer{peerNamed("n2")}, false)
+
+		require.NoError(t, err)
+		g.start("n2")
+		require.Equal(t, want, g.state("n2"))
 	})
 }

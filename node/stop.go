@@ -6,7 +6,9 @@ import "context"
 // that Start opened, and leaves Options.Transport open. It may be called more than once. The other
 // members of a [Host] continue.
 //
-// A leader first hands leadership to another voter, which takes at most one election timeout.
+// A leader first hands leadership to another voter, which takes at most one election timeout. If a restore or a
+// membership change has put this member into every quorum, Stop waits for that before, for at most 20 election timeouts
+// and half of the time that ctx has left.
 // Pending calls then fail with [raft.ErrStopped]; use [raft.OutcomeOf] to see what is known about a
 // command.
 //

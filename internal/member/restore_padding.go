@@ -11,8 +11,8 @@ import (
 // index.
 const PaddingWindow = 4096
 
-// defaultSkipAbove is the number of missing entries above which a restore asks the leader to skip them. A group can't
-// replace its leader during a skip, so the restore appends the entries if that takes only about a second.
+// defaultSkipAbove is the number of missing entries above which a restore asks the leader to skip them. Commands wait
+// for a snapshot during a skip, so the restore appends the entries if that takes only about a second.
 const defaultSkipAbove = 100_000
 
 // padding tracks the no-op entries that extend the log to a backup's last index before a restore. State machines use

@@ -229,6 +229,7 @@ func (r *Replica) sendAdmin(a member.AdminAttempt, done chan<- adminAnswer) (can
 
 // handOver transfers leadership before this member stops, if it leads.
 func (r *Replica) handOver(ctx context.Context) {
+	r.awaitSkip(ctx)
 	s := r.view.Load()
 	select {
 	case <-r.ending:

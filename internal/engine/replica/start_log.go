@@ -17,6 +17,7 @@ func (r *Replica) loadLog() (logmanager.Stored, *logmanager.Write, error) {
 	if err != nil {
 		return stored, nil, fmt.Errorf("raft: load the log: %w", err)
 	}
+	r.reportForwardOnly()
 	unused := stored.Empty() && stored.HardState.Incarnation == 0
 	newest, snapshotted := r.snapshots.Newest()
 	// A learner waits for the leader's snapshot, because it can't know the state with which the voters begin.

@@ -1,0 +1,54 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file handles the skips that depend on their leader (internal/core/index_skip_joint.go).
+
+// stopPatience is how many election timeouts a graceful stop waits for a skip. The skip's snapshot may never end.
+const stopPatience = 20
+
+// awaitSkip delays a graceful stop while the other voters can't elect a leader without this member. It leaves half of
+// the time of ctx for the rest of the stop.
+func (r *Replica) awaitSkip(ctx context.Context) {
+	if !r.neededBySkip() {
+		return
+	}
+	limit := stopPatience * r.ElectionTimeout()
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	r.log.Info("raft: waiting before the stop, because a restore or a membership change depends on this member", "limit", limit)
+	for r.neededBySkip() {
+		select {
+		case <-time.After(r.ElectionTimeout() / 10):
+		case <-ctx.Done():
+			r.log.Warn("raft: stopping although a restore or a membership change depends on this member; the group " +
+				"has no leader until this member is started again")
+			return
+		}
+	}
+}
+
+// neededBySkip reports whether a joint configuration puts this member into every quorum, and a leader is there to end it.
+func (r *Replica) neededBySkip() bool {
+	s := r.view.Load()
+	conf, isSelf := &s.Configuration, func(p raft.Peer) bool { return p.ID == r.opts.ID }
+	return r.Running() && s.leaderless == nil && len(conf.Voters) > 2 && len(conf.Outgoing) <= 2 &&
+		slices.ContainsFunc(conf.Outgoing, isSelf)
+}
+
+// reportForwardOnly says if the program's log store makes skips depend on their leader.
+func (r *Replica) reportForwardOnly() {
+	if r.opts.forwardOnly() && r.opts.foreign() == nil {
+		r.log.Info("raft: Options.Store is no logmanager.RewindingStore, so the group can't replace its leader while a " +
+			"restore skips to a distant index; if it wraps a store of this library, pass CanRewind on")
+	}
+}
