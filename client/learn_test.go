@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 // listing plays a member that lists the given hosts, whether or not it was asked.
@@ -80,4 +82,32 @@ func TestMembersThatAreAllBehindShareTheRequests(t *testing.T) {
 		require.Equal(t, 90*time.Second, time.Since(begun), "no request has waited for n3")
 		require.Len(t, n.spread("GET"), 2)
 	})
+}
+
+// Members fail, fall behind, recover and are replaced. Every request succeeds, and once the client has had time to notice,
+// the reads go to exactly the sound members.
+func TestChoiceOfMembersUnderFaults(t *testing.T) {
+	slow.Test(t)
+	for seed := range uint64(4) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			onNetwork(t, func(t *testing.T, n *network) {
+				n.transport.LearnMembers = true
+				chance, hosts := rand.New(rand.NewPCG(seed, 0)), []string{"n1", "n2", "n3"}
+				faults := []http.HandlerFunc{die, hang, unchanged, answer(200, "done", "Raft-Behind", "true")}
+				for step := range 6 {
+					chance.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
+					if chance.IntN(2) == 0 {
+						n.set(faults[chance.IntN(len(faults))], hosts[1])
+						hosts[1] = fmt.Sprint("n", 4+step)
+					}
+					sound := hosts[:2+chance.IntN(2)]
+					n.set(listing(hosts...), sound...)
+					n.set(faults[chance.IntN(len(faults))], hosts[len(sound):]...)
+					n.use(30)
+					require.ElementsMatch(t, sound, slices.Collect(maps.Keys(n.spread("GET"))),
+						"step %d; replay: go test ./client -run '%s$'", step, t.Name())
+				}
+			})
+		})
+	}
 }

@@ -1,11 +1,16 @@
 package node_test
 
 import (
+	"context"
+	"io"
 	"log/slog"
+	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -88,5 +93,52 @@ func TestFirstIndexThatComesTooLateIsReported(t *testing.T) {
 		c.change = func(o *node.Options) { o.FirstIndex, o.Logger = 2, slog.New(slog.NewTextHandler(log, nil)) }
 		c.start("n1")
 		require.Equal(t, 1, log.count("FirstIndex has no effect"))
+	})
+}
+
+// The first start may fail, and members restart, lose their links or lose their disks while the group grows. Every member
+// must end up with the existing data and all writes.
+func TestExistingDataUnderFaults(t *testing.T) {
+	forSeeds(t, 6, func(t *testing.T, chance *rand.Rand) {
+		first, failures := raft.Index(2+1000*chance.IntN(2)), chance.IntN(3)
+		existing := &journal{commands: []string{"old"}, last: (first - 1) * raft.Index(chance.IntN(2))}
+		existing.saving = func(context.Context, fsm.SnapshotWriter) error {
+			if failures > 0 {
+				return io.ErrShortWrite
+			}
+			return nil
+		}
+		c := newCluster(t, 0, func(o *node.Options) {
+			o.FirstIndex, o.Peers, o.Learners = first, []raft.Peer{peer(1)}, []raft.Peer{peer(2)}
+			if o.ID == "n1" {
+				o.StateMachine = database{existing}
+			}
+		})
+		c.dirs["n1"] = t.TempDir()
+		for ; failures > 0; failures-- {
+			_, err := node.Start(c.options("n1"))
+			require.ErrorIs(t, err, io.ErrShortWrite)
+		}
+		c.start("n1")
+		c.join(2)
+		for step := range 6 {
+			switch id := peer(1 + chance.IntN(len(c.nodes))).ID; chance.IntN(3) {
+			case 0:
+				c.net.Partition([]string{c.addr(id)})
+				time.Sleep(time.Duration(chance.IntN(5)) * electionTimeout)
+				c.net.Heal()
+			default:
+				c.stop(id)
+				if id == "n2" {
+					c.dirs[id] = t.TempDir()
+				}
+				c.start(id)
+			}
+			c.write(c.leader(), step, step+1)
+			if step == 2 {
+				c.changed(c.leader(), node.Add(c.join(3, 4)...))
+			}
+			require.Len(t, c.converge(), step+2)
+		}
 	})
 }

@@ -3,6 +3,7 @@ package node_test
 import (
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -50,8 +51,7 @@ func TestResetPeersRefusesBesideALongerLog(t *testing.T) {
 		}
 		require.NoError(t, c.nodes["n4"].ResetPeers(ctx, all, node.DryRun()))
 
-		c.stop("n3")
-		require.NoError(t, c.nodes["n4"].ResetPeers(ctx, []raft.Peer{peer(2), peer(4)}))
+		require.NoError(t, c.nodes["n4"].ResetPeers(ctx, all))
 		require.Len(t, c.converge(), 10)
 	})
 }
@@ -104,5 +104,100 @@ func TestNewMemberThatListsItselfIsToldToBeAdded(t *testing.T) {
 
 		c.changed(leader, node.Add(peer(4)))
 		require.Len(t, c.converge(), 1)
+	})
+}
+
+// A deposed leader has many entries that were never committed, and a reset that has found no leader after them.
+func TestResetPeersPrefersANewerLogToALongerOne(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5, nil)
+		stale, ctx := c.leader(), within(t, time.Hour)
+		c.converge()
+		id := stale.Status().ID
+		c.net.Partition([]string{c.addr(id)})
+		for range 20 {
+			_, err := stale.Apply(within(t, time.Millisecond), []byte("lost"))
+			require.Error(t, err)
+		}
+		time.Sleep(10 * electionTimeout)
+		newer := c.leader()
+		c.write(newer, 0, 2)
+		require.Greater(t, stale.Status().Last, newer.Status().Last)
+		for other, n := range c.nodes {
+			if n != stale && n != newer {
+				c.stop(other)
+			}
+		}
+		time.Sleep(10 * electionTimeout)
+		both := []raft.Peer{peerNamed(id), peerNamed(newer.Status().ID)}
+		require.NoError(t, stale.ResetPeers(ctx, []raft.Peer{both[0], peer(9)}))
+		c.net.Heal()
+
+		require.ErrorIs(t, stale.ResetPeers(ctx, both), raft.ErrBadConfiguration)
+		require.NoError(t, newer.ResetPeers(ctx, both))
+		require.Len(t, c.converge(), 2)
+	})
+}
+
+// forSeeds runs a test in virtual time, with the faults that each seed draws.
+func forSeeds(t *testing.T, seeds uint64, test func(*testing.T, *rand.Rand)) {
+	slow.Test(t)
+	for seed := range seeds {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Cleanup(func() {
+				if t.Failed() {
+					t.Logf("replay: go test ./node -run '%s$'", t.Name())
+				}
+			})
+			bubble.Test(t, func(t *testing.T) { test(t, rand.New(rand.NewPCG(seed, 0))) })
+		})
+	}
+}
+
+// Learners lose their only voter at different moments, and the operator forces a reset on any of them. Each survivor keeps
+// what it has applied. It either follows the new group, or says to keep its directory.
+func TestSurvivorsUnderFaults(t *testing.T) {
+	forSeeds(t, 8, func(t *testing.T, chance *rand.Rand) {
+		c := newCluster(t, 1, func(o *node.Options) { o.Snapshot = node.SnapshotPolicy{TrailingEntries: -1, Keep: 1} })
+		all, old := c.join(2, 3, 4), c.leader()
+		c.changed(old, node.AddLearner(all...))
+		chance.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		var away []string
+		had := map[raft.PeerID][]string{}
+		for i, p := range all {
+			c.write(old, 10*i, 10*i+1+chance.IntN(9))
+			time.Sleep(electionTimeout)
+			if chance.IntN(2) == 0 {
+				c.snapshot(c.nodes[p.ID])
+			}
+			away, had[p.ID] = append(away, p.Addr), c.machine[p.ID].all()
+			c.net.Partition(away)
+		}
+		c.stop("n1")
+		time.Sleep(10 * electionTimeout)
+
+		// The survivor with the shortest log could get no majority. One with the longest may return late.
+		chosen := all[1+chance.IntN(4)/3].ID
+		if chosen != all[2].ID && chance.IntN(2) == 0 {
+			c.net.Partition([]string{all[2].Addr})
+		}
+		require.NoError(t, c.nodes[chosen].ResetPeers(within(t, time.Minute), all, node.Force()))
+		for i := range 1 + chance.IntN(3) {
+			c.write(c.leader(), 100+10*i, 101+10*i+chance.IntN(9))
+			c.snapshot(c.leader())
+		}
+		c.net.Heal()
+		time.Sleep(30 * electionTimeout)
+
+		for id, writes := range had {
+			if len(writes) > len(had[chosen]) {
+				require.Equal(t, writes, c.machine[id].all())
+				require.Contains(t, fmt.Sprint(c.nodes[id].Health().Problems), "keep its directory")
+			} else {
+				require.Equal(t, c.machine[chosen].all(), c.machine[id].all())
+				require.Subset(t, c.machine[id].all(), writes)
+			}
+		}
 	})
 }

@@ -33,7 +33,8 @@ const (
 // TestMutants proves that the simulator, the exhaustive search and the histories can fail: each
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
-	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants)
+	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
+		nodeMutants, clientMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -61,6 +62,10 @@ func TestMutants(t *testing.T) {
 	t.Run("typed", func(t *testing.T) { failAll(t, list) })
 	t.Run("pods", func(t *testing.T) { failPods(t, list) })
 	t.Run("archive", func(t *testing.T) { failArchive(t, list) })
+	t.Run("node", func(t *testing.T) {
+		failSeeded(t, list, nodeMutants, "../../node", "(Survivors|ExistingData)UnderFaults")
+	})
+	t.Run("client", func(t *testing.T) { failSeeded(t, list, clientMutants, "../../client", "ChoiceOfMembersUnderFaults") })
 	list = slices.DeleteFunc(list, func(m mutant) bool { return !m.isIn(everyMutant()) })
 	t.Run("simulator", func(t *testing.T) { findAll(t, list) })
 }

@@ -1,0 +1,36 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// nodeMutants are defects that the seeded tests of package node must find.
+var nodeMutants = []mutant{
+	{"a first learner begins without the existing data", "internal/engine/replica/start_log.go", [][2]string{
+		{"waits := r.opts", "waits := false && r.opts"}}},
+	{"a contradicted survivor installs the leader's snapshot", "internal/core/surviving_writes.go", [][2]string{
+		{"c.conflict.recovery = recovery", "_ = recovery"}}},
+}
+
+// clientMutants are defects that the seeded tests of package client must find.
+var clientMutants = []mutant{
+	{"the client stays with a member that is behind", "client/members.go", [][2]string{
+		{`response.Header.Get(behindHeader) != ""`, "false"}}},
+	{"the client never returns to a member", "client/probe.go", [][2]string{{"if len(m.all) == 1 {", "if true {"}}},
+	{"the client learns no member", "client/learn.go", [][2]string{{"m.all = all", ""}}},
+}
+
+// failSeeded runs the given tests of the package in dir, with each mutant of list that is in table.
+func failSeeded(t *testing.T, list, table []mutant, dir, tests string) {
+	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return !m.isIn(table) })
+	programs := plant(t, dir, list, "-test.run", tests)
+	for _, m := range list {
+		t.Run(m.name, func(t *testing.T) {
+			out, _ := runPlanted(programs[m.name](t), m.name, "-test.run", tests, "-test.failfast")
+			require.Contains(t, out, "--- FAIL: Test")
+		})
+	}
+}
