@@ -34,7 +34,7 @@ const (
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
-		nodeMutants, clientMutants)
+		nodeMutants, clientMutants, filterMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -66,6 +66,7 @@ func TestMutants(t *testing.T) {
 		failSeeded(t, list, nodeMutants, "../../node", "(Survivors|ExistingData)UnderFaults")
 	})
 	t.Run("client", func(t *testing.T) { failSeeded(t, list, clientMutants, "../../client", "ChoiceOfMembersUnderFaults") })
+	t.Run("filter", func(t *testing.T) { failSeeded(t, list, filterMutants, "../../typed/internal/btree", "FilterHidesNoDuplicate") })
 	list = slices.DeleteFunc(list, func(m mutant) bool { return !m.isIn(everyMutant()) })
 	t.Run("simulator", func(t *testing.T) { findAll(t, list) })
 }
