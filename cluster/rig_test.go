@@ -26,6 +26,7 @@ type tally struct {
 	Due   time.Time // this and Rings are for [acting]
 	Rings typed.Log[int]
 	Marks typed.Map[int, bool]
+	Pairs typed.Map[int, struct{ A, B int }]
 }
 
 var (
