@@ -1,7 +1,10 @@
 package typed_test
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
+	"fmt"
 	"testing"
 	"time"
 
@@ -11,6 +14,7 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -28,10 +32,11 @@ func TestConflictingCanaryStopsBeforeItAppliesOrReports(t *testing.T) {
 		source choreSource
 		says   string
 	}{
-		"another field":  {choreSource{declared: "Team"}, "index lookup"},
-		"a condition":    {choreSource{declared: "Worker if set"}, "index lookup"},
-		"a pointer":      {choreSource{declared: "Worker", types: 4}, "index lookup"},
-		"reordered keys": {choreSource{types: 5}, `keys of "state.All"`},
+		"another field":      {choreSource{declared: "Team"}, "index lookup"},
+		"a condition":        {choreSource{declared: "Worker if set"}, "index lookup"},
+		"a pointer":          {choreSource{declared: "Worker", types: 4}, "index lookup"},
+		"a retyped argument": {choreSource{declared: "Worker", retypedOrder: true}, `argument of "order"`},
+		"reordered keys":     {choreSource{types: 5}, `keys of "state.All"`},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
 			g := startCrew(t, old.NewMachine, 0)
@@ -61,12 +66,14 @@ func TestMajorityPrevailsInANewGroup(t *testing.T) {
 	packed, count := counter()
 	asJSON, _ := counter(typed.Codec(json.Marshal, json.Unmarshal))
 	byMail := newRoster("Mail")
+	retyped, _ := takes[string]("count")
 	for says, c := range map[string]struct {
 		old, canary func() fsm.StateMachine
 		command     []byte
 	}{
-		"index login": {byMail.NewMachine, newRoster("Nick").NewMachine, byMail.put.Encode(nil)},
-		"typed.Codec": {packed, asJSON, count},
+		"index login":         {byMail.NewMachine, newRoster("Nick").NewMachine, byMail.put.Encode(nil)},
+		`argument of "count"`: {packed, retyped, count},
+		"typed.Codec":         {packed, asJSON, count},
 	} {
 		for first := range 2 {
 			bubble.Run(t, says, func(t *testing.T) {
@@ -118,5 +125,112 @@ func TestLeadingCanaryDoesNotEnforceAUniqueIndexOnItsNewField(t *testing.T) {
 			_, err := old.order(t.Context(), g.nodes[0], longerChoreOrder{ID: id + 1}, key)
 			require.NoError(t, err)
 		}
+	})
+}
+
+// takes returns a program with one command, whose argument is A.
+func takes[A any](name string, opts ...typed.Option) (func() fsm.StateMachine, *typed.CommandOf[A, none]) {
+	app := typed.New[int](opts...)
+	return app.NewMachine, typed.Command(app, name, func(*int, raft.Entry, A) (none, error) { return none{}, nil })
+}
+
+func TestHealthNamesTheMemberThatHasDroppedWhatACallNeeds(t *testing.T) {
+	slow.Test(t)
+	type payment struct{ Cents int64 }
+	old, pay := takes[payment]("pay", typed.Atomic())
+	renamed, charge := takes[payment]("charge", typed.Atomic())
+	shorter, _ := takes[none]("pay", typed.Atomic())
+	narrower, _ := takes[struct{ Cents int8 }]("pay", typed.Atomic())
+	for name, canary := range map[string]func() fsm.StateMachine{"a command": renamed, "a field": shorter, "a range": narrower} {
+		for _, leader := range []int{0, 2} {
+			bubble.Run(t, fmt.Sprint(name, " under leader ", leader), func(t *testing.T) {
+				g := startCrew(t, old, 0)
+				g.start(canary, 2)
+				g.lead(leader)
+				_, err := g.nodes[2].Apply(t.Context(), charge.Encode(payment{}))
+				require.ErrorIs(t, err, raft.ErrVersion)
+				require.Empty(t, warning(g.nodes[2], "calls-refused"), "a new command is refused in any upgrade")
+
+				_, err = pay.Do(t.Context(), g.nodes[1], payment{300})
+
+				require.ErrorIs(t, err, raft.ErrVersion)
+				require.Regexp(t, `calls of "pay" .* of \[n3\]`, warning(g.nodes[1], "calls-refused"))
+				g.start(old, 2)
+				time.Sleep(5 * time.Second)
+				must(pay.Do(t.Context(), g.nodes[1], payment{300}))
+				require.Empty(t, warning(g.nodes[1], "calls-refused"))
+			})
+		}
+	}
+}
+
+func TestConflictingCanaryBesideAWitness(t *testing.T) {
+	slow.Test(t)
+	old, canary := newRoster("Mail"), newRoster("Nick")
+	for name, deploy := range map[string]func(g *crew){
+		"on the leader": func(g *crew) {
+			g.lead(1)
+			g.start(canary.NewMachine, 1)
+		},
+		"on the follower": func(g *crew) { g.start(canary.NewMachine, 1) },
+		"while the old member is down": func(g *crew) {
+			g.stop(1)
+			g.stop(0)
+			g.start(canary.NewMachine, 1)
+			time.Sleep(20 * time.Second)
+			g.start(old.NewMachine, 0)
+		},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			g := newCrew(t, 3, time.Millisecond)
+			g.peers[2].Priority = raft.Witness
+			g.start(old.NewMachine, 0, 1)
+			witness := g.options(2)
+			witness.Witness = true
+			g.nodes[2] = must(node.Start(witness))
+			g.lead(0)
+			require.NoError(t, old.give(t, g.nodes[0], "ann", "a@"))
+
+			deploy(g)
+
+			time.Sleep(5 * time.Second)
+			g.requireConflict(1, "index login")
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			_, err := old.put.Do(ctx, g.nodes[0], nil)
+			require.NoError(t, err)
+		})
+	}
+}
+
+func TestDataFromBeforeAnIndexWasDeclaredAgain(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		byMail, without, byNick := newRoster("Mail"), newRoster(""), newRoster("Nick")
+		g := startOnDisk(t, byMail, 3, 1, 2)
+		require.NoError(t, byMail.give(t, g.nodes[0], "ann", "a@"))
+		var backup bytes.Buffer
+		must(g.nodes[0].Backup(t.Context(), &backup))
+		g.stop(2)
+		for _, release := range []rosterApp{without, byNick} {
+			g.start(release.NewMachine, 0, 1)
+			g.lead(0)
+			must(g.nodes[0].Snapshot(t.Context()))
+		}
+
+		// This member conflicts with its own log, and needs a snapshot to learn of the later releases.
+		g.start(byNick.NewMachine, 2)
+		g.requireSound()
+
+		require.NoError(t, g.nodes[0].Restore(t.Context(), bytes.NewReader(backup.Bytes())))
+		g.requireSound()
+
+		imported := newCrew(t, 3, 0)
+		imported.machine = byNick.NewMachine
+		for i := range imported.peers {
+			must(node.Import(imported.options(i), bytes.NewReader(backup.Bytes())))
+			imported.restart(i)
+		}
+		imported.requireSound()
 	})
 }

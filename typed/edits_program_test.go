@@ -48,6 +48,10 @@ type (
 		Worker, Team string
 		Urgent       bool
 	}
+	retypedChoreOrder struct {
+		ID           float64
+		Worker, Team string
+	}
 )
 
 func (t choreTally) after(result int) choreTally {
@@ -62,8 +66,8 @@ type choreSource struct {
 	// assumed, with which it has the same effect as without an index.
 	declared, assumed string
 	// unique is the definition of a unique index, or "".
-	unique      string
-	longerOrder bool
+	unique                    string
+	longerOrder, retypedOrder bool
 }
 
 var choreTypes = []func(choreSource) choreRelease{
@@ -80,7 +84,7 @@ func (s choreSource) edited(r *rand.Rand) choreSource {
 	oneOf := func(all ...string) string { return all[r.IntN(len(all))] }
 	next := s
 	for next == s {
-		switch r.IntN(8) {
+		switch r.IntN(9) {
 		case 0, 1, 2:
 			next.types = r.IntN(len(choreTypes))
 		case 3, 4, 5:
@@ -92,6 +96,8 @@ func (s choreSource) edited(r *rand.Rand) choreSource {
 			next.unique = oneOf("", "Serial", "Alias if set")
 		case 7:
 			next.longerOrder = true
+		case 8:
+			next.retypedOrder = true
 		}
 		if next.types == 2 && s.types < 2 {
 			next.unique = oneOf("Alias", "Alias if set")
@@ -153,9 +159,12 @@ func buildChores[K comparable, V any](source choreSource) choreRelease {
 	}
 	release := choreRelease{machine: app.NewMachine}
 	release.tally = typed.Query(app, "tally", func(s *state, _ none) (choreTally, error) { return s.Tally, nil })
-	if source.longerOrder {
+	switch {
+	case source.retypedOrder:
+		release.order = registerChoreOrder[retypedChoreOrder](app, run)
+	case source.longerOrder:
 		release.order = registerChoreOrder[longerChoreOrder](app, run)
-	} else {
+	default:
 		release.order = registerChoreOrder[choreOrder](app, run)
 	}
 	return release

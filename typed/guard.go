@@ -7,8 +7,12 @@ import (
 
 // This file connects package schema, which guards upgrades, to the member and to rafttest.
 
-// warnUnguarded is the health warning about a program that exceeds the guard's limits. See docs/FINDINGS.md.
-const warnUnguarded = "unguarded"
+// These health warnings are about a program that exceeds the guard's limits, and about one that has dropped a command or a
+// field which is still in use. See docs/FINDINGS.md.
+const (
+	warnUnguarded    = "unguarded"
+	warnCallsRefused = "calls-refused"
+)
 
 // CheckProgram implements bridge.Machine.
 func (m describer) CheckProgram(c *raft.Configuration) error { return m.app.catalog.CheckProgram(c) }
@@ -21,9 +25,12 @@ func (m describer) TypedSketch(earlier string) (sketch string, unguarded error) 
 	return m.app.catalog.Sketch(), m.app.catalog.CheckGuard([]raft.Schema{{Data: earlier}})
 }
 
-func (m *machine) guardWarnings() []bridge.Warning {
+func (m *machine) guardWarnings() (all []bridge.Warning) {
 	if err := m.gate.Group().Unguarded; err != nil {
-		return []bridge.Warning{{Kind: warnUnguarded, Text: err.Error()}}
+		all = append(all, bridge.Warning{Kind: warnUnguarded, Text: err.Error()})
 	}
-	return nil
+	if text := m.gate.Withdrawn(); text != "" {
+		all = append(all, bridge.Warning{Kind: warnCallsRefused, Text: text})
+	}
+	return all
 }

@@ -120,3 +120,30 @@ func TestLimitsOfTheGuardAreReported(t *testing.T) {
 		})
 	}
 }
+
+func TestEditThatIsTooLargeToCheckStopsNoOldMember(t *testing.T) {
+	slow.Test(t)
+	s := largeShops[fields10000](1)
+	addCommands[fields1000[string]](s.app2, "more", 1)
+	_, unchanged := takes[*int]("other0")
+	bubble.Test(t, func(t *testing.T) {
+		g := startCrew(t, s.app1.NewMachine, 0)
+		g.start(s.app2.NewMachine, 2)
+		g.lead(0)
+		must(s.order1.Do(t.Context(), g.nodes[1], order1{Item: "tea"}))
+		g.lead(2)
+
+		_, err := s.order2.Do(t.Context(), g.nodes[2], order2{Gift: new(true)})
+
+		requireFails(t, err, raft.ErrVersion, raft.NotAppended)
+		require.ErrorContains(t, err, "too many fields")
+		must(g.nodes[2].Apply(t.Context(), unchanged.Encode(new(1))))
+		_, err = g.nodes[2].Snapshot(t.Context())
+		require.ErrorContains(t, err, "too many fields")
+
+		g.start(s.app2.NewMachine, 0, 1)
+		g.lead(0)
+		must(s.order2.Do(t.Context(), g.nodes[2], order2{Gift: new(true)}))
+		g.requireSound()
+	})
+}

@@ -52,6 +52,8 @@ var typedMutants = []mutant{
 		{"case pause > maxComparedPause:", "case false:"}}},
 	{"an indexed field may become a pointer", "typed/internal/schema/conflicts.go", [][2]string{
 		{"found == pack.FieldFound && ours != theirs", "false && found == pack.FieldFound && ours != theirs"}}},
+	{"a canary with a retyped argument runs", "typed/internal/schema/conflicts.go", [][2]string{
+		{"if !all.program.OwnCodec {", "if false {"}}},
 	{"a canary with a changed index runs", "typed/internal/schema/conflicts.go", [][2]string{
 		{"t := all.tally(&full); t.loses()", "t := all.tally(&full); false"}}},
 	{"a failed command is undone only on trial", "typed/runner.go", [][2]string{
@@ -78,6 +80,7 @@ var failing = map[string]string{
 	"a comparison does not stop the timers":       "TestStatesAreComparedRarelyAndOnlyAfterChanges",
 	"a state with a long pause is compared":       "TestAStateWithALongPauseIsNotCompared",
 	"an indexed field may become a pointer":       "TestEditsCostAtMostTheCanary",
+	"a canary with a retyped argument runs":       "TestEditsCostAtMostTheCanary",
 	"a canary with a changed index runs":          "TestEditsCostAtMostTheCanary",
 	"a failed command is undone only on trial":    "TestFailedCommandsLeaveNoTrace",
 

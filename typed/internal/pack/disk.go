@@ -142,7 +142,7 @@ func (t *Type) reproduces(tree *btree.Tree) bool {
 // the same encoding. So o may have more fields, and wider integers.
 func (o *Outline) encodesLike(stored *Outline) bool {
 	isInteger := func(p *part) bool { return p.code-partInt8 < 8 }
-	return o.Holds(nil, stored) && o.matches(nil, stored, func(a, b *part) bool {
+	return o.Holds(nil, stored) && o.matches(nil, stored, false, func(a, b *part) bool {
 		return a.code == b.code || (isInteger(a) && isInteger(b))
 	})
 }

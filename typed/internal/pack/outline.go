@@ -370,13 +370,13 @@ func (o *Outline) checkField(r *reader, p *part) {
 
 // LacksField reports whether the named type has a field, at any depth, in the other schema but not in o.
 func (o *Outline) LacksField(name []byte, other *Outline) bool {
-	return !o.matches(name, other, func(_, _ *part) bool { return true })
+	return !o.matches(name, other, false, func(_, _ *part) bool { return true })
 }
 
 // Holds reports whether the named type, as o defines it, can represent every value that the other schema allows for it.
 // For example, o may add fields or widen integers.
 func (o *Outline) Holds(name []byte, other *Outline) bool {
-	return o.matches(name, other, func(a, b *part) bool {
+	return o.matches(name, other, false, func(a, b *part) bool {
 		switch ours, theirs := a.code, b.code; {
 		case ours == partAny || theirs == partAny:
 			return true
@@ -390,13 +390,41 @@ func (o *Outline) Holds(name []byte, other *Outline) bool {
 	})
 }
 
-// matches recursively compares the named type's definitions in two schemas. It returns false if a field is missing from
-// o, or if the callback rejects a pair of corresponding types.
-func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *part) bool) bool {
+// Retypes reports whether the named type, or a field that it has in both schemas, has unrelated types in them, such as an
+// integer and a string. Neither program can then decode the other's values.
+func (o *Outline) Retypes(name []byte, other *Outline) bool {
+	return !o.matches(name, other, true, func(a, b *part) bool {
+		return a.family() == b.family() || a.family() == partAny || b.family() == partAny
+	})
+}
+
+// family returns the same code for all types that can decode some of each other's values. A pointer is encoded like its
+// element, and so may belong to any family.
+func (p *part) family() byte {
+	switch c := p.code; {
+	case c == partPointer:
+		return partAny
+	case c >= partInt8 && c < partFloat32:
+		return partInt8
+	case c == partFloat64:
+		return partFloat32
+	case c == partOwn, c == partByteArray:
+		return partBytes
+	case c == partArray:
+		return partSlice
+	case c == partStruct:
+		return partMap
+	}
+	return p.code
+}
+
+// matches recursively compares the named type's definitions in two schemas. It returns false if the callback rejects a
+// pair of corresponding types, or if a field is missing from o and mayLack is false.
+func (o *Outline) matches(name []byte, other *Outline, mayLack bool, alike func(ours, theirs *part) bool) bool {
 	hash := hashName(name)
 	ours, theirs := o.parts[plainParts].field(hash), other.parts[plainParts].field(hash)
 	if ours == nil || theirs == nil {
-		return theirs == nil
+		return theirs == nil || mayLack
 	}
 	type pair struct{ ours, theirs int }
 	seen := map[pair]bool{}
@@ -415,11 +443,11 @@ func (o *Outline) matches(name []byte, other *Outline, alike func(ours, theirs *
 			left = append(left, pair{at.ours, b.elem})
 		case a.code == partStruct && b.code == partStruct:
 			for _, f := range b.fields {
-				same := a.field(f.name)
-				if same == nil {
+				if same := a.field(f.name); same != nil {
+					left = append(left, pair{same.part, f.part})
+				} else if !mayLack {
 					return false
 				}
-				left = append(left, pair{same.part, f.part})
 			}
 		default:
 			// Queue the key and element types for comparison. Where there are none, the fields are 0 (partAny), which

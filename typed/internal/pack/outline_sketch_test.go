@@ -81,11 +81,13 @@ func FuzzSketch(f *testing.F) {
 		edges[edge{typeID(from), typeID(to), label}] = true
 		outlines := []*Outline{fromEdges(edges)}
 		if o, err := DecodeOutline(data); err == nil {
+			o.Unknown(own)
 			o, _ = o.Expand(own)
 			outlines = append(outlines, o)
 		}
 		for _, o := range outlines {
 			if o != nil {
+				own.Retypes([]byte("T0"), o)
 				o.Layout([]string{"A"})
 				_, err := DecodeOutline(o.Append(nil))
 				require.NoError(t, err)

@@ -46,8 +46,9 @@ type schema struct {
 	// outline holds the types of the command arguments (keyed by command name), the state (keyed by ""), and the events
 	// (keyed by eventsName).
 	outline *pack.Outline
-	// partial is true if outline lacks types, because this program could not read their sketch.
-	partial bool
+	// unknown is not nil if this program could not read the schema's sketch. It then names the types that outline omits,
+	// and that may differ from this program's.
+	unknown pack.NameSet
 	// conflict is the result of [Catalog.conflictWith].
 	conflict error
 }
@@ -148,7 +149,10 @@ func (all *Catalog) find(data string) *schema {
 	if len(data) > 2 && data[0] == formatVersion && data[1]&^(flagOwnCodec|flagOwnSnapshot) == 0 {
 		if outline, err := pack.DecodeOutline([]byte(data[2:])); err == nil {
 			outline, complete := outline.Expand(all.own.outline)
-			s = &schema{data: data, flags: data[1], outline: outline, partial: !complete}
+			s = &schema{data: data, flags: data[1], outline: outline}
+			if !complete {
+				s.unknown = outline.Unknown(all.own.outline)
+			}
 			s.conflict = all.conflictWith(s)
 		}
 	}

@@ -3,6 +3,7 @@ package schema
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/jraft-go/jraft/raft"
@@ -11,22 +12,34 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
-// Two programs conflict if they can't share a log at all: they order the same values differently, or use different
-// codecs. Refusing commands would then stop the whole group. So the program of most voters prevails, and members with
-// the other one stop before they apply anything; see internal/core/program_conflict.go.
+// Two programs conflict if they can't share a log at all: they order the same values differently, use different
+// codecs, or have unrelated types in a command's argument. Refusing commands would then stop the whole group. So the
+// program of most voters prevails, and members with the other one stop before they apply anything; see
+// internal/core/program_conflict.go.
 
 // orderingNames returns the two names under which a schema lists an ordering. Only the second has the definition.
 func orderingNames(o statetype.Ordering) (named, defined string) {
 	return wire.OwnPrefix + o.Name, wire.OwnPrefix + o.Name + "=" + o.Definition
 }
 
-var errCodecs = errors.New("only one of two releases has the option typed.Codec; another codec needs a new group")
+var (
+	errCodecs  = errors.New("only one of two releases has the option typed.Codec; another codec needs a new group")
+	errRetyped = errors.New("a field with another type needs a new name, or a new command")
+)
 
 // conflictWith returns an error if this program conflicts with the one that has the schema s. An ordering that only one
 // of them has is no conflict.
 func (all *Catalog) conflictWith(s *schema) error {
 	if s.flags&flagOwnCodec != all.own.flags&flagOwnCodec {
 		return errCodecs
+	}
+	// Only an application's own codec knows which types it can convert.
+	if !all.program.OwnCodec {
+		for _, name := range slices.Sorted(maps.Keys(all.program.Commands)) {
+			if all.own.outline.Retypes([]byte(name), s.outline) {
+				return fmt.Errorf("two releases differ in a type in the argument of %q; %w", name, errRetyped)
+			}
+		}
 	}
 	// A definition has only the names of fields. Their types matter too: a nil pointer has no key, but "" has one.
 	hasOtherType := func(path []string) bool {

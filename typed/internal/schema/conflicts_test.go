@@ -38,3 +38,21 @@ func TestProgramOfMostFullVotersPrevails(t *testing.T) {
 		require.Equal(t, c.admits, g.Check(&wire.Envelope{Name: []byte("set"), Arg: []byte{0x80}}, other.Own(), 0) == nil, name)
 	}
 }
+
+func TestOnlyUnrelatedTypesInAnArgumentConflict(t *testing.T) {
+	own := catalogFor[struct{ A []int32 }](t, false)
+	for name, c := range map[string]struct {
+		other     *Catalog
+		conflicts bool
+	}{
+		"another width": {catalogFor[struct{ A []uint64 }](t, false), false},
+		"pointers":      {catalogFor[struct{ A []*int32 }](t, false), false},
+		"an array":      {catalogFor[struct{ A [2]int32 }](t, false), false},
+		"another name":  {catalogFor[struct{ B string }](t, false), false},
+		"no list":       {catalogFor[struct{ A int32 }](t, false), true},
+		"strings":       {catalogFor[struct{ B, A []*string }](t, false), true},
+	} {
+		require.Equal(t, c.conflicts, own.find(c.other.Own()).conflict != nil, name)
+		require.Equal(t, c.conflicts, c.other.find(own.Own()).conflict != nil, name)
+	}
+}

@@ -3,6 +3,7 @@ package schema
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/jraft-go/jraft/typed/internal/eventlog"
 )
@@ -24,6 +25,9 @@ type FeedEvents struct {
 func (s *schema) checkEvents(all []FeedEvents) error {
 	for i := range all {
 		if name := eventsName(all[i].Feed); s.outline.Has(name) {
+			if s.unknown.Has(name) {
+				return fmt.Errorf("an event of the feed %q: %w", all[i].Feed, errUnknownType)
+			}
 			if err := all[i].Log.Check(s.outline, name); err != nil {
 				return fmt.Errorf("in the feed %q, %w", all[i].Feed, err)
 			}
@@ -35,6 +39,10 @@ func (s *schema) checkEvents(all []FeedEvents) error {
 // checkKeeps returns an error if upgrading the application from the earlier schema to s could lose data. That is so if
 // s removes a field of the state or of an event, or gives the field a type that can't represent all its earlier values.
 func (s *schema) checkKeeps(earlier *schema, feeds []FeedEvents) error {
+	hasUnknownEvents := func(f FeedEvents) bool { return earlier.unknown.Has(eventsName(f.Feed)) }
+	if earlier.unknown.Has(nil) || slices.ContainsFunc(feeds, hasUnknownEvents) {
+		return errUnknownType
+	}
 	if s.flags&flagOwnSnapshot == 0 && !s.outline.Holds(nil, earlier.outline) {
 		return errors.New("this program has removed a field of the state, or changed its type")
 	}

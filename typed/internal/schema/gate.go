@@ -19,6 +19,8 @@ type Gate struct {
 	group atomic.Pointer[Group]
 	// usesExpiry is true once the member has applied a command with a typed.ExpiringKey.
 	usesExpiry atomic.Bool
+	// withdrawn is the result of [Gate.Withdrawn], or nil.
+	withdrawn atomic.Pointer[string]
 }
 
 // unknownVersion is the application version assumed until the first configuration arrives. It enables every command,
@@ -42,7 +44,10 @@ func (g *Gate) ID() raft.PeerID { return g.id }
 func (g *Gate) IsStandalone() bool { return g.id == "" && g.Group().Version == unknownVersion }
 
 // Configure must be called with each configuration that the member applies.
-func (g *Gate) Configure(c raft.Configuration) { g.group.Store(g.catalog.newGroup(c, g.id)) }
+func (g *Gate) Configure(c raft.Configuration) {
+	g.group.Store(g.catalog.newGroup(c, g.id))
+	g.withdrawn.Store(nil)
+}
 
 // Group describes the group as of the last applied configuration.
 func (g *Gate) Group() *Group { return g.group.Load() }
@@ -78,8 +83,8 @@ func (g *Gate) Check(c *wire.Envelope, data string, version uint32) error {
 		if !g.Group().prevails {
 			return s.conflict
 		}
-		if s.conflict == errCodecs {
-			// The member has founded the group with the wrong codec, and applies nothing.
+		if s.conflict == errCodecs || errors.Is(s.conflict, errRetyped) {
+			// The member has founded the group with a program that can't decode its commands, and applies nothing.
 			return nil
 		}
 	}
@@ -104,7 +109,13 @@ func (g *Gate) Check(c *wire.Envelope, data string, version uint32) error {
 	if s == nil || c.Since > uint64(version) {
 		return nil
 	}
+	if s.unknown.Has(c.Name) && !wire.IsControl(c.Name) && !g.Group().Others.isCanary(s) {
+		return fmt.Errorf("the argument of %q: %w", c.Name, errUnknownType)
+	}
 	err := all.checkCommand(s, c)
+	if err != nil {
+		g.noteWithdrawn(s, c)
+	}
 	if err != nil && s == all.own {
 		return fmt.Errorf("%w: this member's program can't apply the command: %w", raft.ErrVersion, err)
 	}

@@ -31,6 +31,8 @@ type Group struct {
 	// between the two, so all members then use the local zone, also in a replay.
 	LocalTimes bool
 
+	// schemas lists the members' programs, the oldest first.
+	schemas []raft.Schema
 	// behind lists the other members that are not known to have this member's level.
 	behind []memberLevel
 	// lowest is the lowest level of any member.
@@ -56,7 +58,7 @@ func (all *Catalog) newGroup(c raft.Configuration, self raft.PeerID) *Group {
 	g := &Group{
 		Version: uint64(c.Version), Life: c.Life, Recovery: c.Recovery, Others: all.othersIn(&full, self),
 		Unfilled: all.unfilledIndexes(&full), Unguarded: all.CheckGuard(c.Schemas), Zeros: digestZeros(agreed),
-		lowest: ownLevel, prevails: all.tally(&full).prevails(),
+		schemas: full.Schemas, lowest: ownLevel, prevails: all.tally(&full).prevails(),
 	}
 	if self == "" {
 		return g

@@ -23,6 +23,8 @@ type Others struct {
 	list   []otherProgram
 	voters int // number of voters in the whole group
 	own    *schema
+	// recorded is true if the configuration has the schema own.
+	recorded bool
 }
 
 type otherProgram struct {
@@ -56,7 +58,15 @@ func (all *Catalog) othersIn(conf *raft.Configuration, self raft.PeerID) Others 
 			others.list = append(others.list, p)
 		}
 	}
+	others.recorded = !earlier
 	return others
+}
+
+// isCanary reports whether the program s is known to be newer than this member's, and to run on at most half of the voters.
+func (o Others) isCanary(s *schema) bool {
+	return o.recorded && !slices.ContainsFunc(o.list, func(p otherProgram) bool {
+		return p.data == s.data && (p.earlier || 2*p.voters > o.voters)
+	})
 }
 
 // Exist reports whether any member runs another program.
@@ -156,6 +166,8 @@ func (s *schema) checkState(ctx context.Context, head wire.SnapshotHead, state *
 		return nil
 	case head.OwnCodec != (s.flags&flagOwnCodec != 0):
 		return wire.ErrOtherCodec
+	case s.unknown.Has(nil):
+		return errUnknownType
 	}
 	return s.outline.CheckDraft(ctx, nil, state)
 }

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -48,18 +49,20 @@ func (all *Catalog) encodeOwn(flags byte, types []pack.Named) {
 		return
 	}
 	short.AddSketch(full)
+	short.AddDigests(full, maxSchemaBytes-len(encode(short)))
 	all.own.data, all.sketched = encode(short), true
 	if len(all.own.data) > maxSchemaBytes {
 		all.own.data, all.sketched = all.short, false
 		all.oversized = fmt.Errorf("%s, because the program has too many commands, feeds and indexes; the limit is about "+
-			"1,200, and an index counts twice. %s", unguarded, unguardedAdvice)
+			"1,200, and an index counts twice. A new field can stop the members that lack it, so use it only in commands "+
+			"with typed.Since", unguarded)
 	}
 }
 
-const (
-	unguarded       = "members can't check each other's types in an upgrade"
-	unguardedAdvice = "A new field can stop the members that lack it, so use it only in commands with typed.Since"
-)
+const unguarded = "members can't check each other's types in an upgrade"
+
+// errUnknownType rejects a value that can't be checked against another program's type; see [schema.unknown].
+var errUnknownType = errors.New("its type may have changed, and the two releases differ in too many fields to check that")
 
 // Short returns this program's schema in a form that the leaders of all releases accept. It may omit types.
 func (all *Catalog) Short() string { return all.short }
@@ -76,11 +79,12 @@ func (all *Catalog) Sketch() string {
 func (all *Catalog) CheckGuard(others []raft.Schema) error {
 	isPartial := func(noted raft.Schema) bool {
 		s := all.find(noted.Data)
-		return s != nil && s.partial
+		return s != nil && s.unknown != nil
 	}
 	if slices.ContainsFunc(others, isPartial) {
 		return fmt.Errorf("%s, because two releases of this large program differ in more than %d fields; those of a "+
-			"renamed type count twice. %s, or upgrade in smaller steps", unguarded, pack.SketchEdits, unguardedAdvice)
+			"renamed type count twice. Until the upgrade ends, commands and snapshots whose types have changed may be "+
+			"refused. Finish it soon, or upgrade in smaller steps", unguarded, pack.SketchEdits)
 	}
 	return all.oversized
 }
