@@ -104,7 +104,18 @@ func (s *stream) linkIntoArchive(list []*segment) error {
 			return err == nil
 		})
 	}
-	return s.archive.SaveIndex(s.writeIndex)
+	// A start recognizes an index that is out of date.
+	return s.archive.SaveIndex(func(content []byte) error { return s.skipIfPermanent(s.writeIndex(content)) })
+}
+
+// skipIfPermanent logs an error of the archive that a retry would not mend, and returns any other. Retrying for ever would
+// block the removal of the log's segments, until the disk is full.
+func (s *stream) skipIfPermanent(err error) error {
+	if err == nil || vfs.IsTransient(err) {
+		return err
+	}
+	s.log.Warn("log store: can't change a file of the archive, so it stays as it is; delete that file by hand", "error", err)
+	return nil
 }
 
 // evictArchived removes or recycles the files that the archive gives up. The segments in leaving may still have their
@@ -116,11 +127,13 @@ func (s *stream) evictArchived(leaving []*segment) error {
 	for _, f := range s.archive.Evict(s.freeForArchive) {
 		seg := &segment{number: f.Segment, size: f.Bytes, name: path.Join(s.dir, f.Name())}
 		hasOneName := s.archive.Has(seg.number) && (len(leaving) == 0 || seg.number < leaving[0].number)
-		if hasOneName && !s.archive.NeedsErasure(f) && s.hasItsSize(seg) && s.spares.reuse(seg) {
-			s.archive.Forget(f)
-		} else if err := s.removeArchived(f); err != nil {
-			return err
+		isRecycled := hasOneName && !s.archive.NeedsErasure(f) && s.hasItsSize(seg) && s.spares.reuse(seg)
+		if !isRecycled {
+			if err := s.skipIfPermanent(s.removeArchived(f)); err != nil {
+				return err
+			}
 		}
+		s.archive.Forget(f)
 	}
 	return nil
 }

@@ -5,8 +5,10 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -100,6 +102,48 @@ func TestDamageInTheArchiveIsAHole(t *testing.T) {
 	}
 }
 
+// protectedArchive refuses to remove or replace the files of the archive, as after "chattr +i".
+type protectedArchive struct{ vfs.FS }
+
+func (p protectedArchive) Remove(name string) error {
+	if strings.HasPrefix(name, "/log/archive-") {
+		return fs.ErrPermission
+	}
+	return p.FS.Remove(name)
+}
+
+func (p protectedArchive) Rename(from, to string) error {
+	if strings.HasPrefix(from, "/log/archive-") {
+		return fs.ErrPermission
+	}
+	return p.FS.Rename(from, to)
+}
+
+func TestProtectedArchiveDoesNotBlockCompaction(t *testing.T) {
+	w := newArchiveWorld(t, 1, false)
+	g := w.groups[0]
+	compactUntil := func(firstLive uint64) {
+		for w.store.segments[0].number < firstLive {
+			w.compact(g)
+			w.settle()
+		}
+	}
+	compactUntil(4)
+	require.NoError(t, w.store.Close())
+	w.archive = logarchive.New(func() logarchive.Limits { return w.limits }, func() logarchive.Admission { return w.admission })
+	w.store = w.openWith(protectedArchive{w.files}, w.archive)
+	w.limits.Bytes = 2 * archiveSegmentBytes
+	compactUntil(12)
+	require.NotContains(t, w.names(), segmentName(11)+segmentSuffix)
+
+	require.NoError(t, w.store.Close())
+	w.open()
+	w.settle()
+	require.LessOrEqual(t, len(w.archivedFiles()), 2, "a start tries again")
+	w.lose(1, w.store.segments[0].number)
+	w.check()
+}
+
 func newArchiveWorld(t *testing.T, seed uint64, isHost bool) *archiveWorld {
 	r := rand.New(rand.NewPCG(seed, 0))
 	w := &archiveWorld{T: t, random: r, isHost: isHost, files: vfs.NewMem(r), now: time.Unix(1e9, 0).UTC(),
@@ -122,7 +166,7 @@ func (w *archiveWorld) newGroup(id raft.GroupID) *archivedGroup {
 	return g
 }
 
-func (w *archiveWorld) openWith(files *vfs.Mem, a *logarchive.Archive) *Shared {
+func (w *archiveWorld) openWith(files vfs.FS, a *logarchive.Archive) *Shared {
 	o := SegmentOptions{Peer: "a", Salt: w.random.Uint64(), Archive: a,
 		FirstSegmentBytes: archiveSegmentBytes, MaxSegmentBytes: archiveSegmentBytes}
 	if w.isHost {
