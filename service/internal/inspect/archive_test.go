@@ -183,6 +183,8 @@ func TestInstalledSnapshotLeavesAHole(t *testing.T) {
 		before := a.inspect("state", dir, "--before", mistake, "--base", base)
 		require.Equal(t, map[string]int{"tea": 1, "gin": 1}, before.stock(t))
 		require.Contains(t, before.stderr, "can't prove", "the later snapshot says nothing about these entries")
+		require.Contains(t, a.inspect("state", dir, "--before", mistake, "--base", base, "--backup", "-").stderr,
+			"may have commands that the group has replaced")
 		require.Equal(t, map[string]int{"tea": 0, "gin": 1, "ale": 1, "rum": 1}, a.inspect("state", dir).stock(t))
 		hole := fmt.Sprintf("the member lacks entries %d to", missed)
 		for _, flag := range [][]any{{"--base", base}, {"--before", missed + 1}, {"--before", missedAt.Add(time.Second).Format(time.RFC3339)}} {

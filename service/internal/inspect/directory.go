@@ -103,6 +103,11 @@ func (r *request) printDirectory(d *datadir.Stopped) error {
 	r.note("the state of group %s on member %s after entry %d", d.Member.Group, d.Member.ID, last)
 	switch proven := max(provenAt(d, last, r.committed(d)), p.start.Last.Index); {
 	case proven >= last:
+	// The member has since caught up, so the operator has no other reason to distrust its log.
+	case len(d.Parts) > 1 && last < d.Parts[len(d.Parts)-1].Base.Index:
+		r.note("warning: the directory can't prove that entries %d to %d are committed, because a hole follows them. This "+
+			`state may have commands that the group has replaced: check that "inspect log" shows the same term for entry %[2]d `+
+			"on another member", proven+1, last)
 	// Don't advise leaving the entries out: in a recovery, that would lose acknowledged writes.
 	case r.backup != "" && last < d.Last.Index:
 		r.note("if entry %d has taken effect, then all entries in this state are committed", last+1)
