@@ -17,7 +17,10 @@ type earlierStates struct {
 	list []raft.SnapshotMeta
 	// appliedBytes is the size of the entries from the member's start to the newest state.
 	appliedBytes int64
-	isFailing    bool
+	// peakBytes is the store's largest size since the newest state. With the present size, a large deletion would hasten the
+	// removal of the states that can undo it.
+	peakBytes int64
+	isFailing bool
 }
 
 // loadEarlierStates frees space if necessary. Call it before the store is opened, because that waits while the disk is full.
@@ -33,7 +36,7 @@ func (r *Replica) loadEarlierStates() {
 
 // isEarlierStateDue reports whether a member in memory would have taken a snapshot since the newest earlier state. The
 // snapshots of a member on disk are cheap, so they don't become rarer as its state grows.
-func (r *Replica) isEarlierStateDue(taken *raft.SnapshotMeta, appliedBytes, stateBytes int64) bool {
+func (r *Replica) isEarlierStateDue(taken *raft.SnapshotMeta, appliedBytes int64) bool {
 	e := &r.retention.earlier
 	if len(e.list) == 0 {
 		return true
@@ -46,7 +49,7 @@ func (r *Replica) isEarlierStateDue(taken *raft.SnapshotMeta, appliedBytes, stat
 	case !r.retention.archive.IsGrowing() || !r.leadsFrom(newest, r.retention.archive.Reach(r.opts.Group)):
 		return true
 	}
-	return member.OutweighsState(appliedBytes-e.appliedBytes, taken.Time.Sub(newest.Time), stateBytes)
+	return member.OutweighsState(appliedBytes-e.appliedBytes, taken.Time.Sub(newest.Time), e.peakBytes)
 }
 
 func (r *Replica) addEarlierState(taken *raft.SnapshotMeta, appliedBytes int64) {

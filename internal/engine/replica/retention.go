@@ -87,13 +87,27 @@ func (r *Replica) newArchive() *logarchive.Archive {
 	if !r.isRecoverable() {
 		return nil
 	}
-	return logarchive.New(func() logarchive.Limits {
-		if use := r.retention.use.Load(); use != nil {
-			return use.archiveLimits()
+	var archive *logarchive.Archive
+	// The size limit never falls, not even at a restart. Otherwise a command that deletes much of the state would evict the
+	// entries that are needed to undo it. The log asks for the limits from one goroutine at a time.
+	var maxBytes int64
+	archive = logarchive.New(func() logarchive.Limits {
+		if maxBytes == 0 {
+			for _, f := range archive.Files() {
+				maxBytes += f.Bytes
+			}
 		}
-		// The log is opened before the state's size is known.
-		return logarchive.Limits{Bytes: math.MaxInt64, MinFree: minFreeBytes}
+		use := r.retention.use.Load()
+		if use == nil {
+			// The log is opened before the state's size is known.
+			return logarchive.Limits{Bytes: math.MaxInt64, MinFree: minFreeBytes}
+		}
+		limits := use.archiveLimits()
+		maxBytes = max(maxBytes, limits.Bytes)
+		limits.Bytes = maxBytes
+		return limits
 	}, r.archiveAdmission)
+	return archive
 }
 
 // archiveAdmission respects a program's own limits for the log. An operator who raises them wants to reach further back, so
@@ -152,7 +166,8 @@ func (r *Replica) checkDisk(taken raft.SnapshotMeta, appliedBytes int64) {
 		use.free = r.freeBytes()
 		return
 	}
-	if taken.Mark && r.isEarlierStateDue(&taken, appliedBytes, use.stateBytes) {
+	r.retention.earlier.peakBytes = max(r.retention.earlier.peakBytes, use.stateBytes)
+	if taken.Mark && r.isEarlierStateDue(&taken, appliedBytes) {
 		r.addEarlierState(&taken, appliedBytes)
 	}
 	use.earlier = r.usefulEarlierStates()

@@ -4,12 +4,14 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
 )
@@ -21,6 +23,8 @@ type largeDisk struct {
 	fakeDisk
 	t   *testing.T
 	dir string
+	// isEmptied may be nil.
+	isEmptied *atomic.Bool
 }
 
 func (d largeDisk) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
@@ -34,7 +38,12 @@ func (d largeDisk) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error
 
 func (d largeDisk) Verify(context.Context) error { return nil }
 
-func (d largeDisk) Stats() kv.Stats { return kv.Stats{RawBytes: 300 << 20} }
+func (d largeDisk) Stats() kv.Stats {
+	if d.isEmptied != nil && d.isEmptied.Load() {
+		return kv.Stats{}
+	}
+	return kv.Stats{RawBytes: 300 << 20}
+}
 
 // Link leaves the name of a copy in dir, because dir will be renamed.
 func (d largeDisk) Link(dir string) error {
@@ -76,5 +85,41 @@ func TestLargeStateOnDiskReachesAsFarAsInMemory(t *testing.T) {
 		kept, err := os.ReadDir(datadir.Dir{Path: dir}.EarlierStates().Path)
 		require.NoError(t, err)
 		require.Len(t, kept, 2)
+	})
+}
+
+func TestLargeDeletionDoesNotShortenTheWayBack(t *testing.T) {
+	archiveTest(t, func(t *testing.T, a *shopApp, dir string) {
+		disk, o := largeDisk{fakeDisk: fakeDisk{&kvtest.Disk{}}, t: t, isEmptied: new(atomic.Bool)}, a.soleVoter(dir)
+		o.State = disk
+		s := &shopOnDisk{shopApp: a, t: t, n: startWith(t, o)}
+		a.age(t, s.n, 2)
+		require.NoError(t, s.n.Stop(t.Context()))
+		// A member takes a file's size from its name. This size is within the limit only for a large state.
+		small := archivedIn(t, dir)[0]
+		f, _ := logarchive.Parse(filepath.Base(small))
+		f.Bytes = 1200 << 20
+		large := filepath.Join(dir, "log", f.Name())
+		require.NoError(t, os.Rename(small, large))
+		states, err := filepath.Glob(filepath.Join(datadir.Dir{Path: dir}.EarlierStates().Path, "*"))
+		require.NoError(t, err)
+
+		o.StateMachine = a.NewMachine()
+		s.n = startWith(t, o)
+		time.Sleep(time.Minute)
+		disk.isEmptied.Store(true)
+		for range 3 {
+			s.stock("tea")
+			s.snapshot()
+			time.Sleep(time.Minute)
+		}
+		require.FileExists(t, large)
+		require.DirExists(t, states[0])
+
+		require.NoError(t, s.n.Stop(t.Context()))
+		o.StateMachine = a.NewMachine()
+		startWith(t, o)
+		time.Sleep(time.Minute)
+		require.FileExists(t, large)
 	})
 }
