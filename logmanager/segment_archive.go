@@ -14,6 +14,12 @@ import (
 
 // This file creates and removes the files that package logarchive decides on.
 
+// isArchived reports whether a path names an archived segment.
+func isArchived(name string) bool {
+	_, ok := logarchive.Parse(path.Base(name))
+	return ok
+}
+
 // loadArchive takes the names in the log's directory, and the number of the first live segment.
 func (s *stream) loadArchive(names []string, firstLive uint64) (err error) {
 	if s.archive == nil {

@@ -97,6 +97,7 @@ func TestDamageInTheArchiveIsAHole(t *testing.T) {
 		require.NoError(t, files.FlipBit("/log/"+f.Name(), at, 0))
 		h := w.readCopy(files).History(g.id, g.compacted)
 		require.ErrorIs(t, h.Damage, raft.ErrCorrupt)
+		require.ErrorContains(t, h.Damage, "The member can run without this file")
 		w.lost[f.Segment] = true
 		w.checkHistory(g, h)
 	}

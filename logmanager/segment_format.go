@@ -348,7 +348,9 @@ func decodeState(body []byte) (id raft.GroupID, g state, ok bool) {
 
 // corrupt returns the error for damage at an offset of a file.
 func corrupt(name string, offset int64, what string) error {
-	return fmt.Errorf("log store: %w: %s at offset %d: %s. Keep the directory elsewhere for "+
-		"analysis, and start this member with an empty one: it gets everything from the others",
-		raft.ErrCorrupt, name, offset, what)
+	advice := "Keep the directory elsewhere for analysis, and start this member with an empty one: it gets everything from the others"
+	if isArchived(name) {
+		advice = "The member can run without this file. If a recovery needs its entries, inspect another member"
+	}
+	return fmt.Errorf("log store: %w: %s at offset %d: %s. %s", raft.ErrCorrupt, name, offset, what, advice)
 }
