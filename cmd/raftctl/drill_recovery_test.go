@@ -4,16 +4,23 @@ package main
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
+	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
 // queues is three members of examples/queue.
@@ -93,6 +100,74 @@ func deletedTooMuch(d *drill) {
 	require.JSONEq(d, want, g.call("n2", "GET", "/jobs", "read"))
 }
 
+var clusterRecovery = flag.Bool("cluster-recovery", false, "undo a mistake in a cluster of real processes")
+
+// The runbook says that the same commands serve a cluster, if each gets --group.
+func TestLongDrillsUndoAMistakeInACluster(t *testing.T) {
+	if !*clusterRecovery {
+		t.Skip("writes over 10,000 commands to real processes: pass -cluster-recovery")
+	}
+	d := &drill{T: t, bin: programs(t), env: os.Environ()}
+	require.NoError(t, os.Remove(filepath.Join(d.bin, "queue")))
+	require.NoError(t, os.Symlink(launch.Build(t, "../../examples/tenants/server"), filepath.Join(d.bin, "queue")))
+	command := regexp.MustCompile(`^\$ [^|]*`)
+	for _, line := range sections(t)["A command has deleted too much"] {
+		d.script = append(d.script, command.ReplaceAllString(line, "$0 --group acme "))
+	}
+	g := queues{newProcesses(d)}
+	for _, id := range []string{"n1", "n2", "n3"} {
+		g.start(id)
+	}
+	g.await("healthz", "n1", "n2", "n3")
+	d.shell("raftctl bootstrap", nil)
+	g.await("readyz", "n1", "n2", "n3")
+	g.call("n1", "PUT", "/tenants/acme", "acme")
+	g.call("n1", "PUT", "/tenants/other", "other")
+	g.call("n1", "POST", "/tenants/acme/jobs?payload=early", "early")
+	d.shell("raftctl backup last-night.backup", nil)
+	g.call("n1", "POST", "/tenants/acme/jobs?payload=late", "late")
+	want := g.call("n1", "GET", "/tenants/acme/jobs", "read")
+	g.call("n2", "DELETE", "/tenants/acme/jobs/1", "mistake")
+	g.call("n1", "POST", "/tenants/other/jobs?payload=unaffected", "unaffected")
+
+	// Write enough for the snapshots to compact the mistake out of the live log.
+	var writers sync.WaitGroup
+	for writer := range 50 {
+		writers.Go(func() {
+			for i := range 105 {
+				var job struct{ ID int }
+				// After an error, the deletion fails the test.
+				_ = json.Unmarshal([]byte(g.call("n3", "POST", "/tenants/acme/jobs?payload=x", fmt.Sprint("add", writer, i))), &job)
+				g.call("n3", "DELETE", fmt.Sprint("/tenants/acme/jobs/", job.ID), fmt.Sprint("ack", job.ID))
+			}
+		})
+	}
+	writers.Wait()
+	id := regexp.MustCompile(`acme\.[\w-]+`).FindString(ctl(t, 0, "members", "--group", "acme", "--addr", d.asked()[0]))
+	for i := range 3 {
+		g.call("n3", "POST", "/tenants/acme/jobs?payload=x", fmt.Sprint("snapshot", i))
+		g.call("n3", "POST", "/raft/snapshot?group="+id, "snapshot")
+	}
+	require.Eventually(t, func() bool {
+		var status adminjson.Status
+		return json.Unmarshal([]byte(g.call("n3", "GET", "/raft/status?group="+id, "read")), &status) == nil && status.Log.First > 100
+	}, patience, 10*time.Millisecond, "the log is compacted")
+
+	d.steps = map[string]func(){
+		"Stop the writers, and stop n3.": func() {
+			g.kill("n3")
+			d.real = append(d.real, "1207", firstEntryOf(g.processes, "n3", "ack", "1", "--group", "acme"))
+		},
+		"Start n3, and check the data.": func() {
+			g.start("n3")
+			require.JSONEq(t, want, g.call("n3", "GET", "/tenants/acme/jobs", "read"))
+			require.Contains(t, g.call("n3", "GET", "/tenants/other/jobs", "read"), "unaffected")
+		},
+		"Start the writers.": func() { g.call("n1", "POST", "/tenants/acme/jobs?payload=new", "new") },
+	}
+	d.follow()
+}
+
 func copiedBack(d *drill) {
 	for _, tool := range []string{"jq", "curl"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -127,8 +202,8 @@ func copiedBack(d *drill) {
 }
 
 // firstEntryOf returns the index of the first entry with the given command and argument in the log of a stopped member.
-func firstEntryOf(g *processes, id, command, argument string) string {
-	out, err := exec.Command(filepath.Join(g.bin, "queue"), "inspect", "log", g.data(id)).Output()
+func firstEntryOf(g *processes, id, command, argument string, flags ...string) string {
+	out, err := exec.Command(filepath.Join(g.bin, "queue"), append([]string{"inspect", "log", g.data(id)}, flags...)...).Output()
 	require.NoError(g, err)
 	for line := range strings.Lines(string(out)) {
 		var e struct {
