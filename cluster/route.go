@@ -128,6 +128,9 @@ func (r *route) tryReplicas(ctx context.Context, call *groupCall, timed *calltim
 			// The group was deleted, but a restore may have recreated it under a new ID. Retry with a fresh lookup of
 			// its name.
 			s.refusal = cause
+		case ctx.Err() != nil && errors.Is(cause, context.Canceled):
+			// The caller has left while a replica was at work, so an earlier redirect explains nothing.
+			s.refusal = nil
 		case ctx.Err() != nil && mayMoveOn(err):
 			s.refusal = cmp.Or(s.refusal, cause)
 		default:

@@ -48,6 +48,13 @@ func TestIsolatedQueriesOfAGroup(t *testing.T) {
 			require.ErrorIs(t, err, context.DeadlineExceeded)
 			require.NotErrorIs(t, err, raft.ErrVersion)
 			r.eventually("the query of a caller who has left ends", func() bool { return running.Load() == 0 })
+
+			ctx, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(1500*time.Millisecond, cancel)
+			_, err = report.Do(ctx, c.Group("acme"), 3600)
+			require.ErrorIs(t, err, context.Canceled)
+			require.NotErrorIs(t, err, raft.ErrNoLeader)
+			r.eventually("a canceled query ends", func() bool { return running.Load() == 0 })
 		}
 
 		// Sixteen reports keep old states. A command then outdates the copy of a watch, and another revokes it.
