@@ -118,7 +118,7 @@ func (e Excuse) String() string {
 		SlowHandover:       "The highest priority does not lead yet",
 		ForeignPace:        "The group speaks the protocol of sofa-jraft",
 		LostResult:         "The result of a repeated command is lost",
-		LateVerdict:        "The verdict on health is late",
+		LateVerdict:        "The health report is late",
 		LateBeat:           "A beat of an ended process arrives late",
 		NoSleep:            "A peer exchanges no beats",
 		EarlyCopy:          "A copy runs before a move is known",
