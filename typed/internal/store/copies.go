@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,10 @@ const (
 	maxOldCopies = 16
 	oldCopyAge   = time.Second
 )
+
+// yieldEvery is the number of accesses to Maps after which a query lets waiting goroutines have its processor. The Go
+// scheduler would do so only after 10 ms, and a write passes through several goroutines.
+const yieldEvery = 256
 
 // ErrInterrupted is part of the error of a query that [Store.ViewCopy] has ended early.
 var ErrInterrupted = errors.New("the query was interrupted")
@@ -128,6 +133,7 @@ type query struct {
 	ctx         context.Context
 	copy        *sharedCopy
 	interrupted atomic.Bool
+	accesses    atomic.Uint32
 }
 
 // cause returns why the query must end, or nil.
@@ -135,6 +141,9 @@ func (q *query) cause() error { return cmp.Or(q.copy.pin.Err(), q.ctx.Err()) }
 
 // Access implements pack.Supervisor.
 func (q *query) Access() {
+	if q.accesses.Add(1)%yieldEvery == 0 {
+		runtime.Gosched()
+	}
 	if q.cause() != nil {
 		q.interrupted.Store(true)
 		panic(ErrInterrupted)
