@@ -274,6 +274,11 @@ func TestStopWaitsForASkipWithoutAGap(t *testing.T) {
 // One full voter stops before the gap. Only the witness's log has the writes after it when the leader is lost.
 func TestRecoveryTakesAWitnessLogAcrossAGap(t *testing.T) {
 	slow.Test(t)
+	t.Run("first attempt", func(t *testing.T) { recoverAcrossAGap(t, false) })
+	t.Run("after an attempt without the witness", func(t *testing.T) { recoverAcrossAGap(t, true) })
+}
+
+func recoverAcrossAGap(t *testing.T, isRepeated bool) {
 	slowLeader := func(o *node.Options) {
 		if o.ID == "n1" {
 			o.StateMachine = &journal{saving: func(context.Context, fsm.SnapshotWriter) error {
@@ -293,6 +298,12 @@ func TestRecoveryTakesAWitnessLogAcrossAGap(t *testing.T) {
 		want := g.state("n1")
 		g.crash("n1")
 		g.crash("w1")
+		if isRepeated {
+			_, err := node.Recover(g.dirs["n2"], []raft.Peer{peerNamed("n2")})
+			require.NoError(t, err)
+			// Advance the virtual clock, because each recovery names its copy of the log after the time.
+			time.Sleep(time.Second)
+		}
 
 		_, err := datadir.RecoverWithWitness(g.dirs["n2"], g.dirs["w1"], []raft.Peer{peerNamed("n2")}, false)
 

@@ -185,11 +185,10 @@ func (r *recovery) decide(voters []raft.Peer) error {
 		// membership change, even its own removal.
 		newest = &r.witness.report.Configuration
 	}
-	if here := r.majorityOf(newest); here != "" {
-		r.intact = true
-		return failed(fmt.Errorf("there is no need to recover: %s are a majority, and have their data",
-			here), "start them: the group continues, and nothing is lost. If their addresses have "+
-			"changed, give all of them the new ones in Options.Peers")
+	// An earlier recovery that has left out the witness's entries must be replaced, even if there is a majority.
+	mustRepeat := r.witness != nil && r.survivor.outvotes(r.witness)
+	if here := r.majorityOf(newest); here != "" && !mustRepeat {
+		return r.refuseForMajority(here)
 	}
 	if newest.IsVoter(r.Survivor) {
 		before = newest
@@ -214,6 +213,32 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	}
 	r.listLost()
 	return nil
+}
+
+// refuseForMajority returns the error for a group in which the given voters can elect a leader. It sets r.intact unless
+// one of the directories must not be started.
+func (r *recovery) refuseForMajority(voters string) error {
+	var outvoting []string
+	for _, d := range r.Directories {
+		if d.outvotes(r.survivor) {
+			outvoting = append(outvoting, string(d.ID))
+		}
+	}
+	if ids := strings.Join(outvoting, ", "); ids != "" {
+		return failed(fmt.Errorf("%s are a majority, but an earlier recovery on %s could overwrite their newer entries",
+			voters, ids), "start that majority, and never start this group on "+ids+" again with its old data")
+	}
+	r.intact = true
+	text := "there is no need to recover: " + voters + " are a majority, and have their data"
+	next := "start them: the group continues, and nothing is lost. If their addresses have " +
+		"changed, give all of them the new ones in Options.Peers"
+	if len(r.unusedLogs) > 0 {
+		text += ".\n" + strings.Join(r.unusedLogs, "\n")
+		if !r.survivor.report.Configuration.Founded() {
+			next = "start them only if you can do without the witness's entries, which an earlier recovery has left out"
+		}
+	}
+	return failed(errors.New(text), next)
 }
 
 // listLost lists the members that the recovery excludes.
@@ -285,8 +310,8 @@ func (d *directory) hasMoreThan(other *directory) bool {
 }
 
 // outvotes reports whether d would win an election against a better log, with the entry of an earlier recovery.
-func (d *directory) outvotes(survivor *directory) bool {
-	return d.usable() && raft.LogID(survivor.Last).Less(raft.LogID(d.Last))
+func (d *directory) outvotes(better *directory) bool {
+	return d.usable() && raft.LogID(better.Last).Less(raft.LogID(d.Last))
 }
 
 // ofOtherLife reports whether two data directories belong to different groups that only share a name, as after a second
@@ -310,7 +335,7 @@ func (r *recovery) majorityOf(c *raft.Configuration) string {
 			// witness would win the election, but could not bring anyone up to date.
 			gap := r.aheadOfSurvivor(d) && d.First > r.survivor.Last.Index+1 &&
 				d.report.Base != r.survivor.report.Configuration.SkipTo
-			if voter && d.report.LogError == nil && d.counts(c) && !gap {
+			if voter && d.report.LogError == nil && d.counts(c) && !gap && !d.outvotes(r.survivor) {
 				n++
 				here = append(here, string(d.ID))
 			}

@@ -51,6 +51,27 @@ func TestRecoveryLooksPastAnEarlierAttempt(t *testing.T) {
 	require.Equal(t, "ab", g.state("n2"))
 }
 
+// After its recovery, n1 would lead alone, without the command b.
+func TestEarlierAttemptIsNoPartOfAMajority(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	g := newGroup(t, "n1", "n2", "n3")
+	g.apply("n1", "a")
+	g.stop("n1")
+	g.apply("n2", "b")
+	g.stop("n2")
+	g.stop("n3")
+	ctl(t, 0, "dir", "recover", g.dir("n1"), "--yes")
+
+	both := []string{"dir", "recover", g.dir("n1"), g.dir("n2"), "--yes"}
+	require.Contains(t, ctl(t, exitFailed, both...), "could overwrite the newer entries of n2")
+	require.Contains(t, ctl(t, exitFailed, append(both, g.dir("n3"))...), "n2, n3 are a majority, but an earlier recovery on n1")
+	ctl(t, 0, append(both, "--voter", "n2="+peerOf("n2").Addr)...)
+
+	g.start("n2")
+	require.Equal(t, "ab", g.state("n2"))
+}
+
 func TestRecoveryChoosesALearner(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()

@@ -26,7 +26,7 @@ func (r *recovery) findRemovedWitnesses() {
 
 // aheadOfSurvivor reports whether d belongs to a witness whose log is newer than that of the member being recovered.
 func (r *recovery) aheadOfSurvivor(d *directory) bool {
-	return d.Witness && raft.LogID(r.survivor.Last).Less(raft.LogID(d.Last))
+	return d.Witness && r.survivor.report.LastLed.Less(d.report.LastLed)
 }
 
 // chooseWitness looks for a witness with newer entries that can be appended to the log of the member being recovered.
@@ -92,7 +92,7 @@ func (t *tool) recoverFromBackup(ctx context.Context, file string, dirs []string
 		return dirFailure(target.Path, err)
 	}
 	unpacked := &directory{Dir: target.Path, Cluster: w.Cluster, Group: w.Group, ID: id, Last: position(meta.Last),
-		report: &datadir.Report{Configuration: meta.Configuration}}
+		report: &datadir.Report{Configuration: meta.Configuration, LastLed: meta.Last}}
 	r := &recovery{Changed: yes, Survivor: id, Dir: target.Path, Directories: []*directory{unpacked, w}, Witness: w.ID,
 		survivor: unpacked, voters: voters, witness: w}
 	r.listLost()

@@ -42,6 +42,50 @@ func TestRecoveryKeepsTheEntriesOfTheWitness(t *testing.T) {
 	require.Equal(t, "ab", g.state("n2"))
 }
 
+func TestRepeatedRecoveryKeepsTheEntriesOfTheWitness(t *testing.T) {
+	slow.Test(t)
+	g := newWitnessGroup(t, "n1", "n2")
+	g.stopWithWitnessAhead(t)
+	ctl(t, 0, "dir", "recover", g.dir("n2"), "--yes")
+
+	both := []string{"dir", "recover", g.dir("n2"), g.dir("w1"), "--yes"}
+	require.Contains(t, ctl(t, 0, both...), "Its entries are kept")
+	require.Contains(t, ctl(t, exitFailed, both...), "nothing is lost")
+
+	g.start("n2")
+	g.apply("n2", "c")
+	require.Equal(t, "abc", g.state("n2"))
+}
+
+func TestRepeatedRecoveryReportsAWitnessThatDoesNotConnect(t *testing.T) {
+	slow.Test(t)
+	g := newGroupWith(t, func(o *node.Options) {
+		o.Witness, o.Snapshot.Keep, o.Snapshot.TrailingEntries = o.ID == "w1", 1, -1
+	}, "n1")
+	g.apply("n1", "a")
+	g.stop("n1")
+	old := filepath.Join(t.TempDir(), "old")
+	require.NoError(t, os.CopyFS(old, os.DirFS(g.dir("n1"))))
+	g.start("n1")
+	g.apply("n1", "x", "y")
+	// New members skip the entries that the leader has compacted.
+	_, err := g.nodes["n1"].Snapshot(t.Context())
+	require.NoError(t, err)
+	t.Setenv(addrVariable, g.urls["n1"])
+	g.start("n2")
+	ctl(t, 0, "add", "n2=n2:7000")
+	g.start("w1")
+	ctl(t, 0, "add", "--witness", "w1=w1:7000")
+	g.stopWithWitnessAhead(t)
+	_, err = node.Recover(old, []raft.Peer{peerOf("n1")})
+	require.NoError(t, err)
+
+	out := ctl(t, exitFailed, "dir", "recover", old, g.dir("w1"))
+
+	require.Contains(t, out, "The log of the witness w1 is longer")
+	require.NotContains(t, out, "nothing is lost")
+}
+
 func TestRecoveryFromABackupKeepsTheEntriesOfTheWitness(t *testing.T) {
 	slow.Test(t)
 	g := newWitnessGroup(t, "n1", "n2")

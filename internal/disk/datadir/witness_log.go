@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -44,17 +45,19 @@ func openWitnessLog(path string) (_ *witnessLog, err error) {
 }
 
 // lastShared returns the last index up to which the witness's log matches another log (§5.3). It fails if the logs
-// belong to different groups, have no entry in common, or the witness's log is less up to date.
+// belong to different groups, have no entry in common, or the witness's log is less up to date. Forced recoveries at the
+// end of the other log don't count: they have found no leader, so the witness's entries may replace them.
 func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
 	own, their := w.tail.Configuration(), other.Configuration()
+	led := core.LastLed(other)
 	differ := func(a, b uint64) bool { return a != 0 && b != 0 && a != b }
 	switch {
 	case differ(own.Life, their.Life) || differ(uint64(own.Origin), uint64(their.Origin)):
 		return 0, fmt.Errorf("%w: it belongs to another group of the same name", ErrNotContinued)
-	case own.Recovery.Less(their.Recovery):
+	case own.Recovery.Less(other.ConfigurationAt(led.Index).Recovery):
 		return 0, fmt.Errorf("%w: the witness was given up in an earlier recovery", ErrNotContinued)
-	case w.tail.Last().Less(other.Last()):
-		return 0, fmt.Errorf("%w: it has nothing after entry %v", ErrNotContinued, other.Last())
+	case w.tail.Last().Less(led):
+		return 0, fmt.Errorf("%w: it has nothing after entry %v", ErrNotContinued, led)
 	}
 	base := max(w.tail.Compacted(), other.Compacted())
 	for i := min(w.tail.Last().Index, other.Last().Index); i >= base && i > 0; i-- {
@@ -64,11 +67,11 @@ func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
 		}
 	}
 	// The witness's snapshot may be too new to tell that its log begins with a gap. The other log's marker tells.
-	if marker := other.Configuration(); marker.SkipTo == w.beforeFirst() && marker.SkipTo.Index != 0 {
+	if marker := other.ConfigurationAt(led.Index); marker.SkipTo == w.beforeFirst() && marker.SkipTo.Index != 0 {
 		return marker.Index, nil
 	}
 	return 0, fmt.Errorf("%w: it begins with entry %d, and does not connect to entry %v", ErrNotContinued,
-		w.tail.First(), other.Last())
+		w.tail.First(), led)
 }
 
 // beforeFirst returns the entry before the witness's first stored entry.
