@@ -182,9 +182,29 @@ func (s *stream) writeTemporary(write func(*bufio.Writer) error) (string, error)
 	if err != nil {
 		return "", err
 	}
-	w := bufio.NewWriterSize(io.NewOffsetWriter(file, 0), windowBytes)
+	w := bufio.NewWriterSize(&writeBackWriter{file: file}, windowBytes)
 	if err := errors.Join(write(w), w.Flush(), file.Sync(), file.Close()); err != nil {
 		return "", errors.Join(err, s.files.Remove(name))
 	}
 	return name, nil
+}
+
+// writeBackBytes is small enough that a sync of the log does not wait long for a piece of this size.
+const writeBackBytes = 256 << 10
+
+// writeBackWriter fills a new file, and sends it to the disk piece by piece. One large sync would stall the log's appends.
+type writeBackWriter struct {
+	file vfs.File
+	// size is the number of bytes written, and started is the number of those whose writeback has begun.
+	size, started int64
+}
+
+func (w *writeBackWriter) Write(p []byte) (int, error) {
+	n, err := w.file.WriteAt(p, w.size)
+	w.size += int64(n)
+	for err == nil && w.size-w.started >= writeBackBytes {
+		err = w.file.WriteBack(w.started, writeBackBytes)
+		w.started += writeBackBytes
+	}
+	return n, err
 }

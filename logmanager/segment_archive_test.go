@@ -103,18 +103,21 @@ func TestDamageInTheArchiveIsAHole(t *testing.T) {
 	}
 }
 
-// protectedArchive refuses to remove or replace the files of the archive, as after "chattr +i".
-type protectedArchive struct{ vfs.FS }
+// protectedArchive refuses to remove or replace the files whose paths have a prefix, as after "chattr +i".
+type protectedArchive struct {
+	vfs.FS
+	prefix string
+}
 
 func (p protectedArchive) Remove(name string) error {
-	if strings.HasPrefix(name, "/log/archive-") {
+	if strings.HasPrefix(name, p.prefix) {
 		return fs.ErrPermission
 	}
 	return p.FS.Remove(name)
 }
 
 func (p protectedArchive) Rename(from, to string) error {
-	if strings.HasPrefix(from, "/log/archive-") {
+	if strings.HasPrefix(from, p.prefix) || strings.HasPrefix(to, p.prefix) {
 		return fs.ErrPermission
 	}
 	return p.FS.Rename(from, to)
@@ -130,9 +133,7 @@ func TestProtectedArchiveDoesNotBlockCompaction(t *testing.T) {
 		}
 	}
 	compactUntil(4)
-	require.NoError(t, w.store.Close())
-	w.archive = logarchive.New(func() logarchive.Limits { return w.limits }, func() logarchive.Admission { return w.admission })
-	w.store = w.openWith(protectedArchive{w.files}, w.archive)
+	w.restartOn(protectedArchive{w.files, "/log/archive-"})
 	w.limits.Bytes = 2 * archiveSegmentBytes
 	compactUntil(12)
 	require.NotContains(t, w.names(), segmentName(11)+segmentSuffix)
@@ -180,9 +181,16 @@ func (w *archiveWorld) openWith(files vfs.FS, a *logarchive.Archive) *Shared {
 	return &s.all
 }
 
-func (w *archiveWorld) open() {
+func (w *archiveWorld) open() { w.openOn(w.files) }
+
+func (w *archiveWorld) restartOn(files vfs.FS) {
+	require.NoError(w, w.store.Close())
+	w.openOn(files)
+}
+
+func (w *archiveWorld) openOn(files vfs.FS) {
 	w.archive = logarchive.New(func() logarchive.Limits { return w.limits }, func() logarchive.Admission { return w.admission })
-	w.store = w.openWith(w.files, w.archive)
+	w.store = w.openWith(files, w.archive)
 }
 
 func (w *archiveWorld) reclaim() {
@@ -330,16 +338,25 @@ func (w *archiveWorld) purge() {
 		w.store.Purge()
 	}
 	w.finishErasure()
+	require.Empty(w, w.namesWithRemovedGroups())
+}
+
+func (w *archiveWorld) namesWithRemovedGroups() (names []string) {
 	for _, name := range w.names() {
 		file, err := w.files.OpenRead("/log/" + name)
 		require.NoError(w, err)
-		content, err := io.ReadAll(io.NewSectionReader(file, 0, archiveCapacity))
-		require.NoError(w, err)
-		require.NoError(w, file.Close())
-		for _, mark := range w.removed {
-			require.False(w, bytes.Contains(content, mark), "%s has the removed group %s", name, mark)
+		if w.hasRemovedGroup(file) {
+			names = append(names, name)
 		}
+		require.NoError(w, file.Close())
 	}
+	return names
+}
+
+func (w *archiveWorld) hasRemovedGroup(file vfs.File) bool {
+	content, err := io.ReadAll(io.NewSectionReader(file, 0, archiveCapacity))
+	require.NoError(w, err)
+	return slices.ContainsFunc(w.removed, func(mark []byte) bool { return bytes.Contains(content, mark) })
 }
 
 func (w *archiveWorld) finishErasure() {

@@ -13,21 +13,25 @@ const (
 
 // removeFile removes the closed file of a segment.
 func (p *spares) removeFile(name string) error {
-	files := p.maker.files
+	release := p.keepAllocated(name)
+	defer release()
+	return p.maker.files.Remove(name)
+}
+
+// keepAllocated opens a file that may be removed or replaced next. Its disk space then stays allocated, and the returned
+// function can free it gradually. Where that is impossible, as on Windows, the file does not stay open.
+func (p *spares) keepAllocated(name string) (release func()) {
 	if !p.freesInSteps() {
-		return files.Remove(name)
+		return func() {}
 	}
-	if file, err := files.Open(name); err == nil {
+	if file, err := p.maker.files.Open(name); err == nil {
 		if _, ok := file.(vfs.Orphanable); ok {
-			// Keep the file open while it is unlinked. Its disk space then stays allocated, and p.free can release it
-			// gradually.
-			defer p.free(file)
-		} else {
-			// The file was not written to, so an error from Close is harmless.
-			_ = file.Close()
+			return func() { p.free(file) }
 		}
+		// The file was not written to, so an error from Close is harmless.
+		_ = file.Close()
 	}
-	return files.Remove(name)
+	return func() {}
 }
 
 func (p *spares) freesInSteps() bool { return p.freeLater != nil && p.room.Load() >= ampleRoom }

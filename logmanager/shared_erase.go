@@ -24,23 +24,36 @@ func (s *stream) eraseSome() error {
 			break
 		}
 		left -= f.Bytes
-		erased, err := s.erase(f, numbers)
-		switch {
-		case err == nil:
-			if err := s.dirHandle.Sync(); err != nil {
-				return storageError("sync "+s.dir, err)
-			}
-			s.archive.Erased(erased, numbers)
-		case vfs.IsTransient(err) && !errors.Is(err, vfs.ErrNoSpace):
+		if err := s.eraseOrRemove(f, numbers); err != nil {
 			return err
-		default:
-			s.log.Warn("log store: can't erase a removed group from an archived segment, so the whole file is deleted; "+
-				"take a new backup", "file", f.Name(), "error", err)
-			if err := s.removeArchived(f); err != nil {
-				return err
-			}
 		}
 	}
+	return nil
+}
+
+// eraseOrRemove durably erases groups from a file, or else takes the file out of the archive. It may be retried after an
+// error.
+func (s *stream) eraseOrRemove(f logarchive.File, numbers map[uint32]bool) error {
+	// Shorten the old file only after the directory's sync, because until then a crash may bring it back.
+	release := s.spares.keepAllocated(path.Join(s.dir, f.Name()))
+	defer release()
+	erased, err := s.erase(f, numbers)
+	if err == nil {
+		if err := s.dirHandle.Sync(); err != nil {
+			return storageError("sync "+s.dir, err)
+		}
+		s.archive.Erased(erased, numbers)
+		return nil
+	}
+	if vfs.IsTransient(err) && !errors.Is(err, vfs.ErrNoSpace) {
+		return err
+	}
+	if err := s.skipIfPermanent(s.removeArchived(f)); err != nil {
+		return err
+	}
+	s.archive.Forget(f)
+	s.log.Warn("log store: can't erase a removed group from an archived segment, so the archive gives up the whole file; "+
+		"take a new backup", "file", f.Name(), "error", err)
 	return nil
 }
 
