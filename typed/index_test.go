@@ -194,6 +194,25 @@ func TestUniqueIndexIsAddedAndRemovedInRollingUpgrades(t *testing.T) {
 	})
 }
 
+func TestCanaryThatDropsAFieldLeavesItsUniqueIndexInForce(t *testing.T) {
+	type mailless struct {
+		Puts    int
+		Players typed.Map[string, struct{ Name, Nick string }]
+	}
+	bubble.Test(t, func(t *testing.T) {
+		unique, canary := newRoster("Mail", typed.Unique()), typed.New[mailless](typed.Atomic())
+		typed.Command(canary, "put", func(*mailless, raft.Entry, []player) (int, error) { return 0, nil })
+		g := newReleases(t, unique.NewMachine)
+		require.NoError(t, unique.give(t, g.Node("n1"), "ann", "a@"))
+
+		g.deploy(canary.NewMachine, "n3")
+		g.lead("n1")
+
+		require.Len(t, g.Node("n1").Status().Configuration.Schemas, 2)
+		require.ErrorIs(t, unique.give(t, g.Node("n1"), "bob", "a@"), typed.ErrDuplicate)
+	})
+}
+
 func TestBackupWithDuplicatesIsRestored(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		plain, unique := newRoster(""), newRoster("Mail", typed.Unique())

@@ -103,20 +103,32 @@ func (all *Catalog) CheckProgram(c *raft.Configuration) error {
 	return nil
 }
 
-// unfilledIndexes returns the unique indexes in which all values have the same key, because some member's program has
+// unfilledIndexes returns the unique indexes in which all values have the same key, because an older member's program has
 // the Map, but none of the indexed fields. Enforcing such an index would let a canary refuse every new value.
+//
+// Programs that have arrived after the index don't count, or a canary that drops the fields would turn the index off.
 func (all *Catalog) unfilledIndexes(c *raft.Configuration) (unfilled []*pack.Index) {
 	for _, o := range all.orderings {
-		lacksFields := func(noted raft.Schema) bool {
+		if !o.Unique || !o.Index.HasKeyForZero() {
+			continue
+		}
+		named, _ := orderingNames(o)
+		for _, noted := range c.Schemas {
 			s := all.find(noted.Data)
+			if s == nil {
+				continue
+			}
+			if s.outline.Has([]byte(named)) {
+				break
+			}
 			has := func(path []string) bool {
 				_, found := s.outline.Layout(path)
 				return found != pack.FieldMissing
 			}
-			return s != nil && has(o.Map) && !slices.ContainsFunc(o.Fields[:o.Index.Columns()], has)
-		}
-		if o.Unique && o.Index.HasKeyForZero() && slices.ContainsFunc(c.Schemas, lacksFields) {
-			unfilled = append(unfilled, o.Index)
+			if has(o.Map) && !slices.ContainsFunc(o.Fields[:o.Index.Columns()], has) {
+				unfilled = append(unfilled, o.Index)
+				break
+			}
 		}
 	}
 	return unfilled
