@@ -66,7 +66,9 @@ func TestMutants(t *testing.T) {
 		failSeeded(t, list, nodeMutants, "../../node", "(Survivors|ExistingData)UnderFaults")
 	})
 	t.Run("client", func(t *testing.T) { failSeeded(t, list, clientMutants, "../../client", "ChoiceOfMembersUnderFaults") })
-	t.Run("filter", func(t *testing.T) { failSeeded(t, list, filterMutants, "../../typed/internal/btree", "FilterHidesNoDuplicate") })
+	t.Run("filter", func(t *testing.T) {
+		failSeeded(t, list, filterMutants, "../../typed/internal/btree", "FilterHidesNoDuplicate")
+	})
 	list = slices.DeleteFunc(list, func(m mutant) bool { return !m.isIn(everyMutant()) })
 	t.Run("simulator", func(t *testing.T) { findAll(t, list) })
 }
