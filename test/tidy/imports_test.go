@@ -163,7 +163,7 @@ var mayImport = map[string][]string{
 	"service/internal/inspect": {
 		"raft", "snapshot", "internal/bridge", "internal/disk/backupfile", "internal/disk/datadir",
 		"internal/member/apply", "internal/message", "internal/vfs", "internal/kv", "fsm",
-		"node", "transport", "typed", "internal/kv/kvtest", // only in tests
+		"node", "transport", "typed", "internal/kv/kvtest", "internal/disk/logarchive", // only in tests
 	},
 	"service/testdata/unused": {"service", "typed"},
 	"service": {
