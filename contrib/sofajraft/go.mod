@@ -3,7 +3,7 @@ module github.com/jraft-go/jraft/contrib/sofajraft
 go 1.26.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20261230093448-4d0480c338b8
+	github.com/jraft-go/jraft v0.0.0-20261230131842-c53ebf53197a
 	github.com/stretchr/testify v1.12.1
 	google.golang.org/grpc v1.84.1
 	google.golang.org/protobuf v1.36.12

@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/chromedp/cdproto v0.160.1
 	github.com/chromedp/chromedp v0.24.0
-	github.com/jraft-go/jraft v0.0.0-20261230093448-4d0480c338b8
+	github.com/jraft-go/jraft v0.0.0-20261230131842-c53ebf53197a
 )
 
 require (
