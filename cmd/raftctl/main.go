@@ -124,6 +124,8 @@ type failure struct {
 	local bool
 	// absent is true if the contacted process does not have the group.
 	absent bool
+	// starting is true if one of the members that have refused a request belongs to a group, but does not run yet.
+	starting bool
 	// partly is true if only a part of the change was made. The error's text says which part.
 	partly bool
 }

@@ -74,7 +74,20 @@ func (c *client) limit(ctx context.Context) (context.Context, context.CancelFunc
 
 // post sends the request to the first member that carries it out. It goes on to the next address
 // only if nothing was changed. The caller closes the body of the response.
+//
+// A member that is starting gets as much time as an election, because operators and scripts send a command right after
+// they have started it.
 func (c *client) post(ctx context.Context, r request) (io.ReadCloser, error) {
+	for end := time.Now().Add(min(answerTime, time.Until(c.deadline))); ; {
+		body, err := c.postOnce(ctx, r)
+		f, refused := errors.AsType[*failure](err)
+		if !refused || !f.starting || time.Until(end) <= confirmPause || !sleep(ctx, confirmPause) {
+			return body, err
+		}
+	}
+}
+
+func (c *client) postOnce(ctx context.Context, r request) (io.ReadCloser, error) {
 	body, err := c.postToNamed(ctx, r)
 	if f, ok := errors.AsType[*failure](err); ok && f.local && f.Changed == "no" && !r.host {
 		// Try the members that the user did not list. The given address may be a learner, which rejects changes but
@@ -89,6 +102,7 @@ func (c *client) post(ctx context.Context, r request) (io.ReadCloser, error) {
 func (c *client) postToNamed(ctx context.Context, r request) (io.ReadCloser, error) {
 	var refused *failure
 	var silent error
+	starting := false
 	for i, addr := range c.addrs {
 		s, err := c.probe(ctx, addr, len(c.addrs)-i)
 		switch {
@@ -129,8 +143,10 @@ func (c *client) postToNamed(ctx context.Context, r request) (io.ReadCloser, err
 		if refused == nil || s != nil {
 			refused = f
 		}
+		starting = starting || (s != nil && s.Starting && !s.Seeking)
 	}
 	if refused != nil {
+		refused.starting = starting
 		return nil, refused
 	}
 	return nil, c.unanswered(silent)

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -156,6 +157,57 @@ func TestFrozenMembers(t *testing.T) {
 			require.Equal(t, row.code, f.code, "%+v: %v", row, f)
 			require.Equal(t, row.took, time.Since(begin), row)
 			require.Equal(t, row.posted, strings.Join(network.posted, ","), row)
+		})
+	}
+}
+
+// startingUp is a network in virtual time. The member on the host "starts" runs from runsAt on, the one on "seeks" finds
+// no group, the one on "up" runs, and "down" refuses connections.
+type startingUp struct{ runsAt time.Time }
+
+func (s startingUp) RoundTrip(q *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	switch {
+	case q.Host == "down":
+		return nil, errors.New("connection refused")
+	case q.Host == "up" || (q.Host == "starts" && !time.Now().Before(s.runsAt)):
+		fmt.Fprint(w, leaderStatus)
+	case q.Method == http.MethodPost:
+		w.WriteHeader(http.StatusServiceUnavailable)
+		fmt.Fprint(w, `{"error": "the member does not run yet", "changed": "no"}`)
+	default:
+		fmt.Fprintf(w, `{"id": "n1", "role": "learner", "starting": true, "seeking": %t}`, q.Host == "seeks")
+	}
+	return w.Result(), nil
+}
+
+func TestRequestWaitsForAStartingMember(t *testing.T) {
+	for _, row := range []struct {
+		hosts                  string
+		startup, timeout, took time.Duration
+		refused                bool
+	}{
+		{hosts: "starts", startup: time.Second, took: time.Second},
+		{hosts: "starts,down,seeks", startup: time.Second, took: time.Second},
+		{hosts: "starts,up", startup: time.Second},
+		{hosts: "seeks,down", refused: true},
+		{hosts: "starts", startup: time.Hour, took: answerTime - confirmPause, refused: true},
+		{hosts: "starts", startup: time.Hour, timeout: time.Second, took: time.Second - confirmPause, refused: true},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			begin := time.Now()
+			c := client{addrs: []string{row.hosts}, timeout: row.timeout}
+			require.NoError(t, c.connect())
+			c.http.Transport = startingUp{runsAt: begin.Add(row.startup)}
+			ctx, cancel := c.limit(t.Context())
+			defer cancel()
+			_, err := c.post(ctx, request{path: "/transfer"})
+			if row.refused {
+				require.ErrorContains(t, err, "the member does not run yet", row)
+			} else {
+				require.NoError(t, err, row)
+			}
+			require.Equal(t, row.took, time.Since(begin), row)
 		})
 	}
 }
