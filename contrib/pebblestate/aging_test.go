@@ -181,3 +181,38 @@ func TestScansStopReadingPurgedValues(t *testing.T) {
 		})
 	}
 }
+
+func TestFilesShrinkAfterAPurgeWithoutScans(t *testing.T) {
+	for _, isScattered := range []bool{false, true} {
+		t.Run(fmt.Sprint("scattered=", isScattered), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				const records, purged, valueBytes = 2000, 1500, 2000
+				s, r := open(t, vfs.NewMem()).(*store), seeded(1)
+				defer func() { require.NoError(t, s.Close()) }()
+				b := s.NewBatch()
+				var keys [][]byte
+				for i := range uint64(records) {
+					keys = append(keys, keyIn(purgedRange, i))
+					b.Set(keys[i], noise(r, valueBytes))
+				}
+				require.NoError(t, b.Commit())
+				require.NoError(t, s.db.Compact(t.Context(), startOf(purgedRange), startOf(purgedRange+1), false))
+
+				if isScattered {
+					r.Shuffle(records, func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+				}
+				b = s.NewBatch()
+				for _, key := range keys[:purged] {
+					b.Delete(key)
+				}
+				require.NoError(t, b.Commit())
+				time.Sleep(time.Minute)
+				require.NoError(t, s.Sync())
+				time.Sleep(time.Hour)
+
+				require.Less(t, s.Stats().FileBytes, int64(2*(records-purged)*valueBytes))
+				require.EqualValues(t, records-purged, countKeys(t, s, purgedRange))
+			})
+		})
+	}
+}

@@ -23,6 +23,11 @@ const (
 	// stepsPerRewrite is roughly how many wasted steps cost as much as rewriting one table.
 	stepsPerRewrite = 1 << 17
 
+	// Every purgeCheckInterval, a range is rewritten if deleted values take up half of it, and at least minPurgedBytes.
+	// More frequent checks would repeat Pebble's own compactions in a busy queue.
+	purgeCheckInterval = 10 * time.Minute
+	minPurgedBytes     = 1 << 20
+
 	// A span is rewritten in pieces within these limits, because other compactions wait meanwhile, and the disk needs
 	// room for the output.
 	maxPieceBytes  = 4 * tableBytes
@@ -45,8 +50,8 @@ func successor(key []byte) []byte { return append(slices.Clip(key), 0) }
 // With ascending keys, each flush writes a small table that overlaps no other. Pebble moves such tables down without ever
 // merging them.
 //
-// After a purge of large values, the tombstones are too small to trigger a compaction. Each scan of that span then
-// reads all the deleted values.
+// After a purge of large values, the tombstones are too small to trigger a compaction. The deleted values then stay on
+// the disk, and each scan of that span reads them all.
 type rewriter struct {
 	store *store
 	// committed signals that there may be new tables.
@@ -87,12 +92,16 @@ func (r *rewriter) run(ctx context.Context) {
 	d := r.store.disk
 	// An earlier release may have left small tables.
 	r.noteCommit()
+	purgeCheck := time.NewTicker(purgeCheckInterval)
+	defer purgeCheck.Stop()
 	for pause := minRewritePause; d.sleep(pause); {
 		work := r.mergeSmallTables
 		select {
 		case <-r.committed:
 		case keys := <-r.wasteful:
 			work = func(ctx context.Context) error { return r.dropDeletedKeys(ctx, keys) }
+		case <-purgeCheck.C:
+			work = r.shrinkPurgedRanges
 		case <-d.stopped:
 			return
 		}
@@ -113,6 +122,44 @@ func (r *rewriter) dropDeletedKeys(ctx context.Context, keys span) error {
 	default:
 	}
 	return err
+}
+
+func (r *rewriter) shrinkPurgedRanges(ctx context.Context) error {
+	levels, err := r.store.db.SSTables()
+	if err != nil {
+		return err
+	}
+	for _, keys := range purgedRanges(levels) {
+		if err := r.rewrite(ctx, keys); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// purgedRanges returns the ranges whose tables consist mostly of deleted values. Pebble's estimate counts the tombstones
+// in the average size of a value, so it is a third of the range if half of the values are deleted.
+func purgedRanges(levels [][]pebble.SSTableInfo) (purged []span) {
+	// The keys of both maps are the ends of the ranges.
+	totalBytes, purgedBytes := map[string]uint64{}, map[string]uint64{}
+	for level, tables := range levels {
+		for _, table := range tables {
+			end := string(endOfRange(table.Smallest.UserKey))
+			totalBytes[end] += table.Size
+			// The last level has tombstones only while a view needs the values. Pebble drops them afterwards.
+			if level < len(levels)-1 {
+				purgedBytes[end] += table.TableStats.PointDeletionsBytesEstimate
+			}
+		}
+	}
+	for _, table := range sortedByFirstKey(levels) {
+		end := endOfRange(table.Smallest.UserKey)
+		if end != nil && purgedBytes[string(end)] >= max(minPurgedBytes, totalBytes[string(end)]/3) {
+			purged = append(purged, span{table.Smallest.UserKey, end})
+			delete(purgedBytes, string(end))
+		}
+	}
+	return purged
 }
 
 func (r *rewriter) mergeSmallTables(ctx context.Context) error {
