@@ -232,3 +232,20 @@ func TestHostKeepsTheWayBackAndErasesRemovedGroups(t *testing.T) {
 			a.inspect("state", dir, "--group=east", "--before", mistake, "--base", fileWith(t, backup.Bytes())).stock(t))
 	})
 }
+
+func TestRecoverySaysThatItNeedsNoBaseAndWhatItUndoes(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a, dir := newShop(), t.TempDir()
+		n := startWith(t, a.soleVoter(dir))
+		do(t, n, a.add.Encode("tea"))
+		mistake := do(t, n, a.sell.Encode("tea"))
+		time.Sleep(time.Minute)
+		do(t, n, a.add.Encode("gin"))
+		tooNew := fileWith(t, backUp(t, n))
+		require.NoError(t, n.Stop(t.Context()))
+
+		require.ErrorContains(t, a.inspect("state", dir, "--before", mistake, "--base", tooNew).err, "leave --base out")
+		require.Contains(t, a.inspect("state", dir, "--before", mistake, "--backup", "-").stderr,
+			fmt.Sprintf("undoes the writes of at least 1m0s, from entry %d on", mistake))
+	})
+}

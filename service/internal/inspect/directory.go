@@ -37,6 +37,9 @@ func (r *request) inspectDirectory() error {
 	if err := r.resolveTimes(d); err != nil {
 		return err
 	}
+	if r.Machine != nil && !r.noReplay && r.State != nil {
+		r.stored.earlier = r.earlierStarts(d)
+	}
 	if r.Machine != nil && !r.noReplay && r.base == "" {
 		r.openStored(d)
 	}

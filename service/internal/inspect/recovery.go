@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
@@ -40,10 +42,13 @@ func (r *request) replayFromBackup(d *datadir.Stopped, last raft.Index) (*replay
 	if err == nil && cluster != d.Member.Cluster {
 		err = fmt.Errorf("%w: it is a backup of cluster %q", raft.ErrWrongCluster, cluster)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("--base %s: %w", r.base, err)
+	switch {
+	case err == nil:
+		return p, nil
+	case !d.Witness() && slices.ContainsFunc(r.allStarts(d), func(s startPoint) bool { return s.leadsTo(last) }):
+		return nil, fmt.Errorf("--base %s: %w. But this member needs no backup for that state: leave --base out", r.base, err)
 	}
-	return p, nil
+	return nil, fmt.Errorf("--base %s: %w", r.base, err)
 }
 
 // checkContinues returns an error unless the member's log leads from a backup to the given entry.
@@ -106,6 +111,7 @@ func (p *replay) writeBackup(d *datadir.Stopped) error {
 	// Let the backup end where the log does. A group that restores or imports it then hands out none of the indexes of the
 	// undone entries again, which programs use as IDs.
 	if meta.Last.Index < d.Last.Index {
+		p.noteUndone(d, &meta)
 		// The term also tells different states of one log apart, so that members which import them refuse each other.
 		undone := raft.Term(d.Last.Index - meta.Last.Index)
 		meta.Last = raft.LogID{Term: d.Last.Term + detachedTerms + undone, Index: d.Last.Index}
@@ -139,6 +145,16 @@ func (p *replay) writeBackup(d *datadir.Stopped) error {
 	_, err = fmt.Fprintf(p.out, "done. %s has the state after entry %d, of %s\n", escapeText(p.backup), cut.Last.Index,
 		formatTime(cut.Time))
 	return err
+}
+
+// noteUndone says how much of the log a backup leaves out. The archive reaches back for weeks, so an operator who has picked
+// the wrong entry may undo far more than intended.
+func (r *request) noteUndone(d *datadir.Stopped, backup *raft.SnapshotMeta) {
+	end, err := entryAt(d, d.Last.Index)
+	if err == nil && !end.Time.IsZero() && !backup.Time.IsZero() {
+		r.note("restoring this backup undoes the writes of at least %v, from entry %d on",
+			max(end.Time.Sub(backup.Time), 0).Truncate(time.Second), backup.Last.Index+1)
+	}
 }
 
 // nameInBackup returns the group's name in a backup. Like "raftctl backup", it uses the name of a cluster's group instead
