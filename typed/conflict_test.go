@@ -128,6 +128,68 @@ func TestLeadingCanaryDoesNotEnforceAUniqueIndexOnItsNewField(t *testing.T) {
 	})
 }
 
+// staffRelease returns a program that stores people of the type V. Its index is unique, unless fields is empty.
+func staffRelease[I, V any](name, fields string, opts ...typed.Option) (func() fsm.StateMachine, *typed.CommandOf[string, none]) {
+	app := typed.New[chores[int, V]](typed.Atomic())
+	if fields != "" {
+		people := func(s *chores[int, V]) *typed.Map[int, V] { return &s.All }
+		typed.Index[I](app, name, people, fields, append(opts, typed.Unique())...)
+	}
+	return app.NewMachine, typed.Command(app, "hire", func(s *chores[int, V], _ raft.Entry, team string) (none, error) {
+		s.All.Set(s.All.Len(), recast[V](map[string]any{"Team": team, "Home": none{}, "Phones": []none{{}}}))
+		return none{}, nil
+	})
+}
+
+func TestLeadingCanaryEnforcesAPartlyNewUniqueIndexOnlyWithoutDuplicates(t *testing.T) {
+	slow.Test(t)
+	type (
+		before struct {
+			Team   string
+			Home   *struct{ City string }
+			Phones []struct{ Kind string }
+		}
+		after struct {
+			Team, Alias string
+			Home        *struct{ City, Zip string }
+			Phones      []struct{ Kind, Number string }
+		}
+		pair struct{ Team, Alias string }
+	)
+	program := func(machine func() fsm.StateMachine, _ any) func() fsm.StateMachine { return machine }
+	compound := program(staffRelease[pair, after]("new", "Team, Alias"))
+	for name, canary := range map[string]func() fsm.StateMachine{
+		"beside an old field":    compound,
+		"under an old condition": program(staffRelease[string, after]("new", "Alias", typed.Where("Team"))),
+		"behind an old pointer":  program(staffRelease[string, after]("new", "Home.Zip")),
+		"in an old slice":        program(staffRelease[string, after]("new", "Phones.Number")),
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			old, hire := staffRelease[string, before]("", "")
+			g := startCrew(t, old, 0)
+			must(hire.Do(t.Context(), g.nodes[0], "red"))
+			must(hire.Do(t.Context(), g.nodes[0], "red"))
+			g.start(canary, 2)
+			g.lead(2)
+
+			_, err := hire.Do(t.Context(), g.nodes[0], "red")
+
+			require.NoError(t, err)
+		})
+	}
+	bubble.Run(t, "in place of a unique index of the old field", func(t *testing.T) {
+		old, hire := staffRelease[string, before]("old", "Team")
+		g := startCrew(t, old, 0)
+		must(hire.Do(t.Context(), g.nodes[0], "red"))
+		g.start(compound, 2)
+		g.lead(2)
+
+		_, err := hire.Do(t.Context(), g.nodes[0], "red")
+
+		require.ErrorIs(t, err, typed.ErrDuplicate)
+	})
+}
+
 // takes returns a program with one command, whose argument is A.
 func takes[A any](name string, opts ...typed.Option) (func() fsm.StateMachine, *typed.CommandOf[A, none]) {
 	app := typed.New[int](opts...)

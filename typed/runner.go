@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/keytable"
+	"github.com/jraft-go/jraft/typed/internal/pack"
 	"github.com/jraft-go/jraft/typed/internal/schema"
 	"github.com/jraft-go/jraft/typed/internal/statetype"
 	"github.com/jraft-go/jraft/typed/internal/store"
@@ -155,8 +157,10 @@ func (r *runner) call(s scope, e *raft.Entry, c *wire.Envelope, enforceUnique bo
 		return nil, wire.ErrOtherCodec
 	}
 	given := raft.Entry{Term: e.Term, Index: e.Index, Kind: e.Kind, Time: e.Time.UTC()}
+	var unenforced []*pack.Index
 	if enforceUnique {
 		r.app.state.LimitIndexSizes(s.State)
+		unenforced = r.unenforcedIndexes(s.State)
 	}
 	reply, err := command.run(s.State, given, c.Arg, s.LocalTimes)
 	if err != nil {
@@ -165,11 +169,25 @@ func (r *runner) call(s scope, e *raft.Entry, c *wire.Envelope, enforceUnique bo
 	r.app.state.MakeMaps(s.State)
 	if enforceUnique {
 		r.app.state.LimitIndexSizes(s.State)
-		r.app.state.AllowDuplicates(s.State, r.gate.Group().Unfilled)
+		r.app.state.AllowDuplicates(s.State, unenforced)
 	}
 	if duplicate := r.app.state.SettleIndexes(s.State); duplicate != nil && enforceUnique && reply[0] != wire.ReplyRefusal {
 		reply = command.refusalReply(duplicateError(duplicate))
 	}
 	r.noteAppends(s.State, command, e.Index)
 	return reply, nil
+}
+
+// unenforcedIndexes returns the unique indexes that must not refuse the next command, because some member lacks one of their
+// fields. Stored duplicates show that the other fields are not unique by themselves.
+func (r *runner) unenforcedIndexes(state any) []*pack.Index {
+	group := r.gate.Group()
+	unenforced := group.Unfilled
+	for _, x := range group.PartlyFilled {
+		isThis := func(d statetype.DuplicateCount) bool { return d.Index == x.Name() }
+		if slices.ContainsFunc(r.app.state.Duplicates(state), isThis) {
+			unenforced = append(slices.Clip(unenforced), x)
+		}
+	}
+	return unenforced
 }

@@ -103,33 +103,53 @@ func (all *Catalog) CheckProgram(c *raft.Configuration) error {
 	return nil
 }
 
-// unfilledIndexes returns the unique indexes in which all values have the same key, because an older member's program has
-// the Map, but none of the indexed fields. Enforcing such an index would let a canary refuse every new value.
+// unfilledIndexes returns the unique indexes with a field that is zero in all values, because an older member's program has
+// the Map, but lacks that field. Enforcing such an index could let a canary refuse every new value.
+//
+// In an unfilled index, all values have the same key. A partly filled one has old fields too, or leaves out some values, and
+// so may be right: for example, it may replace a unique index of those old fields.
 //
 // Programs that have arrived after the index don't count, or a canary that drops the fields would turn the index off.
-func (all *Catalog) unfilledIndexes(c *raft.Configuration) (unfilled []*pack.Index) {
+func (all *Catalog) unfilledIndexes(c *raft.Configuration) (unfilled, partlyFilled []*pack.Index) {
 	for _, o := range all.orderings {
-		if !o.Unique || !o.Index.HasKeyForZero() {
+		if !o.Unique {
 			continue
 		}
-		named, _ := orderingNames(o)
-		for _, noted := range c.Schemas {
-			s := all.find(noted.Data)
-			if s == nil {
-				continue
-			}
-			if s.outline.Has([]byte(named)) {
-				break
-			}
-			has := func(path []string) bool {
-				_, found := s.outline.Layout(path)
-				return found != pack.FieldMissing
-			}
-			if has(o.Map) && !slices.ContainsFunc(o.Fields[:o.Index.Columns()], has) {
-				unfilled = append(unfilled, o.Index)
-				break
-			}
+		switch missing := all.missingColumns(o, c); {
+		case missing == o.Index.Columns() && o.Index.HasKeyForZero():
+			unfilled = append(unfilled, o.Index)
+		case missing > 0:
+			partlyFilled = append(partlyFilled, o.Index)
 		}
 	}
-	return unfilled
+	return unfilled, partlyFilled
+}
+
+// missingColumns returns the most fields of an index's key that any program lacks which is older than the index, and has its Map.
+func (all *Catalog) missingColumns(o statetype.Ordering, c *raft.Configuration) (most int) {
+	named, _ := orderingNames(o)
+	for _, noted := range c.Schemas {
+		s := all.find(noted.Data)
+		if s == nil {
+			continue
+		}
+		if s.outline.Has([]byte(named)) {
+			break
+		}
+		lacks := func(path []string) bool {
+			_, found := s.outline.Layout(path)
+			return found == pack.FieldMissing
+		}
+		if lacks(o.Map) {
+			continue
+		}
+		missing := 0
+		for _, path := range o.Fields[:o.Index.Columns()] {
+			if lacks(path) {
+				missing++
+			}
+		}
+		most = max(most, missing)
+	}
+	return most
 }

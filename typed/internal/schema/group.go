@@ -19,8 +19,9 @@ type Group struct {
 	// NotAtomic lists the members that lack this program's option typed.Atomic. Any such member disables the rollback
 	// of failed commands.
 	NotAtomic []raft.PeerID
-	// Unfilled lists the unique indexes that the leader must not enforce yet; see [Catalog.unfilledIndexes].
-	Unfilled []*pack.Index
+	// Unfilled lists the unique indexes that the leader must not enforce yet. PartlyFilled lists those that the leader
+	// enforces only while they have no duplicates. See [Catalog.unfilledIndexes].
+	Unfilled, PartlyFilled []*pack.Index
 	// Unguarded is the result of [Catalog.CheckGuard].
 	Unguarded error
 	// Zeros selects which zero-valued fields are left out of the state's hash, so that members on different releases
@@ -57,9 +58,10 @@ func (all *Catalog) newGroup(c raft.Configuration, self raft.PeerID) *Group {
 	}
 	g := &Group{
 		Version: uint64(c.Version), Life: c.Life, Recovery: c.Recovery, Others: all.othersIn(&full, self),
-		Unfilled: all.unfilledIndexes(&full), Unguarded: all.CheckGuard(c.Schemas), Zeros: digestZeros(agreed),
+		Unguarded: all.CheckGuard(c.Schemas), Zeros: digestZeros(agreed),
 		schemas: full.Schemas, lowest: ownLevel, prevails: all.tally(&full).prevails(),
 	}
+	g.Unfilled, g.PartlyFilled = all.unfilledIndexes(&full)
 	if self == "" {
 		return g
 	}
