@@ -2,6 +2,7 @@ package typed
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -81,7 +82,9 @@ type alarm struct {
 	// begun and last are when the latest proposal of the alarm's command was made, and when it returned.
 	begun, last time.Time
 	// parts counts the latest rings in a row that were for the deadline rungFor, and have changed the state.
-	parts     int
+	parts int
+	// duplicate is true if a [Unique] index has refused the latest ring.
+	duplicate bool
 	followers followerWindow
 }
 
@@ -106,7 +109,7 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	if wait := due.Sub(a.actor.now()); due.IsZero() || wait > 0 {
-		a.busySince, a.rungFor = time.Time{}, time.Time{}
+		a.busySince, a.rungFor, a.duplicate = time.Time{}, time.Time{}, false
 		a.task.CaughtUp()
 		if due.IsZero() {
 			return worker.UntilChange, nil
@@ -145,7 +148,7 @@ func (a *alarm) ring(ctx context.Context, due time.Time) error {
 	}
 	a.task.Behind(time.Since(a.busySince), a.describeBacklog())
 	err := apply(ctx, a.task, a.command, struct{}{})
-	a.last = time.Now()
+	a.last, a.duplicate = time.Now(), errors.Is(err, ErrDuplicate)
 	switch {
 	case err != nil:
 		return err
@@ -159,6 +162,10 @@ func (a *alarm) ring(ctx context.Context, due time.Time) error {
 
 // describeBacklog returns the text for the warning about an alarm that stays overdue.
 func (a *alarm) describeBacklog() string {
+	if a.duplicate {
+		return `it is refused, because it would leave a duplicate; change or delete one of the values. To find them, deploy ` +
+			`the index without typed.Unique, let the alarm catch up, and run "inspect state --duplicates INDEX"`
+	}
 	if a.parts > 0 {
 		return fmt.Sprintf("it has changed the state %d times in a row, and is still due; that is normal during a "+
 			"backfill or a purge, and otherwise make sure that it handles what is due", a.parts)

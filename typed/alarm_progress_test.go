@@ -1,6 +1,7 @@
 package typed_test
 
 import (
+	"fmt"
 	"math"
 	"testing"
 	"time"
@@ -95,6 +96,32 @@ func TestAlarmThatMakesProgressRingsAtMostOnceAMillisecond(t *testing.T) {
 			require.InDelta(t, want, int(n.Status().Commit-before), 2)
 		})
 	}
+}
+
+func TestJobThatMeetsADuplicateIsNotCalledNormal(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		app := newRoster("Mail", typed.Unique())
+		due := func(r *roster) (at time.Time) {
+			if r.Puts > 0 && r.Puts < 6 {
+				at = time.Unix(0, 0)
+			}
+			return at
+		}
+		typed.Alarm(app.App, "job", due, func(r *roster, e raft.Entry) {
+			name := fmt.Sprint(r.Puts)
+			must(r.put(e, []player{{Name: name, Mail: name + "@"}}))
+		})
+		n := leaderOf(rafttest.New(t, 1, app.NewMachine, quiet))
+		require.NoError(t, app.give(t, n, "ann", "3@"))
+
+		time.Sleep(80 * time.Second)
+
+		require.Regexp(t, `--duplicates .* unique index "login"`, warning(n, "alarm-late"))
+		require.NotContains(t, warning(n, "alarm-late"), "normal")
+		require.NoError(t, app.give(t, n, "ann", "a@"))
+		time.Sleep(20 * time.Second)
+		require.Empty(t, warning(n, "alarm-late"))
+	})
 }
 
 // A part takes the leader one round trip, of about 10 ms.
