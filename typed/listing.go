@@ -24,13 +24,13 @@ type Listing[K, V any] struct {
 // page, and then the Next or the Prev of a [Listing], or the Next of a [Page]. List fails only with [ErrPage].
 //
 // List reads until the page is full, so it may decode all values in r if few of them pass. A filter must not change the
-// state. A cursor does not record the filters, and stays valid with others.
+// state, and a nil filter is ignored. A cursor does not record the filters, and stays valid with others.
 func (m *Map[K, V]) List(r Range[K], cursor Cursor, limit int, filters ...func(K, V) bool) (Listing[K, V], error) {
 	return m.list(nil, r.keys, cursor, limit, filters)
 }
 
 // Count returns the number of entries whose keys are in r, and that pass all filters. It visits each key in r, but
-// decodes no value unless there is a filter. For all entries, [Map.Len] is faster.
+// decodes no value unless a filter is not nil. For all entries, [Map.Len] is faster.
 func (m *Map[K, V]) Count(r Range[K], filters ...func(K, V) bool) int {
 	return m.count(nil, r.keys, filters)
 }
@@ -74,14 +74,14 @@ func (m *Map[K, V]) count(x *pack.Index, r pack.Range, filters []func(K, V) bool
 	return s.Count()
 }
 
-// allOf returns a function that reports whether *key and *value pass all filters. It returns nil if there is no filter.
+// allOf returns a function that reports whether *key and *value pass all filters. It returns nil if all filters are nil.
 func allOf[K, V any](filters []func(K, V) bool, key *K, value *V) func() bool {
-	if len(filters) == 0 {
+	if !slices.ContainsFunc(filters, func(f func(K, V) bool) bool { return f != nil }) {
 		return nil
 	}
 	return func() bool {
 		for _, passes := range filters {
-			if !passes(*key, *value) {
+			if passes != nil && !passes(*key, *value) {
 				return false
 			}
 		}

@@ -56,6 +56,13 @@ func TestPageWhoseValuesAreGoneLeadsToTheOthers(t *testing.T) {
 	require.Equal(t, middle, must(m.List(allNumbers, after.Prev, 3)))
 }
 
+func TestNilFilterIsIgnored(t *testing.T) {
+	m, isOdd := squares(), func(key, _ int) bool { return key%2 == 1 }
+	require.Equal(t, must(m.List(allNumbers, "", 2)), must(m.List(allNumbers, "", 2, nil)))
+	require.Equal(t, []int{1, 3}, must(m.List(allNumbers, "", 2, nil, isOdd)).Keys)
+	require.Equal(t, 3, m.Count(allNumbers, isOdd, nil))
+}
+
 // decodeProbe counts in probeDecodes how often it is decoded.
 type decodeProbe struct{ set bool }
 
@@ -82,6 +89,7 @@ func TestCountDecodesNoValues(t *testing.T) {
 	probeDecodes.Store(0)
 
 	require.Equal(t, 5, byTag.Count(&s, typed.Equal(1)))
+	require.Equal(t, 5, byTag.Count(&s, typed.Equal(1), nil))
 	require.Equal(t, 10, byTag.Count(&s, allNumbers))
 	require.Equal(t, 3, s.Values.Count(allNumbers.From(7)))
 	require.Zero(t, probeDecodes.Load())
