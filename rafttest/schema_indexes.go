@@ -14,7 +14,8 @@ const uniquePrefix = "unique, "
 const (
 	uniqueBegins = "Duplicates are refused for certain only once all members run this release. Those that are stored " +
 		"by then stay, and cause the warning not-unique. If a command has its own check for duplicates, keep that " +
-		"check until every member has a later snapshot: in a replay, the index refuses nothing."
+		"check until every member has a later snapshot: in a replay, the index refuses nothing. An empty field " +
+		"is a key too, so an index of an optional field, or of one that a backfill has yet to fill, needs typed.Where."
 	uniqueEnds = "Duplicates are accepted as soon as a member with this release leads."
 )
 

@@ -39,6 +39,7 @@ func TestSchemaJudgesEditsOfIndexesAndKeys(t *testing.T) {
 		"an index is added":         {none, byTitle, safe, `index "a.b" is new`},
 		"a unique index is added":   {none, unique, safe, "only once all members run this release"},
 		"an index becomes unique":   {byTitle, unique, safe, "is now unique"},
+		"its field may be empty":    {byTitle, unique, safe, "needs typed.Where"},
 		"an index allows more":      {unique, byTitle, safe, "is no longer unique"},
 		"a unique index is removed": {unique, none, safe, "Duplicates are accepted"},
 		"an index is replaced":      {byTitle, indexed[book]("c", "Author"), safe, "index c is new"},
