@@ -25,9 +25,17 @@ func (d *Desk) nextBackfill() time.Time {
 func (d *Desk) backfill(raft.Entry) {
 	part, _ := unfilled.List(d, typed.Range[time.Time]{}, "", partSize) // fails only for a bad cursor or limit
 	for i, t := range part.Items {
-		t.LowerMail = strings.ToLower(t.Mail)
-		d.Tickets.Set(part.Keys[i], t)
+		d.store(part.Keys[i], t)
 	}
+}
+
+// store is how every command writes a ticket, so that the new field is either empty or up to date.
+func (d *Desk) store(id int, t Ticket) {
+	t.LowerMail = ""
+	if d.Backfilling {
+		t.LowerMail = strings.ToLower(t.Mail)
+	}
+	d.Tickets.Set(id, t)
 }
 
 var _ = typed.Alarm(App, "backfill", (*Desk).nextBackfill, (*Desk).backfill, typed.Since(2))

@@ -14,7 +14,7 @@ type Desk struct {
 	Tickets typed.Map[int, Ticket]
 	LastID  int
 
-	// Backfilling is true while the backfill may run.
+	// Backfilling is true while the backfill runs, and stays true after it, so that commands fill LowerMail.
 	Backfilling bool
 	// PurgeBefore makes the purge delete the tickets that were closed before this time.
 	PurgeBefore time.Time
@@ -25,7 +25,7 @@ type Desk struct {
 // Ticket is a customer's request.
 type Ticket struct {
 	Title, Mail string
-	// LowerMail is Mail in lower case. Only the backfill sets it.
+	// LowerMail is Mail in lower case. It is empty until the backfill has begun.
 	LowerMail string
 	// Status is "open" or "closed", and Since is when the ticket got that status.
 	Status string
@@ -45,7 +45,7 @@ var Open = typed.Command(App, "open", func(d *Desk, e raft.Entry, t Ticket) (int
 
 func (d *Desk) add(t Ticket) (id int) {
 	d.LastID++
-	d.Tickets.Set(d.LastID, t)
+	d.store(d.LastID, t)
 	return d.LastID
 }
 

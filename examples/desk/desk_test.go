@@ -115,6 +115,16 @@ func TestBackfillSurvivesAFailover(t *testing.T) {
 	})
 }
 
+// Otherwise a unique index of the new field would accept a duplicate, and then refuse the alarm for ever.
+func TestCommandsFillTheNewFieldOnceTheBackfillHasBegun(t *testing.T) {
+	for backfilling, want := range map[bool]string{false: "", true: "ann"} {
+		d := Desk{Backfilling: backfilling}
+		id := d.add(Ticket{Mail: "Ann", LowerMail: "stale"})
+		stored, _ := d.Tickets.Get(id)
+		require.Equal(t, want, stored.LowerMail)
+	}
+}
+
 func TestPurgeSurvivesAFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, n := startWithTickets(t)
