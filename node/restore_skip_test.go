@@ -130,6 +130,74 @@ func TestSkipIsRepeatedAfterItsSnapshotHasFailed(t *testing.T) {
 	})
 }
 
+// A gap that the followers can't append would block all commits.
+func TestWritesGoOnIfFollowersCantSaveForASkip(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	for _, down := range [][]raft.PeerID{nil, {"n3"}} {
+		bubble.Test(t, func(t *testing.T) {
+			backup := farBackup(t)
+			var broken atomic.Bool
+			c := newCluster(t, 3, func(o *node.Options) {
+				id := o.ID
+				o.StateMachine = &journal{saving: func(context.Context, fsm.SnapshotWriter) error {
+					if id != "n1" && broken.Load() {
+						return io.ErrShortWrite
+					}
+					return nil
+				}}
+				o.MaxCommandBytes, o.MaxPendingBytes = 1<<10, 1<<10 // so that little is padded
+			})
+			c.setLinks(transport.Link{DelayMin: 20 * time.Millisecond, DelayMax: 20 * time.Millisecond})
+			_, err := c.leader().TransferLeadership(within(t, time.Minute), "n1")
+			require.NoError(t, err)
+			c.write(c.leader(), 0, 3)
+			for _, id := range down {
+				c.stop(id)
+			}
+			broken.Store(true)
+
+			err = c.nodes["n1"].Restore(within(t, 2*electionTimeout), bytes.NewReader(backup))
+
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.NotZero(t, c.nodes["n1"].Status().Configuration.SkipTo)
+			c.eventually(func() bool {
+				_, err := c.nodes["n1"].Apply(within(t, electionTimeout), []byte("later"))
+				return err == nil
+			})
+			require.Less(t, c.nodes["n1"].Status().Last, farIndex)
+		})
+	}
+}
+
+// The leader waits for followers whose snapshots take much longer than its own.
+func TestSkipWaitsForSlowFollowers(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		backup := farBackup(t)
+		var quick atomic.Pointer[journal]
+		c := newCluster(t, 3, func(o *node.Options) {
+			j := &journal{}
+			j.saving = func(context.Context, fsm.SnapshotWriter) error {
+				if quick.Load() != j {
+					time.Sleep(10 * electionTimeout)
+				}
+				return nil
+			}
+			o.StateMachine = j
+		})
+		c.setLinks(lan)
+		leader := c.leader().Status()
+		quick.Store(c.machine[leader.ID])
+
+		require.NoError(t, c.leader().Restore(within(t, time.Minute), bytes.NewReader(backup)))
+
+		require.Equal(t, leader.Term, c.leader().Status().Term)
+		require.Len(t, c.converge(), 30)
+	})
+}
+
 // The state machines keep their state themselves, and one of them misses all restores.
 func TestDatabasesSkipTwice(t *testing.T) {
 	slow.Test(t)

@@ -414,6 +414,7 @@ func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatRep
 	c.learnDroppable(b.KeepFrom)
 	c.toldRoom = b.WitnessRoom
 	c.askForState()
+	c.reportMarkerSnapshot()
 	return &message.HeartbeatReply{
 		DiskFull: c.room.full(), NoRoom: c.room.refuses(),
 		Leased: c.promiseLease(b), Lacks: lacks, Clock: c.clockReading(),

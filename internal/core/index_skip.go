@@ -2,6 +2,7 @@ package core
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/ballotbox"
@@ -18,7 +19,8 @@ import (
 //
 //  1. The leader delays commands, and appends a marker: a configuration entry whose SkipTo names the end of the gap.
 //  2. Each member takes a snapshot when it has applied the marker, because a store can have a gap only at its front.
-//  3. The leader appends the gap, and one entry after it.
+//  3. When a quorum has reported that snapshot, the leader appends the gap, and one entry after it. A gap that no quorum
+//     can append would block all commits, whereas a marker can be given up.
 //  4. A follower appends the gap when an AppendEntries names the gap's end as the previous entry.
 //
 // No rule of Raft changes. The entries of a gap count in elections, are committed by a quorum, and until then can be
@@ -39,15 +41,15 @@ const maxSkipIndex = 1 << 61
 
 // These durations are in election timeouts.
 const (
-	// skipPatience is how long a leader delays commands for a gap, unless its snapshot is still being written then. It
-	// allows for a few attempts to take that snapshot.
+	// skipPatience is how long a leader delays commands for a gap, unless a voter is still writing its snapshot then.
+	// It allows for a few attempts to take that snapshot.
 	skipPatience = 4
 	// skipPause is how long a member ignores requests to skip, after a skip has failed under its leadership.
 	skipPause = 10
 )
 
-var errSkipAbandoned = errors.New("the log can't skip to the index of a backup, because this leader's snapshots fail, " +
-	"or the other full voter beside the witness does not answer")
+var errSkipAbandoned = errors.New("the log can't skip to the index of a backup, because the snapshots of this leader " +
+	"or of a majority fail, or the other full voter beside the witness does not answer")
 
 // skipRequest is a leader's record of a restore that has asked it to skip indexes.
 type skipRequest struct {
@@ -57,6 +59,10 @@ type skipRequest struct {
 	entry raft.Index
 	// begun is set while the leader delays commands for this request.
 	begun bool
+	// saved lists the followers that have the marker's snapshot.
+	saved []raft.PeerID
+	// savingAt is when a voter last reported that it is writing or installing that snapshot.
+	savingAt time.Duration
 }
 
 // gapSave is a member's latest request for a snapshot before or after a gap.
@@ -64,6 +70,8 @@ type gapSave struct {
 	// needed is the index that the snapshot must cover, and covered is that of the newest snapshot at the time.
 	needed, covered raft.Index
 	at              time.Duration
+	// reported is set once this member has told its leader that it has the snapshot.
+	reported bool
 }
 
 // The following functions run on the leader.
@@ -156,16 +164,35 @@ func (c *Core) leadIntoGap() {
 	// A witness drops its log for the gap, so the marker must be droppable (witness.go).
 	droppable := !c.hasVotingWitness() || c.storedInEveryMajority(c.stored) >= marker
 	waited := c.now - max(c.gapSave.at, c.leading.committedAt)
+	s := &c.leading.skip
+	saved := c.savedUpTo(marker) && ballotbox.Agreed(c.configuration(), func(id raft.PeerID) bool {
+		return id == c.o.ID || slices.Contains(s.saved, id)
+	})
+	saving := c.saving || c.now-s.savingAt < c.o.ElectionTimeout
 	switch {
-	case droppable && c.savedUpTo(marker):
+	case droppable && saved:
 		c.leading.skip, c.leading.waitingSince = skipRequest{}, c.now
 		c.tail.Skip(c.snapshot)
 		next := c.configuration().Clone()
 		next.SkipTo = raft.LogID{}
 		c.appendConfiguration(next)
-	case !c.saving && waited >= skipPatience*c.o.ElectionTimeout:
+	case !saving && waited >= skipPatience*c.o.ElectionTimeout:
 		c.pauseSkips()
 		c.becomeFollower(c.term(), "", errSkipAbandoned)
+	}
+}
+
+// noteMarkerSnapshot records a follower's progress with the snapshot of this leader's marker.
+func (c *Core) noteMarkerSnapshot(p *follower, b *message.InstallSnapshotReply) {
+	s, conf := &c.leading.skip, c.configuration()
+	if conf.SkipTo.Index == 0 || b.Last.Index != conf.Index || !conf.IsVoter(p.ID) || p.forwardOnly ||
+		!c.understands(p.ID, envelope.Revision5) || slices.Contains(s.saved, p.ID) {
+		return
+	}
+	if b.Done {
+		s.saved = append(s.saved, p.ID)
+	} else if !b.Failed {
+		s.savingAt = c.now
 	}
 }
 
@@ -210,6 +237,22 @@ func (c *Core) countedMatch(p *follower) raft.Index {
 }
 
 // The following functions run on followers.
+
+// reportMarkerSnapshot tells the leader that this member has the snapshot of that leader's marker, or is writing it.
+// Each heartbeat repeats the report.
+func (c *Core) reportMarkerSnapshot() {
+	conf := c.configuration()
+	if conf.SkipTo.Index == 0 || conf.SkipTo.Term != c.term() || c.leader == "" || c.leading != nil || !c.storesGaps() {
+		return
+	}
+	marker := raft.LogID{Term: c.term(), Index: conf.Index}
+	if c.savedUpTo(marker.Index) {
+		c.gapSave.reported = true
+		c.sendWhenDurable(c.leader, &message.InstallSnapshotReply{Last: marker, Done: true, Match: marker.Index})
+	} else if c.saving {
+		c.send(c.leader, &message.InstallSnapshotReply{Last: marker, Working: true})
+	}
+}
 
 // noteGapOffer appends the gap that the leader's AppendEntries continues, if this member has the marker and its
 // snapshot. Without that snapshot, it remembers the offer for [Core.advanceGap].
@@ -297,6 +340,9 @@ func (c *Core) advanceGap() {
 	case c.snapshot.Last.Index+1 < first && c.applied >= first:
 		c.saveForGap(first)
 	}
+	if !c.gapSave.reported && c.savedUpTo(c.gapSave.needed) {
+		c.reportMarkerSnapshot()
+	}
 	if end := c.offeredGap; end.Index > c.verified && c.acceptGap(end) {
 		c.sendWhenDurable(c.leader, &message.AppendEntriesReply{Match: end.Index, Prev: end.Index})
 	}
@@ -306,7 +352,7 @@ func (c *Core) advanceGap() {
 func (c *Core) saveForGap(i raft.Index) {
 	covered := c.snapshot.Last.Index
 	if covered < i && (c.gapSave.needed != i || c.gapSave.covered != covered) {
-		c.gapSave, c.out.SaveForGap = gapSave{i, covered, c.now}, true
+		c.gapSave, c.out.SaveForGap = gapSave{needed: i, covered: covered, at: c.now}, true
 	}
 }
 

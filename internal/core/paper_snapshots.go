@@ -169,6 +169,7 @@ func (c *Core) onInstallSnapshotReply(from raft.PeerID, b *message.InstallSnapsh
 	if p == nil {
 		return
 	}
+	c.noteMarkerSnapshot(p, b)
 	// The follower could not fetch the newest snapshot, so that snapshot is damaged or has only metadata. Take a new
 	// one.
 	if b.Failed && b.Last == c.snapshot.Last {

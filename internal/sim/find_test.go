@@ -63,7 +63,7 @@ func TestMutants(t *testing.T) {
 	t.Run("pods", func(t *testing.T) { failPods(t, list) })
 	t.Run("archive", func(t *testing.T) { failArchive(t, list) })
 	t.Run("node", func(t *testing.T) {
-		failSeeded(t, list, nodeMutants, "../../node", "(Survivors|ExistingData)UnderFaults")
+		failSeeded(t, list, nodeMutants, "../../node", "(Survivors|ExistingData)UnderFaults|FollowersCantSave")
 	})
 	t.Run("client", func(t *testing.T) { failSeeded(t, list, clientMutants, "../../client", "ChoiceOfMembersUnderFaults") })
 	t.Run("filter", func(t *testing.T) {

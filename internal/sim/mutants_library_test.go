@@ -13,6 +13,8 @@ var nodeMutants = []mutant{
 		{"waits := r.opts", "waits := false && r.opts"}}},
 	{"a contradicted survivor installs the leader's snapshot", "internal/core/surviving_writes.go", [][2]string{
 		{"c.conflict.recovery = recovery", "_ = recovery"}}},
+	{"a gap is appended before a quorum can append it", "internal/core/index_skip.go", [][2]string{
+		{"return id == c.o.ID ||", "return true ||"}}},
 }
 
 // clientMutants are defects that the seeded tests of package client must find.

@@ -54,7 +54,7 @@ var searchMutants = []mutant{
 	{"a follower keeps a gap that its leader lacks", "internal/core/figure2_replication.go",
 		[][2]string{{"if b.Prev.Index < c.tail.Compacted() {", "if b.Prev.Index < c.tail.First()-1 {"}}},
 	{"a gap is appended before a witness may drop its log", "internal/core/index_skip.go",
-		[][2]string{{"case droppable && c.savedUpTo", "case (droppable || true) && c.savedUpTo"}}},
+		[][2]string{{"case droppable && saved", "case (droppable || true) && saved"}}},
 	{"a new incarnation is not stored", "logmanager/tail.go", [][2]string{
 		{"t.hard.Incarnation, t.hardChanged, t.pending = n, true, true", "t.hard.Incarnation = n"}}},
 	{"what a lost log has acknowledged counts for the next one", "internal/core/disk_identity.go",

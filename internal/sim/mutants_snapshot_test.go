@@ -90,7 +90,7 @@ var snapshotScripted = []mutant{
 	{"a new leader repeats the marker of a gap", "internal/core/founding.go",
 		[][2]string{{"first.SkipTo = raft.LogID{}", ""}}},
 	{"a gap is offered to a majority that can't store it", "internal/core/index_skip.go",
-		[][2]string{{"if c.votersStoreGaps() {", "if true {"}}},
+		[][2]string{{"if c.votersStoreGaps() {", "if true {"}, {"return id == c.o.ID ||", "return true ||"}}},
 	{"a gap whose marker is lost counts as committed", "internal/core/figure2_state.go",
 		[][2]string{{"if c.mayHaveLostMarker(&s) {", "if false {"}}},
 	{"a restarted witness does not pass on its gap", "internal/core/figure2_replication.go",
