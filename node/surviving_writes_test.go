@@ -88,6 +88,24 @@ func TestSurvivorKeepsWritesThatARecoveryHasDropped(t *testing.T) {
 	}
 }
 
+func TestExcludedSurvivorIsNotAddedWithItsWrites(t *testing.T) {
+	withSurvivors(t, func(t *testing.T, c *cluster, _ []raft.Peer, _ *logBuffer) {
+		survivor, writes := c.nodes["n4"], c.machine["n4"].all()
+		leader := c.nodes["n2"]
+		require.NoError(t, leader.ResetPeers(within(t, time.Minute), []raft.Peer{peer(2)}))
+		c.eventually(func() bool { return leader.Status().Role == node.Leader })
+		c.write(leader, 100, 120)
+
+		_, err := leader.ChangePeers(within(t, time.Minute), node.Add(peer(4)))
+
+		require.ErrorContains(t, err, "has committed entries that this group lacks")
+		require.Equal(t, writes, c.machine["n4"].all())
+		problems := fmt.Sprint(survivor.Health().Problems)
+		require.Contains(t, problems, "keep its directory")
+		require.NotContains(t, problems, "add it again")
+	})
+}
+
 func TestNewMemberThatListsItselfIsToldToBeAdded(t *testing.T) {
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {

@@ -238,6 +238,10 @@ func (c *Core) catchUpBlocker(p *follower) Hindrance {
 // lags, if that is known.
 func (c *Core) describeCatchUp(peer raft.Peer) string {
 	p := c.peer(peer.ID)
+	if p.contradicts {
+		return fmt.Sprintf("%s at %s has committed entries that this group lacks (keep its directory, and add it with an "+
+			"empty one)", peer.ID, peer.Addr)
+	}
 	if !p.HasReplied {
 		advice := "check that it runs at that address, with that ID"
 		if slices.Contains(c.mismatchedPeers(), peer.ID) {

@@ -35,14 +35,16 @@ func (j *judge) judgeSelf() {
 	// A member without a configuration is waiting to be added, unless it has lost the snapshot that held its
 	// configuration (LacksState).
 	waits := len(s.Configuration.Voters) == 0 && !s.LacksState
-	if why := WhyGivenUp(s); why != "" {
+	why := WhyGivenUp(s)
+	if why != "" {
 		j.problem(j.ID, Mismatched, "%s", why)
 	}
 	if s.GivenUp {
 		j.problem(j.ID, NoLeader, "this member no longer participates in the group")
 		return
 	}
-	add(s.Removed, Removed, "this member was removed from the group: stop it, or add it again")
+	add(s.Removed && why == "", Removed, "this member was removed from the group: stop it, or add it again")
+	add(s.Removed && why != "", Removed, "this member was removed from the group")
 	as := ""
 	if s.Witness.Limit > 0 {
 		as = " as a witness"
