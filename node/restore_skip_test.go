@@ -100,6 +100,27 @@ func TestRestoreSaysWhyTheLogDoesNotSkip(t *testing.T) {
 	})
 }
 
+// With a full voter down, the log can't skip, and the witness would have to keep an entry for each index.
+func TestPaddingDoesNotFillAWitness(t *testing.T) {
+	slow.Test(t)
+	withWitness(t, nil, func(t *testing.T, g *trio) {
+		backup := farBackup(t)
+		g.crash("n2")
+		g.eventually(func() bool { return g.nodes["n1"].Health().Spare == 0 })
+
+		err := g.nodes["n1"].Restore(within(t, time.Minute), bytes.NewReader(backup))
+
+		require.ErrorIs(t, err, raft.ErrDiskFull)
+		require.ErrorContains(t, err, "the log can't skip to the backup's index")
+		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
+		g.write("n1", "later")
+
+		g.start("n2")
+		g.awaitSpare()
+		require.NoError(t, g.nodes["n1"].Restore(within(t, time.Minute), bytes.NewReader(backup)))
+	})
+}
+
 func TestSkipIsRepeatedAfterItsSnapshotHasFailed(t *testing.T) {
 	slow.Test(t)
 	bubble.Parallel(t)

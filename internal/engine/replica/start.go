@@ -185,7 +185,8 @@ func (r *Replica) boot() error {
 		Logger: r.log, BytesPerSecond: r.tuned.Load().Given.Snapshot.BytesPerSecond,
 		Listener: &r.inbox, Now: r.now, Applied: r.applied.Load, Fail: r.End, Recover: r.catch,
 		ReadGrace: r.heartbeatInterval(), Shared: r.host.snapshots,
-		Propose: r.proposeRestore, AdmitRestore: r.admitRestore, MaxCommandBytes: r.opts.MaxCommandBytes,
+		Propose: r.proposeRestore, AdmitRestore: r.admitRestore, AdmitPadding: r.admitPadding,
+		MaxCommandBytes: r.opts.MaxCommandBytes,
 		Took: func(d time.Duration) { r.metrics.snapshot.add(d, 1) }, Loaded: &r.loaded, Go: r.Go,
 		Saved: r.checkDisk,
 	}, meta)

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -20,8 +21,24 @@ func (r *Replica) admitRestore(ctx context.Context, size int64) error {
 	if !hasWitness || (known && v.WitnessRoom.Fits(size)) {
 		return nil
 	}
-	// The backup may not fit in the witness's log. That is fine if all other voters keep up, because the witness can
-	// then compact. Wait for a fresh status before deciding: a voter may have just failed, or the leader may be new.
+	return r.checkWitnessRoom(ctx, "the backup has", size)
+}
+
+// admitPadding ends a restore whose no-op entries would fill the witness's log. The leader can't skip those entries
+// while a full voter is down, and that is also when the witness must keep them.
+func (r *Replica) admitPadding(ctx context.Context, entries raft.Index) error {
+	empty, _ := raft.MakeEntry(nil, 1, 1, raft.EntryRestore, nil)
+	size := int64(min(entries, math.MaxInt64/raft.Index(empty.FrameBytes()))) * int64(empty.FrameBytes())
+	if room := r.view.Load().WitnessRoom; room.Fits(size) || !room.Filling {
+		return nil
+	}
+	return r.checkWitnessRoom(ctx, "the log can't skip to the backup's index, so its entries up to there need", size)
+}
+
+// checkWitnessRoom returns an error if the witness would have to keep more than it can. It keeps nothing while all other
+// voters keep up.
+func (r *Replica) checkWitnessRoom(ctx context.Context, what string, size int64) error {
+	// Wait for a fresh status before deciding: a voter may have just failed, or the leader may be new.
 	select {
 	case <-time.After(2 * r.ElectionTimeout()):
 	case <-ctx.Done():
@@ -33,9 +50,9 @@ func (r *Replica) admitRestore(ctx context.Context, size int64) error {
 	if room.Fits(size) || !room.Filling {
 		return nil
 	}
-	return fmt.Errorf("%w: the backup has %s, and the witness can keep only %s more for a full voter that is down "+
+	return fmt.Errorf("%w: %s %s, and the witness can keep only %s more for a full voter that is down "+
 		"or behind, which raftctl members names; start or replace that voter, or raise the witness's --witness-limit "+
-		"(Snapshot.CatchUpBytes)", raft.ErrDiskFull, health.Size(size), health.Size(max(room.Limit-room.Bytes, 0)))
+		"(Snapshot.CatchUpBytes)", raft.ErrDiskFull, what, health.Size(size), health.Size(max(room.Limit-room.Bytes, 0)))
 }
 
 // hasCheckpoint reports whether this member is a witness that records on disk which entries it may discard.

@@ -176,6 +176,7 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 			r.Settled(now(), o.number, o.at, o.result, o.err)
 			if o.number == message.RestoreSkip && o.err == nil {
 				b.countSkipRequest(r.Missing())
+				b.admitPadding(ctx, r)
 			}
 			sent := int64(r.Staged()) * int64(len(b.buffer))
 			if sent > 0 && sent < b.size && now()-loggedAt >= sendLogInterval {
@@ -208,6 +209,18 @@ func (b *sender) countSkipRequest(missing raft.Index) {
 	if b.skipRequests == slowPadding && missing > slowPadding {
 		b.snapshotter.log.Warn("raft: the restore appends an entry for each index up to the backup's, because "+noSkip,
 			"entries", uint64(missing))
+	}
+}
+
+// admitPadding ends r if Options.AdmitPadding refuses the entries that are still missing. If ctx ends meanwhile,
+// [sender.run] reports that.
+func (b *sender) admitPadding(ctx context.Context, r *member.Restore) {
+	admit := b.snapshotter.o.AdmitPadding
+	if _, _, over := r.Outcome(); over || admit == nil {
+		return
+	}
+	if err := admit(ctx, r.Missing()); err != nil && ctx.Err() == nil {
+		r.End(err)
 	}
 }
 

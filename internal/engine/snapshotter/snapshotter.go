@@ -51,6 +51,8 @@ type Options struct {
 	BytesPerSecond int64
 	// AdmitRestore, if not nil, returns an error if the group can't restore a backup of the given size now.
 	AdmitRestore func(ctx context.Context, size int64) error
+	// AdmitPadding, if set, may end a restore whose log still lacks this many entries up to the backup's index.
+	AdmitPadding func(ctx context.Context, entries raft.Index) error
 	// MaxCommandBytes limits the data of an entry that is passed to Propose.
 	MaxCommandBytes int
 	Took            func(time.Duration) // called with the duration of each full snapshot
