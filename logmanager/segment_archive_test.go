@@ -95,7 +95,9 @@ func TestDamageInTheArchiveIsAHole(t *testing.T) {
 	for at := int64(0); at < f.Bytes/2; at += 97 {
 		files := w.files.Clone()
 		require.NoError(t, files.FlipBit("/log/"+f.Name(), at, 0))
-		h := w.readCopy(files).History(g.id, g.compacted)
+		archive := w.readCopy(files)
+		require.Len(t, archive.Verify(), 1)
+		h := archive.History(g.id, g.compacted)
 		require.ErrorIs(t, h.Damage, raft.ErrCorrupt)
 		require.ErrorContains(t, h.Damage, "The member can run without this file")
 		w.lost[f.Segment] = true
@@ -456,6 +458,7 @@ func (w *archiveWorld) readCopy(files *vfs.Mem) *logarchive.Archive {
 
 func (w *archiveWorld) check() {
 	a := w.readCopy(w.files.Clone())
+	require.Empty(w, a.Verify())
 	for _, g := range w.groups {
 		h := a.History(g.id, g.compacted)
 		require.NoError(w, h.Damage)

@@ -111,6 +111,21 @@ func (s historySource) Entries(id raft.GroupID, from logarchive.Place, visit fun
 	return err
 }
 
+// Verify implements [logarchive.Source].
+func (s historySource) Verify(f logarchive.File) error {
+	seg, err := s.log.openSealed(f.Segment, path.Join(s.log.dir, f.Name()))
+	if err != nil {
+		return err
+	}
+	defer seg.file.Close()
+	return eachBatch(seg, segmentHead, func(at int64, h *batch, payload []byte) error {
+		if raft.Checksum(payload) != h.sum {
+			return corrupt(seg.name, at, fmt.Sprintf("batch %d is damaged", h.sequence))
+		}
+		return nil
+	})
+}
+
 // eachRecord calls visit for the records of one segment that are in its checkpoint or have the group's number. It calls
 // damaged for each such batch that it has to skip.
 func (s historySource) eachRecord(

@@ -84,7 +84,7 @@ type damage struct {
 	Next  string `json:"next"`
 }
 
-// inspect reads a member's data directory. If all is true, it verifies every snapshot.
+// inspect reads a member's data directory. If all is true, it verifies every snapshot, and the archive of the log.
 func inspect(dir string, all bool) (*directory, error) {
 	var logged []string
 	r, err := datadir.Inspect(dir, all, slog.New(&notes{list: &logged}))
@@ -160,6 +160,18 @@ func (d *directory) explainDamage(r *datadir.Report) {
 				r.First), "this member can't lead or serve reads before it has the leader's snapshot",
 			"copy the directory snapshot back, or start the member: it gets the leader's snapshot"})
 	}
+	d.Damage = append(d.Damage, explainArchive(r.ArchiveErrors)...)
+}
+
+// explainArchive describes damaged files in the archive of a log.
+func explainArchive(errs []error) (found []damage) {
+	for _, err := range errs {
+		what, _, _ := strings.Cut(err.Error(), ". The member can run")
+		found = append(found, damage{what,
+			"no current data, but a recovery of an earlier moment may need these entries from another member",
+			"keep the directory, and start the member. Then take a new backup, and look at the disk"})
+	}
+	return found
 }
 
 // String describes the directory.

@@ -52,6 +52,12 @@ func inspectHost(dir string, only raft.GroupID, all bool) (*hostDirectory, error
 				"start the process, and look at the disk"}}
 		}
 	}
+	// A report on one group is printed without that on the process.
+	if archived := explainArchive(r.ArchiveErrors); only == "" {
+		h.Damage = append(h.Damage, archived...)
+	} else if len(h.Groups) > 0 {
+		h.Groups[0].Damage = append(h.Groups[0].Damage, archived...)
+	}
 	if err := r.NoticesError; errors.Is(err, raft.ErrCorrupt) {
 		what, next, _ := strings.Cut(err.Error(), ". Delete")
 		h.Damage = append(h.Damage, damage{what, "this process does not start", "delete" + next})

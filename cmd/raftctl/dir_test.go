@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,9 +10,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // files returns the content of all files below a directory, but for locks.
@@ -174,6 +177,62 @@ func TestDamageCoveredByASnapshot(t *testing.T) {
 	ctl(t, 0, "dir", "recover", g.dir("n1"), "--yes")
 	g.start("n1")
 	require.Len(t, g.state("n1"), len("first")+11*(100<<10))
+}
+
+func TestVerifyFindsDamageInTheArchive(t *testing.T) {
+	slow.Test(t)
+	for _, c := range []struct {
+		name   string
+		isHost bool
+		flags  []string
+	}{{"member", false, nil}, {"host", true, nil}, {"group of a host", true, []string{"--group", "default"}}} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := t.TempDir()
+			archived := writeArchive(t, dir, c.isHost)
+			verify := append([]string{"dir", "verify", dir}, c.flags...)
+			require.Contains(t, ctl(t, 0, verify...), "none found")
+
+			flip(t, archived, "first")
+			before := files(t, dir)
+			out := ctl(t, exitDamage, verify...)
+			require.Regexp(t, filepath.Base(archived)+` at offset \d+: batch \d+ is damaged\n`, out)
+			require.Contains(t, out, "costs: no current data")
+			require.NotContains(t, out, "empty")
+			require.Equal(t, before, files(t, dir), "nothing was changed")
+		})
+	}
+}
+
+// writeArchive fills a data directory, and returns its archived segment, which has the command "first".
+func writeArchive(t *testing.T, dir string, isHost bool) (path string) {
+	o := node.Options{Group: "default", StateMachine: &text{}, Peers: []raft.Peer{peerOf("n1")}, Bootstrap: node.BootstrapIfEmpty}
+	network, logger := transport.NewNetwork(1).Transport(peerOf("n1").Addr), logtest.Logger(t)
+	var n *node.Node
+	var stop func(context.Context) error
+	if isHost {
+		h, err := node.NewHost(node.HostOptions{ID: "n1", Dir: dir, Transport: network, Logger: logger})
+		require.NoError(t, err)
+		n, err = h.Start(o)
+		require.NoError(t, err)
+		stop = h.Stop
+	} else {
+		o.ID, o.Dir, o.Transport, o.Logger = "n1", dir, network, logger
+		var err error
+		n, err = node.Start(o)
+		require.NoError(t, err)
+		stop = n.Stop
+	}
+	// The log's first file has 1 MiB.
+	for _, command := range []string{"first", strings.Repeat("x", 600<<10), strings.Repeat("y", 600<<10)} {
+		_, err := n.Apply(t.Context(), []byte(command))
+		require.NoError(t, err)
+	}
+	_, err := n.Snapshot(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, stop(t.Context()))
+	path = filepath.Join(dir, "log", "archive-00000001-1048576-0-0")
+	require.NoError(t, os.Rename(filepath.Join(dir, "log", "log-00000001.seg"), path))
+	return path
 }
 
 func TestRecoverALostQuorum(t *testing.T) {

@@ -24,8 +24,10 @@ type HostReport struct {
 	// NoticesError is the error from reading the file that lists deleted groups and processes taken out of service.
 	// Such an error keeps the Host from starting.
 	NoticesError error
-	Usage        logmanager.Usage
-	Groups       []*Report // sorted by id
+	// ArchiveErrors is like the field of [Report], for the archive that all groups share.
+	ArchiveErrors []error
+	Usage         logmanager.Usage
+	Groups        []*Report // sorted by id
 }
 
 // InspectHost is like [Inspect], for the data directory of a Host. If only is not empty, the report covers just that
@@ -33,7 +35,7 @@ type HostReport struct {
 func InspectHost(
 	dir string, only raft.GroupID, all bool, logger *slog.Logger,
 ) (_ *HostReport, err error) {
-	d := Dir{Path: dir, Logger: logger, ReadOnly: true}
+	d := inspected(dir, all, logger)
 	store, err := d.openShared()
 	h := &HostReport{Cluster: d.Member.Cluster, ID: d.Member.ID, LogError: err}
 	_, h.NoticesError = d.LoadNotices()
@@ -41,7 +43,7 @@ func InspectHost(
 	switch {
 	case err == nil:
 		defer func() { err = errors.Join(err, store.Close()) }()
-		groups, h.Usage = store.Groups(), store.Usage()
+		groups, h.Usage, h.ArchiveErrors = store.Groups(), store.Usage(), d.Archive.Verify()
 	case errors.Is(err, raft.ErrCorrupt) || errors.Is(err, fs.ErrNotExist):
 		if groups, err = d.groupsWithSnapshots(); err != nil {
 			return nil, err

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -26,6 +27,8 @@ type Report struct {
 	// CoveredError describes log corruption that does not prevent a start, because an intact snapshot covers the
 	// corrupt entries.
 	CoveredError error
+	// ArchiveErrors has one error for each damaged file in the archive of the log, which only a recovery needs.
+	ArchiveErrors []error
 
 	HardState     raft.HardState
 	First         raft.Index // the oldest entry in the log; Last.Index+1 if the log is empty
@@ -46,14 +49,26 @@ type Report struct {
 }
 
 // Inspect reads the data directory of a member, and changes nothing. It verifies the whole log. It verifies the
-// snapshots until it finds an intact one, or every snapshot if the parameter all is true. The logger gets the lines
-// that a member would log at startup.
+// snapshots until it finds an intact one, or every snapshot and the archive of the log if the parameter all is true.
+// The logger gets the lines that a member would log at startup.
 //
 // Corruption is described in the Report, and is not an error. Inspect returns an error if it can't produce a report,
 // for instance because the directory is in use or has no member's data.
 func Inspect(dir string, all bool, logger *slog.Logger) (*Report, error) {
-	r := &Report{}
+	return inspected(dir, all, logger).inspect(all)
+}
+
+// inspected returns a read-only Dir, which includes the archive of the log if withArchive is set.
+func inspected(dir string, withArchive bool, logger *slog.Logger) Dir {
 	d := Dir{Path: dir, Logger: logger, ReadOnly: true}
+	if withArchive {
+		d.Archive = logarchive.ForReading()
+	}
+	return d
+}
+
+func (d Dir) inspect(allSnapshots bool) (*Report, error) {
+	r, dir := &Report{}, d.Path
 	if d.HasState() {
 		r.StateDir = d.StatePath()
 	}
@@ -77,7 +92,7 @@ func Inspect(dir string, all bool, logger *slog.Logger) (*Report, error) {
 	}
 	r.Member = d.Member
 	if d.Member.Group != "" {
-		if err := r.readSnapshots(d, all); err != nil {
+		if err := r.readSnapshots(d, allSnapshots); err != nil {
 			return nil, err
 		}
 	}
@@ -164,7 +179,7 @@ func (r *Report) readLog(d Dir) (err error) {
 		return fmt.Errorf("the log in %s has %d groups, expected one", d.Path, len(groups))
 	}
 	d.Member.Group = store.Groups()[0]
-	r.Member = d.Member
+	r.Member, r.ArchiveErrors = d.Member, d.Archive.Verify()
 	return r.load(store)
 }
 

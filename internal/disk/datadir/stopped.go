@@ -67,7 +67,8 @@ func (s *Stopped) PartAfter(state *raft.SnapshotMeta) (_ logarchive.Part, ok boo
 }
 
 func (s *Stopped) openMember(d Dir, choose func([]raft.GroupID) (raft.GroupID, error)) (err error) {
-	if s.Report, err = Inspect(d.Path, true, d.Logger); err != nil {
+	// The history reads the archive later, and finds its damage.
+	if s.Report, err = inspected(d.Path, false, d.Logger).inspect(true); err != nil {
 		return err
 	}
 	if s.Member.Group == "" {

@@ -64,7 +64,7 @@ func New(limits func() Limits, admission func() Admission) *Archive {
 	}
 }
 
-// ForReading returns an archive that serves only for [Archive.History]. Its log must be opened read-only.
+// ForReading returns an archive that serves only for [Archive.History] and [Archive.Verify]. Its log must be opened read-only.
 func ForReading() *Archive { return New(nil, nil) }
 
 // Load takes the names in the log's directory, the content of the file [IndexName], and the number of the first live segment.

@@ -14,6 +14,8 @@ type Source interface {
 	Replay(group raft.GroupID, h *History)
 	// Entries calls visit for a group's entries from a place to the end of its segment, until visit returns false.
 	Entries(group raft.GroupID, from Place, visit func(*raft.Entry) bool) error
+	// Verify reads all of an archived segment, and returns its first damage.
+	Verify(f File) error
 }
 
 // Place is the position of a batch of records.
@@ -24,6 +26,19 @@ type Place struct {
 
 // NoteSource records that the log is open.
 func (a *Archive) NoteSource(s Source) { a.note(func() { a.source = s }) }
+
+// Verify reads all archived segments, and returns an error for each damaged one. It returns nil if a is nil.
+func (a *Archive) Verify() (damage []error) {
+	if a == nil {
+		return nil
+	}
+	for _, f := range a.Files() {
+		if err := a.source.Verify(f); err != nil {
+			damage = append(damage, err)
+		}
+	}
+	return damage
+}
 
 // Part is a range of a group's log without a hole. A hole is left by an installed snapshot, and by a missing or damaged file.
 type Part struct {
