@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,6 +29,42 @@ func (s *status) describeData() string {
 		parts = append(parts, "can continue any backup since "+nextSecond(entry))
 	}
 	return strings.Join(parts, "; ")
+}
+
+// describeLastBackup returns when the last scheduled backup was reported, and which members reach back to that time. It returns
+// "" if no member reports its reach, or none knows of a backup.
+//
+// The result is not a warning, because a program with its own limits for the log may never reach back that far, and the
+// status does not show those limits.
+func describeLastBackup(members []*status) string {
+	var last time.Time
+	for _, s := range members {
+		if s.LastBackup.After(last) {
+			last = s.LastBackup
+		}
+	}
+	reportsReach := func(s *status) bool { return !s.EarliestState.IsZero() || !s.EarliestEntry.IsZero() }
+	if last.IsZero() || !slices.ContainsFunc(members, reportsReach) {
+		return ""
+	}
+	var ids []string
+	for _, s := range members {
+		if s.reachesBackTo(last) {
+			ids = append(ids, string(s.ID))
+		}
+	}
+	return fmt.Sprintf("last scheduled backup: %s; members above that reach back to it: %s",
+		last.UTC().Format(time.RFC3339), cmp.Or(strings.Join(ids, ", "), "none"))
+}
+
+// reachesBackTo reports whether the member can recover every moment after a backup of the given time.
+func (s *status) reachesBackTo(backup time.Time) bool {
+	state, entry := s.EarliestState, s.EarliestEntry
+	// The times are equal if the member has the group's whole log, whose first write may be later than the backup.
+	if !state.IsZero() && (state.Equal(entry) || !state.After(backup)) {
+		return true
+	}
+	return !entry.IsZero() && !entry.After(backup)
 }
 
 // nextSecond rounds up, so that "inspect state --before" accepts the result.

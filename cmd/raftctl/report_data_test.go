@@ -2,9 +2,13 @@ package main
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/raft"
 )
 
 func TestDescribeData(t *testing.T) {
@@ -21,6 +25,45 @@ func TestDescribeData(t *testing.T) {
 		var s status
 		require.NoError(t, json.Unmarshal([]byte(c.answer), &s))
 		require.Equal(t, c.want, s.describeData())
+	}
+}
+
+func TestMembersShowsWhoReachesBackToTheLastBackup(t *testing.T) {
+	day := func(n int) time.Time { return time.Date(2027, 1, n, 0, 0, 0, 0, time.UTC) }
+	// member takes days of the month, or 0 for a time that is not reported.
+	member := func(id raft.PeerID, backup, state, entry int) *status {
+		s := &status{}
+		s.ID = id
+		for field, n := range map[*time.Time]int{&s.LastBackup: backup, &s.EarliestState: state, &s.EarliestEntry: entry} {
+			if n > 0 {
+				*field = day(n)
+			}
+		}
+		return s
+	}
+	const prefix = "last scheduled backup: 2027-01-05T00:00:00Z; members above that reach back to it: "
+	for name, c := range map[string]struct {
+		members []*status
+		want    []string
+	}{
+		"no backup":             {[]*status{member("n1", 0, 9, 2)}, nil},
+		"no reach":              {[]*status{member("n1", 5, 0, 0)}, nil},
+		"the archive is short":  {[]*status{member("n1", 5, 9, 6), member("n2", 5, 9, 7)}, []string{prefix + "none"}},
+		"n2 has joined since":   {[]*status{member("n1", 5, 9, 2), member("n2", 0, 7, 8)}, []string{prefix + "n1"}},
+		"n1 has missed reports": {[]*status{member("n1", 1, 9, 2), member("n2", 5, 9, 3)}, []string{prefix + "n1, n2"}},
+		"n2 is a witness":       {[]*status{member("n1", 5, 9, 6), member("n2", 5, 0, 0)}, []string{prefix + "none"}},
+		"an older snapshot":     {[]*status{member("n1", 5, 4, 6)}, []string{prefix + "n1"}},
+		"the whole log":         {[]*status{member("n1", 5, 6, 6)}, []string{prefix + "n1"}},
+	} {
+		r := groupReport{Answers: c.members, group: &hostedGroup{}}
+		r.group.status = c.members[0]
+		var got []string
+		for _, line := range r.conclusion() {
+			if !strings.HasPrefix(line, "data of ") && !strings.HasPrefix(line, "no problems found") {
+				got = append(got, line)
+			}
+		}
+		require.Equal(t, c.want, got, name)
 	}
 }
 
