@@ -134,15 +134,13 @@ func (r *request) replayTo(d *datadir.Stopped, last raft.Index) (p *replay, err 
 	} else if start, missing := r.startFor(d, last); missing != nil {
 		err = missing
 	} else {
-		p, err = r.replayFrom(d, start)
+		p, err = r.replayFrom(d, start, last)
+	}
+	if errors.Is(err, errStartTooNew) {
+		return r.replayTo(d, last)
 	}
 	if err != nil {
 		return nil, err
-	}
-	// A checkpoint may have come between a snapshot and the linking of the store's files.
-	if p.kept > last {
-		return nil, fmt.Errorf("%w: the state on disk of that time already has entry %d; add --base with an earlier backup, or "+
-			"inspect another member", raft.ErrCompacted, p.kept)
 	}
 	// The log's first entry is not always the first from the requested time on: earlier ones may be compacted.
 	if t := r.before.time; !t.IsZero() && !p.start.Time.Before(t) {

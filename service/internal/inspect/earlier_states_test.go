@@ -2,8 +2,10 @@ package inspect
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,6 +16,8 @@ import (
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
 )
 
 // largeDisk is a store that can be linked, and that claims to have 300 MiB. In memory, such a state gets a snapshot every 20
@@ -85,6 +89,42 @@ func TestLargeStateOnDiskReachesAsFarAsInMemory(t *testing.T) {
 		kept, err := os.ReadDir(datadir.Dir{Path: dir}.EarlierStates().Path)
 		require.NoError(t, err)
 		require.Len(t, kept, 2)
+	})
+}
+
+func TestCheckpointBetweenASnapshotAndItsLinks(t *testing.T) {
+	archiveTest(t, func(t *testing.T, a *shopApp, dir string) {
+		disk, o := largeDisk{fakeDisk: fakeDisk{&kvtest.Disk{}}, t: t}, a.soleVoter(dir)
+		o.State, o.Snapshot = disk, snapshot.Policy{Keep: 3, TrailingEntries: -1}
+		s := &shopOnDisk{shopApp: a, t: t, n: startWith(t, o)}
+		for range 4 { // The log loses only whole files, and its first file has 1 MiB.
+			do(t, s.n, s.sell.Encode(strings.Repeat("x", 300<<10)))
+		}
+		var added []raft.Index
+		for _, item := range []string{"pot", "tea", "cup"} {
+			added = append(added, s.stock(item))
+			s.snapshot()
+			time.Sleep(time.Minute)
+		}
+		require.NoError(t, s.n.Stop(t.Context()))
+		links, err := filepath.Glob(filepath.Join(datadir.Dir{Path: dir}.EarlierStates().Path, "*", "typed-state", "link"))
+		require.NoError(t, err)
+		require.Len(t, links, 3)
+		// linkLate gives an earlier state the files of the last checkpoint.
+		linkLate := func(i int) {
+			newest, err := os.ReadFile(links[2])
+			require.NoError(t, err)
+			require.NoError(t, os.WriteFile(links[i], newest, 0o600))
+		}
+		run := func(args ...any) output { return s.run(t.Context(), disk, nil, args...) }
+		cup := added[2]
+
+		linkLate(1)
+		require.Equal(t, map[string]int{"pot": 1, "tea": 1}, run("state", dir, "--before", cup).stock(t))
+		require.Equal(t, []string{`add "cup" applied`}, run("log", dir, "--from", cup).commands(t))
+
+		linkLate(0)
+		require.ErrorContains(t, run("state", dir, "--before", cup).err, fmt.Sprint("the one before entry ", cup+1))
 	})
 }
 

@@ -93,11 +93,15 @@ func (r *request) replayForLog(d *datadir.Stopped, first, last raft.Index) *repl
 	start, err := r.startFor(d, first-1)
 	if err != nil || !start.leadsTo(last) {
 		start = all[0]
-		r.note("the entries up to %d have no outcome, because the member lacks the state before them", start.index)
 	}
-	p, err := r.replayFrom(d, start)
-	if err != nil {
+	p, err := r.replayFrom(d, start, first-1)
+	switch {
+	case errors.Is(err, errStartTooNew):
+		return r.replayForLog(d, first, last)
+	case err != nil:
 		r.note("warning: the entries have no outcome: %v", err)
+	case start.index >= first:
+		r.note("the entries up to %d have no outcome, because the member lacks the state before them", start.index)
 	}
 	return p
 }

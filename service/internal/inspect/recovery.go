@@ -26,7 +26,7 @@ func (r *request) replayFromBackup(d *datadir.Stopped, last raft.Index) (*replay
 	if d.LogError != nil {
 		return nil, d.LogError
 	}
-	p, err := r.replayFrom(d, startPoint{})
+	p, err := r.replayFrom(d, startPoint{}, last)
 	if err != nil {
 		return nil, err
 	}

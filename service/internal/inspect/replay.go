@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
@@ -60,14 +61,25 @@ func (r *request) newReplay(d *datadir.Stopped, copyOf string) (_ *replay, err e
 	return p, err
 }
 
-// replayFrom begins a replay of the member's log. Call it at most once.
-func (r *request) replayFrom(d *datadir.Stopped, from startPoint) (p *replay, err error) {
+// errStartTooNew means that a start has turned out to have later entries than it was listed with. The request has corrected
+// its list, so the caller should choose a start again.
+var errStartTooNew = errors.New("the earlier state is newer than its snapshot")
+
+// replayFrom begins a replay of the member's log, with a state that has no entry after last or after the start's index,
+// whichever is later. Call it again only after errStartTooNew.
+func (r *request) replayFrom(d *datadir.Stopped, from startPoint, last raft.Index) (p *replay, err error) {
 	p = r.stored.replay
 	if !from.stored {
-		if p != nil {
-			p.close()
-		}
 		p, err = r.newReplay(d, from.earlier)
+		// A checkpoint may have come between a snapshot and the linking of the store's files.
+		if i := slices.Index(r.stored.earlier, from); err == nil && i >= 0 && p.kept > max(last, from.index) {
+			r.stored.earlier[i].index = p.kept
+			p.close()
+			return nil, errStartTooNew
+		}
+		if r.stored.replay != nil {
+			r.stored.replay.close()
+		}
 	}
 	switch {
 	case err != nil:
