@@ -10,6 +10,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -160,8 +161,29 @@ func (r *request) replayTo(d *datadir.Stopped, last raft.Index) (p *replay, err 
 			err = fmt.Errorf("entry %d deletes the group", e.Index)
 		}
 		if err != nil {
-			return fmt.Errorf("%w; for the state before that entry, use --before %d", err, e.Index)
+			return fmt.Errorf("%w; %s", err, r.adviceAfter(d, err, e.Index, last))
 		}
 		return r.ctx.Err()
 	})
+}
+
+// adviceAfter says how to go on after a replay up to the entry last has failed at the entry failed.
+func (r *request) adviceAfter(d *datadir.Stopped, err error, failed, last raft.Index) string {
+	stopEarlier := fmt.Sprintf("for the state before that entry, use --before %d", failed)
+	startLater := fmt.Sprintf("give --base a later backup, of entry %d or later", failed)
+	isLater := func(s startPoint) bool { return s.index >= failed && s.leadsTo(last) }
+	if r.base != "" && !d.Witness() && slices.ContainsFunc(r.allStarts(d), isLater) {
+		startLater = "leave --base out"
+	}
+	// The program may have dropped or changed a command since the group applied the entry. An earlier --before would then
+	// undo all good writes since that entry.
+	_, isPanic := errors.AsType[*apply.Panic](err)
+	switch {
+	case errors.Is(err, raft.ErrFormat):
+		return "to get past that entry, run inspect with the program that has applied it, or " + startLater
+	case isPanic && r.base != "":
+		return fmt.Sprintf("if the group has applied that entry, run inspect with the program of that time, or %s; otherwise, %s",
+			startLater, stopEarlier)
+	}
+	return stopEarlier
 }

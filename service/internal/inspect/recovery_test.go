@@ -151,6 +151,37 @@ func TestLogContinuesAnOlderBackup(t *testing.T) {
 	})
 }
 
+func TestDroppedCommandDoesNotLeadToAnEarlierMoment(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a, dir := newShop(), t.TempDir()
+		n := start(t, a.App, dir)
+		do(t, n, a.add.Encode("tea"))
+		tooOld := fileWith(t, backUp(t, n))
+		lastSale := do(t, n, a.sell.Encode("tea"))
+		base := fileWith(t, backUp(t, n))
+		do(t, n, a.add.Encode("gin"))
+		mistake := do(t, n, a.add.Encode("rum"))
+		require.NoError(t, n.Stop(t.Context()))
+		withoutSell := typed.New[shop]()
+		typed.Command(withoutSell, "add", addItem)
+		typed.Feed(withoutSell, "sales", func(s *shop) *typed.Log[string] { return &s.Sales })
+		from := func(base string) output {
+			return inspectWith(withoutSell, nil, "state", dir, "--before", mistake, "--base", base)
+		}
+
+		require.ErrorContains(t, from(tooOld).err, "the program that has applied it, or leave --base out")
+
+		require.NoError(t, os.RemoveAll(filepath.Join(dir, "snapshot")))
+		err, later := from(tooOld).err, fmt.Sprint("give --base a later backup, of entry ", lastSale)
+		require.ErrorContains(t, err, later)
+		require.NotContains(t, err.Error(), "--before")
+		require.Equal(t, map[string]int{"tea": 0, "gin": 1}, from(base).stock(t))
+
+		a.broken.Store(true)
+		require.ErrorContains(t, a.inspect("state", dir, "--before", mistake, "--base", tooOld).err, later)
+	})
+}
+
 // Keys, alarms and feeds are state, so they go back with it.
 func TestRecoveredStateHasItsKeysAlarmsAndEvents(t *testing.T) {
 	type orders struct {

@@ -37,13 +37,15 @@ type shopApp struct {
 	broken    atomic.Bool
 }
 
+func addItem(s *shop, _ raft.Entry, item string) (int, error) {
+	n, _ := s.Stock.Get(item)
+	s.Stock.Set(item, n+1)
+	return n + 1, nil
+}
+
 func newShop() *shopApp {
 	a := &shopApp{App: typed.New[shop]()}
-	a.add = typed.Command(a.App, "add", func(s *shop, _ raft.Entry, item string) (int, error) {
-		n, _ := s.Stock.Get(item)
-		s.Stock.Set(item, n+1)
-		return n + 1, nil
-	})
+	a.add = typed.Command(a.App, "add", addItem)
 	a.sell = typed.Command(a.App, "sell", func(s *shop, e raft.Entry, item string) (int, error) {
 		n, _ := s.Stock.Get(item)
 		if n == 0 {
