@@ -52,7 +52,7 @@ func (g queues) call(id, method, path, key string) (body string) {
 const queuedJobs = 20
 
 // loseJobs starts a queue, takes a backup while it adds jobs, and lets a faulty script remove the first of them. It also
-// returns the list of jobs before that mistake.
+// returns the list of jobs before that mistake. Another job is rightly removed before the mistake.
 func loseJobs(d *drill, lost int) (g queues, before string) {
 	g = queues{newProcesses(d)}
 	for _, id := range []string{"n1", "n2", "n3"} {
@@ -66,6 +66,9 @@ func loseJobs(d *drill, lost int) (g queues, before string) {
 			d.shell("raftctl backup last-night.backup", nil)
 		}
 	}
+	g.call("n1", "POST", "/jobs?payload=finished", "add finished")
+	g.call("n1", "DELETE", fmt.Sprint("/jobs/", queuedJobs+1), "finished")
+	g.beginMistake()
 	before = g.call("n1", "GET", "/jobs", "read")
 	require.Equal(d, queuedJobs, strings.Count(before, "payload"))
 	for i := range lost {
@@ -73,6 +76,11 @@ func loseJobs(d *drill, lost int) (g queues, before string) {
 	}
 	require.Equal(d, queuedJobs-lost, strings.Count(g.call("n3", "GET", "/jobs", "read"), "payload"))
 	return g, before
+}
+
+// beginMistake replaces the runbook's time shortly before the mistake by the present time.
+func (g queues) beginMistake() {
+	g.real = append(g.real, "2026-01-05T15:20:00Z", time.Now().UTC().Format(time.RFC3339Nano))
 }
 
 // stopAndFindMistake stops n3, and replaces the runbook's index of the mistake by the real one.
@@ -126,6 +134,9 @@ func TestLongDrillsUndoAMistakeInACluster(t *testing.T) {
 	g.call("n1", "POST", "/tenants/acme/jobs?payload=early", "early")
 	d.shell("raftctl backup last-night.backup", nil)
 	g.call("n1", "POST", "/tenants/acme/jobs?payload=late", "late")
+	g.call("n1", "POST", "/tenants/acme/jobs?payload=finished", "add finished")
+	g.call("n1", "DELETE", "/tenants/acme/jobs/3", "finished")
+	g.beginMistake()
 	want := g.call("n1", "GET", "/tenants/acme/jobs", "read")
 	g.call("n2", "DELETE", "/tenants/acme/jobs/1", "mistake")
 	g.call("n1", "POST", "/tenants/other/jobs?payload=unaffected", "unaffected")
