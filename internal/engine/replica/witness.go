@@ -29,7 +29,7 @@ func (r *Replica) admitRestore(ctx context.Context, size int64) error {
 func (r *Replica) admitPadding(ctx context.Context, entries raft.Index) error {
 	empty, _ := raft.MakeEntry(nil, 1, 1, raft.EntryRestore, nil)
 	size := int64(min(entries, math.MaxInt64/raft.Index(empty.FrameBytes()))) * int64(empty.FrameBytes())
-	if room := r.view.Load().WitnessRoom; room.Fits(size) || !room.Filling {
+	if room := r.currentView().WitnessRoom; room.Fits(size) || !room.Filling {
 		return nil
 	}
 	return r.checkWitnessRoom(ctx, "the log can't skip to the backup's index, so its entries up to there need", size)
