@@ -187,7 +187,7 @@ func (r *Replica) boot() error {
 		ReadGrace: r.heartbeatInterval(), Shared: r.host.snapshots,
 		Propose: r.proposeRestore, AdmitRestore: r.admitRestore, AdmitPadding: r.admitPadding,
 		MaxCommandBytes: r.opts.MaxCommandBytes,
-		Took: func(d time.Duration) { r.metrics.snapshot.add(d, 1) }, Loaded: &r.loaded, Go: r.Go,
+		Took:            func(d time.Duration) { r.metrics.snapshot.add(d, 1) }, Loaded: &r.loaded, Go: r.Go,
 		Saved: r.checkDisk,
 	}, meta)
 	r.checkDisk(raft.SnapshotMeta{}, 0)
