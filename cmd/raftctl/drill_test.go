@@ -68,7 +68,7 @@ func sections(t *testing.T) map[string][]string {
 	t.Helper()
 	found := map[string][]string{}
 	for _, page := range []string{
-		"PRODUCTION", "SECURITY", "OPERATIONS", "BACKUPS", "RUNBOOK", "library/EMBEDDING", "library/HOSTS",
+		"PRODUCTION", "SECURITY", "OPERATIONS", "BACKUPS", "UNDO", "RUNBOOK", "library/EMBEDDING", "library/HOSTS",
 	} {
 		text, err := os.ReadFile("../../docs/" + page + ".md")
 		require.NoError(t, err)
