@@ -35,6 +35,9 @@ type StateMachine interface {
 	// Apply applies one command. The caller of Node.Apply gets the returned value as Result.Value. To
 	// refuse a command, return an error as that value: the error of Node.Apply is only about
 	// replication. The entry's data may be kept, but not changed.
+	//
+	// Never return an error of the local machine, such as that of a disk, because the other members apply the command.
+	// Panic instead, or implement [BatchApplier].
 	Apply(e raft.Entry) any
 	// Snapshot captures the current state, so that the Saver can write it while later entries are applied. It should
 	// return quickly, because nothing is applied in the meantime: cloning a map with a million keys takes 100 ms, and
@@ -44,7 +47,8 @@ type StateMachine interface {
 	// Restore replaces the whole state with that of a snapshot. The snapshot may come from another member, and may be
 	// older than the state if a backup is restored. Data that has expired by r.Meta().Time can be left out, because
 	// no later entry has an earlier time. The reader must not be used after Restore returns. An error fails the
-	// member, unless the member is only testing a backup; see [BackupChecker].
+	// member, unless the member is only testing a backup; see [BackupChecker]. A running member repeats a Restore that
+	// has kept the old state, and has returned an error that wraps [raft.ErrDiskFull].
 	Restore(r SnapshotReader) error
 }
 
@@ -95,6 +99,9 @@ type SnapshotReader interface {
 // BatchApplier is an optional interface of a [StateMachine] that is faster with several commands at
 // once. The member then calls ApplyBatch instead of Apply. An error fails the member, and none of
 // the batch counts as applied. See examples/bolt, which applies a batch in one transaction.
+//
+// If the disk is full, undo the whole batch, and return an error that wraps [raft.ErrDiskFull]. The member then does not
+// fail. It goes on voting, gives up its leadership, and repeats the batch until there is room.
 type BatchApplier interface{ ApplyBatch(b *Batch) error }
 
 // LeaderWatcher is an optional interface of a [StateMachine] that needs to know when this member leads. OnLeaderStart
@@ -112,6 +119,10 @@ type LeaderWatcher interface {
 // ConfigurationWatcher is an optional interface of a [StateMachine] that needs to know the members
 // of the group. OnConfiguration is called for each committed configuration, in log order and
 // between calls of Apply. After Restore it is called with that of the snapshot.
+//
+// After a restart, a [Durable] state machine gets no configuration that was replaced before its last command. It does get
+// the one in effect at that command, or a later one. So if OnConfiguration changes the state, store c.Index with that
+// change, apart from the index for Applied, and change nothing for an index that is not higher.
 type ConfigurationWatcher interface{ OnConfiguration(c raft.Configuration) }
 
 // Durable is an optional interface of a [StateMachine] that persists its own state, for instance in a database. After a

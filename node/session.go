@@ -42,7 +42,8 @@ type Session struct {
 // A result survives restarts if it is nil, a number, a string, a []byte, or of a type that is registered with
 // encoding/gob and comes back from it unchanged. For an error of any other type, only the text survives. All other
 // results are kept in memory, and shared with the first caller, who must not modify them. Such a result is lost when it
-// changes, or when the member restarts.
+// changes, or when the member restarts. A member with its state on disk also loses the results since its last snapshot if
+// it ends without [Node.Stop], or has no Options.Dir. Another member may still have them.
 //
 // [raft.ErrSessionExpired] means that the client needs another session. Its unanswered commands may have been applied.
 // Call [Node.EndSession] when a client is done.

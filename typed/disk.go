@@ -113,19 +113,12 @@ func (m *machine) Progress() uint64 {
 	return m.store.Disk().Progress()
 }
 
-// These are the health warnings about a state on disk. See docs/FINDINGS.md.
-const (
-	warnStateWaits = "state-waits"
-	warnNoSnapshot = "no-snapshot"
-)
+// warnNoSnapshot is the health warning about a state that can't be written to its disk. See docs/FINDINGS.md.
+const warnNoSnapshot = "no-snapshot"
 
 func (m *machine) diskWarnings() (all []bridge.Warning) {
 	if m.checkpoints == nil {
 		return nil
-	}
-	if m.store.IsFull() {
-		all = append(all, bridge.Warning{Kind: warnStateWaits, Text: fmt.Sprintf("the state of %s waits for room on its "+
-			"disk, and that disk counts as full meanwhile; enlarge it", m.gate.ID())})
 	}
 	if err := m.checkpoints.Unwritable(); err != nil {
 		all = append(all, bridge.Warning{Kind: warnNoSnapshot, Text: fmt.Sprintf("the state of %s can't be written to its "+

@@ -49,6 +49,7 @@ func Recover(
 			r.Damaged = meta
 		}
 	}
+	foreseeConfigurations(a, log, &r)
 	err = checkNotAhead(log, r)
 	if reader == nil {
 		return r, err
@@ -57,6 +58,21 @@ func Recover(
 		err = a.Restore(reader)
 	}
 	return r, errors.Join(err, reader.Close())
+}
+
+// foreseeConfigurations passes the configurations that a durable state machine has seen since the snapshot to the applier.
+func foreseeConfigurations(a *apply.Applier, log *logmanager.Stored, r *Recovered) {
+	a.Foresee(r.Damaged.Configuration)
+	for _, e := range log.Configurations {
+		// An entry that a snapshot covers may never have been committed.
+		if e.Index <= r.Snapshot.Last.Index || e.Index > r.Kept {
+			continue
+		}
+		// The core reports a configuration that can't be decoded.
+		if c, err := raft.DecodeConfiguration(e.Index, e.Data); err == nil {
+			a.Foresee(c)
+		}
+	}
 }
 
 // openVerified verifies and opens a snapshot, so that a restore can't fail halfway on damaged data. The state machine's

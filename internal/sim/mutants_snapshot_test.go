@@ -56,7 +56,7 @@ var snapshotScripted = []mutant{
 	{"a backup is sent although its trial has failed", "internal/member/restore.go",
 		[][2]string{{"case verdict.Err != nil:", "case false:"}}},
 	{"a Restore that fails is taken to have changed nothing", "internal/member/apply/trial.go",
-		[][2]string{{"err := a.read(own, loadSnapshot, a.machine.Restore)",
+		[][2]string{{"err := a.restoreStored(own)",
 			"var err error\nif refusal == nil {\nerr = a.machine.Restore(own)\n}"}}},
 	{"a database keeps the backup of an interrupted trial", "internal/member/apply/trial.go",
 		[][2]string{{"a.placed(backup, t.first), tryBackup", "a.placed(backup, a.applied), tryBackup"}}},

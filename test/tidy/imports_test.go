@@ -35,7 +35,7 @@ var mayImport = map[string][]string{
 	"internal/netproxy":            nil,
 	"test/tidy":                    nil,
 	"internal/message":             {"internal/address", "raft"},
-	"internal/member/apply":        {"raft", "fsm", "internal/prefetch", "internal/bridge"},
+	"internal/member/apply":        {"raft", "fsm", "internal/prefetch", "internal/bridge", "internal/vfs"},
 	"ballotbox":                    {"raft"},
 	"replicator":                   {"raft"},
 	"fsm":                          {"raft"},

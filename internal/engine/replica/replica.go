@@ -40,7 +40,9 @@ type Replica struct {
 	appliedTime atomic.Uint64
 	// trials is the value of member.Levels.Trials.
 	trials atomic.Uint64
-	// loaded counts the bytes that restores have read or written on behalf of the state machine.
+	// applierWaits is true while the applier waits for room on the state machine's disk.
+	applierWaits atomic.Bool
+	// loaded counts the bytes that restores have read or written on behalf of the state machine, and its waits for room.
 	loaded      atomic.Int64
 	snapshotter *snapshotter.Snapshotter
 	verifier    verifier

@@ -153,6 +153,7 @@ func (r *Replica) boot() error {
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
+	r.loadResults(a)
 	meta := state.Snapshot
 	if lacksState := !message.Reaches(&meta, stored.Base); lacksState && r.hasUnusedState() {
 		r.log.Warn("raft: this member has moved to memory; it votes, but serves no reads until it has installed the "+
@@ -294,6 +295,7 @@ func (r *Replica) checkStateExists(s core.Status) error {
 // run starts the applier and the snapshotter, and schedules the first iteration of the member's event loop.
 func (l *loop) run(a *apply.Applier) {
 	r := l.replica
+	a.NoRoom, a.Reread, a.DiskErrorAsResult = r.noteNoRoom, r.snapshotter.Reread, r.logDiskErrorAsResult
 	a.Stage, a.Try, a.Go = r.snapshotter.Stage, r.snapshotter.Try, r.Go
 	a.Took = func(d time.Duration) { r.metrics.apply.add(d, 1) }
 	a.TrialExecutes = func() { r.trials.Add(1) }

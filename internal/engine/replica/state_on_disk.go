@@ -5,7 +5,6 @@ import (
 	"os"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/member/apply"
@@ -68,17 +67,6 @@ func (r *Replica) closeState() error {
 		return nil
 	}
 	return r.opts.Typed.CloseState()
-}
-
-// room returns the free space of the log, for the core. While the state waits for room, the disk counts as full, even if
-// the log has preallocated space. The group would otherwise commit commands that no member can apply, and linearizable
-// reads would wait for them. A follower still stores the commands in flight, so that a new leader can commit them.
-func (r *Replica) room() int64 {
-	room := r.host.engine.Room()
-	if r.opts.State != nil && r.opts.Typed.Durable().IsFull() {
-		return min(room, core.BarelyFull)
-	}
-	return room
 }
 
 // isLeft reports whether the directory of a store exists, and belongs to this library.

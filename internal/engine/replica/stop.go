@@ -123,6 +123,7 @@ func (r *Replica) finish() {
 	_ = r.host.engine.AfterWrites(func() error { return nil })
 	<-r.applier.Ended()
 	r.snapshotter.Wait()
+	r.saveResults()
 	r.verifier.running.Wait()
 	r.discarding.Wait()
 	<-r.callbacks.drained()

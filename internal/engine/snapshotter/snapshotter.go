@@ -148,3 +148,13 @@ func (s *Snapshotter) close(r snapshot.Reader) {
 		s.log.Warn("raft: closing a snapshot failed", "error", err)
 	}
 }
+
+// Reread implements [apply.Applier].Reread.
+func (s *Snapshotter) Reread(last raft.LogID, read func(apply.Snapshot) error) error {
+	r, err := s.o.Store.Open(last)
+	if err != nil {
+		return err
+	}
+	defer s.close(r)
+	return read(stoppable{r, s.life})
+}

@@ -72,6 +72,13 @@ type Applier struct {
 	// Compare, if set, is called at each log index where the members compare hashes of their state. The function pin
 	// captures the state for hashing. It is nil if this member can't provide a hash.
 	Compare func(at raft.Index, pin PinDigest)
+	// NoRoom, if set, lets the state machine of a [Runner] wait for room on its disk. It is called with the state machine's
+	// error several times a second, and with nil when the wait has ended.
+	NoRoom func(cause error)
+	// Reread opens a stored snapshot once more, and passes it to read. It must be set if NoRoom is.
+	Reread func(last raft.LogID, read func(Snapshot) error) error
+	// DiskErrorAsResult, if set, is called for the first command whose result is an error of the local disk.
+	DiskErrorAsResult func(at raft.Index, result error)
 	// Version is the application version of this member's state machine. The applier fails if a configuration entry
 	// requires a later version.
 	Version uint32
@@ -112,6 +119,11 @@ type Applier struct {
 	leads raft.Term // the term in which this member is the leader, or 0
 	// started is the term of the last OnLeaderStart call. It is 0 once OnLeaderStop has been called.
 	started raft.Term
+
+	// runner is nil unless a Runner runs this applier.
+	runner       *Runner
+	waitsForRoom bool
+	replay       replay
 }
 
 // New returns an applier for a state machine that has applied the log up to an index.
@@ -161,6 +173,9 @@ func (a *Applier) Apply(entries []raft.Entry, waiters []Waiter) error {
 		} else {
 			a.applySingly(entries[a.done:], waiters[a.done:])
 		}
+	}
+	if a.replay.results != nil && a.applied.Index >= a.replay.end {
+		a.replay.results = nil
 	}
 	return a.fault
 }
@@ -256,7 +271,7 @@ func (a *Applier) applyOne(e *raft.Entry) (value any, ok bool) {
 func (a *Applier) configure(c raft.Configuration) {
 	a.members = c
 	if a.watcher != nil {
-		a.watcher.OnConfiguration(c.Clone())
+		a.reportConfiguration(c)
 	}
 }
 
@@ -264,8 +279,9 @@ func (a *Applier) configure(c raft.Configuration) {
 func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 	finished := false
 	defer func() { a.checkReturned(finished, recover()) }()
-	size, bytes := 0, 0
+	size, bytes, timeBefore := 0, 0, a.time
 	a.series.reset()
+	a.sessions.begin()
 	for size < len(entries) && size < batchCommands && isCommand(&entries[size]) {
 		bytes += len(entries[size].Data)
 		if size > 0 && bytes > batchBytes {
@@ -291,8 +307,15 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 		a.at, a.batchEnd = commands[0].Index, commands[len(commands)-1].Index
 		err = a.batcher.ApplyBatch(&a.batch)
 		a.batch.Entries = nil
+		if a.lacksRoom(err) {
+			a.postponeBatch(timeBefore, err)
+			finished = true
+			return
+		}
+		a.endWaitForRoom()
 		a.kept = commands[len(commands)-1].Index
 	}
+	a.sessions.commit()
 	switch {
 	case err != nil:
 		a.fault = fmt.Errorf("apply: state machine failed on a batch of %d commands from index %d: %w",
@@ -348,6 +371,9 @@ func (a *Applier) advance(e *raft.Entry, value any, w Waiter) {
 	a.bytes += int64(e.FrameBytes())
 	a.done++
 	a.history.add(e.ID(), value)
+	if refusal, ok := value.(error); ok && a.DiskErrorAsResult != nil && isCommand(e) {
+		a.checkRefusal(e.Index, refusal)
+	}
 	if a.Progress != nil {
 		a.Progress(e.Index)
 	}

@@ -26,6 +26,7 @@ func (a *Applier) Begin() (kept raft.Index, err error) {
 		}
 	}()
 	a.kept, err = a.durable.Applied()
+	a.replay.end = a.kept
 	finished = true
 	if err != nil {
 		err = fmt.Errorf("Applied of the state machine failed: %w", err)

@@ -39,6 +39,14 @@ func (l *Ledger) note(i raft.Index) {
 	l.listed = append(l.listed, i)
 }
 
+// forgetAfter forgets the outcomes of the entries after i, which were not applied after all.
+func (l *Ledger) forgetAfter(i raft.Index) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n, _ := slices.BinarySearch(l.listed, i+1)
+	l.listed = l.listed[:n]
+}
+
 // restart forgets all recorded outcomes, because a snapshot has replaced the entries up to the given index.
 func (l *Ledger) restart(after raft.Index) {
 	l.mu.Lock()

@@ -161,7 +161,7 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 		if loader != nil {
 			loader.Install(meta)
 		} else {
-			err = a.readBackup(s.backup, meta, loadBackup, a.machine.Restore)
+			err = a.restoreStaged(meta)
 		}
 		// An error here is fatal. The backup was tested before it was sent, so the other members will restore it, and
 		// this member would diverge if it continued with its old state.

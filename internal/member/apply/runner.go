@@ -68,7 +68,7 @@ func newRunner(a *Applier, report func(), failed func(error)) *Runner {
 		}
 		return nil
 	}
-	a.Claim = r.claim
+	a.Claim, a.runner = r.claim, r
 	return r
 }
 
@@ -190,6 +190,12 @@ func (r *Runner) claim() bool {
 
 // Ended returns a channel that is closed when the runner has ended.
 func (r *Runner) Ended() <-chan struct{} { return r.ended }
+
+// Final waits until the runner has ended, and returns its applier, which the caller may then use.
+func (r *Runner) Final() *Applier {
+	<-r.ended
+	return r.applier
+}
 
 // run is the main loop of a runner that has a dedicated goroutine instead of a worker pool.
 func (r *Runner) run() {

@@ -41,9 +41,9 @@ func (a *Applier) applySession(e *raft.Entry) (value any, ok bool) {
 		return known, true
 	}
 	// Skip a command whose effect the state machine persisted before a restart. Only record it in the client's session,
-	// without a result.
+	// with its result if that was saved.
 	if e.Index <= a.kept {
-		a.sessions.applied(&c, e.ID(), result{})
+		a.sessions.applied(&c, e.ID(), a.replay.result(&c, e.ID()))
 		return refused(raft.Committed, "%w", ErrNoResult), true
 	}
 	value = a.machine.Apply(asCommand(e, c.Command))

@@ -7,9 +7,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// sessionsUndo records what [sessions.take] changes during a trial of commands.
+// sessionsUndo records what [sessions.take] changes during a trial of commands, or for a batch that may find no room.
 type sessionsUndo struct {
-	// recording is true between begin and rollBack.
+	// recording is true from begin to commit or rollBack.
 	recording bool
 	// answers and bytes are the totals of the table before the trial.
 	answers, bytes int
@@ -27,7 +27,7 @@ type sessionMove struct {
 	next raft.SessionID
 }
 
-// begin makes the table record its changes until rollBack is called.
+// begin makes the table record its changes until commit or rollBack is called.
 func (t *sessions) begin() {
 	t.undo = sessionsUndo{recording: true, answers: t.answers, bytes: t.bytes}
 }
@@ -52,6 +52,9 @@ func (t *sessions) record(s *session, e *list.Element) {
 	u.originals[s] = *s
 	s.answers = slices.Clone(s.answers)
 }
+
+// commit keeps all changes since begin.
+func (t *sessions) commit() { t.undo = sessionsUndo{} }
 
 // rollBack undoes all changes since begin.
 func (t *sessions) rollBack() {

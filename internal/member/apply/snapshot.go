@@ -139,7 +139,7 @@ func (a *Applier) Restore(r Snapshot) (err error) {
 	defer func() { a.checkReturned(finished, recover()); err = a.fault }()
 	known, err := a.readSessions(r)
 	if err == nil && a.NeedsState(meta) {
-		err = a.read(r, loadSnapshot, a.machine.Restore)
+		err = a.restoreStored(r)
 		a.kept = meta.Last.Index
 	}
 	if err != nil {

@@ -106,7 +106,7 @@ func (t Trial) CanReturnTo(own raft.SnapshotMeta) bool {
 func (t Trial) Run(backup, own Snapshot) *Verdict {
 	a := t.a
 	refusal := a.readBackup(backup, a.placed(backup, t.first), tryBackup, a.machine.Restore)
-	err := a.read(own, loadSnapshot, a.machine.Restore)
+	err := a.restoreStored(own)
 	a.kept = a.applied.Index
 	if err == nil && a.durable != nil {
 		// Call Applied only for its side effect, which is to sync the state machine's storage. Otherwise a power loss

@@ -34,6 +34,7 @@ type Facts struct {
 	Fault         error
 	WhyNoLeader   string
 	LowMemory     string // the warning that the memory is running low, if it is
+	StateIsFull   bool   // the state waits for room on its disk
 	LowDisk       string // the warning that the disk is getting too small for the state, if it is
 	Unreachable   map[raft.PeerID]error
 	ListenerError error
@@ -89,6 +90,7 @@ const (
 	Moved      = "moved"
 	NoSnapshot = "no-snapshot"
 	MemoryLow  = "memory-low"
+	StateWaits = "state-waits"
 	DiskLow    = "disk-low"
 )
 

@@ -90,6 +90,9 @@ func (j *judge) judgeSelf() {
 		j.warn(j.ID, NoSnapshot, "its snapshots fail, so its log grows until it takes no commands: %v",
 			j.SaveError)
 	}
+	if j.StateIsFull {
+		j.warn("", StateWaits, "the state of %s waits for room on its disk, and that disk counts as full meanwhile; enlarge it", j.ID)
+	}
 	if j.LowDisk != "" {
 		j.warn(j.ID, DiskLow, "%s", j.LowDisk)
 	}

@@ -1,0 +1,105 @@
+package apply
+
+import (
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file repeats an ApplyBatch or a Restore that has returned raft.ErrDiskFull, until the disk has room. All members
+// store the same state, so if that error were fatal, they would all stop at about the same time.
+
+const (
+	roomPause = 250 * time.Millisecond
+	// maxRestorePauses bounds the backoff of Restore, in units of roomPause. Each attempt may fill the disk again.
+	maxRestorePauses = 128
+)
+
+// lacksRoom reports whether the call of the state machine that has returned err must be repeated.
+func (a *Applier) lacksRoom(err error) bool {
+	return err != nil && a.runner != nil && a.NoRoom != nil && errors.Is(err, raft.ErrDiskFull)
+}
+
+// awaitRoom pauses once, or until the runner is stopped.
+func (a *Applier) awaitRoom(cause error) {
+	a.waitsForRoom = true
+	a.NoRoom(cause)
+	r := a.runner
+	select {
+	case <-time.After(roomPause):
+	case <-r.stop:
+		return
+	}
+	// A leader without room hands over, and its state machine must not learn that only hours later.
+	r.mu.Lock()
+	term, why := r.queue.Leads, r.queue.Cause
+	r.mu.Unlock()
+	_ = a.Lead(term, why) // the error is in a.fault
+}
+
+func (a *Applier) endWaitForRoom() {
+	if a.waitsForRoom {
+		a.waitsForRoom = false
+		a.NoRoom(nil)
+	}
+}
+
+// postponeBatch undoes the preparation of a batch that found no room, and pauses. The applier is then between two entries,
+// so it can serve a snapshot, which may free space or bring the state to a member with a larger disk.
+func (a *Applier) postponeBatch(timeBefore time.Time, cause error) {
+	a.sessions.rollBack()
+	a.ledger.forgetAfter(a.applied.Index)
+	a.time = timeBefore
+	a.awaitRoom(cause)
+	a.runner.takePin()
+}
+
+// repeatRestore takes the error of a first call of Restore, and calls again for as long as there is no room.
+func (a *Applier) repeatRestore(err error, again func() error) error {
+	for pauses := 4; a.lacksRoom(err); pauses = min(2*pauses, maxRestorePauses) {
+		for range pauses {
+			a.awaitRoom(err)
+			if a.fault != nil || a.halted() {
+				return errors.Join(a.fault, err)
+			}
+		}
+		err = again()
+	}
+	a.endWaitForRoom()
+	return err
+}
+
+// restoreStored passes a snapshot from the member's store to the state machine.
+func (a *Applier) restoreStored(s Snapshot) error {
+	restore := func(s Snapshot) error { return a.read(s, loadSnapshot, a.machine.Restore) }
+	return a.repeatRestore(restore(s), func() error { return a.Reread(s.Meta().Last, restore) })
+}
+
+// restoreStaged passes the staged backup, which must be verified, to the state machine.
+func (a *Applier) restoreStaged(meta raft.SnapshotMeta) error {
+	backup := a.staging.backup
+	restore := func() error { return a.readBackup(backup, meta, loadBackup, a.machine.Restore) }
+	if _, rewinds := backup.(interruptible); !rewinds {
+		return restore()
+	}
+	return a.repeatRestore(restore(), func() error {
+		if err := backup.Verify(); err != nil {
+			return err
+		}
+		return restore()
+	})
+}
+
+// checkRefusal reports the first result that is an error of the local disk.
+func (a *Applier) checkRefusal(at raft.Index, result error) {
+	// A result may be a nil pointer, whose methods panic.
+	defer func() { _ = recover() }()
+	if errors.Is(result, raft.ErrDiskFull) || vfs.IsFull(result) || errors.Is(result, syscall.EIO) {
+		report := a.DiskErrorAsResult
+		a.DiskErrorAsResult = nil
+		report(at, result)
+	}
+}
