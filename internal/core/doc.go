@@ -49,6 +49,7 @@
 //
 //	election_timer.go     when a member campaigns, and why
 //	fast_failover.go      a failure detector, and an order among candidates
+//	late_votes.go         an election ends however slow the disks are
 //	priorities.go         the best voter leads
 //	interim_leader.go     a member that may not lead does so until another can
 //	blocked_leader.go     a leader that makes no progress is replaced

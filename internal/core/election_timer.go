@@ -67,6 +67,8 @@ type leaderless struct {
 	removed bool
 	// recovery is a voter's latest report that an operator has forced a new configuration; see forced_recovery.go.
 	recovery recoveryNews
+	// lapsed is this member's last campaign if it has timed out, or else nil; see late_votes.go.
+	lapsed *lapsedCampaign
 
 	rivals
 	// grants tracks how long other voters have granted pre-votes without campaigning. If they never campaign, even a
@@ -147,6 +149,9 @@ func (c *Core) tryBecomePreCandidate() bool {
 		c.plan(noLeader, c.now+c.o.HeartbeatInterval)
 		return false
 	}
+	if c.role == Candidate {
+		c.suspendCampaign()
+	}
 	c.leaderless.dueAt = cmp.Or(c.leaderless.dueAt, c.now)
 	if at := c.leaderless.dueAt + c.priorityDelay(); c.now < at {
 		c.setRole(Follower, "", nil)
@@ -186,6 +191,7 @@ func (c *Core) restartElectionTimer() {
 func (c *Core) replanFor(former raft.PeerID) {
 	switch {
 	case c.leader != "":
+		c.leaderless.lapsed = nil
 		c.detector.watch(c.leader)
 		c.dropCandidacy()
 	case former == c.o.ID:

@@ -175,6 +175,7 @@ func (c *Core) onRequestVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 	if !c.configuration().IsVoter(from) {
 		return
 	}
+	c.resumeCampaign(from, b)
 	expectsPreVotes := c.role == PreCandidate || c.mayWinPreVote() || c.isLeaderlessNeverLeader()
 	c.noteFoundingAnswer(from, b)
 	if b.Pre && b.Granted {

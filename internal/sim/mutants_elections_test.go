@@ -8,6 +8,8 @@ var electionMutants = []mutant{
 
 // electionScripted are found by a scenario: they cost time or elections, which faults excuse.
 var electionScripted = []mutant{
+	{"a late vote does not count", "internal/core/figure2_election.go", [][2]string{
+		{"c.resumeCampaign(from, b)", ""}}},
 	{"silence raises no suspicion", "internal/core/hooks.go", [][2]string{
 		{"heartbeat.Pace = c.pace(p)", ""}}},
 	{"a suspicion ends the promise of a lease", "internal/core/lease_reads.go", [][2]string{

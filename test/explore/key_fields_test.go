@@ -70,6 +70,8 @@ var omissions = []omission{
 		"core.leaderless.wasBlocked", "core.extensions.blockage",
 		"core.candidacy.since", "core.detector.leader",
 	}},
+	{why: "a vote that comes after the timeout has the effect of one that comes before",
+		fields: []string{"core.leaderless.lapsed"}},
 	{why: "it only shortens a list in the status",
 		fields: []string{"core.founding.goFirst", "core.founding.wentFirst"}},
 	{why: "it is a timer that is overdue whenever the clock has leapt",

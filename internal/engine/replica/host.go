@@ -27,12 +27,14 @@ import (
 // Host holds the resources that the replicas of a process share, and the list of their groups. Its methods may be
 // called concurrently.
 type Host struct {
-	opts      HostOptions
-	mode      hostMode
-	log       *slog.Logger
-	epoch     time.Time // the members' monotonic times are durations since epoch
-	engine    *engine.Engine
-	syncs     histogram
+	opts   HostOptions
+	mode   hostMode
+	log    *slog.Logger
+	epoch  time.Time // the members' monotonic times are durations since epoch
+	engine *engine.Engine
+	syncs  histogram
+	// lastSync is the duration of the latest write to the log, in nanoseconds.
+	lastSync  atomic.Int64
 	snapshots *snapshotter.Shared
 	memory    sharedMemory
 
@@ -160,6 +162,7 @@ func (h *Host) run(store logmanager.Store, shards, readers int, roomChanged func
 		Epoch: h.epoch, Logger: h.log,
 		Synced: func(took time.Duration) {
 			h.syncs.add(took, 1)
+			h.lastSync.Store(int64(took))
 			h.snapshots.LogSynced(took)
 			h.calls.Wrote(took)
 		},

@@ -121,6 +121,10 @@ func (r *Replica) whyNoLeader(s *View) string {
 	without, now := s.leaderless, r.now()
 	var b strings.Builder
 	fmt.Fprintf(&b, "no leader for %v", (now - without.since).Round(time.Second))
+	if took := time.Duration(r.host.lastSync.Load()); took >= r.ElectionTimeout() {
+		fmt.Fprintf(&b, " (the last sync of this member's log took %v, and an election waits for several syncs; check the "+
+			"voters' disks)", took.Round(time.Millisecond))
+	}
 	switch givenUp := health.WhyGivenUp(s.Status); {
 	case givenUp != "":
 		return b.String() + "; " + givenUp

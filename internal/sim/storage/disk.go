@@ -30,6 +30,8 @@ type Disk struct {
 	Trap *Trap
 	// Hang is added to the duration of the next write.
 	Hang time.Duration
+	// Slow is added to the duration of every write while faults are injected.
+	Slow time.Duration
 	// Held keeps writes from finishing until a script calls [Disk.Finish].
 	Held bool
 
@@ -207,6 +209,9 @@ func (d *Disk) start() {
 	}
 	if stall {
 		took += time.Duration((1 + 19*turns) * float64(w.Election))
+	}
+	if env.Firing() {
+		took += d.Slow
 	}
 	took += d.Hang
 	d.Hang = 0
