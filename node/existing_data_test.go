@@ -64,6 +64,37 @@ func TestGroupBeginsWithExistingData(t *testing.T) {
 	}
 }
 
+// The founder starts with the same options on an empty disk. It may be the first to need a state with no command in it.
+func TestFounderThatLostItsDiskGetsTheExistingData(t *testing.T) {
+	slow.Test(t)
+	for variant := range 4 {
+		durable, writes := variant%2 == 1, variant/2
+		bubble.Test(t, func(t *testing.T) {
+			next := &journal{commands: []string{"old"}}
+			c := newCluster(t, 1, func(o *node.Options) {
+				o.FirstIndex, o.Peers, o.StateMachine = 2, []raft.Peer{peer(1)}, next
+				if durable {
+					o.StateMachine = database{next}
+				}
+				next = &journal{}
+			})
+			leader := c.leader()
+			c.changed(leader, node.Add(c.join(2, 3)...))
+			c.write(leader, 0, writes)
+			c.converge()
+
+			c.stop("n1")
+			c.leader()
+			c.dirs["n1"] = t.TempDir()
+			state := next
+			_, err := c.start("n1").Read(within(t, time.Minute))
+
+			require.NoError(t, err)
+			require.Len(t, state.all(), 1+writes)
+		})
+	}
+}
+
 func TestWrongWaysToBeginWithExistingData(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 0, nil)

@@ -79,11 +79,18 @@ func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 		"a backup", raft.ErrCorrupt, what, usable, first, repair)
 }
 
-// askForState asks the leader for a snapshot to replace a damaged one, on every heartbeat until the transfer begins. A
+// askForState asks the leader for a snapshot to replace a damaged or false one, on every heartbeat until the transfer begins. A
 // transfer from an earlier leader doesn't count, because it may never finish.
 func (c *Core) askForState() {
-	if c.lacksState() && c.installing.From != c.leader && c.leader != "" {
+	switch {
+	case c.installing.From == c.leader || c.leader == "":
+	case c.lacksState():
 		c.send(c.leader, &message.InstallSnapshotReply{Failed: true, Last: c.lastCompacted()})
+	case c.hasFalseStart():
+		// The leader's first snapshot can't replace one with the same ID, so ask for a later one.
+		next := raft.LogID{Index: c.snapshot.Last.Index + 1}
+		next.Term, _ = c.tail.TermAt(next.Index)
+		c.send(c.leader, &message.InstallSnapshotReply{Failed: true, Last: next})
 	}
 }
 

@@ -393,6 +393,9 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 	}
 	c.acceptLeader(from, true)
 	c.appendCommit = max(c.appendCommit, b.Commit)
+	if c.hasFalseStart() {
+		return // each heartbeat makes this member ask for a snapshot
+	}
 	c.noteGapOffer(b)
 	if b.Prev.Index < c.tail.Compacted() {
 		// The entry at b.Prev was compacted, so its term can't be checked. Acknowledge the committed entries instead,

@@ -210,6 +210,17 @@ func (c *Core) foundedElsewhere() bool {
 	return c.alone() && !c.founded() && hard.Term > 0 && hard.Vote != c.o.ID
 }
 
+// hasFalseStart reports whether this member must get a snapshot before it accepts a leader's entries.
+//
+// A sole founder may begin with existing data, as a snapshot that no entry has written. If it loses its disk, it writes a
+// snapshot with the same index, term and origin again, but without that data. The consistency check (§5.3) can't detect
+// that. But the real founder is its group's first leader, so a founder that meets a leader before it has led is not real.
+func (c *Core) hasFalseStart() bool {
+	first := &c.snapshot.Configuration
+	return !c.founded() && len(first.Voters) == 1 && first.IsVoter(c.o.ID) && c.tail.Last().Index > c.snapshot.Last.Index &&
+		c.newestConfiguration((*raft.Configuration).Founded) == nil && message.IsEmptyStart(c.snapshot)
+}
+
 // firstPeersOnly is the last entry of a log that contains only the initial peer list.
 var firstPeersOnly = raft.LogID{Index: 1}
 

@@ -139,7 +139,7 @@ func (r *Replica) boot() error {
 		return err
 	}
 	a := r.newApplier(0)
-	r.ledger = a.Ledger()
+	r.ledger, a.ExistingData = a.Ledger(), r.opts.existingData()
 	if r.opts.Witness {
 		r.snapshots = member.WitnessStore(r.snapshots)
 	} else {

@@ -72,6 +72,14 @@ func (r *Replica) saveFirstState(meta raft.SnapshotMeta) (err error) {
 	return err
 }
 
+// existingData returns the index at which this member may found a group with existing data, or 0.
+func (o *Options) existingData() raft.Index {
+	if o.FirstIndex > 1 && len(o.First.Voters) == 1 && o.First.IsVoter(o.ID) {
+		return o.FirstIndex - 1
+	}
+	return 0
+}
+
 // checkExistingData returns an error unless the group may begin with the data of a state machine that has applied kept.
 func (r *Replica) checkExistingData(kept raft.Index) error {
 	switch {

@@ -104,6 +104,10 @@ type Applier struct {
 	// restored is the log index at which a backup was last restored, or 0. Snapshots record it as
 	// [raft.SnapshotMeta].Restored.
 	restored raft.Index
+	// ExistingData, if not 0, is the index that stands for the data with which this member founds a group alone. A state
+	// machine reports that index with or without the data, so any later snapshot replaces its state.
+	ExistingData raft.Index
+
 	// offered is the last log index at which the applier asked for a hash of the state, by calling a.Compare. It
 	// prevents a second request for the same index.
 	offered raft.Index

@@ -45,7 +45,7 @@ func (a *Applier) Lacks(meta raft.SnapshotMeta) bool {
 func (a *Applier) NeedsState(meta raft.SnapshotMeta) bool {
 	// No command lies between meta.State and meta.Last, so a state machine that reports such an index can't be trusted.
 	// It may hold leftover data from a crash during a test restore of a backup ([Trial]).
-	doubtful := !meta.Mark && meta.State < a.kept && a.kept < meta.Last.Index
+	doubtful := !meta.Mark && (meta.State < a.kept || (a.kept > 0 && a.kept == a.ExistingData)) && a.kept < meta.Last.Index
 	return !a.witness && (a.durable == nil || meta.State > a.kept || doubtful)
 }
 
