@@ -18,7 +18,7 @@ type resetOptions struct{ dryRun, force bool }
 // DryRun checks whether the reset would be refused, and changes nothing.
 func DryRun() ResetOption { return func(o *resetOptions) { o.dryRun = true } }
 
-// Force skips the time for which ResetPeers waits to see whether there is a leader, or a new voter or a witness
+// Force skips the time for which ResetPeers waits to see whether there is a leader, or another member
 // with a longer log. A member that knows a leader still refuses the reset, so stop that leader first.
 func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 
@@ -38,8 +38,9 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 // does a running witness whose log is longer than this member's, because only "raftctl dir recover" can keep its
 // entries. ResetPeers waits for a silent witness until about ten election timeouts after the loss of the leader.
 //
-// ResetPeers also asks the other new voters for their last entries, and waits up to two election timeouts for them. If
+// ResetPeers also asks the new voters and all former members for their last entries, for up to two election timeouts. If
 // one has a longer log, the error is [raft.ErrBadConfiguration], and names the member on which to call it instead.
+// A former member that is among the new voters, and does not answer, causes the same error.
 //
 // When ResetPeers returns nil, the new configuration is on this member's disk, and the file audit.log in Options.Dir
 // describes the old one.
@@ -59,17 +60,26 @@ func (n *Node) ResetPeers(ctx context.Context, voters []raft.Peer, opts ...Reset
 	if err != nil {
 		err = fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
 	} else if err = n.checkNewPeers(voters); err == nil && !o.force {
-		if err = n.replica.CheckNoLeader(ctx); err == nil {
-			err = n.replica.CheckWitnessNotAhead(ctx)
-		}
-		if err == nil {
-			err = n.replica.CheckVotersNotAhead(ctx, next.Voters)
-		}
+		err = n.checkReset(ctx, next.Voters)
 	}
 	if err != nil {
 		return n.wrap("reset peers", raft.NotAppended, err)
 	}
 	return n.replica.ResetPeers(ctx, next, o.dryRun)
+}
+
+// checkReset returns an error if the group has a leader, or if a forced recovery may lose writes that a survivor has.
+func (n *Node) checkReset(ctx context.Context, voters []raft.Peer) error {
+	if err := n.replica.AskSurvivors(voters); err != nil {
+		return err
+	}
+	if err := n.replica.CheckNoLeader(ctx); err != nil {
+		return err
+	}
+	if err := n.replica.CheckWitnessNotAhead(ctx); err != nil {
+		return err
+	}
+	return n.replica.CheckSurvivorsNotAhead(ctx, voters)
 }
 
 // checkNoWitness returns an error if this member or one of the new voters of a forced recovery is a witness.

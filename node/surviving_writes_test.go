@@ -42,17 +42,51 @@ func TestResetPeersRefusesBesideALongerLog(t *testing.T) {
 	withSurvivors(t, func(t *testing.T, c *cluster, all []raft.Peer, _ *logBuffer) {
 		ctx := within(t, time.Minute)
 		// An earlier attempt, with a voter that does not exist, must not make the log of n3 look newer.
-		require.NoError(t, c.nodes["n3"].ResetPeers(ctx, []raft.Peer{peer(3), peer(9)}))
+		require.NoError(t, c.nodes["n3"].ResetPeers(ctx, []raft.Peer{peer(3), peer(9)}, node.Force()))
 
 		for _, id := range []raft.PeerID{"n2", "n3"} {
-			err := c.nodes[id].ResetPeers(ctx, all)
-			refused(t, err, raft.ErrBadConfiguration, raft.NotAppended)
-			require.ErrorContains(t, err, "Reset the peers on n4 instead")
+			for _, voters := range [][]raft.Peer{all, {peerNamed(id)}} {
+				err := c.nodes[id].ResetPeers(ctx, voters)
+				refused(t, err, raft.ErrBadConfiguration, raft.NotAppended)
+				require.ErrorContains(t, err, "Reset the peers on n4 instead")
+			}
 		}
 		require.NoError(t, c.nodes["n4"].ResetPeers(ctx, all, node.DryRun()))
 
 		require.NoError(t, c.nodes["n4"].ResetPeers(ctx, all))
 		require.Len(t, c.converge(), 10)
+	})
+}
+
+func TestResetPeersRefusesWhileANamedSurvivorIsSilent(t *testing.T) {
+	withSurvivors(t, func(t *testing.T, c *cluster, all []raft.Peer, _ *logBuffer) {
+		c.stop("n4")
+
+		err := c.nodes["n2"].ResetPeers(within(t, time.Minute), all)
+
+		refused(t, err, raft.ErrBadConfiguration, raft.NotAppended)
+		require.ErrorContains(t, err, "n4 does not tell")
+		require.NoError(t, c.nodes["n2"].ResetPeers(within(t, time.Minute), all[:2]))
+	})
+}
+
+func TestResetPeersAcceptsVotersThatHaveLostTheirDisks(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.write(c.leader(), 0, 1)
+		c.converge()
+		c.change = func(o *node.Options) { o.Bootstrap = node.BootstrapNever }
+		c.stop("n2")
+		c.stop("n3")
+		for _, id := range []raft.PeerID{"n2", "n3"} {
+			c.dirs[id] = t.TempDir()
+			c.start(id)
+		}
+
+		require.NoError(t, c.nodes["n1"].ResetPeers(within(t, time.Minute), c.peers))
+
+		require.Len(t, c.converge(), 1)
 	})
 }
 
@@ -92,7 +126,7 @@ func TestExcludedSurvivorIsNotAddedWithItsWrites(t *testing.T) {
 	withSurvivors(t, func(t *testing.T, c *cluster, _ []raft.Peer, _ *logBuffer) {
 		survivor, writes := c.nodes["n4"], c.machine["n4"].all()
 		leader := c.nodes["n2"]
-		require.NoError(t, leader.ResetPeers(within(t, time.Minute), []raft.Peer{peer(2)}))
+		require.NoError(t, leader.ResetPeers(within(t, time.Minute), []raft.Peer{peer(2)}, node.Force()))
 		c.eventually(func() bool { return leader.Status().Role == node.Leader })
 		c.write(leader, 100, 120)
 

@@ -11,7 +11,7 @@ import (
 )
 
 // This file keeps a forced recovery (forced_recovery.go) from destroying writes that another survivor has. Before the
-// recovery, a member compares its log with those of the new voters. After it, a member whose committed entries the
+// recovery, a member compares its log with those of the other members. After it, a member whose committed entries the
 // recovered group lacks stays out of that group, because the leader's next snapshot would replace them.
 
 // Survivor is a peer that this member has asked for its last entry; see [Core.CompareLogs].
@@ -21,17 +21,30 @@ type Survivor struct {
 	Last     raft.LogID
 	// Ahead is set if the peer may have committed entries that this member lacks.
 	Ahead bool
+	// MustAnswer is set for a new voter that had a copy of the log, and is not known to have lost it. The recovered group
+	// would overwrite that copy.
+	MustAnswer bool
 }
 
-// CompareLogs asks the given peers for their last entries. Their answers replace those in [Status].Survivors.
-func (c *Core) CompareLogs(now time.Duration, peers []raft.Peer) {
+// CompareLogs asks the new voters of a forced recovery, and all former members but witnesses, for their last entries.
+// Their answers replace those in [Status].Survivors.
+func (c *Core) CompareLogs(now time.Duration, voters []raft.Peer) {
 	c.advance(now)
 	c.survivors = nil
-	for _, p := range peers {
-		if p.ID != c.o.ID {
-			c.survivors = append(c.survivors, Survivor{ID: p.ID})
-			c.sendAt(p.ID, p.Addr, &message.AskMembers{Addr: c.o.Addr})
+	// An earlier attempt that has found no leader may have replaced the members already.
+	former := cmp.Or(c.newestConfiguration((*raft.Configuration).Founded), &raft.Configuration{})
+	for i, p := range slices.Concat(voters, c.configuration().Members(), former.Members()) {
+		asked := slices.ContainsFunc(c.survivors, func(s Survivor) bool { return s.ID == p.ID })
+		if asked || p.ID == c.o.ID || isWitness(p) {
+			continue
 		}
+		named := i < len(voters)
+		if addr, known := c.Address(p.ID); known && !named {
+			p.Addr = addr
+		}
+		_, hadLog := former.Peer(p.ID)
+		c.survivors = append(c.survivors, Survivor{ID: p.ID, MustAnswer: named && hadLog && !c.voteStatus(p.ID).suspended()})
+		c.sendAt(p.ID, p.Addr, &message.AskMembers{Addr: c.o.Addr})
 	}
 }
 
@@ -46,7 +59,8 @@ func (c *Core) noteSurvivor(from raft.PeerID, b *message.Members) bool {
 	if conf := &b.Configuration; b.LastLed.Index == 0 && conf.Index == theirs.Index && theirs.Index > 0 && !conf.Founded() {
 		theirs = raft.LogID{Term: own.Term, Index: theirs.Index - 1}
 	}
-	c.survivors[at] = Survivor{ID: from, Answered: true, Last: b.Last, Ahead: own.Less(theirs)}
+	s := &c.survivors[at]
+	s.Answered, s.Last, s.Ahead = true, b.Last, own.Less(theirs)
 	return true
 }
 

@@ -10,7 +10,7 @@ import (
 // Operator holds the requests that an operator makes to this member directly, without going through the leader.
 type Operator struct {
 	Resets []Reset
-	// Compare lists peers to ask for their last entries. See [core.Core.CompareLogs].
+	// Compare lists the new voters of a forced recovery that is being checked. See [core.Core.CompareLogs].
 	Compare []raft.Peer
 	// Tune, if not nil, sets new timeouts and log retention limits. They take effect before [Member.Feed] returns.
 	Tune *Tuning

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/raft"
@@ -98,21 +99,28 @@ func (r *Replica) CheckNoLeader(ctx context.Context) error {
 	return err
 }
 
-// CheckVotersNotAhead fails if one of the new voters has a newer log than this member's. It waits for two election
-// timeouts for those that don't answer, which an empty member never does.
-func (r *Replica) CheckVotersNotAhead(ctx context.Context, voters []raft.Peer) error {
-	const polls, pollsPerQuestion = 32, 8
-	silent := slices.DeleteFunc(slices.Clone(voters), func(p raft.Peer) bool { return p.ID == r.opts.ID })
-	for n := 0; n < polls && len(silent) > 0; n++ {
+// AskSurvivors asks the new voters of a forced recovery, and the former members, for their last entries.
+func (r *Replica) AskSurvivors(voters []raft.Peer) error {
+	return r.inbox.accept(func(w *work) { w.Compare = slices.Clone(voters) })
+}
+
+// CheckSurvivorsNotAhead fails if a new voter or a former member has a newer log than this member's, or if a new voter that
+// had data is silent. It waits for the new voters for two election timeouts. The other members are usually gone, so it
+// waits only half a timeout for them. Call [Replica.AskSurvivors] earlier, so that their connections are open.
+func (r *Replica) CheckSurvivorsNotAhead(ctx context.Context, voters []raft.Peer) error {
+	const polls, pollsForOthers, pollsPerQuestion = 32, 8, 4
+	var silent []core.Survivor
+	answered := map[raft.PeerID]bool{}
+	for n := 0; n == 0 || (n < polls && len(silent) > 0); n++ {
 		if n%pollsPerQuestion == 0 {
-			if err := r.inbox.accept(func(w *work) { w.Compare = slices.Clone(voters) }); err != nil {
+			if err := r.AskSurvivors(voters); err != nil {
 				return err
 			}
 		}
 		select {
 		case <-time.After(2 * r.ElectionTimeout() / polls):
 		case <-ctx.Done():
-			return fmt.Errorf("%w while waiting for %s to tell how long its log is; try again", ctx.Err(), silent[0].ID)
+			return fmt.Errorf("%w while waiting for the other members to tell how long their logs are; try again", ctx.Err())
 		}
 		s, err := r.viewAfterTurn(ctx)
 		if err != nil {
@@ -121,13 +129,25 @@ func (r *Replica) CheckVotersNotAhead(ctx context.Context, voters []raft.Peer) e
 		if s.leaderless == nil {
 			return fmt.Errorf("%w: the leader is %s", raft.ErrQuorumAvailable, s.Leader.ID)
 		}
+		silent = nil
 		for _, v := range s.Survivors {
 			if v.Ahead {
 				return fmt.Errorf("%w: the log of %s ends with entry %v, and that of %s with %v, so the reset may lose "+
-					"acknowledged commands. Reset the peers on %[2]s instead. To accept the loss, leave it out, or use node.Force",
+					"acknowledged commands. Reset the peers on %[2]s instead. To accept the loss, use node.Force",
 					raft.ErrBadConfiguration, v.ID, v.Last, r.opts.ID, s.Last)
 			}
-			silent = slices.DeleteFunc(silent, func(p raft.Peer) bool { return v.Answered && p.ID == v.ID })
+			answered[v.ID] = answered[v.ID] || v.Answered
+			named := slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.ID == v.ID })
+			if !answered[v.ID] && (named || n+1 < pollsForOthers) {
+				silent = append(silent, v)
+			}
+		}
+	}
+	for _, v := range silent {
+		if v.MustAnswer {
+			return fmt.Errorf("%w: %s does not tell how long its log is, so the reset may erase the last copy of acknowledged "+
+				"commands. Start it, or leave it out and add it later. To accept the loss, use node.Force",
+				raft.ErrBadConfiguration, v.ID)
 		}
 	}
 	return nil
