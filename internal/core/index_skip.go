@@ -173,9 +173,7 @@ func (c *Core) leadIntoGap() {
 	case droppable && saved:
 		c.leading.skip, c.leading.waitingSince = skipRequest{}, c.now
 		c.tail.Skip(c.snapshot)
-		next := c.configuration().Clone()
-		next.SkipTo = raft.LogID{}
-		c.appendConfiguration(next)
+		c.appendConfiguration(c.configuration().Clone())
 	case !saving && waited >= skipPatience*c.o.ElectionTimeout:
 		c.pauseSkips()
 		c.becomeFollower(c.term(), "", errSkipAbandoned)
@@ -339,6 +337,9 @@ func (c *Core) advanceGap() {
 	// A snapshot from after the gap serves the members that can't store gaps, and lets earlier releases use this directory.
 	case c.snapshot.Last.Index+1 < first && c.applied >= first:
 		c.saveForGap(first)
+	// The skip was given up. Earlier releases can't use this directory while the marker's snapshot is the newest.
+	case c.snapshot.Configuration.SkipTo.Index != 0 && k.SkipTo.Index == 0:
+		c.saveForGap(k.Index)
 	}
 	if !c.gapSave.reported && c.savedUpTo(c.gapSave.needed) {
 		c.reportMarkerSnapshot()

@@ -378,6 +378,10 @@ func (c *Core) appendConfiguration(next raft.Configuration) {
 		uint64(before.Index), uint64(c.box.Commit()))
 	invariant.Check(before.Joint() != next.Joint() || message.SameVoters(before, &next),
 		"voters change through a joint configuration (§6)", uint64(before.Index))
+	// A copy of a marker must not announce that marker's gap again (index_skip.go).
+	if next.SkipTo.Index <= c.tail.Last().Index {
+		next.SkipTo = raft.LogID{}
+	}
 	message.SetIncarnations(&next, c.nextIncarnation)
 	checkRelisted(before, &next)
 	c.noteMoves(before, &next)
