@@ -38,6 +38,9 @@ type Files struct {
 	lock     io.Closer
 	problems []error // the corruption that Open found
 
+	// guarded is set if the directory of skip_guard.go may exist. The mutex changes protects it.
+	guarded bool
+
 	// changes serializes publishing a snapshot, removing one, and starting a download. Lock it before mu.
 	changes   sync.Mutex
 	mu        sync.Mutex   // guards the following fields; never held during I/O
@@ -129,6 +132,10 @@ func (f *Files) scan() error {
 			}
 			continue
 		}
+		if name == guardName() {
+			f.guarded = true
+			continue
+		}
 		last, ok := parseName(publishedPrefix, name)
 		if !ok {
 			last, ok = parseName(markPrefix, name)
@@ -147,6 +154,7 @@ func (f *Files) scan() error {
 		f.published = append(f.published, snap)
 	}
 	slices.SortFunc(f.published, newestFirst)
+	f.removeNeedlessGuard()
 	return nil
 }
 

@@ -113,9 +113,12 @@ func (m *manifest) meta() raft.SnapshotMeta {
 }
 
 // encode serializes the manifest into m.raw, and stores its checksum in m.sum.
-func (m *manifest) encode() error {
+func (m *manifest) encode() error { return m.encodeWith(raft.EncodeConfiguration(m.configuration)) }
+
+// encodeWith is encode with a configuration that is already encoded.
+func (m *manifest) encodeWith(configuration []byte) error {
 	w := wireManifest[[]fileInfo]{m.cluster, string(m.group), string(m.peer), uint64(m.last.Term),
-		uint64(m.last.Index), raft.EncodeConfiguration(m.configuration),
+		uint64(m.last.Index), configuration,
 		uint64(m.configuration.Index), raft.EncodeTime(m.time), 0, m.mark, uint64(m.restored),
 		raft.EncodeTime(m.taken), chunkBytes, m.files}
 	if m.state != m.last.Index {

@@ -156,6 +156,9 @@ func (s *Snapshots) announce(meta raft.SnapshotMeta) {
 	s.notePublished(meta)
 	s.audit()
 	r, err := s.Files.Open(meta.Last)
+	if env.Powerless(err) {
+		return
+	}
 	env.check(err == nil, "I27 snapshots never go back", "m%d: open what was published: %v", env.Index,
 		err)
 	// Report the finished install after a random delay, to simulate a busy event loop.
