@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/net/dialing"
 )
 
 // maxPending is the number of buffered bytes at which Write blocks, to apply backpressure. A batch of this size is
@@ -161,7 +163,7 @@ func (c *coalescingConn) CloseWrite() error {
 
 // dial opens a connection that [coalesceWrites] can later switch to buffered writes.
 func dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	socket, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, network, addr)
+	socket, err := dialing.Dialer{Timeout: 5 * time.Second}.DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}

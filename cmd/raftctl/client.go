@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/internal/net/certs"
+	"github.com/jraft-go/jraft/internal/net/dialing"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -82,7 +82,7 @@ func (c *client) flags(cmd *cobra.Command) {
 }
 
 // dial is a variable so that tests can run in virtual time.
-var dial = (&net.Dialer{Timeout: dialTime}).DialContext
+var dial = dialing.Dialer{Timeout: dialTime}.DialContext
 
 var headerForm = regexp.MustCompile(`^\s*[^\s:"]+\s*:[\t\P{Cc}]*$`)
 

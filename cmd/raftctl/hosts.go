@@ -60,7 +60,7 @@ func getJSON[T any](ctx context.Context, c *client, addr, path string) (T, error
 func getJSONWithin[T any](
 	ctx context.Context, limit time.Duration, c *client, addr, path string,
 ) (answer T, err error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := withPatience(ctx, limit)
 	defer cancel()
 	body, err := c.get(ctx, addr, path)
 	if err != nil {

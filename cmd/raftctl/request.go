@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -155,19 +156,18 @@ func (c *client) postToNamed(ctx context.Context, r request) (io.ReadCloser, err
 // probe fetches the status at addr, to avoid sending a request to a frozen process. Such a request might still run
 // later, so it could not be retried elsewhere. The argument left counts the untried addresses.
 //
-// Only a timeout, or a missing or wrong --group, is an error. Other failures return nil, nil.
+// Only a timeout, a failed lookup, or a missing or wrong --group, is an error. Other failures return nil, nil.
 func (c *client) probe(ctx context.Context, addr string, left int) (*status, error) {
 	wait := readTime
 	if left == 1 {
 		wait = answerTime
 	}
 	wait = min(wait, max(time.Until(c.deadline), 0)/time.Duration(left))
-	ctx, cancel := context.WithTimeoutCause(ctx, wait,
-		fmt.Errorf("no answer within %v", wait.Round(time.Millisecond)))
+	ctx, cancel := withPatience(ctx, wait)
 	defer cancel()
 	s, err := c.status(ctx, addr)
 	frozen := err != nil && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded))
-	if frozen || isAbsent(err) || errors.Is(err, errHost) {
+	if frozen || errors.As(err, new(*net.DNSError)) || isAbsent(err) || errors.Is(err, errHost) {
 		return nil, err
 	}
 	return s, nil

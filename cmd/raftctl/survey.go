@@ -88,7 +88,7 @@ func (c *client) look(ctx context.Context) (*view, error) {
 // askMember fetches a member's status, or returns nil, nil if the process does not have the group. That is no error,
 // because the leader reports any missing member.
 func (c *client) askMember(ctx context.Context, addr string) (*host, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTime)
+	ctx, cancel := withPatience(ctx, readTime)
 	defer cancel()
 	switch s, err := c.status(ctx, addr); {
 	case isAbsent(err):

@@ -12,7 +12,8 @@ import (
 // package needs an entry here. docs/internals/PACKAGES.md describes the layers.
 var mayImport = map[string][]string{
 	"raft":                         {"internal/address"},
-	"client":                       nil, // programs that only call a service import nothing else
+	"client":                       {"internal/net/dialing"}, // programs that only call a service import nothing else
+	"internal/net/dialing":         nil,
 	"internal/address":             nil,
 	"internal/operate/adminjson":   {"raft"},
 	"internal/test/bubble":         nil,
