@@ -348,7 +348,8 @@ func decodeState(body []byte) (id raft.GroupID, g state, ok bool) {
 
 // corrupt returns the error for damage at an offset of a file.
 func corrupt(name string, offset int64, what string) error {
-	advice := "Keep the directory elsewhere for analysis, and start this member with an empty one: it gets everything from the others"
+	advice := "Keep the directory elsewhere. If the other members have a leader, start this member with an empty one, and it " +
+		"gets everything from them. Otherwise this may be the only copy: run raftctl dir verify, which says how to save it"
 	if isArchived(name) {
 		advice = "The member can run without this file. If a recovery needs its entries, inspect another member"
 	}

@@ -42,8 +42,8 @@ func (s *Shared) markLost(g *sharedGroup, why string) {
 	g.skipping, g.damagedIn = true, s.last().number
 	if g.damage == nil {
 		g.damage = fmt.Errorf("log store: %w: group %s: %s at offset %d: %s. Other groups are not "+
-			"affected. Remove the group from this Host and start it again: it gets everything from its "+
-			"other members", raft.ErrCorrupt, g.id, s.last().name, s.end, why)
+			"affected. If the group has a leader on another Host, remove it from this Host and start it again: it gets "+
+			"everything from there. Otherwise this may be the only copy: keep it, and run raftctl dir verify", raft.ErrCorrupt, g.id, s.last().name, s.end, why)
 	}
 }
 
