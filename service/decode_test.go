@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
 
@@ -18,6 +19,7 @@ import (
 func FuzzAnyMalformedBodyGets400(f *testing.F) {
 	for _, body := range []string{
 		"", "{", "{} x", "[]", `{"Added":"2024-01-01"}`, `{"Added":1}`, `{"Addr":"x"}`, `{"Data":"*"}`, `{"Big":1.5}`, `{"ID":1}`, "{}",
+		"\ufeff{}", "{\"Name\":\"caf\xe9\"}", "{\"Name\":\"\ufffd\"}", "{\x00}\x00",
 	} {
 		f.Add(body)
 	}
@@ -30,7 +32,7 @@ func FuzzAnyMalformedBodyGets400(f *testing.F) {
 			ID    int `json:",string"`
 		}
 		status, _, failure := Status(Decode(httptest.NewRequest("POST", "/", strings.NewReader(body)), &device))
-		if json.Unmarshal([]byte(body), &device) == nil {
+		if utf8.ValidString(body) && json.Unmarshal([]byte(strings.TrimPrefix(body, "\ufeff")), &device) == nil {
 			require.Equal(t, 200, status)
 			return
 		}

@@ -163,3 +163,20 @@ func TestImportSurvivesAFailoverAndContinuesAfterAnError(t *testing.T) {
 }
 
 func TestReleaseIsCompatible(t *testing.T) { rafttest.Schema(t, App, "testdata/schema.txt") }
+
+func TestImportKeepsTheTextOrRefusesIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, n := start(t)
+		run := func(file string) error { return Import(t.Context(), n, "file", strings.NewReader(file), func(int) {}) }
+		for file, want := range map[string]string{
+			"{\"Title\": \"caf\xe9\"}": "not UTF-8",
+			"\xff\xfe{\x00}\x00":       "not UTF-8",
+			`{"Subject": "café"}`:      `ticket 1: json: unknown field "Subject"`,
+			"{} null":                  "ticket 2: it is not a JSON object",
+		} {
+			require.ErrorContains(t, run(file), want)
+		}
+		require.NoError(t, run("\ufeff"+`{"Status": "open", "Title": "café"}`+"\r\n"))
+		require.Equal(t, "café", must(List.Do(t.Context(), n, Search{Status: "open"})).Items[0].Title)
+	})
+}

@@ -1,11 +1,15 @@
 package desk
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"unicode/utf8"
 
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
@@ -32,14 +36,42 @@ var importPart = typed.Command(App, "import", func(d *Desk, _ raft.Entry, p part
 	return done, nil
 }, typed.Since(2))
 
+var errEncoding = errors.New("the text is not UTF-8; convert the file, for instance with iconv")
+
+// readTicket refuses what encoding/json would misread silently: another encoding, and other names of fields.
+func readTicket(in *json.Decoder, t *Ticket) error {
+	var object json.RawMessage
+	if err := in.Decode(&object); err != nil {
+		return err
+	}
+	if !utf8.Valid(object) {
+		return errEncoding
+	}
+	if object[0] != '{' {
+		return errors.New("it is not a JSON object; jq '.[]' unpacks an array")
+	}
+	strict := json.NewDecoder(bytes.NewReader(object))
+	strict.DisallowUnknownFields()
+	return strict.Decode(t)
+}
+
 // Import adds the tickets in a stream of JSON objects. After an error, call it again with the whole stream.
 func Import(ctx context.Context, to typed.Target, source string, r io.Reader, progress func(done int)) error {
-	in, p, done := json.NewDecoder(r), part{Source: source}, 0
+	text := bufio.NewReader(r)
+	switch head, err := text.Peek(3); {
+	case err != nil && err != io.EOF:
+		return err
+	case string(head) == "\ufeff": // a byte order mark, as Windows writes it
+		_, _ = text.Discard(3)
+	case bytes.IndexByte(head, 0) >= 0, bytes.IndexByte(head, 0xff) >= 0: // UTF-16
+		return errEncoding
+	}
+	in, p, done := json.NewDecoder(text), part{Source: source}, 0
 	for {
 		p.Offset, p.Tickets = p.Offset+len(p.Tickets), nil
 		for len(p.Tickets) < partSize {
 			var t Ticket
-			if err := in.Decode(&t); err == io.EOF {
+			if err := readTicket(in, &t); err == io.EOF {
 				break
 			} else if err != nil {
 				return fmt.Errorf("ticket %d: %w", p.Offset+len(p.Tickets)+1, err)
