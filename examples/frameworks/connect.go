@@ -37,12 +37,20 @@ func connectRoutes(n *node.Node, mux *http.ServeMux) {
 	}, statuses))
 }
 
-// codes has the nearest code for each status of service.Status.
+// codes has the nearest code for each status of service.Status. Connect has fewer statuses, and sends 410, 412, 413 and 422
+// as 400. CodeResourceExhausted would become 429, which asks for a retry.
 var codes = map[int]connect.Code{
 	http.StatusBadRequest:            connect.CodeInvalidArgument,
+	http.StatusUnauthorized:          connect.CodeUnauthenticated,
+	http.StatusForbidden:             connect.CodePermissionDenied,
 	http.StatusNotFound:              connect.CodeNotFound,
 	http.StatusConflict:              connect.CodeAborted,
-	http.StatusRequestEntityTooLarge: connect.CodeResourceExhausted,
+	http.StatusGone:                  connect.CodeOutOfRange,
+	http.StatusPreconditionFailed:    connect.CodeFailedPrecondition,
+	http.StatusRequestEntityTooLarge: connect.CodeInvalidArgument,
+	http.StatusUnprocessableEntity:   connect.CodeFailedPrecondition,
+	http.StatusTooManyRequests:       connect.CodeResourceExhausted,
+	http.StatusInternalServerError:   connect.CodeInternal,
 	http.StatusNotImplemented:        connect.CodeUnimplemented,
 	http.StatusServiceUnavailable:    connect.CodeUnavailable,
 	http.StatusGatewayTimeout:        connect.CodeDeadlineExceeded,
@@ -57,7 +65,11 @@ func keepStatus(next connect.UnaryFunc) connect.UnaryFunc {
 			return response, err
 		}
 		status, header, body := service.Status(err)
-		failure := connect.NewError(cmp.Or(codes[status], connect.CodeUnknown), errors.New(body.Error))
+		if body.Next != "" {
+			body.Error += "; " + body.Next
+		}
+		// A status without a code of its own gets that of its class, 400 or 500.
+		failure := connect.NewError(cmp.Or(codes[status], codes[status/100*100]), errors.New(body.Error))
 		maps.Copy(failure.Meta(), header)
 		return nil, failure
 	}

@@ -1,5 +1,5 @@
 // Frameworks serves one replicated state through two HTTP libraries: huma, which adds validation and an OpenAPI page,
-// and connect-go. Both keep the statuses of service.Reply, and so the retries of package client.
+// and connect-go. Both send the statuses of service.Reply or the nearest ones, and so keep the retries of package client.
 //
 //	go -C examples/frameworks run .
 //	curl localhost:8080/users --json '{"name": "ann"}'

@@ -16,6 +16,7 @@ import (
 
 	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/rafttest"
+	"github.com/jraft-go/jraft/service"
 )
 
 // flaky is an http.RoundTripper on which each request takes three attempts. The first reaches a member that has
@@ -119,6 +120,20 @@ func TestOpenAPIAndMalformedBodies(t *testing.T) {
 	for _, path := range []string{"/users", signUpProcedure} {
 		if _, err := client.Call[User](t.Context(), server.Client(), "POST", server.URL+path, 7); !hasStatus(err, 400) {
 			t.Errorf("a malformed body for %s gets %v", path, err)
+		}
+	}
+}
+
+func TestConnectSendsTheNearestStatus(t *testing.T) {
+	for status, want := range map[int]int{401: 401, 403: 403, 410: 400, 413: 400, 418: 400, 422: 400, 429: 429, 500: 500, 599: 500} {
+		handler := connect.NewUnaryHandler(findProcedure, func(context.Context, *nameRequest) (*idResponse, error) {
+			return nil, service.Error(status, "refused")
+		}, connect.WithInterceptors(connect.UnaryInterceptorFunc(keepStatus)))
+		w, r := httptest.NewRecorder(), httptest.NewRequest("POST", findProcedure, strings.NewReader(`"ann"`))
+		r.Header.Set("Content-Type", "application/json")
+		handler.ServeHTTP(w, r)
+		if w.Code != want {
+			t.Errorf("%d is sent as %d, want %d", status, w.Code, want)
 		}
 	}
 }
