@@ -186,7 +186,9 @@ func (c *Cluster) proposeOnce(
 		needs = cmd.Version()
 	}
 	begun := c.dir.beginSync()
-	result, err := n.Apply(ctx, cmd.Encode(), node.NeedsVersion(needs))
+	// The directory is not the state machine of the route that may have called.
+	result, err := n.Apply(bridge.WithRequest(ctx, nil), cmd.Encode(), node.NeedsVersion(needs))
+	bridge.RequestOf(ctx).NoteCommand(err)
 	refusal, _ = result.Value.(error)
 	if err == nil {
 		c.dir.confirm(begun, nil)

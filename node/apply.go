@@ -52,7 +52,9 @@ func (n *Node) Apply(ctx context.Context, cmd []byte, opts ...ApplyOption) (Resu
 	if err != nil {
 		return n.notApplied(err)
 	}
-	return n.counted(n.replica.Apply(ctx, cmd, o, member.Attempts{Plain: o.Session == nil}))
+	result, err := n.counted(n.replica.Apply(ctx, cmd, o, member.Attempts{Plain: o.Session == nil}))
+	n.noteCommand(ctx, o.Session != nil, result, err)
+	return result, err
 }
 
 // commandOptions collects and validates the options of a command.

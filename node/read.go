@@ -79,7 +79,9 @@ func (n *Node) Read(ctx context.Context, opts ...ReadOption) (raft.Index, error)
 	if err != nil {
 		return 0, n.wrap("read", raft.NotAppended, err)
 	}
-	return n.replica.Read(ctx, o)
+	index, err := n.replica.Read(ctx, o)
+	bridge.RequestOf(ctx).NoteRead(err)
+	return index, err
 }
 
 // WaitApplied waits until this member's state machine has applied index i, or ctx ends.
@@ -102,12 +104,19 @@ func Query[T any](
 	if err != nil {
 		return zero, n.wrap("read", raft.NotAppended, err)
 	}
-	if _, err := n.replica.AwaitFresh(ctx, o); err != nil {
+	request := bridge.RequestOf(ctx)
+	_, err = n.replica.AwaitFresh(ctx, o)
+	request.NoteRead(err)
+	if err != nil {
 		return zero, err
 	}
 	if err := n.replica.Snapshotter().HoldState(ctx); err != nil {
 		return zero, n.wrap("read", raft.NotAppended, err)
 	}
 	defer n.replica.Snapshotter().ReleaseState()
-	return f()
+	value, err := f()
+	if err != nil && n.typed == nil {
+		request.NoteOwn(err)
+	}
+	return value, err
 }

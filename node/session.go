@@ -105,7 +105,9 @@ func (s *Session) apply(ctx context.Context, cmd []byte, version uint32) (Result
 	o := replica.CommandOptions{Version: version, Session: &message.Session{
 		Op: message.SessionCommand, ID: s.id, Number: number, Answered: answered,
 	}}
-	return s.node.counted(s.node.replica.Apply(ctx, cmd, o, member.Attempts{All: true}))
+	result, err := s.node.counted(s.node.replica.Apply(ctx, cmd, o, member.Attempts{All: true}))
+	s.node.noteCommand(ctx, false, result, err)
+	return result, err
 }
 
 // begin assigns the next sequence number to a command. It blocks while that number would be too far ahead of the oldest

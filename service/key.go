@@ -61,21 +61,6 @@ func isWriteWithKey(r *http.Request) bool {
 	return r.Method != http.MethodGet && r.Method != http.MethodHead && requestKey(r) != ""
 }
 
-// answersWriteWithKey reports whether w is the response to a write request with an idempotency key. It unwraps any
-// middleware around w, and returns false if the request did not come through a [Server].
-func answersWriteWithKey(w http.ResponseWriter) bool {
-	for {
-		switch outer := w.(type) {
-		case *response:
-			return outer.keyed
-		case interface{ Unwrap() http.ResponseWriter }:
-			w = outer.Unwrap()
-		default:
-			return false
-		}
-	}
-}
-
 // quotedKey matches a string as defined by RFC 8941, with optional parameters.
 var (
 	quotedKey   = regexp.MustCompile(`^"((?:[^"\\]|\\["\\])*)"(?:;.*)?$`)

@@ -117,8 +117,12 @@ var refusals = []struct {
 }
 
 func fail(w http.ResponseWriter, err error) {
-	status, header, body := Status(err)
-	if answersWriteWithKey(w) && !errors.Is(err, bridge.ErrKeyUnused) {
+	r, classify := responseOf(w), classify
+	if r != nil {
+		classify = r.classify
+	}
+	status, header, body := describeFailure(err, classify)
+	if r != nil && r.keyed && !errors.Is(err, bridge.ErrKeyUnused) {
 		body.allowForEarlierAttempt()
 	}
 	maps.Copy(w.Header(), header)
@@ -129,6 +133,10 @@ func fail(w http.ResponseWriter, err error) {
 // it with an HTTP library that writes the responses itself. Send the headers too, because the retries of package client
 // depend on them. They don't include Content-Type.
 func Status(err error) (status int, header http.Header, body Failure) {
+	return describeFailure(err, classify)
+}
+
+func describeFailure(err error, classify func(error) (int, string, string)) (status int, header http.Header, body Failure) {
 	header = http.Header{"Cache-Control": {"no-store"}}
 	if err == nil {
 		return http.StatusOK, header, Failure{}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"sync"
 	"sync/atomic"
 )
 
@@ -33,6 +34,29 @@ type requestBody struct {
 
 	read             atomic.Int64
 	lifted, exceeded atomic.Bool
+
+	// head has the first bytes that were read, at most maxHead.
+	headMu sync.Mutex
+	head   []byte
+}
+
+// maxHead is the size up to which [response.mayHaveSent] searches a body.
+const maxHead = 1 << 10
+
+// text returns the beginning of the body, and whether the route has read no more than that. b may be nil.
+func (b *requestBody) text() (head string, whole bool) {
+	if b == nil {
+		return "", false
+	}
+	b.headMu.Lock()
+	defer b.headMu.Unlock()
+	return string(b.head), len(b.head) < maxHead && !b.lifted.Load()
+}
+
+func (b *requestBody) keepHead(p []byte) {
+	b.headMu.Lock()
+	defer b.headMu.Unlock()
+	b.head = append(b.head, p[:min(len(p), maxHead-len(b.head))]...)
 }
 
 // Read implements io.Reader.
@@ -42,6 +66,7 @@ func (b *requestBody) Read(p []byte) (n int, err error) {
 	}
 	if b.announced <= b.limit && !b.exceeded.Load() {
 		n, err = b.ReadCloser.Read(p)
+		b.keepHead(p[:n])
 		if b.read.Add(int64(n)) <= b.limit {
 			return n, err
 		}

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
 )
 
 // Responses are written in 64 KiB pieces. The client must read each piece within six times Config.RequestTimeout, which
@@ -48,8 +50,10 @@ type response struct {
 	// keyed is true if the request is a write with an idempotency key. An earlier attempt of such a write may already
 	// have been applied.
 	keyed bool
-	// fromRoute is true if one of the program's routes writes the response.
-	fromRoute bool
+	// request is nil unless one of the program's routes writes the response.
+	request *http.Request
+	// route records the commands and queries of that route.
+	route bridge.Request
 
 	cutoff cutoff
 }
@@ -89,13 +93,24 @@ func (r *response) end() {
 	}
 }
 
-// routeHeader marks a failure that a route of the program has written, so that package client can tell it from a gateway's.
-const routeHeader = "Raft-Route"
+// responseOf unwraps any middleware around w. It returns nil if the request did not come through a [Server].
+func responseOf(w http.ResponseWriter) *response {
+	for {
+		switch outer := w.(type) {
+		case *response:
+			return outer
+		case interface{ Unwrap() http.ResponseWriter }:
+			w = outer.Unwrap()
+		default:
+			return nil
+		}
+	}
+}
 
 // WriteHeader implements http.ResponseWriter.
 func (r *response) WriteHeader(status int) {
-	if r.fromRoute && status >= http.StatusBadRequest {
-		r.Header().Set(routeHeader, "true")
+	if r.request != nil {
+		r.markRoute(status)
 	}
 	if status >= http.StatusInternalServerError {
 		// The member may have become unready while the request was waiting for its group.

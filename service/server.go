@@ -67,6 +67,7 @@ type Server struct {
 	draining      atomic.Bool
 	readiness     readiness
 	attempts      attempts
+	identity      identity
 	// streams is canceled at shutdown, to end streaming responses.
 	streams    context.Context
 	endStreams context.CancelFunc
@@ -92,6 +93,10 @@ func (c *Config) ListenHTTP() (_ *Server, err error) {
 		ReadHeaderTimeout: headerTime, ReadTimeout: c.RequestTimeout, IdleTimeout: idleTime,
 		ErrorLog: slog.NewLogLogger(c.log().Handler(), slog.LevelInfo),
 	}
+	// Clients of gRPC need HTTP/2 also without TLS.
+	s.http.Protocols = new(http.Protocols)
+	s.http.Protocols.SetHTTP1(true)
+	s.http.Protocols.SetUnencryptedHTTP2(true)
 	serve := s.http.Serve
 	if c.TLS != "" && !c.PlainHTTP {
 		certificate, key, authorities := c.tlsFiles()
@@ -101,6 +106,7 @@ func (c *Config) ListenHTTP() (_ *Server, err error) {
 			return nil, err
 		}
 		s.url.Scheme, s.http.TLSConfig = "https", &tls.Config{GetCertificate: current}
+		s.http.Protocols = nil
 		serve = func(l net.Listener) error { return s.http.ServeTLS(l, "", "") }
 	}
 	if s.listener, err = net.Listen("tcp", c.httpAddr()); err != nil {
@@ -162,6 +168,9 @@ func (s *Server) handler() http.Handler {
 		s.serveRoutes(w.(*response), r)
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !s.identity.admits(w, r) {
+			return
+		}
 		s.closeIfUnready(w.Header())
 		if s.readiness.isBehind() {
 			w.Header().Set(behindHeader, "true")
@@ -217,14 +226,12 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		fail(w, errStarting)
 		return
 	}
-	w.fromRoute = true
 	ends := &streamEnds{request: r.Context(), server: s.streams, readiness: &s.readiness, response: w}
 	ctx, cancel := s.config.requestContext(context.WithValue(r.Context(), streamKey{}, ends))
 	defer cancel()
-	if isRetry(r) {
-		ctx = bridge.WithRetry(ctx)
-	}
-	r = r.WithContext(ctx)
+	w.route.Retry = isRetry(r)
+	r = r.WithContext(bridge.WithRequest(ctx, &w.route))
+	w.request = r
 	if limit := s.config.bodyLimit(); limit >= 0 && r.ContentLength != 0 {
 		w.body = &requestBody{ReadCloser: r.Body, announced: r.ContentLength, limit: limit,
 			cancel: cancel}
@@ -266,6 +273,7 @@ func (s *Server) serve(
 	ctx context.Context, b Backend, routes http.Handler, stop func() error,
 ) (err error) {
 	s.handleMetrics(b)
+	s.identity.set(b, s.config.cluster())
 	if n, ok := b.(*node.Node); ok {
 		routes = s.withLeaderHint(n, routes)
 	}

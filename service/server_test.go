@@ -271,3 +271,11 @@ func TestHTTPSFollowsTheCertificateFiles(t *testing.T) {
 	_, url = listen(t, Config{TLS: dir, PlainHTTP: true})
 	require.Equal(t, 200, ask("GET", url+"/raft/healthz").status)
 }
+
+func TestTheServerSpeaksHTTP2WithoutTLS(t *testing.T) {
+	_, url := listen(t, Config{})
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	defer transport.CloseIdleConnections()
+	require.Equal(t, 200, statusOf((&http.Client{Transport: transport}).Get(url+"/raft/healthz")))
+}

@@ -20,6 +20,7 @@ import (
 // doCommand is the non-generic implementation of [CommandOf.Do].
 func (m *method) doCommand(ctx context.Context, to Target, arg any, o DoOption, result any) error {
 	err := m.doOrFallBack(ctx, to, arg, o, result)
+	bridge.RequestOf(ctx).NoteCommand(err)
 	if o.key != "" {
 		return failureWithKey(err)
 	}

@@ -59,6 +59,7 @@ func (q *QueryOf[A, R]) Do(
 	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
 ) (R, error) {
 	reply, err := q.method.doQuery(ctx, to, &arg, opts)
+	bridge.RequestOf(ctx).NoteRead(err)
 	return q.decode(reply, err)
 }
 

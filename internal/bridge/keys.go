@@ -1,7 +1,6 @@
 package bridge
 
 import (
-	"context"
 	"errors"
 	"time"
 )
@@ -33,15 +32,7 @@ func (e KeyExpired) Error() string {
 		"; this attempt has not run, but an earlier one may have"
 }
 
-// ErrKeyIgnored means that a client has retried a request (see [WithRetry]), but the handler did not pass the
+// ErrKeyIgnored means that a client has retried a request (see [IsRetry]), but the handler did not pass the
 // idempotency key to the command. The command is rejected, because it might be applied twice.
 var ErrKeyIgnored = errors.New("the request is the retry of one that may have been applied, and its route ignores the " +
 	"idempotency key, so the retry has not run")
-
-type retryKey struct{}
-
-// WithRetry marks the context of a request that a client has repeated because it relies on the idempotency key.
-func WithRetry(ctx context.Context) context.Context { return context.WithValue(ctx, retryKey{}, true) }
-
-// IsRetry reports whether [WithRetry] has marked ctx as a client's retry.
-func IsRetry(ctx context.Context) bool { return ctx.Value(retryKey{}) != nil }

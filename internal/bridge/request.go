@@ -1,0 +1,82 @@
+package bridge
+
+import (
+	"context"
+	"sync"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Request connects an HTTP request of package service with the commands and queries that its route calls. It travels in
+// the request's context. Its methods may be called concurrently, and do nothing on a nil Request.
+type Request struct {
+	// Retry is true if the client has repeated the request because it relies on the idempotency key. It is read-only.
+	Retry bool
+
+	mu    sync.Mutex
+	calls RouteCalls
+}
+
+// RouteCalls sums up the calls of one request.
+type RouteCalls struct {
+	// Failure is the error of the last call, or nil.
+	Failure error
+	// Own is the last error that a plain state machine's command or query has itself returned, or nil.
+	Own error
+	// Applied is true if a command has been applied.
+	Applied bool
+	// Unprotected is true if a plain state machine may have applied a command that a retry would apply again.
+	Unprotected bool
+	// Idempotent is true if the route has declared that it may run more than once.
+	Idempotent bool
+}
+
+type requestKey struct{}
+
+// WithRequest returns a context whose calls report to r.
+func WithRequest(ctx context.Context, r *Request) context.Context {
+	return context.WithValue(ctx, requestKey{}, r)
+}
+
+// RequestOf returns the Request of ctx, or nil.
+func RequestOf(ctx context.Context) *Request {
+	r, _ := ctx.Value(requestKey{}).(*Request)
+	return r
+}
+
+func (r *Request) update(f func(*RouteCalls)) {
+	if r != nil {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		f(&r.calls)
+	}
+}
+
+// Calls returns what has been recorded so far.
+func (r *Request) Calls() (calls RouteCalls) {
+	r.update(func(c *RouteCalls) { calls = *c })
+	return calls
+}
+
+// NoteRead records the end of a read.
+func (r *Request) NoteRead(err error) { r.update(func(c *RouteCalls) { c.Failure = err }) }
+
+// NoteCommand records the end of a command.
+func (r *Request) NoteCommand(err error) {
+	r.update(func(c *RouteCalls) { c.Failure, c.Applied = err, c.Applied || raft.OutcomeOf(err) == raft.Committed })
+}
+
+// NoteOwn records an error of the program's own code.
+func (r *Request) NoteOwn(err error) { r.update(func(c *RouteCalls) { c.Own = err }) }
+
+// NoteUnprotected records a command that a retry of the request would apply again.
+func (r *Request) NoteUnprotected() { r.update(func(c *RouteCalls) { c.Unprotected = true }) }
+
+// DeclareIdempotent records that the route may run more than once.
+func (r *Request) DeclareIdempotent() { r.update(func(c *RouteCalls) { c.Idempotent = true }) }
+
+// IsRetry reports whether ctx belongs to a client's retry, in which a command without a key might be applied twice.
+func IsRetry(ctx context.Context) bool {
+	r := RequestOf(ctx)
+	return r != nil && r.Retry && !r.Calls().Idempotent
+}
