@@ -78,11 +78,15 @@ func (c *call) attempt(member *member) outcome {
 	if response.ProtoMajor == 2 {
 		coalesceWrites(w.connection())
 	}
+	o := c.rejectStranger(member, judge(response, head))
+	if o.err != nil {
+		return o
+	}
 	if c.write {
 		c.t.clock.observe(member, response)
 	}
 	c.t.learn(member, response)
-	return judge(response, head)
+	return o
 }
 
 // isRepeatable reports whether the request could be retried even if a member had received it.
@@ -112,6 +116,7 @@ func (c *call) outgoing(ctx context.Context, member *member, w *watchdog) *http.
 		target.Path, target.RawPath = "/"+target.Path, "/"+target.EscapedPath()
 	}
 	r.URL, r.Header, r.Body = &target, c.header.Clone(), c.body.take()
+	r.Header.Set(groupHeader, c.t.members.expectedGroups())
 	if c.t.LearnMembers && c.t.members.wantsList() {
 		r.Header.Set(membersHeader, "?")
 	}

@@ -121,6 +121,10 @@ func (c *call) run() (*http.Response, error) {
 		}
 		if !o.retryable {
 			members.noteAnswer(member, o.response)
+			// A retry or a redirect is not spread evenly, so it can't be compared.
+			if !c.write && c.attempts == 1 && c.request.Response == nil {
+				members.notePace(member, time.Since(begun))
+			}
 			return c.finish(o)
 		}
 		if o.silent || ctx.Err() == nil {

@@ -15,7 +15,8 @@ import (
 //	ticket, err := client.Call[Ticket](ctx, c, "POST", "/tickets", NewTicket{Title: "It is broken"})
 //
 // To ignore the response, let R be struct{}. The status 204 gives the zero value, and a status from 300 on a
-// [*StatusError]. After an error a write may have been applied, unless the error is [ErrNotApplied].
+// [*StatusError]. After an error a write may have been applied, unless the error is [ErrNotApplied]. A write also
+// fails if a gateway's redirect has turned it into a GET.
 //
 // Retries and idempotency keys come from c's [Transport]. To set a header, such as a key of your own, use c directly.
 func Call[R any](ctx context.Context, c *http.Client, method, url string, arg any) (R, error) {
@@ -38,6 +39,9 @@ func callJSON(ctx context.Context, c *http.Client, method, url string, arg, resu
 	defer response.Body.Close()
 	if response.StatusCode >= http.StatusMultipleChoices {
 		return newStatusError(response)
+	}
+	if err := checkRedirects(response); err != nil {
+		return err
 	}
 	text, err := io.ReadAll(response.Body)
 	if _, ignored := result.(*struct{}); ignored || response.StatusCode == http.StatusNoContent {

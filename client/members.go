@@ -38,14 +38,19 @@ type members struct {
 	// readTurn and writeTurn are separate round-robin positions for reads and writes. Only a write reveals which member
 	// is the leader, so writes must cycle through all members, whatever reads come between them.
 	readTurn, writeTurn int
+	// readShift is the index of the member with which the current round of reads has begun.
+	readShift int
+	identity
 }
 
 // member is one URL of the service.
 type member struct {
 	// url has only a scheme and a host. It is read-only.
 	url *url.URL
-	// members.mu guards health.
+	// members.mu guards the other fields.
 	health
+	occupant
+	pace pace
 }
 
 // health has the recent failures of one member. After a failed attempt, requests avoid the member until it passes a
@@ -136,25 +141,6 @@ func port(u *url.URL) string {
 	return cmp.Or(u.Port(), "80")
 }
 
-// first picks the member that a new request tries first, round-robin. It skips the failed members, whose turns would
-// otherwise all go to one neighbor.
-func (m *members) first(write bool) *member {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	turn := &m.readTurn
-	if write {
-		turn = &m.writeTurn
-	}
-	// If all have failed, the extra step still advances the turn.
-	for range len(m.all) + 1 {
-		*turn = (*turn + 1) % len(m.all)
-		if !m.all[*turn].hasFailed() {
-			break
-		}
-	}
-	return m.all[*turn]
-}
-
 // choose returns the next available member in round-robin order, starting at the given one. If none is available, it
 // returns the member with the least sum of wait and penalty. The caller must not send to it before its time in notBefore.
 func (m *members) choose(from *member, notBefore map[*member]time.Time, now time.Time) (best *member) {
@@ -164,6 +150,9 @@ func (m *members) choose(from *member, notBefore map[*member]time.Time, now time
 	for step := range m.all {
 		next := m.all[(start+step)%len(m.all)]
 		cost := max(notBefore[next].Sub(now), 0) + next.penalty
+		if next.stranger {
+			cost += maxProbePause
+		}
 		if step == 0 || cost < bestCost {
 			best, bestCost = next, cost
 		}
@@ -198,6 +187,7 @@ func (m *members) noteFailure(member *member, begun time.Time, silent bool) {
 		h.failingSince, h.behind = begun, false
 	}
 	h.penalize(time.Since(h.failingSince))
+	member.trustUntil = time.Time{}
 	if silent {
 		h.penalize(silencePenalty)
 	}

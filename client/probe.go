@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -9,7 +10,7 @@ import (
 
 const probePath = "/raft/readyz"
 
-// startProbes begins a probe of each failed member that is due for one. Requests call it, so a Transport that is not
+// startProbes begins a probe of each member that is due for one. Requests call it, so a Transport that is not
 // in use has no goroutine and sends nothing.
 func (t *Transport) startProbes() {
 	m := t.members
@@ -20,14 +21,15 @@ func (t *Transport) startProbes() {
 	}
 	for _, member := range m.all {
 		h := &member.health
-		if !h.hasFailed() || h.cancelProbe != nil || time.Now().Before(h.probeAt) {
+		readmits := h.hasFailed() && !time.Now().Before(h.probeAt)
+		if (!readmits && !member.unsurveyed) || h.cancelProbe != nil {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), t.attemptTimeout())
 		h.cancelProbe = cancel
 		go func() {
 			defer cancel()
-			m.noteProbe(member, t.probe(ctx, member, http.Header{}))
+			m.noteProbe(member, t.probe(ctx, member, http.Header{}), readmits)
 		}()
 	}
 }
@@ -39,6 +41,7 @@ func (t *Transport) probe(ctx context.Context, member *member, header http.Heade
 		return nil
 	}
 	r.Header = header
+	r.Header.Set(groupHeader, "?")
 	response, err := t.pool().RoundTrip(r)
 	if err != nil {
 		return nil
@@ -51,13 +54,21 @@ func (t *Transport) probe(ctx context.Context, member *member, header http.Heade
 }
 
 // noteProbe records the result of [Transport.probe]. Any status below 500 passes, because a gateway may hide the route,
-// and a server of the program's own may lack it.
-func (m *members) noteProbe(member *member, response *http.Response) {
+// and a server of the program's own may lack it. readmits is false if the probe has only asked for the member's group.
+func (m *members) noteProbe(member *member, response *http.Response, readmits bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	h := &member.health
 	h.cancelProbe = nil
+	if member.unsurveyed {
+		m.noteSurvey(member, response)
+	}
+	m.identify(member, response, member.stranger)
 	switch {
+	case member.stranger:
+		h.failingSince, h.behind = cmp.Or(h.failingSince, time.Now()), false
+		h.penalize(min(time.Since(h.failingSince), maxProbePause))
+	case !readmits:
 	case response != nil && response.StatusCode < http.StatusInternalServerError && !isBehind(response):
 		h.clear()
 	case response != nil && h.behind:

@@ -28,7 +28,11 @@ const (
 //
 // A member that has failed gets no requests until it answers GET /raft/readyz with a status below 500, or until all others
 // have failed too. The Transport sends those probes in the background, and only while it is in use. It avoids a member
-// that says it is behind in the same way.
+// that says it is behind in the same way. A member that has become much slower than the others gets only a read every
+// few seconds, until it answers as quickly as they do.
+//
+// With several URLs, the Transport stays with the group that it has found there, even if another server takes over one
+// of the addresses. A write fails if a redirect to a new address, such as a 301, would turn it into a GET.
 //
 // Every method but GET, HEAD, OPTIONS and TRACE is a write, and gets a new Idempotency-Key unless it has that header.
 // Set your own key if you may repeat the request yourself, for instance after your program has restarted. Set an empty
@@ -38,7 +42,7 @@ const (
 // return to a member before that member's Retry-After has passed. It never retries in these cases:
 //
 //   - The service's own code has refused the request, with whatever status: with a service.Error, or by writing
-//     {"error": ...} without "changed" in a route of a service.Server.
+//     {"error": ...} without "changed" in a route of a service.Server, unless the group has just failed that route.
 //   - A write has no key, and may have been applied.
 //   - More than 64 KiB of the body were read, and the request has no GetBody. [http.NewRequest] sets that for bytes and strings.
 //
@@ -116,6 +120,9 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 			_ = r.Body.Close()
 		}
 		return nil, &failure{cause: cmp.Or(t.invalid, errors.New("the Transport is not from New")), doubt: initialDoubt(r), permanent: true}
+	}
+	if t.dropsWrite(r) {
+		return nil, errDropped(r)
 	}
 	if r.URL.Host != "" && t.members.find(r.URL) == nil {
 		return t.pool().RoundTrip(withKeyOfRedirect(r))

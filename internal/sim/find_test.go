@@ -65,7 +65,7 @@ func TestMutants(t *testing.T) {
 	t.Run("node", func(t *testing.T) {
 		failSeeded(t, list, nodeMutants, "../../node", "(Survivors|ExistingData)UnderFaults|FollowersCantSave")
 	})
-	t.Run("client", func(t *testing.T) { failSeeded(t, list, clientMutants, "../../client", "ChoiceOfMembersUnderFaults") })
+	t.Run("client", func(t *testing.T) { failSeeded(t, list, clientMutants, "../../client", "ChoiceOfMembersUnder") })
 	t.Run("filter", func(t *testing.T) {
 		failSeeded(t, list, filterMutants, "../../typed/internal/btree", "FilterHidesNoDuplicate")
 	})

@@ -23,6 +23,13 @@ var clientMutants = []mutant{
 		{`response.Header.Get(behindHeader) != ""`, "false"}}},
 	{"the client never returns to a member", "client/probe.go", [][2]string{{"if len(m.all) == 1 {", "if true {"}}},
 	{"the client learns no member", "client/learn.go", [][2]string{{"m.all = all", ""}}},
+	{"the client stays with a slow member", "client/pace.go", [][2]string{{"p.slow = true", ""}}},
+	{"the client never tries a slow member again", "client/pace.go", [][2]string{{"p.trialAfter == 0", "false"}}},
+	{"the client blames a member for a slow route", "client/pace.go", [][2]string{{"m.readTurn == 0 && vary", "false"}}},
+	{"the client moves to a group that has run beside its own", "client/identity.go", [][2]string{
+		{"gone && !member.coexists", "gone && true"}}},
+	{"the client believes a server that names no group", "client/identity.go", [][2]string{
+		{"o.retryable || m.trusts(from)", "true"}}},
 }
 
 // failSeeded runs the given tests of the package in dir, with each mutant of list that is in table.

@@ -1,0 +1,125 @@
+package client_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/client"
+	"github.com/jraft-go/jraft/internal/test/slow"
+)
+
+// memberOf plays a member of a group, which answers with that group's identity as JSON.
+func memberOf(group string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Raft-Group", group)
+		if expected := r.Header.Get("Raft-Group"); expected != "?" && !strings.Contains(expected, group) {
+			w.WriteHeader(http.StatusMisdirectedRequest)
+			return
+		}
+		oldMemberOf(group)(w, r)
+	}
+}
+
+// oldMemberOf plays a member of release 10, which names only its service.
+func oldMemberOf(group string) http.HandlerFunc {
+	service, _, _ := strings.Cut(group, ".")
+	return answer(200, `"`+group+`"`, "Raft-Service", service)
+}
+
+// write returns the group that has acknowledged a write, or "".
+func (n *network) write(path string) string {
+	group, _ := client.Call[string](n.t.Context(), n.client, "POST", path, nil)
+	synctest.Wait()
+	return group
+}
+
+// Strangers take over addresses, while the group's members fail and are rolled back. Only the group acknowledges writes.
+func TestChoiceOfMembersUnderReusedAddresses(t *testing.T) {
+	slow.Test(t)
+	for seed := range uint64(6) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			onNetwork(t, func(t *testing.T, n *network) {
+				chance, hosts := rand.New(rand.NewPCG(seed, 0)), []string{"n1", "n2", "n3"}
+				occupants := []http.HandlerFunc{memberOf("shop.1"), oldMemberOf("shop.1"), die,
+					memberOf("shop.2"), memberOf("staging.1"), oldMemberOf("staging.1"), answer(200, `"web"`), http.NotFound}
+				n.transport.RetryFor = 20 * time.Second
+				n.set(occupants[0], hosts...)
+				n.write("/")
+				for step := range 4 {
+					replay := fmt.Sprintf("step %d; replay: go test ./client -run '%s$'", step, t.Name())
+					own := []string{"n1"}
+					n.set(occupants[0], "n1")
+					for _, host := range hosts[1:] {
+						i := chance.IntN(len(occupants))
+						n.set(occupants[i], host)
+						if i < 2 {
+							own = append(own, host)
+						}
+					}
+					for range 8 {
+						time.Sleep(6 * time.Second)
+						require.Equal(t, "shop.1", n.write("/"), replay)
+					}
+					if chance.IntN(2) == 0 {
+						n.set(die, own...)
+						require.Empty(t, n.write("/"), replay)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestTheClientFollowsAGroupThatIsImportedFromABackup(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.set(memberOf("shop.1"), "n1", "n2", "n3")
+		require.Equal(t, "shop.1", n.write("/"))
+
+		n.set(memberOf("renamed.2"), "n1", "n2", "n3")
+		require.Equal(t, "renamed.2", n.write("/"))
+
+		n.set(die, "n2", "n3")
+		n.set(memberOf("renamed.3"), "n1")
+		require.Equal(t, "renamed.3", n.write("/"))
+
+		n.set(memberOf("staging.4"), "n1")
+		require.Empty(t, n.write("/"))
+	})
+}
+
+func TestTheClientLeavesAStrangerThatHasAnsweredFirst(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.set(memberOf("staging.1"), "n1")
+		n.set(memberOf("shop.1"), "n2", "n3")
+		for range 10 {
+			fresh := client.New("http://n1", "http://n2", "http://n3")
+			fresh.Base, n.client.Transport = n.transport.Base, fresh
+			n.write("/")
+			for range 3 {
+				require.Equal(t, "shop.1", n.write("/"))
+			}
+		}
+	})
+}
+
+func TestGatewaysMayPassPathsToDifferentServices(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		gateway := http.NewServeMux()
+		gateway.Handle("/", memberOf("orders.1"))
+		gateway.Handle("/users.1", memberOf("users.1"))
+		gateway.Handle("/web", answer(200, `"web"`))
+		n.set(gateway.ServeHTTP, "n1", "n2", "n3")
+		for range 3 {
+			for _, service := range []string{"users.1", "orders.1", "web"} {
+				require.Equal(t, service, n.write("/"+service))
+			}
+		}
+	})
+}

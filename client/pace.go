@@ -1,0 +1,144 @@
+package client
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// This file takes a slow member out of the rotation. The client can't tell a slow route or a long poll from a slow
+// member, so slow answers alone prove nothing. But quick answers are spread evenly over equal members, whatever the mix
+// of requests is. So a member is slow if the others keep giving quick answers, and it gives none.
+
+const (
+	// An answer is much slower than another if it takes slowFactor times as long, plus a margin that a user might notice.
+	slowFactor, slowMargin = 4, 20 * time.Millisecond
+
+	// A member is slow after slowAnswers answers in a row, while each other member has given quickAnswers much quicker
+	// ones on average. The streak must also outlast a spike.
+	slowAnswers, quickAnswers = 8, 16
+	spikeTime                 = 2 * time.Second
+	// suspectAnswers is the length of a streak from which the order of the members varies. Otherwise a caller whose
+	// every third request is slow would always send that request to the same one of three members.
+	suspectAnswers = 3
+
+	// A slow member gets single requests on trial, because a probe may be quick although the routes are not. The pause
+	// between two trials doubles within these bounds, and lasts for at least trialSpacing requests.
+	leastTrialPause, maxTrialPause = time.Second, 8 * time.Second
+	trialSpacing                   = 10
+)
+
+func isMuchSlower(a, b time.Duration) bool { return a > slowFactor*b+slowMargin }
+
+// pace compares one member's answers to reads with those of the others. members.mu guards it.
+type pace struct {
+	// The member's streak began at since, and has that many answers, of which the quickest took floor.
+	since   time.Time
+	answers int
+	floor   time.Duration
+	// aboveFloor counts the latest answers in a row that took more than twice the floor.
+	aboveFloor int
+	// beaten counts the others' answers that were much quicker than floor, and rival is the slowest of those.
+	beaten int
+	rival  time.Duration
+
+	// slow is true while the member gets only trials. The remaining fields are valid only then.
+	slow bool
+	// The next trial is due at trialAt, once the other members have answered trialAfter more requests.
+	trialAt    time.Time
+	trialAfter int
+	trialPause time.Duration
+	// othersFloor is the others' quickest answer since the last trial began, and earlierFloor that in the pause before.
+	othersFloor, earlierFloor time.Duration
+}
+
+// noteOwn records an answer of the member itself. A quick answer ends the streak. So does one that is no longer much
+// slower than those of the others, which may have become slow too.
+func (p *pace) noteOwn(took time.Duration, now time.Time) {
+	p.aboveFloor++
+	if took <= 2*p.floor {
+		p.aboveFloor = 0
+	}
+	// A floor from before the member's decline would hide that decline.
+	outdated := !p.slow && p.aboveFloor > 2*slowAnswers
+	if p.beaten == 0 || outdated || !isMuchSlower(2*took, p.rival) || (p.slow && !isMuchSlower(2*took, p.earlierFloor)) {
+		*p = pace{since: now, floor: took}
+	}
+	p.answers, p.floor = p.answers+1, min(p.floor, took)
+}
+
+// noteOther records an answer of one of the given number of other members.
+func (p *pace) noteOther(took time.Duration, others int, now time.Time) {
+	switch {
+	case p.slow:
+		p.trialAfter, p.othersFloor = max(p.trialAfter-1, 0), min(p.othersFloor, took)
+	case isMuchSlower(p.floor, took):
+		p.beaten, p.rival = min(p.beaten+1, quickAnswers*others), max(p.rival, took)
+		if p.answers >= slowAnswers && p.beaten == quickAnswers*others && now.Sub(p.since) >= spikeTime {
+			p.slow = true
+			p.scheduleTrial(now)
+		}
+	}
+}
+
+// scheduleTrial adds jitter, so that the trials don't keep meeting the same route.
+func (p *pace) scheduleTrial(now time.Time) {
+	p.trialPause = min(max(2*p.trialPause, leastTrialPause), maxTrialPause)
+	p.trialAt, p.trialAfter = now.Add(p.trialPause+rand.N(p.trialPause/4)), trialSpacing+rand.N(trialSpacing)
+	p.earlierFloor, p.othersFloor = p.othersFloor, 24*time.Hour
+}
+
+// notePace records how long a member took to answer a read.
+func (m *members) notePace(member *member, took time.Duration) {
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	member.pace.noteOwn(took, now)
+	for _, other := range m.all {
+		if other != member {
+			other.pace.noteOther(took, len(m.all)-1, now)
+		}
+	}
+}
+
+// first picks the member that a new request tries first, round-robin. It skips the failed and the slow members, whose
+// turns would otherwise all go to one neighbor.
+func (m *members) first(write bool) *member {
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	// Only reads show that a member has recovered, so writes return to it when the reads have ceased.
+	isSlow := func(p *pace) bool { return p.slow && (!write || now.Sub(p.trialAt) < maxTrialPause) }
+	var anyWorks, anyQuick, anySuspect bool
+	for _, member := range m.all {
+		if member.hasFailed() {
+			continue
+		}
+		p := &member.pace
+		if !write && p.slow && p.trialAfter == 0 && !now.Before(p.trialAt) {
+			p.scheduleTrial(now)
+			return member
+		}
+		anyWorks, anyQuick = true, anyQuick || !isSlow(p)
+		anySuspect = anySuspect || (!p.slow && p.answers >= suspectAnswers)
+	}
+	// A whole round visits every member, so the loop ends within two rounds.
+	for {
+		next := m.advance(write, anySuspect)
+		if skip := (anyWorks && next.hasFailed()) || (anyQuick && isSlow(&next.pace)); !skip {
+			return next
+		}
+	}
+}
+
+// advance returns the member whose turn is next. If vary is true, each round of reads begins at a random member.
+func (m *members) advance(write, vary bool) *member {
+	if write {
+		m.writeTurn = (m.writeTurn + 1) % len(m.all)
+		return m.all[m.writeTurn]
+	}
+	m.readTurn = (m.readTurn + 1) % len(m.all)
+	if m.readTurn == 0 && vary {
+		m.readShift = rand.IntN(len(m.all))
+	}
+	return m.all[(m.readTurn+m.readShift)%len(m.all)]
+}
