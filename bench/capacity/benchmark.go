@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strconv"
 	"sync"
@@ -17,7 +16,7 @@ import (
 	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
-// benchmark is one run. Its dir is a directory of its own.
+// benchmark is one run. Its dirs are directories of its own.
 type benchmark struct {
 	options
 	// logs is the directory for the members' logs.
@@ -91,7 +90,10 @@ func (b *benchmark) measure(ctx context.Context) (err error) {
 		if g == loaded[len(loaded)-1] || ctx.Err() != nil {
 			remove = os.RemoveAll // no member is left that this could disturb
 		}
-		b.failures = append(b.failures, g.close(), remove(filepath.Join(b.dir, g.name)))
+		b.failures = append(b.failures, g.close())
+		for _, dir := range b.dirs.Join(g.name) {
+			b.failures = append(b.failures, remove(dir))
+		}
 	}
 	fmt.Fprint(b.out, "\n", rates)
 	return errors.Join(b.failures...)
@@ -123,8 +125,9 @@ func (b *benchmark) printHeader(groups []*group) error {
 	if b.indexes {
 		indexes = " with two indexes"
 	}
-	text := fmt.Sprintf("%s records of %d bytes%s, loaded in %s order. Measured %s on %d processors with %s.\n\n",
-		testbed.Thousands(int64(b.count)), valueBytes, indexes, order, time.Now().Format(time.DateOnly), runtime.NumCPU(), runtime.Version())
+	text := fmt.Sprintf("%s records of %d bytes%s, loaded in %s order. Measured %s on %d processors with %s, %s.\n\n",
+		testbed.Thousands(int64(b.count)), valueBytes, indexes, order, time.Now().Format(time.DateOnly), runtime.NumCPU(), runtime.Version(),
+		b.dirs.Describe())
 	for _, g := range groups {
 		text += "- `" + g.name + "`: "
 		switch g.name {

@@ -8,9 +8,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // cgroup is a memory cgroup of version 1 or 2 that the benchmark has created for one member.
@@ -18,32 +18,6 @@ type cgroup struct {
 	dir string
 	// events is the name of the file that counts the killed processes.
 	events string
-}
-
-const cgroupRoot = "/sys/fs/cgroup"
-
-// findParent returns the cgroup below which the members get theirs. membership is the content of /proc/self/cgroup.
-//
-// In version 1, that is the cgroup of this process. In version 2, a cgroup with processes can't limit its children, so
-// it is the nearest ancestor that can.
-func findParent(root, membership string) (string, error) {
-	unified := ""
-	for line := range strings.Lines(membership) {
-		_, rest, _ := strings.Cut(strings.TrimSpace(line), ":")
-		controllers, path, _ := strings.Cut(rest, ":")
-		if slices.Contains(strings.Split(controllers, ","), "memory") {
-			return filepath.Join(root, "memory", path), nil
-		} else if controllers == "" {
-			unified = path
-		}
-	}
-	for dir := filepath.Join(root, unified); strings.HasPrefix(dir, root); dir = filepath.Dir(dir) {
-		enabled, _ := os.ReadFile(filepath.Join(dir, "cgroup.subtree_control")) // a missing file enables nothing
-		if slices.Contains(strings.Fields(string(enabled)), "memory") {
-			return dir, nil
-		}
-	}
-	return "", errors.New("no cgroup of this process has the memory controller")
 }
 
 // newCgroup creates a cgroup that limits memory to so many bytes, and allows no swap. An empty parent selects the default.
@@ -55,11 +29,7 @@ func newCgroup(parent string, limit int64) (c *cgroup, err error) {
 		}
 	}()
 	if parent == "" {
-		membership, err := os.ReadFile("/proc/self/cgroup")
-		if err != nil {
-			return nil, err
-		}
-		if parent, err = findParent(cgroupRoot, string(membership)); err != nil {
+		if parent, err = testbed.ParentCgroup("memory"); err != nil {
 			return nil, err
 		}
 	}

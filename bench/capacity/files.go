@@ -15,7 +15,9 @@ import (
 const (
 	// peakCopies is how many copies of the records a group needs during a restore. Each member has the old and the new
 	// state, twice the backup, and a snapshot from an earlier phase. The sender has the upload, and its trial of it.
-	peakCopies = 5*groupSize + 2
+	peakCopies   = memberCopies*groupSize + senderCopies
+	memberCopies = 5
+	senderCopies = 2
 	// waitingCopies is what a loaded group needs while another one is measured: a state and a log for each member.
 	waitingCopies = 2 * groupSize
 )
@@ -29,7 +31,6 @@ func freeBytes(dir string) (int64, error) {
 }
 
 func checkSpace(o options) error {
-	free, err := freeBytes(o.dir)
 	copies := int64(peakCopies + waitingCopies*(len(o.systems)-1))
 	if o.growth > 0 {
 		copies = int64(waitingCopies * len(o.systems))
@@ -38,11 +39,21 @@ func checkSpace(o options) error {
 		copies += copies / 2
 	}
 	need := copies*int64(o.count)*recordBytes + int64(len(o.systems))<<30
-	if err == nil && free < need {
-		err = fmt.Errorf("the run needs about %d MB in %s, and %d MB are free; name another directory with -dir",
-			need/megabyte, o.dir, free/megabyte)
+	if len(o.dirs) > 1 {
+		// Any member may become the sender of the restore.
+		need = need * (memberCopies + senderCopies) / peakCopies
 	}
-	return err
+	for i := range groupSize {
+		free, err := freeBytes(o.dirs.Of(i))
+		if err != nil {
+			return err
+		}
+		if free < need {
+			return fmt.Errorf("the run needs about %d MB in %s, and %d MB are free; name another directory with -dir",
+				need/megabyte, o.dirs.Of(i), free/megabyte)
+		}
+	}
+	return nil
 }
 
 // eachFile calls visit for the regular files below root. It skips files that a running member removes meanwhile.

@@ -49,7 +49,7 @@ func newGroup(ctx context.Context, b *benchmark, name string) (g *group, err err
 	g.ctx, g.cancel = context.WithCancelCause(ctx)
 	for i := range groupSize {
 		id := "n" + strconv.Itoa(i+1)
-		m := &member{id: id, dir: filepath.Join(b.dir, name, id), log: filepath.Join(b.logs, name+"-"+id+".log"),
+		m := &member{id: id, dir: filepath.Join(b.dirs.Of(i), name, id), log: filepath.Join(b.logs, name+"-"+id+".log"),
 			died: g.cancel}
 		g.members = append(g.members, m)
 		if err := testbed.WriteCertificates(id, m.dir); err != nil {

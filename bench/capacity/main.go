@@ -17,6 +17,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 const (
@@ -46,7 +48,7 @@ type options struct {
 	clients  int
 	rounds   int
 	time     time.Duration
-	dir      string
+	dirs     testbed.Dirs
 	// profiles is the directory for profiles and logs. It is empty if no profiles are wanted.
 	profiles      string
 	etcd, etcdutl string
@@ -86,7 +88,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	f.IntVar(&o.clients, "clients", 64, "how many clients put and get at once")
 	f.IntVar(&o.rounds, "rounds", 3, "how often to measure puts and gets; the table has medians")
 	f.DurationVar(&o.time, "time", 3*time.Second, "how long to measure puts, and then gets, in each round")
-	f.StringVar(&o.dir, "dir", os.TempDir(), "`directory` for data, on the disk to measure")
+	o.dirs.DefineFlag(f)
 	f.StringVar(&o.profiles, "profiles", "", "write the members' logs, and their CPU and heap profiles of each "+
 		"phase, into this `directory`")
 	f.StringVar(&o.etcd, "etcd", "etcd", "etcd's server `program`, 3.5 or later")
@@ -111,7 +113,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	if o.indexes && slices.Contains(o.systems, nameEtcd) {
 		return o, errors.New("etcd has no indexes: leave it out of -systems, or leave out -indexes")
 	}
-	return o, nil
+	return o, o.dirs.Check()
 }
 
 // limit returns the cap on the memory of each member of a system in bytes, or 0 if there is none.
@@ -132,14 +134,14 @@ func run(ctx context.Context, args []string, out, progress io.Writer) (err error
 		return err
 	}
 	b := &benchmark{options: o, out: out, progress: progress, logs: o.profiles}
-	if b.dir, err = os.MkdirTemp(o.dir, "jraft-capacity-"); err != nil {
+	if b.dirs, err = o.dirs.MkdirTemp("jraft-capacity-"); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(b.dir)) }()
+	defer func() { err = errors.Join(err, b.dirs.RemoveAll()) }()
 	if b.logs != "" {
 		err = os.MkdirAll(b.logs, 0o755)
 	} else {
-		b.logs, err = os.MkdirTemp(o.dir, "jraft-capacity-logs-")
+		b.logs, err = os.MkdirTemp(o.dirs.Of(0), "jraft-capacity-logs-")
 	}
 	if err != nil {
 		return err

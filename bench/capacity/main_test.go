@@ -103,19 +103,3 @@ func TestTooLittleSpaceFailsTheRun(t *testing.T) {
 	_, err := output(t, "-records", "1000000000000")
 	require.ErrorContains(t, err, "the run needs about")
 }
-
-func TestFindParentKnowsBothVersions(t *testing.T) {
-	root := t.TempDir()
-	parent, err := findParent(root, "5:cpu:/\n4:memory:/a/b\n0::/\n")
-	require.NoError(t, err)
-	require.Equal(t, filepath.Join(root, "memory/a/b"), parent)
-
-	_, err = findParent(root, "0::/a/b\n")
-	require.ErrorContains(t, err, "memory controller")
-
-	require.NoError(t, os.MkdirAll(filepath.Join(root, "a/b"), 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(root, "a/cgroup.subtree_control"), []byte("cpu memory\n"), 0o644))
-	parent, err = findParent(root, "0::/a/b\n")
-	require.NoError(t, err)
-	require.Equal(t, filepath.Join(root, "a"), parent)
-}

@@ -169,7 +169,7 @@ func (g *group) snapshotUnderLoad(ctx context.Context, o *observation) error {
 	return err
 }
 
-func (g *group) backupFile() string { return filepath.Join(g.dir, g.name, "backup") }
+func (g *group) backupFile() string { return filepath.Join(g.dirs.Of(0), g.name, "backup") }
 
 func (g *group) backup(ctx context.Context, o *observation) error {
 	f, err := os.Create(g.backupFile())

@@ -103,14 +103,16 @@ func (g *group) reportProgress(p phase, o *observation, elapsed time.Duration) {
 	if n := o.done.Load(); n > 0 {
 		done = fmt.Sprintf(" %s %s;", testbed.Thousands(n), p.unit)
 	}
-	var memory, disk []int64
+	var memory, disk, free []int64
 	for _, m := range g.members {
 		memory, disk = append(memory, m.privateBytes()/megabyte), append(disk, diskBytes(m.data())/megabyte)
 	}
-	free, _ := freeBytes(g.dir) // checkSpace has reported any error
+	for _, dir := range g.dirs {
+		bytes, _ := freeBytes(dir) // checkSpace has reported any error
+		free = append(free, bytes/megabyte)
+	}
 	g.logf("%s, %s: %.0f s;%s longest write %d ms, %d failed; MB in memory %d, on disk %d, free %d", g.name, p.name,
-		elapsed.Seconds(), done, time.Duration(o.longestWrite.Load()).Milliseconds(), o.failedWrites.Load(), memory, disk,
-		free/megabyte)
+		elapsed.Seconds(), done, time.Duration(o.longestWrite.Load()).Milliseconds(), o.failedWrites.Load(), memory, disk, free)
 }
 
 // profiler saves the profiles of the members during one phase. It does nothing if members is empty.
