@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 	"github.com/jraft-go/jraft/internal/netproxy"
 )
 
@@ -22,7 +23,7 @@ type cluster struct {
 	keys    int
 }
 
-const members = 3
+const members = testbed.Members
 
 // startCluster starts the processes and waits for a leader.
 func startCluster(system string, o options) (*cluster, error) {
@@ -35,6 +36,9 @@ func startCluster(system string, o options) (*cluster, error) {
 		c.peers = append(c.peers, p)
 	}
 	var err error
+	if o.separateLinks {
+		err = c.separateLinks()
+	}
 	// Start the members only now that all of them are listening. In the reference implementation "ideal", the first
 	// member connects to the others as soon as it starts.
 	for i := 0; err == nil && i < members; i++ {

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
 	"strings"
 )
 
@@ -26,7 +24,7 @@ func runCompression(o options, out, progress io.Writer) error {
 	}
 	clients, bytes := o.cells[0].Clients, commandPools[kindJSON]().meanBytes()
 	o.systems, o.cells = []string{off, on}, []cell{{kindJSON, bytes, clients}, {kindRandom, bytes, clients}}
-	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())), idle: idleShare()}
+	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: idleShare()}
 	lines := []string{
 		"| link | commands x clients | writes per second: off, on | ratio | p99 in ms: off, on | CPU time per write in us: off, on |",
 		"|---|---|---|---|---|---|",
@@ -53,7 +51,7 @@ func runCompression(o options, out, progress io.Writer) error {
 // measureLink starts one Raft group for each implementation in o.systems, with the bandwidth limit in o. It measures
 // the groups alternately for several rounds, and then removes their data.
 func measureLink(o options) (all []measurement, err error) {
-	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
+	if o.dirs, err = o.dirs.MkdirTemp("jraft-bench-"); err != nil {
 		return nil, err
 	}
 	var groups []*cluster
@@ -61,7 +59,7 @@ func measureLink(o options) (all []measurement, err error) {
 		for _, g := range groups {
 			err = errors.Join(err, g.stop())
 		}
-		err = errors.Join(err, os.RemoveAll(o.dir))
+		err = errors.Join(err, o.dirs.RemoveAll())
 	}()
 	for _, system := range o.systems {
 		g, err := startCluster(system, o)

@@ -20,7 +20,7 @@ import (
 // dragonboats is a Raft member that runs github.com/lni/dragonboat. It uses that library's TCP transport and its faster
 // log store, "tan".
 type dragonboats struct {
-	addr    string
+	config  config.NodeHostConfig
 	host    *dragonboat.NodeHost
 	session *dclient.Session
 	replica uint64
@@ -33,13 +33,13 @@ const (
 	dragonboatTimeout = 10 * time.Second
 )
 
-func (s *dragonboats) listen(_, dir string) (string, error) {
-	return s.open(dir, config.ExpertConfig{
+func (s *dragonboats) listen(id, dir string) (string, error) {
+	return s.configure(id, dir, config.ExpertConfig{
 		LogDBFactory: &s.log, LogDB: config.GetTinyMemLogDBConfig(),
 	})
 }
 
-func (s *dragonboats) open(dir string, expert config.ExpertConfig) (string, error) {
+func (s *dragonboats) configure(id, dir string, expert config.ExpertConfig) (string, error) {
 	for _, name := range []string{
 		"config", "dragonboat", "logdb", "raft", "rsm", "settings", "tan",
 	} {
@@ -52,17 +52,22 @@ func (s *dragonboats) open(dir string, expert config.ExpertConfig) (string, erro
 	if err != nil {
 		return "", err
 	}
-	s.addr = free.Addr().String()
-	if err := free.Close(); err != nil {
-		return "", err
-	}
-	s.host, err = dragonboat.NewNodeHost(config.NodeHostConfig{
-		NodeHostDir: dir, RaftAddress: s.addr, RTTMillisecond: 20, Expert: expert,
-	})
-	return s.addr, err
+	s.replica = uint64(memberNumber(id) + 1)
+	s.config = config.NodeHostConfig{NodeHostDir: dir, ListenAddress: free.Addr().String(), RTTMillisecond: 20, Expert: expert}
+	return s.config.ListenAddress, free.Close()
+}
+
+// open starts the host. The address at which its peers reach it may be that of a proxy.
+func (s *dragonboats) open(addr string) (err error) {
+	s.config.RaftAddress = addr
+	s.host, err = dragonboat.NewNodeHost(s.config)
+	return err
 }
 
 func (s *dragonboats) start(peers []peer) error {
+	if err := s.open(peers[s.replica-1].Addr); err != nil {
+		return err
+	}
 	s.session = s.host.GetNoOPSession(dragonboatShard)
 	return s.startShard(dragonboatShard, peers, &s.machine, false)
 }
@@ -72,7 +77,6 @@ func (s *dragonboats) startShard(shard uint64, peers []peer, m *machine, quiesce
 	for i, p := range peers {
 		all[uint64(i+1)] = p.Addr
 	}
-	s.replica = uint64(slices.IndexFunc(peers, func(p peer) bool { return p.Addr == s.addr }) + 1)
 	return s.host.StartReplica(all, false,
 		func(_, _ uint64) statemachine.IStateMachine {
 			return dragonboatMachine{machine: m}
@@ -109,7 +113,9 @@ func completed(request *dragonboat.RequestState, err error) error {
 func (s *dragonboats) syncs() uint64 { return s.log.saved.Load() }
 
 func (s *dragonboats) stop() error {
-	s.host.Close()
+	if s.host != nil {
+		s.host.Close()
+	}
 	return nil
 }
 

@@ -81,8 +81,8 @@ const (
 	etcdBootstrap = 1 // index and term that all members start from
 )
 
-func (s *etcd) listen(_, dir string) (addr string, err error) {
-	s.dir = dir
+func (s *etcd) listen(id, dir string) (addr string, err error) {
+	s.id, s.dir = uint64(memberNumber(id)+1), dir
 	s.wake, s.quit = make(chan struct{}, 1), make(chan struct{})
 	if s.listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		return "", err
@@ -99,8 +99,7 @@ func (s *etcd) start(peers []peer) (err error) {
 	for i, p := range peers {
 		id := uint64(i + 1)
 		first.Metadata.ConfState.Voters = append(first.Metadata.ConfState.Voters, id)
-		if p.Addr == s.listener.Addr().String() {
-			s.id = id
+		if id == s.id {
 			continue
 		}
 		conn, err := net.Dial("tcp", p.Addr)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"time"
@@ -61,12 +60,12 @@ type groupsResult struct {
 
 // measureFleet starts three new processes, runs one round of the -groups benchmark on them, and removes their data.
 func measureFleet(o options, system string, groups, round int) (_ groupsResult, err error) {
-	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
+	if o.dirs, err = o.dirs.MkdirTemp("jraft-bench-"); err != nil {
 		return groupsResult{}, err
 	}
 	f := &fleet{cluster: cluster{system: system}, o: o}
 	f.result = groupsResult{System: system, Groups: groups, Round: round}
-	defer func() { err = errors.Join(err, f.end(), os.RemoveAll(o.dir)) }()
+	defer func() { err = errors.Join(err, f.end(), o.dirs.RemoveAll()) }()
 	steps := []func() error{f.start, f.trickle, f.load, f.agree, f.rest}
 	_, ours := wires[system]
 	if ours || system == nameBaseline {

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -25,7 +23,7 @@ type groupsColumn struct {
 // Every library runs with the first group count in o.groups. The other counts are used only for the first library and
 // for the -baseline build.
 func runGroups(o options, out, progress io.Writer) (err error) {
-	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())),
+	where := circumstances{command: o.command, machine: describeMachine(o.dirs),
 		idle: idleShare()}
 	lines, closeLines, err := openLines(o, out)
 	if err != nil {

@@ -23,8 +23,12 @@ type dragonboatHost struct {
 	sessions []*dclient.Session
 }
 
-func (h *dragonboatHost) listen(_, dir string) (string, error) {
-	return h.open(dir, config.GetDefaultExpertConfig())
+func (h *dragonboatHost) listen(id, dir string) (string, error) {
+	addr, err := h.configure(id, dir, config.GetDefaultExpertConfig())
+	if err != nil {
+		return "", err
+	}
+	return addr, h.open(addr)
 }
 
 func (h *dragonboatHost) startGroup(group int, peers []peer, m *machine) error {

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // installCommand is the subcommand that measures how a member catches up, both from the log and from a large snapshot.
@@ -42,7 +44,7 @@ func parseInstall(args []string, usage io.Writer) (*installer, error) {
 	f.IntVar(&g.load.Cell.Clients, "clients", 8, "that write to the leader during the install")
 	f.DurationVar(&g.load.Pause, "pause", 10*time.Millisecond, "of each client between two writes")
 	f.IntVar(&g.entries, "entries", 200_000, "of 128 bytes, to catch up by the log; 0: not measured")
-	f.StringVar(&g.o.dir, "dir", "", "where to put the data; default: the one for temporary files")
+	g.o.dirs.DefineFlag(f)
 	f.IntVar(&g.saves, "saves", 1, "snapshots that the leader takes before the install")
 	f.DurationVar(&g.o.time, "time", 6*time.Second, "how long writes are measured before and after")
 	f.StringVar(&g.third, "third", "", "where the member that installs puts its data, for instance "+
@@ -59,7 +61,7 @@ func parseInstall(args []string, usage io.Writer) (*installer, error) {
 		g.o.limit = -1
 	}
 	g.size, err = parseSize(*size)
-	return g, err
+	return g, errors.Join(err, g.o.dirs.Check())
 }
 
 func parseSize(text string) (int64, error) {
@@ -89,11 +91,11 @@ func runInstall(args []string, out, usage io.Writer) error {
 
 // inNewGroup runs steps in a new group whose third member is down. Afterwards it removes the group's data.
 func (g installer) inNewGroup(steps ...func(g *installer, leader *process) error) (err error) {
-	third := cmp.Or(g.third, g.o.dir)
-	if g.o.dir, err = os.MkdirTemp(g.o.dir, "jraft-bench-"); err != nil {
+	third := cmp.Or(g.third, g.o.dirs.Of(late))
+	if g.o.dirs, err = g.o.dirs.MkdirTemp("jraft-bench-"); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(g.o.dir)) }()
+	defer func() { err = errors.Join(err, g.o.dirs.RemoveAll()) }()
 	if g.third, err = os.MkdirTemp(third, "jraft-bench-"); err != nil {
 		return err
 	}
@@ -118,7 +120,7 @@ func (g *installer) say(format string, args ...any) { fmt.Fprintf(g.out, format+
 
 // startLate starts the member that is to receive the snapshot. Its data directory is empty on the first call.
 func (g *installer) startLate() error {
-	return g.relaunch(late, options{dir: g.third, limit: g.o.limit})
+	return g.relaunch(late, options{dirs: testbed.Dirs{g.third}, limit: g.o.limit})
 }
 
 // catchUp writes while one member is down, and measures how fast that member catches up after a restart.
@@ -167,7 +169,7 @@ func (g *installer) save(leader *process) error {
 	var plain, took time.Duration
 	_, errs[0] = g.writes(leader, "alone", nil)
 	plain, errs[1] = g.writes(leader, "during that of a file", func() error {
-		return writePlainly(filepath.Join(g.o.dir, "plain"), g.size)
+		return writePlainly(filepath.Join(g.o.dirs.Of(memberNumber(leader.id)), "plain"), g.size)
 	})
 	_, errs[2] = g.writes(leader, "alone", nil)
 	took, errs[3] = g.writes(leader, "during the save", func() error {

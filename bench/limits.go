@@ -55,7 +55,7 @@ func measureSyncs(
 		for i := range writers {
 			w := &writers[i]
 			w.size = size
-			path := filepath.ToSlash(filepath.Join(o.dir, fmt.Sprintf("%s-%s-%d", name, kind, i)))
+			path := filepath.ToSlash(filepath.Join(o.dirs.Of(i), fmt.Sprintf("%s-%s-%d", name, kind, i)))
 			if w.file, w.err = makeZeros(vfs.OS(), path, size); w.err != nil {
 				err = errors.Join(err, w.err)
 				return 0

@@ -19,6 +19,9 @@ type load struct {
 	running sync.WaitGroup
 	over    chan struct{} // closed when every client has ended
 
+	// countFailures lets a client go on after any error.
+	countFailures bool
+
 	timeline *timeline // nil unless a timeline was requested
 	began    time.Time // when phaseMeasured began
 	before   uint64    // the operations completed before phaseMeasured
@@ -46,8 +49,11 @@ type client struct {
 // measurement.
 var errCounted = errors.New("the request has failed")
 
+// failurePause keeps a client from spinning while its requests are refused.
+const failurePause = 100 * time.Millisecond
+
 func startLoad(s system, r request) *load {
-	l := &load{cell: r.Cell, system: s, spread: r.Spread, pause: r.Pause, over: make(chan struct{})}
+	l := &load{cell: r.Cell, system: s, spread: r.Spread, pause: r.Pause, countFailures: r.CountFailures, over: make(chan struct{})}
 	if r.Timeline {
 		l.timeline = &timeline{}
 	}
@@ -93,6 +99,10 @@ func (l *load) run(c *client, seed uint64) {
 			c.err = l.system.apply(command)
 		}
 		took := time.Since(begin)
+		if c.err != nil && l.countFailures {
+			c.err = errCounted
+			l.await(failurePause)
+		}
 		if errors.Is(c.err, errCounted) {
 			c.failed, c.err = c.failed+1, nil
 			continue

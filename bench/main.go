@@ -66,6 +66,9 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 	if o.refill {
 		return runRefill(o, out, progress)
 	}
+	if o.slow != nil {
+		return runSlow(o, out, progress)
+	}
 	return runAll(o, out, progress)
 }
 
@@ -84,11 +87,11 @@ func parseMember(args []string) (o memberOptions, err error) {
 
 // runAll measures everything and removes its data.
 func runAll(o options, out, progress io.Writer) (err error) {
-	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
+	if o.dirs, err = o.dirs.MkdirTemp("jraft-bench-"); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
-	where := circumstances{command: o.command, machine: describeMachine(o.dir), idle: 1}
+	defer func() { err = errors.Join(err, o.dirs.RemoveAll()) }()
+	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: 1}
 	o, where.more = withEtcd(o, progress)
 	if o.peers || o.timeline || o.servers {
 		where.idle = idleShare()

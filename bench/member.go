@@ -27,6 +27,8 @@ type request struct {
 	Timeline bool `json:"timeline,omitempty"`
 	// Forward, in opLoad and opMeasure, allows the member to be a follower, which forwards the load.
 	Forward bool `json:"forward,omitempty"`
+	// CountFailures, in opLoad, lets a client go on after any error.
+	CountFailures bool `json:"count_failures,omitempty"`
 	// Spread, in opLoad, is the period over which the starts of the clients are staggered. Clients that started
 	// together would stay in lockstep, and all their requests would share one round trip.
 	Spread time.Duration `json:"spread,omitempty"`

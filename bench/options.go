@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 type options struct {
@@ -17,7 +19,7 @@ type options struct {
 	cells      []cell
 	rounds     int
 	warm, time time.Duration
-	dir        string
+	dirs       testbed.Dirs
 	json       string
 	cpuProfile string
 	memProfile string
@@ -45,6 +47,10 @@ type options struct {
 
 	// bandwidth limits the messages of all members together, in bytes per second. Zero means no limit.
 	bandwidth int
+	// slow names the slowdowns that -slow measures.
+	slow []string
+	// separateLinks sends all messages through proxies that can delay the links of one member.
+	separateLinks bool
 }
 
 func parseOptions(args []string, usage io.Writer) (o options, err error) {
@@ -59,8 +65,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	f.IntVar(&o.rounds, "rounds", 3, "how often to measure everything; the table has medians")
 	f.DurationVar(&o.time, "time", 2*time.Second, "how long to measure each cell")
 	f.DurationVar(&o.warm, "warm", 500*time.Millisecond, "how long to load the group before that")
-	f.StringVar(&o.dir, "dir", "", "`directory` for data, on the disk to measure; "+
-		"default: the temporary directory")
+	o.dirs.DefineFlag(f)
 	f.StringVar(&o.json, "json", "", "write each measurement as a line of JSON to this file; "+
 		"-: to standard output, instead of the table")
 	f.StringVar(&o.cpuProfile, "cpuprofile", "", "CPU profile of each member of "+
@@ -78,18 +83,18 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
-	if err := o.complete(f); err != nil {
+	if err := errors.Join(o.complete(f), o.dirs.Check()); err != nil {
 		return o, err
 	}
 	if f.NArg() > 0 || o.rounds < 1 || o.keys < 1 || o.time <= 0 || o.warm < 0 {
 		return o, errors.New("need -rounds and -keys of 1 or more, a positive -time, and no other arguments")
 	}
 	reports := len(slices.DeleteFunc([]bool{
-		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.sustain, o.compress, o.refill,
+		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.sustain, o.compress, o.refill, o.slow != nil,
 	}, func(asked bool) bool { return !asked }))
 	if reports > 1 || (o.write != "" && reports == 0) {
 		return o, errors.New("ask for at most one of -peers, -timeline, -regions, -groups, -servers, " +
-			"-sustain, -compression and -refill; -write needs one")
+			"-sustain, -compression, -refill and -slow; -write needs one")
 	}
 	if o.cells, err = parseCells(*cells); err != nil {
 		return o, err
@@ -127,6 +132,11 @@ func (o *options) defineReports(f *flag.FlagSet) {
 		"at 10 Mbit/s and on loopback; -cells sets only the number of clients")
 	f.BoolVar(&o.refill, "refill", false, "instead, let an empty member of a typed service catch up beside a light load, "+
 		"at the default rate and at a fixed one")
+	f.Func("slow", "instead, make the leader of each library slow for -time: a `list` of links, cpu and disk",
+		func(list string) (err error) {
+			o.slow, err = parseSlowdowns(list)
+			return err
+		})
 	f.Uint64Var(&o.writes, "writes", defaultKeyLimit+defaultKeyLimit/10, "with -sustain: how many writes")
 	f.StringVar(&o.before, "before", "", "with -timeline: show it below that of an earlier run, "+
 		"from the `file` that its -json has written")
@@ -152,6 +162,8 @@ func (o *options) complete(f *flag.FlagSet) error {
 		case "dir", "json", "before", "etcd": // local paths mean nothing to the report's readers
 		case "baseline":
 			o.command += " -baseline " + filepath.Base(o.baseline)
+		case "slow":
+			o.command += " -slow " + strings.Join(o.slow, ",")
 		case "groups":
 			o.command += " -groups " + strings.ReplaceAll(strings.Trim(fmt.Sprint(o.groups), "[]"), " ", ",")
 		case "peers", "timeline", "regions", "follower", "servers", "sustain", "compression", "refill":
@@ -184,6 +196,8 @@ func (o *options) complete(f *flag.FlagSet) error {
 		defaults = map[string]string{"systems": nameTCP, "cells": "0x64", "time": "3s"}
 	case o.refill:
 		defaults = map[string]string{"keys": "1000000", "cells": "128x8", "time": "3s"}
+	case o.slow != nil:
+		defaults = map[string]string{"systems": strings.Join(slowSystems, ","), "cells": "2048x64", "time": "30s", "warm": "5s"}
 	case o.regions:
 		defaults = map[string]string{"systems": nameJraft, "time": "3s"}
 	case o.delay > 0 || o.follower:

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -87,7 +86,7 @@ func runOverload(o options, out, progress io.Writer) error {
 
 // measureOverload measures one round. It uses a new group, so that earlier loads have no effect.
 func measureOverload(one overload, o options) (r overloaded, err error) {
-	if o.dir, err = os.MkdirTemp(o.dir, "jraft-overload-"); err != nil {
+	if o.dirs, err = o.dirs.MkdirTemp("jraft-overload-"); err != nil {
 		return r, err
 	}
 	c, err := startCluster(nameJraft, o)
@@ -96,7 +95,7 @@ func measureOverload(one overload, o options) (r overloaded, err error) {
 	}
 	defer func() {
 		err = errors.Join(err, c.stop())
-		err = errors.Join(err, os.RemoveAll(o.dir))
+		err = errors.Join(err, o.dirs.RemoveAll())
 	}()
 	leader, err := c.leader()
 	if err != nil {

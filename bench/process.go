@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -21,9 +22,19 @@ type process struct {
 	answers  *json.Decoder
 	addr     string
 	ended    bool
+	// cgroup is the directory of a cgroup to remove when the process has ended. It is usually empty.
+	cgroup string
 }
 
-func memberDir(system, id string, o options) string { return filepath.Join(o.dir, system+"-"+id) }
+func memberDir(system, id string, o options) string {
+	return filepath.Join(o.dirs.Of(memberNumber(id)), system+"-"+id)
+}
+
+// memberNumber returns 0 for the member "n1", 1 for "n2", and so on. It returns 0 for a process that is no member.
+func memberNumber(id string) int {
+	n, _ := strconv.Atoi(strings.TrimPrefix(id, "n"))
+	return max(0, n-1)
+}
 
 func startMember(system, id string, o options, more ...string) (*process, error) {
 	dir := memberDir(system, id, o)
@@ -109,6 +120,9 @@ func (p *process) answer() (a answer, err error) {
 // hangs.
 func (p *process) end() error {
 	p.ended = true
+	if p.cgroup != "" {
+		defer os.Remove(p.cgroup)
+	}
 	_ = p.in.Close()
 	ended := make(chan error, 1)
 	go func() { ended <- p.command.Wait() }()

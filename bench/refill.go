@@ -59,7 +59,7 @@ var refillRows = []struct {
 
 // runRefill measures how long an empty member of a service takes to catch up, and how that affects writes.
 func runRefill(o options, out, progress io.Writer) error {
-	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())), idle: idleShare()}
+	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: idleShare()}
 	all, err := measureRefills(o, progress)
 	if err != nil {
 		return err
@@ -86,10 +86,10 @@ func refillColumn(rounds ...refill) (column []figure) {
 // measureRefills starts a service, and repeatedly erases a follower and measures how it catches up. Each round tries
 // every snapshot transfer rate in refillRates. The service's data is removed at the end.
 func measureRefills(o options, progress io.Writer) (all [len(refillRates)][]refill, err error) {
-	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
+	if o.dirs, err = o.dirs.MkdirTemp("jraft-bench-"); err != nil {
 		return all, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
+	defer func() { err = errors.Join(err, o.dirs.RemoveAll()) }()
 	l := &refilled{o: o}
 	if l.cluster, err = startCluster(nameService, o); err != nil {
 		return all, err

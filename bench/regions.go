@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -59,11 +57,11 @@ func (t *figures) add(title string, column []figure) {
 
 // runRegions measures how network distance affects a group, and then removes the data of the run.
 func runRegions(o options, out, progress io.Writer) (err error) {
-	root, err := os.MkdirTemp(o.dir, "jraft-bench-")
+	root, err := o.dirs.MkdirTemp("jraft-bench-")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(root)) }()
+	defer func() { err = errors.Join(err, root.RemoveAll()) }()
 	where := circumstances{command: o.command, machine: describeMachine(root), idle: idleShare()}
 	trips := regionTrips
 	if o.delay > 0 {
@@ -72,12 +70,12 @@ func runRegions(o options, out, progress io.Writer) (err error) {
 	lines := figures{"| round trip (RT) |", "|---|"}
 	for _, trip := range trips {
 		fmt.Fprintf(progress, "round trips of %v\n", trip)
-		o.delay, o.dir = trip, filepath.Join(root, trip.String())
+		o.delay, o.dirs = trip, root.Join(trip.String())
 		column, err := measureCalls(o)
 		if err != nil {
 			return err
 		}
-		o.dir += "-add"
+		o.dirs = root.Join(trip.String() + "-add")
 		add, err := measureAdd(o)
 		if err != nil {
 			return err

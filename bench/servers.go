@@ -81,7 +81,7 @@ func withEtcd(o options, progress io.Writer) (options, string) {
 	var err error
 	if o.etcd == "" {
 		fmt.Fprintln(progress, "building etcd's server, which takes a few minutes the first time")
-		o.etcd, err = buildEtcd(o.dir)
+		o.etcd, err = buildEtcd(o.dirs.Of(0))
 	}
 	if err == nil {
 		version, err = testbed.EtcdVersion(o.etcd)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -24,11 +23,11 @@ type attempts struct {
 // runSustain sends o.writes writes through package client to a service with the default limits on idempotency keys.
 // Halfway it kills and restarts the leader. It fails if a write is refused, fails, is lost or is applied twice.
 func runSustain(o options, out, progress io.Writer) (err error) {
-	where := circumstances{command: o.command, machine: describeMachine(cmp.Or(o.dir, os.TempDir())), idle: idleShare()}
-	if o.dir, err = os.MkdirTemp(o.dir, "jraft-bench-"); err != nil {
+	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: idleShare()}
+	if o.dirs, err = o.dirs.MkdirTemp("jraft-bench-"); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
+	defer func() { err = errors.Join(err, o.dirs.RemoveAll()) }()
 	c, err := startCluster(nameServiceSustain, o)
 	if err != nil {
 		return err

@@ -61,6 +61,12 @@ func (n *Network) Listen(from, to, target string) (addr string, err error) {
 // ListenFunc starts a proxy like [Network.Listen], but calls a function to reach the target, whose address may
 // therefore change.
 func (n *Network) ListenFunc(from, to string, dial func() (net.Conn, error)) (string, error) {
+	return n.ListenShared(func(net.Conn) string { return from }, to, dial)
+}
+
+// ListenShared starts a proxy like [Network.ListenFunc], to which several hosts connect. The function from names the
+// host that has made a connection.
+func (n *Network) ListenShared(from func(net.Conn) string, to string, dial func() (net.Conn, error)) (string, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
@@ -77,7 +83,7 @@ func (n *Network) ListenFunc(from, to string, dial func() (net.Conn, error)) (st
 			if err != nil {
 				return
 			}
-			n.proxy(path{from, to}, client, dial)
+			n.proxy(path{from(client), to}, client, dial)
 		}
 	})
 	return l.Addr().String(), nil
