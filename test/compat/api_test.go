@@ -16,7 +16,8 @@ import (
 // TestLongAPI compares every package that a program could import from a release with this checkout.
 func TestLongAPI(t *testing.T) {
 	long(t)
-	eachRelease(t, withUpgrades, func(t *testing.T, r release) {
+	// Each release has passed this test against its predecessors.
+	recentReleases(t, withUpgrades, func(t *testing.T, r release) {
 		old := r.source(t)
 		for _, dir := range modules(t, old) {
 			t.Run(path.Join("jraft", dir), func(t *testing.T) {

@@ -23,8 +23,7 @@ func TestLongDiskStored(t *testing.T) {
 func TestLongUpgradeOfAStateOnDisk(t *testing.T) {
 	long(t)
 	recentReleases(t, withDisk, func(t *testing.T, r release) {
-		files := []string{"atomic", "devices", "devices_routes"}
-		g := startDiskGroup(t, r.source(t).typedVersion(t, "old", files...), checkout(t).typedVersion(t, "new", files...))
+		g := startDiskGroup(t, r.source(t).typedVersion(t, "old", diskFiles...), checkout(t).typedVersion(t, "new", diskFiles...))
 		a, b := g.members[0], g.members[1]
 		endLoad := g.load("first", g.members)
 		g.verifyIndexes()
@@ -53,6 +52,9 @@ func TestLongUpgradeOfAStateOnDisk(t *testing.T) {
 		g.compareStates()
 	})
 }
+
+// diskFiles are the files of testdata/typed that give a member's program a state on disk.
+var diskFiles = []string{"atomic", "devices", "devices_routes"}
 
 // diskGroup runs testdata/typed/process.go with the routes of devices_routes.go.
 type diskGroup struct {

@@ -48,7 +48,7 @@ func TestLongSameBytes(t *testing.T) {
 	}
 	current := write(t, checkout(t))
 	require.Greater(t, len(current), 20)
-	eachRelease(t, withUpgrades, func(t *testing.T, r release) {
+	recentReleases(t, withUpgrades, func(t *testing.T, r release) {
 		old := write(t, r.source(t))
 		require.Equal(t, len(old), len(current), "segments")
 		for i := range old {
@@ -61,7 +61,7 @@ func TestLongSameBytes(t *testing.T) {
 // and resets that reach across segments, while segments are removed.
 func TestLongLogTakesTurns(t *testing.T) {
 	long(t)
-	eachRelease(t, withUpgrades, func(t *testing.T, r release) {
+	recentReleases(t, withUpgrades, func(t *testing.T, r release) {
 		programs := []string{
 			r.source(t).buildTestdata(t, ".", "history"), checkout(t).buildTestdata(t, ".", "history"),
 		}

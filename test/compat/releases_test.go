@@ -23,10 +23,11 @@ const (
 	withWitnesses    release = "v0-9e341301" // and typed.Map, alarms and feeds
 	withAtomic       release = "v0-7e6833ab" // and keys that expire early, held groups and compression
 	withDisk         release = "v0-e1e812e4" // and indexes, pages, and a log that skips to the index of a backup
+	withArchive      release = "v0-cb961794" // and gaps in the log, groups that begin with existing data, and typed.Isolated
 )
 
 // releases are the directories in testdata, oldest first.
-var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk}
+var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk, withArchive}
 
 var allReleases = flag.Bool("all-releases", false, "build and run every release, not only the last two")
 

@@ -40,7 +40,11 @@ func TestLongTypedStored(t *testing.T) {
 
 // continueTyped runs rounds of the program that consists of the named files. The archive has the first round.
 func continueTyped(t *testing.T, first release, archive string, files ...string) {
-	build := func(t *testing.T, s source) stored { return stored(s.buildTyped(t, files...)) }
+	continueRounds(t, first, archive, func(t *testing.T, s source) stored { return stored(s.buildTyped(t, files...)) })
+}
+
+// continueRounds lets this checkout and each release take turns with a program, whose first round is in the archive.
+func continueRounds(t *testing.T, first release, archive string, build func(*testing.T, source) stored) {
 	if r := release(*record); r != "" {
 		dir := t.TempDir()
 		build(t, r.source(t)).run(t, dir, "0")

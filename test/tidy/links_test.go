@@ -30,6 +30,18 @@ var released = []string{
 	"docs/RAFTCTL.md", "docs/TIMERS_AND_FEEDS.md", "docs/UPGRADE_NOTES.md", "docs/VERSIONS.md",
 	"docs/BACKUPS.md", "docs/CLIENTS.md", "docs/TYPED.md", "docs/STATE_MACHINES.md#keep-the-state-on-disk",
 	"docs/advanced/EMBEDDING.md", "docs/advanced/HOSTS.md", "docs/advanced/PLAIN_STATE_MACHINES.md",
+	"docs/BULK.md", "docs/DISK.md", "docs/FINDINGS.md#slow-calls", "docs/HELM.md", "docs/OVERLOAD.md",
+	"docs/README.md#the-raft-library", "docs/RUNBOOK.md#raftallmembersgone", "docs/RUNBOOK.md#raftapplication",
+	"docs/RUNBOOK.md#raftbackupold", "docs/RUNBOOK.md#raftcannotcommit", "docs/RUNBOOK.md#raftcertificate",
+	"docs/RUNBOOK.md#raftclock", "docs/RUNBOOK.md#raftclustergroupsunavailable", "docs/RUNBOOK.md#raftclusternodirectory",
+	"docs/RUNBOOK.md#raftclusterpaused", "docs/RUNBOOK.md#raftclusterunhealthy", "docs/RUNBOOK.md#raftcommandsfail",
+	"docs/RUNBOOK.md#raftdisk", "docs/RUNBOOK.md#raftgroupsleftover", "docs/RUNBOOK.md#raftgroupsunavailable",
+	"docs/RUNBOOK.md#rafthostfailed", "docs/RUNBOOK.md#raftidempotencykeys", "docs/RUNBOOK.md#raftmemberdown",
+	"docs/RUNBOOK.md#raftnobackup", "docs/RUNBOOK.md#raftnoleader", "docs/RUNBOOK.md#raftnosnapshot",
+	"docs/RUNBOOK.md#raftoverloaded", "docs/RUNBOOK.md#raftstatediverged", "docs/RUNBOOK.md#raftwitnessfillsup",
+	"docs/internals/ARCHITECTURE.md", "docs/internals/FORMAT.md", "docs/internals/INVARIANTS.md",
+	"docs/internals/SIMULATION.md", "docs/internals/TRUST.md", "docs/internals/TYPED.md", "docs/library/EMBEDDING.md",
+	"docs/library/HOSTS.md", "docs/library/PLAIN_STATE_MACHINES.md",
 }
 
 // pages returns the Markdown files.

@@ -54,7 +54,9 @@ func main() {
 	ctx, stop := context.WithCancel(context.Background())
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
-		stop()
+		if flag.Arg(0) != "inspect" {
+			stop()
+		}
 	}()
 	if err := service.Run(ctx, config, app, routes); err != nil {
 		log.Fatal(err)
