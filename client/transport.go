@@ -61,7 +61,8 @@ const (
 // A route that ignores the idempotency key could apply a retried write twice. To prevent that, the Transport marks
 // retries with a header. While a service.Server handles a marked request, it rejects commands of package typed that are
 // submitted without a key. Servers of release 7 or earlier lack this check, and so does an HTTP server of your own. With
-// such a server, send an empty key to the routes that ignore keys.
+// such a server, send an empty key to the routes that ignore keys. For a plain state machine the server only logs a
+// warning, so pass service.Once to each command.
 type Transport struct {
 	// RetryFor is how long after the start of a request a retry may still begin. The default is a minute, and a
 	// negative value means no retries. The request's context may end the attempts earlier.

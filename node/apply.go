@@ -6,7 +6,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/engine/replica"
-	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -52,7 +51,7 @@ func (n *Node) Apply(ctx context.Context, cmd []byte, opts ...ApplyOption) (Resu
 	if err != nil {
 		return n.notApplied(err)
 	}
-	result, err := n.counted(n.replica.Apply(ctx, cmd, o, member.Attempts{Plain: o.Session == nil}))
+	result, err := n.counted(n.propose(ctx, cmd, o))
 	n.noteCommand(ctx, o.Session != nil, result, err)
 	return result, err
 }
@@ -102,7 +101,7 @@ func collect[T any, F ~func(*T)](opts []F) (T, error) {
 // waiting for their callbacks, Submit calls done in the caller's goroutine.
 func (n *Node) Submit(cmd []byte, done func(Result, error), opts ...ApplyOption) {
 	o, err := commandOptions(opts)
-	n.replica.Submit(cmd, callback(done), o, err)
+	n.replica.Submit(cmd, callbackFor(o.Session, done), o, err)
 }
 
 // SubmitWait is [Node.Submit] with back pressure: where Submit would fail with [raft.ErrBusy], SubmitWait blocks until
@@ -115,7 +114,10 @@ func (n *Node) SubmitWait(
 	ctx context.Context, cmd []byte, done func(Result, error), opts ...ApplyOption,
 ) {
 	o, err := commandOptions(opts)
-	n.replica.SubmitWait(ctx, cmd, callback(done), o, err)
+	if o.Session == nil && n.typed == nil {
+		bridge.RequestOf(ctx).NoteUnprotected()
+	}
+	n.replica.SubmitWait(ctx, cmd, callbackFor(o.Session, done), o, err)
 }
 
 // callback is a function that was given to Submit. It may be nil.

@@ -56,10 +56,16 @@ func (f Finding) String() string {
 // Health returns this member's assessment. It sends no message, and does not wait.
 func (n *Node) Health() Health {
 	v := n.replica.Health()
+	if v.Leads {
+		limit, high, full := n.replica.Keys().Pressure()
+		v.Warnings = append(v.Warnings, health.OfKeys(limit, high, full, time.Now(),
+			"let the keys expire sooner, with the header Idempotency-Expires or with client.Transport.RetryFor")...)
+	}
 	if n.typed != nil {
 		if v.Leads {
 			limit, high, full := n.typed.KeyPressure()
-			v.Warnings = append(v.Warnings, health.OfKeys(limit, high, full, time.Now())...)
+			v.Warnings = append(v.Warnings, health.OfKeys(limit, high, full, time.Now(),
+				"raise the number in typed.KeyLimits, or shorten the time")...)
 		}
 		v.Warnings = append(v.Warnings, health.OfLosses(n.opts.ID, n.typed.Losses())...)
 		for _, w := range n.typed.Warnings() {

@@ -22,18 +22,19 @@ import (
 // across that upgrade is applied again.
 //
 // If the header Idempotency-Expires has an HTTP date, the key is a [typed.ExpiringKey].
-func Key(r *http.Request, scope string) typed.DoOption {
-	key := requestKey(r)
+func Key(r *http.Request, scope string) typed.DoOption { return typed.ExpiringKey(scopedKey(r, scope)) }
+
+func scopedKey(r *http.Request, scope string) (key string, expires time.Time) {
+	key = requestKey(r)
 	if key != "" && scope != "" {
 		// NUL is a safe separator: no key can contain it, because net/http rejects it in headers.
 		key = scope + "\x00" + key
 	}
-	var expires time.Time
 	if date := r.Header.Get(expiresHeader); date != "" {
 		// Ignore an invalid date. The only effect is that the group remembers the idempotency key for longer.
 		expires, _ = http.ParseTime(date)
 	}
-	return typed.ExpiringKey(key, expires)
+	return key, expires
 }
 
 // These headers accompany Idempotency-Key. docs/internals/FORMAT.md describes them.

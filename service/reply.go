@@ -163,6 +163,10 @@ func describeFailure(err error, classify func(error) (int, string, string)) (sta
 	if errors.Is(err, bridge.ErrKeyUnchecked) {
 		f.allowForEarlierAttempt()
 	}
+	if errors.Is(err, bridge.ErrNumberUnchecked) && f.Changed == "no" {
+		f.Changed = "maybe"
+		f.Next += "; this attempt has changed nothing, but an earlier one with its number in the session may have"
+	}
 	return status, header, f
 }
 

@@ -68,6 +68,7 @@ type Server struct {
 	readiness     readiness
 	attempts      attempts
 	identity      identity
+	keyWarnings   keyWarnings
 	// streams is canceled at shutdown, to end streaming responses.
 	streams    context.Context
 	endStreams context.CancelFunc
@@ -241,6 +242,7 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		r.Body = http.MaxBytesReader(nil, w.body, math.MaxInt64)
 	}
 	(*h).ServeHTTP(w, r)
+	s.warnIfKeyIgnored(w)
 }
 
 func (c *Config) requestContext(ctx context.Context) (context.Context, context.CancelFunc) {

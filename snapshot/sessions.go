@@ -15,7 +15,7 @@ const (
 	sessionsName = ":sessions"
 	// maxSessions limits the size in bytes of a snapshot's client sessions file, which is read into memory. A valid
 	// session table is always smaller.
-	maxSessions = 64 << 20
+	maxSessions = 256 << 20
 )
 
 // AddSessions stores the group's encoded client sessions as a file of the snapshot.

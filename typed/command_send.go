@@ -22,7 +22,7 @@ func (m *method) doCommand(ctx context.Context, to Target, arg any, o DoOption, 
 	err := m.doOrFallBack(ctx, to, arg, o, result)
 	bridge.RequestOf(ctx).NoteCommand(err)
 	if o.key != "" {
-		return failureWithKey(err)
+		return bridge.Unchecked(err, bridge.ErrKeyUnchecked)
 	}
 	return err
 }

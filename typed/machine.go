@@ -7,11 +7,11 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/checkpoint"
 	"github.com/jraft-go/jraft/typed/internal/compare"
-	"github.com/jraft-go/jraft/typed/internal/keytable"
 	"github.com/jraft-go/jraft/typed/internal/schema"
 	"github.com/jraft-go/jraft/typed/internal/store"
 	"github.com/jraft-go/jraft/typed/internal/wire"

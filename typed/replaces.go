@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/jraft-go/jraft/typed/internal/keytable"
+	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 	"github.com/jraft-go/jraft/typed/internal/wire"
 )

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/wire"
 )
@@ -21,7 +21,7 @@ var (
 	// ErrKeyReused means that the [Key] was already used for a different command or argument. This call has applied
 	// nothing. Don't retry with a new key: the first use may have been this same request, sent in another form by an
 	// older release of the application. See [Replaces].
-	ErrKeyReused = errors.New("the key was used for another command or argument, which has run")
+	ErrKeyReused = bridge.ErrKeyReused
 )
 
 func (m *method) refusalReply(err error) []byte {
@@ -116,14 +116,10 @@ func decodeReply(op operation, m *method, results wire.Coder, reply []byte, resu
 	case wire.ReplyReused:
 		return reusedError{op.fail(m, raft.NotAppended, "%w", ErrKeyReused)}
 	case wire.ReplyFull:
-		_, text, _ := strings.Cut(string(rest), wire.BeforeWait)
-		// Ignore a parse error and use 0, because replies from earlier releases contain no retry delay.
-		wait, _ := time.ParseDuration(text)
-		full := bridge.KeyUnused(bridge.Delayed{Err: raft.ErrBusy, Wait: wait})
+		full := bridge.KeyUnused(bridge.Delayed{Err: raft.ErrBusy, Wait: keytable.WaitOf(reply)})
 		return op.fail(m, raft.NotAppended, "%w: %s", full, rest)
 	case wire.ReplyExpired:
-		r := wire.NewReader(rest)
-		return op.fail(m, raft.Unknown, "%w", bridge.KeyExpired{Now: time.UnixMilli(int64(r.Number())).UTC()})
+		return op.fail(m, raft.Unknown, "%w", bridge.KeyExpired{Now: keytable.TimeOf(reply)})
 	case wire.ReplyNeedsExpiry:
 		return op.fail(m, raft.NotAppended, "%w", errNeedsExpiry)
 	case wire.ReplyPanicked:

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/jraft-go/jraft/internal/calltime"
+	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/typed/internal/keytable"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 	"github.com/jraft-go/jraft/typed/internal/schema"
 	"github.com/jraft-go/jraft/typed/internal/statetype"
@@ -67,12 +67,12 @@ func (r *runner) dispatch(s scope, e *raft.Entry, c *wire.Envelope, run func() (
 		return wire.TextReply(wire.ReplyEarly, "it needs version %d, and the group has %d", c.Since, version), nil
 	}
 	now := e.Time.UnixMilli()
-	s.keys.Advance(c, now)
+	s.keys.Advance(c.KeyCall(), now)
 	if !c.Keyed {
 		return run()
 	}
-	record := keytable.NewRecord(c, now)
-	reply = s.keys.Answer(c, record)
+	record := keytable.NewRecord(c.Key, c.Fingerprint(), now)
+	reply = s.keys.Answer(c.KeyCall(), record)
 	if reply != nil {
 		if reply[0] == wire.ReplyReused {
 			command := r.app.commands[string(c.Name)]
@@ -83,7 +83,7 @@ func (r *runner) dispatch(s scope, e *raft.Entry, c *wire.Envelope, run func() (
 		return reply, nil
 	}
 	if reply, err = run(); err == nil && reply[0] != wire.ReplyPanicked {
-		s.keys.Add(c, record, string(reply))
+		s.keys.Add(c.KeyCall(), record, string(reply))
 	}
 	return reply, err
 }

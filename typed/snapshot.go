@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/typed/internal/btree"
 	"github.com/jraft-go/jraft/typed/internal/compare"
-	"github.com/jraft-go/jraft/typed/internal/keytable"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 	"github.com/jraft-go/jraft/typed/internal/schema"
 	"github.com/jraft-go/jraft/typed/internal/statetype"

@@ -12,9 +12,9 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/format"
+	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/btree"
-	"github.com/jraft-go/jraft/typed/internal/keytable"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 	"github.com/jraft-go/jraft/typed/internal/schema"
 	"github.com/jraft-go/jraft/typed/internal/statetype"
@@ -174,7 +174,7 @@ func (m loader) read(r fsm.SnapshotReader, s *store.Snapshot, check bool) error 
 // readHead reads all that precedes the state in a snapshot.
 func readHead(r *bufio.Reader, s *store.Snapshot) (err error) {
 	if s.Head, err = wire.ReadSnapshotHead(r); err == nil && !s.Head.InFile {
-		s.Keys, err = keytable.Read(r, s.Head)
+		s.Keys, err = keytable.Read(r, s.Head.Expiry)
 	}
 	return err
 }

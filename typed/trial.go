@@ -9,9 +9,9 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/calltime"
+	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/btree"
-	"github.com/jraft-go/jraft/typed/internal/keytable"
 	"github.com/jraft-go/jraft/typed/internal/statetype"
 	"github.com/jraft-go/jraft/typed/internal/store"
 	"github.com/jraft-go/jraft/typed/internal/wire"

@@ -49,7 +49,7 @@ func countAfter(dir string, group raft.GroupID, index raft.Index) (commands, res
 			// Count only entries with data. An empty entry is a no-op barrier, not an application command.
 			commands += min(len(e.Data), 1)
 		case raft.EntrySession:
-			if s, err := message.DecodeSession(e.Data); err != nil || s.Op == message.SessionCommand {
+			if s, err := message.DecodeSession(e.Data); err != nil || s.HasCommand() {
 				commands++
 			}
 		case raft.EntryRestore:

@@ -161,6 +161,8 @@ func explainSession(s *message.Session) string {
 		return fmt.Sprintf("session %s begins", s.ID)
 	case message.SessionEnd:
 		return fmt.Sprintf("session %s ends", s.ID)
+	case message.SessionKeyed:
+		return fmt.Sprintf("command with the key %s, %s", s.ID, excerpt(s.Command))
 	}
 	return fmt.Sprintf("command %d of session %s, %s", s.Number, s.ID, excerpt(s.Command))
 }

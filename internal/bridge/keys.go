@@ -2,7 +2,10 @@ package bridge
 
 import (
 	"errors"
+	"fmt"
 	"time"
+
+	"github.com/jraft-go/jraft/raft"
 )
 
 // ErrArgument is wrapped by the error of a typed call whose argument no member would accept.
@@ -36,3 +39,26 @@ func (e KeyExpired) Error() string {
 // idempotency key to the command. The command is rejected, because it might be applied twice.
 var ErrKeyIgnored = errors.New("the request is the retry of one that may have been applied, and its route ignores the " +
 	"idempotency key, so the retry has not run")
+
+// ErrKeyReused is typed.ErrKeyReused.
+var ErrKeyReused = errors.New("the key was used for another command or argument, which has run")
+
+// ErrNumberUnchecked is like [ErrKeyUnchecked], for the command of a session.
+var ErrNumberUnchecked = errors.New("an earlier call with this number of the session may have been applied")
+
+// Unchecked adds a warning, such as [ErrKeyUnchecked], to err if a command was rejected before the group has looked for an
+// earlier attempt. The outcome stays [raft.NotAppended], which describes only this call.
+func Unchecked(err, warning error) error {
+	if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, ErrKeyReused) || errors.Is(err, ErrKeyUnused) {
+		return err
+	}
+	refusal, ok := err.(*raft.Error)
+	// A custom typed.Target may have wrapped the *raft.Error.
+	if !ok {
+		return fmt.Errorf("%w; %w", err, warning)
+	}
+	// Modify a copy of the error, because concurrent calls may share the original.
+	explained := *refusal
+	explained.Err = fmt.Errorf("%w; %w", refusal.Err, warning)
+	return &explained
+}

@@ -67,6 +67,7 @@
 //	forced_recovery.go    an operator recovers from a lost quorum
 //	surviving_writes.go   such a recovery destroys no write that a survivor has
 //	compatibility.go      members of earlier releases and of other libraries
+//	keys.go               idempotency keys enter the log only when all members can read them
 //
 // Serving callers:
 //

@@ -14,8 +14,9 @@ const (
 	Revision3
 	Revision4
 	Revision5
+	Revision6
 
-	Newest = Revision5
+	Newest = Revision6
 )
 
 // MaxBytes is an upper bound on the encoded size of the Envelope in a message that carries log entries.

@@ -62,7 +62,7 @@ func (a *Attempts) Failed(o raft.Outcome, cause error) (Retry, raft.Outcome) {
 	}
 	switch {
 	case o == raft.Committed, is(raft.ErrStopped), is(raft.ErrFailed), is(raft.ErrRemoved),
-		raft.IsTimeout(cause):
+		apply.IsKeyRefusal(cause), raft.IsTimeout(cause):
 		return RetryNever, o
 	case is(raft.ErrTransferring):
 		return RetryTransfer, o

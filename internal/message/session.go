@@ -21,6 +21,11 @@ type Session struct {
 	// results. It is lower than this command's own sequence number.
 	Answered uint64
 	Command  []byte
+
+	// Expires is when the key of a SessionKeyed entry expires, in Unix milliseconds, or 0 if its caller has set no expiry.
+	Expires int64
+	// KeysInUse is true in a SessionKeyed entry whose sender has already applied such an entry.
+	KeysInUse bool
 }
 
 // SessionOp is the operation that a [Session] entry performs.
@@ -31,14 +36,16 @@ const (
 	SessionBegin   SessionOp = 1
 	SessionEnd     SessionOp = 2
 	SessionCommand SessionOp = 3
+	// SessionKeyed is a command with an idempotency key in place of a session. It needs revision 6.
+	SessionKeyed SessionOp = 4
 )
 
 // A [Session] entry is encoded as follows. The first column is the byte offset, and integers are little endian.
 //
 //	0   op        uint8
 //	1   id        16 characters
-//	17  number    uint64  0 unless op is SessionCommand
-//	25  answered  uint64  0 unless op is SessionCommand
+//	17  number    uint64  for SessionKeyed, the expiry; 0 without a command
+//	25  answered  uint64  for SessionKeyed, 1 if keys are in use; 0 without a command
 //	33  command
 const (
 	// SessionHead is the size of the header that precedes the command in a client session entry.
@@ -50,8 +57,15 @@ const (
 // Append appends the encoded entry data to b. The id must be [SessionIDBytes] long.
 func (s *Session) Append(b []byte) []byte {
 	b = append(append(b, byte(s.Op)), s.ID...)
-	b = binary.LittleEndian.AppendUint64(b, s.Number)
-	b = binary.LittleEndian.AppendUint64(b, s.Answered)
+	first, second := s.Number, s.Answered
+	if s.Op == SessionKeyed {
+		first, second = uint64(s.Expires), 0
+		if s.KeysInUse {
+			second = 1
+		}
+	}
+	b = binary.LittleEndian.AppendUint64(b, first)
+	b = binary.LittleEndian.AppendUint64(b, second)
 	return append(b, s.Command...)
 }
 
@@ -79,6 +93,11 @@ func DecodeSession(b []byte) (Session, error) {
 			return Session{}, fmt.Errorf("%w: session command %d claims that the commands up to %d are answered",
 				raft.ErrCorrupt, s.Number, s.Answered)
 		}
+	case SessionKeyed:
+		if !s.IsKey() || int64(s.Number) < 0 || s.Answered > 1 {
+			return Session{}, fmt.Errorf("%w: the idempotency key of a command is malformed", raft.ErrCorrupt)
+		}
+		s.Expires, s.KeysInUse, s.Number, s.Answered = int64(s.Number), s.Answered == 1, 0, 0
 	default:
 		return Session{}, format.Unknown("the operation of a session command", byte(s.Op))
 	}

@@ -34,7 +34,7 @@ const (
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
-		nodeMutants, clientMutants, filterMutants)
+		nodeMutants, clientMutants, retryMutants, filterMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -66,6 +66,11 @@ func TestMutants(t *testing.T) {
 		failSeeded(t, list, nodeMutants, "../../node", "(Survivors|ExistingData)UnderFaults|FollowersCantSave")
 	})
 	t.Run("client", func(t *testing.T) { failSeeded(t, list, clientMutants, "../../client", "ChoiceOfMembersUnder") })
+	for _, machine := range []string{"plain", "durable"} {
+		t.Run("histories of retries, "+machine, func(t *testing.T) {
+			failSeeded(t, list, retryMutants, "../../service", "RetriesUnderFaults/"+machine)
+		})
+	}
 	t.Run("filter", func(t *testing.T) {
 		failSeeded(t, list, filterMutants, "../../typed/internal/btree", "FilterHidesNoDuplicate")
 	})

@@ -32,6 +32,15 @@ var clientMutants = []mutant{
 		{"o.retryable || m.trusts(from)", "true"}}},
 }
 
+// retryMutants are defects that the seeded retries of package service must find, with a plain and with a durable state machine.
+var retryMutants = []mutant{
+	{"retries: a snapshot lacks the keys", "internal/member/apply/sessions_codec.go", [][2]string{{"if t.keys.used {", "if false {"}}},
+	{"retries: an attempt runs after its key has expired", "internal/keytable/store.go", [][2]string{
+		{"case c.Expires != 0 && r.at > c.Expires:", "case false:"}}},
+	{"retries: the table overlooks the session of a key", "internal/member/apply/keys.go", [][2]string{
+		{"t.byID[c.ID] != nil", "false"}}},
+}
+
 // failSeeded runs the given tests of the package in dir, with each mutant of list that is in table.
 func failSeeded(t *testing.T, list, table []mutant, dir, tests string) {
 	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return !m.isIn(table) })

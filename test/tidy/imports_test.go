@@ -36,7 +36,7 @@ var mayImport = map[string][]string{
 	"internal/netproxy":            nil,
 	"test/tidy":                    nil,
 	"internal/message":             {"internal/address", "raft"},
-	"internal/member/apply":        {"raft", "fsm", "internal/prefetch", "internal/bridge", "internal/vfs"},
+	"internal/member/apply":        {"raft", "fsm", "internal/keytable", "internal/prefetch", "internal/bridge", "internal/vfs"},
 	"ballotbox":                    {"raft"},
 	"replicator":                   {"raft"},
 	"fsm":                          {"raft"},
@@ -134,7 +134,7 @@ var mayImport = map[string][]string{
 	"typed": {
 		"raft", "fsm", "node", "typed/internal/pack", "typed/internal/btree", "typed/internal/dump", "rafttest", "transport", "autopilot",
 		"internal/calltime", "internal/kv", "internal/kv/kvtest",
-		"typed/internal/wire", "typed/internal/keytable", "typed/internal/eventlog", "typed/internal/statetype",
+		"typed/internal/wire", "internal/keytable", "typed/internal/eventlog", "typed/internal/statetype",
 		"typed/internal/store", "typed/internal/schema", "typed/internal/checkpoint", "typed/internal/compare", "typed/internal/worker",
 		"transport/tcptransport", "internal/bridge",
 		"snapshot", "logmanager", // only in tests
@@ -142,7 +142,7 @@ var mayImport = map[string][]string{
 	// Only package typed imports typed/internal/store, so no other part can reach the state or its lock.
 	"typed/internal/store": {
 		"internal/kv", "internal/kv/kvtest",
-		"raft", "internal/bridge", "typed/internal/btree", "typed/internal/keytable", "typed/internal/statetype", "typed/internal/wire",
+		"raft", "internal/bridge", "typed/internal/btree", "internal/keytable", "typed/internal/statetype", "typed/internal/wire",
 	},
 	"typed/internal/schema": {
 		"raft", "typed/internal/eventlog", "typed/internal/pack", "typed/internal/statetype", "typed/internal/wire",
@@ -155,9 +155,9 @@ var mayImport = map[string][]string{
 	},
 	"typed/internal/compare":  {"typed/internal/wire"},
 	"typed/internal/worker":   {"raft", "internal/bridge"},
-	"typed/internal/keytable": {"typed/internal/wire"},
+	"internal/keytable":       nil,
 	"typed/internal/eventlog": {"raft", "typed/internal/pack", "typed/internal/wire"},
-	"typed/internal/wire":     {"internal/bridge", "internal/format", "typed/internal/pack"},
+	"typed/internal/wire":     {"internal/bridge", "internal/format", "internal/keytable", "typed/internal/pack"},
 	"typed/internal/pack":     {"typed/internal/btree", "internal/invariant", "internal/kv", "internal/kv/kvtest"},
 	"typed/internal/btree":    {"raft", "internal/kv", "internal/kv/kvtest"},
 	"typed/internal/dump":     {"typed/internal/pack"},

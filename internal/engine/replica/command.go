@@ -59,7 +59,7 @@ func (r *Replica) applyWithRetries(
 		if err := r.awaitRetryOf(ctx, retry, leader, applied); err != nil {
 			return Result{}, r.Wrap("apply", outcome, fmt.Errorf("%w: %w", cause, err))
 		}
-		if o.Session != nil && o.Session.Op == message.SessionBegin {
+		if o.Session != nil && o.Session.Op == message.SessionBegin && !o.Session.IsKey() {
 			// Retry opening the client session with a new ID. With the same ID, the first request could arrive very
 			// late, and reopen the session after it has expired.
 			o.Session.ID = NewSessionID()

@@ -304,6 +304,7 @@ func (l *loop) run(a *apply.Applier) {
 	r.applier = r.host.mode.attach(r, a, func() {
 		r.metrics.appliedBytes.Store(uint64(a.AppliedBytes()))
 		r.appliedTime.Store(raft.EncodeTime(a.Time()))
+		r.keys.Note(a)
 		r.snapshotter.Applied(a.Applied(), a.AppliedBytes())
 		if l.awaitsApplied() {
 			r.inbox.poke()

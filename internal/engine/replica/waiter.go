@@ -41,6 +41,9 @@ func (r *Replica) newWaiter(cmd []byte, options CommandOptions) *waiter {
 	if !ok {
 		w = &waiter{call: newCall()}
 	}
+	if s := options.Session; s != nil && s.Op == message.SessionKeyed {
+		s.KeysInUse = r.keys.InUse()
+	}
 	w.replica, w.command = r, options.appendData(w.command[:0], cmd)
 	w.size = int64(raft.FrameHead + len(w.command))
 	w.options = options

@@ -93,7 +93,7 @@ func (r *commandTrial) next(e raft.Entry) (command raft.Entry, runs bool) {
 	}
 	// The leader has checked that the entry can be decoded.
 	c, _ := message.DecodeSession(e.Data)
-	return asCommand(&e, c.Command), r.sessions.take(r.asSent(&c)) == nil
+	return asCommand(&e, c.Command), r.sessions.takeAt(r.asSent(&c), e.Index, e.Time) == nil
 }
 
 // tryAll tries the commands of t as the entries that follow the given one. It stops early when the budget of t is spent,

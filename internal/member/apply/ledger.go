@@ -74,7 +74,7 @@ func (l *Ledger) Command(e *raft.Entry) (command raft.Entry, ok bool, err error)
 		return asCommand(e, e.Data), true, nil
 	case raft.EntrySession:
 		c, invalid, err := decodeSession(e)
-		if err != nil || invalid != nil || c.Op != message.SessionCommand {
+		if err != nil || invalid != nil || !c.HasCommand() {
 			return command, false, err
 		}
 		skipped, err := l.lookup(e.Index)
@@ -91,13 +91,14 @@ func (l *Ledger) Command(e *raft.Entry) (command raft.Entry, ok bool, err error)
 	return command, false, nil
 }
 
-// takeSession updates the client session table for the entry at index i. It returns nil if the state machine must
+// takeSession updates the client session table for the entry e. It returns nil if the state machine must
 // execute the entry's command, and otherwise the entry's outcome. Skipped commands, such as duplicates, are recorded in
 // the [Ledger].
-func (a *Applier) takeSession(i raft.Index, c *message.Session) *settled {
-	known := a.sessions.take(a.asSent(c))
-	if known != nil && c.Op == message.SessionCommand {
-		a.ledger.note(i)
+func (a *Applier) takeSession(e *raft.Entry, c *message.Session) *settled {
+	a.setTime(e)
+	known := a.sessions.takeAt(a.asSent(c), e.Index, e.Time)
+	if known != nil && c.HasCommand() {
+		a.ledger.note(e.Index)
 	}
 	return known
 }

@@ -46,6 +46,9 @@ func (a *Applier) ResultsAfter(covered raft.Index) (table []byte, ok bool) {
 	if a.fault != nil || a.applied.Index < a.replay.end {
 		return nil, false
 	}
+	if a.sessions.keys.newest > covered {
+		return a.sessions.encode(), true
+	}
 	for e := a.sessions.order.Front(); e != nil; e = e.Next() {
 		for _, answer := range e.Value.(*session).answers {
 			if answer.at.Index > covered && len(answer.result.encoded) > 0 {
@@ -65,6 +68,12 @@ func (a *Applier) RecallResults(table []byte) (err error) {
 
 // result returns the result that the command had before the restart, or zero if that is unknown.
 func (p *replay) result(c *message.Session, at raft.LogID) result {
+	if p.results != nil && c.Op == message.SessionKeyed {
+		if first := p.results.keys.recall(c); first.at == at {
+			return first.result
+		}
+		c = c.InSession()
+	}
 	if p.results == nil || p.results.byID[c.ID] == nil {
 		return result{}
 	}

@@ -35,7 +35,7 @@ func (a *Applier) applySession(e *raft.Entry) (value any, ok bool) {
 		return nil, false
 	}
 	if known == nil {
-		known = a.takeSession(e.Index, &c)
+		known = a.takeSession(e, &c)
 	}
 	if known != nil {
 		return known, true
@@ -94,7 +94,7 @@ func (a *Applier) admit(position int, e *raft.Entry) bool {
 		a.fault = err
 		return false
 	case known == nil:
-		known = a.takeSession(e.Index, &c)
+		known = a.takeSession(e, &c)
 	}
 	a.series.parts = append(a.series.parts, part{position, c, known})
 	return true

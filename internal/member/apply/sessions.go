@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -18,9 +20,11 @@ type SessionLimits struct {
 	Sessions int
 	// Answers limits how many commands all sessions together remember for deduplication.
 	Answers int
+	// Keys bounds the table of idempotency keys, which refuses new keys when it is full.
+	Keys keytable.Limits
 }
 
-var sessionLimits = SessionLimits{Sessions: 1 << 16, Answers: 1 << 17}
+var sessionLimits = SessionLimits{Sessions: 1 << 16, Answers: 1 << 17, Keys: keyLimits}
 
 const (
 	// SessionWindow limits the outstanding commands of a client session: their sequence numbers must fit into a sliding
@@ -48,6 +52,7 @@ type sessions struct {
 	// bytes is the total size of the command results stored in all sessions.
 	bytes int
 	undo  sessionsUndo
+	keys  keys
 }
 
 func newSessions(l SessionLimits) *sessions {
@@ -93,6 +98,9 @@ func (s *session) find(number uint64) (i int, found bool) {
 // applying reports whether c is a retry of a command that is in the current batch, and so has no result yet.
 func (t *sessions) applying(c *message.Session) bool {
 	e := t.byID[c.ID]
+	if c.Op == message.SessionKeyed {
+		return t.keys.applying(c) || (e != nil && t.applying(c.InSession()))
+	}
 	if e == nil || c.Op != message.SessionCommand {
 		return false
 	}
@@ -128,6 +136,8 @@ func (t *sessions) take(c *message.Session) *settled {
 	i, found := s.find(c.Number)
 	sum := raft.Checksum(c.Command)
 	switch {
+	case found && s.answers[i].sum != sum && c.IsKey():
+		return refused(raft.NotAppended, "%w", bridge.ErrKeyReused)
 	case found && s.answers[i].sum != sum:
 		return refused(raft.NotAppended, "%w: command %d of the session was sent before with different data", raft.ErrSessionExpired,
 			c.Number)
@@ -159,6 +169,12 @@ func (a *answer) again() *settled {
 
 // applied records the result of a command.
 func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
+	if t.keys.applied(at, r) {
+		return
+	}
+	if c.Op == message.SessionKeyed {
+		c = c.InSession()
+	}
 	e := t.byID[c.ID]
 	if e == nil {
 		// A later entry of the same batch has removed the session, so there is nowhere to store the result.

@@ -1,11 +1,13 @@
 package apply
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"fmt"
 
 	"github.com/jraft-go/jraft/internal/format"
+	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -19,13 +21,20 @@ import (
 //	          index, term, length of the result, result
 const sessionsVersion = 1
 
+// keysVersion replaces sessionsVersion once the group uses its table of idempotency keys. That table then precedes the
+// sessions: a byte that is 1 if it has had expiring keys, and the keys in the format of package keytable.
+const keysVersion = 2
+
 // encode returns the session table in the form that snapshots store, or nil if there are no sessions.
 func (t *sessions) encode() []byte {
-	if len(t.byID) == 0 {
+	if len(t.byID) == 0 && !t.keys.used {
 		return nil
 	}
 	b := make([]byte, 1, 1+len(t.byID)*32+t.answers*24+t.bytes)
 	b[0] = sessionsVersion
+	if t.keys.used {
+		b = t.keys.appendTo(append(b[:0], keysVersion))
+	}
 	for e := t.order.Front(); e != nil; e = e.Next() {
 		s := e.Value.(*session)
 		b = append(b, s.id...)
@@ -51,10 +60,13 @@ func decodeSessions(b []byte, limits SessionLimits) (*sessions, error) {
 	if len(b) == 0 {
 		return t, nil
 	}
-	if b[0] != sessionsVersion {
-		return nil, format.Version("the table of sessions", uint32(b[0]), sessionsVersion)
+	if b[0] != sessionsVersion && b[0] != keysVersion {
+		return nil, format.Version("the table of sessions", uint32(b[0]), keysVersion)
 	}
 	d := decoder{rest: b[1:]}
+	if b[0] == keysVersion {
+		t.keys.decode(&d)
+	}
 	for len(d.rest) > 0 && !d.bad {
 		s := &session{id: raft.SessionID(d.bytes(message.SessionIDBytes)), answered: d.number()}
 		last := s.answered
@@ -79,6 +91,28 @@ func decodeSessions(b []byte, limits SessionLimits) (*sessions, error) {
 			raft.ErrCorrupt)
 	}
 	return t, nil
+}
+
+func (k *keys) appendTo(b []byte) []byte {
+	var usesExpiry byte
+	if k.table.UsesExpiry() {
+		usesExpiry = 1
+	}
+	buffer := bytes.NewBuffer(append(b, usesExpiry))
+	buffer.Grow(k.table.Bytes())
+	w := bufio.NewWriter(buffer)
+	k.table.Save().Write(w)
+	_ = w.Flush() // a bytes.Buffer never fails
+	return buffer.Bytes()
+}
+
+func (k *keys) decode(d *decoder) {
+	usesExpiry := d.number()
+	source := bytes.NewReader(d.rest)
+	r := bufio.NewReader(source)
+	table, err := keytable.Read(r, usesExpiry == 1)
+	k.table, k.used = table, true
+	d.rest, d.bad = d.rest[len(d.rest)-source.Len()-r.Buffered():], d.bad || err != nil || usesExpiry > 1
 }
 
 // decoder reads an encoded session table. After malformed input it sets bad, and returns only zero values.

@@ -309,6 +309,8 @@ func FuzzDecodeSessions(f *testing.F) {
 	l := newSessionLog(f, &tape{})
 	l.apply(begin(1), begin(2), call(1, 1, "a"), call(1, 3, "b"), call(2, 1<<40, "c"))
 	f.Add(l.a.sessions.encode())
+	l.apply(keyed("k", "d"))
+	f.Add(l.a.sessions.encode())
 	f.Add([]byte{})
 	f.Add([]byte{2})
 	f.Fuzz(func(t *testing.T, b []byte) {

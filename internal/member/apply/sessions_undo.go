@@ -58,6 +58,7 @@ func (t *sessions) commit() { t.undo = sessionsUndo{} }
 
 // rollBack undoes all changes since begin.
 func (t *sessions) rollBack() {
+	t.keys.rollBack()
 	u := t.undo
 	for _, move := range slices.Backward(u.moves) {
 		id := move.session.id

@@ -13,8 +13,7 @@ const (
 
 // OfKeys returns a warning if a table of idempotency keys is full or nearly full. The arguments "full" and "high" are
 // the times at which expiring keys will end those two conditions.
-func OfKeys(limit uint64, high, full, now time.Time) []Finding {
-	const advice = "raise the number in typed.KeyLimits, or shorten the time"
+func OfKeys(limit uint64, high, full, now time.Time, advice string) []Finding {
 	switch {
 	case now.Before(full):
 		return []Finding{{Kind: KeysFull, Text: fmt.Sprintf("the table of %d idempotency keys is full, "+

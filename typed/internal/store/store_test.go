@@ -9,11 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/btree"
-	"github.com/jraft-go/jraft/typed/internal/keytable"
 	"github.com/jraft-go/jraft/typed/internal/statetype"
 	"github.com/jraft-go/jraft/typed/internal/wire"
 )
@@ -38,7 +38,7 @@ func TestUpdateKeepsItsChangesAndTryDoesNot(t *testing.T) {
 
 	require.NoError(t, s.Try(new(statetype.Savepoint), func(v View, keys keytable.Store) {
 		*v.State.(*int) = 2
-		keys.Advance(&wire.Envelope{Keyed: true, Expires: 1}, 0)
+		keys.Advance(&keytable.Call{Keyed: true, Expires: 1}, 0)
 		require.False(t, s.mu.TryRLock(), "no reader may see a trial")
 	}))
 

@@ -8,7 +8,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"time"
+
+	"github.com/jraft-go/jraft/internal/keytable"
 )
 
 const (
@@ -65,18 +66,10 @@ type Envelope struct {
 }
 
 // Limits holds the limits on idempotency keys that typed.KeyLimits sets.
-type Limits struct {
-	// Keep is how long a key is kept, in milliseconds.
-	Keep        uint64
-	Keys        uint64
-	ResultBytes uint64
-}
-
-// KeepFor returns how long a key is kept.
-func (l Limits) KeepFor() time.Duration { return time.Duration(l.Keep) * time.Millisecond }
+type Limits = keytable.Limits
 
 // Hash is a SHA-256 hash, truncated to its first 16 bytes.
-type Hash [16]byte
+type Hash = keytable.Hash
 
 // HashOf returns the hash of b.
 func HashOf(b []byte) Hash {
@@ -91,6 +84,11 @@ func (c *Envelope) Fingerprint() Hash {
 	}
 	var room [256]byte
 	return HashOf(append(AppendBytes(room[:0], c.Name), c.Arg...))
+}
+
+// KeyCall returns the command as the table of keys sees it.
+func (c *Envelope) KeyCall() *keytable.Call {
+	return &keytable.Call{Keyed: c.Keyed, Limits: c.Limits, Expires: c.Expires, ExpiryOmitted: c.ExpiryOmitted}
 }
 
 func flag(set bool, bit byte) byte {
@@ -157,7 +155,7 @@ func DecodeEnvelope(b []byte) (c Envelope, err error) {
 	c.Name = r.Bytes()
 	if c.Keyed {
 		copy(c.Key[:], r.take(uint64(len(c.Key))))
-		c.Limits = Limits{r.Number(), r.Number(), r.Number()}
+		c.Limits = Limits{Keep: r.Number(), Keys: r.Number(), ResultBytes: r.Number()}
 	}
 	if flags&flagExpiry != 0 {
 		c.Expires = int64(r.Number())

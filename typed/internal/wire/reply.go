@@ -1,6 +1,10 @@
 package wire
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/jraft-go/jraft/internal/keytable"
+)
 
 // These constants are the values of the first byte of a reply, the encoded outcome of a command or a query. They are
 // stored in snapshots, and must not change.
@@ -15,10 +19,10 @@ const (
 	ReplyRefusal = 1
 	// ReplyLost means that the command or query has run, but its result is unavailable, for example because it can't be
 	// encoded. The rest of the reply is the reason, as text.
-	ReplyLost   = 2
-	ReplyReused = 3
+	ReplyLost   = keytable.ReplyLost
+	ReplyReused = keytable.ReplyReused
 	// ReplyFull means that there is no room for another idempotency key. The details follow as text.
-	ReplyFull = 4
+	ReplyFull = keytable.ReplyFull
 	// ReplyEarly means that the group has not yet been upgraded to the application version that the command needs; see
 	// typed.Since. The rest of the reply is a message.
 	ReplyEarly = 5
@@ -27,13 +31,9 @@ const (
 	ReplyPanicked = 6
 
 	// ReplyExpired means that the idempotency key has expired. The entry's time follows, in Unix milliseconds.
-	ReplyExpired     = 8
-	ReplyNeedsExpiry = 9
+	ReplyExpired     = keytable.ReplyExpired
+	ReplyNeedsExpiry = keytable.ReplyNeedsExpiry
 )
-
-// BeforeWait precedes the retry delay in the error message for a full idempotency key table. The delay is sent as text
-// for the caller to parse, because older releases show the whole reply to the user.
-const BeforeWait = " retry in "
 
 // TextReply returns a reply of the given kind that is followed by a text.
 func TextReply(kind byte, format string, args ...any) []byte {

@@ -3,8 +3,6 @@ package keytable
 import (
 	"sync/atomic"
 	"time"
-
-	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // Pressure tells the health check until when the store of idempotency keys stays 75% full (p.high) and completely
@@ -12,7 +10,7 @@ import (
 type Pressure struct{ high, full atomic.Int64 } // in Unix milliseconds
 
 // Note must be called after the keys have changed.
-func (p *Pressure) Note(s *Store, l wire.Limits) {
+func (p *Pressure) Note(s *Store, l Limits) {
 	fewerAt := func(n uint64) int64 { return max(s.ordinary.fewerAt(n), s.fewerExpiringAt(n)) }
 	p.high.Store(fewerAt(l.Keys - l.Keys/4))
 	p.full.Store(fewerAt(l.Keys))

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"strings"
 	"time"
-
-	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // keyTable stores the idempotency keys of applied commands with their replies, so that a retry is not applied again.
@@ -17,7 +15,7 @@ import (
 type keyTable struct {
 	keyList
 	// numbers maps each key to the sequence number of its record. It may still have some expired keys.
-	numbers map[wire.Hash]uint64
+	numbers map[Hash]uint64
 	// first is the sequence number of records[0], the oldest unexpired key.
 	first uint64
 	// indexed is t.records, preceded by the expired records whose keys have yet to be deleted from t.numbers.
@@ -30,7 +28,7 @@ type keyTable struct {
 	// forked is true for the copy that a trial uses; see [keyTable.fork]. Then inherited holds the numbers of the
 	// original table, which the copy must not change.
 	forked    bool
-	inherited map[wire.Hash]uint64
+	inherited map[Hash]uint64
 }
 
 // fork returns a table that starts with the keys of t, and whose changes don't affect t. It has no replies, and is valid
@@ -43,7 +41,7 @@ func (t *keyTable) fork() keyTable {
 }
 
 // numberOf returns the sequence number of a key's record, or false if the key is unknown or has expired.
-func (t *keyTable) numberOf(key wire.Hash) (uint64, bool) {
+func (t *keyTable) numberOf(key Hash) (uint64, bool) {
 	number, known := t.numbers[key]
 	if !known {
 		number, known = t.inherited[key]
@@ -65,7 +63,7 @@ type keyList struct {
 
 // Record identifies one use of an idempotency key.
 type Record struct {
-	key, command wire.Hash
+	key, command Hash
 	// at is the time of the command's log entry, in Unix milliseconds.
 	at int64
 }
@@ -116,29 +114,29 @@ func (t *keyTable) dropReplies(tooMany func() bool) {
 }
 
 // refuseIfFull returns an error reply if the table has no room for another idempotency key, and otherwise nil.
-func (t *keyTable) refuseIfFull(now int64, l wire.Limits) []byte {
+func (t *keyTable) refuseIfFull(now int64, l Limits) []byte {
 	if uint64(len(t.records)) < l.Keys {
 		return nil
 	}
 	wait := time.Duration(max(t.fewerAt(l.Keys)-now, 0)) * time.Millisecond
-	return wire.TextReply(wire.ReplyFull, "the group has %d keys of the last %v: change typed.KeyLimits, or%s%v",
-		len(t.records), l.KeepFor(), wire.BeforeWait, wait)
+	return textReply(ReplyFull, "the group has %d keys of the last %v: change typed.KeyLimits, or%s%v",
+		len(t.records), l.KeepFor(), beforeWait, wait)
 }
 
 // recall returns the reply for a command whose idempotency key was used before. It returns nil if the key is new or has
 // expired.
-func (t *keyTable) recall(key, command wire.Hash) []byte {
+func (t *keyTable) recall(key, command Hash) []byte {
 	number, known := t.numberOf(key)
 	if !known {
 		return nil
 	}
 	i := int(number - t.first)
 	if t.records[i].command != command {
-		return []byte{wire.ReplyReused}
+		return []byte{ReplyReused}
 	}
 	i -= len(t.records) - len(t.replies)
 	if i < 0 {
-		return wire.TextReply(wire.ReplyLost, "later results needed the room, see typed.KeyLimits")
+		return textReply(ReplyLost, "later results needed the room, see typed.KeyLimits")
 	}
 	return []byte(t.replies[i])
 }
@@ -156,7 +154,7 @@ func (t *keyTable) fewerAt(n uint64) int64 {
 // it.
 func (t *keyTable) add(r Record, reply string) {
 	if t.numbers == nil {
-		t.numbers = map[wire.Hash]uint64{}
+		t.numbers = map[Hash]uint64{}
 	}
 	t.numbers[r.key] = t.first + uint64(len(t.records))
 	t.indexed = append(t.indexed, r)
@@ -168,7 +166,7 @@ func (t *keyTable) add(r Record, reply string) {
 }
 
 // trim drops the oldest cached replies until their total size is at most l.ResultBytes.
-func (t *keyTable) trim(l wire.Limits) {
+func (t *keyTable) trim(l Limits) {
 	t.dropReplies(func() bool { return t.replyBytes > l.ResultBytes })
 }
 
@@ -182,7 +180,8 @@ func (l keyList) write(w *bufio.Writer) {
 			reply = l.replies[j]
 		}
 		b = append(append(b[:0], r.key[:]...), r.command[:]...)
-		b = wire.AppendBytes(binary.LittleEndian.AppendUint64(b, uint64(r.at)), reply)
+		b = binary.LittleEndian.AppendUint64(b, uint64(r.at))
+		b = append(binary.AppendUvarint(b, uint64(len(reply))), reply...)
 		if _, err := w.Write(b); err != nil {
 			return
 		}
@@ -201,12 +200,12 @@ func readKeys(r *bufio.Reader) (t keyTable, err error) {
 }
 
 func (t *keyTable) readRecord(r *bufio.Reader) error {
-	const size = len(wire.Hash{})
+	const size = len(Hash{})
 	b, err := r.Peek(2*size + 8)
 	if err != nil {
 		return err
 	}
-	record := Record{wire.Hash(b), wire.Hash(b[size:]), int64(binary.LittleEndian.Uint64(b[2*size:]))}
+	record := Record{Hash(b), Hash(b[size:]), int64(binary.LittleEndian.Uint64(b[2*size:]))}
 	_, _ = r.Discard(len(b))
 	n, err := binary.ReadUvarint(r)
 	// Don't preallocate n bytes for the reply, because a corrupt snapshot could claim a huge length.

@@ -9,9 +9,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/typed/internal/wire"
 )
+
+const replyResult = 0
+
+func hashOf(short []byte) (h Hash) {
+	copy(h[:], short)
+	return h
+}
 
 // plainTable does what FORMAT.md says, in the most direct way.
 type plainTable struct {
@@ -19,19 +24,19 @@ type plainTable struct {
 	replies []string // empty: dropped
 }
 
-func (p *plainTable) apply(r Record, l wire.Limits, reply string) (kind byte, stored string) {
+func (p *plainTable) apply(r Record, l Limits, reply string) (kind byte, stored string) {
 	for len(p.records) > 0 && r.at-p.records[0].at > int64(l.Keep) {
 		p.records, p.replies = p.records[1:], p.replies[1:]
 	}
 	switch i := slices.IndexFunc(p.records, func(o Record) bool { return o.key == r.key }); {
 	case i >= 0 && p.records[i].command != r.command:
-		return wire.ReplyReused, ""
+		return ReplyReused, ""
 	case i >= 0 && p.replies[i] == "":
-		return wire.ReplyLost, ""
+		return ReplyLost, ""
 	case i >= 0:
-		return wire.ReplyResult, p.replies[i]
+		return replyResult, p.replies[i]
 	case len(p.records) >= int(l.Keys):
-		return wire.ReplyFull, ""
+		return ReplyFull, ""
 	}
 	p.records, p.replies = append(p.records, r), append(p.replies, reply)
 	for i, sum := len(p.replies)-1, 0; i >= 0; i-- {
@@ -40,7 +45,7 @@ func (p *plainTable) apply(r Record, l wire.Limits, reply string) (kind byte, st
 			p.replies[i] = ""
 		}
 	}
-	return wire.ReplyResult, reply
+	return replyResult, reply
 }
 
 func TestKeyTableMatchesTheSpecifiedFormat(t *testing.T) {
@@ -54,8 +59,8 @@ func TestKeyTableMatchesTheSpecifiedFormat(t *testing.T) {
 			if random.IntN(300) == 0 {
 				now += int64(random.IntN(500))
 			}
-			l := wire.Limits{Keep: 400 + random.Uint64N(3), Keys: 250 + random.Uint64N(3), ResultBytes: 1500}
-			r := Record{wire.HashOf(fmt.Append(nil, random.IntN(500))), wire.Hash{byte(random.IntN(9) / 8)}, now}
+			l := Limits{Keep: 400 + random.Uint64N(3), Keys: 250 + random.Uint64N(3), ResultBytes: 1500}
+			r := Record{hashOf(fmt.Append(nil, random.IntN(500))), Hash{byte(random.IntN(9) / 8)}, now}
 			result := fmt.Sprint("\x00", i, strings.Repeat("x", random.IntN(9)))
 			kind, stored := plain.apply(r, l, result)
 
@@ -72,7 +77,7 @@ func TestKeyTableMatchesTheSpecifiedFormat(t *testing.T) {
 			}
 			kinds[kind], lagged = true, lagged || len(table.numbers) > len(table.records)
 			kept := plain.replies[len(plain.replies)-len(table.replies):]
-			if reply[0] != kind || (kind == wire.ReplyResult && string(reply) != stored) ||
+			if reply[0] != kind || (kind == replyResult && string(reply) != stored) ||
 				!slices.Equal(plain.records, table.records) || !slices.Equal(kept, table.replies) ||
 				len(table.numbers) > 252 {
 				t.Fatalf("seed %d, command %d: the reply is %q, want kind %d", seed, i, reply, kind)
@@ -86,7 +91,7 @@ func TestKeyTableMatchesTheSpecifiedFormat(t *testing.T) {
 func TestOneCommandSweepsFewKeys(t *testing.T) {
 	table := keyTable{keyList: keyList{keep: 10}}
 	for i := range 1000 {
-		table.add(Record{key: wire.HashOf(fmt.Append(nil, i)), at: int64(i / 999 * 5)}, "")
+		table.add(Record{key: hashOf(fmt.Append(nil, i)), at: int64(i / 999 * 5)}, "")
 	}
 	table.expire(11)
 	require.Len(t, table.records, 1)
@@ -106,11 +111,11 @@ func TestDroppedResultsAreFreed(t *testing.T) {
 		return int64(m.HeapAlloc)
 	}
 	var table keyTable
-	l := wire.Limits{ResultBytes: 4 << 20}
+	l := Limits{ResultBytes: 4 << 20}
 	table.replies = make([]string, 0, 100_000)
 	before := heap()
 	for i := range 1000 {
-		table.add(Record{key: wire.HashOf(fmt.Append(nil, i))}, strings.Repeat("x", 64<<10))
+		table.add(Record{key: hashOf(fmt.Append(nil, i))}, strings.Repeat("x", 64<<10))
 		table.trim(l)
 	}
 	require.Less(t, heap()-before, 2*int64(l.ResultBytes))

@@ -12,8 +12,6 @@ import (
 	"math/bits"
 	"slices"
 	"time"
-
-	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // Store holds all idempotency keys of a group.
@@ -51,7 +49,7 @@ func roundLifetime(millis uint64) uint64 {
 
 // lifetime returns the milliseconds until c's idempotency key expires, rounded up. It returns 0 if the expiry is
 // missing or too far away. Such a key is stored as a plain typed.Key.
-func lifetime(c *wire.Envelope, now int64) uint64 {
+func lifetime(c *Call, now int64) uint64 {
 	if c.Expires == 0 || c.Expires-now > longestLifetime {
 		return 0
 	}
@@ -77,12 +75,12 @@ func (s *Store) Mark() Store {
 // UsesExpiry reports whether a command with a typed.ExpiringKey has ever been applied.
 func (s *Store) UsesExpiry() bool { return s.usesExpiry }
 
-// NewRecord returns the record of the command c, whose entry has the given time in Unix milliseconds.
-func NewRecord(c *wire.Envelope, now int64) Record { return Record{c.Key, c.Fingerprint(), now} }
+// NewRecord returns the record of a command whose entry has the given time in Unix milliseconds.
+func NewRecord(key, command Hash, now int64) Record { return Record{key, command, now} }
 
 // Advance removes expired idempotency keys before the command c is applied. It first adopts the retention time that c
 // carries, if any.
-func (s *Store) Advance(c *wire.Envelope, now int64) {
+func (s *Store) Advance(c *Call, now int64) {
 	if c.Keyed {
 		s.ordinary.keep = c.Limits.Keep
 	}
@@ -98,7 +96,7 @@ func (s *Store) Advance(c *wire.Envelope, now int64) {
 
 // Recall returns the stored reply for an idempotency key, or nil if the key is unknown. Keys are filed by their
 // remaining lifetime at first use, which a retry does not reveal, so it searches all tables.
-func (s *Store) Recall(key, command wire.Hash) []byte {
+func (s *Store) Recall(key, command Hash) []byte {
 	for i := range s.expiring {
 		if reply := s.expiring[i].recall(key, command); reply != nil {
 			return reply
@@ -109,7 +107,7 @@ func (s *Store) Recall(key, command wire.Hash) []byte {
 
 // Answer returns nil if a command with an idempotency key should run. Otherwise it returns the reply to give instead,
 // such as the stored result for a retry, or a rejection because the key has expired or the store is full.
-func (s *Store) Answer(c *wire.Envelope, r Record) []byte {
+func (s *Store) Answer(c *Call, r Record) []byte {
 	if reply := s.Recall(r.key, r.command); reply != nil {
 		return reply
 	}
@@ -117,22 +115,22 @@ func (s *Store) Answer(c *wire.Envelope, r Record) []byte {
 	case c.ExpiryOmitted && s.usesExpiry:
 		// Ask the sender to resend with the idempotency key's expiry time. Without it, a retry that arrives after the
 		// key is forgotten would run a second time.
-		return []byte{wire.ReplyNeedsExpiry}
+		return []byte{ReplyNeedsExpiry}
 	case c.Expires != 0 && r.at > c.Expires:
-		return binary.AppendUvarint([]byte{wire.ReplyExpired}, uint64(r.at))
+		return binary.AppendUvarint([]byte{ReplyExpired}, uint64(r.at))
 	case lifetime(c, r.at) == 0:
 		return s.ordinary.refuseIfFull(r.at, c.Limits)
 	case s.expiringCount() < c.Limits.Keys:
 		return nil
 	}
 	wait := time.Duration(max(s.fewerExpiringAt(c.Limits.Keys)-r.at, 0)) * time.Millisecond
-	return wire.TextReply(wire.ReplyFull, "the group has %d keys that expire early: change typed.KeyLimits, or%s%v",
-		s.expiringCount(), wire.BeforeWait, wait)
+	return textReply(ReplyFull, "the group has %d keys that expire early: change typed.KeyLimits, or%s%v",
+		s.expiringCount(), beforeWait, wait)
 }
 
 // Add stores the idempotency key and the reply of an applied command. It then drops the oldest replies if their total
 // size exceeds the limit.
-func (s *Store) Add(c *wire.Envelope, r Record, reply string) {
+func (s *Store) Add(c *Call, r Record, reply string) {
 	keep := lifetime(c, r.at)
 	if keep == 0 {
 		s.ordinary.add(r, reply)
@@ -214,6 +212,15 @@ func (s *Store) Save() Saved {
 	return saved
 }
 
+// Bytes estimates how much [Saved.Write] would write.
+func (s *Store) Bytes() (total int) {
+	const recordBytes = 2*len(Hash{}) + 8 + 2
+	for _, t := range append([]keyTable{s.ordinary}, s.expiring...) {
+		total += len(t.records)*recordBytes + int(t.replyBytes)
+	}
+	return total
+}
+
 // DropReplies removes the stored replies from the snapshot.
 func (s Saved) DropReplies() {
 	for i := range s.lists {
@@ -233,9 +240,9 @@ func (s Saved) Write(w *bufio.Writer) {
 	}
 }
 
-// Read reads the idempotency keys that follow the given head of a snapshot.
-func Read(r *bufio.Reader, head wire.SnapshotHead) (s Store, err error) {
-	s.usesExpiry = head.Expiry
+// Read reads the idempotency keys that [Saved.Write] has written. usesExpiry is [Store.UsesExpiry] of the saved store.
+func Read(r *bufio.Reader, usesExpiry bool) (s Store, err error) {
+	s.usesExpiry = usesExpiry
 	if s.ordinary, err = readKeys(r); err != nil || !s.usesExpiry {
 		return s, err
 	}

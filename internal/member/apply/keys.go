@@ -1,0 +1,184 @@
+package apply
+
+import (
+	"encoding/binary"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/keytable"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file applies a command with an idempotency key once. The rules are those of package keytable, and the results
+// are kept like those of sessions. See docs/internals/decisions/0012-sessions.md.
+//
+// Invariant: a key is either in the table, or has a session of its own, but never both. Keys get sessions until all
+// members can read the table. Once the table is in use, no further key gets a session.
+
+// KeyTime is how long a group remembers a key that has no expiry of its own.
+const KeyTime = time.Hour
+
+var keyLimits = keytable.Limits{Keep: uint64(KeyTime / time.Millisecond), Keys: 1 << 20, ResultBytes: 32 << 20}
+
+// These are the first bytes of the replies that the applier stores in the table.
+const (
+	// replyApplied is followed by the index and the term of the command's entry, and by the encoded result.
+	replyApplied = 0
+	// replyPending stands for the result of a command that is about to be applied. It is only stored in keys.ahead.
+	replyPending = 1
+)
+
+// keys is the part of the session table that has the idempotency keys.
+type keys struct {
+	// table has the keys of the commands that were applied. Nothing else changes it.
+	table keytable.Store
+	// used is true once table has had a key.
+	used bool
+	// newest is the index of the last command that this member has added to table.
+	newest raft.Index
+
+	// ahead is a fork of table that also has the keys of the admitted commands, or nil. So the decisions don't depend on
+	// where a batch ends, and a trial or a postponed batch leaves table as it is.
+	ahead    *keytable.Store
+	admitted []admittedKey
+
+	// live has the newest results that table can't reproduce exactly, the oldest first. They take liveBytes.
+	live      []answer
+	liveBytes int
+}
+
+// admittedKey is the key of a command that is about to be applied.
+type admittedKey struct {
+	index  raft.Index
+	now    int64
+	call   keytable.Call
+	record keytable.Record
+}
+
+func hashesOf(c *message.Session) (key, command keytable.Hash) {
+	copy(key[:], c.ID)
+	binary.LittleEndian.PutUint32(command[:], raft.Checksum(c.Command))
+	binary.LittleEndian.PutUint32(command[4:], uint32(len(c.Command)))
+	return key, command
+}
+
+// takeAt is [sessions.take] for an entry that may have a key. now is the time that the state machine sees for the entry.
+func (t *sessions) takeAt(c *message.Session, index raft.Index, now time.Time) *settled {
+	switch {
+	case c.Op == message.SessionKeyed && t.byID[c.ID] != nil:
+		return t.take(c.InSession())
+	case c.Op == message.SessionKeyed:
+		return t.keys.take(c, t.limits.Keys, index, now.UnixMilli())
+	case c.Op == message.SessionBegin && c.IsKey() && (t.keys.used || len(t.keys.admitted) > 0):
+		return &settled{}
+	}
+	return t.take(c)
+}
+
+// take returns nil if the caller must apply the command, and then call [keys.applied]. Otherwise it returns the outcome.
+func (k *keys) take(c *message.Session, limits keytable.Limits, index raft.Index, now int64) *settled {
+	if k.ahead == nil {
+		k.ahead = new(k.table.Fork())
+	}
+	key, command := hashesOf(c)
+	call, record := keytable.Call{Keyed: true, Limits: limits, Expires: c.Expires}, keytable.NewRecord(key, command, now)
+	k.ahead.Advance(&call, now)
+	switch reply := k.ahead.Answer(&call, record); {
+	case reply == nil:
+		k.ahead.Add(&call, record, string(rune(replyPending)))
+		k.admitted = append(k.admitted, admittedKey{index, now, call, record})
+		return nil
+	case reply[0] == keytable.ReplyReused:
+		return refused(raft.NotAppended, "%w", bridge.ErrKeyReused)
+	case reply[0] == keytable.ReplyExpired:
+		return refused(raft.Unknown, "%w", bridge.KeyExpired{Now: keytable.TimeOf(reply)})
+	case reply[0] == keytable.ReplyFull:
+		full := bridge.Delayed{Err: raft.ErrBusy, Wait: keytable.WaitOf(reply)}
+		return refused(raft.NotAppended, "%w: the group has %d idempotency keys; retry in %v", bridge.KeyUnused(full), limits.Keys, full.Wait)
+	}
+	first := k.recall(c)
+	return first.again()
+}
+
+// IsKeyRefusal reports whether the table of keys has refused a command, so that an immediate retry is useless.
+func IsKeyRefusal(err error) bool {
+	_, expired := errors.AsType[bridge.KeyExpired](err)
+	_, delayed := errors.AsType[bridge.Delayed](err)
+	return expired || (delayed && errors.Is(err, bridge.ErrKeyUnused))
+}
+
+// recall returns the stored answer to a command, or zero if there is none.
+func (k *keys) recall(c *message.Session) answer {
+	reply := k.table.Recall(hashesOf(c))
+	if len(reply) == 0 || reply[0] != replyApplied {
+		return answer{}
+	}
+	d := decoder{rest: reply[1:]}
+	at := raft.LogID{Index: raft.Index(d.number()), Term: raft.Term(d.number())}
+	for _, a := range k.live {
+		if a.at == at {
+			return a
+		}
+	}
+	return answer{at: at, result: result{encoded: d.rest}}
+}
+
+// applying reports whether c repeats an admitted command.
+func (k *keys) applying(c *message.Session) bool {
+	if k.ahead == nil {
+		return false
+	}
+	reply := k.ahead.Recall(hashesOf(c))
+	return reply != nil && reply[0] == replyPending
+}
+
+// applied stores the result of the entry at, and returns true, if that entry is the next admitted command.
+func (k *keys) applied(at raft.LogID, r result) bool {
+	if len(k.admitted) == 0 || k.admitted[0].index != at.Index {
+		return false
+	}
+	a := &k.admitted[0]
+	reply := append(make([]byte, 0, 64), replyApplied)
+	reply = binary.AppendUvarint(binary.AppendUvarint(reply, uint64(at.Index)), uint64(at.Term))
+	k.table.Advance(&a.call, a.now)
+	k.table.Add(&a.call, a.record, string(append(reply, r.encoded...)))
+	k.used, k.newest, k.ahead, k.admitted = true, at.Index, nil, k.admitted[1:]
+
+	if r.live != nil {
+		k.live, k.liveBytes = append(k.live, answer{at: at, result: r}), k.liveBytes+r.bytes()
+	}
+	for k.liveBytes > maxResultBytes {
+		k.liveBytes -= k.live[0].result.bytes()
+		k.live[0], k.live = answer{}, k.live[1:]
+	}
+	return true
+}
+
+// rollBack forgets the admitted commands.
+func (k *keys) rollBack() { k.ahead, k.admitted = nil, nil }
+
+// KeyStatus publishes the state of an applier's table of keys to other goroutines.
+type KeyStatus struct {
+	used     atomic.Bool
+	pressure keytable.Pressure
+}
+
+// Note updates s. Only the applier's goroutine may call it.
+func (s *KeyStatus) Note(a *Applier) {
+	if k := &a.sessions.keys; k.used || s.used.Load() {
+		s.used.Store(k.used)
+		s.pressure.Note(&k.table, a.sessions.limits.Keys)
+	}
+}
+
+// InUse reports whether the table has had a key, which proves that all members can read it.
+func (s *KeyStatus) InUse() bool { return s.used.Load() }
+
+// Pressure returns the table's capacity, and until when it stays 75% full and completely full.
+func (s *KeyStatus) Pressure() (limit uint64, high, full time.Time) {
+	high, full = s.pressure.Until()
+	return keyLimits.Keys, high, full
+}

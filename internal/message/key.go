@@ -1,0 +1,33 @@
+package message
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"strings"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// keyPrefix begins the ID of an idempotency key. No random session ID has that character.
+const keyPrefix = "#"
+
+// KeyID returns the ID under which a group remembers an idempotency key.
+func KeyID(key string) raft.SessionID {
+	sum := sha256.Sum256([]byte(key))
+	return raft.SessionID(keyPrefix + base64.RawURLEncoding.EncodeToString(sum[:12])[:SessionIDBytes-len(keyPrefix)])
+}
+
+// IsKey reports whether the entry's ID is from [KeyID].
+func (s *Session) IsKey() bool { return strings.HasPrefix(string(s.ID), keyPrefix) }
+
+// HasCommand reports whether the entry carries a command for the state machine.
+func (s *Session) HasCommand() bool { return s.Op == SessionCommand || s.Op == SessionKeyed }
+
+// InSession returns a command with a key as the only command of the session that has the key's ID.
+func (s *Session) InSession() *Session {
+	return &Session{Op: SessionCommand, ID: s.ID, Number: 1, Command: s.Command}
+}
+
+// ErrNoKeys refuses a group's first entry of the kind [SessionKeyed].
+var ErrNoKeys = fmt.Errorf("%w: a member does not answer, or runs a release without a table of idempotency keys", raft.ErrVersion)

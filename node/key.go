@@ -1,0 +1,64 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/engine/replica"
+	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/message"
+)
+
+// OnceByKey is like [Once], but identifies the command by an idempotency key, and needs no session. A key is any string
+// that no other command of the group has, such as one from crypto/rand.Text. The empty string means no key. In an HTTP
+// route, use service.Once.
+//
+// If expires is zero, the group remembers the key for an hour. A caller that stops retrying sooner should pass that time
+// with every attempt, because a group has room for only about a million keys of each kind. A command that reaches the
+// log after its key has expired and been forgotten does not run.
+//
+// Every attempt must have the same bytes, or it fails with typed.ErrKeyReused. So take the time from the command's entry.
+//
+// Until the leader has once heard that all members support keys, [Node.Apply] gives each key one of the group's 65,536
+// sessions instead, and [Node.Submit] fails with raft.ErrVersion.
+func OnceByKey(key string, expires time.Time) ApplyOption {
+	return func(a *applyOptions) {
+		if key == "" {
+			return
+		}
+		a.Session = &message.Session{Op: message.SessionKeyed, ID: message.KeyID(key)}
+		if !expires.IsZero() {
+			a.Session.Expires = max(expires.UnixMilli(), 1)
+		}
+	}
+}
+
+// propose applies a command in the way that its options ask for.
+func (n *Node) propose(ctx context.Context, cmd []byte, o replica.CommandOptions) (result replica.Result, err error) {
+	if o.Session != nil && o.Session.Op == message.SessionKeyed {
+		result, err = n.replica.ApplyWithKey(ctx, cmd, o)
+	} else {
+		result, err = n.replica.Apply(ctx, cmd, o, member.Attempts{Plain: o.Session == nil})
+	}
+	return result, allowForEarlierCall(o.Session, err)
+}
+
+// allowForEarlierCall adds a warning to the refusal of a command that may repeat an applied one. s may be nil.
+func allowForEarlierCall(s *message.Session, err error) error {
+	switch {
+	case s == nil || err == nil:
+		return err
+	case s.Op == message.SessionKeyed:
+		return bridge.Unchecked(err, bridge.ErrKeyUnchecked)
+	}
+	return bridge.Unchecked(err, bridge.ErrNumberUnchecked)
+}
+
+// callbackFor returns the callback for a submitted command. s and done may be nil.
+func callbackFor(s *message.Session, done func(Result, error)) callback {
+	if s == nil || done == nil {
+		return done
+	}
+	return func(result Result, err error) { done(result, allowForEarlierCall(s, err)) }
+}
