@@ -15,7 +15,7 @@ var samples = []Envelope{
 	{Name: []byte("plain"), Arg: []byte{1}},
 	{Name: bytes.Repeat([]byte("n"), 255), Arg: []byte{1}, OwnCodec: true, Since: 300, Keyed: true, ExpiryOmitted: true},
 	{Name: []byte("all"), Arg: []byte{1}, Atomic: true, Refusal: []byte{ReplyRefusal, 0}, Keyed: true, Key: Hash{1},
-		Limits: Limits{1, 2, 3}, Expires: 1 << 40, HasRequest: true, Request: Hash{2}},
+		Limits: Limits{Keep: 1, Keys: 2, ResultBytes: 3}, Expires: 1 << 40, HasRequest: true, Request: Hash{2}},
 }
 
 func TestEnvelopeSurvivesItsEncoding(t *testing.T) {
