@@ -17,6 +17,17 @@ const maxAnswerBytes = 16 << 20
 const checkAddress = "see that the address is that of admin.Handler, as in " +
 	"http://HOST:PORT/raft. If a proxy asks to sign in, put its token into " + headerVariable
 
+// notRunningYet is in the answers of a service that has opened its port, and is still starting its member.
+const notRunningYet = "the member does not run yet"
+
+// isStarting reports whether a member will soon accept a request that it has refused. s is nil if it has given no status.
+func isStarting(s *status, refusal *failure) bool {
+	if s != nil {
+		return s.Starting && !s.Seeking
+	}
+	return refusal != nil && refusal.starting
+}
+
 // refusalOf converts an HTTP error or an unexpected web page to a failure, and closes the body. For any other response
 // it returns nil and leaves the body open.
 func refusalOf(addr string, response *http.Response) *failure {
@@ -30,7 +41,9 @@ func refusalOf(addr string, response *http.Response) *failure {
 		code: exitFailed, local: true}
 	target, noTarget := response.Location()
 	var told adminjson.Failure
-	switch body, err := readJSON(response.Body, &told); {
+	body, err := readJSON(response.Body, &told)
+	f.starting = code == http.StatusServiceUnavailable && bytes.Contains(body, []byte(notRunningYet))
+	switch {
 	case code == http.StatusOK:
 		f.Text = addr + " answers with a web page, not as a member"
 	case code/100 == 3 && noTarget == nil:

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,7 +39,33 @@ For the processes of a new cluster, it bootstraps the directory.`,
 	return c
 }
 
+// awaitStarts waits for up to answerTime until no process is starting. A process first has no open port, then no admin
+// routes, and then does not know yet whether it has a group.
+func (c *client) awaitStarts(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, min(answerTime, time.Until(c.deadline)/2))
+	defer cancel()
+	var waits sync.WaitGroup
+	for _, addr := range c.addrs {
+		waits.Go(func() {
+			for {
+				s, err := c.status(ctx, addr)
+				if s != nil && len(s.Members) > 0 {
+					cancel() // The group exists, so the other processes don't matter.
+				}
+				refusal, _ := errors.AsType[*failure](err)
+				network, _ := errors.AsType[*net.OpError](err)
+				isClosed := network != nil && network.Op == "dial"
+				if (!isClosed && !isStarting(s, refusal)) || !sleep(ctx, confirmPause) {
+					return
+				}
+			}
+		})
+	}
+	waits.Wait()
+}
+
 func (t *tool) bootstrap(ctx context.Context) error {
+	t.awaitStarts(ctx)
 	v, err := t.look(ctx)
 	if errors.Is(err, errHost) && t.findCluster(ctx) != nil {
 		t.client = *t.directories()

@@ -2,7 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -14,6 +17,7 @@ import (
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -68,4 +72,28 @@ func TestBootstrap(t *testing.T) {
 	require.Equal(t, "done. Members: n1 (voter), n2 (voter)\n", ctl(t, 0, "bootstrap"))
 	awaitMembers(t, "the group has 2 voters and should have 3")
 	require.Contains(t, ctl(t, 0, "bootstrap"), "nothing to do: the group exists")
+}
+
+func TestBootstrapWaitsThroughEachPhaseOfAStart(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		began := time.Now()
+		serveInMemory(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch age := time.Since(began); {
+			case age < 4*time.Second:
+				http.Error(w, notRunningYet, http.StatusServiceUnavailable)
+			case r.Method == http.MethodGet:
+				fmt.Fprintf(w, `{"id": "n1", "role": "learner", "starting": true, "seeking": %t}`, age > 6*time.Second)
+			default:
+				fmt.Fprint(w, leaderStatus)
+			}
+		}))
+		open := dial
+		dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if time.Since(began) < 2*time.Second {
+				return nil, &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+			}
+			return open(ctx, network, addr)
+		}
+		require.Contains(t, ctl(t, 0, "bootstrap", "-a", "n1"), "done. Members: n1")
+	})
 }

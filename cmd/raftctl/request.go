@@ -144,7 +144,7 @@ func (c *client) postToNamed(ctx context.Context, r request) (io.ReadCloser, err
 		if refused == nil || s != nil {
 			refused = f
 		}
-		starting = starting || (s != nil && s.Starting && !s.Seeking)
+		starting = starting || isStarting(s, f)
 	}
 	if refused != nil {
 		refused.starting = starting
