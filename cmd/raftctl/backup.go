@@ -1,12 +1,10 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"os"
 	"strings"
 	"sync"
@@ -16,7 +14,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/raft"
-	store "github.com/jraft-go/jraft/snapshot"
 )
 
 // standardStream is the file name that stands for standard input or output.
@@ -26,7 +23,8 @@ func (t *tool) backupCommand() *cobra.Command {
 	var flags backupFlags
 	c := &cobra.Command{Use: "backup FILE", Short: "Write a backup of the state to a new file",
 		Long: `The file gets its name when all checksums of the backup are verified. - is the standard output:
-then only the exit code tells whether the backup is complete.
+then only the exit code tells whether the backup is complete. If a member fails or hangs, another
+one is asked.
 
 For processes that run many groups, FILE is a tar archive with a backup of every group that any of
 them has. The groups are backed up one after the other: it is no consistent cut across groups.
@@ -71,66 +69,30 @@ variable, such as raftctl --version in the job's last step, does nothing but rep
 
 // downloadAny downloads a backup to w. Depending on what runs at the server addresses, the backup contains one group, a
 // whole cluster, or the groups of a set of node.Host processes.
-func (t *tool) downloadAny(ctx context.Context, flags backupFlags, w io.Writer) error {
-	var received meter
-	stop := t.showProgress(ctx, received.line("received"))
-	err := t.download(ctx, flags.stale, io.MultiWriter(w, &received))
-	stop()
+func (t *tool) downloadAny(ctx context.Context, flags backupFlags, w io.Writer) (err error) {
+	run := newBackupRun(flags.stale)
+	defer func() {
+		if err == nil {
+			run.warn(t.messages)
+		}
+	}()
+	err = t.downloadGroup(ctx, run, w)
 	if !errors.Is(err, errHost) {
 		return err
 	}
 	if cluster := t.findCluster(ctx); cluster != nil {
-		return t.downloadCluster(ctx, cluster, flags, w)
+		return t.downloadThroughAny(ctx, cluster, run, flags, w)
 	}
 	if flags.keep > 0 {
 		return failed(errors.New("--keep is for one group or a cluster: Hosts have no common ID that would "+
 			"reveal that they have lost their groups"), "add --group, or leave --keep out")
 	}
-	return t.downloadAll(ctx, flags, w)
+	return t.downloadAll(ctx, run, flags, w)
 }
 
 func divergedFlag(c *cobra.Command, diverged *bool) {
 	c.Flags().BoolVar(diverged, "diverged", false,
 		"accept the state of a member that is known to differ from that of the majority")
-}
-
-// download copies a backup to w, and verifies it on the way.
-func (c *client) download(ctx context.Context, stale bool, w io.Writer) error {
-	r := request{path: "/backup", parameters: url.Values{}, harmless: true}
-	if stale {
-		r.parameters.Set("stale", "true")
-	}
-	if c.diverged {
-		r.parameters.Set("diverged", "true")
-	}
-	began := time.Now().Truncate(time.Second)
-	body, err := c.post(ctx, r)
-	if err != nil {
-		return err
-	}
-	defer body.Close()
-	b, err := backupfile.Open(body)
-	if err != nil {
-		return failed(fmt.Errorf("read the answer: %w", err), checkAddress)
-	}
-	named, err := c.renameToName(b)
-	if err == nil {
-		named, err = store.StampExport(named, began)
-	}
-	if err != nil {
-		return r.unconfirmed(fmt.Errorf("the backup did not arrive intact: %w", err))
-	}
-	// Write through a bufio.Writer, whose Flush returns any earlier write error. VerifyExport alone may miss an error
-	// from writing the last bytes.
-	out := bufio.NewWriter(w)
-	err = store.VerifyExport(io.TeeReader(named, out))
-	if err := out.Flush(); err != nil {
-		return err
-	}
-	if err != nil {
-		return r.unconfirmed(fmt.Errorf("the backup did not arrive intact: %w", err))
-	}
-	return nil
 }
 
 // writeBackup fills a new file, or the standard output, and reports the result.

@@ -110,10 +110,44 @@ func hasProblem(g adminjson.ClusterGroup, kind string) bool {
 
 var errExcepted = errors.New("--except names it")
 
+// downloadThroughAny calls downloadCluster with c. That process lists the groups and relays all requests, so after a
+// failure the backup starts over through another of the given addresses.
+func (t *tool) downloadThroughAny(
+	ctx context.Context, c *clusterClient, run *backupRun, flags backupFlags, w io.Writer,
+) error {
+	var gaps error
+	untried := slices.Clone(t.addrs)
+	err := throughFile(w, func(f backupfile.File) error {
+		for {
+			err := t.downloadCluster(ctx, c, run, flags, f)
+			if _, isIncomplete := errors.AsType[incomplete](err); isIncomplete || err == nil {
+				gaps = err
+				return nil
+			}
+			tried := c
+			untried = slices.DeleteFunc(untried, func(addr string) bool { return addr == tried.addrs[0] })
+			if _, isLocal := errors.AsType[*os.PathError](err); isLocal || len(untried) == 0 {
+				return err
+			}
+			if c = t.forGroup("", untried).findCluster(ctx); c == nil || c.id != tried.id {
+				return err
+			}
+			run.passOver(tried.addrs[0], err)
+			if err := rewind(f); err != nil {
+				return err
+			}
+		}
+	})
+	if err != nil {
+		return inContext(err)
+	}
+	return gaps
+}
+
 // downloadCluster writes an archive of the groups that exist throughout the download. If the backups of some groups
 // fail, it leaves those groups out, and returns an error of type [incomplete].
 func (t *tool) downloadCluster(
-	ctx context.Context, c *clusterClient, flags backupFlags, w io.Writer,
+	ctx context.Context, c *clusterClient, run *backupRun, flags backupFlags, file backupfile.File,
 ) error {
 	groups, unlisted, err := t.toBackUp(ctx, c, flags)
 	if err != nil {
@@ -126,12 +160,13 @@ func (t *tool) downloadCluster(
 	}
 	var m groupMeter
 	defer t.showProgress(ctx, m.line("received", len(names)))()
+	sources := run.sourcesOf(names, true)
 	source := func(ctx context.Context, name raft.GroupID, w io.Writer) error {
 		defer m.groups.Add(1)
 		if _, found := slices.BinarySearch(wanted, name); !found {
 			return errExcepted
 		}
-		err := c.download(ctx, groups[name], flags.stale, c.groupDeadline(len(wanted)),
+		err := c.download(ctx, groups[name], sources[name], c.groupDeadline(len(wanted)),
 			io.MultiWriter(w, &m.bytes))
 		if err != nil {
 			return inContext(err)
@@ -142,6 +177,10 @@ func (t *tool) downloadCluster(
 	judge := func(name raft.GroupID, cause error) backupfile.Gap {
 		if errors.Is(cause, errExcepted) {
 			return backupfile.Missing
+		}
+		if sources[name].dropSender(ctx, cause) {
+			m.groups.Add(-1)
+			return backupfile.Again
 		}
 		switch now, err := c.lookup(ctx, string(name)); {
 		case ctx.Err() != nil:
@@ -163,11 +202,8 @@ func (t *tool) downloadCluster(
 		missing = append(missing, name)
 		return backupfile.Missing
 	}
-	err = throughFile(w, func(f backupfile.File) error {
-		return backupfile.WriteArchiveFile(ctx, f, c.id, names, source, judge)
-	})
-	if err != nil {
-		return inContext(err)
+	if err := backupfile.WriteArchiveFile(ctx, file, c.id, names, source, judge); err != nil {
+		return err
 	}
 	if flags.keep > 0 {
 		// Groups that the cluster's directory does not list were not backed up. Report the backup as incomplete, so
@@ -222,7 +258,7 @@ var errGroupDeadline = errors.New("it has used half of the --timeout that was le
 const downloadTries = 3
 
 func (c *clusterClient) download(
-	ctx context.Context, g adminjson.ClusterGroup, stale bool, turn time.Time, w io.Writer,
+	ctx context.Context, g adminjson.ClusterGroup, source *backupSource, turn time.Time, w io.Writer,
 ) error {
 	if g.State == adminjson.Creating {
 		return errors.New("it is being restored")
@@ -239,18 +275,19 @@ func (c *clusterClient) download(
 	}).Stop()
 	name := g.Name
 	watcher.Go(func() {
-		if err := c.awaitBreakdown(ctx, name, stale, &written); err != nil {
+		if err := c.awaitBreakdown(ctx, name, source.run.stale, &written); err != nil {
 			giveUp(err)
 		}
 	})
 	for try := 1; ; try++ {
-		err := c.replicasOf(g).download(ctx, stale, io.MultiWriter(&written, w))
+		err := source.download(ctx, c.replicasOf(g), io.MultiWriter(&written, w))
 		if err != nil && ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		if err == nil || written.Load() > 0 || try == downloadTries {
 			return err
 		}
+		source.dropSender(ctx, err)
 		now, lost := c.lookup(ctx, g.Name)
 		if lost != nil || now.Group != g.Group {
 			return err

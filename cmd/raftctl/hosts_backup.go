@@ -125,7 +125,7 @@ func (v *view) unheard() (names string, mayHide bool) {
 }
 
 // downloadAll writes an archive of all groups of the Hosts.
-func (t *tool) downloadAll(ctx context.Context, flags backupFlags, w io.Writer) error {
+func (t *tool) downloadAll(ctx context.Context, run *backupRun, flags backupFlags, w io.Writer) error {
 	v, err := t.lookAtHosts(ctx)
 	if err != nil {
 		return err
@@ -156,13 +156,19 @@ func (t *tool) downloadAll(ctx context.Context, flags backupFlags, w io.Writer) 
 	}
 	var m groupMeter
 	defer t.showProgress(ctx, m.line("received", len(groups)))()
+	f, isFile := w.(backupfile.File)
+	sources := run.sourcesOf(groups, isFile)
 	source := func(ctx context.Context, g raft.GroupID, w io.Writer) error {
 		defer m.groups.Add(1)
-		return clients[g].download(ctx, flags.stale, io.MultiWriter(w, &m.bytes))
+		return sources[g].download(ctx, clients[g], io.MultiWriter(w, &m.bytes))
 	}
-	if f, isFile := w.(backupfile.File); isFile {
+	if isFile {
 		err = backupfile.WriteArchiveFile(ctx, f, v.hosts[0].Cluster, groups, source,
-			func(g raft.GroupID, _ error) backupfile.Gap {
+			func(g raft.GroupID, cause error) backupfile.Gap {
+				if sources[g].dropSender(ctx, cause) {
+					m.groups.Add(-1)
+					return backupfile.Again
+				}
 				if !gone(g) {
 					return backupfile.Fatal
 				}

@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -93,6 +94,11 @@ func writeArchive(
 		if e == nil {
 			err = write()
 		} else {
+			err = e.writeOrUndo(&a, out, g, write)
+		}
+		for errors.Is(err, errAgain) {
+			begun[0].Close()
+			begun[0] = begin(g)
 			err = e.writeOrUndo(&a, out, g, write)
 		}
 		begun[0].Close()

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"slices"
 
@@ -29,7 +30,11 @@ const (
 	Fatal   Gap = iota
 	Gone        // the group was deleted
 	Missing     // the table of contents lists the group as missing
+	Again       // the source is called once more for the group
 )
+
+// errAgain reports that a failed backup was taken out of the archive, and should be repeated.
+var errAgain = errors.New("the backup is repeated")
 
 // WriteArchiveFile is like [WriteArchive], but can skip a group whose backup fails. The callback judge decides whether
 // to skip the group or to abort. The output must be a file, because skipping a group means rewriting the table of
@@ -65,17 +70,25 @@ func (e *editor) writeOrUndo(
 	if err = write(); err == nil || out.Flush() != nil {
 		return err
 	}
-	switch e.judge(g, err) {
-	case Fatal:
+	gap := e.judge(g, err)
+	if gap == Fatal {
 		return err
-	case Missing:
-		e.missing = append(e.missing, g)
 	}
-	a.tar, e.leftOut = tar.NewWriter(out), append(e.leftOut, g)
+	a.tar = tar.NewWriter(out)
 	if _, err := e.file.Seek(start, io.SeekStart); err != nil {
 		return err
 	}
-	return e.file.Truncate(start)
+	if err := e.file.Truncate(start); err != nil {
+		return err
+	}
+	switch gap {
+	case Again:
+		return errAgain
+	case Missing:
+		e.missing = append(e.missing, g)
+	}
+	e.leftOut = append(e.leftOut, g)
+	return nil
 }
 
 // tarHeaderBytes is the size of a plain tar header. The table of contents is the archive's first file and needs no
