@@ -314,6 +314,7 @@ step_aging() {
     go -C contrib/pebblestate test -count=1 -vet=off . -run TestAging -days 365 -timeout 0 -v &&
         go -C contrib/pebblestate test -count=1 -vet=off ./internal/processes -run TestDeletionIsUndone -writes 200000 -timeout 0 &&
         JRAFT_LONG=1 go test -count=1 -vet=off ./cmd/raftctl -run TestLongDrillsUndoAMistakeInACluster -cluster-recovery &&
+        JRAFT_LONG=1 go test -count=1 -vet=off ./cmd/raftctl -run TestLongDrillsCopyManyRecordsBack -lost-records 100000 -timeout 0 &&
         go test -count=1 -vet=off ./logmanager -run TestArchiveUnderFaults -archive-seeds 1000 -timeout 0
 }
 

@@ -34,6 +34,14 @@ func (m *machine) PrintState(w io.Writer) (err error) {
 	return cmp.Or(unreadable, err)
 }
 
+// Records implements bridge.Machine.
+func (m *machine) Records(visit func(bridge.Record) error) (err error) {
+	unreadable := m.store.View(func(v store.View) {
+		err = dump.Records(v.State, dump.Options{Replace: replaceLog}, visit)
+	})
+	return cmp.Or(unreadable, err)
+}
+
 // PrintDuplicates implements bridge.Machine.
 func (m *machine) PrintDuplicates(w io.Writer, index string) (err error) {
 	unreadable := m.store.View(func(v store.View) {

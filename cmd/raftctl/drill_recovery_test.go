@@ -63,7 +63,7 @@ func loseJobs(d *drill, lost int) (g queues, before string) {
 	for i := range queuedJobs {
 		g.call("n1", "POST", fmt.Sprint("/jobs?payload=job+%26+", i), fmt.Sprint("add", i))
 		if i == queuedJobs/2 {
-			d.shell("raftctl backup last-night.backup", nil)
+			d.shell("raftctl backup backups --keep 48", nil)
 		}
 	}
 	g.call("n1", "POST", "/jobs?payload=finished", "add finished")
@@ -132,7 +132,7 @@ func TestLongDrillsUndoAMistakeInACluster(t *testing.T) {
 	g.call("n1", "PUT", "/tenants/acme", "acme")
 	g.call("n1", "PUT", "/tenants/other", "other")
 	g.call("n1", "POST", "/tenants/acme/jobs?payload=early", "early")
-	d.shell("raftctl backup last-night.backup", nil)
+	d.shell("raftctl backup backups --keep 48", nil)
 	g.call("n1", "POST", "/tenants/acme/jobs?payload=late", "late")
 	g.call("n1", "POST", "/tenants/acme/jobs?payload=finished", "add finished")
 	g.call("n1", "DELETE", "/tenants/acme/jobs/3", "finished")
@@ -180,13 +180,10 @@ func TestLongDrillsUndoAMistakeInACluster(t *testing.T) {
 }
 
 func copiedBack(d *drill) {
-	for _, tool := range []string{"jq", "curl"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			d.Skip("the procedure needs " + tool)
-		}
-	}
 	const lost = 15
 	g, before := loseJobs(d, lost)
+	d.saveCopyBackScript()
+	g.call("n1", "POST", "/claims", "a job that only changes is not copied")
 	// After the mistake, a job is added, and the last old one is rightly removed.
 	g.call("n1", "POST", "/jobs?payload=later", "later")
 	g.call("n3", "DELETE", fmt.Sprint("/jobs/", queuedJobs), "done")
@@ -203,7 +200,7 @@ func copiedBack(d *drill) {
 	}
 	d.follow()
 	// The runbook says that its last command may be repeated.
-	d.shell(strings.NewReplacer(d.real...).Replace(strings.TrimPrefix(d.script[len(d.script)-1], "$ ")), nil)
+	d.shell(strings.NewReplacer(d.real...).Replace(strings.TrimPrefix(d.script[len(d.script)-2], "$ ")), nil)
 
 	type job struct{ Payload string }
 	var want, got []job

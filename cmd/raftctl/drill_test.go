@@ -99,6 +99,9 @@ type drill struct {
 	asked  func() []string   // the addresses in RAFTCTL_ADDR
 	dir    string            // where commands run
 
+	// extraTime is how much longer than usual a command may take.
+	extraTime time.Duration
+
 	background func(command string)
 	autopilot  bool // the first peers are seeds
 }
@@ -146,7 +149,7 @@ func (d *drill) shell(command string, want []string) {
 	// These skip a group that is in an election, and say that they may be repeated.
 	repeatable := regexp.MustCompile(`^raftctl (drain|rebalance)\b`).MatchString(command)
 	for end := time.Now().Add(patience); ; {
-		ctx, cancel := context.WithTimeout(d.Context(), patience)
+		ctx, cancel := context.WithTimeout(d.Context(), patience+d.extraTime)
 		c := exec.CommandContext(ctx, "sh", "-c", command)
 		c.Dir = d.dir
 		c.Env = append(d.env, "PATH="+d.bin+":"+os.Getenv("PATH"),
@@ -207,7 +210,7 @@ func newProcess(t testing.TB) *process {
 func newProcesses(d *drill) *processes {
 	d.dir = d.TempDir()
 	g := &processes{drill: d, members: map[string]*process{}}
-	d.real = []string{"/data/", g.dir + "/"}
+	d.real = []string{"/data/", g.dir + "/", "/backups", g.dir + "/backups", "/var/tmp/", g.dir + "/"}
 	for i := range 5 {
 		id := fmt.Sprint("n", i+1)
 		m := newProcess(d)

@@ -144,6 +144,8 @@ type Machine interface {
 	Blank() Machine
 	// PrintState writes the state as one JSON value, piece by piece.
 	PrintState(w io.Writer) error
+	// Records passes each record of the state to visit, field by field, and returns visit's first error.
+	Records(visit func(Record) error) error
 	// PrintDuplicates writes the records that share a key of the named index, as a JSON array.
 	PrintDuplicates(w io.Writer, index string) error
 	// PrintCommand describes the data of an entry. It does not depend on the state.

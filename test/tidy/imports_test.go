@@ -15,6 +15,7 @@ var mayImport = map[string][]string{
 	"client":                       {"internal/net/dialing"}, // programs that only call a service import nothing else
 	"internal/net/dialing":         nil,
 	"internal/address":             nil,
+	"internal/operate/audit":       {},
 	"internal/operate/adminjson":   {"raft"},
 	"internal/test/bubble":         nil,
 	"internal/net/certs":           nil,
@@ -124,7 +125,7 @@ var mayImport = map[string][]string{
 	"admin": {
 		"internal/disk/backupfile", "internal/operate/balance", "internal/operate/health",
 		"internal/hosttest",
-		"internal/operate/adminjson", "internal/operate/notice",
+		"internal/operate/adminjson", "internal/operate/notice", "internal/operate/audit",
 		"internal/operate/directory", "internal/operate/clusterhealth", "internal/operate/relay",
 		"raft", "node", "autopilot", "fsm", "rafttest", "transport", "snapshot", "internal/bridge",
 	},
@@ -160,7 +161,7 @@ var mayImport = map[string][]string{
 	"typed/internal/wire":     {"internal/bridge", "internal/format", "internal/keytable", "typed/internal/pack"},
 	"typed/internal/pack":     {"typed/internal/btree", "internal/invariant", "internal/kv", "internal/kv/kvtest"},
 	"typed/internal/btree":    {"raft", "internal/kv", "internal/kv/kvtest"},
-	"typed/internal/dump":     {"typed/internal/pack"},
+	"typed/internal/dump":     {"internal/bridge", "typed/internal/pack"},
 	"service/internal/inspect": {
 		"raft", "snapshot", "internal/bridge", "internal/disk/backupfile", "internal/disk/datadir",
 		"internal/member/apply", "internal/message", "internal/vfs", "internal/kv", "fsm",
@@ -173,7 +174,7 @@ var mayImport = map[string][]string{
 		"internal/bridge",
 		"snapshot", // only in tests
 		"service/internal/inspect", "service/internal/owner", "internal/vfs", "service/internal/statefulset",
-		"internal/operate/adminjson", "internal/operate/health", "internal/operate/clusterhealth",
+		"internal/operate/adminjson", "internal/operate/health", "internal/operate/clusterhealth", "internal/operate/audit",
 		"internal/address", "internal/net/mesh", // to read certificates as the transport does
 		"cluster", "internal/operate/directory", // a program without RunCluster links neither
 		"transport", "rafttest", "client", // only in tests

@@ -30,6 +30,8 @@ type Backup struct {
 	Life uint64
 	// Taken is when the backup was taken, or zero if it does not say. Time is the time of its last entry.
 	Taken, Time time.Time
+	// Meta is all that the header says about the state.
+	Meta raft.SnapshotMeta
 
 	// content reads the data after the header.
 	content *bufio.Reader
@@ -152,7 +154,7 @@ func openBackup(buffered *bufio.Reader) (*Backup, error) {
 	_, err = snapshot.ReconfigureExport(bytes.NewReader(head.Bytes()),
 		// This callback only reads the backup's metadata, and changes nothing.
 		func(meta raft.SnapshotMeta) raft.Configuration {
-			b.Last, b.Life, b.Time = meta.Last.Index, meta.Configuration.Life, meta.Time
+			b.Meta, b.Last, b.Life, b.Time = meta, meta.Last.Index, meta.Configuration.Life, meta.Time
 			return meta.Configuration
 		})
 	return b, err

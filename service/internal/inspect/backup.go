@@ -76,6 +76,16 @@ func (r *request) restore(b snapshot.Staged) (*replay, error) {
 func (r *request) eachBackup(
 	path string, all bool, use func(snapshot.Staged, raft.GroupID) error,
 ) (cluster string, err error) {
+	return r.eachHeader(path, all, func(b *backupfile.Backup, original io.ReaderAt) error {
+		return r.useBackup(b, original, use)
+	})
+}
+
+// eachHeader is like eachBackup, but passes on each backup when only its header has been read. The callback also gets the
+// result of [uncompressedFile].
+func (r *request) eachHeader(
+	path string, all bool, use func(*backupfile.Backup, io.ReaderAt) error,
+) (cluster string, err error) {
 	in := r.Stdin
 	var file *os.File
 	switch {
@@ -100,7 +110,7 @@ func (r *request) eachBackup(
 		if _, err := r.chooseGroup([]raft.GroupID{b.Group}); err != nil {
 			return "", err
 		}
-		return b.Cluster, r.useBackup(b, uncompressedFile(file), use)
+		return b.Cluster, use(b, uncompressedFile(file))
 	}
 
 	defer archive.Close()
@@ -118,7 +128,7 @@ func (r *request) eachBackup(
 		if !all && b.Group != chosen {
 			return nil
 		}
-		return r.useBackup(b, nil, use)
+		return use(b, nil)
 	})
 }
 

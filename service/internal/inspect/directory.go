@@ -113,7 +113,7 @@ func (r *request) printDirectory(d *datadir.Stopped) error {
 			`state may have commands that the group has replaced: check that "inspect log" shows the same term for entry %[2]d `+
 			"on another member", proven+1, last)
 	// Don't advise leaving the entries out: in a recovery, that would lose acknowledged writes.
-	case r.backup != "" && last < d.Last.Index:
+	case (r.backup != "" || r.useState != nil) && last < d.Last.Index:
 		r.note("if entry %d has taken effect, then all entries in this state are committed", last+1)
 	default:
 		r.note("the directory can't prove that entries %d to %d are committed: the group may have replaced the last of "+
@@ -131,11 +131,9 @@ func (r *request) printDirectory(d *datadir.Stopped) error {
 // replayTo returns the member's state after the given entry.
 func (r *request) replayTo(d *datadir.Stopped, last raft.Index) (p *replay, err error) {
 	if r.base != "" {
-		p, err = r.replayFromBackup(d, last)
-	} else if start, missing := r.startFor(d, last); missing != nil {
-		err = missing
+		p, err = r.replayFromOlderBackup(d, last)
 	} else {
-		p, err = r.replayFrom(d, start, last)
+		p, err = r.replayFromOwnState(d, last)
 	}
 	if errors.Is(err, errStartTooNew) {
 		return r.replayTo(d, last)
@@ -165,6 +163,15 @@ func (r *request) replayTo(d *datadir.Stopped, last raft.Index) (p *replay, err 
 		}
 		return r.ctx.Err()
 	})
+}
+
+// replayFromOwnState returns the newest state in the member's directory that leads to the given entry.
+func (r *request) replayFromOwnState(d *datadir.Stopped, last raft.Index) (*replay, error) {
+	start, err := r.startFor(d, last)
+	if err != nil {
+		return nil, err
+	}
+	return r.replayFrom(d, start, last)
 }
 
 // adviceAfter says how to go on after a replay up to the entry last has failed at the entry failed.

@@ -29,7 +29,8 @@ import (
 )
 
 const usage = `Usage:
-  PROGRAM inspect state FILE|DIR [--group NAME] [--before ENTRY] [--base FILE] [--backup NEW-FILE | --duplicates INDEX]
+  PROGRAM inspect state FILE|DIR [--group NAME] [--before ENTRY] [--base FILE|DIR]
+                        [--backup NEW-FILE | --minus ENTRY|FILE [--key FIELD] | --duplicates INDEX]
       Print the state of a backup, or of a stopped member, as JSON.
   PROGRAM inspect log DIR [--group NAME] [--from ENTRY] [--before ENTRY] [--no-replay]
       Print the log of a stopped member, one JSON object for each entry.
@@ -39,9 +40,13 @@ const usage = `Usage:
   --group      one group of a cluster
   --from       begin with this entry
   --before     stop before this entry
-  --base       apply the member's log to this older backup, instead of to the member's own snapshot
+  --base       apply the member's log to this older backup, instead of to the member's own snapshot; of a directory
+               of backups, the newest one that serves is used
   --backup     write the member's state to a backup for "raftctl restore", instead of printing it; - is the
                standard output
+  --minus      print only the records that are absent or different in another state, one on each line: in the state
+               before this entry, or in this backup
+  --key        with --minus, the field that identifies an element of a slice
   --duplicates print only the records that share a key of this index, which need not be unique
   --no-replay  run no command, and so print no outcomes
 
@@ -108,6 +113,10 @@ type request struct {
 	noReplay     bool
 	// duplicates is the name of the index whose duplicates are printed in place of the state, or nil.
 	duplicates *string
+	// minus and key are the values of the flags of those names.
+	minus, key string
+	// useState, if set, gets the state instead of its being printed.
+	useState func(*replay) error
 }
 
 // Run executes a command line that [IsCommand] accepts. It returns usage errors as a [bridge.WrongSetting].
@@ -132,7 +141,11 @@ func (p Program) Run(ctx context.Context, args []string) error {
 	if r.State != nil {
 		defer r.showProgress()()
 	}
-	err = r.run()
+	if r.minus != "" {
+		err = r.runMinus()
+	} else {
+		err = r.run()
+	}
 	if flushed := r.out.Flush(); err == nil {
 		err = flushed
 	}
@@ -173,6 +186,8 @@ func (r *request) parse(args []string) error {
 		set.Func("before", "", r.before.set)
 		set.Func("base", "", setFile(&r.base))
 		set.Func("backup", "", setFile(&r.backup))
+		set.Func("minus", "", setFile(&r.minus))
+		set.StringVar(&r.key, "key", "", "")
 		set.Func("duplicates", "", func(index string) error {
 			r.duplicates = &index
 			return nil
@@ -204,7 +219,7 @@ func (r *request) parse(args []string) error {
 		return errors.New("--from must be less than --before")
 	}
 	r.path = paths[0]
-	return nil
+	return r.checkMinus()
 }
 
 // setFile rejects a name that is empty, or is the next flag. Otherwise an unset shell variable would make "--backup" print

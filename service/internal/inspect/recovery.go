@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -17,39 +16,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// This file has point-in-time recovery: it replays a member's log from an older backup, and writes the result of a replay
-// as a new backup.
-
-// replayFromBackup returns the state in the backup that --base names. It fails unless the member's log continues that backup
-// up to the given entry.
-func (r *request) replayFromBackup(d *datadir.Stopped, last raft.Index) (*replay, error) {
-	if d.LogError != nil {
-		return nil, d.LogError
-	}
-	p, err := r.replayFrom(d, startPoint{}, last)
-	if err != nil {
-		return nil, err
-	}
-	cluster, err := r.eachBackup(r.base, false, func(b snapshot.Staged, group raft.GroupID) error {
-		if group != d.Member.Group && !hasName(d.Member.Group, string(group)) {
-			return fmt.Errorf("%w: it is a backup of group %s", raft.ErrWrongCluster, group)
-		}
-		if err := r.checkContinues(d, b.Meta(), last); err != nil {
-			return err
-		}
-		return p.load(b)
-	})
-	if err == nil && cluster != d.Member.Cluster {
-		err = fmt.Errorf("%w: it is a backup of cluster %q", raft.ErrWrongCluster, cluster)
-	}
-	switch {
-	case err == nil:
-		return p, nil
-	case !d.Witness() && slices.ContainsFunc(r.allStarts(d), func(s startPoint) bool { return s.leadsTo(last) }):
-		return nil, fmt.Errorf("--base %s: %w. But this member needs no backup for that state: leave --base out", r.base, err)
-	}
-	return nil, fmt.Errorf("--base %s: %w", r.base, err)
-}
+// This file has point-in-time recovery: it checks that a member's log continues an older state, and writes the result of a
+// replay as a new backup.
 
 // checkContinues returns an error unless the member's log leads from a backup to the given entry.
 func (r *request) checkContinues(d *datadir.Stopped, base raft.SnapshotMeta, last raft.Index) error {

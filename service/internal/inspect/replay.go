@@ -156,6 +156,9 @@ func (p *replay) explain(err error) error {
 }
 
 func (p *replay) printState() error {
+	if p.useState != nil {
+		return p.useState(p)
+	}
 	write := p.machine.PrintState
 	if p.duplicates != nil {
 		write = func(w io.Writer) error { return p.machine.PrintDuplicates(w, *p.duplicates) }

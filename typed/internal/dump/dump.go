@@ -2,7 +2,7 @@
 //
 // Ordinary values look the same as with encoding/json, and so match the responses of a typical HTTP API. That package
 // is unsuitable here, because it buffers the whole output, hides fields, alters invalid UTF-8, and fails on NaN and on
-// some map keys. docs/BACKUPS.md lists the differences.
+// some map keys. docs/UNDO.md lists the differences.
 package dump
 
 import (
@@ -311,16 +311,23 @@ func (p *printer) table(v reflect.Value) {
 	})
 }
 
-func (p *printer) goMap(v reflect.Value) {
-	type entry struct {
-		key   string
-		value reflect.Value
-	}
+// entry is an entry of a Go map, with its key as a JSON string.
+type entry struct {
+	key   string
+	value reflect.Value
+}
+
+func (p *printer) sortedEntries(v reflect.Value) []entry {
 	entries := make([]entry, 0, v.Len())
 	for key, value := range v.Seq2() {
 		entries = append(entries, entry{p.key(addressable(key)), value})
 	}
 	slices.SortFunc(entries, func(a, b entry) int { return strings.Compare(a.key, b.key) })
+	return entries
+}
+
+func (p *printer) goMap(v reflect.Value) {
+	entries := p.sortedEntries(v)
 	p.nest("{", "}", false, func(next func()) {
 		for i := 0; i < len(entries) && p.err == nil; i++ {
 			next()

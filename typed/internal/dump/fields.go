@@ -19,6 +19,12 @@ type field struct {
 	omitEmpty, omitZero, quoted bool
 }
 
+// in returns the field's value in a struct. The value is readable even if the field is not exported.
+func (f field) in(v reflect.Value) reflect.Value {
+	value := v.FieldByIndex(f.index)
+	return reflect.NewAt(value.Type(), value.Addr().UnsafePointer()).Elem()
+}
+
 // isOpaque reports whether the values of a type hold no data.
 func isOpaque(t reflect.Type) bool {
 	k := t.Kind()
@@ -72,8 +78,7 @@ func (p *printer) structure(v reflect.Value) {
 	private := p.private
 	p.nest("{", "}", false, func(next func()) {
 		for _, f := range fields {
-			value := v.FieldByIndex(f.index)
-			value = reflect.NewAt(value.Type(), value.Addr().UnsafePointer()).Elem() // readable even if unexported
+			value := f.in(v)
 			if (f.omitZero && isZero(value)) || (f.omitEmpty && isEmpty(value)) {
 				continue
 			}

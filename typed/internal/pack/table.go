@@ -61,6 +61,9 @@ func IsTable(t reflect.Type) bool {
 // TableIn returns the Table inside v, which must be an addressable typed.Map.
 func TableIn(v reflect.Value) *Table { return (*Table)(v.Field(1).Addr().UnsafePointer()) }
 
+// StoredKey returns the encoding of a key. A table is sorted by those encodings.
+func StoredKey(key reflect.Value) string { return treeKey(key) }
+
 // Make allocates the tree, so that later copies of the table share the same entries.
 func (t *Table) Make() {
 	if t.tree == nil {
