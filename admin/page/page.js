@@ -87,7 +87,8 @@ function understand(body) {
       label: state || (outside ? m.role : role.includes("candidate") ? "asks for votes"
         : named(m, role)),
       keeps: m.witness && m.role === "voter" ? best.witness_log ?? own?.witness_log : undefined,
-      term: own?.term, durable: own?.log.durable ?? m.durable ?? old?.durable,
+      // Only the log of a member that is down stays where it was last seen.
+      term: own?.term, durable: own?.log.durable ?? m.durable ?? (state ? old?.durable : undefined),
       total: body.load?.totals[id], store: own?.store,
       findings, description, page: id === body.id ? "" : pageOf(description),
       snapshot: m.witness ? undefined : own?.snapshot?.index, follows: !own || own.leader,
