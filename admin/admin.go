@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/operate/audit"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -39,6 +41,8 @@ type Option func(*handler)
 // Without this option only GET and HEAD are allowed: whoever reaches the port could otherwise
 // remove members, or take the data. If f asks for no secret, for instance because only trusted
 // machines reach the port, add [WithHosts] against DNS rebinding.
+//
+// The member's logger gets each download of a backup at level Info, and up to five refusals a minute at level Warn.
 func WithAuthorize(f func(*http.Request) error) Option {
 	return func(h *handler) { h.authorize = f }
 }
@@ -91,7 +95,7 @@ func WithReady(f func() error) Option {
 // anything was changed ("no", "yes" or "maybe") and what to do next. 503 with Retry-After means
 // that the same request may succeed soon, 409 that another change came first.
 func Handler(n *node.Node, opts ...Option) http.Handler {
-	h := newHandler(n, opts)
+	h := newHandler(n, bridge.OperationOf(n).Logger, opts)
 	bridge.ShareReadiness(h, func(ctx context.Context) error { return h.isReady(ctx, false) })
 	return sameOrigin(h.mux())
 }
@@ -106,8 +110,8 @@ func (h *handler) mux() *http.ServeMux {
 	return mux
 }
 
-func newHandler(n *node.Node, opts []Option) *handler {
-	h := &handler{node: n}
+func newHandler(n *node.Node, logger *slog.Logger, opts []Option) *handler {
+	h := &handler{node: n, audit: audit.New(logger)}
 	for _, o := range opts {
 		o(h)
 	}
@@ -162,6 +166,9 @@ type handler struct {
 	ready     func() error    // an extra readiness check; may be nil
 	replicas  Replicas
 	autopilot func() string // reports what the autopilot is doing; nil without one
+
+	// audit is nil if another handler has already authorized and logged the requests.
+	audit *audit.Log
 
 	// restored, if set, is called after a backup has been restored.
 	restored func(context.Context, raft.GroupID) error

@@ -50,7 +50,8 @@ type Cluster interface{ clusterhealth.Holder }
 // repair is paused, a restore of the directory group, and /backup and /restore of a whole process, which has only some
 // of the groups. [WithReplicas] has no effect.
 func ClusterHandler(c Cluster, opts ...Option) http.Handler {
-	h := &clusterHandler{handler: *newHandler(nil, opts), cluster: clusterhealth.Unwrap(c)}
+	monitor := clusterhealth.Unwrap(c)
+	h := &clusterHandler{handler: *newHandler(nil, bridge.OperationOf(monitor.Host()).Logger, opts), cluster: monitor}
 	h.self = h.cluster.Host().ID()
 	h.process = h.processMux()
 	h.cluster.Mount(h.process)
@@ -76,8 +77,8 @@ const directoryPath = "/directory"
 
 // processMux returns the HTTP routes about this process. Requests must be authorized before they reach these routes.
 func (h *clusterHandler) processMux() *http.ServeMux {
-	everybody := WithAuthorize(func(*http.Request) error { return nil })
-	ofGroups := newHandler(nil, []Option{everybody, WithReady(h.ready)})
+	everybody := func(inner *handler) { inner.authorize, inner.audit = func(*http.Request) error { return nil }, nil }
+	ofGroups := newHandler(nil, nil, []Option{everybody, WithReady(h.ready)})
 	ofGroups.restored = h.cluster.Restored
 	host := (&hostHandler{handler: *ofGroups, host: h.cluster.Host(), clustered: true}).hostMux()
 

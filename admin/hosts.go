@@ -30,8 +30,19 @@ func hostName(host string) string {
 	return strings.ToLower(strings.TrimSuffix(u.Hostname(), "."))
 }
 
-// admit checks the request's Host header, and then calls the [WithAuthorize] callback.
+// admit decides whether to serve a request, and logs refusals and backups.
 func (h *handler) admit(r *http.Request) error {
+	err := h.checkAccess(r)
+	if err != nil {
+		h.audit.Refusal(r)
+	} else if r.Method == http.MethodPost && r.URL.Path == "/backup" {
+		h.audit.Download(r)
+	}
+	return err
+}
+
+// checkAccess checks the request's Host header, and then calls the [WithAuthorize] callback.
+func (h *handler) checkAccess(r *http.Request) error {
 	name := hostName(r.Host)
 	if _, notIP := netip.ParseAddr(name); h.hosts != nil && notIP != nil && !h.hosts[name] {
 		return fmt.Errorf("the host %q is not among those of admin.WithHosts", name)

@@ -39,6 +39,7 @@ const unfitTimeouts = 10
 // Pilot is the autopilot of one member. Its methods may be called concurrently.
 type Pilot struct {
 	drainsHandle
+	operationHandle
 
 	member  node.Options
 	joiner  *joiner // nil if there are no seeds
@@ -60,6 +61,9 @@ type Pilot struct {
 // drainsHandle is a hook for package cluster. It makes the autopilot replace voters that are being taken out of
 // service, and replace a leader that some process can't reach.
 type drainsHandle = bridge.Drains
+
+// operationHandle gives package admin the logger, even before the member runs.
+type operationHandle = bridge.OperationHandle
 
 // Start runs a member with an autopilot. Like [node.Start], whose errors it also returns, it does not wait for a
 // leader.
@@ -117,6 +121,7 @@ func newPilot(ctx context.Context, member node.Options, o Options) (*Pilot, erro
 		log: cmp.Or(member.Logger, slog.Default()).
 			With("group", string(member.Group), "peer", string(member.ID)),
 	}
+	p.operationHandle = bridge.NewOperationHandle(p.log)
 	p.policy.UnfitAfter = unfitTimeouts * p.timeout
 	p.watch.Interval = p.timeout / discovery.RoundsPerTimeout
 	p.doing.Store(&activity{})
@@ -138,6 +143,7 @@ func (p *Pilot) start(ctx context.Context) {
 	if p.err != nil {
 		return
 	}
+	bridge.OperationOf(p.node).WantedVoters.Store(int32(p.policy.Voters))
 	p.running.Go(func() { p.repeat(p.life, p.steer) })
 	if p.joiner != nil {
 		p.running.Go(func() {

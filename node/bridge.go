@@ -17,6 +17,9 @@ func newBackupHandle(dir string) backupHandle {
 	return bridge.NewBackupHandle(datadir.OpenLastBackup(dir))
 }
 
+// operationHandle gives package admin the logger of a Node or Host, and lets the autopilot set the wanted number of voters.
+type operationHandle = bridge.OperationHandle
+
 // inside implements bridge.Inside, through which package cluster reaches the unexported parts of a Host and its Nodes.
 type inside struct{ *replica.Host }
 

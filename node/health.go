@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -71,6 +72,9 @@ func (n *Node) Health() Health {
 		for _, w := range n.typed.Warnings() {
 			v.Warnings = append(v.Warnings, health.Finding{Kind: w.Kind, Text: w.Text})
 		}
+	}
+	if wanted := int(bridge.OperationOf(n).WantedVoters.Load()); wanted > 0 && v.Leads {
+		v.Warnings = append(v.Warnings, health.OfVoters(len(n.Status().Configuration.Voters), wanted)...)
 	}
 	return Health{
 		Leads: v.Leads, CanCommit: v.CanCommit, Spare: v.Spare, Unconfirmed: v.Unconfirmed,

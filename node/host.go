@@ -21,6 +21,7 @@ type Host struct {
 	adminHandle
 	clusterHandle
 	backupHandle
+	operationHandle
 
 	opts    HostOptions
 	runtime *replica.Host
@@ -53,9 +54,10 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	if err != nil {
 		return nil, err
 	}
+	operation := bridge.NewOperationHandle(o.Logger.With("peer", string(o.ID)))
 	o.Logger = h.Logger()
 	own := make(chan struct{}, maxOwnCommands)
-	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), newBackupHandle(o.Dir), o, h, own, new(bridge.Calls)}, nil
+	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), newBackupHandle(o.Dir), operation, o, h, own, new(bridge.Calls)}, nil
 }
 
 // ID returns HostOptions.ID.

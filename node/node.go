@@ -12,6 +12,7 @@ import (
 // concurrently.
 type Node struct {
 	backupHandle
+	operationHandle
 	queryHandle
 
 	replica *replica.Replica
@@ -47,6 +48,7 @@ func newNode(given Options, create func(replica.Options, replica.Tuned) *replica
 		MaxEntryBytes: o.Transport.MaxMessageBytes() - o.messageHeadBytes(),
 		Replication:   o.Replication, VerifyInterval: o.VerifyInterval, HangTimeout: o.HangTimeout,
 	}, given.tuning().tuned())
+	n.operationHandle = bridge.NewOperationHandle(n.replica.Logger())
 	if n.typed != nil {
 		n.typed.Attach(actorsMember{n})
 	}

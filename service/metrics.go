@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/operate/audit"
 )
 
 const metricsPath = adminPath + "/metrics"
@@ -15,11 +16,14 @@ func (s *Server) handleMetrics(b Backend) {
 	if s.config.Metrics == nil {
 		return
 	}
-	metrics := s.config.Metrics(b)
+	metrics, log := s.config.Metrics(b), audit.New(s.config.log())
 	guarded := func(w http.ResponseWriter, r *http.Request) {
 		var err error
 		if !hasPassword(r, s.config.MetricsPassword) {
 			err = s.guard().authorize(r)
+		}
+		if err != nil {
+			log.Refusal(r)
 		}
 		switch {
 		case errors.Is(err, admin.ErrPassword):

@@ -18,7 +18,7 @@ const (
 	kindDirectory = "directory"
 	kindPaused    = "paused"
 	kindWaiting   = "repair-waiting"
-	kindFewVoters = "few-voters"
+	kindFewVoters = health.FewVoters
 	kindOneZone   = "one-zone"
 	kindSettings  = "settings"
 	kindCrashing  = "crashing"

@@ -1,0 +1,27 @@
+package bridge
+
+import (
+	"log/slog"
+	"sync/atomic"
+)
+
+// Operation holds the settings that a Node, a Host or a Pilot shares with the packages that operate it.
+type Operation struct {
+	// Logger names the member or Host. That of a Host suppresses no repeated lines, unlike those of the Host's members.
+	Logger *slog.Logger
+	// WantedVoters is how many voters the autopilot of a Node aims for. It is 0 without an autopilot.
+	WantedVoters atomic.Int32
+}
+
+// OperationHandle has no exported methods or fields, so embedding it adds nothing to a public API.
+type OperationHandle struct{ shared *Operation }
+
+// NewOperationHandle returns the handle of a new [Operation].
+func NewOperationHandle(logger *slog.Logger) OperationHandle {
+	return OperationHandle{&Operation{Logger: logger}}
+}
+
+func (h OperationHandle) operation() *Operation { return h.shared }
+
+// OperationOf returns the Operation of a type that embeds an [OperationHandle].
+func OperationOf(owner interface{ operation() *Operation }) *Operation { return owner.operation() }
