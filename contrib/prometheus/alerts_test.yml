@@ -82,11 +82,149 @@ tests:
       - alertname: RaftOverloaded
         eval_time: 5m
         exp_alerts:
-          - exp_labels: {severity: warning, job: j, group: g, command: scan}
+          - exp_labels: {severity: warning, job: j, group: g}
             exp_annotations:
               summary: Group g is overloaded, and the command scan takes the most time.
-              description: The group refuses the writes that it can't serve in time. Call that command less often, or make it faster.
+              description: The group refuses the writes that it can't serve in time. Send fewer commands, or make them faster.
               runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftoverloaded
+
+  - name: the busiest command keeps changing, and the overload has pauses
+    interval: 1m
+    input_series:
+      - {series: 'jraft_finding{group="g", kind="overloaded"}', values: 1x4 stale _ 1 1 stale 1x4}
+      - {series: 'jraft_command_seconds_total{group="g", command="a"}', values: 0 60 60 120 120 180 180 240 240 300 300 360 360}
+      - {series: 'jraft_command_seconds_total{group="g", command="b"}', values: 0 0 60 60 120 120 180 180 240 240 300 300 360}
+    promql_expr_test:
+      - expr: max(count_over_time(ALERTS{alertname="RaftOverloaded", alertstate="firing"}[9m30s]))
+        eval_time: 12m
+        exp_samples: [{labels: '{}', value: 10}]
+
+  - name: a plain state machine is overloaded for ten minutes, and another one for a moment
+    interval: 1m
+    input_series:
+      - {series: 'jraft_finding{group="g", kind="overloaded"}', values: 1x9 stale}
+      - {series: 'jraft_finding{group="brief", kind="overloaded"}', values: 1 1 stale}
+    alert_rule_test:
+      - alertname: RaftOverloaded
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, group: g}
+            exp_annotations:
+              summary: Group g is overloaded.
+              description: The group refuses the writes that it can't serve in time. Send fewer commands, or make them faster.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftoverloaded
+      - {alertname: RaftOverloaded, eval_time: 16m}
+
+  - name: n1 keeps crashing, n2 is rolled out and back, n3 keeps crashing without the metrics of its process, and so does another program
+    interval: 1m
+    input_series:
+      - {series: 'jraft_problem{instance="a", raft_cluster="queue", peer="n1", problem="failed"}', values: 0x8 stale 0x50}
+      - {series: 'process_start_time_seconds{instance="a"}', values: 1 1 2 stale 3 3 4 4 5 stale 5x50}
+      - {series: 'jraft_problem{instance="b", raft_cluster="queue", peer="n2", problem="failed"}', values: 0x60}
+      - {series: 'process_start_time_seconds{instance="b"}', values: 1 1 2 2 3x55}
+      - {series: 'jraft_sync_duration_seconds_count{instance="c", raft_cluster="queue", peer="n3"}', values: 1 9 1 9 1 9 1 9 1+9x50}
+      - {series: 'process_start_time_seconds{instance="other"}', values: 1+1x60}
+    alert_rule_test:
+      - {alertname: RaftRestarts, eval_time: 7m}
+      - alertname: RaftRestarts
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: warning, raft_cluster: queue, peer: n1}
+            exp_annotations:
+              summary: Member n1 of queue keeps restarting.
+              description: Read the end of its output before the last restart, and check whether it ran out of memory.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftrestarts
+          - exp_labels: {severity: warning, raft_cluster: queue, peer: n3}
+            exp_annotations:
+              summary: Member n3 of queue keeps restarting.
+              description: Read the end of its output before the last restart, and check whether it ran out of memory.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftrestarts
+      - {alertname: RaftRestarts, eval_time: 40m}
+
+  - name: leaders change 19 times in seven minutes, or only in a rollout and its rollback
+    interval: 1m
+    input_series:
+      - {series: 'jraft_leader_changes_total{group="g"}', values: 1x30 2+3x6 20x40}
+      - {series: 'jraft_leader_changes_total{group="rollout"}', values: 4x30 5 1 2 3 4 1 2 3x40}
+      - {series: 'jraft_leader_changes_total{group="*", job="troubled"}', values: 100x30 200+300x6 2000x40}
+      - {series: 'jraft_host_groups{group="*", job="troubled", state="ok"}', values: 100x32 0 100x45}
+      - {series: 'jraft_host_groups{group="*", job="troubled", state="degraded"}', values: 0x32 100 0x45}
+      - {series: 'jraft_leader_changes_total{group="*", job="rollout"}', values: 100x30 200+100x5 700x40}
+      - {series: 'jraft_host_groups{group="*", job="rollout", state="ok"}', values: 100x80}
+    alert_rule_test:
+      - {alertname: RaftLeaderChanges, eval_time: 32m}
+      - alertname: RaftLeaderChanges
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {severity: warning, group: g}
+            exp_annotations:
+              summary: The leader of group g keeps changing.
+              description: Writes pause at each change. Look for restarts, slow disks, a lack of CPU, or a bad network.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftleaderchanges
+          - exp_labels: {severity: warning, group: "*", job: troubled}
+            exp_annotations:
+              summary: The leader of group * keeps changing.
+              description: Writes pause at each change. Look for restarts, slow disks, a lack of CPU, or a bad network.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftleaderchanges
+      - {alertname: RaftLeaderChanges, eval_time: 70m}
+
+  - name: a command panics under two leaders, a query keeps panicking, and another command panics once
+    interval: 1m
+    input_series:
+      - {series: 'jraft_command_panics_total{group="g", peer="n1", command="put"}', values: 0x30 2x40}
+      - {series: 'jraft_command_panics_total{group="g", peer="n2", command="put"}', values: 0x33 2x40}
+      - {series: 'jraft_command_panics_total{group="g", peer="n1", command="once"}', values: 0x30 1x40}
+      - {series: 'jraft_query_panics_total{group="g", peer="n1", query="list"}', values: 0x33 320x40}
+    alert_rule_test:
+      - {alertname: RaftPanics, eval_time: 32m}
+      - alertname: RaftPanics
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, group: g, command: put}
+            exp_annotations:
+              summary: Calls of put in group g keep panicking.
+              description: Those calls fail. Find the stack in the members' logs, and fix the program.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftpanics
+          - exp_labels: {severity: warning, group: g, query: list}
+            exp_annotations:
+              summary: Calls of list in group g keep panicking.
+              description: Those calls fail. Find the stack in the members' logs, and fix the program.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftpanics
+      - {alertname: RaftPanics, eval_time: 70m}
+
+  - name: voters are missing with an autopilot, in a cluster, and after a removal by hand
+    interval: 1m
+    input_series:
+      - {series: 'jraft_finding{group="piloted", kind="few-voters"}', values: 1x29 stale}
+      - {series: 'jraft_finding{group="replaced", kind="few-voters"}', values: 1x9 stale}
+      - {series: 'jraft_cluster_finding{kind="few-voters"}', values: 1x29 stale}
+      - {series: 'jraft_spare_voters{group="manual"}', values: 1 0x28 1x9}
+      - {series: 'jraft_healthy{group="manual"}', values: 1x39}
+      - {series: 'jraft_spare_voters{group="down"}', values: 1 0x38}
+      - {series: 'jraft_healthy{group="down"}', values: 1 0x38}
+      - {series: 'jraft_spare_voters{group="single"}', values: 0x39}
+      - {series: 'jraft_healthy{group="single"}', values: 1x39}
+    alert_rule_test:
+      - {alertname: RaftFewVoters, eval_time: 14m}
+      - alertname: RaftFewVoters
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, group: piloted}
+            exp_annotations:
+              summary: Group piloted has fewer voters than it should have.
+              description: It survives fewer failures than planned. Run "raftctl members", and start or add a member.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftfewvoters
+          - exp_labels: {severity: warning, group: "*"}
+            exp_annotations:
+              summary: Group * has fewer voters than it should have.
+              description: It survives fewer failures than planned. Run "raftctl members", and start or add a member.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftfewvoters
+          - exp_labels: {severity: warning, group: manual}
+            exp_annotations:
+              summary: Group manual has fewer voters than it should have.
+              description: It survives fewer failures than planned. Run "raftctl members", and start or add a member.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftfewvoters
+      - {alertname: RaftFewVoters, eval_time: 31m}
 
   - name: backups stop after two hours and resume after thirty, n2 has missed one, and n3 is new
     interval: 5m

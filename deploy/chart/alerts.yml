@@ -90,18 +90,26 @@ groups:
           description: While it is full, writes with new keys fail. Raise the number in typed.KeyLimits, or shorten the time.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftidempotencykeys
 
+      # The second part keeps the alert firing through pauses of the load, and through a change of leader.
+      # The busiest command is no label, because each change of a label would begin a new alert.
       - alert: RaftOverloaded
         expr: |
-          topk by (cluster, namespace, job, raft_cluster, group) (1,
-            max by (cluster, namespace, job, raft_cluster, group, command) (rate(jraft_command_seconds_total[5m]))
+          max by (cluster, namespace, job, raft_cluster, group) (
+            jraft_finding{kind="overloaded"}
+            or
+            max_over_time(jraft_finding{kind="overloaded"}[5m])
+            and on (cluster, namespace, job, raft_cluster, group) ALERTS{alertname="RaftOverloaded", alertstate="firing"}
           )
-          and on (cluster, namespace, job, raft_cluster, group) jraft_finding{kind="overloaded"}
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: Group {{ $labels.group }} is overloaded, and the command {{ $labels.command }} takes the most time.
-          description: The group refuses the writes that it can't serve in time. Call that command less often, or make it faster.
+          summary: >-
+            Group {{ $labels.group }} is overloaded
+            {{- range printf "topk(1, rate(jraft_command_seconds_total{cluster=%q, namespace=%q, job=%q, raft_cluster=%q, group=%q}[5m]))"
+            $labels.cluster $labels.namespace $labels.job $labels.raft_cluster $labels.group | query -}}
+            , and the command {{ .Labels.command }} takes the most time{{ end }}.
+          description: The group refuses the writes that it can't serve in time. Send fewer commands, or make them faster.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftoverloaded
 
       - alert: RaftApplication
@@ -246,6 +254,76 @@ groups:
           summary: Repair has been paused for hours.
           description: If the maintenance is over, run "raftctl resume".
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftclusterpaused
+
+  # These troubles leave a group healthy at most moments, so the rules above miss them. The limits
+  # let a group of three have a rollout and its rollback.
+  - name: jraft-recurring
+    rules:
+      # The second part is for a registry without the metrics of the process, and for a member that is
+      # started again within its process. It misses a restart after which the counter is no lower.
+      - alert: RaftRestarts
+        expr: |
+          max by (cluster, namespace, job, raft_cluster, peer) (
+            0 * last_over_time(jraft_problem{problem="failed"}[30m])
+            + on (cluster, namespace, job, instance) group_left ()
+            max by (cluster, namespace, job, instance) (changes(process_start_time_seconds[30m]))
+            or
+            resets(jraft_sync_duration_seconds_count[30m])
+          ) >= 4
+        labels:
+          severity: warning
+        annotations:
+          summary: Member {{ $labels.peer }} of {{ $labels.raft_cluster }} keeps restarting.
+          description: Read the end of its output before the last restart, and check whether it ran out of memory.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftrestarts
+
+      # For a process with many groups, this is the mean of its groups.
+      - alert: RaftLeaderChanges
+        expr: |
+          max by (cluster, namespace, job, raft_cluster, group) (
+            increase(jraft_leader_changes_total{group!="*"}[30m])
+            or
+            increase(jraft_leader_changes_total{group="*"}[30m])
+            / clamp_min(max_over_time(sum without (state) (jraft_host_groups)[30m:1m]), 1)
+          ) >= 10
+        labels:
+          severity: warning
+        annotations:
+          summary: The leader of group {{ $labels.group }} keeps changing.
+          description: Writes pause at each change. Look for restarts, slow disks, a lack of CPU, or a bad network.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftleaderchanges
+
+      - alert: RaftPanics
+        expr: |
+          sum by (cluster, namespace, job, raft_cluster, group, command, query) (
+            increase(jraft_command_panics_total[30m]) or increase(jraft_query_panics_total[30m])
+          ) >= 3
+        labels:
+          severity: warning
+        annotations:
+          summary: Calls of {{ $labels.command }}{{ $labels.query }} in group {{ $labels.group }} keep panicking.
+          description: Those calls fail. Find the stack in the members' logs, and fix the program.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftpanics
+
+      # Only the autopilot knows how many voters there should be. The last part is for other groups: all
+      # their members are healthy, yet they have lost their last spare voter within the past day.
+      - alert: RaftFewVoters
+        expr: |
+          max by (cluster, namespace, job, raft_cluster, group) (
+            jraft_finding{kind="few-voters"}
+            or
+            label_replace(jraft_cluster_finding{kind="few-voters"}, "group", "*", "", "")
+            or
+            (jraft_spare_voters == 0 and jraft_healthy == 1)
+            and on (cluster, namespace, job, raft_cluster, group) max_over_time(jraft_spare_voters{group!="*"}[1d]) > 0
+          )
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Group {{ $labels.group }} has fewer voters than it should have.
+          description: It survives fewer failures than planned. Run "raftctl members", and start or add a member.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftfewvoters
 
   # Members that don't run, or that wait for a group, have no metrics, and a pod that does not exist
   # has no "up". So this remembers for a day what there was. The last part is for the upgrade from a

@@ -161,6 +161,7 @@ func TestNames(t *testing.T) {
 	h := observe(t, func(g *rafttest.Group) { g.Crash("n2") }, defaults)
 	known := append(h.names(), "jraft_log_room_bytes") // the disks of rafttest have no size
 	known = append(known, optionalNames...)
+	known = append(known, "ALERTS") // Prometheus itself records it
 	check := func(where, expression string) {
 		parsed, err := language.ParseExpr(expression)
 		require.NoError(t, err, where)
