@@ -35,7 +35,7 @@ func importedMember(d *drill) {
 	g.has("n1", "color", "green")
 
 	d.steps = map[string]func(){
-		"Stop n3, move its directory away, and start it with an empty one.": func() {
+		"Stop n3, move the contents of its directory away, and start it.": func() {
 			g.rebuild("n3")
 		},
 	}

@@ -68,9 +68,12 @@ func corruptLog(d *drill) {
 	g.spawn("n3")
 	g.says("n3", "corrupt data")
 
+	// The directory must stay, like a mount point.
+	found := filepath.Join(g.data("n3"), "lost+found")
+	require.NoError(d, os.Mkdir(found, 0o700))
 	d.steps = map[string]func(){
-		"Move the directory away, and start n3 with an empty one.": func() {
-			require.NoError(d, os.Rename(g.data("n3"), g.data("n3")+".damaged"))
+		"Start n3.": func() {
+			require.DirExists(d, found)
 			g.start("n3")
 		},
 	}

@@ -46,7 +46,7 @@ func (l *loop) reportIdentity(c *core.Status) {
 
 const whySuperseded = "this member has bootstrapped a group alone, and has stopped serving " +
 	"because another group of that name counts it as a member. What it has acknowledged is only in " +
-	"its own directory. If it had lost its volume: stop it, move the directory away, and start it " +
+	"its own directory. If it had lost its volume: stop it, move the directory's contents away, and start it " +
 	"empty with BootstrapNever. To keep its data instead, stop the other group, and see ResetPeers"
 
 // whyUnknownPeerIsRefused explains why this member refuses to vote for a peer that is not in its configuration.

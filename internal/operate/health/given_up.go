@@ -17,13 +17,13 @@ func WhyGivenUp(s *core.Status) string {
 	case s.GivenUp:
 		return "this member has stopped serving, because the group was recovered without it. Its " +
 			"directory is kept, and may have acknowledged writes that the recovered group lacks. Stop it, " +
-			"and move the directory away. To keep this data instead, stop the recovered group, and " +
+			"and move the directory's contents away. To keep this data instead, stop the recovered group, and " +
 			"recover with this directory; see docs/RUNBOOK.md"
 	case s.ContradictedBy != "":
 		return fmt.Sprintf("this member has committed entries that its leader %s lacks, %s", s.ContradictedBy, keepDirectory)
 	case s.RecoveredWithout != "":
 		return fmt.Sprintf("%s says that the group was recovered without this member. Stop it, and "+
-			"move its directory away; see docs/RUNBOOK.md", s.RecoveredWithout)
+			"move its directory's contents away; see docs/RUNBOOK.md", s.RecoveredWithout)
 	}
 	return ""
 }
