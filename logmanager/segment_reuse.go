@@ -54,6 +54,10 @@ func (m *segmentMaker) convert(old *segment) *segment {
 		name: path.Join(m.dir, segmentName(old.number)+spareSuffix),
 	}
 	err := m.files.Rename(old.name, s.name)
+	if err == nil && isArchived(old.name) {
+		// A crash could otherwise bring the file back into the archive, with the new header.
+		err = m.dirHandle.Sync()
+	}
 	if err == nil {
 		s.file, err = m.files.Open(s.name)
 	}
