@@ -224,8 +224,8 @@ func (c *Core) hangsAtBound() bool {
 // Backlogged reports whether the log rejects commands because too many committed entries can't be compacted.
 func (c *Core) Backlogged() bool { return c.room.backlogged }
 
-// Shed frees space in a log that several groups share. It compacts up to the newest snapshot, sparing only the entries
-// that active followers still need.
+// Shed frees space in a log that several groups share, or removes old entries. It compacts up to the newest snapshot,
+// sparing only the entries that active followers still need, and those that a witness keeps for a voter.
 func (c *Core) Shed(now time.Duration) {
 	c.advance(now)
 	to := min(c.Covered(), c.tail.Durable(), c.applied)
@@ -234,7 +234,7 @@ func (c *Core) Shed(now time.Duration) {
 			to = min(to, p.Match)
 		}
 	}
-	to = c.keepForInstalls(to, to)
+	to = min(c.keepForInstalls(to, to), c.compactable())
 	if to >= c.tail.First() {
 		c.tail.Compact(to)
 	}

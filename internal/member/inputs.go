@@ -21,7 +21,7 @@ type Inputs[C Proposer] struct {
 	Tried    []message.Tried
 	Admin    []AdminInput
 	Reads    []*Read
-	// Shed asks the member to compact its log, because the shared log needs the space.
+	// Shed asks the member to compact its log, because the shared log needs the space, or the entries are too old.
 	Shed bool
 
 	// proposals is a reusable buffer for the argument of core.Propose.
