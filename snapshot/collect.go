@@ -16,14 +16,20 @@ import (
 const servedFor = time.Minute
 
 // Collect removes the snapshots that are no longer needed. If a removal fails, a later call retries it.
-func (f *Files) Collect(now time.Duration) error { return f.collect(now, func(*published) {}) }
+func (f *Files) Collect(now time.Duration) error { return f.CollectBefore(now, 0) }
 
-// collect implements Collect. It passes each snapshot to the callback just before removing that snapshot.
-func (f *Files) collect(now time.Duration, before func(*published)) error {
+// CollectBefore is like [Files.Collect], but also removes the snapshots that end before the given index, even if fewer than
+// Options.Keep are left. It never removes the newest intact snapshot.
+func (f *Files) CollectBefore(now time.Duration, oldest raft.Index) error {
+	return f.collect(now, oldest, func(*published) {})
+}
+
+// collect implements CollectBefore. It passes each snapshot to the callback just before removing that snapshot.
+func (f *Files) collect(now time.Duration, oldest raft.Index, before func(*published)) error {
 	f.changes.Lock()
 	defer f.changes.Unlock()
 	err := f.removeOld()
-	for _, snap := range f.unlistSurplus(now) { // a failed removal must not prevent the others
+	for _, snap := range f.unlistSurplus(now, oldest) { // a failed removal must not prevent the others
 		before(snap)
 		err = errors.Join(err, f.discard([]*published{snap}, snap.name))
 	}
@@ -42,14 +48,15 @@ func (f *Files) removeOld() error {
 }
 
 // unlistSurplus removes the snapshots that are no longer needed from f.published, and returns them. It keeps the newest
-// snapshots until it has Options.Keep intact ones, and any older snapshot that is in use.
-func (f *Files) unlistSurplus(now time.Duration) (surplus []*published) {
+// snapshots until it has Options.Keep intact ones or has passed the index oldest, and any older snapshot that is in use.
+func (f *Files) unlistSurplus(now time.Duration, oldest raft.Index) (surplus []*published) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	sound, kept := 0, f.published[:0:0]
 	for _, snap := range f.published {
 		inUse := snap.users > 0 || (snap.servedAt >= 0 && now < snap.servedAt+servedFor)
-		if sound >= f.o.Keep && !inUse {
+		isExpired := sound > 0 && snap.last.Index < oldest
+		if (sound >= f.o.Keep || isExpired) && !inUse {
 			surplus = append(surplus, snap)
 			continue
 		}

@@ -23,7 +23,7 @@ const (
 // at once.
 func (f *Files) CollectPaced(now time.Duration, freed func(bytes int) bool) error {
 	var large []vfs.Orphanable
-	err := f.collect(now, func(snap *published) { large = f.openLarge(large, snap) })
+	err := f.collect(now, 0, func(snap *published) { large = f.openLarge(large, snap) })
 	paced := true
 	for _, file := range large {
 		if paced && file.Orphaned() {
