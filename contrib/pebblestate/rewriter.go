@@ -60,10 +60,29 @@ type rewriter struct {
 	wasteful chan span
 	// wastedSteps counts the steps of wasteful scans since a span was last chosen.
 	wastedSteps atomic.Int64
+	// requests carries the calls of [store.Rewrite], each as the channel for its result.
+	requests chan chan<- error
 }
 
 func newRewriter(s *store) *rewriter {
-	return &rewriter{store: s, committed: make(chan struct{}, 1), wasteful: make(chan span, 1)}
+	return &rewriter{store: s, committed: make(chan struct{}, 1), wasteful: make(chan span, 1), requests: make(chan chan<- error)}
+}
+
+// Rewrite implements kv.Rewriter. The work continues if ctx ends, because a compaction may be canceled only when the store stops.
+func (s *store) Rewrite(ctx context.Context) error {
+	requests, result := s.rewriter.requests, make(chan error, 1)
+	for {
+		select {
+		case requests <- result:
+			requests = nil
+		case err := <-result:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-s.disk.stopped:
+			return s.disk.err()
+		}
+	}
 }
 
 func (r *rewriter) noteCommit() {
@@ -100,6 +119,11 @@ func (r *rewriter) run(ctx context.Context) {
 		case <-r.committed:
 		case keys := <-r.wasteful:
 			work = func(ctx context.Context) error { return r.dropDeletedKeys(ctx, keys) }
+		case result := <-r.requests:
+			work = func(ctx context.Context) error {
+				result <- r.rewriteAll(ctx)
+				return nil
+			}
 		case <-purgeCheck.C:
 			work = r.shrinkPurgedRanges
 		case <-d.stopped:
@@ -209,26 +233,58 @@ func (r *rewriter) rewrite(ctx context.Context, keys span) error {
 	if err != nil {
 		return err
 	}
+	for _, piece := range piecesOf(sortedByFirstKey(levels), from) {
+		if err := r.rewritePiece(ctx, piece, successor(piece[len(piece)-1])); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rewriteAll leaves no room between the pieces, so that every tombstone reaches the last level.
+func (r *rewriter) rewriteAll(ctx context.Context) error {
+	levels, err := r.store.db.SSTables()
+	if err != nil {
+		return err
+	}
+	tables := sortedByFirstKey(levels)
+	var largest []byte
+	for _, table := range tables {
+		largest = slices.MaxFunc([][]byte{largest, table.Largest.UserKey}, bytes.Compare)
+	}
+	pieces := piecesOf(tables, []byte{})
+	for i, piece := range pieces {
+		last := largest
+		if i+1 < len(pieces) {
+			last = pieces[i+1][0]
+		}
+		if err := r.rewritePiece(ctx, piece, successor(last)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// piecesOf divides sorted tables into pieces. A piece has the first key of each of its tables, or from if that is larger.
+func piecesOf(tables []pebble.SSTableInfo, from []byte) (pieces [][][]byte) {
 	var (
-		// piece has one key from each table of the current piece.
 		piece      [][]byte
 		pieceBytes uint64
 	)
-	tables := sortedByFirstKey(levels)
 	for i, table := range tables {
 		piece = append(piece, slices.MaxFunc([][]byte{table.Smallest.UserKey, from}, bytes.Compare))
 		pieceBytes += table.Size
-		if i < len(tables)-1 && len(piece) < maxPieceTables && pieceBytes < maxPieceBytes {
-			continue
+		if i == len(tables)-1 || len(piece) == maxPieceTables || pieceBytes >= maxPieceBytes {
+			pieces, piece, pieceBytes = append(pieces, piece), nil, 0
 		}
-		// Pebble rewrites a table of the last level only to merge newer keys into it.
-		if err := r.store.touch(piece); err != nil {
-			return err
-		}
-		if err := r.store.db.Compact(ctx, piece[0], successor(piece[len(piece)-1]), false); err != nil {
-			return err
-		}
-		piece, pieceBytes = nil, 0
 	}
-	return nil
+	return pieces
+}
+
+func (r *rewriter) rewritePiece(ctx context.Context, piece [][]byte, end []byte) error {
+	// Pebble rewrites a table of the last level only to merge newer keys into it.
+	if err := r.store.touch(piece); err != nil {
+		return err
+	}
+	return r.store.db.Compact(ctx, piece[0], end, false)
 }

@@ -19,6 +19,12 @@ type Files interface {
 	Stats() Stats
 }
 
+// Rewriter may be implemented by [Files].
+type Rewriter interface {
+	// Rewrite replaces the store's files by files without the values that were deleted or overwritten before the last Sync.
+	Rewrite(ctx context.Context) error
+}
+
 // Stats describes a store.
 type Stats struct {
 	// FileBytes is the size of the files. RawBytes is the size of their keys and values without compression.
