@@ -27,5 +27,5 @@ func usageOf(m *node.Metrics) adminjson.Usage {
 	slices.SortFunc(calls, func(a, b adminjson.Call) int {
 		return cmp.Or(cmp.Compare(b.MeanSeconds, a.MeanSeconds), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
 	})
-	return adminjson.Usage{LastBackup: m.LastBackup, SlowestCalls: calls[:min(len(calls), maxSlowestCalls)]}
+	return adminjson.Usage{LastBackup: m.LastBackup, ArchiveSince: m.ArchiveSince, SlowestCalls: calls[:min(len(calls), maxSlowestCalls)]}
 }

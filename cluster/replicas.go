@@ -119,6 +119,7 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 	}
 	all.Group, all.Peers, all.Learners, all.Bootstrap = o.Group, o.Peers, nil, o.Bootstrap
 	all.FirstIndex = o.FirstIndex
+	bridge.ArchiveByDefault(&all)
 	return c.host.Start(all)
 }
 

@@ -102,16 +102,25 @@ func (s *stream) linkIntoArchive(list []*segment) error {
 		return nil
 	}
 	for _, seg := range list {
-		s.archive.Retire(seg.number, seg.size, s.freeForArchive(), func(f logarchive.File) bool {
-			err := s.files.Link(seg.name, path.Join(s.dir, f.Name()))
-			if err != nil {
-				s.log.Warn("log store: can't keep compacted entries for a recovery; the file system may lack hard links", "error", err)
-			}
-			return err == nil
-		})
+		link := func(f logarchive.File) (bool, error) { return s.linkSegment(seg, f) }
+		if err := s.archive.Retire(seg.number, seg.size, s.diskOfArchive(), s.log, link); err != nil {
+			return err
+		}
 	}
 	// A start recognizes an index that is out of date.
 	return s.archive.SaveIndex(func(content []byte) error { return s.skipIfPermanent(s.writeIndex(content)) })
+}
+
+// linkSegment returns an error only if a retry can spare the archive a hole.
+func (s *stream) linkSegment(seg *segment, f logarchive.File) (isLinked bool, _ error) {
+	err := s.files.Link(seg.name, path.Join(s.dir, f.Name()))
+	if vfs.IsTransient(err) && s.archive.Has(seg.number-1) {
+		return false, storageError("archive "+seg.name, err)
+	}
+	if err != nil {
+		s.log.Warn("log store: can't keep compacted entries for a recovery; the file system may lack hard links", "error", err)
+	}
+	return err == nil, nil
 }
 
 // skipIfPermanent logs an error of the archive that a retry would not mend, and returns any other. Retrying for ever would
@@ -130,18 +139,20 @@ func (s *stream) evictArchived(leaving []*segment) error {
 	if s.archive == nil {
 		return nil
 	}
-	for _, f := range s.archive.Evict(s.freeForArchive) {
-		seg := &segment{number: f.Segment, size: f.Bytes, name: path.Join(s.dir, f.Name())}
-		hasOneName := s.archive.Has(seg.number) && (len(leaving) == 0 || seg.number < leaving[0].number)
-		isRecycled := hasOneName && !s.archive.NeedsErasure(f) && s.hasItsSize(seg) && s.spares.reuse(seg)
-		if !isRecycled {
-			if err := s.skipIfPermanent(s.removeArchived(f)); err != nil {
-				return err
-			}
+	for _, f := range s.archive.Strays() {
+		if err := s.skipIfPermanent(s.removeArchived(f)); err != nil {
+			return err
 		}
 		s.archive.Forget(f)
 	}
-	return nil
+	return s.archive.Evict(s.diskOfArchive, s.log, func(f logarchive.File) error {
+		seg := &segment{number: f.Segment, size: f.Bytes, name: path.Join(s.dir, f.Name())}
+		hasOneName := len(leaving) == 0 || seg.number < leaving[0].number
+		if hasOneName && !s.archive.NeedsErasure(f) && s.hasItsSize(seg) && s.spares.reuse(seg) {
+			return nil
+		}
+		return s.skipIfPermanent(s.removeArchived(f))
+	})
 }
 
 func (s *stream) removeArchived(f logarchive.File) error {
@@ -163,12 +174,8 @@ func (s *stream) hasItsSize(seg *segment) bool {
 	return errors.Join(err, file.Close()) == nil && size == seg.size
 }
 
-// freeForArchive returns the disk's free space, or 0 if the log is short of room, which may also be due to a quota.
-func (s *stream) freeForArchive() int64 {
-	if s.spares.room.Load() <= s.spares.maker.maxSize {
-		return 0
-	}
-	return s.spares.maker.free()
+func (s *stream) diskOfArchive() logarchive.Disk {
+	return logarchive.Disk{Free: s.spares.maker.free(), IsFull: s.spares.room.Load() <= s.spares.maker.maxSize}
 }
 
 // temporaryName is a file of the archive while it is being written.

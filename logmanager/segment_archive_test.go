@@ -2,6 +2,7 @@ package logmanager
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
 	"io"
@@ -44,6 +45,19 @@ type archiveWorld struct {
 	removed [][]byte
 	// lost has the segments that may be gone, because of a limit or a documented exception.
 	lost map[uint64]bool
+	// frozenFree, unless it is 0, is reported in place of the free space.
+	frozenFree int64
+}
+
+// lateDisk can report freed space late, as XFS and btrfs do.
+type lateDisk struct {
+	*vfs.Mem
+	frozenFree *int64
+}
+
+func (d lateDisk) Free(dir string) (int64, error) {
+	free, err := d.Mem.Free(dir)
+	return cmp.Or(*d.frozenFree, free), err
 }
 
 // archivedGroup is the model of one group.
@@ -183,7 +197,7 @@ func (w *archiveWorld) openWith(files vfs.FS, a *logarchive.Archive) *Shared {
 	return &s.all
 }
 
-func (w *archiveWorld) open() { w.openOn(w.files) }
+func (w *archiveWorld) open() { w.openOn(lateDisk{w.files, &w.frozenFree}) }
 
 func (w *archiveWorld) restartOn(files vfs.FS) {
 	require.NoError(w, w.store.Close())
@@ -254,7 +268,8 @@ func (w *archiveWorld) compact(g *archivedGroup) {
 }
 
 func (w *archiveWorld) step(g *archivedGroup) {
-	switch n := w.random.IntN(46); {
+	w.limits.Now = w.now
+	switch n := w.random.IntN(52); {
 	case n < 8:
 		w.write(g, Write{})
 	case n < 18:
@@ -286,10 +301,73 @@ func (w *archiveWorld) step(g *archivedGroup) {
 		w.admission = logarchive.AdmitAll
 	case n < 42:
 		w.tightenLimit(g)
+	case n < 45:
+		w.runShortWhileCompacting(g)
+	case n < 48:
+		w.seal(g)
 	case w.isHost:
 		w.remove(g)
 		if n%2 == 0 {
 			w.purge()
+		}
+	}
+}
+
+// runShortWhileCompacting lets the disk seem to lack one byte, whatever is removed. That must cost only the oldest file.
+func (w *archiveWorld) runShortWhileCompacting(g *archivedGroup) {
+	w.finishErasure()
+	before := w.archivedFiles()
+	if len(before) == 0 {
+		return
+	}
+	w.compact(g)
+	w.frozenFree, w.limits.MinFree, w.limits.Now = archiveCapacity/2, archiveCapacity/2+1, w.now
+	w.reclaim()
+	if len(before) > 1 && w.archive.Has(w.store.segments[0].number-uint64(len(w.store.retired.list))-1) {
+		w.files.Fail(vfs.OpCreate, 1, vfs.ErrFileOpen)
+		_ = w.store.Prepare() // the next call must link the segment
+		w.files.ClearFaults()
+	}
+	for range 3 {
+		w.settle()
+	}
+	w.frozenFree, w.limits.MinFree = 0, 0
+	require.False(w, w.archive.Has(before[0].Segment))
+	w.lose(1, before[0].Segment+1)
+}
+
+// seal ends the segment early, perhaps with a power cut. Afterwards no file but the log's older ones may have entries.
+func (w *archiveWorld) seal(g *archivedGroup) {
+	w.write(g, Write{})
+	last := w.store.last().number
+	if w.random.IntN(3) == 0 {
+		w.files.StopAfter(w.random.IntN(15))
+		_ = w.archive.SealIfOld(w.now.Add(time.Second), 0)
+		w.files.Crash(vfs.Keep(w.random.IntN(3)))
+		w.files.ClearFaults()
+		w.open()
+		return
+	}
+	for i := range time.Duration(2) {
+		require.NoError(w, w.archive.SealIfOld(w.now.Add(1+i), 0))
+		require.Equal(w, last+1, w.store.last().number, "only a segment with new records is sealed")
+	}
+	// The oldest file expires, and must not be recycled.
+	if files := w.archivedFiles(); len(files) > 0 && !files[0].To.IsZero() {
+		w.limits.Since = files[0].To.Add(1)
+		for _, f := range files {
+			w.lost[f.Segment] = w.lost[f.Segment] || f.To.Before(w.limits.Since)
+		}
+	}
+	w.store.spares.reusing.Store(true)
+	require.NoError(w, w.store.evictArchived(nil))
+	w.limits.Since = time.Time{}
+	for _, name := range w.names() {
+		if strings.HasSuffix(name, spareSuffix) || name == segmentName(last+1)+segmentSuffix {
+			file, err := w.files.OpenRead("/log/" + name)
+			require.NoError(w, err)
+			require.False(w, w.hasMark(file, [][]byte{g.mark}), "%s has old entries", name)
+			require.NoError(w, file.Close())
 		}
 	}
 }
@@ -355,10 +433,12 @@ func (w *archiveWorld) namesWithRemovedGroups() (names []string) {
 	return names
 }
 
-func (w *archiveWorld) hasRemovedGroup(file vfs.File) bool {
+func (w *archiveWorld) hasRemovedGroup(file vfs.File) bool { return w.hasMark(file, w.removed) }
+
+func (w *archiveWorld) hasMark(file vfs.File, marks [][]byte) bool {
 	content, err := io.ReadAll(io.NewSectionReader(file, 0, archiveCapacity))
 	require.NoError(w, err)
-	return slices.ContainsFunc(w.removed, func(mark []byte) bool { return bytes.Contains(content, mark) })
+	return slices.ContainsFunc(marks, func(mark []byte) bool { return bytes.Contains(content, mark) })
 }
 
 func (w *archiveWorld) finishErasure() {
@@ -401,6 +481,7 @@ func (w *archiveWorld) runEarlierRelease(g *archivedGroup) {
 func (w *archiveWorld) tightenLimit(g *archivedGroup) {
 	w.write(g, Write{})
 	w.finishErasure()
+	w.limits.Now = w.now // the space of earlier evictions no longer counts
 	before, usual := w.archivedFiles(), w.limits
 	if len(before) == 0 {
 		return

@@ -18,8 +18,8 @@ type spares struct {
 	maker segmentMaker
 	// ready is the preallocated next segment, which still has its temporary name. It is nil if there is none.
 	ready *segment
-	// purged is the number of the newest segment that may contain data of removed groups. That segment and older ones
-	// must be deleted, not recycled.
+	// purged is the number of the newest segment that may contain data of removed groups, or that was sealed. That
+	// segment and older ones must be deleted, not recycled.
 	purged uint64
 	closed bool
 

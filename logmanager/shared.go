@@ -42,6 +42,8 @@ type Shared struct {
 	move       move
 	plan       plan
 	purge      purge
+	// sealed is the sequence number of the last batch when a segment was last sealed.
+	sealed uint64
 	// admitted is a temporary map that calls of Admit reuse.
 	admitted map[raft.GroupID]projectedLog
 

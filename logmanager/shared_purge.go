@@ -47,6 +47,15 @@ func (s *Shared) beginPurge() error {
 	if err := s.spares.stopReusing(s.purge.requested); err != nil {
 		return err
 	}
+	if err := s.openNewSegment(); err != nil {
+		return err
+	}
+	s.purge.upTo, s.purge.requested, s.plan.horizon = s.purge.requested, 0, s.last().number
+	return nil
+}
+
+// openNewSegment buffers the checkpoint of a segment that has no other records.
+func (s *Shared) openNewSegment() error {
 	if !s.fresh() {
 		if err := s.rotate(0); err != nil {
 			return err
@@ -55,7 +64,6 @@ func (s *Shared) beginPurge() error {
 		return err
 	}
 	s.addOpening()
-	s.purge.upTo, s.purge.requested, s.plan.horizon = s.purge.requested, 0, s.last().number
 	return nil
 }
 
@@ -68,7 +76,7 @@ func (s *Shared) purging() bool { return s.segments[0].number <= s.purge.upTo }
 func (p *spares) stopReusing(upTo uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.purged = upTo
+	p.purged = max(p.purged, upTo)
 	old := p.ready
 	if p.closed || old == nil || !old.stale {
 		return nil

@@ -10,6 +10,9 @@ import (
 // clusterHandle gives package cluster access to the internals of the Host that embeds it.
 type clusterHandle = bridge.HostHandle[*Node, ApplyOption, ReadOption]
 
+// archiveDefault lets packages service and cluster change the default of Options.ArchiveAge.
+type archiveDefault = bridge.ArchiveDefault
+
 // backupHandle lets package admin record the time of a backup in the Node or Host that embeds it.
 type backupHandle = bridge.BackupHandle
 

@@ -84,7 +84,7 @@ func (h *Host) Err() error { return h.runtime.Err() }
 func (h *Host) Metrics() Metrics {
 	m := metricsOf(h.runtime.Metrics())
 	m.addCalls(h.calls)
-	m.LastBackup = bridge.LastBackupOf(h).Time()
+	m.LastBackup, m.ArchiveSince = bridge.LastBackupOf(h).Time(), h.runtime.ArchiveSince()
 	for n := range h.Groups() {
 		m.addUndelivered(n)
 	}

@@ -57,6 +57,10 @@ type Metrics struct {
 	// moment after that backup. They are zero if unknown, as they are without package typed. If the member's log has a
 	// hole, they describe the part after it.
 	EarliestState, EarliestEntry time.Time
+	// ArchiveSince is the time to compare with LastBackup: the member can recover every moment after a backup that is not older.
+	// It is in 1970 if the member has its group's whole log. It is zero if unknown, or if the member is not meant to have a whole
+	// archive; see [Options].ArchiveAge. The time of a Host ignores the holes of single groups.
+	ArchiveSince time.Time
 
 	// State describes the state on disk, as of a few seconds ago. It is nil without [Options].State.
 	State *StateMetrics
@@ -94,12 +98,15 @@ func (n *Node) Metrics() Metrics {
 	if s := n.replica.StoreStats(); s != nil {
 		m.State = &StateMetrics{Bytes: s.FileBytes, CacheHits: s.CacheHits, CacheMisses: s.CacheMisses}
 	}
-	if n.host != nil {
-		m.LastBackup = bridge.LastBackupOf(n.host).Time()
-	} else {
-		m.LastBackup = bridge.LastBackupOf(n).Time()
-	}
+	m.LastBackup, m.ArchiveSince = n.lastBackupTime(), n.replica.ArchiveSince()
 	return m
+}
+
+func (n *Node) lastBackupTime() time.Time {
+	if n.host != nil {
+		return bridge.LastBackupOf(n.host).Time()
+	}
+	return bridge.LastBackupOf(n).Time()
 }
 
 func metricsOf(m replica.Metrics) Metrics {

@@ -43,6 +43,7 @@ func newNode(given Options, create func(replica.Options, replica.Tuned) *replica
 		Logger: o.Logger, Owner: owner{n}, FirstIndex: o.FirstIndex, Witness: o.Witness,
 		Labels: o.Labels, Version: o.Version, HoldsVersion: bridge.HoldOf(o.StateMachine),
 		Schema: schema, CheckCommand: checkCommand, Typed: n.typed, State: o.State,
+		ArchiveAge: o.ArchiveAge, ArchivesByDefault: bridge.ArchivesByDefault(o),
 		LeaseReads: o.LeaseReads, ClockDrift: o.ClockDrift, StrictMembership: o.StrictMembership,
 		MaxCommandBytes: o.MaxCommandBytes, MaxPendingBytes: o.maxPendingFrames(),
 		MaxEntryBytes: o.Transport.MaxMessageBytes() - o.messageHeadBytes(),

@@ -140,6 +140,15 @@ type Options struct {
 	Snapshots snapshot.Store
 	// Snapshot says when snapshots are taken, and how many snapshots and log entries are kept.
 	Snapshot SnapshotPolicy
+	// ArchiveAge is how long deleted data may stay in the files of a running member: in its log, its snapshots, its State, and the
+	// archive of its log. It must be at least 10m. With package typed, the member archives its log for three quarters of that time,
+	// so that the command "inspect" of package service can undo a mistake. A negative value deletes the archive, and limits the other
+	// files to a day. A [Host] applies the lowest value that is set to all its groups. It can't be combined with Store or Snapshots.
+	//
+	// By default, the other files have no limit of age. Only the members of packages service and cluster then have an archive, for 35
+	// days. See docs/BACKUPS.md.
+	ArchiveAge time.Duration
+	archiveDefault
 	// Authorize decides on administrative requests of other members; an error refuses the request. It
 	// is called concurrently and should return quickly. Default: [AuthorizeMembers], which a function
 	// of your own may call as well.
@@ -242,6 +251,12 @@ func (o Options) Validate() error {
 	}
 	if o.HangTimeout < 0 {
 		bad("HangTimeout", o.HangTimeout, "a positive time, or 0 for the default")
+	}
+	if o.ArchiveAge > 0 && o.ArchiveAge < 10*time.Minute {
+		bad("ArchiveAge", o.ArchiveAge, "at least 10m, a negative value for no archive, or 0 for the default")
+	}
+	if o.ArchiveAge != 0 && (o.Store != nil || o.Snapshots != nil) {
+		bad("ArchiveAge", o.ArchiveAge, "0 with Store or Snapshots, because the member can't erase data from those")
 	}
 	if o.MaxCommandBytes < 1 || o.MaxCommandBytes > raft.MaxFrameData {
 		bad("MaxCommandBytes", o.MaxCommandBytes, fmt.Sprintf("1 to %d", raft.MaxFrameData))

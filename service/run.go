@@ -253,6 +253,7 @@ func (c *Config) addURLLabel(s *Server) {
 // launch starts a member, and mounts the admin routes as early as it can.
 func (c *Config) launch(ctx context.Context, s *Server) (*running, error) {
 	c.compareByDefault(&c.Node)
+	bridge.ArchiveByDefault(&c.Node)
 	if c.hasSeeds() {
 		p, err := autopilot.Launch(ctx, c.Node, c.Autopilot)
 		if err != nil {

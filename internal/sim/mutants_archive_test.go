@@ -9,14 +9,30 @@ import (
 
 const archiveDir = "internal/disk/logarchive/"
 
-// archiveMutants are defects of the log's archive. The seeds of TestArchiveUnderFaults in package logmanager must find them.
-var archiveMutants = []mutant{
-	{"the archive ignores the free space", archiveDir + "archive.go", [][2]string{
-		{"excess = max(excess, limits.MinFree-free())", "_ = free"}}},
-	{"the archive drops a segment when its first entry expires", archiveDir + "archive.go", [][2]string{
+var archiveMutants = slices.Concat(budgetMutants, archivedLogMutants)
+
+// budgetMutants are defects of the rule that shares a disk. The seeds of TestBudgetUnderFaults must find them.
+var budgetMutants = []mutant{
+	{"the archive expects freed space to be reported at once", archiveDir + "budget.go", [][2]string{
+		{"missing -= f.bytes", "_ = f"}}},
+	{"the archive counts freed space twice", archiveDir + "budget.go", [][2]string{
+		{"b.unreported[i].bytes -= reported", "_ = reported"}}},
+	{"earlier states are evicted before older segments", archiveDir + "budget.go", [][2]string{
+		{"len(states) > 0 && states[0].Time.Before(files[0].To)", "len(states) > 0"}}},
+	{"a shortage drops the newest segment", archiveDir + "archive.go", [][2]string{
+		{"if len(a.Files()) > 0 {", "if false {"}}},
+}
+
+// archivedLogMutants are defects of the log's archive. The seeds of TestArchiveUnderFaults in package logmanager must find them.
+var archivedLogMutants = []mutant{
+	{"the archive ignores the free space", archiveDir + "budget.go", [][2]string{
+		{"max(l.MinFree-free, 0)", "min(free, 0)"}}},
+	{"an expired segment is recycled in a quiet log", "logmanager/segment_seal.go", [][2]string{
+		{"p.purged, m.size = upTo,", "_, m.size = upTo,"}}},
+	{"the archive drops a segment when its first entry expires", archiveDir + "budget.go", [][2]string{
 		{"files[i].To.Before(since)", "files[i].From.Before(since)"}}},
 	{"the archive's reach crosses a missing segment", archiveDir + "archive.go", [][2]string{
-		{"a.index.lose(segment)", "_ = segment"}}},
+		{"a.index.lose(f)", "_ = f"}}},
 	{"a restart forgets the archive's holes", archiveDir + "archive.go", [][2]string{
 		{"return e.Segment >= firstLive", "return true"}}},
 	{"a restart forgets to erase a group from the archive", archiveDir + "archive.go", [][2]string{
@@ -33,7 +49,8 @@ var archiveMutants = []mutant{
 
 // failArchive runs those seeds with the mutants that they must find.
 func failArchive(t *testing.T, list []mutant) {
-	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return !m.isIn(archiveMutants) })
+	failSeeded(t, list, budgetMutants, "../disk/logarchive", "TestBudgetUnderFaults")
+	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return !m.isIn(archivedLogMutants) })
 	programs := plant(t, "../../logmanager", list, "-test.run", "TestArchiveUnderFaults/seed=0")
 	for _, m := range list {
 		t.Run(m.name, func(t *testing.T) {

@@ -57,6 +57,39 @@ func (e EarlierStates) List() (all []raft.SnapshotMeta) {
 	return all
 }
 
+// EarlierBytes returns the space that the removal of each of the given earlier states frees, if they are removed oldest first.
+// That leaves out the files to which the store or a newer state has a link.
+func (d Dir) EarlierBytes(oldestFirst []raft.SnapshotMeta) []int64 {
+	newer := map[string]fs.FileInfo{}
+	ownBytes := func(dir string) (sum int64) {
+		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
+			// A file that can't be read has probably just been removed.
+			if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && !os.SameFile(info, newer[info.Name()]) {
+				newer[info.Name()] = info
+				sum += info.Size()
+			}
+			return nil
+		})
+		return sum
+	}
+	ownBytes(d.StatePath())
+	sizes := make([]int64, len(oldestFirst))
+	for i, meta := range slices.Backward(oldestFirst) {
+		sizes[i] = ownBytes(d.EarlierStates().At(meta.Last).Path)
+	}
+	return sizes
+}
+
+// LogHasOwnDisk reports whether the log is known to be on another file system than the earlier states.
+func (d Dir) LogHasOwnDisk() bool {
+	root, err := os.Stat(d.Path)
+	if err != nil {
+		return false
+	}
+	log, err := os.Stat(filepath.Join(d.Path, logDir))
+	return err == nil && !isSameDevice(root, log)
+}
+
 // Add keeps the state of a metadata-only snapshot. The function link must create and sync the directory that it is given.
 func (e EarlierStates) Add(mark snapshot.Reader, link func(dir string) error) error {
 	d := e.named(incomplete)

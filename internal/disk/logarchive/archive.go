@@ -7,22 +7,13 @@ package logarchive
 
 import (
 	"cmp"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
 )
-
-// Limits bound an [Archive].
-type Limits struct {
-	// Bytes limits the total size of the files.
-	Bytes int64
-	// MinFree is the disk space that must stay free.
-	MinFree int64
-	// Since is the time of the oldest entry that is worth keeping.
-	Since time.Time
-}
 
 // Admission says which segments enter an [Archive]. It never removes a file. Higher values admit fewer segments.
 type Admission int
@@ -43,8 +34,11 @@ type Archive struct {
 	admission func() Admission
 	source    Source
 
-	// clock belongs to the log's writer.
-	clock clock
+	// clock and sealedAt belong to the log's writer.
+	clock    clock
+	sealedAt time.Time
+	// budget belongs to the caller of Retire and Evict.
+	budget Budget
 
 	mu sync.Mutex
 	// files and live describe the archived and the live segments. Both are sorted.
@@ -68,8 +62,7 @@ func New(limits func() Limits, admission func() Admission) *Archive {
 func ForReading() *Archive { return New(nil, nil) }
 
 // Load takes the names in the log's directory, the content of the file [IndexName], and the number of the first live segment.
-// removesGroups is true for the log of a Host. Call Load before the log is replayed. Like [Archive.Evict], it returns files
-// to remove.
+// removesGroups is true for the log of a Host. Call Load before the log is replayed. It returns [Archive.Strays].
 func (a *Archive) Load(names []string, stored []byte, firstLive uint64, removesGroups bool) []File {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -94,6 +87,9 @@ func (a *Archive) Load(names []string, stored []byte, firstLive uint64, removesG
 		// The replay reports the events and removals of the live segments again.
 		x.dropEvents(func(e event) bool { return e.Segment >= firstLive })
 		x.Removals = slices.DeleteFunc(x.Removals, func(r removal) bool { return r.Segment >= firstLive })
+		if unbroken != x.Unbroken {
+			x.LostUntil = time.Time{}
+		}
 		a.index = x
 	}
 	a.index.FirstLive, a.index.Unbroken = firstLive, unbroken
@@ -128,9 +124,22 @@ func (a *Archive) Has(segment uint64) bool {
 	return find(a.files, segment) >= 0
 }
 
-// Retire records that a segment leaves the live log, on a disk with the given free space. If the segment is wanted, Retire
-// calls link, which reports whether it has created the file. A repeated call does nothing.
-func (a *Archive) Retire(segment uint64, bytes, free int64, link func(File) bool) {
+// Disk is the state of the log's disk.
+type Disk struct {
+	Free int64
+	// IsFull is set if the log is short of room, which may also be due to a quota.
+	IsFull bool
+}
+
+func (a *Archive) limitsOn(d Disk) Limits {
+	l := a.limits()
+	l.IsFull = l.IsFull || d.IsFull
+	return l
+}
+
+// Retire records that a segment leaves the live log. If the segment is wanted, Retire calls link, which reports whether it has
+// created the file. If link returns an error, Retire must be called again. Otherwise a repeated call does nothing.
+func (a *Archive) Retire(segment uint64, bytes int64, d Disk, log *slog.Logger, link func(File) (bool, error)) (err error) {
 	f := File{Segment: segment}
 	a.mu.Lock()
 	isRepeated := segment < a.index.FirstLive
@@ -139,10 +148,15 @@ func (a *Archive) Retire(segment uint64, bytes, free int64, link func(File) bool
 	}
 	a.mu.Unlock()
 	if isRepeated {
-		return
+		return nil
 	}
 	f.Bytes = bytes
-	isKept := a.wants(f, free) && link(f)
+	isKept := a.wants(f, d, log)
+	if isKept {
+		if isKept, err = link(f); err != nil {
+			return err
+		}
+	}
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -151,9 +165,10 @@ func (a *Archive) Retire(segment uint64, bytes, free int64, link func(File) bool
 	if isKept {
 		a.files = append(a.files, f)
 	} else {
-		a.index.lose(segment)
+		a.index.lose(f)
 	}
 	a.isDirty = a.isDirty || len(a.files) > 0
+	return nil
 }
 
 // IsGrowing reports whether the next segment that leaves the live log is admitted.
@@ -164,43 +179,51 @@ func (a *Archive) IsGrowing() bool {
 	return admission == AdmitAll || (admission == AdmitFollowing && find(a.files, a.index.FirstLive-1) >= 0)
 }
 
-func (a *Archive) wants(f File, free int64) bool {
-	if !a.IsGrowing() {
+func (a *Archive) wants(f File, d Disk, log *slog.Logger) bool {
+	// A segment has no size if the log has skipped it because of damage.
+	if !a.IsGrowing() || f.Bytes == 0 {
 		return false
 	}
-	// A segment has no size if the log has skipped it because of damage.
-	limits := a.limits()
-	return f.Bytes > 0 && f.Bytes <= limits.Bytes && free >= limits.MinFree
+	// Refusing a segment while older ones stay would leave a hole.
+	if len(a.Files()) > 0 {
+		return true
+	}
+	// A segment that would be evicted at once is not linked, because the link and the index need room themselves.
+	missing := a.budget.missing(a.limitsOn(d), d.Free)
+	if missing > 0 {
+		Eviction{File: f, Missing: missing}.Log(log)
+	}
+	return missing == 0
 }
 
-// Evict gives up the oldest segments until the rest is within the limits. The function returns the disk's free space. Evict
-// returns the files to remove, which the caller then passes to [Archive.Forget].
-func (a *Archive) Evict(free func() int64) []File {
+// Strays returns the files that are not part of the archive. The caller removes them, and passes them to [Archive.Forget].
+func (a *Archive) Strays() []File {
 	a.mu.Lock()
-	files, evicted := slices.Clone(a.files), slices.Clone(a.strays)
-	a.mu.Unlock()
-	if len(files) == 0 {
-		return evicted
-	}
-	limits := a.limits()
-	excess := -limits.Bytes
-	for _, f := range files {
-		excess += f.Bytes
-	}
-	excess = max(excess, limits.MinFree-free())
-	for i, f := range files {
-		if excess <= 0 && !beginsExpired(files[i:], limits.Since) {
-			break
-		}
-		evicted, excess = append(evicted, f), max(excess, 0)-f.Bytes
-	}
-	return evicted
+	defer a.mu.Unlock()
+	return slices.Clone(a.strays)
 }
 
-// beginsExpired reports whether the first file was full before the given time. A file without a time expires with the next.
-func beginsExpired(files []File, since time.Time) bool {
-	i := slices.IndexFunc(files, func(f File) bool { return !f.To.IsZero() })
-	return i >= 0 && files[i].To.Before(since)
+// Evict gives up the oldest segments and earlier states, until the rest is within the limits. It stops at the first error of
+// remove, and may then be called again.
+func (a *Archive) Evict(disk func() Disk, log *slog.Logger, remove func(File) error) error {
+	files := a.Files()
+	if a.limits == nil || (len(files) == 0 && a.limits().States == nil) {
+		return nil
+	}
+	d := disk()
+	for _, e := range a.budget.Plan(files, a.limitsOn(d), d.Free) {
+		if e.State != nil {
+			e.State.Remove()
+		} else {
+			if err := remove(e.File); err != nil {
+				return err
+			}
+			a.Forget(e.File)
+		}
+		a.budget.Freed(e, disk().Free)
+		e.Log(log)
+	}
+	return nil
 }
 
 // Forget records that a file is removed.
@@ -210,7 +233,7 @@ func (a *Archive) Forget(removed File) {
 	a.strays = slices.DeleteFunc(a.strays, func(f File) bool { return f == removed })
 	if i := slices.Index(a.files, removed); i >= 0 {
 		a.files = slices.Delete(a.files, i, i+1)
-		a.index.lose(removed.Segment)
+		a.index.lose(removed)
 		a.isDirty = a.isDirty || len(a.files) == 0
 	}
 }

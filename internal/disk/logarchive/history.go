@@ -8,7 +8,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Source reads the archived and the live segments of a log. Package logmanager implements it.
+// Source gives access to the archived and the live segments of a log. Package logmanager implements it.
 type Source interface {
 	// Replay reports all records of a group to h, oldest first.
 	Replay(group raft.GroupID, h *History)
@@ -16,6 +16,9 @@ type Source interface {
 	Entries(group raft.GroupID, from Place, visit func(*raft.Entry) bool) error
 	// Verify reads all of an archived segment, and returns its first damage.
 	Verify(f File) error
+	// Seal continues the log in a new file, and keeps all earlier files from being recycled. It returns false if nothing was
+	// written since the last time, or if it has to be tried again later.
+	Seal() (bool, error)
 }
 
 // Place is the position of a batch of records.

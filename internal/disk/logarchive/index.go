@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"slices"
+	"time"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -24,11 +25,15 @@ type index struct {
 	// Events has each group's events, oldest first.
 	Events   map[raft.GroupID][]event `json:"events"`
 	Removals []removal                `json:"removals,omitempty"`
+	// LostUntil is the last timestamp before the segment Unbroken, or zero if it is unknown.
+	LostUntil time.Time `json:"lost_until,omitzero"`
 }
 
 // lose records that a segment is gone or damaged.
-func (x *index) lose(segment uint64) {
-	x.Unbroken = max(x.Unbroken, segment+1)
+func (x *index) lose(f File) {
+	if f.Segment >= x.Unbroken {
+		x.Unbroken, x.LostUntil = f.Segment+1, f.To
+	}
 	x.dropEvents(func(e event) bool { return e.Segment < x.Unbroken })
 }
 

@@ -143,7 +143,7 @@ func (a *Archive) NoteReset(group raft.GroupID, last raft.LogID) {
 }
 
 // NoteLoss records that a live segment is damaged.
-func (a *Archive) NoteLoss(segment uint64) { a.note(func() { a.index.lose(segment) }) }
+func (a *Archive) NoteLoss(segment uint64) { a.note(func() { a.index.lose(File{Segment: segment}) }) }
 
 // Reach says from where a group's entries lead to the end of its log, without a hole.
 type Reach struct {
@@ -162,12 +162,33 @@ func (a *Archive) Reach(group raft.GroupID) Reach {
 	if i := lastStart(events); i >= 0 && events[i].Segment >= a.index.Unbroken {
 		return Reach{Time: events[i].Time, Base: events[i].ID, HasBase: true}
 	}
+	return Reach{Time: a.firstUnbrokenTime()}
+}
+
+func (a *Archive) firstUnbrokenTime() time.Time {
 	for _, files := range [][]File{a.files, a.live} {
 		for _, f := range files {
 			if f.Segment >= a.index.Unbroken && !f.From.IsZero() {
-				return Reach{Time: f.From}
+				return f.From
 			}
 		}
 	}
-	return Reach{}
+	return time.Time{}
+}
+
+// Beginning is a time before all entries.
+var Beginning = time.Unix(0, 0).UTC()
+
+// KeptSince returns a time after which no entry that the log has stored was given up, or zero if that is unknown. In a quiet
+// log, that may be long before the oldest entry that is left.
+func (a *Archive) KeptSince() time.Time {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case a.index.Unbroken <= 1:
+		return Beginning
+	case !a.index.LostUntil.IsZero():
+		return a.index.LostUntil
+	}
+	return a.firstUnbrokenTime()
 }

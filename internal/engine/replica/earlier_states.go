@@ -2,9 +2,10 @@ package replica
 
 import (
 	"slices"
+	"time"
 
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/member"
-	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -23,14 +24,59 @@ type earlierStates struct {
 	isFailing bool
 }
 
-// loadEarlierStates frees space if necessary. Call it before the store is opened, because that waits while the disk is full.
+// loadEarlierStates makes the states available for eviction. Call it before the store is opened, because that waits while the
+// disk is full.
 func (r *Replica) loadEarlierStates() {
 	if r.retention.archive == nil {
 		return
 	}
+	r.retention.mu.Lock()
 	r.retention.earlier.list = r.dataDir().EarlierStates().List()
-	if free, err := vfs.OS().Free(r.opts.Dir); err == nil && free < minFreeBytes {
-		r.keepEarlierStates(nil)
+	r.retention.mu.Unlock()
+	r.evictFromOwnDisk()
+}
+
+// evictableStates implements logarchive.Limits.States.
+func (r *Replica) evictableStates() (states []logarchive.State) {
+	r.retention.mu.Lock()
+	defer r.retention.mu.Unlock()
+	dir, list := r.dataDir(), r.retention.earlier.list
+	if len(list) == 0 {
+		return nil
+	}
+	for i, bytes := range dir.EarlierBytes(list) {
+		last := list[i].Last
+		states = append(states, logarchive.State{
+			Path: dir.EarlierStates().At(last).Path, Time: list[i].Time, Bytes: bytes, Remove: func() { r.evictEarlierState(last) },
+		})
+	}
+	return states
+}
+
+func (r *Replica) evictEarlierState(last raft.LogID) {
+	r.retention.mu.Lock()
+	defer r.retention.mu.Unlock()
+	keep := slices.DeleteFunc(slices.Clone(r.retention.earlier.list), func(s raft.SnapshotMeta) bool { return s.Last == last })
+	if old := r.retention.use.Load(); old != nil {
+		use := *old
+		use.earlier = keep
+		r.retention.use.Store(&use)
+	}
+	r.keepEarlierStates(keep)
+}
+
+// evictFromOwnDisk does nothing if the earlier states share their disk with the archive, because the log then evicts from both.
+func (r *Replica) evictFromOwnDisk() {
+	budget := r.retention.ownDisk
+	if budget == nil {
+		return
+	}
+	limits := r.diskUse().archiveLimits(r.opts.ArchiveAge)
+	limits.States = r.evictableStates
+	for _, e := range budget.Plan(nil, limits, freeBytesIn(r.opts.Dir)) {
+		e.State.Remove()
+		budget.Freed(e, freeBytesIn(r.opts.Dir))
+		e.Log(r.log)
 	}
 }
 
@@ -66,13 +112,16 @@ func (r *Replica) addEarlierState(taken *raft.SnapshotMeta, appliedBytes int64) 
 	*e = earlierStates{list: append(e.list, *taken), appliedBytes: appliedBytes}
 }
 
-// usefulEarlierStates returns the newest Keep states, unless full snapshots have taken their place.
+// usefulEarlierStates returns the newest Keep states, unless full snapshots have taken their place, or they have expired.
 func (r *Replica) usefulEarlierStates() []raft.SnapshotMeta {
 	snapshots := r.keptSnapshots()
 	if !slices.ContainsFunc(snapshots, func(s raft.SnapshotMeta) bool { return s.Mark }) {
 		return nil
 	}
-	list := r.retention.earlier.list
+	list, l := r.retention.earlier.list, lifetimeOf(r.opts.ArchiveAge)
+	for l > 0 && len(list) > 0 && time.Since(list[0].Time) > l.earlierState() {
+		list = list[1:]
+	}
 	return list[max(len(list)-r.dataDir().Keep, 0):]
 }
 

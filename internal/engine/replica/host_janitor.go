@@ -46,6 +46,7 @@ func (h *Host) startJanitor() {
 		<-h.done
 		cancel()
 	})
+	h.janitor.Go(h.watchLifetime)
 	h.janitor.Go(func() {
 		for {
 			select {

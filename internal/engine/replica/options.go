@@ -43,6 +43,10 @@ type Options struct {
 	Logger    *slog.Logger
 	Owner     Owner
 
+	ArchiveAge time.Duration
+	// ArchivesByDefault gives the member an archive if ArchiveAge is 0.
+	ArchivesByDefault bool
+
 	Labels  map[string]string
 	Version uint32
 	// HoldsVersion delays an upgrade: while it returns true, the group's application version is not raised. It may be

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -22,8 +23,8 @@ import (
 
 const (
 	maxArchiveBytes = 1 << 30
-	// maxArchiveAge bounds how long deleted data stays on disk. It suffices for monthly backups.
-	maxArchiveAge = 35 * 24 * time.Hour
+	// defaultArchiveAge suffices for monthly backups.
+	defaultArchiveAge = 35 * 24 * time.Hour
 	// Nothing is kept unless minFreeBytes, and freeStates times the state's size, stay free. The former is well above the
 	// threshold of the alert RaftDisk, and the latter is what the sender of a restore needs.
 	minFreeBytes = 768 << 20
@@ -39,6 +40,13 @@ const (
 type retention struct {
 	// archive is nil unless "inspect" can read the member's log and snapshots. The groups of a Host share it.
 	archive *logarchive.Archive
+	// segments tracks the log of a standalone member. It is the same as archive, but also exists if only a [lifetime] needs it.
+	segments *logarchive.Archive
+	// ownDisk is nil unless the earlier states are on another disk than the log.
+	ownDisk *logarchive.Budget
+	// shedAt is when the log was last found too old. It belongs to the caller of [Host.expire].
+	shedAt      time.Time
+	isRewriting atomic.Bool
 	// use is the result of the last checkDisk, or nil.
 	use atomic.Pointer[diskUse]
 
@@ -55,6 +63,8 @@ type diskUse struct {
 	stateBytes int64
 	// free is math.MaxInt64 if the state is in memory, or the system does not report the free space.
 	free int64
+	// isFull is set while the state on disk waits for room.
+	isFull bool
 	// earlier lists the earlier states on disk, oldest first.
 	earlier []raft.SnapshotMeta
 }
@@ -68,8 +78,15 @@ func (r *Replica) diskUse() *diskUse {
 	return &diskUse{free: math.MaxInt64}
 }
 
-func (u *diskUse) archiveLimits() logarchive.Limits {
-	limits := logarchive.Limits{Bytes: maxArchiveBytes, MinFree: u.minFree(), Since: time.Now().Add(-maxArchiveAge)}
+// archiveLimits takes the value of Options.ArchiveAge.
+func (u *diskUse) archiveLimits(age time.Duration) logarchive.Limits {
+	now := time.Now()
+	limits := logarchive.Limits{Now: now, Bytes: maxArchiveBytes, MinFree: u.minFree(), IsFull: u.isFull}
+	if age < 0 {
+		limits.Bytes = 0
+		return limits
+	}
+	limits.Since = now.Add(-cmp.Or(lifetimeOf(age).replaced(), defaultArchiveAge))
 	if u.store != nil {
 		// A member in memory has up to this much in its live log, since the older of its two snapshots.
 		limits.Bytes += 2 * u.stateBytes
@@ -82,40 +99,60 @@ func (r *Replica) isRecoverable() bool {
 	return r.opts.Typed != nil && !r.opts.Witness && r.opts.Snapshots == nil
 }
 
-// newArchive returns the archive for a log that the member opens itself, or nil if nothing could read that archive.
+// newArchive returns the archive for a log that the member opens itself, or nil if nothing needs it.
 func (r *Replica) newArchive() *logarchive.Archive {
-	if !r.isRecoverable() {
+	if !r.isRecoverable() && r.opts.ArchiveAge == 0 {
 		return nil
 	}
-	var archive *logarchive.Archive
+	k := &r.retention
 	// The size limit never falls, not even at a restart. Otherwise a command that deletes much of the state would evict the
 	// entries that are needed to undo it. The log asks for the limits from one goroutine at a time.
 	var maxBytes int64
-	archive = logarchive.New(func() logarchive.Limits {
-		if maxBytes == 0 {
-			for _, f := range archive.Files() {
+	k.segments = logarchive.New(func() logarchive.Limits {
+		if maxBytes == 0 && r.opts.ArchiveAge >= 0 {
+			for _, f := range k.segments.Files() {
 				maxBytes += f.Bytes
 			}
 		}
-		use := r.retention.use.Load()
-		if use == nil {
-			// The log is opened before the state's size is known.
-			return logarchive.Limits{Bytes: math.MaxInt64, MinFree: minFreeBytes}
-		}
-		limits := use.archiveLimits()
+		limits := r.diskUse().archiveLimits(r.opts.ArchiveAge)
 		maxBytes = max(maxBytes, limits.Bytes)
 		limits.Bytes = maxBytes
+		if k.ownDisk != nil {
+			limits.IsFull = false
+		} else if r.opts.State != nil {
+			limits.States = r.evictableStates
+		}
 		return limits
 	}, r.archiveAdmission)
-	return archive
+	if r.isRecoverable() {
+		k.archive = k.segments
+	}
+	if r.opts.State != nil && r.dataDir().LogHasOwnDisk() {
+		k.ownDisk = new(logarchive.Budget)
+	}
+	return k.segments
 }
 
-// archiveAdmission respects a program's own limits for the log. An operator who raises them wants to reach further back, so
-// an existing archive then continues.
+func (r *Replica) wantsArchive() bool {
+	return r.isRecoverable() && (r.opts.ArchiveAge > 0 || (r.opts.ArchiveAge == 0 && r.opts.ArchivesByDefault))
+}
+
 func (r *Replica) archiveAdmission() logarchive.Admission {
+	if !r.wantsArchive() {
+		return logarchive.AdmitNone
+	}
+	return r.allowedAdmission()
+}
+
+// allowedAdmission respects a program's own limits for the log, unless Options.ArchiveAge is set. An operator who raises those
+// limits wants to reach further back, so an existing archive then continues.
+func (r *Replica) allowedAdmission() logarchive.Admission {
 	own, usual := r.tuned.Load().Given.Snapshot, snapshot.Policy{}.WithDefaults()
 	switch {
-	case own.TrailingEntries != 0 && own.TrailingEntries < usual.TrailingEntries,
+	case r.opts.ArchiveAge > 0:
+		return logarchive.AdmitAll
+	case r.opts.ArchiveAge < 0,
+		own.TrailingEntries != 0 && own.TrailingEntries < usual.TrailingEntries,
 		own.TrailingBytes > 0 && own.TrailingBytes < usual.TrailingBytes,
 		own.Keep != 0 && own.Keep < usual.Keep:
 		return logarchive.AdmitNone
@@ -138,6 +175,7 @@ func (r *Replica) watchDisk() {
 		select {
 		case <-tick.C:
 			r.checkDisk(raft.SnapshotMeta{}, 0)
+			r.evictFromOwnDisk()
 		case <-r.ending:
 			return
 		}
@@ -152,33 +190,27 @@ func (r *Replica) checkDisk(taken raft.SnapshotMeta, appliedBytes int64) {
 	}
 	r.retention.mu.Lock()
 	defer r.retention.mu.Unlock()
-	use := &diskUse{free: r.freeBytes(), stateBytes: r.snapshotter.NewestBytes()}
+	use := &diskUse{free: math.MaxInt64, stateBytes: r.snapshotter.NewestBytes()}
 	defer r.retention.use.Store(use)
 	if r.stateFiles != nil {
 		use.store = new(r.stateFiles.Stats())
 		use.stateBytes = use.store.RawBytes
+		use.free, use.isFull = freeBytesIn(r.dataDir().StatePath()), r.opts.Typed.Durable().IsFull()
 	}
 	if r.retention.archive == nil || r.stateFiles == nil {
 		return
 	}
-	if use.free < use.minFree() || r.opts.Typed.Durable().IsFull() {
-		r.keepEarlierStates(nil)
-		use.free = r.freeBytes()
-		return
-	}
 	r.retention.earlier.peakBytes = max(r.retention.earlier.peakBytes, use.stateBytes)
-	if taken.Mark && r.isEarlierStateDue(&taken, appliedBytes) {
+	if taken.Mark && !use.isFull && r.isEarlierStateDue(&taken, appliedBytes) {
 		r.addEarlierState(&taken, appliedBytes)
 	}
 	use.earlier = r.usefulEarlierStates()
 	r.keepEarlierStates(use.earlier)
 }
 
-func (r *Replica) freeBytes() int64 {
-	if r.stateFiles != nil {
-		if free, err := vfs.OS().Free(r.dataDir().StatePath()); err == nil {
-			return free
-		}
+func freeBytesIn(dir string) int64 {
+	if free, err := vfs.OS().Free(dir); err == nil {
+		return free
 	}
 	return math.MaxInt64
 }

@@ -84,8 +84,7 @@ func (r *Replica) start(dir datadir.Dir) error {
 func (r *Replica) openStores(dir datadir.Dir) error {
 	dir.Covered = func(id raft.GroupID) raft.Index { return r.covered(dir, id) }
 	if r.store == nil {
-		r.retention.archive = r.newArchive()
-		dir.Archive = r.retention.archive
+		dir.Archive = r.newArchive()
 		s, err := dir.OpenLog()
 		if err != nil {
 			return fmt.Errorf("raft: %w", err)
@@ -205,6 +204,9 @@ func (r *Replica) boot() error {
 	}
 	if r.watchesDisk() {
 		r.Go(r.watchDisk)
+	}
+	if r.retention.segments != nil && r.opts.ArchiveAge != 0 {
+		r.Go(r.watchLifetime)
 	}
 	if r.hasCheckpoint() {
 		r.Go(r.saveCheckpoints)

@@ -68,7 +68,8 @@ type Store struct {
 
 // Usage is the part of node.Metrics that the status of both a member and a Host includes.
 type Usage struct {
-	LastBackup time.Time `json:"last_backup,omitzero"`
+	LastBackup   time.Time `json:"last_backup,omitzero"`
+	ArchiveSince time.Time `json:"archive_since,omitzero"`
 	// SlowestCalls lists the commands and queries with the longest mean times, the slowest first.
 	SlowestCalls []Call `json:"slowest_calls,omitempty"`
 }

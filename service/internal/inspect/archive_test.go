@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -32,6 +33,11 @@ func archiveTest(t *testing.T, test func(t *testing.T, a *shopApp, dir string)) 
 
 // soleVoter returns the options for a group of one.
 func (a *shopApp) soleVoter(dir string) node.Options {
+	return asInAService(a.embedded(dir))
+}
+
+// embedded is like soleVoter, for a program that only calls node.Start.
+func (a *shopApp) embedded(dir string) node.Options {
 	return node.Options{
 		ID: "n1", Cluster: "shops", Dir: dir, StateMachine: a.NewMachine(), Logger: quiet,
 		Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}, Transport: transport.NewNetwork(1).Transport("n1:1"),
@@ -89,6 +95,57 @@ func TestOwnLimitsBeginNoArchive(t *testing.T) {
 		a.age(t, startWith(t, o), 2)
 		require.NoFileExists(t, filepath.Join(dir, "log", "log-00000001.seg"))
 		require.Empty(t, archivedIn(t, dir))
+	})
+}
+
+func TestEmbeddedMemberHasAnArchiveOnlyIfItAsks(t *testing.T) {
+	archiveTest(t, func(t *testing.T, a *shopApp, dir string) {
+		run := func(age time.Duration, mebibytes int) node.Metrics {
+			o := a.embedded(dir)
+			o.ArchiveAge = age
+			n := startWith(t, o)
+			a.age(t, n, mebibytes)
+			require.NoError(t, n.Stop(t.Context()))
+			return n.Metrics()
+		}
+		m := run(0, 2)
+		require.NoFileExists(t, filepath.Join(dir, "log", "log-00000001.seg"))
+		require.Empty(t, archivedIn(t, dir))
+		require.Zero(t, m.ArchiveSince)
+		require.NotZero(t, m.EarliestState)
+
+		require.NotZero(t, run(240*time.Hour, 2).ArchiveSince)
+		require.NotEmpty(t, archivedIn(t, dir))
+
+		require.Zero(t, run(-1, 0).ArchiveSince)
+		require.Empty(t, archivedIn(t, dir))
+	})
+}
+
+func TestQuietMemberWarnsOnlyIfEntriesAfterTheBackupHaveExpired(t *testing.T) {
+	archiveTest(t, func(t *testing.T, a *shopApp, dir string) {
+		o := a.embedded(dir)
+		o.ArchiveAge = 10 * time.Minute
+		n := startWith(t, o)
+		do(t, n, a.add.Encode("tea"))
+		time.Sleep(o.ArchiveAge)
+		base := fileWith(t, backUp(t, n))
+		require.NoError(t, bridge.LastBackupOf(n).Record(time.Now()))
+		time.Sleep(time.Minute)
+		do(t, n, a.add.Encode("gin"))
+		mistake := do(t, n, a.sell.Encode("tea"))
+		time.Sleep(7 * time.Minute)
+		require.Empty(t, n.Health().Warnings)
+		require.NoError(t, n.Stop(t.Context()))
+		require.Equal(t, map[string]int{"tea": 1, "gin": 1}, a.inspect("state", dir, "--before", mistake, "--base", base).stock(t))
+
+		o.StateMachine = a.NewMachine()
+		n = startWith(t, o)
+		require.Empty(t, n.Health().Warnings)
+		time.Sleep(3 * time.Minute)
+		require.Contains(t, fmt.Sprint(n.Health().Warnings), "no longer reaches back")
+		require.NoError(t, bridge.LastBackupOf(n).Record(time.Now()))
+		require.Empty(t, n.Health().Warnings)
 	})
 }
 
@@ -202,8 +259,8 @@ func TestHostKeepsTheWayBackAndErasesRemovedGroups(t *testing.T) {
 		require.NoError(t, err)
 		defer h.Stop(context.Background())
 		startGroup := func(id raft.GroupID) *node.Node {
-			n, err := h.Start(node.Options{Group: id, StateMachine: a.NewMachine(), Bootstrap: node.BootstrapIfEmpty,
-				Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}})
+			n, err := h.Start(asInAService(node.Options{Group: id, StateMachine: a.NewMachine(), Bootstrap: node.BootstrapIfEmpty,
+				Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}}))
 			require.NoError(t, err)
 			return n
 		}

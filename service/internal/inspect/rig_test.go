@@ -64,12 +64,17 @@ func newShop() *shopApp {
 
 var quiet = slog.New(slog.DiscardHandler)
 
+func asInAService(o node.Options) node.Options {
+	bridge.ArchiveByDefault(&o)
+	return o
+}
+
 // start runs a group of one in dir until the test ends.
 func start[S any](t testing.TB, app *typed.App[S], dir string) *node.Node {
-	n, err := node.Start(node.Options{
+	n, err := node.Start(asInAService(node.Options{
 		ID: "n1", Cluster: "shops", Dir: dir, StateMachine: app.NewMachine(), Logger: quiet,
 		Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}, Transport: transport.NewNetwork(1).Transport("n1:1"),
-	})
+	}))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = n.Stop(context.Background()) })
 	return n

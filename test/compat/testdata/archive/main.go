@@ -1,4 +1,4 @@
-// This program continues a member and a Host with default settings, in the directory that its argument names. It writes until a
+// This program continues a member and a Host with an archive, in the directory that its argument names. It writes until a
 // segment has left each log, and then prints how often it has run according to their states.
 package main
 
@@ -9,7 +9,9 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"reflect"
 	"sync"
+	"time"
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -54,14 +56,22 @@ func run(n *node.Node, dir string) int {
 	return 0
 }
 
+// withArchive asks for an archive in the releases that have none by default.
+func withArchive(o node.Options) node.Options {
+	if age := reflect.ValueOf(&o).Elem().FieldByName("ArchiveAge"); age.IsValid() {
+		age.SetInt(int64(1000 * time.Hour))
+	}
+	return o
+}
+
 func main() {
 	member, host := filepath.Join(os.Args[1], "member"), filepath.Join(os.Args[1], "host")
 	peers, quiet := []raft.Peer{{ID: "a", Addr: "a:1"}}, slog.New(slog.DiscardHandler)
-	n := must(node.Start(node.Options{
+	n := must(node.Start(withArchive(node.Options{
 		ID: "a", Dir: member, Peers: peers, StateMachine: app.NewMachine(), Logger: quiet,
 		Transport: transport.NewNetwork(1).Transport("a:1"),
-	}))
+	})))
 	h := must(node.NewHost(node.HostOptions{ID: "a", Dir: host, Logger: quiet, Transport: transport.NewNetwork(1).Transport("a:1")}))
-	g := must(h.Start(node.Options{Group: "g", Peers: peers, StateMachine: app.NewMachine(), Bootstrap: node.BootstrapIfEmpty}))
+	g := must(h.Start(withArchive(node.Options{Group: "g", Peers: peers, StateMachine: app.NewMachine(), Bootstrap: node.BootstrapIfEmpty})))
 	fmt.Print(run(n, member), run(g, host))
 }

@@ -1,0 +1,163 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
+	"github.com/jraft-go/jraft/internal/kv"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// This file removes deleted data from the live log, the snapshots and a state on disk, if Options.ArchiveAge is set. It goes by
+// stored times, so that restarts don't postpone it.
+
+// lifetime is how long deleted data may stay in a member's files, or 0 if there is no such limit. Its methods divide that time.
+type lifetime time.Duration
+
+// lifetimeWithoutArchive is not shorter, because each lifetime costs up to twenty snapshots, and three rewrites of a state on disk.
+const lifetimeWithoutArchive = lifetime(24 * time.Hour)
+
+func lifetimeOf(archiveAge time.Duration) lifetime {
+	if archiveAge < 0 {
+		return lifetimeWithoutArchive
+	}
+	return lifetime(archiveAge)
+}
+
+// step is how long an entry stays in the live log, and how long a segment is appended to.
+func (l lifetime) step() time.Duration { return time.Duration(l) / 20 }
+
+// replaced is how long full segments and replaced snapshots are kept. An entry may spend two more steps in the live log, where
+// a Host may copy it, and two in a recycled file. The last step covers the pauses between the checks.
+func (l lifetime) replaced() time.Duration { return 15 * l.step() }
+
+// A deleted value stays in a state on disk until the next rewrite, and then in the earlier states that link the old files.
+func (l lifetime) betweenRewrites() time.Duration { return time.Duration(l) / 3 }
+func (l lifetime) earlierState() time.Duration    { return time.Duration(l) / 2 }
+
+func (l lifetime) betweenChecks() time.Duration { return min(l.step()/8, 10*time.Minute) }
+
+// watchLifetime serves a standalone replica, and returns when that stops.
+func (r *Replica) watchLifetime() {
+	l := lifetimeOf(r.opts.ArchiveAge)
+	for {
+		select {
+		case <-time.After(l.betweenChecks()):
+			r.host.expire(r.retention.segments, []*Replica{r}, l)
+		case <-r.ending:
+			return
+		}
+	}
+}
+
+// watchLifetime serves a Host of many groups, and returns when that stops.
+func (h *Host) watchLifetime() {
+	for pause := diskCheckInterval; ; {
+		select {
+		case <-time.After(pause):
+		case <-h.done:
+			return
+		}
+		members := h.members()
+		if l := lifetimeOf(shortestArchiveAge(members)); l > 0 {
+			h.expire(h.archive, members, l)
+			pause = l.betweenChecks()
+		}
+	}
+}
+
+func (h *Host) expire(segments *logarchive.Archive, members []*Replica, l lifetime) {
+	err := h.engine.AfterWrites(func() error { return segments.SealIfOld(time.Now(), l.step()) })
+	if err != nil && !errors.Is(err, raft.ErrStopped) {
+		h.End(fmt.Errorf("begin a new segment of the log: %w", err))
+		return
+	}
+	for _, r := range members {
+		r.warnOfExpiry(r.expireLogAndSnapshots(l))
+		r.expireStateOnDisk(l)
+	}
+}
+
+func (r *Replica) warnOfExpiry(err error) {
+	if err != nil && r.life.Err() == nil {
+		r.log.Warn("raft: deleted data may stay on the disk for longer than the archive's age allows; will retry", "error", err)
+	}
+}
+
+func (r *Replica) expireLogAndSnapshots(l lifetime) error {
+	r.storeInUse.RLock()
+	defer r.storeInUse.RUnlock()
+	if err := context.Cause(r.life); err != nil {
+		return err
+	}
+	stored, err := r.store.Load(r.opts.Group)
+	if err != nil {
+		return err
+	}
+	base := stored.Base.Index
+	if stored.Last.Index > base && time.Since(r.liveSince(base+1, stored.Last.Index)) > l.step() {
+		r.retention.shedAt = time.Now()
+		_ = r.inbox.accept(func(w *work) { w.Shed = true }) // fails only if the member has stopped
+	}
+	// A snapshot's own time may be long before the first deletion after it, which it can still undo. So its successor's time counts.
+	all := r.snapshots.All()
+	i := slices.IndexFunc(all, func(s raft.SnapshotMeta) bool { return s.Last.Index <= base && time.Since(s.Time) > l.replaced() })
+	if files, ok := r.snapshots.(*snapshot.Files); ok && i >= 0 {
+		return files.CollectBefore(r.now(), all[i].Last.Index)
+	}
+	return nil
+}
+
+// liveSince returns the time of the live log's first command. If that is unknown, it returns when the log was last shed.
+func (r *Replica) liveSince(first, last raft.Index) time.Time {
+	// The entries of elections may precede the first timestamp.
+	const maxEntries = 16
+	entries, err := r.store.Read(r.opts.Group, first, min(first+maxEntries, last), readLogBytes, nil)
+	if errors.Is(err, raft.ErrCompacted) {
+		return time.Now()
+	}
+	for i := range entries {
+		if at := entries[i].Time; !at.IsZero() {
+			return at
+		}
+	}
+	return r.retention.shedAt
+}
+
+// expireStateOnDisk begins a rewrite if one is due. The engine's own compactions may never reach a deleted value.
+func (r *Replica) expireStateOnDisk(l lifetime) {
+	if r.stateFiles == nil || r.retention.isRewriting.Load() {
+		return
+	}
+	applied, at := r.dataDir().LastRewrite()
+	if applied == r.applied.Load() || time.Since(at).Abs() < l.betweenRewrites() {
+		return
+	}
+	r.retention.isRewriting.Store(true)
+	r.Go(func() {
+		defer r.retention.isRewriting.Store(false)
+		r.warnOfExpiry(r.rewriteState())
+	})
+}
+
+func (r *Replica) rewriteState() error {
+	store, ok := r.stateFiles.(kv.Rewriter)
+	if !ok {
+		return errors.New("this release of contrib/pebblestate can't rewrite the state on disk; upgrade that module")
+	}
+	begun := time.Now()
+	// The snapshot moves the latest deletions from memory into the store.
+	meta, err := r.Snapshot(r.life)
+	if err != nil {
+		return err
+	}
+	if err := store.Rewrite(r.life); err != nil {
+		return err
+	}
+	return r.dataDir().RecordRewrite(meta.Last.Index, begun)
+}

@@ -1,0 +1,30 @@
+package service
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// setArchiveAge parses --typed-archive-age.
+func (c *Config) setArchiveAge(text string) error {
+	if text == "" {
+		return nil
+	}
+	age, err := time.ParseDuration(text)
+	if digits, ok := strings.CutSuffix(text, "d"); ok {
+		var days uint64
+		days, err = strconv.ParseUint(digits, 10, 16)
+		age = time.Duration(days) * 24 * time.Hour
+	}
+	switch {
+	case strings.EqualFold(text, "off"), err == nil && age == 0:
+		c.Node.ArchiveAge = -1
+	case err != nil || age < 10*time.Minute:
+		return errors.New("need off, or a time of at least 10m, such as 36h or 30d")
+	default:
+		c.Node.ArchiveAge = age
+	}
+	return nil
+}
