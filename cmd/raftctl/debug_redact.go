@@ -25,6 +25,7 @@ const omitted = "(omitted, because it may quote the program: see raftctl members
 var safeFields = wordSet(`id group life origin role leader addr addrs kind member state cluster zone name from to phase
 	time last_heard read_time changing_to catching_up transfer_to unconfirmed agreed diverged disputed unchecked voters
 	learners examples waiting next changed go library LastBackup EarliestState EarliestEntry earliest_state earliest_entry
+	ArchiveSince archive_since archive-short
 	last_backup`)
 
 // safeKinds are the kinds of findings whose texts never quote an error, a panic or a value of the application.

@@ -127,9 +127,7 @@ func (r *groupReport) conclusion() (lines []string) {
 			lines = append(lines, fmt.Sprintf("data of %s: %s", s.ID, text))
 		}
 	}
-	if text := describeLastBackup(r.Answers); text != "" {
-		lines = append(lines, text)
-	}
+	lines = append(lines, describeLastBackup(r.Answers)...)
 	for _, f := range r.group.Warnings {
 		if f.Kind != health.Unreported || r.group.of(f.Member) == nil {
 			// Show all warnings, except "applied index unknown" for a member whose status raftctl has fetched directly.

@@ -32,20 +32,20 @@ func (s *status) describeData() string {
 }
 
 // describeLastBackup returns when the last scheduled backup was reported, and which members reach back to that time. It returns
-// "" if no member reports its reach, or none knows of a backup.
+// nothing if no member reports its reach, or none knows of a backup.
 //
-// The result is not a warning, because a program with its own limits for the log may never reach back that far, and the
-// status does not show those limits.
-func describeLastBackup(members []*status) string {
+// A warning follows if none reaches back, unless none is meant to have an archive.
+func describeLastBackup(members []*status) []string {
 	var last time.Time
 	for _, s := range members {
 		if s.LastBackup.After(last) {
 			last = s.LastBackup
 		}
 	}
-	reportsReach := func(s *status) bool { return !s.EarliestState.IsZero() || !s.EarliestEntry.IsZero() }
+	hasArchive := func(s *status) bool { return !s.ArchiveSince.IsZero() }
+	reportsReach := func(s *status) bool { return hasArchive(s) || !s.EarliestState.IsZero() || !s.EarliestEntry.IsZero() }
 	if last.IsZero() || !slices.ContainsFunc(members, reportsReach) {
-		return ""
+		return nil
 	}
 	var ids []string
 	for _, s := range members {
@@ -53,12 +53,20 @@ func describeLastBackup(members []*status) string {
 			ids = append(ids, string(s.ID))
 		}
 	}
-	return fmt.Sprintf("last scheduled backup: %s; members above that reach back to it: %s",
-		last.UTC().Format(time.RFC3339), cmp.Or(strings.Join(ids, ", "), "none"))
+	lines := []string{fmt.Sprintf("last scheduled backup: %s; members above that reach back to it: %s",
+		last.UTC().Format(time.RFC3339), cmp.Or(strings.Join(ids, ", "), "none"))}
+	if len(ids) == 0 && slices.ContainsFunc(members, hasArchive) {
+		lines = append(lines, "warning: no member that answers reaches back to the last scheduled backup, so a mistake may not be "+
+			"undone exactly: back up now, and then make room on the disks, or back up more often")
+	}
+	return lines
 }
 
 // reachesBackTo reports whether the member can recover every moment after a backup of the given time.
 func (s *status) reachesBackTo(backup time.Time) bool {
+	if !s.ArchiveSince.IsZero() {
+		return s.ArchiveSince.Unix() <= backup.Unix()
+	}
 	state, entry := s.EarliestState, s.EarliestEntry
 	// The times are equal if the member has the group's whole log, whose first write may be later than the backup.
 	if !state.IsZero() && (state.Equal(entry) || !state.After(backup)) {

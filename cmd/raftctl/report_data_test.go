@@ -67,6 +67,14 @@ func TestMembersShowsWhoReachesBackToTheLastBackup(t *testing.T) {
 	}
 }
 
+func TestMembersWarnsIfNoArchiveReachesTheLastBackup(t *testing.T) {
+	backup := time.Unix(1e9, 0)
+	short, other := &status{}, &status{}
+	short.LastBackup, short.ArchiveSince, other.ArchiveSince = backup, backup.Add(time.Hour), backup.Add(time.Millisecond)
+	require.Len(t, describeLastBackup([]*status{short, other}), 1)
+	require.Contains(t, describeLastBackup([]*status{short})[1], "warning: no member")
+}
+
 func TestStatusIsAnotherNameForMembers(t *testing.T) {
 	require.Equal(t, ctl(t, 0, "members", "--help"), ctl(t, 0, "status", "--help"))
 }

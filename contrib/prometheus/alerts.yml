@@ -368,3 +368,18 @@ groups:
           summary: No member of {{ $labels.raft_cluster }} knows of a good backup.
           description: Schedule "raftctl backup DIR --keep N". If it is scheduled, read its output.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftnobackup
+
+      # The second part is for Hosts, whose metrics don't say which other processes have the same groups.
+      - alert: RaftNoWayBack
+        expr: |
+          min by (cluster, namespace, job, raft_cluster, group) (jraft_archive_since_timestamp_seconds{group!="*"})
+          > max by (cluster, namespace, job, raft_cluster, group) (jraft_last_backup_timestamp_seconds > 0)
+          or
+          max by (cluster, namespace, job, raft_cluster, group) (jraft_finding{group="*",kind="archive-short"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The archived log of {{ $labels.raft_cluster }} does not reach back to the last scheduled backup.
+          description: A mistake may not be undone exactly. Back up now. Then make room on the disks, or back up more often.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftnowayback

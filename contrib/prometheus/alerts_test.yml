@@ -245,6 +245,43 @@ tests:
       - {alertname: RaftNoBackup, eval_time: 29h}
       - {alertname: RaftBackupOld, eval_time: 30h5m}
 
+  - name: n1 and then n2 lose their archives until the next backup; other services have no archive, or no backup
+    interval: 1m
+    input_series:
+      - {series: 'jraft_last_backup_timestamp_seconds{raft_cluster="queue", peer="n1"}', values: 60x49 3000x10}
+      - {series: 'jraft_last_backup_timestamp_seconds{raft_cluster="queue", peer="n2"}', values: 60x60}
+      - {series: 'jraft_archive_since_timestamp_seconds{raft_cluster="queue", peer="n1"}', values: 0x9 600x50}
+      - {series: 'jraft_archive_since_timestamp_seconds{raft_cluster="queue", peer="n2"}', values: 0x29 1800x30}
+      - {series: 'jraft_finding{raft_cluster="queue", peer="n1", kind="archive-short"}', values: _x10 1x39 stale}
+      - {series: 'jraft_last_backup_timestamp_seconds{raft_cluster="no-archive"}', values: 60x60}
+      - {series: 'jraft_last_backup_timestamp_seconds{raft_cluster="no-backup"}', values: 0x60}
+      - {series: 'jraft_archive_since_timestamp_seconds{raft_cluster="no-backup"}', values: 60x60}
+    alert_rule_test:
+      - {alertname: RaftNoWayBack, eval_time: 29m}
+      - alertname: RaftNoWayBack
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {severity: warning, raft_cluster: queue}
+            exp_annotations:
+              summary: The archived log of queue does not reach back to the last scheduled backup.
+              description: A mistake may not be undone exactly. Back up now. Then make room on the disks, or back up more often.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftnowayback
+      - {alertname: RaftNoWayBack, eval_time: 55m}
+
+  - name: a process of a cluster loses its archive
+    interval: 1m
+    input_series:
+      - {series: 'jraft_finding{raft_cluster="queue", group="*", peer="n1", kind="archive-short"}', values: 1x20}
+    alert_rule_test:
+      - alertname: RaftNoWayBack
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, raft_cluster: queue, group: "*"}
+            exp_annotations:
+              summary: The archived log of queue does not reach back to the last scheduled backup.
+              description: A mistake may not be undone exactly. Back up now. Then make room on the disks, or back up more often.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftnowayback
+
   - name: a group is never backed up, and its members restart in turn
     interval: 5m
     input_series:

@@ -67,6 +67,7 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 	describe(cacheHits, "Reads of the state on disk that its cache has served, in blocks.")
 	describe(cacheMisses, "Reads of the state on disk that its cache has not served, in blocks.")
 	describe(lastBackup, "When a good backup was last reported to the member, in Unix time; 0 if none was.")
+	describe(archiveSince, "The time of the oldest backup that the archive of the log continues, in Unix time. Absent without an archive.")
 	describe(problem, "Whether the member has the problem (1) or not (0).", "problem")
 	describe(failedCommands, "Commands that ended with an error, by cause.", "cause")
 	describe(followerLag, "Entries that a follower does not have yet. Only the leader reports this metric.",
@@ -87,6 +88,7 @@ func newDescs(cluster string, group raft.GroupID, id raft.PeerID) *descs {
 const (
 	logRoom         = "jraft_log_room_bytes"
 	lastBackup      = "jraft_last_backup_timestamp_seconds"
+	archiveSince    = "jraft_archive_since_timestamp_seconds"
 	stateBytes      = "jraft_state_bytes"
 	cacheHits       = "jraft_state_cache_hits_total"
 	cacheMisses     = "jraft_state_cache_misses_total"
@@ -224,6 +226,9 @@ func (d *descs) collectWork(out chan<- prometheus.Metric, m *node.Metrics) {
 			buckets)
 	}
 	out <- d.metric(lastBackup, prometheus.GaugeValue, float64(max(m.LastBackup.Unix(), 0)))
+	if !m.ArchiveSince.IsZero() {
+		out <- d.metric(archiveSince, prometheus.GaugeValue, float64(m.ArchiveSince.Unix()))
+	}
 	if m.LogRoom >= 0 {
 		out <- d.metric(logRoom, prometheus.GaugeValue, float64(m.LogRoom))
 	}

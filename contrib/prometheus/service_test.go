@@ -49,6 +49,9 @@ func TestHandler(t *testing.T) {
 		require.Regexp(t, alive, scrape(c))
 		require.Contains(t, scrape(c), "jraft_cluster_healthy")
 		require.Contains(t, scrape(c.Host()), "jraft_host_groups")
+		require.NoError(t, c.Create(t.Context(), "tenant"))
+		require.Regexp(t, `jraft_archive_since_timestamp_seconds\{.*\} 0\n`, scrape(c))
+		require.NotContains(t, scrape(g.Node("n1")), "jraft_archive_since")
 
 		everybody := admin.WithAuthorize(func(*http.Request) error { return nil })
 		for b, routes := range map[service.Backend]http.Handler{

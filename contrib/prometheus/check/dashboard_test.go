@@ -51,7 +51,7 @@ var optionalNames = strings.Fields(`jraft_command_calls_total jraft_command_refu
 	jraft_command_seconds_total jraft_query_calls_total jraft_query_refusals_total jraft_query_panics_total
 	jraft_query_seconds_total jraft_cluster_healthy jraft_cluster_directory_quorum jraft_cluster_spare_voters
 	jraft_cluster_finding jraft_cluster_groups jraft_cluster_processes jraft_cluster_moves
-	jraft_state_bytes jraft_state_cache_hits_total jraft_state_cache_misses_total`)
+	jraft_archive_since_timestamp_seconds jraft_state_bytes jraft_state_cache_hits_total jraft_state_cache_misses_total`)
 
 // twoServices returns a history in which two services differ only in one label. Each has a rising series of every
 // metric in the expression, which ends at 1.
