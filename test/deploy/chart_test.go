@@ -82,6 +82,15 @@ func TestChartChoosesWhereTheStateIs(t *testing.T) {
 	require.Contains(t, out, "typedState")
 }
 
+func TestChartLimitsTheArchive(t *testing.T) {
+	slow.Test(t)
+	require.NotContains(t, render(t, "deploy/chart", "")["StatefulSet"], "typed-archive-age", "an older image lacks the flag")
+	require.Contains(t, render(t, "deploy/chart", "typedArchiveAge: 30d")["StatefulSet"], "- --typed-archive-age=30d\n")
+	out, err := run(t, "helm", "template", "q", "deploy/chart", "--set", "typedArchiveAge=false")
+	require.Error(t, err, "YAML reads a bare off as false, which must not pass for the default")
+	require.Contains(t, out, "typedArchiveAge")
+}
+
 func TestChartAccounts(t *testing.T) {
 	slow.Test(t)
 	objects := render(t, "deploy/chart", `

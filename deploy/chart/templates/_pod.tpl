@@ -49,6 +49,9 @@ spec:
         {{- with .Values.typedState }}
         - --typed-state={{ . }}
         {{- end }}
+        {{- with .Values.typedArchiveAge }}
+        - --typed-archive-age={{ . }}
+        {{- end }}
         {{- range .Values.args }}
         - {{ quote . }}
         {{- end }}
