@@ -318,6 +318,14 @@ step_aging() {
         go test -count=1 -vet=off ./logmanager -run TestArchiveUnderFaults -archive-seeds 1000 -timeout 0
 }
 
+# The archive through a shortage of room, on models and on real file systems.
+step_wayback() {
+    go test -count=1 -vet=off ./internal/disk/logarchive -run TestBudgetUnderFaults -budget-seeds 1000 -timeout 0
+    [[ $(go env GOHOSTOS) == linux && $(id -u) == 0 ]] || skip 'real file systems need Linux, and root'
+    { command -v mkfs.xfs && command -v mkfs.btrfs; } >/dev/null || install_in_ci xfsprogs btrfs-progs
+    cd contrib/pebblestate && gotest ./internal/processes -run TestWayBackOnRealFileSystems -file-systems ext4,xfs,btrfs -timeout 0
+}
+
 step_canaries() {
     go test -count=1 -vet=off ./typed -run TestEditsCostAtMostTheCanary -edit-seeds 300 -timeout 0 &&
         cd test && JRAFT_LONG=1 gotest -timeout 0 ./canary -all-edits

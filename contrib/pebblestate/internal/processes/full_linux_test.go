@@ -72,6 +72,8 @@ func TestTightDiskGivesUpThePastAndWarnsWhileABackupStillFits(t *testing.T) {
 	setFree(2 << 30)
 	g := startNotes(t, func() string { return disk }, "disk")
 	m := g.members[0]
+	g.await("a backup is reported", "POST", m.url("/raft/backup/done"), nil)
+	time.Sleep(time.Second) // the time of a backup has only whole seconds
 	g.writeNotes(0, agedNotes)
 	g.takeSnapshots()
 	await := func(keepsPast, warns bool) {
@@ -80,7 +82,8 @@ func TestTightDiskGivesUpThePastAndWarnsWhileABackupStillFits(t *testing.T) {
 			earlier, _ := filepath.Glob(filepath.Join(m.dir, "typed-state.earlier", "*"))
 			var status []byte
 			err := g.call("GET", m.url("/raft/status"), &status)
-			if (archived != nil) != keepsPast || (earlier != nil) != keepsPast || strings.Contains(string(status), "disk-low") != warns {
+			if (archived != nil) != keepsPast || (earlier != nil) != keepsPast || strings.Contains(string(status), "disk-low") != warns ||
+				strings.Contains(string(status), "archive-short") == keepsPast {
 				return fmt.Errorf("the member has %v and %v, and reports %s", archived, earlier, status)
 			}
 			return err
@@ -90,11 +93,30 @@ func TestTightDiskGivesUpThePastAndWarnsWhileABackupStillFits(t *testing.T) {
 
 	setFree(700 << 20)
 	await(false, false)
+	m.AwaitLog("deleted archived entries early")
+	m.AwaitLog("deleted an earlier state early")
 
 	// A backup takes about 7 MiB.
 	setFree(15 << 20)
 	await(false, true)
 	g.backUp(m)
+}
+
+func TestTightDiskBesideALogOnItsOwnDisk(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	if !hasOwnMounts(t) {
+		return
+	}
+	disk := mountSmallDisk(t)
+	log := filepath.Join(disk, "data", "log")
+	require.NoError(t, os.MkdirAll(log, 0o700))
+	require.NoError(t, syscall.Mount("tmpfs", log, "tmpfs", 0, "size=2g"))
+	t.Cleanup(func() { require.NoError(t, syscall.Unmount(log, syscall.MNT_DETACH)) })
+	g := startNotes(t, func() string { return disk }, "disk")
+	g.writeNotes(0, 1)
+	g.takeSnapshots()
+	g.members[0].AwaitLog("deleted an earlier state early")
 }
 
 const mountsVariable = "JRAFT_OWN_MOUNTS"

@@ -23,6 +23,9 @@ import (
 // notesVariable makes the test binary run this program.
 const notesVariable = "JRAFT_TEST_NOTES"
 
+// paddingBytes is how much POST /padding adds to the log.
+const paddingBytes = 2 << 20
+
 type notebook struct {
 	Notes typed.Map[int, note]
 }
@@ -48,6 +51,7 @@ var (
 		b.Notes = typed.Map[int, note]{}
 		return e.Index, nil
 	})
+	padLog = typed.Command(notesApp, "pad", func(*notebook, raft.Entry, []byte) (bool, error) { return true, nil })
 	// countNotes counts the intact notes from number 0 on, and fails if there are others.
 	countNotes = typed.Query(notesApp, "count", func(b *notebook, _ struct{}) (count int, _ error) {
 		for _, n := range b.Notes.All() {
@@ -76,6 +80,11 @@ func runNotes() error {
 			}
 			writers.Wait()
 			service.Reply(w, true, errors.Join(errs...))
+		})
+		padding := make([]byte, paddingBytes)
+		mux.HandleFunc("POST /padding", func(w http.ResponseWriter, r *http.Request) {
+			ok, err := padLog.Do(r.Context(), n, padding)
+			service.Reply(w, ok, err)
 		})
 		mux.HandleFunc("DELETE /notes", func(w http.ResponseWriter, r *http.Request) {
 			index, err := purgeNotes.Do(r.Context(), n, struct{}{}, typed.Key("purge"))
