@@ -39,8 +39,8 @@ func NoForward() ApplyOption { return func(a *applyOptions) { a.NoForward = true
 // nevertheless, or whether it is safe to retry. If ctx ends while the command is being replicated,
 // the outcome is unknown, because a command can't be taken back.
 //
-// If commands of package typed overload the group, Apply waits for its turn, and fails with [raft.ErrBusy] shortly
-// before the deadline of ctx. See docs/OVERLOAD.md.
+// Give ctx a deadline. If slow commands overload the group, Apply then waits for its turn outside the log, and fails with
+// [raft.ErrBusy] shortly before that deadline. See docs/OVERLOAD.md.
 //
 // Don't call Apply from the state machine: it would wait for itself. Use [Node.Submit] there.
 func (n *Node) Apply(ctx context.Context, cmd []byte, opts ...ApplyOption) (Result, error) {
@@ -108,7 +108,10 @@ func (n *Node) Submit(cmd []byte, done func(Result, error), opts ...ApplyOption)
 // enough pending commands have completed; see [Options].MaxPendingBytes. Blocked callers proceed in the order in which
 // they came, and the commands of one goroutine keep their order. Apply and Submit bypass this queue.
 //
-// The context bounds only that wait. If it ends first, done gets its error with the outcome [raft.NotAppended]. Don't
+// SubmitWait also blocks while its earlier commands will occupy the state machine for about half a second, so that an
+// import leaves room for other calls. It stops waiting for that reason shortly before the deadline of ctx.
+//
+// The context bounds only the wait. If it ends first, done gets its error with the outcome [raft.NotAppended]. Don't
 // call SubmitWait from done or from the state machine: it would wait for itself.
 func (n *Node) SubmitWait(
 	ctx context.Context, cmd []byte, done func(Result, error), opts ...ApplyOption,

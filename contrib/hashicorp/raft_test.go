@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -267,5 +268,19 @@ func TestLeftoversOfAnInstallAreNotReplicated(t *testing.T) {
 		g.members = []*testMember{a, behind}
 		g.moveTo(ours)
 		g.allHave("x", "y")
+	})
+}
+
+func TestApplyDoesNotWaitForSlowCommands(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a := g.found(1)
+		a.state.gate = make(chan struct{})
+		last, begun := a.Apply([]byte("wait"), 0), time.Now()
+		for range 100 {
+			last = a.Apply([]byte("x"), 0)
+		}
+		close(a.state.gate)
+		require.Zero(g, time.Since(begun))
+		g.must(last)
 	})
 }

@@ -52,6 +52,7 @@ func (h *History) addCost(u *Use) {
 		return
 	}
 	c = c.with(u.Span)
+	h.busy.Add(int64(u.Length()))
 	switch {
 	case c.mean() < minCost:
 		delete(h.costs, u.Name)
@@ -62,6 +63,10 @@ func (h *History) addCost(u *Use) {
 	}
 	h.hasCosts.Store(len(h.costs) > 0)
 }
+
+// Busy returns for how long commands and their trials have occupied the state so far. It leaves out quick commands, and
+// takes no lock.
+func (h *History) Busy() time.Duration { return time.Duration(h.busy.Load()) }
 
 // HasCosts reports whether [History.Cost] is positive for any command. It takes no lock.
 func (h *History) HasCosts(now time.Duration) bool {

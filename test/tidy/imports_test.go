@@ -37,7 +37,7 @@ var mayImport = map[string][]string{
 	"internal/netproxy":            nil,
 	"test/tidy":                    nil,
 	"internal/message":             {"internal/address", "raft"},
-	"internal/member/apply":        {"raft", "fsm", "internal/keytable", "internal/prefetch", "internal/bridge", "internal/vfs"},
+	"internal/member/apply":        {"raft", "fsm", "internal/keytable", "internal/prefetch", "internal/bridge", "internal/vfs", "internal/calltime"},
 	"ballotbox":                    {"raft"},
 	"replicator":                   {"raft"},
 	"fsm":                          {"raft"},

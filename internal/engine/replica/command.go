@@ -121,6 +121,9 @@ func (r *Replica) submit(cmd []byte, done Callback, o CommandOptions, err error)
 	}
 	w := r.newWaiter(cmd, o)
 	w.done = done
+	if o.waitForRoom && r.measuresCommands() {
+		w.place = r.enterSubmitWindow()
+	}
 	if err := r.inbox.propose(w); err != nil {
 		r.refuse(w, raft.NotAppended, err)
 	}

@@ -13,7 +13,7 @@ import (
 
 // This file keeps the commands of Apply with their callers while the state machine has no time for them, and refuses
 // them shortly before their deadlines. The commands of Submit have no caller that could leave, so they are not affected.
-// See docs/internals/decisions/0035-overload.md.
+// For those of SubmitWait, see submit_window.go. See also docs/internals/decisions/0035-overload.md.
 
 const (
 	// minWindowTime is the least running time for which a member may have slow commands under way. The window must
@@ -28,6 +28,47 @@ const (
 	culpritShare = 0.1
 )
 
+// newMeter returns the value of r.meter. Package typed records its commands by name, in r.stateUses. And the adapter for
+// programs of hashicorp/raft is exempt from the throttle, because that library has none.
+func (r *Replica) newMeter() *calltime.Meter {
+	_, exempt := r.opts.StateMachine.(interface{ AdaptsHashicorpFSM() })
+	if exempt || r.opts.Typed != nil {
+		return nil
+	}
+	return &calltime.Meter{Now: r.now, Throttled: func() bool { return r.submitWindow.isFull() || r.throttle.hasWaiting() }}
+}
+
+func (r *Replica) measuresCommands() bool { return r.meter != nil || r.opts.Typed != nil }
+
+// busyTime reads a clock that runs only while the state machine works on slow commands.
+func (r *Replica) busyTime(now time.Duration) time.Duration {
+	if r.meter != nil {
+		return r.meter.Busy(now)
+	}
+	return r.stateUses.Busy()
+}
+
+// window returns the running time for which this member may have slow commands under way.
+func (r *Replica) window() time.Duration { return max(minWindowTime, r.ElectionTimeout()/2) }
+
+// needsTicket reports whether a pending command of Apply must pass the throttle, and under which name.
+func (r *Replica) needsTicket(ctx context.Context, cmd []byte, now time.Duration) (name string, needed bool) {
+	if r.meter != nil {
+		// One estimate covers all pending commands. If they fit into the narrowest window, a ticket would only cost time.
+		cost := r.meter.Cost(now)
+		if cost == 0 || float64(cost)*float64(r.pendingCommands.Load()) <= narrowShare*float64(r.window()) {
+			return "", false
+		}
+		_, limited := ctx.Deadline()
+		return "", limited
+	}
+	if !r.stateUses.HasCosts(now) {
+		return "", false
+	}
+	name = r.opts.Typed.CommandName(cmd)
+	return name, r.stateUses.Cost(name, r.now()) > 0
+}
+
 // commandCost implements core.Options.CommandCost.
 func (r *Replica) commandCost(c message.Command) time.Duration {
 	if c.Kind == raft.EntrySession {
@@ -40,7 +81,10 @@ func (r *Replica) commandCost(c message.Command) time.Duration {
 
 func (r *Replica) allowanceFor(k *ticket) allowance {
 	now := r.now()
-	a := allowance{now: now, cost: r.stateUses.Cost(k.command, now), window: max(minWindowTime, r.ElectionTimeout()/2)}
+	if r.meter != nil {
+		return allowance{now: now, cost: r.meter.Cost(now), window: r.window(), minCalls: r.meter.MinCalls()}
+	}
+	a := allowance{now: now, cost: r.stateUses.Cost(k.command, now), window: r.window()}
 	if k.tried {
 		a.cost *= 2
 		// A leader whose trial hangs is replaced only if it sees that another command waits.
@@ -54,11 +98,11 @@ func (r *Replica) allowanceFor(k *ticket) allowance {
 // admitInTurn is like [Replica.admit], but also waits until a slow command may pass the throttle. The ticket is nil for
 // a quick command. Pass it to returnTicket when the command has run or failed, even if its caller leaves earlier.
 func (r *Replica) admitInTurn(ctx context.Context, cmd []byte, o *CommandOptions, timed *calltime.Call) (*ticket, error) {
-	if err := r.admit(o.bytes(cmd)); err != nil || o.restore || !r.stateUses.HasCosts(timed.Begun) {
+	if err := r.admit(o.bytes(cmd)); err != nil || o.restore {
 		return nil, err
 	}
-	name := r.opts.Typed.CommandName(cmd)
-	if r.stateUses.Cost(name, r.now()) == 0 {
+	name, needed := r.needsTicket(ctx, cmd, timed.Begun)
+	if !needed {
 		return nil, nil
 	}
 	k := &ticket{command: name, tried: timed.Tried, granted: make(chan struct{})}

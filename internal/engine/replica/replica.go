@@ -82,6 +82,9 @@ type Replica struct {
 	dropped      atomic.Uint64
 	events       events
 	metrics      metrics
+	// meter measures the commands of a plain state machine. It is nil for any other; see newMeter.
+	meter        *calltime.Meter
+	submitWindow submitWindow
 	// stateUses and leaderChangedAt explain why a call was slow.
 	stateUses       calltime.History
 	leaderChangedAt atomic.Int64

@@ -14,14 +14,39 @@ func (r *Replica) SubmitWait(
 ) {
 	o.waitForRoom = true
 	if err = cmp.Or(err, r.CheckMember(), ctx.Err()); err == nil {
-		err = r.receive(ctx, r.submitQueue.head)
+		err = r.awaitHead(ctx)
 	}
 	if err != nil {
 		r.submit(cmd, done, o, err)
 		return
 	}
 	defer func() { r.submitQueue.head <- struct{}{} }()
-	r.submit(cmd, done, o, r.awaitRoom(ctx, o.bytes(cmd)))
+	if err = r.awaitSubmitWindow(ctx); err == nil {
+		err = r.awaitRoom(ctx, o.bytes(cmd))
+	}
+	r.submit(cmd, done, o, err)
+}
+
+// awaitHead waits until the caller is the first in the submitQueue.
+func (r *Replica) awaitHead(ctx context.Context) error {
+	select {
+	case <-r.submitQueue.head:
+		return nil
+	default:
+	}
+	if left, limited := r.timeToSubmit(ctx); limited {
+		// The caller can't wait for this timer itself, because it would lose its place in the queue.
+		hurry := time.AfterFunc(left, func() {
+			r.submitWindow.hurried.Add(1)
+			r.submitQueue.notify()
+		})
+		defer func() {
+			if !hurry.Stop() {
+				r.submitWindow.hurried.Add(-1)
+			}
+		}()
+	}
+	return r.receive(ctx, r.submitQueue.head)
 }
 
 // submitQueue orders the blocked callers of SubmitWait. Only the first caller tries to get capacity, so that small

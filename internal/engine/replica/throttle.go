@@ -123,6 +123,12 @@ func (t *throttle) noteLate(now time.Duration) {
 	}
 }
 
+func (t *throttle) hasWaiting() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.ContainsFunc(t.queues, (*throttleQueue).hasWaiting)
+}
+
 func (t *throttle) grant(a allowance) {
 	narrowed := (1 - narrowShare) * float64(max(t.narrowUntil-a.now, 0)) / float64(widenTime)
 	window := a.window - time.Duration(narrowed*float64(a.window))

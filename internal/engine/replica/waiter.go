@@ -26,6 +26,8 @@ type waiter struct {
 	term raft.Term
 	// ticket is set if the command has passed the throttle.
 	ticket *ticket
+	// place is set for a command of SubmitWait.
+	place submitPlace
 
 	times  commandTimes
 	result Result
@@ -52,6 +54,10 @@ func (r *Replica) newWaiter(cmd []byte, options CommandOptions) *waiter {
 
 // recycle returns a waiter to the pool, after its result has been consumed.
 func (r *Replica) recycle(w *waiter) {
+	if w.place.position > 0 {
+		r.submitWindow.underWay.Add(-1)
+		w.place = submitPlace{}
+	}
 	w.dropLarge()
 	w.reset()
 	w.times, w.ticket = commandTimes{}, nil
@@ -100,6 +106,9 @@ func (w *waiter) Applied(at raft.LogID, value any, err error) {
 	}
 	if w.done != nil {
 		r, done, result, err, size := w.replica, w.done, w.result, w.err, w.size
+		if w.place.position > 0 && err == nil {
+			r.resizeSubmitWindow(w.place)
+		}
 		r.recycle(w)
 		r.callBack(done, result, err, size)
 		return

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -59,6 +60,8 @@ type Applier struct {
 	Go func(func())
 	// Took, if set, is called with the duration of each Apply of at least one entry.
 	Took func(time.Duration)
+	// Meter, if set, records how long the commands take.
+	Meter *calltime.Meter
 	// Elapsed, if set, reads a monotonic clock. Without it, a trial of commands seems to take no time.
 	Elapsed func() time.Duration
 	// TrialExecutes, if set, is called when a leader's trial of commands has got hold of the state.
@@ -175,7 +178,7 @@ func (a *Applier) Apply(entries []raft.Entry, waiters []Waiter) error {
 		if a.batches(&entries[a.done]) {
 			a.applyBatch(entries[a.done:], waiters[a.done:])
 		} else {
-			a.applySingly(entries[a.done:], waiters[a.done:])
+			a.applyMeasured(entries[a.done:], waiters[a.done:])
 		}
 	}
 	if a.replay.results != nil && a.applied.Index >= a.replay.end {
@@ -309,7 +312,9 @@ func (a *Applier) applyBatch(entries []raft.Entry, waiters []Waiter) {
 	if commands := a.series.take(entries[:size:size]); len(commands) > 0 {
 		a.batch.Reset(commands)
 		a.at, a.batchEnd = commands[0].Index, commands[len(commands)-1].Index
+		a.Meter.Begin(len(commands))
 		err = a.batcher.ApplyBatch(&a.batch)
+		a.Meter.EndBatch()
 		a.batch.Entries = nil
 		if a.lacksRoom(err) {
 			a.postponeBatch(timeBefore, err)

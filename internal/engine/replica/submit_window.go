@@ -1,0 +1,110 @@
+package replica
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// firstSubmits is how many commands of SubmitWait may be under way before the first of them has completed.
+	firstSubmits = 16
+	// minSubmits lets one command be committed while another is applied.
+	minSubmits = 2
+	// submitGrowth is the largest factor by which the limit grows in a round trip.
+	submitGrowth = 4
+	// submitPauseWindows is the number of windows without a completed command after which an import has ended or stalled.
+	submitPauseWindows = 10
+)
+
+// submitWindow holds the commands of SubmitWait to the throttle's window. They can't take tickets at their estimated cost,
+// because one goroutine submits thousands of them before the first has run. Instead, each command that completes shows how
+// many fit into the window.
+type submitWindow struct {
+	underWay, limit atomic.Int64
+	// pausedAt is the time from which the import counts as ended or stalled, unless another command completes.
+	pausedAt atomic.Int64
+	// hurried counts the queued callers whose deadlines are near. While there is one, nobody waits for the window.
+	hurried atomic.Int64
+}
+
+// submitPlace describes the moment at which a command entered the submitWindow. It is zero for other commands.
+type submitPlace struct {
+	// position is the number of commands that were under way, including this one.
+	position int64
+	// busy is what [Replica.busyTime] returned.
+	busy time.Duration
+}
+
+func (s *submitWindow) isFull() bool { return s.underWay.Load() >= max(s.limit.Load(), minSubmits) }
+
+// timeToSubmit returns for how much longer a caller of SubmitWait may wait for the window, if the caller has a deadline.
+// Its command then enters the log anyway, because a refusal would leave a hole in the import.
+func (r *Replica) timeToSubmit(ctx context.Context) (left time.Duration, limited bool) {
+	deadline, limited := ctx.Deadline()
+	if !limited || !r.measuresCommands() {
+		return 0, false
+	}
+	return time.Until(deadline) - r.window(), true
+}
+
+// awaitSubmitWindow waits until the window has room. Only the first caller in the submitQueue may call it.
+func (r *Replica) awaitSubmitWindow(ctx context.Context) error {
+	s := &r.submitWindow
+	if !s.isFull() {
+		return nil
+	}
+	var tooLate <-chan time.Time
+	if left, limited := r.timeToSubmit(ctx); limited {
+		tooLate = time.After(left)
+	}
+	stalled := time.NewTimer(time.Hour)
+	defer stalled.Stop()
+	for s.isFull() && s.hurried.Load() <= 0 {
+		stalled.Reset(time.Duration(s.pausedAt.Load()) - r.now())
+		select {
+		case <-r.submitQueue.freed:
+		case <-stalled.C:
+			// The state machine may be waiting for this very caller, for instance for a lock that the caller holds.
+			s.limit.Store(2 * s.underWay.Load())
+			s.pausedAt.Store(int64(r.now() + submitPauseWindows*r.window()))
+		case <-tooLate:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-r.life.Done():
+			return context.Cause(r.life)
+		}
+	}
+	return nil
+}
+
+// enterSubmitWindow counts a command as under way. Only the first caller in the submitQueue may call it.
+func (r *Replica) enterSubmitWindow() submitPlace {
+	s, now := &r.submitWindow, r.now()
+	p := submitPlace{position: s.underWay.Add(1), busy: r.busyTime(now)}
+	if p.position == 1 {
+		pausedAt := s.pausedAt.Load()
+		if int64(now) >= pausedAt {
+			// The commands of a new import may be slower than those of the last.
+			s.limit.Store(firstSubmits)
+		}
+		s.pausedAt.Store(max(pausedAt, int64(now+submitPauseWindows*r.window())))
+	}
+	return p
+}
+
+// resizeSubmitWindow sets the limit after a command was applied. Only the time that the state machine has spent on
+// commands counts, so a slow network or disk does not lower the limit.
+func (r *Replica) resizeSubmitWindow(p submitPlace) {
+	s, now, window := &r.submitWindow, r.now(), r.window()
+	waited := r.busyTime(now) - p.busy
+	fitting := p.position * int64(window) / int64(max(waited, window/submitGrowth))
+	if r.meter != nil {
+		fitting = max(fitting, int64(r.meter.MinCalls()))
+	}
+	if waited > window || fitting > s.limit.Load() {
+		s.limit.Store(fitting)
+	}
+	s.pausedAt.Store(int64(now + submitPauseWindows*max(window, waited)))
+}
