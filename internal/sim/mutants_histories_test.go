@@ -81,6 +81,11 @@ var caught = map[string]catch{
 	"overload: a slow command is replayed":                         {"overload", "slow is no fault", 1},
 	"overload: a long trial deposes its leader":                    {"overload", "slow is no fault", 1},
 	"overload: a committed command fails the probe":                {"overload", "slow is no fault", 1},
+	"overload: plain commands are not measured":                    {"plainload", "an overload ends", 1},
+	"overload: a whole batch counts as overhead":                   {"durableload", "an overload ends", 1},
+	"overload: a sync counts for the commands":                     {"durableload", "the rest is served", 1},
+	"overload: an import enters the log whole":                     {"plainload", "the rest is served", 1},
+	"overload: a typed import seems to take no time":               {"overload", "the rest is served", 1},
 	"overload: a trial that hangs passes the probe":                {"overload", "an overload ends", 1},
 
 	"side effects: a held group acts":           {"cluster", "held does nothing", 1},
@@ -144,6 +149,11 @@ var aimed = map[string]string{
 	"overload: a slow command is replayed":                         "a long command",
 	"overload: a long trial deposes its leader":                    "a long command",
 	"overload: a committed command fails the probe":                "a command beyond the limit",
+	"overload: plain commands are not measured":                    "a burst",
+	"overload: a whole batch counts as overhead":                   "a burst",
+	"overload: a sync counts for the commands":                     "many quick callers",
+	"overload: an import enters the log whole":                     "an import",
+	"overload: a typed import seems to take no time":               "an import",
 	"overload: a trial that hangs passes the probe":                "a command beyond the limit",
 
 	"a repeated creation starts over":                    "create by name",
@@ -380,6 +390,16 @@ var historyMutants = []mutant{
 		{"l.trials.executing = true", ""}}},
 	{"overload: a committed command fails the probe", "internal/calltime/history.go", [][2]string{
 		{"if u.Kind == ByTrial {", "if u.runsCommand() {"}}},
+	{"overload: plain commands are not measured", "internal/member/apply/meter.go", [][2]string{
+		{"if a.Meter == nil {", "if true {"}}},
+	{"overload: a whole batch counts as overhead", "internal/calltime/meter.go", [][2]string{
+		{"m.add(batch, m.learnOverhead(batch))", "m.add(batch, batch.took)"}}},
+	{"overload: a sync counts for the commands", "internal/calltime/meter.go", [][2]string{
+		{"run.took = max(run.took-overhead, least)", "_ = least"}}},
+	{"overload: an import enters the log whole", "internal/engine/replica/submit_window.go", [][2]string{
+		{"if !s.isFull() {", "if true {"}}},
+	{"overload: a typed import seems to take no time", "internal/calltime/cost.go", [][2]string{
+		{"h.busy.Add(int64(u.Length()))", ""}}},
 	{"overload: a trial that hangs passes the probe", "admin/status.go", [][2]string{
 		{" || f.Kind == verdicts.Hung", ""}}},
 

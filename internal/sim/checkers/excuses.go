@@ -93,6 +93,9 @@ const (
 	UpgradeUnderWay
 	// UnmeasuredCommand makes tests run a slow command before they send a burst of it to a group without trials.
 	UnmeasuredCommand
+	// PlainCommands makes tests give a deadline to each call of a plain state machine, and lets its quick commands be
+	// refused beside slow ones.
+	PlainCommands
 	// LongCommand lets tests accept one election while a group without trials applies a long command.
 	LongCommand
 	Excuses // the number of excuses
@@ -130,6 +133,7 @@ func (e Excuse) String() string {
 		OtherSide:          "A recovery leaves a replica out",
 		UpgradeUnderWay:    "A restore meets an unfinished upgrade",
 		UnmeasuredCommand:  "A command suddenly takes long",
+		PlainCommands:      "Plain commands all look alike",
 		LongCommand:        "A command runs for five timeouts",
 	}[e]
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -85,7 +86,20 @@ func (r *overloadRun) checkRefusals(calls []*workCall) {
 	}
 }
 
+// checkQuickCallsPass requires that a flood of slow commands has failed no call of a quick one.
+func (r *overloadRun) checkQuickCallsPass(calls []*workCall) {
+	if !r.Excuse(checkers.PlainCommands, r.machine != Typed) {
+		r.checkServed(calls, len(calls))
+	}
+}
+
 func (r *overloadRun) checkOverloadIsNamed() {
+	if r.machine != Typed {
+		if !slices.ContainsFunc(r.members, (*workMember).warnsOfOverload) {
+			r.failf(overloadIsNamed, "no member warns of the overload")
+		}
+		return
+	}
 	warnings := r.leader().node.Health().Warnings
 	if !slices.ContainsFunc(warnings, func(f node.Finding) bool {
 		return f.Kind == "overloaded" && strings.Contains(f.Text, strconv.Quote(slowCommand))
@@ -117,7 +131,7 @@ func (r *overloadRun) checkJobs() {
 	}
 	var ids []int
 	var err error
-	r.unlocked(func() { ids, err = r.members[0].list.Do(context.Background(), r.members[0].node, struct{}{}) })
+	r.unlocked(func() { ids, err = r.members[0].program.list(context.Background(), r.members[0].node) })
 	if err != nil {
 		r.failf(everythingEnds, "the last query fails: %v", err)
 	}

@@ -59,7 +59,9 @@ var systems = []system{
 	{"autopilots", history.Operations(history.Traits{Unattended: true}), playOn(openPilots), 40, 40},
 	{"cluster", history.Operations(history.Traits{Directed: true}), playOn(openCluster), 15, 300},
 	{"storage", history.StorageEvents(), playStorage, 30, 300},
-	{"overload", history.OverloadEvents(), playOverload, 12, 100},
+	{"overload", history.OverloadEvents(history.Typed), playOverload(history.Typed), 12, 100},
+	{"plainload", history.OverloadEvents(history.Plain), playOverload(history.Plain), 4, 100},
+	{"durableload", history.OverloadEvents(history.Durable), playOverload(history.Durable), 4, 100},
 }
 
 func playOn(open func(*testing.T, uint64, history.Program) history.System) func(*testing.T, uint64, []string) history.Result {
@@ -72,8 +74,10 @@ func playStorage(t *testing.T, seed uint64, only []string) history.Result {
 	return history.PlayStorage(seed, t.TempDir(), logger(t), only...)
 }
 
-func playOverload(t *testing.T, seed uint64, only []string) history.Result {
-	return history.PlayOverload(seed, t.TempDir(), logger(t), only...)
+func playOverload(machine history.MachineKind) func(*testing.T, uint64, []string) history.Result {
+	return func(t *testing.T, seed uint64, only []string) history.Result {
+		return history.PlayOverload(seed, machine, t.TempDir(), logger(t), only...)
+	}
 }
 
 // TestMain keeps the directories in memory if there is room. Real syncs would take long, and so

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/sim/checkers"
@@ -19,12 +20,15 @@ type overloadRun struct {
 	dir     string
 	logger  *slog.Logger
 	network *transport.Network
+	machine MachineKind
 	// atomic is true if the program has the option typed.Atomic.
 	atomic  bool
 	members []*workMember
 	// calls holds all calls so far. The index of a call is its job's ID.
 	calls []*workCall
 	runs  runCounts
+	// slowSync is the additional time that each batch of a durable state machine takes.
+	slowSync atomic.Int64
 }
 
 type overloadOperation struct {
@@ -41,13 +45,18 @@ var overloadOperations = []overloadOperation{
 	{"a command turns slow", (*overloadRun).commandTurnsSlow},
 	{"a load that fits", (*overloadRun).fittingLoad},
 	{"patient callers", (*overloadRun).patientCallers},
+	{"an import", (*overloadRun).bulkImport},
+	{"many quick callers", (*overloadRun).manyQuickCallers},
 	{"a long command", (*overloadRun).longCommand},
 	{"a command beyond the limit", (*overloadRun).commandBeyondTheLimit},
 }
 
 // OverloadEvents returns the names in Result.Counts that enough histories of [PlayOverload] must all reach.
-func OverloadEvents() []string {
-	names := []string{refusedCalls, restartsByProbe}
+func OverloadEvents(machine MachineKind) []string {
+	names := []string{refusedCalls}
+	if machine == Typed {
+		names = append(names, restartsByProbe)
+	}
 	for _, o := range overloadOperations {
 		names = append(names, o.name)
 	}
@@ -57,9 +66,9 @@ func OverloadEvents() []string {
 // PlayOverload plays a history of one group whose commands take time. They sleep while they hold the state's lock, and
 // virtual time stands still while a goroutine waits for a lock. So they can't be a part of the other histories, which
 // have queries. Call PlayOverload like [PlayStorage].
-func PlayOverload(seed uint64, dir string, logger *slog.Logger, only ...string) Result {
+func PlayOverload(seed uint64, machine MachineKind, dir string, logger *slog.Logger, only ...string) Result {
 	r := &overloadRun{recorder: recorder{began: time.Now()}, dir: dir, logger: logger, network: transport.NewNetwork(seed)}
-	r.Counts = map[string]int{}
+	r.machine, r.Counts = machine, map[string]int{}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -84,7 +93,7 @@ func PlayOverload(seed uint64, dir string, logger *slog.Logger, only ...string) 
 }
 
 func (r *overloadRun) setUp(d dice) {
-	r.atomic = !d.oneIn(3)
+	r.atomic = !d.oneIn(3) && r.machine == Typed
 	priorities := pick(d, [][]int{{0}, {0, 0, raft.Witness}, {0, 0, 0}, {0, 0, 0}, {0, 0, 0, 0, 0}})
 	r.logf("atomic: %t; priorities: %v", r.atomic, priorities)
 	for i, priority := range priorities {
@@ -175,7 +184,7 @@ func (r *overloadRun) flood(d dice) {
 		r.checkOverloadIsNamed()
 	})
 	r.awaitCalls(calls)
-	r.checkServed(others, len(others))
+	r.checkQuickCallsPass(others)
 	r.checkServed(calls, capacity*3/4)
 	r.checkRefusals(calls)
 	r.checkNoElection(term)
@@ -211,7 +220,7 @@ func (r *overloadRun) commandTurnsSlow(d dice) {
 	r.awaitCalls(r.send(c, d, 1500, 0))
 	c.takes = 300 * time.Millisecond
 	others := r.amidTraffic(10*time.Second, func() { r.awaitCalls(r.send(c, d, 400, 30*time.Millisecond)) })
-	r.checkServed(others, len(others))
+	r.checkQuickCallsPass(others)
 }
 
 func (r *overloadRun) floodWithFault(d dice) {
@@ -254,10 +263,43 @@ func (r *overloadRun) patientCallers(d dice) {
 	for range 4 {
 		calls = append(calls, r.send(c, d, 30, time.Millisecond)...)
 		for range 40 {
-			calls = append(calls, r.submit(via, c.takes))
+			calls = append(calls, r.submit(via, c.takes, via.node.Submit))
 		}
 	}
 	r.awaitCalls(calls)
+	r.checkServed(calls, len(calls))
+}
+
+// bulkImport sends 20 s of work through SubmitWait. The members may never have run its command.
+func (r *overloadRun) bulkImport(d dice) {
+	const lasts = 20 * time.Second
+	via, takes := pick(d, r.full()), 10*time.Millisecond+d.upTo(60*time.Millisecond)
+	r.logf("an import of commands of %v through %s", takes, via.ID)
+	r.pause(10 * time.Second)
+	var calls []*workCall
+	begun := time.Now()
+	others := r.amidTraffic(5*time.Second, func() {
+		for range lasts / r.serviceTime(takes) {
+			calls = append(calls, r.submit(via, takes, func(cmd []byte, done func(node.Result, error), _ ...node.ApplyOption) {
+				r.unlocked(func() { via.node.SubmitWait(context.Background(), cmd, done) })
+			}))
+		}
+		r.awaitCalls(calls)
+	})
+	r.checkServed(append(others, calls...), len(others)+len(calls))
+	if took := time.Since(begun); took > lasts*3/2 {
+		r.failf(restIsServed, "an import of %v has taken %v", lasts, took)
+	}
+}
+
+// manyQuickCallers offers a load that a durable state machine with slow syncs can serve only in large batches.
+func (r *overloadRun) manyQuickCallers(d dice) {
+	syncTime := 50*time.Millisecond + d.upTo(550*time.Millisecond)
+	r.logf("a sync takes %v", syncTime)
+	r.slowSync.Store(int64(syncTime))
+	calls := r.send(crowd{via: []*workMember{pick(d, r.full())}, patience: 10 * time.Second}, d, 600, 20*time.Millisecond)
+	r.awaitCalls(calls)
+	r.slowSync.Store(0)
 	r.checkServed(calls, len(calls))
 }
 
@@ -268,13 +310,14 @@ func (r *overloadRun) longCommand(d dice) {
 func (r *overloadRun) runLong(via *workMember, takes time.Duration) {
 	r.logf("a command of %v through %s", takes, via.ID)
 	var long *workCall
+	leaders := r.leaders()
 	term, patience := r.term(), r.serviceTime(takes)+5*time.Second
 	others := r.amidTraffic(patience, func() {
 		long = r.call(via, slowCommand, takes, patience, false)
 		r.awaitCalls([]*workCall{long})
 	})
 	r.checkRuns(long)
-	if r.Excuse(checkers.LongCommand, !r.atomic && takes >= 5*time.Second && r.term() == term+1) {
+	if r.Excuse(checkers.LongCommand, !r.atomic && takes >= 5*time.Second && r.leaders() == leaders+1) {
 		return
 	}
 	r.checkNoElection(term)
@@ -306,5 +349,8 @@ func (r *overloadRun) leader() *workMember {
 	i := slices.IndexFunc(r.members, func(m *workMember) bool { return m.node.Status().Role == node.Leader })
 	return r.members[max(i, 0)]
 }
+
+// leaders counts the terms in which the first member has known a leader. An election may take several terms.
+func (r *overloadRun) leaders() uint64 { return r.members[0].node.Metrics().LeaderChanges }
 
 func (r *overloadRun) term() raft.Term { return r.leader().node.Status().Term }

@@ -5,18 +5,19 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
-	"github.com/jraft-go/jraft/typed"
 )
 
-// This file has the program, the members and the calls of [PlayOverload].
+// This file has the members and the calls of [PlayOverload].
 
 const (
 	slowCommand  = "scan"
@@ -26,9 +27,6 @@ const (
 
 // manyCommands names further slow commands.
 var manyCommands = strings.Split("abcdefghijklmnopqrst", "")
-
-// workState holds the IDs of the jobs, in the order in which they were applied.
-type workState struct{ Done typed.Map[int, int] }
 
 type job struct {
 	ID    int
@@ -55,11 +53,10 @@ func (c *runCounts) add(id, n int) int {
 // workMember is one member. All fields but Peer are replaced at each start.
 type workMember struct {
 	raft.Peer
-	node     *node.Node
-	link     transport.Transport
-	probes   http.Handler
-	commands map[string]*typed.CommandOf[job, int]
-	list     *typed.QueryOf[struct{}, []int]
+	node    *node.Node
+	link    transport.Transport
+	probes  http.Handler
+	program workProgram
 	// killed is closed to end the command that is running, as the end of a process would.
 	killed chan struct{}
 }
@@ -68,14 +65,11 @@ func (r *overloadRun) full() []*workMember {
 	return filter(r.members, func(m *workMember) bool { return m.Priority != raft.Witness })
 }
 
-func (r *overloadRun) newProgram(m *workMember) *typed.App[workState] {
-	var options []typed.Option
-	if r.atomic {
-		options = append(options, typed.Atomic())
-	}
+func (r *overloadRun) newProgram(m *workMember) workProgram {
 	// The entries of earlier operations take no time in a replay, as if a snapshot covered them.
-	app, killed, replayed := typed.New[workState](options...), make(chan struct{}), time.Now().Add(-hangTimeout)
-	work := func(s *workState, e raft.Entry, j job) (int, error) {
+	killed, replayed := make(chan struct{}), time.Now().Add(-hangTimeout)
+	m.killed = killed
+	work := func(e raft.Entry, j job) {
 		r.runs.add(j.ID, 1)
 		if j.Takes > 0 && e.Time.After(replayed) {
 			select {
@@ -83,29 +77,21 @@ func (r *overloadRun) newProgram(m *workMember) *typed.App[workState] {
 			case <-killed:
 			}
 		}
-		s.Done.Set(s.Done.Len(), j.ID)
-		return s.Done.Len(), nil
 	}
-	m.killed, m.commands = killed, map[string]*typed.CommandOf[job, int]{
-		slowCommand: typed.Command(app, slowCommand, work), quickCommand: typed.Command(app, quickCommand, work),
+	switch r.machine {
+	case Plain:
+		return &plainWork{work: work}
+	case Durable:
+		return &durableWork{plainWork{work: work}, func() { time.Sleep(time.Millisecond + time.Duration(r.slowSync.Load())) }}
 	}
-	for _, name := range manyCommands {
-		m.commands[name] = typed.Command(app, name, work)
-	}
-	m.list = typed.Query(app, "list", func(s *workState, _ struct{}) (ids []int, _ error) {
-		for _, id := range s.Done.All() {
-			ids = append(ids, id)
-		}
-		return ids, nil
-	})
-	return app
+	return newTypedWork(r.atomic, work)
 }
 
 func (r *overloadRun) start(m *workMember) {
 	r.logf("start %s", m.ID)
-	m.link = r.network.Transport(m.Addr)
+	m.link, m.program = r.network.Transport(m.Addr), r.newProgram(m)
 	o := node.Options{ID: m.ID, Dir: filepath.Join(r.dir, string(m.ID)), Transport: m.link, Logger: r.logger,
-		Witness: m.Priority == raft.Witness, StateMachine: r.newProgram(m).NewMachine(), HangTimeout: hangTimeout}
+		Witness: m.Priority == raft.Witness, StateMachine: m.program.machine(), HangTimeout: hangTimeout}
 	for _, other := range r.members {
 		o.Peers = append(o.Peers, other.Peer)
 	}
@@ -134,6 +120,10 @@ func (m *workMember) isLive() bool {
 	return w.Code == http.StatusOK
 }
 
+func (m *workMember) warnsOfOverload() bool {
+	return slices.ContainsFunc(m.node.Health().Warnings, func(f node.Finding) bool { return f.Kind == "overloaded" })
+}
+
 // workCall is one call of a command.
 type workCall struct {
 	job
@@ -149,17 +139,17 @@ func (r *overloadRun) newCall(m *workMember, takes time.Duration) *workCall {
 	return c
 }
 
-// call begins a call of Do. See [crowd] for the last two arguments.
+// call begins a call of Do or Apply. See [crowd] for the last two arguments.
 func (r *overloadRun) call(m *workMember, name string, takes, patience time.Duration, unannounced bool) *workCall {
-	c, n, command := r.newCall(m, takes), m.node, m.commands[name]
+	c, n, program := r.newCall(m, takes), m.node, m.program
 	r.spawn(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
-		if unannounced {
+		if unannounced && !r.Excuse(checkers.PlainCommands, r.machine != Typed) {
 			ctx = withoutDeadline{ctx}
 		}
 		var err error
-		r.unlocked(func() { _, err = command.Do(ctx, n, c.job) })
+		r.unlocked(func() { err = program.do(ctx, n, name, c.job) })
 		c.ended, c.err = true, err
 	})
 	return c
@@ -171,10 +161,13 @@ type withoutDeadline struct{ context.Context }
 // Deadline implements context.Context.
 func (withoutDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
 
-func (r *overloadRun) submit(m *workMember, takes time.Duration) *workCall {
+// submitFunc is the type of Node.Submit.
+type submitFunc func(cmd []byte, done func(node.Result, error), opts ...node.ApplyOption)
+
+func (r *overloadRun) submit(m *workMember, takes time.Duration, send submitFunc) *workCall {
 	c := r.newCall(m, takes)
 	c.submitted = true
-	m.node.Submit(m.commands[slowCommand].Encode(c.job), func(_ node.Result, err error) {
+	send(m.program.encode(c.job), func(_ node.Result, err error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		c.ended, c.err = true, err
