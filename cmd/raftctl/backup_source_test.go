@@ -208,5 +208,21 @@ func TestBackupOfAClusterOutlastsABadDisk(t *testing.T) {
 		}))
 		requireBackup(t, 3, "-a", "n1,n2")
 		require.True(t, hasEnded.Load())
+
+		// The only named process can't keep up with the directory group.
+		for label, code := range map[string]int{"http://n2": 0, "http://elsewhere": exitFailed} {
+			serveInMemory(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				switch r.Host + r.URL.Path {
+				case "n1/cluster/groups":
+					fmt.Fprint(w, `{"quorum": false}`)
+				case "n1/directory/status":
+					fmt.Fprintf(w, `{"id": "n1", "role": "follower", "members": [{"id": "n2", "addr": "n2:7000", "role": "voter"}],
+						"descriptions": [{"id": "n2", "labels": {%q: %q}}]}`, admin.URLLabel, label)
+				default:
+					handlers["n2"].ServeHTTP(w, r)
+				}
+			}))
+			ctl(t, code, "backup", filepath.Join(t.TempDir(), "backup"), "-a", "n1")
+		}
 	})
 }

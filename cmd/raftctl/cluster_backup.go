@@ -9,9 +9,11 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
@@ -111,12 +113,12 @@ func hasProblem(g adminjson.ClusterGroup, kind string) bool {
 var errExcepted = errors.New("--except names it")
 
 // downloadThroughAny calls downloadCluster with c. That process lists the groups and relays all requests, so after a
-// failure the backup starts over through another of the given addresses.
+// failure the backup starts over through another process.
 func (t *tool) downloadThroughAny(
 	ctx context.Context, c *clusterClient, run *backupRun, flags backupFlags, w io.Writer,
 ) error {
 	var gaps error
-	untried := slices.Clone(t.addrs)
+	var untried *client
 	err := throughFile(w, func(f backupfile.File) error {
 		for {
 			err := t.downloadCluster(ctx, c, run, flags, f)
@@ -124,12 +126,15 @@ func (t *tool) downloadThroughAny(
 				gaps = err
 				return nil
 			}
-			tried := c
-			untried = slices.DeleteFunc(untried, func(addr string) bool { return addr == tried.addrs[0] })
-			if _, isLocal := errors.AsType[*os.PathError](err); isLocal || len(untried) == 0 {
+			if _, isLocal := errors.AsType[*os.PathError](err); isLocal {
 				return err
 			}
-			if c = t.forGroup("", untried).findCluster(ctx); c == nil || c.id != tried.id {
+			tried := c
+			if untried == nil {
+				untried = t.withVotersOf(ctx, tried)
+			}
+			untried.addrs = slices.DeleteFunc(untried.addrs, func(addr string) bool { return addr == tried.addrs[0] })
+			if c = untried.findCluster(ctx); c == nil || c.id != tried.id {
 				return err
 			}
 			run.passOver(tried.addrs[0], err)
@@ -142,6 +147,26 @@ func (t *tool) downloadThroughAny(
 		return inContext(err)
 	}
 	return gaps
+}
+
+// withVotersOf returns a copy of c that also has the advertised addresses of the voters of a cluster's directory group, as
+// far as they are safe to contact.
+func (c *client) withVotersOf(ctx context.Context, cluster *clusterClient) *client {
+	all := c.forGroup("", slices.Clone(c.addrs))
+	all.users = maps.Clone(c.users)
+	from := cluster.addrs[0]
+	s, err := getJSON[status](ctx, cluster.client, from, "/directory/status")
+	if err != nil {
+		return all
+	}
+	for _, d := range s.Descriptions {
+		addr, m := strings.TrimRight(d.Labels[admin.URLLabel], "/"), s.memberWith(d.ID)
+		isNew := d.ID != s.ID && !slices.Contains(all.addrs, addr)
+		if isNew && m.Role == "voter" && mayFollow(from, addr, m.Addr, c.header != "" || c.users[from] != nil) == nil {
+			all.addrs, all.users[addr] = append(all.addrs, addr), c.users[from]
+		}
+	}
+	return all
 }
 
 // downloadCluster writes an archive of the groups that exist throughout the download. If the backups of some groups
