@@ -172,7 +172,8 @@ func TestImportKeepsTheTextOrRefusesIt(t *testing.T) {
 			"{\"Title\": \"caf\xe9\"}": "not UTF-8",
 			"\xff\xfe{\x00}\x00":       "not UTF-8",
 			`{"Subject": "café"}`:      `ticket 1: json: unknown field "Subject"`,
-			"{} null":                  "ticket 2: it is not a JSON object",
+			`{"Status": "Open"}`:       `its status is "Open"`,
+			`{"Status": "open"} null`:  "ticket 2: it is not a JSON object",
 		} {
 			require.ErrorContains(t, run(file), want)
 		}

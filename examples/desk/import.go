@@ -38,7 +38,7 @@ var importPart = typed.Command(App, "import", func(d *Desk, _ raft.Entry, p part
 
 var errEncoding = errors.New("the text is not UTF-8; convert the file, for instance with iconv")
 
-// readTicket refuses what encoding/json would misread silently: another encoding, and other names of fields.
+// readTicket refuses what would be misread silently: another encoding, other names of fields, and an unknown status.
 func readTicket(in *json.Decoder, t *Ticket) error {
 	var object json.RawMessage
 	if err := in.Decode(&object); err != nil {
@@ -52,7 +52,11 @@ func readTicket(in *json.Decoder, t *Ticket) error {
 	}
 	strict := json.NewDecoder(bytes.NewReader(object))
 	strict.DisallowUnknownFields()
-	return strict.Decode(t)
+	err := strict.Decode(t)
+	if err == nil && t.Status != "open" && t.Status != "closed" {
+		err = fmt.Errorf(`its status is %q, and must be "open" or "closed"`, t.Status)
+	}
+	return err
 }
 
 // Import adds the tickets in a stream of JSON objects. After an error, call it again with the whole stream.
