@@ -166,7 +166,8 @@ func (g *tables) server(i int) http.Handler {
 }
 
 // Requests and answers are lost or come minutes late, while members restart, crash, are cut off and lack room. With odd
-// seeds one member starts late, so the first keys get sessions, as they do beside an earlier release.
+// seeds one member starts late, so the first keys get sessions, as they do beside an earlier release. A seed fixes the faults, but not
+// the client's jitter, so a replay takes several runs.
 func TestRetriesUnderFaults(t *testing.T) {
 	slow.Test(t)
 	for _, machine := range []string{"plain", "durable"} {
@@ -179,7 +180,7 @@ func TestRetriesUnderFaults(t *testing.T) {
 }
 
 func playRetries(t *testing.T, seed uint64, durable bool) {
-	replay := fmt.Sprintf("replay: go test ./service -run '%s$' -retry-seeds %d", t.Name(), seed+1)
+	replay := fmt.Sprintf("replay: go test ./service -run '%s$' -retry-seeds %d -count 20", t.Name(), seed+1)
 	g, chance := newTables(t, durable, 3-int(seed%2)), rand.New(rand.NewPCG(seed, 0))
 	way := &unreliable{chance: rand.New(rand.NewPCG(seed, 1)), servers: map[string]http.Handler{"n0": g.server(0), "n1": g.server(1), "n2": g.server(2)}}
 	members := client.New("http://n0", "http://n1", "http://n2")

@@ -68,7 +68,7 @@ func TestMutants(t *testing.T) {
 	t.Run("client", func(t *testing.T) { failSeeded(t, list, clientMutants, "../../client", "ChoiceOfMembersUnder") })
 	for _, machine := range []string{"plain", "durable"} {
 		t.Run("histories of retries, "+machine, func(t *testing.T) {
-			failSeeded(t, list, retryMutants, "../../service", "RetriesUnderFaults/"+machine)
+			failSeeded(t, list, retryMutants, "../../service", "RetriesUnderFaults/"+machine, "-retry-seeds", "100")
 		})
 	}
 	t.Run("filter", func(t *testing.T) {

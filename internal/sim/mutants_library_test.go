@@ -42,12 +42,12 @@ var retryMutants = []mutant{
 }
 
 // failSeeded runs the given tests of the package in dir, with each mutant of list that is in table.
-func failSeeded(t *testing.T, list, table []mutant, dir, tests string) {
+func failSeeded(t *testing.T, list, table []mutant, dir, tests string, flags ...string) {
 	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return !m.isIn(table) })
 	programs := plant(t, dir, list, "-test.run", tests)
 	for _, m := range list {
 		t.Run(m.name, func(t *testing.T) {
-			out, _ := runPlanted(programs[m.name](t), m.name, "-test.run", tests, "-test.failfast")
+			out, _ := runPlanted(programs[m.name](t), m.name, append([]string{"-test.run", tests, "-test.failfast"}, flags...)...)
 			require.Contains(t, out, "--- FAIL: Test")
 		})
 	}
