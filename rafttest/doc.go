@@ -29,6 +29,8 @@
 // [Schema] fails for an edit of such an application that would break a rolling upgrade, a rollback
 // or old snapshots.
 //
+// [NewDurable] tests a state machine that keeps its state in a database.
+//
 // [Simulate] runs the state machine in the simulator of the library, with many seeds and more kinds
 // of faults, and checks its results with a model.
 //

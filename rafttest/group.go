@@ -60,6 +60,8 @@ type settings struct {
 	model    func() Model                       // set by WithModel, or nil
 	sessions bool                               // set by WithSessions
 	strict   bool                               // set by WithStrictChecks
+	// databases is nil unless the test uses NewDurable.
+	databases *databases
 }
 
 // Option changes how a group is tested.
@@ -111,7 +113,7 @@ func WithModel(f func() Model) Option { return func(s *settings) { s.model = f }
 // The function machine returns an empty state machine; for package typed, pass App.NewMachine. Each member gets a new
 // state machine whenever it starts, and [Group.SameState] creates more. If a state machine has a Close method, it is
 // called when the machine is no longer used. Members use all optional interfaces of a state machine except
-// [fsm.Durable], which only SameState checks.
+// [fsm.Durable], which needs [NewDurable].
 func New(t testing.TB, members int, machine func() fsm.StateMachine, opts ...Option) *Group {
 	t.Helper()
 	if !inBubble(t) {

@@ -36,7 +36,7 @@ func (l *delayedReplay) close() {
 
 // finish replays the log before and after advancing the virtual clock by decades. It returns a failure message if the
 // results differ, or else "". It skips the check if the test leaked goroutines, which could make advancing the clock
-// very slow.
+// very slow. With NewDurable, it also checks the databases of killed processes.
 func (l *delayedReplay) finish() string {
 	defer l.close()
 	if l == nil {
@@ -51,10 +51,23 @@ func (l *delayedReplay) finish() string {
 	}
 	// Replay once before advancing the clock. If the results are already wrong, skip the check: the cause is not the
 	// clock, but a resource that the test has closed or changed.
-	if differ(l.reference, l.soon) != "" || leftBehind() != "" {
+	if differ(l.reference, l.soon) != "" {
+		return ""
+	}
+	if l.databases != nil {
+		// An open database has goroutines.
+		l.close()
+		if mistake := l.guard(l.breaksWhenKilled); mistake != "" {
+			return mistake
+		}
+	}
+	if leftBehind() != "" {
 		return ""
 	}
 	passDecades()
+	if l.databases != nil {
+		l.late = l.begin()
+	}
 	if d := differ(l.soon, l.late); d != "" {
 		return "the same log gives different results when it is replayed much later, as after a " +
 			"restart: " + d + "\nThe state must not depend on the clock: use the entry's Time instead of " +

@@ -32,6 +32,8 @@ type member struct {
 	disk      disk
 	// delay is the time.Duration by which each write to the log is delayed.
 	delay atomic.Int64
+	// With NewDurable, the database and Options.Dir are real directories.
+	databaseDir, dataDir string
 
 	// The following fields are replaced at each start.
 	node      *node.Node // nil while the member is down
@@ -97,7 +99,7 @@ func (m *member) start() error {
 	m.observer = newObserver(m)
 	o := node.Options{
 		ID: m.id, Group: group, Cluster: cluster, StateMachine: m.observer.wrapped(),
-		Transport: m.transport, Store: m.log, Snapshots: m.snapshots,
+		Dir: m.dataDir, Transport: m.transport, Store: m.log, Snapshots: m.snapshots,
 		Snapshot: node.SnapshotPolicy{Entries: 50, TrailingEntries: 20},
 		Version:  versionOf(m.observer.machine),
 	}

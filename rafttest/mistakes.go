@@ -25,7 +25,8 @@ func (c *checker) firstMistake() string {
 	for i, check := range []func(*replayRun) string{
 		c.changesEntries, c.changesResults, c.sharesState, c.savesDifferently, c.dependsOnChance,
 		c.dependsOnClock, c.dependsOnZone, c.beginsWithState, c.dependsOnBatches, c.changesWhileSaving,
-		c.queryWrites, c.losesState, c.keepsState, c.losesAnswers, c.losesIndex, c.dependsOnPast,
+		c.queryWrites, c.losesState, c.keepsState, c.losesAnswers, c.losesIndex,
+		c.readsRealClock, c.dependsOnConnection, c.dependsOnPast,
 		c.contradictsModel, c.digestsDiffer, c.losesResults, c.commandsSlip, c.raceIsolatedMethods,
 	} {
 		if mistake := check(first); mistake != "" {

@@ -18,6 +18,8 @@ type observer struct {
 	machine fsm.StateMachine
 	journal *journal
 	log     logmanager.Store
+	// durable is true if the member keeps its state across restarts.
+	durable bool
 	// semaphore is taken while a method of the user's state machine runs. It is not a mutex, because virtual time
 	// stands still while a goroutine waits for a mutex.
 	semaphore chan struct{}
@@ -32,7 +34,7 @@ type call struct {
 }
 
 func newObserver(m *member) *observer {
-	machine := m.group.machine()
+	machine := m.openMachine()
 	if t, ok := machine.(typedMachine); ok {
 		t.TypedOnQuery(m.group.queries.add)
 	}
@@ -42,13 +44,16 @@ func newObserver(m *member) *observer {
 		})
 	}
 	return &observer{id: m.id, machine: machine, journal: &m.group.journal, log: m.log,
-		semaphore: make(chan struct{}, 1)}
+		semaphore: make(chan struct{}, 1), durable: m.group.databases != nil}
 }
 
 // wrapped returns o as a state machine that implements BatchApplier, BackupChecker and Digester exactly if the user's
-// state machine does. The result never implements [fsm.Durable], because a test member always restarts with an empty
-// state machine. [checker.losesIndex] tests Durable separately.
+// state machine does. The result implements [fsm.Durable] only with [NewDurable], because other members restart with an
+// empty state machine.
 func (o *observer) wrapped() fsm.StateMachine {
+	if o.durable {
+		return o.wrappedDurable()
+	}
 	batcher, batches := o.machine.(fsm.BatchApplier)
 	checker, checks := o.machine.(fsm.BackupChecker)
 	digester, digests := o.machine.(fsm.Digester)

@@ -156,6 +156,10 @@ func (c *checker) begin() *replayRun {
 	m := c.machine()
 	c.machines = append(c.machines, m)
 	c.first.CompareAndSwap(nil, &m)
+	return c.newRun(m)
+}
+
+func (c *checker) newRun(m fsm.StateMachine) *replayRun {
 	return &replayRun{machine: m, begun: c.stateOf(m),
 		results: make([]string, len(c.log)), values: make([]any, len(c.log))}
 }
@@ -172,6 +176,7 @@ func (c *checker) close() {
 	for _, m := range c.machines {
 		discard(m)
 	}
+	c.machines = nil
 }
 
 // apply applies c.log[from:to] to t. An [fsm.BatchApplier] gets batches of up to size commands.
