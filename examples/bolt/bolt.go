@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"syscall"
 
 	"go.etcd.io/bbolt"
 
@@ -59,10 +60,18 @@ func (t *Tally) open() error {
 		return err
 	}
 	t.db = db
-	err = t.db.Update(func(tx *bbolt.Tx) error {
-		_, err := tx.CreateBucketIfNotExists(votes)
-		return err
+	// Write only to a new database, so that a member can restart on a full disk.
+	isNew := false
+	err = db.View(func(tx *bbolt.Tx) error {
+		isNew = tx.Bucket(votes) == nil
+		return nil
 	})
+	if isNew {
+		err = db.Update(func(tx *bbolt.Tx) error {
+			_, err := tx.CreateBucket(votes)
+			return err
+		})
+	}
 	return errors.Join(err, syncDir(filepath.Dir(t.path)))
 }
 
@@ -92,7 +101,7 @@ func count(b *bbolt.Bucket, name []byte) int {
 // ApplyBatch implements fsm.BatchApplier. One transaction has the effects of all commands, and the
 // index of the last one: after a crash, either both are in the database or neither is.
 func (t *Tally) ApplyBatch(batch *fsm.Batch) error {
-	return t.db.Update(func(tx *bbolt.Tx) error {
+	err := t.db.Update(func(tx *bbolt.Tx) error {
 		b := tx.Bucket(votes)
 		for i, e := range batch.Entries {
 			if len(e.Data) == 0 || len(e.Data) > bbolt.MaxKeySize {
@@ -108,6 +117,17 @@ func (t *Tally) ApplyBatch(batch *fsm.Batch) error {
 		}
 		return b.SetSequence(uint64(batch.Entries[len(batch.Entries)-1].Index))
 	})
+	return markFullDisk(err)
+}
+
+// markFullDisk makes the member wait for room, and repeat its call, if a write has found no space. Every other error stops
+// the member. That includes a failed sync, after which nobody knows what is on the disk.
+func markFullDisk(err error) error {
+	failed, ok := errors.AsType[*os.PathError](err)
+	if ok && failed.Op != "sync" && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) {
+		return fmt.Errorf("%w: %w", raft.ErrDiskFull, err)
+	}
+	return err
 }
 
 // Applied implements fsm.Durable. It need not sync, because bbolt syncs every write transaction.
@@ -149,6 +169,23 @@ func (s saver) Release() { _ = s.tx.Rollback() }
 // the old state with the old index, or the new state with the new index. Restore waits for a snapshot that is being
 // saved, which still needs the old database.
 func (t *Tally) Restore(r fsm.SnapshotReader) error {
+	if err := t.prepare(r); err != nil {
+		_ = os.Remove(t.restored()) // this only frees space
+		return markFullDisk(err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err := t.db.Close(); err != nil {
+		return err
+	}
+	if err := os.Rename(t.restored(), t.path); err != nil {
+		return err
+	}
+	return t.open()
+}
+
+// prepare writes the database that will replace the present one.
+func (t *Tally) prepare(r fsm.SnapshotReader) error {
 	if err := write(t.restored(), r); err != nil {
 		return err
 	}
@@ -160,18 +197,7 @@ func (t *Tally) Restore(r fsm.SnapshotReader) error {
 	err = db.Update(func(tx *bbolt.Tx) error {
 		return tx.Bucket(votes).SetSequence(uint64(r.Meta().Last.Index))
 	})
-	if err := errors.Join(err, db.Close()); err != nil {
-		return err
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if err := t.db.Close(); err != nil {
-		return err
-	}
-	if err := os.Rename(t.restored(), t.path); err != nil {
-		return err
-	}
-	return t.open()
+	return errors.Join(err, db.Close())
 }
 
 func write(path string, r io.Reader) error {

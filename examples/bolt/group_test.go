@@ -18,15 +18,7 @@ import (
 func TestGroup(t *testing.T) {
 	slow.Test(t)
 	const names = 10
-	dir, files := t.TempDir(), 0
-	open := func() fsm.StateMachine {
-		files++
-		b, err := bolt.Open(filepath.Join(dir, fmt.Sprint(files, ".db")))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return b
-	}
+	open := func(dir string) (fsm.StateMachine, error) { return bolt.Open(filepath.Join(dir, "votes.db")) }
 	// Two databases with the same votes may have different bytes, so that the snapshots can't be
 	// compared.
 	votes := func(m fsm.StateMachine) any {
@@ -39,7 +31,7 @@ func TestGroup(t *testing.T) {
 	}
 	command := func(r *rand.Rand) []byte { return fmt.Append(nil, r.IntN(names)) }
 	synctest.Test(t, func(t *testing.T) {
-		g := rafttest.New(t, 3, open, rafttest.WithState(votes), rafttest.WithCommands(command))
+		g := rafttest.NewDurable(t, 3, open, rafttest.WithState(votes), rafttest.WithCommands(command))
 		g.Chaos(1, 2*time.Second)
 	})
 }

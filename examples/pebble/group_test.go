@@ -3,7 +3,6 @@ package pebble_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,15 +15,7 @@ import (
 // TestGroup runs three members with a database each, which crash and are cut off.
 func TestGroup(t *testing.T) {
 	const names = 10
-	dir, files := t.TempDir(), 0
-	open := func() fsm.StateMachine {
-		files++
-		b, err := pebble.Open(filepath.Join(dir, fmt.Sprint(files)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return b
-	}
+	open := func(dir string) (fsm.StateMachine, error) { return pebble.Open(dir) }
 	// Two databases with the same votes may have different bytes, so that the snapshots can't be
 	// compared.
 	votes := func(m fsm.StateMachine) any {
@@ -37,7 +28,7 @@ func TestGroup(t *testing.T) {
 	}
 	command := func(r *rand.Rand) []byte { return fmt.Append(nil, r.IntN(names)) }
 	synctest.Test(t, func(t *testing.T) {
-		g := rafttest.New(t, 3, open, rafttest.WithState(votes), rafttest.WithCommands(command))
+		g := rafttest.NewDurable(t, 3, open, rafttest.WithState(votes), rafttest.WithCommands(command))
 		g.Chaos(1, 2*time.Second)
 	})
 }

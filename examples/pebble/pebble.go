@@ -9,6 +9,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -66,8 +67,20 @@ func Open(dir string) (*Tally, error) {
 
 func (t *Tally) path(name string) string { return filepath.Join(t.dir, name) }
 
-// open uses the default logger of pebble, which ends the process when pebble can't write, for
-// instance to a full disk.
+// reserve is the disk space that is left for pebble's flushes and compactions, and for opening the database.
+const reserve = 64 << 20
+
+// checkRoom makes the member wait, and repeat its call, unless the disk has room for that many bytes. pebble can't undo a
+// write that has failed, so ask before writing. That is reliable only if no other program takes the reserve.
+func (t *Tally) checkRoom(bytes int64) error {
+	usage, err := vfs.Default.GetDiskUsage(t.dir)
+	if need := uint64(bytes + reserve); err == nil && usage.AvailBytes < need {
+		return fmt.Errorf("%w: %s has %d bytes free, and needs %d", raft.ErrDiskFull, t.dir, usage.AvailBytes, need)
+	}
+	return err
+}
+
+// open uses the default logger of pebble, which ends the process when pebble can't write.
 func (t *Tally) open() error {
 	db, err := pebble.Open(t.path(current), &pebble.Options{FormatMajorVersion: format})
 	if err != nil {
@@ -132,6 +145,9 @@ func (t *Tally) ApplyBatch(batch *fsm.Batch) error {
 	if err := b.Set(applied, encode(uint64(last)), nil); err != nil {
 		return err
 	}
+	if err := t.checkRoom(int64(b.Len())); err != nil {
+		return err
+	}
 	return b.Commit(pebble.NoSync)
 }
 
@@ -180,6 +196,9 @@ func (s saver) Release() { _ = os.RemoveAll(string(s)) }
 // Restore writes a second database, and replaces the old one when the new one is complete. So after a crash there is
 // either the old state with the old index, or the new state with the new index.
 func (t *Tally) Restore(r fsm.SnapshotReader) error {
+	if err := t.checkRoom(r.Meta().Bytes); err != nil {
+		return err
+	}
 	if err := t.prepare(r); err != nil {
 		return err
 	}
