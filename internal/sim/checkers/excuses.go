@@ -58,6 +58,8 @@ const (
 	// LostResult allows a retried command to be reported as applied without its result, if the result could not be
 	// stored (invariant I42).
 	LostResult
+	// FullDatabase lets tests demand only stale reads of a member whose state machine waits for room.
+	FullDatabase
 	// LateVerdict allows a group's reported health to be wrong for a while after a fault begins or ends (invariant
 	// I50).
 	LateVerdict
@@ -121,6 +123,7 @@ func (e Excuse) String() string {
 		SlowHandover:       "The highest priority does not lead yet",
 		ForeignPace:        "The group speaks the protocol of sofa-jraft",
 		LostResult:         "The result of a repeated command is lost",
+		FullDatabase:       "A database has no room",
 		LateVerdict:        "The health report is late",
 		LateBeat:           "A beat of an ended process arrives late",
 		NoSleep:            "A peer exchanges no beats",

@@ -58,6 +58,7 @@ var systems = []system{
 	{"hosts", history.Operations(history.Traits{}), playOn(openHosts), 40, 40},
 	{"autopilots", history.Operations(history.Traits{Unattended: true}), playOn(openPilots), 40, 40},
 	{"cluster", history.Operations(history.Traits{Directed: true}), playOn(openCluster), 15, 300},
+	{"databases", history.DatabaseEvents(), playDatabases, 12, 40},
 	{"storage", history.StorageEvents(), playStorage, 30, 300},
 	{"overload", history.OverloadEvents(history.Typed), playOverload(history.Typed), 12, 100},
 	{"plainload", history.OverloadEvents(history.Plain), playOverload(history.Plain), 4, 100},
@@ -68,6 +69,10 @@ func playOn(open func(*testing.T, uint64, history.Program) history.System) func(
 	return func(t *testing.T, seed uint64, only []string) history.Result {
 		return history.Play(seed, func(p history.Program) history.System { return open(t, seed, p) }, only...)
 	}
+}
+
+func playDatabases(t *testing.T, seed uint64, only []string) history.Result {
+	return history.PlayDatabases(seed, t.TempDir(), logger(t), only...)
 }
 
 func playStorage(t *testing.T, seed uint64, only []string) history.Result {
