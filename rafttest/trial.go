@@ -269,11 +269,18 @@ func (c *checker) differ(a, b *replayRun, from int) string {
 	for i := from; i < len(c.log); i++ {
 		if a.results[i] != b.results[i] {
 			d := fmt.Sprintf("%s returns %s or %s", c.event(i), brief(a.results[i]), brief(b.results[i]))
+			if c.databases != nil {
+				return d
+			}
 			if field := fieldDifference(a.machine, b.machine); field != "" && a.state != b.state {
 				d += ", and at the end " + field
 			}
 			return d
 		}
+	}
+	// The fields of a database's state machine are only its handles.
+	if a.state != b.state && c.databases != nil {
+		return "the states at the end differ: " + difference(a.state, b.state)
 	}
 	if a.state != b.state {
 		return "the states at the end differ: " + stateDifference(a, b)
