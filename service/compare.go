@@ -4,6 +4,7 @@ import (
 	"flag"
 	"time"
 
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 )
@@ -20,6 +21,12 @@ func (c *Config) compareByDefault(o *node.Options) {
 	}
 	if m := bridge.MachineOf(o.StateMachine); m != nil {
 		m.CompareAfterChanges(compareAfter)
+		return
+	}
+	// Digest may block commands for long, and programs rely on its being called only on request.
+	if _, ok := o.StateMachine.(fsm.Digester); ok {
+		c.log().Warn("service: the members' states are not compared, although the state machine has Digest, so a divergence " +
+			"would go unnoticed; set Node.VerifyInterval or --verify, for instance to 24h, or pass --verify 0")
 		return
 	}
 	c.log().Info("service: the members' states are not compared, because the cost is not known for " +

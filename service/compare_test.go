@@ -2,7 +2,9 @@ package service
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,5 +52,20 @@ func TestEachGroupOfAClusterIsComparedUnlessItHasAnInterval(t *testing.T) {
 		m := new(told)
 		opts.Configure(group, &node.Options{StateMachine: m})
 		require.Equal(t, want, m.about, group)
+	}
+}
+
+func TestUnusedDigesterGetsAWarningAndNoComparisons(t *testing.T) {
+	for flag, warns := range map[string]bool{"--id=n1": true, "--verify=0": false} {
+		var lines strings.Builder
+		c := parse(t, flag)
+		c.Node.Logger = slog.New(slog.NewTextHandler(&lines, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		o := node.Options{StateMachine: struct {
+			fsm.StateMachine
+			fsm.Digester
+		}{}}
+		c.compareByDefault(&o)
+		require.Zero(t, o.VerifyInterval)
+		require.Equal(t, warns, strings.Contains(lines.String(), "--verify"))
 	}
 }

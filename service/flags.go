@@ -41,7 +41,7 @@ import (
 //	--election-timeout    default 1s
 //	--typed-hang-timeout  when an atomic command counts as one that never returns; default 1m
 //	--verify              the time between comparisons of the states; 0 is never. Default: about
-//	                      an hour after a change, if that holds up nothing
+//	                      an hour after a change, if that holds up nothing; never for a plain state machine
 //	--hold-version        keeps the group at an older version of the commands, for a rollback
 //	--request-timeout     default 10s, and 0 is none
 //	--request-body-limit  the longest body of a request; default 32MiB, and 0 is no limit
@@ -153,7 +153,7 @@ func (c *Config) defineGroup(f *flag.FlagSet) {
 			"(default 1m; for an alarm, and in a cluster, the probe fails only if this is set)")
 	f.DurationVar(&n.VerifyInterval, "verify", n.VerifyInterval,
 		"`time` between comparisons of the members' states; 0 disables them (default: about an hour after a "+
-			"change, if that holds up nothing)")
+			"change, if that holds up nothing; never for a plain state machine)")
 	verify := f.Lookup("verify")
 	verify.Value = verifyFlag{verify.Value.(flag.Getter), &c.neverVerify}
 	f.Func("hold-version", "keep the group at this older `version` of the commands, so that the "+
