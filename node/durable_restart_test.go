@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -107,5 +108,29 @@ func TestDatabaseCanRefuseAnotherGroup(t *testing.T) {
 		_, err := n.Read(within(t, time.Minute))
 		require.ErrorContains(t, err, "belongs to another group")
 		require.Len(t, db.all(), 3)
+	})
+}
+
+func TestDatabaseIsRecoveredAsTheRunbookSays(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, _ := newSmallDatabases(t, 3)
+		for i := range 2 {
+			c.write(c.leader(), i, i+1)
+			c.converge()
+			c.snapshot(c.nodes["n1"])
+		}
+		c.write(c.leader(), 2, 3)
+		c.converge()
+		for _, p := range c.peers {
+			c.stop(p.ID)
+		}
+		_, err := node.Recover(c.dirs["n1"], c.peers[:1])
+		require.NoError(t, err)
+		c.start("n1")
+		c.changed(c.leader(), node.Add(c.join(4)[0]))
+		c.write(c.leader(), 3, 4)
+		require.Len(t, c.converge(), 4)
 	})
 }
