@@ -51,12 +51,15 @@ func (r *databaseRun) checkGroupIsFull() {
 	}
 	for _, m := range r.members {
 		mode := node.ReadIndex
-		if r.Excuse(checkers.FullDatabase, m.table.fault != nil) {
+		if r.Excuse(checkers.FullDatabase, m.hasMetFault()) {
 			mode = node.Stale
 		}
 		r.checkReads(m, mode)
 	}
 	r.pause(15 * time.Second)
+	if why := lead.node.Status().Blocked; why != nil {
+		r.failf(roomIsAwaited, "%s only lacks room, but reports: %v", lead.ID, why)
+	}
 	if now := lead.node.Status().Term; now != term {
 		r.failf(roomIsAwaited, "a group without room has gone from term %d to %d", term, now)
 	}

@@ -207,10 +207,11 @@ func (r *databaseRun) fillMost(d dice) {
 	for _, m := range full {
 		m.table.setFault(errNoRoom)
 	}
-	for _, m := range full {
+	r.pause(20 * time.Second)
+	// A member that was one command ahead of the others may get no further one.
+	for _, m := range filter(full, (*tableMember).hasMetFault) {
 		r.checkWaits(m)
 	}
-	r.pause(15 * time.Second)
 	r.checkGroupIsFull()
 	r.stop(r.leader(), d.oneIn(2))
 	if !r.await(30*time.Second, func() bool { return r.leader().leads() }) {

@@ -32,6 +32,8 @@ type rowTable struct {
 	// fault fails every write, unless it is nil.
 	fault           error
 	refusedRestores int
+	// struck is true once the present fault has failed a write.
+	struck bool
 }
 
 type rowContent struct {
@@ -48,6 +50,7 @@ func (t *rowTable) ApplyBatch(b *fsm.Batch) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.fault != nil {
+		t.struck = true
 		return t.fault
 	}
 	for i, e := range b.Entries {
@@ -77,6 +80,7 @@ func (t *rowTable) Restore(r fsm.SnapshotReader) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.fault != nil {
+		t.struck = true
 		t.refusedRestores++
 		return t.fault
 	}
@@ -95,7 +99,12 @@ func (t *rowTable) list() (rows []string) {
 	return rows
 }
 
-func (t *rowTable) setFault(err error) { t.locked(func() { t.fault = err }) }
+func (t *rowTable) setFault(err error) { t.locked(func() { t.fault, t.struck = err, false }) }
+
+func (m *tableMember) hasMetFault() (struck bool) {
+	m.table.locked(func() { struck = m.table.struck })
+	return struck
+}
 
 // durableTable is a rowTable that keeps its content across restarts.
 type durableTable struct{ *rowTable }
