@@ -8,7 +8,7 @@
 //	func (q *Queue) List(f Filter) ([]Job, error)                      { ... }
 //
 //	var (
-//		app     = typed.New[Queue](typed.Isolated()) // a command that fails changes nothing
+//		app     = typed.New[Queue](typed.Isolated()) // methods touch only their state, in one goroutine; failures roll back
 //		enqueue = typed.Command(app, "enqueue", (*Queue).Enqueue)
 //		list    = typed.Query(app, "list", (*Queue).List)
 //	)

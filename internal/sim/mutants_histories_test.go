@@ -404,7 +404,7 @@ var historyMutants = []mutant{
 		{" || f.Kind == verdicts.Hung", ""}}},
 
 	{"isolated: a command changes pinned nodes", "typed/internal/btree/btree.go", [][2]string{
-		{"max(t.frozenBelow, t.pinnedBelow())", "t.frozenBelow"}}},
+		{"max(t.frozenBelow, pinnedBelow)", "max(t.frozenBelow, 0*pinnedBelow)"}}},
 	{"isolated: a query reads later checkpoints", "typed/internal/btree/checkpoint.go", [][2]string{
 		{"p.keepView()", "_ = p"}}},
 	{"isolated: a query gets an outdated copy", "typed/internal/store/store.go", [][2]string{

@@ -251,7 +251,9 @@ func (t *Tree) beginChange() {
 		t.frozen.Store(false)
 		t.ranged.Store(false)
 	}
-	t.sharedBelow = max(t.frozenBelow, t.pinnedBelow())
+	// This call may raise frozenBelow.
+	pinnedBelow := t.pinnedBelow()
+	t.sharedBelow = max(t.frozenBelow, pinnedBelow)
 	t.generation = max(t.generation, t.sharedBelow)
 	if t.root == nil {
 		t.root = t.newNode(nil)
@@ -268,7 +270,7 @@ func (t *Tree) freezeNodes() {
 // pinnedBelow returns the lowest generation that no [Pin] shares.
 func (t *Tree) pinnedBelow() uint64 {
 	for last := len(t.pins) - 1; last >= 0; last-- {
-		if !t.pins[last].isReleased() {
+		if !t.unpin(t.pins[last]) {
 			return t.pins[last].generation + 1
 		}
 		t.pins = slices.Delete(t.pins, last, last+1)

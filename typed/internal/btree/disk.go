@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -143,6 +144,10 @@ func (d *Disk) fail(err error) {
 // check fails the Disk and panics, unless err is nil. For errRevoked, it only panics.
 func (d *Disk) check(err error) {
 	if errors.Is(err, errRevoked) {
+		if !IsInterruptible() {
+			// The read can't go on, and the result of the method that has started this goroutine is void.
+			runtime.Goexit()
+		}
 		panic(err)
 	}
 	if err != nil {

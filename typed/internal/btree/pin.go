@@ -25,6 +25,8 @@ type Pin struct {
 	prefetch *Prefetch
 
 	released atomic.Bool
+	// freezes is set by [Pin.Freeze].
+	freezes atomic.Bool
 	// cause is the first argument of Revoke. Setting it requires mu.
 	cause atomic.Pointer[error]
 	// view is nil until a checkpoint begins. Setting it requires mu.
@@ -42,7 +44,14 @@ type pinnedNodes struct {
 	generation uint64
 }
 
-func (n pinnedNodes) isReleased() bool { return n.pin.released.Load() }
+// unpin reports whether a Pin is released, so that t may remove n from its list.
+func (t *Tree) unpin(n pinnedNodes) bool {
+	released := n.pin.released.Load()
+	if released && n.pin.freezes.Load() {
+		t.frozenBelow = max(t.frozenBelow, n.generation+1)
+	}
+	return released
+}
 
 // errRevoked is the value with which a copy panics if it needs the store after [Pin.Revoke].
 var errRevoked = errors.New("typed: this copy of the state is no longer available")
@@ -60,7 +69,7 @@ func (d *Disk) NewPin() *Pin {
 // Copy returns a tree with the present entries and indexes of t, in constant time. The result must not be changed, but
 // its clones may. Copy may run beside readers of t, but not beside another Copy.
 func (p *Pin) Copy(t *Tree) *Tree {
-	t.pins = append(slices.DeleteFunc(t.pins, pinnedNodes.isReleased), pinnedNodes{p, t.generation})
+	t.pins = append(slices.DeleteFunc(t.pins, t.unpin), pinnedNodes{p, t.generation})
 	c := &Tree{Snapshot: t.Snapshot, generation: t.generation}
 	if t.base != nil {
 		c.base = &storedRange{disk: t.base.disk, number: t.base.number, reader: pinnedReader{p}, prefetch: p.prefetch}
@@ -72,7 +81,10 @@ func (p *Pin) Copy(t *Tree) *Tree {
 	return c
 }
 
-// Release ends the Pin. Nobody may use its copies, or their clones, any more.
+// Freeze keeps the nodes of the copies unchanged even after [Pin.Release].
+func (p *Pin) Freeze() { p.freezes.Store(true) }
+
+// Release ends the Pin. Unless it is frozen, nobody may use its copies, or their clones, any more.
 func (p *Pin) Release() {
 	p.Revoke(errRevoked)
 	p.released.Store(true)

@@ -138,10 +138,10 @@ func TestCloseDoesNotWaitForALoopOverACopy(t *testing.T) {
 
 	require.PanicsWithValue(t, errRevoked, func() {
 		// The store panics if a view or an iterator is still open.
-		copied.Range(Span{}, func(string, []byte) bool { return d.Close() == nil })
+		RunInterruptible(func() { copied.Range(Span{}, func(string, []byte) bool { return d.Close() == nil }) })
 	})
 
-	require.PanicsWithValue(t, errRevoked, func() { copied.Get("0001") })
+	require.PanicsWithValue(t, errRevoked, func() { RunInterruptible(func() { copied.Get("0001") }) })
 	pin.Revoke(errors.New("a later cause"))
 	require.Equal(t, raft.ErrStopped, pin.Err())
 	require.NoError(t, d.Err())

@@ -113,7 +113,7 @@ func (f *Prefetch) runInTurn(i int, run func(i int)) {
 	defer f.endTurn()
 	// The real run reports the command's panic, if it has one too. The Disk remembers its own errors.
 	defer func() { _ = recover() }()
-	run(i)
+	RunInterruptible(func() { run(i) })
 }
 
 // takeTurn waits until no other run computes. It returns false if the Prefetch is abandoned.

@@ -120,11 +120,13 @@ func (s *Store) ViewCopy(ctx context.Context, f func(View)) (err error) {
 		}
 		if err != nil {
 			_ = recover()
+			// f may have started goroutines for which it no longer waits.
+			q.copy.pin.Freeze()
 		}
 	}()
 	v := q.copy.view
 	v.State = q.copy.state.ForQuery(q)
-	f(v)
+	btree.RunInterruptible(func() { f(v) })
 	return nil
 }
 
@@ -134,6 +136,8 @@ type query struct {
 	copy        *sharedCopy
 	interrupted atomic.Bool
 	accesses    atomic.Uint32
+	// hasGoroutines is set once a goroutine that the query has started was to be interrupted. The query then finishes.
+	hasGoroutines atomic.Bool
 }
 
 // cause returns why the query must end, or nil.
@@ -144,8 +148,12 @@ func (q *query) Access() {
 	if q.accesses.Add(1)%yieldEvery == 0 {
 		runtime.Gosched()
 	}
-	if q.cause() != nil {
-		q.interrupted.Store(true)
+	if q.cause() == nil || q.hasGoroutines.Load() {
+		return
+	}
+	q.interrupted.Store(true)
+	if btree.IsInterruptible() {
 		panic(ErrInterrupted)
 	}
+	q.hasGoroutines.Store(true)
 }
