@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/typed/internal/statetype"
 	"github.com/jraft-go/jraft/typed/internal/store"
 	"github.com/jraft-go/jraft/typed/internal/worker"
 )
@@ -27,9 +28,10 @@ import (
 //
 // The next function must depend only on the state, must not change it, and should be quick. The ring function is called
 // repeatedly while the deadline is in the past, so each call may do a part of the work, such as the first thousand
-// items. If the alarm stays overdue for a minute, node.Node.Health warns. It goes on at full speed while each call moves
-// the deadline or changes the state, and otherwise rings once a second. A change counts if it is in a [Map] or in an
-// exported field, but of a large slice or Go map, only the length counts.
+// items. If the alarm stays overdue for a minute, node.Node.Health warns. It then rings only once a second, unless each call
+// makes progress: it moves the deadline, or it changes the state and reaches other records than the earlier calls did.
+// With the deadline time.Unix(0, 0), which marks a long job, any change is progress. A change counts if it is in a [Map] or
+// in an exported field, but of a large slice or Go map, only the length counts.
 //
 // With the option [Atomic], an alarm that would panic, or leave a duplicate in a [Unique] index, does not ring.
 // node.Node.Health warns, and other commands go on.
@@ -81,8 +83,10 @@ type alarm struct {
 	first time.Time
 	// begun and last are when the latest proposal of the alarm's command was made, and when it returned.
 	begun, last time.Time
-	// parts counts the latest rings in a row that were for the deadline rungFor, and have changed the state.
+	// parts counts the latest rings in a row that were for the deadline rungFor, and have made progress.
 	parts int
+	// reached has the values of [statetype.Effect].Reach of the rings for the deadline rungFor.
+	reached map[uint64]bool
 	// duplicate is true if a [Unique] index has refused the latest ring.
 	duplicate bool
 	followers followerWindow
@@ -109,7 +113,7 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	if wait := due.Sub(a.actor.now()); due.IsZero() || wait > 0 {
-		a.busySince, a.rungFor, a.duplicate = time.Time{}, time.Time{}, false
+		a.busySince, a.rungFor, a.duplicate, a.reached = time.Time{}, time.Time{}, false, nil
 		a.task.CaughtUp()
 		if due.IsZero() {
 			return worker.UntilChange, nil
@@ -141,7 +145,7 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 func (a *alarm) ring(ctx context.Context, due time.Time) error {
 	a.asked, a.begun = a.actor.now(), time.Now()
 	if !due.Equal(a.rungFor) {
-		a.rungFor, a.first, a.parts = due, a.begun, 0
+		a.rungFor, a.first, a.parts, a.reached = due, a.begun, 0, nil
 	}
 	if a.busySince.IsZero() {
 		a.busySince = a.begun
@@ -152,12 +156,32 @@ func (a *alarm) ring(ctx context.Context, due time.Time) error {
 	switch {
 	case err != nil:
 		return err
-	case a.actor.progress[a.command.method].Load():
+	case a.isProgress(a.actor.progress[a.command.method].Load()):
 		a.parts++
 	default:
 		a.parts = 0
 	}
 	return nil
+}
+
+// maxReached bounds [alarm].reached to about 2 MiB. An alarm that repeats itself only after more rings keeps its speed.
+const maxReached = 1 << 16
+
+// isProgress judges and records the effect of the latest ring. The effect is nil if this member has applied no ring.
+func (a *alarm) isProgress(e *statetype.Effect) bool {
+	if e == nil || !e.Changed {
+		return false
+	}
+	if a.rungFor.Equal(time.Unix(0, 0)) {
+		return true
+	}
+	repeats := a.reached[e.Reach]
+	if a.reached == nil || len(a.reached) == maxReached {
+		a.reached = map[uint64]bool{}
+	}
+	a.reached[e.Reach] = true
+	// A cursor into a slice looks like a counter of tries, so any change counts until the alarm is late.
+	return !repeats || time.Since(a.first) < worker.Tolerated
 }
 
 // describeBacklog returns the text for the warning about an alarm that stays overdue.
@@ -166,7 +190,8 @@ func (a *alarm) describeBacklog() string {
 		return `it is refused, because it would leave a duplicate; change or delete one of the values. To find them, deploy ` +
 			`the index without typed.Unique, let the alarm catch up, and run "inspect state --duplicates INDEX"`
 	}
-	if a.parts > 0 {
+	// A sweep that is stuck reaches a new record once whenever a caller has added one.
+	if a.parts > 1 {
 		return fmt.Sprintf("it has changed the state %d times in a row, and is still due; that is normal during a "+
 			"backfill or a purge, and otherwise make sure that it handles what is due", a.parts)
 	}
@@ -174,7 +199,7 @@ func (a *alarm) describeBacklog() string {
 		a.rungFor.UTC().Format(time.RFC3339))
 }
 
-// ringPause returns the delay after a ring that has changed neither the deadline nor the state, given how long the
+// ringPause returns the delay after a ring that has made no progress, given how long the
 // [Alarm] has been firing for that deadline. The delay is short at first, because the state's fingerprint misses some
 // changes. After a minute it grows, so that a stuck handler can't flood the log.
 func ringPause(ringing time.Duration) time.Duration {
@@ -184,14 +209,14 @@ func ringPause(ringing time.Duration) time.Duration {
 	return time.Second
 }
 
-// alarmProgress records for the command of each [Alarm] whether its last committed run has changed the state. That only
-// paces the leader's proposals, so members need not agree on it.
-type alarmProgress map[*method]*atomic.Bool
+// alarmProgress records for the command of each [Alarm] the effect of its last committed run. That only paces the
+// leader's proposals, so members need not agree on it.
+type alarmProgress map[*method]*atomic.Pointer[statetype.Effect]
 
 func newAlarmProgress(alarms []*CommandOf[struct{}, struct{}]) alarmProgress {
 	p := alarmProgress{}
 	for _, command := range alarms {
-		p[command.method] = new(atomic.Bool)
+		p[command.method] = new(atomic.Pointer[statetype.Effect])
 	}
 	return p
 }

@@ -30,9 +30,9 @@ type endlessJob struct {
 }
 
 // startEndlessJob also returns a command that changes the state beside the alarm.
-func startEndlessJob(t *testing.T, sync time.Duration, ring func(*endlessJob, raft.Entry)) (*node.Node, []byte) {
+func startEndlessJob(t *testing.T, sync time.Duration, due time.Time, ring func(*endlessJob, raft.Entry)) (*node.Node, []byte) {
 	app := typed.New[endlessJob](typed.Isolated())
-	typed.Alarm(app, "job", func(*endlessJob) time.Time { return time.Unix(0, 0) }, ring)
+	typed.Alarm(app, "job", func(*endlessJob) time.Time { return due }, ring)
 	typed.Feed(app, "events", func(j *endlessJob) *typed.Log[int] { return &j.Events })
 	write := typed.Command(app, "write", func(j *endlessJob, e raft.Entry, _ none) (none, error) {
 		j.Rows.Set(-1, e.Index)
@@ -45,10 +45,7 @@ func startEndlessJob(t *testing.T, sync time.Duration, ring func(*endlessJob, ra
 
 func TestAlarmIsPacedOnlyWithoutProgress(t *testing.T) {
 	slow.Test(t)
-	for name, c := range map[string]struct {
-		progress bool
-		ring     func(*endlessJob, raft.Entry)
-	}{
+	testPaces(t, time.Unix(0, 0), map[string]pacedJob{
 		"a value in a Map":  {true, func(j *endlessJob, e raft.Entry) { j.Rows.Set(0, e.Index) }},
 		"a counter":         {true, func(j *endlessJob, _ raft.Entry) { j.Done++ }},
 		"a time":            {true, func(j *endlessJob, _ raft.Entry) { j.Until = j.Until.Add(time.Hour) }},
@@ -61,10 +58,44 @@ func TestAlarmIsPacedOnlyWithoutProgress(t *testing.T) {
 			j.Rows.Delete(1)
 			j.Ratio, j.Places = math.NaN(), map[int]*int{1: new(1), 2: new(2), 3: new(3)}
 		}},
-	} {
+	})
+}
+
+func TestAlarmWithoutTheMarkerIsPacedUnlessItReachesOtherRecords(t *testing.T) {
+	slow.Test(t)
+	testPaces(t, time.Unix(1, 0), map[string]pacedJob{
+		"new records":  {true, func(j *endlessJob, e raft.Entry) { j.Rows.Set(int(e.Index), 0) }},
+		"a long slice": {true, func(j *endlessJob, _ raft.Entry) { j.Queue = append(j.Queue, 0) }},
+		"lookups": {true, func(j *endlessJob, _ raft.Entry) {
+			j.Done++
+			j.Rows.Get(j.Done)
+		}},
+		"pages": {true, func(j *endlessJob, _ raft.Entry) {
+			for i := j.Rows.Len(); i < 1000; i++ {
+				j.Rows.Set(i, 0)
+			}
+			j.Done++
+			must(j.Rows.List(typed.Range[int]{}.From(j.Done), "", 1))
+		}},
+		"a time and a counter": {false, func(j *endlessJob, e raft.Entry) { j.Until, j.Done = e.Time, j.Done+1 }},
+		"the same records in turn": {false, func(j *endlessJob, e raft.Entry) {
+			j.Done++
+			j.Rows.Set(j.Done%50, e.Index)
+		}},
+	})
+}
+
+type pacedJob struct {
+	progress bool
+	ring     func(*endlessJob, raft.Entry)
+}
+
+// testPaces requires each job to keep its speed after a minute exactly if it makes progress.
+func testPaces(t *testing.T, due time.Time, jobs map[string]pacedJob) {
+	for name, c := range jobs {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				n, write := startEndlessJob(t, 100*time.Millisecond, c.ring)
+				n, write := startEndlessJob(t, 100*time.Millisecond, due, c.ring)
 				time.Sleep(62 * time.Second)
 
 				const writes = 50
@@ -89,7 +120,7 @@ func TestAlarmIsPacedOnlyWithoutProgress(t *testing.T) {
 func TestAlarmThatMakesProgressRingsAtMostOnceAMillisecond(t *testing.T) {
 	for sync, want := range map[time.Duration]int{0: 100, 2 * time.Millisecond: 50} {
 		bubble.Test(t, func(t *testing.T) {
-			n, _ := startEndlessJob(t, sync, func(j *endlessJob, _ raft.Entry) { j.Done++ })
+			n, _ := startEndlessJob(t, sync, time.Unix(0, 0), func(j *endlessJob, _ raft.Entry) { j.Done++ })
 			time.Sleep(20 * time.Millisecond)
 			before := n.Status().Commit
 			time.Sleep(100 * time.Millisecond)

@@ -95,8 +95,8 @@ func (r *runner) runCounted(s scope, e *raft.Entry, c *wire.Envelope) ([]byte, e
 		return r.run(s, e, c)
 	}
 	if command.alarm {
-		before := r.app.state.Fingerprint(s.State)
-		defer func() { r.progress[command].Store(r.app.state.Fingerprint(s.State) != before) }()
+		end := r.app.state.Observe(s.State)
+		defer func() { r.progress[command].Store(new(end())) }()
 	}
 	begun := r.meter.commandBegun
 	slot := r.meter.begin(calltime.ByCommand, command, e.Index, begun)

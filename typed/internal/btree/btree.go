@@ -46,6 +46,8 @@ type Tree struct {
 	indexes []*Index
 	// changes is the result of [Tree.Changes].
 	changes uint64
+	// trace is nil except between [Tree.BeginTrace] and [Tree.EndTrace].
+	trace *atomic.Uint64
 
 	// size is roughly how much memory the nodes take.
 	size int
@@ -310,6 +312,7 @@ func (t *Tree) Set(key string, value []byte) {
 	if !existed || !bytes.Equal(old, value) {
 		t.changes++
 	}
+	t.Reach(key)
 	t.record(key, old, existed)
 	for _, x := range t.indexes {
 		x.set(key, old, existed, value)
@@ -357,6 +360,7 @@ func (t *Tree) splitIfFull(n *node, i int) {
 
 // Delete removes an entry, if there is one.
 func (t *Tree) Delete(key string) {
+	t.Reach(key)
 	value, ok := t.Get(key)
 	if !ok {
 		return

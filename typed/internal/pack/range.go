@@ -145,6 +145,10 @@ func (t *Table) scan(x *Index, r Range, after *string, expected int, yield func(
 
 // load decodes an entry of the tree into *key and *value.
 func (t *Table) load(stored string, b []byte, key, value any) {
+	// The body of the loop may have assigned the zero value to the Map.
+	if t.tree != nil {
+		t.tree.Reach(stored)
+	}
 	setKey(reflect.ValueOf(key).Elem(), stored)
 	reflect.ValueOf(value).Elem().SetZero()
 	must(valueTypeOf(value).Decode(b, value))

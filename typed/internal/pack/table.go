@@ -128,7 +128,9 @@ func (t *Table) Peek(key, value any) (ok bool) {
 	if t.tree == nil {
 		return false
 	}
-	b, ok := t.tree.Get(treeKey(reflect.ValueOf(key).Elem()))
+	stored := treeKey(reflect.ValueOf(key).Elem())
+	t.tree.Reach(stored)
+	b, ok := t.tree.Get(stored)
 	if ok {
 		must(valueTypeOf(value).Decode(b, value))
 	}

@@ -8,30 +8,75 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/pack"
 )
 
-// fingerprintElements is roughly how many elements of one field of the state [Type.Fingerprint] reads at most.
+// fingerprintElements is roughly how many elements of one field of the state [Type.fingerprint] reads at most.
 const fingerprintElements = 256
 
 var fingerprintSeed = maphash.MakeSeed()
 
-// Fingerprint returns a number that shows whether a command has changed a state. Compare only the numbers from just before
-// and after that command. Fingerprint calls no code of the application, and its time does not grow with the state.
+// Effect summarizes what a command has done with a state.
+type Effect struct {
+	Changed bool
+	// Reach is a hash of the keys that the command has read or written in Maps. If the command has changed the length of a
+	// slice or a Go map, the hash also covers the new lengths.
+	Reach uint64
+}
+
+// Observe returns a function to call once, directly after the next command. Neither calls code of the application, and
+// their time does not grow with the state.
 //
-// So it misses some changes: of a long slice or Go map it reads only the length. It also ignores Logs, and the fields that
-// are not stored, which other goroutines may be using.
-func (t *Type) Fingerprint(state any) uint64 {
+// So they miss some changes: of a long slice or Go map they read only the length. They also ignore Logs, and the fields
+// that are not stored, which other goroutines may be using.
+func (t *Type) Observe(state any) (end func() Effect) {
+	all, lengths := fingerprinter{}, fingerprinter{onlyLengths: true}
+	allBefore, lengthsBefore := t.fingerprint(state, all), t.fingerprint(state, lengths)
+	trees, _ := t.Trees(state)
+	for _, tree := range trees {
+		tree.BeginTrace()
+	}
+	return func() Effect {
+		e := Effect{Changed: t.fingerprint(state, all) != allBefore}
+		if after := t.fingerprint(state, lengths); after != lengthsBefore {
+			e.Reach = after
+		}
+		for _, tree := range trees {
+			e.Reach = mix(e.Reach, tree.EndTrace())
+		}
+		return e
+	}
+}
+
+// fingerprinter hashes values. With onlyLengths, it ignores Maps, and all values that contain no others.
+type fingerprinter struct{ onlyLengths bool }
+
+func (t *Type) fingerprint(state any, f fingerprinter) uint64 {
 	budget := fingerprintElements
 	if t.savesItself {
 		// The fields of such a state may refer to anything, such as a database with its own goroutines.
 		budget = 0
 	}
-	return fingerprint(reflect.ValueOf(state).Elem(), budget)
+	return f.hash(reflect.ValueOf(state).Elem(), budget)
 }
 
-// fingerprint hashes v, and about as many of the values that v refers to as the budget allows.
-func fingerprint(v reflect.Value, budget int) uint64 {
+// hash hashes v, and about as many of the values that v refers to as the budget allows.
+func (f fingerprinter) hash(v reflect.Value, budget int) uint64 {
 	// Each indirection divides the budget by at least this number, which ends the recursion in a cyclic value.
 	const minDivisor = 4
 	switch k := v.Kind(); {
+	case k == reflect.Struct:
+		return f.hashStruct(v, budget)
+	case k == reflect.Pointer && !v.IsNil() && budget > 0:
+		return mix(1, f.hash(v.Elem(), budget/minDivisor))
+	case k == reflect.Map, k == reflect.Slice, k == reflect.Array:
+		sum := uint64(v.Len())
+		if v.Len() <= budget {
+			budget /= max(v.Len(), minDivisor)
+			// A sum does not depend on the order of a map.
+			for key, elem := range v.Seq2() {
+				sum += mix(f.hash(key, budget), f.hash(elem, budget))
+			}
+		}
+		return sum
+	case f.onlyLengths:
 	case v.CanInt():
 		return uint64(v.Int())
 	case v.CanUint():
@@ -42,38 +87,24 @@ func fingerprint(v reflect.Value, budget int) uint64 {
 		return 1
 	case k == reflect.String:
 		return maphash.String(fingerprintSeed, v.String())
-	case k == reflect.Struct:
-		return fingerprintStruct(v, budget)
-	case k == reflect.Pointer && !v.IsNil() && budget > 0:
-		return mix(1, fingerprint(v.Elem(), budget/minDivisor))
-	case k == reflect.Map, k == reflect.Slice, k == reflect.Array:
-		sum := uint64(v.Len())
-		if v.Len() <= budget {
-			budget /= max(v.Len(), minDivisor)
-			// A sum does not depend on the order of a map.
-			for key, elem := range v.Seq2() {
-				sum += mix(fingerprint(key, budget), fingerprint(elem, budget))
-			}
-		}
-		return sum
 	}
 	return 0
 }
 
-func fingerprintStruct(v reflect.Value, budget int) (sum uint64) {
+func (f fingerprinter) hashStruct(v reflect.Value, budget int) (sum uint64) {
 	switch t := v.Type(); {
 	case pack.IsTable(t) && v.CanAddr():
-		if tree := pack.TableIn(v).Tree(); tree != nil {
+		if tree := pack.TableIn(v).Tree(); tree != nil && !f.onlyLengths {
 			return mix(uint64(tree.Len()), tree.Changes())
 		}
 		return 0
-	case marshalsItself(t) && isFlat(t) && t.Comparable() && v.CanInterface():
+	case !f.onlyLengths && marshalsItself(t) && isFlat(t) && t.Comparable() && v.CanInterface():
 		// Types such as time.Time have no exported fields.
 		return maphash.Comparable(fingerprintSeed, v.Interface())
 	}
-	for f, value := range v.Fields() {
-		if (f.IsExported() || f.Anonymous) && f.Tag.Get("codec") != "-" {
-			sum = mix(sum, fingerprint(value, budget))
+	for field, value := range v.Fields() {
+		if (field.IsExported() || field.Anonymous) && field.Tag.Get("codec") != "-" {
+			sum = mix(sum, f.hash(value, budget))
 		}
 	}
 	return sum
