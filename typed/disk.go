@@ -45,7 +45,7 @@ func (m *machine) open(life context.Context, engine kv.Engine, o kv.Options) err
 	if err != nil {
 		return err
 	}
-	disk.SetProgram(m.app.state.EncoderID())
+	disk.SetProgram(m.app.state.EncoderIDs())
 	m.store.SetDisk(disk)
 	m.checkpoints = checkpoint.NewWriter(checkpointSource{m.app, m.store, m.gate, &m.snapshots}, disk, engine, o.Logger)
 	if root != nil {

@@ -2,6 +2,7 @@ package typed_test
 
 import (
 	"errors"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -75,4 +76,33 @@ func TestAMapOnDiskIsRewrittenWhenAValuesOwnEncodingChanges(t *testing.T) {
 
 	_, err = restartOn(t, disk, m, third)
 	require.NoError(t, err)
+}
+
+// hostBook has a Map whose values have an imported encoding H, and one with the program's own encoding C.
+type hostBook[H, C any] struct {
+	Hosts typed.Map[int, codedItem[H]]
+	Codes typed.Map[int, C]
+}
+
+// Another type for C changes the executable's ID, as a new build does.
+func TestNewBuildReadsNoMapWhoseEncodingsAreImported(t *testing.T) {
+	first := typed.New[hostBook[netip.Addr, spacedCode]]()
+	fill := typed.Command(first, "fill", func(b *hostBook[netip.Addr, spacedCode], _ raft.Entry, _ none) (none, error) {
+		for i := range 200 {
+			b.Hosts.Set(i, codedItem[netip.Addr]{netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})})
+		}
+		b.Codes.Set(0, spacedCode{"a b"})
+		return none{}, nil
+	})
+	disk := &kvtest.Disk{}
+	m := must(openOn(t, disk, first))
+	must(fill.Do(t.Context(), newDirect(t, m), none{}))
+
+	_, err := restartOn(t, disk, m, typed.New[hostBook[netip.Addr, strictCode]]())
+	require.ErrorContains(t, err, "the format is too old", "the program's own encoding is checked")
+	_, err = openOn(t, disk, typed.New[hostBook[netip.AddrPort, spacedCode]]())
+	require.ErrorIs(t, err, raft.ErrFormat, "another imported type is checked")
+
+	m = must(openOn(t, disk, typed.New[hostBook[netip.Addr, dashedCode]]()))
+	require.Zero(t, bridge.MachineOf(m).Progress(), "the start has read the hosts")
 }

@@ -159,7 +159,8 @@ var mayImport = map[string][]string{
 	"internal/keytable":       nil,
 	"typed/internal/eventlog": {"raft", "typed/internal/pack", "typed/internal/wire"},
 	"typed/internal/wire":     {"internal/bridge", "internal/format", "internal/keytable", "typed/internal/pack"},
-	"typed/internal/pack":     {"typed/internal/btree", "internal/invariant", "internal/kv", "internal/kv/kvtest"},
+	"typed/internal/pack":     {"typed/internal/btree", "typed/internal/build", "internal/invariant", "internal/kv", "internal/kv/kvtest"},
+	"typed/internal/build":    {},
 	"typed/internal/btree":    {"raft", "internal/kv", "internal/kv/kvtest"},
 	"typed/internal/dump":     {"internal/bridge", "typed/internal/pack"},
 	"service/internal/inspect": {

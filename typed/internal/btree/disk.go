@@ -29,7 +29,7 @@ type Disk struct {
 	life context.Context
 	log  *slog.Logger
 	// program is the argument of [Disk.SetProgram].
-	program string
+	program Program
 	// isCopy is set for a store with kv.Options.CopyOf.
 	isCopy bool
 

@@ -164,8 +164,11 @@ func (d *Disk) writeStream(write func(io.Writer) error) (number uint64, size int
 				size, p = size+n, p[n:]
 			}
 		}))
-		if d.program != "" {
-			yield(programKey, []byte(d.program))
+		if id := d.program.Imports; id != "" {
+			yield(importsKey, []byte(id))
+		}
+		if id := d.program.Executable; id != "" {
+			yield(programKey, []byte(id))
 		}
 	})
 	return number, size, err

@@ -1,14 +1,27 @@
 package btree
 
-// programKey is the key in the range of a stream under which a checkpoint stores the ID of the program that wrote it.
-// Earlier releases read only the chunks, and delete the key along with the range.
-const programKey = "program"
+// Program identifies the code that encodes the values of the trees. An empty ID stands for unknown code.
+type Program struct {
+	// Executable covers all code, and Imports only that of the program's dependencies.
+	Executable, Imports string
+}
 
-// SetProgram sets the ID that later checkpoints store. The ID "" stands for an unknown program. Call it before any other
-// use of the Disk.
-func (d *Disk) SetProgram(id string) { d.program = id }
+// A checkpoint stores its [Program] under these keys in the range of its stream. A release that does not know a key
+// deletes it along with the range.
+const (
+	importsKey = "imports"
+	programKey = "program"
+)
 
-// IsFromThisProgram reports whether the last checkpoint has the ID that was passed to [Disk.SetProgram].
-func (d *Disk) IsFromThisProgram() bool {
-	return d.program != "" && string(d.baseAt(d.stream).get(programKey)) == d.program
+// SetProgram sets the IDs that later checkpoints store. Call it before any other use of the Disk.
+func (d *Disk) SetProgram(p Program) { d.program = p }
+
+// HasSameExecutable reports whether the last checkpoint has the ID Executable that was passed to [Disk.SetProgram].
+func (d *Disk) HasSameExecutable() bool { return d.hasID(programKey, d.program.Executable) }
+
+// HasSameImports is like [Disk.HasSameExecutable] for the ID Imports.
+func (d *Disk) HasSameImports() bool { return d.hasID(importsKey, d.program.Imports) }
+
+func (d *Disk) hasID(key, id string) bool {
+	return id != "" && string(d.baseAt(d.stream).get(key)) == id
 }

@@ -98,7 +98,7 @@ func (r *reader) reference(t *Type, v reflect.Value) {
 	}
 	stored, err := DecodeOutline(ref.Outline)
 	if err == nil && t.form == formTable && slices.Equal(ref.Key, t.keyParts()) && t.mapOutline().encodesLike(stored) &&
-		(!t.elem.callsUserCode || r.disk.IsFromThisProgram() || t.reproduces(tree)) {
+		(!t.elem.callsUserCode || t.hasSameEncoders(r.disk) || t.reproduces(tree)) {
 		TableIn(v).tree = tree
 		return
 	}
@@ -110,14 +110,6 @@ func (r *reader) reference(t *Type, v reflect.Value) {
 	if err != nil {
 		r.fail(err)
 	}
-}
-
-// HasMapWithUserCode reports whether t has a typed.Map whose values are encoded with a user's method.
-func (t *Type) HasMapWithUserCode() bool {
-	if t.form == formTable {
-		return t.elem.callsUserCode
-	}
-	return slices.ContainsFunc(t.fields, func(f field) bool { return f.typ.HasMapWithUserCode() })
 }
 
 // reproduces reports whether t, a typed.Map, decodes each value of a tree, and encodes it to the same bytes again. An

@@ -12,6 +12,7 @@ import (
 
 // ownType describes the behavior of a type that has its own MarshalBinary and UnmarshalBinary methods.
 type ownType struct {
+	goType reflect.Type
 	// zero is the encoding of the zero value. It is nil if marshaling the zero value fails.
 	zero []byte
 	// zeroReturns is true if the type's zero value survives a marshaling round trip. A field that encodes like the zero
@@ -89,6 +90,7 @@ func (c *compiler) compileBinary(t reflect.Type, at place) (p *Type, err error) 
 
 // probe calls the marshaling methods of t on sample values, to learn how they behave.
 func probe(t reflect.Type) (own ownType) {
+	own.goType = t
 	v := reflect.New(t).Elem()
 	if b, err := marshal(v); err == nil {
 		own.zero = append([]byte{}, b...)
