@@ -115,8 +115,10 @@ type Options struct {
 	ClockDrift float64
 	// HangTimeout is how long a command of an application with typed.Atomic may run on trial before it counts as one that
 	// never returns. The leader is then replaced if other commands wait. The member also reports the problem "hung", which
-	// fails the liveness probe of package admin; on a [Host], and for a typed.Alarm, it does so only if HangTimeout is set.
-	// The limit does not apply to queries, or to commands that are committed. Default 1m.
+	// fails the liveness probe of package admin. The limit does not apply to queries, or to commands that are committed.
+	//
+	// The default is 1m, with two differences. The probe does not fail on a [Host], for a typed.Alarm, or while the command's
+	// caller waits. And once that caller has left, the leader is replaced within a few election timeouts.
 	HangTimeout time.Duration
 
 	// MaxCommandBytes is the size of the largest command. Larger ones fail with [raft.ErrTooLarge].

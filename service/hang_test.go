@@ -23,11 +23,14 @@ func TestHealthzFailsOnlyWhileATrialExceedsTheHangTimeout(t *testing.T) {
 	for name, test := range map[string]struct {
 		hosted bool
 		limit  time.Duration
+		leaves bool
 		fails  bool
 	}{
-		"by default":             {fails: true},
-		"with a higher limit":    {limit: 2 * takes},
-		"on a Host":              {hosted: true},
+		"while the caller waits": {},
+		"without a caller":       {leaves: true, fails: true},
+		"with a limit":           {limit: time.Minute, fails: true},
+		"with a higher limit":    {limit: 2 * takes, leaves: true},
+		"on a Host":              {hosted: true, leaves: true},
 		"on a Host with a limit": {hosted: true, limit: time.Minute, fails: true},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
@@ -43,16 +46,22 @@ func TestHealthzFailsOnlyWhileATrialExceedsTheHangTimeout(t *testing.T) {
 				handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/healthz", nil))
 				return w.Code != http.StatusOK
 			}
+			ctx, leave := context.WithCancel(t.Context())
+			defer leave()
+			if test.leaves {
+				time.AfterFunc(10*time.Second, leave)
+			}
 			done := make(chan error, 1)
 			go func() {
-				_, err := purge.Do(t.Context(), n, 0)
+				_, err := purge.Do(ctx, n, 0)
 				done <- err
 			}()
 
 			require.False(t, failsAfter(50*time.Second))
 			require.Equal(t, test.fails, failsAfter(30*time.Second))
 			require.False(t, failsAfter(takes), "the command is committed, so a restart would run it again")
-			require.NoError(t, <-done)
+			time.Sleep(takes) // until the command is applied
+			require.ErrorIs(t, <-done, ctx.Err())
 		})
 	}
 }

@@ -2,6 +2,7 @@ package typed
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -44,6 +45,17 @@ func (describer) BeforeTrial(cmd []byte) []byte {
 		return cmd
 	}
 	return proposal(c, cmd, false, nil)
+}
+
+// RequestID implements bridge.Machine.
+func (describer) RequestID(cmd []byte) (id uint64, hasKey bool) {
+	// A command that can't be decoded never runs, so its ID does not matter.
+	c, _ := wire.DecodeEnvelope(cmd)
+	hash := c.Key
+	if !c.Keyed {
+		hash = c.Fingerprint()
+	}
+	return binary.BigEndian.Uint64(hash[:]), c.Keyed
 }
 
 // FailedOnTrial implements bridge.Machine.

@@ -83,6 +83,8 @@ type Machine interface {
 	WantsUpcoming() bool
 	// BeforeTrial returns cmd without the data that a trial has added to it.
 	BeforeTrial(cmd []byte) []byte
+	// RequestID returns a number that all attempts of a command share, and whether the command has an idempotency key.
+	RequestID(cmd []byte) (id uint64, hasKey bool)
 	// FailedOnTrial reports whether a trial has recorded an error or a panic in cmd.
 	FailedOnTrial(cmd []byte) bool
 	// RunningCommand describes the command being applied, even after it has panicked. The index is 0 if there is none.

@@ -54,6 +54,8 @@ type trials struct {
 	running bool
 	// executing is set once the running trial no longer waits for other work of the state machine.
 	executing bool
+	// abandoned is set while no caller waits for the command that executes.
+	abandoned bool
 	// commands is how many commands at the front of the queue belong to the running trial.
 	commands int
 	// slowUpTo is the last entry of the latest slow trial.
@@ -169,6 +171,14 @@ func (c *Core) TrialExecutes(now time.Duration) {
 	c.advance(now)
 	if l := c.leading; l != nil && l.trials.running {
 		l.trials.executing = true
+	}
+}
+
+// TrialAbandoned reports whether the state machine runs a command on trial for which no caller waits.
+func (c *Core) TrialAbandoned(now time.Duration, abandoned bool) {
+	c.advance(now)
+	if l := c.leading; l != nil {
+		l.trials.abandoned = abandoned
 	}
 }
 
@@ -289,10 +299,11 @@ func (c *Core) finishSettling(r *entryBatch, settled int) {
 }
 
 // machinePatience returns how long this leader's state machine may make no progress. A trial that executes gets much
-// longer than other work, because the next leader would have to repeat it, and would be no faster.
+// longer than other work, because the next leader would have to repeat it, and would be no faster. But nobody repeats
+// a command whose caller has left.
 func (c *Core) machinePatience() time.Duration {
 	patience := c.patience() + 2*c.slowTrial.at(c.now)
-	if c.leading.trials.executing {
+	if t := &c.leading.trials; t.executing && !t.abandoned {
 		return max(patience, c.o.HangTimeout)
 	}
 	return patience

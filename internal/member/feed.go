@@ -49,6 +49,9 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 	if l.Trials != m.levels.Trials {
 		c.TrialExecutes(now)
 	}
+	if l.TrialAbandoned != m.levels.TrialAbandoned {
+		c.TrialAbandoned(now, l.TrialAbandoned)
+	}
 	for _, t := range in.Tried {
 		c.Tried(now, t)
 	}

@@ -58,6 +58,8 @@ type Levels struct {
 	Progress uint64
 	// Trials counts the calls of [apply.Applier].TrialExecutes. It must include the trials whose verdicts are in the inputs.
 	Trials uint64
+	// TrialAbandoned is set while a command runs on trial for which no caller waits.
+	TrialAbandoned bool
 	// Saving is set while the state is being written to a snapshot.
 	Saving bool
 	// Unsaved is set while a snapshot is being taken, and after a failed attempt.

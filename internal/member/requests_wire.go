@@ -21,6 +21,9 @@ type AdminOp uint8
 const (
 	OpChangePeers AdminOp = 1
 	OpTransfer    AdminOp = 2 // a leadership transfer
+	// OpFindCaller asks any member whether a caller has been waiting for at least Patience for the command that ID names.
+	// The reply has Pending if so. The host answers this request, not the [AdminServer].
+	OpFindCaller AdminOp = 3
 )
 
 // AdminRequest asks the leader for a membership change or a leadership transfer. Either may take long, so clients
@@ -153,7 +156,7 @@ func DecodeAdminRequest(b []byte) (AdminRequest, error) {
 		})
 	}
 	switch n := countEditsAndPeers(r.Edits); {
-	case r.Op != OpChangePeers && r.Op != OpTransfer:
+	case r.Op < OpChangePeers || r.Op > OpFindCaller:
 		return AdminRequest{}, corrupt("unknown operation %d", w.Op)
 	case n > adminMaxNamed:
 		return AdminRequest{}, corrupt("too many edits and peers: %d", n)

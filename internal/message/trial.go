@@ -25,6 +25,8 @@ type Trial struct {
 	Budget time.Duration
 	// Abandoned, if it is set, reports whether the verdicts are no longer needed. The trial is then skipped.
 	Abandoned func() bool
+	// Trying, if it is set, is called with each of the Commands before the state machine runs it, and with nil at the end.
+	Trying func(cmd []byte)
 }
 
 // Verdict is the outcome of one command of a [Trial].

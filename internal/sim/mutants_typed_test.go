@@ -17,6 +17,8 @@ var typedMutants = []mutant{
 		{"case due.Equal(a.rungFor) && a.parts > 0:", "case false:"}}},
 	{"stamping the same fields counts as progress", "typed/alarm.go", [][2]string{
 		{"a.reached[e.Reach] = true", ""}}},
+	{"a caller that retries has left", "typed/trial.go", [][2]string{
+		{"(hash[:]), c.Keyed", "(hash[:]), false"}}},
 	{"a long job outruns a follower", "typed/alarm_followers.go", [][2]string{
 		{"p.Applied < w.commit", "false"}}},
 	{"storing the same value counts as progress", "typed/internal/btree/btree.go", [][2]string{
@@ -69,6 +71,7 @@ var failing = map[string]string{
 	"an alarm that makes progress is paced":       "TestAlarmIsPacedOnlyWithoutProgress",
 	"a long job outruns a follower":               "TestLongJobWaitsOnlyForAFollowerThatAdvances",
 	"stamping the same fields counts as progress": "TestAlarmWithoutTheMarkerIsPacedUnlessItReachesOtherRecords",
+	"a caller that retries has left":              "TestLeaderStaysWhileACallerMayBeWaiting",
 	"storing the same value counts as progress":   "TestAlarmIsPacedOnlyWithoutProgress",
 	"going back skips the entry at the cursor":    "TestListingsMatchAModel",
 	"going back lists a value at its last key":    "TestListingsMatchAModel",

@@ -20,6 +20,7 @@ import (
 func (r *Replica) Apply(
 	ctx context.Context, cmd []byte, o CommandOptions, tries member.Attempts,
 ) (Result, error) {
+	defer r.callers.remove(r.addCaller(cmd))
 	var timed calltime.Call
 	result, err := r.applyWithRetries(ctx, cmd, o, tries, &timed)
 	r.endCall(ctx, &timed, cmd, err)
@@ -120,6 +121,7 @@ func (r *Replica) submit(cmd []byte, done Callback, o CommandOptions, err error)
 		return
 	}
 	w := r.newWaiter(cmd, o)
+	w.callerSlot = r.addCaller(w.command[len(w.command)-len(cmd):])
 	w.done = done
 	if o.waitForRoom && r.measuresCommands() {
 		w.place = r.enterSubmitWindow()

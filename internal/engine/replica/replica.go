@@ -46,6 +46,8 @@ type Replica struct {
 	// loaded counts the bytes that restores have read or written on behalf of the state machine, and its waits for room.
 	loaded      atomic.Int64
 	snapshotter *snapshotter.Snapshotter
+	trialWatch  trialWatch
+	callers     callers
 	verifier    verifier
 	tenure      tenure
 

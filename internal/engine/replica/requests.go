@@ -55,6 +55,9 @@ func (r *Replica) serveAdmin(
 	if err != nil {
 		return member.EncodeAdminReply(&member.AdminReply{Err: err})
 	}
+	if req.Op == member.OpFindCaller {
+		return member.EncodeAdminReply(&member.AdminReply{Pending: r.hasCaller(&req)})
+	}
 	req.From = from
 	for {
 		var reply member.AdminReply

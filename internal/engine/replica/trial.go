@@ -28,6 +28,7 @@ const maxRefusedTrials = 3
 // Try implements member.Host.
 func (e effects) Try(t *message.Trial) {
 	in := &e.replica.inbox
+	t.Trying = e.replica.noteTrying
 	e.replica.applier.TryCommands(t, bridge.TrialOptions{}, func(tried message.Tried) {
 		in.note(func(w *work) { w.Tried = append(w.Tried, tried) })
 	})
@@ -114,7 +115,7 @@ func (r *Replica) try(ctx context.Context, cmd []byte, o CommandOptions, at time
 	release := context.AfterFunc(r.life, func() { r.release(int64(raft.FrameHead + len(c.Data))) })
 	done := make(chan message.Verdict, 1)
 	trial := &message.Trial{Time: at, Commands: []message.Command{c}, MaxBytes: r.opts.MaxCommandBytes,
-		Abandoned: func() bool { return ctx.Err() != nil }}
+		Abandoned: func() bool { return ctx.Err() != nil }, Trying: r.noteTrying}
 	r.applier.TryCommands(trial, bridge.TrialOptions{Estimate: true, LoggedBy: loggedBy}, func(t message.Tried) {
 		if release() {
 			r.release(int64(raft.FrameHead + len(c.Data)))
@@ -173,8 +174,9 @@ func (f failedTrial) Done(_ Result, err error) {
 // Hung returns an error if a command has run on trial for so long that the process should be restarted. That command is
 // in no log, so the restart gets rid of it. A committed command would only run again, and so never counts.
 //
-// In two cases the user has to ask for the restart by setting the limit. The restart of a Host affects other groups too.
-// And an alarm is due again after a restart, so one that is merely long would restart every leader in turn.
+// In three cases the user has to ask for the restart by setting the limit. The restart of a Host affects other groups too.
+// An alarm is due again after a restart, and a caller that still waits sends its command again. So if either is merely
+// long, it would restart every leader in turn.
 func (r *Replica) Hung() error {
 	isDefault := r.opts.HangTimeout == 0
 	if isDefault && r.links != nil {
@@ -182,7 +184,7 @@ func (r *Replica) Hung() error {
 	}
 	trial, running := r.stateUses.RunningTrial()
 	age := r.now() - trial.Begun
-	if !running || age < r.opts.hangTimeout() || (isDefault && trial.IsAlarm) {
+	if !running || age < r.opts.hangTimeout() || (isDefault && trial.IsAlarm) || r.trialWatch.load().isAwaited() {
 		return nil
 	}
 	return fmt.Errorf("the command %q has not returned from its trial for %v, and is in no log: restart the process. "+

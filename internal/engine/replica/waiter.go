@@ -22,6 +22,8 @@ type waiter struct {
 	options CommandOptions
 	// done is the callback that was passed to Submit. It is nil for Apply, whose caller blocks instead.
 	done Callback
+	// callerSlot is the result of [Replica.addCaller] for a command of Submit.
+	callerSlot int
 	// term is the member's published term when a command of Submit was proposed to the core.
 	term raft.Term
 	// ticket is set if the command has passed the throttle.
@@ -60,6 +62,8 @@ func (r *Replica) recycle(w *waiter) {
 	}
 	w.dropLarge()
 	w.reset()
+	r.callers.remove(w.callerSlot)
+	w.callerSlot = 0
 	w.times, w.ticket = commandTimes{}, nil
 	w.replica, w.options, w.done, w.result, w.err = nil, CommandOptions{}, nil, Result{}, nil
 	r.host.memory.waiters.Put(w)

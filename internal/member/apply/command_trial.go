@@ -99,6 +99,9 @@ func (r *commandTrial) next(e raft.Entry) (command raft.Entry, runs bool) {
 // tryAll tries the commands of t as the entries that follow the given one. It stops early when the budget of t is spent,
 // or when the entries, which may have grown by the commands' errors, fill a batch.
 func (r *commandTrial) tryAll(m bridge.Trial, t *message.Trial, after raft.LogID) []message.Verdict {
+	if t.Trying != nil {
+		defer t.Trying(nil)
+	}
 	verdicts := make([]message.Verdict, 0, len(t.Commands))
 	begun, bytes := r.elapsed(), 0
 	for _, c := range t.Commands {
@@ -106,6 +109,9 @@ func (r *commandTrial) tryAll(m bridge.Trial, t *message.Trial, after raft.LogID
 		v, inSession := message.Verdict{Data: c.Data}, c.Kind == raft.EntrySession
 		if runs {
 			head := c.Data[:len(c.Data)-len(e.Data)]
+			if t.Trying != nil {
+				t.Trying(e.Data)
+			}
 			v.Data, v.Err = m.Try(e, t.MaxBytes-len(head), inSession)
 			if inSession && v.Err == nil {
 				v.Data = slices.Concat(head, v.Data)
