@@ -30,7 +30,7 @@ func accountRoutes(c *cluster.Cluster, mux *http.ServeMux) {
 		Reply(w, balance, err)
 	})
 	mux.HandleFunc("GET /accounts/{name}", func(w http.ResponseWriter, r *http.Request) {
-		balance, err := audit.Do(r.Context(), c.Group(r.PathValue("name")), struct{}{})
+		balance, err := auditBank.Do(r.Context(), c.Group(r.PathValue("name")), struct{}{})
 		Reply(w, balance, err)
 	})
 }

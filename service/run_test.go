@@ -39,7 +39,7 @@ var (
 		a.Balance += sum
 		return a.Balance, nil
 	})
-	audit = typed.Command(bank, "audit",
+	auditBank = typed.Command(bank, "audit",
 		func(a *account, _ raft.Entry, _ struct{}) (int, error) { return a.Balance, nil }, typed.Since(1))
 )
 
@@ -50,7 +50,7 @@ func bankRoutes(n *node.Node, mux *http.ServeMux) {
 		Reply(w, balance, err)
 	})
 	mux.HandleFunc("GET /audit", func(w http.ResponseWriter, r *http.Request) {
-		balance, err := audit.Do(r.Context(), n, struct{}{})
+		balance, err := auditBank.Do(r.Context(), n, struct{}{})
 		Reply(w, balance, err)
 	})
 }
