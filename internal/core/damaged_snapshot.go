@@ -87,9 +87,9 @@ func (c *Core) askForState() {
 	case c.lacksState():
 		c.send(c.leader, &message.InstallSnapshotReply{Failed: true, Last: c.lastCompacted()})
 	case c.hasFalseStart():
-		// The leader's first snapshot can't replace one with the same ID, so ask for a later one.
-		next := raft.LogID{Index: c.snapshot.Last.Index + 1}
-		next.Term, _ = c.tail.TermAt(next.Index)
+		// The leader's first snapshot can't replace one with the same ID, so ask for a later one. It must end after this
+		// member's own first entry, so that it resets the log, which then no longer continues the false snapshot.
+		next := raft.LogID{Term: c.snapshot.Last.Term + 1, Index: c.snapshot.Last.Index + 2}
 		c.send(c.leader, &message.InstallSnapshotReply{Failed: true, Last: next})
 	}
 }

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
@@ -69,4 +70,11 @@ func (m *Member[C]) finishResets() {
 		m.resets = m.resets[1:]
 		r.Done(raft.Committed, nil)
 	}
+}
+
+// NeededBySkip reports whether conf is a joint configuration that puts a member into every quorum, as a skip may. A
+// graceful stop of that member waits for the configuration to end.
+func NeededBySkip(conf *raft.Configuration, id raft.PeerID) bool {
+	return len(conf.Voters) > 2 && len(conf.Outgoing) <= 2 &&
+		slices.ContainsFunc(conf.Outgoing, func(p raft.Peer) bool { return p.ID == id })
 }

@@ -60,6 +60,9 @@ func (h handler) Serve(ctx context.Context, r *transport.Request) ([]byte, func(
 	if err := h.replica.Sound(); err != nil {
 		return nil, nil, err
 	}
+	if err := h.replica.checkChunkRequest(r.Body); err != nil {
+		return nil, nil, err
+	}
 	reply, err := h.replica.snapshotter.Serve(ctx, r.Body)
 	return reply, func() { h.replica.snapshotter.Release(reply) }, err
 }

@@ -113,6 +113,8 @@ type Replica struct {
 	fault  error
 	done   chan struct{} // closed when every pending call is completed
 	closed chan struct{} // closed when all goroutines have ended
+
+	firstSnapshot member.FirstSnapshot
 }
 
 // Owner returns Options.Owner.

@@ -2,10 +2,9 @@ package replica
 
 import (
 	"context"
-	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/internal/member"
 )
 
 // This file handles the skips that depend on their leader (internal/core/index_skip_joint.go).
@@ -40,9 +39,7 @@ func (r *Replica) awaitSkip(ctx context.Context) {
 // neededBySkip reports whether a joint configuration puts this member into every quorum, and a leader is there to end it.
 func (r *Replica) neededBySkip() bool {
 	s := r.view.Load()
-	conf, isSelf := &s.Configuration, func(p raft.Peer) bool { return p.ID == r.opts.ID }
-	return r.Running() && s.leaderless == nil && len(conf.Voters) > 2 && len(conf.Outgoing) <= 2 &&
-		slices.ContainsFunc(conf.Outgoing, isSelf)
+	return r.Running() && s.leaderless == nil && member.NeededBySkip(&s.Configuration, r.opts.ID)
 }
 
 // reportForwardOnly says if the program's log store makes skips depend on their leader.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -30,15 +31,9 @@ func (r *Replica) beginAtFirstIndex(
 	if err != nil {
 		return stored, nil, err
 	}
-	hard := raft.HardState{
-		Term: start.Last.Term + 1, Vote: r.opts.ID, Incarnation: r.opts.newIncarnation(),
-	}
-	entry, _ := raft.MakeEntry(nil, hard.Term, r.opts.FirstIndex, raft.EntryConfiguration,
-		raft.EncodeConfiguration(start.Configuration))
 	stored.Base = start.Last
-	return r.host.mode.beginLog(r, stored, &logmanager.Write{
-		Seq: 1, Group: r.opts.Group, HardState: &hard, Reset: start.Last, Entries: []raft.Entry{entry},
-	})
+	self := raft.Incarnation{ID: r.opts.ID, Number: r.opts.newIncarnation()}
+	return r.host.mode.beginLog(r, stored, member.FirstWriteAfter(start, r.opts.Group, self))
 }
 
 func (r *Replica) saveFirstState(meta raft.SnapshotMeta) (err error) {
@@ -78,6 +73,11 @@ func (o *Options) existingData() raft.Index {
 		return o.FirstIndex - 1
 	}
 	return 0
+}
+
+// checkChunkRequest refuses a request for a first snapshot that may lack the existing data.
+func (r *Replica) checkChunkRequest(request []byte) error {
+	return r.firstSnapshot.CheckRequest(request, r.opts.existingData(), r.View().Status)
 }
 
 // checkExistingData returns an error unless the group may begin with the data of a state machine that has applied kept.
