@@ -39,6 +39,8 @@ type Config struct {
 	Skips bool
 	// Release9 is a bit set of the members that speak at most the protocol of release 9, which knows no gaps.
 	Release9 uint64
+	// ExistingData, if not 0, is the hash of a state with which the only initial voter founds the group.
+	ExistingData uint64
 	// Trials makes the leaders try each command before they append it. It can't be combined with User or Protocol.
 	Trials bool
 
@@ -227,10 +229,14 @@ func (c *Cluster) build() {
 		if m.Hostile {
 			continue
 		}
-		if m.Index < c.swarm.Members {
-			m.disk.Begin(c.first)
-		} else {
+		switch {
+		case m.Index >= c.swarm.Members:
 			m.disk.Begin(raft.Configuration{})
+		case c.ExistingData != 0:
+			c.history.BeginWithData(message.EmptyStart(c.first, 2), c.ExistingData)
+			m.disk.ReplaceWithData(c.first, c.ExistingData)
+		default:
+			m.disk.Begin(c.first)
 		}
 		m.boot()
 	}

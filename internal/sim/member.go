@@ -209,6 +209,8 @@ func (m *member) boot() {
 	o := m.options()
 	if m.host != nil {
 		m.takeSeat(&o)
+	} else if !m.Witness {
+		m.snapshots.Applier.Compare = m.digest
 	}
 	m.revision, m.committedAtElection = o.Revision, 0
 	m.reportsNothing = o.Revision == envelope.Revision0

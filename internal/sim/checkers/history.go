@@ -140,6 +140,8 @@ type History struct {
 	floor           []raft.Index
 	restores        restores
 	sessionCommands sessionCommands
+	// existingData is the hash of the state before the first entry.
+	existingData uint64
 	// reset is the last forced reconfiguration after a lost quorum, or nil.
 	reset *reset
 	// skips maps the last entry of each snapshot that a leader has requested for a skip to the index at which the

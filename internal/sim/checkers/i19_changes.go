@@ -100,7 +100,8 @@ func (h *History) newRequest(m *Member, now *core.Status) *Request {
 // Founded records entry 1 of m's log as the bootstrap configuration, so that the checkers accept it although no leader
 // appended it and no caller requested it.
 func (h *History) Founded(m *Member) {
-	h.chains[raft.LogID{Index: 1}] = m.Durable.chain(1)
+	last := m.Durable.Last()
+	h.chains[raft.LogID{Term: m.Durable.TermAt(last), Index: last}] = m.Durable.chain(last)
 	h.targets = append(h.targets, m.OnDisk().Clone())
 }
 

@@ -9,7 +9,7 @@ import "github.com/jraft-go/jraft/raft"
 // persists its own state.
 func (h *History) Loaded(m *Member, meta raft.SnapshotMeta, at raft.Index, got *State) {
 	h.described(m, meta)
-	if !m.Witness {
+	if !m.Witness && !h.startsEmpty(m, at, got) {
 		h.equivalent(m, at, got)
 	}
 }
@@ -53,7 +53,7 @@ func (h *History) equivalent(m *Member, i raft.Index, got *State) {
 
 // StateAt returns the state that results from the committed entries up to i.
 func (h *History) StateAt(i raft.Index) State {
-	want, n := State{Cells: make([]Cell, len(h.floor))}, raft.Index(0)
+	want, n := State{Hash: h.existingData, Cells: make([]Cell, len(h.floor))}, raft.Index(0)
 	if r := h.restores.before(i); r != nil {
 		want, n = r.State.clone(), r.Index
 	}

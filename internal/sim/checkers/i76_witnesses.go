@@ -41,6 +41,9 @@ func (h *History) majoritiesRebuild(k *raft.Configuration) {
 		if !w.Witness || !h.keptData(k, w) {
 			continue
 		}
+		if h.reset != nil && k.Index <= h.reset.kept {
+			continue // a forced recovery has given up this witness, and may have dropped its entries
+		}
 		base := h.compacted(&w.Current)
 		if i := w.newestSnapshot; i > 0 && w.Durable.chain(i) != h.committed[i-1].chain {
 			// The witness's log does not match its snapshot, so a restart would discard the entries up to i. Count them

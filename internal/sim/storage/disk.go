@@ -73,12 +73,16 @@ func (d *Disk) newFS() *vfs.Mem {
 
 // Replace gives a member that is down an empty disk.
 func (d *Disk) Replace(first raft.Configuration) {
+	d.empty()
+	d.Begin(first)
+}
+
+func (d *Disk) empty() {
 	d.replaced++
 	d.FS, d.store = d.newFS(), nil
 	d.queue, d.flight, d.maybe = nil, nil, nil
 	d.snapshots.flips, d.snapshots.refused = nil, false
 	d.snapshots.newDatabase()
-	d.Begin(first)
 }
 
 // PutBack replaces the directory of a member that is down by an older copy.
@@ -105,11 +109,19 @@ func (env *Env) segmentOptions() logmanager.SegmentOptions {
 // Begin initializes an empty disk, as a real member does at its first start. The argument is the bootstrap
 // configuration, which is empty for a member that will join an existing group.
 func (d *Disk) Begin(first raft.Configuration) {
-	random := checkers.Mix(d.env.Seed^uint64(d.env.Index)<<32^d.replaced<<40) | 1
+	w, _ := logmanager.InitialWrite(d.env.group(), &logmanager.Stored{}, first, d.incarnation())
+	d.beginWith(w)
+}
+
+// incarnation returns the ID of a new data directory on this disk.
+func (d *Disk) incarnation() uint64 {
 	if d.env.Swarm.Limits.Foreign || d.env.Swarm.Portable {
-		random = message.ForeignIncarnation
+		return message.ForeignIncarnation
 	}
-	w, _ := logmanager.InitialWrite(d.env.group(), &logmanager.Stored{}, first, random)
+	return checkers.Mix(d.env.Seed^uint64(d.env.Index)<<32^d.replaced<<40) | 1
+}
+
+func (d *Disk) beginWith(w logmanager.Write) {
 	d.env.History.Durable(d.env.Member, &w)
 	if d.env.Volume != nil {
 		d.initial = &w

@@ -192,7 +192,7 @@ func (s *Snapshots) Serve(request []byte, answer func(reply []byte)) {
 	took := s.draw.Wait(env.Swarm.FetchTime)
 	mixedUp := env.Fire(swarm.WrongReply, s.draw.Chance(env.Swarm.Rate[swarm.WrongReply]))
 	env.After(took, func() {
-		if s.Files == nil {
+		if s.Files == nil || s.first.CheckRequest(request, s.existingData, &env.Status) != nil {
 			return
 		}
 		reply, err := s.Files.Serve(s.storeClock(), request, nil)

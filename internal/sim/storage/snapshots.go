@@ -79,6 +79,10 @@ type Snapshots struct {
 	// intact.
 	damagedUpTo raft.Index
 
+	// existingData is the value for [apply.Applier].ExistingData.
+	existingData raft.Index
+	first        *member.FirstSnapshot
+
 	// leftByTrial is nonzero if an interrupted test restore has left a backup's data in the state machine. It is the
 	// state machine's last index at that time.
 	leftByTrial raft.Index
@@ -203,6 +207,7 @@ func (s *Snapshots) Open(log *logmanager.Stored) (member.Recovered, error) {
 	env.check(err == nil, "I28 recovery is a prefix", "m%d: open the snapshots: %v", env.Index, err)
 	s.Files = files
 	s.newApplier()
+	s.Applier.ExistingData, s.first = s.existingData, &member.FirstSnapshot{}
 	state, err := member.Recover(s.Applier, files, log, func(meta raft.SnapshotMeta, err error) {
 		env.check(errors.Is(err, raft.ErrCorrupt) && s.Damaged(), "I29 corruption is loud",
 			"m%d: snapshot %v: %v", env.Index, meta.Last, err)
