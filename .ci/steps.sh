@@ -296,6 +296,9 @@ step_seeds() {
     go test -count=1 -vet=off ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-1000}" ${FRESH:-} -timeout 0 -v
 }
 
+# The step seeds plays a sample of these cases.
+step_pairs() { spend_memory; gotest ./internal/sim -run 'TestPairs$' -pairs 1 -timeout 0; }
+
 step_fresh() { FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds; }
 
 step_histories() {
