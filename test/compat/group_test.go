@@ -86,10 +86,11 @@ func (p *process) String() string { return p.id + " (" + p.version.name + ")" }
 var misunderstood = regexp.MustCompile(`(?i).*(corrupt|malformed|unknown kind|damaged|panic).*`)
 
 // complaints returns the first lines of a log that match misunderstood. It leaves out the panics of the commands in
-// testdata/typed/atomic.go.
+// testdata/typed/atomic.go, and release 10's warning about the pseudo-snapshot that keeps release 9 out of a skip.
 func complaints(log string) []string {
 	lines := slices.DeleteFunc(misunderstood.FindAllString(log, -1), func(line string) bool {
-		return strings.Contains(line, " command=slip ") || strings.Contains(line, " command=claim ")
+		return strings.Contains(line, " command=slip ") || strings.Contains(line, " command=claim ") ||
+			strings.Contains(line, " last=9999999999/1 ")
 	})
 	return lines[:min(len(lines), 3)]
 }
