@@ -64,6 +64,9 @@ var maySleep = allowance{
 	"cluster/internal/rpc/endpoint.go:Endpoint.linger": "briefly, and only while this endpoint or its peer closes",
 	"cluster/route_serve.go:Cluster.awaitCommands":     "briefly, and only in Stop",
 
+	"bench/volumes/device.go:device.followLimits": "briefly, between two reads of a file that a user may edit",
+	"bench/volumes/mounts.go:retry":               "no event says that another process has closed a file",
+
 	"test/internal/history/storage_program.go:takeInventory": "in virtual time",
 
 	"rafttest/chaos.go:Group.Chaos":      "in virtual time",
