@@ -405,3 +405,17 @@ func TestDamagedSnapshotIsReplaced(t *testing.T) {
 		require.Len(t, c.converge(), 50)
 	})
 }
+
+func TestSlowCommandIsBlamedOnTheInstall(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var log logBuffer
+		c, _, id := withStoppedFollower(t, nil)
+		c.log = slog.New(slog.NewTextHandler(&log, nil))
+		stuck := make(chan struct{})
+		n, _ := c.startWithCarrier(id, stuckAfter(1, stuck))
+		<-stuck
+
+		require.Error(t, applyWithin(n, 500*time.Millisecond, "x"))
+		require.Equal(t, 1, log.count(`cause="this member was installing a snapshot"`))
+	})
+}

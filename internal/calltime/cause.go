@@ -13,6 +13,7 @@ const (
 	causeUpgrade     = "not every member's program could apply it"
 	causeDisk        = "this member's disk is slow"
 	causeReplication = "the network or other members are slow"
+	causeInstall     = "this member was installing a snapshot"
 	causeReplica     = "the process that served it was slow"
 	causeTrial       = "the leader's state machine is slow or behind"
 	causeHeld        = "other work held the state"
@@ -68,6 +69,8 @@ func explain(c *Call, m *Member, state, disk []Use) explanation {
 		e.cause = causeUpgrade
 	case phase == Replica:
 		e.cause = causeReplica
+	case phase != Leader && m.Installing > span.Begun+span.Length()/2:
+		e.cause = causeInstall
 	case phase == Leader || (phase <= Confirm && m.LeaderChanged > c.Begun):
 		e.cause = causeLeader
 	case phase == Trial:

@@ -46,6 +46,8 @@ type Member struct {
 	State *History
 	// LeaderChanged is when the member's role, term or leader last changed.
 	LeaderChanged time.Duration
+	// Installing is the last time at which the member was installing a snapshot, or 0.
+	Installing time.Duration
 	// Writing is when the oldest unfinished write to the log was queued. It is 0 or in the future if there is none.
 	Writing time.Duration
 }

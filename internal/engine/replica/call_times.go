@@ -132,6 +132,7 @@ func (r *Replica) endCall(ctx context.Context, c *calltime.Call, cmd []byte, err
 	r.host.calls.Report(ctx, c, calltime.Member{
 		Group: r.opts.Group, Log: r.log, ElectionTimeout: r.ElectionTimeout(), State: &r.stateUses,
 		LeaderChanged: time.Duration(r.leaderChangedAt.Load()), Writing: r.host.engine.OldestWrite(),
+		Installing: r.View().lastInstalling(c.Ended),
 	}, err)
 }
 

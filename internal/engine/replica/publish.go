@@ -40,6 +40,9 @@ func (l *loop) newView(at time.Duration) *View {
 		Leader: l.peer(&facts.Status.Configuration, facts.Status.Leader),
 		at:     at, electionTimeout: facts.ElectionTimeout, connected: l.connected,
 	}
+	if before := l.replica.View(); before != nil {
+		v.installingAt = before.lastInstalling(at)
+	}
 	if w := l.leaderless; w != nil {
 		v.leaderless = new(*w)
 		v.leaderless.heard = maps.Clone(w.heard)

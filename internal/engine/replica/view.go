@@ -20,12 +20,22 @@ type View struct {
 	// at is the time of the event loop iteration whose result this View shows.
 	at              time.Duration
 	electionTimeout time.Duration
+	// installingAt is the last time at which the member was installing a snapshot, or 0.
+	installingAt time.Duration
 	// unreachable[i] is the transport's connection error for Peers[i]. The slice is nil if all peers answer.
 	unreachable []error
 	// connected lists the voters to which the transport keeps connections open.
 	connected []raft.Peer
 	// leaderless tracks the current period without a leader. It is nil while a leader is known.
 	leaderless *leaderless
+}
+
+// lastInstalling returns the last time, up to now, at which the member was installing a snapshot, or 0.
+func (v *View) lastInstalling(now time.Duration) time.Duration {
+	if v.Installing.Last.Index > 0 {
+		return now
+	}
+	return v.installingAt
 }
 
 // View returns the status that the member last published. The role, leader, membership and error conditions in it are
