@@ -70,6 +70,9 @@ func (t *tool) addCommand() *cobra.Command {
 		Long: `Start the new members first, with empty directories and without Peers. The command returns when
 they have caught up and are members. With --remove, others leave in the same step.
 
+An autopilot keeps an odd number of voters, at most its --voters, so it soon demotes one of four.
+To replace a voter, use --remove.
+
 A witness votes and keeps the log, but has no state. Start it as a witness, too. A group has at most
 one among its voters, beside two full voters or more, so replace it with --remove.`,
 		Example: `  raftctl add n4=10.0.0.4:7000 --remove n3

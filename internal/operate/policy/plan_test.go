@@ -172,3 +172,17 @@ func TestWatchStartsOver(t *testing.T) {
 		require.Equal(t, time.Second, g.Members[0].SilentFor, name)
 	}
 }
+
+func TestTimeAsALearnerMakesNoVoterUnfit(t *testing.T) {
+	w, look := Watch{Interval: time.Second}, Look{Term: 1}
+	look.Verdict.CanCommit = true
+	look.Verdict.Problems = []health.Finding{{Member: "b", Kind: "behind"}}
+	look.Configuration = raft.Configuration{Learners: []raft.Peer{{ID: "b"}}}
+	for range 20 {
+		w.See(&look)
+	}
+
+	look.Configuration = raft.Configuration{Voters: []raft.Peer{{ID: "b"}}}
+	g, _ := w.See(&look)
+	require.Equal(t, time.Second, g.Members[0].AilingFor)
+}

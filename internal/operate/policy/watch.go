@@ -78,6 +78,11 @@ func (w *Watch) See(l *Look) (g Group, ok bool) {
 		if at := slices.IndexFunc(l.Moved, func(q raft.Peer) bool { return q.ID == p.ID }); at >= 0 {
 			m.FoundAt = l.Moved[at].Addr
 		}
+		if old := before[p.ID]; m.Voter && !old.Voter && old.AilingFor > 0 {
+			// An operator has just promoted the member. The time for which it was catching up does not make it unfit.
+			old.AilingFor = 0
+			before[p.ID] = old
+		}
 		if v.Healthy(p.ID) {
 			m.HealthyFor = before[p.ID].HealthyFor + w.Interval
 		} else {
