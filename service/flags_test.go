@@ -192,3 +192,9 @@ func TestFlagsAreDocumented(t *testing.T) {
 	Flags(set, Config{Name: "q"})
 	set.VisitAll(func(f *flag.Flag) { require.Contains(t, string(source), "//\t--"+f.Name+" ") })
 }
+
+func TestDataDirIsKnownBeforeTheMemberRuns(t *testing.T) {
+	require.Equal(t, filepath.Join("data", "other"), parse(t, "--cluster=other").DataDir())
+	require.Equal(t, "given", parse(t, "--dir=given").DataDir())
+	require.Empty(t, parse(t, "--seeds=127.0.0.1:1").DataDir())
+}

@@ -57,7 +57,7 @@ func Run[S any](
 }
 
 // RunMachine is like [Run], but for a state machine that does not use package typed. Set the state machine's version in
-// config.Node.Version.
+// config.Node.Version. If it has files, keep them in [Config.DataDir], because config.Node.Dir is empty without --dir.
 func RunMachine(
 	ctx context.Context, config *Config, m fsm.StateMachine, routes func(*node.Node, *http.ServeMux),
 ) error {
@@ -185,6 +185,16 @@ func (r *running) serve(
 	})
 }
 
+// DataDir returns the directory that the member will use: Node.Dir, or the default for a group of one. Call it after the
+// flags are parsed, to put a state machine's database there. The directory may not exist yet. The result is empty if the
+// member needs --dir and has none.
+func (c *Config) DataDir() string {
+	if c.Node.Dir == "" && c.isAlone() {
+		return filepath.Join("data", c.cluster())
+	}
+	return c.Node.Dir
+}
+
 // isAlone reports whether the member is to bootstrap a group of one.
 func (c *Config) isAlone() bool {
 	return !c.hasSeeds() && len(c.Node.Peers) == 0 && c.Node.Bootstrap == node.BootstrapDefault
@@ -221,7 +231,7 @@ func (c *Config) complete() error {
 		errs = append(errs, errors.New("service: a witness can't be a group of one: give it the --seeds "+
 			"of the full members, an --id and a --dir"))
 	} else if c.isAlone() {
-		n.ID, n.Dir = cmp.Or(n.ID, "n1"), cmp.Or(n.Dir, filepath.Join("data", n.Cluster))
+		n.ID, n.Dir = cmp.Or(n.ID, "n1"), c.DataDir()
 		if far := beyondLoopback(c.Addr, c.Listen); far != "" {
 			errs = append(errs, fmt.Errorf("service: %s is beyond loopback, and there are no seeds, so "+
 				"each machine would bootstrap a group of its own: list their --addr in --seeds", far))
