@@ -125,5 +125,8 @@ func ExampleNode_ResetPeers() {
 	}
 	result, err := survivor.Apply(ctx, []byte("add one"))
 	fmt.Println(result.Value, err)
-	// Output: 1 <nil>
+	fmt.Println("n2 votes:", survivor.Status().Configuration.IsVoter("n2"))
+	// Output:
+	// 1 <nil>
+	// n2 votes: false
 }

@@ -80,24 +80,24 @@ type Configuration struct {
 
 // Joint reports whether the voters are being changed (§6): decisions need a majority of the old
 // voters and a majority of the new ones.
-func (c *Configuration) Joint() bool { return len(c.Outgoing) > 0 }
+func (c Configuration) Joint() bool { return len(c.Outgoing) > 0 }
 
 // IsVoter reports whether the peer is a voter, or an outgoing one.
-func (c *Configuration) IsVoter(id PeerID) bool {
+func (c Configuration) IsVoter(id PeerID) bool {
 	return hasPeer(c.Voters, id) || hasPeer(c.Outgoing, id)
 }
 
 // IsLearner reports whether the peer is a learner.
-func (c *Configuration) IsLearner(id PeerID) bool { return hasPeer(c.Learners, id) }
+func (c Configuration) IsLearner(id PeerID) bool { return hasPeer(c.Learners, id) }
 
 // IsWitness reports whether the peer is a member with the priority [Witness].
-func (c *Configuration) IsWitness(id PeerID) bool {
+func (c Configuration) IsWitness(id PeerID) bool {
 	p, _ := c.Peer(id)
 	return p.Priority == Witness
 }
 
 // Peer returns the voter, learner or outgoing voter with that id.
-func (c *Configuration) Peer(id PeerID) (Peer, bool) {
+func (c Configuration) Peer(id PeerID) (Peer, bool) {
 	for _, list := range [...][]Peer{c.Voters, c.Learners, c.Outgoing} {
 		for _, p := range list {
 			if p.ID == id {
@@ -109,7 +109,7 @@ func (c *Configuration) Peer(id PeerID) (Peer, bool) {
 }
 
 // Members returns all peers, each once: voters, learners, then outgoing voters.
-func (c *Configuration) Members() []Peer {
+func (c Configuration) Members() []Peer {
 	all := make([]Peer, 0, len(c.Voters)+len(c.Learners)+len(c.Outgoing))
 	for _, list := range [...][]Peer{c.Voters, c.Learners, c.Outgoing} {
 		for _, p := range list {

@@ -53,7 +53,7 @@ func (d Description) Validate() error {
 
 // Description returns what a member has reported about itself. If it has reported nothing, only the id is set. The
 // labels are shared with the configuration.
-func (c *Configuration) Description(id PeerID) Description {
+func (c Configuration) Description(id PeerID) Description {
 	for _, d := range c.Descriptions {
 		if d.ID == id {
 			return d
