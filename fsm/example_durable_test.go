@@ -7,69 +7,62 @@ import (
 	"os"
 	"path/filepath"
 
-	"go.etcd.io/bbolt"
-
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
 
-// register keeps the latest command in a database.
-type register struct{ db *bbolt.DB }
-
-var bucket, key = []byte("register"), []byte("value")
-
-// store writes the value and the index of its entry in one transaction.
-func (r register) store(value string, index raft.Index) error {
-	return r.db.Update(func(tx *bbolt.Tx) error {
-		b, err := tx.CreateBucketIfNotExists(bucket)
-		if err != nil {
-			return err
-		}
-		if err := b.Put(key, []byte(value)); err != nil {
-			return err
-		}
-		return b.SetSequence(uint64(index))
-	})
+// fileCounter counts commands. Its file stands in for a database, and one small write for a transaction.
+type fileCounter struct {
+	file    *os.File
+	count   int
+	applied raft.Index
 }
 
-func (r register) load() (value string, index raft.Index, err error) {
-	err = r.db.View(func(tx *bbolt.Tx) error {
-		if b := tx.Bucket(bucket); b != nil {
-			value, index = string(b.Get(key)), raft.Index(b.Sequence())
-		}
-		return nil
-	})
-	return value, index, err
-}
-
-// ApplyBatch returns the database's error. As a command's result, that error would make this member differ from the others.
-func (r register) ApplyBatch(b *fsm.Batch) error {
-	last := b.Entries[len(b.Entries)-1]
-	fmt.Printf("storing %s\n", last.Data)
-	return r.store(string(last.Data), last.Index)
-}
-
-func (r register) Apply(raft.Entry) any { panic("the member calls ApplyBatch instead") }
-
-// Applied implements fsm.Durable. It need not sync, because bbolt syncs every transaction.
-func (r register) Applied() (raft.Index, error) {
-	_, index, err := r.load()
-	return index, err
-}
-
-func (r register) Snapshot() (fsm.Saver, error) {
-	value, _, err := r.load()
-	return fsm.Bytes(value), err
-}
-
-func (r register) Restore(from fsm.SnapshotReader) error {
-	value, err := io.ReadAll(from)
+func openCounter(path string) (*fileCounter, error) {
+	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
+		return nil, err
+	}
+	c := &fileCounter{file: file}
+	if _, err := fmt.Fscan(file, &c.count, &c.applied); err != nil && err != io.EOF {
+		file.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// store writes the state together with the index of its last entry, so that a crash can't separate them.
+func (c *fileCounter) store(count int, applied raft.Index) error {
+	if _, err := c.file.WriteAt(fmt.Appendf(nil, "%20d %20d", count, applied), 0); err != nil {
 		return err
 	}
-	return r.store(string(value), from.Meta().Last.Index)
+	c.count, c.applied = count, applied
+	return nil
+}
+
+// ApplyBatch returns the disk's error. As a command's result, that error would make this member differ from the others.
+func (c *fileCounter) ApplyBatch(b *fsm.Batch) error {
+	for i, e := range b.Entries {
+		fmt.Printf("%s is command %d\n", e.Data, c.count+i+1)
+	}
+	return c.store(c.count+len(b.Entries), b.Entries[len(b.Entries)-1].Index)
+}
+
+func (c *fileCounter) Apply(raft.Entry) any { panic("the member calls ApplyBatch instead") }
+
+// Applied implements fsm.Durable. It syncs, because the entries up to its result may then leave the log.
+func (c *fileCounter) Applied() (raft.Index, error) { return c.applied, c.file.Sync() }
+
+func (c *fileCounter) Snapshot() (fsm.Saver, error) { return fsm.Bytes(fmt.Sprint(c.count)), nil }
+
+func (c *fileCounter) Restore(r fsm.SnapshotReader) error {
+	var count int
+	if _, err := fmt.Fscan(r, &count); err != nil {
+		return err
+	}
+	return c.store(count, r.Meta().Last.Index)
 }
 
 // A member runs twice. After its restart, it does not apply the first command again.
@@ -82,16 +75,16 @@ func ExampleDurable() {
 	defer os.RemoveAll(dir)
 
 	run := func(command string) {
-		db, err := bbolt.Open(filepath.Join(dir, "register.db"), 0o600, nil)
+		counter, err := openCounter(filepath.Join(dir, "counter"))
 		if err != nil {
 			panic(err)
 		}
-		defer db.Close() // after the member has stopped
+		defer counter.file.Close() // after the member has stopped
 		t := transport.NewNetwork(1).Transport("n1:7000")
 		defer t.Close()
 		n, err := node.Start(node.Options{
 			ID: "n1", Dir: dir, Peers: []raft.Peer{{ID: "n1", Addr: "n1:7000"}},
-			StateMachine: register{db}, Transport: t,
+			StateMachine: counter, Transport: t,
 		})
 		if err != nil {
 			panic(err)
@@ -104,6 +97,6 @@ func ExampleDurable() {
 	run("red")
 	run("green")
 	// Output:
-	// storing red
-	// storing green
+	// red is command 1
+	// green is command 2
 }
