@@ -69,20 +69,23 @@ func (r *overloadRun) newProgram(m *workMember) workProgram {
 	// The entries of earlier operations take no time in a replay, as if a snapshot covered them.
 	killed, replayed := make(chan struct{}), time.Now().Add(-hangTimeout)
 	m.killed = killed
+	spend := func(d time.Duration) {
+		select {
+		case <-time.After(d):
+		case <-killed:
+		}
+	}
 	work := func(e raft.Entry, j job) {
 		r.runs.add(j.ID, 1)
 		if j.Takes > 0 && e.Time.After(replayed) {
-			select {
-			case <-time.After(j.Takes):
-			case <-killed:
-			}
+			spend(j.Takes)
 		}
 	}
 	switch r.machine {
 	case Plain:
 		return &plainWork{work: work}
 	case Durable:
-		return &durableWork{plainWork{work: work}, func() { time.Sleep(time.Millisecond + time.Duration(r.slowSync.Load())) }}
+		return &durableWork{plainWork{work: work}, func() { spend(time.Millisecond + time.Duration(r.slowSync.Load())) }}
 	}
 	return newTypedWork(r.atomic, work)
 }
