@@ -1,6 +1,7 @@
 // Package admin serves a member's operations over HTTP: liveness and readiness probes, a status
 // page for the browser, and the API that raftctl uses for membership changes, backups and restores.
-// Package service mounts it for you, at /raft/. docs/RAFTCTL.md lists the routes.
+// Package service mounts it for you, at /raft/. https://github.com/jraft-go/jraft/blob/main/docs/RAFTCTL.md lists the
+// routes.
 //
 // A program with its own server mounts [Handler] for a member, [PilotHandler] for one with an
 // autopilot, [ClusterHandler] for a process of a cluster, or [HostHandler] for a Host outside a

@@ -52,7 +52,8 @@ type Options struct {
 
 	// HoldVersion keeps the cluster's directory in its current data format, so that you can roll back to the previous
 	// release of this library. Lowering node.Options.Version in Configure has the same effect. Features that need the
-	// new format are unavailable while any process sets HoldVersion; see docs/UPGRADE_NOTES.md.
+	// new format are unavailable while any process sets HoldVersion; see
+	// https://github.com/jraft-go/jraft/blob/main/docs/UPGRADE_NOTES.md.
 	HoldVersion bool
 
 	// Configure, if set, is called before each replica starts, to adjust options such as o.Snapshot and

@@ -1,6 +1,7 @@
 // Package fsm has the interfaces between a member and the state machine that the group replicates.
 // Implement them to apply commands as bytes, to a state in memory, in files or in a database;
-// docs/library/PLAIN_STATE_MACHINES.md is the guide. Package typed implements them for any Go
+// https://github.com/jraft-go/jraft/blob/main/docs/library/PLAIN_STATE_MACHINES.md is the guide. Package typed implements
+// them for any Go
 // type.
 //
 // Implement [StateMachine] and its [Saver]; for a small state, [Bytes] is all that you need. The

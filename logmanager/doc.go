@@ -9,6 +9,7 @@
 // [Segments] keeps the logs and hard states of all groups in one ordered stream of batches, in files of fixed size.
 // Each file is preallocated, and is either filled with zeros or recycled from an old segment. An append therefore
 // overwrites existing blocks, and changes no file system metadata. [Shared] is the same log for the thousands of
-// groups of a Host, in another version of the format. All differences are in dialect.go. docs/internals/FORMAT.md
+// groups of a Host, in another version of the format. All differences are in dialect.go.
+// https://github.com/jraft-go/jraft/blob/main/docs/internals/FORMAT.md
 // describes the files.
 package logmanager

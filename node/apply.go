@@ -40,7 +40,7 @@ func NoForward() ApplyOption { return func(a *applyOptions) { a.NoForward = true
 // the outcome is unknown, because a command can't be taken back.
 //
 // Give ctx a deadline. If slow commands overload the group, Apply then waits for its turn outside the log, and fails with
-// [raft.ErrBusy] shortly before that deadline. See docs/OVERLOAD.md.
+// [raft.ErrBusy] shortly before that deadline. See https://github.com/jraft-go/jraft/blob/main/docs/OVERLOAD.md.
 //
 // Don't call Apply from the state machine: it would wait for itself. Use [Node.Submit] there.
 func (n *Node) Apply(ctx context.Context, cmd []byte, opts ...ApplyOption) (Result, error) {

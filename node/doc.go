@@ -1,12 +1,13 @@
 // Package node runs a member of a Raft group. It is the entry point of the Raft library.
 //
-// A program that uses packages typed and service is given a running [*Node]; see docs/TUTORIAL.md.
+// A program that uses packages typed and service is given a running [*Node]; see
+// https://github.com/jraft-go/jraft/blob/main/docs/TUTORIAL.md.
 // It needs only the options of a read, such as [Mode] and [MaxStale], and [Options] for tuning.
 //
 // # Starting a member
 //
 // Implement [fsm.StateMachine], choose a transport, and call [Start]. The guides are in
-// docs/README.md#the-raft-library.
+// https://github.com/jraft-go/jraft/blob/main/docs/README.md#the-raft-library.
 //
 //	n, err := node.Start(node.Options{
 //		ID: "n1", Dir: "/var/lib/app", Peers: peers,
@@ -26,7 +27,7 @@
 //
 // Most calls return a [*raft.Error]. [raft.OutcomeOf] says whether the call may have had an effect,
 // and so whether it is safe to retry; [raft.LeaderOf] names the leader, if that is another member.
-// docs/ERRORS.md explains each error.
+// https://github.com/jraft-go/jraft/blob/main/docs/ERRORS.md explains each error.
 //
 // A command of a session is applied once, however often it is sent. [Node.NewSession] begins one:
 // [Session.Apply] retries for callers in this process, and [Once] lets clients of a service retry.
@@ -43,7 +44,7 @@
 //
 // Package cluster runs many groups, and places and repairs them. It is built on [NewHost], which
 // runs the members of thousands of groups in one process, on one log. [Host.Start] takes the place
-// of [Start], and returns the same kind of [Node]. See docs/library/HOSTS.md.
+// of [Start], and returns the same kind of [Node]. See https://github.com/jraft-go/jraft/blob/main/docs/library/HOSTS.md.
 //
 // # Failures
 //

@@ -40,7 +40,8 @@ func (h Health) OK() bool { return len(h.Problems) == 0 && len(h.Unconfirmed) ==
 // Finding is one problem or warning in a [Health].
 type Finding struct {
 	Member raft.PeerID // the affected member, or empty for the whole group
-	// Kind is a machine-readable category, such as "silent", "behind" or "disk-full". docs/FINDINGS.md lists them all.
+	// Kind is a machine-readable category, such as "silent", "behind" or "disk-full".
+	// https://github.com/jraft-go/jraft/blob/main/docs/FINDINGS.md lists them all.
 	// Later releases may add some.
 	Kind string
 	Text string // for people: what is wrong, and what to do

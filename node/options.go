@@ -66,7 +66,7 @@ type Options struct {
 	StateMachine fsm.StateMachine
 	// State, if set, keeps the Maps of StateMachine on disk, below Dir, so that they may outgrow the memory. It needs a
 	// state machine of package typed, and changes no result, so each member may choose for itself. A [Host] refuses it.
-	// See docs/DISK.md.
+	// See https://github.com/jraft-go/jraft/blob/main/docs/DISK.md.
 	State StateStorage
 	// Witness makes this member a voter that stores the log but has no state machine. Give it the priority
 	// [raft.Witness] in Peers, or when you add it. StateMachine, State, Version and VerifyInterval are ignored, and
@@ -74,7 +74,7 @@ type Options struct {
 	//
 	// While a regular voter is down, the witness keeps the entries that this voter lacks, up to Snapshot.CatchUpBytes
 	// (default 4 GiB). Beyond that, the group refuses commands with [raft.ErrDiskFull] until the voter has caught up or
-	// is replaced. See docs/NETWORKS.md.
+	// is replaced. See https://github.com/jraft-go/jraft/blob/main/docs/NETWORKS.md.
 	Witness bool
 	// Transport connects the members: tcptransport.Listen or grpctransport.Listen makes one for
 	// production, and transport.NewNetwork one for tests. Several groups may share it, and
@@ -148,7 +148,7 @@ type Options struct {
 	// files to a day. A [Host] applies the lowest value that is set to all its groups. It can't be combined with Store or Snapshots.
 	//
 	// By default, the other files have no limit of age. Only the members of packages service and cluster then have an archive, for 35
-	// days. See docs/BACKUPS.md.
+	// days. See https://github.com/jraft-go/jraft/blob/main/docs/BACKUPS.md.
 	ArchiveAge time.Duration
 	archiveDefault
 	// Authorize decides on administrative requests of other members; an error refuses the request. It
@@ -161,7 +161,7 @@ type Options struct {
 	//
 	// Set it if an untrusted machine outside the group could hold a certificate of the cluster. The price is
 	// availability: if a voter has missed a membership change, a majority may stay without a leader until that voter is
-	// restarted with the current voters in Peers. See docs/SECURITY.md.
+	// restarted with the current voters in Peers. See https://github.com/jraft-go/jraft/blob/main/docs/SECURITY.md.
 	StrictMembership bool
 	// Logger receives events such as a change of role at level Info, degraded service at level Warn,
 	// and whatever needs an operator at level Error. Default: warnings and errors go to

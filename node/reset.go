@@ -31,7 +31,7 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 // with a priority that lets it lead. The next election waits for all new voters, for up to four election timeouts if
 // one is silent, so name only members that are running and add the others later. If the new voters include a majority
 // of the old voters, a voter with a longer log may be elected instead, which undoes the reset. A witness can be neither
-// this member nor one of the voters. Read docs/RUNBOOK.md first.
+// this member nor one of the voters. Read https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md first.
 //
 // ResetPeers first waits for two election timeouts, unless [Force] is given. If this member then knows a leader, the
 // error is [raft.ErrQuorumAvailable]: use [Node.ChangePeers]. Unusable voters cause [raft.ErrBadConfiguration]. So

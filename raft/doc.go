@@ -1,5 +1,5 @@
 // Package raft has the basic types and the errors of the library. To write a service, start with
-// packages typed and service, and docs/TUTORIAL.md.
+// packages typed and service, and https://github.com/jraft-go/jraft/blob/main/docs/TUTORIAL.md.
 //
 // A service needs two things from here: [Entry] is what a command gets, and [OutcomeOf] says
 // whether a failed write may be retried. [Peer] and [Configuration] describe a group's members.

@@ -12,7 +12,8 @@
 //		})
 //	})
 //
-// Without flags that is a group of one on loopback. docs/TUTORIAL.md takes it to three machines,
+// Without flags that is a group of one on loopback. https://github.com/jraft-go/jraft/blob/main/docs/TUTORIAL.md takes it to
+// three machines,
 // and [Flags] lists the settings. [RunCluster] runs the same application with many groups, such as
 // one for each tenant.
 //
@@ -28,5 +29,5 @@
 // [RunMachine] runs a plain [fsm.StateMachine]. A program with its own main, or with a [node.Host],
 // can use each part without the others: [Flags], [Config.ListenRaft] for the transport,
 // [Config.ListenHTTP] for probes, admin routes and graceful shutdown, and [Reply] for errors.
-// See docs/library/EMBEDDING.md.
+// See https://github.com/jraft-go/jraft/blob/main/docs/library/EMBEDDING.md.
 package service

@@ -4,5 +4,6 @@
 //
 // To keep snapshots outside the member's data directory, implement [Store]. [OpenDir] opens the default store.
 //
-// docs/internals/FORMAT.md describes the files, and the requests and replies of an install.
+// https://github.com/jraft-go/jraft/blob/main/docs/internals/FORMAT.md describes the files, and the requests and replies of
+// an install.
 package snapshot

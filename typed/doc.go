@@ -13,7 +13,8 @@
 //		list    = typed.Query(app, "list", (*Queue).List)
 //	)
 //
-// Give the app to service.Run, or for many groups to service.RunCluster; docs/TUTORIAL.md shows
+// Give the app to service.Run, or for many groups to service.RunCluster;
+// https://github.com/jraft-go/jraft/blob/main/docs/TUTORIAL.md shows
 // how. Then call any member:
 //
 //	job, err := enqueue.Do(ctx, n, "payload", typed.Key(idempotencyKey))
@@ -57,7 +58,8 @@
 // Two pointers to one value come back as two values, and so do maps and slices that share memory.
 // So New refuses a state with a pointer to a struct type that the state also holds elsewhere,
 // unless the field is tagged `codec:",unshared"`. If a value shares memory all the same, or has a
-// time in a zone, node.Node.Health has a warning that names the field. docs/STATE_MACHINES.md has
+// time in a zone, node.Node.Health has a warning that names the field.
+// https://github.com/jraft-go/jraft/blob/main/docs/STATE_MACHINES.md has
 // the details.
 //
 // # Changing a released application
@@ -65,5 +67,6 @@
 // Fields may be added and reordered. A zero field is not encoded, so a new field does not affect members on the earlier
 // release until it is set. Set it only in new commands, and give those the option [Since]. Don't remove old commands or
 // change their behavior, because existing logs contain them. A member that encounters an unknown command or field stops
-// with [raft.ErrFormat], and continues once it is upgraded. docs/VERSIONS.md has all the rules.
+// with [raft.ErrFormat], and continues once it is upgraded. https://github.com/jraft-go/jraft/blob/main/docs/VERSIONS.md has
+// all the rules.
 package typed
