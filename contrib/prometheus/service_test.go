@@ -43,7 +43,7 @@ func TestHandler(t *testing.T) {
 		defer port.Close()
 		host := node.HostOptions{ID: "n1", Dir: t.TempDir(), Transport: port}
 		c, err := cluster.Start(t.Context(), host, typed.New[struct{ Count int }](),
-			cluster.Options{Seeds: []string{"n1:1"}, Admit: autopilot.AdmitAll})
+			cluster.Options{Seeds: []string{"n1:1"}, Replicas: 1, Admit: autopilot.AdmitAll})
 		require.NoError(t, err)
 		defer c.Stop(context.Background())
 		require.Regexp(t, alive, scrape(c))
