@@ -73,7 +73,10 @@ const (
 	// The following kinds were added in protocol revision 4.
 	kindRelay      = 21
 	kindRelayReply = 22
-	lastKind       = kindRelayReply
+
+	// The following kind was added in protocol revision 6.
+	kindSurvey = 23
+	lastKind   = kindSurvey
 
 	// kindRequest is added to a RequestKind to form the kind byte of an encoded request (see Transport.Call). Lower
 	// values are for one-way messages.
@@ -139,6 +142,8 @@ func EncodedBytes(m *raft.Message) int {
 		n += smallBodyBytes + len(b.Addr)
 	case *message.HostHeartbeat:
 		n += hostHeartbeatBytes(b)
+	case *message.Survey:
+		n += surveyBytes
 	case *message.Report:
 		n += smallBodyBytes + len(b.Schema)
 	case *message.AskMembers:

@@ -112,6 +112,8 @@ func kindOf(body raft.Body) byte {
 		return kindRelay
 	case *message.RelayReply:
 		return kindRelayReply
+	case *message.Survey:
+		return kindSurvey
 	}
 	return 0
 }

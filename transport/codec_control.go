@@ -45,6 +45,7 @@ type wireRequestVoteReply struct {
 
 type wireTimeoutNow struct {
 	Round uint64 `codec:"round,omitempty"`
+	Named bool   `codec:"named,omitempty"`
 }
 
 type wireAskMembers struct {
@@ -145,7 +146,9 @@ func appendControl(dst []byte, body raft.Body) []byte {
 		w = &wireRequestVoteReply{b.Pre, b.Granted, b.Removed, b.Blank, uint64(b.Asked), b.Wall,
 			b.Incarnation}
 	case *message.TimeoutNow:
-		w = &wireTimeoutNow{b.Round}
+		w = &wireTimeoutNow{b.Round, b.Named}
+	case *message.Survey:
+		w = surveyToWire(b)
 	case *message.AskMembers:
 		w = &wireAskMembers{Newest: uint64(b.Newest), Addr: b.Addr}
 	case *message.Locate:
@@ -203,7 +206,9 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 	case kindTimeoutNow:
 		var w wireTimeoutNow
 		err := decodeMap(body, &w)
-		return &message.TimeoutNow{Round: w.Round}, err
+		return &message.TimeoutNow{Round: w.Round, Named: w.Named}, err
+	case kindSurvey:
+		return decodeSurvey(body)
 	case kindAskMembers:
 		var w wireAskMembers
 		err := decodeMap(body, &w, &w.Newest)

@@ -183,3 +183,23 @@ func goldenOfRevision5() map[string]raft.Message {
 	body := &message.Propose{Sender: 11, Seq: 12, Retrying: 1, Commands: []message.Command{{Data: []byte("x")}, {Data: []byte("y")}}}
 	return map[string]raft.Message{"propose_retrying": {Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}}
 }
+
+// goldenOfRevision6 returns a message of each form that revision 6 has added.
+func goldenOfRevision6() map[string]raft.Message {
+	e := fullEnvelope
+	e.Understands, e.Revision = envelope.Revision6, envelope.Revision6
+	speed := message.Speed{
+		{Delay: 200e6, Cost: 200e6, Usual: 1e6, Slow: true, Was: 190e6, Beside: 2e6},
+		{Delay: 7000, Cost: 7000, Busy: 3e8, Index: 41, Doubted: true},
+		{Delay: 4e6, Cost: 1e6, Busy: 9e8, Index: 42},
+	}
+	all := map[string]raft.Message{}
+	for name, body := range map[string]raft.Body{
+		"survey":            &message.Survey{Stamp: 5e9, Speed: speed, Yours: message.Speed{2: {Slow: true}}, Voters: 5, Configuration: 9, Leaving: true},
+		"survey_reply":      &message.Survey{Reply: true, Stamp: 5e9, Speed: speed},
+		"timeout_now_named": &message.TimeoutNow{Round: 6, Named: true},
+	} {
+		all[name] = raft.Message{Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}
+	}
+	return all
+}

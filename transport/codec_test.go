@@ -535,6 +535,7 @@ func golden() map[string]raft.Message {
 	maps.Copy(all, goldenOfRevision3())
 	maps.Copy(all, goldenOfRevision4())
 	maps.Copy(all, goldenOfRevision5())
+	maps.Copy(all, goldenOfRevision6())
 	return all
 }
 

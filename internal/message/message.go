@@ -352,7 +352,11 @@ type InstallSnapshotReply struct {
 
 // TimeoutNow transfers leadership by making an up-to-date follower campaign immediately (thesis §3.10). It also cancels
 // the leader's read lease, up to heartbeat number Round, so that voters need not wait for it to expire.
-type TimeoutNow struct{ Round uint64 }
+type TimeoutNow struct {
+	Round uint64
+	// Named is set if a caller has asked for this very target. Releases before protocol revision 6 don't send it.
+	Named bool
+}
 
 // AskMembers asks a voter for its newest configuration. A member sends it when a peer that it does not know as a voter
 // claims to lead, or asks for its vote. The voter answers only if its configuration has a higher index than Newest, so
