@@ -53,6 +53,8 @@
 //	priorities.go         the best voter leads
 //	interim_leader.go     a member that may not lead does so until another can
 //	blocked_leader.go     a leader that makes no progress is replaced
+//	slow_machines.go      a leader whose machine has become slow hands over
+//	slow_surveys.go       members compare the speeds of their machines
 //
 // Who belongs to the group:
 //
@@ -93,8 +95,8 @@
 //	quiescence.go         idle groups in a Host sleep
 //	fast_paths.go         fewer messages, fewer turns, less memory
 //
-// Six extensions keep their rules in a package below this one, which can't import it: addresses,
-// clock, forward, liveness, metadata and observe.
+// Seven extensions keep their rules in a package below this one, which can't import it: addresses,
+// clock, forward, liveness, metadata, observe and speed.
 //
 // # Contract
 //

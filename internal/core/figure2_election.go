@@ -296,6 +296,8 @@ func (c *Core) voteFacts(r *voteRequest, released uint64) voteFacts {
 	}
 	if l := c.leading; l != nil {
 		v.leads, v.successor = true, l.transfer.to
+		// A leader that hands over because of its slow disk must still confirm the transfer. Its real vote is not needed.
+		v.stalled = v.stalled && !(l.transfer.relieves && c.othersAreQuorum())
 	}
 	return v
 }

@@ -217,6 +217,8 @@ type roleState struct {
 
 	// The remaining fields are used while another member leads.
 	forwards forward.Sender
+	// holdUntil is the time until which this follower forwards no commands, because its slow leader is handing over.
+	holdUntil time.Duration
 	// support records whether this follower monitors its leader by per-process heartbeats instead of Raft heartbeats;
 	// see quiescence.go.
 	support leaderSupport
@@ -359,7 +361,7 @@ func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 // endLeadership resolves any pending membership change or leadership transfer when a leader steps down. If the leader
 // was stuck, the argument obstacle says why.
 func (c *Core) endLeadership(l *leadership, obstacle, cause error) {
-	c.out.Cause = cmp.Or(obstacle, cause)
+	c.out.Cause = cmp.Or(obstacle, c.slowCause(l), cause)
 	c.box.Retire()
 	c.rememberBlockage(obstacle != nil)
 	c.failUntried(&l.trials)

@@ -48,7 +48,7 @@ func (c *Core) enqueue(p *Proposal) error {
 func (c *Core) leaderLink() forward.Link {
 	return forward.Link{
 		Now: c.now, OverdueAt: c.repeatTime(), Process: c.o.StartNonce, Limits: &c.o.Replication,
-		Pipelines: c.understands(c.leader, envelope.Revision1), Gone: c.leaderGone(),
+		Pipelines: c.understands(c.leader, envelope.Revision1), Gone: c.leaderGone() || c.now < c.holdUntil,
 	}
 }
 

@@ -32,6 +32,8 @@ type extensions struct {
 	applyTarget  applyTarget
 	autoTransfer autoTransfer
 	blockage     blockage
+	// surveys compares the speeds of the members' machines; see slow_surveys.go.
+	surveys surveys
 
 	// promise records how long this member must refuse other candidates, to protect the leader's lease; see
 	// lease_reads.go.
@@ -201,6 +203,7 @@ func (c *Core) afterTick() {
 	c.repeatForwards()
 	c.settleHandovers()
 	c.shortenLease()
+	c.tickSurvey()
 }
 
 // otherDeadline returns when the next timer is due, other than those for elections and heartbeats.
@@ -213,10 +216,14 @@ func (c *Core) otherDeadline() time.Duration {
 		if l.transfer.until != 0 {
 			at = min(at, l.transfer.until)
 		}
+		if l.transfer.quietAt > c.now {
+			at = min(at, l.transfer.quietAt)
+		}
 	}
 	if len(c.handovers) > 0 {
 		at = min(at, c.handovers[0].until)
 	}
+	at = min(at, c.surveyDeadline())
 	return min(at, c.requestDeadline(), c.linksDeadline(), c.shortenLeaseAt())
 }
 
@@ -359,6 +366,11 @@ func (c *Core) afterMessage(m *raft.Message) {
 		if b.Contradicts && c.peer(m.From) != nil {
 			c.peer(m.From).contradicts = true
 		}
+		c.considerSurvey()
+	case *message.Survey:
+		c.onSurvey(m.From, b)
+	case *message.TimeoutNow:
+		c.noteInvitation(m.From, b)
 	case *message.ProposeReply:
 		c.onProposeReply(m.From, b)
 	case *message.Report:

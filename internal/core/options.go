@@ -91,6 +91,8 @@ type Options struct {
 	// ClockDrift is the clock error that leases tolerate, as a fraction of the lease's duration. The default is 0.1.
 	ClockDrift float64
 
+	Speed SpeedOptions
+
 	// Seed seeds the random election jitter.
 	Seed uint64
 	// StartNonce is a random number drawn at each start. It distinguishes this process's forwarded commands, read

@@ -34,6 +34,10 @@ type transfer struct {
 	to raft.PeerID
 	// anyone is set if no specific target was requested, so the leader may switch targets.
 	anyone bool
+	// relieves is set if the leader has begun the transfer because its machine is slow.
+	relieves bool
+	// quietAt is when the followers will have stopped forwarding commands to such a leader, or 0.
+	quietAt time.Duration
 	// ids identifies the waiting requests. It is empty for an automatic transfer.
 	ids []uint64
 	// until is when the transfer is aborted, or 0 if none is in progress.
@@ -160,7 +164,7 @@ func (c *Core) advanceTransfer() {
 		c.abortTransfer(p)
 		return
 	}
-	if p == nil {
+	if p == nil || c.now < t.quietAt {
 		return
 	}
 	if last := c.tail.Last().Index; p.LostLog() || p.Match < last || c.box.Commit() < last {
@@ -185,7 +189,7 @@ func (c *Core) advanceTransfer() {
 			uint64(p.Match), uint64(c.tail.Last().Index))
 		t.askedAt = c.now
 		c.refuseUntried(raft.ErrTransferring)
-		c.send(t.to, &message.TimeoutNow{Round: c.releaseLease()})
+		c.send(t.to, &message.TimeoutNow{Round: c.releaseLease(), Named: c.namesTarget(t)})
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 //
 // Each voter delays its campaign by one election timeout for each higher priority level. So the best running voter
 // usually wins. A leader transfers leadership once a voter of higher priority is ready. Regardless of priority, it also
-// does so if it can't serve and another voter can.
+// does so if it can't serve and another voter can, or if its machine has become slow (slow_machines.go).
 //
 // A voter with the priority NeverLeader campaigns only as a last resort (interim_leader.go). Priorities never change
 // how a member votes.
@@ -120,6 +120,8 @@ func (c *Core) followerRank(p *follower) rank {
 		m.fitness = readOnly
 	case c.peerReplays(p):
 		m.fitness = replaying
+	case c.wouldLeadSlowly(p):
+		m.fitness = slowMachine
 	}
 	return m
 }
@@ -129,6 +131,9 @@ type fitness uint8
 
 const (
 	fit fitness = iota
+	// slowMachine means that the machine is much slower than another voter's. Only transfers use it: in an election, a slow leader
+	// is better than a late one.
+	slowMachine
 	// replaying means that the state machine is far behind the log, so clients would have to wait for it to catch up.
 	replaying
 	// readOnly means that the member could lead, but would reject commands, for example because its disk is full.
@@ -237,11 +242,14 @@ func (c *Core) transferToBetterVoter() {
 	if p := c.peer(c.successor()); p != nil && c.leadsBetter(p) {
 		c.autoTransfer.to, c.autoTransfer.ledAt = p.ID, 0
 		c.startTransfer(p.ID)
+		if c.leadsSlowly() {
+			c.announceRelief()
+		}
 	}
 }
 
 // leadsBetter reports whether the follower p would be a better leader than this member. Lag in applying entries of the
-// current term does not count against the leader. Such lag is due to load, which would slow any leader.
+// current term does not count against the leader. Such lag may be due to load, which would slow any leader.
 func (c *Core) leadsBetter(p *follower) bool {
 	own, theirs, inherited := c.ranking().rank(c.o.ID), c.followerRank(p), c.leading.inherited
 	switch {
@@ -251,6 +259,13 @@ func (c *Core) leadsBetter(p *follower) bool {
 		own.fitness = readOnly
 	case c.replays(c.applied) && c.applied < inherited && p.Applied > inherited:
 		own.fitness = replaying
+	case own.priority == raft.NeverLeader:
+		own.fitness = slowMachine // even a slow voter should lead instead
+	case c.slowFromLeading():
+		return false // a voter of higher priority would be just as slow
+	case c.leadsSlowly():
+		// Behind slow links, many entries are in flight at any time.
+		return theirs.fitness == fit && p.Match+maxTransferLag >= c.box.Commit()
 	}
 	return theirs.outranks(own) && theirs.fitness < readOnly &&
 		p.Match+maxTransferLag >= c.tail.Last().Index

@@ -307,6 +307,10 @@ type Observations struct {
 	Apply observe.Lag
 	// Writing is how long the oldest write has been in flight.
 	Writing time.Duration
+	// Slow lists the slow members. Only a leader lists others than itself.
+	Slow []SlowMember
+	// SlowMachine is set if the state machine of this member or of a recent leader is slow, which explains an overload.
+	SlowMachine bool
 
 	// The remaining fields are set only on a leader. Commit is how far the commit index lags behind the log.
 	Commit observe.Lag
@@ -448,6 +452,7 @@ func (c *Core) observeLeadership() {
 // Observations returns this member's current measurements of lag and clock skew, for health checks.
 func (c *Core) Observations() Observations {
 	var out Observations
+	c.observeSpeeds(&out)
 	if len(c.writes) > 0 {
 		out.Writing = c.now - c.writes[0].at
 	}

@@ -64,6 +64,8 @@ var omissions = []omission{
 		"core.detector.pace", "replicator.Progress.Applied", "replicator.Progress.progressedAt",
 		"core.catchUp.roundEnd", "core.catchUp.match", "core.catchUp.gap", "core.catchUp.gapAt",
 		"core.catchUp.movedAt", "core.leadership.waitingSince",
+		"core.extensions.surveys", "core.transfer.relieves", "core.transfer.quietAt",
+		"core.roleState.holdUntil", "message.TimeoutNow.Named",
 	}},
 	{why: "it decides who campaigns first, and the search tries every order", fields: []string{
 		"core.rivals.splits", "core.rivals.splitBefore", "core.rivals.preempted", "core.rivals.gaveWay",

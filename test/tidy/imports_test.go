@@ -56,9 +56,10 @@ var mayImport = map[string][]string{
 	"internal/core/forward":   {"raft", "replicator"},
 	"internal/core/metadata":  {"raft", "ballotbox"},
 	"internal/core/observe":   {"raft", "replicator"},
+	"internal/core/speed":     {"raft", "ballotbox"},
 	"internal/core": {
 		"internal/core/addresses", "internal/core/clock", "internal/core/forward",
-		"internal/core/metadata", "internal/core/observe", "internal/prefetch",
+		"internal/core/metadata", "internal/core/observe", "internal/core/speed", "internal/prefetch",
 		"raft", "internal/core/liveness", "internal/invariant", "ballotbox", "replicator", "logmanager",
 	},
 	"transport/grpctransport":    {"raft", "transport", "internal/net/mesh", "internal/address"},
@@ -105,7 +106,7 @@ var mayImport = map[string][]string{
 	"internal/hosttest": {"raft", "node", "fsm", "transport"},
 	"internal/engine/replica": {
 		"raft", "internal/core", "internal/member", "internal/core/liveness", "internal/operate/health",
-		"internal/engine", "internal/engine/shard", "internal/member/apply",
+		"internal/engine", "internal/engine/shard", "internal/member/apply", "internal/core/speed",
 		"internal/engine/snapshotter", "internal/prefetch", "internal/headroom", "internal/bridge",
 		"internal/calltime", "internal/kv", "internal/disk/logarchive",
 		"internal/disk/datadir", "internal/operate/notice", "internal/logs", "internal/vfs",
@@ -193,7 +194,7 @@ var mayImport = map[string][]string{
 		"replicator", "fsm", "snapshot", "transport", "internal/operate/health", "logmanager",
 		"internal/sim/checkers", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",
 		"internal/sim/storage", "internal/sim/mistakes", "internal/engine/shard",
-		"internal/core/liveness", "internal/bridge",
+		"internal/core/liveness", "internal/bridge", "internal/core/speed",
 	},
 	"internal/operate/discovery": {"raft", "internal/address"},
 	"internal/operate/policy":    {"raft", "internal/operate/health"},
@@ -251,7 +252,7 @@ var mayImport = map[string][]string{
 		"internal/member/membertest", "internal/sim/checkers", // for its list of excuses
 	},
 	"internal/sim/storage": {
-		"internal/engine/shard",
+		"internal/engine/shard", "internal/core/speed",
 		"raft", "internal/core", "internal/member/apply", "internal/vfs", "logmanager", "fsm", "snapshot",
 		"internal/member", // what decides about snapshots, as it ships
 		"internal/sim/checkers", "internal/sim/swarm", "internal/sim/record", "internal/sim/register",

@@ -61,7 +61,7 @@ type Link struct {
 	Limits  *replicator.Limits
 	// Pipelines is set if the leader can keep several batches in order.
 	Pipelines bool
-	// Gone is set if the leader is probably dead. No new commands are sent then.
+	// Gone is set if the leader is probably dead, or about to hand over. No new commands are sent then.
 	Gone bool
 }
 

@@ -1,0 +1,182 @@
+package speed
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Work has the running totals of a state machine or a disk.
+type Work struct {
+	Busy time.Duration
+	// Count is the number of entries applied, or of writes to the log. Bytes is the size of the writes.
+	Count, Bytes uint64
+}
+
+// Reading is the state of a member at one of its surveys.
+type Reading struct {
+	Machine, Disk    Work
+	Applied, Durable raft.Index
+	// RoundTrip is how long a majority took to answer the previous survey, or 0 if that is unknown.
+	RoundTrip time.Duration
+	// Excused is set while the member does work that the others don't, such as saving a snapshot.
+	Excused bool
+}
+
+const (
+	// writeBytes is how many bytes count as much as one more write. Common disks transfer about that much in the time of a sync.
+	writeBytes = 64 << 10
+	// heavyLoad is the number of entries a second from which their queues may delay a survey. Each loadBytes in the log count as
+	// one more entry.
+	heavyLoad = 4000
+	loadBytes = 2 << 10
+)
+
+// Own measures and judges one member. The zero value is ready.
+type Own struct {
+	// Speed has the latest figures and verdicts.
+	Speed    message.Speed
+	verdicts [parts]verdict
+
+	// Last is the latest reading, and At is its time, or 0.
+	Last Reading
+	At   time.Duration
+
+	machine, disk window
+	// trips has the latest round trips, the newest first. known is how many of them were measured.
+	trips [3]time.Duration
+	known int
+	// quickLoad is a moving average of the load under which the round trips were quick.
+	quickLoad float64
+}
+
+// window is the beginning of a measurement. It ends at the first reading at which some work has been finished.
+type window struct {
+	Work
+	at time.Duration
+	// earlier is the index at which the previous measurement began.
+	earlier raft.Index
+}
+
+// Measure takes a reading, and compares the member with the other voters. A part becomes slow once it has looked so for
+// the time patience.
+func (o *Own) Measure(now, patience time.Duration, r Reading, voters []*message.Speed) {
+	last, span, first := o.Last, now-o.At, o.At == 0
+	o.Last, o.At = r, now
+	if first {
+		o.machine, o.disk = window{Work: r.Machine, at: now}, window{Work: r.Disk, at: now}
+		return
+	}
+	j := judge{o, now, patience, voters, r.Excused || last.Excused}
+	j.work(Machine, &o.machine, r.Machine, r.Applied)
+	j.work(Disk, &o.disk, r.Disk, r.Durable)
+	if r.RoundTrip > 0 && span > 0 {
+		entries := uint64(r.Applied-last.Applied) + (r.Disk.Bytes-last.Disk.Bytes)/loadBytes
+		j.links(r.RoundTrip, span, float64(entries)/span.Seconds())
+	}
+}
+
+// judge holds the arguments of one call of [Own.Measure].
+type judge struct {
+	*Own
+	now, patience time.Duration
+	voters        []*message.Speed
+	excused       bool
+}
+
+// work measures the state machine or the disk, which has the given totals and has reached index.
+func (j judge) work(part int, w *window, total Work, index raft.Index) {
+	f, span := &j.Speed[part], j.now-w.at
+	if total.Count <= w.Count || span <= 0 {
+		if span > memory*j.patience || (!f.Slow && span > recovery*j.patience) {
+			j.forget(part)
+		}
+		return
+	}
+	busy, count := max(total.Busy-w.Busy, 0), time.Duration(total.Count-w.Count)
+	since := w.earlier
+	f.Delay, f.Cost = busy/count, max(busy/(count+time.Duration((total.Bytes-w.Bytes)/writeBytes)), 1)
+	f.Busy = time.Duration(float64(busy) / span.Seconds())
+	*w = window{total, j.now, f.Index}
+	f.Index = index
+	j.weigh(part, span, since)
+}
+
+// links adds a round trip that was measured under the given load.
+func (j judge) links(trip, span time.Duration, load float64) {
+	f := &j.Speed[Links]
+	j.trips = [...]time.Duration{trip, j.trips[0], j.trips[1]}
+	sorted := j.trips
+	slices.Sort(sorted[:])
+	// The usual round trip must not be a lucky one. But the first ones are often too long, because of the start.
+	median, usual := sorted[1], sorted[2]
+	if j.known < len(j.trips) {
+		j.known++
+		median, usual = trip, trip
+	}
+	if f.Usual == 0 || usual < f.Usual {
+		f.Usual = usual
+	}
+	f.Delay, f.Cost = median, median
+	// A machine that gets much more done than before has not become slower. It has more load.
+	j.excused = j.excused || (load >= heavyLoad && load >= quickFactor*j.quickLoad)
+	e := j.weigh(Links, span, 0)
+	if weigh(trip, f.Usual, noticeable) == quick {
+		j.quickLoad += (load - j.quickLoad) / 8
+	} else if e == quick && !f.Slow && weigh(trip, median, noticeable) == slow {
+		f.Doubted = true // the median needs another round trip, so ask for it early
+	}
+}
+
+// weigh compares a part's new figure with that of the fastest voter that has reached the index since. The figure of a voter
+// that lags is about other entries.
+func (j judge) weigh(part int, span time.Duration, since raft.Index) evidence {
+	var best *message.Figure
+	for _, v := range j.voters {
+		if f := &v[part]; f.Cost != 0 && f.Index >= since && (best == nil || f.Cost < best.Cost) {
+			best = f
+		}
+	}
+	own, e := &j.Speed[part], unclear
+	if best != nil {
+		e = compare(part, own, best)
+	}
+	if e == slow && j.excused {
+		e = unclear
+	}
+	if e == slow {
+		own.Was, own.Beside = own.Delay, best.Delay
+	}
+	j.verdicts[part].note(own, e, j.now, span, j.patience)
+	return e
+}
+
+func (o *Own) forget(part int) {
+	o.Speed[part].Slow, o.Speed[part].Doubted, o.verdicts[part].doubt = false, false, 0
+}
+
+// AcceptLinks makes the member's next round trips its usual ones.
+func (o *Own) AcceptLinks() {
+	o.Speed[Links], o.verdicts[Links], o.known = message.Figure{}, verdict{}, 0
+}
+
+// Pardon withdraws all verdicts. A disk or a state machine that is still slow will be found again.
+func (o *Own) Pardon() {
+	o.AcceptLinks()
+	o.forget(Machine)
+	o.forget(Disk)
+}
+
+// Recall continues with the verdicts that the member has reported before its restart, unless it has begun anew.
+func (o *Own) Recall(before *message.Speed) {
+	if o.At == 0 && o.Speed == (message.Speed{}) && IsSlow(before) {
+		o.Speed = *before
+	}
+}
+
+// MachineLikelySlow reports whether the state machine is slow, or is halfway to that verdict.
+func (o *Own) MachineLikelySlow(patience time.Duration) bool {
+	return o.Speed[Machine].Slow || o.verdicts[Machine].doubt >= patience/2
+}

@@ -1,0 +1,87 @@
+package speed
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	ms       = time.Millisecond
+	patience = 5 * time.Second
+)
+
+// second is what a member does in one second.
+type second struct {
+	machine, disk Work
+	trip          time.Duration
+}
+
+var healthy = second{Work{Busy: ms, Count: 100}, Work{Busy: 100 * ms, Count: 100}, ms}
+
+// run lets two members repeat their seconds.
+func run(own, other *Own, seconds int, a, b second) {
+	step := func(o, peer *Own, s second) {
+		add := func(x, y Work) Work { return Work{x.Busy + y.Busy, x.Count + y.Count, x.Bytes + y.Bytes} }
+		r := Reading{Machine: add(o.Last.Machine, s.machine), Disk: add(o.Last.Disk, s.disk), RoundTrip: s.trip}
+		r.Applied = raft.Index(r.Machine.Count)
+		o.Measure(o.At+time.Second, patience, r, []*message.Speed{&peer.Speed})
+	}
+	for range seconds {
+		step(own, other, a)
+		step(other, own, b)
+	}
+}
+
+func TestWhatCountsAsSlow(t *testing.T) {
+	machine := func(busy time.Duration, n uint64) second { return second{machine: Work{Busy: busy, Count: n}} }
+	disk := func(n, bytes uint64) second { return second{disk: Work{time.Second, n, bytes}} }
+	for _, c := range []struct {
+		name       string
+		own, other second
+		slow       bool
+	}{
+		{"slow links", second{trip: 30 * ms}, healthy, true},
+		{"links that nobody notices", second{trip: 10 * ms}, healthy, false},
+		{"queues after a surge of load", second{machine: Work{Count: 50_000}, trip: 30 * ms}, healthy, false},
+		{"a saturated state machine", machine(time.Second, 2000), machine(100*ms, 2000), true},
+		{"the same with time to spare", machine(100*ms, 200), machine(10*ms, 200), false},
+		{"the cost of waking callers", machine(900*ms, 200_000), machine(20*ms, 200_000), false},
+		{"costly commands beside a voter that hangs", machine(time.Second, 10), second{}, false},
+		{"slow syncs under full load", disk(10, 3<<20), disk(1000, 3<<20), true},
+		{"equal disks with unequal batches", disk(2, 100<<20), disk(100, 100<<20), false},
+	} {
+		var own, other Own
+		run(&own, &other, 5, healthy, healthy)
+		run(&own, &other, 20, c.own, c.other)
+		require.Equal(t, c.slow, IsSlow(&own.Speed), c.name)
+	}
+}
+
+func TestEachRelapseDoublesTheRecovery(t *testing.T) {
+	var own, other Own
+	run(&own, &other, 5, healthy, healthy)
+	for _, seconds := range []int{15, 30, 60} {
+		run(&own, &other, 10, second{trip: 100 * ms}, healthy)
+		run(&own, &other, seconds-1, healthy, healthy)
+		require.True(t, IsSlow(&own.Speed))
+		run(&own, &other, 2, healthy, healthy)
+		require.False(t, IsSlow(&own.Speed))
+	}
+}
+
+func TestOnlyAFasterVoterNearbyRelieves(t *testing.T) {
+	member := func(trip, entry time.Duration) *message.Speed {
+		return &message.Speed{Links: {Delay: trip, Cost: trip}, Machine: {Delay: entry, Cost: entry}}
+	}
+	leader := member(ms, 10*ms)
+	leader[Machine].Slow = true
+	require.True(t, Relieves(member(2*ms, ms), leader))
+	require.False(t, Relieves(member(ms, 8*ms), leader))
+	require.False(t, Relieves(member(200*ms, ms), leader))
+	require.False(t, Relieves(&message.Speed{}, leader))
+}
