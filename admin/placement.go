@@ -91,6 +91,9 @@ func viewOf(n *node.Node) balance.Group {
 		if f.Kind == health.Moved && g.Leader == s.ID {
 			g.Moved = append(g.Moved, f.Member)
 		}
+		if f.Kind == health.Slow && g.Leader == s.ID {
+			g.Slow = append(g.Slow, f.Member)
+		}
 	}
 	return g
 }

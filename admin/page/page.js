@@ -225,7 +225,8 @@ function showMember(m, view, window) {
   c.member = m;
   c.element.className = `member ${m.look}`;
   c.element.title = m.addr ?? "";
-  show(c.role, m.label);
+  c.element.classList.toggle("slow", m.findings.has("slow"));
+  show(c.role, m.findings.has("slow") ? `${m.label} · slow` : m.label);
   show(c.term, m.term ? `term ${m.term}` : "");
   c.bar.style.width = `${m.durable ? Math.max(2, 100 * (1 - behind / window)) : 0}%`;
   c.moved += Math.max(0, m.durable - (c.durable ?? m.durable)) / window * 80 || 0;

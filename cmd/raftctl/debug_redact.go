@@ -29,7 +29,7 @@ var safeFields = wordSet(`id group life origin role leader addr addrs kind membe
 	last_backup`)
 
 // safeKinds are the kinds of findings whose texts never quote an error, a panic or a value of the application.
-var safeKinds = wordSet(`silent unreachable stalled behind blocked no-leader no-vote lacks-state diverged disk-full
+var safeKinds = wordSet(`slow silent unreachable stalled behind blocked no-leader no-vote lacks-state diverged disk-full
 	no-listener witness-full witness-high wrong-kind mismatched certificate changing stopped removed keys-high keys-full
 	not-atomic unguarded calls-refused held clock time-ahead moved unreported unasked missing unconfirmed directory crashing restarts
 	few-voters restoring paused one-zone unlisted retired kept settings memory-low overloaded hung state-waits disk-low`)

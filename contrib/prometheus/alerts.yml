@@ -112,6 +112,16 @@ groups:
           description: The group refuses the writes that it can't serve in time. Send fewer commands, or make them faster.
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftoverloaded
 
+      - alert: RaftSlowMember
+        expr: max by (cluster, namespace, job, raft_cluster, group, member) (jraft_finding{kind="slow"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The machine of member {{ $labels.member }} is much slower than the others in group {{ $labels.group }}.
+          description: Run "raftctl members" to see whether its links, its processor, its state machine or its disk is slow.
+          runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftslowmember
+
       - alert: RaftApplication
         expr: |
           max by (cluster, namespace, job, raft_cluster, group, kind) (
@@ -180,7 +190,7 @@ groups:
           runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftcommandsfail
 
   # For processes that run many groups. RaftMemberDown, RaftStateDiverged, RaftClock, RaftDisk,
-  # RaftCertificate, RaftIdempotencyKeys, RaftOverloaded, RaftApplication and RaftCommandsFail cover them, too:
+  # RaftCertificate, RaftIdempotencyKeys, RaftOverloaded, RaftSlowMember, RaftApplication and RaftCommandsFail cover them, too:
   # once for all groups, with group="*".
   - name: jraft-host
     rules:

@@ -61,6 +61,9 @@ type History struct {
 	free    []int
 	// long holds the finished uses that lasted at least longUse, the oldest first.
 	long []Use
+	// commandTime is the duration of all committed commands, and commands is their number.
+	commandTime time.Duration
+	commands    uint64
 	// costs has an entry for each command that is not quick, and hasCosts is set unless it is empty.
 	costs    map[string]cost
 	hasCosts atomic.Bool
@@ -115,12 +118,21 @@ func (h *History) End(slot int, now time.Duration) {
 	if u.Kind == ByCommand {
 		h.commandBegun.Store(0)
 		h.batch = append(h.batch, ranCommand{u.Index, u.Span})
+		h.commandTime += u.Length()
+		h.commands++
 	}
 	*u, h.free = Use{}, append(h.free, slot)
 	// Don't keep the slots of a burst of queries for ever.
 	if len(h.free) == len(h.running) && len(h.running) > maxLongUses {
 		h.running, h.free = nil, nil
 	}
+}
+
+// CommandTotals returns the duration and the number of all committed commands that have run.
+func (h *History) CommandTotals() (time.Duration, uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.commandTime, h.commands
 }
 
 func (h *History) remember(u *Use) {

@@ -44,6 +44,8 @@ type writer struct {
 	batchAt atomic.Int64
 
 	syncs, writes atomic.Uint64
+	// busy is the duration of all writes, and bytes is the size of their entries.
+	busy, bytes atomic.Int64
 
 	// The remaining fields belong to the writer's goroutine.
 	batch shard.Batch[shardMember]
@@ -98,6 +100,11 @@ func (w *writer) oldest() time.Duration {
 		return min(at, w.queuedAt)
 	}
 	return at
+}
+
+// WriteTotals returns the duration and the number of all syncs of the log, and the size of their entries.
+func (e *Engine) WriteTotals() (busy time.Duration, syncs, bytes uint64) {
+	return time.Duration(e.writer.busy.Load()), e.writer.syncs.Load(), uint64(e.writer.bytes.Load())
 }
 
 // AfterWrites runs f in the goroutine that writes the log, once all queued writes are durable. It
@@ -187,7 +194,10 @@ func (w *writer) commit(b *shard.Batch[shardMember]) error {
 	if err := w.write(b.Writes); err != nil {
 		return err
 	}
-	w.engine.o.Synced(w.engine.now() - begun)
+	took := w.engine.now() - begun
+	w.engine.o.Synced(took)
+	w.busy.Add(int64(took))
+	w.bytes.Add(b.Bytes)
 	w.syncs.Add(1)
 	w.writes.Add(uint64(len(b.Writes)))
 	w.measure()

@@ -110,7 +110,7 @@ func (h *history) firing(t *testing.T, rules []rulefmt.Rule) (names []string) {
 func TestAlerts(t *testing.T) {
 	all := rules(t)
 	seen := map[string]bool{ // see TestAlertsOnSamples
-		"RaftClock": true, "RaftStateDiverged": true, "RaftIdempotencyKeys": true,
+		"RaftClock": true, "RaftStateDiverged": true, "RaftIdempotencyKeys": true, "RaftSlowMember": true,
 		"RaftApplication": true, "RaftWitnessFillsUp": true, "RaftOverloaded": true,
 	}
 	for _, test := range []struct {

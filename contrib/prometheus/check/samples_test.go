@@ -63,6 +63,7 @@ func TestAlertsOnSamples(t *testing.T) {
 	fires("a command that never returns", values{`jraft_finding{member="n1",kind="hung"}`: 1}, "RaftMemberDown")
 	fires("an overload", values{`jraft_finding{kind="overloaded"}`: 1, `jraft_command_seconds_total{command="scan"}`: 1},
 		"RaftOverloaded")
+	fires("a slow machine", values{`jraft_finding{member="n2",kind="slow"}`: 1}, "RaftSlowMember")
 	fires("a wrong clock", values{`jraft_finding{member="n2",kind="clock"}`: 1}, "RaftClock")
 	fires("many keys", values{`jraft_finding{kind="keys-high"}`: 1},
 		"RaftIdempotencyKeys")

@@ -60,6 +60,7 @@ type Options struct {
 	LeaseReads       bool
 	ClockDrift       float64
 	StrictMembership bool
+	KeepSlowLeader   bool
 	// HangTimeout is 0 unless the user has set it; see hangTimeout.
 	HangTimeout time.Duration
 

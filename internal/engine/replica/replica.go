@@ -87,6 +87,8 @@ type Replica struct {
 	// meter measures the commands of a plain state machine. It is nil for any other; see newMeter.
 	meter        *calltime.Meter
 	submitWindow submitWindow
+	// applying is the time that the applier has spent on entries.
+	applying stopwatch
 	// stateUses and leaderChangedAt explain why a call was slow.
 	stateUses       calltime.History
 	leaderChangedAt atomic.Int64

@@ -261,6 +261,7 @@ func (r *Replica) coreOptions() core.Options {
 		ShortSchema: r.opts.shortSchema(), CheckProgram: r.opts.checkProgram(),
 		Checkpoint:       r.loadCheckpoint(),
 		StrictMembership: r.opts.StrictMembership,
+		Speed:            r.speedOptions(),
 		Seed:             random(), StartNonce: random(),
 		Replication:     r.opts.Replication,
 		MaxCommandBytes: r.opts.MaxCommandBytes, MaxPendingBytes: r.opts.MaxPendingBytes,
@@ -300,8 +301,12 @@ func (l *loop) run(a *apply.Applier) {
 	r := l.replica
 	a.NoRoom, a.Reread, a.DiskErrorAsResult = r.noteNoRoom, r.snapshotter.Reread, r.logDiskErrorAsResult
 	a.Stage, a.Try, a.Go = r.snapshotter.Stage, r.snapshotter.Try, r.Go
-	a.Took = func(d time.Duration) { r.metrics.apply.add(d, 1) }
 	a.Meter = r.meter
+	a.Began = func(at time.Time) { r.applying.start(at.Sub(r.epoch)) }
+	a.Took = func(d time.Duration) {
+		r.metrics.apply.add(d, 1)
+		r.applying.stop(d)
+	}
 	a.TrialExecutes = func() { r.trials.Add(1) }
 	epoch := time.Now()
 	a.Elapsed = func() time.Duration { return time.Since(epoch) }

@@ -62,6 +62,8 @@ type Applier struct {
 	Took func(time.Duration)
 	// Meter, if set, records how long the commands take.
 	Meter *calltime.Meter
+	// Began, if set, is called at the start of each period that Took reports.
+	Began func(time.Time)
 	// Elapsed, if set, reads a monotonic clock. Without it, a trial of commands seems to take no time.
 	Elapsed func() time.Duration
 	// TrialExecutes, if set, is called when a leader's trial of commands has got hold of the state.
@@ -170,6 +172,9 @@ func (a *Applier) Apply(entries []raft.Entry, waiters []Waiter) error {
 	a.done = 0
 	if a.Took != nil && len(entries) > 0 {
 		begun := time.Now()
+		if a.Began != nil {
+			a.Began(begun)
+		}
 		defer func() { a.Took(time.Since(begun)) }()
 	}
 	// Use defer, so that the remaining waiters get an error even if user code calls runtime.Goexit.

@@ -39,6 +39,14 @@ func (p *planner) shouldTransfer(g *group) bool {
 	return len(ids) > 0 && !slices.Contains(ids, g.Leader)
 }
 
+// nextLeader returns the candidate that leads the fewest groups. A slow process is a last resort.
+func (p *planner) nextLeader(ids []raft.PeerID) raft.PeerID {
+	if quick := filter(ids, func(id raft.PeerID) bool { return !p.slow[id] }); len(quick) > 0 {
+		ids = quick
+	}
+	return slices.MinFunc(ids, func(a, b raft.PeerID) int { return p.leaders[a] - p.leaders[b] })
+}
+
 func (p *planner) setLeader(g *group, id raft.PeerID) {
 	p.leaders[g.Leader]--
 	p.leaders[id]++
@@ -46,7 +54,7 @@ func (p *planner) setLeader(g *group, id raft.PeerID) {
 }
 
 // spreadLeaders plans leadership transfers, at most one per group, so that the processes lead about equally many
-// groups. The process given as except, if any, gets no leaders.
+// groups. The process given as except, if any, gets no leaders, and a slow process gets no more.
 func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
 	h := transferGraph{planner: p, except: except, offers: map[pair][]*group{}}
 	for _, g := range groups {
@@ -54,9 +62,7 @@ func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
 		case g.Leader != "" && g.Leader != except && !p.shouldTransfer(g):
 			h.assign(g, g.Leader)
 		case len(ids) > 0:
-			h.assign(g, slices.MinFunc(ids, func(a, b raft.PeerID) int {
-				return p.leaders[a] - p.leaders[b]
-			}))
+			h.assign(g, p.nextLeader(ids))
 		case !g.displaced:
 			g.skipped = errors.New("no other process that answers has a voter of the highest priority")
 		}
@@ -112,7 +118,7 @@ func (h *transferGraph) shiftOne() bool {
 		via[source] = source
 		for queue := []raft.PeerID{source}; len(queue) > 0; queue = queue[1:] {
 			for _, to := range order {
-				if via[to] != "" || h.offer(pair{queue[0], to}) == nil {
+				if via[to] != "" || h.slow[to] || h.offer(pair{queue[0], to}) == nil {
 					continue
 				}
 				via[to], queue = queue[0], append(queue, to)

@@ -67,6 +67,8 @@ type Group struct {
 	// Moved lists the members that answer the leader at an address other than their configured one. Older releases omit
 	// it.
 	Moved []raft.PeerID `json:"moved,omitempty"`
+	// Slow lists the members whose machines are much slower than another voter's. Older releases omit it.
+	Slow []raft.PeerID `json:"slow,omitempty"`
 	// Empty is true if the replica runs, but has no log entries and no configuration. Older releases omit it.
 	Empty bool `json:"empty,omitempty"`
 }

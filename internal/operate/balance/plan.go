@@ -188,11 +188,14 @@ type planner struct {
 
 	// noLeaders lists the processes that should not lead any group, by request or because they are being emptied.
 	noLeaders []raft.PeerID
+	// slow holds the processes that any group has found slow. Sleeping groups measure nothing, so it applies to all groups.
+	slow map[raft.PeerID]bool
 }
 
 func (c Cluster) newPlanner() *planner {
 	p := &planner{Cluster: maps.Clone(c), ids: slices.Sorted(maps.Keys(c)),
-		replicas: map[raft.PeerID]int{}, leaders: map[raft.PeerID]int{}, stored: map[raft.PeerID]int{}}
+		replicas: map[raft.PeerID]int{}, leaders: map[raft.PeerID]int{}, stored: map[raft.PeerID]int{},
+		slow: map[raft.PeerID]bool{}}
 	byID, notices := map[raft.GroupID]*group{}, c.Notices()
 	for _, id := range p.ids {
 		p.replicas[id], p.stored[id] = 0, len(c[id].Groups)
@@ -219,6 +222,9 @@ func (c Cluster) newPlanner() *planner {
 		g.Members, g.originalLeader = slices.Clone(g.Members), g.Leader
 		g.forked = g.views.split()
 		p.leaders[g.Leader]++
+		for _, id := range g.Slow {
+			p.slow[id] = true
+		}
 		for _, m := range g.Members {
 			if !m.Incoming() {
 				p.replicas[m.ID]++

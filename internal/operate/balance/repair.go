@@ -122,7 +122,7 @@ func (p *planner) transferSkipped(g *group) bool {
 	if len(ids) == 0 {
 		return false
 	}
-	to := slices.MinFunc(ids, func(a, b raft.PeerID) int { return p.leaders[a] - p.leaders[b] })
+	to := p.nextLeader(ids)
 	g.add(StepTransfer, g.Leader, to)
 	p.setLeader(g, to)
 	return true

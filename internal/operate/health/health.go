@@ -125,6 +125,7 @@ func Judge(f *Facts) Verdict {
 		j.Leads = f.Status.Role == core.Leader
 		j.judgeSelf()
 		j.judgeCommands()
+		j.judgeSpeeds()
 		j.judgeStates()
 		if j.Leads {
 			j.judgeGroup()

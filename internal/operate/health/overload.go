@@ -28,7 +28,7 @@ func (j *judge) judgeCommands() {
 		j.problem(j.ID, Hung, "%v", j.Hung)
 	}
 	o := j.Overload
-	if o == nil {
+	if o == nil || j.Seen.SlowMachine {
 		return
 	}
 	effect := "its state machine is overloaded, or nearly so"
