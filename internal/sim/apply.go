@@ -32,7 +32,10 @@ func (m *member) applyNext() {
 	if more := m.draw.Unit(); slow {
 		d += time.Duration(more * float64(m.c.swarm.Span[swarm.SlowApply]))
 	}
+	d += time.Duration(len(work.Entries)) * m.entryTime
 	m.after(d, func() {
+		m.applyWork.Busy += d
+		m.applyWork.Count += uint64(len(work.Entries))
 		work.Do(a)
 		if !m.up() {
 			// An error during work.Do has stopped the member.

@@ -41,6 +41,10 @@ type Config struct {
 	Release9 uint64
 	// ExistingData, if not 0, is the hash of a state with which the only initial voter founds the group.
 	ExistingData uint64
+	// Release10 is the same for release 10, which knows no surveys.
+	Release10 uint64
+	// SlowAfter, if not 0, makes the members survey each other. It is the number of election timeouts after which one counts as slow.
+	SlowAfter int
 	// Trials makes the leaders try each command before they append it. It can't be combined with User or Protocol.
 	Trials bool
 

@@ -81,6 +81,7 @@ type member struct {
 	applying bool
 	// hung is set while the simulated state machine is stuck in a call.
 	hung bool
+	slowness
 
 	// readers holds the local reads that began while the member's process was paused. They run when it resumes.
 	readers []func()
@@ -271,6 +272,10 @@ func (m *member) options() core.Options {
 	if m.c.Release9>>m.Index&1 == 1 {
 		o.Revision = min(o.Revision, envelope.Revision4)
 	}
+	if m.c.Release10>>m.Index&1 == 1 {
+		o.Revision = min(o.Revision, envelope.Revision5)
+	}
+	o.Speed = m.speedOptions()
 	o.Labels = m.labels()
 	twin := uint64(m.Index)
 	if m.c.swarm.SameJitter && m.Index == 1 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/core/speed"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
@@ -34,6 +35,10 @@ type Disk struct {
 	Slow time.Duration
 	// Held keeps writes from finishing until a script calls [Disk.Finish].
 	Held bool
+	// EntryTime is added to the duration of a write for each of its entries.
+	EntryTime time.Duration
+	// Work has the totals of the finished writes.
+	Work speed.Work
 
 	queue []logmanager.Write
 	// flight holds the writes in progress.
@@ -226,12 +231,19 @@ func (d *Disk) start() {
 		took += d.Slow
 	}
 	took += d.Hang
+	for i := range d.flight {
+		took += time.Duration(len(d.flight[i].Entries)) * d.EntryTime
+	}
 	d.Hang = 0
 	d.ticket++
 	ticket := d.ticket
 	d.Trap = env.triggerTrap(d.Trap, took)
 	if !d.Held {
-		env.After(took, func() { d.finish(ticket, fails, which, prepare) })
+		env.After(took, func() {
+			d.Work.Busy += took
+			d.Work.Count++
+			d.finish(ticket, fails, which, prepare)
+		})
 	}
 }
 
