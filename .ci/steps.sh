@@ -310,6 +310,11 @@ step_scale() { JRAFT_LONG=1 go test -count=1 -vet=off ./cluster -run TestLongCos
 
 step_overload() { go -C test test -count=1 -vet=off ./chaos -run 'TestSlowCommands$' -slow-commands -parallel 4 -timeout 20m -v; }
 
+step_slowness() {
+    go test -count=1 -vet=off ./internal/sim -run TestScenarioSlowness -slowness-seeds 150 -timeout 0
+    go -C test test -count=1 -vet=off ./chaos -run 'TestBusyMachineMovesNoLeader|TestStarvedLeaderHandsOver' -soak "${SOAK:-30m}" -timeout 0 -v
+}
+
 step_bulk() { go -C contrib/pebblestate test -count=1 -vet=off ./internal/processes -run TestBackfillAndPurge -records 1000000 -timeout 0 -v; }
 
 # A store through a year of snapshots, and a recovery from far back in the log.
