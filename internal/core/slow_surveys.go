@@ -178,6 +178,7 @@ func (c *Core) survey() {
 	voters, roundTrip := s.peers.BeginSurvey(c.o.ID, conf)
 	r := speed.Reading{Applied: c.applied, Durable: c.tail.Durable(), RoundTrip: roundTrip, Excused: c.hasExtraWork()}
 	r.Machine, r.Disk = c.o.Speed.Work()
+	r.Writing = c.writeStalled(c.now - s.own.At)
 	if c.o.Witness {
 		r.Machine = speed.Work{}
 	}

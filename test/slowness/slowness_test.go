@@ -38,6 +38,7 @@ var faults = []struct {
 	{"links", slowLinks, "its links", nil},
 	{"jitter", func(m *machine) { m.setLinks(transport.Link{DelayMin: ms, DelayMax: 60 * ms}) }, "its links", nil},
 	{"disk", func(m *machine) { m.perEntry.set(70 * ms) }, "its disk", nil},
+	{"disk with ever longer writes", func(m *machine) { m.perEntry.set(120 * ms) }, "its disk", nil},
 	{"plain", slowRuns, "its state machine", nil},
 	{"typed", slowRuns, "its state machine is slow: an entry takes 60ms, and 0s on the fastest", []option{isTyped}},
 	{"links of a Host", slowLinks, "its links", []option{onHost}},

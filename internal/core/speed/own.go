@@ -19,6 +19,8 @@ type Work struct {
 type Reading struct {
 	Machine, Disk    Work
 	Applied, Durable raft.Index
+	// Writing is set while a write to the log is unfinished that had begun before the previous reading.
+	Writing bool
 	// RoundTrip is how long a majority took to answer the previous survey, or 0 if that is unknown.
 	RoundTrip time.Duration
 	// Excused is set while the member does work that the others don't, such as saving a snapshot.
@@ -58,6 +60,9 @@ type window struct {
 	at time.Duration
 	// earlier is the index at which the previous measurement began.
 	earlier raft.Index
+	// looksSlow is the result of the previous measurement. The time until weighedAt has counted toward the verdict.
+	looksSlow bool
+	weighedAt time.Duration
 }
 
 // Measure takes a reading, and compares the member with the other voters. A part becomes slow once it has looked so for
@@ -66,12 +71,18 @@ func (o *Own) Measure(now, patience time.Duration, r Reading, voters []*message.
 	last, span, first := o.Last, now-o.At, o.At == 0
 	o.Last, o.At = r, now
 	if first {
-		o.machine, o.disk = window{Work: r.Machine, at: now}, window{Work: r.Disk, at: now}
+		o.machine, o.disk = window{Work: r.Machine, at: now, weighedAt: now}, window{Work: r.Disk, at: now, weighedAt: now}
 		return
 	}
 	j := judge{o, now, patience, voters, r.Excused || last.Excused}
 	j.work(Machine, &o.machine, r.Machine, r.Applied)
 	j.work(Disk, &o.disk, r.Disk, r.Durable)
+	// A disk that can't keep up gets ever larger writes. By the end of the last one, its leader would have been deposed as blocked,
+	// which fails the commands under way. So an unfinished write prolongs the evidence of the previous one.
+	if w := &o.disk; r.Writing && w.looksSlow && !j.excused {
+		o.verdicts[Disk].note(&o.Speed[Disk], slow, now, now-w.weighedAt, patience)
+		w.weighedAt = now
+	}
 	if r.RoundTrip > 0 && span > 0 {
 		entries := uint64(r.Applied-last.Applied) + (r.Disk.Bytes-last.Disk.Bytes)/loadBytes
 		j.links(r.RoundTrip, span, float64(entries)/span.Seconds())
@@ -96,12 +107,11 @@ func (j judge) work(part int, w *window, total Work, index raft.Index) {
 		return
 	}
 	busy, count := max(total.Busy-w.Busy, 0), time.Duration(total.Count-w.Count)
-	since := w.earlier
 	f.Delay, f.Cost = busy/count, max(busy/(count+time.Duration((total.Bytes-w.Bytes)/writeBytes)), 1)
 	f.Busy = time.Duration(float64(busy) / span.Seconds())
-	*w = window{total, j.now, f.Index}
+	e := j.weigh(part, j.now-w.weighedAt, w.earlier)
+	*w = window{Work: total, at: j.now, earlier: f.Index, looksSlow: e == slow, weighedAt: j.now}
 	f.Index = index
-	j.weigh(part, span, since)
 }
 
 // links adds a round trip that was measured under the given load.

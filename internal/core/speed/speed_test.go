@@ -62,6 +62,21 @@ func TestWhatCountsAsSlow(t *testing.T) {
 	}
 }
 
+func TestUnfinishedWriteCountsOnlyAfterASlowOne(t *testing.T) {
+	for previous, want := range map[second]bool{healthy: false, {disk: Work{Busy: time.Second, Count: 2}}: true} {
+		var own, other Own
+		run(&own, &other, 5, healthy, healthy)
+		run(&own, &other, 1, previous, healthy)
+		r := own.Last
+		r.Writing = true
+		for range 4 {
+			require.False(t, IsSlow(&own.Speed))
+			own.Measure(own.At+time.Second, patience, r, []*message.Speed{&other.Speed})
+		}
+		require.Equal(t, want, IsSlow(&own.Speed))
+	}
+}
+
 func TestEachRelapseDoublesTheRecovery(t *testing.T) {
 	var own, other Own
 	run(&own, &other, 5, healthy, healthy)
