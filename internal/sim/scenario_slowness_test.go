@@ -180,7 +180,7 @@ var harmlessSlowness = []func(*slowRun){
 			r.load(r.draw.Between(time.Second, 20*time.Second), nil)
 			r.askTransfer(r.first, far.ID)
 		}
-		r.load(25*time.Second, nil)
+		r.load(25*time.Second, far)
 		r.check(r.elect() == far && len(r.named()) == 0, staysPut, "m%d was put far away, and does not stay: %v", far.Index, r.named())
 	},
 	func(r *slowRun) {

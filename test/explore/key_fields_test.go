@@ -65,7 +65,7 @@ var omissions = []omission{
 		"core.catchUp.roundEnd", "core.catchUp.match", "core.catchUp.gap", "core.catchUp.gapAt",
 		"core.catchUp.movedAt", "core.leadership.waitingSince",
 		"core.extensions.surveys", "core.transfer.relieves", "core.transfer.quietAt",
-		"core.roleState.holdUntil", "message.TimeoutNow.Named",
+		"core.roleState.holdUntil",
 	}},
 	{why: "it decides who campaigns first, and the search tries every order", fields: []string{
 		"core.rivals.splits", "core.rivals.splitBefore", "core.rivals.preempted", "core.rivals.gaveWay",

@@ -152,6 +152,11 @@ func (j judge) weigh(part int, span time.Duration, since raft.Index) evidence {
 	own, e := &j.Speed[part], unclear
 	if best != nil {
 		e = compare(part, own, best)
+		// A machine may always have been somewhat slower than the fastest. It has recovered if it is no longer slow, and much
+		// faster than it was.
+		if e == unclear && own.Slow && own.Delay < own.Was/slowFactor {
+			e = quick
+		}
 	}
 	if e == slow && j.excused {
 		e = unclear

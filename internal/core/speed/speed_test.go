@@ -77,6 +77,14 @@ func TestUnfinishedWriteCountsOnlyAfterASlowOne(t *testing.T) {
 	}
 }
 
+func TestWeakerMachineRecovers(t *testing.T) {
+	var own, other Own
+	run(&own, &other, 10, second{Work{Busy: time.Second, Count: 10}, Work{Busy: time.Second, Count: 10}, ms}, healthy)
+	require.True(t, own.Speed[Machine].Slow && own.Speed[Disk].Slow)
+	run(&own, &other, 16, second{Work{Busy: 10 * ms, Count: 100}, Work{Busy: 250 * ms, Count: 100}, ms}, healthy)
+	require.False(t, IsSlow(&own.Speed))
+}
+
 func TestEachRelapseDoublesTheRecovery(t *testing.T) {
 	var own, other Own
 	run(&own, &other, 5, healthy, healthy)
