@@ -96,7 +96,7 @@ func WithReady(f func() error) Option {
 // anything was changed ("no", "yes" or "maybe") and what to do next. 503 with Retry-After means
 // that the same request may succeed soon, 409 that another change came first.
 func Handler(n *node.Node, opts ...Option) http.Handler {
-	h := newHandler(n, bridge.OperationOf(n).Logger, opts)
+	h := newHandler(n, bridge.LoggerOf(n), opts)
 	bridge.ShareReadiness(h, func(ctx context.Context) error { return h.isReady(ctx, false) })
 	return sameOrigin(h.mux())
 }

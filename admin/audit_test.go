@@ -75,3 +75,8 @@ func TestDownloadsAndRefusalsAreLogged(t *testing.T) {
 		}
 	})
 }
+
+func TestRoutesCanBeMountedWithoutAMember(t *testing.T) {
+	require.NotNil(t, admin.Handler(nil))
+	require.NotNil(t, admin.PilotHandler(nil))
+}

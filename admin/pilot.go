@@ -32,7 +32,7 @@ var errStarting = errors.New("the member does not run yet")
 // /status has "starting", and "seeking" while the machine knows of no group; /readyz and all
 // operations answer 503, except those below /debug/.
 func PilotHandler(p *autopilot.Pilot, opts ...Option) http.Handler {
-	h := pilotHandler{newHandler(nil, bridge.OperationOf(p).Logger, opts), p}
+	h := pilotHandler{newHandler(nil, bridge.LoggerOf(p), opts), p}
 	bridge.ShareReadiness(h, h.memberIsReady)
 	starting := http.NewServeMux()
 	for pattern := range h.routes() {

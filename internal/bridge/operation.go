@@ -23,5 +23,17 @@ func NewOperationHandle(logger *slog.Logger) OperationHandle {
 
 func (h OperationHandle) operation() *Operation { return h.shared }
 
+// LoggerOf returns the logger of an owner's [Operation]. The owner may be nil, as in a program's test of its routes.
+func LoggerOf[T interface {
+	comparable
+	operation() *Operation
+}](owner T) *slog.Logger {
+	var none T
+	if owner == none {
+		return slog.Default()
+	}
+	return OperationOf(owner).Logger
+}
+
 // OperationOf returns the Operation of a type that embeds an [OperationHandle].
 func OperationOf(owner interface{ operation() *Operation }) *Operation { return owner.operation() }
