@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // This file finds a member that gives a backup. A hanging disk looks like a large snapshot, so a slow member's request is
@@ -30,10 +32,15 @@ type backupOffer struct {
 	addr string
 	// status is nil if the address has not answered like a running member.
 	status *status
+	// applied is the member's applied index. It is 0 if it is unknown, or if the member has declined to give any backup.
+	applied raft.Index
 	// patience is how long the member may send nothing before another one is asked.
 	patience time.Duration
 	// isIrreplaceable is true if the members' states differ, so that the operator has chosen this member for its state.
 	isIrreplaceable bool
+	// isBehind is true if the member has applied less than one that it replaces. It must then catch up despite --stale, because
+	// without a quorum, the operator may have chosen the only survivor that has the latest writes.
+	isBehind bool
 	// cancel ends the request, and closes its response.
 	cancel context.CancelCauseFunc
 
@@ -47,6 +54,7 @@ func (s *backupSource) newOffer(member *client, st *status) *backupOffer {
 	o := &backupOffer{addr: member.addrs[0], status: st, isIrreplaceable: member.diverged}
 	var bytes int64
 	if st != nil {
+		o.applied = st.Log.Applied
 		if st.Snapshot != nil {
 			bytes = st.Snapshot.Bytes
 		}
@@ -65,6 +73,17 @@ func (s *backupSource) newOffer(member *client, st *status) *backupOffer {
 	return o
 }
 
+// mostApplied returns the highest applied index among the offers and the earlier senders.
+func (s *backupSource) mostApplied(offers []*backupOffer) raft.Index {
+	s.run.mu.Lock()
+	defer s.run.mu.Unlock()
+	most := s.sentApplied
+	for _, o := range offers {
+		most = max(most, o.applied)
+	}
+	return most
+}
+
 // overdue returns a channel that fires when the next member should be asked too.
 func (o *backupOffer) overdue() <-chan time.Time {
 	isStall := func(f finding) bool { return f.Member == o.status.ID && f.Kind == health.Stalled }
@@ -79,6 +98,10 @@ func (o *backupOffer) overdue() <-chan time.Time {
 
 // await sends the request, and reads the response up to the end of the backup's header.
 func (o *backupOffer) await(ctx context.Context, member *client, r request) {
+	if o.isBehind {
+		r.parameters = maps.Clone(r.parameters)
+		r.parameters.Del("stale")
+	}
 	response, connected, err := member.send(ctx, o.addr, r)
 	if err != nil && connected {
 		o.refusal = inContext(r.unconfirmed(err))
@@ -90,6 +113,9 @@ func (o *backupOffer) await(ctx context.Context, member *client, r request) {
 	}
 	if o.refusal = refusalOf(o.addr, response); o.refusal != nil {
 		o.refusal.Changed, o.refusal.code = "no", exitFailed
+		if o.isBehind {
+			o.refusal.Text = fmt.Sprintf("%s has an older state; to accept that, name only its address: %s", o.addr, o.refusal.Text)
+		}
 		return
 	}
 	context.AfterFunc(ctx, func() { response.Body.Close() })
@@ -145,6 +171,7 @@ func (s *backupSource) askInTurn(ctx context.Context, c *client, r request) (*ba
 				continue
 			}
 			o := s.newOffer(member, st)
+			o.isBehind = s.run.stale && o.applied < s.mostApplied(slices.Concat(open, refused))
 			asking, cancel := context.WithCancelCause(ctx)
 			o.cancel, open, overdue = cancel, append(open, o), o.overdue()
 			go func() {
@@ -175,6 +202,7 @@ func (s *backupSource) askInTurn(ctx context.Context, c *client, r request) (*ba
 			silent = errors.Join(silent, o.unreachable)
 			s.run.passOver(o.addr, nil)
 		case o.refusal.local: // A witness, for instance, refuses without being at fault.
+			o.applied = 0
 			refused = append(refused, o)
 		case o.isIrreplaceable:
 			return nil, o.refusal

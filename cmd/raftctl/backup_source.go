@@ -69,6 +69,8 @@ type backupSource struct {
 
 	// sender is the address from which the current download comes. It is empty unless another member may replace that one.
 	sender string
+	// sentApplied is the highest applied index of any sender so far.
+	sentApplied raft.Index
 	// brokenOff has the addresses whose downloads have failed midway, and firstBreak is the first of those errors.
 	brokenOff  []string
 	firstBreak error
@@ -128,7 +130,7 @@ func (s *backupSource) download(ctx context.Context, c *client, w io.Writer) err
 	defer o.cancel(nil)
 	if s.canRewind && !o.isIrreplaceable {
 		s.run.mu.Lock()
-		s.sender = o.addr
+		s.sender, s.sentApplied = o.addr, max(s.sentApplied, o.applied)
 		s.run.mu.Unlock()
 		o.backup.Reader = watchedReader{o.backup.Reader, o.patience, func() {
 			if len(s.candidates(c)) > 0 || len(s.unnamedCandidates(ctx, c)) > 0 {

@@ -149,6 +149,34 @@ func TestBackupOfADifferingStateComesFromTheChosenMember(t *testing.T) {
 	})
 }
 
+func TestStaleBackupNeverFallsBackToAnOlderState(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		backup, err := os.ReadFile(goldenBackup)
+		require.NoError(t, err)
+		serveInMemory(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch isStale := r.FormValue("stale") == "true"; {
+			case r.Method == http.MethodGet && strings.HasPrefix(r.Host, "older"):
+				fmt.Fprint(w, `{"log": {"applied": 5},`+leaderStatus[1:])
+			case r.Method == http.MethodGet:
+				fmt.Fprint(w, `{"log": {"applied": 9},`+leaderStatus[1:])
+			case diskFaults[r.Host] != nil:
+				diskFaults[r.Host](w, r, backup)
+			case isStale || r.Host == "older-with-leader":
+				_, _ = w.Write(backup)
+			default:
+				refuseWith(http.StatusServiceUnavailable, "no leader")(w, r, nil)
+			}
+		}))
+		for fault := range diskFaults {
+			out := ctl(t, exitFailed, "backup", filepath.Join(t.TempDir(), "backup"), "--stale", "-a", fault+",older")
+			require.Contains(t, out, "http://older has an older state", fault)
+		}
+		for _, addrs := range []string{"older", "full,older,equal", "full,older-with-leader"} {
+			requireBackup(t, 1, "--stale", "-a", addrs)
+		}
+	})
+}
+
 // requireBackupsOutlastEachDisk gives each fault to each process in turn. The processes are served at hosts with their IDs.
 func requireBackupsOutlastEachDisk(t *testing.T, handlers map[raft.PeerID]http.Handler, groups int, args ...string) {
 	for name, fault := range diskFaults {

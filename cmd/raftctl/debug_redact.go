@@ -25,14 +25,14 @@ const omitted = "(omitted, because it may quote the program: see raftctl members
 var safeFields = wordSet(`id group life origin role leader addr addrs kind member state cluster zone name from to phase
 	time last_heard read_time changing_to catching_up transfer_to unconfirmed agreed diverged disputed unchecked voters
 	learners examples waiting next changed go library LastBackup EarliestState EarliestEntry earliest_state earliest_entry
-	ArchiveSince archive_since archive-short
+	ArchiveSince archive_since
 	last_backup`)
 
 // safeKinds are the kinds of findings whose texts never quote an error, a panic or a value of the application.
 var safeKinds = wordSet(`slow silent unreachable stalled behind blocked no-leader no-vote lacks-state diverged disk-full
 	no-listener witness-full witness-high wrong-kind mismatched certificate changing stopped removed keys-high keys-full
 	not-atomic unguarded calls-refused held clock time-ahead moved unreported unasked missing unconfirmed directory crashing restarts
-	few-voters restoring paused one-zone unlisted retired kept settings memory-low overloaded hung state-waits disk-low`)
+	archive-short few-voters restoring paused one-zone unlisted retired kept settings memory-low overloaded hung state-waits disk-low`)
 
 // safeLabels are the labels of members that this library reads, besides the admin URL.
 var safeLabels = wordSet("zone rank learner jraft/version jraft/feeds jraft/expiring-keys")
