@@ -224,11 +224,11 @@ func (c *Core) hangsAtBound() bool {
 // Backlogged reports whether the log rejects commands because too many committed entries can't be compacted.
 func (c *Core) Backlogged() bool { return c.room.backlogged }
 
-// Shed frees space in a log that several groups share, or removes old entries. It compacts up to the newest snapshot,
-// sparing only the entries that active followers still need, and those that a witness keeps for a voter.
-func (c *Core) Shed(now time.Duration) {
+// Shed frees space in a log that several groups share, or removes old entries. It compacts up to the newest snapshot or the
+// limit, sparing only the entries that active followers still need, and those that a witness keeps for a voter.
+func (c *Core) Shed(now time.Duration, limit raft.Index) {
 	c.advance(now)
-	to := min(c.Covered(), c.tail.Durable(), c.applied)
+	to := min(c.Covered(), c.tail.Durable(), c.applied, limit)
 	for _, p := range c.peers() {
 		if p.State != replicator.Snapshot && now-p.LastReply < c.o.ElectionTimeout {
 			to = min(to, p.Match)

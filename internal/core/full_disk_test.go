@@ -279,11 +279,11 @@ func TestShedKeepsEntriesOnlyForResponsiveFollowers(t *testing.T) {
 	c.settle()
 	require.EqualValues(t, 1, a.Status().First)
 
-	a.Shed(c.now)
+	a.Shed(c.now, a.Status().Last.Index)
 	require.Equal(t, has+1, a.Status().First)
 
 	c.member("c").crash()
 	c.pass(2 * a.o.ElectionTimeout)
-	a.Shed(c.now)
+	a.Shed(c.now, a.Status().Last.Index)
 	require.Equal(t, a.Status().Last.Index, a.Status().First)
 }

@@ -21,8 +21,10 @@ type Inputs[C Proposer] struct {
 	Tried    []message.Tried
 	Admin    []AdminInput
 	Reads    []*Read
-	// Shed asks the member to compact its log, because the shared log needs the space, or the entries are too old.
+	// Shed asks the member to compact its log, because the shared log needs the space.
 	Shed bool
+	// ShedTo is like Shed, but spares the entries after that index. It removes entries that are too old.
+	ShedTo raft.Index
 
 	// proposals is a reusable buffer for the argument of core.Propose.
 	proposals []core.Proposal

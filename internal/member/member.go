@@ -57,6 +57,8 @@ type Member[C Proposer] struct {
 	sharedLog bool
 	// shedding is set if the log must be compacted to free space once the pending snapshot is done.
 	shedding bool
+	// shedTo is the last index that the pending compaction may remove.
+	shedTo raft.Index
 }
 
 // Options configure a new [Member].

@@ -1,6 +1,9 @@
 package member
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // This file frees log space when the disk is full. A member with its own log takes a snapshot, and then compacts the
 // log. If many groups share one log, they must not all take snapshots at once, because snapshots need space too.
@@ -14,18 +17,22 @@ func (m *Member[C]) onDiskFull() {
 	}
 }
 
-// feedShed handles the host's request to free log space. If the newest snapshot is behind the applied index, it first
+// feedShed handles the host's request to free log space. If the newest snapshot lacks applied entries that should go, it first
 // starts a new snapshot. It compacts the log as soon as the snapshot exists.
 func (m *Member[C]) feedShed(now time.Duration, in *Inputs[C], saved bool) {
-	asked := in.Shed
-	in.Shed = false
+	if in.Shed {
+		in.ShedTo = math.MaxUint64
+	}
+	asked := in.ShedTo > 0
+	m.shedTo = max(m.shedTo, in.ShedTo)
+	in.Shed, in.ShedTo = false, 0
 	switch {
-	case asked && m.core.Covered() < m.applied:
+	case asked && m.core.Covered() < min(m.applied, m.shedTo):
 		m.shedding = true
 		m.host.MakeRoom()
 	case asked || (m.shedding && saved):
-		m.shedding = false
-		m.core.Shed(now)
+		m.core.Shed(now, m.shedTo)
+		m.shedding, m.shedTo = false, 0
 		m.host.MadeRoom(now)
 	}
 }

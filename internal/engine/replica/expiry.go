@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,14 +41,29 @@ func (l lifetime) replaced() time.Duration { return 15 * l.step() }
 func (l lifetime) betweenRewrites() time.Duration { return time.Duration(l) / 3 }
 func (l lifetime) earlierState() time.Duration    { return time.Duration(l) / 2 }
 
-func (l lifetime) betweenChecks() time.Duration { return min(l.step()/8, 10*time.Minute) }
+// nextPause returns the time until the next check. The first pauses are short, because a process may keep restarting.
+func (l lifetime) nextPause(last time.Duration) time.Duration {
+	return min(2*last, l.step()/8, 10*time.Minute)
+}
+
+// expiry is what one check of a member leaves for the next.
+type expiry struct {
+	// applied is the applied index at the last check. Later entries stay in the log, because a reader of the log or a
+	// restarting follower may be just behind.
+	applied raft.Index
+	// shedAt is when the log was last found too old.
+	shedAt time.Time
+	// firstEnd is the log's last index at the first check. The results that were saved at the last stop end before it.
+	firstEnd          raft.Index
+	hasRemovedResults bool
+}
 
 // watchLifetime serves a standalone replica, and returns when that stops.
 func (r *Replica) watchLifetime() {
 	l := lifetimeOf(r.opts.ArchiveAge)
-	for {
+	for pause := diskCheckInterval; ; pause = l.nextPause(pause) {
 		select {
-		case <-time.After(l.betweenChecks()):
+		case <-time.After(pause):
 			r.host.expire(r.retention.segments, []*Replica{r}, l)
 		case <-r.ending:
 			return
@@ -66,7 +82,7 @@ func (h *Host) watchLifetime() {
 		members := h.members()
 		if l := lifetimeOf(shortestArchiveAge(members)); l > 0 {
 			h.expire(h.archive, members, l)
-			pause = l.betweenChecks()
+			pause = l.nextPause(pause)
 		}
 	}
 }
@@ -99,18 +115,37 @@ func (r *Replica) expireLogAndSnapshots(l lifetime) error {
 	if err != nil {
 		return err
 	}
-	base := stored.Base.Index
-	if stored.Last.Index > base && time.Since(r.liveSince(base+1, stored.Last.Index)) > l.step() {
-		r.retention.shedAt = time.Now()
-		_ = r.inbox.accept(func(w *work) { w.Shed = true }) // fails only if the member has stopped
+	e := &r.retention.expiry
+	base, limit := stored.Base.Index, min(e.applied, stored.Last.Index)
+	e.applied, e.firstEnd = r.applied.Load(), cmp.Or(e.firstEnd, stored.Last.Index)
+	if limit > base && time.Since(r.liveSince(base+1, stored.Last.Index)) > l.step() {
+		e.shedAt = time.Now()
+		_ = r.inbox.accept(func(w *work) { w.ShedTo = limit }) // fails only if the member has stopped
 	}
+	if r.keepsResults() && !e.hasRemovedResults && base >= e.firstEnd {
+		// A snapshot now has those results that have not expired.
+		err = r.resultsDir().SaveResults(nil)
+		e.hasRemovedResults = err == nil
+	}
+	return errors.Join(err, r.expireSnapshots(l, base))
+}
+
+// expireSnapshots takes the index after which the live log begins.
+func (r *Replica) expireSnapshots(l lifetime, base raft.Index) error {
 	// A snapshot's own time may be long before the first deletion after it, which it can still undo. So its successor's time counts.
 	all := r.snapshots.All()
 	i := slices.IndexFunc(all, func(s raft.SnapshotMeta) bool { return s.Last.Index <= base && time.Since(s.Time) > l.replaced() })
-	if files, ok := r.snapshots.(*snapshot.Files); ok && i >= 0 {
-		return files.CollectBefore(r.now(), all[i].Last.Index)
+	files, ok := r.snapshots.(*snapshot.Files)
+	if !ok || i < 0 {
+		return nil
 	}
-	return nil
+	// The successor may be about to become the only copy of the state on this disk.
+	if i+1 < len(all) {
+		if err := r.snapshotter.Verify(all[i].Last); err != nil {
+			return err
+		}
+	}
+	return files.CollectBefore(r.now(), all[i].Last.Index)
 }
 
 // liveSince returns the time of the live log's first command. If that is unknown, it returns when the log was last shed.
@@ -126,7 +161,7 @@ func (r *Replica) liveSince(first, last raft.Index) time.Time {
 			return at
 		}
 	}
-	return r.retention.shedAt
+	return r.retention.expiry.shedAt
 }
 
 // expireStateOnDisk begins a rewrite if one is due. The engine's own compactions may never reach a deleted value.

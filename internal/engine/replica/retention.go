@@ -44,8 +44,8 @@ type retention struct {
 	segments *logarchive.Archive
 	// ownDisk is nil unless the earlier states are on another disk than the log.
 	ownDisk *logarchive.Budget
-	// shedAt is when the log was last found too old. It belongs to the caller of [Host.expire].
-	shedAt      time.Time
+	// expiry belongs to the caller of [Host.expire].
+	expiry      expiry
 	isRewriting atomic.Bool
 	// use is the result of the last checkDisk, or nil.
 	use atomic.Pointer[diskUse]

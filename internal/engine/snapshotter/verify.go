@@ -61,6 +61,15 @@ func (s *Snapshotter) verify() (err error) {
 	return err
 }
 
+// Verify reads a snapshot at full speed. If that reveals that the newest snapshot is damaged, it schedules a new one.
+func (s *Snapshotter) Verify(last raft.LogID) error {
+	err := s.o.Store.Verify(last)
+	if err != nil {
+		s.replaceDamaged()
+	}
+	return err
+}
+
 func (s *Snapshotter) readSlowly(r snapshot.Reader) error {
 	limit := rate.Limit(cmp.Or(s.server.limit.fixedRate(), verifyBytesPerSecond))
 	w := slowDiscard{s.life, rate.NewLimiter(limit, snapshot.MaxReplyBytes)}

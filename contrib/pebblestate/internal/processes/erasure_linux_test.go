@@ -206,6 +206,78 @@ func TestErasureSparesWhatAWitnessKeepsForAVoter(t *testing.T) {
 	})
 }
 
+func TestErasureSparesAReaderThatKeepsUp(t *testing.T) {
+	slow.Test(t)
+	erasureTest(t, func(t *testing.T) {
+		n := startTrio(t, shortestAge).nodes[0]
+		start := n.Status().Applied + 1
+		for range 40 {
+			next := n.Status().Applied + 1
+			writeText(t, n, 1, "first")
+			time.Sleep(2 * time.Second)
+			for _, err := range n.ReadLog(t.Context(), next) {
+				require.NoError(t, err)
+			}
+		}
+		for _, err := range n.ReadLog(t.Context(), start) {
+			require.ErrorIs(t, err, raft.ErrCompacted)
+		}
+	})
+}
+
+func TestErasureLeavesASoundSnapshot(t *testing.T) {
+	slow.Test(t)
+	erasureTest(t, func(t *testing.T) {
+		g := startTrio(t, shortestAge)
+		writeText(t, g.nodes[0], 1, "first")
+		time.Sleep(time.Minute)
+		writeText(t, g.nodes[0], 2, secret)
+		time.Sleep(time.Minute)
+		dir := g.options[0].Dir
+		for _, path := range strings.Fields(filesWithSecret(t, dir)) {
+			if strings.HasPrefix(path, "/snapshot") {
+				require.NoError(t, os.Truncate(dir+path, 1))
+			}
+		}
+		time.Sleep(shortestAge)
+		require.Contains(t, filesWithSecret(t, dir), "/snapshot", "no file has the record, which was never deleted")
+	})
+}
+
+func TestErasureCoversTheResultsOfTheLastStop(t *testing.T) {
+	slow.Test(t)
+	erasureTest(t, func(t *testing.T) {
+		g := startTrio(t, shortestAge)
+		writeText(t, g.nodes[1], 2, secret)
+		session, err := g.nodes[1].NewSession(t.Context())
+		require.NoError(t, err)
+		_, err = session.Apply(t.Context(), takeText.Encode(2))
+		require.NoError(t, err)
+		g.restart(1, shortestAge)
+		require.Contains(t, filesWithSecret(t, g.root), "session-results")
+		time.Sleep(shortestAge)
+		require.NotContains(t, filesWithSecret(t, g.root), "session-results")
+	})
+}
+
+func TestErasureIsOnTimeIfEachRunIsShort(t *testing.T) {
+	slow.Test(t)
+	erasureTest(t, func(t *testing.T) {
+		g := startTrio(t, -1)
+		writeText(t, g.nodes[0], 2, secret)
+		writeText(t, g.nodes[0], 2, "overwritten")
+		for range 4 {
+			for i := range g.nodes {
+				g.stop(i)
+			}
+			time.Sleep(5 * time.Hour)
+			g.restartAll(-1)
+			time.Sleep(5 * time.Minute)
+		}
+		require.Empty(t, filesWithSecret(t, g.options[0].Dir))
+	})
+}
+
 func TestErasureInACluster(t *testing.T) {
 	slow.Test(t)
 	erasureTest(t, func(t *testing.T) {
