@@ -59,6 +59,9 @@ func (n *Node) backup(
 	if w == nil {
 		err = errNilWriter
 	} else if err = allowed(); err == nil {
+		err = n.replica.AwaitExistingData(ctx)
+	}
+	if err == nil {
 		meta, err = n.replica.Snapshotter().Backup(ctx, guardedWriter{w, allowed})
 	}
 	if err != nil {

@@ -95,6 +95,40 @@ func TestFounderThatLostItsDiskGetsTheExistingData(t *testing.T) {
 	}
 }
 
+func TestFounderThatLostItsDiskDoesNotPassOffItsEmptyState(t *testing.T) {
+	slow.Test(t)
+	for name, call := range map[string]func(context.Context, *node.Node) error{
+		"Backup": func(ctx context.Context, n *node.Node) error {
+			_, err := n.Backup(ctx, io.Discard)
+			return err
+		},
+		"AtLeast": func(ctx context.Context, n *node.Node) error {
+			_, err := n.Read(ctx, node.Mode(node.Stale), node.AtLeast(50))
+			return err
+		},
+		"WaitApplied": func(ctx context.Context, n *node.Node) error { return n.WaitApplied(ctx, 99) },
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			next := &journal{commands: []string{"old"}}
+			c := newCluster(t, 1, func(o *node.Options) {
+				o.FirstIndex, o.Peers, o.StateMachine = 100, []raft.Peer{peer(1)}, next
+				next = &journal{}
+			})
+			require.NoError(t, call(within(t, time.Minute), c.nodes["n1"]), "the real founder")
+			c.changed(c.leader(), node.Add(c.join(2, 3)...))
+			c.converge()
+			c.stop("n1")
+			c.leader()
+			c.dirs["n1"] = t.TempDir()
+			state := next
+
+			require.NoError(t, call(within(t, time.Minute), c.start("n1")))
+
+			require.Equal(t, []string{"old"}, state.all())
+		})
+	}
+}
+
 func TestWrongWaysToBeginWithExistingData(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 0, nil)

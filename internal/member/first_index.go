@@ -18,11 +18,16 @@ func FirstWriteAfter(start raft.SnapshotMeta, group raft.GroupID, self raft.Inca
 	return &logmanager.Write{Seq: 1, Group: group, HardState: &hard, Reset: start.Last, Entries: []raft.Entry{entry}}
 }
 
+// ContinuesExistingData reports whether the log has a leader's entries directly after the snapshot of the existing data. A
+// founder that has lost its disk accepts no such entries.
+func ContinuesExistingData(existingData raft.Index, s *core.Status) bool {
+	return s.Configuration.Founded() && s.First == existingData+1
+}
+
 // FirstSnapshot keeps a founder that has lost its disk from serving its first snapshot. That snapshot lacks the existing
 // data, but has the ID of the real one, for which a peer may still be asking. It is safe for concurrent use.
 type FirstSnapshot struct {
-	// genuine is set once the log has had a leader's entries directly after that snapshot. A founder that has lost its disk
-	// accepts no such entries.
+	// genuine is set once [ContinuesExistingData] has held.
 	genuine atomic.Bool
 }
 
@@ -36,7 +41,7 @@ func (f *FirstSnapshot) CheckRequest(request []byte, existingData raft.Index, s 
 		raft.Index(binary.LittleEndian.Uint64(request[requestedIndexAt:])) != existingData {
 		return nil
 	}
-	if s.Configuration.Founded() && s.First == existingData+1 {
+	if ContinuesExistingData(existingData, s) {
 		f.genuine.Store(true)
 	}
 	if !f.genuine.Load() {

@@ -52,7 +52,7 @@ func (r *Replica) awaitFresh(ctx context.Context, o ReadOptions, timed *calltime
 		return 0, r.Wrap("read", raft.NotAppended, err)
 	}
 	from, local := r.localReadIndex(&o)
-	from = max(from, o.AtLeast)
+	from = max(from, r.provingIndex(o.AtLeast))
 	if local {
 		if applied := r.applied.Load(); from <= applied {
 			if err := r.ended(); err != nil {
@@ -120,6 +120,7 @@ func (r *Replica) localReadIndex(o *ReadOptions) (from raft.Index, local bool) {
 
 // WaitApplied implements node.Node.WaitApplied.
 func (r *Replica) WaitApplied(ctx context.Context, i raft.Index) error {
+	i = r.provingIndex(i)
 	err := r.CheckFull()
 	if err == nil && i > r.applied.Load() {
 		_, err = r.awaitApplied(ctx, i, Stale, nil)
