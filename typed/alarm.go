@@ -30,6 +30,7 @@ import (
 // repeatedly while the deadline is in the past, so each call may do a part of the work, such as the first thousand
 // items. If the alarm stays overdue for a minute, node.Node.Health warns. It then rings only once a second, unless each call
 // makes progress: it moves the deadline, or it changes the state and reaches other records than the earlier calls did.
+// A cursor through a slice or a Go map counts too, for one call for each element.
 // With the deadline time.Unix(0, 0), which marks a long job, any change is progress. A change counts if it is in a [Map] or
 // in an exported field, but of a large slice or Go map, only the length counts.
 //
@@ -87,6 +88,8 @@ type alarm struct {
 	parts int
 	// reached has the values of [statetype.Effect].Reach of the rings for the deadline rungFor.
 	reached map[uint64]bool
+	// repeats counts those rings that have changed the state, but have reached nothing new.
+	repeats int
 	// duplicate is true if a [Unique] index has refused the latest ring.
 	duplicate bool
 	followers followerWindow
@@ -145,7 +148,7 @@ func (a *alarm) step(ctx context.Context) (time.Duration, error) {
 func (a *alarm) ring(ctx context.Context, due time.Time) error {
 	a.asked, a.begun = a.actor.now(), time.Now()
 	if !due.Equal(a.rungFor) {
-		a.rungFor, a.first, a.parts, a.reached = due, a.begun, 0, nil
+		a.rungFor, a.first, a.parts, a.reached, a.repeats = due, a.begun, 0, nil, 0
 	}
 	if a.busySince.IsZero() {
 		a.busySince = a.begun
@@ -175,13 +178,16 @@ func (a *alarm) isProgress(e *statetype.Effect) bool {
 	if a.rungFor.Equal(time.Unix(0, 0)) {
 		return true
 	}
-	repeats := a.reached[e.Reach]
+	isNew := !a.reached[e.Reach]
+	if !isNew {
+		a.repeats++
+	}
 	if a.reached == nil || len(a.reached) == maxReached {
 		a.reached = map[uint64]bool{}
 	}
 	a.reached[e.Reach] = true
-	// A cursor into a slice looks like a counter of tries, so any change counts until the alarm is late.
-	return !repeats || time.Since(a.first) < worker.Tolerated
+	// A cursor into a slice looks like a counter of tries, but takes at most one step for each element.
+	return isNew || a.repeats <= e.Elements || time.Since(a.first) < worker.Tolerated
 }
 
 // describeBacklog returns the text for the warning about an alarm that stays overdue.

@@ -27,6 +27,7 @@ type endlessJob struct {
 	Ratio  float64
 	Places map[int]*int `codec:",small"`
 	Queue  []byte       `codec:",small"`
+	Items  []int        `codec:",small"`
 }
 
 // startEndlessJob also returns a command that changes the state beside the alarm.
@@ -77,7 +78,9 @@ func TestAlarmWithoutTheMarkerIsPacedUnlessItReachesOtherRecords(t *testing.T) {
 			j.Done++
 			must(j.Rows.List(typed.Range[int]{}.From(j.Done), "", 1))
 		}},
-		"a time and a counter": {false, func(j *endlessJob, e raft.Entry) { j.Until, j.Done = e.Time, j.Done+1 }},
+		"a cursor through a slice": {true, func(j *endlessJob, _ raft.Entry) { j.Items, j.Done = make([]int, 1000), j.Done+1 }},
+		"a counter beside a slice": {false, func(j *endlessJob, _ raft.Entry) { j.Items, j.Done = make([]int, 300), j.Done+1 }},
+		"a time and a counter":     {false, func(j *endlessJob, e raft.Entry) { j.Until, j.Done = e.Time, j.Done+1 }},
 		"the same records in turn": {false, func(j *endlessJob, e raft.Entry) {
 			j.Done++
 			j.Rows.Set(j.Done%50, e.Index)

@@ -19,6 +19,9 @@ type Effect struct {
 	// Reach is a hash of the keys that the command has read or written in Maps. If the command has changed the length of a
 	// slice or a Go map, the hash also covers the new lengths.
 	Reach uint64
+	// Elements is the total length of the slices, arrays and Go maps after the command, apart from bytes. Reach can't show
+	// which of those elements the command has visited.
+	Elements int
 }
 
 // Observe returns a function to call once, directly after the next command. Neither calls code of the application, and
@@ -35,6 +38,7 @@ func (t *Type) Observe(state any) (end func() Effect) {
 	}
 	return func() Effect {
 		e := Effect{Changed: t.fingerprint(state, all) != allBefore}
+		lengths.elements = &e.Elements
 		if after := t.fingerprint(state, lengths); after != lengthsBefore {
 			e.Reach = after
 		}
@@ -46,7 +50,11 @@ func (t *Type) Observe(state any) (end func() Effect) {
 }
 
 // fingerprinter hashes values. With onlyLengths, it ignores Maps, and all values that contain no others.
-type fingerprinter struct{ onlyLengths bool }
+type fingerprinter struct {
+	onlyLengths bool
+	// elements, if it is not nil, receives the count for [Effect].Elements.
+	elements *int
+}
 
 func (t *Type) fingerprint(state any, f fingerprinter) uint64 {
 	budget := fingerprintElements
@@ -67,6 +75,9 @@ func (f fingerprinter) hash(v reflect.Value, budget int) uint64 {
 	case k == reflect.Pointer && !v.IsNil() && budget > 0:
 		return mix(1, f.hash(v.Elem(), budget/minDivisor))
 	case k == reflect.Map, k == reflect.Slice, k == reflect.Array:
+		if f.elements != nil && (k == reflect.Map || v.Type().Elem() != reflect.TypeFor[byte]()) {
+			*f.elements += v.Len()
+		}
 		sum := uint64(v.Len())
 		if v.Len() <= budget {
 			budget /= max(v.Len(), minDivisor)
