@@ -55,6 +55,9 @@ const (
 	// ForeignPace allows a group that speaks sofa-jraft's protocol to recover from faults more slowly than usual. The
 	// hard time limit still applies (invariant I33).
 	ForeignPace
+	// EmptyFounder allows a founder that has lost its disk to start without the existing data, at that data's index
+	// (invariant I26).
+	EmptyFounder
 	// LostResult allows a retried command to be reported as applied without its result, if the result could not be
 	// stored (invariant I42).
 	LostResult
@@ -122,6 +125,7 @@ func (e Excuse) String() string {
 		HiddenClockJump:    "Two jumps of the clocks cancel out",
 		SlowHandover:       "The highest priority does not lead yet",
 		ForeignPace:        "The group speaks the protocol of sofa-jraft",
+		EmptyFounder:       "The founder has lost the existing data",
 		LostResult:         "The result of a repeated command is lost",
 		FullDatabase:       "A database has no room",
 		LateVerdict:        "The health report is late",

@@ -9,7 +9,7 @@ import "github.com/jraft-go/jraft/raft"
 // persists its own state.
 func (h *History) Loaded(m *Member, meta raft.SnapshotMeta, at raft.Index, got *State) {
 	h.described(m, meta)
-	if !m.Witness && !h.startsEmpty(m, at, got) {
+	if !m.Witness && !h.Excuse(EmptyFounder, h.startsEmpty(m, at, got)) {
 		h.equivalent(m, at, got)
 	}
 }

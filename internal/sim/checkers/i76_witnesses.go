@@ -41,8 +41,8 @@ func (h *History) majoritiesRebuild(k *raft.Configuration) {
 		if !w.Witness || !h.keptData(k, w) {
 			continue
 		}
-		if h.reset != nil && k.Index <= h.reset.kept {
-			continue // a forced recovery has given up this witness, and may have dropped its entries
+		if h.Excuse(LostMajority, h.reset != nil && h.reset.dropped && k.Index <= h.reset.kept) {
+			continue // a forced recovery has given up this witness, and has dropped entries that it may have compacted
 		}
 		base := h.compacted(&w.Current)
 		if i := w.newestSnapshot; i > 0 && w.Durable.chain(i) != h.committed[i-1].chain {

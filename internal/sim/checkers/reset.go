@@ -8,6 +8,8 @@ type reset struct {
 	target raft.Configuration
 	// kept is the index of the last committed entry that survived ResetPeers.
 	kept raft.Index
+	// dropped is set if later entries had been committed.
+	dropped bool
 }
 
 // Reset records that an operator has forced a configuration on m with ResetPeers. Committed entries that m lacks are
@@ -26,8 +28,7 @@ func (h *History) Reset(m *Member, target *raft.Configuration) {
 			"a reset of the peers on m%d keeps %d of %d committed entries, and m%d has more", m.Index, kept,
 			h.Commit(), x.Index)
 	}
-	h.Excuse(LostMajority, kept < h.Commit())
-	h.reset = &reset{m, target.Clone(), kept}
+	h.reset = &reset{m, target.Clone(), kept, h.Excuse(LostMajority, kept < h.Commit())}
 	h.targets = append(h.targets, target.Clone())
 	h.committed = h.committed[:kept:kept]
 	for k := range h.floor {
