@@ -14,6 +14,9 @@ func TestScenarioElectionOnSlowDisks(t *testing.T) {
 	slow.Test(t)
 	for seed := range uint64(sample(60)) {
 		w := [...]*swarm.Swarm{calm(3), calm(5), witnessed(2)}[seed%3]
+		if seed%4 >= 2 {
+			w.Leases, w.Limits.ClockDrift = leased(w.Members, 0).Leases, swarm.ClockDrift
+		}
 		sync := w.Election * [...]time.Duration{21, 5, 40, 15, 500}[seed%5] / 10
 		r := Run(Config{Seed: seed, Swarm: w, Script: func(c *Cluster) {
 			c.firing = true
