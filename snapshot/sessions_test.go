@@ -50,7 +50,7 @@ func TestSessions(t *testing.T) {
 	w, err = from.Create(raft.SnapshotMeta{Last: at(10), Configuration: configuration()})
 	require.NoError(t, err)
 	defer w.Abort()
-	require.ErrorIs(t, w.AddSessions(make([]byte, 64<<20+1)), raft.ErrTooLarge)
+	require.ErrorIs(t, w.AddSessions(make([]byte, 256<<20+1)), raft.ErrTooLarge)
 	_, err = w.Commit()
 	require.ErrorIs(t, err, raft.ErrTooLarge)
 }
