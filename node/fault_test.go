@@ -243,23 +243,28 @@ func TestStateMachineFailureFailsOneMember(t *testing.T) {
 			n := c.nodes["n1"]
 			_, err := n.Apply(within(t, 10*time.Second), number(1))
 			require.NoError(t, err)
-			results := make(chan error, 3)
+			results := map[string]chan error{}
 			for _, cmd := range []string{"poison", "one", "two"} {
-				n.Submit([]byte(cmd), func(_ node.Result, err error) { results <- err })
+				result := make(chan error, 1)
+				results[cmd] = result
+				n.Submit([]byte(cmd), func(_ node.Result, err error) { result <- err })
 			}
-			err = <-results
+			err = <-results["poison"]
 			refused(t, err, raft.ErrFailed, raft.Committed)
 			require.ErrorContains(t, err, "is committed; this member's state machine failed on it")
-			for range 2 { // committed, or in flight when the member failed
-				err = <-results
-				require.ErrorIs(t, err, raft.ErrFailed)
-				require.NotEqual(t, raft.NotAppended, raft.OutcomeOf(err))
-			}
 			c.failed(n, test.cause)
 			_, err = c.leader().Apply(within(t, 10*time.Second), []byte("after"))
 			require.NoError(t, err)
 			all := c.converge()
 			require.Contains(t, all, "poison")
+			// The member may have failed before, while or after it appended these commands.
+			for _, cmd := range []string{"one", "two"} {
+				err = <-results[cmd]
+				require.ErrorIs(t, err, raft.ErrFailed)
+				if raft.OutcomeOf(err) == raft.NotAppended {
+					require.NotContains(t, all, cmd)
+				}
+			}
 			require.Equal(t, "after", all[len(all)-1])
 		})
 	}
