@@ -119,5 +119,8 @@ func versions(systems []string) string {
 			}
 		}
 	}
+	if len(all) == 0 {
+		return ""
+	}
 	return strings.Join(all, ", ") + ".\n"
 }
