@@ -53,10 +53,6 @@ type machine struct {
 	removed  bool // an applied configuration change has removed this server
 }
 
-// AdaptsHashicorpFSM exempts the member from its throttle for slow commands. So [Raft.Apply] blocks only while too many
-// commands are pending, however long they take.
-func (*machine) AdaptsHashicorpFSM() {}
-
 // abandon aborts a blocked state machine call during shutdown. It panics, because returning would look as if the
 // entry had been applied. The member recovers the panic, and is stopping anyway.
 func abandon() { panic(ErrRaftShutdown) }

@@ -3,8 +3,10 @@ package replica
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"time"
 
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/health"
@@ -31,11 +33,20 @@ const (
 // newMeter returns the value of r.meter. Package typed records its commands by name, in r.stateUses. And the adapter for
 // programs of hashicorp/raft is exempt from the throttle, because that library has none.
 func (r *Replica) newMeter() *calltime.Meter {
-	_, exempt := r.opts.StateMachine.(interface{ AdaptsHashicorpFSM() })
-	if exempt || r.opts.Typed != nil {
+	if r.opts.Typed != nil || isHashicorpAdapter(r.opts.StateMachine) {
 		return nil
 	}
 	return &calltime.Meter{Now: r.now, Throttled: func() bool { return r.submitWindow.isFull() || r.throttle.hasWaiting() }}
+}
+
+// isHashicorpAdapter recognizes the adapter by its package. A marker method would not do, because the adapter is a module
+// of its own, and a program may upgrade only the library.
+func isHashicorpAdapter(m fsm.StateMachine) bool {
+	t := reflect.TypeOf(m)
+	if t != nil && t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return t != nil && t.PkgPath() == "github.com/jraft-go/jraft/contrib/hashicorp"
 }
 
 func (r *Replica) measuresCommands() bool { return r.meter != nil || r.opts.Typed != nil }
