@@ -2,9 +2,12 @@ package service
 
 import (
 	"errors"
+	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -53,10 +56,16 @@ func (r *response) classify(err error) (status int, changed, next string) {
 		status, changed, next = http.StatusInternalServerError, "maybe", ""
 	}
 	// node.Query can't wrap the error of its function, because callers compare that error with ==.
-	if status == http.StatusInternalServerError && errors.Is(err, r.route.Calls().Own) {
+	if status == http.StatusInternalServerError && errors.Is(err, r.route.Calls().Own) && !isLocalFault(err) {
 		return http.StatusConflict, "", ""
 	}
 	return status, changed, next
+}
+
+// isLocalFault reports whether err is a failure of this member's machine, which monitoring must see as a server's error.
+func isLocalFault(err error) bool {
+	return errors.As(err, new(syscall.Errno)) || errors.As(err, new(*fs.PathError)) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, raft.ErrDiskFull) || errors.Is(err, raft.ErrCorrupt)
 }
 
 // mayHaveSent reports whether a text may stem from the request, and not from a source such as another service.

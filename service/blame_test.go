@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -84,6 +86,13 @@ func TestAPlainRoutesFailureIsBlamedOnItsSource(t *testing.T) {
 			require.JSONEq(t, `{"error":"row 7: no such row"}`, w.Body.String())
 		}
 		require.Equal(t, 500, run(func(context.Context) error { return errNoRow }).Code)
+		for _, fault := range []error{syscall.EIO, &fs.PathError{Err: fs.ErrClosed}, io.ErrUnexpectedEOF, raft.ErrDiskFull, raft.ErrCorrupt} {
+			w := run(func(ctx context.Context) error {
+				_, err := node.Query(ctx, n, func() (int, error) { return 0, fault })
+				return err
+			})
+			require.Equal(t, 500, w.Code, fault)
+		}
 
 		g.Partition([]raft.PeerID{"n1"}, []raft.PeerID{"n2"}, []raft.PeerID{"n3"})
 		require.NotEmpty(t, run(command).Header().Get(routeHeader), "a retry might apply the command twice")
