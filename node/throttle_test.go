@@ -176,15 +176,48 @@ func TestSlowCommandsFailNoSubmitWait(t *testing.T) {
 }
 
 func TestSubmitWaitGoesOnIfTheStateMachineWaitsForItsCaller(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		resume := make(chan struct{})
-		c := newCluster(t, 1, func(o *node.Options) { o.StateMachine = &journal{before: func(raft.Entry) { <-resume }} })
-		n := c.leader()
-		for i := range 50 {
-			n.SubmitWait(t.Context(), number(i), nil)
-		}
-		close(resume)
-		require.NoError(t, applyWithin(n, time.Minute, "last"))
-		require.Len(t, c.converge(), 51)
-	})
+	for batches, limit := range map[bool]time.Duration{false: time.Second, true: 4 * time.Second} {
+		bubble.Run(t, fmt.Sprint("batches=", batches), func(t *testing.T) {
+			lock := make(chan struct{}, 1)
+			n := newCluster(t, 1, func(o *node.Options) {
+				j := &journal{before: func(raft.Entry) { lock <- struct{}{}; <-lock }}
+				o.StateMachine = j
+				if batches {
+					o.StateMachine = sleepingBatches{journal: j}
+				}
+			}).leader()
+			for _, commands := range []int{100, 1000} {
+				begun := time.Now()
+				lock <- struct{}{}
+				for i := range commands {
+					n.SubmitWait(t.Context(), number(i), nil)
+				}
+				<-lock
+				require.LessOrEqual(t, time.Since(begun), limit)
+				require.NoError(t, applyWithin(n, time.Minute, "last"))
+			}
+		})
+	}
+}
+
+func TestASlowImportIsNotTakenForABlockedStateMachine(t *testing.T) {
+	for name, c := range map[string]struct {
+		overhead     time.Duration
+		before, each string
+	}{
+		"new commands":   {0, "0s", "800ms"},
+		"new batches":    {time.Millisecond, "0s", "200ms"},
+		"known commands": {0, "2s", "2s"},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			n := sleepingCluster(t, 1, c.overhead).leader()
+			require.NoError(t, applyWithin(n, time.Minute, c.before))
+			var completed atomic.Int64
+			for i := range int64(40) {
+				n.SubmitWait(t.Context(), []byte(c.each), func(node.Result, error) { completed.Add(1) })
+				assert.Less(t, i-completed.Load(), int64(20))
+			}
+			require.NoError(t, applyWithin(n, time.Hour, "0s"))
+		})
+	}
 }

@@ -124,7 +124,7 @@ func (r *Replica) submit(cmd []byte, done Callback, o CommandOptions, err error)
 	w.callerSlot = r.addCaller(w.command[len(w.command)-len(cmd):])
 	w.done = done
 	if o.waitForRoom && r.measuresCommands() {
-		w.place = r.enterSubmitWindow()
+		w.place = r.enterSubmitWindow(cmd)
 	}
 	if err := r.inbox.propose(w); err != nil {
 		r.refuse(w, raft.NotAppended, err)

@@ -2,8 +2,12 @@ package replica
 
 import (
 	"context"
+	"math"
 	"sync/atomic"
 	"time"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/raft"
 )
 
 const (
@@ -15,6 +19,11 @@ const (
 	submitGrowth = 4
 	// submitPauseWindows is the number of windows without a completed command after which an import has ended or stalled.
 	submitPauseWindows = 10
+	// unlimitedSubmits is the limit while the state machine is blocked.
+	unlimitedSubmits = math.MaxInt64
+	// blockedChecks is how many checks in a row, at four per window, must find no progress before a state machine counts as
+	// blocked. blockedBatchChecks replaces it for ApplyBatch, which shows no progress between its commands.
+	blockedChecks, blockedBatchChecks = 8, 32
 )
 
 // submitWindow holds the commands of SubmitWait to the throttle's window. They can't take tickets at their estimated cost,
@@ -26,6 +35,8 @@ type submitWindow struct {
 	pausedAt atomic.Int64
 	// hurried counts the queued callers whose deadlines are near. While there is one, nobody waits for the window.
 	hurried atomic.Int64
+	// slow is true if the import's commands are known to need a limit.
+	slow atomic.Bool
 }
 
 // submitPlace describes the moment at which a command entered the submitWindow. It is zero for other commands.
@@ -60,12 +71,21 @@ func (r *Replica) awaitSubmitWindow(ctx context.Context) error {
 	}
 	stalled := time.NewTimer(time.Hour)
 	defer stalled.Stop()
+	check := time.NewTicker(r.window() / 4)
+	defer check.Stop()
+	var progress applyProgress
 	for s.isFull() && s.hurried.Load() <= 0 {
 		stalled.Reset(time.Duration(s.pausedAt.Load()) - r.now())
 		select {
 		case <-r.submitQueue.freed:
+		case <-check.C:
+			// The state machine may be waiting for this very caller, for instance for a lock that the caller holds. All
+			// writes then wait until the caller has submitted its last command.
+			if progress.isBlocked(r) && !s.slow.Load() {
+				s.limit.Store(unlimitedSubmits)
+			}
 		case <-stalled.C:
-			// The state machine may be waiting for this very caller, for instance for a lock that the caller holds.
+			// With slow commands, or without a quorum, a wrong guess costs more. So the limit only doubles.
 			s.limit.Store(2 * s.underWay.Load())
 			s.pausedAt.Store(int64(r.now() + submitPauseWindows*r.window()))
 		case <-tooLate:
@@ -79,8 +99,39 @@ func (r *Replica) awaitSubmitWindow(ctx context.Context) error {
 	return nil
 }
 
+// applyProgress is what the last check has seen of the state machine.
+type applyProgress struct {
+	applied raft.Index
+	loaded  int64
+	busy    time.Duration
+	// checks is the number of checks in a row that have seen these values while committed entries were waiting.
+	checks int
+}
+
+// isBlocked makes one check. A state machine that installs a snapshot, or waits for room on its disk, is not blocked.
+func (p *applyProgress) isBlocked(r *Replica) bool {
+	now := applyProgress{r.applied.Load(), r.loaded.Load(), r.stateUses.Busy(), p.checks}
+	if now != *p || now.applied >= r.published.Committed() {
+		now.checks = 0
+	}
+	now.checks++
+	*p = now
+	if _, batches := r.opts.StateMachine.(fsm.BatchApplier); batches && r.meter != nil {
+		return p.checks >= blockedBatchChecks
+	}
+	return p.checks >= blockedChecks
+}
+
+// knownCost returns what a command is expected to take, or 0 if the command is quick or has never run.
+func (r *Replica) knownCost(cmd []byte, now time.Duration) time.Duration {
+	if r.meter != nil {
+		return r.meter.Cost(now)
+	}
+	return r.stateUses.Cost(r.opts.Typed.CommandName(cmd), now)
+}
+
 // enterSubmitWindow counts a command as under way. Only the first caller in the submitQueue may call it.
-func (r *Replica) enterSubmitWindow() submitPlace {
+func (r *Replica) enterSubmitWindow(cmd []byte) submitPlace {
 	s, now := &r.submitWindow, r.now()
 	p := submitPlace{position: s.underWay.Add(1), busy: r.busyTime(now)}
 	if p.position == 1 {
@@ -88,6 +139,7 @@ func (r *Replica) enterSubmitWindow() submitPlace {
 		if int64(now) >= pausedAt {
 			// The commands of a new import may be slower than those of the last.
 			s.limit.Store(firstSubmits)
+			s.slow.Store(r.knownCost(cmd, now) > r.window()/submitGrowth)
 		}
 		s.pausedAt.Store(max(pausedAt, int64(now+submitPauseWindows*r.window())))
 	}
@@ -103,7 +155,8 @@ func (r *Replica) resizeSubmitWindow(p submitPlace) {
 	if r.meter != nil {
 		fitting = max(fitting, int64(r.meter.MinCalls()))
 	}
-	if waited > window || fitting > s.limit.Load() {
+	s.slow.Store(waited > window/submitGrowth)
+	if limit := s.limit.Load(); waited > window || fitting > limit || limit == unlimitedSubmits {
 		s.limit.Store(fitting)
 	}
 	s.pausedAt.Store(int64(now + submitPauseWindows*max(window, waited)))
