@@ -39,6 +39,7 @@ import (
 //	--dead-after          when a silent member is replaced; default 10m, and 0 is never
 //	--label               key=value about this member, such as zone=a; may be repeated, or a list
 //	--election-timeout    default 1s
+//	--keep-slow-leader    a leader on a slow machine is reported, but does not hand over
 //	--typed-hang-timeout  when an atomic command counts as one that never returns; default 1m
 //	--verify              the time between comparisons of the states; 0 is never. Default: about
 //	                      an hour after a change, if that holds up nothing; never for a plain state machine
@@ -148,6 +149,8 @@ func (c *Config) defineGroup(f *flag.FlagSet) {
 		"`time` after which a silent member is replaced; 0 disables replacement")
 	f.DurationVar(&n.ElectionTimeout, "election-timeout", cmp.Or(n.ElectionTimeout, time.Second),
 		"`time` after which followers start an election if the leader is silent")
+	f.BoolVar(&n.KeepSlowLeader, "keep-slow-leader", n.KeepSlowLeader,
+		"keep the leadership even if this machine is much slower than another voter's")
 	f.DurationVar(&n.HangTimeout, "typed-hang-timeout", n.HangTimeout,
 		"`time` after which an atomic command that has not returned from its trial fails the liveness probe "+
 			"(default 1m; for an alarm, and in a cluster, the probe fails only if this is set)")

@@ -185,6 +185,11 @@ func TestIndividualPartsRefuseUnsafeSettings(t *testing.T) {
 	require.ErrorContains(t, err, "JOB_QUEUE_PASSWORD")
 }
 
+func TestKeepSlowLeaderFlag(t *testing.T) {
+	require.False(t, parse(t).Node.KeepSlowLeader)
+	require.True(t, parse(t, "--keep-slow-leader").Node.KeepSlowLeader)
+}
+
 func TestFlagsAreDocumented(t *testing.T) {
 	source, err := os.ReadFile("flags.go")
 	require.NoError(t, err)
