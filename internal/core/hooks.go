@@ -223,6 +223,10 @@ func (c *Core) otherDeadline() time.Duration {
 	if len(c.handovers) > 0 {
 		at = min(at, c.handovers[0].until)
 	}
+	// If a slow leader's transfer fails and the group falls asleep, no message prompts this follower to forward its commands.
+	if c.holdUntil > c.now && c.forwards.Queued() > 0 {
+		at = min(at, c.holdUntil)
+	}
 	at = min(at, c.surveyDeadline())
 	return min(at, c.requestDeadline(), c.linksDeadline(), c.shortenLeaseAt())
 }

@@ -64,8 +64,10 @@ type surveyed struct {
 	succession succession
 }
 
+// takesSurveys is false with another library's protocol or storage. A program that was written for hashicorp/raft expects neither
+// a transfer that it has not requested nor messages between followers, and has no option against them.
 func (c *Core) takesSurveys() bool {
-	return c.o.Speed.Work != nil && c.revision() >= envelope.Revision6
+	return c.o.Speed.Work != nil && c.revision() >= envelope.Revision6 && !c.o.Foreign && !c.portable()
 }
 
 // joinSurveys prepares the state for surveys among the present voters.
