@@ -114,6 +114,9 @@ func Query[T any](
 		return zero, n.wrap("read", raft.NotAppended, err)
 	}
 	defer n.replica.Snapshotter().ReleaseState()
+	if n.replica.BeginPlainQuery() {
+		defer n.replica.EndPlainQuery()
+	}
 	value, err := f()
 	if err != nil && n.typed == nil {
 		request.NoteOwn(err)

@@ -43,6 +43,8 @@ type machine struct {
 	perSync, perEntry, perRun delay
 	// saveTime is how long a snapshot takes. It slows the state machine meanwhile.
 	saveTime delay
+	// lock guards the plain state. It is a channel, because a wait for a mutex would stop the virtual time.
+	lock chan struct{}
 
 	node  *node.Node
 	host  *node.Host
@@ -52,7 +54,7 @@ type machine struct {
 func newMachines() (all []*machine) {
 	network := transport.NewNetwork(1)
 	for _, p := range peers {
-		m := &machine{Peer: p, network: network}
+		m := &machine{Peer: p, network: network, lock: make(chan struct{}, 1)}
 		m.setLinks(near)
 		m.perSync.set(ms)
 		all = append(all, m)
@@ -86,9 +88,19 @@ func (d disk) Write(batch []logmanager.Write) error {
 	return d.Store.Write(batch)
 }
 
+func (m *machine) holdLock(d time.Duration) {
+	m.lock <- struct{}{}
+	time.Sleep(d)
+	<-m.lock
+}
+
 type plainState struct{ m *machine }
 
-func (s plainState) Apply(raft.Entry) any           { s.m.perRun.wait(1); return nil }
+func (s plainState) Apply(raft.Entry) any {
+	s.m.holdLock(time.Duration(s.m.perRun.Load()))
+	return nil
+}
+
 func (s plainState) Snapshot() (fsm.Saver, error)   { return slowSaver{fsm.Bytes(nil), s.m}, nil }
 func (plainState) Restore(fsm.SnapshotReader) error { return nil }
 

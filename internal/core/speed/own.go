@@ -13,6 +13,8 @@ type Work struct {
 	Busy time.Duration
 	// Count is the number of entries applied, or of writes to the log. Bytes is the size of the writes.
 	Count, Bytes uint64
+	// Blocked is the part of Busy in which the state machine may have waited for a query.
+	Blocked time.Duration
 }
 
 // Reading is the state of a member at one of its surveys.
@@ -74,7 +76,7 @@ func (o *Own) Measure(now, patience time.Duration, r Reading, voters []*message.
 		o.machine, o.disk = window{Work: r.Machine, at: now, weighedAt: now}, window{Work: r.Disk, at: now, weighedAt: now}
 		return
 	}
-	j := judge{o, now, patience, voters, r.Excused || last.Excused}
+	j := judge{Own: o, now: now, patience: patience, voters: voters, excused: r.Excused || last.Excused}
 	j.work(Machine, &o.machine, r.Machine, r.Applied)
 	j.work(Disk, &o.disk, r.Disk, r.Durable)
 	// A disk that can't keep up gets ever larger writes. By the end of the last one, its leader would have been deposed as blocked,
@@ -95,6 +97,8 @@ type judge struct {
 	now, patience time.Duration
 	voters        []*message.Speed
 	excused       bool
+	// blocked is set if queries explain the figure that is being weighed.
+	blocked bool
 }
 
 // work measures the state machine or the disk, which has the given totals and has reached index.
@@ -109,6 +113,8 @@ func (j judge) work(part int, w *window, total Work, index raft.Index) {
 	busy, count := max(total.Busy-w.Busy, 0), time.Duration(total.Count-w.Count)
 	f.Delay, f.Cost = busy/count, max(busy/(count+time.Duration((total.Bytes-w.Bytes)/writeBytes)), 1)
 	f.Busy = time.Duration(float64(busy) / span.Seconds())
+	// A quarter is enough, because Blocked misses the queries that begin during a batch.
+	j.blocked = total.Blocked-w.Blocked > busy/4
 	e := j.weigh(part, j.now-w.weighedAt, w.earlier)
 	*w = window{Work: total, at: j.now, earlier: f.Index, looksSlow: e == slow, weighedAt: j.now}
 	f.Index = index
@@ -157,6 +163,9 @@ func (j judge) weigh(part int, span time.Duration, since raft.Index) evidence {
 		if e == unclear && own.Slow && own.Delay < own.Was/slowFactor {
 			e = quick
 		}
+	}
+	if j.blocked && !own.Slow {
+		e = quick
 	}
 	if e == slow && j.excused {
 		e = unclear

@@ -26,7 +26,9 @@ var healthy = second{Work{Busy: ms, Count: 100}, Work{Busy: 100 * ms, Count: 100
 // run lets two members repeat their seconds.
 func run(own, other *Own, seconds int, a, b second) {
 	step := func(o, peer *Own, s second) {
-		add := func(x, y Work) Work { return Work{x.Busy + y.Busy, x.Count + y.Count, x.Bytes + y.Bytes} }
+		add := func(x, y Work) Work {
+			return Work{x.Busy + y.Busy, x.Count + y.Count, x.Bytes + y.Bytes, x.Blocked + y.Blocked}
+		}
 		r := Reading{Machine: add(o.Last.Machine, s.machine), Disk: add(o.Last.Disk, s.disk), RoundTrip: s.trip}
 		r.Applied = raft.Index(r.Machine.Count)
 		o.Measure(o.At+time.Second, patience, r, []*message.Speed{&peer.Speed})
@@ -39,7 +41,7 @@ func run(own, other *Own, seconds int, a, b second) {
 
 func TestWhatCountsAsSlow(t *testing.T) {
 	machine := func(busy time.Duration, n uint64) second { return second{machine: Work{Busy: busy, Count: n}} }
-	disk := func(n, bytes uint64) second { return second{disk: Work{time.Second, n, bytes}} }
+	disk := func(n, bytes uint64) second { return second{disk: Work{time.Second, n, bytes, 0}} }
 	for _, c := range []struct {
 		name       string
 		own, other second
@@ -49,6 +51,7 @@ func TestWhatCountsAsSlow(t *testing.T) {
 		{"links that nobody notices", second{trip: 10 * ms}, healthy, false},
 		{"queues after a surge of load", second{machine: Work{Count: 50_000}, trip: 30 * ms}, healthy, false},
 		{"a saturated state machine", machine(time.Second, 2000), machine(100*ms, 2000), true},
+		{"the same behind queries", second{machine: Work{Busy: time.Second, Count: 2000, Blocked: 500 * ms}}, machine(100*ms, 2000), false},
 		{"the same with time to spare", machine(100*ms, 200), machine(10*ms, 200), false},
 		{"the cost of waking callers", machine(900*ms, 200_000), machine(20*ms, 200_000), false},
 		{"costly commands beside a voter that hangs", machine(time.Second, 10), second{}, false},

@@ -88,7 +88,8 @@ type Replica struct {
 	meter        *calltime.Meter
 	submitWindow submitWindow
 	// applying is the time that the applier has spent on entries.
-	applying stopwatch
+	applying   stopwatch
+	queryWaits queryWaits
 	// stateUses and leaderChangedAt explain why a call was slow.
 	stateUses       calltime.History
 	leaderChangedAt atomic.Int64

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,13 +24,68 @@ func (r *Replica) totalWork() (machine, disk speed.Work) {
 		machine.Busy, machine.Count = r.stateUses.CommandTotals()
 	} else {
 		machine.Busy, machine.Count = r.applying.total(r.now()), uint64(r.applied.Load())
+		machine.Blocked = r.queryWaits.total(r.now())
 	}
 	disk.Busy, disk.Count, disk.Bytes = r.host.engine.WriteTotals()
 	return machine, disk
 }
 
+// queryWaits measures for how long the applier may have waited for the lock of a plain state machine. Only queries that began
+// while the applier was idle count. Any other query may itself be waiting for a slow Apply, and must not excuse it.
+type queryWaits struct {
+	// queries is the number of such queries that are running.
+	queries atomic.Int64
+	// mu serializes the starts and stops of the stopwatch, and guards since, which is the time of the last start.
+	mu    sync.Mutex
+	since time.Duration
+	stopwatch
+}
+
+// beginWait is called at the start of each batch.
+func (w *queryWaits) beginWait(now func() time.Duration) {
+	if w.queries.Load() == 0 {
+		return
+	}
+	w.mu.Lock()
+	w.since = now()
+	w.start(w.since)
+	w.mu.Unlock()
+	if w.queries.Load() == 0 { // the last query has ended too early to stop the stopwatch
+		w.endWait(now)
+	}
+}
+
+// endWait is called at the end of each batch, and of the last query.
+func (w *queryWaits) endWait(now func() time.Duration) {
+	if !w.running() {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.running() {
+		w.stop(now() - w.since)
+	}
+}
+
+// BeginPlainQuery records that the function of a node.Query is about to run. If it returns true, the caller must call
+// EndPlainQuery afterward.
+func (r *Replica) BeginPlainQuery() bool {
+	if r.opts.Typed != nil || r.applying.running() {
+		return false
+	}
+	r.queryWaits.queries.Add(1)
+	return true
+}
+
+// EndPlainQuery ends a query that [Replica.BeginPlainQuery] has recorded.
+func (r *Replica) EndPlainQuery() {
+	if r.queryWaits.queries.Add(-1) == 0 {
+		r.queryWaits.endWait(r.now)
+	}
+}
+
 // stopwatch adds up periods, including the one under way: a slow state machine may spend many seconds on one batch. One goroutine
-// starts and stops it, and any may read it.
+// at a time starts and stops it, and any may read it.
 type stopwatch struct {
 	// state is the total while the stopwatch stands. While it runs, state is the total less the start time, less 1. That is
 	// negative, because all periods lie between 0 and the start time.
@@ -38,6 +94,8 @@ type stopwatch struct {
 }
 
 func (s *stopwatch) start(now time.Duration) { s.state.Store(int64(s.sum - now - 1)) }
+
+func (s *stopwatch) running() bool { return s.state.Load() < 0 }
 
 func (s *stopwatch) stop(took time.Duration) {
 	s.sum += took

@@ -302,9 +302,13 @@ func (l *loop) run(a *apply.Applier) {
 	a.NoRoom, a.Reread, a.DiskErrorAsResult = r.noteNoRoom, r.snapshotter.Reread, r.logDiskErrorAsResult
 	a.Stage, a.Try, a.Go = r.snapshotter.Stage, r.snapshotter.Try, r.Go
 	a.Meter = r.meter
-	a.Began = func(at time.Time) { r.applying.start(at.Sub(r.epoch)) }
+	a.Began = func(at time.Time) {
+		r.applying.start(at.Sub(r.epoch))
+		r.queryWaits.beginWait(r.now)
+	}
 	a.Took = func(d time.Duration) {
 		r.metrics.apply.add(d, 1)
+		r.queryWaits.endWait(r.now)
 		r.applying.stop(d)
 	}
 	a.TrialExecutes = func() { r.trials.Add(1) }
