@@ -19,17 +19,20 @@ import (
 const replayTime = 20 * time.Second
 
 // withReplayingFavorite runs a test on three members, of which n1 has the highest priority, leads,
-// and applies slowly from now on.
-func withReplayingFavorite(t *testing.T, test func(*testing.T, *cluster)) {
+// and from now on applies every command but "quick" slowly.
+func withReplayingFavorite(t *testing.T, test func(*testing.T, *cluster), options ...func(*node.Options)) {
 	const entries = 100
 	bubble.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
 		c := newCluster(t, 3, func(o *node.Options) {
 			o.Peers = slices.Clone(o.Peers)
 			o.ElectionTimeout, o.Peers[0].Priority = time.Second, 10
+			for _, set := range options {
+				set(o)
+			}
 			if o.ID == "n1" {
-				o.StateMachine = &journal{before: func(raft.Entry) {
-					if slow.Load() {
+				o.StateMachine = &journal{before: func(e raft.Entry) {
+					if slow.Load() && string(e.Data) != "quick" {
 						time.Sleep(replayTime / entries)
 					}
 				}}
@@ -60,7 +63,7 @@ func TestPriorityWaitsForTheReplay(t *testing.T) {
 		lead := c.restartFavorite()
 		term := lead.Status().Term
 		for range replayTime / time.Second {
-			_, err := lead.Apply(within(t, 100*time.Millisecond), number(0))
+			_, err := lead.Apply(within(t, 100*time.Millisecond), []byte("quick"))
 			require.NoError(t, err)
 			time.Sleep(time.Second)
 		}
@@ -129,6 +132,7 @@ func TestReplayingLeaderHandsOver(t *testing.T) {
 	})
 }
 
+// A lag alone moves no leader. This leader is also slower than the others, for which it would hand over by default.
 func TestLeaderThatFallsBehindUnderLoadStays(t *testing.T) {
 	slow.Test(t)
 	withReplayingFavorite(t, func(t *testing.T, c *cluster) {
@@ -140,5 +144,5 @@ func TestLeaderThatFallsBehindUnderLoadStays(t *testing.T) {
 		}
 		time.Sleep(replayTime)
 		require.Equal(t, term, c.nodes["n1"].Status().Term)
-	})
+	}, func(o *node.Options) { o.KeepSlowLeader = true })
 }

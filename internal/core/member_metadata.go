@@ -246,7 +246,17 @@ func (c *Core) schemaNews() string {
 // arriving reports whether this member is still catching up and applying the log after startup. Meanwhile it withholds
 // Options.Schema, which limits the commands that the group accepts, in case its program is broken.
 func (c *Core) arriving() bool {
-	return c.o.Schema != "" && (c.arrivedAt == 0 || max(c.applied, 1) < c.arrivedAt)
+	return c.o.Schema != "" && !c.hasArrived()
+}
+
+// hasArrived reports whether this member has applied all entries that were committed when it first caught up after startup.
+func (c *Core) hasArrived() bool { return c.arrivedAt != 0 && max(c.applied, 1) >= c.arrivedAt }
+
+// noteArrival records the commit index for [Core.hasArrived], once this member has caught up.
+func (c *Core) noteArrival() {
+	if c.arrivedAt == 0 && c.wasCurrent {
+		c.arrivedAt = max(c.box.Commit(), 1)
+	}
 }
 
 // advanceSchemas promptly sends each new leader this member's schema, which describes the commands that it can decode.
@@ -256,9 +266,7 @@ func (c *Core) advanceSchemas() {
 	if c.o.Schema == "" {
 		return
 	}
-	if c.arrivedAt == 0 && c.wasCurrent {
-		c.arrivedAt = max(c.box.Commit(), 1)
-	}
+	c.noteArrival()
 	switch l := c.leading; {
 	case l == nil && !c.toldSchema && c.schemaNews() != "" &&
 		c.understands(c.leader, envelope.Revision1):

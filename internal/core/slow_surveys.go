@@ -178,6 +178,7 @@ func (c *Core) survey() {
 	}
 	c.surveys.dueAt, s.owed = 0, max(s.owed-1, 0)
 	voters, roundTrip := s.peers.BeginSurvey(c.o.ID, conf)
+	c.noteArrival()
 	r := speed.Reading{Applied: c.applied, Durable: c.tail.Durable(), RoundTrip: roundTrip, Excused: c.hasExtraWork()}
 	r.Machine, r.Disk = c.o.Speed.Work()
 	r.Writing = c.writeStalled(c.now - s.own.At)
@@ -230,7 +231,7 @@ func (c *Core) hasExtraWork() bool {
 	installs := func(p *follower) bool {
 		return p.State == replicator.Snapshot && c.now-p.LastReply < c.o.ElectionTimeout
 	}
-	return c.saving || c.installing.From != "" || c.arriving() || slices.ContainsFunc(c.peers(), installs)
+	return c.saving || c.installing.From != "" || !c.hasArrived() || slices.ContainsFunc(c.peers(), installs)
 }
 
 // onSurvey records a member's figures, and answers its request.
