@@ -124,8 +124,8 @@ func (m *machine) carryOut() {
 		if o.Save {
 			m.save()
 		}
-		// The snapshot from after a gap may be late, so it is left to a step.
-		if o.SaveForGap && m.applied.Index < skipTo {
+		// The snapshot from after a finished or abandoned skip may be late, so it is left to a step.
+		if o.SaveForGap && m.applied.Index < skipTo && m.snapshot().Configuration.SkipTo.Index != 0 {
 			m.save()
 		}
 		if o.Skip.Index != 0 {
