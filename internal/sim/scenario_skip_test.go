@@ -165,6 +165,10 @@ func TestScenarioGapIsOverwritten(t *testing.T) {
 	for _, compacts := range []bool{false, true} {
 		w := calm(3)
 		w.Limits.TrailingEntries, w.KeepSnapshots = 0, 1
+		if !compacts {
+			// The new leader takes a snapshot after the abandoned skip. The older snapshot keeps the entries in its log.
+			w.Limits.TrailingEntries, w.KeepSnapshots = 100, 2
+		}
 		playIn(t, w, func(c *Cluster) {
 			old, r := c.farBackup()
 			next := c.strandGap(old, r)
