@@ -11,6 +11,8 @@ import (
 type clusterHandle = bridge.HostHandle[*Node, ApplyOption, ReadOption]
 
 // archiveDefault lets packages service and cluster change the default of Options.ArchiveAge.
+//
+//lint:ignore U1000 see the field
 type archiveDefault = bridge.ArchiveDefault
 
 // backupHandle lets package admin record the time of a backup in the Node or Host that embeds it.

@@ -154,8 +154,8 @@ type Options struct {
 	//
 	// By default, the other files have no limit of age. Only the members of packages service and cluster then have an archive, for 35
 	// days. See https://github.com/jraft-go/jraft/blob/main/docs/BACKUPS.md.
-	ArchiveAge time.Duration
-	archiveDefault
+	ArchiveAge     time.Duration
+	archiveDefault //lint:ignore U1000 package bridge reaches it through its method
 	// Authorize decides on administrative requests of other members; an error refuses the request. It
 	// is called concurrently and should return quickly. Default: [AuthorizeMembers], which a function
 	// of your own may call as well.

@@ -1,7 +1,6 @@
 package rafttest
 
 import (
-	"fmt"
 	"os"
 	"testing"
 
@@ -49,7 +48,7 @@ func (d *databases) mustOpen(dir string) fsm.StateMachine {
 	}
 	if _, ok := m.(fsm.Durable); !ok {
 		discard(m)
-		d.t.Fatal(fmt.Sprintf("rafttest: %T does not implement fsm.Durable, so test it with New", m))
+		d.t.Fatalf("rafttest: %T does not implement fsm.Durable, so test it with New", m)
 	}
 	return m
 }
