@@ -3,8 +3,8 @@ module github.com/jraft-go/jraft/examples/sofajraft
 go 1.26.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20261230202834-583b8ce8d186
-	github.com/jraft-go/jraft/contrib/sofajraft v0.0.0-20261230202834-583b8ce8d186
+	github.com/jraft-go/jraft v0.0.0-20261231042553-02bdbb2a1379
+	github.com/jraft-go/jraft/contrib/sofajraft v0.0.0-20261231042553-02bdbb2a1379
 	github.com/stretchr/testify v1.12.1
 )
 
