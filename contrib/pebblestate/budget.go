@@ -39,6 +39,7 @@ type resources struct {
 	sizes
 	cache  *pebble.Cache
 	tables *pebble.FileCache
+	warmer warmer
 	// compactions also covers the work of the rewriters. verifications covers only the daily ones.
 	compactions, verifications turns
 }

@@ -43,6 +43,8 @@ type disk struct {
 	logger *slog.Logger
 	// onFull is kv.Options.Full, and may be nil.
 	onFull func()
+	// warmer belongs to the store's resources. It is set before any table is opened.
+	warmer *warmer
 
 	// stopped is closed when the store has failed or begins to close. From then on, stopErr holds the reason.
 	stopped chan struct{}

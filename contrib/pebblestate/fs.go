@@ -102,6 +102,9 @@ func (d *disk) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if err != nil {
 		return nil, d.checkAccess(err)
 	}
+	if d.FS == vfs.Default && slices.Contains(opts, vfs.RandomReadsOption) {
+		f = &lookupFile{File: f, warmer: d.warmer}
+	}
 	return &readFile{f, d}, nil
 }
 

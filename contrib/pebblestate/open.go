@@ -62,6 +62,7 @@ func (e engine) OpenStore(ctx context.Context, o kv.Options) (kv.Store, error) {
 	}
 
 	s.resources, s.release = e.takeResources(o.Budget)
+	d.warmer = &s.resources.warmer
 	wasSuspect := false
 	if d.isCopy {
 		err = s.openCopy(o.CopyOf)
