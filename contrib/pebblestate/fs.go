@@ -102,7 +102,8 @@ func (d *disk) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if err != nil {
 		return nil, d.checkAccess(err)
 	}
-	if d.FS == vfs.Default && slices.Contains(opts, vfs.RandomReadsOption) {
+	// A copy may share a failing disk with its member, so it reads only what it needs.
+	if d.FS == vfs.Default && !d.isCopy && slices.Contains(opts, vfs.RandomReadsOption) {
 		f = &lookupFile{File: f, warmer: d.warmer}
 	}
 	return &readFile{f, d}, nil

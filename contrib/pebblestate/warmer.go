@@ -1,6 +1,7 @@
 package pebblestate
 
 import (
+	"errors"
 	"io"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,10 @@ const (
 	// Unused time is saved up to warmBurst, which is also available at the start.
 	warmShare = 32
 	warmBurst = 8 * time.Second
+	// minWarmReadCost bounds how much of the page cache a fast disk replaces: 1 GiB in a burst, and then 4 MiB a second.
+	minWarmReadCost = 2 * time.Millisecond
+	// missesBeforeWarming is more than the reads with which Pebble opens a table, and looks up one key.
+	missesBeforeWarming = 16
 )
 
 // warmer reads tables into the page cache, one at a time. The stores of a Host share a warmer, as they share the disk.
@@ -31,8 +36,8 @@ type warmer struct {
 	repaidAt time.Time
 }
 
-// start reads a table in a goroutine of the group, unless another table is being read, or the time for warming is used up.
-func (w *warmer) start(table io.ReaderAt, group *sync.WaitGroup) {
+// start reads a table in the background, unless another table is being read, or the time for warming is used up.
+func (w *warmer) start(f *lookupFile) {
 	if w.busy.Swap(true) {
 		return
 	}
@@ -42,41 +47,56 @@ func (w *warmer) start(table io.ReaderAt, group *sync.WaitGroup) {
 		w.busy.Store(false)
 		return
 	}
-	group.Go(func() {
+	f.warming.Go(func() {
 		defer w.busy.Store(false)
-		w.read(table)
 		// A read that has hung for an hour must not turn warming off for a day.
-		w.repaidAt = begun.Add(debt + min(time.Since(begun), warmBurst)*warmShare)
+		w.repaidAt = begun.Add(debt + min(w.read(f), warmBurst)*warmShare)
+		f.misses.Store(0)
 	})
 }
 
-// read ends at the first error. That error matters only in a block that Pebble needs, and Pebble's own read then reports it.
-func (w *warmer) read(table io.ReaderAt) {
+// read reads a table for at most warmBurst, and returns the time to charge for that.
+func (w *warmer) read(f *lookupFile) (cost time.Duration) {
 	if w.buffer == nil {
 		w.buffer = make([]byte, warmReadBytes)
 	}
-	for offset := int64(0); ; offset += warmReadBytes {
-		if _, err := table.ReadAt(w.buffer, offset); err != nil {
-			return
-		}
+	var err error
+	for offset := int64(0); err == nil && cost < warmBurst; offset += warmReadBytes {
+		begun := time.Now()
+		_, err = f.File.ReadAt(w.buffer, offset)
+		cost += max(time.Since(begun), minWarmReadCost)
 	}
+	// Each attempt at a bad sector may stall the disk. If Pebble needs that sector, its own read reports the error.
+	if err != nil && !errors.Is(err, io.EOF) {
+		f.neverWarm.Store(true)
+	}
+	return cost
 }
 
-// lookupFile is a table in the operating system's file system, which Pebble has opened for random reads. A read that misses
-// the page cache offers the table to the warmer.
+// lookupFile is a table in the operating system's file system, which Pebble has opened for random reads. It offers itself
+// to the warmer when those reads keep missing the page cache.
 type lookupFile struct {
 	vfs.File
 	warmer  *warmer
 	warming sync.WaitGroup
+	// misses counts the reads that have missed the page cache since the table was last warmed.
+	misses atomic.Int64
+	// neverWarm is set if the file system can't report misses, or if warming has failed.
+	neverWarm atomic.Bool
 }
 
 func (f *lookupFile) ReadAt(p []byte, offset int64) (int, error) {
-	n, supported := readCached(f.Fd(), p, offset)
-	if n == len(p) {
-		return n, nil
+	if f.neverWarm.Load() {
+		return f.File.ReadAt(p, offset)
 	}
-	if supported {
-		f.warmer.start(f.File, &f.warming)
+	n, supported := readCached(f.Fd(), p, offset)
+	switch {
+	case !supported:
+		f.neverWarm.Store(true)
+	case n == len(p):
+		return n, nil
+	case f.misses.Add(1) >= missesBeforeWarming:
+		f.warmer.start(f)
 	}
 	return f.File.ReadAt(p, offset)
 }

@@ -11,7 +11,7 @@ import (
 func readCached(fd uintptr, p []byte, offset int64) (n int, supported bool) {
 	n, err := unix.Preadv2(int(fd), [][]byte{p}, offset, unix.RWF_NOWAIT)
 	if err != nil {
-		return 0, errors.Is(err, unix.EAGAIN)
+		return 0, errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EINTR)
 	}
 	return n, true
 }

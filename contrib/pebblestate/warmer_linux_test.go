@@ -22,7 +22,7 @@ func evict(t *testing.T, path string, offset, length int64) {
 	require.NoError(t, unix.Fadvise(int(f.Fd()), offset, length, unix.FADV_DONTNEED))
 }
 
-// coldFile returns a file that the page cache lacks. It skips the test if a read can't notice that.
+// coldFile returns a file of which the page cache has only the start. It skips the test if a read can't notice that.
 func coldFile(t *testing.T) (f vfs.File, path string, content []byte) {
 	path, content = filepath.Join(t.TempDir(), "table"), noise(seeded(1), 1<<20)
 	require.NoError(t, os.WriteFile(path, content, 0o600))
@@ -30,14 +30,19 @@ func coldFile(t *testing.T) (f vfs.File, path string, content []byte) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = f.Close() })
 	// A fast disk may finish a read before the kernel would have to wait.
-	for range 20 {
+	misses := 0
+	for range 40 {
 		evict(t, path, 0, 0)
 		if n, supported := readCached(f.Fd(), make([]byte, 1), 0); supported && n == 0 {
-			return f, path, content
+			misses++
 		}
+		_, err := f.ReadAt(make([]byte, 1), 0)
+		require.NoError(t, err)
 	}
-	t.Skip("the temporary directory's file system reports no misses of the page cache")
-	return nil, "", nil
+	if misses < 20 {
+		t.Skip("the temporary directory's file system reports too few misses of the page cache")
+	}
+	return f, path, content
 }
 
 func TestLookupFileReadsPartlyCachedBlocks(t *testing.T) {
@@ -58,11 +63,12 @@ func TestLookupFileReadsPartlyCachedBlocks(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 }
 
-func TestGetWarmsAColdTable(t *testing.T) {
+func TestOnlyManyGetsOfAMemberWarmATable(t *testing.T) {
 	coldFile(t)
-	const records = 200
-	dir, r := t.TempDir(), seeded(3)
-	s, err := New().OpenStore(t.Context(), kv.Options{Dir: dir, Logger: quiet})
+	const records = 800
+	dir, r := filepath.Join(t.TempDir(), "state"), seeded(3)
+	member := kv.Options{Dir: dir, Logger: quiet}
+	s, err := New().OpenStore(t.Context(), member)
 	require.NoError(t, err)
 	b, values := s.NewBatch(), map[uint64][]byte{}
 	for i := range uint64(records) {
@@ -71,18 +77,25 @@ func TestGetWarmsAColdTable(t *testing.T) {
 	}
 	require.NoError(t, b.Commit())
 	require.NoError(t, s.Sync())
-	for _, name := range tablesIn(t, vfs.Default, dir) {
-		evict(t, filepath.Join(dir, name), 0, 0)
-	}
-
-	for _, i := range r.Perm(records) {
-		value, _, err := s.Get(keyIn(1, uint64(i)))
-		require.NoError(t, err)
-		require.Equal(t, values[uint64(i)], value)
-	}
 	require.NoError(t, s.Close())
 
-	w := &s.(*store).resources.warmer
-	require.False(t, w.busy.Load(), "the warmer has outlived the store")
-	require.NotZero(t, w.repaidAt, "the warmer has not run")
+	warms := func(o kv.Options, gets int) bool {
+		for _, name := range tablesIn(t, vfs.Default, dir) {
+			evict(t, filepath.Join(dir, name), 0, 0)
+		}
+		s, err := New().OpenStore(t.Context(), o)
+		require.NoError(t, err)
+		for _, i := range r.Perm(records)[:gets] {
+			value, _, err := s.Get(keyIn(1, uint64(i)))
+			require.NoError(t, err)
+			require.Equal(t, values[uint64(i)], value)
+		}
+		require.NoError(t, s.Close())
+		w := &s.(*store).resources.warmer
+		require.False(t, w.busy.Load(), "the warmer has outlived the store")
+		return !w.repaidAt.IsZero()
+	}
+	require.False(t, warms(member, 1))
+	require.True(t, warms(member, records))
+	require.False(t, warms(kv.Options{Dir: dir + ".copy", CopyOf: dir, Logger: quiet}, records))
 }

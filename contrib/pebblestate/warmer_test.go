@@ -3,7 +3,6 @@ package pebblestate
 import (
 	"io"
 	"os"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -42,16 +41,16 @@ func (s *slowTable) Close() error {
 // shareOfWarming lets lookups miss the page cache for a period, and returns the share of that period that the warmer has read.
 func shareOfWarming(w *warmer, latency, period time.Duration) float64 {
 	table := &slowTable{latency: latency}
-	var group sync.WaitGroup
+	f := &lookupFile{File: table}
 	for end := time.Now().Add(period); time.Now().Before(end); time.Sleep(latency) {
-		w.start(table, &group)
+		w.start(f)
 	}
-	defer group.Wait()
+	defer f.Close()
 	return float64(table.reads.Load()) * latency.Seconds() / period.Seconds()
 }
 
 func TestWarmerTakesItsBurstAndThenThreePercent(t *testing.T) {
-	for _, latency := range []time.Duration{2 * time.Millisecond, 50 * time.Millisecond} {
+	for _, latency := range []time.Duration{5 * time.Millisecond, 50 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			var w warmer
 			for range 2 {
@@ -63,14 +62,39 @@ func TestWarmerTakesItsBurstAndThenThreePercent(t *testing.T) {
 	}
 }
 
+func TestWarmerKeepsItsShareOfAnOverloadedDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		require.InDelta(t, 0.03, shareOfWarming(new(warmer), 2*time.Second, 2*time.Hour), 0.01)
+	})
+}
+
+func TestWarmerReadsWholeTablesUpToAGibibyteOfAFastDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w warmer
+		table := new(slowTable)
+		f := &lookupFile{File: table}
+		w.start(f)
+		f.warming.Wait()
+		require.EqualValues(t, tableBytes, table.reads.Load()*warmReadBytes)
+		require.False(t, f.neverWarm.Load())
+
+		for range 1000 {
+			w.start(f)
+			f.warming.Wait()
+		}
+		require.InEpsilon(t, 1<<30, table.reads.Load()*warmReadBytes, 0.1)
+	})
+}
+
 func TestWarmerResumesAfterAHungReadHasFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w warmer
-		var group sync.WaitGroup
 		broken := &slowTable{latency: time.Hour, err: syscall.EIO}
-		w.start(broken, &group)
-		group.Wait()
+		f := &lookupFile{File: broken}
+		w.start(f)
+		f.warming.Wait()
 
+		require.True(t, f.neverWarm.Load())
 		require.EqualValues(t, 1, broken.reads.Load())
 		require.InDelta(t, 1, shareOfWarming(&w, time.Millisecond, time.Second), 0.05)
 	})
@@ -80,7 +104,7 @@ func TestClosingATableEndsItsWarming(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := &slowTable{latency: time.Second}
 		f := &lookupFile{File: table, warmer: new(warmer)}
-		f.warmer.start(table, &f.warming)
+		f.warmer.start(f)
 		synctest.Wait()
 
 		require.NoError(t, f.Close())
