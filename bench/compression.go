@@ -24,7 +24,7 @@ func runCompression(o options, out, progress io.Writer) error {
 	}
 	clients, bytes := o.cells[0].Clients, commandPools[kindJSON]().meanBytes()
 	o.systems, o.cells = []string{off, on}, []cell{{kindJSON, bytes, clients}, {kindRandom, bytes, clients}}
-	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: idleShare()}
+	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: awaitQuiet()}
 	lines := []string{
 		"| link | commands x clients | writes per second: off, on | ratio | p99 in ms: off, on | CPU time per write in us: off, on |",
 		"|---|---|---|---|---|---|",

@@ -24,7 +24,7 @@ type groupsColumn struct {
 // for the -baseline build.
 func runGroups(o options, out, progress io.Writer) (err error) {
 	where := circumstances{command: o.command, machine: describeMachine(o.dirs),
-		idle: idleShare()}
+		idle: awaitQuiet()}
 	lines, closeLines, err := openLines(o, out)
 	if err != nil {
 		return err

@@ -94,7 +94,7 @@ func runAll(o options, out, progress io.Writer) (err error) {
 	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: 1}
 	o, where.more = withEtcd(o, progress)
 	if o.peers || o.timeline || o.servers {
-		where.idle = idleShare()
+		where.idle = awaitQuiet()
 	}
 	all, err := measureAll(o, out, progress)
 	if err != nil {

@@ -26,6 +26,15 @@ func describeMachine(dirs testbed.Dirs) string {
 	return text + ", " + runtime.GOOS + ", " + runtime.Version()
 }
 
+// awaitQuiet delays a benchmark for up to five seconds until the machine is quiet, and returns the last idle share. The disk may
+// still be busy with the benchmark's own build, or with new file systems.
+func awaitQuiet() (idle float64) {
+	for i := 0; i < 5 && idle < quiet; i++ {
+		idle = idleShare()
+	}
+	return idle
+}
+
 // idleShare samples the idle share of the processors for a second. It returns 1 if the share is not available.
 func idleShare() float64 {
 	idle, all := processorTimes()

@@ -58,7 +58,7 @@ var refillRows = []struct {
 
 // runRefill measures how long an empty member of a service takes to catch up, and how that affects writes.
 func runRefill(o options, out, progress io.Writer) error {
-	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: idleShare()}
+	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: awaitQuiet()}
 	all, err := measureRefills(o, progress)
 	if err != nil {
 		return err

@@ -62,7 +62,7 @@ func runRegions(o options, out, progress io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, root.RemoveAll()) }()
-	where := circumstances{command: o.command, machine: describeMachine(root), idle: idleShare()}
+	where := circumstances{command: o.command, machine: describeMachine(root), idle: awaitQuiet()}
 	trips := regionTrips
 	if o.delay > 0 {
 		trips = []time.Duration{o.delay}

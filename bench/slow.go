@@ -41,7 +41,7 @@ func mean(values []float64) (sum float64) {
 
 // runSlow makes the leader of each library slow in each way, and reports the writes per second before and after.
 func runSlow(o options, out, progress io.Writer) error {
-	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: idleShare()}
+	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: awaitQuiet()}
 	table := testbed.TableHeader("the leader has", "library", "writes a second, before", "at the end", "share",
 		"new leader after", "failed writes")
 	for _, name := range o.slow {
@@ -67,19 +67,22 @@ func runSlow(o options, out, progress io.Writer) error {
 	return section{name: "slow", text: where.String() + versions(o.systems) + "\n" + table}.show(o, out)
 }
 
-// slowRow shows the medians of the runs, and the sum of their failed writes.
+// slowRow shows the median rates of the runs, how many have replaced the leader and when, and the sum of their failed writes.
 func slowRow(label, system string, runs []slowRun) string {
 	var healthy, final, replacedAfter []float64
 	var failed uint64
 	for _, r := range runs {
 		healthy = append(healthy, r.healthy)
 		final = append(final, mean(r.steps[slowSteps-rateSteps:]))
-		replacedAfter = append(replacedAfter, r.replacedAfter)
+		if !math.IsInf(r.replacedAfter, 1) {
+			replacedAfter = append(replacedAfter, r.replacedAfter)
+		}
 		failed += r.failed
 	}
 	before, after, replaced := testbed.Median(healthy), testbed.Median(final), "none"
-	if seconds := testbed.Median(replacedAfter); !math.IsInf(seconds, 1) {
-		replaced = fmt.Sprintf("%.0f s", seconds)
+	if len(replacedAfter) > 0 {
+		replaced = fmt.Sprintf("%.0f to %.0f s, in %d of %d rounds",
+			slices.Min(replacedAfter), slices.Max(replacedAfter), len(replacedAfter), len(runs))
 	}
 	return testbed.TableRow(label, system, thousands(before), thousands(after), fmt.Sprintf("%.2f", after/before),
 		replaced, thousands(float64(failed)))

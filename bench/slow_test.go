@@ -34,7 +34,7 @@ func TestSlowLinksReachEveryLibrary(t *testing.T) {
 
 func TestSlowRowAgreesWithItsFigures(t *testing.T) {
 	steps := func(rate float64) []float64 { return slices.Repeat([]float64{rate}, slowSteps) }
-	require.Equal(t, "| a | b | 2,000 | 900 | 0.45 | 7 s | 3 |\n", slowRow("a", "b", []slowRun{
+	require.Equal(t, "| a | b | 2,000 | 900 | 0.45 | 5 to 7 s, in 2 of 3 rounds | 3 |\n", slowRow("a", "b", []slowRun{
 		{1000, steps(900), 5, 0}, {2000, steps(100), math.Inf(1), 1}, {3000, steps(2900), 7, 2},
 	}))
 }

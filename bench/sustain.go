@@ -23,7 +23,7 @@ type attempts struct {
 // runSustain sends o.writes writes through package client to a service with the default limits on idempotency keys.
 // Halfway it kills and restarts the leader. It fails if a write is refused, fails, is lost or is applied twice.
 func runSustain(o options, out, progress io.Writer) (err error) {
-	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: idleShare()}
+	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: awaitQuiet()}
 	if o.dirs, err = o.dirs.MkdirTemp("jraft-bench-"); err != nil {
 		return err
 	}
