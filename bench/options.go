@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -173,7 +174,7 @@ func (o *options) complete(f *flag.FlagSet) error {
 		}
 	})
 	if _, err := testbed.ReadLimits(o.dirs.Of(0)); err == nil {
-		o.command = "go run ./volumes /tmp/v " + o.command + " -dir=/tmp/v/{1,2,3}"
+		o.command = "go run ./volumes" + os.Getenv(testbed.VolumeFlagsEnv) + " /tmp/v " + o.command + " -dir=/tmp/v/{1,2,3}"
 	}
 	var defaults map[string]string
 	switch {

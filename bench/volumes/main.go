@@ -31,6 +31,8 @@ type options struct {
 	mkfs           []string
 	dir            string
 	command        []string
+	// flags is the value for [testbed.VolumeFlagsEnv].
+	flags string
 }
 
 func main() {
@@ -57,6 +59,13 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
+	f.Visit(func(given *flag.Flag) {
+		format := " -%s %s"
+		if given.Name == "mkfs" {
+			format = " -%s %q"
+		}
+		o.flags += fmt.Sprintf(format, given.Name, given.Value)
+	})
 	o.mkfs = strings.Fields(*mkfs)
 	if f.NArg() < 2 || o.count < 1 || o.sizeMiB < 1 || len(o.mkfs) == 0 {
 		return o, errors.New("usage: volumes [flags] DIR COMMAND..., with positive numbers; -help lists the flags")
@@ -78,6 +87,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (err error) 
 	}
 	cmd := exec.CommandContext(ctx, o.command[0], o.command[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, out, errOut
+	cmd.Env = append(os.Environ(), testbed.VolumeFlagsEnv+"="+o.flags)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = patience
 	return cmd.Run()

@@ -76,3 +76,9 @@ func needMounts(t *testing.T) {
 		}
 	}
 }
+
+func TestReportsGetTheGivenFlags(t *testing.T) {
+	o, err := parseOptions([]string{"-size=5000", "-mkfs", "mkfs.xfs -q", "dir", "bench", "-peers"}, io.Discard)
+	require.NoError(t, err)
+	require.Equal(t, ` -mkfs "mkfs.xfs -q" -size 5000`, o.flags)
+}

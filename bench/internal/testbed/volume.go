@@ -59,3 +59,7 @@ func parseLimits(text string) (l VolumeLimits, err error) {
 	}
 	return l, l.Check()
 }
+
+// VolumeFlagsEnv is the environment variable in which the program volumes passes its own flags to its command, so that a report
+// can print them. Each flag begins with a space.
+const VolumeFlagsEnv = "JRAFT_VOLUME_FLAGS"
