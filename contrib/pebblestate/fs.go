@@ -102,7 +102,7 @@ func (d *disk) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if err != nil {
 		return nil, d.checkAccess(err)
 	}
-	// A copy may share a failing disk with its member, so it reads only what it needs.
+	// A store's copy is never warmed, because extra reads could stall a failing disk that a running member also uses.
 	if d.FS == vfs.Default && !d.isCopy && slices.Contains(opts, vfs.RandomReadsOption) {
 		f = &lookupFile{File: f, warmer: d.warmer}
 	}

@@ -17,13 +17,15 @@ import (
 const (
 	// warmReadBytes is the size of each read. A write to the log queues behind at most one such read.
 	warmReadBytes = 256 << 10
-	// Warming is in vain if the state is much larger than the memory. So it may take only one part in warmShare of the time.
-	// Unused time is saved up to warmBurst, which is also available at the start.
+	// Warming is wasted if the state is much larger than the memory, so a token bucket limits the time spent on reading.
+	// The bucket starts full, has a capacity of warmBurst, and gains one second every warmShare seconds.
 	warmShare = 32
 	warmBurst = 8 * time.Second
-	// minWarmReadCost bounds how much of the page cache a fast disk replaces: 1 GiB in a burst, and then 4 MiB a second.
+	// minWarmReadCost is the least time that a read takes from the bucket. On a fast disk, warming thus evicts at most 1 GiB
+	// of the page cache in a burst, and then 4 MiB a second.
 	minWarmReadCost = 2 * time.Millisecond
-	// missesBeforeWarming is more than the reads with which Pebble opens a table, and looks up one key.
+	// missesBeforeWarming is how many reads of a table must miss the page cache before the table is warmed. Opening a table and
+	// looking up one key take fewer reads, so idle tables stay cold.
 	missesBeforeWarming = 16
 )
 
