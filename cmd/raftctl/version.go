@@ -7,7 +7,7 @@ import (
 )
 
 // release is the number of the newest release in CHANGELOG.md.
-const release = 11
+const release = 12
 
 var (
 	// tagged matches the version of a release, but not a pseudo-version or pre-release.

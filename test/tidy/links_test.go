@@ -42,6 +42,9 @@ var released = []string{
 	"docs/internals/ARCHITECTURE.md", "docs/internals/FORMAT.md", "docs/internals/INVARIANTS.md",
 	"docs/internals/SIMULATION.md", "docs/internals/TRUST.md", "docs/internals/TYPED.md", "docs/library/EMBEDDING.md",
 	"docs/library/HOSTS.md", "docs/library/PLAIN_STATE_MACHINES.md",
+	"docs/BACKUPS.md#a-restore-into-a-shorter-log", "docs/KEY_SPACE.md", "docs/UNDO.md",
+	"docs/RUNBOOK.md#raftfewvoters", "docs/RUNBOOK.md#raftleaderchanges", "docs/RUNBOOK.md#raftnowayback",
+	"docs/RUNBOOK.md#raftpanics", "docs/RUNBOOK.md#raftrestarts", "docs/RUNBOOK.md#raftslowmember",
 }
 
 // pages returns the Markdown files.
