@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/switches"
 )
 
 // docs/internals/FORMAT.md describes these headers.
@@ -122,7 +124,7 @@ func (c *call) run() (*http.Response, error) {
 		if !o.retryable {
 			members.noteAnswer(member, o.response)
 			// A retry or a redirect is not spread evenly, so it can't be compared.
-			if !c.write && c.attempts == 1 && c.request.Response == nil {
+			if !c.write && c.attempts == 1 && c.request.Response == nil && !switches.Of(c.t).Pace {
 				members.notePace(member, time.Since(begun))
 			}
 			return c.finish(o)

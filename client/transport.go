@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/switches"
 )
 
 const (
@@ -94,6 +96,8 @@ type Transport struct {
 	// plain HTTP, nor trusts a list that has come over plain HTTP.
 	LearnMembers bool
 
+	testSwitches //lint:ignore U1000 package switches reaches it through its method
+
 	members *members
 	leader  leaderHint
 	clock   groupClock
@@ -105,6 +109,11 @@ type Transport struct {
 	// connections is the pool for new attempts. It is nil before the first attempt.
 	connections atomic.Pointer[pool]
 }
+
+// testSwitches lets tests turn protections off.
+//
+//lint:ignore U1000 see the field
+type testSwitches = switches.Handle
 
 // New returns a Transport for the members with those URLs, such as "https://n1:8080". The URL of a load balancer will
 // do, too. If there is no URL, or one is invalid, every request fails with an error that says so.

@@ -4,6 +4,7 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/engine/replica"
+	"github.com/jraft-go/jraft/internal/switches"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -14,6 +15,11 @@ type clusterHandle = bridge.HostHandle[*Node, ApplyOption, ReadOption]
 //
 //lint:ignore U1000 see the field
 type archiveDefault = bridge.ArchiveDefault
+
+// testSwitches lets tests turn protections off.
+//
+//lint:ignore U1000 see the field
+type testSwitches = switches.Handle
 
 // backupHandle lets package admin record the time of a backup in the Node or Host that embeds it.
 type backupHandle = bridge.BackupHandle

@@ -156,6 +156,7 @@ type Options struct {
 	// days. See https://github.com/jraft-go/jraft/blob/main/docs/BACKUPS.md.
 	ArchiveAge     time.Duration
 	archiveDefault //lint:ignore U1000 package bridge reaches it through its method
+	testSwitches   //lint:ignore U1000 package switches reaches it through its method
 	// Authorize decides on administrative requests of other members; an error refuses the request. It
 	// is called concurrently and should return quickly. Default: [AuthorizeMembers], which a function
 	// of your own may call as well.

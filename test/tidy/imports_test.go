@@ -12,7 +12,7 @@ import (
 // package needs an entry here. docs/internals/PACKAGES.md describes the layers.
 var mayImport = map[string][]string{
 	"raft":                         {"internal/address"},
-	"client":                       {"internal/net/dialing"}, // programs that only call a service import nothing else
+	"client":                       {"internal/net/dialing", "internal/switches"}, // programs that only call a service import nothing else
 	"internal/net/dialing":         nil,
 	"internal/address":             nil,
 	"internal/operate/audit":       {},
@@ -29,6 +29,7 @@ var mayImport = map[string][]string{
 	"internal/kv/kvtest":           {"raft", "internal/kv"},
 	"internal/headroom":            nil,
 	"internal/calltime":            {"raft"},
+	"internal/switches":            nil,
 	"internal/prefetch":            nil,
 	"internal/test/launch":         nil,
 	"internal/test/logtest":        nil,
@@ -109,7 +110,7 @@ var mayImport = map[string][]string{
 		"raft", "internal/core", "internal/member", "internal/core/liveness", "internal/operate/health",
 		"internal/engine", "internal/engine/shard", "internal/member/apply", "internal/core/speed",
 		"internal/engine/snapshotter", "internal/prefetch", "internal/headroom", "internal/bridge",
-		"internal/calltime", "internal/kv", "internal/disk/logarchive",
+		"internal/calltime", "internal/kv", "internal/disk/logarchive", "internal/switches",
 		"internal/disk/datadir", "internal/operate/notice", "internal/logs", "internal/vfs",
 		"replicator", "logmanager", "fsm", "snapshot", "transport",
 	},
@@ -121,7 +122,7 @@ var mayImport = map[string][]string{
 		"internal/address", "internal/disk/backupfile", "internal/disk/datadir",
 		"internal/operate/health",
 		"internal/logs", "internal/operate/notice", "internal/vfs", "internal/bridge", "internal/calltime",
-		"internal/kv",
+		"internal/kv", "internal/switches",
 	},
 	// fsm, rafttest and transport: only in tests
 	"admin": {

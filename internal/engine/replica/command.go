@@ -123,7 +123,7 @@ func (r *Replica) submit(cmd []byte, done Callback, o CommandOptions, err error)
 	w := r.newWaiter(cmd, o)
 	w.callerSlot = r.addCaller(w.command[len(w.command)-len(cmd):])
 	w.done = done
-	if o.waitForRoom && r.measuresCommands() {
+	if o.waitForRoom && r.measuresCommands() && !r.opts.Off.SubmitWindow {
 		w.place = r.enterSubmitWindow(cmd)
 	}
 	if err := r.inbox.propose(w); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/switches"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
@@ -61,6 +62,8 @@ type Options struct {
 	ClockDrift       float64
 	StrictMembership bool
 	KeepSlowLeader   bool
+	// Off lists the protections that a test has turned off.
+	Off switches.Off
 	// HangTimeout is 0 unless the user has set it; see hangTimeout.
 	HangTimeout time.Duration
 

@@ -109,7 +109,7 @@ func (r *Replica) allowanceFor(k *ticket) allowance {
 // admitInTurn is like [Replica.admit], but also waits until a slow command may pass the throttle. The ticket is nil for
 // a quick command. Pass it to returnTicket when the command has run or failed, even if its caller leaves earlier.
 func (r *Replica) admitInTurn(ctx context.Context, cmd []byte, o *CommandOptions, timed *calltime.Call) (*ticket, error) {
-	if err := r.admit(o.bytes(cmd)); err != nil || o.restore {
+	if err := r.admit(o.bytes(cmd)); err != nil || o.restore || r.opts.Off.Throttle {
 		return nil, err
 	}
 	name, needed := r.needsTicket(ctx, cmd, timed.Begun)

@@ -93,7 +93,7 @@ func (w *waiter) Proposal(now time.Duration) (core.Proposal, bool) {
 	// Only tryAndAttempt sets needsTrial, and it also retries.
 	return core.Proposal{
 		Data: data, Kind: w.options.kind(), WaitForRoom: w.options.waitForRoom,
-		Version: w.options.Version, NeedsTrial: w.options.needsTrial, Retries: w.options.needsTrial,
+		Version: w.options.Version, NeedsTrial: w.options.needsTrial, Retries: w.options.needsTrial && !w.replica.opts.Off.Throttle,
 		ExpectTerm: w.options.ExpectTerm, NoForward: w.options.NoForward,
 	}, !w.Abandoned()
 }

@@ -1,0 +1,21 @@
+// Package switches turns single protections off, for one member or one client. Only test/protections does so, to
+// compare what callers get with and without them. The handover has a public switch, node.Options.KeepSlowLeader.
+package switches
+
+// Off lists the protections that are turned off.
+type Off struct {
+	// Throttle makes every call of Apply enter the log, or the leader's queue of trials, at once and stay there.
+	Throttle bool
+	// SubmitWindow makes SubmitWait block only at the limits on pending commands.
+	SubmitWindow bool
+	// Pace makes package client take turns among the members however slowly they answer.
+	Pace bool
+}
+
+// Handle is embedded in node.Options and client.Transport. It adds nothing to their public APIs.
+type Handle struct{ off Off }
+
+func (h *Handle) switches() *Off { return &h.off }
+
+// Of returns the switches of a struct that embeds a [Handle].
+func Of(owner interface{ switches() *Off }) *Off { return owner.switches() }
