@@ -125,7 +125,7 @@ func (c *call) run() (*http.Response, error) {
 			members.noteAnswer(member, o.response)
 			// A retry or a redirect is not spread evenly, so it can't be compared.
 			if !c.write && c.attempts == 1 && c.request.Response == nil && !switches.Of(c.t).Pace {
-				members.notePace(member, time.Since(begun))
+				members.notePace(member, o.response.StatusCode, time.Since(begun))
 			}
 			return c.finish(o)
 		}

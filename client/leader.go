@@ -13,6 +13,10 @@ const preferredHeader = "Raft-Preferred"
 // go to all members round-robin. It is about the time that a group needs to replace a frozen leader.
 const leaderPatience = 500 * time.Millisecond
 
+// maxLeaderRefusals is the number of refusals in a row, such as 401 or 404, after which writes are spread again. Such a
+// refusal is usually right, but a leader with a wrong setting must not get every write.
+const maxLeaderRefusals = 4
+
 // leaderHint remembers which member leads, because a write through a follower takes an extra round trip. A wrong hint
 // only costs that round trip, since every member accepts writes.
 type leaderHint struct {
@@ -22,6 +26,8 @@ type leaderHint struct {
 	// waitingSince is when the client began to wait for the leader. Each response from the leader resets it to zero,
 	// and the next write sets it.
 	waitingSince time.Time
+	// refusals counts the latest writes in a row that the member has refused.
+	refusals int
 }
 
 // pick returns the member for a new write, or false if the leader is unknown or silent.
@@ -37,11 +43,19 @@ func (h *leaderHint) pick() (member *member, ok bool) {
 
 // observe updates the cached leader from a member's response to a write. The response is nil if the attempt failed.
 func (h *leaderHint) observe(member *member, response *http.Response) {
-	preferred := response != nil && response.Header.Get(preferredHeader) != "" &&
-		response.StatusCode < http.StatusInternalServerError && response.StatusCode != http.StatusTooManyRequests
+	preferred := response != nil && response.Header.Get(preferredHeader) != "" && !isFault(response.StatusCode)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if preferred || member == h.member {
-		h.known, h.member, h.waitingSince = preferred, member, time.Time{}
+	if !preferred && member != h.member {
+		return
 	}
+	// A 409 is the answer of a command, and so the same on every member.
+	refused := preferred && response.StatusCode >= http.StatusBadRequest && response.StatusCode != http.StatusConflict
+	if !refused || member != h.member {
+		h.refusals = 0
+	}
+	if refused {
+		h.refusals = min(h.refusals+1, maxLeaderRefusals)
+	}
+	h.known, h.member, h.waitingSince = preferred && h.refusals < maxLeaderRefusals, member, time.Time{}
 }

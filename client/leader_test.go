@@ -54,6 +54,21 @@ func TestWritesLeaveABusyOrFailingLeader(t *testing.T) {
 	})
 }
 
+func TestWritesLeaveALeaderThatRefusesThemAll(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		for _, status := range []int{401, 404} {
+			n.set(leading, "n1")
+			n.spread("POST")
+			n.set(answer(status, "", "Raft-Preferred", "true"), "n1")
+			require.GreaterOrEqual(t, n.spread("POST")["n1"], 4, "a few refusals are usual")
+			require.Equal(t, map[string]int{"n1": 2, "n2": 2, "n3": 2}, n.spread("POST"))
+		}
+		n.set(answer(409, "", "Raft-Preferred", "true"), "n1")
+		n.spread("POST")
+		require.Equal(t, map[string]int{"n1": 6}, n.spread("POST"), "a command's own error says nothing about the leader")
+	})
+}
+
 func TestNewWritesDoNotAllWaitForAFrozenLeader(t *testing.T) {
 	onNetwork(t, func(t *testing.T, n *network) {
 		n.set(leading, "n1")

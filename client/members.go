@@ -50,7 +50,8 @@ type member struct {
 	// members.mu guards the other fields.
 	health
 	occupant
-	pace pace
+	pace     pace
+	statuses statuses
 }
 
 // health has the recent failures of one member. After a failed attempt, requests avoid the member until it passes a

@@ -8,6 +8,9 @@ import (
 // This file takes a slow member out of the rotation. The client can't tell a slow route or a long poll from a slow
 // member, so slow answers alone prove nothing. But quick answers are spread evenly over equal members, whatever the mix
 // of requests is. So a member is slow if the others keep giving quick answers, and it gives none.
+//
+// A quick failure is not a quick answer. A failure for which the member is to blame counts as an answer that never came,
+// so a member that fails every read leaves the rotation like a slow one.
 
 const (
 	// An answer is much slower than another if it takes slowFactor times as long, plus a margin that a user might notice.
@@ -25,6 +28,9 @@ const (
 	// between two trials doubles within these bounds, and lasts for at least trialSpacing requests.
 	leastTrialPause, maxTrialPause = time.Second, 8 * time.Second
 	trialSpacing                   = 10
+
+	// never stands for the duration of an answer that has not come, or that does not count.
+	never = 24 * time.Hour
 )
 
 func isMuchSlower(a, b time.Duration) bool { return a > slowFactor*b+slowMargin }
@@ -84,20 +90,43 @@ func (p *pace) noteOther(took time.Duration, others int, now time.Time) {
 func (p *pace) scheduleTrial(now time.Time) {
 	p.trialPause = min(max(2*p.trialPause, leastTrialPause), maxTrialPause)
 	p.trialAt, p.trialAfter = now.Add(p.trialPause+rand.N(p.trialPause/4)), trialSpacing+rand.N(trialSpacing)
-	p.earlierFloor, p.othersFloor = p.othersFloor, 24*time.Hour
+	p.earlierFloor, p.othersFloor = p.othersFloor, never
 }
 
-// notePace records how long a member took to answer a read.
-func (m *members) notePace(member *member, took time.Duration) {
+// notePace records how long a member took to answer a read, and with which status.
+func (m *members) notePace(member *member, status int, took time.Duration) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	member.statuses.add(status)
+	if !isSuccess(status) && m.blame(member, status) {
+		took = never
+	}
 	member.pace.noteOwn(took, now)
 	for _, other := range m.all {
-		if other != member {
+		switch {
+		case other == member:
+		case member.statuses.canOutpace(&other.statuses):
 			other.pace.noteOther(took, len(m.all)-1, now)
+		default:
+			other.pace.noteOther(never, len(m.all)-1, now)
 		}
 	}
+}
+
+// blame reports whether a member is to blame for a failure. Members that fail less often regain their turns, however
+// slow they are, because the failing member would otherwise get a part of those turns. The caller holds m.mu.
+func (m *members) blame(member *member, status int) bool {
+	blamed := isFault(status)
+	for _, other := range m.all {
+		if member.statuses.failsMoreThan(&other.statuses) {
+			blamed = true
+			if !member.pace.slow {
+				other.pace = pace{}
+			}
+		}
+	}
+	return blamed
 }
 
 // first picks the member that a new request tries first, round-robin. It skips the failed and the slow members, whose

@@ -28,6 +28,8 @@ type paced struct {
 	delays map[string]time.Duration
 	down   map[string]bool
 	got    map[string]int
+	// answer, unless it is nil, returns the status of a request, and how long its route takes.
+	answer func(host string) (int, time.Duration)
 }
 
 func newPaced(t *testing.T, members int) *paced {
@@ -45,12 +47,16 @@ func (p *paced) RoundTrip(r *http.Request) (*http.Response, error) {
 	if p.down[r.URL.Host] {
 		return &http.Response{StatusCode: 502}, nil
 	}
+	status := 200
+	work, _ := time.ParseDuration(r.URL.RawQuery)
 	p.mu.Lock()
 	p.got[r.URL.Host]++
+	if p.answer != nil {
+		status, work = p.answer(r.URL.Host)
+	}
 	p.mu.Unlock()
-	work, _ := time.ParseDuration(r.URL.RawQuery)
 	time.Sleep(p.delays[r.URL.Host] + work)
-	return &http.Response{StatusCode: 200}, nil
+	return &http.Response{StatusCode: status}, nil
 }
 
 // send lets each caller send that many requests, and returns how many each member has got.

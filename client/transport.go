@@ -31,7 +31,8 @@ const (
 // A member that has failed gets no requests until it answers GET /raft/readyz with a status below 500, or until all others
 // have failed too. The Transport sends those probes in the background, and only while it is in use. It avoids a member
 // that says it is behind in the same way. A member that has become much slower than the others gets only a read every
-// few seconds, until it answers as quickly as they do.
+// few seconds, until it answers as quickly as they do. So does a member that fails every read while the others
+// succeed, however quickly it fails.
 //
 // With several URLs, the Transport stays with the group that it has found there, even if another server takes over one
 // of the addresses. A write fails if a redirect to a new address, such as a 301, would turn it into a GET.

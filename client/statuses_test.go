@@ -1,0 +1,125 @@
+package client_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
+)
+
+// read sends reads one after the other, and returns how many each member has got.
+func (p *paced) read(requests int) map[string]int {
+	return p.send("GET", 1, requests, 20*ms, quickWork)
+}
+
+// failing makes one member answer a status after the given time. The others succeed in 30 ms.
+func failing(member string, status int, takes time.Duration) func(string) (int, time.Duration) {
+	return func(host string) (int, time.Duration) {
+		if host == member {
+			return status, takes
+		}
+		return 200, 30 * ms
+	}
+}
+
+func TestTheClientLeavesAMemberThatFailsAndReturns(t *testing.T) {
+	for _, status := range []int{302, 401, 404, 409, 429, 500} {
+		for _, takes := range []time.Duration{ms, 400 * ms} {
+			bubble.Test(t, func(t *testing.T) {
+				p := newPaced(t, 3)
+				p.answer = failing("n3", status, takes)
+				require.Less(t, p.read(300)["n3"], 30, "%d in %v", status, takes)
+
+				p.answer = failing("", 0, 0)
+				p.read(250)
+				require.Equal(t, 10, p.read(30)["n3"], "%d in %v", status, takes)
+			})
+		}
+	}
+}
+
+func TestTheClientLeavesASlowMemberIfAllRightlyRefuse(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPaced(t, 3)
+		p.answer = func(string) (int, time.Duration) { return 404, ms }
+		p.delays["n3"] = 400 * ms
+		require.Less(t, p.read(300)["n3"], 30)
+
+		p.delays["n3"] = 0
+		p.read(550)
+		require.Equal(t, 10, p.read(30)["n3"])
+	})
+}
+
+func TestAQuickFaultDoesNotBringASlowMemberBack(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPaced(t, 3)
+		p.delays["n3"] = 400 * ms
+		p.read(100)
+		p.delays["n3"], p.answer = 0, failing("n3", 500, ms)
+		require.Less(t, p.read(300)["n3"], 6)
+	})
+}
+
+func TestFarMembersReturnAtOnceWhenTheNearOneFails(t *testing.T) {
+	for _, status := range []int{404, 500} {
+		bubble.Test(t, func(t *testing.T) {
+			p := newPaced(t, 3)
+			p.delays["n1"], p.delays["n2"] = 100*ms, 100*ms
+			p.read(200)
+			require.Greater(t, p.read(30)["n3"], 25)
+
+			p.answer = failing("n3", status, ms)
+			require.LessOrEqual(t, p.read(30)["n3"], 13)
+		})
+	}
+}
+
+// Some records are missing on all members. The last member also fails some or all reads at once, and the first may be
+// slow. The failing member must not get more than its share, and a slow member is left unless that would add failures.
+func TestChoiceOfMembersUnderFailures(t *testing.T) {
+	slow.Test(t)
+	for seed := range uint64(60) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				chance := rand.New(rand.NewPCG(seed, 0))
+				pick := func(values ...int) int { return values[chance.IntN(len(values))] }
+				members, missing, failing, status := pick(3, 5), pick(0, 0, 20, 80), pick(0, 30, 100), pick(401, 404, 500)
+				lookup, delay := time.Duration(pick(1, 30))*ms, time.Duration(pick(0, 400))*ms
+				if status != 500 && failing == 30 && missing > 0 {
+					// Such failures don't stand out from the right answers, so a slow member's turns go to all others.
+					delay = 0
+				}
+				p, requests := newPaced(t, members), 900
+				first, last := p.hosts[0], p.hosts[members-1]
+				p.delays[first] = delay
+				p.answer = func(host string) (int, time.Duration) {
+					switch {
+					case host == last && chance.IntN(100) < failing:
+						return status, ms
+					case chance.IntN(100) < missing:
+						return 404, lookup
+					}
+					return 200, 30 * ms
+				}
+				p.read(requests)
+				got, share := p.read(requests), requests/members
+				replay := fmt.Sprintf("%v with %d%% missing, and %d%% of %d; replay: go test ./client -run '%s$'", got, missing, failing, status, t.Name())
+				if failing > 0 {
+					require.Less(t, got[last], share*11/10, replay)
+				}
+				if delay > 0 && missing < 80 && failing != 30 {
+					require.Less(t, got[first], share/2, replay)
+				}
+				for _, host := range p.hosts[1 : members-1] {
+					require.Greater(t, got[host], share*3/4, replay)
+				}
+			})
+		})
+	}
+}
