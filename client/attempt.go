@@ -116,7 +116,7 @@ func (c *call) outgoing(ctx context.Context, member *member, w *watchdog) *http.
 		target.Path, target.RawPath = "/"+target.Path, "/"+target.EscapedPath()
 	}
 	r.URL, r.Header, r.Body = &target, c.header.Clone(), c.body.take()
-	r.Header.Set(groupHeader, c.t.members.expectedGroups())
+	c.t.members.nameGroups(r.Header, member)
 	if c.t.LearnMembers && c.t.members.wantsList() {
 		r.Header.Set(membersHeader, "?")
 	}

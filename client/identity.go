@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/net/groupheader"
 )
 
 // This file keeps a Transport with its group when another server takes over a member's address. The first response
@@ -17,11 +19,8 @@ import (
 // A group that is imported from a backup has a new identity, and its clients must follow it. It differs from a stranger
 // in that it never serves at the same time as the client's group.
 
-// docs/internals/FORMAT.md describes these headers.
-const (
-	groupHeader   = "Raft-Group"
-	serviceHeader = "Raft-Service"
-)
+// docs/internals/FORMAT.md describes this header.
+const serviceHeader = "Raft-Service"
 
 const (
 	// maxGroups is more than one, because a gateway may pass different paths to different groups.
@@ -36,6 +35,8 @@ const (
 
 var errStranger = errors.New("the server at that address does not belong to this client's group; " +
 	"if the group was replaced, make a new Transport with the members' URLs")
+
+var errMisnamed = errors.New("the member has refused this attempt's header Raft-Group, which the client has now adapted; repeat the request")
 
 // identity says whom a [Transport] calls. members.mu guards it.
 type identity struct {
@@ -60,11 +61,19 @@ type occupant struct {
 	coexists bool
 	// trustUntil is the time until which a response that names no group needs no probe.
 	trustUntil time.Time
+	// claimsShared is true if the last response came from release 11, which refuses a request unless the first value of
+	// groupheader.Shared is the library's.
+	claimsShared bool
 }
 
 // groupOf returns the identity of the group that has sent a response, or "".
 func groupOf(response *http.Response) string {
-	group := response.Header.Get(groupHeader)
+	group, reserved := response.Header.Get(groupheader.Shared), response.Header.Get(groupheader.Reserved)
+	// The shared header may have the program's value, above all if the program has also set it in the request.
+	isProgramsRequest := response.Request != nil && response.Request.Header.Get(groupheader.Reserved) != ""
+	if !groupheader.IsLibraryValue(group) && (reserved != "" || isProgramsRequest) {
+		group = reserved
+	}
 	if len(group) > maxGroupBytes || !strings.Contains(group, ".") || strings.Contains(group, ",") {
 		return ""
 	}
@@ -77,27 +86,51 @@ func nameOf(group string) string {
 	return name
 }
 
-// expectedGroups returns the value of groupHeader for a request. Whatever answers at a sole URL is the service.
-func (m *members) expectedGroups() string {
+// nameGroups adds the groups that may serve a request to its header. Whatever answers at a sole URL is the service.
+func (m *members) nameGroups(h http.Header, to *member) {
+	// A proxy may have copied the values of another client into the request.
+	groupheader.Take(h, groupheader.Shared)
+	groupheader.Take(h, groupheader.Reserved)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.groups) == 0 || len(m.all) == 1 {
-		return "?"
+	expected := groupheader.Any
+	if len(m.groups) > 0 && len(m.all) > 1 {
+		expected = strings.Join(m.groups, ",")
 	}
-	return strings.Join(m.groups, ",")
+	name := groupheader.Shared
+	if len(h[name]) > 0 && !to.claimsShared {
+		name = groupheader.Reserved
+	}
+	h[name] = slices.Insert(h[name], 0, expected)
+}
+
+// noteRelease records which of the two headers a member understands.
+func (m *members) noteRelease(from *member, response *http.Response) {
+	claims := response.Header.Get(groupheader.Reserved) == "" && groupheader.IsLibraryValue(response.Header.Get(groupheader.Shared))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	from.claimsShared = claims
 }
 
 // rejectStranger returns o, or a failure in its place if the response has not come from the client's group.
 func (c *call) rejectStranger(from *member, o outcome) outcome {
+	c.t.members.noteRelease(from, o.response)
 	own := c.t.isFromOwnGroup(c.request.Context(), from, &o)
-	// A group that the client has only now accepted has refused this attempt all the same.
+	// The client's group has refused this attempt all the same if the client has only now accepted that group, or has
+	// only now learned that the member claims the shared header.
 	refused := o.response.StatusCode == http.StatusMisdirectedRequest && groupOf(o.response) != "" &&
 		o.response.Header.Get(routeHeader) == ""
 	if own && !refused {
+		groupheader.Take(o.response.Header, groupheader.Shared)
+		groupheader.Take(o.response.Header, groupheader.Reserved)
 		return o
 	}
 	o.discard()
-	return outcome{err: fmt.Errorf("%s: %w", from.url.Host, errStranger), retryable: true, unapplied: refused}
+	cause := errStranger
+	if own {
+		cause = errMisnamed
+	}
+	return outcome{err: fmt.Errorf("%s: %w", from.url.Host, cause), retryable: true, unapplied: refused}
 }
 
 func (t *Transport) isFromOwnGroup(ctx context.Context, from *member, o *outcome) bool {

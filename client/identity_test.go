@@ -123,3 +123,63 @@ func TestGatewaysMayPassPathsToDifferentServices(t *testing.T) {
 		}
 	})
 }
+
+// These identities have the form that real servers send.
+const shop, staging = "0123456789ab.000000000001", "ba9876543210.000000000002"
+
+// echoGroup plays a server of the program's own, which returns the program's header.
+func echoGroup(w http.ResponseWriter, r *http.Request) {
+	w.Header()["Raft-Group"] = r.Header["Raft-Group"]
+}
+
+func TestAProgramsOwnGroupHeaderReachesItsOwnServer(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.set(echoGroup, "n1", "n2", "n3")
+		for _, group := range []string{"orders", "orders.eu", "users.eu", "users.us"} {
+			n.succeed("POST", "/", "Raft-Group", group)
+			seen := n.take()
+			require.Len(t, seen, 1)
+			require.Equal(t, []string{group}, seen[0].header["Raft-Group"])
+		}
+	})
+}
+
+// memberOf plays release 11, which never passes the header on to a route.
+func TestAProgramsOwnGroupHeaderWorksThroughAnUpgradeFromRelease11(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		send := func() []received {
+			n.take()
+			for range 6 {
+				n.succeed("POST", "/", "Raft-Group", "orders")
+				time.Sleep(time.Second)
+			}
+			return n.take()
+		}
+		n.set(memberOf(shop), "n1", "n2", "n3")
+		send()
+		require.Len(t, send(), 6, "no attempt is refused once the client knows the members")
+
+		n.set(memberOf(staging), "n1")
+		for _, r := range send() {
+			require.Equal(t, []string{shop, "orders"}, r.header["Raft-Group"], "a stranger can refuse the request")
+		}
+
+		n.set(answer(200, "", "Jraft-Group", shop), "n1", "n2", "n3")
+		n.readmit()
+		send()
+		for _, r := range send() {
+			require.Equal(t, []string{"orders"}, r.header["Raft-Group"])
+			require.Equal(t, shop, r.header.Get("Jraft-Group"))
+		}
+	})
+}
+
+func TestAProxyDoesNotPassOnTheGroupsOfItsCaller(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.set(memberOf(shop), "n1", "n2", "n3")
+		n.succeed("GET", "/", "Raft-Group", staging, "Jraft-Group", staging)
+		header := n.take()[0].header
+		require.Equal(t, []string{"?"}, header["Raft-Group"])
+		require.Empty(t, header["Jraft-Group"])
+	})
+}

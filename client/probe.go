@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/net/groupheader"
 )
 
 const probePath = "/raft/readyz"
@@ -41,7 +43,7 @@ func (t *Transport) probe(ctx context.Context, member *member, header http.Heade
 		return nil
 	}
 	r.Header = header
-	r.Header.Set(groupHeader, "?")
+	r.Header.Set(groupheader.Shared, groupheader.Any)
 	response, err := t.pool().RoundTrip(r)
 	if err != nil {
 		return nil

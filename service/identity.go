@@ -1,20 +1,19 @@
 package service
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"strings"
 	"sync/atomic"
 
+	"github.com/jraft-go/jraft/internal/net/groupheader"
 	"github.com/jraft-go/jraft/node"
 )
 
-// groupHeader names the groups that a request is for, and the group that sends a response. With it, package client
-// notices that another group has taken over an address. See docs/internals/FORMAT.md.
-const groupHeader = "Raft-Group"
-
-// identity tells a server's group from other groups. The zero value is an unknown identity.
+// identity tells a server's group from other groups, so that package client notices when another group has taken over an
+// address. The zero value is an unknown identity.
 type identity struct {
 	// member is nil unless the server's backend is a single member.
 	member atomic.Pointer[node.Node]
@@ -53,13 +52,13 @@ func (i *identity) current() string {
 
 // admits names the group in the response, if the request asks for that. It refuses a request for another group.
 func (i *identity) admits(w http.ResponseWriter, r *http.Request) bool {
-	expected := r.Header.Get(groupHeader)
+	// Remove the library's values, because a route may read its own, or pass the request on to another service.
+	shared := groupheader.Take(r.Header, groupheader.Shared)
+	expected := cmp.Or(groupheader.Take(r.Header, groupheader.Reserved), shared)
 	if expected == "" {
 		return true
 	}
-	// A route may pass the request on to another service.
-	r.Header.Del(groupHeader)
-	fits := func(own string) bool { return expected == "?" || strings.Contains(expected, own) }
+	fits := func(own string) bool { return expected == groupheader.Any || strings.Contains(expected, own) }
 	own := i.cached.Load()
 	if own == nil || !fits(*own) {
 		own = new(i.current())
@@ -67,7 +66,11 @@ func (i *identity) admits(w http.ResponseWriter, r *http.Request) bool {
 	if *own == "" {
 		return true
 	}
-	w.Header().Set(groupHeader, *own)
+	// The reserved header keeps the identity if a route sets the shared one.
+	w.Header().Set(groupheader.Reserved, *own)
+	if shared != "" {
+		w.Header().Set(groupheader.Shared, *own)
+	}
 	if !fits(*own) {
 		_ = write(w, http.StatusMisdirectedRequest, Failure{Error: "the request is for another group", Next: "correct the address"})
 	}
