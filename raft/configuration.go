@@ -31,7 +31,9 @@ type Peer struct {
 	ID   PeerID
 	Addr string // host:port, with an IPv6 address in brackets
 	// Priority is the preference for leadership. Among the voters that can be elected, the one with the highest
-	// priority leads. The default, 0, expresses no preference. See also [NeverLeader] and [Witness].
+	// priority normally leads. It gives way while its machine is much slower than another voter's, unless
+	// node.Options.KeepSlowLeader is set, and while it can't serve, as with a full disk. The default, 0, expresses no
+	// preference. See also [NeverLeader] and [Witness].
 	Priority int
 }
 

@@ -122,3 +122,52 @@ func TestOnlyAMalformedTimeFromTheRequestGets400(t *testing.T) {
 		require.Equal(t, c.status, w.Code, "%+v", c)
 	}
 }
+
+// The upgrade notes recommend these remedies.
+func TestARouteCanDecideWhoseFailureItReports(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := rafttest.New(t, 3, func() fsm.StateMachine { return rowless{} })
+		n := g.Node(g.Leader())
+
+		w := throughServer(t, httptest.NewRequest("GET", "/?month=2026-13", nil), func(w http.ResponseWriter, r *http.Request) {
+			_, err := time.Parse(time.DateOnly, r.FormValue("month")+"-01")
+			Reply(w, 0, Error(400, err.Error()))
+		})
+		require.Equal(t, 400, w.Code)
+
+		var status int
+		w = throughServer(t, httptest.NewRequest("GET", "/", nil), func(w http.ResponseWriter, r *http.Request) {
+			_, err := node.Query(r.Context(), n, func() (int, error) { return 0, Error(409, "no such row") })
+			status, _, _ = Status(err)
+			Reply(w, 0, err)
+		})
+		require.Equal(t, []int{409, 409}, []int{w.Code, status})
+
+		g.Partition([]raft.PeerID{"n1"}, []raft.PeerID{"n2"}, []raft.PeerID{"n3"})
+		runsOf := func(fail func(http.ResponseWriter)) (runs int) {
+			members := client.New("http://n1")
+			members.Base = routeTransport{t, func(w http.ResponseWriter, r *http.Request) {
+				runs++
+				_, err := n.Read(r.Context())
+				require.Error(t, err)
+				fail(w)
+			}}
+			require.Equal(t, 503, statusOf((&http.Client{Transport: members}).Get("/")))
+			return runs
+		}
+		ownError := func(w http.ResponseWriter) { http.Error(w, `{"error":"the mail is sent"}`, 503) }
+		require.Greater(t, runsOf(ownError), 1)
+		require.Equal(t, 1, runsOf(func(w http.ResponseWriter) { w.Header().Set("Raft-Final", "true"); ownError(w) }))
+		require.Equal(t, 1, runsOf(func(w http.ResponseWriter) { Reply(w, 0, Error(503, "the mail is sent")) }))
+	})
+}
+
+// routeTransport passes each request to a route behind a Server.
+type routeTransport struct {
+	t     *testing.T
+	route http.HandlerFunc
+}
+
+func (rt routeTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	return throughServer(rt.t, r, rt.route).Result(), nil
+}

@@ -132,6 +132,9 @@ func fail(w http.ResponseWriter, err error) {
 // Status returns the response that [Reply] would send for the error of a command or a query, or 200 if err is nil. Use
 // it with an HTTP library that writes the responses itself. Send the headers too, because the retries of package client
 // depend on them. They don't include Content-Type.
+//
+// Reply also knows the request, so two errors get another status here: a plain state machine's own error gets 500
+// instead of 409, and a malformed time always gets 400. An [Error] gets the same status from both.
 func Status(err error) (status int, header http.Header, body Failure) {
 	return describeFailure(err, classify)
 }
