@@ -88,7 +88,7 @@ need_race_detector() {
 }
 
 # These packages gain nothing from the race detector: they have no goroutines, or only in long tests that it does not run.
-unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|compat|deploy|kubernetes|systems|tenants))'
+unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|compat|deploy|kubernetes|systems|tenants|protections))'
 
 # The tests named TestLong... that run under the race detector. The others would take too long there.
 raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate
@@ -314,6 +314,15 @@ step_slowness() {
     go test -count=1 -vet=off ./internal/sim -run TestScenarioSlowness -slowness-seeds 150 -timeout 0
     go -C test test -count=1 -vet=off ./slowness -run Cluster -long-sleep
     go -C test test -count=1 -vet=off ./chaos -run 'TestBusyMachineMovesNoLeader|TestStarvedLeaderHandsOver' -soak "${SOAK:-30m}" -timeout 0 -v
+}
+
+# The step long plays the first few seeds.
+step_protections() {
+    local code=0
+    go -C test test -count=1 -vet=off ./protections -run 'TestGroups|TestClients' -seeds "${SEEDS:-1000}" -fresh -timeout 0 || code=1
+    go -C test test -count=1 -vet=off ./protections -run TestSlowLeaders -seeds 120 -fresh -timeout 0 || code=1
+    JRAFT_LONG=1 go -C test test -count=1 -vet=off ./protections -run TestLongLastRelease -seeds 200 -fresh -timeout 0 || code=1
+    return $code
 }
 
 step_bulk() { go -C contrib/pebblestate test -count=1 -vet=off ./internal/processes -run TestBackfillAndPurge -records 1000000 -timeout 0 -v; }

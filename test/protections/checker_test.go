@@ -1,0 +1,160 @@
+package protections
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+)
+
+// This file compares a run with a baseline, which is a run of the same workload without a protection, or on the last release.
+
+// hadAmpleTime reports whether a call has succeeded within half of its time. A call that needs more may also fail
+// by chance, and the manual lets the throttle refuse a call that still waits in the last quarter of its time.
+func hadAmpleTime(r result, deadline time.Duration) bool {
+	return !r.failed() && r.Took <= cmp.Or(deadline, patience)/2
+}
+
+const (
+	// slowerFactor is well above the difference between two runs of a seed, and below the cost of one more round trip for a
+	// call that needs one.
+	slowerFactor = 1.5
+	// callMargin is the least delay that the user of a call could notice, and workMargin that for an import or a job.
+	callMargin, workMargin = 10 * ms, time.Second
+)
+
+func isClearlySlower(took, baseline, margin time.Duration) bool {
+	return took > times(baseline, slowerFactor)+margin
+}
+
+// failures returns the calls, rows and jobs that have failed in o although they had ample time in the baseline.
+func (w *workload) failures(o, baseline *outcome) (found []string) {
+	lost := lostCalls(o.Calls, baseline.Calls, func(i int) time.Duration { return w.calls[i].deadline })
+	if len(lost) > 0 {
+		first, last := lost[0], lost[len(lost)-1]
+		found = append(found, fmt.Sprintf("calls fail: %d that had ample time, from %v to %v; the first took %v instead of %v: %s",
+			len(lost), rounded(w.calls[first].at), rounded(w.calls[last].at),
+			rounded(o.Calls[first].Took), rounded(baseline.Calls[first].Took), o.Calls[first].Err))
+	}
+	lost = lostCalls(o.Rows, baseline.Rows, func(int) time.Duration { return w.bulk.deadline })
+	if len(lost) > 0 {
+		found = append(found, fmt.Sprintf("rows fail: %d, beginning with row %d: %s", len(lost), lost[0]+1, o.Rows[lost[0]].Err))
+	}
+	if o.Disorder != "" && baseline.Disorder == "" {
+		found = append(found, "rows are out of order: "+o.Disorder)
+	}
+	// Any transfer ends the context of WhileLeading, also one that helps. The successor then repeats the job, so the job
+	// has failed only if it is interrupted again.
+	if interrupted := countFailed(o.Jobs); interrupted > countFailed(baseline.Jobs)+1 {
+		found = append(found, fmt.Sprintf("jobs fail: %d of %d attempts, instead of %d of %d",
+			interrupted, len(o.Jobs), countFailed(baseline.Jobs), len(baseline.Jobs)))
+	}
+	return found
+}
+
+func lostCalls(results, baseline []result, deadline func(i int) time.Duration) (lost []int) {
+	for i, r := range results {
+		if r.failed() && hadAmpleTime(baseline[i], deadline(i)) {
+			lost = append(lost, i)
+		}
+	}
+	return lost
+}
+
+// delays returns the callers that are clearly slower in o than in the baseline.
+func (w *workload) delays(o, baseline *outcome) (found []string) {
+	if countFailed(baseline.Rows) > countFailed(o.Rows) || countFailed(baseline.Jobs) > countFailed(o.Jobs) {
+		// The baseline has dropped work, which left more time for its other callers.
+		return nil
+	}
+	for _, s := range []source{steadyCalls, burstCalls} {
+		var took, usual []result
+		for i, c := range w.calls {
+			if c.source == s {
+				took, usual = append(took, charged(o.Calls[i], c.deadline)), append(usual, charged(baseline.Calls[i], c.deadline))
+			}
+		}
+		found = append(found, slowerCalls(string(s), took, usual)...)
+	}
+	if took, usual := longest(o.Rows), longest(baseline.Rows); countFailed(baseline.Rows) == 0 && isClearlySlower(took, usual, workMargin) {
+		found = append(found, fmt.Sprintf("the import is slower: %v instead of %v", rounded(took), rounded(usual)))
+	}
+	if took, usual := mean(o.Jobs), mean(baseline.Jobs); usual > 0 && isClearlySlower(took, usual, workMargin) {
+		found = append(found, fmt.Sprintf("jobs are slower: %v instead of %v", rounded(took), rounded(usual)))
+	}
+	return found
+}
+
+// charged counts a failure as a success that took all of its time. Otherwise a run would gain by failing its slow calls.
+func charged(r result, deadline time.Duration) result {
+	if r.failed() {
+		return result{Took: max(r.Took, deadline)}
+	}
+	return r
+}
+
+// slowerCalls compares the same calls in two runs. It also compares them one by one, because a stall in both runs would
+// hide any other difference from the means.
+func slowerCalls(name string, results, baseline []result) []string {
+	var slower int
+	for i, r := range results {
+		if isClearlySlower(r.Took, baseline[i].Took, callMargin) {
+			slower++
+		}
+	}
+	if slower <= len(results)/2 && !isClearlySlower(mean(results), mean(baseline), callMargin) {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s are slower: %d of %d clearly; the mean is %v instead of %v",
+		name, slower, len(results), rounded(mean(results)), rounded(mean(baseline)))}
+}
+
+// failsMoreOften compares two counts of failures, where chance decides which calls meet a failing member. The margin is
+// four standard deviations of their difference.
+func failsMoreOften(failed, baseline int) bool {
+	return float64(failed-baseline) > 4*math.Sqrt(float64(failed+baseline))
+}
+
+func countFailed(results []result) (failed int) {
+	for _, r := range results {
+		if r.failed() {
+			failed++
+		}
+	}
+	return failed
+}
+
+// mean returns the mean time of the successes, or 0 if there is none.
+func mean(results []result) time.Duration {
+	var sum time.Duration
+	for _, r := range results {
+		if !r.failed() {
+			sum += r.Took
+		}
+	}
+	return sum / time.Duration(max(len(results)-countFailed(results), 1))
+}
+
+func longest(results []result) (took time.Duration) {
+	for _, r := range results {
+		took = max(took, r.Took)
+	}
+	return took
+}
+
+func (o *outcome) hasFailures() bool { return countFailed(slices.Concat(o.Calls, o.Rows, o.Jobs)) > 0 }
+
+func (o *outcome) String() string {
+	text := fmt.Sprintf("%d of %d calls failed, mean %v", countFailed(o.Calls), len(o.Calls), rounded(mean(o.Calls)))
+	if len(o.Rows) > 0 {
+		text += fmt.Sprintf("; %d rows failed, import %v", countFailed(o.Rows), rounded(longest(o.Rows)))
+	}
+	if len(o.Jobs) > 0 {
+		text += fmt.Sprintf("; %d of %d jobs failed, mean %v", countFailed(o.Jobs), len(o.Jobs), rounded(mean(o.Jobs)))
+	}
+	if len(o.Leaders) > 0 {
+		text += fmt.Sprintf("; new leaders: %v", o.Leaders)
+	}
+	return text
+}

@@ -1,0 +1,33 @@
+// Package protections tests that no protection leaves callers worse off than they would be without it. It draws an ordinary
+// deployment and a workload that fits it from a seed, and plays them in virtual time, with the same calls in every run.
+//
+//   - TestGroups compares a group with one that lacks the handover, the throttle, or the window of SubmitWait.
+//   - TestClients compares package client with one that ignores the pace of the members.
+//   - TestSlowLeaders makes the leader's machine slow, and compares the handover with a transfer by hand.
+//   - TestLongLastRelease compares this checkout with the last release.
+//
+// The checkers see only what callers see. checker_test.go defines "ample time" and "clearly slower".
+//
+//	go -C test test ./protections -run TestGroups -seeds 200        # the seeds 1 to 200
+//	go -C test test ./protections -run TestGroups -from 17 -seeds 1 -v
+//	go -C test test ./protections -run TestSlowLeaders -seeds 60 -v # with the time to 0.9 of the rate
+//	JRAFT_LONG=1 go -C test test ./protections -run TestLongLastRelease
+//
+// The flags are:
+//
+//	-seeds N   how many seeds each test plays; by default a few
+//	-from N    the first seed; by default 1
+//	-fresh     begin at a random seed
+//	-release C the commit that TestLongLastRelease compares with; by default the newest release in test/compat
+//	-v         with -seeds, also print each workload, and a summary of each run
+//
+// A seed fixes the deployment and the calls, but not the order in which goroutines run. So replay a failure with -count 5.
+//
+// These classes of workloads are left out:
+//
+//   - Overloads. The throttle then chooses which calls fail, and test/internal/history checks that choice.
+//   - Crashes, and pauses of the leader's links that cause an election. Chance decides who wins, and which calls are lost.
+//   - Typed queries that take time. They hold a sync.RWMutex, and virtual time stands still while a command waits for it.
+//   - A saturated processor, which virtual time lacks; see test/chaos.
+//   - Node.Submit, which is documented to fail during any transfer.
+package protections

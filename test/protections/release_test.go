@@ -1,0 +1,112 @@
+package protections
+
+import (
+	"archive/zip"
+	"bytes"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var releaseFlag = flag.String("release", "", "the `commit` that TestLongLastRelease compares with; by default the newest release")
+
+// workloadFiles are compiled with the last release. The compiler lets them use only its public API.
+var workloadFiles = []string{
+	"checker_test.go", "deployment_test.go", "draw_test.go", "group_test.go", "machines_test.go", "play_test.go",
+	"release_main_test.go", "service_test.go", "workload_test.go",
+}
+
+func TestLongLastRelease(t *testing.T) {
+	if os.Getenv("JRAFT_LONG") != "1" {
+		t.Skip("builds the last release: set JRAFT_LONG=1")
+	}
+	commit := lastRelease(t)
+	program := filepath.Join(t.TempDir(), "workloads.exe")
+	build := []string{"test", "-c", "-vet=off", "-buildvcs=false", "-ldflags=-w", "-o", program}
+	for _, name := range workloadFiles {
+		file, err := filepath.Abs(name)
+		require.NoError(t, err)
+		build = append(build, file)
+	}
+	output(t, unpack(t, commit), "go", build...)
+
+	eachSeed(t, seeds(12), func(t *testing.T, seed uint64) {
+		var r report
+		defer r.print(t)
+		file := filepath.Join(t.TempDir(), "outcomes.json")
+		output(t, ".", program, "-test.run", "^TestPlay$", "-play", fmt.Sprint(seed), "-outcomes", file)
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		var released outcomes
+		require.NoError(t, json.Unmarshal(text, &released))
+
+		now := inBubble(t, func(t *testing.T) outcomes { return playSeed(t, seed) })
+		w, s := drawWorkload(seed), drawService(seed)
+		r.note("%v\nnow: %v\nreleased: %v\n%v\nnow: %v\nreleased: %v", w, now.Group, released.Group, s, now.Service, released.Service)
+		r.find("release "+commit, w.failures(now.Group, released.Group)...)
+		r.find("release "+commit, s.failures(now.Service, released.Service)...)
+	})
+}
+
+// lastRelease returns the commit of the newest release in test/compat. It skips the test if this clone lacks the history.
+func lastRelease(t *testing.T) string {
+	commits := []string{*releaseFlag}
+	if *releaseFlag == "" {
+		var err error
+		commits, err = filepath.Glob("../compat/testdata/v[0-9]*")
+		require.NoError(t, err)
+		require.NotEmpty(t, commits)
+		for i, dir := range commits {
+			commits[i] = dir[strings.LastIndex(dir, "-")+1:]
+		}
+	}
+	newest, err := exec.Command("git", append([]string{"rev-list", "--topo-order", "--max-count=1"}, commits...)...).Output()
+	if err != nil {
+		t.Skipf("git can't find the commits %v here (%v): use a clone with the whole history", commits, err)
+	}
+	return string(newest[:8])
+}
+
+// unpack returns a directory with the commit's source. It shares that directory with test/compat, and so the results in
+// Go's build cache, whose keys include the path.
+func unpack(t *testing.T, commit string) string {
+	cache, err := os.UserCacheDir()
+	cache = filepath.Join(cache, "jraft-compat")
+	if err != nil || os.MkdirAll(cache, 0o700) != nil {
+		cache = t.TempDir()
+	}
+	dir := filepath.Join(cache, commit)
+	if _, err := os.Stat(dir); err == nil {
+		return dir
+	}
+	archive := output(t, "../..", "git", "archive", "--format=zip", "-0", commit)
+	files, err := zip.NewReader(bytes.NewReader(archive), int64(len(archive)))
+	require.NoError(t, err)
+	partial, err := os.MkdirTemp(cache, "partial")
+	require.NoError(t, err)
+	defer os.RemoveAll(partial)
+	require.NoError(t, os.CopyFS(partial, files))
+	if err := os.Rename(partial, dir); err != nil {
+		require.DirExists(t, dir, "another test may have unpacked the commit first, but has not: %v", err)
+	}
+	return dir
+}
+
+// output runs a program that must succeed, and returns its standard output.
+func output(t *testing.T, dir, program string, args ...string) []byte {
+	t.Helper()
+	var messages bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir, cmd.Stderr = dir, &messages
+	cmd.Env = append(cmd.Environ(), "GOWORK=off")
+	out, err := cmd.Output()
+	require.NoError(t, err, "%v in %s:\n%s%s", cmd, dir, out, &messages)
+	return out
+}
