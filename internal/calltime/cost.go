@@ -1,6 +1,7 @@
 package calltime
 
 import (
+	"cmp"
 	"math"
 	"time"
 )
@@ -17,30 +18,49 @@ const (
 
 // cost describes the recent runs of one command, including its trials.
 type cost struct {
-	// The command has taken the time busy for this number of runs. Both are scaled down so that busy stays within costSample.
+	// Apart from stalls, the command has taken the time busy for this number of runs. Both are scaled down so that busy stays within costSample.
 	busy time.Duration
 	runs float64
 	// last is the duration of the latest run.
 	last time.Duration
+	// Trials have a detector of their own, because a long trial and the run that follows it are one stall.
+	runStalls, trialStalls stallDetector
 	// share is the fraction of the time for which the command occupied the state, as a moving average up to endedAt.
 	share   float64
 	endedAt time.Duration
 }
 
-func (c cost) mean() time.Duration { return time.Duration(float64(c.busy) / c.runs) }
+func (c cost) mean() time.Duration {
+	if c.runs == 0 {
+		return 0
+	}
+	return time.Duration(float64(c.busy) / c.runs)
+}
+
+func (c cost) estimate() Estimate {
+	return Estimate{Mean: unlessQuick(c.mean()), Latest: unlessQuick(max(c.last, c.runStalls.suspicion()))}
+}
 
 func (c cost) shareAt(now time.Duration) float64 { return c.share * decay(now-c.endedAt) }
 
 func decay(d time.Duration) float64 { return math.Exp(-float64(max(d, 0)) / float64(shareDecay)) }
 
-// with returns the cost after one more run.
-func (c cost) with(run Span) cost {
-	c.share, c.endedAt = c.shareAt(run.Ended)+1-decay(run.Length()), run.Ended
-	c.busy, c.runs, c.last = c.busy+run.Length(), c.runs+1, run.Length()
+// with returns the cost after one more use, and reports whether the use was a stall.
+func (c cost) with(u *Use) (_ cost, isStall bool) {
+	took := u.Length()
+	c.share, c.endedAt, c.last = c.shareAt(u.Ended)+1-decay(took), u.Ended, took
+	stalls := &c.runStalls
+	if u.Kind == ByTrial {
+		stalls = &c.trialStalls
+	}
+	if stalls.add(u.Span, 1, c.mean()) {
+		return c, true
+	}
+	c.busy, c.runs = c.busy+took, c.runs+1
 	if c.busy > costSample {
 		c.busy, c.runs = costSample, c.runs*float64(costSample)/float64(c.busy)
 	}
-	return c
+	return c, false
 }
 
 func (u *Use) runsCommand() bool { return u.Kind == ByCommand || u.Kind == ByTrial }
@@ -51,10 +71,13 @@ func (h *History) addCost(u *Use) {
 	if (!tracked && u.Length() < minCost) || !u.runsCommand() {
 		return
 	}
-	c = c.with(u.Span)
+	c, isStall := c.with(u)
+	if isStall {
+		h.stalled.Add(int64(u.Length()))
+	}
 	h.busy.Add(int64(u.Length()))
 	switch {
-	case c.mean() < minCost:
+	case c.estimate().Cost() == 0 && !c.runStalls.remembers(u.Ended):
 		delete(h.costs, u.Name)
 	case h.costs == nil:
 		h.costs = map[string]cost{u.Name: c}
@@ -68,35 +91,40 @@ func (h *History) addCost(u *Use) {
 // takes no lock.
 func (h *History) Busy() time.Duration { return time.Duration(h.busy.Load()) }
 
-// HasCosts reports whether [History.Cost] is positive for any command. It takes no lock.
+// SteadilyBusy is like [History.Busy], but leaves out stalls. A single long run does not show that more calls arrive than the
+// state machine can serve.
+func (h *History) SteadilyBusy() time.Duration { return h.Busy() - time.Duration(h.stalled.Load()) }
+
+// HasCosts reports whether [History.Cost] may be positive for any command. It takes no lock.
 func (h *History) HasCosts(now time.Duration) bool {
 	begun := time.Duration(h.commandBegun.Load())
 	return h.hasCosts.Load() || (begun != 0 && now-begun >= longUse)
 }
 
-// Cost estimates the duration of a command's next run. It is 0 if the command is quick, or has never run.
-//
-// The estimate is the mean of the latest runs, unless the last run or the present one is longer. When a command turns
-// slow, the mean follows only after several runs, and minutes of work could enter the log meanwhile.
-func (h *History) Cost(command string, now time.Duration) (estimate time.Duration) {
+// Estimate returns the duration of a command's next run. It is zero if the command is quick, or has never run.
+func (h *History) Estimate(command string, now time.Duration) Estimate {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if c, tracked := h.costs[command]; tracked {
-		estimate = max(c.mean(), c.last)
-	}
+	e := h.costs[command].estimate()
 	for _, u := range h.running {
 		if u.Kind == ByCommand && u.Name == command && now-u.Begun >= longUse {
-			estimate = max(estimate, now-u.Begun)
+			e.Latest = max(e.Latest, now-u.Begun)
 		}
 	}
-	return estimate
+	return e
+}
+
+// Cost is short for the cost of [History.Estimate].
+func (h *History) Cost(command string, now time.Duration) time.Duration {
+	return h.Estimate(command, now).Cost()
 }
 
 // Load says how commands and their trials have occupied the state in the last few seconds. It leaves out quick commands.
 type Load struct {
 	// Total is the fraction of the time that all commands have taken.
 	Total float64
-	// Command has taken the largest fraction, which is Share. Cost is the mean duration of its runs.
+	// Command has taken the largest fraction, which is Share. Cost is the mean duration of its runs, or that of
+	// its only run.
 	Command string
 	Share   float64
 	Cost    time.Duration
@@ -110,14 +138,16 @@ func (h *History) Load(now time.Duration) (l Load) {
 		share := c.shareAt(now)
 		l.Total += share
 		if share > l.Share {
-			l.Command, l.Share, l.Cost = name, share, c.mean()
+			l.Command, l.Share, l.Cost = name, share, cmp.Or(c.mean(), c.last)
 		}
 	}
 	var running string
 	for _, u := range h.running {
 		if u.runsCommand() && u.Begun < now {
 			running = u.Name
-			add(u.Name, h.costs[u.Name].with(Span{u.Begun, now}))
+			u.Ended = now
+			c, _ := h.costs[u.Name].with(&u)
+			add(u.Name, c)
 		}
 	}
 	for name, c := range h.costs {

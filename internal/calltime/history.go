@@ -67,9 +67,9 @@ type History struct {
 	// costs has an entry for each command that is not quick, and hasCosts is set unless it is empty.
 	costs    map[string]cost
 	hasCosts atomic.Bool
-	// busy is the total duration of the runs that were added to costs.
-	busy  atomic.Int64
-	quick streak
+	// busy is the total duration of the runs that were added to costs, and stalled is the part that stalls have taken.
+	busy, stalled atomic.Int64
+	quick         streak
 	// commandBegun is when the committed command that is running began, or 0.
 	commandBegun atomic.Int64
 

@@ -13,6 +13,8 @@ const (
 	meterPeriod = 250 * time.Millisecond
 	// maxProbeCalls limits [Meter.MinCalls].
 	maxProbeCalls = 16
+	// firstProbeCalls is the least number of calls that yields a batch of two, even if the first call forms a batch of its own.
+	firstProbeCalls = 3
 )
 
 // Meter estimates the cost of a plain state machine's commands, as [History.Cost] does for those of package typed. Plain
@@ -28,27 +30,32 @@ type Meter struct {
 
 	// begun is when the commands that are running began, or 0, and running is their number.
 	begun, running atomic.Int64
-	// estimate is the cost of a command as of the last run, or 0 if commands are quick.
-	estimate atomic.Int64
-	// busy is the total cost of the finished commands that were not quick.
-	busy atomic.Int64
+	// mean and latest are the [Estimate] as of the last run.
+	mean, latest atomic.Int64
+	// busy is the total cost of the finished commands that were not quick, and stalled is the part that stalls have taken.
+	busy, stalled atomic.Int64
 	// overhead is the part of a batch's duration that does not depend on its size, such as a sync, or the wait for a
 	// lock. It counts for no command. Otherwise smaller batches would raise the estimate, and so shrink further.
 	overhead atomic.Int64
 	// uncompared counts the throttled batches since two could last be compared.
 	uncompared atomic.Int64
-	quick      streak
+	// awaitsComparison is set from the first batch until two batches could be compared.
+	awaitsComparison atomic.Bool
+	quick            streak
 
 	// Only the applier's goroutine uses the remaining fields.
 
 	previous, current sample
 	// currentAge is the running time that the current sample covers, including the overhead.
 	currentAge time.Duration
-	// lastCost is the cost of one command in the latest run.
+	// lastCost is the cost of one command in the latest run that was no stall.
 	lastCost time.Duration
+	stalls   stallDetector
 	// reference is the batch with which the next ones are compared, and apparentOverhead is the last comparison's result.
 	reference        sample
 	apparentOverhead time.Duration
+	// shortest is the least time that any batch has taken.
+	shortest time.Duration
 }
 
 // sample says how long a number of commands have taken together.
@@ -63,11 +70,13 @@ func (s sample) mean() time.Duration { return s.took / time.Duration(s.commands)
 
 // Stride returns how many calls of the state machine's Apply method may be recorded as one run.
 func (m *Meter) Stride() int {
-	if m.estimate.Load() == 0 {
+	if m.isQuick() {
 		return quickStride
 	}
 	return 1
 }
+
+func (m *Meter) isQuick() bool { return m.mean.Load() == 0 && m.latest.Load() == 0 }
 
 // Begin records that a run of at least one command begins.
 func (m *Meter) Begin(commands int) {
@@ -79,27 +88,49 @@ func (m *Meter) Begin(commands int) {
 
 // End records the end of a run whose commands were applied one at a time.
 func (m *Meter) End() {
-	if m != nil {
-		m.add(m.run(), 0)
+	if m == nil {
+		return
 	}
+	if run, isStall := m.finish(); !isStall {
+		m.add(run, 0)
+	}
+	m.begun.Store(0)
 }
 
 // EndBatch records the end of a run that was one call of ApplyBatch.
 func (m *Meter) EndBatch() {
-	if m != nil {
-		batch := m.run()
+	if m == nil {
+		return
+	}
+	batch, isStall := m.finish()
+	if m.reference.commands == 0 {
+		m.reference, m.shortest = batch, batch.took
+		m.awaitsComparison.Store(true)
+	}
+	m.shortest = min(m.shortest, batch.took)
+	if !isStall {
 		m.add(batch, m.learnOverhead(batch))
 	}
+	m.begun.Store(0)
 }
 
-func (m *Meter) run() sample {
-	return sample{m.running.Load(), m.Now() - time.Duration(m.begun.Load())}
+// finish returns the run that has just ended, and records the run if it was a stall. The caller resets m.begun only after the new
+// estimate is published, so that a slow command never looks quick in between.
+func (m *Meter) finish() (run sample, isStall bool) {
+	span, overhead := Span{time.Duration(m.begun.Load()), m.Now()}, time.Duration(m.overhead.Load())
+	run = sample{m.running.Load(), span.Length()}
+	m.quick.add(run)
+	expected := overhead + time.Duration(run.commands)*max(time.Duration(m.mean.Load()), minCost)
+	if !m.stalls.add(span, run.commands, expected) {
+		return run, false
+	}
+	m.latest.Store(int64(m.stalls.suspicion()))
+	m.stalled.Add(int64(run.took - overhead))
+	m.busy.Add(int64(run.took - overhead))
+	return run, true
 }
 
 func (m *Meter) add(run sample, overhead time.Duration) {
-	// Publish the new estimate first, so that a slow command never looks quick in between.
-	defer m.begun.Store(0)
-	m.quick.add(run)
 	m.currentAge += run.took
 	// The overhead is only a guess, and an estimate near 0 would admit all waiting calls at once. So it may at most halve
 	// the cost from one run to the next.
@@ -107,14 +138,14 @@ func (m *Meter) add(run sample, overhead time.Duration) {
 	run.took = max(run.took-overhead, least)
 	m.lastCost = run.mean()
 	m.current = m.current.plus(run)
-	mean := m.previous.plus(m.current).mean()
-	if mean < minCost {
+	mean := unlessQuick(m.previous.plus(m.current).mean())
+	m.mean.Store(int64(mean))
+	m.latest.Store(int64(unlessQuick(max(m.lastCost, m.stalls.suspicion()))))
+	if mean == 0 {
 		// Forget the quick commands, so that their number does not hide the next slow one.
 		m.previous, m.current, m.currentAge = sample{}, sample{}, 0
-		m.estimate.Store(0)
 		return
 	}
-	m.estimate.Store(int64(max(mean, m.lastCost)))
 	m.busy.Add(int64(run.took))
 	if m.currentAge >= meterPeriod {
 		m.previous, m.current, m.currentAge = m.current, sample{}, 0
@@ -129,7 +160,7 @@ func (m *Meter) learnOverhead(batch sample) time.Duration {
 		small, large = large, small
 	}
 	switch {
-	case small.commands == 0 || batch.took < minCost:
+	case batch.took < minCost:
 		m.reference = batch
 		m.uncompared.Store(0)
 	case large.commands >= 2*small.commands:
@@ -137,28 +168,47 @@ func (m *Meter) learnOverhead(batch sample) time.Duration {
 		m.apparentOverhead = max(min(small.took, large.took)-each*time.Duration(small.commands), 0)
 		m.reference = batch
 		m.uncompared.Store(0)
-	case m.estimate.Load() != 0 && m.Throttled():
+		m.awaitsComparison.Store(false)
+	case !m.isQuick() && m.Throttled():
 		m.uncompared.Add(1)
 	}
 	m.apparentOverhead = min(m.apparentOverhead, batch.took)
 	// One slow command in each batch looks like overhead too. So believe only half of a rise with each batch.
-	overhead := min(m.apparentOverhead, (time.Duration(m.overhead.Load())+m.apparentOverhead)/2)
+	before := time.Duration(m.overhead.Load())
+	overhead := min(m.apparentOverhead, (before+m.apparentOverhead)/2)
+	// But slow commands don't explain a time that every batch so far has taken. The earlier samples have counted it by mistake.
+	if certain := min(m.apparentOverhead, m.shortest); certain > overhead {
+		overhead = certain
+		m.previous, m.current, m.lastCost, m.stalls = sample{}, sample{}, 0, stallDetector{}
+	}
 	m.overhead.Store(int64(overhead))
 	return overhead
 }
 
 // MinCalls returns how many calls to have under way, whatever they cost. The number rises while the throttle keeps all
 // batches equally small, because only a larger batch can reveal that their duration is overhead.
-func (m *Meter) MinCalls() int { return int(min(m.uncompared.Load(), maxProbeCalls)) }
+func (m *Meter) MinCalls() int {
+	calls := int(min(m.uncompared.Load(), maxProbeCalls))
+	if m.awaitsComparison.Load() {
+		return max(calls, firstProbeCalls)
+	}
+	return calls
+}
 
-// Cost estimates the time that one more command would take. It is 0 if commands are quick.
-func (m *Meter) Cost(now time.Duration) time.Duration {
+// Estimate returns the time that one more command would take.
+func (m *Meter) Estimate(now time.Duration) Estimate {
 	var present time.Duration
 	if took := m.unfinished(now); took >= longUse {
 		present = sample{m.running.Load(), took}.mean()
 	}
-	return max(present, time.Duration(m.estimate.Load()))
+	return Estimate{Mean: time.Duration(m.mean.Load()), Latest: max(present, time.Duration(m.latest.Load()))}
 }
+
+// Cost is short for the cost of [Meter.Estimate].
+func (m *Meter) Cost(now time.Duration) time.Duration { return m.Estimate(now).Cost() }
+
+// SteadilyBusy is like [History.SteadilyBusy].
+func (m *Meter) SteadilyBusy() time.Duration { return time.Duration(m.busy.Load() - m.stalled.Load()) }
 
 // Busy is like [History.Busy], but includes the present run, whose first callers may already have their results.
 func (m *Meter) Busy(now time.Duration) time.Duration {

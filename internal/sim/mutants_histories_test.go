@@ -381,7 +381,7 @@ var historyMutants = []mutant{
 	{"overload: quick commands lose their places", "internal/engine/replica/start.go", [][2]string{
 		{"CommandCost: r.commandCost,", ""}}},
 	{"overload: only the mean duration counts", "internal/calltime/cost.go", [][2]string{
-		{"estimate = max(c.mean(), c.last)", "return c.mean()"}}},
+		{"e := h.costs[command].estimate()", "e := h.costs[command].estimate(); if true { return Estimate{Mean: e.Mean} }"}}},
 	{"overload: the commands of Submit expire", "internal/engine/replica/waiter.go", [][2]string{
 		{"Retries: w.options.needsTrial", "Retries: true"}}},
 	{"overload: a slow command is replayed", "internal/core/trials.go", [][2]string{

@@ -22,6 +22,16 @@ const (
 	// outlast a commit, or the state machine would be idle meanwhile. So it is half an election timeout if that is more.
 	minWindowTime = 500 * time.Millisecond
 
+	// lastReserveShare is the part of its reserve with which a call is refused at the latest; see [Replica.awaitTicket]. The
+	// refusal may still have to reach another process.
+	lastReserveShare = 0.25
+	// steadyShare is the share of a call's wait from which the state machine counts as steadily busy. It is below a half,
+	// because a follower does not see the time of the leader's trials.
+	steadyShare = 1.0 / 3
+	// backlogWindows is the backlog up to which more calls may pass than the estimate allows. It is above 1, so that calls
+	// also pass beside an import, which keeps a backlog of one window.
+	backlogWindows = 1.5
+
 	// A member reports an overload for refusalMemory after it has refused a command. A leader also does so while commands take
 	// overloadedShare of its time, because other members may be refusing some.
 	refusalMemory   = 15 * time.Second
@@ -59,6 +69,14 @@ func (r *Replica) busyTime(now time.Duration) time.Duration {
 	return r.stateUses.Busy()
 }
 
+// steadilyBusyTime is like [Replica.busyTime], but leaves out stalls and the present run.
+func (r *Replica) steadilyBusyTime() time.Duration {
+	if r.meter != nil {
+		return r.meter.SteadilyBusy()
+	}
+	return r.stateUses.SteadilyBusy()
+}
+
 // window returns the running time for which this member may have slow commands under way.
 func (r *Replica) window() time.Duration { return max(minWindowTime, r.ElectionTimeout()/2) }
 
@@ -92,12 +110,16 @@ func (r *Replica) commandCost(c message.Command) time.Duration {
 
 func (r *Replica) allowanceFor(k *ticket) allowance {
 	now := r.now()
+	a := allowance{now: now, busy: r.busyTime(now), window: r.window()}
+	var e calltime.Estimate
 	if r.meter != nil {
-		return allowance{now: now, cost: r.meter.Cost(now), window: r.window(), minCalls: r.meter.MinCalls()}
+		e, a.minCalls = r.meter.Estimate(now), r.meter.MinCalls()
+	} else {
+		e = r.stateUses.Estimate(k.command, now)
 	}
-	a := allowance{now: now, cost: r.stateUses.Cost(k.command, now), window: r.window()}
+	a.cost, a.latestCost = e.Mean, e.Latest
 	if k.tried {
-		a.cost *= 2
+		a.cost, a.latestCost = 2*e.Mean, 2*e.Latest
 		// A leader whose trial hangs is replaced only if it sees that another command waits.
 		if r.leader.load().ID == r.opts.ID {
 			a.minCalls = 2
@@ -133,38 +155,60 @@ func (r *Replica) admitInTurn(ctx context.Context, cmd []byte, o *CommandOptions
 	return k, nil
 }
 
+// awaitTicket waits until a ticket is granted, or returns the error with which its call is refused.
+//
+// Only a state machine that was steadily busy justifies a refusal while the call still has its reserve. Otherwise the call has
+// waited for a stall, which may end at any moment, and so waits for most of the reserve too.
 func (r *Replica) awaitTicket(ctx context.Context, k *ticket, timed *calltime.Call) error {
 	var tooLate <-chan time.Time
-	if left, limited := r.timeToPropose(ctx, timed); limited {
+	left, reserve, limited := r.timeToPropose(ctx, timed)
+	if limited {
 		tooLate = time.After(left)
 	}
-	select {
-	case <-k.granted:
-		return nil
-	case <-r.life.Done():
-		return context.Cause(r.life)
-	case <-tooLate:
-	case <-ctx.Done():
+	for busy, usesReserve := r.steadilyBusyTime(), false; ; usesReserve = true {
+		select {
+		case <-k.granted:
+			return nil
+		case <-r.life.Done():
+			return context.Cause(r.life)
+		case <-ctx.Done():
+			return r.refuseForOverload(ctx)
+		case <-tooLate:
+		}
+		if usesReserve || r.steadilyBusyTime()-busy >= time.Duration(steadyShare*float64(left)) {
+			return r.refuseForOverload(ctx)
+		}
+		tooLate = time.After(time.Duration((1 - lastReserveShare) * float64(reserve)))
 	}
-	return r.refuseForOverload(ctx)
 }
 
+// returnTicket returns the ticket of a command that was not applied. The ticket may be nil.
 func (r *Replica) returnTicket(k *ticket) {
 	if k != nil {
 		r.throttle.finish(k, r.allowanceFor(k))
 	}
 }
 
-// timeToPropose returns for how much longer a call may wait for an overloaded group, if the call has a deadline. A command
-// that is proposed later would probably end with an unknown outcome, whereas a refusal is safe to retry.
-func (r *Replica) timeToPropose(ctx context.Context, timed *calltime.Call) (left time.Duration, limited bool) {
+// returnUsedTicket returns the ticket of a command that has just been applied. The ticket may be nil.
+func (r *Replica) returnUsedTicket(k *ticket) {
+	if k == nil {
+		return
+	}
+	a := r.allowanceFor(k)
+	a.capacity = int(r.passageSince(k.entered, k.tried).capacity(time.Duration(backlogWindows * float64(a.window))))
+	r.throttle.finish(k, a)
+}
+
+// timeToPropose returns for how much longer a call may wait for an overloaded group, if the call has a deadline, and the reserve
+// that it has then. A command that is proposed later would probably end with an unknown outcome, whereas a refusal is safe to retry.
+func (r *Replica) timeToPropose(ctx context.Context, timed *calltime.Call) (left, reserve time.Duration, limited bool) {
 	deadline, limited := ctx.Deadline()
 	if !limited {
-		return 0, false
+		return 0, 0, false
 	}
 	// The leader tries or refuses a command after little more than an election timeout.
-	reserve := min(r.ElectionTimeout()*3/2, deadline.Sub(r.epoch.Add(timed.Begun))/4)
-	return time.Until(deadline) - reserve, true
+	reserve = min(r.ElectionTimeout()*3/2, deadline.Sub(r.epoch.Add(timed.Begun))/4)
+	return time.Until(deadline) - reserve, reserve, true
 }
 
 // refuseForOverload returns the error for a command that can wait no longer, and records the refusal for the verdict.

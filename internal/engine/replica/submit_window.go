@@ -15,7 +15,7 @@ const (
 	firstSubmits = 16
 	// minSubmits lets one command be committed while another is applied.
 	minSubmits = 2
-	// submitGrowth is the largest factor by which the limit grows in a round trip.
+	// submitGrowth is the largest factor by which the limit grows in a short round trip. For long ones, see [passage.capacity].
 	submitGrowth = 4
 	// submitPauseWindows is the number of windows without a completed command after which an import has ended or stalled.
 	submitPauseWindows = 10
@@ -41,10 +41,9 @@ type submitWindow struct {
 
 // submitPlace describes the moment at which a command entered the submitWindow. It is zero for other commands.
 type submitPlace struct {
-	// position is the number of commands that were under way, including this one.
-	position int64
-	// busy is what [Replica.busyTime] returned.
-	busy time.Duration
+	entrance
+	// tried is set if the leader runs the command on trial.
+	tried bool
 }
 
 func (s *submitWindow) isFull() bool { return s.underWay.Load() >= max(s.limit.Load(), minSubmits) }
@@ -141,7 +140,10 @@ func (r *Replica) knownCost(cmd []byte, now time.Duration) time.Duration {
 // enterSubmitWindow counts a command as under way. Only the first caller in the submitQueue may call it.
 func (r *Replica) enterSubmitWindow(cmd []byte) submitPlace {
 	s, now := &r.submitWindow, r.now()
-	p := submitPlace{position: s.underWay.Add(1), busy: r.busyTime(now)}
+	p := submitPlace{entrance: entrance{position: s.underWay.Add(1), at: now, busy: r.busyTime(now)}}
+	if r.opts.Typed != nil {
+		_, p.tried = r.opts.Typed.Prepare(cmd)
+	}
 	if p.position == 1 {
 		pausedAt := s.pausedAt.Load()
 		if int64(now) >= pausedAt {
@@ -155,11 +157,12 @@ func (r *Replica) enterSubmitWindow(cmd []byte) submitPlace {
 }
 
 // resizeSubmitWindow sets the limit after a command was applied. Only the time that the state machine has spent on
-// commands counts, so a slow network or disk does not lower the limit.
+// commands lowers the limit, so a slow network or disk does not.
 func (r *Replica) resizeSubmitWindow(p submitPlace) {
 	s, now, window := &r.submitWindow, r.now(), r.window()
 	waited := r.busyTime(now) - p.busy
 	fitting := p.position * int64(window) / int64(max(waited, window/submitGrowth))
+	fitting = max(fitting, r.passageSince(p.entrance, p.tried).capacity(window))
 	if r.meter != nil {
 		fitting = max(fitting, int64(r.meter.MinCalls()))
 	}

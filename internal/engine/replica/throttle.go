@@ -35,8 +35,12 @@ type throttle struct {
 
 type throttleQueue struct {
 	command string
-	// cost estimates the time for which one call occupies the leader. It was last set at the time costAt.
-	cost, costAt time.Duration
+	// cost estimates the time for which one call occupies the leader.
+	cost time.Duration
+	// mean is the part of that estimate which may fall only gradually; see setCost. It was last set at the time meanAt.
+	mean, meanAt time.Duration
+	// capacity is the number of calls for which the state machine has shown to have time. They pass whatever they cost.
+	capacity int
 	// underWay counts the tickets that were granted and not returned.
 	underWay int
 	// waiting holds values of type *ticket, the oldest first.
@@ -52,9 +56,9 @@ type ticket struct {
 	// tried is set if the leader runs the command twice, because of its trial.
 	tried bool
 	// granted is closed when the command may pass.
-	granted   chan struct{}
-	grantedAt time.Duration
-	queue     *throttleQueue
+	granted chan struct{}
+	entered entrance
+	queue   *throttleQueue
 	// place is the ticket's element in its queue, or nil once it is granted.
 	place *list.Element
 }
@@ -62,14 +66,18 @@ type ticket struct {
 // tookMostOf reports whether a call has spent most of its time behind the throttle, rather than waiting for it. That is
 // true of a quick command, whose ticket is nil.
 func (k *ticket) tookMostOf(begun, now time.Duration) bool {
-	return k == nil || now-k.grantedAt > k.grantedAt-begun
+	return k == nil || now-k.entered.at > k.entered.at-begun
 }
 
 // allowance has the present figures by which the throttle grants tickets.
 type allowance struct {
-	now time.Duration
-	// cost is the time for which one call of the ticket's command occupies the leader.
-	cost time.Duration
+	// now is the time, and busy is what [Replica.busyTime] returns.
+	now, busy time.Duration
+	// cost is the mean time for which one call of the ticket's command occupies the leader. The command's last or present run
+	// suggests the time latestCost instead.
+	cost, latestCost time.Duration
+	// capacity is the result of [passage.capacity] if the ticket's command has been applied, and otherwise 0.
+	capacity int
 	// Tickets are granted until their costs exceed window, and at least minCalls of them are under way.
 	window   time.Duration
 	minCalls int
@@ -104,6 +112,7 @@ func (t *throttle) finish(k *ticket, a allowance) {
 	q.setCost(a)
 	if k.place == nil {
 		q.underWay--
+		q.setCapacity(k, a.capacity)
 	} else {
 		q.waiting.Remove(k.place)
 		q.newestFirstUntil = a.now + newestFirstFor
@@ -138,8 +147,8 @@ func (t *throttle) grant(a allowance) {
 	calls, work := 0, time.Duration(0)
 	for _, q := range t.queues {
 		// A command within its equal part of the window does not wait for the others, which may be far slower.
-		for q.hasWaiting() && q.work()+q.cost <= window/time.Duration(len(t.queues)) {
-			q.grantNext(a.now)
+		for q.hasWaiting() && (q.work()+q.cost <= window/time.Duration(len(t.queues)) || q.underWay < q.capacity) {
+			q.grantNext(a)
 		}
 		calls, work = calls+q.underWay, work+q.work()
 	}
@@ -149,20 +158,31 @@ func (t *throttle) grant(a allowance) {
 			return
 		}
 		q := t.queues[i]
-		q.grantNext(a.now)
+		q.grantNext(a)
 		calls, work = calls+1, work+q.cost
 		t.queues = append(slices.Delete(t.queues, i, i+1), q)
 	}
 }
 
 // setCost adopts a new estimate. While the newest calls are served first, those that have run say little about those that wait:
-// a few quick ones would let many slow ones into the log. So the cost then takes about a window to halve.
+// a few quick ones would let many slow ones into the log. So the mean then takes about a window to halve.
 func (q *throttleQueue) setCost(a allowance) {
 	var least time.Duration
 	if a.now < q.newestFirstUntil {
-		least = time.Duration(float64(q.cost) * float64(a.window) / float64(a.window+max(a.now-q.costAt, 0)))
+		least = time.Duration(float64(q.mean) * float64(a.window) / float64(a.window+max(a.now-q.meanAt, 0)))
 	}
-	q.cost, q.costAt = max(a.cost, least), a.now
+	q.mean, q.meanAt = max(a.cost, least), a.now
+	q.cost = max(q.mean, a.latestCost)
+}
+
+// setCapacity adopts the capacity that the passage of a returned ticket has shown.
+func (q *throttleQueue) setCapacity(k *ticket, capacity int) {
+	if capacity > int(k.entered.position) {
+		// A passage with time to spare does not contradict an earlier one with a higher position.
+		capacity = max(capacity, q.capacity-1)
+	}
+	// Keep little room for later calls, which may be slower.
+	q.capacity = min(capacity, minGrowth*(q.underWay+q.waiting.Len()+1))
 }
 
 func (q *throttleQueue) hasWaiting() bool { return q.waiting.Len() > 0 }
@@ -170,13 +190,13 @@ func (q *throttleQueue) hasWaiting() bool { return q.waiting.Len() > 0 }
 // work returns the estimated running time of the calls under way.
 func (q *throttleQueue) work() time.Duration { return time.Duration(q.underWay) * q.cost }
 
-func (q *throttleQueue) grantNext(now time.Duration) {
+func (q *throttleQueue) grantNext(a allowance) {
 	next := q.waiting.Front()
-	if now < q.newestFirstUntil {
+	if a.now < q.newestFirstUntil {
 		next = q.waiting.Back()
 	}
 	k := q.waiting.Remove(next).(*ticket)
-	k.place, k.grantedAt = nil, now
 	q.underWay++
+	k.place, k.entered = nil, entrance{position: int64(q.underWay), at: a.now, busy: a.busy}
 	close(k.granted)
 }

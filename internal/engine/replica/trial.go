@@ -49,7 +49,7 @@ func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOption
 		switch {
 		case errors.Is(err, message.ErrOverloaded):
 			timed.Retry(calltime.Busy)
-			if left, limited := r.timeToPropose(ctx, timed); ctx.Err() != nil || (limited && left <= 0) {
+			if left, _, limited := r.timeToPropose(ctx, timed); ctx.Err() != nil || (limited && left <= 0) {
 				return Result{}, r.Wrap("apply", raft.NotAppended, r.refuseForOverload(ctx))
 			}
 			o.waitedBefore = true

@@ -69,7 +69,7 @@ func (r *Replica) recycle(w *waiter) {
 	r.host.memory.waiters.Put(w)
 }
 
-// release stops counting a command of Apply as pending.
+// release stops counting a command of Apply as pending, if the command was not applied.
 func (w *waiter) release() {
 	w.replica.release(w.size)
 	w.replica.returnTicket(w.ticket)
@@ -118,7 +118,8 @@ func (w *waiter) Applied(at raft.LogID, value any, err error) {
 		return
 	}
 	w.times.method = w.replica.stateUses.InBatch(at.Index)
-	w.release()
+	w.replica.release(w.size)
+	w.replica.returnUsedTicket(w.ticket)
 	w.complete()
 }
 

@@ -1,0 +1,63 @@
+package replica
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	// In one round trip, the number of commands under way grows by at most minGrowth, and by one more for each idleStep for
+	// which the state machine was idle, up to maxGrowth. So the commands that pass by mistake are few beside those that
+	// have proved quick, and growth takes about the same time on short and long links.
+	minGrowth, maxGrowth = 2, 8
+	idleStep             = 25 * time.Millisecond
+	// minIdleShare is the share of a passage below which idle time no longer justifies the present number of commands.
+	minIdleShare = 1.0 / 8
+	// maxBacklogFactor limits the factor by which a long passage raises the backlog. An election lengthens a passage too.
+	maxBacklogFactor = 3
+)
+
+// entrance describes the moment at which a command has passed the throttle or the submitWindow.
+type entrance struct {
+	// position is the number of commands that were under way, including this one.
+	position int64
+	// at is the time, and busy is what [Replica.busyTime] returned.
+	at, busy time.Duration
+}
+
+// passage describes the way of one command from its entrance until it was applied.
+type passage struct {
+	position int64
+	// The passage has taken the time took, of which the state machine has spent the time busy on commands.
+	took, busy time.Duration
+}
+
+// passageSince returns the passage of a command that has just been applied. Set tried if the command had a trial.
+func (r *Replica) passageSince(e entrance, tried bool) passage {
+	now := r.now()
+	p := passage{position: e.position, took: now - e.at, busy: max(r.busyTime(now)-e.busy, 0)}
+	if tried && r.leader.load().ID != r.opts.ID {
+		// While a follower is idle, the command may be waiting for the leader's trials.
+		p.busy = p.took
+	}
+	return p
+}
+
+// capacity returns how many commands the state machine had time for. That is the number with which the passage would have had the
+// given backlog of running time before it, or a higher one if the state machine would still have been idle.
+//
+// An estimate of the commands' cost is a guess, whereas a passage is a fact. So this many commands may be under way whatever the
+// estimate says. That covers an estimate from other commands, a round trip that outlasts the window, and the fixed time of a batch.
+func (p passage) capacity(backlog time.Duration) int64 {
+	idle := float64(max(p.took-p.busy, 0))
+	growth := min(minGrowth+idle/float64(idleStep), maxGrowth)
+	if p.busy > 0 {
+		unused := min(float64(p.took), idle/minIdleShare, maxBacklogFactor*float64(backlog))
+		growth = min(growth, max(float64(backlog), unused)/float64(p.busy))
+	}
+	if growth > 1 {
+		// Round up, so that even a single command can become two.
+		return int64(math.Ceil(growth * float64(p.position)))
+	}
+	return int64(growth * float64(p.position))
+}
