@@ -16,6 +16,26 @@ func hadAmpleTime(r result, deadline time.Duration) bool {
 	return !r.failed() && r.Took <= cmp.Or(deadline, patience)/2
 }
 
+// overtakingTime is longer than any round trip that is drawn. Chance decides in which order calls enter the log if they
+// begin within that time.
+const overtakingTime = 250 * ms
+
+// callHadAmpleTime reports whether a call would have had ample time also behind the calls that may overtake it. Otherwise
+// a call that begins just before a long command would have ample time in one run, and none in the next.
+func (w *workload) callHadAmpleTime(i int, baseline *outcome) bool {
+	c := w.calls[i]
+	first := slices.IndexFunc(w.calls, func(other call) bool { return other.at == c.at })
+	for j := first; j < len(w.calls); j++ {
+		if !hadAmpleTime(baseline.Calls[j], c.deadline) {
+			return false
+		}
+		if w.calls[j].at > c.at+overtakingTime {
+			break
+		}
+	}
+	return true
+}
+
 const (
 	// slowerFactor is well above the difference between two runs of a seed, and below the cost of one more round trip for a
 	// call that needs one.
@@ -30,14 +50,14 @@ func isClearlySlower(took, baseline, margin time.Duration) bool {
 
 // failures returns the calls, rows and jobs that have failed in o although they had ample time in the baseline.
 func (w *workload) failures(o, baseline *outcome) (found []string) {
-	lost := lostCalls(o.Calls, baseline.Calls, func(i int) time.Duration { return w.calls[i].deadline })
+	lost := lostCalls(o.Calls, func(i int) bool { return w.callHadAmpleTime(i, baseline) })
 	if len(lost) > 0 {
 		first, last := lost[0], lost[len(lost)-1]
 		found = append(found, fmt.Sprintf("calls fail: %d that had ample time, from %v to %v; the first took %v instead of %v: %s",
 			len(lost), rounded(w.calls[first].at), rounded(w.calls[last].at),
 			rounded(o.Calls[first].Took), rounded(baseline.Calls[first].Took), o.Calls[first].Err))
 	}
-	lost = lostCalls(o.Rows, baseline.Rows, func(int) time.Duration { return w.bulk.deadline })
+	lost = lostCalls(o.Rows, func(i int) bool { return hadAmpleTime(baseline.Rows[i], w.bulk.deadline) })
 	if len(lost) > 0 {
 		found = append(found, fmt.Sprintf("rows fail: %d, beginning with row %d: %s", len(lost), lost[0]+1, o.Rows[lost[0]].Err))
 	}
@@ -53,9 +73,9 @@ func (w *workload) failures(o, baseline *outcome) (found []string) {
 	return found
 }
 
-func lostCalls(results, baseline []result, deadline func(i int) time.Duration) (lost []int) {
+func lostCalls(results []result, wasAmple func(i int) bool) (lost []int) {
 	for i, r := range results {
-		if r.failed() && hadAmpleTime(baseline[i], deadline(i)) {
+		if r.failed() && wasAmple(i) {
 			lost = append(lost, i)
 		}
 	}

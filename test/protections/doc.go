@@ -26,7 +26,8 @@
 // These classes of workloads are left out:
 //
 //   - Overloads. The throttle then chooses which calls fail, and test/internal/history checks that choice.
-//   - Crashes, and pauses of the leader's links that cause an election. Chance decides who wins, and which calls are lost.
+//   - Elections that happen without any protection, because chance decides who wins and which calls are lost. No crash or
+//     long pause of a link is drawn, and a seed is skipped if its import leaves the leader so far behind that it is replaced.
 //   - Typed queries that take time. They hold a sync.RWMutex, and virtual time stands still while a command waits for it.
 //   - A saturated processor, which virtual time lacks; see test/chaos.
 //   - Node.Submit, which is documented to fail during any transfer.

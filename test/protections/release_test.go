@@ -51,6 +51,7 @@ func TestLongLastRelease(t *testing.T) {
 		w, s := drawWorkload(seed), drawService(seed)
 		r.note("%v\nnow: %v\nreleased: %v\n%v\nnow: %v\nreleased: %v", w, now.Group, released.Group, s, now.Service, released.Service)
 		r.find("release "+commit, w.failures(now.Group, released.Group)...)
+		w.skipIfElecting(t, now.Group, &r)
 		r.find("release "+commit, s.failures(now.Service, released.Service)...)
 	})
 }

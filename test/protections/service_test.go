@@ -171,7 +171,7 @@ func (s *runningService) serve(q *http.Request) (status int) {
 // failures compares single requests only while all servers work. Otherwise chance decides which requests fail.
 func (s *service) failures(o, baseline *outcome) []string {
 	failed, usual := countFailed(o.Calls), countFailed(baseline.Calls)
-	lost := lostCalls(o.Calls, baseline.Calls, func(int) time.Duration { return s.deadline })
+	lost := lostCalls(o.Calls, func(i int) bool { return hadAmpleTime(baseline.Calls[i], s.deadline) })
 	if (s.failure == nil && len(lost) > 0) || failsMoreOften(failed, usual) {
 		return []string{fmt.Sprintf("requests fail: %d of %d instead of %d", failed, len(o.Calls), usual)}
 	}

@@ -83,7 +83,11 @@ type job struct {
 	pause, step time.Duration
 	steps       int
 	writes      bool
+	// writeInterval is the least time between two commands. Without it, a newer leader would overload the older members.
+	writeInterval time.Duration
 }
+
+func (j *job) lasts() time.Duration { return time.Duration(j.steps) * max(j.step, j.writeInterval) }
 
 // stall is a single delay in an otherwise healthy group.
 type stall struct {
@@ -104,7 +108,7 @@ const (
 const (
 	// maxBusyShare is the most of the oldest machine's time that the steady calls take. At 0.45, queues stay short.
 	maxBusyShare = 0.45
-	// maxSharedBusyShare replaces maxBusyShare beside an import or a job. An import that yields to such calls takes up to
+	// maxSharedBusyShare replaces maxBusyShare beside an import, or a job that writes. An import that yields to such calls takes up to
 	// 1.33 times as long as one that does not, which is not clearly slower.
 	maxSharedBusyShare = 0.25
 	// maxBurstShare is the most of its deadline that a burst keeps the oldest machine busy.
@@ -118,6 +122,10 @@ func drawWorkload(seed uint64) *workload {
 	d := newDice(seed, forTraffic)
 	// Most seeds have one event, and some have several.
 	main := oneOf(d, -1, forBurst, forImport, forImport, forJob, forStall, forStall)
+	if w.kind == plainKind && d.chance(0.25) {
+		// A job's reads delay each single command of a plain state machine.
+		main = forJob
+	}
 	has := func(event int) bool { return d.chance(0.08) || event == main }
 	hasBurst, hasImport, hasJob, hasStall := has(forBurst), has(forImport), has(forJob), has(forStall)
 	if hasJob {
@@ -126,7 +134,7 @@ func drawWorkload(seed uint64) *workload {
 	if hasImport {
 		w.drawImport(newDice(seed, forImport))
 	}
-	w.drawTraffic(d)
+	w.drawTraffic(d, hasStall)
 	w.drawArrivals(newDice(seed, forArrivals))
 	if hasBurst {
 		w.drawBurst(newDice(seed, forBurst))
@@ -143,13 +151,19 @@ func drawDeadline(d dice) time.Duration {
 }
 
 // drawTraffic keeps a workload to about a thousand calls, because each takes real time.
-func (w *workload) drawTraffic(d dice) {
+func (w *workload) drawTraffic(d dice, hasStall bool) {
 	t := traffic{lasts: d.duration(16*second, 24*second), rate: d.scale(8, 60), deadline: drawDeadline(d),
 		spread: oneOf(d, equalCosts, equalCosts, exponentialCosts, fewDearCosts), readShare: oneOf(d, 0, 0, 0.3)}
 	switch {
 	case w.job != nil:
-		t.lasts, t.rate = 2*w.job.pause+2*time.Duration(w.job.steps)*w.job.step+2*second, d.scale(6, 20)
-	case d.chance(0.08):
+		t.lasts, t.rate = 2*w.job.pause+2*w.job.lasts()+2*second, d.scale(6, 16)
+		if !w.job.writes {
+			// Calls must pile up behind each step for the job to look like slowness.
+			t.rate *= 3
+		}
+	case hasStall && d.chance(0.4):
+		t.lasts, t.rate = 11*second, d.scale(60, 200)
+	case d.chance(0.05):
 		t.lasts, t.rate = 14*second, d.scale(100, 400)
 	}
 	serving := w.serving()
@@ -159,7 +173,7 @@ func (w *workload) drawTraffic(d dice) {
 		t.via = []int{theLeader}
 	}
 	limit := maxBusyShare
-	if w.bulk != nil || w.job != nil {
+	if w.bulk != nil || (w.job != nil && w.job.writes) {
 		limit = maxSharedBusyShare
 	}
 	busy := oneOf(d, d.scale(0.002, limit), d.between(limit/2, limit))
@@ -209,20 +223,21 @@ func (w *workload) drawImport(d dice) {
 }
 
 func (w *workload) drawJob(d dice) {
-	j := &job{pause: d.duration(12*second, 24*second), step: d.duration(40*ms, 400*ms), writes: w.kind.isTyped() || d.chance(0.15)}
+	j := &job{pause: d.duration(12*second, 20*second), step: d.duration(150*ms, 900*ms), writes: w.kind.isTyped() || d.chance(0.15)}
 	if j.writes {
-		j.step = d.duration(40*ms, 100*ms)
+		j.step = d.duration(30*ms, 80*ms)
+		j.writeInterval = times(j.step, w.kind.runs()/(0.9-maxSharedBusyShare))
 	}
-	j.steps = int(d.duration(6*second, 14*second) / j.step)
+	j.steps = int(d.duration(7*second, 12*second) / max(j.step, j.writeInterval))
 	w.job = j
 }
 
 func (w *workload) drawStall(d dice) {
-	s := &stall{at: d.duration(second, 8*second), member: oneOf(d, 0, oneOf(d, w.serving()...)),
+	s := &stall{at: d.duration(second/2, w.traffic.lasts/4), member: oneOf(d, 0, oneOf(d, w.serving()...)),
 		part: oneOf(d, longCommand, longCommand, longCommand, stalledMachine, stalledMachine, stalledDisk, stalledLinks)}
 	switch s.part {
 	case longCommand:
-		s.lasts = rounded(times(d.duration(second, 6*second), 1/w.kind.runs()))
+		s.lasts = rounded(times(second, d.between(1, 6)/w.kind.runs()))
 		w.calls = append(w.calls, call{at: s.at, via: s.member, source: longCall, deadline: time.Minute,
 			command: command{Cost: s.lasts, isDear: d.chance(0.7)}})
 	case stalledMachine:
