@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,11 +15,17 @@ import (
 	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
-// buildCluster builds one of the programs in testdata/cluster.
-func (s source) buildCluster(t *testing.T, name string) string {
+// buildCluster builds a program from testdata/cluster/app.go and the named files beside it.
+func (s source) buildCluster(t *testing.T, names ...string) string {
 	dir := testdata(t, "cluster")
-	return s.compile(t, ".", "cluster-"+name, filepath.Join(dir, "app.go"),
-		filepath.Join(dir, name+".go"))
+	files, module := []string{filepath.Join(dir, "app.go")}, "."
+	if slices.Contains(names, "state_disk") {
+		module = "contrib/pebblestate"
+	}
+	for _, name := range names {
+		files = append(files, filepath.Join(dir, name+".go"))
+	}
+	return s.compile(t, module, "cluster-"+strings.Join(names, "-"), files...)
 }
 
 // TestLongClusterStored continues from the golden directories of each release's cluster.
@@ -38,18 +45,31 @@ func TestLongClusterStored(t *testing.T) {
 	})
 }
 
+// TestLongClusterOnDiskStored continues from the golden directories of each release's cluster with states on disk. Then
+// the release takes them back. testdata/typed/stored_cluster.go says what is in them.
+func TestLongClusterOnDiskStored(t *testing.T) {
+	long(t)
+	continueTyped(t, withOnce, "cluster-disk.tar.gz", "stored_cluster", "stored_steps", "atomic", "devices")
+}
+
 // TestLongUpgradeOfACluster takes a typed cluster from a release to this checkout, under load and
 // one process at a time. Half way it is operated under a directory leader of each version, and
 // rolled back. With --hold-version it can also go back after the last process. Without that flag,
-// it can go back only to a release that has the directory's present format.
+// it can go back only to a release that has the directory's present format. If the release can keep a cluster's
+// states on disk, all processes but one do so.
 func TestLongUpgradeOfACluster(t *testing.T) {
 	long(t)
 	recentReleases(t, withTypedCluster, func(t *testing.T, r release) {
+		processes, state := newProcesses(t, 4), "state_memory"
+		if slices.Index(releases, r) >= slices.Index(releases, withOnce) {
+			state = "state_disk"
+			processes[2].args = append(processes[2].args, "--typed-state=memory")
+		}
 		build := func(name string, s source) version {
-			return version{name, s.buildCluster(t, "process"), s.build(t, "cmd/raftctl")}
+			return version{name, s.buildCluster(t, "process", state), s.build(t, "cmd/raftctl")}
 		}
 		(&site{t: t, from: r, old: build("old", r.source(t)), new: build("new", checkout(t)),
-			processes: newProcesses(t, 4), tenants: map[string]*upgrade{}}).run()
+			processes: processes, tenants: map[string]*upgrade{}}).run()
 	})
 }
 

@@ -3,6 +3,7 @@ package compat
 import (
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,17 +11,22 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// startMixedPlainGroup runs testdata/service/plain.go. The third member has release 10, which has neither keys for plain state
-// machines nor surveys.
+// plainVersion builds testdata/service/plain.go. once is the file that passes the keys on, or ignores them.
+func (s source) plainVersion(t *testing.T, name, once string) version {
+	file := func(name string) string { return filepath.Join(testdata(t, "service"), name) }
+	return version{name, s.compile(t, ".", "plain", file("service.go"), file("plain.go"), file(once)), s.build(t, "cmd/raftctl")}
+}
+
+// startMixedPlainGroup starts two members from this checkout, and a third from release 10, which has neither keys for
+// plain state machines nor surveys.
 func startMixedPlainGroup(t *testing.T) *upgrade {
 	long(t)
 	withArchive.skipIfOld(t)
-	build := func(name string, s source, once string) version {
-		file := func(name string) string { return filepath.Join(testdata(t, "service"), name) }
-		return version{name, s.compile(t, ".", "plain", file("service.go"), file("plain.go"), file(once)), s.build(t, "cmd/raftctl")}
-	}
-	u := &upgrade{t: t, old: build("old", withArchive.source(t), "once_ignored.go"), new: build("new", checkout(t), "once.go"),
-		members: membersOf("", newProcesses(t, 3)...)}
+	return startPlainGroupBeside(t, withArchive.source(t).plainVersion(t, "old", "once_ignored.go"))
+}
+
+func startPlainGroupBeside(t *testing.T, old version) *upgrade {
+	u := &upgrade{t: t, old: old, new: checkout(t).plainVersion(t, "new", "once.go"), members: membersOf("", newProcesses(t, 3)...)}
 	for i, v := range []version{u.new, u.new, u.old} {
 		u.members[i].start(v)
 	}
@@ -28,24 +34,23 @@ func startMixedPlainGroup(t *testing.T) *upgrade {
 	return u
 }
 
-func TestLongKeysBesideARelease(t *testing.T) {
-	u := startMixedPlainGroup(t)
-	a, b, c := u.members[0], u.members[1], u.members[2]
+// keySender returns a function that sends a new key and all earlier ones through the members that run one of the given
+// versions. Each key has its own counter, which must stay at 1.
+func (u *upgrade) keySender(through ...version) func(newKey string) {
 	var keys []string
-	// sendAll sends a new key and all earlier ones through the new members. Each key has its own counter, which must stay at 1.
-	sendAll := func(newKey string) {
+	return func(newKey string) {
 		keys = append(keys, newKey)
 		for _, key := range keys {
 			counter := u.client(key)
 			counter.least, counter.most = 1, 1
 			for _, m := range u.members {
-				if m.version == u.new && m.running != nil {
+				if slices.Contains(through, m.version) && m.running != nil {
 					var result string
-					eventually(t, "a write with a key succeeds", func() (err error) {
+					eventually(u.t, "a write with a key succeeds", func() (err error) {
 						result, err = m.call("POST", "/keys/"+key)
 						return err
 					})
-					require.Regexp(t, "^1 ", result, "key %s on %v", key, m)
+					require.Regexp(u.t, "^1 ", result, "key %s on %v", key, m)
 				}
 				if m.running != nil {
 					u.must("a read", counter.read, m)
@@ -53,6 +58,36 @@ func TestLongKeysBesideARelease(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestLongKeysStored retries the keys of service.Once that are in each release's golden directories. Then the release
+// takes them back. testdata/keys says what is in them.
+func TestLongKeysStored(t *testing.T) {
+	long(t)
+	continueRounds(t, withOnce, "keys.tar.gz", func(t *testing.T, s source) stored {
+		return stored(s.buildTestdata(t, ".", "keys"))
+	})
+}
+
+// Each version forwards keys to the other, and reads the keys in the other's snapshots.
+func TestLongUpgradeWithKeys(t *testing.T) {
+	long(t)
+	recentReleases(t, withOnce, func(t *testing.T, r release) {
+		u := startPlainGroupBeside(t, r.source(t).plainVersion(t, "old", "once.go"))
+		a, c := u.members[0], u.members[2]
+		sendAll := u.keySender(u.old, u.new)
+		u.under(c, func() { sendAll("old-leader") })
+		u.catchUpBySnapshot(a, c)
+		u.under(a, func() { sendAll("new-leader") })
+		u.catchUpBySnapshot(c, a)
+		sendAll("restored")
+	})
+}
+
+func TestLongKeysBesideARelease(t *testing.T) {
+	u := startMixedPlainGroup(t)
+	a, b, c := u.members[0], u.members[1], u.members[2]
+	sendAll := u.keySender(u.new)
 	u.under(c, func() { sendAll("old-leader") })
 	u.under(a, func() { sendAll("new-leader") })
 	c.kill()

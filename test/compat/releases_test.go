@@ -24,10 +24,11 @@ const (
 	withAtomic       release = "v0-7e6833ab" // and keys that expire early, held groups and compression
 	withDisk         release = "v0-e1e812e4" // and indexes, pages, and a log that skips to the index of a backup
 	withArchive      release = "v0-cb961794" // and gaps in the log, groups that begin with existing data, and typed.Isolated
+	withOnce         release = "v0-cbd12538" // and surveys, the results of sessions, and clusters on disk
 )
 
 // releases are the directories in testdata, oldest first.
-var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk, withArchive}
+var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk, withArchive, withOnce}
 
 var allReleases = flag.Bool("all-releases", false, "build and run every release, not only the last two")
 

@@ -71,6 +71,9 @@ var maySleep = allowance{
 	"bench/volumes/mounts.go:retry":               "no event says that another process has closed a file",
 
 	"test/internal/history/storage_program.go:takeInventory": "in virtual time",
+	"test/compat/testdata/keys/main.go:runRound":             "in virtual time",
+	"test/compat/testdata/caller/main.go:serve":              "briefly, and no event says that a status was published",
+	"test/compat/testdata/caller/main.go:call":               "briefly, and no event says that the probes of a client have ended",
 
 	"rafttest/chaos.go:Group.Chaos":      "in virtual time",
 	"rafttest/group.go:Group.wait":       "in virtual time",
