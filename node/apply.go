@@ -108,11 +108,14 @@ func (n *Node) Submit(cmd []byte, done func(Result, error), opts ...ApplyOption)
 // enough pending commands have completed; see [Options].MaxPendingBytes. Blocked callers proceed in the order in which
 // they came, and the commands of one goroutine keep their order. Apply and Submit bypass this queue.
 //
+// During a leadership transfer, its commands wait for the next leader and keep their order, unless [NoForward] is given.
+// After the loss of a leader they fail as those of Submit do.
+//
 // SubmitWait also blocks while its earlier commands will occupy the state machine for about half a second, so that an
 // import leaves room for other calls. It stops waiting for that reason shortly before the deadline of ctx.
 //
-// The context bounds only the wait. If it ends first, done gets its error with the outcome [raft.NotAppended]. Don't
-// call SubmitWait from done or from the state machine: it would wait for itself.
+// The context bounds only the time that SubmitWait blocks. If it ends first, done gets its error with the outcome
+// [raft.NotAppended]. Don't call SubmitWait from done or from the state machine: it would wait for itself.
 func (n *Node) SubmitWait(
 	ctx context.Context, cmd []byte, done func(Result, error), opts ...ApplyOption,
 ) {

@@ -110,7 +110,7 @@ func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuratio
 // called on any member, which asks the leader. If to is empty, the leader chooses among the voters that respond: the
 // one with the highest priority, then the one with the longest log.
 //
-// During the transfer no commands are accepted: [Node.Apply] waits, and [Node.Submit] fails with
+// During the transfer no commands are accepted: [Node.Apply] and [Node.SubmitWait] wait, and [Node.Submit] fails with
 // [raft.ErrTransferring]. If the target does not take over within an election timeout, the transfer ends with
 // [raft.ErrCatchUp], and the old leader continues. To call a transfer off, transfer leadership to the member that
 // leads. If the target has already won its election, it takes over anyway.

@@ -53,7 +53,7 @@ func bodyFields(f *fields, body raft.Body) {
 		field(f, &b.Pace.Interval)
 		field(f, &b.Pace.RoundTrip)
 		field(f, &b.Pace.Lateness)
-		room := b.WitnessRoom != message.WitnessRoom{}
+		room := b.WitnessRoom != message.WitnessRoom{} || b.Leaving
 		supportFields(f, &b.Support, b.KeepFrom != 0 || room)
 		if f.reading || b.KeepFrom != 0 || room {
 			field(f, &b.KeepFrom)
@@ -62,6 +62,9 @@ func bodyFields(f *fields, body raft.Body) {
 			field(f, &b.WitnessRoom.Bytes)
 			field(f, &b.WitnessRoom.Limit)
 			f.flag(&b.WitnessRoom.Filling)
+		}
+		if f.reading || b.Leaving {
+			f.flag(&b.Leaving)
 		}
 	case *message.HeartbeatReply:
 		field(f, &b.Applied)

@@ -184,6 +184,14 @@ func goldenOfRevision5() map[string]raft.Message {
 	return map[string]raft.Message{"propose_retrying": {Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}}
 }
 
+// goldenOfRevision7 returns a message of each form that revision 7 has added.
+func goldenOfRevision7() map[string]raft.Message {
+	e := fullEnvelope
+	e.Understands, e.Revision = envelope.Revision7, envelope.Revision7
+	body := &message.Heartbeat{Commit: 41, Leaving: true}
+	return map[string]raft.Message{"heartbeat_leaving": {Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}}
+}
+
 // goldenOfRevision6 returns a message of each form that revision 6 has added.
 func goldenOfRevision6() map[string]raft.Message {
 	e := fullEnvelope

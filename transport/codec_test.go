@@ -536,6 +536,7 @@ func golden() map[string]raft.Message {
 	maps.Copy(all, goldenOfRevision4())
 	maps.Copy(all, goldenOfRevision5())
 	maps.Copy(all, goldenOfRevision6())
+	maps.Copy(all, goldenOfRevision7())
 	return all
 }
 

@@ -237,7 +237,11 @@ func (c *Core) StreamBroken(now time.Duration, from raft.PeerID) {
 		// Discard the peer's progress measurements, which the broken connection has made stale.
 		p.seen = nil
 	}
+	if c.transition != nil && from == c.transition.leader {
+		c.abandonOldBatches()
+	}
 	if c.follows() && from == c.leader {
+		c.leaderAnswersLate = false
 		c.detector.disconnect()
 		c.plan(leaderSuspected, c.now+c.electionDelay())
 	}

@@ -197,7 +197,7 @@ func (c *Core) TakeWithShortcuts(o *Output) (found bool, shortcuts Shortcuts) {
 func (c *Core) steady() bool {
 	conf := c.configuration()
 	if c.leader == "" || conf.Index > c.applied || conf.Joint() || c.installing.From != "" ||
-		len(c.waiting.proposals) > 0 || c.room.full() || c.needsReplay() || c.arriving() {
+		len(c.waiting.proposals) > 0 || c.transition != nil || c.room.full() || c.needsReplay() || c.arriving() {
 		return false
 	}
 	l := c.leading

@@ -332,7 +332,7 @@ func (c *Core) answerPreVote(r *voteRequest, no objections) {
 	case no == 0:
 		c.noteGrantedCandidate(r.from)
 		if l := c.leading; l != nil && l.transfer.to == r.from {
-			l.transfer.agreed = true
+			c.agreeToTransfer(&l.transfer)
 		}
 	case r.last.Less(c.tail.Last()):
 		c.askForConfiguration(r.from)

@@ -57,9 +57,9 @@ func (c *Core) takeProposals(ps []Proposal) {
 		}
 		switch {
 		case err != nil:
-			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: err})
+			c.refuseOrKeep(*p, err)
 		case tries:
-			c.queueForTrial(untried{Command: p.command(), id: p.ID, expires: p.Retries})
+			c.queueForTrial(untried{Command: p.command(), id: p.ID, expires: p.Retries, ordered: p.Ordered})
 		default:
 			at := c.addToBatch(&r, p.Data, p.Kind, raft.FrameHead+len(p.Data))
 			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, At: at})

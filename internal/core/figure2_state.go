@@ -214,9 +214,16 @@ type roleState struct {
 	reads reads
 	// pendingBytes is the size of the commands that count against Options.MaxPendingBytes.
 	pendingBytes int64
+	// leavingUntil is the time until which the end of the leadership counts as a transfer, and leavingTerm is the term of that
+	// leadership. Both are 0 until there is news of a transfer.
+	leavingUntil time.Duration
+	leavingTerm  raft.Term
 
 	// The remaining fields are used while another member leads.
 	forwards forward.Sender
+	// leaderAnswersLate is set if the leader would still answer forwarded commands after a transfer: its release does that, and
+	// its connection has not ended.
+	leaderAnswersLate bool
 	// holdUntil is the time until which this follower forwards no commands, because its slow leader is handing over.
 	holdUntil time.Duration
 	// support records whether this follower monitors its leader by per-process heartbeats instead of Raft heartbeats;
@@ -321,11 +328,16 @@ func (c *Core) beginTerm(hard raft.HardState) {
 }
 
 // markOutcomesUnknown reports in the next [Output] that this member may never learn whether its outstanding commands,
-// of this term or earlier ones, were committed.
-func (c *Core) markOutcomesUnknown() { c.out.OutcomeUnknown = max(c.out.OutcomeUnknown, c.term()) }
+// of this term or earlier ones, were committed. After a leadership transfer, [Core.advanceTransition] reports that later.
+func (c *Core) markOutcomesUnknown() {
+	c.beginTransition()
+	if c.transition == nil {
+		c.out.OutcomeUnknown = max(c.out.OutcomeUnknown, c.term())
+	}
+}
 
 // setRole changes the role and the leader within the current term. It fails every request that was waiting on the old
-// role or leader, because no other answer will come.
+// role or leader, because no other answer will come. For the commands in a leadership transfer, see transfer_commands.go.
 func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 	invariant.Check(role != Leader || c.role == Candidate, "only a candidate becomes leader (§5.2)",
 		uint64(c.role))
@@ -349,7 +361,7 @@ func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 		}
 	}
 	c.replanFor(old.leader)
-	old.forwards.Fail(c.placeForwarded)
+	c.leaveLeader(&old)
 	c.failReads(&old)
 	c.noteSuccessor(leader)
 	if old.leading != nil {

@@ -40,7 +40,7 @@ func (c *Core) enqueue(p *Proposal) error {
 	if err := c.admitSchemas(p.Kind, p.Data); err != nil {
 		return err
 	}
-	c.forwards.Add(p.ID, p.command(), p.Retries)
+	c.forwards.Add(forward.Queued{ID: p.ID, Command: p.command(), Retries: p.Retries, Ordered: p.Ordered})
 	c.pendingBytes = c.forwards.Bytes()
 	return nil
 }
@@ -49,6 +49,7 @@ func (c *Core) leaderLink() forward.Link {
 	return forward.Link{
 		Now: c.now, OverdueAt: c.repeatTime(), Process: c.o.StartNonce, Limits: &c.o.Replication,
 		Pipelines: c.understands(c.leader, envelope.Revision1), Gone: c.leaderGone() || c.now < c.holdUntil,
+		RetryPause: c.o.HeartbeatInterval, RetryFor: c.times.successor,
 	}
 }
 
@@ -141,6 +142,12 @@ func (c *Core) roomForBatch(b *message.Propose) bool {
 // appendForwarded appends a follower's batch to the log and sends the reply, or queues the batch for its trial. It
 // implements [forward.Append].
 func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.ProposeReply {
+	if c.understands(from, envelope.Revision7) && c.leading.forwarded.FollowsRefusal(from, b) {
+		// The transfer may have failed meanwhile. This batch must not overtake the commands that the follower sends again.
+		reply := forward.RefuseForTransfer(b)
+		c.send(from, reply)
+		return reply
+	}
 	if !c.roomForBatch(b) {
 		return nil
 	}
@@ -196,17 +203,22 @@ type waitingProposals struct {
 	// overtaken is set if a follower's batch was appended while local proposals were waiting. The local proposals then
 	// go next.
 	overtaken bool
+	// unsorted is set if proposals were put back, and are not yet in the order of their IDs.
+	unsorted bool
 }
 
 // readyProposals returns how many proposals at the front of ps can be accepted or refused now.
 func (c *Core) readyProposals(ps []Proposal) int {
-	if c.delaysCommands() {
+	if c.delaysCommands() || (c.awaitsOldLeader() && !c.awaitsSuccessor()) {
 		return 0
 	}
 	pending := c.pendingBytes
 	for i := range ps {
 		bytes := int64(raft.FrameHead + len(ps[i].Data))
 		if ps[i].WaitForRoom && pending > 0 && (pending+bytes > c.o.MaxPendingBytes || c.batchIsNext()) {
+			return i
+		}
+		if ps[i].Ordered && c.awaitsSuccessor() {
 			return i
 		}
 		pending += bytes
@@ -221,7 +233,7 @@ func (c *Core) batchIsNext() bool {
 }
 
 func (c *Core) queueProposals(ps []Proposal) {
-	h := &c.waiting
+	h, delayed := &c.waiting, c.delaysCommands() || c.awaitsSuccessor() || c.awaitsOldLeader()
 	for _, p := range ps {
 		bytes := int64(raft.FrameHead + len(p.Data))
 		switch {
@@ -229,7 +241,7 @@ func (c *Core) queueProposals(ps []Proposal) {
 			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrTooLarge})
 		// A delayed proposal shares the limit with the appended ones, unless its caller has asked to wait for room.
 		case h.bytes+bytes > c.o.MaxPendingBytes,
-			!p.WaitForRoom && c.delaysCommands() && c.pendingBytes+h.bytes+bytes > c.o.MaxPendingBytes:
+			!p.WaitForRoom && delayed && c.pendingBytes+h.bytes+bytes > c.o.MaxPendingBytes:
 			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrBusy})
 		default:
 			p.Data = slices.Clone(p.Data)
@@ -241,6 +253,10 @@ func (c *Core) queueProposals(ps []Proposal) {
 // releaseProposals submits the queued proposals that no longer need to wait.
 func (c *Core) releaseProposals() {
 	for h := &c.waiting; len(h.proposals) > 0; {
+		h.restoreOrder()
+		if c.awaitsSuccessor() && !c.delaysCommands() {
+			c.refuseUnordered()
+		}
 		ps := h.proposals[:c.readyProposals(h.proposals)]
 		if len(ps) == 0 {
 			return
@@ -274,7 +290,7 @@ func (c *Core) requestDeadline() time.Duration {
 	if len(c.reads.inRound) > 0 {
 		at = min(at, c.nextRoundAt(), c.skippedUntil())
 	}
-	if c.forwards.InFlight() > 0 {
+	if c.forwards.InFlight()+c.forwards.Queued() > 0 {
 		link := c.leaderLink()
 		at = min(at, c.forwards.Deadline(&link))
 	}

@@ -57,6 +57,9 @@ type extensions struct {
 
 	// waiting queues the proposals that can't be accepted yet; see forwarding.go.
 	waiting waitingProposals
+	// transition and retirement are nil except for a while after a leadership transfer; see transfer_commands.go.
+	transition *transition
+	retirement *retirement
 	// slowTrial is the longest of this member's recent trials; see trials.go.
 	slowTrial slowTrial
 	// lastForward is the sequence number of the last batch of commands forwarded to a leader.
@@ -227,7 +230,7 @@ func (c *Core) otherDeadline() time.Duration {
 	if c.holdUntil > c.now && c.forwards.Queued() > 0 {
 		at = min(at, c.holdUntil)
 	}
-	at = min(at, c.surveyDeadline())
+	at = min(at, c.surveyDeadline(), c.transitionDeadline())
 	return min(at, c.requestDeadline(), c.linksDeadline(), c.shortenLeaseAt())
 }
 
@@ -241,6 +244,7 @@ func (c *Core) beforeEntriesLeave() {
 	}
 	c.checkBacklog()
 	c.advanceSchemas()
+	c.advanceTransition()
 	c.releaseProposals()
 	c.dropStoredRelocations()
 	c.search()
@@ -308,6 +312,8 @@ func (c *Core) screenMessage(m *raft.Message) bool {
 		}
 	}
 	c.learnWallClock(m)
+	c.noteTransfer(m)
+	c.receiveLate(m)
 	return true
 }
 

@@ -247,6 +247,9 @@ type times struct {
 	// handover is how long a request to transfer leadership waits for a new leader after the old one has stepped down.
 	// Every voter's election timer fires within that time.
 	handover time.Duration
+	// successor is how long commands wait for the next leader after a transfer. It leaves time for an ordinary election with
+	// priorities, in case the target dies.
+	successor time.Duration
 	// autoTransferPause is the minimum time between automatic leadership transfers. A failed transfer blocks commands,
 	// so the pause is sized to keep the group available 90% of the time.
 	autoTransferPause time.Duration
@@ -332,6 +335,7 @@ func newTimes(o *Options) times {
 		replayNotice:      2 * heartbeat,
 		endOfWork:         election / 2,
 		handover:          2 * election,
+		successor:         10 * election,
 		autoTransferPause: 10 * election,
 
 		revision:     2 * election,

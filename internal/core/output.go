@@ -28,6 +28,9 @@ type Proposal struct {
 	// of failing with [raft.ErrBusy]. The caller can't check the limit itself, because forwarded commands count
 	// against it too.
 	WaitForRoom bool
+	// Ordered makes the proposal wait for the successor during a leadership transfer, in its place among this member's
+	// proposals. Their IDs must increase. It can't be combined with NoForward. See transfer_commands.go.
+	Ordered bool
 	// Version is the state machine version that the command needs.
 	Version uint32
 	// NeedsTrial makes a follower refuse the command with [message.ErrNoTrial], unless its leader tries commands.

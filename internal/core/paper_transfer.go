@@ -189,8 +189,18 @@ func (c *Core) advanceTransfer() {
 			uint64(p.Match), uint64(c.tail.Last().Index))
 		t.askedAt = c.now
 		c.refuseUntried(raft.ErrTransferring)
+		c.announceTransfer()
 		c.send(t.to, &message.TimeoutNow{Round: c.releaseLease(), Named: c.namesTarget(t)})
 	}
+}
+
+// agreeToTransfer is called when the leader grants its target a pre-vote. An automatic transfer then gets the time for an
+// election, because the target would overwrite the commands that this leader appended in the meantime.
+func (c *Core) agreeToTransfer(t *transfer) {
+	if !t.agreed && len(t.ids) == 0 {
+		t.until = max(t.until, c.now+c.o.ElectionTimeout)
+	}
+	t.agreed = true
 }
 
 // chooseTarget picks a target if the transfer has none. It also replaces a target that is behind in applying its log,

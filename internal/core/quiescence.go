@@ -534,7 +534,7 @@ func (c *Core) Asleep() bool {
 func (c *Core) idle() bool {
 	last := c.tail.Last().Index
 	return c.applied == last && c.tail.Durable() == last && c.termDurable() && !c.needsReplay() &&
-		c.pendingBytes == 0 && c.pendingReads()+len(c.waiting.proposals) == 0 && !c.needsRounds()
+		c.pendingBytes == 0 && c.pendingReads()+len(c.waiting.proposals) == 0 && c.transition == nil && !c.needsRounds()
 }
 
 // needsRounds reports whether this member must request a snapshot or report metadata. It can do so only in response to

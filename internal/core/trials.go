@@ -91,7 +91,11 @@ type untried struct {
 	// expires is set if the command is refused once it has waited too long since queuedAt, a time of the [queueClock].
 	expires  bool
 	queuedAt time.Duration
+	// ordered is the value of [Proposal].Ordered for a proposal of this member.
+	ordered bool
 }
+
+func (u *untried) proposal() Proposal { return proposalOf(u.id, u.Command, u.expires, u.ordered) }
 
 func (u *untried) bytes() int { return raft.FrameHead + len(u.Data) }
 
@@ -273,8 +277,12 @@ func (c *Core) settle(r *entryBatch, u *untried, data []byte, refusal error) {
 		at = c.addToBatch(r, data, u.Kind, u.bytes())
 	}
 	b := u.batch
-	if b == nil {
-		c.out.Placed = append(c.out.Placed, Placed{ID: u.id, At: at, Err: refusal})
+	switch {
+	case b == nil && refusal != nil:
+		c.refuseOrKeep(u.proposal(), refusal)
+		return
+	case b == nil:
+		c.out.Placed = append(c.out.Placed, Placed{ID: u.id, At: at})
 		return
 	}
 	b.reply.At[u.id], b.reply.Refused[u.id] = at, message.RefusalOf(refusal)
@@ -294,6 +302,10 @@ func (c *Core) finishSettling(r *entryBatch, settled int) {
 	t := &c.leading.trials
 	clear(t.queue[:settled])
 	t.queue = t.queue[settled:]
+	if c.leading.transfer.to != "" {
+		// If the transfer failed, the rest of the queue would overtake the refused commands that are proposed again.
+		c.refuseUntried(raft.ErrTransferring)
+	}
 	// A refused command has made room.
 	c.takeWaiting()
 }
@@ -329,7 +341,7 @@ func (c *Core) abandonStalledTrial() {
 func (c *Core) failUntried(t *trials) {
 	for i := range t.queue {
 		if u := &t.queue[i]; u.batch == nil {
-			c.out.Placed = append(c.out.Placed, Placed{ID: u.id, Err: raft.ErrNoLeader})
+			c.refuseOrKeep(u.proposal(), raft.ErrNoLeader)
 		}
 	}
 }

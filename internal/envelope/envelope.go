@@ -15,8 +15,9 @@ const (
 	Revision4
 	Revision5
 	Revision6
+	Revision7
 
-	Newest = Revision6
+	Newest = Revision7
 )
 
 // MaxBytes is an upper bound on the encoded size of the Envelope in a message that carries log entries.

@@ -103,6 +103,8 @@ type Heartbeat struct {
 	KeepFrom raft.Index
 	// WitnessRoom tells the other voters how much log space the group's witness has left.
 	WitnessRoom WitnessRoom
+	// Leaving means that the leader is asking another voter to take over. It needs protocol revision 7.
+	Leaving bool
 }
 
 // Pace is the heartbeat timing that a leader announces, for the follower's failure detector.

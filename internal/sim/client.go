@@ -114,6 +114,9 @@ func (c *Cluster) newOp(cl *client, m *member, key int, write bool) *op {
 	return o
 }
 
+// orderedFlavour is the highest flavour of a write that waits for the successor during a transfer.
+const orderedFlavour = 0.95
+
 // write proposes several commands in one call and returns the first.
 func (c *Cluster) write(cl *client, m *member, key, size, burst int, flavour float64) *op {
 	var ps []core.Proposal
@@ -130,7 +133,8 @@ func (c *Cluster) write(cl *client, m *member, key, size, burst int, flavour flo
 			p.NoForward = true
 		}
 		p.Retries = c.history.Trials != nil && flavour < 0.8
-		o.Retries = p.Retries
+		p.Ordered = !p.NoForward && (flavour < 0.02 || (0.5 <= flavour && flavour <= orderedFlavour))
+		o.Retries, o.Ordered = p.Retries, p.Ordered
 		o.ExpectTerm, o.Bytes, o.NoForward = p.ExpectTerm, len(p.Data), p.NoForward
 		ps, ops = append(ps, p), append(ops, o)
 	}

@@ -10,6 +10,16 @@ var pipelineScripted = []mutant{
 	{"a leader remembers only its last reply to a follower",
 		"internal/core/forward/receiver.go", [][2]string{
 			{"return r.Seq < b.Oldest() })", "return true })"}}},
+	{"a batch overtakes one that was refused for a transfer", "internal/core/forward/receiver.go", [][2]string{
+		{"return k.Seq >= b.Oldest() && slices.Contains(k.refused, message.RefusedTransfer)", "return false"}}},
+	{"refused commands are sent again behind later ones", "internal/core/forward/sender.go", [][2]string{
+		{"append(s.refused, s.queue...)", "append(s.queue, s.refused...)"}}},
+	{"commands go to the successor before the old leader has answered", "internal/core/transfer_commands.go", [][2]string{
+		{"return c.transition != nil && c.transition.forwards.HasOrdered()", "return false"}}},
+	{"a leader refuses ordered commands during a transfer", "internal/core/transfer_commands.go", [][2]string{
+		{"return l.transfer.to != \"\"", "return false"}}},
+	{"a leader that has handed over forgets its replies", "internal/core/transfer_commands.go", [][2]string{
+		{"term: term, forwarded: l.forwarded,", "term: term,"}}},
 	{"a read index also serves reads that came after the question", "internal/core/paper_reads.go",
 		[][2]string{{"c.settleReadRequests(q, at, b.Index)",
 			"c.settleReadRequests(q, len(q.sent)-1, b.Index)"}}},

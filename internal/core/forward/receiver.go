@@ -116,6 +116,27 @@ func (r *Receiver) Answered(to raft.PeerID, reply *message.ProposeReply) {
 	}
 }
 
+// FollowsRefusal reports whether b was sent behind a batch that was refused for a leadership transfer, before the follower
+// knew of that refusal.
+func (r *Receiver) FollowsRefusal(from raft.PeerID, b *message.Propose) bool {
+	i := slices.IndexFunc(r.members, func(m *member) bool { return m.id == from })
+	if i < 0 {
+		return false
+	}
+	at, _ := r.members[i].start(b.Sender)
+	return at >= 0 && slices.ContainsFunc(r.members[i].starts[at], func(k keptReply) bool {
+		return k.Seq >= b.Oldest() && slices.Contains(k.refused, message.RefusedTransfer)
+	})
+}
+
+// RefuseForTransfer returns the reply that refuses all commands of b because of a leadership transfer.
+func RefuseForTransfer(b *message.Propose) *message.ProposeReply {
+	return &message.ProposeReply{
+		Sender: b.Sender, Seq: b.Seq, At: make([]raft.LogID, len(b.Commands)),
+		Refused: slices.Repeat([]message.Refusal{message.RefusedTransfer}, len(b.Commands)),
+	}
+}
+
 // turn returns the index of the follower whose batch is appended next, or -1 if no batch is ready.
 func (r *Receiver) turn(conf *raft.Configuration) int {
 	return slices.IndexFunc(r.members, func(m *member) bool {

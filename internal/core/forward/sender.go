@@ -16,9 +16,12 @@ import (
 // If a reply is overdue, the follower does not resend the batch at once, because that would further delay a slow link.
 // It first asks whether the batch has arrived. The query follows the batch on the same stream, so it can't overtake it.
 // The batch is resent only if the leader lacks it.
+//
+// An ordered command that the leader refuses for a transfer is sent again in a new batch, because the transfer may fail. It
+// first waits for the replies to all batches in flight, which prove that no later command has overtaken it.
 type Sender struct {
 	// queue holds the commands that are not sent yet.
-	queue []queued
+	queue []Queued
 	// sent holds the batches in flight, with consecutive numbers. The first has no reply yet.
 	sent                   []batch
 	queuedBytes, sentBytes int
@@ -28,19 +31,34 @@ type Sender struct {
 	// lossy is set when a batch or a reply is known to be lost. [Sender.Repeat] then asks the leader about every
 	// unanswered batch.
 	lossy bool
+
+	// draining is set from a refusal for a transfer until no batch is in flight. No new batch is sent meanwhile.
+	draining bool
+	// refused holds the ordered commands that return to the queue after the draining. They count as queuedBytes.
+	refused []Queued
+	// retryAt is the earliest time at which those commands are sent again.
+	retryAt time.Duration
+	// retriesUntil is when the retries end. It is 0 unless the leader has answered the latest ordered command with a transfer.
+	retriesUntil time.Duration
 }
 
-type queued struct {
-	id uint64
+// Queued is a command that waits to be forwarded.
+type Queued struct {
+	ID uint64
 	message.Command
-	retries bool
+	// Retries is explained at [message.Propose.Retries].
+	Retries bool
+	// Ordered is set if the command waits for the end of a leadership transfer, instead of being refused.
+	Ordered bool
 }
+
+func (q *Queued) bytes() int { return raft.FrameHead + len(q.Data) }
 
 // batch is a numbered list of commands that was sent to the leader.
 type batch struct {
 	seq      uint64
 	commands []message.Command
-	ids      []uint64
+	callers  []caller
 	bytes    int
 	sentAt   time.Duration
 	// retrying is the value of [message.Propose].Retrying.
@@ -49,6 +67,12 @@ type batch struct {
 	asked bool
 	// reply is kept here until all earlier batches are answered.
 	reply *message.ProposeReply
+}
+
+// caller holds the fields of a [Queued] that are not sent.
+type caller struct {
+	id               uint64
+	retries, ordered bool
 }
 
 // Link describes the connection to the leader at one moment.
@@ -63,6 +87,8 @@ type Link struct {
 	Pipelines bool
 	// Gone is set if the leader is probably dead, or about to hand over. No new commands are sent then.
 	Gone bool
+	// RetryPause is the time between two attempts of an ordered command during a transfer, and RetryFor limits all of them.
+	RetryPause, RetryFor time.Duration
 }
 
 // Outcome is the result of forwarding a command: its position in the log, or an error.
@@ -74,10 +100,26 @@ type Outcome struct {
 	Unknown bool
 }
 
-// Add queues a command for forwarding. It retains c.Data without copying it. See [message.Propose.Retries] for retries.
-func (s *Sender) Add(id uint64, c message.Command, retries bool) {
-	s.queue = append(s.queue, queued{id, c, retries})
-	s.queuedBytes += raft.FrameHead + len(c.Data)
+// Add queues a command for forwarding. It retains q.Data without copying it.
+func (s *Sender) Add(q Queued) {
+	s.queue = append(s.queue, q)
+	s.queuedBytes += q.bytes()
+}
+
+// Withdraw removes the commands that wait to be sent, and passes them to take.
+func (s *Sender) Withdraw(take func(Queued)) {
+	for _, q := range s.queue {
+		s.queuedBytes -= q.bytes()
+		take(q)
+	}
+	s.queue = nil
+}
+
+// HasOrdered reports whether an ordered command has been sent, and may yet return to the queue.
+func (s *Sender) HasOrdered() bool {
+	return len(s.refused) > 0 || slices.ContainsFunc(s.sent, func(b batch) bool {
+		return slices.ContainsFunc(b.callers, func(c caller) bool { return c.ordered })
+	})
 }
 
 // Queued returns how many commands have not been sent.
@@ -87,15 +129,20 @@ func (s *Sender) Queued() int { return len(s.queue) }
 func (s *Sender) InFlight() int { return len(s.sent) }
 
 // Deadline returns when Next or Repeat has something to send.
-func (s *Sender) Deadline(l *Link) time.Duration { return min(s.nextAt(l), s.repeatAt) }
+func (s *Sender) Deadline(l *Link) time.Duration {
+	if len(s.sent) == 0 {
+		return s.nextAt(l)
+	}
+	return min(s.nextAt(l), s.repeatAt)
+}
 
 // nextAt returns when the next batch may be sent.
 func (s *Sender) nextAt(l *Link) time.Duration {
 	switch {
-	case len(s.queue) == 0, l.Gone:
+	case len(s.queue) == 0, l.Gone, s.draining:
 		return notDue
 	case len(s.sent) == 0:
-		return l.Now
+		return max(l.Now, s.retryAt)
 	case len(s.sent) >= min(MaxInFlight, l.Limits.WindowMessages),
 		s.sentBytes >= l.Limits.WindowBytes, !l.Pipelines:
 		return notDue
@@ -131,17 +178,17 @@ func (s *Sender) Next(l *Link, seq uint64) *message.Propose {
 func (s *Sender) cut(maxBytes int) (b batch) {
 	n := 0
 	for ; n < len(s.queue); n++ {
-		more := raft.FrameHead + len(s.queue[n].Data)
+		more := s.queue[n].bytes()
 		if n > 0 && b.bytes+more > maxBytes {
 			break
 		}
 		b.bytes += more
 	}
-	b.commands, b.ids = make([]message.Command, n), make([]uint64, n)
+	b.commands, b.callers = make([]message.Command, n), make([]caller, n)
 	for i, q := range s.queue[:n] {
-		b.commands[i], b.ids[i] = q.Command, q.id
+		b.commands[i], b.callers[i] = q.Command, caller{q.ID, q.Retries, q.Ordered}
 		b.retrying++
-		if !q.retries {
+		if !q.Retries {
 			b.retrying = 0
 		}
 	}
@@ -195,7 +242,7 @@ func (s *Sender) Receive(
 		s.lossy, s.repeatAt = true, l.OverdueAt
 		return s.message(l, at, b.commands), nil
 	}
-	if len(r.At) != len(b.ids) || len(r.Refused) != len(b.ids) {
+	if len(r.At) != len(b.commands) || len(r.Refused) != len(b.commands) {
 		return nil, nil
 	}
 	for i := range r.At {
@@ -214,14 +261,49 @@ func (s *Sender) settle(l *Link, report func(Outcome)) {
 	done := 0
 	for ; done < len(s.sent) && s.sent[done].reply != nil; done++ {
 		b := &s.sent[done]
-		for i, id := range b.ids {
-			report(Outcome{ID: id, At: b.reply.At[i], Err: b.reply.Refused[i].Err()})
+		for i, c := range b.callers {
+			if s.keeps(l, b.reply.Refused[i], c) {
+				q := Queued{c.id, b.commands[i], c.retries, c.ordered}
+				s.refused, s.queuedBytes = append(s.refused, q), s.queuedBytes+q.bytes()
+				continue
+			}
+			if b.reply.Refused[i] == message.RefusedNot {
+				// A leader before revision 7 has let this command overtake the refused ones.
+				s.failRefused(report)
+			}
+			report(Outcome{ID: c.id, At: b.reply.At[i], Err: b.reply.Refused[i].Err()})
 		}
 		s.sentBytes -= b.bytes
 		s.roundTrip, s.repeatAt = l.Now-b.sentAt, l.OverdueAt
 	}
 	s.sent = slices.Delete(s.sent, 0, done)
 	s.lossy = s.lossy || done == 0
+	s.draining = s.draining && len(s.sent) > 0
+	if len(s.sent) == 0 && len(s.refused) > 0 {
+		s.queue, s.refused, s.retryAt = append(s.refused, s.queue...), nil, l.Now+l.RetryPause
+	}
+}
+
+// keeps records the leader's answer to a command, and reports whether the command is sent again.
+func (s *Sender) keeps(l *Link, answer message.Refusal, c caller) bool {
+	if answer != message.RefusedTransfer {
+		s.retriesUntil = 0
+		return false
+	}
+	s.draining = true
+	if c.ordered && s.retriesUntil == 0 {
+		s.retriesUntil = l.Now + l.RetryFor
+	}
+	return c.ordered && l.Now < s.retriesUntil
+}
+
+// failRefused gives up on the ordered commands that were to be sent again.
+func (s *Sender) failRefused(report func(Outcome)) {
+	for _, q := range s.refused {
+		s.queuedBytes -= q.bytes()
+		report(Outcome{ID: q.ID, Err: raft.ErrTransferring})
+	}
+	s.refused = nil
 }
 
 // Bytes returns the encoded size of all commands that are queued or in flight.
@@ -230,13 +312,14 @@ func (s *Sender) Bytes() int64 { return int64(s.queuedBytes + s.sentBytes) }
 // Fail fails all pending commands after the follower has lost its leader. Commands that were already sent get an
 // unknown outcome. The Sender must not be used afterwards.
 func (s *Sender) Fail(report func(Outcome)) {
+	s.failRefused(report)
 	for i := range s.sent {
-		for _, id := range s.sent[i].ids {
-			report(Outcome{ID: id, Err: raft.ErrLeadershipLost, Unknown: true})
+		for _, c := range s.sent[i].callers {
+			report(Outcome{ID: c.id, Err: raft.ErrLeadershipLost, Unknown: true})
 		}
 	}
 	for i := range s.queue {
-		report(Outcome{ID: s.queue[i].id, Err: raft.ErrNoLeader})
+		report(Outcome{ID: s.queue[i].ID, Err: raft.ErrNoLeader})
 	}
 }
 

@@ -28,7 +28,9 @@ type Replica struct {
 	// epoch is the zero point of the replica's monotonic clock.
 	epoch time.Time
 	// over is set when shutdown begins. It is cheaper to check than the channel r.ending.
-	over     atomic.Bool
+	over atomic.Bool
+	// stopping is set when a leader begins to hand over because it is about to stop.
+	stopping atomic.Bool
 	lock     memberLock
 	inbox    inbox
 	settled  settled

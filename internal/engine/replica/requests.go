@@ -247,6 +247,7 @@ func (r *Replica) handOver(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.ElectionTimeout())
 	defer cancel()
+	r.stopping.Store(true)
 	call := r.serveLocal(member.AdminRequest{ID: random(), Op: member.OpTransfer})
 	var reply member.AdminReply
 	select {

@@ -95,6 +95,8 @@ func (w *waiter) Proposal(now time.Duration) (core.Proposal, bool) {
 		Data: data, Kind: w.options.kind(), WaitForRoom: w.options.waitForRoom,
 		Version: w.options.Version, NeedsTrial: w.options.needsTrial, Retries: w.options.needsTrial && !w.replica.opts.Off.Throttle,
 		ExpectTerm: w.options.ExpectTerm, NoForward: w.options.NoForward,
+		// A member that is stopping would not learn the outcome from its successor.
+		Ordered: w.options.waitForRoom && !w.options.NoForward && !w.replica.stopping.Load(),
 	}, !w.Abandoned()
 }
 

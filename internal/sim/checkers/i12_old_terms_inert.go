@@ -29,9 +29,14 @@ func (h *History) oldTermInert(s *step) {
 		// sender's protocol version, for which the leader was waiting.
 		return
 	}
-	same := a.Situation == b.Situation && a.Vote == b.Vote && a.Last == b.Last &&
-		a.Committed == b.Committed &&
-		s.out.Write.Seq == 0
+	same := a.Situation == b.Situation && a.Vote == b.Vote && a.Committed == b.Committed
+	// The successor in a transfer appends its own waiting commands once the old leader has answered those before them.
+	_, answer := s.received[0].Body.(*message.ProposeReply)
+	if answer && s.leads() {
+		same = same && !b.Last.Less(a.Last) && s.out.Write.Truncate == 0 && s.out.Write.HardState == nil
+	} else {
+		same = same && a.Last == b.Last && s.out.Write.Seq == 0
+	}
 	// Check that no peer's match index has changed. Ignore peers that have disappeared from the status, because a
 	// leader forgets removed peers on a timer.
 	for i := range b.Peers {

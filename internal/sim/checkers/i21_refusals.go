@@ -26,7 +26,9 @@ func (h *History) forwarded(msg *raft.Message) {
 	for i := range b.Commands {
 		e := raft.Entry{Kind: raft.EntryCommand, Data: b.Commands[i].Data}
 		if n := Serial(&e); b.Commands[i].Kind == 0 && n > 0 && n <= uint64(len(h.ops)) {
-			h.ops[n-1].Forwarded = true
+			if o := h.ops[n-1]; !o.Forwarded {
+				o.Forwarded, o.forwardedAt = true, h.Now
+			}
 		}
 	}
 }
@@ -36,6 +38,9 @@ func (h *History) forwarded(msg *raft.Message) {
 // command that may have reached the leader.
 func (h *History) refusedForAReason(s *step) {
 	replied := s.noteRefusals()
+	if s.lacksLeader() {
+		s.m.proposals.leaderLostAt = h.Now
+	}
 	for i := range s.out.Placed {
 		if p := &s.out.Placed[i]; p.Err != nil && p.ID > 0 && p.ID <= uint64(len(h.ops)) {
 			o := h.ops[p.ID-1]
@@ -47,7 +52,12 @@ func (h *History) refusedForAReason(s *step) {
 			h.Check(!errors.Is(p.Err, message.ErrOverloaded) || (o.Retries && h.Now-o.Start > h.limits.ElectionTimeout*3/4), refusals,
 				"m%d reports an overload for %d after %v; its caller retries: %t", s.m.Index, o.Serial, h.Now-o.Start, o.Retries)
 			byLeader := replied && s.m.refusals[message.RefusalOf(p.Err)]
-			h.Check(byLeader || h.mayRefuse(s, o, p.Err), refusals,
+			// After a transfer, a member waits a while for its old leader before it gives up on the commands sent there.
+			lostAt := s.m.proposals.leaderLostAt
+			sentEarlier := (o.Forwarded && o.forwardedAt <= lostAt) || (o.Chunk && o.Start <= lostAt)
+			abandoned := sentEarlier && (p.Unknown || (o.Ordered && errors.Is(p.Err, raft.ErrTransferring)))
+			h.leavesNoHole(s, o, p.Err)
+			h.Check(byLeader || abandoned || h.mayRefuse(s, o, p.Err), refusals,
 				"m%d refuses %d of %d bytes with %v: leader %q, then %q, term %d, pending %d, then %d",
 				s.m.Index, o.Serial, o.Bytes, p.Err, s.before.Leader, s.after.Leader, s.after.Term,
 				s.before.PendingBytes, s.after.PendingBytes)

@@ -1,12 +1,20 @@
 package checkers
 
-import "github.com/jraft-go/jraft/raft"
+import (
+	"errors"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/raft"
+)
 
 // proposals tracks the order in which a member was given commands.
 type proposals struct {
 	count uint64
 	// logged is the member's last committed command, or nil.
 	logged *Op
+	// leaderLostAt is when the member was last without a leader, or changed it.
+	leaderLostAt time.Duration
 }
 
 // Proposed records the order and size of a command that a member proposes.
@@ -26,4 +34,12 @@ func (h *History) loggedInOrder(o *Op, i raft.Index) {
 			last.Serial, i, last.Logged)
 	}
 	p.logged = o
+}
+
+// leavesNoHole checks that a leader with a state machine refuses no ordered command of its own for a transfer (invariant I60).
+// Otherwise the commands behind the refused one would be committed without it.
+func (h *History) leavesNoHole(s *step, o *Op, refusal error) {
+	leads := s.before.Role == core.Leader && !s.changesLeader() && !s.before.LacksState && !s.after.LacksState
+	h.Check(!leads || !o.Ordered || o.Forwarded || !errors.Is(refusal, raft.ErrTransferring), "I60 proposal order",
+		"m%d refuses the ordered write %d because it transfers its leadership", s.m.Index, o.Serial)
 }

@@ -41,6 +41,8 @@ type Op struct {
 	Forwarded bool
 	// Retries is the value of core.Proposal.Retries.
 	Retries bool
+	// Ordered is the value of core.Proposal.Ordered.
+	Ordered bool
 	// ExpectTerm, if nonzero, is the only term in which the write may be appended.
 	ExpectTerm raft.Term
 	Start      time.Duration
@@ -59,6 +61,8 @@ type Op struct {
 	// Lost is set if the write was acknowledged, but a forced recovery (ResetPeers) discarded it because no surviving
 	// member had it.
 	Lost bool
+	// forwardedAt is when the member first forwarded the write.
+	forwardedAt time.Duration
 	// turn is the write's position among the proposals of its member.
 	turn uint64
 }

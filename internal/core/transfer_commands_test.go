@@ -1,0 +1,247 @@
+package core
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// order proposes commands that wait for a successor.
+func (m *member) order(data ...string) {
+	for _, d := range data {
+		m.c.asked++
+		m.Propose(m.c.now, []Proposal{{ID: m.c.asked, Data: []byte(d), WaitForRoom: true, Ordered: true}})
+		m.pump()
+	}
+}
+
+// stall delays the messages from one member to another until the result is called.
+func (c *cluster) stall(from, to raft.PeerID) (resume func()) {
+	var held []raft.Message
+	c.lose = func(m *raft.Message) bool {
+		if m.From == from && m.To == to {
+			held = append(held, *m)
+		}
+		return m.From == from && m.To == to
+	}
+	return func() {
+		c.lose, c.inFlight = nil, append(held, c.inFlight...)
+		c.settle()
+	}
+}
+
+func (m *member) requireAllPlaced(n int) {
+	m.c.t.Helper()
+	require.Len(m.c.t, m.placed, n)
+	for _, p := range m.placed {
+		require.NoError(m.c.t, p.Err)
+	}
+}
+
+// pipelined makes each command a full batch, which leaves at once.
+func pipelined(o *Options) { o.Replication.BatchBytes = 1 }
+
+func TestOrderedCommandsCrossATransfer(t *testing.T) {
+	for _, id := range []raft.PeerID{"a", "b", "c"} {
+		c := newClusterOf(t, pipelined, "a", "b", "c")
+		a, m := c.elect("a"), c.member(id)
+		m.order("1", "2")
+		a.startAutoTransfer("b")
+		m.order("3", "4")
+		c.pass(3 * testHeartbeat)
+
+		require.Equal(t, Leader, c.member("b").role)
+		require.Equal(t, []string{"1", "2", "3", "4"}, a.commands())
+		m.requireAllPlaced(4)
+		require.Nil(t, m.transition)
+	}
+}
+
+func TestOldLeaderAnswersBatchesAfterItsTerm(t *testing.T) {
+	for _, link := range [][2]raft.PeerID{{"a", "c"}, {"c", "a"}} {
+		c := newClusterOf(t, pipelined, "a", "b", "c")
+		a, f := c.elect("a"), c.member("c")
+		resume := c.stall(link[0], link[1])
+		f.order("1", "2")
+		c.settle()
+		a.startAutoTransfer("b")
+		c.pass(2 * testHeartbeat)
+		require.Equal(t, raft.PeerID("b"), f.leader)
+		f.order("3")
+		c.pass(testElection / 2)
+		require.Empty(t, f.placed)
+
+		resume()
+		c.pass(2 * testHeartbeat)
+
+		require.Equal(t, []string{"1", "2", "3"}, f.commands())
+		f.requireAllPlaced(3)
+	}
+}
+
+func TestTransferLeavesNoOutcomeUnknown(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a, f := c.elect("a"), c.member("c")
+	term := a.term()
+	// The follower learns the place of its command, but not that the command is committed.
+	c.lose = func(m *raft.Message) bool {
+		return m.To == "c" && (only[*message.AppendEntries](m) || only[*message.Heartbeat](m))
+	}
+	f.propose("1")
+	c.settle()
+	f.requireAllPlaced(1)
+
+	a.startAutoTransfer("b")
+	c.pass(2 * testHeartbeat)
+
+	require.Greater(t, f.term(), term)
+	require.Less(t, f.lost, term)
+	c.lose = nil
+	c.pass(testElection)
+	require.Equal(t, []string{"1"}, f.commands())
+}
+
+func TestLearnerHearsOfATransferFromTheLeader(t *testing.T) {
+	c := newClusterWith(t, nil, raft.Configuration{Voters: peersOf("a", "b", "c"), Learners: peersOf("d")})
+	a, d := c.elect("a"), c.member("d")
+	c.pass(testHeartbeat)
+	resume := c.stall("d", "a")
+	d.order("1")
+	a.startAutoTransfer("b")
+	c.pass(2 * testHeartbeat)
+	require.Equal(t, raft.PeerID("b"), d.leader)
+
+	resume()
+	c.pass(2 * testHeartbeat)
+
+	require.Equal(t, []string{"1"}, d.commands())
+	d.requireAllPlaced(1)
+}
+
+func TestNoBatchOvertakesARefusedOneWhenATransferFails(t *testing.T) {
+	for _, revision := range []envelope.Revision{envelope.Revision6, envelope.Newest} {
+		c := newClusterOf(t, pipelined, "a", "b", "c")
+		c.member("a").run(func(o *Options) { o.Revision = revision })
+		a, f := c.elect("a"), c.member("c")
+		c.member("b").crash()
+		resume := c.stall("a", "c")
+		a.startAutoTransfer("b")
+		f.order("1")
+		c.settle()
+		a.callOffTransfer()
+		f.order("2")
+		c.settle()
+
+		resume()
+		c.pass(3 * testHeartbeat)
+
+		if revision == envelope.Newest {
+			require.Equal(t, []string{"1", "2"}, f.commands())
+			f.requireAllPlaced(2)
+		} else {
+			require.Equal(t, []string{"2"}, f.commands())
+			require.ErrorIs(t, f.placed[0].Err, raft.ErrTransferring)
+		}
+	}
+}
+
+func TestFollowerGivesUpOnAnOldLeaderThatCannotAnswer(t *testing.T) {
+	for name, giveUp := range map[string]func(*cluster){
+		"earlier release":   nil,
+		"broken connection": func(c *cluster) { c.breakFrom("a"); c.settle() },
+		"silence":           func(c *cluster) { c.pass(2 * testElection) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, "a", "b", "c")
+			if giveUp == nil {
+				c.member("a").run(func(o *Options) { o.Revision = envelope.Revision6 })
+			}
+			a, f := c.elect("a"), c.member("c")
+			c.stall("c", "a")
+			f.order("1")
+			a.startAutoTransfer("b")
+			c.settle()
+			f.order("2")
+
+			if giveUp != nil {
+				require.Empty(t, f.placed)
+				giveUp(c)
+			}
+
+			require.True(t, f.placed[0].Unknown)
+			c.pass(2 * testHeartbeat)
+			require.Equal(t, []string{"2"}, f.commands())
+		})
+	}
+}
+
+func TestEarlierReleaseHearsNothingNewOfATransfer(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	c.member("c").run(func(o *Options) { o.Revision = envelope.Revision6 })
+	a := c.elect("a")
+	c.lose = func(m *raft.Message) bool {
+		b, ok := m.Body.(*message.Heartbeat)
+		require.False(t, ok && b.Leaving)
+		return false
+	}
+	require.NoError(t, a.hand("b").Err)
+}
+
+func TestOrderedCommandsWaitOnlyAWhileForASuccessor(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a := c.elect("a")
+	c.lose = func(m *raft.Message) bool { return m.Term > 1 && a.role != Leader }
+	a.startAutoTransfer("b")
+	a.order("1")
+	c.pass(testElection)
+	require.Empty(t, a.leader)
+	a.propose("does not wait")
+	require.Len(t, a.placed, 1)
+
+	c.pass(a.times.successor)
+
+	require.Len(t, a.placed, 2)
+	require.Equal(t, Placed{ID: 1, Err: raft.ErrNoLeader}, a.placed[1])
+}
+
+func TestOrderedCommandsLeaveTheQueueOfTrialsTogether(t *testing.T) {
+	c, a, _ := newTryingCluster(t)
+	c.lose = only[*message.AppendEntries]
+	a.order("1")
+	a.judge()
+	a.order("2", "3")
+	a.startAutoTransfer("b")
+	a.order("4")
+
+	a.judge()
+	a.callOffTransfer()
+	c.lose = nil
+	c.pass(testElection)
+	for len(a.trials) > 0 {
+		a.judge()
+		c.settle()
+	}
+
+	require.Equal(t, []string{"1", "2", "3", "4"}, a.commands())
+	a.requireAllPlaced(4)
+}
+
+func TestOrderedCommandsFollowATransferForRoom(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a := c.elect("a")
+	a.Room(c.now, lowBytes+100_000)
+	c.pass(5 * testElection)
+
+	a.order(strings.Repeat("x", 200_000), "small")
+	c.pass(testElection)
+
+	require.NotEqual(t, Leader, a.role)
+	a.requireAllPlaced(2)
+	require.Less(t, a.placed[0].At.Index, a.placed[1].At.Index)
+	require.Equal(t, uint64(1), a.placed[0].ID)
+}
