@@ -88,6 +88,10 @@ func (w *workload) delays(o, baseline *outcome) (found []string) {
 		// The baseline has dropped work, which left more time for its other callers.
 		return nil
 	}
+	if len(baseline.Leaders) > 0 {
+		// A baseline never hands over. So it has lost its leader by an election, which a better placed member may have won.
+		return nil
+	}
 	for _, s := range []source{steadyCalls, burstCalls} {
 		var took, usual []result
 		for i, c := range w.calls {
