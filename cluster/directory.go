@@ -15,6 +15,7 @@ import (
 	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/internal/switches"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -47,13 +48,16 @@ func (c *Cluster) launchDirectory() error {
 		labels = withFeatures(h.ID, labels)
 	}
 	var member atomic.Pointer[node.Node]
-	pilot, err := autopilot.Launch(c.life, node.Options{
+	options := node.Options{
 		ID: h.ID, Cluster: h.Cluster, Group: directory.GroupID, Dir: c.directoryPath(),
 		Transport: h.Transport, Logger: cmp.Or(h.Logger, logs.Default()), StateMachine: c.dir,
 		Version: directory.Version, Labels: labels, Bootstrap: c.bootstrapMode(),
 		ElectionTimeout: h.ElectionTimeout, HeartbeatInterval: h.HeartbeatInterval,
 		SuspicionTimeout: h.SuspicionTimeout, KeepSlowLeader: o.KeepSlowLeader,
-	}, autopilot.Options{
+	}
+	// No command or read waits for the directory group, and the other groups name a machine that holds up their callers.
+	switches.Of(&options).SlowWarning = true
+	pilot, err := autopilot.Launch(c.life, options, autopilot.Options{
 		Seeds: o.Seeds, SeedName: o.SeedName, LookupHost: o.LookupHost,
 		Expect: o.Replicas, Voters: o.Replicas, DeadAfter: o.DeadAfter,
 		Admit: func(a autopilot.Applicant) error {

@@ -16,7 +16,7 @@ type clusterHandle = bridge.HostHandle[*Node, ApplyOption, ReadOption]
 //lint:ignore U1000 see the field
 type archiveDefault = bridge.ArchiveDefault
 
-// testSwitches lets tests turn protections off.
+// testSwitches lets tests and package cluster turn protections off.
 //
 //lint:ignore U1000 see the field
 type testSwitches = switches.Handle

@@ -106,9 +106,9 @@ type Options struct {
 	// intervals or 300ms, whichever is longer. Set it to ElectionTimeout to tolerate all shorter pauses.
 	SuspicionTimeout time.Duration
 	// KeepSlowLeader turns off the transfers away from slow machines. By default, a leader hands over once its links, its
-	// state machine or its disk have been much slower than another voter's for five seconds, and no priority returns the
-	// leadership to it until it has recovered. The warning "slow" of [Node.Health] appears in either case. Set it on all
-	// members, because any of them may lead.
+	// state machine or its disk have been much slower than another voter's for five seconds, if its callers gain by that.
+	// A priority then does not count until the member has recovered. The warning "slow" of [Node.Health] appears in either
+	// case. Set it on all members, because any of them may lead.
 	KeepSlowLeader bool
 	// LeaseReads lets the leader serve reads with Mode([Lease]) without any message. While this member leads, the
 	// voters then promise to elect nobody else for one ElectionTimeout, even if the leader crashes. So a crash of the

@@ -114,8 +114,9 @@ func Query[T any](
 		return zero, n.wrap("read", raft.NotAppended, err)
 	}
 	defer n.replica.Snapshotter().ReleaseState()
-	if n.replica.BeginPlainQuery() {
-		defer n.replica.EndPlainQuery()
+	if n.typed == nil {
+		g := n.replica.Gauge()
+		defer g.EndQuery(g.BeginQuery())
 	}
 	value, err := f()
 	if err != nil && n.typed == nil {

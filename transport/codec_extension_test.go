@@ -188,8 +188,12 @@ func goldenOfRevision5() map[string]raft.Message {
 func goldenOfRevision7() map[string]raft.Message {
 	e := fullEnvelope
 	e.Understands, e.Revision = envelope.Revision7, envelope.Revision7
-	body := &message.Heartbeat{Commit: 41, Leaving: true}
-	return map[string]raft.Message{"heartbeat_leaving": {Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}}
+	leaving := &message.Heartbeat{Commit: 41, Leaving: true}
+	survey := &message.Survey{Reply: true, Stamp: 5e9, Calls: 600, Speed: message.Speed{1: {Delay: 4e6, Cost: 1e6, Fixed: 2e6}}}
+	return map[string]raft.Message{
+		"heartbeat_leaving": {Group: "g", From: "a", To: "b", Term: 3, Body: leaving, Envelope: e},
+		"survey_calls":      {Group: "g", From: "a", To: "b", Term: 3, Body: survey, Envelope: e},
+	}
 }
 
 // goldenOfRevision6 returns a message of each form that revision 6 has added.

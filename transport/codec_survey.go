@@ -9,7 +9,7 @@ import (
 
 const (
 	// surveyBytes is an upper bound on the size of an encoded Survey.
-	surveyBytes = 576
+	surveyBytes = 656
 	// maxSurveyBytes limits a received Survey. It leaves space for fields that later releases may add.
 	maxSurveyBytes = 2 << 10
 )
@@ -22,10 +22,11 @@ type wireSurvey struct {
 	Voters        uint64 `codec:"voters,omitempty"`
 	Configuration uint64 `codec:"configuration,omitempty"`
 	Leaving       bool   `codec:"leaving,omitempty"`
+	Calls         uint64 `codec:"calls,omitempty"`
 }
 
 func surveyToWire(b *message.Survey) *wireSurvey {
-	return &wireSurvey{b.Reply, uint64(b.Stamp), encodeSpeed(b.Speed), encodeSpeed(b.Yours), b.Voters, uint64(b.Configuration), b.Leaving}
+	return &wireSurvey{b.Reply, uint64(b.Stamp), encodeSpeed(b.Speed), encodeSpeed(b.Yours), b.Voters, uint64(b.Configuration), b.Leaving, b.Calls}
 }
 
 func decodeSurvey(body []byte) (raft.Body, error) {
@@ -35,6 +36,7 @@ func decodeSurvey(body []byte) (raft.Body, error) {
 	}
 	b := &message.Survey{
 		Reply: w.Reply, Stamp: time.Duration(w.Stamp), Voters: w.Voters, Configuration: raft.Index(w.Configuration), Leaving: w.Leaving,
+		Calls: w.Calls,
 	}
 	if !decodeSpeed(w.Speed, &b.Speed) || !decodeSpeed(w.Yours, &b.Yours) {
 		return nil, corrupt("the figures of a survey are malformed")
@@ -76,5 +78,9 @@ func figureFields(f *fields, g *message.Figure) {
 	for _, d := range [...]*time.Duration{&g.Delay, &g.Cost, &g.Busy, &g.Usual, &g.Was, &g.Beside} {
 		field(f, d)
 		f.bad = f.bad || *d < 0
+	}
+	if f.reading || g.Fixed != 0 {
+		field(f, &g.Fixed)
+		f.bad = f.bad || g.Fixed < 0
 	}
 }

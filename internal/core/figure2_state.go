@@ -12,6 +12,7 @@ import (
 	"github.com/jraft-go/jraft/internal/core/forward"
 	"github.com/jraft-go/jraft/internal/core/metadata"
 	"github.com/jraft-go/jraft/internal/core/observe"
+	"github.com/jraft-go/jraft/internal/core/speed"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
@@ -373,7 +374,7 @@ func (c *Core) setRole(role Role, leader raft.PeerID, cause error) {
 // endLeadership resolves any pending membership change or leadership transfer when a leader steps down. If the leader
 // was stuck, the argument obstacle says why.
 func (c *Core) endLeadership(l *leadership, obstacle, cause error) {
-	c.out.Cause = cmp.Or(obstacle, c.slowCause(l), cause)
+	c.out.Cause = cmp.Or(obstacle, c.noteHandover(l), cause)
 	c.box.Retire()
 	c.rememberBlockage(obstacle != nil)
 	c.failUntried(&l.trials)
@@ -431,6 +432,8 @@ type follower struct {
 	// progress is reset.
 	replies replies
 	support followerSupport
+	// prospect says how the callers would fare if the peer led, as of the last survey.
+	prospect speed.Prospect
 	// report is the peer's latest report about itself, such as its version and labels.
 	report *message.Report
 	// schema describes the commands that the peer can decode. The leader keeps it only until a configuration entry

@@ -56,6 +56,7 @@ func (c *Core) ReadAfterLeaseMiss(now time.Duration, id uint64) {
 }
 
 func (c *Core) addRead(id uint64, q *readRequests) {
+	c.surveys.calls++
 	switch {
 	case c.leader == "":
 		c.readReady(id, 0, raft.ErrNoLeader)

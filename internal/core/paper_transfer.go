@@ -249,6 +249,9 @@ func (c *Core) abortTransfer(p *follower) {
 	}
 	if t.to != "" && (p == nil || !c.triesAnother(p)) {
 		c.postponeAutoTransfer()
+		if t.relieves { // lost packets often make such a transfer time out, and the callers are slow until it succeeds
+			c.autoTransfer.notUntil = c.now + (c.autoTransfer.notUntil-c.now)/8
+		}
 	}
 	c.failTransfer(&t, err)
 }

@@ -237,7 +237,11 @@ func (c *Core) transferToBetterVoter() {
 	if !c.mayAutoTransfer() {
 		return
 	}
-	if p := c.peer(c.successor()); p != nil && c.leadsBetter(p) {
+	p := c.peer(c.successor())
+	if p == nil || !c.leadsBetter(p) {
+		p = c.formerLeaderToReturnTo()
+	}
+	if p != nil {
 		c.startAutoTransfer(p.ID)
 		if c.leadsSlowly() {
 			c.announceRelief()
@@ -269,7 +273,7 @@ func (c *Core) leadsBetter(p *follower) bool {
 		own.fitness = replaying
 	case own.priority == raft.NeverLeader:
 		own.fitness = slowMachine // even a slow voter should lead instead
-	case c.slowFromLeading():
+	case c.handoverIsFutile():
 		return false // a voter of higher priority would be just as slow
 	case c.leadsSlowly():
 		// Behind slow links, many entries are in flight at any time.

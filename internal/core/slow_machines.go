@@ -3,7 +3,6 @@ package core
 import (
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/core/speed"
@@ -11,26 +10,12 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// A member whose machine has become much slower than another voter's has the fitness slowMachine. So a slow leader transfers its
-// leadership, and no priority brings it back (priorities.go). In plain Raft, such a leader sets the group's pace for as long as
-// its heartbeats arrive.
+// A leader whose machine has become much slower than another voter's transfers its leadership, if package speed expects the callers
+// to gain. As a follower it has the fitness slowMachine, so no priority brings it back (priorities.go). In plain Raft,
+// such a leader sets the group's pace for as long as its heartbeats arrive.
 //
 // The verdicts come from slow_surveys.go. They delay no campaign, and change no real vote. Docs:
 // docs/internals/decisions/0037-slow-machines.md.
-
-// probation is for how many times SpeedOptions.Patience the successor of a slow leader must look quick, to prove that the
-// slowness has not come along with the leadership.
-const probation = 3
-
-// succession is what a member remembers about slow leaders.
-type succession struct {
-	// from is the slow leader from which this member has taken over. It is cleared when the probation ends.
-	from raft.PeerID
-	// quickSince is since when this member has not looked slow.
-	quickSince time.Duration
-	// blamedUntil is the time until which an overload is put down to a leader's slow state machine.
-	blamedUntil time.Duration
-}
 
 // speedOf returns a member's latest report. It is zero if there is none, and must not be modified.
 func (c *Core) speedOf(id raft.PeerID) *message.Speed {
@@ -52,43 +37,79 @@ func (c *Core) knowsSlowMember() bool {
 	return s != nil && (speed.IsSlow(&s.own.Speed) || s.peers.Any(speed.IsSlow))
 }
 
-// leadsSlowly reports whether this leader should give way to a faster voter. A slow disk is a reason only if commands wait
-// for it now, and would not under another leader. A commit as such needs no write of the leader.
+// forecast updates the callers' prospects under each voter. It runs after each measurement of a leader.
+func (c *Core) forecast() {
+	s, ranking := c.surveys.surveyed, c.ranking()
+	quorumDisk := speed.QuorumDisk(c.configuration(), func(id raft.PeerID) *message.Speed {
+		if id == c.o.ID || c.helpsToCommit(id) {
+			return c.speedOf(id)
+		}
+		return nil
+	})
+	f := speed.Forecast{
+		Now: c.now, Own: &s.own, Peers: s.peers, QuorumDisk: quorumDisk, DiskHoldsUp: c.o.DurableState || c.diskFallsBehind(),
+	}
+	for _, p := range c.leading.peers {
+		p.prospect = speed.Prospect{}
+		if ranking.letsLead(p.ID) && !c.o.Speed.KeepLeader {
+			p.prospect = f.Under(p.ID)
+		}
+	}
+}
+
+// leadsSlowly reports whether this leader is slow, and its callers would clearly gain by a transfer.
 func (c *Core) leadsSlowly() bool {
-	own := c.speedOf(c.o.ID)
-	holdsUp := own[speed.Links].Slow || own[speed.Machine].Slow ||
-		(own[speed.Disk].Slow && (c.o.DurableState || c.diskFallsBehind()) && c.othersAreQuorum())
-	return holdsUp && !c.o.Speed.KeepLeader && !c.slowFromLeading()
+	return speed.IsSlow(c.speedOf(c.o.ID)) && !c.handoverIsFutile() &&
+		slices.ContainsFunc(c.peers(), func(p *follower) bool { return p.prospect.Relieves })
+}
+
+// handoverIsFutile reports whether this leader is slow in a way against which the last handover has not helped.
+func (c *Core) handoverIsFutile() bool {
+	s := c.surveys.surveyed
+	return s != nil && c.leading != nil && s.handover.IsFutile(c.now, c.o.Speed.Patience, &s.own.Speed)
+}
+
+// formerLeaderToReturnTo returns the slow leader from which this member has taken over, if the callers are clearly worse off than
+// they would be under that member, and it can take over at once. Otherwise it returns nil.
+func (c *Core) formerLeaderToReturnTo() *follower {
+	s := c.surveys.surveyed
+	if s == nil || s.handover.From == "" || c.now-c.leading.since < c.o.Speed.Patience {
+		return nil
+	}
+	p := c.peer(s.handover.From)
+	if p == nil || !p.prospect.Nearer || !c.responsive(p) || c.voteStatus(p.ID) != counts || p.Match+maxTransferLag < c.tail.Last().Index {
+		return nil
+	}
+	if c.ranking().rank(c.o.ID).outranks(c.followerRank(p)) {
+		return nil
+	}
+	return p
+}
+
+// helpsToCommit reports whether a member is a follower that answers, and whose vote counts.
+func (c *Core) helpsToCommit(id raft.PeerID) bool {
+	p := c.peer(id)
+	return p != nil && c.responsive(p) && c.voteStatus(id) == counts
 }
 
 // othersAreQuorum reports whether the responsive followers are a quorum without this leader.
-func (c *Core) othersAreQuorum() bool {
-	return ballotbox.Agreed(c.configuration(), func(id raft.PeerID) bool {
-		p := c.peer(id)
-		return p != nil && c.responsive(p) && c.voteStatus(id) == counts
-	})
-}
+func (c *Core) othersAreQuorum() bool { return ballotbox.Agreed(c.configuration(), c.helpsToCommit) }
 
 // diskFallsBehind reports whether so many commands wait for the disk, or for so long, that this leader may soon refuse others.
 func (c *Core) diskFallsBehind() bool {
 	return c.room.unwritten >= c.o.MaxPendingBytes/4 || c.writeStalled(c.o.ElectionTimeout)
 }
 
-// slowFromLeading reports whether the slowness has moved here together with the leadership: this member is on probation, and
-// its predecessor looks quick again. Another transfer would only pass the slowness on.
-func (c *Core) slowFromLeading() bool {
-	if !speed.IsSlow(c.speedOf(c.o.ID)) {
-		return false
-	}
-	from := c.surveys.succession.from
-	stillSlow := func(f message.Figure) bool { return f.Slow && !f.Doubted }
-	return from != "" && !slices.ContainsFunc(c.speedOf(from)[:], stillSlow)
-}
-
-// wouldLeadSlowly reports whether a follower is slow, or would be no relief from this slow leader.
+// wouldLeadSlowly reports whether a follower is slow, or would be a poor relief from this slow leader.
 func (c *Core) wouldLeadSlowly(p *follower) bool {
-	theirs := c.speedOf(p.ID)
-	return (speed.IsSlow(theirs) && !c.o.Speed.KeepLeader) || (c.leadsSlowly() && !speed.Relieves(theirs, c.speedOf(c.o.ID)))
+	if !c.leadsSlowly() {
+		return speed.IsSlow(c.speedOf(p.ID)) && !c.o.Speed.KeepLeader && !p.prospect.Nearer
+	}
+	ranking := c.ranking()
+	better := func(q *follower) bool {
+		return q.prospect.Beats(p.prospect) && !ranking.rank(p.ID).outranks(ranking.rank(q.ID))
+	}
+	return !p.prospect.Relieves || slices.ContainsFunc(c.peers(), better)
 }
 
 // announceRelief is called when a slow leader has begun its transfer. A forwarded command that has no answer when the term ends
@@ -109,29 +130,20 @@ func (c *Core) noteInvitation(from raft.PeerID, b *message.TimeoutNow) {
 	if s == nil || from != c.leader {
 		return
 	}
-	s.succession.from, s.succession.quickSince = "", c.now
-	switch {
-	case b.Named && (c.o.Links == nil || speed.IsSlow(&s.own.Speed)):
+	if !b.Named {
+		s.handover.Invited(c.now, &s.own, from, c.speedOf(from))
+		return
+	}
+	s.handover = speed.Handover{}
+	if c.o.Links == nil || speed.IsSlow(&s.own.Speed) {
 		s.own.Pardon()
 		s.peers.ForgetTrips()
-	case !b.Named && speed.IsSlow(c.speedOf(from)):
-		s.succession.from = from
 	}
 }
 
 // namesTarget returns the value of TimeoutNow.Named for a transfer.
 func (c *Core) namesTarget(t *transfer) bool {
 	return c.surveys.surveyed != nil && len(t.ids) > 0 && !t.anyone
-}
-
-// reviewSuccession runs after each measurement of this member.
-func (c *Core) reviewSuccession() {
-	own, s, patience := &c.surveys.own, &c.surveys.succession, c.o.Speed.Patience
-	if speed.IsSlow(&own.Speed) || speed.IsSuspect(&own.Speed) {
-		s.quickSince = c.now
-	} else if c.now-s.quickSince >= probation*patience {
-		s.from = ""
-	}
 }
 
 // noteLeaderSurvey is called for each survey that this follower gets from its leader.
@@ -141,15 +153,17 @@ func (c *Core) noteLeaderSurvey(b *message.Survey) {
 	}
 	// A member reports its refusals of commands for a while, so it has to remember their cause for longer.
 	if b.Speed[speed.Machine].Slow {
-		c.surveys.succession.blamedUntil = c.now + 4*c.o.Speed.Patience
+		c.surveys.blamedUntil = c.now + 4*c.o.Speed.Patience
 	}
 }
 
-// slowCause returns why the leadership l has ended, if this member has handed it over for being slow. Otherwise it returns nil.
-func (c *Core) slowCause(l *leadership) error {
-	if !l.transfer.relieves {
+// noteHandover is called when the leadership l has ended. If this member has handed it over for being slow, it returns that cause.
+func (c *Core) noteHandover(l *leadership) error {
+	s := c.surveys.surveyed
+	if !l.transfer.relieves || s == nil {
 		return nil
 	}
+	s.handover.HandedOver(c.now, &s.own)
 	return errors.New("this member has handed over to a faster one: " + speed.Describe(c.speedOf(c.o.ID)))
 }
 
@@ -168,12 +182,12 @@ func (c *Core) observeSpeeds(out *Observations) {
 	}
 	// The verdicts are outdated if the surveys have ended, as they do beside a member of an earlier release.
 	current := c.now-s.own.At <= c.o.Speed.seldom()
-	out.SlowMachine = current && (c.now < s.succession.blamedUntil || s.own.MachineLikelySlow(c.o.Speed.Patience)) &&
-		!c.slowFromLeading()
+	out.SlowMachine = current && (c.now < s.blamedUntil || s.own.MachineLikelySlow(c.o.Speed.Patience)) &&
+		!c.handoverIsFutile()
 	add := func(id raft.PeerID, report *message.Speed) {
 		out.WasSlow, out.WasSlowFor = append(out.WasSlow, id), s.own.ExpiresAt(c.o.Speed.Patience)-c.now
 		// A sleeping group does not warn, because it would not notice the recovery.
-		if current && !c.Asleep() {
+		if current && !c.Asleep() && !c.o.Speed.NoWarning {
 			out.Slow = append(out.Slow, SlowMember{id, speed.Describe(report)})
 		}
 	}

@@ -27,6 +27,8 @@ type SpeedOptions struct {
 	Patience time.Duration
 	// KeepLeader makes this member ignore the verdicts when it decides who should lead.
 	KeepLeader bool
+	// NoWarning keeps the verdicts out of the health report.
+	NoWarning bool
 }
 
 // period is the time between two surveys, and hurried is that time while a member looks slow.
@@ -53,6 +55,8 @@ type surveys struct {
 	dueAt time.Duration
 	// considerAt is the earliest time at which a leader plans another survey.
 	considerAt time.Duration
+	// calls counts the commands and reads of this member's own callers.
+	calls uint64
 	// surveyed is nil until the first survey. It is separate because the steady state does not touch it.
 	*surveyed
 }
@@ -67,7 +71,9 @@ type surveyed struct {
 	// owed is how many more surveys a leader in a Host makes because of a sign of trouble, or of an old verdict.
 	owed int
 
-	succession succession
+	handover speed.Handover
+	// blamedUntil is the time until which an overload is put down to a leader's slow state machine.
+	blamedUntil time.Duration
 }
 
 // takesSurveys is false with another library's protocol or storage. A program that was written for hashicorp/raft expects neither
@@ -115,9 +121,16 @@ func (c *Core) considerSurvey() {
 func (c *Core) wantsSurvey() bool {
 	s, o := c.joinSurveys(), &c.o.Speed
 	age := c.now - s.own.At
+	for _, p := range c.leading.peers {
+		if known := s.peers.Find(p.ID); known != nil {
+			known.NoteHeartbeats(c.now, p.replies.roundTrip.at(c.now)-c.slack())
+		}
+	}
 	switch {
 	case s.own.At == 0:
 		return true
+	case s.peers.MayLosePackets(c.now):
+		return age >= o.hurried()/4
 	case speed.IsSuspect(&s.own.Speed) || s.peers.Any(speed.IsSuspect):
 		return age >= o.hurried()
 	case age < o.period():
@@ -191,9 +204,10 @@ func (c *Core) survey() {
 	if c.leading != nil && s.own.HasPaused(c.now, c.o.Speed.Patience) && c.knowsSlowMember() {
 		s.owed = recheckSurveys
 	}
-	voters, roundTrip := s.peers.BeginSurvey(c.o.ID, conf)
+	voters, roundTrip := s.peers.BeginSurvey(c.now, c.o.ID, conf)
 	c.noteArrival()
 	r := speed.Reading{Applied: c.applied, Durable: c.tail.Durable(), RoundTrip: roundTrip, Excused: c.hasExtraWork()}
+	r.Calls, r.Tries = c.surveys.calls, c.leading != nil && c.triesCommands()
 	r.Machine, r.Disk = c.o.Speed.Work()
 	if c.o.Speed.Processor != nil {
 		r.Processor = c.o.Speed.Processor()
@@ -203,11 +217,12 @@ func (c *Core) survey() {
 		r.Machine = speed.Work{}
 	}
 	s.own.Measure(c.now, c.o.Speed.Patience, r, voters)
-	c.reviewSuccession()
+	s.handover.Review(c.now, c.o.Speed.Patience, &s.own, s.peers, c.leading != nil)
 
 	request := message.Survey{Stamp: stamp, Speed: s.own.Speed}
 	if c.leading != nil {
 		c.surveyFollowers(request)
+		c.forecast()
 		if c.leadsSlowly() {
 			c.transferToBetterVoter()
 		}
@@ -237,6 +252,7 @@ func (c *Core) surveyFollowers(request message.Survey) {
 }
 
 func (c *Core) sendSurvey(to raft.PeerID, request message.Survey) {
+	request.Calls = uint64(c.surveys.own.Calls)
 	if known := &c.surveys.peers.Ensure(to).Speed; speed.IsSlow(known) {
 		request.Yours = *known
 	}
@@ -259,11 +275,11 @@ func (c *Core) onSurvey(from raft.PeerID, b *message.Survey) {
 	}
 	s := c.joinSurveys()
 	p := s.peers.Ensure(from)
-	p.Speed = b.Speed
+	p.Speed, p.Calls = b.Speed, b.Calls
 	if b.Reply {
 		// An answer to a survey from before a restart may have any stamp.
 		if b.Stamp <= s.own.At {
-			p.Answered(c.now - b.Stamp)
+			p.Answered(c.now, c.now-b.Stamp, c.slack())
 		}
 		return
 	}
@@ -277,5 +293,5 @@ func (c *Core) onSurvey(from raft.PeerID, b *message.Survey) {
 		s.asked = b.Voters
 		c.planSurvey()
 	}
-	c.send(from, &message.Survey{Reply: true, Stamp: b.Stamp, Speed: s.own.Speed})
+	c.send(from, &message.Survey{Reply: true, Stamp: b.Stamp, Speed: s.own.Speed, Calls: uint64(s.own.Calls)})
 }

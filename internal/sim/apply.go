@@ -32,10 +32,9 @@ func (m *member) applyNext() {
 	if more := m.draw.Unit(); slow {
 		d += time.Duration(more * float64(m.c.swarm.Span[swarm.SlowApply]))
 	}
-	d += time.Duration(len(work.Entries)) * m.entryTime
+	d, endBatch := m.beginBatch(len(work.Entries), d)
 	m.after(d, func() {
-		m.applyWork.Busy += d
-		m.applyWork.Count += uint64(len(work.Entries))
+		endBatch()
 		work.Do(a)
 		if !m.up() {
 			// An error during work.Do has stopped the member.

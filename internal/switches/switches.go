@@ -1,4 +1,4 @@
-// Package switches turns single protections off, for one member or one client. Only test/protections does so, to
+// Package switches turns single protections off, for one member or one client. Above all, test/protections does so to
 // compare what callers get with and without them. The handover has a public switch, node.Options.KeepSlowLeader.
 package switches
 
@@ -10,6 +10,8 @@ type Off struct {
 	SubmitWindow bool
 	// Pace makes package client take turns among the members however slowly they answer.
 	Pace bool
+	// SlowWarning keeps the warning about a slow machine out of a member's health report.
+	SlowWarning bool
 }
 
 // Handle is embedded in node.Options and client.Transport. It adds nothing to their public APIs.

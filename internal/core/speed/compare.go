@@ -1,6 +1,9 @@
 // Package speed decides whether a member's machine has become much slower than those of the other voters. Each member
 // measures itself, learns the others' figures from surveys, and judges only itself. So a verdict outlasts a change of leader.
 //
+// A verdict alone is only a warning. A slow leader hands over if [Forecast] expects the callers to gain clearly, unless [Handover]
+// remembers that the last such transfer did not help them.
+//
 // The package sends nothing and moves no leadership; internal/core/slow_machines.go does. The reasons for the rules are in
 // docs/internals/decisions/0037-slow-machines.md.
 package speed
@@ -30,7 +33,7 @@ const (
 	// noticeable is the least difference between round trips, or between writes, that counts. It exceeds the time slices of Go's
 	// scheduler and of the kernel's, for which a healthy member on a busy machine waits.
 	noticeable = 15 * time.Millisecond
-	// noticeableEntry is the same for applying an entry. It is less, because entries wait for each other. A smaller difference
+	// noticeableEntry is the same for applying a batch. It is less, because entries wait for each other. A smaller difference
 	// counts only while the state machine is busy for half of the time.
 	noticeableEntry = 5 * time.Millisecond
 	// callerCost is the difference for each entry that never counts. Only the member that has a command's caller has to wake it.
@@ -60,15 +63,54 @@ func weigh(own, other, floor time.Duration) evidence {
 	return unclear
 }
 
-// compare says what a member's figure for a part shows, beside that of the fastest other voter.
-func compare(part int, own, best *message.Figure) evidence {
+func scale(d time.Duration, by float64) time.Duration { return time.Duration(float64(d) * by) }
+
+// batchSize returns the mean number of entries in the batches of a state machine.
+func batchSize(f *message.Figure) float64 { return max(float64(f.Delay)/float64(max(f.Cost, 1)), 1) }
+
+// forBatch returns the figure that a state machine would have with batches of the given size. A database whose commits are slow
+// gets larger batches, and so has the same time for an entry as a healthy one.
+func forBatch(f *message.Figure, entries float64) message.Figure {
+	g := *f
+	if f.Cost != 0 {
+		g.Delay = f.Fixed + scale(max(f.Delay-f.Fixed, 0), entries/batchSize(f))
+		g.Cost = max(scale(g.Delay, 1/entries), 1)
+		g.Busy = scale(f.Busy, float64(g.Cost)/float64(f.Cost))
+	}
+	return g
+}
+
+// inPlaceOf returns the figure that another voter would have with this member's distance from a majority, or with its batches.
+func inPlaceOf(part int, own, other *message.Figure) message.Figure {
+	f := *other
+	switch {
+	case f.Cost == 0:
+	case part == Links:
+		f.Delay = own.Usual + max(f.Delay-f.Fixed, 0)
+		f.Cost = max(f.Delay, 1)
+	case part == Machine:
+		f = forBatch(other, batchSize(own))
+	}
+	return f
+}
+
+// runs returns how often a leader runs each command.
+func runs(tries bool) time.Duration {
+	if tries {
+		return 2
+	}
+	return 1
+}
+
+// compare says what a member's figure for a part shows, beside that of the fastest other voter in its place.
+func compare(part int, own, best *message.Figure, tries bool) evidence {
 	switch part {
 	case Links:
 		// A member that has always been far away is not slow.
-		return weigh(own.Delay, max(best.Delay, own.Usual), noticeable)
+		return weigh(min(own.Delay, own.Usual+own.Delay-own.Fixed), best.Delay, noticeable)
 	case Machine:
 		e := weigh(own.Cost, best.Cost, callerCost)
-		felt := own.Delay-best.Delay >= noticeableEntry || own.Busy >= time.Second/2
+		felt := runs(tries)*(own.Delay-best.Delay) >= noticeableEntry || runs(tries)*own.Busy >= time.Second/2
 		// Members that are about equally busy differ only in where their batches end, unless one falls behind. In an overload, even
 		// the fastest voter is always busy.
 		behind := (float64(best.Index)-float64(own.Index))*float64(best.Cost) >= float64(farBehind)
@@ -85,11 +127,29 @@ func compare(part int, own, best *message.Figure) evidence {
 }
 
 // onlyStalls reports whether a state machine differs from the fastest only by single stalls, as when a report takes its lock.
-// between is its time for the other entries. If that is much less than the fastest one's mean, then the long batches have costly
+// between describes its other batches. If they are much quicker than the fastest one's mean, then the long batches have costly
 // commands, which this machine runs slowly.
-func onlyStalls(between time.Duration, own, best *message.Figure) bool {
-	return between > 0 && between < own.Cost/slowFactor &&
-		weigh(between, best.Cost, callerCost) != slow && weigh(best.Cost, between, callerCost) != slow
+func onlyStalls(between Batch, fastest *message.Figure) bool {
+	if between.Entries == 0 {
+		return false
+	}
+	own, best := scale(between.Took, 1/between.Entries), forBatch(fastest, between.Entries).Cost
+	return weigh(own, best, callerCost) != slow && weigh(best, own, callerCost) != slow
+}
+
+// Parts is a set of the parts of a machine.
+type Parts uint8
+
+func (p Parts) has(part int) bool { return p>>part&1 == 1 }
+
+// SlowParts returns the parts that a member has found slow.
+func SlowParts(s *message.Speed) (slow Parts) {
+	for i := range s {
+		if s[i].Slow {
+			slow |= 1 << i
+		}
+	}
+	return slow
 }
 
 // IsSlow reports whether a member has found any of its parts slow.
@@ -103,16 +163,6 @@ func IsSuspect(s *message.Speed) bool {
 		}
 	}
 	return false
-}
-
-// Relieves reports whether a voter is clearly faster than a slow leader in each slow part, and not much farther away.
-func Relieves(voter, leader *message.Speed) bool {
-	for i := range leader {
-		if leader[i].Slow && (voter[i].Cost == 0 || leader[i].Cost/quickFactor < voter[i].Cost) {
-			return false
-		}
-	}
-	return weigh(voter[Links].Delay, leader[Links].Delay+leader[Machine].Delay, noticeable) != slow
 }
 
 // Describe says which parts of a member are slow, with their figures beside those of the others.

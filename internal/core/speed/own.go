@@ -1,6 +1,7 @@
 package speed
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -13,10 +14,21 @@ type Work struct {
 	Busy time.Duration
 	// Count is the number of entries applied, or of writes to the log. Bytes is the size of the writes.
 	Count, Bytes uint64
-	// Blocked is the part of Busy in which the state machine may have waited for a query.
-	Blocked time.Duration
-	// BetweenStalls is the recent time for an entry, apart from single long batches. It is 0 if it is unknown.
-	BetweenStalls time.Duration
+
+	// The other fields describe only a state machine.
+
+	// Batches is the number of batches that have begun, and Batched is the number of their entries.
+	Batches, Batched uint64
+	// FixedShare is the share of a batch's duration that is known not to depend on its size, as for the commit of a transaction.
+	FixedShare float64
+	// BetweenStalls is the mean of the recent batches, apart from single long ones. It is zero if it is unknown.
+	BetweenStalls Batch
+}
+
+// Batch says how long a state machine takes for a number of entries.
+type Batch struct {
+	Took    time.Duration
+	Entries float64
 }
 
 // Reading is the state of a member at one of its surveys.
@@ -26,10 +38,14 @@ type Reading struct {
 	Applied, Durable raft.Index
 	// Writing is set while a write to the log is unfinished that had begun before the previous reading.
 	Writing bool
-	// RoundTrip is how long a majority took to answer the previous survey, or 0 if that is unknown.
-	RoundTrip time.Duration
+	// RoundTrip is how long a majority took to answer the previous survey.
+	RoundTrip RoundTrip
 	// Excused is set while the member does work that the others don't, such as saving a snapshot.
 	Excused bool
+	// Tries is set while the member runs each command on trial before it applies the command.
+	Tries bool
+	// Calls is the total number of commands and reads that the member's own callers have begun.
+	Calls uint64
 }
 
 const (
@@ -46,6 +62,8 @@ type Own struct {
 	// Speed has the latest figures and verdicts.
 	Speed    message.Speed
 	verdicts [parts]verdict
+	// Calls is a moving average of the calls that the member's own callers begin in a minute.
+	Calls float64
 
 	// Last is the latest reading, and At is its time, or 0.
 	Last Reading
@@ -53,7 +71,7 @@ type Own struct {
 
 	machine, disk window
 	// trips has the latest round trips, the newest first. known is how many of them were measured.
-	trips [3]time.Duration
+	trips [3]RoundTrip
 	known int
 	// quickLoad is a moving average of the load under which the round trips were quick.
 	quickLoad float64
@@ -64,6 +82,8 @@ type Own struct {
 type window struct {
 	Work
 	at time.Duration
+	// batch is the mean number of entries in the latest batches that have begun.
+	batch float64
 	// earlier is the index at which the previous measurement began.
 	earlier raft.Index
 	// looksSlow is the result of the previous measurement. The time until weighedAt has counted toward the verdict.
@@ -85,10 +105,13 @@ func (o *Own) Measure(now, patience time.Duration, r Reading, voters []*message.
 		o.machine, o.disk = window{Work: r.Machine, at: now, weighedAt: now}, window{Work: r.Disk, at: now, weighedAt: now}
 		return
 	}
+	if span > 0 {
+		o.Calls += (float64(r.Calls-last.Calls)/span.Minutes() - o.Calls) * min(2*float64(span)/float64(patience), 1)
+	}
 	j := judge{Own: o, now: now, patience: patience, voters: voters, extraWork: r.Excused || last.Excused}
 	entries := uint64(r.Applied-last.Applied) + (r.Disk.Bytes-last.Disk.Bytes)/loadBytes
 	load := float64(entries) / max(span, 1).Seconds()
-	j.saturated = o.capacity.saturated(last.Processor, r.Processor, span, r.RoundTrip, o.Speed[Links].Usual, load)
+	j.saturated = o.capacity.saturated(last.Processor, r.Processor, span, r.RoundTrip.Took, o.Speed[Links].Usual, load)
 	j.work(Machine, &o.machine, r.Machine, r.Applied)
 	j.work(Disk, &o.disk, r.Disk, r.Durable)
 	// A disk that can't keep up gets ever larger writes. By the end of the last one, its leader would have been deposed as blocked,
@@ -97,7 +120,7 @@ func (o *Own) Measure(now, patience time.Duration, r Reading, voters []*message.
 		o.verdicts[Disk].note(&o.Speed[Disk], slow, now, now-w.weighedAt, patience)
 		w.weighedAt = now
 	}
-	if r.RoundTrip > 0 && span > 0 {
+	if r.RoundTrip.Took > 0 && span > 0 {
 		j.links(r.RoundTrip, span, load)
 	}
 }
@@ -117,8 +140,6 @@ type judge struct {
 	voters        []*message.Speed
 	// extraWork is set if the member has done work that the others don't, and surge if its load has just multiplied.
 	extraWork, surge bool
-	// blocked is set if queries explain the figure that is being weighed.
-	blocked bool
 	// saturated is set if the process's own work explains its delays.
 	saturated bool
 }
@@ -133,37 +154,43 @@ func (j judge) work(part int, w *window, total Work, index raft.Index) {
 		return
 	}
 	busy, count := max(total.Busy-w.Busy, 0), time.Duration(total.Count-w.Count)
-	f.Delay, f.Cost = busy/count, max(busy/(count+time.Duration((total.Bytes-w.Bytes)/writeBytes)), 1)
+	if total.Batches > w.Batches {
+		w.batch = float64(total.Batched-w.Batched) / float64(total.Batches-w.Batches)
+	}
+	f.Delay = scale(busy/count, max(w.batch, 1))
+	f.Cost = max(busy/(count+time.Duration((total.Bytes-w.Bytes)/writeBytes)), 1)
+	f.Fixed = scale(f.Delay, total.FixedShare)
 	f.Busy = time.Duration(float64(busy) / span.Seconds())
-	// A quarter is enough, because Blocked misses the queries that begin during a batch.
-	j.blocked = total.Blocked-w.Blocked > busy/4
 	e := j.weigh(part, j.now-w.weighedAt, w.earlier)
-	*w = window{Work: total, at: j.now, earlier: f.Index, looksSlow: e == slow, weighedAt: j.now}
+	*w = window{Work: total, at: j.now, batch: w.batch, earlier: f.Index, looksSlow: e == slow, weighedAt: j.now}
 	f.Index = index
 }
 
 // links adds a round trip that was measured under the given load.
-func (j judge) links(trip, span time.Duration, load float64) {
-	f := &j.Speed[Links]
-	j.trips = [...]time.Duration{trip, j.trips[0], j.trips[1]}
+func (j judge) links(latest RoundTrip, span time.Duration, load float64) {
+	f, trip := &j.Speed[Links], latest.Took
+	j.trips = [...]RoundTrip{latest, j.trips[0], j.trips[1]}
 	sorted := j.trips
-	slices.Sort(sorted[:])
+	slices.SortFunc(sorted[:], func(a, b RoundTrip) int { return cmp.Compare(a.Took, b.Took) })
 	// The usual round trip must not be a lucky one. But the first ones are often too long, because of the start.
-	median, usual := sorted[1], sorted[2]
+	median, usual := sorted[1], sorted[2].Took
 	if j.known < len(j.trips) {
 		j.known++
-		median, usual = trip, trip
+		median, usual = latest, trip
 	}
 	if f.Usual == 0 || usual < f.Usual {
 		f.Usual = usual
 	}
-	f.Delay, f.Cost = median, median
+	f.Delay, f.Cost, f.Fixed = median.Took, median.Took, median.Fixed
+	if f.Slow { // after a restart, the member knows only the usual round trip to a majority, and not that of each link
+		f.Fixed = min(f.Usual, f.Delay)
+	}
 	// A machine that gets much more done than before has not become slower. It has more load.
 	j.surge = load >= heavyLoad && load >= quickFactor*j.quickLoad
 	e := j.weigh(Links, span, 0)
 	if weigh(trip, f.Usual, noticeable) == quick {
 		j.quickLoad += (load - j.quickLoad) / 8
-	} else if e == quick && !f.Slow && weigh(trip, median, noticeable) == slow {
+	} else if e == quick && !f.Slow && weigh(trip, median.Took, noticeable) == slow {
 		f.Doubted = true // the median needs another round trip, so ask for it early
 	}
 }
@@ -171,23 +198,25 @@ func (j judge) links(trip, span time.Duration, load float64) {
 // weigh compares a part's new figure with that of the fastest voter that has reached the index since. The figure of a voter
 // that lags is about other entries.
 func (j judge) weigh(part int, span time.Duration, since raft.Index) evidence {
-	var best *message.Figure
+	own, e := &j.Speed[part], unclear
+	var best message.Figure
+	var fastest *message.Figure
 	for _, v := range j.voters {
-		if f := &v[part]; f.Cost != 0 && f.Index >= since && (best == nil || f.Cost < best.Cost) {
-			best = f
+		f := inPlaceOf(part, own, &v[part])
+		if f.Cost != 0 && f.Index >= since && (fastest == nil || f.Cost < best.Cost) {
+			best, fastest = f, &v[part]
 		}
 	}
-	own, e := &j.Speed[part], unclear
-	if best != nil {
-		e = compare(part, own, best)
+	if fastest != nil {
+		e = compare(part, own, &best, j.Last.Tries)
 		// A machine may always have been somewhat slower than the fastest. It has recovered if it is no longer slow, and much
 		// faster than it was.
-		if e == unclear && own.Slow && own.Delay < own.Was/slowFactor {
+		if e == unclear && own.Slow && reported(part, own) < own.Was/slowFactor {
 			e = quick
 		}
 	}
-	stalls := part == Machine && e == slow && onlyStalls(j.Last.Machine.BetweenStalls, own, best)
-	if (j.blocked || stalls || (j.saturated && part != Disk)) && !own.Slow {
+	stalls := part == Machine && e == slow && onlyStalls(j.Last.Machine.BetweenStalls, fastest)
+	if (stalls || (j.saturated && part != Disk)) && !own.Slow {
 		e = quick
 	}
 	switch {
@@ -197,10 +226,22 @@ func (j judge) weigh(part int, span time.Duration, since raft.Index) evidence {
 		e, span = unclear, 0 // the evidence from the pauses between snapshots must add up
 	}
 	if e == slow {
-		own.Was, own.Beside = own.Delay, best.Delay
+		own.Was, own.Beside = reported(part, own), reported(part, &best)
+		if part == Links {
+			own.Beside = fastest.Delay
+		}
 	}
 	j.verdicts[part].note(own, e, j.now, span, j.patience)
 	return e
+}
+
+// reported returns the time that a warning shows for a part. A state machine's batches grow with its backlog, so the warning shows
+// the time for an entry.
+func reported(part int, f *message.Figure) time.Duration {
+	if part == Machine {
+		return f.Cost
+	}
+	return f.Delay
 }
 
 // excuses reports whether extra work may be why a part looks slow. It is not if the part has looked slow before that work. A slow

@@ -1,11 +1,9 @@
 package speed
 
 import (
-	"math"
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -18,15 +16,28 @@ type Peer struct {
 	ID raft.PeerID
 	// Speed is the peer's latest report.
 	Speed message.Speed
+	// Calls is the peer's latest [message.Survey.Calls].
+	Calls uint64
 
-	roundTrip  time.Duration
-	unanswered int
+	// roundTrip is the latest round trip, and usual is the round trip at the link's best times.
+	roundTrip, usual time.Duration
+	unanswered       int
+	stalls           stalls
 	// heartbeatTrip is the round trip of heartbeats at the last survey; see [Peer.Slowed].
 	heartbeatTrip time.Duration
 }
 
-// Answered records the round trip of a survey.
-func (p *Peer) Answered(roundTrip time.Duration) { p.roundTrip, p.unanswered = max(roundTrip, 1), 0 }
+// Answered records the round trip of a survey. The queues of the two processes may explain the time queued of it.
+func (p *Peer) Answered(now, roundTrip, queued time.Duration) {
+	previous := p.roundTrip
+	p.roundTrip, p.unanswered = max(roundTrip, 1), 0
+	if longer := max(previous, p.roundTrip); p.usual == 0 || longer < p.usual {
+		p.usual = longer
+	}
+	if previous != 0 && roundTrip-previous >= stall+queued {
+		p.stalls.add(now, roundTrip)
+	}
+}
 
 // Current reports whether the peer has answered one of the latest surveys.
 func (p *Peer) Current() bool { return p.roundTrip != 0 && p.unanswered <= maxUnanswered }
@@ -67,9 +78,18 @@ func (ps Peers) Any(is func(*message.Speed) bool) bool {
 	return slices.ContainsFunc(ps, func(p *Peer) bool { return p.Current() && is(&p.Speed) })
 }
 
+// RoundTrip is how long a majority has taken to answer a survey.
+type RoundTrip struct {
+	// Took is 0 if it is unknown.
+	Took time.Duration
+	// Fixed is the part of Took that is not due to the member's own links having become slower. A member whose nearest voter turns
+	// slow has a longer way to a majority too, but its other links are as quick as ever.
+	Fixed time.Duration
+}
+
 // BeginSurvey forgets former members, and returns the results of the previous surveys: the reports of the other voters, and
-// the time in which the member self has heard from a majority. That time is 0 if it is unknown.
-func (ps *Peers) BeginSurvey(self raft.PeerID, conf *raft.Configuration) (voters []*message.Speed, roundTrip time.Duration) {
+// the time in which the member self has heard from a majority.
+func (ps *Peers) BeginSurvey(now time.Duration, self raft.PeerID, conf *raft.Configuration) (voters []*message.Speed, _ RoundTrip) {
 	*ps = slices.DeleteFunc(*ps, func(p *Peer) bool {
 		_, member := conf.Peer(p.ID)
 		return !member
@@ -80,25 +100,22 @@ func (ps *Peers) BeginSurvey(self raft.PeerID, conf *raft.Configuration) (voters
 			voters = append(voters, &p.Speed)
 		}
 	}
-	// Reached finds the highest value that a majority has, so a shorter round trip gets a higher value.
-	reached := ballotbox.Reached(conf, func(id raft.PeerID) uint64 {
-		if id == self {
-			return math.MaxUint64
-		}
-		if p := ps.Find(id); p != nil && p.Current() {
-			return math.MaxUint64 - uint64(p.roundTrip)
-		}
-		return 0
-	})
-	if reached == 0 {
-		return voters, 0
+	majority := func(timeOf func(*Peer) time.Duration) time.Duration {
+		return quickestMajority(conf, func(id raft.PeerID) (time.Duration, bool) {
+			if p := ps.Find(id); p != nil && p.Current() {
+				return timeOf(p), true
+			}
+			return 0, id == self
+		})
 	}
-	return voters, time.Duration(math.MaxUint64 - reached)
+	took := majority(func(p *Peer) time.Duration { return ps.trip(now, p) })
+	excess := majority(func(p *Peer) time.Duration { return max(ps.trip(now, p)-p.usual, 0) })
+	return voters, RoundTrip{Took: took, Fixed: took - excess}
 }
 
 // ForgetTrips discards the round trips that have been measured so far.
 func (ps Peers) ForgetTrips() {
 	for _, p := range ps {
-		p.roundTrip = 0
+		p.roundTrip, p.usual, p.stalls = 0, 0, stalls{}
 	}
 }

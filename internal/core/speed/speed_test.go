@@ -27,9 +27,11 @@ var healthy = second{Work{Busy: ms, Count: 100}, Work{Busy: 100 * ms, Count: 100
 func run(own, other *Own, seconds int, a, b second) {
 	step := func(o, peer *Own, s second) {
 		add := func(x, y Work) Work {
-			return Work{x.Busy + y.Busy, x.Count + y.Count, x.Bytes + y.Bytes, x.Blocked + y.Blocked, y.BetweenStalls}
+			y.Busy, y.Count, y.Bytes = x.Busy+y.Busy, x.Count+y.Count, x.Bytes+y.Bytes
+			y.Batches, y.Batched = x.Batches+y.Batches, x.Batched+y.Batched
+			return y
 		}
-		r := Reading{Machine: add(o.Last.Machine, s.machine), Disk: add(o.Last.Disk, s.disk), RoundTrip: s.trip}
+		r := Reading{Machine: add(o.Last.Machine, s.machine), Disk: add(o.Last.Disk, s.disk), RoundTrip: RoundTrip{Took: s.trip}}
 		r.Applied = raft.Index(r.Machine.Count)
 		o.Measure(o.At+time.Second, patience, r, []*message.Speed{&peer.Speed})
 	}
@@ -42,7 +44,11 @@ func run(own, other *Own, seconds int, a, b second) {
 func TestWhatCountsAsSlow(t *testing.T) {
 	machine := func(busy time.Duration, n uint64) second { return second{machine: Work{Busy: busy, Count: n}} }
 	stalling := func(between time.Duration) second {
-		return second{machine: Work{Busy: 600 * ms, Count: 20, BetweenStalls: between}}
+		return second{machine: Work{Busy: 600 * ms, Count: 20, BetweenStalls: Batch{between, 1}}}
+	}
+	// database applies 1,000 entries, in batches of which each takes the given time.
+	database := func(batches uint64, each time.Duration, fixedShare float64) second {
+		return second{machine: Work{Busy: time.Duration(batches) * each, Count: 1000, Batches: batches, Batched: 1000, FixedShare: fixedShare}}
 	}
 	disk := func(n, bytes uint64) second { return second{disk: Work{Busy: time.Second, Count: n, Bytes: bytes}} }
 	for _, c := range []struct {
@@ -54,7 +60,9 @@ func TestWhatCountsAsSlow(t *testing.T) {
 		{"links that nobody notices", second{trip: 10 * ms}, healthy, false},
 		{"queues after a surge of load", second{machine: Work{Count: 50_000}, trip: 30 * ms}, healthy, false},
 		{"a saturated state machine", machine(time.Second, 2000), machine(100*ms, 2000), true},
-		{"the same behind queries", second{machine: Work{Busy: time.Second, Count: 2000, Blocked: 500 * ms}}, machine(100*ms, 2000), false},
+		{"slow commits of batches", database(20, 50*ms, 0), database(450, 2*ms, 0.95), true},
+		{"larger batches on an equal machine", database(20, 50*ms, 0), database(450, 2*ms, 0), false},
+		{"smaller batches on an equal machine", database(450, 2*ms, 0.95), database(20, 2*ms, 0.95), false},
 		{"stalls between quick entries", stalling(ms / 10), machine(2*ms, 20), false},
 		{"stalls between slow entries", stalling(ms), machine(2*ms, 20), true},
 		{"rare commands that are costly everywhere, and slow here", stalling(ms / 100), machine(20*ms, 20), true},
@@ -90,7 +98,7 @@ func TestMemberThatIsAsBusyAsTheFastestIsSlowOnlyIfItFallsBehind(t *testing.T) {
 	best := &message.Figure{Cost: 20 * ms, Delay: 20 * ms, Busy: time.Second, Index: 1000}
 	for index, want := range map[raft.Index]evidence{1010: unclear, 990: unclear, 800: slow} {
 		own := &message.Figure{Cost: 200 * ms, Delay: 200 * ms, Busy: time.Second, Index: index}
-		require.Equal(t, want, compare(Machine, own, best), "at index %d", index)
+		require.Equal(t, want, compare(Machine, own, best, false), "at index %d", index)
 	}
 }
 
@@ -99,10 +107,10 @@ func TestSnapshotsExcuseOnlySlownessThatBeginsWithThem(t *testing.T) {
 	isSlowAfter := func(seconds string) bool {
 		var own, other Own
 		run(&own, &other, 5, healthy, healthy)
-		own.trips = [...]time.Duration{100 * ms, 100 * ms, 100 * ms}
+		own.trips = [...]RoundTrip{{Took: 100 * ms}, {Took: 100 * ms}, {Took: 100 * ms}}
 		for _, s := range seconds {
 			r := own.Last
-			r.RoundTrip, r.Excused = 100*ms, s == 's'
+			r.RoundTrip.Took, r.Excused = 100*ms, s == 's'
 			own.Measure(own.At+time.Second, patience, r, []*message.Speed{&other.Speed})
 		}
 		return IsSlow(&own.Speed)
@@ -133,16 +141,11 @@ func TestEachRelapseDoublesTheRecovery(t *testing.T) {
 	}
 }
 
-func TestOnlyAFasterVoterNearbyRelieves(t *testing.T) {
-	member := func(trip, entry time.Duration) *message.Speed {
-		return &message.Speed{Links: {Delay: trip, Cost: trip}, Machine: {Delay: entry, Cost: entry}}
-	}
-	leader := member(ms, 10*ms)
-	leader[Machine].Slow = true
-	require.True(t, Relieves(member(2*ms, ms), leader))
-	require.False(t, Relieves(member(ms, 8*ms), leader))
-	require.False(t, Relieves(member(200*ms, ms), leader))
-	require.False(t, Relieves(&message.Speed{}, leader))
+func TestTrialsCountAsBusyTime(t *testing.T) {
+	own := &message.Figure{Cost: 2 * ms, Delay: 2 * ms, Busy: 400 * ms}
+	best := &message.Figure{Cost: ms / 5, Delay: ms / 5, Busy: 40 * ms}
+	require.Equal(t, unclear, compare(Machine, own, best, false))
+	require.Equal(t, slow, compare(Machine, own, best, true))
 }
 
 // The load grows by a fiftieth each second, until the round trips become slow.
@@ -166,7 +169,7 @@ func TestGradualLoadIsToldByTheUseOfTheProcessor(t *testing.T) {
 		step := func(cores, load float64, trip time.Duration) {
 			r.Processor.Waits, r.Processor.Waited = r.Processor.Waits+10, r.Processor.Waited+10*c.wait
 			r.Processor.Time += time.Duration(cores * float64(time.Second))
-			r.Applied, r.RoundTrip = r.Applied+raft.Index(load), trip
+			r.Applied, r.RoundTrip.Took = r.Applied+raft.Index(load), trip
 			own.Measure(own.At+time.Second, patience, r, []*message.Speed{{Links: {Delay: ms, Cost: ms}}})
 		}
 		for range 100 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/core/liveness"
+	"github.com/jraft-go/jraft/internal/engine/gauge"
 	"github.com/jraft-go/jraft/internal/engine/snapshotter"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/member"
@@ -90,10 +91,8 @@ type Replica struct {
 	// meter measures the commands of a plain state machine. It is nil for any other; see newMeter.
 	meter        *calltime.Meter
 	submitWindow submitWindow
-	// applying is the time that the applier has spent on entries.
-	applying   stopwatch
-	queryWaits queryWaits
-	stalls     stallFilter
+	// gauge measures the state machine for the comparison with other members.
+	gauge gauge.Machine
 	// stateUses and leaderChangedAt explain why a call was slow.
 	stateUses       calltime.History
 	leaderChangedAt atomic.Int64

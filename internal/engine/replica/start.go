@@ -308,16 +308,10 @@ func (l *loop) run(a *apply.Applier) {
 	a.NoRoom, a.Reread, a.DiskErrorAsResult = r.noteNoRoom, r.snapshotter.Reread, r.logDiskErrorAsResult
 	a.Stage, a.Try, a.Go = r.snapshotter.Stage, r.snapshotter.Try, r.Go
 	a.Meter = r.meter
-	a.Began = func(at time.Time) {
-		r.applying.start(at.Sub(r.epoch))
-		r.queryWaits.beginWait(r.now)
-		r.stalls.beginBatch(uint64(a.Applied()))
-	}
+	r.attachGauge(a)
 	a.Took = func(d time.Duration) {
 		r.metrics.apply.add(d, 1)
-		r.queryWaits.endWait(r.now)
-		r.stalls.endBatch(d, uint64(a.Applied()))
-		r.applying.stop(d)
+		r.gauge.EndBatch(d, a.Applied())
 	}
 	a.TrialExecutes = func() { r.trials.Add(1) }
 	epoch := time.Now()

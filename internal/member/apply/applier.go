@@ -62,8 +62,8 @@ type Applier struct {
 	Took func(time.Duration)
 	// Meter, if set, records how long the commands take.
 	Meter *calltime.Meter
-	// Began, if set, is called at the start of each period that Took reports.
-	Began func(time.Time)
+	// Began, if set, is called at the start of each period that Took reports, with the number of its entries.
+	Began func(at time.Time, entries int)
 	// Elapsed, if set, reads a monotonic clock. Without it, a trial of commands seems to take no time.
 	Elapsed func() time.Duration
 	// TrialExecutes, if set, is called when a leader's trial of commands has got hold of the state.
@@ -173,7 +173,7 @@ func (a *Applier) Apply(entries []raft.Entry, waiters []Waiter) error {
 	if a.Took != nil && len(entries) > 0 {
 		begun := time.Now()
 		if a.Began != nil {
-			a.Began(begun)
+			a.Began(begun, len(entries))
 		}
 		defer func() { a.Took(time.Since(begun)) }()
 	}

@@ -1,4 +1,4 @@
-package replica
+package gauge
 
 import (
 	"runtime"
@@ -8,8 +8,8 @@ import (
 	"github.com/jraft-go/jraft/internal/core/speed"
 )
 
-// processorUse implements core.SpeedOptions.Processor.
-func processorUse() speed.ProcessorUse {
+// Processor implements core.SpeedOptions.Processor.
+func Processor() speed.ProcessorUse {
 	// The clock of testing/synctest has no monotonic reading. Real processor time means nothing beside that clock, and would make a
 	// test depend on its machine.
 	if now := time.Now(); now == now.Round(0) {

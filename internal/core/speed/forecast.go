@@ -1,0 +1,162 @@
+package speed
+
+import (
+	"math"
+	"time"
+
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	// clearGain is the share of their time that a transfer must save the callers. It is less than half, because a forecast takes
+	// the longest way between two followers.
+	clearGain = 1.0 / 3
+	// unseenCalls is how many calls a minute each member is assumed to have besides those that it reports. So a few calls don't
+	// decide where the callers are, and an idle group is judged as if they were everywhere.
+	unseenCalls = 15
+)
+
+// Forecast estimates how long the callers of a group wait under its present leader, and how long they would under another voter.
+//
+// A call goes from the caller's member to the leader, waits for a round trip to a majority and for that majority's disks, and then
+// for the leader's state machine. A leader's own callers may follow the leadership, but they stay where they are on the map.
+type Forecast struct {
+	Now time.Duration
+	// Own and Peers are the leader's measurements.
+	Own   *Own
+	Peers Peers
+	// QuorumDisk is the result of [QuorumDisk].
+	QuorumDisk time.Duration
+	// DiskHoldsUp is set if commands wait for the leader's own disk. A commit as such needs no write of the leader.
+	DiskHoldsUp bool
+}
+
+// times is a call's time by the parts of a machine.
+type times [parts]time.Duration
+
+func (t *times) total() time.Duration { return t[Links] + t[Machine] + t[Disk] }
+
+// Prospect says how the callers would fare under another voter. The zero value promises nothing.
+type Prospect struct {
+	// Relieves is set if the leader is slow, the voter is not, and the callers would clearly gain. Only the leader's slow parts count
+	// as a gain, because a user may have chosen a leader that is far away. All parts count as a loss.
+	Relieves bool
+	// Nearer is set if the callers would clearly gain by their shorter way to the voter, even if its machine is slow.
+	Nearer bool
+	// call is the mean time of a call.
+	call time.Duration
+}
+
+// Beats reports whether p is a relief, and clearly a better one than q.
+func (p Prospect) Beats(q Prospect) bool {
+	return p.Relieves && q.call-p.call >= max(scale(q.call, clearGain), noticeableEntry)
+}
+
+// Under returns the callers' prospect under the voter id.
+func (f *Forecast) Under(id raft.PeerID) Prospect {
+	p := f.Peers.Find(id)
+	if p == nil || !p.Current() {
+		return Prospect{}
+	}
+	present, next := f.times(p)
+	gain := func(counted Parts) (saved time.Duration) {
+		for i := range parts {
+			if next[i] > present[i] || (counted.has(i) && p.Speed[i].Cost != 0) {
+				saved += present[i] - next[i]
+			}
+		}
+		return saved
+	}
+	least := max(scale(present.total(), clearGain), 1)
+	// A leader that has turned slow needs a verdict first.
+	hasUsualLinks := weigh(f.Own.Speed[Links].Delay, f.Own.Speed[Links].Usual, noticeable) == quick
+	return Prospect{
+		Relieves: !IsSlow(&p.Speed) && gain(SlowParts(&f.Own.Speed)) >= least,
+		Nearer:   hasUsualLinks && gain(1<<Links) >= max(least, noticeableEntry),
+		call:     next.total(),
+	}
+}
+
+// times returns the mean time of a call under the present leader, and under p.
+func (f *Forecast) times(p *Peer) (present, next times) {
+	own, theirs := &f.Own.Speed, &p.Speed
+	toLeader, toNext := f.ways(p)
+	present[Links], next[Links] = toLeader+own[Links].Delay, toNext+theirs[Links].Delay
+	if theirs[Links].Slow { // a link that loses packets looks quick now and then
+		next[Links] = max(next[Links], toNext+theirs[Links].Was)
+	}
+
+	n := runs(f.Own.Last.Tries)
+	present[Machine], next[Machine] = n*own[Machine].Delay, n*machineDelay(&theirs[Machine], &own[Machine])
+
+	present[Disk], next[Disk] = f.QuorumDisk, f.QuorumDisk
+	if f.DiskHoldsUp {
+		present[Disk] = max(f.QuorumDisk, own[Disk].Delay)
+	}
+	if f.DiskHoldsUp || theirs[Disk].Slow {
+		next[Disk] = max(f.QuorumDisk, theirs[Disk].Delay)
+	}
+	return present, next
+}
+
+// machineDelay returns how long a successor's state machine would take for a batch. It would inherit the leader's batches.
+func machineDelay(successor, leader *message.Figure) time.Duration {
+	return max(successor.Delay, forBatch(successor, batchSize(leader)).Delay)
+}
+
+// ways returns the mean round trips from the callers to the present leader, and to the voter next. The leader does not know the
+// round trip between two followers, but it is at most that of a detour through the leader's place.
+func (f *Forecast) ways(next *Peer) (toLeader, toNext time.Duration) {
+	calls := f.Own.Calls + unseenCalls
+	present, future := 0.0, calls*float64(f.distance(next))
+	for _, p := range f.Peers {
+		if !p.Current() {
+			continue
+		}
+		weight := float64(p.Calls) + unseenCalls
+		calls += weight
+		present += weight * float64(f.Peers.trip(f.Now, p))
+		if p != next {
+			future += weight * float64(f.distance(p)+f.distance(next))
+		}
+	}
+	return time.Duration(present / calls), time.Duration(future / calls)
+}
+
+// distance returns the round trip between a peer and the leader's place, without the delay that a slow leader adds.
+func (f *Forecast) distance(p *Peer) time.Duration {
+	if f.Own.Speed[Links].Slow && !p.Speed[Links].Slow {
+		// A usual round trip that was measured after a restart includes that delay.
+		own := &f.Own.Speed[Links]
+		return max(min(p.usual, f.Peers.trip(f.Now, p)-(own.Delay-own.Usual)), 0)
+	}
+	return f.Peers.trip(f.Now, p)
+}
+
+// QuorumDisk returns how long the quickest majority takes for a write to the log. speedOf returns nil for a voter that does not
+// take part in commits.
+func QuorumDisk(conf *raft.Configuration, speedOf func(raft.PeerID) *message.Speed) time.Duration {
+	return quickestMajority(conf, func(id raft.PeerID) (time.Duration, bool) {
+		if s := speedOf(id); s != nil {
+			return s[Disk].Delay, true
+		}
+		return 0, false
+	})
+}
+
+// quickestMajority returns the time within which a majority is done, or 0 if the times of too few voters are known.
+func quickestMajority(conf *raft.Configuration, timeOf func(raft.PeerID) (_ time.Duration, known bool)) time.Duration {
+	// Reached finds the highest value that a majority has, so a shorter time gets a higher value.
+	reached := ballotbox.Reached(conf, func(id raft.PeerID) uint64 {
+		if d, known := timeOf(id); known {
+			return math.MaxUint64 - uint64(d)
+		}
+		return 0
+	})
+	if reached == 0 {
+		return 0
+	}
+	return time.Duration(math.MaxUint64 - reached)
+}

@@ -1,0 +1,126 @@
+package speed
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+const (
+	// endurance is for how many times the patience a leader bears slowness against which a handover has not helped. A job ends
+	// within that time, whereas a machine that has really declined stays slow. The time is quadrupled whenever it runs out, up to
+	// maxEndured times, so that a longer job finishes in the end.
+	endurance  = 12
+	maxEndured = 3
+	// stayShare is the share of the group's calls from which the callers count as having stayed with a former leader.
+	stayShare = 0.9
+)
+
+// Handover is what a member remembers about the last transfer away from a slow leader, if it was that leader or its successor. Such a
+// transfer has not helped in two cases, and is then not repeated:
+//
+//   - The slowness has ended with the leadership, and appears on the successor. It comes from work that any leader does.
+//   - The callers have stayed with the slow member, and so wait for its links and its state machine whoever leads.
+//
+// The zero value remembers nothing.
+type Handover struct {
+	// From is the slow leader from which this member has taken over. It is empty on the slow leader itself, and once that leader has
+	// long been quick.
+	From raft.PeerID
+	// at is the time of the transfer, and fromSlowAt is when From was last slow.
+	at, fromSlowAt time.Duration
+	// given has the parts for which this member has handed over, while it does not lead again.
+	given Parts
+	// futile has the parts against whose slowness a handover does not help.
+	futile Parts
+	// onProbation is set until the successor has looked quick for the time of a recovery. Slowness that begins before that has come
+	// with the leadership, and will not end.
+	onProbation bool
+	// quickSince is since when this leader has not looked slow, and slowSince is since when it has been slow.
+	quickSince, slowSince time.Duration
+	// endured counts how often the endurance has run out.
+	endured uint8
+}
+
+// HandedOver records that this member has given its leadership away for being slow.
+func (h *Handover) HandedOver(now time.Duration, own *Own) {
+	slow := SlowParts(&own.Speed)
+	if slow&^h.futile == 0 {
+		h.endured = min(h.endured+1, maxEndured)
+	}
+	// Even callers that stay no longer wait for this member's disk, or for its trials.
+	given := slow &^ (1 << Disk)
+	if own.Last.Tries {
+		given &^= 1 << Machine
+	}
+	*h = Handover{at: now, given: given, endured: h.endured}
+}
+
+// Invited records that the leader from has chosen this member as its successor.
+func (h *Handover) Invited(now time.Duration, own *Own, from raft.PeerID, theirs *message.Speed) {
+	if IsSlow(theirs) {
+		*h = Handover{From: from, at: now, fromSlowAt: now, futile: SlowParts(theirs), onProbation: true, endured: h.endured}
+	} else if h.From == "" {
+		// A member that is still slow gets the leadership back only because the callers were worse off without it.
+		h.futile |= h.given & SlowParts(&own.Speed)
+	} else {
+		*h = Handover{endured: h.endured}
+	}
+	h.quickSince, h.slowSince = now, now
+}
+
+// Review checks what has become of the handover. It runs after each measurement of this member.
+func (h *Handover) Review(now, patience time.Duration, own *Own, peers Peers, leads bool) {
+	if !leads || !IsSlow(&own.Speed) {
+		h.slowSince = now
+	}
+	if IsSlow(&own.Speed) || IsSuspect(&own.Speed) {
+		h.quickSince = now
+	} else if now-h.quickSince >= recovery*patience {
+		h.onProbation = false
+	}
+	// The figures and the callers need some time to follow the leadership.
+	if now-h.at < patience {
+		return
+	}
+	if leads {
+		h.given = 0
+	} else if h.given != 0 && IsSlow(&own.Speed) && ownShare(own, peers) >= stayShare {
+		h.futile = h.given
+	}
+	if from := peers.Find(h.From); from != nil {
+		h.reviewPredecessor(now, patience, &from.Speed)
+	}
+}
+
+func (h *Handover) reviewPredecessor(now, patience time.Duration, from *message.Speed) {
+	for i := range from {
+		// The part is slow without the leadership too, so the handover has helped.
+		if from[i].Slow && !from[i].Doubted {
+			h.futile &^= 1 << i
+		}
+	}
+	if IsSlow(from) {
+		h.fromSlowAt = now
+	} else if now-h.fromSlowAt > memory*patience {
+		h.From = ""
+	}
+}
+
+// ownShare returns the share of the group's calls that come from this member's own callers.
+func ownShare(own *Own, peers Peers) float64 {
+	total := own.Calls + unseenCalls
+	for _, p := range peers {
+		if p.Current() {
+			total += float64(p.Calls)
+		}
+	}
+	return own.Calls / total
+}
+
+// IsFutile reports whether this leader is slow only in ways against which a handover has not helped.
+func (h *Handover) IsFutile(now, patience time.Duration, own *message.Speed) bool {
+	slow := SlowParts(own)
+	return slow != 0 && slow&^h.futile == 0 && (h.onProbation || now-h.slowSince < endurance*patience<<(2*h.endured))
+}

@@ -1,0 +1,62 @@
+package speed
+
+import (
+	"slices"
+	"time"
+)
+
+// TCP turns lost packets into stalls. Most surveys of such a link are quick, but nearly every command of a busy group waits behind
+// some stall. So a link that keeps stalling counts as being as slow as its stalls.
+//
+// Only surveys count, because all members send them equally often. A leader's heartbeats merely tell it when to survey more often.
+
+const (
+	// stall is how much longer than the previous one a round trip must be. It is half of the least time after which Linux sends a
+	// lost packet again.
+	stall = 100 * time.Millisecond
+	// A link is lossy once it has had lossyStalls stalls, with less than seriesGap between them.
+	lossyStalls = 3
+	seriesGap   = 15 * time.Second
+	// stallMemory is for how long after a member's last stall its lossy links count as slow. That is shorter than the patience of a
+	// verdict, so stalls that have ended lead to none.
+	stallMemory = 4 * time.Second
+)
+
+// stalls describes the latest series of stalls on a link.
+type stalls struct {
+	count int
+	// The last stall was a round trip of the length trip, which has ended at the time at.
+	trip, at time.Duration
+	// watchUntil is the time until which the link is worth frequent surveys.
+	watchUntil time.Duration
+}
+
+func (s *stalls) add(now, trip time.Duration) {
+	if !s.within(now, seriesGap) {
+		s.count = 0
+	}
+	*s = stalls{count: min(s.count+1, lossyStalls), trip: trip, at: now, watchUntil: now + stallMemory}
+}
+
+func (s *stalls) within(now, d time.Duration) bool { return s.count > 0 && now-s.at < d }
+
+// trip returns the round trip that a command would have on the link to p.
+func (ps Peers) trip(now time.Duration, p *Peer) time.Duration {
+	isLossy := p.stalls.count == lossyStalls && p.stalls.within(now, seriesGap)
+	if isLossy && slices.ContainsFunc(ps, func(q *Peer) bool { return q.stalls.within(now, stallMemory) }) {
+		return max(p.roundTrip, p.stalls.trip)
+	}
+	return p.roundTrip
+}
+
+// NoteHeartbeats takes the recent peak of the heartbeats' round trips, without the time that queues explain.
+func (p *Peer) NoteHeartbeats(now, peak time.Duration) {
+	if p.Current() && peak-p.roundTrip >= stall {
+		p.stalls.watchUntil = now + stallMemory
+	}
+}
+
+// MayLosePackets reports whether a link has stalled lately. It takes frequent surveys to learn whether that link loses packets.
+func (ps Peers) MayLosePackets(now time.Duration) bool {
+	return slices.ContainsFunc(ps, func(p *Peer) bool { return now < p.stalls.watchUntil })
+}

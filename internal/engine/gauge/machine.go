@@ -1,0 +1,90 @@
+// Package gauge measures a member's state machine and its process, so that package speed can compare them with those of other
+// members. It decides nothing.
+//
+// The difficulty is to measure the state machine itself. A plain one also waits for its own lock, which the library can't see
+// (queries.go, stalls.go). And a database takes some time for each batch, whatever its size (fixed.go).
+package gauge
+
+import (
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/core/speed"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Machine measures the batches of one applier. Only the applier's goroutine may report batches and entries. Any goroutine may call
+// the other methods.
+type Machine struct {
+	now     func() time.Duration
+	queries queries
+
+	// mu guards the fields below, and those of queries that are not atomic.
+	mu sync.Mutex
+	// busy is the duration of the finished batches, without their waits for queries.
+	busy time.Duration
+	// batches counts the batches that have begun, and batched counts their entries.
+	batches, batched uint64
+	// applying is set during a batch, which has begun at begunAt, after the entry with the index after.
+	applying bool
+	begunAt  time.Duration
+	after    raft.Index
+	stalls   stallFilter
+	// fixed is nil unless the state machine applies each batch in one call.
+	fixed *regression
+}
+
+// Start sets the clock. It must be called before the first batch. inOneCall is true for a state machine with ApplyBatch.
+func (m *Machine) Start(now func() time.Duration, inOneCall bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.now = now
+	if inOneCall {
+		m.fixed = new(regression)
+	}
+}
+
+// BeginBatch records that the applier begins a batch of entries, which follow the index applied.
+func (m *Machine) BeginBatch(at time.Duration, applied raft.Index, entries int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.applying, m.begunAt, m.after = true, at, applied
+	m.batches++
+	m.batched += uint64(entries)
+	m.queries.waited = 0
+	m.queries.beginStep(at)
+}
+
+// EndBatch records that the batch has ended at the index applied.
+func (m *Machine) EndBatch(took time.Duration, applied raft.Index) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	own := max(took-m.queries.waited, 0)
+	m.applying, m.queries.ahead = false, 0
+	m.busy += own
+	if applied <= m.after {
+		return
+	}
+	batch := speed.Batch{Took: own, Entries: float64(applied - m.after)}
+	m.stalls.add(batch)
+	if m.fixed != nil {
+		m.fixed.add(batch)
+	}
+}
+
+// Totals returns the work so far. It includes the batch that is under way, because a slow state machine may spend many seconds on
+// one batch.
+func (m *Machine) Totals(now time.Duration, applied raft.Index) speed.Work {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var present time.Duration
+	if m.applying {
+		present = max(now-m.begunAt-m.queries.waitedUntil(now), 0)
+	}
+	w := speed.Work{Busy: m.busy + present, Count: uint64(applied), Batches: m.batches, Batched: m.batched}
+	w.BetweenStalls = m.stalls.between(present, applied > m.after)
+	if m.fixed != nil {
+		w.FixedShare = m.fixed.share()
+	}
+	return w
+}

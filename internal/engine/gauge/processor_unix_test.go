@@ -1,0 +1,22 @@
+//go:build unix
+
+package gauge
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/bubble"
+)
+
+func TestProcessorUseGrows(t *testing.T) {
+	before := Processor()
+	require.Positive(t, before.Cores)
+	require.Eventually(t, func() bool { return Processor().Time > before.Time && Processor().Waits > before.Waits }, time.Minute, time.Millisecond)
+}
+
+func TestProcessorUseIsUnknownInVirtualTime(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) { require.Zero(t, Processor()) })
+}

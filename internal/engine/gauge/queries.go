@@ -1,0 +1,73 @@
+package gauge
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// queries measures for how long the applier has waited for the queries of a plain state machine.
+//
+// A query and an entry that overlap may wait for each other, and the order of their ends shows which one has had the lock. So if
+// a query was running when the applier began an entry, and ends before that entry, then the entry has waited until then. A query
+// that waits for a slow entry ends after it, and so excuses nothing.
+type queries struct {
+	running atomic.Int64
+	// step counts the entries and batches that have begun while a query was running.
+	step atomic.Uint64
+
+	// ahead is how many of the running queries have begun before the present entry.
+	ahead int64
+	// waited is how long the present batch has waited for queries, up to the time since.
+	waited, since time.Duration
+}
+
+func (q *queries) beginStep(now time.Duration) {
+	q.ahead, q.since = q.running.Load(), now
+	if q.ahead > 0 {
+		q.step.Add(1)
+	}
+}
+
+// waitedUntil assumes that a query which is ahead of the present entry will end first. If it does not, the time counts later.
+func (q *queries) waitedUntil(now time.Duration) time.Duration {
+	if q.ahead > 0 {
+		return q.waited + max(now-q.since, 0)
+	}
+	return q.waited
+}
+
+// Query identifies a query that has begun.
+type Query uint64
+
+// BeginQuery records that the function of a query is about to run.
+func (m *Machine) BeginQuery() Query {
+	q := Query(m.queries.step.Load())
+	m.queries.running.Add(1)
+	return q
+}
+
+// EndQuery records that the function of a query has returned. It takes no lock unless an entry has begun meanwhile.
+func (m *Machine) EndQuery(begun Query) {
+	q := &m.queries
+	q.running.Add(-1)
+	if Query(q.step.Load()) == begun {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if q.ahead > 0 {
+		now := m.now()
+		q.waited, q.since = q.waitedUntil(now), now
+		q.ahead--
+	}
+}
+
+// EntryApplied records that the applier goes on to the next entry. It reads the clock only while a query runs.
+func (m *Machine) EntryApplied() {
+	if m.queries.running.Load() == 0 {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.queries.beginStep(m.now())
+}
