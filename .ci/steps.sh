@@ -313,6 +313,8 @@ step_overload() { go -C test test -count=1 -vet=off ./chaos -run 'TestSlowComman
 step_slowness() {
     go test -count=1 -vet=off ./internal/sim -run TestScenarioSlowness -slowness-seeds 150 -timeout 0
     go -C test test -count=1 -vet=off ./slowness -run Cluster -long-sleep
+    command -v nft >/dev/null || install_in_ci nftables iproute2
+    go -C test test -count=1 -vet=off ./slowness -run LosesPackets -loss 10 -v
     go -C test test -count=1 -vet=off ./chaos -run 'TestBusyMachineMovesNoLeader|TestStarvedLeaderHandsOver' -soak "${SOAK:-30m}" -timeout 0 -v
 }
 

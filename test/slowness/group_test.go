@@ -42,6 +42,8 @@ type machine struct {
 	raft.Peer
 	network                   *transport.Network
 	perSync, perEntry, perRun delay
+	// perCommit is the time that a database takes for each batch.
+	perCommit delay
 	// saveTime is how long a snapshot takes. It slows the state machine meanwhile.
 	saveTime delay
 	// lock guards the plain state. It is a channel, because a wait for a mutex would stop the virtual time.
@@ -124,6 +126,19 @@ func (s plainState) Apply(raft.Entry) any {
 
 func (s plainState) Snapshot() (fsm.Saver, error)   { return slowSaver{fsm.Bytes(nil), s.m}, nil }
 func (plainState) Restore(fsm.SnapshotReader) error { return nil }
+
+// database applies each batch in one transaction.
+type database struct{ plainState }
+
+func (s database) ApplyBatch(b *fsm.Batch) error {
+	s.m.holdLock(time.Duration(s.m.perCommit.Load() + int64(len(b.Entries))*s.m.perRun.Load()))
+	return nil
+}
+
+func isDatabase(_ *testing.T, m *machine, o *node.Options) {
+	m.perCommit.set(2 * ms)
+	o.StateMachine = database{plainState{m}}
+}
 
 type slowSaver struct {
 	fsm.Saver
