@@ -101,7 +101,9 @@ func (w *workload) delays(o, baseline *outcome) (found []string) {
 		}
 		found = append(found, slowerCalls(string(s), took, usual)...)
 	}
-	if took, usual := longest(o.Rows), longest(baseline.Rows); countFailed(baseline.Rows) == 0 && isClearlySlower(took, usual, workMargin) {
+	// The purpose of the window is to let other work pass an import, so the time of that work does not count.
+	took, usual := longest(o.Rows), longest(baseline.Rows)
+	if countFailed(baseline.Rows) == 0 && isClearlySlower(took-w.eventTime(), usual, workMargin) {
 		found = append(found, fmt.Sprintf("the import is slower: %v instead of %v", rounded(took), rounded(usual)))
 	}
 	if took, usual := mean(o.Jobs), mean(baseline.Jobs); usual > 0 && isClearlySlower(took, usual, workMargin) {

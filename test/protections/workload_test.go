@@ -250,6 +250,20 @@ func (w *workload) drawStall(d dice) {
 	w.stall = s
 }
 
+// eventTime returns how long the burst, the stall and one run of the job occupy the oldest machine.
+func (w *workload) eventTime() (total time.Duration) {
+	if w.burst != nil {
+		total += times(w.burst.cost, float64(w.burst.size)*w.kind.runs())
+	}
+	if w.stall != nil {
+		total += times(w.stall.lasts, w.kind.runs())
+	}
+	if w.job != nil {
+		total += w.job.lasts()
+	}
+	return total
+}
+
 func (w *workload) String() string {
 	var b strings.Builder
 	t := w.traffic
