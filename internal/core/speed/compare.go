@@ -33,7 +33,7 @@ const (
 	// noticeable is the least difference between round trips, or between writes, that counts. It exceeds the time slices of Go's
 	// scheduler and of the kernel's, for which a healthy member on a busy machine waits.
 	noticeable = 15 * time.Millisecond
-	// noticeableEntry is the same for applying a batch. It is less, because entries wait for each other. A smaller difference
+	// noticeableEntry is the same for applying an entry. It is less, because entries wait for each other. A smaller difference
 	// counts only while the state machine is busy for half of the time.
 	noticeableEntry = 5 * time.Millisecond
 	// callerCost is the difference for each entry that never counts. Only the member that has a command's caller has to wake it.
@@ -110,7 +110,12 @@ func compare(part int, own, best *message.Figure, tries bool) evidence {
 		return weigh(min(own.Delay, own.Usual+own.Delay-own.Fixed), best.Delay, noticeable)
 	case Machine:
 		e := weigh(own.Cost, best.Cost, callerCost)
-		felt := runs(tries)*(own.Delay-best.Delay) >= noticeableEntry || runs(tries)*own.Busy >= time.Second/2
+		// A database's callers wait for the commit of their whole batch. Other long batches may only have waited for a core.
+		longer := own.Cost - best.Cost
+		if best.Fixed > 0 {
+			longer = own.Delay - best.Delay
+		}
+		felt := runs(tries)*longer >= noticeableEntry || runs(tries)*own.Busy >= time.Second/2
 		// Members that are about equally busy differ only in where their batches end, unless one falls behind. In an overload, even
 		// the fastest voter is always busy.
 		behind := (float64(best.Index)-float64(own.Index))*float64(best.Cost) >= float64(farBehind)

@@ -61,6 +61,8 @@ func TestWhatCountsAsSlow(t *testing.T) {
 		{"queues after a surge of load", second{machine: Work{Count: 50_000}, trip: 30 * ms}, healthy, false},
 		{"a saturated state machine", machine(time.Second, 2000), machine(100*ms, 2000), true},
 		{"slow commits of batches", database(20, 50*ms, 0), database(450, 2*ms, 0.95), true},
+		{"a few large batches that wait for a core", database(10, 10*ms, 0), database(10, ms/10, 0), false},
+		{"a few large batches with slow commits", database(10, 30*ms, 0), database(10, 2*ms, 0.95), true},
 		{"larger batches on an equal machine", database(20, 50*ms, 0), database(450, 2*ms, 0), false},
 		{"smaller batches on an equal machine", database(450, 2*ms, 0.95), database(20, 2*ms, 0.95), false},
 		{"stalls between quick entries", stalling(ms / 10), machine(2*ms, 20), false},
