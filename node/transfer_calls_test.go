@@ -118,7 +118,7 @@ func TestTransferByPriorityFailsNoCall(t *testing.T) {
 }
 
 // transferAmongRegions draws the members' distances, and moves the leadership twice under load. During each transfer, one link of
-// the old leader stalls, as TCP does when it loses a packet.
+// the old or the new leader stalls, as TCP does when it loses a packet.
 func transferAmongRegions(t *testing.T, seed uint64) {
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -154,10 +154,12 @@ func transferAmongRegions(t *testing.T, seed uint64) {
 		old := c.nodes[c.nodes["n1"].Status().Leader.ID]
 		others := slices.DeleteFunc(slices.Clone(ids), func(id raft.PeerID) bool { return id == old.Status().ID })
 		target := others[random.IntN(len(others))]
-		from, to := old.Status().ID, others[random.IntN(len(others))]
-		if random.IntN(2) == 0 {
-			from, to = to, from
+		ends := []raft.PeerID{old.Status().ID, target}
+		random.Shuffle(2, func(i, j int) { ends[i], ends[j] = ends[j], ends[i] })
+		if third := others[random.IntN(len(others))]; third != target {
+			ends[random.IntN(2)] = third
 		}
+		from, to := ends[0], ends[1]
 		c.prefer(old, target, priority)
 		c.awaitTransfer(old)
 		time.Sleep(upTo(2*(distance[target]+distance[old.Status().ID]) + 1))
