@@ -52,7 +52,9 @@ func (c *Core) forecast() {
 	for _, p := range c.leading.peers {
 		p.prospect = speed.Prospect{}
 		if ranking.letsLead(p.ID) && !c.o.Speed.KeepLeader {
-			p.prospect = f.Under(p.ID)
+			p.prospect = f.Under(p.ID, ranking.rank(c.o.ID).outranks(ranking.rank(p.ID)))
+			// Callers that follow the leadership take a while to disappear from the reports of its former holder.
+			p.prospect.Nearer = p.prospect.Nearer && c.now-c.leading.since >= c.o.Speed.Patience
 		}
 	}
 }
@@ -73,7 +75,7 @@ func (c *Core) handoverIsFutile() bool {
 // they would be under that member, and it can take over at once. Otherwise it returns nil.
 func (c *Core) formerLeaderToReturnTo() *follower {
 	s := c.surveys.surveyed
-	if s == nil || s.handover.From == "" || c.now-c.leading.since < c.o.Speed.Patience {
+	if s == nil || s.handover.From == "" {
 		return nil
 	}
 	p := c.peer(s.handover.From)

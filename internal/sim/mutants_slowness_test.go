@@ -25,5 +25,5 @@ var slownessScripted = []mutant{
 	{"each leader's job is canceled in turn", "internal/core/speed/handover.go", [][2]string{
 		{"now-h.slowSince < endurance*patience<<(2*h.endured)", "false"}}},
 	{"a successor that declines stays for ever", "internal/core/speed/handover.go", [][2]string{
-		{"h.onProbation = false", "h.onProbation = true"}}},
+		{"h.onProbation, h.futile = false, ", "h.futile = "}}},
 }

@@ -90,8 +90,11 @@ func TestScenarioSlownessIsWeighedAgainstDistance(t *testing.T) {
 	slow.Test(t)
 	handoverSeeds(t, 5, func(r *slowRun) {
 		r.moveApart(r.draw.Between(15*time.Millisecond, 40*time.Millisecond))
-		r.first.entryTime = r.draw.Between(6*time.Millisecond, 20*time.Millisecond)
-		r.arrivals(15*time.Second, slowStep, r.first)
+		r.first.entryTime = r.draw.Between(6*time.Millisecond, 12*time.Millisecond)
+		if r.favored { // only the callers' longer way outweighs this
+			r.first.entryTime = r.but(r.first)[0].linkTime * 3 / 2
+		}
+		r.arrivals(15*time.Second, 5*slowStep, r.first)
 		r.check(r.elect().Status.Term == r.term, callersGain, "the leadership has moved far away, to save %v", r.first.entryTime)
 
 		// A backlog outweighs the distance, but only while it lasts.
@@ -125,11 +128,11 @@ func TestScenarioSlownessOfALeadersJob(t *testing.T) {
 	slow.Test(t)
 	handoverSeeds(t, 2, func(r *slowRun) {
 		r.askChange(r.elect(), priorities(0, r.first), 0, 0)
-		part, delay := [...]int{speed.Links, speed.Machine}[r.draw.Pick(2)], r.draw.Between(25*time.Millisecond, 80*time.Millisecond)
+		delay := r.draw.Between(25*time.Millisecond, 80*time.Millisecond)
 		slowLeader := func(d time.Duration) (stayed bool) {
 			leader := r.elect()
-			leader.slowDown(part, delay)
-			defer leader.slowDown(part, 0)
+			leader.slowDown(speed.Machine, delay)
+			defer leader.slowDown(speed.Machine, 0)
 			for end := r.now + d; r.now < end && leader.Status.Role == core.Leader; {
 				r.load(slowStep, nil)
 			}

@@ -2,6 +2,7 @@ package slowness
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -114,6 +115,30 @@ func TestSlowLinksAmongRegionsAreLeft(t *testing.T) {
 		require.False(t, sick.leads())
 		require.NotContains(t, warnings(others...), "n2 slow", "n2 has only lost its nearest voter")
 	})
+}
+
+// Without a priority, nothing says that the callers are nearer to the leader than to the others.
+func TestBackloggedLeaderAmongRegionsHandsOver(t *testing.T) {
+	slow.Test(t)
+	apart := func(_ *testing.T, m *machine, o *node.Options) {
+		m.setLinks(transport.Link{DelayMin: 30 * ms, DelayMax: 30 * ms})
+	}
+	for _, follows := range []bool{true, false} {
+		bubble.Run(t, fmt.Sprint("callers follow: ", follows), func(t *testing.T) {
+			sick, others := start(t, apart)
+			_, err := sick.node.ChangePeers(t.Context(), node.SetPriority(sick.ID, 0))
+			require.NoError(t, err)
+			callers, term := spreadOver(sick), sick.node.Status().Term
+			if follows {
+				callers = followLeader(sick, others[0], others[1])
+			}
+			sick.perRun.set(12 * ms)
+			crowd(t, 25*time.Second, 20, 100*ms, callers)
+			require.Greater(t, sick.node.Status().Term, term)
+			require.LessOrEqual(t, sick.node.Status().Term, term+2)
+			require.Equal(t, !follows, sick.leads(), "callers that stay are better off with their own member")
+		})
+	}
 }
 
 // Every commit needs one of the two slow disks, whoever leads.

@@ -21,7 +21,10 @@ const (
 // Forecast estimates how long the callers of a group wait under its present leader, and how long they would under another voter.
 //
 // A call goes from the caller's member to the leader, waits for a round trip to a majority and for that majority's disks, and then
-// for the leader's state machine. A leader's own callers may follow the leadership, but they stay where they are on the map.
+// for the leader's state machine.
+//
+// The leader does not know where its own callers are, nor whether they would follow the leadership. It assumes that they would, and
+// [Handover] deals with those that don't. But a higher priority says that the callers are nearby, so they would have a longer way.
 type Forecast struct {
 	Now time.Duration
 	// Own and Peers are the leader's measurements.
@@ -54,14 +57,15 @@ func (p Prospect) Beats(q Prospect) bool {
 	return p.Relieves && q.call-p.call >= max(scale(q.call, clearGain), noticeableEntry)
 }
 
-// Under returns the callers' prospect under the voter id.
-func (f *Forecast) Under(id raft.PeerID) Prospect {
+// Under returns the callers' prospect under the voter id. isFavored is true if the leader has a higher priority than that voter.
+func (f *Forecast) Under(id raft.PeerID, isFavored bool) Prospect {
 	p := f.Peers.Find(id)
 	if p == nil || !p.Current() {
 		return Prospect{}
 	}
-	present, next := f.times(p)
-	gain := func(counted Parts) (saved time.Duration) {
+	present, next := f.times(p, isFavored)
+	_, nextIfAllStay := f.times(p, true)
+	gain := func(next times, counted Parts) (saved time.Duration) {
 		for i := range parts {
 			if next[i] > present[i] || (counted.has(i) && p.Speed[i].Cost != 0) {
 				saved += present[i] - next[i]
@@ -73,23 +77,26 @@ func (f *Forecast) Under(id raft.PeerID) Prospect {
 	// A leader that has turned slow needs a verdict first.
 	hasUsualLinks := weigh(f.Own.Speed[Links].Delay, f.Own.Speed[Links].Usual, noticeable) == quick
 	return Prospect{
-		Relieves: !IsSlow(&p.Speed) && gain(SlowParts(&f.Own.Speed)) >= least,
-		Nearer:   hasUsualLinks && gain(1<<Links) >= max(least, noticeableEntry),
+		Relieves: !IsSlow(&p.Speed) && gain(next, SlowParts(&f.Own.Speed)) >= least,
+		Nearer:   hasUsualLinks && gain(nextIfAllStay, 1<<Links) >= max(least, noticeableEntry),
 		call:     next.total(),
 	}
 }
 
 // times returns the mean time of a call under the present leader, and under p.
-func (f *Forecast) times(p *Peer) (present, next times) {
+func (f *Forecast) times(p *Peer, ownCallersStay bool) (present, next times) {
 	own, theirs := &f.Own.Speed, &p.Speed
-	toLeader, toNext := f.ways(p)
+	toLeader, toNext := f.ways(p, ownCallersStay)
 	present[Links], next[Links] = toLeader+own[Links].Delay, toNext+theirs[Links].Delay
 	if theirs[Links].Slow { // a link that loses packets looks quick now and then
 		next[Links] = max(next[Links], toNext+theirs[Links].Was)
 	}
 
-	n := runs(f.Own.Last.Tries)
-	present[Machine], next[Machine] = n*own[Machine].Delay, n*machineDelay(&theirs[Machine], &own[Machine])
+	n := float64(runs(f.Own.Last.Tries))
+	present[Machine] = scale(machineWait(&own[Machine]), n)
+	// The successor would inherit the leader's batches. Its own callers wait for its state machine whoever leads.
+	inherited := forBatch(&theirs[Machine], batchSize(&own[Machine]))
+	next[Machine] = scale(max(machineWait(&theirs[Machine]), machineWait(&inherited)), n-f.share(p))
 
 	present[Disk], next[Disk] = f.QuorumDisk, f.QuorumDisk
 	if f.DiskHoldsUp {
@@ -101,28 +108,39 @@ func (f *Forecast) times(p *Peer) (present, next times) {
 	return present, next
 }
 
-// machineDelay returns how long a successor's state machine would take for a batch. It would inherit the leader's batches.
-func machineDelay(successor, leader *message.Figure) time.Duration {
-	return max(successor.Delay, forBatch(successor, batchSize(leader)).Delay)
+// machineWait returns how long a call waits for a state machine: for its own batch, and if the machine is busy, for the one before.
+func machineWait(f *message.Figure) time.Duration { return scale(f.Delay, 1+min(f.Busy.Seconds(), 1)) }
+
+// calls returns the weight of all callers.
+func (f *Forecast) calls() float64 {
+	calls := f.Own.Calls + unseenCalls
+	for _, p := range f.Peers {
+		if p.Current() {
+			calls += float64(p.Calls) + unseenCalls
+		}
+	}
+	return calls
 }
+
+// share returns the share of the calls that come through p.
+func (f *Forecast) share(p *Peer) float64 { return (float64(p.Calls) + unseenCalls) / f.calls() }
 
 // ways returns the mean round trips from the callers to the present leader, and to the voter next. The leader does not know the
 // round trip between two followers, but it is at most that of a detour through the leader's place.
-func (f *Forecast) ways(next *Peer) (toLeader, toNext time.Duration) {
-	calls := f.Own.Calls + unseenCalls
-	present, future := 0.0, calls*float64(f.distance(next))
+func (f *Forecast) ways(next *Peer, ownCallersStay bool) (toLeader, toNext time.Duration) {
+	if ownCallersStay {
+		toNext = scale(f.distance(next), (f.Own.Calls+unseenCalls)/f.calls())
+	}
 	for _, p := range f.Peers {
 		if !p.Current() {
 			continue
 		}
-		weight := float64(p.Calls) + unseenCalls
-		calls += weight
-		present += weight * float64(f.Peers.trip(f.Now, p))
+		toLeader += scale(f.Peers.trip(f.Now, p), f.share(p))
 		if p != next {
-			future += weight * float64(f.distance(p)+f.distance(next))
+			toNext += scale(f.distance(p)+f.distance(next), f.share(p))
 		}
 	}
-	return time.Duration(present / calls), time.Duration(future / calls)
+	return toLeader, toNext
 }
 
 // distance returns the round trip between a peer and the leader's place, without the delay that a slow leader adds.

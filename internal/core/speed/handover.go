@@ -77,8 +77,9 @@ func (h *Handover) Review(now, patience time.Duration, own *Own, peers Peers, le
 	}
 	if IsSlow(&own.Speed) || IsSuspect(&own.Speed) {
 		h.quickSince = now
-	} else if now-h.quickSince >= recovery*patience {
-		h.onProbation = false
+	} else if h.onProbation && now-h.quickSince >= recovery*patience {
+		// A leader's job that begins later shows in the state machine. Any other part that turns slow now has really declined.
+		h.onProbation, h.futile = false, h.futile&(1<<Machine)
 	}
 	// The figures and the callers need some time to follow the leadership.
 	if now-h.at < patience {

@@ -17,6 +17,8 @@ type Work struct {
 
 	// The other fields describe only a state machine.
 
+	// Blocked is the part of Busy in which the state machine may have waited for a query.
+	Blocked time.Duration
 	// Batches is the number of batches that have begun, and Batched is the number of their entries.
 	Batches, Batched uint64
 	// FixedShare is the share of a batch's duration that is known not to depend on its size, as for the commit of a transaction.
@@ -140,6 +142,8 @@ type judge struct {
 	voters        []*message.Speed
 	// extraWork is set if the member has done work that the others don't, and surge if its load has just multiplied.
 	extraWork, surge bool
+	// blocked is the share of the figure that is being weighed which queries may explain.
+	blocked float64
 	// saturated is set if the process's own work explains its delays.
 	saturated bool
 }
@@ -161,6 +165,7 @@ func (j judge) work(part int, w *window, total Work, index raft.Index) {
 	f.Cost = max(busy/(count+time.Duration((total.Bytes-w.Bytes)/writeBytes)), 1)
 	f.Fixed = scale(f.Delay, total.FixedShare)
 	f.Busy = time.Duration(float64(busy) / span.Seconds())
+	j.blocked = min(max(float64(total.Blocked-w.Blocked)/float64(max(busy, 1)), 0), 1)
 	e := j.weigh(part, j.now-w.weighedAt, w.earlier)
 	*w = window{Work: total, at: j.now, batch: w.batch, earlier: f.Index, looksSlow: e == slow, weighedAt: j.now}
 	f.Index = index
@@ -208,7 +213,10 @@ func (j judge) weigh(part int, span time.Duration, since raft.Index) evidence {
 		}
 	}
 	if fastest != nil {
-		e = compare(part, own, &best, j.Last.Tries)
+		// A query may not have taken the lock at all. So it excuses its own member, but must not make the others look slow.
+		net := *own
+		net.Delay, net.Cost, net.Busy = scale(own.Delay, 1-j.blocked), scale(own.Cost, 1-j.blocked), scale(own.Busy, 1-j.blocked)
+		e = compare(part, &net, &best, j.Last.Tries)
 		// A machine may always have been somewhat slower than the fastest. It has recovered if it is no longer slow, and much
 		// faster than it was.
 		if e == unclear && own.Slow && reported(part, own) < own.Was/slowFactor {

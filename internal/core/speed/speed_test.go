@@ -28,7 +28,7 @@ func run(own, other *Own, seconds int, a, b second) {
 	step := func(o, peer *Own, s second) {
 		add := func(x, y Work) Work {
 			y.Busy, y.Count, y.Bytes = x.Busy+y.Busy, x.Count+y.Count, x.Bytes+y.Bytes
-			y.Batches, y.Batched = x.Batches+y.Batches, x.Batched+y.Batched
+			y.Batches, y.Batched, y.Blocked = x.Batches+y.Batches, x.Batched+y.Batched, x.Blocked+y.Blocked
 			return y
 		}
 		r := Reading{Machine: add(o.Last.Machine, s.machine), Disk: add(o.Last.Disk, s.disk), RoundTrip: RoundTrip{Took: s.trip}}
@@ -60,6 +60,8 @@ func TestWhatCountsAsSlow(t *testing.T) {
 		{"links that nobody notices", second{trip: 10 * ms}, healthy, false},
 		{"queues after a surge of load", second{machine: Work{Count: 50_000}, trip: 30 * ms}, healthy, false},
 		{"a saturated state machine", machine(time.Second, 2000), machine(100*ms, 2000), true},
+		{"the same behind queries", second{machine: Work{Busy: time.Second, Count: 2000, Blocked: 850 * ms}}, machine(100*ms, 2000), false},
+		{"beside queries that take no lock", machine(600*ms, 60), second{machine: Work{Busy: 600 * ms, Count: 60, Blocked: 550 * ms}}, false},
 		{"slow commits of batches", database(20, 50*ms, 0), database(450, 2*ms, 0.95), true},
 		{"a few large batches that wait for a core", database(10, 10*ms, 0), database(10, ms/10, 0), false},
 		{"a few large batches with slow commits", database(10, 30*ms, 0), database(10, 2*ms, 0.95), true},

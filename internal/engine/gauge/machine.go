@@ -7,6 +7,7 @@ package gauge
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core/speed"
@@ -21,12 +22,12 @@ type Machine struct {
 
 	// mu guards the fields below, and those of queries that are not atomic.
 	mu sync.Mutex
-	// busy is the duration of the finished batches, without their waits for queries.
+	// busy is the duration of the finished batches.
 	busy time.Duration
 	// batches counts the batches that have begun, and batched counts their entries.
 	batches, batched uint64
-	// applying is set during a batch, which has begun at begunAt, after the entry with the index after.
-	applying bool
+	// applying is set during a batch, which has begun at begunAt, after the entry with the index after. Queries read it without mu.
+	applying atomic.Bool
 	begunAt  time.Duration
 	after    raft.Index
 	stalls   stallFilter
@@ -48,10 +49,10 @@ func (m *Machine) Start(now func() time.Duration, inOneCall bool) {
 func (m *Machine) BeginBatch(at time.Duration, applied raft.Index, entries int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.applying, m.begunAt, m.after = true, at, applied
+	m.applying.Store(true)
+	m.begunAt, m.after = at, applied
 	m.batches++
 	m.batched += uint64(entries)
-	m.queries.waited = 0
 	m.queries.beginStep(at)
 }
 
@@ -59,13 +60,13 @@ func (m *Machine) BeginBatch(at time.Duration, applied raft.Index, entries int) 
 func (m *Machine) EndBatch(took time.Duration, applied raft.Index) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	own := max(took-m.queries.waited, 0)
-	m.applying, m.queries.ahead = false, 0
-	m.busy += own
+	m.applying.Store(false)
+	m.queries.endStep(m.begunAt + took)
+	m.busy += took
 	if applied <= m.after {
 		return
 	}
-	batch := speed.Batch{Took: own, Entries: float64(applied - m.after)}
+	batch := speed.Batch{Took: took, Entries: float64(applied - m.after)}
 	m.stalls.add(batch)
 	if m.fixed != nil {
 		m.fixed.add(batch)
@@ -78,10 +79,11 @@ func (m *Machine) Totals(now time.Duration, applied raft.Index) speed.Work {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var present time.Duration
-	if m.applying {
-		present = max(now-m.begunAt-m.queries.waitedUntil(now), 0)
+	if m.applying.Load() {
+		present = max(now-m.begunAt, 0)
 	}
 	w := speed.Work{Busy: m.busy + present, Count: uint64(applied), Batches: m.batches, Batched: m.batched}
+	w.Blocked = m.queries.waitedUntil(now)
 	w.BetweenStalls = m.stalls.between(present, applied > m.after)
 	if m.fixed != nil {
 		w.FixedShare = m.fixed.share()

@@ -30,6 +30,8 @@ func (a *applier) begin(entries int) { a.begun = a.clock; a.BeginBatch(a.clock, 
 func (a *applier) end()              { a.EndBatch(a.clock-a.begun, a.applied) }
 func (a *applier) work() speed.Work  { return a.Totals(a.clock, a.applied) }
 
+func (a *applier) own() time.Duration { return a.work().Busy - a.work().Blocked }
+
 func (a *applier) entry(took time.Duration) {
 	a.clock += took
 	a.applied++
@@ -49,11 +51,11 @@ func TestWaitForAQueryIsNotTheMachinesTime(t *testing.T) {
 	query := a.BeginQuery() // it waits for the first entry, and then takes the lock
 	a.entry(5 * ms)
 	a.clock += 200 * ms
-	require.Equal(t, 5*ms, a.work().Busy)
+	require.Equal(t, 5*ms, a.own())
 	a.EndQuery(query)
 	a.entry(5 * ms)
 	a.end()
-	require.Equal(t, 10*ms, a.work().Busy)
+	require.Equal(t, 10*ms, a.own())
 }
 
 func TestQueryThatWaitsForASlowEntryExcusesNothing(t *testing.T) {
@@ -65,19 +67,30 @@ func TestQueryThatWaitsForASlowEntryExcusesNothing(t *testing.T) {
 		a.EndQuery(query)
 	}
 	a.end()
-	require.Equal(t, 180*ms, a.work().Busy)
+	require.Equal(t, 180*ms, a.own())
 }
 
 func TestQueryWithoutTheLockExcusesNothing(t *testing.T) {
 	a := newApplier()
-	query := a.BeginQuery()
 	a.begin(2)
+	query := a.BeginQuery()
 	a.entry(60 * ms)
 	a.entry(60 * ms)
 	a.end()
 	a.clock += time.Second
 	a.EndQuery(query)
-	require.Equal(t, 120*ms, a.work().Busy)
+	require.Equal(t, 120*ms, a.own())
+}
+
+func TestQueryMayGoOnAfterItsLock(t *testing.T) {
+	a := newApplier()
+	query := a.BeginQuery()
+	a.begin(1)
+	a.entry(200 * ms)
+	a.end()
+	a.clock += ms
+	a.EndQuery(query)
+	require.Equal(t, 200*ms, a.work().Blocked)
 }
 
 func TestUnfinishedBatchCounts(t *testing.T) {

@@ -9,15 +9,17 @@ import (
 //
 // A query and an entry that overlap may wait for each other, and the order of their ends shows which one has had the lock. So if
 // a query was running when the applier began an entry, and ends before that entry, then the entry has waited until then. A query
-// that waits for a slow entry ends after it, and so excuses nothing.
+// that waits for a slow entry ends after it, and so excuses nothing. But a query that began while the applier was idle has got
+// the lock first, even if it has more to do after releasing that lock.
 type queries struct {
-	running atomic.Int64
+	// running counts the queries, and first counts those of them that began while the applier was idle.
+	running, first atomic.Int64
 	// step counts the entries and batches that have begun while a query was running.
 	step atomic.Uint64
 
 	// ahead is how many of the running queries have begun before the present entry.
 	ahead int64
-	// waited is how long the present batch has waited for queries, up to the time since.
+	// waited is how long the applier has waited for queries, up to the time since.
 	waited, since time.Duration
 }
 
@@ -26,6 +28,13 @@ func (q *queries) beginStep(now time.Duration) {
 	if q.ahead > 0 {
 		q.step.Add(1)
 	}
+}
+
+func (q *queries) endStep(now time.Duration) {
+	if q.first.Load() > 0 {
+		q.waited = q.waitedUntil(now)
+	}
+	q.ahead = 0
 }
 
 // waitedUntil assumes that a query which is ahead of the present entry will end first. If it does not, the time counts later.
@@ -37,11 +46,17 @@ func (q *queries) waitedUntil(now time.Duration) time.Duration {
 }
 
 // Query identifies a query that has begun.
-type Query uint64
+type Query struct {
+	step    uint64
+	isFirst bool
+}
 
 // BeginQuery records that the function of a query is about to run.
 func (m *Machine) BeginQuery() Query {
-	q := Query(m.queries.step.Load())
+	q := Query{step: m.queries.step.Load(), isFirst: !m.applying.Load()}
+	if q.isFirst {
+		m.queries.first.Add(1)
+	}
 	m.queries.running.Add(1)
 	return q
 }
@@ -50,7 +65,10 @@ func (m *Machine) BeginQuery() Query {
 func (m *Machine) EndQuery(begun Query) {
 	q := &m.queries
 	q.running.Add(-1)
-	if Query(q.step.Load()) == begun {
+	if begun.isFirst {
+		q.first.Add(-1)
+	}
+	if q.step.Load() == begun.step {
 		return
 	}
 	m.mu.Lock()
@@ -69,5 +87,7 @@ func (m *Machine) EntryApplied() {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.queries.beginStep(m.now())
+	now := m.now()
+	m.queries.endStep(now)
+	m.queries.beginStep(now)
 }
