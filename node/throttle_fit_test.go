@@ -141,7 +141,7 @@ func TestImportKeepsTheStateMachineBusyOnLongLinks(t *testing.T) {
 			})
 		}
 		pending.Wait()
-		require.Less(t, time.Since(begun), rows*each*4/3)
+		require.Less(t, time.Since(begun), rows*each*3/2)
 	})
 }
 

@@ -15,6 +15,8 @@ const (
 	maxProbeCalls = 16
 	// firstProbeCalls is the least number of calls that yields a batch of two, even if the first call forms a batch of its own.
 	firstProbeCalls = 3
+	// farLarger is the factor between the sizes of two batches from which the commands of the smaller one hardly count.
+	farLarger = 5
 )
 
 // Meter estimates the cost of a plain state machine's commands, as [History.Cost] does for those of package typed. Plain
@@ -27,9 +29,14 @@ type Meter struct {
 	Now func() time.Duration
 	// Throttled reports whether calls are waiting because of the estimate.
 	Throttled func() bool
+	// QueryWait, if set, returns when the applier last stopped waiting for the lock that a query held, and whether a query
+	// that has begun before the present command is still running.
+	QueryWait func() (ended time.Duration, waits bool)
 
 	// begun is when the commands that are running began, or 0, and running is their number.
 	begun, running atomic.Int64
+	// ranBesideQuery is set if the last long run has ended before an earlier query, which thus holds no lock that commands need.
+	ranBesideQuery atomic.Bool
 	// mean and latest are the [Estimate] as of the last run.
 	mean, latest atomic.Int64
 	// busy is the total cost of the finished commands that were not quick, and stalled is the part that stalls have taken.
@@ -54,8 +61,8 @@ type Meter struct {
 	// reference is the batch with which the next ones are compared, and apparentOverhead is the last comparison's result.
 	reference        sample
 	apparentOverhead time.Duration
-	// shortest is the least time that any batch has taken.
-	shortest time.Duration
+	// shortest is the batch that has taken the least time of all.
+	shortest sample
 }
 
 // sample says how long a number of commands have taken together.
@@ -86,6 +93,13 @@ func (m *Meter) Begin(commands int) {
 	}
 }
 
+func (m *Meter) queryWait() (ended time.Duration, waits bool) {
+	if m.QueryWait == nil {
+		return 0, false
+	}
+	return m.QueryWait()
+}
+
 // End records the end of a run whose commands were applied one at a time.
 func (m *Meter) End() {
 	if m == nil {
@@ -104,10 +118,12 @@ func (m *Meter) EndBatch() {
 	}
 	batch, isStall := m.finish()
 	if m.reference.commands == 0 {
-		m.reference, m.shortest = batch, batch.took
+		m.reference, m.shortest = batch, batch
 		m.awaitsComparison.Store(true)
 	}
-	m.shortest = min(m.shortest, batch.took)
+	if batch.took < m.shortest.took {
+		m.shortest = batch
+	}
 	if !isStall {
 		m.add(batch, m.learnOverhead(batch))
 	}
@@ -118,6 +134,13 @@ func (m *Meter) EndBatch() {
 // estimate is published, so that a slow command never looks quick in between.
 func (m *Meter) finish() (run sample, isStall bool) {
 	span, overhead := Span{time.Duration(m.begun.Load()), m.Now()}, time.Duration(m.overhead.Load())
+	if span.Length() >= longUse {
+		waitEnded, besideQuery := m.queryWait()
+		m.ranBesideQuery.Store(besideQuery)
+		if !besideQuery {
+			span.Begun = min(max(span.Begun, waitEnded), span.Ended)
+		}
+	}
 	run = sample{m.running.Load(), span.Length()}
 	m.quick.add(run)
 	expected := overhead + time.Duration(run.commands)*max(time.Duration(m.mean.Load()), minCost)
@@ -176,10 +199,15 @@ func (m *Meter) learnOverhead(batch sample) time.Duration {
 	// One slow command in each batch looks like overhead too. So believe only half of a rise with each batch.
 	before := time.Duration(m.overhead.Load())
 	overhead := min(m.apparentOverhead, (before+m.apparentOverhead)/2)
-	// But slow commands don't explain a time that every batch so far has taken. The earlier samples have counted it by mistake.
-	if certain := min(m.apparentOverhead, m.shortest); certain > overhead {
+	// But slow commands don't explain a time that every batch so far has taken, even a small one. The earlier samples have counted it by mistake.
+	if certain := min(m.apparentOverhead, m.shortest.took); certain > overhead && m.shortest.commands < maxProbeCalls {
 		overhead = certain
 		m.previous, m.current, m.lastCost, m.stalls = sample{}, sample{}, 0, stallDetector{}
+	}
+	// A comparison fails if the commands of its batches differ. But for a far larger batch, the time of the shortest one is
+	// either overhead, or a small error.
+	if batch.commands >= farLarger*m.shortest.commands && batch.mean() >= minCost {
+		overhead = max(overhead, m.shortest.took)
 	}
 	m.overhead.Store(int64(overhead))
 	return overhead
@@ -207,8 +235,11 @@ func (m *Meter) Estimate(now time.Duration) Estimate {
 // Cost is short for the cost of [Meter.Estimate].
 func (m *Meter) Cost(now time.Duration) time.Duration { return m.Estimate(now).Cost() }
 
-// SteadilyBusy is like [History.SteadilyBusy].
-func (m *Meter) SteadilyBusy() time.Duration { return time.Duration(m.busy.Load() - m.stalled.Load()) }
+// SteadilyBusy is like [History.SteadilyBusy]. The present run counts for as long as it was expected to take.
+func (m *Meter) SteadilyBusy(now time.Duration) time.Duration {
+	expected := time.Duration(m.running.Load() * m.mean.Load())
+	return time.Duration(m.busy.Load()-m.stalled.Load()) + min(m.unfinished(now), expected)
+}
 
 // Busy is like [History.Busy], but includes the present run, whose first callers may already have their results.
 func (m *Meter) Busy(now time.Duration) time.Duration {
@@ -217,9 +248,16 @@ func (m *Meter) Busy(now time.Duration) time.Duration {
 
 // unfinished returns what the commands that are running have cost so far.
 func (m *Meter) unfinished(now time.Duration) time.Duration {
-	begun := m.begun.Load()
+	begun := time.Duration(m.begun.Load())
 	if begun == 0 {
 		return 0
 	}
-	return max(now-time.Duration(begun+m.overhead.Load()), 0)
+	if now-begun >= longUse && !m.ranBesideQuery.Load() {
+		waitEnded, waits := m.queryWait()
+		if waits {
+			return 0
+		}
+		begun = max(begun, waitEnded)
+	}
+	return max(now-begun-time.Duration(m.overhead.Load()), 0)
 }

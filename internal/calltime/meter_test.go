@@ -55,3 +55,38 @@ func TestMeterAsksForMoreCallsUntilBatchesDiffer(t *testing.T) {
 	m.batch(2, 0, time.Second)
 	require.Zero(t, m.MinCalls())
 }
+
+func TestMeterKeepsTheOverheadIfCommandsDiffer(t *testing.T) {
+	m := newClockedMeter()
+	m.batch(1, 100*ms, ms)
+	for range 10 {
+		m.batch(7, 100*ms, ms)
+		m.batch(25, 100*ms, 12*ms)
+	}
+	require.InDelta(t, 12*ms, m.Cost(m.now), float64(ms))
+}
+
+func TestMeterTakesNoLargeBatchForOverhead(t *testing.T) {
+	m := newClockedMeter()
+	m.batch(500, 0, ms)
+	m.batch(500, 0, ms)
+	m.batch(5, 0, 120*ms)
+	require.Greater(t, m.Cost(m.now), 50*ms)
+}
+
+func TestMeterLeavesOutTheWaitForAQuery(t *testing.T) {
+	for name, c := range map[string]struct {
+		// outlasted is set if another query is still running at the end of each batch.
+		outlasted bool
+		want      time.Duration
+	}{"the query holds the lock": {false, ms}, "queries run beside commands": {true, 801 * ms}} {
+		m := newClockedMeter()
+		var queryEnded time.Duration
+		m.QueryWait = func() (time.Duration, bool) { return queryEnded, c.outlasted }
+		for range 5 {
+			queryEnded = m.now + 800*ms
+			m.batch(1, 800*ms, ms)
+		}
+		require.Equal(t, c.want, m.Cost(m.now), name)
+	}
+}

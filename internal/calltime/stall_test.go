@@ -22,7 +22,7 @@ func eachEstimator(t *testing.T, test func(*testing.T, estimator)) {
 			m.now += took
 			m.End()
 		}
-		test(t, estimator{run, func() Estimate { return m.Estimate(m.now) }, m.SteadilyBusy})
+		test(t, estimator{run, func() Estimate { return m.Estimate(m.now) }, func() time.Duration { return m.SteadilyBusy(m.now) }})
 	})
 	for name, kinds := range map[string][]Kind{"typed": {ByCommand}, "atomic": {ByTrial, ByCommand}} {
 		t.Run(name, func(t *testing.T) {

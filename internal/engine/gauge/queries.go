@@ -16,6 +16,8 @@ type queries struct {
 	running, first atomic.Int64
 	// step counts the entries and batches that have begun while a query was running.
 	step atomic.Uint64
+	// waitEnded is when the last query has ended for which an entry has waited.
+	waitEnded atomic.Int64
 
 	// ahead is how many of the running queries have begun before the present entry.
 	ahead int64
@@ -77,7 +79,20 @@ func (m *Machine) EndQuery(begun Query) {
 		now := m.now()
 		q.waited, q.since = q.waitedUntil(now), now
 		q.ahead--
+		q.waitEnded.Store(int64(now))
 	}
+}
+
+// QueryWait returns when the applier's last wait for a query has ended, and whether the present entry may still be waiting. It takes
+// no lock unless a query is running.
+func (m *Machine) QueryWait() (ended time.Duration, waits bool) {
+	q := &m.queries
+	if q.running.Load() > 0 {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		waits = q.ahead > 0
+	}
+	return time.Duration(q.waitEnded.Load()), waits
 }
 
 // EntryApplied records that the applier goes on to the next entry. It reads the clock only while a query runs.

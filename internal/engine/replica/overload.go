@@ -29,8 +29,9 @@ const (
 	// because a follower does not see the time of the leader's trials.
 	steadyShare = 1.0 / 3
 	// backlogWindows is the backlog up to which more calls may pass than the estimate allows. It is above 1, so that calls
-	// also pass beside an import, which keeps a backlog of one window.
-	backlogWindows = 1.5
+	// also pass beside an import, which keeps a backlog of one window. With a plain state machine, a short backlog lets no
+	// quick command pass, so the backlog may be as long as a call's reserve.
+	backlogWindows = 1.25
 
 	// A member reports an overload for refusalMemory after it has refused a command. A leader also does so while commands take
 	// overloadedShare of its time, because other members may be refusing some.
@@ -46,7 +47,11 @@ func (r *Replica) newMeter() *calltime.Meter {
 	if r.opts.Typed != nil || isHashicorpAdapter(r.opts.StateMachine) {
 		return nil
 	}
-	return &calltime.Meter{Now: r.now, Throttled: func() bool { return r.submitWindow.isFull() || r.throttle.hasWaiting() }}
+	return &calltime.Meter{
+		Now:       r.now,
+		Throttled: func() bool { return r.submitWindow.isFull() || r.throttle.hasWaiting() },
+		QueryWait: r.gauge.QueryWait,
+	}
 }
 
 // isHashicorpAdapter recognizes the adapter by its package. A marker method would not do, because the adapter is a module
@@ -69,10 +74,10 @@ func (r *Replica) busyTime(now time.Duration) time.Duration {
 	return r.stateUses.Busy()
 }
 
-// steadilyBusyTime is like [Replica.busyTime], but leaves out stalls and the present run.
+// steadilyBusyTime is like [Replica.busyTime], but leaves out stalls.
 func (r *Replica) steadilyBusyTime() time.Duration {
 	if r.meter != nil {
-		return r.meter.SteadilyBusy()
+		return r.meter.SteadilyBusy(r.now())
 	}
 	return r.stateUses.SteadilyBusy()
 }
@@ -139,6 +144,11 @@ func (r *Replica) admitInTurn(ctx context.Context, cmd []byte, o *CommandOptions
 		return nil, nil
 	}
 	k := &ticket{command: name, tried: timed.Tried, granted: make(chan struct{})}
+	k.backlog = time.Duration(backlogWindows * float64(r.window()))
+	if r.meter != nil {
+		_, reserve, _ := r.timeToPropose(ctx, timed)
+		k.backlog = max(k.backlog, reserve)
+	}
 	r.throttle.request(k, r.allowanceFor(k), o.waitedBefore)
 	select {
 	case <-k.granted:
@@ -195,7 +205,7 @@ func (r *Replica) returnUsedTicket(k *ticket) {
 		return
 	}
 	a := r.allowanceFor(k)
-	a.capacity = int(r.passageSince(k.entered, k.tried).capacity(time.Duration(backlogWindows * float64(a.window))))
+	a.capacity = int(r.passageSince(k.entered, k.tried).capacity(k.backlog))
 	r.throttle.finish(k, a)
 }
 

@@ -11,8 +11,9 @@ const (
 	// have proved quick, and growth takes about the same time on short and long links.
 	minGrowth, maxGrowth = 2, 8
 	idleStep             = 25 * time.Millisecond
-	// minIdleShare is the share of a passage below which idle time no longer justifies the present number of commands.
-	minIdleShare = 1.0 / 8
+	// minIdleShare is the share of a passage below which idle time no longer justifies the present number of commands. The
+	// fixed time of a batch counts as idle, so a lower share would let an import form batches that delay other calls for long.
+	minIdleShare = 1.0 / 3
 	// maxBacklogFactor limits the factor by which a long passage raises the backlog. An election lengthens a passage too.
 	maxBacklogFactor = 3
 )

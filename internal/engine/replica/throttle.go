@@ -55,6 +55,8 @@ type ticket struct {
 	command string
 	// tried is set if the leader runs the command twice, because of its trial.
 	tried bool
+	// backlog is the running time that the command can afford to find before it; see [passage.capacity].
+	backlog time.Duration
 	// granted is closed when the command may pass.
 	granted chan struct{}
 	entered entrance
@@ -130,6 +132,9 @@ func (t *throttle) noteLate(now time.Duration) {
 	defer t.mu.Unlock()
 	if slices.ContainsFunc(t.queues, (*throttleQueue).hasWaiting) {
 		t.narrowUntil = now + widenTime
+		for _, q := range t.queues {
+			q.capacity = 0
+		}
 	}
 }
 
