@@ -31,4 +31,7 @@
 //   - Typed queries that take time. They hold a sync.RWMutex, and virtual time stands still while a command waits for it.
 //   - A saturated processor, which virtual time lacks; see test/chaos.
 //   - Node.Submit, which is documented to fail during any transfer.
+//
+// Two more classes may be a little slower; see limits_test.go. These are a burst of cheap commands that look like the dear
+// ones before them, and bursts or calls with short deadlines beside an import.
 package protections

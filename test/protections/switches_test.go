@@ -45,8 +45,8 @@ func TestGroups(t *testing.T) {
 		compare := func(o *outcome, name string, off ...func(*node.Options)) *outcome {
 			baseline := w.run(t, off...)
 			r.note("%s: %v", name, baseline)
-			r.find(name, w.failures(o, baseline)...)
-			r.find(name, w.delays(o, baseline)...)
+			r.find(name, w.failures(o, w.withLimits(o, baseline))...)
+			r.find(name, w.delays(o, w.withLimits(o, baseline))...)
 			return baseline
 		}
 

@@ -1,0 +1,45 @@
+package protections
+
+// This file has the two limits of the throttle and the window that docs/ASSUMPTIONS.md states. The checkers excuse no more.
+
+const (
+	// window is the work that OVERLOAD.md lets a member have under way.
+	window = 500 * ms
+	// extraRoundTrips is the number of round trips that "A burst looks like an overload" allows.
+	extraRoundTrips = 4
+	// leastDeadlineBesideImport is the deadline that "An import takes turns" asks for.
+	leastDeadlineBesideImport = 2 * second
+)
+
+// burstLooksLikeOverload reports whether the burst would overfill the window at the cost of the far dearer commands before it.
+func (w *workload) burstLooksLikeOverload() bool {
+	known := w.traffic.cost
+	if w.bulk != nil && !w.kind.isTyped() {
+		known = max(known, w.bulk.cost)
+	}
+	return known > 2*w.burst.cost && times(known, float64(w.burst.size)*w.kind.runs()) > window
+}
+
+// isBesideImport reports whether a call has begun while the import was running.
+func (w *workload) isBesideImport(c call, o *outcome) bool {
+	return w.bulk != nil && c.at >= w.bulk.at && c.at <= w.bulk.at+longest(o.Rows)
+}
+
+// withLimits returns the baseline with the delays that the two limits allow in o.
+func (w *workload) withLimits(o, baseline *outcome) *outcome {
+	allowed := *baseline
+	allowed.Calls = nil
+	for i, r := range baseline.Calls {
+		c := w.calls[i]
+		if c.source == burstCalls && w.burstLooksLikeOverload() {
+			r.Took += min(extraRoundTrips*max(r.Took, window/4), 2*second)
+		}
+		isHasty := c.deadline > 0 && c.deadline < leastDeadlineBesideImport
+		if w.isBesideImport(c, o) && (c.source == burstCalls || isHasty) {
+			// The call may wait for one more window of rows.
+			r.Took += window
+		}
+		allowed.Calls = append(allowed.Calls, r)
+	}
+	return &allowed
+}
