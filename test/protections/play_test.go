@@ -163,11 +163,15 @@ func (j *job) play(g *group, lasts time.Duration) (attempts []result) {
 
 func (j *job) attempt(ctx context.Context, m *member) (err error) {
 	for step := 0; step < j.steps && err == nil; step++ {
-		if j.writes {
+		switch {
+		case j.writes:
 			next := time.After(j.writeInterval)
 			err = m.program.apply(ctx, m.node, command{Cost: j.step, isDear: true})
 			<-next
-		} else {
+		case j.locksDirectly:
+			m.holdLock(times(j.step, m.costFactor))
+			err = context.Cause(ctx)
+		default:
 			_, err = node.Query(ctx, m.node, func() (int, error) { m.holdLock(times(j.step, m.costFactor)); return 0, nil })
 		}
 	}

@@ -85,6 +85,8 @@ type job struct {
 	writes      bool
 	// writeInterval is the least time between two commands. Without it, a newer leader would overload the older members.
 	writeInterval time.Duration
+	// locksDirectly makes the job read without node.Query, so that the member can't see what its commands wait for.
+	locksDirectly bool
 }
 
 func (j *job) lasts() time.Duration { return time.Duration(j.steps) * max(j.step, j.writeInterval) }
@@ -229,6 +231,8 @@ func (w *workload) drawJob(d dice) {
 		j.writeInterval = times(j.step, w.kind.runs()/(0.9-maxSharedBusyShare))
 	}
 	j.steps = int(d.duration(7*second, 12*second) / max(j.step, j.writeInterval))
+	// Without batches, only one command would get the lock after each step, which is an overload.
+	j.locksDirectly = !j.writes && w.kind.hasBatches() && d.chance(0.4)
 	w.job = j
 }
 
@@ -281,7 +285,8 @@ func (w *workload) String() string {
 			e.at, e.rows, nameOf(e.via), e.cost, e.pause, e.deadline)
 	}
 	if e := w.job; e != nil {
-		fmt.Fprintf(&b, "\n  after each %v, the leader's job has %d steps of %v; writes: %v", e.pause, e.steps, e.step, e.writes)
+		fmt.Fprintf(&b, "\n  after each %v, the leader's job has %d steps of %v; writes: %v, locks directly: %v",
+			e.pause, e.steps, e.step, e.writes, e.locksDirectly)
 	}
 	if e := w.stall; e != nil {
 		fmt.Fprintf(&b, "\n  at %v, a stall of %v: %s of %s", e.at, e.lasts, e.part, nameOf(e.member))
