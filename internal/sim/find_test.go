@@ -34,7 +34,7 @@ const (
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
-		nodeMutants, clientMutants, retryMutants, filterMutants, poolMutants, roomMutants)
+		nodeMutants, clientMutants, retryMutants, filterMutants, poolMutants, roomMutants, protectionMutants())
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -72,6 +72,7 @@ func TestMutants(t *testing.T) {
 			failSeeded(t, list, retryMutants, "../../service", "RetriesUnderFaults/"+machine, "-retry-seeds", "100")
 		})
 	}
+	t.Run("histories of protections", func(t *testing.T) { compareAll(t, list) })
 	t.Run("pool", func(t *testing.T) {
 		failSeeded(t, list, poolMutants, "../../typed/internal/checkpoint", "ChangesOfAllGroups")
 	})

@@ -1,0 +1,81 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// harmfulProtection is a defect that test/protections must find, in the given test and with the given words. The search
+// begins at a seed that has found the defect before.
+type harmfulProtection struct {
+	mutant
+	test, finding string
+	seed          int
+}
+
+var harmfulProtections = []harmfulProtection{
+	{mutant{"protections: the client takes a failure for a quick answer", "client/call.go", [][2]string{
+		{"notePace(member, o.response.StatusCode,", "notePace(member, http.StatusOK,"}}},
+		"TestClients", "without the pace: requests fail", 8},
+	{mutant{"protections: a handover refuses the rows of an import", "internal/engine/replica/waiter.go", [][2]string{
+		{"Ordered: w.options.waitForRoom &&", "Ordered: false &&"}}},
+		"TestGroups", "without the handover: rows fail", 162},
+	{mutant{"protections: each leader's job causes a handover", "internal/core/speed/handover.go", [][2]string{
+		{"return slow != 0 && slow&^h.futile == 0 &&", "return false && slow&^h.futile == 0 &&"}}},
+		"TestGroups", "without the handover: jobs fail", 146},
+	{mutant{"protections: a handover ignores the distance", "internal/core/speed/forecast.go", [][2]string{
+		{"	return present, next\n", "next[Links] = present[Links]; return present, next\n"}}},
+		"TestGroups", "without the handover: steady calls are slower", 93},
+	{mutant{"protections: the throttle believes only its estimate", "internal/engine/replica/throttle.go", [][2]string{
+		{"q.setCapacity(k, a.capacity)", "q.setCapacity(k, 0)"}}},
+		"TestGroups", "without the throttle: calls of the burst are slower", 91},
+	{mutant{"protections: the window of an import never opens", "internal/engine/replica/submit_window.go", [][2]string{
+		{"max(s.limit.Load(), minSubmits)", "minSubmits"}}},
+		"TestGroups", "without the window: the import is slower", 1},
+	{mutant{"protections: a leader that loses packets stays", "internal/core/speed/loss.go", [][2]string{
+		{"return max(p.roundTrip, p.stalls.trip)", "return p.roundTrip"}}},
+		"TestSlowLeaders", "a transfer by hand (lost packets): callers have", 7},
+}
+
+func protectionMutants() (list []mutant) {
+	for _, h := range harmfulProtections {
+		list = append(list, h.mutant)
+	}
+	return list
+}
+
+func (h harmfulProtection) isReported(program string, seed int) bool {
+	out, _ := runPlanted(program, h.name, "-test.run", h.test, "-seeds", "1", "-from", fmt.Sprint(seed))
+	return strings.Contains(out, "WORSE than "+h.finding)
+}
+
+// protectionSeeds is how many seeds may be needed to find a defect, after a change has dealt the seeds anew.
+const protectionSeeds = 400
+
+// compareAll plays the seeds of test/protections with those of the mutants that they must find.
+func compareAll(t *testing.T, list []mutant) {
+	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return !m.isIn(protectionMutants()) })
+	if len(list) == 0 {
+		return
+	}
+	const dir = "../../test/protections"
+	programs, sound := plant(t, dir, list, "-test.run", "TestGroups|TestClients", "-seeds", "1"), build(t, dir, nil)
+	for _, h := range harmfulProtections {
+		if !h.isIn(list) {
+			continue
+		}
+		t.Run(h.name, func(t *testing.T) {
+			t.Parallel()
+			program := programs[h.name](t)
+			for seed := h.seed; seed < h.seed+protectionSeeds; seed++ {
+				if h.isReported(program, seed) && !h.isReported(sound, seed) {
+					t.Logf("found at seed %d", seed)
+					return
+				}
+			}
+			t.Fatalf("in %d seeds, %s never reports %q", protectionSeeds, h.test, h.finding)
+		})
+	}
+}
