@@ -18,6 +18,7 @@
 //	-seeds N   how many seeds each test plays; by default a few
 //	-from N    the first seed; by default 1
 //	-fresh     begin at a random seed
+//	-strict    also report the two known limits that are named below
 //	-release C the commit that TestLongLastRelease compares with; by default the newest release in test/compat
 //	-v         with -seeds, also print each workload, and a summary of each run
 //
@@ -32,6 +33,7 @@
 //   - A saturated processor, which virtual time lacks; see test/chaos.
 //   - Node.Submit, which is documented to fail during any transfer.
 //
-// Two more classes may be a little slower; see limits_test.go. These are a burst of cheap commands that look like the dear
-// ones before them, and bursts or calls with short deadlines beside an import.
+// In two more classes, the throttle and the window are known to delay calls, and to fail those with short deadlines: a burst
+// of cheap commands that look like the dear ones before them, and bursts or calls with deadlines below 2 s beside an import.
+// limits_test.go says how much delay TestGroups excuses there. TestLongLastRelease excuses none.
 package protections

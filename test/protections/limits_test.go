@@ -1,6 +1,10 @@
 package protections
 
+import "flag"
+
 // This file has the two limits of the throttle and the window that docs/ASSUMPTIONS.md states. The checkers excuse no more.
+
+var strictFlag = flag.Bool("strict", false, "don't excuse the known limits of the throttle and the window")
 
 const (
 	// window is the work that OVERLOAD.md lets a member have under way.

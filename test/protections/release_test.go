@@ -50,7 +50,7 @@ func TestLongLastRelease(t *testing.T) {
 		now := inBubble(t, func(t *testing.T) outcomes { return playSeed(t, seed) })
 		w, s := drawWorkload(seed), drawService(seed)
 		r.note("%v\nnow: %v\nreleased: %v\n%v\nnow: %v\nreleased: %v", w, now.Group, released.Group, s, now.Service, released.Service)
-		r.find("release "+commit, w.failures(now.Group, w.withLimits(now.Group, released.Group))...)
+		r.find("release "+commit, w.failures(now.Group, released.Group)...)
 		w.skipIfElecting(t, now.Group, &r)
 		r.find("release "+commit, s.failures(now.Service, released.Service)...)
 	})

@@ -45,8 +45,13 @@ func TestGroups(t *testing.T) {
 		compare := func(o *outcome, name string, off ...func(*node.Options)) *outcome {
 			baseline := w.run(t, off...)
 			r.note("%s: %v", name, baseline)
-			r.find(name, w.failures(o, w.withLimits(o, baseline))...)
-			r.find(name, w.delays(o, w.withLimits(o, baseline))...)
+			allowed := baseline
+			// The limits are those of the throttle and the window, so they excuse no handover.
+			if name != "without the handover" && !*strictFlag {
+				allowed = w.withLimits(o, baseline)
+			}
+			r.find(name, w.failures(o, allowed)...)
+			r.find(name, w.delays(o, allowed)...)
 			return baseline
 		}
 

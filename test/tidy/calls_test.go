@@ -219,6 +219,10 @@ func bubblesOnly(t *tree) (out []string) {
 		if !f.test || !f.core || f.in(publicOnly...) || strings.Contains(f.path, "/example_") {
 			continue
 		}
+		// This file is compiled with a release, whose internal packages it can't import.
+		if f.path == "test/protections/release_main_test.go" {
+			continue
+		}
 		f.uses("testing/synctest", func(sel *ast.SelectorExpr) {
 			if sel.Sel.Name == "Test" {
 				out = append(out, f.at(sel)+": use Test of internal/test/bubble")
