@@ -217,7 +217,7 @@ func (c *Core) survey() {
 		r.Machine = speed.Work{}
 	}
 	s.own.Measure(c.now, c.o.Speed.Patience, r, voters)
-	s.handover.Review(c.now, c.o.Speed.Patience, &s.own, s.peers, c.leading != nil)
+	s.handover.Review(c.now, c.o.Speed.Patience, &s.own, s.peers, c.speedOf(c.leader))
 
 	request := message.Survey{Stamp: stamp, Speed: s.own.Speed}
 	if c.leading != nil {

@@ -127,7 +127,6 @@ func TestScenarioSlownessOfTheCallersOwnMember(t *testing.T) {
 func TestScenarioSlownessOfALeadersJob(t *testing.T) {
 	slow.Test(t)
 	handoverSeeds(t, 2, func(r *slowRun) {
-		r.askChange(r.elect(), priorities(0, r.first), 0, 0)
 		delay := r.draw.Between(25*time.Millisecond, 80*time.Millisecond)
 		slowLeader := func(d time.Duration) (stayed bool) {
 			leader := r.elect()
@@ -138,9 +137,14 @@ func TestScenarioSlownessOfALeadersJob(t *testing.T) {
 			}
 			return leader.Status.Role == core.Leader
 		}
-		for job := range 3 {
+		// After a longer pause, a priority would have returned the leadership before any member has seen a second job.
+		pause := 25 * time.Second
+		if r.favored {
+			pause = 8 * time.Second
+		}
+		for job := range 4 {
 			r.check(slowLeader(15*time.Second) || job == 0, callersGain, "job %d is canceled, although the first handover has not helped", job)
-			r.load(25*time.Second, nil)
+			r.load(pause, nil)
 		}
 		r.check(!slowLeader(75*time.Second), recoversPace, "a leader that stays slow has not handed over")
 	})

@@ -34,8 +34,8 @@ type Handover struct {
 	given Parts
 	// futile has the parts against whose slowness a handover does not help.
 	futile Parts
-	// onProbation is set until the successor has looked quick for the time of a recovery. Slowness that begins before that has come
-	// with the leadership, and will not end.
+	// onProbation is set until the successor has looked quick for a while. Slowness that begins before that has come with the
+	// leadership, and will not end.
 	onProbation bool
 	// quickSince is since when this leader has not looked slow, and slowSince is since when it has been slow.
 	quickSince, slowSince time.Duration
@@ -70,14 +70,19 @@ func (h *Handover) Invited(now time.Duration, own *Own, from raft.PeerID, theirs
 	h.quickSince, h.slowSince = now, now
 }
 
-// Review checks what has become of the handover. It runs after each measurement of this member.
-func (h *Handover) Review(now, patience time.Duration, own *Own, peers Peers, leads bool) {
-	if !leads || !IsSlow(&own.Speed) {
+// Review checks what has become of the handover. It runs after each measurement of this member. leader is the leader's report,
+// which is own.Speed if this member leads.
+func (h *Handover) Review(now, patience time.Duration, own *Own, peers Peers, leader *message.Speed) {
+	leads := leader == &own.Speed
+	// A verdict outlasts the pause between two jobs, so look at the evidence too.
+	pauses := SlowParts(&own.Speed) == 1<<Machine && own.verdicts[Machine].doubt >= patience/2
+	if !leads || !IsSlow(&own.Speed) || pauses {
 		h.slowSince = now
 	}
 	if IsSlow(&own.Speed) || IsSuspect(&own.Speed) {
 		h.quickSince = now
-	} else if h.onProbation && now-h.quickSince >= recovery*patience {
+	}
+	if h.onProbation && (pauses || now-h.quickSince >= recovery*patience) {
 		// A leader's job that begins later shows in the state machine. Any other part that turns slow now has really declined.
 		h.onProbation, h.futile = false, h.futile&(1<<Machine)
 	}
@@ -89,6 +94,8 @@ func (h *Handover) Review(now, patience time.Duration, own *Own, peers Peers, le
 		h.given = 0
 	} else if h.given != 0 && IsSlow(&own.Speed) && ownShare(own, peers) >= stayShare {
 		h.futile = h.given
+	} else if h.given.has(Machine) && leader[Machine].Slow && !isFirmlySlow(&own.Speed[Machine]) {
+		h.futile |= 1 << Machine
 	}
 	if from := peers.Find(h.From); from != nil {
 		h.reviewPredecessor(now, patience, &from.Speed)
@@ -98,7 +105,7 @@ func (h *Handover) Review(now, patience time.Duration, own *Own, peers Peers, le
 func (h *Handover) reviewPredecessor(now, patience time.Duration, from *message.Speed) {
 	for i := range from {
 		// The part is slow without the leadership too, so the handover has helped.
-		if from[i].Slow && !from[i].Doubted {
+		if isFirmlySlow(&from[i]) {
 			h.futile &^= 1 << i
 		}
 	}
@@ -108,6 +115,9 @@ func (h *Handover) reviewPredecessor(now, patience time.Duration, from *message.
 		h.From = ""
 	}
 }
+
+// isFirmlySlow reports whether a part is slow, and shows no sign of a recovery.
+func isFirmlySlow(f *message.Figure) bool { return f.Slow && !f.Doubted }
 
 // ownShare returns the share of the group's calls that come from this member's own callers.
 func ownShare(own *Own, peers Peers) float64 {
@@ -120,8 +130,12 @@ func ownShare(own *Own, peers Peers) float64 {
 	return own.Calls / total
 }
 
-// IsFutile reports whether this leader is slow only in ways against which a handover has not helped.
+// IsFutile reports whether this leader is slow only in ways against which a handover has not helped. That includes the
+// beginning of a job, before there is a verdict.
 func (h *Handover) IsFutile(now, patience time.Duration, own *message.Speed) bool {
 	slow := SlowParts(own)
+	if own[Machine].Doubted {
+		slow |= h.futile & (1 << Machine)
+	}
 	return slow != 0 && slow&^h.futile == 0 && (h.onProbation || now-h.slowSince < endurance*patience<<(2*h.endured))
 }
