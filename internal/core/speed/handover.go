@@ -104,8 +104,9 @@ func (h *Handover) Review(now, patience time.Duration, own *Own, peers Peers, le
 
 func (h *Handover) reviewPredecessor(now, patience time.Duration, from *message.Speed) {
 	for i := range from {
-		// The part is slow without the leadership too, so the handover has helped.
-		if isFirmlySlow(&from[i]) {
+		// The latest measurement shows that the part is slow without the leadership too, so the handover has helped. The verdict alone
+		// would not do, because it lingers on a machine that has always been somewhat slower.
+		if f := &from[i]; isFirmlySlow(f) && reported(i, f) >= f.Was {
 			h.futile &^= 1 << i
 		}
 	}
