@@ -294,7 +294,7 @@ func (r *overloadRun) bulkImport(d dice) {
 
 // manyQuickCallers offers a load that a durable state machine with slow syncs can serve only in large batches.
 func (r *overloadRun) manyQuickCallers(d dice) {
-	syncTime := 50*time.Millisecond + d.upTo(550*time.Millisecond)
+	syncTime := 50*time.Millisecond + d.upTo(950*time.Millisecond)
 	r.logf("a sync takes %v", syncTime)
 	r.slowSync.Store(int64(syncTime))
 	calls := r.send(crowd{via: []*workMember{pick(d, r.full())}, patience: 10 * time.Second}, d, 600, 20*time.Millisecond)
