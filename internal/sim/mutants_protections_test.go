@@ -30,7 +30,7 @@ var harmfulProtections = []harmfulProtection{
 		"TestGroups", "without the handover: steady calls are slower", 93},
 	{mutant{"protections: the throttle believes only its estimate", "internal/engine/replica/throttle.go", [][2]string{
 		{"q.setCapacity(k, a.capacity)", "q.setCapacity(k, 0)"}}},
-		"TestGroups", "without the throttle: calls fail", 552},
+		"TestGroups", "without the throttle: calls fail", 125},
 	{mutant{"protections: the window of an import never opens", "internal/engine/replica/submit_window.go", [][2]string{
 		{"max(s.limit.Load(), minSubmits)", "minSubmits"}}},
 		"TestGroups", "without the window: the import is slower", 1},

@@ -18,7 +18,7 @@
 //	-seeds N   how many seeds each test plays; by default a few
 //	-from N    the first seed; by default 1
 //	-fresh     begin at a random seed
-//	-strict    also report the two known limits that are named below
+//	-strict    also report the known limits of the throttle and the window, which are named below
 //	-release C the commit that TestLongLastRelease compares with; by default the newest release in test/compat
 //	-v         with -seeds, also print each workload, and a summary of each run
 //
@@ -30,6 +30,8 @@
 //   - Elections that happen without any protection, because chance decides who wins and which calls are lost. No crash or
 //     long pause of a link is drawn, and a seed is skipped if its import leaves the leader so far behind that it is replaced.
 //   - Typed queries that take time. They hold a sync.RWMutex, and virtual time stands still while a command waits for it.
+//   - For the throttle and the window, jobs that lock the state outside node.Query. The member takes the waits for that lock for
+//     slow commands. The handover is compared on them.
 //   - A saturated processor, which virtual time lacks; see test/chaos.
 //   - Node.Submit, which is documented to fail during any transfer.
 //

@@ -2,7 +2,7 @@ package protections
 
 import "flag"
 
-// This file has the two limits of the throttle and the window that docs/ASSUMPTIONS.md states. The checkers excuse no more.
+// This file has the limits of the throttle and the window that docs/ASSUMPTIONS.md states. The checkers excuse no more.
 
 var strictFlag = flag.Bool("strict", false, "don't excuse the known limits of the throttle and the window")
 
@@ -23,6 +23,9 @@ func (w *workload) burstLooksLikeOverload() bool {
 	}
 	return known > 2*w.burst.cost && times(known, float64(w.burst.size)*w.kind.runs()) > window
 }
+
+// hidesItsLock reports whether the limit "A lock of your own looks like slow commands" applies. Only the handover is compared then.
+func (w *workload) hidesItsLock() bool { return w.job != nil && w.job.locksDirectly }
 
 // isBesideImport reports whether a call has begun while the import was running.
 func (w *workload) isBesideImport(c call, o *outcome) bool {

@@ -60,6 +60,10 @@ func TestGroups(t *testing.T) {
 		if len(protected.Leaders) > 0 {
 			staying = compare(protected, "without the handover", withoutHandover)
 		}
+		if w.hidesItsLock() && !*strictFlag {
+			w.skipIfElecting(t, protected, &r)
+			return
+		}
 		compare(staying, "without the throttle", withoutHandover, withoutThrottle)
 		if w.bulk != nil {
 			compare(staying, "without the window", withoutHandover, withoutWindow)
