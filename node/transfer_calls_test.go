@@ -34,14 +34,7 @@ func startCallers(c *cluster, ids ...raft.PeerID) *callers {
 	c.t.Cleanup(w.stop)
 	for _, id := range ids {
 		n := c.nodes[id]
-		w.repeat(5*time.Millisecond, func(ctx context.Context, i int) error {
-			w.running.Add(1)
-			n.SubmitWait(ctx, fmt.Appendf(nil, "%s-import %d", id, i), func(_ node.Result, err error) {
-				w.report(err)
-				w.running.Done()
-			})
-			return nil
-		})
+		w.startImport(id)
 		w.repeat(10*time.Millisecond, func(ctx context.Context, i int) error {
 			_, err := n.Apply(ctx, fmt.Appendf(nil, "%s-plain %d", id, i))
 			return err
@@ -57,6 +50,18 @@ func startCallers(c *cluster, ids ...raft.PeerID) *callers {
 		})
 	}
 	return w
+}
+
+func (w *callers) startImport(id raft.PeerID) {
+	n := w.c.nodes[id]
+	w.repeat(5*time.Millisecond, func(ctx context.Context, i int) error {
+		w.running.Add(1)
+		n.SubmitWait(ctx, fmt.Appendf(nil, "%s-import %d", id, i), func(_ node.Result, err error) {
+			w.report(err)
+			w.running.Done()
+		})
+		return nil
+	})
 }
 
 func (w *callers) repeat(pause time.Duration, call func(context.Context, int) error) {
@@ -253,5 +258,48 @@ func TestStopEndsTheCommandsThatWaitForASuccessor(t *testing.T) {
 
 		_ = old.Stop(within(t, 100*time.Millisecond)) // the deadline ends before the transfer
 		require.ErrorIs(t, <-errs, raft.ErrStopped)
+	})
+}
+
+func TestRemovalOfTheLeaderFailsNoCall(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, old, followers := startFarCluster(t)
+		id := old.Status().ID
+		c.net.SetLink(string(followers[1])+":1", string(id)+":1", transport.Link{DelayMin: 70 * time.Millisecond, DelayMax: 70 * time.Millisecond})
+		w := startCallers(c, followers...)
+		time.Sleep(300 * time.Millisecond)
+
+		_, err := old.ChangePeers(within(t, 20*time.Second), node.Remove(id))
+		require.NoError(t, err)
+		time.Sleep(2 * time.Second)
+
+		c.stop(id)
+		w.finish()
+	})
+}
+
+func TestImportCrossesATransferThatSucceedsTooLate(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, old, followers := startFarCluster(t)
+		id, far := old.Status().ID, transport.Link{DelayMin: 210 * time.Millisecond, DelayMax: 210 * time.Millisecond}
+		for _, f := range followers {
+			c.net.SetLink(string(id)+":1", string(f)+":1", far)
+			c.net.SetLink(string(f)+":1", string(id)+":1", far)
+		}
+		w := &callers{c: c}
+		t.Cleanup(w.stop)
+		for _, p := range c.peers {
+			w.startImport(p.ID)
+		}
+		time.Sleep(3 * time.Second)
+
+		_, err := old.TransferLeadership(t.Context(), followers[0])
+		refused(t, err, raft.ErrCatchUp, raft.Unknown)
+		time.Sleep(2 * time.Second)
+
+		require.Equal(t, followers[0], old.Status().Leader.ID)
+		w.finish()
 	})
 }

@@ -46,8 +46,11 @@ func bodyFields(f *fields, body raft.Body) {
 	switch b := body.(type) {
 	case *message.Propose:
 		field(f, &b.Unanswered)
-		if f.reading || b.Retrying != 0 {
+		if f.reading || b.Retrying != 0 || b.Ordered {
 			field(f, &b.Retrying)
+		}
+		if f.reading || b.Ordered {
+			f.flag(&b.Ordered)
 		}
 	case *message.Heartbeat:
 		field(f, &b.Pace.Interval)

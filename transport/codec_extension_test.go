@@ -189,10 +189,12 @@ func goldenOfRevision7() map[string]raft.Message {
 	e := fullEnvelope
 	e.Understands, e.Revision = envelope.Revision7, envelope.Revision7
 	leaving := &message.Heartbeat{Commit: 41, Leaving: true}
+	batch := &message.Propose{Sender: 11, Seq: 12, Ordered: true, Commands: []message.Command{{Data: []byte("x")}}}
 	survey := &message.Survey{Reply: true, Stamp: 5e9, Calls: 600, Speed: message.Speed{1: {Delay: 4e6, Cost: 1e6, Fixed: 2e6}}}
 	return map[string]raft.Message{
 		"heartbeat_leaving": {Group: "g", From: "a", To: "b", Term: 3, Body: leaving, Envelope: e},
 		"survey_calls":      {Group: "g", From: "a", To: "b", Term: 3, Body: survey, Envelope: e},
+		"propose_ordered":   {Group: "g", From: "a", To: "b", Term: 3, Body: batch, Envelope: e},
 	}
 }
 

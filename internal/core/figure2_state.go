@@ -247,6 +247,9 @@ type roleState struct {
 }
 
 type leadership struct {
+	// contestedUntil is the time until which the target of a transfer may win with this leader's pre-vote, or 0.
+	contestedUntil time.Duration
+
 	since time.Duration
 	// peers has a record for every peer that receives the log; see syncFollowers.
 	peers []*follower

@@ -148,7 +148,7 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 		c.send(from, reply)
 		return reply
 	}
-	if !c.roomForBatch(b) {
+	if !c.roomForBatch(b) || (b.Ordered && c.contested()) {
 		return nil
 	}
 	reply := &message.ProposeReply{
@@ -218,7 +218,7 @@ func (c *Core) readyProposals(ps []Proposal) int {
 		if ps[i].WaitForRoom && pending > 0 && (pending+bytes > c.o.MaxPendingBytes || c.batchIsNext()) {
 			return i
 		}
-		if ps[i].Ordered && c.awaitsSuccessor() {
+		if ps[i].Ordered && (c.awaitsSuccessor() || c.contested()) {
 			return i
 		}
 		pending += bytes
@@ -233,7 +233,7 @@ func (c *Core) batchIsNext() bool {
 }
 
 func (c *Core) queueProposals(ps []Proposal) {
-	h, delayed := &c.waiting, c.delaysCommands() || c.awaitsSuccessor() || c.awaitsOldLeader()
+	h, delayed := &c.waiting, c.delaysCommands() || c.awaitsSuccessor() || c.awaitsOldLeader() || c.contested()
 	for _, p := range ps {
 		bytes := int64(raft.FrameHead + len(p.Data))
 		switch {

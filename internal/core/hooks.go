@@ -219,6 +219,9 @@ func (c *Core) otherDeadline() time.Duration {
 		if l.transfer.until != 0 {
 			at = min(at, l.transfer.until)
 		}
+		if l.contestedUntil != 0 {
+			at = min(at, l.contestedUntil)
+		}
 		if l.transfer.quietAt > c.now {
 			at = min(at, l.transfer.quietAt)
 		}

@@ -195,8 +195,10 @@ func (c *Core) advanceTransfer() {
 }
 
 // agreeToTransfer is called when the leader grants its target a pre-vote. An automatic transfer then gets the time for an
-// election, because the target would overwrite the commands that this leader appended in the meantime.
+// election, because the target would overwrite the commands that this leader appended in the meantime. A requested transfer
+// ends on time, so only ordered commands wait for the election: see [Core.contested].
 func (c *Core) agreeToTransfer(t *transfer) {
+	c.leading.contestedUntil = c.now + c.o.ElectionTimeout
 	if !t.agreed && len(t.ids) == 0 {
 		t.until = max(t.until, c.now+c.o.ElectionTimeout)
 	}

@@ -549,7 +549,7 @@ func (c *Core) needsRounds() bool {
 func (c *Core) busyLeading() bool {
 	l := c.leading
 	return l.change != nil || l.transfer.until != 0 || len(l.leavers) > 0 || c.workWantsLease ||
-		c.blocked() || l.skip.begun
+		c.blocked() || l.skip.begun || l.contestedUntil != 0
 }
 
 // groupNeedsRounds reports whether heartbeats must continue because the configuration or its metadata is about to

@@ -109,8 +109,7 @@ func (c *Core) leaveLeader(old *roleState) {
 		return
 	}
 	old.forwards.Withdraw(c.takeBack)
-	_, member := c.configuration().Peer(old.leader)
-	if old.forwards.InFlight() == 0 || !member || !old.leaderAnswersLate {
+	if old.forwards.InFlight() == 0 || !old.leaderAnswersLate {
 		old.forwards.Fail(c.placeForwarded)
 		return
 	}
@@ -186,6 +185,10 @@ func (c *Core) advanceTransition() {
 	if c.retirement != nil && c.now >= c.retirement.until {
 		c.retirement = nil
 	}
+	if l := c.leading; l != nil && l.contestedUntil != 0 && c.now >= l.contestedUntil {
+		l.contestedUntil = 0
+		c.takeWaiting()
+	}
 	t := c.transition
 	if t == nil {
 		return
@@ -243,6 +246,13 @@ func (c *Core) awaitsSuccessor() bool {
 	default:
 		return l.transfer.to != ""
 	}
+}
+
+// contested reports whether a transfer has timed out or was called off, but its target may still win. This leader accepts commands
+// again, and the target would overwrite them. So ordered commands wait, or those behind them would be committed without them.
+func (c *Core) contested() bool {
+	l := c.leading
+	return l != nil && l.transfer.to == "" && c.now < l.contestedUntil
 }
 
 // awaitsOldLeader reports whether the old leader may yet refuse an ordered command, which no later command must overtake.

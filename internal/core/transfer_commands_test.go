@@ -245,3 +245,62 @@ func TestOrderedCommandsFollowATransferForRoom(t *testing.T) {
 	require.Less(t, a.placed[0].At.Index, a.placed[1].At.Index)
 	require.Equal(t, uint64(1), a.placed[0].ID)
 }
+
+// agreeInVain begins a transfer from a to b. The leader grants its pre-vote, but b doesn't hear that until the result is called.
+func (c *cluster) agreeInVain() (id uint64, resume func()) {
+	var held []raft.Message
+	c.lose = func(m *raft.Message) bool {
+		late := m.To == "b" && (only[*message.RequestVoteReply](m) || only[*message.AppendEntries](m))
+		if late {
+			held = append(held, *m)
+		}
+		return late
+	}
+	id = c.member("a").transferTo("b")
+	c.settle()
+	require.True(c.t, c.member("a").leading.transfer.agreed)
+	return id, func() {
+		c.lose, c.inFlight = nil, append(held, c.inFlight...)
+		c.settle()
+	}
+}
+
+func TestOrderedCommandsWaitForATargetThatMayStillWin(t *testing.T) {
+	for _, id := range []raft.PeerID{"a", "c"} {
+		for _, wins := range []bool{true, false} {
+			c := newCluster(t, "a", "b", "c")
+			a, m := c.elect("a"), c.member(id)
+			_, resume := c.agreeInVain()
+			a.transferTo("a")
+			last := a.tail.Last()
+
+			m.order("1", "2")
+			c.settle()
+
+			require.Equal(t, last, a.tail.Last())
+			if wins {
+				resume()
+			}
+			c.pass(testElection + 2*testHeartbeat)
+			require.Equal(t, wins, a.role != Leader)
+			require.Equal(t, []string{"1", "2"}, m.commands())
+			m.requireAllPlaced(2)
+		}
+	}
+}
+
+func TestTransferThatMayStillSucceedEndsOnTime(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a, f := c.elect("a"), c.member("c")
+	id, _ := c.agreeInVain()
+
+	c.pass(testElection)
+
+	r, _ := a.transferred(id)
+	require.ErrorIs(t, r.Err, raft.ErrCatchUp)
+	require.True(t, a.contested())
+	a.propose("own")
+	f.propose("forwarded")
+	c.settle()
+	require.Equal(t, []string{"own", "forwarded"}, a.commands())
+}

@@ -223,6 +223,9 @@ type Propose struct {
 	// Retrying is how many commands at the end of Commands may be refused with [RefusedOverloaded]. Releases before
 	// protocol revision 5 send 0, and ignore the field.
 	Retrying uint32
+	// Ordered is set if one of Commands must not be appended while the target of a transfer may overwrite it. Releases before
+	// protocol revision 7 don't set the field, and ignore it.
+	Ordered bool
 }
 
 // Retries reports whether the caller of command i proposes it again after [RefusedOverloaded].

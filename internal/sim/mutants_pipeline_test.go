@@ -18,6 +18,12 @@ var pipelineScripted = []mutant{
 		{"return c.transition != nil && c.transition.forwards.HasOrdered()", "return false"}}},
 	{"a leader refuses ordered commands during a transfer", "internal/core/transfer_commands.go", [][2]string{
 		{"return l.transfer.to != \"\"", "return false"}}},
+	{"a leader appends its ordered commands while its target may still win", "internal/core/forwarding.go", [][2]string{
+		{"(c.awaitsSuccessor() || c.contested())", "c.awaitsSuccessor()"}}},
+	{"a leader appends a follower's ordered commands while its target may still win", "internal/core/forwarding.go", [][2]string{
+		{"b.Ordered && c.contested()", "false"}}},
+	{"a follower does not wait for the answers of a removed leader", "internal/core/transfer_commands.go", [][2]string{
+		{"|| !old.leaderAnswersLate {", "|| !old.leaderAnswersLate || !c.configuration().IsVoter(old.leader) {"}}},
 	{"a leader that has handed over forgets its replies", "internal/core/transfer_commands.go", [][2]string{
 		{"term: term, forwarded: l.forwarded,", "term: term,"}}},
 	{"a read index also serves reads that came after the question", "internal/core/paper_reads.go",

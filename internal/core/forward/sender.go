@@ -63,6 +63,8 @@ type batch struct {
 	sentAt   time.Duration
 	// retrying is the value of [message.Propose].Retrying.
 	retrying uint32
+	// ordered is set if one of the commands is ordered.
+	ordered bool
 	// asked is set if the follower has asked the leader whether this batch arrived, and has not resent the batch since.
 	asked bool
 	// reply is kept here until all earlier batches are answered.
@@ -117,9 +119,7 @@ func (s *Sender) Withdraw(take func(Queued)) {
 
 // HasOrdered reports whether an ordered command has been sent, and may yet return to the queue.
 func (s *Sender) HasOrdered() bool {
-	return len(s.refused) > 0 || slices.ContainsFunc(s.sent, func(b batch) bool {
-		return slices.ContainsFunc(b.callers, func(c caller) bool { return c.ordered })
-	})
+	return len(s.refused) > 0 || slices.ContainsFunc(s.sent, func(b batch) bool { return b.ordered })
 }
 
 // Queued returns how many commands have not been sent.
@@ -187,6 +187,7 @@ func (s *Sender) cut(maxBytes int) (b batch) {
 	b.commands, b.callers = make([]message.Command, n), make([]caller, n)
 	for i, q := range s.queue[:n] {
 		b.commands[i], b.callers[i] = q.Command, caller{q.ID, q.Retries, q.Ordered}
+		b.ordered = b.ordered || q.Ordered
 		b.retrying++
 		if !q.Retries {
 			b.retrying = 0
@@ -205,7 +206,7 @@ func (s *Sender) message(l *Link, i int, commands []message.Command) *message.Pr
 	b := &s.sent[i]
 	b.asked = commands == nil
 	return &message.Propose{Sender: l.Process, Seq: b.seq, Unanswered: uint32(i), Commands: commands,
-		Retrying: min(b.retrying, uint32(len(commands)))}
+		Retrying: min(b.retrying, uint32(len(commands))), Ordered: b.ordered && commands != nil}
 }
 
 // Repeat returns queries that ask the leader whether it has received the batches whose replies are overdue. Normally it

@@ -94,6 +94,9 @@ func NewMember(index int, id raft.PeerID) *Member {
 
 // History records what really happened in a run. It is built from the members' actions, and they can't rewrite it.
 type History struct {
+	// transferTerms lists the terms in which a leadership transfer was seen.
+	transferTerms []raft.Term
+
 	Elections int // elections won
 	Writes    int // writes acknowledged
 	Reads     int // reads served
@@ -283,6 +286,7 @@ func (h *History) Observe(
 	h.skipRequested(s)
 	h.followerCommit(s)
 	h.readQuorum(s)
+	h.followSuccession(s)
 	h.oldTermInert(s)
 	h.stateOrder(s)
 	h.bounds(s)
@@ -301,6 +305,7 @@ func (h *History) Sent(m *Member, msg *raft.Message) {
 	h.acksTrue(m, msg)
 	h.batchBounds(m, msg)
 	h.forwarded(msg)
+	h.noteTransfer(msg)
 	h.busyIsTrue(m, msg)
 	h.reportsItsLog(m, msg)
 	h.relaysAreTrue(m, msg)

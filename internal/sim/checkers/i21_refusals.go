@@ -38,9 +38,6 @@ func (h *History) forwarded(msg *raft.Message) {
 // command that may have reached the leader.
 func (h *History) refusedForAReason(s *step) {
 	replied := s.noteRefusals()
-	if s.lacksLeader() {
-		s.m.proposals.leaderLostAt = h.Now
-	}
 	for i := range s.out.Placed {
 		if p := &s.out.Placed[i]; p.Err != nil && p.ID > 0 && p.ID <= uint64(len(h.ops)) {
 			o := h.ops[p.ID-1]
@@ -52,12 +49,8 @@ func (h *History) refusedForAReason(s *step) {
 			h.Check(!errors.Is(p.Err, message.ErrOverloaded) || (o.Retries && h.Now-o.Start > h.limits.ElectionTimeout*3/4), refusals,
 				"m%d reports an overload for %d after %v; its caller retries: %t", s.m.Index, o.Serial, h.Now-o.Start, o.Retries)
 			byLeader := replied && s.m.refusals[message.RefusalOf(p.Err)]
-			// After a transfer, a member waits a while for its old leader before it gives up on the commands sent there.
-			lostAt := s.m.proposals.leaderLostAt
-			sentEarlier := (o.Forwarded && o.forwardedAt <= lostAt) || (o.Chunk && o.Start <= lostAt)
-			abandoned := sentEarlier && (p.Unknown || (o.Ordered && errors.Is(p.Err, raft.ErrTransferring)))
 			h.leavesNoHole(s, o, p.Err)
-			h.Check(byLeader || abandoned || h.mayRefuse(s, o, p.Err), refusals,
+			h.Check(byLeader || s.abandons(o, p) || h.mayRefuse(s, o, p.Err), refusals,
 				"m%d refuses %d of %d bytes with %v: leader %q, then %q, term %d, pending %d, then %d",
 				s.m.Index, o.Serial, o.Bytes, p.Err, s.before.Leader, s.after.Leader, s.after.Term,
 				s.before.PendingBytes, s.after.PendingBytes)
@@ -72,6 +65,17 @@ func (h *History) refusedForAReason(s *step) {
 			"m%d refuses read %d with %v: leader %q, %d reads are pending", s.m.Index, r.ID, r.Err,
 			s.before.Leader, s.before.PendingReads)
 	}
+}
+
+// abandons reports whether the member may give up on a command that it has sent to a leader that was handing over.
+func (s *step) abandons(o *Op, p *core.Placed) bool {
+	kept := o.Ordered && o.Forwarded && errors.Is(p.Err, raft.ErrTransferring)
+	if kept && s.lacksLeader() && s.m.refusals[message.RefusedTransfer] {
+		return true // the leader had refused the command, and is lost before the next attempt
+	}
+	u := &s.m.proposals.succession
+	sentEarlier := (o.Forwarded && o.forwardedAt <= u.at) || (o.Chunk && o.Start <= u.at)
+	return u.open && sentEarlier && (p.Unknown || kept)
 }
 
 // changesLeader reports whether the member's role, leader or term changed in this step. A new bootstrap ID

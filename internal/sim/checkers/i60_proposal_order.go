@@ -2,7 +2,6 @@ package checkers
 
 import (
 	"errors"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/raft"
@@ -13,8 +12,8 @@ type proposals struct {
 	count uint64
 	// logged is the member's last committed command, or nil.
 	logged *Op
-	// leaderLostAt is when the member was last without a leader, or changed it.
-	leaderLostAt time.Duration
+	// succession tells whether the member may still wait for an old leader.
+	succession succession
 }
 
 // Proposed records the order and size of a command that a member proposes.
