@@ -32,9 +32,9 @@ func TestExcusesAreDocumented(t *testing.T) {
 
 // An excuse that no checker needs any longer leaves the list.
 func TestExcusesAreUsed(t *testing.T) {
-	used := map[string]bool{}
+	used, protections := map[string]bool{}, "../../test/protections/limits_test.go"
 	visit := func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
+		if err != nil || filepath.Ext(path) != ".go" || (strings.HasSuffix(path, "_test.go") && path != protections) {
 			return err
 		}
 		text, err := os.ReadFile(path)
@@ -48,5 +48,6 @@ func TestExcusesAreUsed(t *testing.T) {
 	}
 	require.NoError(t, filepath.WalkDir(".", visit))
 	require.NoError(t, filepath.WalkDir("../../test/internal/history", visit))
+	require.NoError(t, filepath.WalkDir(protections, visit))
 	require.Len(t, used, int(checkers.Excuses))
 }

@@ -103,7 +103,9 @@ func (w *workload) delays(o, baseline *outcome) (found []string) {
 	}
 	// The purpose of the window is to let other work pass an import, so the time of that work does not count.
 	took, usual := longest(o.Rows), longest(baseline.Rows)
-	if countFailed(baseline.Rows) == 0 && isClearlySlower(took-w.eventTime(), usual, workMargin) {
+	// A baseline that has failed other calls has given their time to its import.
+	isFair := countFailed(baseline.Rows) == 0 && countFailed(baseline.Calls) <= countFailed(o.Calls)
+	if isFair && isClearlySlower(took-w.eventTime(), usual, workMargin) {
 		found = append(found, fmt.Sprintf("the import is slower: %v instead of %v", rounded(took), rounded(usual)))
 	}
 	if took, usual := mean(o.Jobs), mean(baseline.Jobs); usual > 0 && isClearlySlower(took, usual, workMargin) {

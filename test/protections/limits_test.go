@@ -1,6 +1,10 @@
 package protections
 
-import "flag"
+import (
+	"flag"
+
+	"github.com/jraft-go/jraft/internal/sim/checkers"
+)
 
 // This file has the limits of the throttle and the window that docs/ASSUMPTIONS.md states. The checkers excuse no more.
 
@@ -25,7 +29,10 @@ func (w *workload) burstLooksLikeOverload() bool {
 }
 
 // hidesItsLock reports whether the limit "A lock of your own looks like slow commands" applies. Only the handover is compared then.
-func (w *workload) hidesItsLock() bool { return w.job != nil && w.job.locksDirectly }
+func (w *workload) hidesItsLock() bool {
+	var known checkers.History
+	return known.Excuse(checkers.HiddenLock, w.job != nil && w.job.locksDirectly)
+}
 
 // isBesideImport reports whether a call has begun while the import was running.
 func (w *workload) isBesideImport(c call, o *outcome) bool {
@@ -34,15 +41,16 @@ func (w *workload) isBesideImport(c call, o *outcome) bool {
 
 // withLimits returns the baseline with the delays that the two limits allow in o.
 func (w *workload) withLimits(o, baseline *outcome) *outcome {
+	var known checkers.History
 	allowed := *baseline
 	allowed.Calls = nil
 	for i, r := range baseline.Calls {
 		c := w.calls[i]
-		if c.source == burstCalls && w.burstLooksLikeOverload() {
+		if known.Excuse(checkers.CheapBurst, c.source == burstCalls && w.burstLooksLikeOverload()) {
 			r.Took += min(extraRoundTrips*max(r.Took, window/4), 2*second)
 		}
 		isHasty := c.deadline > 0 && c.deadline < leastDeadlineBesideImport
-		if w.isBesideImport(c, o) && (c.source == burstCalls || isHasty) {
+		if known.Excuse(checkers.ImportTakesTurns, w.isBesideImport(c, o) && (c.source == burstCalls || isHasty)) {
 			// The call may wait for one more window of rows.
 			r.Took += window
 		}

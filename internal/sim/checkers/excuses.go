@@ -103,6 +103,15 @@ const (
 	PlainCommands
 	// LongCommand lets tests accept one election while a group without trials applies a long command.
 	LongCommand
+	// DisturbedTransfer lets a member act on its old leader's answers, or give up on them, for a while after a transfer (invariants
+	// I12 and I21).
+	DisturbedTransfer
+	// CheapBurst lets the throttle delay a burst of quick calls that follows slow commands.
+	CheapBurst
+	// HiddenLock keeps tests from judging the throttle while a job locks the state outside node.Query.
+	HiddenLock
+	// ImportTakesTurns lets an import delay bursts, and calls with short deadlines.
+	ImportTakesTurns
 	Excuses // the number of excuses
 )
 
@@ -142,6 +151,10 @@ func (e Excuse) String() string {
 		UnmeasuredCommand:  "A command suddenly takes long",
 		PlainCommands:      "Plain commands all look alike",
 		LongCommand:        "A command runs for five timeouts",
+		DisturbedTransfer:  "A transfer is disturbed",
+		CheapBurst:         "A burst looks like an overload",
+		HiddenLock:         "A lock of your own looks like slow commands",
+		ImportTakesTurns:   "An import takes turns",
 	}[e]
 }
 

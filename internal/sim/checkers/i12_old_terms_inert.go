@@ -33,7 +33,7 @@ func (h *History) oldTermInert(s *step) {
 	// The successor in a transfer appends its own waiting commands once the old leader has answered those before them.
 	_, answer := s.received[0].Body.(*message.ProposeReply)
 	term := s.received[0].Term
-	if answer && s.leads() && s.m.proposals.succession.open && h.sawTransfer(term, term) {
+	if h.Excuse(DisturbedTransfer, answer && s.leads() && s.m.proposals.succession.open && h.sawTransfer(term, term)) {
 		same = same && !b.Last.Less(a.Last) && s.out.Write.Truncate == 0 && s.out.Write.HardState == nil
 	} else {
 		same = same && a.Last == b.Last && s.out.Write.Seq == 0
