@@ -21,7 +21,7 @@ var slownessScripted = []mutant{
 	{"a handover that has made the callers slower is not undone", "internal/core/priorities.go", [][2]string{
 		{"p = c.formerLeaderToReturnTo()", "p = nil"}}},
 	{"a handover is repeated although the callers have stayed", "internal/core/speed/handover.go", [][2]string{
-		{"h.futile = h.given\n", "h.futile = 0\n"}}},
+		{"h.futile |= h.kept\n", "h.futile = 0\n"}}},
 	{"each leader's job is canceled in turn", "internal/core/speed/handover.go", [][2]string{
 		{"now-h.slowSince < endurance*patience<<(2*h.endured)", "false"}}},
 	{"a successor that declines stays for ever", "internal/core/speed/handover.go", [][2]string{

@@ -137,11 +137,7 @@ func TestScenarioSlownessOfALeadersJob(t *testing.T) {
 			}
 			return leader.Status.Role == core.Leader
 		}
-		// After a longer pause, a priority would have returned the leadership before any member has seen a second job.
-		pause := 25 * time.Second
-		if r.favored {
-			pause = 8 * time.Second
-		}
+		pause := r.draw.Between(8*time.Second, 25*time.Second)
 		for job := range 4 {
 			r.check(slowLeader(15*time.Second) || job == 0, callersGain, "job %d is canceled, although the first handover has not helped", job)
 			r.load(pause, nil)

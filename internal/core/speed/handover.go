@@ -30,8 +30,9 @@ type Handover struct {
 	From raft.PeerID
 	// at is the time of the transfer, and fromSlowAt is when From was last slow.
 	at, fromSlowAt time.Duration
-	// given has the parts for which this member has handed over, while it does not lead again.
-	given Parts
+	// given has the parts for which this member has handed over, while it does not lead again. kept has those of them for which its
+	// own callers wait whoever leads.
+	given, kept Parts
 	// futile has the parts against whose slowness a handover does not help.
 	futile Parts
 	// onProbation is set until the successor has looked quick for a while. Slowness that begins before that has come with the
@@ -50,11 +51,11 @@ func (h *Handover) HandedOver(now time.Duration, own *Own) {
 		h.endured = min(h.endured+1, maxEndured)
 	}
 	// Even callers that stay no longer wait for this member's disk, or for its trials.
-	given := slow &^ (1 << Disk)
+	kept := slow &^ (1 << Disk)
 	if own.Last.Tries {
-		given &^= 1 << Machine
+		kept &^= 1 << Machine
 	}
-	*h = Handover{at: now, given: given, endured: h.endured}
+	*h = Handover{at: now, given: slow, kept: kept, endured: h.endured}
 }
 
 // Invited records that the leader from has chosen this member as its successor.
@@ -91,9 +92,9 @@ func (h *Handover) Review(now, patience time.Duration, own *Own, peers Peers, le
 		return
 	}
 	if leads {
-		h.given = 0
-	} else if h.given != 0 && IsSlow(&own.Speed) && ownShare(own, peers) >= stayShare {
-		h.futile = h.given
+		h.given, h.kept = 0, 0
+	} else if h.kept != 0 && IsSlow(&own.Speed) && ownShare(own, peers) >= stayShare {
+		h.futile |= h.kept
 	} else if h.given.has(Machine) && leader[Machine].Slow && !isFirmlySlow(&own.Speed[Machine]) {
 		h.futile |= 1 << Machine
 	}
@@ -139,4 +140,10 @@ func (h *Handover) IsFutile(now, patience time.Duration, own *message.Speed) boo
 		slow |= h.futile & (1 << Machine)
 	}
 	return slow != 0 && slow&^h.futile == 0 && (h.onProbation || now-h.slowSince < endurance*patience<<(2*h.endured))
+}
+
+// AwaitsJob reports whether this member has lately taken over from the voter id, whose state machine was quick again at once. If a job
+// was the cause, the members learn that only when it runs here. So a priority must not return the leadership yet.
+func (h *Handover) AwaitsJob(now, patience time.Duration, id raft.PeerID) bool {
+	return id == h.From && h.futile.has(Machine) && now-h.at < endurance*patience
 }
