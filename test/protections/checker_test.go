@@ -99,6 +99,12 @@ func (w *workload) delays(o, baseline *outcome) (found []string) {
 				took, usual = append(took, charged(o.Calls[i], c.deadline)), append(usual, charged(baseline.Calls[i], c.deadline))
 			}
 		}
+		if s == burstCalls {
+			// The calls of a burst begin together, so the scheduler decides which of them comes first.
+			byTime := func(a, b result) int { return cmp.Compare(a.Took, b.Took) }
+			slices.SortFunc(took, byTime)
+			slices.SortFunc(usual, byTime)
+		}
 		found = append(found, slowerCalls(string(s), took, usual)...)
 	}
 	// The purpose of the window is to let other work pass an import, so the time of that work does not count.

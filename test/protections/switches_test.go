@@ -55,14 +55,16 @@ func TestGroups(t *testing.T) {
 			return baseline
 		}
 
+		if w.hidesItsLock() && !*strictFlag {
+			// How much the throttle refuses depends on which member leads, so it is off in both runs.
+			compare(w.run(t, withoutThrottle, withoutWindow), "without the handover", withoutHandover, withoutThrottle, withoutWindow)
+			w.skipIfElecting(t, protected, &r)
+			return
+		}
 		// The moment of a handover differs between runs, so the other protections are compared with a leader that stays.
 		staying := protected
 		if len(protected.Leaders) > 0 {
 			staying = compare(protected, "without the handover", withoutHandover)
-		}
-		if w.hidesItsLock() && !*strictFlag {
-			w.skipIfElecting(t, protected, &r)
-			return
 		}
 		compare(staying, "without the throttle", withoutHandover, withoutThrottle)
 		if w.bulk != nil {
