@@ -279,7 +279,7 @@ func (c *Core) onSurvey(from raft.PeerID, b *message.Survey) {
 	if b.Reply {
 		// An answer to a survey from before a restart may have any stamp.
 		if b.Stamp <= s.own.At {
-			p.Answered(c.now, c.now-b.Stamp, c.slack())
+			s.peers.Answered(c.now, p, c.now-b.Stamp, c.slack())
 		}
 		return
 	}

@@ -8,6 +8,9 @@ import (
 // TCP turns lost packets into stalls. Most surveys of such a link are quick, but nearly every command of a busy group waits behind
 // some stall. So a link that keeps stalling counts as being as slow as its stalls.
 //
+// Packets are lost on one link at a time. A stall on all links at once is a pause of the process, or a reset of its connections. That
+// counts only with its own length, like any other spike.
+//
 // Only surveys count, because all members send them equally often. A leader's heartbeats merely tell it when to survey more often.
 
 const (
@@ -22,23 +25,47 @@ const (
 	stallMemory = 4 * time.Second
 )
 
-// stalls describes the latest series of stalls on a link.
-type stalls struct {
+// series describes the latest series of stalls on a link.
+type series struct {
 	count int
 	// The last stall was a round trip of the length trip, which has ended at the time at.
 	trip, at time.Duration
+}
+
+func (s *series) within(now, d time.Duration) bool { return s.count > 0 && now-s.at < d }
+
+// stalls is what a member knows about the stalls of one link.
+type stalls struct {
+	series
+	// before is the series without its last stall.
+	before series
 	// watchUntil is the time until which the link is worth frequent surveys.
 	watchUntil time.Duration
 }
 
-func (s *stalls) add(now, trip time.Duration) {
+// addStall records that a round trip to p has stalled.
+func (ps Peers) addStall(now time.Duration, p *Peer, trip time.Duration) {
+	s := &p.stalls
+	s.before = s.series
 	if !s.within(now, seriesGap) {
 		s.count = 0
 	}
-	*s = stalls{count: min(s.count+1, lossyStalls), trip: trip, at: now, watchUntil: now + stallMemory}
-}
+	s.series, s.watchUntil = series{count: min(s.count+1, lossyStalls), trip: trip, at: now}, now+stallMemory
 
-func (s *stalls) within(now, d time.Duration) bool { return s.count > 0 && now-s.at < d }
+	// The stalls belong together if they have delayed the same survey, or have ended together.
+	spared := func(q *Peer) bool {
+		together := q.stalls.at-q.stalls.trip == now-trip || q.stalls.within(now, stall/2)
+		return q.Current() && !together
+	}
+	if slices.ContainsFunc(ps, spared) {
+		return
+	}
+	for _, q := range ps {
+		if q.Current() {
+			q.stalls.series = q.stalls.before
+		}
+	}
+}
 
 // trip returns the round trip that a command would have on the link to p.
 func (ps Peers) trip(now time.Duration, p *Peer) time.Duration {

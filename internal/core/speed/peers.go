@@ -27,15 +27,15 @@ type Peer struct {
 	heartbeatTrip time.Duration
 }
 
-// Answered records the round trip of a survey. The queues of the two processes may explain the time queued of it.
-func (p *Peer) Answered(now, roundTrip, queued time.Duration) {
+// Answered records the round trip of a survey of p. The queues of the two processes may explain the time queued of it.
+func (ps Peers) Answered(now time.Duration, p *Peer, roundTrip, queued time.Duration) {
 	previous := p.roundTrip
 	p.roundTrip, p.unanswered = max(roundTrip, 1), 0
 	if longer := max(previous, p.roundTrip); p.usual == 0 || longer < p.usual {
 		p.usual = longer
 	}
 	if previous != 0 && roundTrip-previous >= stall+queued {
-		p.stalls.add(now, roundTrip)
+		ps.addStall(now, p, roundTrip)
 	}
 }
 
