@@ -239,6 +239,9 @@ func (c *Core) queueProposals(ps []Proposal) {
 		switch {
 		case len(p.Data) > c.o.MaxCommandBytes:
 			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: raft.ErrTooLarge})
+		// Such a proposal would be refused in this turn anyway, and must not take the room of those behind it.
+		case !p.Ordered && c.awaitsSuccessor() && !c.delaysCommands():
+			c.out.Placed = append(c.out.Placed, Placed{ID: p.ID, Err: c.transferRefusal()})
 		// A delayed proposal shares the limit with the appended ones, unless its caller has asked to wait for room.
 		case h.bytes+bytes > c.o.MaxPendingBytes,
 			!p.WaitForRoom && delayed && c.pendingBytes+h.bytes+bytes > c.o.MaxPendingBytes:

@@ -299,10 +299,7 @@ func (h *waitingProposals) restoreOrder() {
 
 // refuseUnordered refuses the proposals that wait behind an ordered one, but whose callers don't wait for the successor.
 func (c *Core) refuseUnordered() {
-	h, refusal := &c.waiting, raft.ErrNoLeader
-	if c.leading != nil {
-		refusal = raft.ErrTransferring
-	}
+	h, refusal := &c.waiting, c.transferRefusal()
 	h.proposals = slices.DeleteFunc(h.proposals, func(p Proposal) bool {
 		if !p.Ordered {
 			h.bytes -= int64(raft.FrameHead + len(p.Data))
@@ -310,4 +307,12 @@ func (c *Core) refuseUnordered() {
 		}
 		return !p.Ordered
 	})
+}
+
+// transferRefusal returns the error for a command that does not wait for the successor.
+func (c *Core) transferRefusal() error {
+	if c.leading != nil {
+		return raft.ErrTransferring
+	}
+	return raft.ErrNoLeader
 }
