@@ -128,7 +128,7 @@ func (s *scales) weigh(groups int) (fresh, used cost) {
 func TestCostOfAnIdleMember(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
-		const groups, members = 30, 3 * 30
+		const groups, members = 100, 3 * 100
 		s := newScales(t)
 		fresh, used := s.weigh(groups)
 		t.Logf("%d bytes a member, %d after use", fresh.heap/members, used.heap/members)

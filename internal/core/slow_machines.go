@@ -68,17 +68,16 @@ func (c *Core) leadsSlowly() bool {
 // handoverIsFutile reports whether this leader is slow in a way against which the last handover has not helped.
 func (c *Core) handoverIsFutile() bool {
 	s := c.surveys.surveyed
-	return s != nil && c.leading != nil && s.handover.IsFutile(c.now, c.o.Speed.Patience, &s.own.Speed)
+	return s != nil && c.leading != nil && c.surveys.handover.IsFutile(c.now, c.o.Speed.Patience, &s.own.Speed)
 }
 
 // formerLeaderToReturnTo returns the slow leader from which this member has taken over, if the callers are clearly worse off than
 // they would be under that member, and it can take over at once. Otherwise it returns nil.
 func (c *Core) formerLeaderToReturnTo() *follower {
-	s := c.surveys.surveyed
-	if s == nil || s.handover.From == "" {
+	if c.surveys.handover.From == "" {
 		return nil
 	}
-	p := c.peer(s.handover.From)
+	p := c.peer(c.surveys.handover.From)
 	if p == nil || !p.prospect.Nearer || !c.responsive(p) || c.voteStatus(p.ID) != counts || p.Match+maxTransferLag < c.tail.Last().Index {
 		return nil
 	}
@@ -133,10 +132,10 @@ func (c *Core) noteInvitation(from raft.PeerID, b *message.TimeoutNow) {
 		return
 	}
 	if !b.Named {
-		s.handover.Invited(c.now, &s.own, from, c.speedOf(from))
+		c.surveys.handover.Invited(c.now, &s.own, from, c.speedOf(from))
 		return
 	}
-	s.handover = speed.Handover{}
+	c.surveys.handover = speed.Handover{}
 	if c.o.Links == nil || speed.IsSlow(&s.own.Speed) {
 		s.own.Pardon()
 		s.peers.ForgetTrips()
@@ -165,7 +164,7 @@ func (c *Core) noteHandover(l *leadership) error {
 	if !l.transfer.relieves || s == nil {
 		return nil
 	}
-	s.handover.HandedOver(c.now, &s.own)
+	c.surveys.handover.HandedOver(c.now, &s.own)
 	return errors.New("this member has handed over to a faster one: " + speed.Describe(c.speedOf(c.o.ID)))
 }
 
@@ -184,7 +183,7 @@ func (c *Core) observeSpeeds(out *Observations) {
 	}
 	// The verdicts are outdated if the surveys have ended, as they do beside a member of an earlier release.
 	current := c.now-s.own.At <= c.o.Speed.seldom()
-	out.SlowMachine = current && (c.now < s.blamedUntil || s.own.MachineLikelySlow(c.o.Speed.Patience)) &&
+	out.SlowMachine = current && (c.now < c.surveys.blamedUntil || s.own.MachineLikelySlow(c.o.Speed.Patience)) &&
 		!c.handoverIsFutile()
 	add := func(id raft.PeerID, report *message.Speed) {
 		out.WasSlow, out.WasSlowFor = append(out.WasSlow, id), s.own.ExpiresAt(c.o.Speed.Patience)-c.now

@@ -57,6 +57,13 @@ type surveys struct {
 	considerAt time.Duration
 	// calls counts the commands and reads of this member's own callers.
 	calls uint64
+	// asked is the bit set of those voters that a follower shall survey.
+	asked uint64
+	// owed is how many more surveys a leader in a Host makes because of a sign of trouble, or of an old verdict.
+	owed     int
+	handover speed.Handover
+	// blamedUntil is the time until which an overload is put down to a leader's slow state machine.
+	blamedUntil time.Duration
 	// surveyed is nil until the first survey. It is separate because the steady state does not touch it.
 	*surveyed
 }
@@ -66,14 +73,6 @@ type surveyed struct {
 	peers speed.Peers
 	// voters is the list of voters among which the usual round trip was measured.
 	voters []raft.Peer
-	// asked is the bit set of those voters that a follower shall survey.
-	asked uint64
-	// owed is how many more surveys a leader in a Host makes because of a sign of trouble, or of an old verdict.
-	owed int
-
-	handover speed.Handover
-	// blamedUntil is the time until which an overload is put down to a leader's slow state machine.
-	blamedUntil time.Duration
 }
 
 // takesSurveys is false with another library's protocol or storage. A program that was written for hashicorp/raft expects neither
@@ -94,7 +93,7 @@ func (c *Core) joinSurveys() *surveyed {
 			s.own.AcceptLinks()
 			s.peers.ForgetTrips()
 		}
-		s.asked = 0
+		c.surveys.asked = 0
 	}
 	s.voters = voters
 	return s
@@ -112,7 +111,7 @@ func (c *Core) considerSurvey() {
 	c.surveys.considerAt = c.now + c.o.Speed.hurried()/4
 	older := func(p *follower) bool { return c.peerRevision(p.ID) != nil && !c.understands(p.ID, envelope.Revision6) }
 	if slices.ContainsFunc(c.leading.peers, older) {
-		c.surveys.surveyed = nil
+		c.surveys.surveyed, c.surveys.handover = nil, speed.Handover{}
 	} else if c.wantsSurvey() {
 		c.planSurvey()
 	}
@@ -135,10 +134,10 @@ func (c *Core) wantsSurvey() bool {
 		return age >= o.hurried()
 	case age < o.period():
 		return false
-	case c.o.Links == nil || s.owed > 0 || (c.knowsSlowMember() && age >= o.Patience):
+	case c.o.Links == nil || c.surveys.owed > 0 || (c.knowsSlowMember() && age >= o.Patience):
 		return true
 	case c.seesTrouble():
-		s.owed = 2 // the first survey only measures the round trips
+		c.surveys.owed = 2 // the first survey only measures the round trips
 		return true
 	}
 	entries := c.entriesSinceSurvey()
@@ -200,9 +199,9 @@ func (c *Core) survey() {
 	if stamp == 0 {
 		stamp = c.now
 	}
-	c.surveys.dueAt, s.owed = 0, max(s.owed-1, 0)
+	c.surveys.dueAt, c.surveys.owed = 0, max(c.surveys.owed-1, 0)
 	if c.leading != nil && s.own.HasPaused(c.now, c.o.Speed.Patience) && c.knowsSlowMember() {
-		s.owed = recheckSurveys
+		c.surveys.owed = recheckSurveys
 	}
 	voters, roundTrip := s.peers.BeginSurvey(c.now, c.o.ID, conf)
 	c.noteArrival()
@@ -217,7 +216,7 @@ func (c *Core) survey() {
 		r.Machine = speed.Work{}
 	}
 	s.own.Measure(c.now, c.o.Speed.Patience, r, voters)
-	s.handover.Review(c.now, c.o.Speed.Patience, &s.own, s.peers, c.speedOf(c.leader))
+	c.surveys.handover.Review(c.now, c.o.Speed.Patience, &s.own, s.peers, c.speedOf(c.leader))
 
 	request := message.Survey{Stamp: stamp, Speed: s.own.Speed}
 	if c.leading != nil {
@@ -229,7 +228,7 @@ func (c *Core) survey() {
 		return
 	}
 	for i, v := range conf.Voters {
-		if s.asked>>i&1 == 1 && v.ID != c.o.ID {
+		if c.surveys.asked>>i&1 == 1 && v.ID != c.o.ID {
 			c.sendSurvey(v.ID, request)
 		}
 	}
@@ -290,7 +289,7 @@ func (c *Core) onSurvey(from raft.PeerID, b *message.Survey) {
 		c.noteLeaderSurvey(b)
 	}
 	if from == c.leader && b.Configuration == conf.Index && c.surveys.dueAt == 0 {
-		s.asked = b.Voters
+		c.surveys.asked = b.Voters
 		c.planSurvey()
 	}
 	c.send(from, &message.Survey{Reply: true, Stamp: b.Stamp, Speed: s.own.Speed, Calls: uint64(s.own.Calls)})

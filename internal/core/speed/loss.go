@@ -43,18 +43,31 @@ type stalls struct {
 	watchUntil time.Duration
 }
 
+// watch returns the record of the link's stalls, and asks for frequent surveys.
+func (p *Peer) watch(now time.Duration) *stalls {
+	if p.stalls == nil {
+		p.stalls = new(stalls)
+	}
+	p.stalls.watchUntil = now + stallMemory
+	return p.stalls
+}
+
+func (p *Peer) stalledWithin(now, d time.Duration) bool {
+	return p.stalls != nil && p.stalls.within(now, d)
+}
+
 // addStall records that a round trip to p has stalled.
 func (ps Peers) addStall(now time.Duration, p *Peer, trip time.Duration) {
-	s := &p.stalls
+	s := p.watch(now)
 	s.before = s.series
 	if !s.within(now, seriesGap) {
 		s.count = 0
 	}
-	s.series, s.watchUntil = series{count: min(s.count+1, lossyStalls), trip: trip, at: now}, now+stallMemory
+	s.series = series{count: min(s.count+1, lossyStalls), trip: trip, at: now}
 
 	// The stalls belong together if they have delayed the same survey, or have ended together.
 	spared := func(q *Peer) bool {
-		together := q.stalls.at-q.stalls.trip == now-trip || q.stalls.within(now, stall/2)
+		together := q.stalls != nil && (q.stalls.at-q.stalls.trip == now-trip || q.stalls.within(now, stall/2))
 		return q.Current() && !together
 	}
 	if slices.ContainsFunc(ps, spared) {
@@ -69,8 +82,8 @@ func (ps Peers) addStall(now time.Duration, p *Peer, trip time.Duration) {
 
 // trip returns the round trip that a command would have on the link to p.
 func (ps Peers) trip(now time.Duration, p *Peer) time.Duration {
-	isLossy := p.stalls.count == lossyStalls && p.stalls.within(now, seriesGap)
-	if isLossy && slices.ContainsFunc(ps, func(q *Peer) bool { return q.stalls.within(now, stallMemory) }) {
+	isLossy := p.stalledWithin(now, seriesGap) && p.stalls.count == lossyStalls
+	if isLossy && slices.ContainsFunc(ps, func(q *Peer) bool { return q.stalledWithin(now, stallMemory) }) {
 		return max(p.roundTrip, p.stalls.trip)
 	}
 	return p.roundTrip
@@ -79,11 +92,11 @@ func (ps Peers) trip(now time.Duration, p *Peer) time.Duration {
 // NoteHeartbeats takes the recent peak of the heartbeats' round trips, without the time that queues explain.
 func (p *Peer) NoteHeartbeats(now, peak time.Duration) {
 	if p.Current() && peak-p.roundTrip >= stall {
-		p.stalls.watchUntil = now + stallMemory
+		p.watch(now)
 	}
 }
 
 // MayLosePackets reports whether a link has stalled lately. It takes frequent surveys to learn whether that link loses packets.
 func (ps Peers) MayLosePackets(now time.Duration) bool {
-	return slices.ContainsFunc(ps, func(p *Peer) bool { return now < p.stalls.watchUntil })
+	return slices.ContainsFunc(ps, func(p *Peer) bool { return p.stalls != nil && now < p.stalls.watchUntil })
 }

@@ -80,9 +80,19 @@ type Own struct {
 	capacity  capacity
 }
 
+// totals has the fields of a [Work] that only grow.
+type totals struct {
+	Busy, Blocked                  time.Duration
+	Count, Bytes, Batches, Batched uint64
+}
+
+func (w *Work) totals() totals {
+	return totals{w.Busy, w.Blocked, w.Count, w.Bytes, w.Batches, w.Batched}
+}
+
 // window is the beginning of a measurement. It ends at the first reading at which some work has been finished.
 type window struct {
-	Work
+	totals
 	at time.Duration
 	// batch is the mean number of entries in the latest batches that have begun.
 	batch float64
@@ -104,7 +114,7 @@ func (o *Own) Measure(now, patience time.Duration, r Reading, voters []*message.
 	last, span, first := o.Last, now-o.At, o.At == 0
 	o.Last, o.At = r, now
 	if first {
-		o.machine, o.disk = window{Work: r.Machine, at: now, weighedAt: now}, window{Work: r.Disk, at: now, weighedAt: now}
+		o.machine, o.disk = window{totals: r.Machine.totals(), at: now, weighedAt: now}, window{totals: r.Disk.totals(), at: now, weighedAt: now}
 		return
 	}
 	if span > 0 {
@@ -167,7 +177,7 @@ func (j judge) work(part int, w *window, total Work, index raft.Index) {
 	f.Busy = time.Duration(float64(busy) / span.Seconds())
 	j.blocked = min(max(float64(total.Blocked-w.Blocked)/float64(max(busy, 1)), 0), 1)
 	e := j.weigh(part, j.now-w.weighedAt, w.earlier)
-	*w = window{Work: total, at: j.now, batch: w.batch, earlier: f.Index, looksSlow: e == slow, weighedAt: j.now}
+	*w = window{totals: total.totals(), at: j.now, batch: w.batch, earlier: f.Index, looksSlow: e == slow, weighedAt: j.now}
 	f.Index = index
 }
 

@@ -22,7 +22,8 @@ type Peer struct {
 	// roundTrip is the latest round trip, and usual is the round trip at the link's best times.
 	roundTrip, usual time.Duration
 	unanswered       int
-	stalls           stalls
+	// stalls is nil until the link has stalled.
+	stalls *stalls
 	// heartbeatTrip is the round trip of heartbeats at the last survey; see [Peer.Slowed].
 	heartbeatTrip time.Duration
 }
@@ -116,6 +117,6 @@ func (ps *Peers) BeginSurvey(now time.Duration, self raft.PeerID, conf *raft.Con
 // ForgetTrips discards the round trips that have been measured so far.
 func (ps Peers) ForgetTrips() {
 	for _, p := range ps {
-		p.roundTrip, p.usual, p.stalls = 0, 0, stalls{}
+		p.roundTrip, p.usual, p.stalls = 0, 0, nil
 	}
 }

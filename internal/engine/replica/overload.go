@@ -47,11 +47,12 @@ func (r *Replica) newMeter() *calltime.Meter {
 	if r.opts.Typed != nil || isHashicorpAdapter(r.opts.StateMachine) {
 		return nil
 	}
-	return &calltime.Meter{
+	r.meterRoom = calltime.Meter{
 		Now:       r.now,
 		Throttled: func() bool { return r.submitWindow.isFull() || r.throttle.hasWaiting() },
 		QueryWait: r.gauge.QueryWait,
 	}
+	return &r.meterRoom
 }
 
 // isHashicorpAdapter recognizes the adapter by its package. A marker method would not do, because the adapter is a module

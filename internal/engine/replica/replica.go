@@ -89,7 +89,9 @@ type Replica struct {
 	events       events
 	metrics      metrics
 	// meter measures the commands of a plain state machine. It is nil for any other; see newMeter.
-	meter        *calltime.Meter
+	meter *calltime.Meter
+	// meterRoom is what meter points to. An allocation of its own would make each idle replica larger.
+	meterRoom    calltime.Meter
 	submitWindow submitWindow
 	// gauge measures the state machine for the comparison with other members.
 	gauge gauge.Machine
