@@ -155,7 +155,9 @@ func TestARouteCanDecideWhoseFailureItReports(t *testing.T) {
 			require.Equal(t, 503, statusOf((&http.Client{Transport: members}).Get("/")))
 			return runs
 		}
-		ownError := func(w http.ResponseWriter) { http.Error(w, `{"error":"the mail is sent"}`, http.StatusServiceUnavailable) }
+		ownError := func(w http.ResponseWriter) {
+			http.Error(w, `{"error":"the mail is sent"}`, http.StatusServiceUnavailable)
+		}
 		require.Greater(t, runsOf(ownError), 1)
 		require.Equal(t, 1, runsOf(func(w http.ResponseWriter) { w.Header().Set("Raft-Final", "true"); ownError(w) }))
 		require.Equal(t, 1, runsOf(func(w http.ResponseWriter) { Reply(w, 0, Error(503, "the mail is sent")) }))
