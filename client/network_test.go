@@ -70,6 +70,11 @@ func newNetwork(t *testing.T, h2 bool) *network {
 	go server.Serve(n)
 	t.Cleanup(func() {
 		_ = server.Close()
+		// A dial in the background may come too late to be accepted, and would wait for its peer for ever.
+		time.Sleep(time.Second)
+		for len(n.conns) > 0 {
+			_ = (<-n.conns).Close()
+		}
 		n.client.CloseIdleConnections()
 		time.Sleep(time.Minute) // for the goroutines of net/http
 	})
