@@ -95,7 +95,7 @@ func (h *History) Busy() time.Duration { return time.Duration(h.busy.Load()) }
 // state machine can serve.
 func (h *History) SteadilyBusy() time.Duration { return h.Busy() - time.Duration(h.stalled.Load()) }
 
-// HasCosts reports whether [History.Cost] may be positive for any command. It takes no lock.
+// HasCosts reports whether [History.Estimate] may be positive for any command. It takes no lock.
 func (h *History) HasCosts(now time.Duration) bool {
 	begun := time.Duration(h.commandBegun.Load())
 	return h.hasCosts.Load() || (begun != 0 && now-begun >= longUse)
@@ -112,11 +112,6 @@ func (h *History) Estimate(command string, now time.Duration) Estimate {
 		}
 	}
 	return e
-}
-
-// Cost is short for the cost of [History.Estimate].
-func (h *History) Cost(command string, now time.Duration) time.Duration {
-	return h.Estimate(command, now).Cost()
 }
 
 // Load says how commands and their trials have occupied the state in the last few seconds. It leaves out quick commands.

@@ -19,7 +19,7 @@ const (
 	farLarger = 5
 )
 
-// Meter estimates the cost of a plain state machine's commands, as [History.Cost] does for those of package typed. Plain
+// Meter estimates the cost of a plain state machine's commands, as [History.Estimate] does for those of package typed. Plain
 // commands have no names, so they share one estimate.
 //
 // Only the applier's goroutine may call the methods that record, which do nothing on a nil Meter. The others may be

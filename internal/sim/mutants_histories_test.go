@@ -370,13 +370,13 @@ var historyMutants = []mutant{
 		{"if expired(&u) {", "if false {"}}},
 	{"overload: a follower does not say that it retries", "internal/core/forward/sender.go", [][2]string{
 		{"b.retrying++", ""}}},
-	{"overload: the throttle lets everything pass", "internal/engine/replica/throttle.go", [][2]string{
+	{"overload: the throttle lets everything pass", "internal/engine/admission/throttle.go", [][2]string{
 		{"for work <= window ||", "for true ||"}}},
-	{"overload: the oldest caller always goes first", "internal/engine/replica/throttle.go", [][2]string{
+	{"overload: the oldest caller always goes first", "internal/engine/admission/throttle.go", [][2]string{
 		{"next = q.waiting.Back()", ""}}},
-	{"overload: the window never narrows", "internal/engine/replica/throttle.go", [][2]string{
+	{"overload: the window never narrows", "internal/engine/admission/throttle.go", [][2]string{
 		{"t.narrowUntil = now + widenTime", ""}}},
-	{"overload: each command has a whole window", "internal/engine/replica/throttle.go", [][2]string{
+	{"overload: each command has a whole window", "internal/engine/admission/throttle.go", [][2]string{
 		{"window/time.Duration(len(t.queues))", "a.window"}}},
 	{"overload: quick commands lose their places", "internal/engine/replica/start.go", [][2]string{
 		{"CommandCost: r.commandCost,", ""}}},
@@ -396,8 +396,8 @@ var historyMutants = []mutant{
 		{"m.add(batch, m.learnOverhead(batch))", "m.add(batch, batch.took)"}}},
 	{"overload: a sync counts for the commands", "internal/calltime/meter.go", [][2]string{
 		{"run.took = max(run.took-overhead, least)", "_ = least"}}},
-	{"overload: an import enters the log whole", "internal/engine/replica/submit_window.go", [][2]string{
-		{"if !s.isFull() {", "if true {"}}},
+	{"overload: an import enters the log whole", "internal/engine/admission/submit_window.go", [][2]string{
+		{"return s.IsFull() &&", "return false &&"}}},
 	{"overload: a typed import seems to take no time", "internal/calltime/cost.go", [][2]string{
 		{"h.busy.Add(int64(u.Length()))", ""}}},
 	{"overload: a trial that hangs passes the probe", "admin/status.go", [][2]string{

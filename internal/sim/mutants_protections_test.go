@@ -28,10 +28,10 @@ var harmfulProtections = []harmfulProtection{
 	{mutant{"protections: a handover ignores the distance", "internal/core/speed/forecast.go", [][2]string{
 		{"	return present, next\n", "next[Links] = present[Links]; return present, next\n"}}},
 		"TestGroups", "without the handover: steady calls are slower", 93},
-	{mutant{"protections: the throttle believes only its estimate", "internal/engine/replica/throttle.go", [][2]string{
+	{mutant{"protections: the throttle believes only its estimate", "internal/engine/admission/throttle.go", [][2]string{
 		{"q.setCapacity(k, a.capacity)", "q.setCapacity(k, 0)"}}},
 		"TestGroups", "without the throttle: calls fail", 125},
-	{mutant{"protections: the window of an import never opens", "internal/engine/replica/submit_window.go", [][2]string{
+	{mutant{"protections: the window of an import never opens", "internal/engine/admission/submit_window.go", [][2]string{
 		{"max(s.limit.Load(), minSubmits)", "minSubmits"}}},
 		"TestGroups", "without the window: the import is slower", 1},
 	{mutant{"protections: a leader that loses packets stays", "internal/core/speed/loss.go", [][2]string{

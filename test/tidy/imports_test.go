@@ -101,14 +101,15 @@ var mayImport = map[string][]string{
 		"raft", "internal/core", "internal/member/apply", "internal/engine/shard", "logmanager",
 		"internal/prefetch",
 	},
-	"internal/engine/gauge": {"raft", "internal/core/speed"},
+	"internal/engine/gauge":     {"raft", "internal/core/speed", "internal/calltime"},
+	"internal/engine/admission": {"raft"},
 	"internal/engine/snapshotter": {
 		"raft", "internal/member", "internal/member/apply", "fsm", "snapshot", "transport",
 		"internal/bridge",
 	},
 	"internal/hosttest": {"raft", "node", "fsm", "transport"},
 	"internal/engine/replica": {
-		"internal/operate/room",
+		"internal/operate/room", "internal/engine/admission",
 		"raft", "internal/core", "internal/member", "internal/core/liveness", "internal/operate/health",
 		"internal/engine", "internal/engine/shard", "internal/member/apply", "internal/core/speed",
 		"internal/engine/snapshotter", "internal/prefetch", "internal/headroom", "internal/bridge",

@@ -14,7 +14,7 @@ import (
 // bbolt opens its file itself. internal/member/apply runs the user's code, in goroutines.
 var pure = []string{
 	"raft", "internal/invariant", "internal/core", "internal/member", "internal/operate/health",
-	"ballotbox", "replicator", "logmanager", "fsm", "snapshot",
+	"ballotbox", "replicator", "logmanager", "fsm", "snapshot", "internal/engine/admission",
 	"internal/operate/discovery", "internal/operate/policy", "internal/operate/balance", "internal/operate/room",
 	"internal/core/liveness", "internal/engine/shard", "internal/disk/logarchive",
 }

@@ -1,5 +1,6 @@
-// Package gauge measures a member's state machine and its process, so that package speed can compare them with those of other
-// members. It decides nothing.
+// Package gauge measures a member's state machine and its process. It decides nothing. Package speed compares the batches with those of
+// other members ([Machine.Totals]), and package admission needs the cost of single commands (commands.go). Neither has to know which
+// kind of state machine is measured, or who reads the clock for it.
 //
 // The difficulty is to measure the state machine itself. A plain one also waits for its own lock, which the library can't see
 // (queries.go, stalls.go). And a database takes some time for each batch, whatever its size (fixed.go).
@@ -10,15 +11,20 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/core/speed"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Machine measures the batches of one applier. Only the applier's goroutine may report batches and entries. Any goroutine may call
+// Machine measures one state machine. Only the applier's goroutine may report batches and entries. Any goroutine may call
 // the other methods.
 type Machine struct {
 	now     func() time.Duration
 	queries queries
+	// The commands are recorded either in meter or in uses, as kind says.
+	kind  Kind
+	meter calltime.Meter
+	uses  calltime.History
 
 	// mu guards the fields below, and those of queries that are not atomic.
 	mu sync.Mutex
@@ -74,7 +80,7 @@ func (m *Machine) EndBatch(took time.Duration, applied raft.Index) {
 }
 
 // Totals returns the work so far. It includes the batch that is under way, because a slow state machine may spend many seconds on
-// one batch.
+// one batch. For the kind [Typed] it counts only the commands' own time, without their trials and their waits for queries.
 func (m *Machine) Totals(now time.Duration, applied raft.Index) speed.Work {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -84,6 +90,10 @@ func (m *Machine) Totals(now time.Duration, applied raft.Index) speed.Work {
 	}
 	w := speed.Work{Busy: m.busy + present, Count: uint64(applied), Batches: m.batches, Batched: m.batched}
 	w.Blocked = m.queries.waitedUntil(now)
+	if m.kind == Typed {
+		w.Busy, w.Count = m.uses.CommandTotals()
+		return w
+	}
 	w.BetweenStalls = m.stalls.between(present, applied > m.after)
 	if m.fixed != nil {
 		w.FixedShare = m.fixed.share()

@@ -6,11 +6,6 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// maxPendingCommands limits the commands that are accepted but not completed. At a latency of 100 ms, 32,768 pending
-// commands allow about 300,000 commands per second. A higher limit would only make an overloaded member answer later,
-// because the commands that are pending when the overload ends delay all new callers.
-const maxPendingCommands = 1 << 15
-
 // admit counts a command as pending, or returns an error if the command exceeds a limit.
 func (r *Replica) admit(bytes int) error {
 	if bytes > r.opts.MaxCommandBytes {
@@ -18,17 +13,11 @@ func (r *Replica) admit(bytes int) error {
 			raft.ErrTooLarge, bytes, r.opts.MaxCommandBytes)
 	}
 	size := int64(raft.FrameHead + bytes)
-	held := r.pendingBytes.Add(size)
-	if !r.fits(r.pendingCommands.Add(1), held) || !r.host.pending.Take(held-size, size) {
+	if others, fits := r.pending.Add(size, r.opts.MaxPendingBytes); !fits || !r.host.pending.Take(others, size) {
 		r.uncount(size)
 		return raft.ErrBusy
 	}
 	return nil
-}
-
-// fits reports whether this many pending commands and bytes are within the member's limits.
-func (r *Replica) fits(commands, bytes int64) bool {
-	return commands <= maxPendingCommands && bytes <= r.opts.MaxPendingBytes
 }
 
 // notAdmitted returns the error for a command that was rejected before it was queued. The error for ErrBusy is cached,
@@ -63,7 +52,6 @@ func (r *Replica) release(size int64) {
 }
 
 func (r *Replica) uncount(size int64) {
-	r.pendingCommands.Add(-1)
-	r.pendingBytes.Add(-size)
+	r.pending.Remove(size)
 	r.submitQueue.notify()
 }

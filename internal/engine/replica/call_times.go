@@ -88,13 +88,13 @@ func (r *Replica) noteRetry(c *calltime.Call, retry member.Retry) {
 func (h *Host) Calls() *calltime.Reporter { return &h.calls }
 
 // StateUses returns the record of what occupies the member's state, and the zero point of its clock.
-func (r *Replica) StateUses() (*calltime.History, time.Time) { return &r.stateUses, r.epoch }
+func (r *Replica) StateUses() (*calltime.History, time.Time) { return r.gauge.Uses(), r.epoch }
 
 // useState records that a method of the state machine occupies the state, until end is called.
 func (r *Replica) useState(method string) (end func()) {
 	use := calltime.Use{Kind: calltime.ByMachine, Name: method, Span: calltime.Span{Begun: r.now()}}
-	slot := r.stateUses.Begin(use)
-	return func() { r.stateUses.End(slot, r.now()) }
+	slot := r.gauge.Uses().Begin(use)
+	return func() { r.gauge.Uses().End(slot, r.now()) }
 }
 
 // BeginQuery waits until the named query of package typed may read the state. Unless it fails, the caller then runs the
@@ -126,11 +126,11 @@ func (r *Replica) endCall(ctx context.Context, c *calltime.Call, cmd []byte, err
 	if !r.host.calls.End(ctx, c) {
 		return
 	}
-	if !c.IsQuery && r.opts.Typed != nil {
-		c.Name = r.opts.Typed.CommandName(cmd)
+	if !c.IsQuery {
+		c.Name = r.commandName(cmd)
 	}
 	r.host.calls.Report(ctx, c, calltime.Member{
-		Group: r.opts.Group, Log: r.log, ElectionTimeout: r.ElectionTimeout(), State: &r.stateUses,
+		Group: r.opts.Group, Log: r.log, ElectionTimeout: r.ElectionTimeout(), State: r.gauge.Uses(),
 		LeaderChanged: time.Duration(r.leaderChangedAt.Load()), Writing: r.host.engine.OldestWrite(),
 		Installing: r.View().lastInstalling(c.Ended),
 	}, err)
@@ -150,7 +150,7 @@ func (l *loop) checkMethods(now time.Duration) {
 		return
 	}
 	l.methodCheckAt = now + time.Second
-	if user, age := l.replica.stateUses.OldestMethod(now); age >= stuckMethod {
+	if user, age := l.replica.gauge.Uses().OldestMethod(now); age >= stuckMethod {
 		hint := "raftctl debug saves the stacks of all goroutines"
 		if more := calltime.Hint(user); more != "" {
 			hint += "; " + more

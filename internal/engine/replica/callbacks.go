@@ -22,7 +22,7 @@ type callbacks struct {
 type refusal struct {
 	done Callback
 	err  error
-	// size is subtracted from Replica.pendingBytes just before the callback runs.
+	// size is subtracted from Replica.pending just before the callback runs.
 	size int64
 }
 

@@ -89,8 +89,8 @@ func (r *Replica) attempt(ctx context.Context, cmd []byte, o CommandOptions, tim
 	}
 	err = w.wait(ctx)
 	w.times.addTo(timed, r.opts.Typed != nil)
-	if (err != nil && ticket.tookMostOf(timed.Begun, r.now())) || (err == nil && errors.Is(w.err, message.ErrOverloaded)) {
-		r.throttle.noteLate(r.now())
+	if (err != nil && ticket.TookMostOf(timed.Begun, r.now())) || (err == nil && errors.Is(w.err, message.ErrOverloaded)) {
+		r.throttle.NoteLate(r.now())
 	}
 	if err != nil {
 		return Result{}, r.Wrap("apply", raft.Unknown, err)
@@ -123,7 +123,7 @@ func (r *Replica) submit(cmd []byte, done Callback, o CommandOptions, err error)
 	w := r.newWaiter(cmd, o)
 	w.callerSlot = r.addCaller(w.command[len(w.command)-len(cmd):])
 	w.done = done
-	if o.waitForRoom && r.measuresCommands() && !r.opts.Off.SubmitWindow {
+	if o.waitForRoom {
 		w.place = r.enterSubmitWindow(cmd)
 	}
 	if err := r.inbox.propose(w); err != nil {

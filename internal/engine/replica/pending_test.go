@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/engine/admission"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
@@ -70,8 +71,8 @@ func TestWaiterIsNotified(t *testing.T) {
 	require.EqualError(t, failed.err, "raft: apply in group g: stopped; committed")
 	require.Equal(t, raft.NotAppended, raft.OutcomeOf(refused.err))
 	require.NoError(t, refused.wait(t.Context()))
-	require.Zero(t, r.pendingCommands.Load())
-	require.Zero(t, r.pendingBytes.Load())
+	require.Zero(t, r.pending.Commands())
+	require.Zero(t, r.pending.Bytes())
 }
 
 func TestCallbacksAreBounded(t *testing.T) {
@@ -99,7 +100,9 @@ func TestCallbacksAreBounded(t *testing.T) {
 func BenchmarkRefuse(b *testing.B) {
 	r := unstarted()
 	r.setStatus(&View{Status: &core.Status{}})
-	r.pendingCommands.Store(maxPendingCommands)
+	for range admission.MaxPendingCommands {
+		r.pending.Add(0, 0)
+	}
 	cmd, refused := make([]byte, 128), 0
 	done := callback(func(Result, error) { refused++ })
 	b.ReportAllocs()

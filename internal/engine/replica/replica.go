@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/core/liveness"
+	"github.com/jraft-go/jraft/internal/engine/admission"
 	"github.com/jraft-go/jraft/internal/engine/gauge"
 	"github.com/jraft-go/jraft/internal/engine/snapshotter"
 	"github.com/jraft-go/jraft/internal/kv"
@@ -54,11 +54,10 @@ type Replica struct {
 	verifier    verifier
 	tenure      tenure
 
-	pendingCommands atomic.Int64 // the commands that are accepted but not completed
-	pendingBytes    atomic.Int64 // the size of the pending commands, including framing
-	submitQueue     submitQueue
-	leader          knownLeader
-	loop            publisher
+	pending     admission.Pending
+	submitQueue submitQueue
+	leader      knownLeader
+	loop        publisher
 
 	opts  Options
 	log   *slog.Logger
@@ -88,20 +87,14 @@ type Replica struct {
 	dropped      atomic.Uint64
 	events       events
 	metrics      metrics
-	// meter measures the commands of a plain state machine. It is nil for any other; see newMeter.
-	meter *calltime.Meter
-	// meterRoom is what meter points to. An allocation of its own would make each idle replica larger.
-	meterRoom    calltime.Meter
-	submitWindow submitWindow
-	// gauge measures the state machine for the comparison with other members.
+	// gauge has all measurements of the state machine.
 	gauge gauge.Machine
-	// stateUses and leaderChangedAt explain why a call was slow.
-	stateUses       calltime.History
+	// leaderChangedAt explains why a call was slow.
 	leaderChangedAt atomic.Int64
 
-	throttle throttle
-	// refusesUntil is the time until which the verdict says that this member has refused commands in an overload.
-	refusesUntil atomic.Int64
+	throttle        admission.Throttle
+	submitWindow    admission.SubmitWindow
+	overloadWarning admission.Warning
 
 	// expectedLife is the unique ID of the group that this replica was started to join. It is used until the group's
 	// configuration supplies the ID. See notice.Keeper.Expect.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"reflect"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
@@ -33,10 +34,38 @@ func (r *Replica) RecentlySlow() []raft.PeerID {
 // Gauge returns what measures the state machine. The queries of a plain state machine report to it.
 func (r *Replica) Gauge() *gauge.Machine { return &r.gauge }
 
-// attachGauge makes the applier report the start of each batch, and the progress of a plain state machine.
-func (r *Replica) attachGauge(a *apply.Applier) {
+// startGauge tells the gauge which kind of state machine it measures.
+func (r *Replica) startGauge() {
+	kind := gauge.Plain
+	switch {
+	case r.opts.Typed != nil:
+		kind = gauge.Typed
+	case isHashicorpAdapter(r.opts.StateMachine):
+		// Programs of hashicorp/raft are exempt from the throttle, because that library has none.
+		kind = gauge.Untimed
+	}
 	_, batches := r.opts.StateMachine.(fsm.BatchApplier)
-	r.gauge.Start(r.now, batches && r.opts.Typed == nil)
+	r.gauge.Start(r.now, batches && kind != gauge.Typed)
+	r.gauge.TimeCommands(kind, func() bool { return r.submitWindow.IsFull() || r.throttle.HasWaiting() })
+}
+
+// isHashicorpAdapter recognizes the adapter by its package. A marker method would not do, because the adapter is a module
+// of its own, and a program may upgrade only the library.
+func isHashicorpAdapter(m fsm.StateMachine) bool {
+	t := reflect.TypeOf(m)
+	if t != nil && t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return t != nil && t.PkgPath() == "github.com/jraft-go/jraft/contrib/hashicorp"
+}
+
+// attachGauge makes the applier report each batch, and the commands of a plain state machine.
+func (r *Replica) attachGauge(a *apply.Applier) {
+	a.Meter = r.gauge.Meter()
+	a.Took = func(d time.Duration) {
+		r.metrics.apply.add(d, 1)
+		r.gauge.EndBatch(d, a.Applied())
+	}
 	a.Began = func(at time.Time, entries int) { r.gauge.BeginBatch(at.Sub(r.epoch), a.Applied(), entries) }
 	if r.opts.Typed == nil {
 		advance := a.Progress
@@ -47,14 +76,9 @@ func (r *Replica) attachGauge(a *apply.Applier) {
 	}
 }
 
-// totalWork implements core.SpeedOptions.Work. For package typed it counts only the commands' own time, without their trials
-// and without their waits for queries.
+// totalWork implements core.SpeedOptions.Work.
 func (r *Replica) totalWork() (machine, disk speed.Work) {
 	machine = r.gauge.Totals(r.now(), r.applied.Load())
-	if r.opts.Typed != nil {
-		machine.Busy, machine.Count = r.stateUses.CommandTotals()
-		machine.BetweenStalls = speed.Batch{}
-	}
 	disk.Busy, disk.Count, disk.Bytes = r.host.engine.WriteTotals()
 	return machine, disk
 }

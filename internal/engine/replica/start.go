@@ -54,7 +54,7 @@ func (h *Host) NewReplica(o Options, t Tuned) *Replica {
 	r.life, r.cancel = context.WithCancelCause(context.Background())
 	r.tuned.Store(&t)
 	r.leader.start()
-	r.meter = r.newMeter()
+	r.startGauge()
 	return r
 }
 
@@ -307,12 +307,7 @@ func (l *loop) run(a *apply.Applier) {
 	r := l.replica
 	a.NoRoom, a.Reread, a.DiskErrorAsResult = r.noteNoRoom, r.snapshotter.Reread, r.logDiskErrorAsResult
 	a.Stage, a.Try, a.Go = r.snapshotter.Stage, r.snapshotter.Try, r.Go
-	a.Meter = r.meter
 	r.attachGauge(a)
-	a.Took = func(d time.Duration) {
-		r.metrics.apply.add(d, 1)
-		r.gauge.EndBatch(d, a.Applied())
-	}
 	a.TrialExecutes = func() { r.trials.Add(1) }
 	epoch := time.Now()
 	a.Elapsed = func() time.Duration { return time.Since(epoch) }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/engine/admission"
+	"github.com/jraft-go/jraft/internal/engine/gauge"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -37,16 +39,78 @@ func (r *Replica) awaitHead(ctx context.Context) error {
 	if left, limited := r.timeToSubmit(ctx); limited {
 		// The caller can't wait for this timer itself, because it would lose its place in the queue.
 		hurry := time.AfterFunc(left, func() {
-			r.submitWindow.hurried.Add(1)
+			r.submitWindow.AddHurried(1)
 			r.submitQueue.notify()
 		})
 		defer func() {
 			if !hurry.Stop() {
-				r.submitWindow.hurried.Add(-1)
+				r.submitWindow.AddHurried(-1)
 			}
 		}()
 	}
 	return r.receive(ctx, r.submitQueue.head)
+}
+
+// timeToSubmit returns for how much longer a caller of SubmitWait may wait for the window, if the caller has a deadline.
+func (r *Replica) timeToSubmit(ctx context.Context) (left time.Duration, limited bool) {
+	deadline := r.deadlineOf(ctx)
+	if deadline == 0 || r.gauge.Kind() == gauge.Untimed {
+		return 0, false
+	}
+	now := r.now()
+	return admission.SubmitBy(r.admissionFacts(now), deadline) - now, true
+}
+
+// awaitSubmitWindow waits until the window has room. Only the first caller in the submitQueue may call it.
+func (r *Replica) awaitSubmitWindow(ctx context.Context) error {
+	s := &r.submitWindow
+	if !s.MustWait() {
+		return nil
+	}
+	var tooLate <-chan time.Time
+	if left, limited := r.timeToSubmit(ctx); limited {
+		tooLate = time.After(left)
+	}
+	paused := time.NewTimer(time.Hour)
+	defer paused.Stop()
+	check := time.NewTicker(admission.CheckInterval(r.admissionFacts(r.now())))
+	defer check.Stop()
+	var checks admission.Checks
+	for s.MustWait() {
+		paused.Reset(s.PausedAt() - r.now())
+		select {
+		case <-r.submitQueue.freed:
+		case <-check.C:
+			c := r.gauge.Commands(r.now())
+			s.Check(&checks, admission.Progress{
+				Applied: r.applied.Load(), Committed: r.published.Committed(), Loaded: r.loaded.Load(),
+				Finished: r.gauge.Uses().Busy(), InBatches: c.InBatches, LatestWereQuick: c.LatestWereQuick,
+			})
+		case <-paused.C:
+			s.NotePause(r.admissionFacts(r.now()))
+		case <-tooLate:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-r.life.Done():
+			return context.Cause(r.life)
+		}
+	}
+	return nil
+}
+
+// enterSubmitWindow counts a command as under way. Only the first caller in the submitQueue may call it.
+func (r *Replica) enterSubmitWindow(cmd []byte) admission.Place {
+	if r.gauge.Kind() == gauge.Untimed || r.opts.Off.SubmitWindow {
+		return admission.Place{}
+	}
+	now, tried := r.now(), false
+	if r.opts.Typed != nil {
+		_, tried = r.opts.Typed.Prepare(cmd)
+	}
+	return r.submitWindow.Enter(r.admissionFacts(now), tried, func() admission.Estimate {
+		return admission.Estimate(r.gauge.Estimate(r.commandName(cmd), now))
+	})
 }
 
 // submitQueue orders the blocked callers of SubmitWait. Only the first caller tries to get capacity, so that small
@@ -80,11 +144,10 @@ func (r *Replica) awaitRoom(ctx context.Context, bytes int) error {
 	for err == raft.ErrBusy {
 		// Call r.admit only if the command fits. A failed call signals submitQueue.freed, which would make this loop
 		// spin.
-		held := r.pendingBytes.Load()
 		var again <-chan time.Time
 		switch {
-		case !r.fits(r.pendingCommands.Load()+1, held+size):
-		case !r.host.pending.Fits(held, size):
+		case !r.pending.Fits(size, r.opts.MaxPendingBytes):
+		case !r.host.pending.Fits(r.pending.Bytes(), size):
 			again = time.After(hostRoomPause)
 		default:
 			err = r.admit(bytes)

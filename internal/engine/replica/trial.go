@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/calltime"
+	"github.com/jraft-go/jraft/internal/engine/admission"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -49,7 +50,8 @@ func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOption
 		switch {
 		case errors.Is(err, message.ErrOverloaded):
 			timed.Retry(calltime.Busy)
-			if left, _, limited := r.timeToPropose(ctx, timed); ctx.Err() != nil || (limited && left <= 0) {
+			call := admission.Call{Begun: timed.Begun, Deadline: r.deadlineOf(ctx)}
+			if ctx.Err() != nil || call.IsTooLate(r.admissionFacts(r.now())) {
 				return Result{}, r.Wrap("apply", raft.NotAppended, r.refuseForOverload(ctx))
 			}
 			o.waitedBefore = true
@@ -182,7 +184,7 @@ func (r *Replica) Hung() error {
 	if isDefault && r.links != nil {
 		return nil
 	}
-	trial, running := r.stateUses.RunningTrial()
+	trial, running := r.gauge.Uses().RunningTrial()
 	age := r.now() - trial.Begun
 	if !running || age < r.opts.hangTimeout() || (isDefault && trial.IsAlarm) || r.trialWatch.load().isAwaited() {
 		return nil

@@ -101,7 +101,7 @@ func (r *Replica) statusAt(v *View) Status {
 	now := r.now()
 	s := Status{
 		View: v, Applied: max(v.Applied, r.applied.Load()),
-		PendingBytes: r.pendingBytes.Load(), PendingReads: int(r.pendingReads.Load()),
+		PendingBytes: r.pending.Bytes(), PendingReads: int(r.pendingReads.Load()),
 		LeaseLeft: r.published.LeaseLeft(now), LeaseMisses: r.leaseMisses.Load(),
 		DroppedMessages: r.dropped.Load(), TakingSnapshot: r.snapshotter.Saving(),
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/engine/admission"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -18,7 +19,7 @@ type waiter struct {
 	// command is a copy of the caller's command. It is needed only until the Raft core has copied it into a log entry.
 	command []byte
 	since   time.Duration // when the command was proposed to the core
-	size    int64         // the command's share of Replica.pendingBytes, or 0 if it was not admitted
+	size    int64         // the command's share of Replica.pending, or 0 if it was not admitted
 	options CommandOptions
 	// done is the callback that was passed to Submit. It is nil for Apply, whose caller blocks instead.
 	done Callback
@@ -27,9 +28,9 @@ type waiter struct {
 	// term is the member's published term when a command of Submit was proposed to the core.
 	term raft.Term
 	// ticket is set if the command has passed the throttle.
-	ticket *ticket
+	ticket *admission.Ticket
 	// place is set for a command of SubmitWait.
-	place submitPlace
+	place admission.Place
 
 	times  commandTimes
 	result Result
@@ -56,9 +57,9 @@ func (r *Replica) newWaiter(cmd []byte, options CommandOptions) *waiter {
 
 // recycle returns a waiter to the pool, after its result has been consumed.
 func (r *Replica) recycle(w *waiter) {
-	if w.place.position > 0 {
-		r.submitWindow.underWay.Add(-1)
-		w.place = submitPlace{}
+	if w.place.IsTaken() {
+		r.submitWindow.Leave()
+		w.place = admission.Place{}
 	}
 	w.dropLarge()
 	w.reset()
@@ -112,14 +113,14 @@ func (w *waiter) Applied(at raft.LogID, value any, err error) {
 	}
 	if w.done != nil {
 		r, done, result, err, size := w.replica, w.done, w.result, w.err, w.size
-		if w.place.position > 0 && err == nil {
-			r.resizeSubmitWindow(w.place)
+		if w.place.IsTaken() && err == nil {
+			r.submitWindow.Applied(w.place, r.admissionFacts(r.now()))
 		}
 		r.recycle(w)
 		r.callBack(done, result, err, size)
 		return
 	}
-	w.times.method = w.replica.stateUses.InBatch(at.Index)
+	w.times.method = w.replica.gauge.Uses().InBatch(at.Index)
 	w.replica.release(w.size)
 	w.replica.returnUsedTicket(w.ticket)
 	w.complete()

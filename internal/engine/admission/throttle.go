@@ -1,4 +1,4 @@
-package replica
+package admission
 
 import (
 	"container/list"
@@ -16,16 +16,21 @@ const (
 	// gradually, over widenTime, so that few calls are late when the window becomes too wide again.
 	narrowShare = 0.2
 	widenTime   = time.Minute
+
+	// backlogWindows is the backlog up to which more calls may pass than the estimate allows. It is above 1, so that calls
+	// also pass beside an import, which keeps a backlog of one window. With a plain state machine, a short backlog lets no
+	// quick command pass, so the backlog may be as long as a call's reserve.
+	backlogWindows = 1.25
 )
 
-// throttle limits the running time of the slow commands that a member has under way. A command in the log must be applied
+// Throttle limits the running time of the slow commands that a member has under way. A command in the log must be applied
 // even if its caller has left, so the excess waits here, where a caller can still take its command back.
 //
 // Each name of a command has its own queue, and the queues take turns. They are bounded, because their commands count
-// as pending; see [Replica.admit].
+// as [Pending]. The zero value is ready, and the methods may be called concurrently.
 //
 // Invariant: while a ticket waits, another one is under way, whose return will grant further tickets.
-type throttle struct {
+type Throttle struct {
 	mu sync.Mutex
 	// queues has an element for each command with a ticket, in the order of their turns.
 	queues []*throttleQueue
@@ -43,37 +48,41 @@ type throttleQueue struct {
 	capacity int
 	// underWay counts the tickets that were granted and not returned.
 	underWay int
-	// waiting holds values of type *ticket, the oldest first.
+	// waiting holds values of type *Ticket, the oldest first.
 	waiting list.List
 	// newestFirstUntil is the time until which the newest ticket is granted first. While callers give up, the oldest
 	// of the others is about to do so too, and would leave before its answer.
 	newestFirstUntil time.Duration
 }
 
-// ticket is one command's request to pass the throttle.
-type ticket struct {
-	command string
-	// tried is set if the leader runs the command twice, because of its trial.
-	tried bool
-	// backlog is the running time that the command can afford to find before it; see [passage.capacity].
-	backlog time.Duration
-	// granted is closed when the command may pass.
-	granted chan struct{}
+// Waiter waits for a [Ticket].
+type Waiter interface {
+	// Grant is called once, when the command may be proposed. It must neither block nor call the [Throttle].
+	Grant()
+}
+
+// Ticket is one command's request to pass the [Throttle].
+type Ticket struct {
+	call    Call
+	waiter  Waiter
 	entered entrance
 	queue   *throttleQueue
 	// place is the ticket's element in its queue, or nil once it is granted.
 	place *list.Element
 }
 
-// tookMostOf reports whether a call has spent most of its time behind the throttle, rather than waiting for it. That is
+// Command returns the name of the ticket's command.
+func (k *Ticket) Command() string { return k.call.Command }
+
+// TookMostOf reports whether a call has spent most of its time behind the throttle, rather than waiting for it. That is
 // true of a quick command, whose ticket is nil.
-func (k *ticket) tookMostOf(begun, now time.Duration) bool {
+func (k *Ticket) TookMostOf(begun, now time.Duration) bool {
 	return k == nil || now-k.entered.at > k.entered.at-begun
 }
 
 // allowance has the present figures by which the throttle grants tickets.
 type allowance struct {
-	// now is the time, and busy is what [Replica.busyTime] returns.
+	// now and busy are the values of Facts.Now and Facts.Busy.
 	now, busy time.Duration
 	// cost is the mean time for which one call of the ticket's command occupies the leader. The command's last or present run
 	// suggests the time latestCost instead.
@@ -85,29 +94,56 @@ type allowance struct {
 	minCalls int
 }
 
-// request queues a ticket, and grants as many as the window has room for. A ticket whose command has waited before goes to
-// the front.
-func (t *throttle) request(k *ticket, a allowance, waitedBefore bool) {
+func allowanceFor(c Call, f Facts, e Estimate) allowance {
+	a := allowance{now: f.Now, busy: f.Busy, cost: e.Mean, latestCost: e.Latest, window: f.window(), minCalls: f.MinCalls}
+	if c.Tried {
+		a.cost, a.latestCost = 2*e.Mean, 2*e.Latest
+		// A leader whose trial hangs is replaced only if it sees that another command waits.
+		if f.Leads {
+			a.minCalls = 2
+		}
+	}
+	return a
+}
+
+// Request queues a ticket, and grants as many as the window has room for. A ticket whose command has waited before goes to
+// the front. Pass the ticket to [Throttle.Applied] or [Throttle.Return] when the command has run or failed, even if its caller leaves earlier.
+func (t *Throttle) Request(c Call, f Facts, e Estimate, w Waiter) *Ticket {
+	k, a := &Ticket{call: c, waiter: w}, allowanceFor(c, f, e)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	i := slices.IndexFunc(t.queues, func(q *throttleQueue) bool { return q.command == k.command })
+	i := slices.IndexFunc(t.queues, func(q *throttleQueue) bool { return q.command == k.call.Command })
 	if i < 0 {
 		i = len(t.queues)
-		t.queues = append(t.queues, &throttleQueue{command: k.command})
+		t.queues = append(t.queues, &throttleQueue{command: k.call.Command})
 	}
 	q := t.queues[i]
 	k.queue = q
 	q.setCost(a)
-	if waitedBefore {
+	if c.WaitedBefore {
 		k.place = q.waiting.PushFront(k)
 	} else {
 		k.place = q.waiting.PushBack(k)
 	}
 	t.grant(a)
+	return k
 }
 
-// finish returns a ticket that was granted, or withdraws one that still waits.
-func (t *throttle) finish(k *ticket, a allowance) {
+// Applied returns the ticket of a command that has just been applied.
+func (t *Throttle) Applied(k *Ticket, f Facts, e Estimate) {
+	backlog := scale(f.window(), backlogWindows)
+	if !f.Named {
+		backlog = max(backlog, k.call.reserve(f))
+	}
+	a := allowanceFor(k.call, f, e)
+	a.capacity = int(k.entered.passageUntil(f, k.call.Tried).capacity(backlog))
+	t.finish(k, a)
+}
+
+// Return returns the ticket of a command that was not applied, or withdraws a ticket that still waits.
+func (t *Throttle) Return(k *Ticket, f Facts, e Estimate) { t.finish(k, allowanceFor(k.call, f, e)) }
+
+func (t *Throttle) finish(k *Ticket, a allowance) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	q := k.queue
@@ -125,9 +161,9 @@ func (t *throttle) finish(k *ticket, a allowance) {
 	t.grant(a)
 }
 
-// noteLate records that a proposed command has waited too long for its caller or for the leader. It narrows the window,
+// NoteLate records that a proposed command has waited too long for its caller or for the leader. It narrows the window,
 // unless the window has room, and so is unlikely to be the cause.
-func (t *throttle) noteLate(now time.Duration) {
+func (t *Throttle) NoteLate(now time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if slices.ContainsFunc(t.queues, (*throttleQueue).hasWaiting) {
@@ -138,13 +174,14 @@ func (t *throttle) noteLate(now time.Duration) {
 	}
 }
 
-func (t *throttle) hasWaiting() bool {
+// HasWaiting reports whether any call waits for its ticket.
+func (t *Throttle) HasWaiting() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.ContainsFunc(t.queues, (*throttleQueue).hasWaiting)
 }
 
-func (t *throttle) grant(a allowance) {
+func (t *Throttle) grant(a allowance) {
 	narrowed := (1 - narrowShare) * float64(max(t.narrowUntil-a.now, 0)) / float64(widenTime)
 	window := a.window - time.Duration(narrowed*float64(a.window))
 	// The calls that probe for a batch's overhead make others late as well, so their number narrows with the window.
@@ -181,7 +218,7 @@ func (q *throttleQueue) setCost(a allowance) {
 }
 
 // setCapacity adopts the capacity that the passage of a returned ticket has shown.
-func (q *throttleQueue) setCapacity(k *ticket, capacity int) {
+func (q *throttleQueue) setCapacity(k *Ticket, capacity int) {
 	if capacity > int(k.entered.position) {
 		// A passage with time to spare does not contradict an earlier one with a higher position.
 		capacity = max(capacity, q.capacity-1)
@@ -200,8 +237,8 @@ func (q *throttleQueue) grantNext(a allowance) {
 	if a.now < q.newestFirstUntil {
 		next = q.waiting.Back()
 	}
-	k := q.waiting.Remove(next).(*ticket)
+	k := q.waiting.Remove(next).(*Ticket)
 	q.underWay++
 	k.place, k.entered = nil, entrance{position: int64(q.underWay), at: a.now, busy: a.busy}
-	close(k.granted)
+	k.waiter.Grant()
 }

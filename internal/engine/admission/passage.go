@@ -1,4 +1,4 @@
-package replica
+package admission
 
 import (
 	"math"
@@ -18,11 +18,11 @@ const (
 	maxBacklogFactor = 3
 )
 
-// entrance describes the moment at which a command has passed the throttle or the submitWindow.
+// entrance describes the moment at which a command has passed the [Throttle] or the [SubmitWindow].
 type entrance struct {
 	// position is the number of commands that were under way, including this one.
 	position int64
-	// at is the time, and busy is what [Replica.busyTime] returned.
+	// at and busy are the values of Facts.Now and Facts.Busy.
 	at, busy time.Duration
 }
 
@@ -33,11 +33,10 @@ type passage struct {
 	took, busy time.Duration
 }
 
-// passageSince returns the passage of a command that has just been applied. Set tried if the command had a trial.
-func (r *Replica) passageSince(e entrance, tried bool) passage {
-	now := r.now()
-	p := passage{position: e.position, took: now - e.at, busy: max(r.busyTime(now)-e.busy, 0)}
-	if tried && r.leader.load().ID != r.opts.ID {
+// passageUntil returns the passage of a command that has just been applied. Set tried if the command had a trial.
+func (e entrance) passageUntil(f Facts, tried bool) passage {
+	p := passage{position: e.position, took: f.Now - e.at, busy: max(f.Busy-e.busy, 0)}
+	if tried && !f.Leads {
 		// While a follower is idle, the command may be waiting for the leader's trials.
 		p.busy = p.took
 	}

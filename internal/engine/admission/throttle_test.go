@@ -1,4 +1,4 @@
-package replica
+package admission
 
 import (
 	"fmt"
@@ -10,49 +10,52 @@ import (
 	"pgregory.net/rapid"
 )
 
-func (t *throttle) newTicket(command string, a allowance) *ticket {
-	k := &ticket{command: command, granted: make(chan struct{})}
-	t.request(k, a, false)
-	return k
+type grants int
+
+func (g *grants) Grant() { *g++ }
+
+// request passes the figures of a to [Throttle.Request].
+func (t *Throttle) request(command string, a allowance) *Ticket {
+	return t.Request(Call{Command: command}, Facts{Now: a.now, ElectionTimeout: 2 * a.window, MinCalls: a.minCalls}, Estimate{Mean: a.cost}, new(grants))
 }
 
-func (k *ticket) isGranted() bool { return k.place == nil }
+func (k *Ticket) isGranted() bool { return *k.waiter.(*grants) == 1 }
 
 func TestThrottleNeitherStrandsNorLeaksTickets(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var th throttle
-		var open []*ticket
+		var th Throttle
+		var open []*Ticket
 		a := allowance{window: time.Second}
 		for step := 0; step < 30 || len(open) > 0; step++ {
 			a.cost = time.Duration(rapid.IntRange(0, 20).Draw(t, "cost")) * a.window / 10
 			if step < 30 && (len(open) == 0 || rapid.Bool().Draw(t, "request")) {
-				open = append(open, th.newTicket(fmt.Sprint(rapid.IntRange(0, 3).Draw(t, "name")), a))
+				open = append(open, th.request(fmt.Sprint(rapid.IntRange(0, 3).Draw(t, "name")), a))
 			} else {
 				i := rapid.IntRange(0, len(open)-1).Draw(t, "ticket")
 				th.finish(open[i], a)
 				open = slices.Delete(open, i, i+1)
 			}
-			require.Equal(t, len(open) > 0, slices.ContainsFunc(open, (*ticket).isGranted))
+			require.Equal(t, len(open) > 0, slices.ContainsFunc(open, (*Ticket).isGranted))
 		}
 		require.Empty(t, th.queues)
 	})
 }
 
 func TestCommandThatFillsTheWindowDelaysOnlySlowCommands(t *testing.T) {
-	var th throttle
+	var th Throttle
 	long := allowance{window: time.Second, cost: time.Minute}
-	require.True(t, th.newTicket("purge", long).isGranted())
+	require.True(t, th.request("purge", long).isGranted())
 
-	require.False(t, th.newTicket("scan", long).isGranted())
-	require.True(t, th.newTicket("put", allowance{window: time.Second, cost: time.Millisecond}).isGranted())
+	require.False(t, th.request("scan", long).isGranted())
+	require.True(t, th.request("put", allowance{window: time.Second, cost: time.Millisecond}).isGranted())
 }
 
 func TestQuickNewcomersLetNoBacklogOfSlowCommandsPass(t *testing.T) {
-	var th throttle
+	var th Throttle
 	a := allowance{now: time.Minute, window: time.Second, cost: time.Second}
-	var tickets []*ticket
+	var tickets []*Ticket
 	for range 50 {
-		tickets = append(tickets, th.newTicket("", a))
+		tickets = append(tickets, th.request("", a))
 	}
 	waiting := func() int { return th.queues[0].waiting.Len() }
 	th.finish(tickets[2], a) // the oldest caller that waits gives up
@@ -68,15 +71,15 @@ func TestQuickNewcomersLetNoBacklogOfSlowCommandsPass(t *testing.T) {
 }
 
 func TestLateCallsNarrowTheProbeForOverhead(t *testing.T) {
-	var th throttle
+	var th Throttle
 	a := allowance{window: time.Second, cost: time.Second, minCalls: 16}
-	var tickets []*ticket
+	var tickets []*Ticket
 	for range 50 {
-		tickets = append(tickets, th.newTicket("", a))
+		tickets = append(tickets, th.request("", a))
 	}
 	require.Equal(t, 16, th.queues[0].underWay)
 
-	th.noteLate(a.now)
+	th.NoteLate(a.now)
 	for _, k := range tickets[:16] {
 		th.finish(k, a)
 	}
