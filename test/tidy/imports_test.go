@@ -94,6 +94,8 @@ var mayImport = map[string][]string{
 		"internal/address", "internal/operate/notice", "internal/disk/logarchive",
 		"raft", "internal/core", "internal/vfs", "logmanager", "snapshot", "transport",
 	},
+	// The policies of the runtime can't import internal/engine/replica, so each gets its facts as arguments.
+	"internal/engine/trialwatch": nil,
 	"internal/engine/shard": {
 		"raft", "internal/core", "internal/member/apply", "internal/prefetch", "logmanager",
 	},
@@ -109,12 +111,12 @@ var mayImport = map[string][]string{
 	},
 	"internal/hosttest": {"raft", "node", "fsm", "transport"},
 	"internal/engine/replica": {
-		"internal/operate/room", "internal/engine/admission",
+		"internal/operate/room", "internal/engine/trialwatch",
 		"raft", "internal/core", "internal/member", "internal/core/liveness", "internal/operate/health",
 		"internal/engine", "internal/engine/shard", "internal/member/apply", "internal/core/speed",
 		"internal/engine/snapshotter", "internal/prefetch", "internal/headroom", "internal/bridge",
 		"internal/calltime", "internal/kv", "internal/disk/logarchive", "internal/engine/gauge", "internal/switches",
-		"internal/disk/datadir", "internal/operate/notice", "internal/logs", "internal/vfs",
+		"internal/disk/datadir", "internal/operate/notice", "internal/logs", "internal/vfs", "internal/engine/admission",
 		"replicator", "logmanager", "fsm", "snapshot", "transport",
 	},
 	// An API over internal/engine/replica: never the core, the engine, the beat or the applier.

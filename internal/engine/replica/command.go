@@ -20,7 +20,7 @@ import (
 func (r *Replica) Apply(
 	ctx context.Context, cmd []byte, o CommandOptions, tries member.Attempts,
 ) (Result, error) {
-	defer r.callers.remove(r.addCaller(cmd))
+	defer r.callers.Remove(r.addCaller(cmd))
 	var timed calltime.Call
 	result, err := r.applyWithRetries(ctx, cmd, o, tries, &timed)
 	r.endCall(ctx, &timed, cmd, err)

@@ -173,7 +173,7 @@ func (l *loop) levels() member.Levels {
 		Room: r.room(), AppliedTime: seen, Saving: r.snapshotter.SavingState(),
 		WantsTenure: r.tenure.wanted.Load() > 0, Working: r.tenure.working.Load() > 0,
 		Unsaved: r.snapshotter.Unsaved(), Verifying: verifying, WithheldVersions: l.withheldVersions(),
-		Progress: r.progress(), Trials: r.trials.Load(), TrialAbandoned: r.trialWatch.load().isAbandoned(),
+		Progress: r.progress(), Trials: r.trials.Load(), TrialAbandoned: r.trialWatch.IsAbandoned(),
 	}
 }
 

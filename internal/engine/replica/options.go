@@ -8,6 +8,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/core/liveness"
+	"github.com/jraft-go/jraft/internal/engine/trialwatch"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/switches"
@@ -177,6 +178,7 @@ func (o *Options) shortSchema() string {
 	return o.Typed.ShortSchema()
 }
 
-// hangTimeout returns how long a command may run on trial. The default is the time for which package client retries, so
-// that a request which never returns does not reach one leader after the other.
-func (o *Options) hangTimeout() time.Duration { return cmp.Or(o.HangTimeout, time.Minute) }
+// hangTimeout returns how long a command may run on trial.
+func (o *Options) hangTimeout() time.Duration {
+	return cmp.Or(o.HangTimeout, trialwatch.DefaultHangTimeout)
+}

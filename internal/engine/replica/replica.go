@@ -11,6 +11,7 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/admission"
 	"github.com/jraft-go/jraft/internal/engine/gauge"
 	"github.com/jraft-go/jraft/internal/engine/snapshotter"
+	"github.com/jraft-go/jraft/internal/engine/trialwatch"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
@@ -49,8 +50,8 @@ type Replica struct {
 	// loaded counts the bytes that restores have read or written on behalf of the state machine, and its waits for room.
 	loaded      atomic.Int64
 	snapshotter *snapshotter.Snapshotter
-	trialWatch  trialWatch
-	callers     callers
+	trialWatch  trialwatch.Watch
+	callers     trialwatch.Callers
 	verifier    verifier
 	tenure      tenure
 

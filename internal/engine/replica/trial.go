@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
@@ -171,34 +170,4 @@ func (f failedTrial) Done(_ Result, err error) {
 		cause = raft.ErrLeadershipLost
 	}
 	f.done.Done(Result{}, f.replica.Wrap("apply", raft.NotAppended, cause))
-}
-
-// Hung returns an error if a command has run on trial for so long that the process should be restarted. That command is
-// in no log, so the restart gets rid of it. A committed command would only run again, and so never counts.
-//
-// In three cases the user has to ask for the restart by setting the limit. The restart of a Host affects other groups too.
-// An alarm is due again after a restart, and a caller that still waits sends its command again. So if either is merely
-// long, it would restart every leader in turn.
-func (r *Replica) Hung() error {
-	isDefault := r.opts.HangTimeout == 0
-	if isDefault && r.links != nil {
-		return nil
-	}
-	trial, running := r.gauge.Uses().RunningTrial()
-	age := r.now() - trial.Begun
-	if !running || age < r.opts.hangTimeout() || (isDefault && trial.IsAlarm) || r.trialWatch.load().isAwaited() {
-		return nil
-	}
-	return fmt.Errorf("the command %q has not returned from its trial for %v, and is in no log: restart the process. "+
-		"If the command needs that long, raise --typed-hang-timeout (Options.HangTimeout)", trial.Name, age.Round(time.Second))
-}
-
-// Hung reports whether [Replica.Hung] returns an error for any group.
-func (h *Host) Hung() bool {
-	for r := range h.Groups() {
-		if r.Hung() != nil {
-			return true
-		}
-	}
-	return false
 }

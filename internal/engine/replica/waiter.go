@@ -63,7 +63,7 @@ func (r *Replica) recycle(w *waiter) {
 	}
 	w.dropLarge()
 	w.reset()
-	r.callers.remove(w.callerSlot)
+	r.callers.Remove(w.callerSlot)
 	w.callerSlot = 0
 	w.times, w.ticket = commandTimes{}, nil
 	w.replica, w.options, w.done, w.result, w.err = nil, CommandOptions{}, nil, Result{}, nil
