@@ -96,6 +96,9 @@ var mayImport = map[string][]string{
 	},
 	// The policies of the runtime can't import internal/engine/replica, so each gets its facts as arguments.
 	"internal/engine/trialwatch": nil,
+	"internal/engine/retention": {
+		"raft", "snapshot", "internal/disk/logarchive", "internal/operate/health",
+	},
 	"internal/engine/shard": {
 		"raft", "internal/core", "internal/member/apply", "internal/prefetch", "logmanager",
 	},
@@ -111,7 +114,7 @@ var mayImport = map[string][]string{
 	},
 	"internal/hosttest": {"raft", "node", "fsm", "transport"},
 	"internal/engine/replica": {
-		"internal/operate/room", "internal/engine/trialwatch",
+		"internal/operate/room", "internal/engine/trialwatch", "internal/engine/retention",
 		"raft", "internal/core", "internal/member", "internal/core/liveness", "internal/operate/health",
 		"internal/engine", "internal/engine/shard", "internal/member/apply", "internal/core/speed",
 		"internal/engine/snapshotter", "internal/prefetch", "internal/headroom", "internal/bridge",

@@ -17,7 +17,7 @@ var pure = []string{
 	"ballotbox", "replicator", "logmanager", "fsm", "snapshot", "internal/engine/admission",
 	"internal/operate/discovery", "internal/operate/policy", "internal/operate/balance", "internal/operate/room",
 	"internal/core/liveness", "internal/engine/shard", "internal/disk/logarchive",
-	"internal/engine/trialwatch",
+	"internal/engine/trialwatch", "internal/engine/retention",
 }
 
 // pureFiles are the files that decide in a package that is not pure as a whole.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
+	"github.com/jraft-go/jraft/internal/engine/retention"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -85,7 +86,7 @@ func (r *Replica) evictFromOwnDisk() {
 
 // evictStates frees room on the disk of dir, which has earlier states but no archive.
 func (h *Host) evictStates(budget *logarchive.Budget, dir string, use *diskUse, states func() []logarchive.State) {
-	limits := use.archiveLimits(0)
+	limits := use.Limits(time.Now(), 0)
 	limits.States = states
 	for _, e := range budget.Plan(nil, limits, h.freeBytesIn(dir)) {
 		e.State.Remove()
@@ -134,8 +135,8 @@ func (r *Replica) usefulEarlierStates() []raft.SnapshotMeta {
 		return nil
 	}
 	age := cmp.Or(time.Duration(r.host.states.archiveAge.Load()), r.opts.ArchiveAge)
-	list, l := r.retention.earlier.list, lifetimeOf(age)
-	for l > 0 && len(list) > 0 && time.Since(list[0].Time) > l.earlierState() {
+	list, l := r.retention.earlier.list, retention.LifetimeOf(age)
+	for l > 0 && len(list) > 0 && time.Since(list[0].Time) > l.EarlierState() {
 		list = list[1:]
 	}
 	return list[max(len(list)-r.dataDir().Keep, 0):]

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
+	"github.com/jraft-go/jraft/internal/engine/retention"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -16,35 +17,6 @@ import (
 
 // This file removes deleted data from the live log, the snapshots and a state on disk, if Options.ArchiveAge is set. It goes by
 // stored times, so that restarts don't postpone it.
-
-// lifetime is how long deleted data may stay in a member's files, or 0 if there is no such limit. Its methods divide that time.
-type lifetime time.Duration
-
-// lifetimeWithoutArchive is not shorter, because each lifetime costs up to twenty snapshots, and three rewrites of a state on disk.
-const lifetimeWithoutArchive = lifetime(24 * time.Hour)
-
-func lifetimeOf(archiveAge time.Duration) lifetime {
-	if archiveAge < 0 {
-		return lifetimeWithoutArchive
-	}
-	return lifetime(archiveAge)
-}
-
-// step is how long an entry stays in the live log, and how long a segment is appended to.
-func (l lifetime) step() time.Duration { return time.Duration(l) / 20 }
-
-// replaced is how long full segments and replaced snapshots are kept. An entry may spend two more steps in the live log, where
-// a Host may copy it, and two in a recycled file. The last step covers the pauses between the checks.
-func (l lifetime) replaced() time.Duration { return 15 * l.step() }
-
-// A deleted value stays in a state on disk until the next rewrite, and then in the earlier states that link the old files.
-func (l lifetime) betweenRewrites() time.Duration { return time.Duration(l) / 3 }
-func (l lifetime) earlierState() time.Duration    { return time.Duration(l) / 2 }
-
-// nextPause returns the time until the next check. The first pauses are short, because a process may keep restarting.
-func (l lifetime) nextPause(last time.Duration) time.Duration {
-	return min(2*last, l.step()/8, 10*time.Minute)
-}
 
 // expiry is what one check of a member leaves for the next.
 type expiry struct {
@@ -60,8 +32,8 @@ type expiry struct {
 
 // watchLifetime serves a standalone replica, and returns when that stops.
 func (r *Replica) watchLifetime() {
-	l := lifetimeOf(r.opts.ArchiveAge)
-	for pause := diskCheckInterval; ; pause = l.nextPause(pause) {
+	l := retention.LifetimeOf(r.opts.ArchiveAge)
+	for pause := diskCheckInterval; ; pause = l.NextPause(pause) {
 		select {
 		case <-time.After(pause):
 			r.host.expire(r.retention.segments, []*Replica{r}, l)
@@ -80,15 +52,15 @@ func (h *Host) watchLifetime() {
 			return
 		}
 		members := h.members()
-		if l := lifetimeOf(shortestArchiveAge(members)); l > 0 {
+		if l := retention.LifetimeOf(shortestArchiveAge(members)); l > 0 {
 			h.expire(h.archive, members, l)
-			pause = l.nextPause(pause)
+			pause = l.NextPause(pause)
 		}
 	}
 }
 
-func (h *Host) expire(segments *logarchive.Archive, members []*Replica, l lifetime) {
-	err := h.engine.AfterWrites(func() error { return segments.SealIfOld(time.Now(), l.step()) })
+func (h *Host) expire(segments *logarchive.Archive, members []*Replica, l retention.Lifetime) {
+	err := h.engine.AfterWrites(func() error { return segments.SealIfOld(time.Now(), l.Step()) })
 	if err != nil && !errors.Is(err, raft.ErrStopped) {
 		h.End(fmt.Errorf("begin a new segment of the log: %w", err))
 		return
@@ -105,7 +77,7 @@ func (r *Replica) warnOfExpiry(err error) {
 	}
 }
 
-func (r *Replica) expireLogAndSnapshots(l lifetime) error {
+func (r *Replica) expireLogAndSnapshots(l retention.Lifetime) error {
 	if !r.storeInUse.TryRLock() {
 		return context.Cause(r.life)
 	}
@@ -120,7 +92,7 @@ func (r *Replica) expireLogAndSnapshots(l lifetime) error {
 	e := &r.retention.expiry
 	base, limit := stored.Base.Index, min(e.applied, stored.Last.Index)
 	e.applied, e.firstEnd = r.applied.Load(), cmp.Or(e.firstEnd, stored.Last.Index)
-	if limit > base && time.Since(r.liveSince(base+1, stored.Last.Index)) > l.step() {
+	if limit > base && time.Since(r.liveSince(base+1, stored.Last.Index)) > l.Step() {
 		e.shedAt = time.Now()
 		_ = r.inbox.accept(func(w *work) { w.ShedTo = limit }) // fails only if the member has stopped
 	}
@@ -133,10 +105,10 @@ func (r *Replica) expireLogAndSnapshots(l lifetime) error {
 }
 
 // expireSnapshots takes the index after which the live log begins.
-func (r *Replica) expireSnapshots(l lifetime, base raft.Index) error {
+func (r *Replica) expireSnapshots(l retention.Lifetime, base raft.Index) error {
 	// A snapshot's own time may be long before the first deletion after it, which it can still undo. So its successor's time counts.
 	all := r.snapshots.All()
-	i := slices.IndexFunc(all, func(s raft.SnapshotMeta) bool { return s.Last.Index <= base && time.Since(s.Time) > l.replaced() })
+	i := slices.IndexFunc(all, func(s raft.SnapshotMeta) bool { return s.Last.Index <= base && time.Since(s.Time) > l.Replaced() })
 	files, ok := r.snapshots.(*snapshot.Files)
 	if !ok || i < 0 {
 		return nil
@@ -167,12 +139,12 @@ func (r *Replica) liveSince(first, last raft.Index) time.Time {
 }
 
 // expireStateOnDisk begins a rewrite if one is due. The engine's own compactions may never reach a deleted value.
-func (r *Replica) expireStateOnDisk(l lifetime) {
+func (r *Replica) expireStateOnDisk(l retention.Lifetime) {
 	if r.stateFiles == nil || r.retention.isRewriting.Load() {
 		return
 	}
 	applied, at := r.dataDir().LastRewrite()
-	if applied == r.applied.Load() || time.Since(at).Abs() < l.betweenRewrites() {
+	if applied == r.applied.Load() || time.Since(at).Abs() < l.BetweenRewrites() {
 		return
 	}
 	r.retention.isRewriting.Store(true)

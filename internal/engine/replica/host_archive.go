@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
+	"github.com/jraft-go/jraft/internal/engine/retention"
 )
 
 // newArchive returns the archive of the log that all groups share.
@@ -31,9 +32,9 @@ func (h *Host) newArchive() *logarchive.Archive {
 				age, isAgeKnown = shortestArchiveAge(members), true
 			}
 		}
-		limits := cmp.Or(h.states.total.Load(), &diskUse{}).archiveLimits(age)
+		limits := cmp.Or(h.states.total.Load(), &diskUse{}).Limits(time.Now(), age)
 		limits.Bytes = size.raise(h.archive, limits.Bytes)
-		limits.MinFree += freeStates * inMemory
+		limits.MinFree += retention.FreeStates * inMemory
 		if h.states.ownDisk != nil {
 			limits.IsFull = false
 		} else if !h.states.isEmpty() {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
+	"github.com/jraft-go/jraft/internal/engine/retention"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -151,18 +152,18 @@ func (h *Host) watchStates() {
 func (h *Host) checkStates() {
 	s := &h.states
 	s.archiveAge.Store(int64(shortestArchiveAge(h.members())))
-	total := diskUse{store: new(kv.Stats)}
+	total := diskUse{Disk: retention.Disk{HasStore: true}, store: new(kv.Stats)}
 	var open []*Replica
 	for _, r := range s.list() {
 		current, _ := h.Group(r.opts.Group)
 		isOpen := current == r && r.checkState()
 		use := r.diskUse()
 		if use.store != nil {
-			total.stateBytes += use.stateBytes
+			total.StateBytes += use.StateBytes
 			total.store.FileBytes += use.store.FileBytes
 		}
 		if isOpen {
-			open, total.isFull = append(open, r), total.isFull || use.isFull
+			open, total.IsFull = append(open, r), total.IsFull || use.IsFull
 		}
 		if isOpen && use.store != nil {
 			// All stores report the counts of the same cache.

@@ -70,7 +70,7 @@ type Replica struct {
 	snapshots  snapshot.Store
 	// stateFiles is nil unless the state is on disk.
 	stateFiles kv.Files
-	retention  retention
+	retention  retained
 	// closeSnapshots closes the snapshot store. It is nil if the application owns the store.
 	closeSnapshots func() error
 	discarding     sync.WaitGroup // the goroutines that close discarded snapshots

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -10,9 +9,9 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
+	"github.com/jraft-go/jraft/internal/engine/retention"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -21,26 +20,13 @@ import (
 // This file keeps the data with which "inspect" recovers an earlier moment, for as long as the disk has room: compacted
 // segments of the log, and earlier versions of a state on disk.
 
-const (
-	maxArchiveBytes = 1 << 30
-	// defaultArchiveAge suffices for monthly backups.
-	defaultArchiveAge = 35 * 24 * time.Hour
-	// Nothing is kept unless minFreeBytes, and freeStates times the state's size, stay free. The former is well above the
-	// threshold of the alert RaftDisk, and the latter is what the sender of a restore needs.
-	minFreeBytes = 768 << 20
-	freeStates   = 3
-	// lowStates is the multiple of a state on disk below which the free space is a warning. A refill needs two: the
-	// leader's snapshot, and the state that is loaded from it.
-	lowStates = 2.5
+const diskCheckInterval = 5 * time.Second
 
-	diskCheckInterval = 5 * time.Second
-)
-
-// retention is the part of a Replica that this file maintains.
-type retention struct {
+// retained is the part of a Replica that tracks the data which is kept for a recovery.
+type retained struct {
 	// archive is nil unless "inspect" can read the member's log and snapshots. The groups of a Host share it.
 	archive *logarchive.Archive
-	// segments tracks the log of a standalone member. It is the same as archive, but also exists if only a [lifetime] needs it.
+	// segments tracks the log of a standalone member. It is the same as archive, but also exists if only a [retention.Lifetime] needs it.
 	segments *logarchive.Archive
 	// ownDisk is nil unless the earlier states are on another disk than the log.
 	ownDisk *logarchive.Budget
@@ -59,41 +45,18 @@ type retention struct {
 
 // diskUse is a reading of the member's disk.
 type diskUse struct {
+	retention.Disk
 	// store is nil if the state is in memory.
 	store *kv.Stats
-	// stateBytes estimates the size of a backup.
-	stateBytes int64
-	// free is math.MaxInt64 if the state is in memory, or the system does not report the free space.
-	free int64
-	// isFull is set while the state on disk waits for room.
-	isFull bool
 	// earlier lists the earlier states on disk, oldest first.
 	earlier []raft.SnapshotMeta
 }
-
-func (u *diskUse) minFree() int64 { return minFreeBytes + freeStates*u.stateBytes }
 
 func (r *Replica) diskUse() *diskUse {
 	if use := r.retention.use.Load(); use != nil {
 		return use
 	}
-	return &diskUse{free: math.MaxInt64}
-}
-
-// archiveLimits takes the value of Options.ArchiveAge.
-func (u *diskUse) archiveLimits(age time.Duration) logarchive.Limits {
-	now := time.Now()
-	limits := logarchive.Limits{Now: now, Bytes: maxArchiveBytes, MinFree: u.minFree(), IsFull: u.isFull}
-	if age < 0 {
-		limits.Bytes = 0
-		return limits
-	}
-	limits.Since = now.Add(-cmp.Or(lifetimeOf(age).replaced(), defaultArchiveAge))
-	if u.store != nil {
-		// A member in memory has up to this much in its live log, since the older of its two snapshots.
-		limits.Bytes += 2 * u.stateBytes
-	}
-	return limits
+	return &diskUse{Disk: retention.Disk{Free: math.MaxInt64}}
 }
 
 // archiveSize is the size limit of an archive. It never falls, not even at a restart. Otherwise a command that deletes much of
@@ -128,7 +91,7 @@ func (r *Replica) newArchive() *logarchive.Archive {
 	// The log asks for the limits from one goroutine at a time.
 	var size archiveSize
 	k.segments = logarchive.New(func() logarchive.Limits {
-		limits := r.diskUse().archiveLimits(r.opts.ArchiveAge)
+		limits := r.diskUse().Limits(time.Now(), r.opts.ArchiveAge)
 		limits.Bytes = size.raise(k.segments, limits.Bytes)
 		if k.ownDisk != nil {
 			limits.IsFull = false
@@ -203,19 +166,19 @@ func (r *Replica) checkDisk(taken raft.SnapshotMeta, appliedBytes int64) {
 	}
 	r.retention.mu.Lock()
 	defer r.retention.mu.Unlock()
-	use := &diskUse{free: math.MaxInt64, stateBytes: r.snapshotter.NewestBytes()}
+	use := &diskUse{Disk: retention.Disk{Free: math.MaxInt64, StateBytes: r.snapshotter.NewestBytes()}}
 	defer r.retention.use.Store(use)
 	if r.stateFiles != nil {
 		use.store = new(r.stateFiles.Stats())
-		use.stateBytes = use.store.RawBytes
-		use.free, use.isFull = r.host.freeBytesIn(r.dataDir().StatePath()), r.opts.Typed.Durable().IsFull()
+		use.HasStore, use.StateBytes = true, use.store.RawBytes
+		use.Free, use.IsFull = r.host.freeBytesIn(r.dataDir().StatePath()), r.opts.Typed.Durable().IsFull()
 	}
 	if r.retention.archive == nil || r.stateFiles == nil {
 		return
 	}
 	e := &r.retention.earlier
-	e.peakBytes = max(e.peakBytes, use.stateBytes)
-	if taken.Mark && !use.isFull && r.isEarlierStateDue(&taken, appliedBytes) {
+	e.peakBytes = max(e.peakBytes, use.StateBytes)
+	if taken.Mark && !use.IsFull && r.isEarlierStateDue(&taken, appliedBytes) {
 		r.addEarlierState(&taken, appliedBytes)
 	}
 	use.earlier = r.usefulEarlierStates()
@@ -277,16 +240,7 @@ func (r *Replica) StoreStats() *kv.Stats { return r.diskUse().store }
 func (r *Replica) diskWarning() string {
 	use := *r.diskUse()
 	if total := r.host.states.total.Load(); total != nil {
-		use.stateBytes = total.stateBytes
+		use.StateBytes = total.StateBytes
 	}
-	return use.warning()
-}
-
-// warning returns the text of the warning that the disk is running low, or "".
-func (u *diskUse) warning() string {
-	if float64(u.free) >= lowStates*float64(u.stateBytes) {
-		return ""
-	}
-	return fmt.Sprintf("its disk has %s free; a backup of its state needs up to %s there, and a refill twice that: enlarge the disk",
-		health.Size(u.free), health.Size(u.stateBytes))
+	return use.Warning()
 }

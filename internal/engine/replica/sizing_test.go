@@ -9,11 +9,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/engine/retention"
 	"github.com/jraft-go/jraft/internal/headroom"
-	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/operate/room"
 	"github.com/jraft-go/jraft/raft"
@@ -33,11 +34,11 @@ func TestSizingOfTheDisk(t *testing.T) {
 	keep := int64(snapshot.Policy{}.WithDefaults().Keep)
 	forStateSizes(t, func(t *testing.T, page sizingPage) {
 		for _, kind := range []string{oneInMemory, oneOnDisk, manyInMemory, manyOnDisk} {
-			use, copies := diskUse{stateBytes: page.state}, keep+1
+			use, copies := retention.Disk{StateBytes: page.state}, keep+1
 			if kind == oneOnDisk || kind == manyOnDisk {
-				use.store, copies = &kv.Stats{}, copies+1
+				use.HasStore, copies = true, copies+1
 			}
-			limits := use.archiveLimits(0)
+			limits := use.Limits(time.Now(), 0)
 			require.Equal(t, copies*page.state, page.bytes("copies of the state", kind), kind)
 			require.Equal(t, limits.Bytes, page.bytes("archive", kind), kind)
 			require.Equal(t, limits.MinFree, page.bytes("reserve", kind), kind)
@@ -66,21 +67,21 @@ func TestSizingOfTheLog(t *testing.T) {
 func TestSizingOfAShortDisk(t *testing.T) {
 	const column = "when the free space is below"
 	forStateSizes(t, func(t *testing.T, page sizingPage) {
-		use := diskUse{stateBytes: page.state, free: page.bytes("`disk-low`", column)}
-		require.Empty(t, use.warning())
-		use.free--
-		require.NotEmpty(t, use.warning())
+		use := retention.Disk{StateBytes: page.state, Free: page.bytes("`disk-low`", column)}
+		require.Empty(t, use.Warning())
+		use.Free--
+		require.NotEmpty(t, use.Warning())
 
 		disk := room.Disk{States: page.state, Free: page.bytes("Balancing", column)}
 		require.True(t, disk.IsAmple(room.Need{}))
-		require.Greater(t, disk.Free, use.free, "balancing would cause the warning")
+		require.Greater(t, disk.Free, use.Free, "balancing would cause the warning")
 		disk.Free--
 		require.False(t, disk.IsAmple(room.Need{}))
 
 		// The log's room is half of the free space.
 		logRoom := page.evaluate(submatch(t, repositoryFile(t, "deploy/chart/alerts.yml"), `jraft_log_room_bytes\) < (\d+)`))
 		require.Equal(t, 2*logRoom, page.bytes("`RaftDisk`", column))
-		require.Greater(t, use.minFree(), 2*logRoom+page.bytes("sender of a restore", column), "a restore would fire the alert")
+		require.Greater(t, use.MinFree(), 2*logRoom+page.bytes("sender of a restore", column), "a restore would fire the alert")
 	})
 }
 
