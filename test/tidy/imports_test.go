@@ -98,6 +98,7 @@ var mayImport = map[string][]string{
 	"internal/engine/trialwatch": nil,
 	"internal/engine/retention": {
 		"raft", "snapshot", "internal/disk/logarchive", "internal/operate/health",
+		"internal/member", // when a member in memory would take a snapshot
 	},
 	"internal/engine/shard": {
 		"raft", "internal/core", "internal/member/apply", "internal/prefetch", "logmanager",

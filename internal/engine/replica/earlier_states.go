@@ -3,34 +3,14 @@ package replica
 import (
 	"cmp"
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/engine/retention"
-	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file keeps earlier versions of a state on disk. They stand for the snapshots that a member in memory would have, so
-// that both reach equally far back.
-
-// earlierStates is guarded by retention.mu.
-type earlierStates struct {
-	// list is sorted, oldest first. Its elements are never overwritten.
-	list []raft.SnapshotMeta
-	// appliedBytes is the size of the entries from the member's start to the newest state.
-	appliedBytes int64
-	// peakBytes is the store's largest size since the newest state. With the present size, a large deletion would hasten the
-	// removal of the states that can undo it.
-	peakBytes int64
-	isFailing bool
-	// isTidy is set if the directory has nothing but the states in the list. That is never known on Windows, which keeps
-	// the links to open files.
-	isTidy bool
-	// isSnapshotHastened is set if the Host has asked for the next snapshot before it was due.
-	isSnapshotHastened bool
-}
+// This file links and removes the earlier versions of a state on disk, as [retention.EarlierStates] decides.
 
 // loadEarlierStates makes the states available for eviction. Call it before the store is opened, because that waits while the
 // disk is full.
@@ -39,7 +19,7 @@ func (r *Replica) loadEarlierStates() {
 		return
 	}
 	r.retention.mu.Lock()
-	r.retention.earlier.list = r.dataDir().EarlierStates().List()
+	r.retention.earlier.SetList(r.dataDir().EarlierStates().List())
 	r.retention.mu.Unlock()
 	r.evictFromOwnDisk()
 }
@@ -48,7 +28,7 @@ func (r *Replica) loadEarlierStates() {
 func (r *Replica) evictableStates() (states []logarchive.State) {
 	r.retention.mu.Lock()
 	defer r.retention.mu.Unlock()
-	dir, list := r.dataDir(), r.retention.earlier.list
+	dir, list := r.dataDir(), r.retention.earlier.List()
 	if len(list) == 0 {
 		return nil
 	}
@@ -64,8 +44,8 @@ func (r *Replica) evictableStates() (states []logarchive.State) {
 func (r *Replica) evictEarlierState(last raft.LogID) {
 	r.retention.mu.Lock()
 	defer r.retention.mu.Unlock()
-	keep := slices.DeleteFunc(slices.Clone(r.retention.earlier.list), func(s raft.SnapshotMeta) bool { return s.Last == last })
-	if len(keep) == len(r.retention.earlier.list) {
+	keep, found := r.retention.earlier.Without(last)
+	if !found {
 		// The state is gone, or the directory now belongs to another replica.
 		return
 	}
@@ -95,26 +75,25 @@ func (h *Host) evictStates(budget *logarchive.Budget, dir string, use *diskUse, 
 	}
 }
 
-// isEarlierStateDue reports whether a member in memory would have taken a snapshot since the newest earlier state. The
-// snapshots of a member on disk are cheap, so they don't become rarer as its state grows.
-func (r *Replica) isEarlierStateDue(taken *raft.SnapshotMeta, appliedBytes int64) bool {
+// updateEarlierStates is a step of [Replica.checkDisk], which holds r.retention.mu. It returns the states that are left.
+func (r *Replica) updateEarlierStates(disk retention.Disk, taken raft.SnapshotMeta, appliedBytes int64) []raft.SnapshotMeta {
 	e := &r.retention.earlier
-	if len(e.list) == 0 {
-		return true
+	if e.Observe(retention.StateFacts{Disk: disk, Taken: taken, AppliedBytes: appliedBytes, ArchiveContinues: r.archiveContinues}) {
+		r.addEarlierState(taken, appliedBytes)
 	}
-	newest := &e.list[len(e.list)-1]
-	switch {
-	case taken.Last.Index <= newest.Last.Index:
-		return false
-	// Without an archive, the log leads only from the kept snapshots.
-	case !r.retention.archive.IsGrowing() || !r.leadsFrom(newest, r.retention.archive.Reach(r.opts.Group)):
-		return true
+	age := cmp.Or(time.Duration(r.host.states.archiveAge.Load()), r.opts.ArchiveAge)
+	useful, needsCleanup := e.Useful(time.Now(), retention.LifetimeOf(age), r.keptSnapshots(), r.dataDir().Keep)
+	if needsCleanup {
+		r.keepEarlierStates(useful)
 	}
-	logged, elapsed := appliedBytes-e.appliedBytes, taken.Time.Sub(newest.Time)
-	return member.OutweighsState(logged, elapsed, e.peakBytes) && (!e.isSnapshotHastened || member.ReachesLowerBounds(logged, elapsed))
+	return useful
 }
 
-func (r *Replica) addEarlierState(taken *raft.SnapshotMeta, appliedBytes int64) {
+func (r *Replica) archiveContinues(state *raft.SnapshotMeta) bool {
+	return r.retention.archive.IsGrowing() && r.keptEntries().LeadFrom(state)
+}
+
+func (r *Replica) addEarlierState(taken raft.SnapshotMeta, appliedBytes int64) {
 	mark, err := r.snapshots.Open(taken.Last)
 	if err == nil {
 		defer mark.Close()
@@ -124,27 +103,13 @@ func (r *Replica) addEarlierState(taken *raft.SnapshotMeta, appliedBytes int64) 
 		r.warnOfEarlierStates(err)
 		return
 	}
-	e := &r.retention.earlier
-	*e = earlierStates{list: append(e.list, *taken), appliedBytes: appliedBytes}
-}
-
-// usefulEarlierStates returns the newest Keep states, unless full snapshots have taken their place, or they have expired.
-func (r *Replica) usefulEarlierStates() []raft.SnapshotMeta {
-	snapshots := r.keptSnapshots()
-	if !slices.ContainsFunc(snapshots, func(s raft.SnapshotMeta) bool { return s.Mark }) {
-		return nil
-	}
-	age := cmp.Or(time.Duration(r.host.states.archiveAge.Load()), r.opts.ArchiveAge)
-	list, l := r.retention.earlier.list, retention.LifetimeOf(age)
-	for l > 0 && len(list) > 0 && time.Since(list[0].Time) > l.EarlierState() {
-		list = list[1:]
-	}
-	return list[max(len(list)-r.dataDir().Keep, 0):]
+	r.retention.earlier.NoteAdded(taken, appliedBytes)
 }
 
 func (r *Replica) keepEarlierStates(keep []raft.SnapshotMeta) {
 	err := r.dataDir().EarlierStates().KeepOnly(keep)
-	r.retention.earlier.list, r.retention.earlier.isTidy = keep, err == nil && runtime.GOOS != "windows"
+	// Windows keeps the links to open files, so a cleanup there is never known to be complete.
+	r.retention.earlier.NoteCleanup(keep, err == nil && runtime.GOOS != "windows")
 	if err != nil {
 		r.warnOfEarlierStates(err)
 	}
@@ -152,8 +117,7 @@ func (r *Replica) keepEarlierStates(keep []raft.SnapshotMeta) {
 
 // warnOfEarlierStates logs only the first error, until a state was added again.
 func (r *Replica) warnOfEarlierStates(err error) {
-	if !r.retention.earlier.isFailing && r.Running() {
+	if r.retention.earlier.NoteFailure() && r.Running() {
 		r.log.Warn("raft: keeping the earlier states on disk failed, so a recovery may need a backup", "error", err)
 	}
-	r.retention.earlier.isFailing = true
 }

@@ -1,11 +1,9 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
@@ -15,20 +13,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// This file removes deleted data from the live log, the snapshots and a state on disk, if Options.ArchiveAge is set. It goes by
-// stored times, so that restarts don't postpone it.
-
-// expiry is what one check of a member leaves for the next.
-type expiry struct {
-	// applied is the applied index at the last check. Later entries stay in the log, because a reader of the log or a
-	// restarting follower may be just behind.
-	applied raft.Index
-	// shedAt is when the log was last found too old.
-	shedAt time.Time
-	// firstEnd is the log's last index at the first check. The results that were saved at the last stop end before it.
-	firstEnd          raft.Index
-	hasRemovedResults bool
-}
+// This file removes deleted data from the live log, the snapshots and a state on disk, if Options.ArchiveAge is set. Package
+// retention decides what is due.
 
 // watchLifetime serves a standalone replica, and returns when that stops.
 func (r *Replica) watchLifetime() {
@@ -52,7 +38,7 @@ func (h *Host) watchLifetime() {
 			return
 		}
 		members := h.members()
-		if l := retention.LifetimeOf(shortestArchiveAge(members)); l > 0 {
+		if l := retention.LifetimeOf(archiveSettingsOf(members).Age()); l > 0 {
 			h.expire(h.archive, members, l)
 			pause = l.NextPause(pause)
 		}
@@ -89,40 +75,38 @@ func (r *Replica) expireLogAndSnapshots(l retention.Lifetime) error {
 	if err != nil {
 		return err
 	}
-	e := &r.retention.expiry
-	base, limit := stored.Base.Index, min(e.applied, stored.Last.Index)
-	e.applied, e.firstEnd = r.applied.Load(), cmp.Or(e.firstEnd, stored.Last.Index)
-	if limit > base && time.Since(r.liveSince(base+1, stored.Last.Index)) > l.Step() {
-		e.shedAt = time.Now()
-		_ = r.inbox.accept(func(w *work) { w.ShedTo = limit }) // fails only if the member has stopped
+	base, last := stored.Base.Index, stored.Last.Index
+	plan := r.retention.expiry.Check(time.Now(), l, retention.LogFacts{
+		Base: base, Last: last, Applied: r.applied.Load(), FirstTime: func() time.Time { return r.liveSince(base+1, last) },
+	})
+	if plan.ShedTo != 0 {
+		_ = r.inbox.accept(func(w *work) { w.ShedTo = plan.ShedTo }) // fails only if the member has stopped
 	}
-	if r.keepsResults() && !e.hasRemovedResults && base >= e.firstEnd {
-		// A snapshot now has those results that have not expired.
+	if plan.RemoveResults && r.keepsResults() {
 		err = r.resultsDir().SaveResults(nil)
-		e.hasRemovedResults = err == nil
+		if err == nil {
+			r.retention.expiry.NoteResultsRemoved()
+		}
 	}
 	return errors.Join(err, r.expireSnapshots(l, base))
 }
 
 // expireSnapshots takes the index after which the live log begins.
 func (r *Replica) expireSnapshots(l retention.Lifetime, base raft.Index) error {
-	// A snapshot's own time may be long before the first deletion after it, which it can still undo. So its successor's time counts.
-	all := r.snapshots.All()
-	i := slices.IndexFunc(all, func(s raft.SnapshotMeta) bool { return s.Last.Index <= base && time.Since(s.Time) > l.Replaced() })
+	plan, isDue := l.PlanSnapshots(time.Now(), r.snapshots.All(), base)
 	files, ok := r.snapshots.(*snapshot.Files)
-	if !ok || i < 0 {
+	if !ok || !isDue {
 		return nil
 	}
-	// The successor may be about to become the only copy of the state on this disk.
-	if i+1 < len(all) {
-		if err := r.snapshotter.Verify(all[i].Last); err != nil {
+	if plan.NeedsVerify {
+		if err := r.snapshotter.Verify(plan.Oldest); err != nil {
 			return err
 		}
 	}
-	return files.CollectBefore(r.now(), all[i].Last.Index)
+	return files.CollectBefore(r.now(), plan.Oldest.Index)
 }
 
-// liveSince returns the time of the live log's first command. If that is unknown, it returns when the log was last shed.
+// liveSince returns the time of the live log's first command, or zero if that is unknown.
 func (r *Replica) liveSince(first, last raft.Index) time.Time {
 	// The entries of elections may precede the first timestamp.
 	const maxEntries = 16
@@ -135,16 +119,16 @@ func (r *Replica) liveSince(first, last raft.Index) time.Time {
 			return at
 		}
 	}
-	return r.retention.expiry.shedAt
+	return time.Time{}
 }
 
-// expireStateOnDisk begins a rewrite if one is due. The engine's own compactions may never reach a deleted value.
+// expireStateOnDisk begins a rewrite if one is due.
 func (r *Replica) expireStateOnDisk(l retention.Lifetime) {
 	if r.stateFiles == nil || r.retention.isRewriting.Load() {
 		return
 	}
 	applied, at := r.dataDir().LastRewrite()
-	if applied == r.applied.Load() || time.Since(at).Abs() < l.BetweenRewrites() {
+	if !l.IsRewriteDue(time.Now(), retention.Rewrite{Applied: applied, At: at}, r.applied.Load()) {
 		return
 	}
 	r.retention.isRewriting.Store(true)

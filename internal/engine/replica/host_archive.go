@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
@@ -18,7 +17,7 @@ func (h *Host) newArchive() *logarchive.Archive {
 	var measuredAt time.Time
 	var age time.Duration
 	var isAgeKnown bool
-	var size archiveSize
+	var limiter retention.ArchiveLimiter
 	limits := func() logarchive.Limits {
 		if time.Since(measuredAt) >= diskCheckInterval {
 			members := h.members()
@@ -29,50 +28,31 @@ func (h *Host) newArchive() *logarchive.Archive {
 				}
 			}
 			if len(members) > 0 {
-				age, isAgeKnown = shortestArchiveAge(members), true
+				age, isAgeKnown = archiveSettingsOf(members).Age(), true
 			}
 		}
-		limits := cmp.Or(h.states.total.Load(), &diskUse{}).Limits(time.Now(), age)
-		limits.Bytes = size.raise(h.archive, limits.Bytes)
-		limits.MinFree += retention.FreeStates * inMemory
-		if h.states.ownDisk != nil {
-			limits.IsFull = false
-		} else if !h.states.isEmpty() {
-			limits.States = h.states.evictable
+		facts := retention.ArchiveFacts{InMemoryBytes: inMemory, Age: age, IsAgeUnknown: !isAgeKnown, LogHasOwnDisk: h.states.ownDisk != nil}
+		if total := h.states.total.Load(); total != nil {
+			facts.Disk = total.Disk
 		}
-		if !isAgeKnown {
-			// The first group may ask for more than the default.
-			limits.Since = time.Time{}
+		if !h.states.isEmpty() {
+			facts.States = h.states.evictable
 		}
-		return limits
+		return limiter.Limits(time.Now(), facts, h.archive.Files)
 	}
 	return logarchive.New(limits, h.archiveAdmission)
 }
 
-// shortestArchiveAge returns the lowest Options.ArchiveAge that is set, or 0.
-func shortestArchiveAge(members []*Replica) (age time.Duration) {
+func archiveSettingsOf(members []*Replica) (all retention.HostSettings) {
 	for _, r := range members {
-		if own := r.opts.ArchiveAge; own != 0 && (age == 0 || own < age) {
-			age = own
-		}
+		all.Add(r.archiveSettings())
 	}
-	return age
+	return all
 }
 
-// archiveAdmission follows the member with the strictest limits, because a segment has entries of all groups.
 func (h *Host) archiveAdmission() logarchive.Admission {
-	strictest, isWanted, members := logarchive.AdmitAll, false, h.members()
-	for _, r := range members {
-		strictest, isWanted = max(strictest, r.allowedAdmission()), isWanted || r.wantsArchive()
-	}
+	settings := archiveSettingsOf(h.members())
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	switch {
-	case isWanted:
-		return strictest
-	// The groups that need the archive may not have been started yet.
-	case len(members) < max(len(h.groups), 1):
-		return max(strictest, logarchive.AdmitFollowing)
-	}
-	return logarchive.AdmitNone
+	return settings.Admission(len(h.groups))
 }

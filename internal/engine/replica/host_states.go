@@ -32,7 +32,7 @@ type hostStates struct {
 	ownDisk *logarchive.Budget
 	// total is the sum of the replicas' readings of the disk. It is nil until a store has been read.
 	total atomic.Pointer[diskUse]
-	// archiveAge is a recent result of shortestArchiveAge.
+	// archiveAge is a recent result of [retention.HostSettings.Age].
 	archiveAge atomic.Int64
 	watch      sync.Once
 
@@ -75,7 +75,7 @@ func (s *hostStates) forget(id raft.GroupID) {
 	if r != nil {
 		r.retention.mu.Lock()
 		defer r.retention.mu.Unlock()
-		r.retention.earlier.list = nil
+		r.retention.earlier.SetList(nil)
 	}
 }
 
@@ -151,7 +151,7 @@ func (h *Host) watchStates() {
 
 func (h *Host) checkStates() {
 	s := &h.states
-	s.archiveAge.Store(int64(shortestArchiveAge(h.members())))
+	s.archiveAge.Store(int64(archiveSettingsOf(h.members()).Age()))
 	total := diskUse{Disk: retention.Disk{HasStore: true}, store: new(kv.Stats)}
 	var open []*Replica
 	for _, r := range s.list() {
@@ -213,7 +213,7 @@ func hastenSnapshots(replicas []*Replica) {
 		sum += uncovered[r]
 		if sum > maxUncoveredBytes {
 			r.retention.mu.Lock()
-			r.retention.earlier.isSnapshotHastened = r.snapshotter.Hasten()
+			r.retention.earlier.NoteHastened(r.snapshotter.Hasten())
 			r.retention.mu.Unlock()
 		}
 	}

@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,14 +10,11 @@ import (
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/engine/retention"
 	"github.com/jraft-go/jraft/internal/kv"
-	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/snapshot"
 )
 
-// This file keeps the data with which "inspect" recovers an earlier moment, for as long as the disk has room: compacted
-// segments of the log, and earlier versions of a state on disk.
+// This file sets up the archive, and reads the disk for package retention, which decides what a member keeps for a recovery.
 
 const diskCheckInterval = 5 * time.Second
 
@@ -31,7 +27,7 @@ type retained struct {
 	// ownDisk is nil unless the earlier states are on another disk than the log.
 	ownDisk *logarchive.Budget
 	// expiry belongs to the caller of [Host.expire].
-	expiry      expiry
+	expiry      retention.LogExpiry
 	isRewriting atomic.Bool
 	// awaitsState is set if the member has started without its state. A Host clears it when it deletes the unused stores.
 	awaitsState bool
@@ -40,7 +36,7 @@ type retained struct {
 
 	// mu serializes the changes to the earlier states.
 	mu      sync.Mutex
-	earlier earlierStates
+	earlier retention.EarlierStates
 }
 
 // diskUse is a reading of the member's disk.
@@ -59,24 +55,6 @@ func (r *Replica) diskUse() *diskUse {
 	return &diskUse{Disk: retention.Disk{Free: math.MaxInt64}}
 }
 
-// archiveSize is the size limit of an archive. It never falls, not even at a restart. Otherwise a command that deletes much of
-// the state would evict the entries that are needed to undo it.
-type archiveSize struct{ bytes int64 }
-
-// raise returns the limit, which is at least the wanted one. It returns 0 if no archive is wanted.
-func (s *archiveSize) raise(archive *logarchive.Archive, wanted int64) int64 {
-	if wanted == 0 {
-		return 0
-	}
-	if s.bytes == 0 {
-		for _, f := range archive.Files() {
-			s.bytes += f.Bytes
-		}
-	}
-	s.bytes = max(s.bytes, wanted)
-	return s.bytes
-}
-
 // isRecoverable reports whether "inspect" can compute the member's state from its directory.
 func (r *Replica) isRecoverable() bool {
 	return r.opts.Typed != nil && !r.opts.Witness && r.opts.Snapshots == nil
@@ -89,16 +67,13 @@ func (r *Replica) newArchive() *logarchive.Archive {
 	}
 	k := &r.retention
 	// The log asks for the limits from one goroutine at a time.
-	var size archiveSize
+	var limiter retention.ArchiveLimiter
 	k.segments = logarchive.New(func() logarchive.Limits {
-		limits := r.diskUse().Limits(time.Now(), r.opts.ArchiveAge)
-		limits.Bytes = size.raise(k.segments, limits.Bytes)
-		if k.ownDisk != nil {
-			limits.IsFull = false
-		} else if r.opts.State != nil {
-			limits.States = r.evictableStates
+		facts := retention.ArchiveFacts{Disk: r.diskUse().Disk, Age: r.opts.ArchiveAge, LogHasOwnDisk: k.ownDisk != nil}
+		if r.opts.State != nil {
+			facts.States = r.evictableStates
 		}
-		return limits
+		return limiter.Limits(time.Now(), facts, k.segments.Files)
 	}, r.archiveAdmission)
 	if r.isRecoverable() {
 		k.archive = k.segments
@@ -109,34 +84,14 @@ func (r *Replica) newArchive() *logarchive.Archive {
 	return k.segments
 }
 
-func (r *Replica) wantsArchive() bool {
-	return r.isRecoverable() && (r.opts.ArchiveAge > 0 || (r.opts.ArchiveAge == 0 && r.opts.ArchivesByDefault))
+func (r *Replica) archiveSettings() retention.Settings {
+	return retention.Settings{
+		IsRecoverable: r.isRecoverable(), Age: r.opts.ArchiveAge, ArchivesByDefault: r.opts.ArchivesByDefault,
+		Snapshot: r.tuned.Load().Given.Snapshot,
+	}
 }
 
-func (r *Replica) archiveAdmission() logarchive.Admission {
-	if !r.wantsArchive() {
-		return logarchive.AdmitNone
-	}
-	return r.allowedAdmission()
-}
-
-// allowedAdmission respects a program's own limits for the log, unless Options.ArchiveAge is set. An operator who raises those
-// limits wants to reach further back, so an existing archive then continues.
-func (r *Replica) allowedAdmission() logarchive.Admission {
-	own, usual := r.tuned.Load().Given.Snapshot, snapshot.Policy{}.WithDefaults()
-	switch {
-	case r.opts.ArchiveAge > 0:
-		return logarchive.AdmitAll
-	case r.opts.ArchiveAge < 0,
-		own.TrailingEntries != 0 && own.TrailingEntries < usual.TrailingEntries,
-		own.TrailingBytes > 0 && own.TrailingBytes < usual.TrailingBytes,
-		own.Keep != 0 && own.Keep < usual.Keep:
-		return logarchive.AdmitNone
-	case own.TrailingEntries > 0 || own.TrailingBytes > 0:
-		return logarchive.AdmitFollowing
-	}
-	return logarchive.AdmitAll
-}
+func (r *Replica) archiveAdmission() logarchive.Admission { return r.archiveSettings().Admission() }
 
 // watchesDisk is false in a Host of many groups, where an idle group has no goroutine; see [Host.watchStates].
 func (r *Replica) watchesDisk() bool {
@@ -173,20 +128,8 @@ func (r *Replica) checkDisk(taken raft.SnapshotMeta, appliedBytes int64) {
 		use.HasStore, use.StateBytes = true, use.store.RawBytes
 		use.Free, use.IsFull = r.host.freeBytesIn(r.dataDir().StatePath()), r.opts.Typed.Durable().IsFull()
 	}
-	if r.retention.archive == nil || r.stateFiles == nil {
-		return
-	}
-	e := &r.retention.earlier
-	e.peakBytes = max(e.peakBytes, use.StateBytes)
-	if taken.Mark && !use.IsFull && r.isEarlierStateDue(&taken, appliedBytes) {
-		r.addEarlierState(&taken, appliedBytes)
-	}
-	use.earlier = r.usefulEarlierStates()
-	if taken.Last.Index > 0 {
-		e.isSnapshotHastened, e.isTidy = false, false
-	}
-	if !e.isTidy || len(use.earlier) < len(e.list) {
-		r.keepEarlierStates(use.earlier)
+	if r.retention.archive != nil && r.stateFiles != nil {
+		use.earlier = r.updateEarlierStates(use.Disk, taken, appliedBytes)
 	}
 }
 
@@ -197,40 +140,10 @@ func (h *Host) freeBytesIn(dir string) int64 {
 	return math.MaxInt64
 }
 
-// Recoverable returns the times of the member's oldest state, and of the oldest entry that can be applied to a backup. Each
-// is zero if there is none, or if the member does not track it.
-func (r *Replica) Recoverable() (state, entry time.Time) {
-	if r.retention.archive == nil {
-		return state, entry
-	}
-	reach := r.retention.archive.Reach(r.opts.Group)
-	if r.leadsFrom(&raft.SnapshotMeta{}, reach) {
-		return reach.Time, reach.Time
-	}
-	full := slices.DeleteFunc(r.keptSnapshots(), func(s raft.SnapshotMeta) bool { return s.Mark })
-	for _, s := range append(full, r.diskUse().earlier...) {
-		if r.leadsFrom(&s, reach) && (state.IsZero() || s.Time.Before(state)) {
-			state = s.Time
-		}
-	}
-	return state, reach.Time
-}
-
 // keptSnapshots returns the snapshots, newest first, except for those beyond Keep, which are about to be removed.
 func (r *Replica) keptSnapshots() []raft.SnapshotMeta {
 	all := r.snapshots.All()
 	return all[:min(len(all), max(r.dataDir().Keep, 1))]
-}
-
-// leadsFrom reports whether the member has all entries after a state.
-func (r *Replica) leadsFrom(state *raft.SnapshotMeta, reach logarchive.Reach) bool {
-	switch v := r.View(); {
-	case reach.HasBase:
-		return message.Reaches(state, reach.Base)
-	case v != nil && state.Last.Index+1 >= v.First:
-		return true
-	}
-	return !reach.Time.IsZero() && state.Time.After(reach.Time)
 }
 
 // StoreStats returns a recent description of the state on disk, or nil if the state is in memory.

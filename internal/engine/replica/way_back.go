@@ -4,10 +4,38 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
-	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/internal/engine/retention"
 )
 
-// This file tells whether the archive still reaches back to a backup.
+// This file reports how far back a recovery can reach; see [retention.WayBack].
+
+// keptEntries must be called only if the member has an archive.
+func (r *Replica) keptEntries() retention.Entries {
+	entries := retention.Entries{Reach: r.retention.archive.Reach(r.opts.Group)}
+	if v := r.View(); v != nil {
+		entries.FirstLive, entries.HasFirstLive = v.First, true
+	}
+	return entries
+}
+
+// wayBack must be called only if the member has an archive.
+func (r *Replica) wayBack() retention.WayBack {
+	w := retention.WayBack{Entries: r.keptEntries()}
+	if !w.Entries.AreComplete() {
+		w.Snapshots, w.Earlier = r.keptSnapshots(), r.diskUse().earlier
+	}
+	return w
+}
+
+// Recoverable returns the times of the member's oldest state, and of the oldest entry that can be applied to a backup. Each
+// is zero if there is none, or if the member does not track it.
+func (r *Replica) Recoverable() (state, entry time.Time) {
+	if r.retention.archive == nil {
+		return state, entry
+	}
+	w := r.wayBack()
+	return w.OldestState(), w.Entries.Reach.Time
+}
 
 // ArchiveSince implements node.Metrics.ArchiveSince.
 func (r *Replica) ArchiveSince() time.Time {
@@ -15,18 +43,7 @@ func (r *Replica) ArchiveSince() time.Time {
 	if archive == nil || r.archiveAdmission() != logarchive.AdmitAll {
 		return time.Time{}
 	}
-	reach := archive.Reach(r.opts.Group)
-	if r.leadsFrom(&raft.SnapshotMeta{}, reach) {
-		return logarchive.Beginning
-	}
-	state, since := r.Recoverable()
-	if !reach.HasBase {
-		since = archive.KeptSince()
-	}
-	if !state.IsZero() && (since.IsZero() || state.Before(since)) {
-		return state
-	}
-	return since
+	return r.wayBack().Since(archive.KeptSince())
 }
 
 // ArchiveSince implements node.Metrics.ArchiveSince.

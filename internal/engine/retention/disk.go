@@ -14,10 +14,10 @@ const (
 	maxArchiveBytes = 1 << 30
 	// defaultArchiveAge suffices for monthly backups.
 	defaultArchiveAge = 35 * 24 * time.Hour
-	// Nothing is kept unless minFreeBytes, and FreeStates times the state's size, stay free. The former is well above the
+	// Nothing is kept unless minFreeBytes, and freeStates times the state's size, stay free. The former is well above the
 	// threshold of the alert RaftDisk, and the latter is what the sender of a restore needs.
 	minFreeBytes = 768 << 20
-	FreeStates   = 3
+	freeStates   = 3
 	// lowStates is the multiple of a state on disk below which the free space is a warning. A refill needs two: the
 	// leader's snapshot, and the state that is loaded from it.
 	lowStates = 2.5
@@ -36,7 +36,7 @@ type Disk struct {
 }
 
 // MinFree returns the space that the archive and the earlier states must leave free.
-func (d Disk) MinFree() int64 { return minFreeBytes + FreeStates*d.StateBytes }
+func (d Disk) MinFree() int64 { return minFreeBytes + freeStates*d.StateBytes }
 
 // Limits returns the limits that follow from this reading, and from the value of Options.ArchiveAge.
 func (d Disk) Limits(now time.Time, age time.Duration) logarchive.Limits {
@@ -45,7 +45,7 @@ func (d Disk) Limits(now time.Time, age time.Duration) logarchive.Limits {
 		limits.Bytes = 0
 		return limits
 	}
-	limits.Since = now.Add(-cmp.Or(LifetimeOf(age).Replaced(), defaultArchiveAge))
+	limits.Since = now.Add(-cmp.Or(LifetimeOf(age).replaced(), defaultArchiveAge))
 	if d.HasStore {
 		// A member in memory has up to this much in its live log, since the older of its two snapshots.
 		limits.Bytes += 2 * d.StateBytes

@@ -20,15 +20,15 @@ func LifetimeOf(archiveAge time.Duration) Lifetime {
 // Step is how long an entry stays in the live log, and how long a segment is appended to.
 func (l Lifetime) Step() time.Duration { return time.Duration(l) / 20 }
 
-// Replaced is how long full segments and replaced snapshots are kept. An entry may spend two more steps in the live log, where
+// replaced is how long full segments and replaced snapshots are kept. An entry may spend two more steps in the live log, where
 // a Host may copy it, and two in a recycled file. The last step covers the pauses between the checks.
-func (l Lifetime) Replaced() time.Duration { return 15 * l.Step() }
+func (l Lifetime) replaced() time.Duration { return 15 * l.Step() }
 
-// BetweenRewrites is how long a deleted value stays in the current files of a state on disk.
-func (l Lifetime) BetweenRewrites() time.Duration { return time.Duration(l) / 3 }
+// betweenRewrites is how long a deleted value stays in the current files of a state on disk.
+func (l Lifetime) betweenRewrites() time.Duration { return time.Duration(l) / 3 }
 
-// EarlierState is how long an earlier state is kept. It may link the files from before a rewrite, so the two times add up.
-func (l Lifetime) EarlierState() time.Duration { return time.Duration(l) / 2 }
+// earlierState is how long an earlier state is kept. It may link the files from before a rewrite, so the two times add up.
+func (l Lifetime) earlierState() time.Duration { return time.Duration(l) / 2 }
 
 // NextPause returns the time until the next check. The first pauses are short, because a process may keep restarting.
 func (l Lifetime) NextPause(last time.Duration) time.Duration {
