@@ -35,12 +35,8 @@ func OnceByKey(key string, expires time.Time) ApplyOption {
 }
 
 // propose applies a command in the way that its options ask for.
-func (n *Node) propose(ctx context.Context, cmd []byte, o replica.CommandOptions) (result replica.Result, err error) {
-	if o.Session != nil && o.Session.Op == message.SessionKeyed {
-		result, err = n.replica.ApplyWithKey(ctx, cmd, o)
-	} else {
-		result, err = n.replica.Apply(ctx, cmd, o, member.Attempts{Plain: o.Session == nil})
-	}
+func (n *Node) propose(ctx context.Context, cmd []byte, o replica.CommandOptions) (replica.Result, error) {
+	result, err := n.replica.Apply(ctx, cmd, o, member.Attempts{Plain: o.Session == nil})
 	return result, allowForEarlierCall(o.Session, err)
 }
 

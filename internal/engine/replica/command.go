@@ -2,14 +2,13 @@ package replica
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/calltime"
+	"github.com/jraft-go/jraft/internal/engine/admission"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -17,77 +16,94 @@ import (
 
 // Apply proposes a command, and retries until its outcome is final or ctx ends. The [member.Attempts] argument decides
 // which failures are retried.
-func (r *Replica) Apply(
-	ctx context.Context, cmd []byte, o CommandOptions, tries member.Attempts,
-) (Result, error) {
-	defer r.callers.Remove(r.addCaller(cmd))
-	var timed calltime.Call
-	result, err := r.applyWithRetries(ctx, cmd, o, tries, &timed)
-	r.endCall(ctx, &timed, cmd, err)
-	return result, err
-}
+func (r *Replica) Apply(ctx context.Context, cmd []byte, o CommandOptions, tries member.Attempts) (result Result, err error) {
+	// The key: a command with an idempotency key may be retried only while the group remembers that key.
+	key := keyOf(o)
+	ctx, cancel := key.limit(ctx)
+	defer cancel()
 
-func (r *Replica) applyWithRetries(
-	ctx context.Context, cmd []byte, o CommandOptions, tries member.Attempts, timed *calltime.Call,
-) (Result, error) {
-	var schemasBy time.Duration
-	for caughtUp := false; ; {
-		leader, applied := r.leader.load(), r.applied.Load()
-		result, err := r.tryAndAttempt(ctx, cmd, o, timed)
+	var timed calltime.Call
+	defer r.callers.Remove(r.addCaller(cmd))
+	defer func() { r.endCall(ctx, &timed, cmd, err) }()
+
+	past := retries{Attempts: tries}
+	a := r.newAttempt(cmd, o, &timed)
+	for {
+		// The turn: a slow command waits until the state machine has time for it.
+		var ticket *admission.Ticket
+		ticket, err = r.awaitTurn(ctx, &a, &timed)
+
+		// The proposal: the leader tries the command if it is atomic, and appends it. This member applies it once it is committed.
+		if err == nil {
+			result, err = r.propose(ctx, &a, ticket, &timed)
+		}
 		if err == nil {
 			return result, nil
 		}
-		if errors.Is(err, message.ErrCannotApply) {
-			timed.Retry(calltime.Upgrade)
-			if r.awaitSchemas(ctx, &schemasBy) {
-				continue
-			}
-		} else if o.Version != 0 && !caughtUp && errors.Is(err, raft.ErrVersion) {
-			caughtUp = r.catchUpOnVersion(ctx, o.Version)
-			if caughtUp {
-				continue
-			}
+
+		// The trial: if the leader has not appended the command because of its trial, this member may run a trial of its own.
+		if err = r.settleTrial(ctx, &a, &timed, err); err == nil {
+			continue
 		}
-		cause := errors.Unwrap(err)
-		retry, outcome := tries.Failed(raft.OutcomeOf(err), cause)
-		if retry == member.RetryNever || o.NoForward {
-			if outcome == raft.OutcomeOf(err) {
+
+		// The retry: wait for a leader, for room or for an upgrade, or send the key in a form that older members understand.
+		if err = r.prepareRetry(ctx, &a, &past, &timed, err); err != nil {
+			if o.Session, err = r.otherFormOfKey(ctx, &key, o, err); err != nil {
 				return Result{}, err
 			}
-			return Result{}, r.Wrap("apply", outcome, cause)
+			past = retries{Attempts: tries}
+			timed.Retry(calltime.Upgrade)
 		}
-		r.noteRetry(timed, retry)
-		if err := r.awaitRetryOf(ctx, retry, leader, applied); err != nil {
-			return Result{}, r.Wrap("apply", outcome, fmt.Errorf("%w: %w", cause, err))
-		}
-		if o.Session != nil && o.Session.Op == message.SessionBegin && !o.Session.IsKey() {
-			// Retry opening the client session with a new ID. With the same ID, the first request could arrive very
-			// late, and reopen the session after it has expired.
-			o.Session.ID = NewSessionID()
-		}
+		a = r.newAttempt(cmd, o, &timed)
 	}
 }
 
-// attempt proposes a command once, and waits for its outcome.
-func (r *Replica) attempt(ctx context.Context, cmd []byte, o CommandOptions, timed *calltime.Call) (Result, error) {
+// attempt is one try of [Replica.Apply]. Its command enters the log at most once, but trials may make it take several proposals.
+type attempt struct {
+	// command and options are the caller's, as the trials have changed them.
+	command []byte
+	options CommandOptions
+	// leader and applied are what the member knew when the attempt began.
+	leader  raft.Peer
+	applied raft.Index
+	// failedTrials counts how often the leader's trial has refused the command.
+	failedTrials int
+}
+
+// newAttempt asks the state machine whether a command needs a trial, and begins to time the attempt.
+func (r *Replica) newAttempt(cmd []byte, o CommandOptions, timed *calltime.Call) attempt {
+	if r.opts.Typed != nil {
+		cmd, o.needsTrial = r.opts.Typed.Prepare(cmd)
+	}
+	timed.Propose(r.now(), o.needsTrial)
+	return attempt{command: cmd, options: o, leader: r.leader.load(), applied: r.applied.Load()}
+}
+
+// awaitTurn waits until a command may be proposed. Unless it fails, the caller must pass the result to [Replica.propose].
+func (r *Replica) awaitTurn(ctx context.Context, a *attempt, timed *calltime.Call) (*admission.Ticket, error) {
 	if err := ctx.Err(); err != nil {
-		return Result{}, r.Wrap("apply", raft.NotAppended, err)
+		return nil, r.Wrap("apply", raft.NotAppended, err)
 	}
 	if err := r.CheckMember(); err != nil {
-		return Result{}, r.Wrap("apply", raft.NotAppended, err)
+		return nil, r.Wrap("apply", raft.NotAppended, err)
 	}
-	ticket, err := r.admitInTurn(ctx, cmd, &o, timed)
+	ticket, err := r.admitInTurn(ctx, a.command, &a.options, timed)
 	if err != nil {
-		return Result{}, r.notAdmitted(err)
+		return nil, r.notAdmitted(err)
 	}
-	w := r.newWaiter(cmd, o)
+	return ticket, nil
+}
+
+// propose passes an admitted command to the event loop, and waits for its outcome.
+func (r *Replica) propose(ctx context.Context, a *attempt, ticket *admission.Ticket, timed *calltime.Call) (Result, error) {
+	w := r.newWaiter(a.command, a.options)
 	w.ticket = ticket
 	if err := r.inbox.propose(w); err != nil {
 		w.release()
 		r.recycle(w)
 		return Result{}, r.Wrap("apply", raft.NotAppended, err)
 	}
-	err = w.wait(ctx)
+	err := w.wait(ctx)
 	w.times.addTo(timed, r.opts.Typed != nil)
 	if (err != nil && ticket.TookMostOf(timed.Begun, r.now())) || (err == nil && errors.Is(w.err, message.ErrOverloaded)) {
 		r.throttle.NoteLate(r.now())
@@ -101,34 +117,47 @@ func (r *Replica) attempt(ctx context.Context, cmd []byte, o CommandOptions, tim
 	return result, err
 }
 
-// Submit implements node.Node.Submit. The caller passes any error from validating the options as err, and Submit then
-// fails the command with that error.
-func (r *Replica) Submit(cmd []byte, done Callback, o CommandOptions, err error) {
-	if err == nil {
-		err = r.CheckMember()
-	}
-	if err == nil {
-		err = r.admit(o.bytes(cmd))
-	}
-	r.submit(cmd, done, o, err)
+// retries is what a call of [Replica.Apply] remembers of its failed attempts.
+type retries struct {
+	member.Attempts
+	// schemasBy is the deadline of [Replica.awaitSchemas].
+	schemasBy time.Duration
+	// caughtUp is set once [Replica.catchUpOnVersion] has succeeded.
+	caughtUp bool
 }
 
-// submit queues a command that has passed admission control. If err is not nil, it instead reports that error to the
-// command's callback.
-func (r *Replica) submit(cmd []byte, done Callback, o CommandOptions, err error) {
-	if err != nil {
-		r.callbacks.add(r, refusal{done: done, err: r.notAdmitted(err)})
-		return
+// prepareRetry is called after an attempt has failed with err. It returns nil once another attempt is worthwhile, or else the error for the caller.
+func (r *Replica) prepareRetry(ctx context.Context, a *attempt, past *retries, timed *calltime.Call, err error) error {
+	o := &a.options
+	if errors.Is(err, message.ErrCannotApply) {
+		timed.Retry(calltime.Upgrade)
+		if r.awaitSchemas(ctx, &past.schemasBy) {
+			return nil
+		}
+	} else if o.Version != 0 && !past.caughtUp && errors.Is(err, raft.ErrVersion) {
+		past.caughtUp = r.catchUpOnVersion(ctx, o.Version)
+		if past.caughtUp {
+			return nil
+		}
 	}
-	w := r.newWaiter(cmd, o)
-	w.callerSlot = r.addCaller(w.command[len(w.command)-len(cmd):])
-	w.done = done
-	if o.waitForRoom {
-		w.place = r.enterSubmitWindow(cmd)
+	cause := errors.Unwrap(err)
+	retry, outcome := past.Failed(raft.OutcomeOf(err), cause)
+	if retry == member.RetryNever || o.NoForward {
+		if outcome == raft.OutcomeOf(err) {
+			return err
+		}
+		return r.Wrap("apply", outcome, cause)
 	}
-	if err := r.inbox.propose(w); err != nil {
-		r.refuse(w, raft.NotAppended, err)
+	r.noteRetry(timed, retry)
+	if err := r.awaitRetryOf(ctx, retry, a.leader, a.applied); err != nil {
+		return r.Wrap("apply", outcome, fmt.Errorf("%w: %w", cause, err))
 	}
+	if o.Session != nil && o.Session.Op == message.SessionBegin && !o.Session.IsKey() {
+		// Retry opening the client session with a new ID. With the same ID, the first request could arrive very
+		// late, and reopen the session after it has expired.
+		o.Session.ID = NewSessionID()
+	}
+	return nil
 }
 
 // awaitRetryOf waits until a failed command is worth retrying. The caller passes the leader and the applied index that
@@ -153,65 +182,4 @@ func (r *Replica) awaitRetryOf(
 		return ctx.Err()
 	}
 	return r.awaitRetry(ctx)
-}
-
-// Result is the outcome of an applied command. See node.Result.
-type Result struct {
-	Index raft.Index
-	Term  raft.Term
-	Value any
-}
-
-// Callback receives the outcome of a submitted command. Done is called exactly once.
-type Callback interface{ Done(Result, error) }
-
-// CommandOptions say how a command is proposed. The options of node.Node.Apply set them.
-type CommandOptions struct {
-	ExpectTerm raft.Term
-	NoForward  bool
-	Session    *message.Session // nil if the command belongs to no session
-	Version    uint32
-
-	waitForRoom bool
-	needsTrial  bool // see core.Proposal.NeedsTrial
-	restore     bool // the command is a message.RestoreChunk, a part of a backup
-	// waitedBefore is set if the command has already waited in an earlier attempt of its call.
-	waitedBefore bool
-}
-
-// kind returns the kind of the command's entry, or 0 for an ordinary command.
-func (o *CommandOptions) kind() raft.EntryKind {
-	switch {
-	case o.restore:
-		return raft.EntryRestore
-	case o.Session != nil:
-		return raft.EntrySession
-	}
-	return 0
-}
-
-// bytes returns the size of the data in the command's entry.
-func (o *CommandOptions) bytes(cmd []byte) int {
-	if o.Session != nil {
-		return message.SessionHead + len(cmd)
-	}
-	return len(cmd)
-}
-
-// pendingBytes returns how much the command counts against Options.MaxPendingBytes.
-func (o *CommandOptions) pendingBytes(cmd []byte) int64 { return int64(raft.FrameHead + o.bytes(cmd)) }
-
-// appendData appends the data of the command's entry to b.
-func (o *CommandOptions) appendData(b, cmd []byte) []byte {
-	if o.Session != nil {
-		b = o.Session.Append(b)
-	}
-	return append(b, cmd...)
-}
-
-// NewSessionID returns a cryptographically random session ID.
-func NewSessionID() raft.SessionID {
-	var b [message.SessionIDBytes * 6 / 8]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return raft.SessionID(base64.RawURLEncoding.EncodeToString(b[:]))
 }

@@ -34,44 +34,39 @@ func (e effects) Try(t *message.Trial) {
 	})
 }
 
-// tryAndAttempt proposes a command, and makes sure that it gets a trial if the state machine asks for one. The command
-// enters the log at most once.
-func (r *Replica) tryAndAttempt(ctx context.Context, cmd []byte, o CommandOptions, timed *calltime.Call) (Result, error) {
-	if r.opts.Typed == nil || o.restore {
-		timed.Propose(r.now(), false)
-		return r.attempt(ctx, cmd, o, timed)
-	}
-	cmd, o.needsTrial = r.opts.Typed.Prepare(cmd)
-	timed.Propose(r.now(), o.needsTrial)
-	for refused := 0; ; {
-		result, err := r.attempt(ctx, cmd, o, timed)
-		var loggedBy raft.PeerID
-		switch {
-		case errors.Is(err, message.ErrOverloaded):
-			timed.Retry(calltime.Busy)
-			call := admission.Call{Begun: timed.Begun, Deadline: r.deadlineOf(ctx)}
-			if ctx.Err() != nil || call.IsTooLate(r.admissionFacts(r.now())) {
-				return Result{}, r.Wrap("apply", raft.NotAppended, r.refuseForOverload(ctx))
-			}
-			o.waitedBefore = true
-			timed.Propose(r.now(), true)
-			continue
-		case errors.Is(err, message.ErrNoTrial):
-			o.needsTrial = false
-		case errors.Is(err, message.ErrTrialStalled):
-			// Don't count this refusal. A leader whose trial has ended waits longer the next time, so the retries end.
-		case !errors.Is(err, message.ErrFailsTrial):
-			return result, err
-		case refused == maxRefusedTrials:
-			return Result{}, r.Wrap("apply", raft.NotAppended, bridge.Final(message.ErrFailsTrial))
-		default:
-			refused, loggedBy = refused+1, r.leader.load().ID
+// settleTrial is called after a proposal has failed with err. It returns nil if the leader's trial was the cause, and the command should be
+// proposed again. Otherwise it returns the error with which the attempt ends.
+func (r *Replica) settleTrial(ctx context.Context, a *attempt, timed *calltime.Call, err error) error {
+	var loggedBy raft.PeerID
+	switch {
+	case r.opts.Typed == nil:
+		return err
+	case errors.Is(err, message.ErrOverloaded):
+		timed.Retry(calltime.Busy)
+		call := admission.Call{Begun: timed.Begun, Deadline: r.deadlineOf(ctx)}
+		if ctx.Err() != nil || call.IsTooLate(r.admissionFacts(r.now())) {
+			return r.Wrap("apply", raft.NotAppended, r.refuseForOverload(ctx))
 		}
-		// Go on with the result of this trial. If this member's release has corrected a panic, it holds the error.
-		if cmd, err = r.ownTrial(ctx, cmd, o, loggedBy); err != nil {
-			return Result{}, r.Wrap("apply", raft.NotAppended, err)
-		}
+		a.options.waitedBefore = true
+		timed.Propose(r.now(), true)
+		return nil
+	case errors.Is(err, message.ErrNoTrial):
+		a.options.needsTrial = false
+	case errors.Is(err, message.ErrTrialStalled):
+		// Don't count this refusal. A leader whose trial has ended waits longer the next time, so the retries end.
+	case !errors.Is(err, message.ErrFailsTrial):
+		return err
+	case a.failedTrials == maxRefusedTrials:
+		return r.Wrap("apply", raft.NotAppended, bridge.Final(message.ErrFailsTrial))
+	default:
+		a.failedTrials++
+		loggedBy = r.leader.load().ID
 	}
+	// Go on with the result of this trial. If this member's release has corrected a panic, it holds the error.
+	if a.command, err = r.ownTrial(ctx, a.command, a.options, loggedBy); err != nil {
+		return r.Wrap("apply", raft.NotAppended, err)
+	}
+	return nil
 }
 
 // ownTrial tries a command on a state that has all commands that were acknowledged before the call, and returns the
@@ -93,7 +88,12 @@ func (r *Replica) ownTrial(ctx context.Context, cmd []byte, o CommandOptions, lo
 
 // learnTime waits until this member has applied an entry that the leader has stamped after the call.
 func (r *Replica) learnTime(ctx context.Context) error {
-	_, err := r.attempt(ctx, nil, CommandOptions{}, new(calltime.Call))
+	var empty attempt
+	var timed calltime.Call
+	ticket, err := r.awaitTurn(ctx, &empty, &timed)
+	if err == nil {
+		_, err = r.propose(ctx, &empty, ticket, &timed)
+	}
 	if errors.Is(err, raft.ErrLeadershipLost) {
 		// The caller's command has not been sent, so it may wait for the next leader.
 		return raft.ErrNoLeader

@@ -91,7 +91,7 @@ func (w *waiter) Proposal(now time.Duration) (core.Proposal, bool) {
 	}
 	// Don't keep a large buffer alive while the command is pending. The Raft core copies the data.
 	w.dropLarge()
-	// Only tryAndAttempt sets needsTrial, and it also retries.
+	// Only Replica.Apply sets needsTrial, and it also retries.
 	return core.Proposal{
 		Data: data, Kind: w.options.kind(), WaitForRoom: w.options.waitForRoom,
 		Version: w.options.Version, NeedsTrial: w.options.needsTrial, Retries: w.options.needsTrial && !w.replica.opts.Off.Throttle,
