@@ -77,10 +77,34 @@ func (f *Forecast) Under(id raft.PeerID, isFavored bool) Prospect {
 	// A leader that has turned slow needs a verdict first.
 	hasUsualLinks := weigh(f.Own.Speed[Links].Delay, f.Own.Speed[Links].Usual, noticeable) == quick
 	return Prospect{
-		Relieves: !IsSlow(&p.Speed) && gain(next, SlowParts(&f.Own.Speed)) >= least,
+		Relieves: !IsSlow(&p.Speed) && gain(next, f.relievedBy(p)) >= least,
 		Nearer:   hasUsualLinks && gain(nextIfAllStay, 1<<Links) >= max(least, noticeableEntry),
 		call:     next.total(),
 	}
+}
+
+// relievedBy returns the leader's slow parts from which callers could gain under p.
+func (f *Forecast) relievedBy(p *Peer) Parts {
+	relieved := SlowParts(&f.Own.Speed)
+	for i := range parts {
+		// Equal machines get their verdicts at different moments, and a single figure of one of them may look quick by chance.
+		if p.Speed[i].Doubted {
+			relieved &^= 1 << i
+		}
+	}
+	if !f.machineHoldsUp(p) {
+		relieved &^= 1 << Machine
+	}
+	return relieved
+}
+
+// machineHoldsUp reports whether any caller waits for the leader's state machine, or soon may. The callers of a follower do so only with
+// trials, or when the leader's backlog fills its limits. A slow machine without ApplyBatch gets a backlog with the next rise of the load.
+// One with ApplyBatch may keep up by larger batches, and so counts only once it is far behind p.
+func (f *Forecast) machineHoldsUp(p *Peer) bool {
+	own := &f.Own.Speed[Machine]
+	backlog := (float64(p.Speed[Machine].Index) - float64(own.Index)) * float64(own.Cost)
+	return f.Own.Calls >= 1 || f.Own.Last.Tries || !f.Own.Last.Machine.InOneCall || backlog >= float64(farBehind)
 }
 
 // times returns the mean time of a call under the present leader, and under p.
@@ -93,7 +117,9 @@ func (f *Forecast) times(p *Peer, ownCallersStay bool) (present, next times) {
 	}
 
 	n := float64(runs(f.Own.Last.Tries))
-	present[Machine] = scale(machineWait(&own[Machine]), n)
+	// The waits for queries are no gain, because the queries of the leader's job would move to the successor.
+	net := without(f.Own.machine.blocked, own[Machine])
+	present[Machine] = scale(machineWait(&net), n)
 	// The successor would inherit the leader's batches. Its own callers wait for its state machine whoever leads.
 	inherited := forBatch(&theirs[Machine], batchSize(&own[Machine]))
 	next[Machine] = scale(max(machineWait(&theirs[Machine]), machineWait(&inherited)), n-f.share(p))

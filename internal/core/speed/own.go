@@ -21,6 +21,8 @@ type Work struct {
 	Blocked time.Duration
 	// Batches is the number of batches that have begun, and Batched is the number of their entries.
 	Batches, Batched uint64
+	// InOneCall is set if the state machine gets each batch in one call of ApplyBatch.
+	InOneCall bool
 	// FixedShare is the share of a batch's duration that is known not to depend on its size, as for the commit of a transaction.
 	FixedShare float64
 	// BetweenStalls is the mean of the recent batches, apart from single long ones. It is zero if it is unknown.
@@ -96,6 +98,8 @@ type window struct {
 	at time.Duration
 	// batch is the mean number of entries in the latest batches that have begun.
 	batch float64
+	// blocked is the share of the previous measurement that queries may explain.
+	blocked float64
 	// earlier is the index at which the previous measurement began.
 	earlier raft.Index
 	// looksSlow is the result of the previous measurement. The time until weighedAt has counted toward the verdict.
@@ -177,7 +181,7 @@ func (j judge) work(part int, w *window, total Work, index raft.Index) {
 	f.Busy = time.Duration(float64(busy) / span.Seconds())
 	j.blocked = min(max(float64(total.Blocked-w.Blocked)/float64(max(busy, 1)), 0), 1)
 	e := j.weigh(part, j.now-w.weighedAt, w.earlier)
-	*w = window{totals: total.totals(), at: j.now, batch: w.batch, earlier: f.Index, looksSlow: e == slow, weighedAt: j.now}
+	*w = window{totals: total.totals(), at: j.now, batch: w.batch, blocked: j.blocked, earlier: f.Index, looksSlow: e == slow, weighedAt: j.now}
 	f.Index = index
 }
 
@@ -224,8 +228,7 @@ func (j judge) weigh(part int, span time.Duration, since raft.Index) evidence {
 	}
 	if fastest != nil {
 		// A query may not have taken the lock at all. So it excuses its own member, but must not make the others look slow.
-		net := *own
-		net.Delay, net.Cost, net.Busy = scale(own.Delay, 1-j.blocked), scale(own.Cost, 1-j.blocked), scale(own.Busy, 1-j.blocked)
+		net := without(j.blocked, *own)
 		e = compare(part, &net, &best, j.Last.Tries)
 		// A machine may always have been somewhat slower than the fastest. It has recovered if it is no longer slow, and much
 		// faster than it was.
@@ -251,6 +254,12 @@ func (j judge) weigh(part int, span time.Duration, since raft.Index) evidence {
 	}
 	j.verdicts[part].note(own, e, j.now, span, j.patience)
 	return e
+}
+
+// without returns a figure without the given share of its times.
+func without(share float64, f message.Figure) message.Figure {
+	f.Delay, f.Cost, f.Busy = scale(f.Delay, 1-share), scale(f.Cost, 1-share), scale(f.Busy, 1-share)
+	return f
 }
 
 // reported returns the time that a warning shows for a part. A state machine's batches grow with its backlog, so the warning shows

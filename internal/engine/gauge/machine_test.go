@@ -97,7 +97,7 @@ func TestUnfinishedBatchCounts(t *testing.T) {
 	a := newApplier()
 	a.begin(100)
 	a.entry(time.Second)
-	require.Equal(t, speed.Work{Busy: time.Second, Count: 1, Batches: 1, Batched: 100}, a.work())
+	require.Equal(t, speed.Work{Busy: time.Second, Count: 1, Batches: 1, Batched: 100, InOneCall: true}, a.work())
 }
 
 func TestSingleLongBatchIsAStall(t *testing.T) {
