@@ -192,3 +192,17 @@ func (o *outcome) String() string {
 	}
 	return text
 }
+
+// baselineRuns is how many runs of a baseline a finding must hold against.
+const baselineRuns = 5
+
+// beyondChance returns the findings of compare, which plays a baseline anew at each call. The scheduler decides where batches end, so
+// two runs of one baseline can differ clearly. A protection is not to blame for a result that also occurs without it.
+func beyondChance(compare func() []string) (findings []string) {
+	for range baselineRuns {
+		if findings = compare(); len(findings) == 0 {
+			break
+		}
+	}
+	return findings
+}

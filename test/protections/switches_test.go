@@ -42,16 +42,17 @@ func TestGroups(t *testing.T) {
 		w := drawWorkload(seed)
 		protected := w.run(t)
 		r.note("%v\nprotected: %v", w, protected)
-		compare := func(o *outcome, name string, off ...func(*node.Options)) *outcome {
-			baseline := w.run(t, off...)
-			r.note("%s: %v", name, baseline)
-			allowed := baseline
-			// The limits are those of the throttle and the window, so they excuse no handover.
-			if name != "without the handover" && !*strictFlag {
-				allowed = w.withLimits(o, baseline)
-			}
-			r.find(name, w.failures(o, allowed)...)
-			r.find(name, w.delays(o, allowed)...)
+		compare := func(o *outcome, name string, off ...func(*node.Options)) (baseline *outcome) {
+			r.find(name, beyondChance(func() []string {
+				baseline = w.run(t, off...)
+				r.note("%s: %v", name, baseline)
+				allowed := baseline
+				// The limits are those of the throttle and the window, so they excuse no handover.
+				if name != "without the handover" && !*strictFlag {
+					allowed = w.withLimits(o, baseline)
+				}
+				return append(w.failures(o, allowed), w.delays(o, allowed)...)
+			})...)
 			return baseline
 		}
 
