@@ -164,7 +164,7 @@ func TestMixedOverloadEndsDespiteIdleMoments(t *testing.T) {
 				callers.Wait()
 
 				require.NoError(t, applyWithin(n, 5*time.Second, "0s"))
-				require.Less(t, callers.unknown, capacity/2)
+				require.Less(t, callers.unknown, capacity/4)
 			})
 		}
 	}

@@ -235,6 +235,15 @@ func (m *Meter) Estimate(now time.Duration) Estimate {
 // Cost is short for the cost of [Meter.Estimate].
 func (m *Meter) Cost(now time.Duration) time.Duration { return m.Estimate(now).Cost() }
 
+// JustRan returns the time of the command whose result the applier is delivering. That is its equal share of the present run, or
+// of the batch that has just ended.
+func (m *Meter) JustRan(now time.Duration) time.Duration {
+	if m.begun.Load() == 0 {
+		return time.Duration(m.latest.Load())
+	}
+	return sample{m.running.Load(), m.unfinished(now)}.mean()
+}
+
 // SteadilyBusy is like [History.SteadilyBusy]. The present run counts for as long as it was expected to take.
 func (m *Meter) SteadilyBusy(now time.Duration) time.Duration {
 	expected := time.Duration(m.running.Load() * m.mean.Load())

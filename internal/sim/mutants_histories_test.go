@@ -377,7 +377,7 @@ var historyMutants = []mutant{
 	{"overload: the window never narrows", "internal/engine/admission/throttle.go", [][2]string{
 		{"t.narrowUntil = now + widenTime", ""}}},
 	{"overload: each command has a whole window", "internal/engine/admission/throttle.go", [][2]string{
-		{"window/time.Duration(len(t.queues))", "a.window"}}},
+		{"t.window(a) / time.Duration(len(t.queues))", "a.window"}}},
 	{"overload: quick commands lose their places", "internal/engine/replica/start.go", [][2]string{
 		{"CommandCost: r.commandCost,", ""}}},
 	{"overload: only the mean duration counts", "internal/calltime/cost.go", [][2]string{

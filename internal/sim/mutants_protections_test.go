@@ -29,7 +29,7 @@ var harmfulProtections = []harmfulProtection{
 		{"	return present, next\n", "next[Links] = present[Links]; return present, next\n"}}},
 		"TestGroups", "without the handover: steady calls are slower", 93},
 	{mutant{"protections: the throttle believes only its estimate", "internal/engine/admission/throttle.go", [][2]string{
-		{"q.setCapacity(k, a.capacity)", "q.setCapacity(k, 0)"}}},
+		{" || q.underWay < q.capacity", ""}}},
 		"TestGroups", "without the throttle: calls fail", 125},
 	{mutant{"protections: the window of an import never opens", "internal/engine/admission/submit_window.go", [][2]string{
 		{"max(s.limit.Load(), minSubmits)", "minSubmits"}}},

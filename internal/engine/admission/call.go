@@ -9,6 +9,10 @@ const (
 	// steadyShare is the share of a call's wait from which the state machine counts as steadily busy. It is below a half,
 	// because a follower does not see the time of the leader's trials.
 	steadyShare = 1.0 / 3
+	// backlogWindows is the backlog up to which more calls may pass than the estimate allows. It is above 1, so that calls
+	// also pass beside an import, which keeps a backlog of one window. With a plain state machine, a short backlog lets no
+	// quick command pass, so the backlog may be as long as a call's reserve.
+	backlogWindows = 1.25
 )
 
 // Call describes one attempt of a call of Apply.
@@ -37,6 +41,25 @@ func (c Call) NeedsTicket(f Facts, e Estimate, pending int64) bool {
 func (c Call) reserve(f Facts) time.Duration {
 	// The leader tries or refuses a command after little more than an election timeout.
 	return min(f.ElectionTimeout*3/2, (c.Deadline-c.Begun)/4)
+}
+
+// backlog returns the running time that the call can afford to find before it in the log, if it is proposed at the given time.
+func (c Call) backlog(f Facts, proposed time.Duration) time.Duration {
+	backlog := scale(f.window(), backlogWindows)
+	if f.Named {
+		return backlog
+	}
+	// A call that has waited for long has less time to spare, and so do the calls behind it.
+	c.Begun = proposed
+	return max(backlog, c.reserve(f))
+}
+
+// runs returns how often the leader runs the command.
+func (c Call) runs() time.Duration {
+	if c.Tried {
+		return 2
+	}
+	return 1
 }
 
 // IsTooLate reports whether the call has too little time left for another attempt in an overloaded group.

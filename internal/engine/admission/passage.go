@@ -31,6 +31,8 @@ type passage struct {
 	position int64
 	// The passage has taken the time took, of which the state machine has spent the time busy on commands.
 	took, busy time.Duration
+	// expected is how long as many commands of the same queue run on average, or 0 if that is unknown.
+	expected time.Duration
 }
 
 // passageUntil returns the passage of a command that has just been applied. Set tried if the command had a trial.
@@ -49,15 +51,28 @@ func (e entrance) passageUntil(f Facts, tried bool) passage {
 // An estimate of the commands' cost is a guess, whereas a passage is a fact. So this many commands may be under way whatever the
 // estimate says. That covers an estimate from other commands, a round trip that outlasts the window, and the fixed time of a batch.
 func (p passage) capacity(backlog time.Duration) int64 {
-	idle := float64(max(p.took-p.busy, 0))
-	growth := min(minGrowth+idle/float64(idleStep), maxGrowth)
-	if p.busy > 0 {
-		unused := min(float64(p.took), idle/minIdleShare, maxBacklogFactor*float64(backlog))
-		growth = min(growth, max(float64(backlog), unused)/float64(p.busy))
+	growth := growthAfter(p.idle())
+	// In an overload of mixed commands, some passages are quick by chance. They must not let seconds of work into the log.
+	if busy := max(p.busy, p.expected); busy > 0 {
+		unused := min(float64(p.took), float64(p.idle())/minIdleShare, maxBacklogFactor*float64(backlog))
+		growth = min(growth, max(float64(backlog), unused)/float64(busy))
 	}
 	if growth > 1 {
 		// Round up, so that even a single command can become two.
 		return int64(math.Ceil(growth * float64(p.position)))
 	}
 	return int64(growth * float64(p.position))
+}
+
+// fitting returns how many commands of this passage's queue fit into the given running time. Beside an import, the state machine is busy
+// throughout every passage, so only this rule can show that the commands are cheaper than their estimate.
+func (p passage) fitting(into time.Duration) int64 {
+	return int64(min(growthAfter(p.took-p.expected), float64(into)/float64(max(p.expected, 1))) * float64(p.position))
+}
+
+func (p passage) idle() time.Duration { return max(p.took-p.busy, 0) }
+
+// growthAfter returns the largest factor by which the commands under way may multiply after a passage in which they have not run for the time idle.
+func growthAfter(idle time.Duration) float64 {
+	return min(minGrowth+float64(max(idle, 0))/float64(idleStep), maxGrowth)
 }

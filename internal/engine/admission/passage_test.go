@@ -7,8 +7,10 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
+const ms = time.Millisecond
+
 func TestPassageCapacity(t *testing.T) {
-	const ms, backlog = time.Millisecond, 500 * time.Millisecond
+	const backlog = 500 * ms
 	for name, c := range map[string]struct {
 		passage
 		want int64

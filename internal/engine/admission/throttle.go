@@ -17,10 +17,8 @@ const (
 	narrowShare = 0.2
 	widenTime   = time.Minute
 
-	// backlogWindows is the backlog up to which more calls may pass than the estimate allows. It is above 1, so that calls
-	// also pass beside an import, which keeps a backlog of one window. With a plain state machine, a short backlog lets no
-	// quick command pass, so the backlog may be as long as a call's reserve.
-	backlogWindows = 1.25
+	// ownSample is about how many of a queue's latest calls count for its mean. They should include some of its rare slow ones.
+	ownSample = 128
 )
 
 // Throttle limits the running time of the slow commands that a member has under way. A command in the log must be applied
@@ -46,6 +44,10 @@ type throttleQueue struct {
 	mean, meanAt time.Duration
 	// capacity is the number of calls for which the state machine has shown to have time. They pass whatever they cost.
 	capacity int
+	// ownCost is the mean time of the calls that have passed this queue, and applied is their number, up to ownSample. Unlike
+	// cost, it does not depend on earlier work, on imports, or on the calls of other members.
+	ownCost time.Duration
+	applied int
 	// underWay counts the tickets that were granted and not returned.
 	underWay int
 	// waiting holds values of type *Ticket, the oldest first.
@@ -87,21 +89,18 @@ type allowance struct {
 	// cost is the mean time for which one call of the ticket's command occupies the leader. The command's last or present run
 	// suggests the time latestCost instead.
 	cost, latestCost time.Duration
-	// capacity is the result of [passage.capacity] if the ticket's command has been applied, and otherwise 0.
-	capacity int
 	// Tickets are granted until their costs exceed window, and at least minCalls of them are under way.
 	window   time.Duration
 	minCalls int
 }
 
 func allowanceFor(c Call, f Facts, e Estimate) allowance {
-	a := allowance{now: f.Now, busy: f.Busy, cost: e.Mean, latestCost: e.Latest, window: f.window(), minCalls: f.MinCalls}
-	if c.Tried {
-		a.cost, a.latestCost = 2*e.Mean, 2*e.Latest
-		// A leader whose trial hangs is replaced only if it sees that another command waits.
-		if f.Leads {
-			a.minCalls = 2
-		}
+	a := allowance{
+		now: f.Now, busy: f.Busy, cost: c.runs() * e.Mean, latestCost: c.runs() * e.Latest, window: f.window(), minCalls: f.MinCalls,
+	}
+	// A leader whose trial hangs is replaced only if it sees that another command waits.
+	if c.Tried && f.Leads {
+		a.minCalls = 2
 	}
 	return a
 }
@@ -129,34 +128,34 @@ func (t *Throttle) Request(c Call, f Facts, e Estimate, w Waiter) *Ticket {
 	return k
 }
 
-// Applied returns the ticket of a command that has just been applied.
-func (t *Throttle) Applied(k *Ticket, f Facts, e Estimate) {
-	backlog := scale(f.window(), backlogWindows)
-	if !f.Named {
-		backlog = max(backlog, k.call.reserve(f))
-	}
-	a := allowanceFor(k.call, f, e)
-	a.capacity = int(k.entered.passageUntil(f, k.call.Tried).capacity(backlog))
-	t.finish(k, a)
+// Applied returns the ticket of a command that has just been applied, and has itself run for the time ran.
+func (t *Throttle) Applied(k *Ticket, f Facts, e Estimate, ran time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	q, a := k.queue, allowanceFor(k.call, f, e)
+	q.setCost(a)
+	q.underWay--
+	q.applied = min(q.applied+1, ownSample)
+	q.ownCost += (ran*k.call.runs() - q.ownCost) / time.Duration(q.applied)
+
+	p := k.entered.passageUntil(f, k.call.Tried)
+	p.expected = time.Duration(p.position) * q.ownCost
+	q.setCapacity(k, int(max(p.capacity(k.call.backlog(f, k.entered.at)), p.fitting(t.part(a)))))
+	t.grant(a)
 }
 
 // Return returns the ticket of a command that was not applied, or withdraws a ticket that still waits.
-func (t *Throttle) Return(k *Ticket, f Facts, e Estimate) { t.finish(k, allowanceFor(k.call, f, e)) }
-
-func (t *Throttle) finish(k *Ticket, a allowance) {
+func (t *Throttle) Return(k *Ticket, f Facts, e Estimate) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	q := k.queue
+	q, a := k.queue, allowanceFor(k.call, f, e)
 	q.setCost(a)
 	if k.place == nil {
 		q.underWay--
-		q.setCapacity(k, a.capacity)
+		q.capacity = 0
 	} else {
 		q.waiting.Remove(k.place)
 		q.newestFirstUntil = a.now + newestFirstFor
-	}
-	if q.underWay == 0 && !q.hasWaiting() {
-		t.queues = slices.DeleteFunc(t.queues, func(other *throttleQueue) bool { return other == q })
 	}
 	t.grant(a)
 }
@@ -181,15 +180,26 @@ func (t *Throttle) HasWaiting() bool {
 	return slices.ContainsFunc(t.queues, (*throttleQueue).hasWaiting)
 }
 
+// openShare returns the share of the window that is in use; see narrowShare.
+func (t *Throttle) openShare(now time.Duration) float64 {
+	return 1 - (1-narrowShare)*float64(max(t.narrowUntil-now, 0))/float64(widenTime)
+}
+
+func (t *Throttle) window(a allowance) time.Duration { return scale(a.window, t.openShare(a.now)) }
+
+// part returns each queue's equal part of the window.
+func (t *Throttle) part(a allowance) time.Duration { return t.window(a) / time.Duration(len(t.queues)) }
+
+// grant drops the empty queues, and grants as many tickets as there is room for.
 func (t *Throttle) grant(a allowance) {
-	narrowed := (1 - narrowShare) * float64(max(t.narrowUntil-a.now, 0)) / float64(widenTime)
-	window := a.window - time.Duration(narrowed*float64(a.window))
+	t.queues = slices.DeleteFunc(t.queues, func(q *throttleQueue) bool { return q.underWay == 0 && !q.hasWaiting() })
+	window := t.window(a)
 	// The calls that probe for a batch's overhead make others late as well, so their number narrows with the window.
-	minCalls := max(int((1-narrowed)*float64(a.minCalls)), min(a.minCalls, 2))
+	minCalls := max(int(t.openShare(a.now)*float64(a.minCalls)), min(a.minCalls, 2))
 	calls, work := 0, time.Duration(0)
 	for _, q := range t.queues {
 		// A command within its equal part of the window does not wait for the others, which may be far slower.
-		for q.hasWaiting() && (q.work()+q.cost <= window/time.Duration(len(t.queues)) || q.underWay < q.capacity) {
+		for q.hasWaiting() && (q.work()+q.cost <= t.part(a) || q.underWay < q.capacity) {
 			q.grantNext(a)
 		}
 		calls, work = calls+q.underWay, work+q.work()
@@ -210,7 +220,7 @@ func (t *Throttle) grant(a allowance) {
 // a few quick ones would let many slow ones into the log. So the mean then takes about a window to halve.
 func (q *throttleQueue) setCost(a allowance) {
 	var least time.Duration
-	if a.now < q.newestFirstUntil {
+	if q.callersGiveUp(a.now) {
 		least = time.Duration(float64(q.mean) * float64(a.window) / float64(a.window+max(a.now-q.meanAt, 0)))
 	}
 	q.mean, q.meanAt = max(a.cost, least), a.now
@@ -227,6 +237,8 @@ func (q *throttleQueue) setCapacity(k *Ticket, capacity int) {
 	q.capacity = min(capacity, minGrowth*(q.underWay+q.waiting.Len()+1))
 }
 
+func (q *throttleQueue) callersGiveUp(now time.Duration) bool { return now < q.newestFirstUntil }
+
 func (q *throttleQueue) hasWaiting() bool { return q.waiting.Len() > 0 }
 
 // work returns the estimated running time of the calls under way.
@@ -234,7 +246,7 @@ func (q *throttleQueue) work() time.Duration { return time.Duration(q.underWay) 
 
 func (q *throttleQueue) grantNext(a allowance) {
 	next := q.waiting.Front()
-	if a.now < q.newestFirstUntil {
+	if q.callersGiveUp(a.now) {
 		next = q.waiting.Back()
 	}
 	k := q.waiting.Remove(next).(*Ticket)

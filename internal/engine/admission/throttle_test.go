@@ -16,7 +16,13 @@ func (g *grants) Grant() { *g++ }
 
 // request passes the figures of a to [Throttle.Request].
 func (t *Throttle) request(command string, a allowance) *Ticket {
-	return t.Request(Call{Command: command}, Facts{Now: a.now, ElectionTimeout: 2 * a.window, MinCalls: a.minCalls}, Estimate{Mean: a.cost}, new(grants))
+	return t.Request(Call{Command: command}, a.facts(), Estimate{Mean: a.cost}, new(grants))
+}
+
+func (t *Throttle) finish(k *Ticket, a allowance) { t.Return(k, a.facts(), Estimate{Mean: a.cost}) }
+
+func (a allowance) facts() Facts {
+	return Facts{Now: a.now, ElectionTimeout: 2 * a.window, MinCalls: a.minCalls}
 }
 
 func (k *Ticket) isGranted() bool { return *k.waiter.(*grants) == 1 }
@@ -32,7 +38,11 @@ func TestThrottleNeitherStrandsNorLeaksTickets(t *testing.T) {
 				open = append(open, th.request(fmt.Sprint(rapid.IntRange(0, 3).Draw(t, "name")), a))
 			} else {
 				i := rapid.IntRange(0, len(open)-1).Draw(t, "ticket")
-				th.finish(open[i], a)
+				if open[i].isGranted() && rapid.Bool().Draw(t, "applied") {
+					th.Applied(open[i], a.facts(), Estimate{Mean: a.cost}, a.cost)
+				} else {
+					th.finish(open[i], a)
+				}
 				open = slices.Delete(open, i, i+1)
 			}
 			require.Equal(t, len(open) > 0, slices.ContainsFunc(open, (*Ticket).isGranted))
@@ -85,4 +95,47 @@ func TestLateCallsNarrowTheProbeForOverhead(t *testing.T) {
 	}
 
 	require.Equal(t, 3, th.queues[0].underWay)
+}
+
+// backlog is a number of calls of a typed command that wait for a Throttle with a fixed estimate.
+type backlog struct {
+	Throttle
+	facts    Facts
+	estimate Estimate
+	tickets  []*Ticket
+}
+
+func newBacklog(calls int, estimate time.Duration) *backlog {
+	b := &backlog{facts: Facts{Now: time.Minute, ElectionTimeout: time.Second, Named: true}, estimate: Estimate{Mean: estimate}}
+	for range calls {
+		b.tickets = append(b.tickets, b.Request(Call{}, b.facts, b.estimate, new(grants)))
+	}
+	return b
+}
+
+// round applies the calls under way, each of which runs for the time each. Before that, the state machine is idle, and runs other
+// commands, for the given times. It returns the number of calls that are under way afterwards.
+func (b *backlog) round(idle, others, each time.Duration) int {
+	calls := b.queues[0].underWay
+	busy := others + time.Duration(calls)*each
+	b.facts.Now, b.facts.Busy = b.facts.Now+idle+busy, b.facts.Busy+busy
+	for _, k := range b.tickets[:calls] {
+		b.Applied(k, b.facts, b.estimate, each)
+	}
+	b.tickets = b.tickets[calls:]
+	return b.queues[0].underWay
+}
+
+func TestCheapCallsRefuteTheirEstimateBesideAnImport(t *testing.T) {
+	cheap, dear := newBacklog(1000, 50*ms), newBacklog(1000, 50*ms)
+	require.Equal(t, 11*maxGrowth, cheap.round(0, time.Second, ms/10))
+	require.Equal(t, 11, dear.round(0, time.Second, 50*ms))
+}
+
+func TestOneQuickPassageLetsNoBacklogOfSlowCommandsPass(t *testing.T) {
+	b := newBacklog(1000, 20*ms)
+	for range 5 {
+		b.round(160*ms, 0, 20*ms)
+	}
+	require.Less(t, b.round(160*ms, 0, 0), 50, "that is a second of work")
 }

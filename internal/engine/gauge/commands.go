@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/calltime"
+	"github.com/jraft-go/jraft/raft"
 )
 
 // Kind says how the commands of a state machine are timed.
@@ -55,6 +56,14 @@ func (m *Machine) Estimate(command string, now time.Duration) calltime.Estimate 
 		return m.uses.Estimate(command, now)
 	}
 	return m.meter.Estimate(now)
+}
+
+// JustRan returns the time of the command at the given index, while the applier delivers that command's result.
+func (m *Machine) JustRan(index raft.Index, now time.Duration) time.Duration {
+	if m.kind == Typed {
+		return m.uses.InBatch(index).Length()
+	}
+	return m.meter.JustRan(now)
 }
 
 // Commands describes the commands that a state machine has run so far. The methods of [calltime.Meter] explain the fields.

@@ -123,10 +123,10 @@ func (r *Replica) returnTicket(k *admission.Ticket) {
 }
 
 // returnUsedTicket returns the ticket of a command that has just been applied. The ticket may be nil.
-func (r *Replica) returnUsedTicket(k *admission.Ticket) {
+func (r *Replica) returnUsedTicket(k *admission.Ticket, index raft.Index) {
 	if k != nil {
 		now := r.now()
-		r.throttle.Applied(k, r.admissionFacts(now), admission.Estimate(r.gauge.Estimate(k.Command(), now)))
+		r.throttle.Applied(k, r.admissionFacts(now), admission.Estimate(r.gauge.Estimate(k.Command(), now)), r.gauge.JustRan(index, now))
 	}
 }
 

@@ -122,7 +122,7 @@ func (w *waiter) Applied(at raft.LogID, value any, err error) {
 	}
 	w.times.method = w.replica.gauge.Uses().InBatch(at.Index)
 	w.replica.release(w.size)
-	w.replica.returnUsedTicket(w.ticket)
+	w.replica.returnUsedTicket(w.ticket, at.Index)
 	w.complete()
 }
 
