@@ -186,7 +186,8 @@ func (a *alarm) isProgress(e *statetype.Effect) bool {
 		a.reached = map[uint64]bool{}
 	}
 	a.reached[e.Reach] = true
-	// A cursor into a slice looks like a counter of tries, but takes at most one step for each element.
+	// An alarm that advances a cursor through a slice has the same Reach in each ring, just like a stuck alarm that only counts
+	// its tries. But the cursor needs at most one ring for each element, so that many repeats still count as progress.
 	return isNew || a.repeats <= e.Elements || time.Since(a.first) < worker.Tolerated
 }
 

@@ -163,7 +163,8 @@ type directory struct {
 }
 
 // Sync leaves out the syncs that OpenStore makes itself. OpenStore syncs the directory and its parent before Pebble begins.
-// It syncs a new database again before it creates the file without which the database does not count.
+// After Pebble has created a database, OpenStore syncs the directory again, and only then creates the format file. A directory
+// without that file counts as an unfinished creation, so a crash before that sync loses nothing.
 func (f directory) Sync() error {
 	if d := f.disk; d.hasCreatedFile.Load() && !d.isCreating.Load() {
 		d.hide(d.syncDir(f.path))

@@ -7,7 +7,8 @@ import (
 	"github.com/jraft-go/jraft/internal/kv"
 )
 
-// sharedFactor is how many times a single member's limit for a cache the stores of a Host get together.
+// sharedFactor bounds the caches of a Host, so that their memory does not grow with the number of groups. All stores of a Host
+// together may cache this many times as much as the store of a standalone member.
 const sharedFactor = 4
 
 // shared is this package's part of a [kv.Budget]. A Disk without a budget has its own.
