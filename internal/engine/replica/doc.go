@@ -6,12 +6,132 @@
 // Host, and host_mode.go has all the differences.
 //
 // The member runs in an event loop, whose iterations are called turns. Other goroutines send it input only through its
-// inbox. A command takes this path:
+// inbox, and read its state from a [View], which is an immutable copy. docs/internals/RUNTIME.md lists the goroutines.
 //
-//	command.go   [Replica.Apply] admits it, puts a waiter into the inbox, and waits
-//	loop.go      a turn takes the whole inbox, and feeds the member
-//	effects.go   the member has it written, sent and applied
-//	waiter.go    the applier completes the waiter
+// # The path of a command
 //
-// Other goroutines read the member's state from a [View], which is an immutable copy.
+// Start here:
+//
+//	replica.go            the fields of a [Replica]
+//	command.go            [Replica.Apply] admits a command, puts a waiter into the inbox, and waits
+//	inbox.go              input from other goroutines waits for the next turn
+//	loop.go               a turn takes the whole inbox, and feeds the member
+//	effects.go            the member has the command written, sent and applied
+//	waiter.go             the applier completes the waiter
+//
+// # Policies
+//
+// A policy keeps its rules and its data in a package that can't import this one. The files here gather the facts, and
+// carry out the decisions.
+//
+// Which commands may enter, and when:
+//
+//	admit.go              the limits on pending commands and their bytes
+//	overload.go           commands stay with their callers while the state machine has no time
+//	throttle.go           the queue of those commands
+//	passage.go            how long an admitted command has taken
+//	submit_wait.go        SubmitWait blocks until there is room
+//	submit_window.go      how many commands SubmitWait has under way
+//
+// Trials of atomic commands (package trialwatch):
+//
+//	trial.go              the trials that a member runs for its own callers
+//	trial_callers.go      the search for the caller of a long trial, and [Replica.Hung]
+//
+// What is kept for a recovery, and for how long (package retention):
+//
+//	retention.go          the archive of a standalone replica, and the readings of the disk
+//	host_archive.go       the archive that the groups of a Host share
+//	earlier_states.go     earlier versions of a state on disk
+//	expiry.go             deleted data leaves the log, the snapshots and the state on disk
+//	way_back.go           how far back a recovery reaches
+//
+// Slow machines (packages gauge and speed):
+//
+//	speed.go              the measurements by which members compare their machines
+//
+// # The rest of a replica
+//
+// Starting and stopping:
+//
+//	options.go            the settings
+//	tune.go               the settings that can change at run time
+//	start.go              the stores are opened, and the member begins to run
+//	start_log.go          the log is loaded, or initialized
+//	start_index.go        a group begins with existing data
+//	bootstrap.go          why a member with an empty log founds no group
+//	stop.go               graceful stops, and failures
+//	skip.go               a leader finishes a skip of the log before it stops
+//
+// Serving callers:
+//
+//	call.go               a caller waits for a result, or for its context
+//	callbacks.go          the callbacks of rejected commands
+//	keys.go               commands with idempotency keys
+//	version.go            commands that need a newer version of the application
+//	read.go               a read waits until the state is fresh enough
+//	read_log.go           the applied commands are read from the log
+//	leader.go             the known leader, and the wait for another
+//	leading.go            work that runs only while the member leads
+//	actor.go              the background work of a state machine
+//	routing.go            what package cluster asks for each request
+//
+// Peers and operators:
+//
+//	handler.go            messages and requests arrive from the transport
+//	revision.go           the version of the wire protocol
+//	locate.go             new addresses of members
+//	requests.go           admin requests, such as membership changes
+//	reset.go              a forced recovery from a lost quorum
+//	verify.go             members compare hashes of their states
+//	has_data.go           whether a member stores data of the application
+//
+// Snapshots and the state:
+//
+//	snapshots.go          snapshots on request, and the restore of a backup
+//	commit_timer.go       the time of commits, which paces the transfer of snapshots
+//	restore_progress.go   the progress of a snapshot that is being loaded
+//	session_results.go    the results of sessions survive the restart of a durable state
+//	state_on_disk.go      the store of a typed state is opened and closed
+//	state_full.go         a state that waits for room counts as a full disk
+//	state_stale.go        a store that may be of an earlier life of the group is set aside
+//	witness.go            the room in a witness's log, and its checkpoints
+//
+// Status, logs and metrics:
+//
+//	view.go               the copy of the member's status
+//	publish.go            the loop publishes that copy
+//	view_demand.go        a Host of many groups does so on demand
+//	events.go             the stream of changes
+//	health.go             the facts for the health check
+//	metrics.go            counters and histograms
+//	call_times.go         the phases of slow or traced calls
+//	report.go             log lines about changes of the status
+//	report_catch_up.go    log lines about peers that can't catch up
+//	report_identity.go    log lines about peers that don't belong to the group
+//	leaderless.go         why there is no leader
+//	pause.go              the warning that a snapshot or a digest blocks commands
+//
+// # The Host
+//
+// Its groups:
+//
+//	host.go               the fields of a [Host], its start and its stop
+//	host_mode.go          many groups, or one standalone replica
+//	host_groups.go        groups are started and listed
+//	host_remove.go        a replica is removed from this process
+//	delete.go             a group is deleted from all processes
+//	host_notices.go       the durable list of deleted groups, and of processes that take no replicas
+//	host_janitor.go       the replicas of deleted groups are erased
+//	host_upgrades.go      the groups raise their versions together
+//
+// What they share:
+//
+//	liveness.go           the heartbeats between processes
+//	memory.go             the budget for cached entries, and the buffers of idle members
+//	memory_watch.go       the warning that the states outgrow the memory
+//	host_reclaim.go       groups compact their parts of the shared log
+//	host_states.go        the periodic work for all states on disk
+//	host_room.go          whether the disk has room for another replica
+//	host_comparisons.go   the limits on concurrent comparisons of states
 package replica
