@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -96,6 +97,8 @@ func TestInspectionHasNoSideEffects(t *testing.T) {
 		do(t, n, a.add.Encode("tea"))
 		backup := fileWith(t, backUp(t, n))
 		do(t, n, a.sell.Encode("tea"))
+		// Let the member finish its work on the files before they are copied.
+		synctest.Wait()
 		require.NoError(t, os.CopyFS(filepath.Join(dir, "log"), os.DirFS(filepath.Join(running, "log")))) // as after a crash
 		segments, _ := filepath.Glob(filepath.Join(dir, "log", "*.seg"))
 		data, err := os.ReadFile(segments[0])

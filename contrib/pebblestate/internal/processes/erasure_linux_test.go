@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -52,8 +53,15 @@ var (
 
 // filesWithSecret returns the paths below root, one in each line.
 func filesWithSecret(t *testing.T, root string) (paths string) {
-	require.NoError(t, filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
-		if content, _ := os.ReadFile(path); bytes.Contains(content, []byte(secret)) {
+	// Running members rename and remove files. Once they are all blocked, they stay so during the walk, because virtual
+	// time does not advance.
+	synctest.Wait()
+	require.NoError(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		if bytes.Contains(content, []byte(secret)) {
 			paths += path[len(root):] + "\n"
 		}
 		return err
