@@ -19,7 +19,15 @@ import (
 // standardStream is the file name that stands for standard input or output.
 const standardStream = "-"
 
-func (t *tool) backupCommand() *cobra.Command {
+// taker runs "raftctl backup".
+type taker struct {
+	output *output
+	client *client
+}
+
+// backupCommand returns "raftctl backup". The caller prepares the client before the command runs.
+func backupCommand(o *output, members *client) *cobra.Command {
+	t := &taker{o, members}
 	var flags backupFlags
 	c := &cobra.Command{Use: "backup FILE", Short: "Write a backup of the state to a new file",
 		Long: `The file gets its name when all checksums of the backup are verified. - is the standard output:
@@ -44,7 +52,7 @@ variable, such as raftctl --version in the job's last step, does nothing but rep
   raftctl backup /backups --keep 48 --verify-with /usr/local/bin/queue`,
 		Args: cobra.ExactArgs(1),
 		PreRunE: func(c *cobra.Command, args []string) error {
-			return flags.checkKeep(c.Flags().Changed("keep"), args[0], t.diverged)
+			return flags.checkKeep(c.Flags().Changed("keep"), args[0])
 		},
 		RunE: action(func(ctx context.Context, args []string) error {
 			if flags.keep > 0 {
@@ -53,7 +61,7 @@ variable, such as raftctl --version in the job's last step, does nothing but rep
 			if kept, _ := listKept(args[0]); len(kept) > 0 {
 				return failed(fmt.Errorf("%s is a directory of backups", args[0]), "name a new file in that directory")
 			}
-			return t.writeBackup(args[0], func(w io.Writer) error { return t.downloadAny(ctx, flags, w) })
+			return writeBackup(t.output, args[0], func(w io.Writer) error { return t.downloadAny(ctx, flags, w) })
 		})}
 	c.Flags().IntVar(&flags.keep, "keep", 0, "write into a directory, and keep this `number` of backups there")
 	c.Flags().StringVar(&flags.verifyWith, "verify-with", "",
@@ -63,24 +71,24 @@ variable, such as raftctl --version in the job's last step, does nothing but rep
 	c.Flags().BoolVar(&flags.partial, "partial", false,
 		"of many groups, accept that those are missing that only absent processes know")
 	exceptFlag(c, &flags.except)
-	divergedFlag(c, &t.diverged)
-	return t.limited(c)
+	divergedFlag(c, &flags.diverged)
+	return t.client.limited(c)
 }
 
 // downloadAny downloads a backup to w. Depending on what runs at the server addresses, the backup contains one group, a
 // whole cluster, or the groups of a set of node.Host processes.
-func (t *tool) downloadAny(ctx context.Context, flags backupFlags, w io.Writer) (err error) {
-	run := newBackupRun(flags.stale)
+func (t *taker) downloadAny(ctx context.Context, flags backupFlags, w io.Writer) (err error) {
+	run := newBackupRun(flags)
 	defer func() {
 		if err == nil {
-			run.warn(t.messages)
+			run.warn(t.output.messages)
 		}
 	}()
 	err = t.downloadGroup(ctx, run, w)
 	if !errors.Is(err, errHost) {
 		return err
 	}
-	if cluster := t.findCluster(ctx); cluster != nil {
+	if cluster := t.client.findCluster(ctx); cluster != nil {
 		return t.downloadThroughAny(ctx, cluster, run, flags, w)
 	}
 	if flags.keep > 0 {
@@ -96,27 +104,27 @@ func divergedFlag(c *cobra.Command, diverged *bool) {
 }
 
 // writeBackup fills a new file, or the standard output, and reports the result.
-func (t *tool) writeBackup(name string, write func(io.Writer) error) error {
+func writeBackup(o *output, name string, write func(io.Writer) error) error {
 	if name != standardStream {
 		n, err := newFile(name, write)
 		if err != nil {
 			return err
 		}
-		return t.wrote(name, name, n)
+		return wrote(o, name, name, n)
 	}
-	if isTerminal(t.out) {
+	if isTerminal(o.out) {
 		return failed(errors.New("the standard output is a terminal"), "redirect it, or name a file")
 	}
 	var written meter
-	if err := write(io.MultiWriter(t.out, &written)); err != nil {
+	if err := write(io.MultiWriter(o.out, &written)); err != nil {
 		return err
 	}
-	t.out = t.messages // the standard output holds nothing but the backup
-	return t.wrote(name, "The backup", written.Load())
+	o.out = o.messages // the standard output holds nothing but the backup
+	return wrote(o, name, "The backup", written.Load())
 }
 
-func (t *tool) wrote(file, subject string, bytes int64) error {
-	return t.print(map[string]any{"file": file, "bytes": bytes},
+func wrote(o *output, file, subject string, bytes int64) error {
+	return o.print(map[string]any{"file": file, "bytes": bytes},
 		fmt.Sprintf("done. %s has %d bytes", subject, bytes))
 }
 

@@ -16,7 +16,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/vfs"
-	"github.com/jraft-go/jraft/raft"
 	store "github.com/jraft-go/jraft/snapshot"
 )
 
@@ -30,7 +29,7 @@ const (
 
 // checkKeep validates --keep, and its combination with the other backup arguments. The first parameter is true if
 // --keep is on the command line.
-func (f backupFlags) checkKeep(given bool, target string, diverged bool) error {
+func (f backupFlags) checkKeep(given bool, target string) error {
 	switch {
 	case !given && f.verifyWith != "":
 		return errors.New("--verify-with needs --keep; to verify a single file, run PROGRAM inspect verify FILE")
@@ -40,7 +39,7 @@ func (f backupFlags) checkKeep(given bool, target string, diverged bool) error {
 		return fmt.Errorf("--keep is %d, need at least 1", f.keep)
 	case target == standardStream:
 		return errors.New("--keep needs a directory, not the standard output")
-	case f.stale || f.partial || len(f.except) > 0 || diverged:
+	case f.stale || f.partial || len(f.except) > 0 || f.diverged:
 		return errors.New("--keep excludes --stale, --partial, --except and --diverged, because such a backup " +
 			"must not replace a good one")
 	}
@@ -48,7 +47,7 @@ func (f backupFlags) checkKeep(given bool, target string, diverged bool) error {
 }
 
 // keepBackup implements backup --keep. It deletes older backups only after the new backup is verified and durable.
-func (t *tool) keepBackup(ctx context.Context, dir string, flags backupFlags) error {
+func (t *taker) keepBackup(ctx context.Context, dir string, flags backupFlags) error {
 	if err := vfs.OS().MkdirAll(filepath.ToSlash(dir)); err != nil {
 		return failed(err, "with --keep, name a directory that this user can write to")
 	}
@@ -83,13 +82,13 @@ func (t *tool) keepBackup(ctx context.Context, dir string, flags backupFlags) er
 		// The backup is stored, so let the next step of a job copy it.
 		return t.deferFailure(err)
 	}
-	return t.print(map[string]any{"file": file, "bytes": size},
+	return t.output.print(map[string]any{"file": file, "bytes": size},
 		fmt.Sprintf("done. %s has %d bytes\n%s", file, size, describeKept(dir, kept)))
 }
 
 // takeVerified writes a backup to file, and verifies it. A backup that lacks some groups or fails --verify-with causes
 // an error, but is still worth keeping. k.flaw is then a file name suffix that marks the problem.
-func (t *tool) takeVerified(ctx context.Context, file string, flags backupFlags) (k keptBackup, size int64, err error) {
+func (t *taker) takeVerified(ctx context.Context, file string, flags backupFlags) (k keptBackup, size int64, err error) {
 	began := time.Now()
 	// Remove any leftover of an earlier run. If that fails, the exclusive OpenFile below returns an error.
 	_ = os.Remove(file)
@@ -120,7 +119,7 @@ func (t *tool) takeVerified(ctx context.Context, file string, flags backupFlags)
 }
 
 // verifyChecksums reads a backup file as a restore would. It returns the unique ID of the backed-up group or cluster.
-func (c *client) verifyChecksums(ctx context.Context, file string) (life uint64, err error) {
+func (t *taker) verifyChecksums(ctx context.Context, file string) (life uint64, err error) {
 	b, err := openBackup(ctx, file)
 	if err != nil {
 		return 0, err
@@ -140,7 +139,7 @@ func (c *client) verifyChecksums(ctx context.Context, file string) (life uint64,
 	}
 	// Fetch the cluster's unique ID after the download, not before it. Otherwise, if the cluster were recreated in
 	// between, the new cluster's backup would be labeled with the old cluster's ID.
-	return c.clusterLife(ctx)
+	return t.client.clusterLife(ctx)
 }
 
 // clusterLife returns a unique ID for the cluster. It uses the random ID of the Raft group that stores the list of all
@@ -191,16 +190,15 @@ func verifyWith(ctx context.Context, program, file string) error {
 // reportBackup notifies every reachable member that a backup has succeeded, so that the member's metrics show its time.
 // A failed notification only prints a warning: the backup is already stored, and alerts use the latest time on any
 // member.
-func (t *tool) reportBackup(ctx context.Context) {
-	all, err := t.everyProcess(ctx)
+func (t *taker) reportBackup(ctx context.Context) {
+	all, err := t.client.everyProcess(ctx)
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	errs := make([]error, len(all.addrs))
+	errs := make([]error, len(all.addresses()))
 	var requests sync.WaitGroup
-	for i, addr := range all.addrs {
+	for i, addr := range all.addresses() {
 		requests.Go(func() {
-			one := all.forGroup(raft.GroupID(all.group), []string{addr})
-			body, err := one.postToNamed(ctx, request{path: "/backup/done", harmless: true, host: true})
+			body, err := all.at(addr).postToNamed(ctx, request{path: "/backup/done", harmless: true, host: true})
 			errs[i] = err
 			if err == nil {
 				body.Close()
@@ -209,7 +207,7 @@ func (t *tool) reportBackup(ctx context.Context) {
 	}
 	requests.Wait()
 	if err := cmp.Or(err, errors.Join(errs...)); err != nil {
-		fmt.Fprintf(t.messages, "warning: the backup is good, but the metrics of some members won't show it: %s\n",
+		fmt.Fprintf(t.output.messages, "warning: the backup is good, but the metrics of some members won't show it: %s\n",
 			printable(err.Error()))
 	}
 }

@@ -51,7 +51,7 @@ type backupOffer struct {
 }
 
 func (s *backupSource) newOffer(member *client, st *status) *backupOffer {
-	o := &backupOffer{addr: member.addrs[0], status: st, isIrreplaceable: member.diverged}
+	o := &backupOffer{addr: member.addresses()[0], status: st, isIrreplaceable: s.run.diverged}
 	var bytes int64
 	if st != nil {
 		o.applied = st.Log.Applied
@@ -65,7 +65,7 @@ func (s *backupSource) newOffer(member *client, st *status) *backupOffer {
 			o.isIrreplaceable = true
 		}
 	}
-	o.patience = (time.Until(member.deadline) / timeoutShares).Round(time.Millisecond)
+	o.patience = (time.Until(member.endsAt()) / timeoutShares).Round(time.Millisecond)
 	// With --stale, the next member may have an older state, so the first one gets its whole share.
 	if !s.run.stale {
 		o.patience = min(o.patience, basePatience+time.Duration(bytes/patienceBytes)*time.Second)
@@ -127,9 +127,9 @@ func (o *backupOffer) await(ctx context.Context, member *client, r request) {
 	o.backup = b
 }
 
-// findOffer returns the first offer whose backup has begun. Like [client.post], it waits for a member that is starting.
+// findOffer returns the first offer whose backup has begun. Like [call], it waits for a member that is starting.
 func (s *backupSource) findOffer(ctx context.Context, c *client, r request) (*backupOffer, error) {
-	for end := time.Now().Add(min(answerTime, time.Until(c.deadline))); ; {
+	for end := time.Now().Add(min(answerTime, time.Until(c.endsAt()))); ; {
 		o, err := s.askInTurn(ctx, c, r)
 		f, refused := errors.AsType[*failure](err)
 		if !refused || !f.starting || time.Until(end) <= confirmPause || !sleep(ctx, confirmPause) {
@@ -158,7 +158,7 @@ func (s *backupSource) askInTurn(ctx context.Context, c *client, r request) (*ba
 		var overdue <-chan time.Time
 		if len(queue) > 0 {
 			member := queue[0]
-			st, err := member.probe(ctx, member.addrs[0], len(queue))
+			st, err := member.probe(ctx, member.addresses()[0], len(queue))
 			queue = queue[1:]
 			switch {
 			case errors.Is(err, errHost):
@@ -167,7 +167,7 @@ func (s *backupSource) askInTurn(ctx context.Context, c *client, r request) (*ba
 				continue
 			case err != nil:
 				silent = errors.Join(silent, err)
-				s.run.passOver(member.addrs[0], nil)
+				s.run.passOver(member.addresses()[0], nil)
 				continue
 			}
 			o := s.newOffer(member, st)

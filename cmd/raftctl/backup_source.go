@@ -23,7 +23,7 @@ import (
 
 // backupRun holds what the downloads of one command have learned about the processes.
 type backupRun struct {
-	stale bool
+	stale, diverged bool
 
 	mu sync.Mutex
 	// passedOver has the addresses that have failed or were too slow, with the reason to warn about, if any. They are asked
@@ -31,8 +31,8 @@ type backupRun struct {
 	passedOver map[string]error
 }
 
-func newBackupRun(stale bool) *backupRun {
-	return &backupRun{stale: stale, passedOver: map[string]error{}}
+func newBackupRun(flags backupFlags) *backupRun {
+	return &backupRun{stale: flags.stale, diverged: flags.diverged, passedOver: map[string]error{}}
 }
 
 func (r *backupRun) passOver(addr string, reason error) {
@@ -94,11 +94,11 @@ func (s *backupSource) candidates(c *client) []*client {
 	s.run.mu.Lock()
 	defer s.run.mu.Unlock()
 	var first, last []*client
-	for _, addr := range c.addrs {
-		one := c.forGroup(raft.GroupID(c.group), []string{addr})
+	for _, addr := range c.addresses() {
+		one := c.at(addr)
 		switch _, hasFailed := s.run.passedOver[addr]; {
 		case addr == s.sender || slices.Contains(s.brokenOff, addr):
-		case hasFailed && !c.diverged:
+		case hasFailed && !s.run.diverged:
 			last = append(last, one)
 		default:
 			first = append(first, one)
@@ -110,7 +110,7 @@ func (s *backupSource) candidates(c *client) []*client {
 // unnamedCandidates is like candidates, for the members whose addresses c does not have.
 func (s *backupSource) unnamedCandidates(ctx context.Context, c *client) []*client {
 	// The search changes its client, so it gets a copy.
-	return s.candidates(c.forGroup(raft.GroupID(c.group), c.addrs).others(ctx))
+	return s.candidates(c.at(c.addresses()...).others(ctx))
 }
 
 // download copies a backup from one of c's members to w, and verifies it on the way.
@@ -119,7 +119,7 @@ func (s *backupSource) download(ctx context.Context, c *client, w io.Writer) err
 	if s.run.stale {
 		r.parameters.Set("stale", "true")
 	}
-	if c.diverged {
+	if s.run.diverged {
 		r.parameters.Set("diverged", "true")
 	}
 	began := time.Now().Truncate(time.Second)
@@ -141,7 +141,7 @@ func (s *backupSource) download(ctx context.Context, c *client, w io.Writer) err
 	// Write through a bufio.Writer, whose Flush returns any earlier write error. VerifyExport alone may miss an error
 	// from writing the last bytes.
 	out := bufio.NewWriter(w)
-	named, err := c.renameToName(o.backup)
+	named, err := renameToName(c, o.backup)
 	if err == nil {
 		named, err = store.StampExport(named, began)
 	}
@@ -176,13 +176,13 @@ func (w watchedReader) Read(p []byte) (int, error) {
 }
 
 // downloadGroup writes the backup of a single group to w.
-func (t *tool) downloadGroup(ctx context.Context, run *backupRun, w io.Writer) error {
+func (t *taker) downloadGroup(ctx context.Context, run *backupRun, w io.Writer) error {
 	var received meter
-	defer t.showProgress(ctx, received.line("received"))()
+	defer t.output.showProgress(ctx, received.line("received"))()
 	file, isFile := w.(backupfile.File)
 	source := &backupSource{run: run, canRewind: isFile}
 	for {
-		err := source.download(ctx, &t.client, io.MultiWriter(w, &received))
+		err := source.download(ctx, t.client, io.MultiWriter(w, &received))
 		if _, isRemote := errors.AsType[*failure](err); !isRemote || !source.dropSender(ctx, err) {
 			return err
 		}

@@ -26,17 +26,20 @@ by themselves. This command has them do so. Name the addresses of all machines: 
 one of them knows of a group, and fails if one does not answer.
 
 For the processes of a new cluster, it bootstraps the directory.`,
-		RunE: action(func(ctx context.Context, _ []string) error { return t.bootstrap(ctx) }),
+		RunE: action(func(ctx context.Context, _ []string) error {
+			switch s, existed, err := t.bootstrap(ctx); {
+			case err != nil:
+				return err
+			case existed:
+				return t.print(s, "nothing to do: the group exists. Members: "+s.names())
+			case len(s.Members) == 0:
+				return t.print(s, "done. There is a group, and "+string(s.ID)+" is joining it")
+			default:
+				return t.print(s, "done. Members: "+s.names())
+			}
+		}),
 	}
-	do := t.limited(c).RunE
-	c.Flags().Lookup("timeout").Usage = "give up after this time (default 1m)"
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if t.timeout == 0 {
-			t.timeout = bootstrapTime
-		}
-		return do(c, args)
-	}
-	return c
+	return t.limitedTo(c, bootstrapTime, "1m")
 }
 
 // awaitStarts waits for up to answerTime until no process is starting. A process first has no open port, then no admin
@@ -64,40 +67,39 @@ func (c *client) awaitStarts(ctx context.Context) {
 	waits.Wait()
 }
 
-func (t *tool) bootstrap(ctx context.Context) error {
-	t.awaitStarts(ctx)
-	v, err := t.look(ctx)
-	if errors.Is(err, errHost) && t.findCluster(ctx) != nil {
-		t.client = *t.directories()
-		if _, err = t.awaitsBootstrap(ctx); err == nil {
-			v, err = t.look(ctx)
+// bootstrap asks the waiting machines to bootstrap their group, unless the group exists. It returns one member's status.
+func (c *client) bootstrap(ctx context.Context) (_ *status, existed bool, _ error) {
+	c.awaitStarts(ctx)
+	v, err := c.look(ctx)
+	if errors.Is(err, errHost) && c.findCluster(ctx) != nil {
+		c = c.directories()
+		if _, err = c.awaitsBootstrap(ctx); err == nil {
+			v, err = c.look(ctx)
 		}
 	}
 	if err != nil {
-		return err
+		return nil, false, err
 	}
 	for _, s := range v.answers() {
 		if len(s.Members) > 0 {
-			return t.print(s, "nothing to do: the group exists. Members: "+s.names())
+			return s, true, nil
 		}
 	}
 	for _, s := range v.answers() {
 		if !s.Seeking {
-			return failed(fmt.Errorf("%s does not wait for a group to be bootstrapped: it is starting, "+
+			return nil, false, failed(fmt.Errorf("%s does not wait for a group to be bootstrapped: it is starting, "+
 				"has heard of a group, or has no autopilot with seeds", s.ID), "look at raftctl members")
 		}
 	}
 	if silent := slices.Sorted(maps.Keys(v.silent)); len(silent) > 0 {
-		return failed(fmt.Errorf("no answer from %s, which may have a group: %s", silent[0],
+		return nil, false, failed(fmt.Errorf("no answer from %s, which may have a group: %s", silent[0],
 			v.silent[silent[0]]), "start it; if you know that it has no data, leave its address out")
 	}
-	s, raw, err := call(ctx, &t.client, request{path: "/bootstrap"},
+	s, raw, err := call(ctx, c, request{path: "/bootstrap"},
 		func(s status) bool { return s.ID != "" && !s.Starting })
 	if err != nil {
-		return err
+		return nil, false, err
 	}
-	if len(s.Members) == 0 {
-		return t.print(raw, "done. There is a group, and "+string(s.ID)+" is joining it")
-	}
-	return t.print(raw, "done. Members: "+s.names())
+	s.raw = raw
+	return &s, false, nil
 }

@@ -44,9 +44,8 @@ type client struct {
 	// group selects one group in a process that runs many. It is empty if requests are for the whole process, or if the
 	// process runs only one group.
 	group string
-	// named identifies the group in backups, by cluster and group name. It is nil unless package cluster manages the
-	// group.
-	named  *namedGroup
+	// name is the name by which users know the group. It is empty unless package cluster manages the group.
+	name   raft.GroupID
 	header string
 	// ca is the path of the file with the CA certificates to trust for HTTPS.
 	ca       string
@@ -56,12 +55,42 @@ type client struct {
 	// guide is the newest status received from any member. "raftctl top" falls back to the admin URLs in it if the
 	// addresses on the command line stop answering.
 	guide *replica
+}
 
-	// diverged is the --diverged flag. It allows taking a backup from a member whose state differs from the majority's.
-	diverged bool
-	// hold is the --hold flag. With it, a restored group fires no timers and delivers no events until "raftctl
-	// release".
-	hold bool
+// addresses returns the admin URLs in the order in which they are tried. The caller must not change the slice.
+func (c *client) addresses() []string { return c.addrs }
+
+// groupID returns the selected group, or "" if none is selected.
+func (c *client) groupID() string { return c.group }
+
+// groupName returns the selected group's name in a cluster, or "" outside a cluster.
+func (c *client) groupName() raft.GroupID { return c.name }
+
+// endsAt returns when members are to give up the client's requests.
+func (c *client) endsAt() time.Time { return c.deadline }
+
+// withDeadline returns a copy of c with another deadline.
+func (c *client) withDeadline(deadline time.Time) *client {
+	one := *c
+	one.deadline = deadline
+	return &one
+}
+
+// withTransport returns a copy of c whose HTTP transport is wrapped. The copy knows no earlier response.
+func (c *client) withTransport(wrap func(http.RoundTripper) http.RoundTripper) *client {
+	one, web := *c, *c.http
+	web.Transport = wrap(web.Transport)
+	one.http, one.guide = &web, nil
+	return &one
+}
+
+// at returns a copy of c that has only the given addresses, which must be among those of c.
+func (c *client) at(addrs ...string) *client { return c.forGroup(raft.GroupID(c.group), addrs) }
+
+// fromEnvironment returns a client for a command that has no flags for one.
+func fromEnvironment() (*client, error) {
+	c := &client{}
+	return c, c.connect()
 }
 
 // allGroups is the cobra annotation for commands that should not get a --group flag.

@@ -137,7 +137,7 @@ func (c *clusterClient) replicasOf(g adminjson.ClusterGroup) *client {
 		}
 	}
 	one := c.forPaths(c.addrs[0], paths...)
-	one.group, one.named = string(g.Group), &namedGroup{c.id, raft.GroupID(g.Name), c.id}
+	one.group, one.name = string(g.Group), raft.GroupID(g.Name)
 	return one
 }
 

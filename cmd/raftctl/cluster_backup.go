@@ -25,31 +25,19 @@ import (
 // A cluster's backup is an archive that stores each group under its user-visible name instead of its ID. From those
 // names, a restore can recreate the groups on any set of machines.
 
-// namedGroup identifies a group in a cluster's backups, which use the group's name instead of its ID.
-type namedGroup struct {
-	cluster string
-	name    raft.GroupID
-	// home is the cluster that runs the group now. The flag --from allows restoring another cluster's backup into it.
-	home string
-}
-
 // renameToName rewrites a downloaded backup so that it has the group's user-visible name in place of the group's ID.
 // Only groups that package cluster manages have such names; other backups are returned unchanged.
-func (c *client) renameToName(b *backupfile.Backup) (io.Reader, error) {
-	if c.named == nil || string(b.Group) != c.group {
+func renameToName(c *client, b *backupfile.Backup) (io.Reader, error) {
+	if c.groupName() == "" || string(b.Group) != c.groupID() {
 		return b, nil
 	}
-	return store.RenameExport(b, b.Cluster, c.named.name)
+	return store.RenameExport(b, b.Cluster, c.groupName())
 }
 
-// renameToID replaces the group name in a backup by the group's current ID, for uploading. Another group's backup is
-// left unchanged, so that the server rejects it.
-func (c *client) renameToID(b *backupfile.Backup, body io.ReadCloser) io.ReadCloser {
-	if b.Cluster != c.named.cluster || b.Group != c.named.name {
-		return body
-	}
+// renameToID replaces the cluster and the group's name in a backup by the cluster and the ID of the group that receives it.
+func renameToID(body io.ReadCloser, cluster string, id raft.GroupID) io.ReadCloser {
 	return &lazyBody{body, sync.OnceValues(func() (io.Reader, error) {
-		return store.RenameExport(body, c.named.home, raft.GroupID(c.group))
+		return store.RenameExport(body, cluster, id)
 	})}
 }
 
@@ -71,7 +59,7 @@ func (l *lazyBody) Read(p []byte) (int, error) {
 
 // toBackUp returns the groups to back up, by name. Its second result names the groups that are skipped because they are
 // on disk, but not in the cluster's directory.
-func (t *tool) toBackUp(
+func (t *taker) toBackUp(
 	ctx context.Context, c *clusterClient, flags backupFlags,
 ) (groups map[raft.GroupID]adminjson.ClusterGroup, unlisted []raft.GroupID, err error) {
 	list, err := c.groups(ctx, url.Values{})
@@ -100,7 +88,7 @@ func (t *tool) toBackUp(
 		}
 	}
 	if len(unlisted) > 0 {
-		fmt.Fprintf(t.messages, "warning: the backup lacks %s, which the directory does not list\n",
+		fmt.Fprintf(t.output.messages, "warning: the backup lacks %s, which the directory does not list\n",
 			printable(health.Some(unlisted, len(unlisted))))
 	}
 	return groups, unlisted, nil
@@ -114,7 +102,7 @@ var errExcepted = errors.New("--except names it")
 
 // downloadThroughAny calls downloadCluster with c. That process lists the groups and relays all requests, so after a
 // failure the backup starts over through another process.
-func (t *tool) downloadThroughAny(
+func (t *taker) downloadThroughAny(
 	ctx context.Context, c *clusterClient, run *backupRun, flags backupFlags, w io.Writer,
 ) error {
 	var gaps error
@@ -131,13 +119,14 @@ func (t *tool) downloadThroughAny(
 			}
 			tried := c
 			if untried == nil {
-				untried = t.withVotersOf(ctx, tried)
+				untried = t.client.withVotersOf(ctx, tried)
 			}
-			untried.addrs = slices.DeleteFunc(untried.addrs, func(addr string) bool { return addr == tried.addrs[0] })
+			addr := tried.addresses()[0]
+			untried = untried.at(slices.DeleteFunc(slices.Clone(untried.addresses()), func(a string) bool { return a == addr })...)
 			if c = untried.findCluster(ctx); c == nil || c.id != tried.id {
 				return err
 			}
-			run.passOver(tried.addrs[0], err)
+			run.passOver(addr, err)
 			if err := rewind(f); err != nil {
 				return err
 			}
@@ -171,7 +160,7 @@ func (c *client) withVotersOf(ctx context.Context, cluster *clusterClient) *clie
 
 // downloadCluster writes an archive of the groups that exist throughout the download. If the backups of some groups
 // fail, it leaves those groups out, and returns an error of type [incomplete].
-func (t *tool) downloadCluster(
+func (t *taker) downloadCluster(
 	ctx context.Context, c *clusterClient, run *backupRun, flags backupFlags, file backupfile.File,
 ) error {
 	groups, unlisted, err := t.toBackUp(ctx, c, flags)
@@ -184,14 +173,14 @@ func (t *tool) downloadCluster(
 		return err
 	}
 	var m groupMeter
-	defer t.showProgress(ctx, m.line("received", len(names)))()
+	defer t.output.showProgress(ctx, m.line("received", len(names)))()
 	sources := run.sourcesOf(names, true)
 	source := func(ctx context.Context, name raft.GroupID, w io.Writer) error {
 		defer m.groups.Add(1)
 		if _, found := slices.BinarySearch(wanted, name); !found {
 			return errExcepted
 		}
-		err := c.download(ctx, groups[name], sources[name], c.groupDeadline(len(wanted)),
+		err := downloadNamed(ctx, c, groups[name], sources[name], groupDeadline(c.client, len(wanted)),
 			io.MultiWriter(w, &m.bytes))
 		if err != nil {
 			return inContext(err)
@@ -214,7 +203,7 @@ func (t *tool) downloadCluster(
 		// A lookup may miss an unavailable group, so don't conclude that the group was deleted.
 		case groups[name].State == health.Unavailable:
 		case isAbsent(err) || (err == nil && now.Group != groups[name].Group):
-			fmt.Fprintf(t.messages, "%s was deleted meanwhile, and is not in the backup\n", name)
+			fmt.Fprintf(t.output.messages, "%s was deleted meanwhile, and is not in the backup\n", name)
 			return backupfile.Gone
 		case err != nil:
 			return backupfile.Fatal
@@ -223,7 +212,7 @@ func (t *tool) downloadCluster(
 			// Print only the inner error, without the text that the archive writer has wrapped around it.
 			cause = f
 		}
-		fmt.Fprintf(t.messages, "%s is not in the backup: %s\n", name, printable(cause.Error()))
+		fmt.Fprintf(t.output.messages, "%s is not in the backup: %s\n", name, printable(cause.Error()))
 		missing = append(missing, name)
 		return backupfile.Missing
 	}
@@ -268,11 +257,11 @@ func throughFile(w io.Writer, write func(backupfile.File) error) error {
 // groupDeadline returns the deadline for backing up or restoring one group. If there are several groups, each gets half
 // of the remaining time. That is generous to a large group, but keeps a hung group from using up the time of the
 // others.
-func (c *client) groupDeadline(groups int) time.Time {
+func groupDeadline(c *client, groups int) time.Time {
 	if groups == 1 {
-		return c.deadline
+		return c.endsAt()
 	}
-	return time.Now().Add(time.Until(c.deadline) / 2)
+	return time.Now().Add(time.Until(c.endsAt()) / 2)
 }
 
 var errGroupDeadline = errors.New("it has used half of the --timeout that was left; if it is merely " +
@@ -282,8 +271,8 @@ var errGroupDeadline = errors.New("it has used half of the --timeout that was le
 // are moving to other processes.
 const downloadTries = 3
 
-func (c *clusterClient) download(
-	ctx context.Context, g adminjson.ClusterGroup, source *backupSource, turn time.Time, w io.Writer,
+func downloadNamed(
+	ctx context.Context, c *clusterClient, g adminjson.ClusterGroup, source *backupSource, turn time.Time, w io.Writer,
 ) error {
 	if g.State == adminjson.Creating {
 		return errors.New("it is being restored")
@@ -294,13 +283,13 @@ func (c *clusterClient) download(
 	defer watcher.Wait()
 	defer giveUp(nil)
 	defer time.AfterFunc(time.Until(turn.Add(graceTime)), func() {
-		if written.Load() == 0 && turn.Before(c.deadline) {
+		if written.Load() == 0 && turn.Before(c.endsAt()) {
 			giveUp(errGroupDeadline)
 		}
 	}).Stop()
 	name := g.Name
 	watcher.Go(func() {
-		if err := c.awaitBreakdown(ctx, name, source.run.stale, &written); err != nil {
+		if err := awaitBreakdown(ctx, c, name, source.run.stale, &written); err != nil {
 			giveUp(err)
 		}
 	})
@@ -328,8 +317,8 @@ const breakdownPause = 5 * time.Second
 // awaitBreakdown polls a group's health until the first bytes of its backup arrive, and then returns nil. It returns an
 // error if the group is reported as unavailable twice in a row. A plain timeout would not work, because a healthy group
 // may need a long time to snapshot a large state.
-func (c *clusterClient) awaitBreakdown(
-	ctx context.Context, name string, stale bool, written *meter,
+func awaitBreakdown(
+	ctx context.Context, c *clusterClient, name string, stale bool, written *meter,
 ) error {
 	for before := false; sleep(ctx, breakdownPause) && written.Load() == 0; {
 		list, _ := c.groups(ctx, url.Values{"prefix": {name}, "state": {health.Unavailable}})

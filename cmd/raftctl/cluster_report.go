@@ -133,7 +133,7 @@ func describeFinding(f adminjson.HostFinding) string {
 // clusterGroups is the output of "raftctl groups" for a cluster.
 type clusterGroups struct{ adminjson.ClusterGroups }
 
-func (c *clusterClient) list(ctx context.Context, f *groupFilter) (clusterGroups, error) {
+func listCluster(ctx context.Context, c *clusterClient, f *groupFilter) (clusterGroups, error) {
 	query := url.Values{"prefix": {f.prefix}, "state": f.states}
 	for name, value := range map[string]string{"leader": f.leader, "member": f.member} {
 		if value != "" {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -39,16 +38,17 @@ type clusterRestore struct {
 	// directoryHasQuorum is true if the directory group had a quorum when it listed the groups. If not, the list may be
 	// stale, and may miss unfinished restores.
 	directoryHasQuorum bool
+	hold               bool
 }
 
-func (t *tool) restoreCluster(
+func (t *restorer) restoreCluster(
 	ctx context.Context, c *clusterClient, b *backupInput, flags restoreFlags,
 ) error {
-	r := &clusterRestore{clusterClient: c}
-	if err := r.match(ctx, b, t.group, flags); err != nil {
+	r := &clusterRestore{clusterClient: c, hold: t.hold}
+	if err := r.match(ctx, b, t.client.groupID(), flags); err != nil {
 		return err
 	}
-	isNew, err := t.directories().awaitsBootstrap(ctx)
+	isNew, err := t.client.directories().awaitsBootstrap(ctx)
 	if err != nil {
 		return err
 	}
@@ -65,11 +65,11 @@ func (t *tool) restoreCluster(
 		return err
 	}
 	if isNew && flags.yes {
-		quiet := tool{out: io.Discard, messages: t.messages, client: *t.directories()}
-		if soon := time.Now().Add(bootstrapTime); soon.Before(quiet.deadline) {
-			quiet.deadline = soon
+		directories := t.client.directories()
+		if soon := time.Now().Add(bootstrapTime); soon.Before(directories.endsAt()) {
+			directories = directories.withDeadline(soon)
 		}
-		if err := quiet.bootstrap(ctx); err != nil {
+		if _, _, err := directories.bootstrap(ctx); err != nil {
 			return err
 		}
 	}
@@ -77,11 +77,11 @@ func (t *tool) restoreCluster(
 		return err
 	}
 	if !flags.yes {
-		return t.planned(r.plan(b, isNew))
+		return t.output.planned(r.plan(b, isNew))
 	}
 	absent := r.absent()
 	if len(absent) > 0 && !r.stages {
-		fmt.Fprintln(t.messages, "warning: not all processes are known to run this release, so a "+
+		fmt.Fprintln(t.output.messages, "warning: not all processes are known to run this release, so a "+
 			"group is empty until it is restored: keep the clients away")
 	} else if err := r.reserve(ctx, absent); err != nil {
 		return err
@@ -93,18 +93,18 @@ func (t *tool) restoreCluster(
 	return t.restoreOne(ctx, r, b)
 }
 
-func (t *tool) restoreOne(ctx context.Context, r *clusterRestore, b *backupInput) error {
+func (t *restorer) restoreOne(ctx context.Context, r *clusterRestore, b *backupInput) error {
 	u := &upload{backup: b, size: -1}
 	if b.file != nil {
 		u.size = b.Size
 	}
-	stop := t.showProgress(ctx, u.progress)
+	stop := t.output.showProgress(ctx, u.progress)
 	err := r.restore(ctx, u)
 	stop()
 	if err != nil {
 		return err
 	}
-	return t.print(map[string]bool{"restored": true}, "done. The group has the state of the backup"+t.heldNote())
+	return t.output.print(map[string]bool{"restored": true}, "done. The group has the state of the backup"+heldNote(t.hold))
 }
 
 // match selects the backup's groups to restore, and their new names. To catch a wrong file, it rejects a backup of
@@ -187,11 +187,10 @@ func (r *clusterRestore) reserve(ctx context.Context, names []string) error {
 
 // restoreInTurn restores one group of an archive. Its deadline leaves time for the remaining groups.
 func (r *clusterRestore) restoreInTurn(ctx context.Context, one *backupfile.Backup) error {
-	own := r.forGroup("", r.addrs)
-	own.deadline = r.groupDeadline(len(r.names))
-	if own.deadline.Before(r.deadline) {
+	own := r.withDeadline(groupDeadline(r.client, len(r.names)))
+	if own.endsAt().Before(r.endsAt()) {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadlineCause(ctx, own.deadline.Add(graceTime), errGroupDeadline)
+		ctx, cancel = context.WithDeadlineCause(ctx, own.endsAt().Add(graceTime), errGroupDeadline)
 		defer cancel()
 	}
 	limited := *r
@@ -205,9 +204,8 @@ func (r *clusterRestore) restore(ctx context.Context, u *upload) error {
 	if err != nil {
 		return err
 	}
-	to := r.replicasOf(g)
-	to.named.cluster, to.named.name = b.Cluster, b.Group
-	if _, err = to.sendBackup(ctx, u); err == nil && staged {
+	u.cluster = r.id
+	if _, err = u.send(ctx, r.replicasOf(g), r.hold); err == nil && staged {
 		err = r.confirm(ctx, g)
 	}
 	if err == nil || !staged {

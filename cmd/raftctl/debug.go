@@ -108,13 +108,15 @@ type debugGap struct {
 // write collects everything into w. It fails only if it gets nothing, or can't write.
 func (a *debugArchive) write(ctx context.Context, w io.Writer, c *client, cpu time.Duration) error {
 	a.zip = zip.NewWriter(w)
-	sources, unreached, silent := c.debugSources(ctx)
-	a.gaps = unreached
+	sources, unreached, silent := c.endpoints(ctx)
+	for _, id := range unreached {
+		a.miss("everything of "+string(id), errors.New("no address that answers is known to be this member's: name its address"))
+	}
 
 	var workers sync.WaitGroup
 	workers.Go(func() { a.addVerdict(ctx, c) })
 	slots := make(chan struct{}, debugWorkers)
-	for folder, source := range sources {
+	for folder, source := range byFolder(sources) {
 		slots <- struct{}{}
 		workers.Go(func() {
 			a.addMember(ctx, folder, source, cpu)
@@ -166,7 +168,7 @@ func (a *debugArchive) miss(what string, cause error) {
 
 // addVerdict adds the output of "raftctl members".
 func (a *debugArchive) addVerdict(ctx context.Context, c *client) {
-	report, _, err := c.redacting().examine(ctx)
+	report, _, err := redacting(c).examine(ctx)
 	var encoded []byte
 	if err == nil {
 		encoded, err = json.MarshalIndent(report, "", "  ")
@@ -210,13 +212,13 @@ func debugFiles(clustered bool, cpu time.Duration) []debugFile {
 
 // addMember adds the files of one member. If the goroutines can't be fetched, as from a member that is down or runs
 // an older release, it asks only for the status.
-func (a *debugArchive) addMember(ctx context.Context, folder string, source debugSource, cpu time.Duration) {
+func (a *debugArchive) addMember(ctx context.Context, folder string, source endpoint, cpu time.Duration) {
 	servesDebug := true
 	for i, f := range debugFiles(source.clustered, cpu) {
 		if f.parameters != nil && !servesDebug {
 			continue
 		}
-		data, err := source.fetch(ctx, f, cpu)
+		data, err := fetchDebugFile(ctx, source.client, f, cpu)
 		if err == nil {
 			data, err = f.redact(data)
 		}
@@ -236,22 +238,22 @@ func (a *debugArchive) addMember(ctx context.Context, folder string, source debu
 	}
 }
 
-// debugSource is a member or a process from which files are collected. Its client has one address.
-type debugSource struct {
-	*client
+// endpoint is a member or a process. Its client has one address.
+type endpoint struct {
+	name      string
+	client    *client
 	clustered bool
 }
 
-func (s debugSource) fetch(ctx context.Context, f debugFile, cpu time.Duration) ([]byte, error) {
-	c := *s.client
-	c.timeout = debugTime
+func fetchDebugFile(ctx context.Context, c *client, f debugFile, cpu time.Duration) ([]byte, error) {
+	timeout := debugTime
 	if f.parameters.Has("seconds") {
-		c.timeout += cpu
+		timeout += cpu
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("no answer within %v", c.timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v", timeout))
 	defer cancel()
-	c.deadline, _ = ctx.Deadline()
-	body, err := c.openDebugFile(ctx, f)
+	deadline, _ := ctx.Deadline()
+	body, err := openDebugFile(ctx, c.withDeadline(deadline), f)
 	if err != nil {
 		return nil, err
 	}
@@ -259,12 +261,12 @@ func (s debugSource) fetch(ctx context.Context, f debugFile, cpu time.Duration) 
 	return io.ReadAll(io.LimitReader(body, maxDebugBytes))
 }
 
-func (c *client) openDebugFile(ctx context.Context, f debugFile) (io.ReadCloser, error) {
-	addr := c.addrs[0]
+func openDebugFile(ctx context.Context, c *client, f debugFile) (io.ReadCloser, error) {
+	addr := c.addresses()[0]
 	if f.parameters == nil {
 		return c.get(ctx, addr, f.path)
 	}
-	response, _, err := c.forGroup("", c.addrs).send(ctx, addr, request{path: f.path, parameters: f.parameters})
+	response, _, err := c.forGroup("", c.addresses()).send(ctx, addr, request{path: f.path, parameters: f.parameters})
 	if err != nil {
 		return nil, err
 	}
@@ -280,11 +282,23 @@ func (c *client) openDebugFile(ctx context.Context, f debugFile) (io.ReadCloser,
 // unsafeInFolder matches what could make a member's ID an invalid or misleading name of a folder.
 var unsafeInFolder = regexp.MustCompile(`^\.|[^\w.-]`)
 
-// debugSources finds all members or processes, and returns them by the names of their folders. It includes those that
-// don't send their status, because they may still send their goroutines. unreached lists the members without a known
-// address. silent is the error for the user if no member answers.
-func (c *client) debugSources(ctx context.Context) (sources map[string]debugSource, unreached []debugGap, silent error) {
-	sources = map[string]debugSource{}
+// byFolder gives each source a folder of its own.
+func byFolder(sources []endpoint) map[string]endpoint {
+	folders := map[string]endpoint{}
+	for _, s := range sources {
+		folder := unsafeInFolder.ReplaceAllString(s.name, "_")
+		for folders[folder].client != nil {
+			folder += "_"
+		}
+		folders[folder] = s
+	}
+	return folders
+}
+
+// endpoints finds all members or processes. It includes those that don't send their status, because they may still send
+// their goroutines. unreached lists the members without a known address. silent is the error for the user if no member
+// answers.
+func (c *client) endpoints(ctx context.Context) (sources []endpoint, unreached []raft.PeerID, silent error) {
 	added := map[string]bool{}
 	add := func(name, addr string, user *url.Userinfo, clustered bool) {
 		if added[name] {
@@ -293,11 +307,7 @@ func (c *client) debugSources(ctx context.Context) (sources map[string]debugSour
 		added[name] = true
 		one := *c
 		one.addrs, one.users = []string{addr}, map[string]*url.Userinfo{addr: user}
-		folder := unsafeInFolder.ReplaceAllString(name, "_")
-		for sources[folder].client != nil {
-			folder += "_"
-		}
-		sources[folder] = debugSource{&one, clustered}
+		sources = append(sources, endpoint{name, &one, clustered})
 	}
 
 	v, silent := c.look(ctx)
@@ -328,8 +338,7 @@ func (c *client) debugSources(ctx context.Context) (sources map[string]debugSour
 	}
 	for _, id := range v.unasked() {
 		if !added[string(id)] {
-			unreached = append(unreached, debugGap{"everything of " + string(id),
-				errors.New("no address that answers is known to be this member's: name its address")})
+			unreached = append(unreached, id)
 		}
 	}
 	return sources, unreached, silent

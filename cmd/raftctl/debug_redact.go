@@ -109,11 +109,8 @@ func redactValue(value any, field string, safeTexts map[string]bool) any {
 }
 
 // redacting returns a client that sees only redacted responses, so that no report which it builds can quote the rest.
-func (c *client) redacting() *client {
-	one, web := *c, *c.http
-	web.Transport = redactingTransport{web.Transport}
-	one.http, one.guide = &web, nil
-	return &one
+func redacting(c *client) *client {
+	return c.withTransport(func(base http.RoundTripper) http.RoundTripper { return redactingTransport{base} })
 }
 
 type redactingTransport struct{ base http.RoundTripper }

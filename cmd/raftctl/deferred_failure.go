@@ -18,17 +18,17 @@ const deferVariable = "RAFTCTL_DEFER_FAILURE"
 
 // deferFailure prints err, stores it for the next run of raftctl, and returns nil. It returns err itself if no file is
 // named for that, or if the file can't be written.
-func (t *tool) deferFailure(err error) error {
+func (t *taker) deferFailure(err error) error {
 	file := os.Getenv(deferVariable)
 	f, known := errors.AsType[*failure](err)
 	if file == "" || !known {
 		return err
 	}
 	if failed := os.WriteFile(file, fmt.Appendf(nil, "%d %s", f.code, f.Text), 0o600); failed != nil {
-		fmt.Fprintf(t.messages, "warning: %s: %s\n", deferVariable, printable(failed.Error()))
+		fmt.Fprintf(t.output.messages, "warning: %s: %s\n", deferVariable, printable(failed.Error()))
 		return err
 	}
-	f.print(t.messages, t.json)
+	f.print(t.output.messages, t.output.json)
 	return nil
 }
 

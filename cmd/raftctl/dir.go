@@ -21,8 +21,17 @@ import (
 	store "github.com/jraft-go/jraft/snapshot"
 )
 
-func (t *tool) dirCommand() *cobra.Command {
-	c := &cobra.Command{Use: "dir", GroupID: offline,
+// dirTool has what the commands below "raftctl dir" share.
+type dirTool struct {
+	output *output
+	// group is the --group flag.
+	group string
+}
+
+// dirCommand returns "raftctl dir" with its subcommands.
+func dirCommand(o *output) *cobra.Command {
+	t := &dirTool{output: o}
+	c := &cobra.Command{Use: "dir",
 		Short: "Inspect, verify, export or recover the data directory of a stopped member",
 		Long: `DIR is Options.Dir of a member that does not run. Only import, and recover with --yes,
 change anything there. Run these commands as the user that runs the member.
@@ -247,7 +256,7 @@ func ofCluster(name string) string {
 	return " of cluster " + name
 }
 
-func (t *tool) inspectCommand(use, short string, all bool) *cobra.Command {
+func (t *dirTool) inspectCommand(use, short string, all bool) *cobra.Command {
 	return &cobra.Command{Use: use, Short: short, Args: cobra.MinimumNArgs(1),
 		RunE: action(func(_ context.Context, dirs []string) error {
 			var list []fmt.Stringer
@@ -265,11 +274,11 @@ func (t *tool) inspectCommand(use, short string, all bool) *cobra.Command {
 				}
 				list, text = append(list, d), append(text, d.String())
 			}
-			return errors.Join(t.print(list, strings.Join(text, "\n\n")), damaged)
+			return errors.Join(t.output.print(list, strings.Join(text, "\n\n")), damaged)
 		})}
 }
 
-func (t *tool) exportCommand() *cobra.Command {
+func (t *dirTool) exportCommand() *cobra.Command {
 	var diverged bool
 	c := &cobra.Command{Use: "export DIR FILE", Args: cobra.ExactArgs(2),
 		Short: "Write the newest intact snapshot to a new file, as a backup",
@@ -303,7 +312,7 @@ If the member keeps its state on disk, use its own program: PROGRAM inspect stat
 			if datadir.IsHost(from) {
 				from = datadir.GroupPath(from, d.Group)
 			}
-			err = t.writeBackup(args[1], func(w io.Writer) error {
+			err = writeBackup(t.output, args[1], func(w io.Writer) error {
 				_, err := node.Export(node.Options{Dir: from, ID: or(d.ID, "unknown"), Group: d.Group,
 					Cluster: d.Cluster}, w)
 				if err != nil {
@@ -325,9 +334,10 @@ func (d *directory) diverged() bool {
 	return slices.Contains(d.report.Configuration.Verification.Diverged, d.ID)
 }
 
-func (t *tool) importCommand() *cobra.Command {
+func (t *dirTool) importCommand() *cobra.Command {
 	var id, group, cluster string
 	var voters, learners []string
+	var hold bool
 	c := &cobra.Command{Use: "import DIR FILE", Args: cobra.ExactArgs(2),
 		Short: "Create the data directory of a member of a new group from a backup",
 		Long: `Stop all members of the old group first, for good. Then run this once for each member of the
@@ -358,13 +368,13 @@ other by those in --voter and --learner. If the two groups meet, they refuse eac
 			o := node.Options{Dir: args[0], ID: raft.PeerID(id),
 				Cluster: cmp.Or(cluster, ofCluster), Group: cmp.Or(raft.GroupID(group), ofGroup),
 				Peers: first, Learners: others}
-			t.warnOfActing(b)
-			backup, err := store.RenameExport(b, o.Cluster, o.Group)
+			warnOfActing(t.output, b, hold)
+			export, err := store.RenameExport(b, o.Cluster, o.Group)
 			if err != nil {
 				return failed(err, "correct --cluster and --group")
 			}
-			if t.hold {
-				if backup, err = store.HoldExport(backup); errors.Is(err, errors.ErrUnsupported) {
+			if hold {
+				if export, err = store.HoldExport(export); errors.Is(err, errors.ErrUnsupported) {
 					return failed(err, "leave out --hold, and keep the program itself from acting")
 				} else if err != nil {
 					return badBackup(args[1], err)
@@ -375,15 +385,15 @@ other by those in --voter and --learner. If the two groups meet, they refuse eac
 				renamed = fmt.Sprintf(" of cluster %q, group %q, renamed to cluster %q, group %q",
 					ofCluster, ofGroup, o.Cluster, o.Group)
 			}
-			meta, err := node.Import(o, backup)
+			meta, err := node.Import(o, export)
 			if err != nil {
 				return dirFailure(args[0], err)
 			}
-			return t.print(map[string]any{"dir": args[0], "last": position(meta.Last)},
+			return t.output.print(map[string]any{"dir": args[0], "last": position(meta.Last)},
 				fmt.Sprintf("done. %s has the state up to entry %v%s. Import the same backup for the other "+
-					"members, then start all of them", args[0], meta.Last, renamed+t.heldNote()))
+					"members, then start all of them", args[0], meta.Last, renamed+heldNote(hold)))
 		})}
-	holdFlag(c, &t.hold)
+	holdFlag(c, &hold)
 	f := c.Flags()
 	f.StringVar(&id, "id", "", "the id of the member that will use the directory")
 	f.StringVar(&group, "group", "", "name of the new group (default: as in the backup)")

@@ -9,24 +9,24 @@ import (
 )
 
 // reportLeftOut prints how many commands in the log are missing from an export of the snapshot that ends with saved.
-func (t *tool) reportLeftOut(d *directory, saved raft.Index) {
+func (t *dirTool) reportLeftOut(d *directory, saved raft.Index) {
 	if d.StateDir != "" {
-		defer fmt.Fprintf(t.messages, "the member keeps its state on disk; %s gets the latest state\n", printable(d.inspectCommand()))
+		defer fmt.Fprintf(t.output.messages, "the member keeps its state on disk; %s gets the latest state\n", printable(d.inspectCommand()))
 	}
 	commands, restores, err := countAfter(d.Dir, d.Group, saved)
 	switch {
 	case err != nil:
-		fmt.Fprintf(t.messages, "warning: the backup lacks the commands after entry %d. They can't be counted: %s\n", saved,
+		fmt.Fprintf(t.output.messages, "warning: the backup lacks the commands after entry %d. They can't be counted: %s\n", saved,
 			printable(err.Error()))
 	case restores > 0:
-		fmt.Fprintf(t.messages, "warning: the backup lacks a restore, and %d commands, that follow entry %d in the log\n",
+		fmt.Fprintf(t.output.messages, "warning: the backup lacks a restore, and %d commands, that follow entry %d in the log\n",
 			commands, saved)
 	case commands == 1:
-		fmt.Fprintf(t.messages, "warning: the backup lacks 1 command that follows entry %d in the log\n", saved)
+		fmt.Fprintf(t.output.messages, "warning: the backup lacks 1 command that follows entry %d in the log\n", saved)
 	case commands > 0:
-		fmt.Fprintf(t.messages, "warning: the backup lacks %d commands that follow entry %d in the log\n", commands, saved)
+		fmt.Fprintf(t.output.messages, "warning: the backup lacks %d commands that follow entry %d in the log\n", commands, saved)
 	default:
-		fmt.Fprintln(t.messages, "the backup lacks no command of this member's log")
+		fmt.Fprintln(t.output.messages, "the backup lacks no command of this member's log")
 	}
 }
 

@@ -85,7 +85,7 @@ func (h *hostDirectory) countOnDisk() (n int) {
 }
 
 // inspectGroup reads the data directory of a member. If dir belongs to a Host, it reads the group that --group names.
-func (t *tool) inspectGroup(dir string, all bool) (*directory, error) {
+func (t *dirTool) inspectGroup(dir string, all bool) (*directory, error) {
 	if !datadir.IsHost(dir) {
 		d, err := inspect(dir, all)
 		if err == nil && t.group != "" && d.Group != "" && string(d.Group) != t.group {
@@ -110,13 +110,13 @@ func (t *tool) inspectGroup(dir string, all bool) (*directory, error) {
 	return nil, t.noSuchGroup(dir)
 }
 
-func (t *tool) noSuchGroup(dir string) error {
+func (t *dirTool) noSuchGroup(dir string) error {
 	return failed(fmt.Errorf("%s has no group %q", dir, t.group),
 		"correct --group; raftctl dir status lists the groups")
 }
 
 // inspectAny inspects a data directory, which may belong to a single member or to a node.Host with many groups.
-func (t *tool) inspectAny(dir string, all bool) (fmt.Stringer, []damage, error) {
+func (t *dirTool) inspectAny(dir string, all bool) (fmt.Stringer, []damage, error) {
 	if t.group == "" && datadir.IsHost(dir) {
 		h, err := inspectHost(dir, "", all)
 		if err != nil {

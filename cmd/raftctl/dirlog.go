@@ -32,7 +32,7 @@ type line struct {
 	Text  string       `json:"text"`
 }
 
-func (t *tool) logCommand() *cobra.Command {
+func (t *dirTool) logCommand() *cobra.Command {
 	var from, to uint64
 	c := &cobra.Command{Use: "log DIR", Args: cobra.ExactArgs(1),
 		Short: "Explain every record of the log",
@@ -77,7 +77,7 @@ func indexOf(r *logmanager.Record) raft.Index {
 	return r.At.Index
 }
 
-func (t *tool) printRecord(r *logmanager.Record, shared bool) error {
+func (t *dirTool) printRecord(r *logmanager.Record, shared bool) error {
 	l := line{File: filepath.Base(r.File), Offset: r.Offset, Kind: string(r.Kind), Text: explain(r)}
 	l.Term, l.Index = r.At.Term, r.At.Index
 	if r.Kind == logmanager.RecordEntry {
@@ -88,10 +88,10 @@ func (t *tool) printRecord(r *logmanager.Record, shared bool) error {
 	if shared {
 		l.Group, text = r.Group, fmt.Sprintf("%-12s %s", or(r.Group, "-"), text)
 	}
-	if t.json {
-		return json.NewEncoder(t.out).Encode(l)
+	if t.output.json {
+		return json.NewEncoder(t.output.out).Encode(l)
 	}
-	_, err := fmt.Fprintf(t.out, "%s %8d  %s\n", l.File, l.Offset, printable(text))
+	_, err := fmt.Fprintf(t.output.out, "%s %8d  %s\n", l.File, l.Offset, printable(text))
 	return err
 }
 

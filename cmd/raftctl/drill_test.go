@@ -332,8 +332,7 @@ func (g *processes) do(method, id, key, value string) (string, error) {
 // awaitCopy waits until the leader knows that a member has the whole log on its disk.
 func (g *processes) awaitCopy(id string) {
 	g.Helper()
-	c := &client{addrs: g.asked()}
-	require.NoError(g, c.connect())
+	c := clientWith(g, "--addr", strings.Join(g.asked(), ","))
 	require.Eventually(g, func() bool {
 		v, err := c.look(g.Context())
 		if err != nil || v.best().Role != "leader" {

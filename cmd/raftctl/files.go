@@ -21,10 +21,13 @@ func newFile(name string, write func(io.Writer) error) (bytes int64, err error) 
 
 // incomplete marks an error after which the partly written file should be kept. The file's name gets the suffix
 // ".incomplete".
-type incomplete struct{ error }
+type incomplete struct{ err error }
+
+// Error implements error.
+func (i incomplete) Error() string { return i.err.Error() }
 
 // Unwrap returns the underlying error.
-func (i incomplete) Unwrap() error { return i.error }
+func (i incomplete) Unwrap() error { return i.err }
 
 const incompleteSuffix = ".incomplete"
 

@@ -165,8 +165,7 @@ func TestALabelThatIsRefusedIsNotDialed(t *testing.T) {
 
 func TestTheOthersAreRememberedWhenTheNamedMemberEnds(t *testing.T) {
 	g := newLabelled(t)
-	c := &client{addrs: []string{g.addr("n2")}, ca: g.ca}
-	require.NoError(t, c.connect())
+	c := clientWith(t, "--addr", g.addr("n2"), "--ca", g.ca)
 	for _, want := range []int{3, 2, 2} {
 		v, err := c.look(t.Context())
 		require.NoError(t, err)

@@ -57,7 +57,7 @@ type listedGroup struct {
 	Voters  []raft.PeerID `json:"voters"`
 }
 
-func (g *hostedGroup) listed() listedGroup {
+func listed(g *hostedGroup) listedGroup {
 	row := g.GroupRow
 	row.Role = ""
 	return listedGroup{row, g.Term, g.Applied, g.Index, g.Voters}
@@ -72,7 +72,7 @@ No sleeping group is woken. raftctl members --group ID has the details of one.`,
 		PreRunE: func(*cobra.Command, []string) error { return filter.check() },
 		RunE: action(func(ctx context.Context, _ []string) error {
 			if cluster := t.findCluster(ctx); cluster != nil {
-				list, err := cluster.list(ctx, &filter)
+				list, err := listCluster(ctx, cluster, &filter)
 				if err != nil {
 					return err
 				}
@@ -86,7 +86,7 @@ No sleeping group is woken. raftctl members --group ID has the details of one.`,
 				noAnswers: v.noAnswers()}
 			for _, g := range v.groups {
 				if filter.passes(g) {
-					list.Groups = append(list.Groups, g.listed())
+					list.Groups = append(list.Groups, listed(g))
 				}
 			}
 			return t.print(list, list.String())

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,18 +24,18 @@ func holdFlag(c *cobra.Command, hold *bool) {
 
 // warnOfActing warns that a restore without --hold will fire the backup's pending timers and send its pending events
 // again. Call it before reading the backup.
-func (t *tool) warnOfActing(b *backupInput) {
-	if t.hold || (b.archive == nil && !b.Acts()) {
+func warnOfActing(o *output, b *backupInput, hold bool) {
+	if hold || (b.archive == nil && !b.Acts()) {
 		return
 	}
-	fmt.Fprintln(t.messages, "warning: a group acts on a backup at once. If the program has alarms or deliveries, all "+
+	fmt.Fprintln(o.messages, "warning: a group acts on a backup at once. If the program has alarms or deliveries, all "+
 		"that was pending in the backup happens again. To only look at the data, use --hold")
 }
 
 // heldNote returns a reminder to run "raftctl release" after an import or restore with --hold. Without that flag it
 // returns "".
-func (c *client) heldNote() string {
-	if !c.hold {
+func heldNote(hold bool) string {
+	if !hold {
 		return ""
 	}
 	return ". Alarms, deliveries and background work are held until raftctl release"
@@ -68,10 +69,7 @@ For processes that run many groups, it releases every held group, or only that o
 func (t *tool) findHeld(ctx context.Context) (map[raft.GroupID]*client, error) {
 	v, err := t.look(ctx)
 	if err == nil {
-		name := v.groups[0].Group
-		if t.named != nil {
-			name = t.named.name
-		}
+		name := cmp.Or(t.groupName(), v.groups[0].Group)
 		return map[raft.GroupID]*client{name: &t.client}, nil
 	}
 	if !errors.Is(err, errHost) {
@@ -140,7 +138,7 @@ func (t *tool) release(ctx context.Context, names []raft.GroupID, clients map[ra
 // checkDelivered returns an error if deleting the group would lose typed.Feed events that have not reached their
 // consumers. It is for groups that package cluster does not manage.
 func (t *tool) checkDelivered(ctx context.Context, id raft.GroupID) error {
-	v, err := t.forGroup(id, t.addrs).look(ctx)
+	v, err := t.forGroup(id, t.addresses()).look(ctx)
 	if err != nil || v.best().Undelivered == 0 {
 		// Ignore err. A later step of the delete command reports unreachable replicas.
 		return nil

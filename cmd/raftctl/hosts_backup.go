@@ -104,6 +104,8 @@ type backupFlags struct {
 	except         []string
 	keep           int
 	verifyWith     string
+	// diverged allows taking a backup from a member whose state differs from the majority's.
+	diverged bool
 }
 
 // unheard returns the names of the processes that did not respond, or were not asked. mayHide is true if there are so
@@ -125,12 +127,12 @@ func (v *view) unheard() (names string, mayHide bool) {
 }
 
 // downloadAll writes an archive of all groups of the Hosts.
-func (t *tool) downloadAll(ctx context.Context, run *backupRun, flags backupFlags, w io.Writer) error {
-	v, err := t.lookAtHosts(ctx)
+func (t *taker) downloadAll(ctx context.Context, run *backupRun, flags backupFlags, w io.Writer) error {
+	v, err := t.client.lookAtHosts(ctx)
 	if err != nil {
 		return err
 	}
-	dropped, gone := t.dropDeleted(ctx, v)
+	dropped, gone := t.client.dropDeleted(ctx, v)
 	unheard, mayHide := v.unheard()
 	if mayHide && !flags.partial {
 		return failed(fmt.Errorf("%s did not answer or were not named, so groups may be missing",
@@ -146,16 +148,16 @@ func (t *tool) downloadAll(ctx context.Context, run *backupRun, flags backupFlag
 	if groups, err = without(groups, except); err != nil {
 		return err
 	}
-	clients, err := t.clientsOf(v, groups)
+	clients, err := t.client.clientsOf(v, groups)
 	if err != nil {
 		return err
 	}
 	if unheard != "" {
-		fmt.Fprintf(t.messages, "warning: no answer from %s, or no address: a group that runs only "+
+		fmt.Fprintf(t.output.messages, "warning: no answer from %s, or no address: a group that runs only "+
 			"there is not in the backup\n", printable(unheard))
 	}
 	var m groupMeter
-	defer t.showProgress(ctx, m.line("received", len(groups)))()
+	defer t.output.showProgress(ctx, m.line("received", len(groups)))()
 	f, isFile := w.(backupfile.File)
 	sources := run.sourcesOf(groups, isFile)
 	source := func(ctx context.Context, g raft.GroupID, w io.Writer) error {
@@ -172,7 +174,7 @@ func (t *tool) downloadAll(ctx context.Context, run *backupRun, flags backupFlag
 				if !gone(g) {
 					return backupfile.Fatal
 				}
-				fmt.Fprintf(t.messages, "%s was deleted meanwhile, and is not in the backup\n", g)
+				fmt.Fprintf(t.output.messages, "%s was deleted meanwhile, and is not in the backup\n", g)
 				return backupfile.Gone
 			})
 	} else {
@@ -186,12 +188,12 @@ func (t *tool) downloadAll(ctx context.Context, run *backupRun, flags backupFlag
 
 // restoreAll restores the groups of an archive. A file is verified before any group is changed. A pipe can be read only
 // once, so its content is verified only by the receiving members.
-func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, yes bool) error {
-	groups, err := b.choose(raft.GroupID(t.group), except)
+func (t *restorer) restoreAll(ctx context.Context, b *backupInput, except []string, yes bool) error {
+	groups, err := b.choose(raft.GroupID(t.client.groupID()), except)
 	if err != nil {
 		return err
 	}
-	v, err := t.lookAtHosts(ctx)
+	v, err := t.client.lookAtHosts(ctx)
 	if err != nil {
 		return err
 	}
@@ -199,7 +201,7 @@ func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, 
 		return failed(fmt.Errorf("%s is a backup of cluster %q, but the processes belong to cluster %q", b.name,
 			b.archive.Cluster, own), "use a backup of this cluster")
 	}
-	clients, err := t.clientsOf(v, groups)
+	clients, err := t.client.clientsOf(v, groups)
 	if err != nil {
 		return err
 	}
@@ -212,10 +214,10 @@ func (t *tool) restoreAll(ctx context.Context, b *backupInput, except []string, 
 		if others := len(v.groups) - len(groups); others > 0 {
 			plan += ". That leaves " + countGroups(others) + " unchanged"
 		}
-		return t.planned(plan)
+		return t.output.planned(plan)
 	}
 	return t.uploadAll(ctx, b, clients, false, func(one *backupfile.Backup) error {
-		_, err := clients[one.Group].sendBackup(ctx, uploadOnce(one))
+		_, err := uploadOnce(one).send(ctx, clients[one.Group], t.hold)
 		return err
 	})
 }
@@ -240,7 +242,7 @@ func uploadOnce(b *backupfile.Backup) *upload {
 
 // verifyAll verifies the chosen groups of an archive. It does nothing if the archive comes from a pipe and a restore
 // will follow, because a pipe can be read only once.
-func (t *tool) verifyAll(
+func (t *restorer) verifyAll(
 	ctx context.Context, b *backupInput, chosen map[raft.GroupID]*client, yes bool,
 ) error {
 	if yes && b.file == nil {
@@ -255,7 +257,7 @@ func (t *tool) verifyAll(
 
 // uploadAll restores each chosen group, and continues after failures. Pass prepared=true if the cluster was already
 // modified, so that errors report this.
-func (t *tool) uploadAll(
+func (t *restorer) uploadAll(
 	ctx context.Context, b *backupInput, to map[raft.GroupID]*client, prepared bool,
 	restore func(*backupfile.Backup) error,
 ) (err error) {
@@ -281,13 +283,13 @@ func (t *tool) uploadAll(
 		if first == nil {
 			first = fmt.Errorf("group %s: %w", one.Group, err)
 		}
-		fmt.Fprintf(t.messages, "the restore of %s has failed: %s\n", one.Group, printable(err.Error()))
+		fmt.Fprintf(t.output.messages, "the restore of %s has failed: %s\n", one.Group, printable(err.Error()))
 		return nil
 	})
 	done, err = done-len(left), cmp.Or(err, first)
 	if err == nil {
-		return t.print(map[string]any{"restored": true, "groups": done},
-			"done. Restored "+countGroups(done)+t.heldNote())
+		return t.output.print(map[string]any{"restored": true, "groups": done},
+			"done. Restored "+countGroups(done)+heldNote(t.hold))
 	}
 	f := inContext(err)
 	slices.Sort(left)
@@ -305,12 +307,12 @@ func (t *tool) uploadAll(
 
 // eachBackup passes the backup of each chosen group in the archive to the callback, and returns how many calls
 // succeeded.
-func (t *tool) eachBackup(
+func (t *restorer) eachBackup(
 	ctx context.Context, b *backupInput, chosen map[raft.GroupID]*client, verb string,
 	use func(*backupfile.Backup) error,
 ) (int, error) {
 	var m groupMeter
-	defer t.showProgress(ctx, m.line(verb, len(chosen)))()
+	defer t.output.showProgress(ctx, m.line(verb, len(chosen)))()
 	err := b.archive.Each(func(one *backupfile.Backup) (err error) {
 		if chosen[one.Group] == nil {
 			return nil

@@ -61,18 +61,26 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// tool has the output settings and the HTTP client that all subcommands share.
+// tool has what the commands for running members share.
 type tool struct {
-	out, messages io.Writer
+	*output
+	client
+}
+
+// output is where a command prints.
+type output struct {
+	// out receives the result.
+	out io.Writer
+	// messages receives warnings, progress and errors.
+	messages io.Writer
 	// interactive is true if progress and error messages go to a terminal.
 	interactive bool
 	json        bool
-	client
 }
 
 // run executes raftctl with the given arguments, and returns the exit code.
 func run(ctx context.Context, args []string, out, messages io.Writer) int {
-	t := &tool{out: out, messages: messages, interactive: isTerminal(messages)}
+	t := &tool{output: &output{out: out, messages: messages, interactive: isTerminal(messages)}}
 	root := &cobra.Command{
 		Use: "raftctl", Short: "Operate the members of a Raft group", Long: help,
 		SilenceUsage: true, SilenceErrors: true, Version: version(), PersistentPreRunE: refuseEmpty,
@@ -84,7 +92,9 @@ func run(ctx context.Context, args []string, out, messages io.Writer) int {
 	root.AddGroup(&cobra.Group{ID: online, Title: "Running members:"},
 		&cobra.Group{ID: offline, Title: "On this machine:"})
 	root.AddCommand(t.onlineCommands()...)
-	root.AddCommand(t.dirCommand(), t.certCommand())
+	dir := dirCommand(t.output)
+	dir.GroupID = offline
+	root.AddCommand(dir, t.certCommand())
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
 		if c.HasSubCommands() {
@@ -171,8 +181,8 @@ func action(f func(ctx context.Context, args []string) error) func(*cobra.Comman
 }
 
 // print writes v as JSON if --json is set, and otherwise writes the given text.
-func (t *tool) print(v any, text string) error {
-	if t.json {
+func (o *output) print(v any, text string) error {
+	if o.json {
 		var b strings.Builder
 		e := json.NewEncoder(&b)
 		e.SetIndent("", "  ")
@@ -182,6 +192,6 @@ func (t *tool) print(v any, text string) error {
 		}
 		text = strings.TrimSuffix(b.String(), "\n")
 	}
-	_, err := fmt.Fprintln(t.out, printable(text))
+	_, err := fmt.Fprintln(o.out, printable(text))
 	return err
 }

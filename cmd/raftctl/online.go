@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,7 +21,7 @@ func (t *tool) onlineCommands() []*cobra.Command {
 		t.changeCommand("promote ID...", "Promote learners to voters", "promote"),
 		t.changeCommand("demote ID...", "Demote voters to learners", "demote"),
 		t.changeCommand("move ID=HOST:PORT...", "Change the addresses of members", "addr"),
-		t.transferCommand(), t.snapshotCommand(), t.backupCommand(), t.restoreCommand(),
+		t.transferCommand(), t.snapshotCommand(), backupCommand(t.output, &t.client), restoreCommand(t.output, &t.client),
 		t.releaseCommand(), t.verifyCommand(), t.groupsCommand(),
 		t.rebalanceCommand(), t.drainCommand(), t.moveReplicaCommand(), t.replicateCommand(),
 		t.deleteGroupCommand(), t.bootstrapCommand(), t.debugCommand(),
@@ -40,19 +42,25 @@ func (t *tool) onlineCommands() []*cobra.Command {
 }
 
 // limited adds the flag --timeout to a command, and enforces it.
-func (t *tool) limited(c *cobra.Command) *cobra.Command {
-	c.Flags().DurationVar(&t.timeout, "timeout", 0, "give up after this time (default 1h)")
-	do := c.RunE
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if t.timeout < 0 {
-			return fmt.Errorf("--timeout is %v, need a positive time", t.timeout)
+func (c *client) limited(cmd *cobra.Command) *cobra.Command {
+	return c.limitedTo(cmd, defaultTimeout, "1h")
+}
+
+// limitedTo is like [client.limited] with another default, which the help shows as the given text.
+func (c *client) limitedTo(cmd *cobra.Command, byDefault time.Duration, shown string) *cobra.Command {
+	cmd.Flags().DurationVar(&c.timeout, "timeout", 0, "give up after this time (default "+shown+")")
+	do := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if c.timeout < 0 {
+			return fmt.Errorf("--timeout is %v, need a positive time", c.timeout)
 		}
-		ctx, cancel := t.limit(c.Context())
+		c.timeout = cmp.Or(c.timeout, byDefault)
+		ctx, cancel := c.limit(cmd.Context())
 		defer cancel()
-		c.SetContext(ctx)
-		return do(c, args)
+		cmd.SetContext(ctx)
+		return do(cmd, args)
 	}
-	return c
+	return cmd
 }
 
 func (t *tool) changeCommand(use, short, parameter string) *cobra.Command {
@@ -109,8 +117,8 @@ type plan struct {
 	Would   string `json:"would"`
 }
 
-func (t *tool) planned(would string) error {
-	return t.print(plan{Would: would}, "This would "+would+
+func (o *output) planned(would string) error {
+	return o.print(plan{Would: would}, "This would "+would+
 		".\nNothing was changed. To do it, repeat the command with --yes.")
 }
 

@@ -44,10 +44,10 @@ For processes that run many groups, name the directories of ALL that survive: an
 lost. Each group without a majority gets its own longest log, so every directory may change. Groups
 that have a majority are left alone. --voter needs --group.`
 
-func (t *tool) recoverCommand() *cobra.Command {
+func (t *dirTool) recoverCommand() *cobra.Command {
 	var yes bool
 	var voters, except []string
-	var backup string
+	var backupFile string
 	c := &cobra.Command{Use: "recover DIR...", Args: cobra.MinimumNArgs(1),
 		Short: "Let the survivors of a lost quorum continue, with the longest log", Long: recoverHelp,
 		RunE: action(func(ctx context.Context, dirs []string) error {
@@ -55,8 +55,8 @@ func (t *tool) recoverCommand() *cobra.Command {
 			if err != nil {
 				return failed(err, "correct --voter")
 			}
-			if backup != "" {
-				return t.recoverFromBackup(ctx, backup, dirs, peers, yes)
+			if backupFile != "" {
+				return t.recoverFromBackup(ctx, backupFile, dirs, peers, yes)
 			}
 			if t.group == "" && len(peers) == 0 && slices.ContainsFunc(dirs, datadir.IsHost) {
 				return t.recoverHosts(ctx, dirs, items(except...), yes)
@@ -74,17 +74,17 @@ func (t *tool) recoverCommand() *cobra.Command {
 				r.Directories = append(r.Directories, d)
 			}
 			if err := r.decide(peers); err != nil {
-				if !t.json {
-					fmt.Fprintln(t.out, printable(r.comparison()))
+				if !t.output.json {
+					fmt.Fprintln(t.output.out, printable(r.comparison()))
 				}
 				return err
 			}
-			if err := t.refuseIfLed(ctx, r.survivor); err != nil {
+			if err := refuseIfLed(ctx, r.survivor); err != nil {
 				return err
 			}
 			return t.finishRecovery(r)
 		})}
-	c.Flags().StringVar(&backup, "backup", "", "a backup `FILE` that the log of the witness continues")
+	c.Flags().StringVar(&backupFile, "backup", "", "a backup `FILE` that the log of the witness continues")
 	c.Flags().StringArrayVar(&voters, "voter", nil, "a voter from now on, as `ID=HOST:PORT`: the "+
 		"chosen survivor, and others that have data and will be started (default: all whose "+
 		"directories are given)")
@@ -94,7 +94,7 @@ func (t *tool) recoverCommand() *cobra.Command {
 
 // finishRecovery validates a planned recovery with a dry run, carries it out if r.Changed is set, and prints the
 // result.
-func (t *tool) finishRecovery(r *recovery) error {
+func (t *dirTool) finishRecovery(r *recovery) error {
 	next, err := r.apply(true)
 	if errors.Is(err, raft.ErrBadConfiguration) {
 		return failed(err, "correct --voter")
@@ -110,18 +110,19 @@ func (t *tool) finishRecovery(r *recovery) error {
 	}
 	next.Index = 0
 	r.Members = next.String()
-	return t.print(r, r.String())
+	return t.output.print(r, r.String())
 }
 
 // refuseIfLed returns an error if the group stored in data directory d still has a leader, according to any running
 // member. It returns nil if no member answers, because members should be stopped for a recovery.
-func (c *client) refuseIfLed(ctx context.Context, d *directory) error {
-	if c.connect() != nil {
+func refuseIfLed(ctx context.Context, d *directory) error {
+	c, err := fromEnvironment()
+	if err != nil {
 		return nil
 	}
 	conf := &d.report.Configuration
 	own := identity{d.Group, adminjson.Hex(conf.Life), adminjson.Hex(uint64(conf.Origin))}
-	v, _ := c.forGroup(d.Group, c.addrs).look(ctx)
+	v, _ := c.forGroup(d.Group, c.addresses()).look(ctx)
 	for _, s := range v.answers() {
 		if s.Leader != "" && !own.differs(identity{s.Group, s.Life, s.Origin}) {
 			return failed(fmt.Errorf("there is no need to recover: %s says that %s leads the group",

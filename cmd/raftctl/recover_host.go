@@ -46,7 +46,7 @@ type hostRecovery struct {
 	hosts []*hostDirectory
 }
 
-func (t *tool) recoverHosts(ctx context.Context, dirs, except []string, yes bool) error {
+func (t *dirTool) recoverHosts(ctx context.Context, dirs, except []string, yes bool) error {
 	r := &hostRecovery{Recovered: map[raft.GroupID]*recovery{}, Stuck: map[raft.GroupID]string{}}
 	for _, dir := range dirs {
 		if err := r.read(dir); err != nil {
@@ -60,7 +60,7 @@ func (t *tool) recoverHosts(ctx context.Context, dirs, except []string, yes bool
 		return failed(errors.New("there is no need to recover: these processes are a majority of each "+
 			"of their groups"), "start them: the groups continue, and nothing is lost")
 	}
-	if err := t.refuseIfRunning(ctx, r); err != nil {
+	if err := refuseIfRunning(ctx, r); err != nil {
 		return err
 	}
 	if err := r.apply(true); err != nil {
@@ -73,7 +73,7 @@ func (t *tool) recoverHosts(ctx context.Context, dirs, except []string, yes bool
 				Next: "repeat the command: it leaves groups alone that are recovered already"}
 		}
 	}
-	if err := t.print(r, r.String()); err != nil || len(r.Stuck) == 0 {
+	if err := t.output.print(r, r.String()); err != nil || len(r.Stuck) == 0 {
 		return err
 	}
 	f := &failure{Text: "can't recover " + countGroups(len(r.Stuck)), Changed: "no", code: exitDamage,
@@ -150,13 +150,14 @@ func (r *hostRecovery) decide(except []string) error {
 
 // refuseIfRunning fails if a running process has a replica of one of the groups to recover. A forced recovery assumes
 // that every member is either stopped or gone for good.
-func (c *client) refuseIfRunning(ctx context.Context, r *hostRecovery) error {
-	if c.connect() != nil {
+func refuseIfRunning(ctx context.Context, r *hostRecovery) error {
+	c, err := fromEnvironment()
+	if err != nil {
 		return nil
 	}
 	v, _ := c.lookAtHosts(ctx) // it is fine if no process answers
 	for _, h := range v.hosts {
-		for _, g := range h.replicas {
+		for _, g := range h.rows() {
 			if h.Cluster == r.hosts[0].Cluster && r.Recovered[g.Group] != nil && len(g.Voters) > 0 {
 				return failed(fmt.Errorf("%s runs, and has group %s", h.ID, g.Group), "stop it, and name "+
 					"its directory, too. To recover a copy that will never reach it, unset "+addrVariable)

@@ -48,7 +48,7 @@ func (r *recovery) chooseWitness() {
 
 // recoverFromBackup creates the data directory dirs[0] for the group's only voter. It combines a backup with the log of
 // the witness in dirs[1].
-func (t *tool) recoverFromBackup(ctx context.Context, file string, dirs []string, voters []raft.Peer, yes bool) error {
+func (t *dirTool) recoverFromBackup(ctx context.Context, file string, dirs []string, voters []raft.Peer, yes bool) error {
 	if len(dirs) != 2 || len(voters) != 1 {
 		return failed(errors.New("--backup needs a new directory, the directory of the witness, and one --voter"),
 			"run raftctl dir recover NEW-DIR WITNESS-DIR --backup FILE --voter ID=HOST:PORT")
@@ -66,7 +66,7 @@ func (t *tool) recoverFromBackup(ctx context.Context, file string, dirs []string
 		message.CheckNewPeers(members, voters, address.Check)); err != nil {
 		return failed(err, "correct --voter")
 	}
-	if err := t.refuseIfLed(ctx, w); err != nil {
+	if err := refuseIfLed(ctx, w); err != nil {
 		return err
 	}
 	b, err := openBackup(ctx, file)
@@ -100,5 +100,5 @@ func (t *tool) recoverFromBackup(ctx context.Context, file string, dirs []string
 		return t.finishRecovery(r)
 	}
 	r.Members = (&raft.Configuration{Voters: voters}).String()
-	return t.print(r, r.String())
+	return t.output.print(r, r.String())
 }

@@ -29,9 +29,11 @@ type request struct {
 	path       string
 	parameters url.Values
 	header     http.Header
-	upload     *upload // if nil, the parameters are sent as the body
-	harmless   bool    // the request changes nothing, so a lost response does not matter
-	host       bool    // the request is for a whole Host, not for a group
+	// upload returns a new body for each member that is tried, and its size or -1. If upload is nil, the parameters are
+	// sent as the body.
+	upload   func(context.Context) (io.ReadCloser, int64, error)
+	harmless bool // the request changes nothing, so a lost response does not matter
+	host     bool // the request is for a whole Host, not for a group
 	// before, if set, may veto the request, given the status of the member that is about to receive it.
 	before func(*status) error
 }
@@ -191,14 +193,11 @@ func (c *client) send(
 	maps.Copy(q.Header, r.header)
 	q.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	if r.upload != nil {
-		if q.Body, err = r.upload.body(ctx); err != nil {
+		if q.Body, q.ContentLength, err = r.upload(ctx); err != nil {
 			return nil, false, err
 		}
 		maps.Copy(form, q.URL.Query())
-		q.URL.RawQuery, q.ContentLength, q.GetBody = form.Encode(), r.upload.size, nil
-		if c.named != nil {
-			q.Body, q.ContentLength = c.renameToID(r.upload.backup.Backup, q.Body), -1
-		}
+		q.URL.RawQuery, q.GetBody = form.Encode(), nil
 		q.Header.Set("Content-Type", "application/octet-stream")
 		// Let the member reject the request before the backup is uploaded.
 		q.Header.Set("Expect", "100-continue")

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
@@ -36,6 +37,15 @@ func serve(t *testing.T, h http.HandlerFunc) string {
 
 func answering(t *testing.T, text string) string {
 	return serve(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, text) })
+}
+
+// clientWith returns the client that a command with these flags would use.
+func clientWith(t testing.TB, flags ...string) *client {
+	c, cmd := &client{}, &cobra.Command{}
+	c.flags(cmd)
+	require.NoError(t, cmd.ParseFlags(flags))
+	require.NoError(t, c.prepare(cmd))
+	return c
 }
 
 // requireAllFail runs every online command against an address.

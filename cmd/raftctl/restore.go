@@ -13,10 +13,22 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
 	store "github.com/jraft-go/jraft/snapshot"
 )
 
-func (t *tool) restoreCommand() *cobra.Command {
+// restorer runs "raftctl restore".
+type restorer struct {
+	output *output
+	client *client
+	// hold is the --hold flag. With it, a restored group fires no timers and delivers no events until "raftctl
+	// release".
+	hold bool
+}
+
+// restoreCommand returns "raftctl restore". The caller prepares the client before the command runs.
+func restoreCommand(o *output, members *client) *cobra.Command {
+	t := &restorer{output: o, client: members}
 	var flags restoreFlags
 	c := &cobra.Command{Use: "restore FILE", Short: "Replace the state of the whole group by a backup",
 		Long: `Stop all writers first: what they write before the end of the restore is lost with the old
@@ -43,12 +55,12 @@ and fewer or more. With --from, the backup may be of another cluster, or of anot
 			}
 			defer b.Close()
 			if b.archive != nil && len(b.archive.Missing) > 0 {
-				fmt.Fprintf(t.messages, "warning: the backup was taken without %s\n",
+				fmt.Fprintf(t.output.messages, "warning: the backup was taken without %s\n",
 					printable(health.Some(b.archive.Missing, len(b.archive.Missing))))
 			}
-			t.warnOfActing(b)
-			if b.archive != nil || t.group != "" {
-				if cluster := t.findCluster(ctx); cluster != nil {
+			warnOfActing(t.output, b, t.hold)
+			if b.archive != nil || t.client.groupID() != "" {
+				if cluster := t.client.findCluster(ctx); cluster != nil {
 					return t.restoreCluster(ctx, cluster, b, flags)
 				}
 			}
@@ -68,7 +80,7 @@ and fewer or more. With --from, the backup may be of another cluster, or of anot
 	holdFlag(c, &t.hold)
 	c.Flags().StringVar(&flags.from, "from", "",
 		"in a cluster, accept the backup of this `CLUSTER[/GROUP]`; that group is restored as --group")
-	return yesFlag(t.limited(c), &flags.yes)
+	return yesFlag(t.client.limited(c), &flags.yes)
 }
 
 // restoreFlags has the flags of "raftctl restore".
@@ -79,30 +91,30 @@ type restoreFlags struct {
 }
 
 // verify reads a backup to its end, and returns its uncompressed size.
-func (t *tool) verify(ctx context.Context, b *backupInput) (int64, error) {
+func (t *restorer) verify(ctx context.Context, b *backupInput) (int64, error) {
 	var read meter
-	defer t.showProgress(ctx, read.line("verified"))()
+	defer t.output.showProgress(ctx, read.line("verified"))()
 	if err := store.VerifyExport(io.TeeReader(b, &read)); err != nil {
 		return 0, badBackup(b.name, err)
 	}
 	return read.Load(), nil
 }
 
-func (t *tool) planRestore(ctx context.Context, b *backupInput) error {
+func (t *restorer) planRestore(ctx context.Context, b *backupInput) error {
 	size, err := t.verify(ctx, b)
 	if err != nil {
 		return err
 	}
-	g, err := t.look(ctx)
+	g, err := t.client.look(ctx)
 	if err != nil {
 		return err
 	}
-	return t.planned(fmt.Sprintf("replace the state of all members (%s) by the backup %s of %d "+
+	return t.output.planned(fmt.Sprintf("replace the state of all members (%s) by the backup %s of %d "+
 		"bytes, of group %s%s%s. What they have now is lost, unless you back it up first",
 		g.best().names(), b.name, size, b.Group, ofCluster(b.Cluster), b.when()))
 }
 
-func (t *tool) restore(ctx context.Context, b *backupInput) (err error) {
+func (t *restorer) restore(ctx context.Context, b *backupInput) (err error) {
 	u := &upload{backup: b, size: -1}
 	// Verify a file before uploading it. A pipe can't be read twice, so only the server verifies it.
 	if b.file != nil {
@@ -110,24 +122,30 @@ func (t *tool) restore(ctx context.Context, b *backupInput) (err error) {
 			return err
 		}
 	}
-	if !t.json {
-		fmt.Fprintf(t.messages, "restoring the backup of group %s%s\n", printable(string(b.Group)), b.when())
+	if !t.output.json {
+		fmt.Fprintf(t.output.messages, "restoring the backup of group %s%s\n", printable(string(b.Group)), b.when())
 	}
-	stop := t.showProgress(ctx, u.progress)
-	raw, err := t.sendBackup(ctx, u)
+	stop := t.output.showProgress(ctx, u.progress)
+	raw, err := u.send(ctx, t.client, t.hold)
 	stop()
 	if err != nil {
 		return err
 	}
-	return t.print(raw, "done. The group has the state of the backup"+t.heldNote())
+	return t.output.print(raw, "done. The group has the state of the backup"+heldNote(t.hold))
 }
 
-func (c *client) sendBackup(ctx context.Context, u *upload) (json.RawMessage, error) {
+func (u *upload) send(ctx context.Context, c *client, hold bool) (json.RawMessage, error) {
 	type answer struct {
 		Restored bool `json:"restored"`
 	}
-	r := request{path: "/restore", upload: u}
-	if c.hold {
+	r := request{path: "/restore", upload: func(ctx context.Context) (io.ReadCloser, int64, error) {
+		body, err := u.body(ctx)
+		if err != nil || c.groupName() == "" {
+			return body, u.size, err
+		}
+		return renameToID(body, u.cluster, raft.GroupID(c.groupID())), -1, nil
+	}}
+	if hold {
 		// Never send hold=false: servers on release 7 of the library reject the parameter.
 		r.parameters = url.Values{"hold": {"true"}}
 	}
@@ -142,6 +160,8 @@ type upload struct {
 	sent   meter
 	// offer is the body of the latest upload request. It is nil unless the backup comes from a pipe.
 	offer *offer
+	// cluster is the cluster that receives the backup. It is empty unless package cluster manages the group.
+	cluster string
 }
 
 // body returns a new request body with the whole backup.

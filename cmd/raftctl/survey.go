@@ -37,6 +37,14 @@ type host struct {
 	replicas []*replica
 }
 
+// rows returns what the process has reported about each of its groups.
+func (h *host) rows() (all []adminjson.GroupRow) {
+	for _, r := range h.replicas {
+		all = append(all, r.GroupRow)
+	}
+	return all
+}
+
 // replica is the status of one group, as reported by one process.
 type replica struct {
 	adminjson.GroupRow

@@ -48,8 +48,8 @@ const (
 
 // showProgress periodically redraws a progress line on the terminal. The returned function stops the updates and erases
 // the line.
-func (t *tool) showProgress(ctx context.Context, line func(context.Context) string) (stop func()) {
-	if !t.interactive || t.json {
+func (o *output) showProgress(ctx context.Context, line func(context.Context) string) (stop func()) {
+	if !o.interactive || o.json {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -58,12 +58,12 @@ func (t *tool) showProgress(ctx context.Context, line func(context.Context) stri
 		for begin := time.Now(); ; {
 			select {
 			case <-ctx.Done():
-				fmt.Fprint(t.messages, eraseLine)
+				fmt.Fprint(o.messages, eraseLine)
 				return
 			case <-time.After(progressInterval):
 			}
 			text := printable(line(ctx)) // truncated below, because a line that wraps can't be erased
-			fmt.Fprintf(t.messages, "%s%v  %.70s", eraseLine, time.Since(begin).Truncate(time.Second), text)
+			fmt.Fprintf(o.messages, "%s%v  %.70s", eraseLine, time.Since(begin).Truncate(time.Second), text)
 		}
 	})
 	return func() {

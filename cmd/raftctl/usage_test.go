@@ -74,7 +74,7 @@ func TestProgressIsShownOnATerminalOnly(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			var screen bytes.Buffer
 			u := &upload{size: 3 << 20}
-			restoring := &tool{messages: &screen, interactive: interactive}
+			restoring := &output{messages: &screen, interactive: interactive}
 			stop := restoring.showProgress(t.Context(), u.progress)
 			u.sent.Add(1 << 20)
 			time.Sleep(progressInterval * 3 / 2)
@@ -87,7 +87,6 @@ func TestProgressIsShownOnATerminalOnly(t *testing.T) {
 func TestProgressOfNewVoters(t *testing.T) {
 	addr := answering(t, `{"id": "n1", "role": "leader", "log": {"last": 90}, "catching_up": ["n4"],
 		"caught_up_to": {"n4": 17}}`)
-	adding := &tool{client: client{addrs: []string{addr}}}
-	require.NoError(t, adding.connect())
+	adding := &tool{client: *clientWith(t, "--addr", addr)}
 	require.Equal(t, "catching up: n4 (entry 17 of 90)", adding.changeProgress(t.Context()))
 }

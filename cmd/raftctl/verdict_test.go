@@ -168,10 +168,12 @@ func (c canned) RoundTrip(r *http.Request) (*http.Response, error) {
 func (c canned) transcript(t *testing.T, line string) string {
 	var out, messages bytes.Buffer
 	words, asJSON := strings.CutSuffix(line, " --json")
-	ctl := &tool{out: &out, json: asJSON, client: client{http: &http.Client{Transport: c}}}
+	var addrs []string
 	for _, id := range slices.Sorted(maps.Keys(c.answers)) {
-		ctl.addrs = append(ctl.addrs, "URL/"+id)
+		addrs = append(addrs, "URL/"+id)
 	}
+	members := clientWith(t, "--addr", "URL").withTransport(func(http.RoundTripper) http.RoundTripper { return c })
+	ctl := &tool{&output{out: &out, json: asJSON}, *members.at(addrs...)}
 	root, code := &cobra.Command{SilenceUsage: true, SilenceErrors: true}, 0
 	root.AddCommand(ctl.membersCommand(), ctl.groupsCommand())
 	root.SetArgs(strings.Fields(words))
