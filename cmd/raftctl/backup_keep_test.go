@@ -2,87 +2,25 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
 )
-
-// checkRotation plays a seeded series of backups with flaws, new groups and a clock that jumps back. It returns an
-// error if the rule deletes a backup that must stay, or lets the directory grow.
-func checkRotation(seed uint64, rule func([]keptBackup, keptBackup, int) []keptBackup) error {
-	random := rand.New(rand.NewPCG(seed, 0))
-	keep, now := 1+random.IntN(4), time.Unix(1e9, 0)
-	var dir []keptBackup
-	good := map[string]int{}
-	for range 60 {
-		now = now.Add(time.Duration(random.IntN(10)-3)*time.Hour + time.Second)
-		added := newKeptBackup(now, random.Uint64N(3))
-		added.flaw = []string{"", "", incompleteSuffix, unverifiedSuffix}[random.IntN(4)]
-		if added.flaw == "" {
-			good[added.life]++
-		}
-		dir = append(dir, added)
-		slices.SortFunc(dir, func(a, b keptBackup) int { return strings.Compare(a.name(), b.name()) })
-		old := rule(dir, added, keep)
-		dir = slices.DeleteFunc(dir, func(k keptBackup) bool { return slices.Contains(old, k) })
-
-		if !slices.Contains(dir, added) {
-			return fmt.Errorf("the new backup %s was deleted", added.name())
-		}
-		count := map[string]int{}
-		for _, k := range dir {
-			count[k.life+k.flaw]++
-		}
-		for life, n := range good {
-			if count[life] != min(n, keep) || count[life+incompleteSuffix] > 1 || count[life+unverifiedSuffix] > 1 {
-				return fmt.Errorf("after %s, with --keep %d, the directory has %v", added.name(), keep, dir)
-			}
-		}
-	}
-	return nil
-}
-
-func TestRotationKeepsTheGoodBackupsOfEveryLife(t *testing.T) {
-	keepsNewestFiles := func(all []keptBackup, added keptBackup, keep int) []keptBackup {
-		others := slices.DeleteFunc(slices.Clone(all), func(k keptBackup) bool { return k == added })
-		return others[:max(len(all)-keep, 0)]
-	}
-	for seed := range uint64(100) {
-		require.NoError(t, checkRotation(seed, superseded), "seed %d", seed)
-		require.Error(t, checkRotation(seed, keepsNewestFiles), "seed %d misses the planted defect", seed)
-	}
-}
-
-func TestRotationRecoversFromWrongClock(t *testing.T) {
-	for _, wrongYear := range []int{1970, 2099} {
-		dir := t.TempDir()
-		var taken, kept []keptBackup
-		for hour, year := range []int{2027, 2027, wrongYear, wrongYear, 2027, 2027, 2027} {
-			added := newKeptBackup(time.Date(year, 1, 1, hour, 0, 0, 0, time.UTC), 1)
-			taken = append(taken, added)
-			err := os.WriteFile(filepath.Join(dir, added.name()), nil, 0o600)
-			require.NoError(t, err)
-			kept, err = rotate(dir, added, 3)
-			require.NoError(t, err)
-		}
-		require.Equal(t, taken[len(taken)-3:], kept, wrongYear)
-	}
-}
 
 // keepOne runs backup --keep, and returns the new file.
 func keepOne(t *testing.T, dir string, args ...string) string {
@@ -115,13 +53,13 @@ func TestKeptBackupsOutlastTheLossOfAllDisks(t *testing.T) {
 
 	empty := newGroupWith(t, withoutElections, "n1")
 	empty.state("n1")
-	t.Setenv(addrVariable, empty.urls["n1"])
+	t.Setenv(remote.AddrVariable, empty.urls["n1"])
 	for _, year := range []string{"1994", "1995", "1996"} {
 		files = append(files, backdate(t, keepOne(t, dir, "--keep=2"), year))
 	}
 	require.Equal(t, []string{files[1], files[2], files[4], files[5], byHand}, filesLike(t, dir, "*backup*"))
 
-	list := ctl(t, exitFailed, "restore", dir, "--yes")
+	list := ctl(t, cli.ExitFailed, "restore", dir, "--yes")
 	require.Contains(t, list, filepath.Base(files[2]))
 	require.Contains(t, list, "its newest backups may be empty")
 	ctl(t, 0, "restore", files[2], "--yes")
@@ -131,29 +69,29 @@ func TestKeptBackupsOutlastTheLossOfAllDisks(t *testing.T) {
 func TestFailedBackupReplacesNoGoodOne(t *testing.T) {
 	g, dir := newGroupWith(t, withoutElections, "n1"), t.TempDir()
 	g.apply("n1", "precious")
-	t.Setenv(addrVariable, g.urls["n1"])
+	t.Setenv(remote.AddrVariable, g.urls["n1"])
 	good := backdate(t, keepOne(t, dir, "--keep=1"), "1991")
 	data, err := os.ReadFile(good)
 	require.NoError(t, err)
 
-	lock, err := vfs.OS().Lock(filepath.Join(dir, lockName), "another run")
+	lock, err := vfs.OS().Lock(filepath.Join(dir, backup.LockName), "another run")
 	require.NoError(t, err)
-	require.Contains(t, ctl(t, exitFailed, "backup", dir, "--keep=1"), "no other backup runs")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", dir, "--keep=1"), "no other backup runs")
 	require.NoError(t, lock.Close())
 
-	require.NoError(t, os.WriteFile(filepath.Join(dir, pendingName), []byte("left by a killed run"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, backup.PendingName), []byte("left by a killed run"), 0o600))
 	truncating := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write(data[:len(data)-1])
 	}))
 	defer truncating.Close()
-	require.Contains(t, ctl(t, exitFailed, "backup", dir, "--keep=1", "-a", truncating.URL), "truncated")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", dir, "--keep=1", "-a", truncating.URL), "truncated")
 
 	for _, flag := range []string{"--keep=0", "--stale", "--partial", "--diverged", "--except=a"} {
-		ctl(t, exitUsage, "backup", dir, "--keep=1", flag)
+		ctl(t, cli.ExitUsage, "backup", dir, "--keep=1", flag)
 	}
-	require.Contains(t, ctl(t, exitFailed, "backup", dir), "is a directory of backups")
-	ctl(t, exitUsage, "backup", "-", "--keep=1")
-	ctl(t, exitUsage, "backup", dir, "--verify-with=queue")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", dir), "is a directory of backups")
+	ctl(t, cli.ExitUsage, "backup", "-", "--keep=1")
+	ctl(t, cli.ExitUsage, "backup", dir, "--verify-with=queue")
 	require.Equal(t, []string{good}, filesLike(t, dir, "*backup*"))
 }
 
@@ -169,22 +107,22 @@ func TestBackupIsGoodOnlyIfTheProgramAcceptsIt(t *testing.T) {
 	accepts, rejects := script(`test "$1 $2" = "inspect verify" && test -s "$3"`), script("echo unknown field; exit 1")
 	g, dir := newGroupWith(t, withoutElections, "n1"), t.TempDir()
 	g.apply("n1", "a")
-	t.Setenv(addrVariable, g.urls["n1"])
+	t.Setenv(remote.AddrVariable, g.urls["n1"])
 
-	require.Contains(t, ctl(t, exitDamage, "backup", dir, "--keep=1", rejects), "unknown field")
+	require.Contains(t, ctl(t, cli.ExitDamage, "backup", dir, "--keep=1", rejects), "unknown field")
 	require.Len(t, filesLike(t, dir, "*.unverified"), 1)
 	require.Zero(t, g.nodes["n1"].Metrics().LastBackup)
 
 	good := backdate(t, keepOne(t, dir, "--keep=1", accepts), "1991")
 	require.Empty(t, filesLike(t, dir, "*.unverified"))
-	ctl(t, exitDamage, "backup", dir, "--keep=1", rejects)
+	ctl(t, cli.ExitDamage, "backup", dir, "--keep=1", rejects)
 	require.Equal(t, []string{good}, filesLike(t, dir, "*.backup"))
 }
 
 func TestEveryMemberRemembersTheLastBackupAcrossRestarts(t *testing.T) {
 	g := newGroupWith(t, withoutElections, "n1")
 	g.start("n2")
-	t.Setenv(addrVariable, g.urls["n1"]+","+g.urls["n2"])
+	t.Setenv(remote.AddrVariable, g.urls["n1"]+","+g.urls["n2"])
 	g.apply("n1", "a")
 	ctl(t, 0, "add", "--learner", "n2=n2:7000")
 
@@ -220,17 +158,17 @@ func TestKeptBackupsOfACluster(t *testing.T) {
 		require.Error(t, err)
 		for range 2 {
 			time.Sleep(time.Second)
-			require.Contains(t, ctl(t, exitDamage, "backup", dir, "--keep=1", "--timeout=1m"), "lacks group b")
+			require.Contains(t, ctl(t, cli.ExitDamage, "backup", dir, "--keep=1", "--timeout=1m"), "lacks group b")
 		}
 		require.Equal(t, []string{good}, filesLike(t, dir, "*.backup"))
 		require.Len(t, filesLike(t, dir, "*.incomplete"), 1)
 
 		// In the chart's job, the copy runs between these two commands, with this pattern.
-		t.Setenv(deferVariable, filepath.Join(t.TempDir(), "failure"))
+		t.Setenv(backup.DeferVariable, filepath.Join(t.TempDir(), "failure"))
 		time.Sleep(time.Second)
 		require.Contains(t, ctl(t, 0, "backup", dir, "--keep=1", "--timeout=1m"), "lacks group b")
 		require.Len(t, filesLike(t, dir, "*.backup*"), 2)
-		require.Contains(t, ctl(t, exitDamage, "--version"), "lacks group b")
+		require.Contains(t, ctl(t, cli.ExitDamage, "--version"), "lacks group b")
 		ctl(t, 0, "--version")
 
 		s.stops["n4"]()

@@ -16,6 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
@@ -111,17 +113,17 @@ func TestBackupOutlastsAnyTwoBadDisks(t *testing.T) {
 			for second := range diskFaults {
 				bad, began := first+","+second, time.Now()
 				require.Contains(t, requireBackup(t, 1, "-a", bad+",sound"), "in place of http://"+first+":")
-				require.LessOrEqual(t, time.Since(began), 2*basePatience, bad)
+				require.LessOrEqual(t, time.Since(began), 2*backup.BasePatience, bad)
 				requireBackup(t, 1, "-a", bad+",sound", "--timeout=10s", "--stale")
 
 				file := filepath.Join(t.TempDir(), "backup")
-				ctl(t, exitFailed, "backup", file, "-a", bad)
+				ctl(t, cli.ExitFailed, "backup", file, "-a", bad)
 				require.NoFileExists(t, file)
 			}
 		}
-		require.Contains(t, ctl(t, exitFailed, "backup", "-", "-a", "full,failing"), "the disk is full\ninput/output error")
+		require.Contains(t, ctl(t, cli.ExitFailed, "backup", "-", "-a", "full,failing"), "the disk is full\ninput/output error")
 		ctl(t, 0, "backup", "-", "-a", "full,hanging,sound")
-		require.Contains(t, ctl(t, exitFailed, "backup", "-", "-a", "damaged,sound"), "a file in place of the pipe")
+		require.Contains(t, ctl(t, cli.ExitFailed, "backup", "-", "-a", "damaged,sound"), "a file in place of the pipe")
 	})
 }
 
@@ -143,7 +145,7 @@ func TestBackupOfADifferingStateComesFromTheChosenMember(t *testing.T) {
 		} {
 			serveFaultyMembers(t, status)
 			for fault := range diskFaults {
-				ctl(t, exitFailed, "backup", filepath.Join(t.TempDir(), "backup"), flag, "-a", fault+",sound")
+				ctl(t, cli.ExitFailed, "backup", filepath.Join(t.TempDir(), "backup"), flag, "-a", fault+",sound")
 			}
 		}
 	})
@@ -168,7 +170,7 @@ func TestStaleBackupNeverFallsBackToAnOlderState(t *testing.T) {
 			}
 		}))
 		for fault := range diskFaults {
-			out := ctl(t, exitFailed, "backup", filepath.Join(t.TempDir(), "backup"), "--stale", "-a", fault+",older")
+			out := ctl(t, cli.ExitFailed, "backup", filepath.Join(t.TempDir(), "backup"), "--stale", "-a", fault+",older")
 			require.Contains(t, out, "http://older has an older state", fault)
 		}
 		for _, addrs := range []string{"older", "full,older,equal", "full,older-with-leader"} {
@@ -238,7 +240,7 @@ func TestBackupOfAClusterOutlastsABadDisk(t *testing.T) {
 		require.True(t, hasEnded.Load())
 
 		// The only named process can't keep up with the directory group.
-		for label, code := range map[string]int{"http://n2": 0, "http://elsewhere": exitFailed} {
+		for label, code := range map[string]int{"http://n2": 0, "http://elsewhere": cli.ExitFailed} {
 			serveInMemory(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				switch r.Host + r.URL.Path {
 				case "n1/cluster/groups":

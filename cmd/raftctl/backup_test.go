@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"compress/gzip"
-	"context"
 	"io"
 	"net/http"
 	"os"
@@ -13,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	store "github.com/jraft-go/jraft/snapshot"
@@ -36,7 +37,7 @@ func TestBackupsThroughPipesAndGzip(t *testing.T) {
 	g := newGroup(t, "n1")
 	g.apply("n1", "a")
 	// The first address refuses, so each backup has to be offered twice.
-	t.Setenv(addrVariable, serve(t, http.NotFound)+","+g.urls["n1"])
+	t.Setenv(remote.AddrVariable, serve(t, http.NotFound)+","+g.urls["n1"])
 	var plain, packed, messages bytes.Buffer
 	require.Zero(t, run(t.Context(), []string{"backup", "-"}, &plain, &messages), &messages)
 	require.Contains(t, messages.String(), "done")
@@ -76,25 +77,13 @@ func TestDamagedBackupsAreNeitherSavedNorSent(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		file := filepath.Join(dir, "b")
-		require.Contains(t, ctl(t, exitFailed, "backup", file, "-a", answering(t, text)), cause)
+		require.Contains(t, ctl(t, cli.ExitFailed, "backup", file, "-a", answering(t, text)), cause)
 		require.NoFileExists(t, file)
 
 		fileWith(t, dir, "b", text)
-		require.Contains(t, ctl(t, exitFailed, "restore", file, "-a", unasked), cause)
-		require.Contains(t, ctl(t, exitFailed, "restore", file, "-a", unasked, "--yes"), cause)
+		require.Contains(t, ctl(t, cli.ExitFailed, "restore", file, "-a", unasked), cause)
+		require.Contains(t, ctl(t, cli.ExitFailed, "restore", file, "-a", unasked, "--yes"), cause)
 	}
-}
-
-func TestStalledInputCanBeInterrupted(t *testing.T) {
-	r, w, err := os.Pipe()
-	require.NoError(t, err)
-	defer r.Close()
-	defer w.Close() // first, because on Windows r.Close may wait for the stalled read
-	ctx, cancel := context.WithCancel(t.Context())
-	go cancel()
-	stalled := func(to io.Writer) error { _, err := io.Copy(to, r); return err }
-	_, err = interruptible(ctx, stalled).Read(make([]byte, 1))
-	require.ErrorIs(t, err, context.Canceled)
 }
 
 func TestRestoreShowsWhenTheBackupWasTaken(t *testing.T) {

@@ -17,6 +17,8 @@ import (
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -55,19 +57,19 @@ func TestBootstrap(t *testing.T) {
 	slow.Test(t)
 	network := transport.NewNetwork(1)
 	first := launchPilot(t, network, "n1")
-	t.Setenv(addrVariable, first)
+	t.Setenv(remote.AddrVariable, first)
 	awaitMembers(t, "autopilot of n1: no seed knows of a group")
-	require.Contains(t, ctl(t, exitFailed, "members", "--check"),
+	require.Contains(t, ctl(t, cli.ExitFailed, "members", "--check"),
 		"no machine that answers is a member")
-	require.Contains(t, ctl(t, exitFailed, "transfer"), "the member does not run yet")
+	require.Contains(t, ctl(t, cli.ExitFailed, "transfer"), "the member does not run yet")
 	require.Regexp(t, `(?s)there is no group yet.*machines that are missing`,
-		ctl(t, exitUnknown, "bootstrap", "--timeout=1s"))
+		ctl(t, cli.ExitUnknown, "bootstrap", "--timeout=1s"))
 
 	second := launchPilot(t, network, "n2")
-	t.Setenv(addrVariable, second+","+first)
+	t.Setenv(remote.AddrVariable, second+","+first)
 	awaitMembers(t, "autopilot of n2: no seed knows of a group")
 	broken := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(502) })
-	require.Contains(t, ctl(t, exitFailed, "bootstrap", "--addr", first+","+broken),
+	require.Contains(t, ctl(t, cli.ExitFailed, "bootstrap", "--addr", first+","+broken),
 		"may have a group")
 	require.Equal(t, "done. Members: n1 (voter), n2 (voter)\n", ctl(t, 0, "bootstrap"))
 	awaitMembers(t, "the group has 2 voters and should have 3")
@@ -80,15 +82,15 @@ func TestBootstrapWaitsThroughEachPhaseOfAStart(t *testing.T) {
 		serveInMemory(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			switch age := time.Since(began); {
 			case age < 4*time.Second:
-				http.Error(w, notRunningYet, http.StatusServiceUnavailable)
+				http.Error(w, remote.NotRunningYet, http.StatusServiceUnavailable)
 			case r.Method == http.MethodGet:
 				fmt.Fprintf(w, `{"id": "n1", "role": "learner", "starting": true, "seeking": %t}`, age > 6*time.Second)
 			default:
 				fmt.Fprint(w, leaderStatus)
 			}
 		}))
-		open := dial
-		dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		open := remote.Dial
+		remote.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if time.Since(began) < 2*time.Second {
 				return nil, &net.OpError{Op: "dial", Err: errors.New("connection refused")}
 			}

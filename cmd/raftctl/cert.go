@@ -18,6 +18,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/address"
 	"github.com/jraft-go/jraft/internal/net/certs"
 	"github.com/jraft-go/jraft/raft"
@@ -39,12 +40,12 @@ func (t *tool) certCommand() *cobra.Command {
 func (t *tool) authorityCommand() *cobra.Command {
 	return &cobra.Command{Use: "authority FILE", Args: cobra.ExactArgs(1),
 		Short: "Create a certificate authority: a new file with its certificate and its key, for ten years",
-		RunE: action(func(_ context.Context, args []string) error {
-			if args[0] == standardStream {
-				return failed(errors.New("the key of an authority is not printed"), "name a file")
+		RunE: cli.Action(func(_ context.Context, args []string) error {
+			if args[0] == cli.StandardStream {
+				return cli.Failed(errors.New("the key of an authority is not printed"), "name a file")
 			}
 			if _, err := os.Lstat(args[0]); err == nil {
-				return failed(fmt.Errorf("%s exists", args[0]), "use it, or choose another name: members "+
+				return cli.Failed(fmt.Errorf("%s exists", args[0]), "use it, or choose another name: members "+
 					"that trust only the old authority refuse certificates of a new one")
 			}
 			certificate, key, err := sign(nil, &x509.Certificate{
@@ -54,10 +55,10 @@ func (t *tool) authorityCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := writeFile(args[0], append(certs.Chain{certificate}.PEM(), key...)); err != nil {
+			if err := cli.WriteFile(args[0], append(certs.Chain{certificate}.PEM(), key...)); err != nil {
 				return err
 			}
-			return t.print(map[string]string{"file": args[0]},
+			return t.Print(map[string]string{"file": args[0]},
 				"done. Keep "+args[0]+" away from the members")
 		})}
 }
@@ -84,14 +85,14 @@ func namesOf(c *x509.Certificate) (n names) {
 	return n
 }
 
-func (n names) members() string { return strings.Join(n.ids, ", ") + ofCluster(n.cluster) }
+func (n names) members() string { return strings.Join(n.ids, ", ") + cli.OfCluster(n.cluster) }
 
 func (n names) String() string { return n.members() + " at " + strings.Join(n.hosts, ", ") }
 
 // namesIn returns the names in dir/tls.crt.
 func namesIn(dir string) (n names, err error) {
 	file := filepath.Join(dir, "tls.crt")
-	chain, err := certificatesIn(file)
+	chain, err := cli.CertificatesIn(file)
 	if err != nil {
 		return n, err
 	}
@@ -104,9 +105,9 @@ func namesIn(dir string) (n names, err error) {
 
 // cleaned returns the names as peers will look for them: without spaces, ports or brackets.
 func (n names) cleaned() (names, error) {
-	n = names{strings.TrimSpace(n.cluster), items(n.ids...), items(n.hosts...)}
+	n = names{strings.TrimSpace(n.cluster), cli.Items(n.ids...), cli.Items(n.hosts...)}
 	if n.cluster == "" || len(n.ids) == 0 || len(n.hosts) == 0 {
-		return n, failed(errors.New("a certificate names the cluster, a member and its host"),
+		return n, cli.Failed(errors.New("a certificate names the cluster, a member and its host"),
 			"use --cluster and --id with Options.Cluster and Options.ID, and --host")
 	}
 	err := raft.ValidateCluster(n.cluster)
@@ -114,10 +115,10 @@ func (n names) cleaned() (names, error) {
 		err = errors.Join(err, raft.PeerID(id).Validate())
 	}
 	if err != nil {
-		return n, failed(err, "correct --id or --cluster")
+		return n, cli.Failed(err, "correct --id or --cluster")
 	}
 	if slices.Contains(strings.Split(n.cluster, "."), "") {
-		return n, failed(fmt.Errorf("the URI in a certificate can't hold the cluster id %q, because it "+
+		return n, cli.Failed(fmt.Errorf("the URI in a certificate can't hold the cluster id %q, because it "+
 			"has a dot at its beginning or end, or two in a row", n.cluster),
 			"correct --cluster. If that is the id, use certificates of your own, and WithIdentity")
 	}
@@ -129,7 +130,7 @@ func (n names) cleaned() (names, error) {
 			host = ip.WithZone("").String()
 		}
 		if err := address.CheckHost(strings.TrimPrefix(host, "*.")); err != nil {
-			return n, failed(err, "use raftctl cert member with the --host that other members dial")
+			return n, cli.Failed(err, "use raftctl cert member with the --host that other members dial")
 		}
 		n.hosts[i] = strings.TrimSuffix(host, ".")
 	}
@@ -143,7 +144,7 @@ func (t *tool) certificateCommand() *cobra.Command {
 		Short: "Create the certificate of a member: tls.crt, tls.key and ca.crt in DIR",
 		Example: `  raftctl cert member tls/n1 --authority authority.pem --cluster bank --id n1 ` +
 			`--host n1.example.com`,
-		RunE: action(func(_ context.Context, args []string) error {
+		RunE: cli.Action(func(_ context.Context, args []string) error {
 			n, err := n.cleaned()
 			if err != nil {
 				return err
@@ -170,7 +171,7 @@ func checkReplaced(dir string, n names) error {
 		return nil
 	}
 	if err != nil {
-		return failed(err, "choose another directory, or remove that file")
+		return cli.Failed(err, "choose another directory, or remove that file")
 	}
 	if clean, err := old.cleaned(); err == nil {
 		old = namesOf(clean.template())
@@ -178,7 +179,7 @@ func checkReplaced(dir string, n names) error {
 	if old.String() == namesOf(n.template()).String() {
 		return nil
 	}
-	return failed(fmt.Errorf("%s has a certificate for %v", dir, old), "choose another directory. To "+
+	return cli.Failed(fmt.Errorf("%s has a certificate for %v", dir, old), "choose another directory. To "+
 		"renew that certificate, run raftctl cert renew "+dir+". To replace it with one for other "+
 		"names, remove "+filepath.Join(dir, "tls.crt")+" first")
 }
@@ -190,10 +191,10 @@ func (t *tool) renewCommand() *cobra.Command {
 		Long: `Members that read their certificate from files (grpctransport.WithTLSFiles) use the new one
 without a restart.`,
 		Example: `  raftctl cert renew tls/n1 --authority authority.pem`,
-		RunE: action(func(_ context.Context, args []string) error {
+		RunE: cli.Action(func(_ context.Context, args []string) error {
 			n, err := namesIn(args[0])
 			if err != nil {
-				return failed(err, "name the directory of a certificate, or make one with raftctl cert member")
+				return cli.Failed(err, "name the directory of a certificate, or make one with raftctl cert member")
 			}
 			if n, err = n.cleaned(); err != nil {
 				return err
@@ -221,7 +222,7 @@ func (v *validity) flags(c *cobra.Command) *cobra.Command {
 
 func (t *tool) makeCertificate(dir string, n names, v validity) error {
 	if v.days < 1 {
-		return failed(fmt.Errorf("--days is %d, so the certificate would have expired already", v.days),
+		return cli.Failed(fmt.Errorf("--days is %d, so the certificate would have expired already", v.days),
 			"use at least 1")
 	}
 	s, err := loadSigner(v.authority, dir)
@@ -233,7 +234,7 @@ func (t *tool) makeCertificate(dir string, n names, v validity) error {
 		return err
 	}
 	if !trusted && v.keepTrust {
-		return failed(fmt.Errorf("ca.crt in %s does not trust %s", dir, v.authority),
+		return cli.Failed(fmt.Errorf("ca.crt in %s does not trust %s", dir, v.authority),
 			"use the authority of the other members, with its chain. To change it, see "+
 				"docs/SECURITY.md#certificates")
 	}
@@ -241,7 +242,7 @@ func (t *tool) makeCertificate(dir string, n names, v validity) error {
 	if err := certify(dir, v.authority, n, end); err != nil {
 		return err
 	}
-	written, err := certificatesIn(filepath.Join(dir, "tls.crt"))
+	written, err := cli.CertificatesIn(filepath.Join(dir, "tls.crt"))
 	if err != nil {
 		return err
 	}
@@ -252,7 +253,7 @@ func (t *tool) makeCertificate(dir string, n names, v validity) error {
 	if !trusted && roots != nil {
 		note += ". ca.crt was replaced: members of the earlier authority and this one refuse each other"
 	}
-	return t.print(map[string]any{"dir": dir, "expires": end}, fmt.Sprintf(
+	return t.Print(map[string]any{"dir": dir, "expires": end}, fmt.Sprintf(
 		"done. %s has a certificate for %s until %s%s",
 		dir, n.members(), end.Format(time.DateOnly), note))
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 )
 
 // Renewal keeps the authority, and that is never replaced by mistake.
@@ -17,7 +19,7 @@ func TestCertificates(t *testing.T) {
 	dir := t.TempDir()
 	authority, own := filepath.Join(dir, "authority.pem"), filepath.Join(dir, "n1")
 	require.Contains(t, ctl(t, 0, "cert", "authority", authority), "away from the members")
-	require.Contains(t, ctl(t, exitFailed, "cert", "authority", authority), "exists")
+	require.Contains(t, ctl(t, cli.ExitFailed, "cert", "authority", authority), "exists")
 
 	member := []string{"cert", "member", own, "--authority", authority, "--cluster", "bank",
 		"--id", "n1,n2", "--host", "n1.example.com,10.0.0.1"}
@@ -45,11 +47,11 @@ func TestCertificates(t *testing.T) {
 	}
 
 	other := filepath.Join(dir, "other")
-	require.Contains(t, ctl(t, exitFailed, "cert", "member", other, "--authority", own,
+	require.Contains(t, ctl(t, cli.ExitFailed, "cert", "member", other, "--authority", own,
 		"--cluster", "bank", "--id", "n1", "--host", "n1"), "raftctl cert authority has made")
-	require.Contains(t, ctl(t, exitFailed, "cert", "member", other, "--authority", authority,
+	require.Contains(t, ctl(t, cli.ExitFailed, "cert", "member", other, "--authority", authority,
 		"--cluster", "bank", "--id", "no id", "--host", "n1"), "correct --id")
-	require.Contains(t, ctl(t, exitUsage, "cert", "member", own), "required flag")
+	require.Contains(t, ctl(t, cli.ExitUsage, "cert", "member", own), "required flag")
 }
 
 func TestRenewCertificates(t *testing.T) {
@@ -59,16 +61,16 @@ func TestRenewCertificates(t *testing.T) {
 	member := []string{"cert", "member", own, "--authority", authority, "--cluster", "bank",
 		"--id", "n2,n1", "--host", "10.0.0.1,n1.example.com"}
 	renew := []string{"cert", "renew", own, "--authority", authority}
-	require.Contains(t, ctl(t, exitFailed, renew...), "raftctl cert member")
+	require.Contains(t, ctl(t, cli.ExitFailed, renew...), "raftctl cert member")
 	ctl(t, 0, member...)
 	first := certificate(t, filepath.Join(own, "tls.crt"))
 
 	for _, days := range []string{"0", "-5"} {
-		require.Contains(t, ctl(t, exitFailed, append(member, "--days", days)...), "at least 1")
-		require.Contains(t, ctl(t, exitFailed, append(renew, "--days", days)...), "at least 1")
+		require.Contains(t, ctl(t, cli.ExitFailed, append(member, "--days", days)...), "at least 1")
+		require.Contains(t, ctl(t, cli.ExitFailed, append(renew, "--days", days)...), "at least 1")
 	}
 	for _, other := range [][]string{{"--cluster", "b"}, {"--id", "n3"}, {"--host", "10.0.0.3"}} {
-		out := ctl(t, exitFailed, append(member, other...)...)
+		out := ctl(t, cli.ExitFailed, append(member, other...)...)
 		require.Contains(t, out, "n1, n2 of cluster bank at 10.0.0.1, n1.example.com")
 		require.Contains(t, out, "raftctl cert renew "+own)
 	}
@@ -82,7 +84,7 @@ func TestRenewCertificates(t *testing.T) {
 	// Members trust two authorities while these are changed. A renewal keeps that.
 	second, other := filepath.Join(dir, "second.pem"), filepath.Join(dir, "other")
 	ctl(t, 0, "cert", "authority", second)
-	require.Contains(t, ctl(t, exitFailed, "cert", "renew", own, "--authority", second), "not trust")
+	require.Contains(t, ctl(t, cli.ExitFailed, "cert", "renew", own, "--authority", second), "not trust")
 	ctl(t, 0, "cert", "member", other, "--authority", second, "--cluster", "bank", "--id", "n3",
 		"--host", "10.0.0.3")
 	trusted := filepath.Join(own, "ca.crt")

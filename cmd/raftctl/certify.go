@@ -16,6 +16,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/net/certs"
 )
 
@@ -32,17 +33,17 @@ func loadSigner(name, dir string) (*signer, error) {
 		"the key and the chain of your own authority"
 	file, err := certs.ReadFile(name)
 	if err != nil {
-		return nil, failed(err, next)
+		return nil, cli.Failed(err, next)
 	}
 	pair, chain, err := certs.KeyPair(file, file)
 	if err != nil {
-		return nil, failed(err, next)
+		return nil, cli.Failed(err, next)
 	}
 	if chain[0].Version >= 3 && !chain[0].IsCA { // before X.509 version 3, there is no CA flag
-		return nil, failed(fmt.Errorf("the certificate in %s is not that of an authority", name), next)
+		return nil, cli.Failed(fmt.Errorf("the certificate in %s is not that of an authority", name), next)
 	}
 	s := &signer{chain, pair.PrivateKey}
-	if old, err := certificatesIn(filepath.Join(dir, "tls.crt")); err == nil {
+	if old, err := cli.CertificatesIn(filepath.Join(dir, "tls.crt")); err == nil {
 		s.extend(old[1:])
 	}
 	return s, nil
@@ -89,12 +90,12 @@ func (s *signer) limit(n names, roots []*x509.Certificate) (time.Time, error) {
 // trustedIn returns the CA certificates in dir/ca.crt, and whether the signer chains to one of them. The file has
 // several certificates while the CA is being rotated.
 func (s *signer) trustedIn(dir string, n names) (roots certs.Chain, trusted bool, err error) {
-	roots, err = certificatesIn(filepath.Join(dir, "ca.crt"))
+	roots, err = cli.CertificatesIn(filepath.Join(dir, "ca.crt"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, nil
 	}
 	if err != nil {
-		return nil, false, failed(err, "copy ca.crt from another member")
+		return nil, false, cli.Failed(err, "copy ca.crt from another member")
 	}
 	_, err = s.limit(n, roots)
 	return roots, !errors.Is(err, certs.ErrUntrusted), nil
@@ -118,7 +119,7 @@ func certify(dir, authority string, n names, end time.Time) error {
 	}
 	limit, err := s.limit(n, roots)
 	if err != nil {
-		return failed(fmt.Errorf("peers would refuse a certificate from %s: %w", authority, err),
+		return cli.Failed(fmt.Errorf("peers would refuse a certificate from %s: %w", authority, err),
 			"change the authority, see docs/SECURITY.md#certificates")
 	}
 	if limit.Before(end) {
@@ -138,26 +139,18 @@ func install(dir string, roots, chain certs.Chain, key []byte) error {
 		return err
 	}
 	if roots != nil {
-		if err := writeFile(filepath.Join(dir, "ca.crt"), roots.PEM()); err != nil {
+		if err := cli.WriteFile(filepath.Join(dir, "ca.crt"), roots.PEM()); err != nil {
 			return err
 		}
 	}
-	if err := writeFile(filepath.Join(dir, "tls.key"), key); err != nil {
+	if err := cli.WriteFile(filepath.Join(dir, "tls.key"), key); err != nil {
 		return err
 	}
-	if err := writeFile(filepath.Join(dir, "tls.crt"), chain.PEM()); err != nil {
-		return &failure{Text: err.Error(), Changed: "maybe", code: exitUnknown,
+	if err := cli.WriteFile(filepath.Join(dir, "tls.crt"), chain.PEM()); err != nil {
+		return &cli.Failure{Text: err.Error(), Changed: "maybe", Code: cli.ExitUnknown,
 			Next: "repeat the command before the member restarts: tls.key is new already"}
 	}
 	return nil
-}
-
-func certificatesIn(name string) ([]*x509.Certificate, error) {
-	file, err := certs.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	return file.Certificates()
 }
 
 // sign creates a certificate from the template c, with a new PEM-encoded key. If s is nil, the certificate is

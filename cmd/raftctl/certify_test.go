@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/net/certs"
 	"github.com/jraft-go/jraft/internal/net/certs/certstest"
 )
@@ -30,7 +31,7 @@ func certMember(t *testing.T, dir, authority, host string) []string {
 // acceptedChain returns the chain in a directory, which a peer that trusts the root has to accept.
 func acceptedChain(t *testing.T, dir string, root *certstest.Cert) certs.Chain {
 	t.Helper()
-	chain, err := certificatesIn(filepath.Join(dir, "tls.crt"))
+	chain, err := cli.CertificatesIn(filepath.Join(dir, "tls.crt"))
 	require.NoError(t, err)
 	_, err = certs.Chain(chain).Verify(certs.Pool(certs.Chain{root.Certificate}), time.Now())
 	require.NoError(t, err)
@@ -73,12 +74,12 @@ func TestUnusableAuthorityWritesNothing(t *testing.T) {
 		"DER":                      string(root.Raw),
 	} {
 		dir := filepath.Join(t.TempDir(), "n1")
-		require.Contains(t, ctl(t, exitFailed, certMember(t, dir, authority, "a")...), cause)
+		require.Contains(t, ctl(t, cli.ExitFailed, certMember(t, dir, authority, "a")...), cause)
 		require.NoDirExists(t, dir)
 	}
 	dir := t.TempDir()
 	fileWith(t, dir, "ca.crt", root.PEM+expired.PEM[:200])
-	require.Contains(t, ctl(t, exitFailed, certMember(t, dir, root.PEM+root.KeyPEM, "a")...),
+	require.Contains(t, ctl(t, cli.ExitFailed, certMember(t, dir, root.PEM+root.KeyPEM, "a")...),
 		"ca.crt: block 2")
 	require.NoFileExists(t, filepath.Join(dir, "tls.key"))
 }
@@ -87,7 +88,7 @@ func TestCertificateHostInputForms(t *testing.T) {
 	dir, root := t.TempDir(), certstest.Authority(t, nil, year)
 	authority := root.PEM + root.KeyPEM
 	for _, host := range []string{"http://a", "$HOST", "a b", "a:70000", "10.0.0.256", "a/", ","} {
-		require.Contains(t, ctl(t, exitFailed, certMember(t, dir, authority, host)...), "--host", host)
+		require.Contains(t, ctl(t, cli.ExitFailed, certMember(t, dir, authority, host)...), "--host", host)
 	}
 	ctl(t, 0, certMember(t, dir, authority, "a., b:1,10.0.0.1:7000,[::1],[::2]:1,*.c.test,")...)
 	for _, host := range []string{"a", "b", "10.0.0.1", "::1", "::2", "n1.c.test"} {

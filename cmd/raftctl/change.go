@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -20,11 +22,11 @@ func parseChange(typed url.Values) (c change, err error) {
 	for parameter, args := range typed {
 		// Some operations take only member IDs. The others, including "witness", take ID=HOST:PORT.
 		if !takesAddress(parameter) && parameter != "witness" {
-			for _, id := range items(args...) {
+			for _, id := range cli.Items(args...) {
 				c[parameter] = append(c[parameter], raft.Peer{ID: raft.PeerID(id)})
 			}
 		} else if c[parameter], err = message.SplitPeers(args); err != nil {
-			return nil, failed(err, "correct the command")
+			return nil, cli.Failed(err, "correct the command")
 		}
 	}
 	return c, nil
@@ -54,11 +56,11 @@ var roleAfter = map[string]string{
 }
 
 // isMadeIn reports whether the members in s reflect the change.
-func (c change) isMadeIn(s status) bool {
+func (c change) isMadeIn(s remote.Status) bool {
 	for parameter, peers := range c {
 		role, setsRole := roleAfter[parameter]
 		for _, p := range peers {
-			m := s.memberWith(p.ID)
+			m := s.MemberWith(p.ID)
 			if (setsRole && m.Role != role) || (takesAddress(parameter) && m.Addr != p.Addr) ||
 				(parameter == "witness" && !m.Witness) {
 				return false
@@ -70,15 +72,15 @@ func (c change) isMadeIn(s status) bool {
 
 // absentFrom returns the IDs that the change removes although they are not members. Such IDs are allowed, so that a
 // removal can be repeated. But an ID that differs from a member's ID only in case is an error.
-func (c change) absentFrom(s *status) (absent []string, err error) {
+func (c change) absentFrom(s *remote.Status) (absent []string, err error) {
 	for _, p := range c["remove"] {
 		id := string(p.ID)
-		if s.memberWith(p.ID).ID != "" || len(s.Members) == 0 {
+		if s.MemberWith(p.ID).ID != "" || len(s.Members) == 0 {
 			continue
 		}
 		for _, m := range s.Members {
 			if strings.EqualFold(string(m.ID), id) {
-				return nil, failed(fmt.Errorf("%s is not a member, but %s is", id, m.ID),
+				return nil, cli.Failed(fmt.Errorf("%s is not a member, but %s is", id, m.ID),
 					"correct the id: ids are case-sensitive")
 			}
 		}
@@ -88,7 +90,7 @@ func (c change) absentFrom(s *status) (absent []string, err error) {
 }
 
 // checkRemoval returns an error if the voters that remain would not be a valid configuration.
-func checkRemoval(s *status, ids []string) error {
+func checkRemoval(s *remote.Status, ids []string) error {
 	var now raft.Configuration
 	for _, m := range s.Members {
 		p := raft.Peer{ID: m.ID, Addr: m.Addr, Priority: m.Priority}
@@ -114,12 +116,12 @@ func (t *tool) changeMembers(ctx context.Context, typed url.Values) error {
 		return err
 	}
 	var absent []string
-	r := request{path: "/members", parameters: c.form(), before: func(s *status) (err error) {
+	r := remote.Request{Path: "/members", Parameters: c.form(), Before: func(s *remote.Status) (err error) {
 		absent, err = c.absentFrom(s)
 		return err
 	}}
-	stop := t.showProgress(ctx, t.changeProgress)
-	s, raw, err := call(ctx, &t.client, r, c.isMadeIn)
+	stop := t.ShowProgress(ctx, t.changeProgress)
+	s, raw, err := remote.Call(ctx, &t.Client, r, c.isMadeIn)
 	stop()
 	if err != nil {
 		return err
@@ -131,16 +133,16 @@ func (t *tool) changeMembers(ctx context.Context, typed url.Values) error {
 	for _, id := range absent {
 		text += id + " was not a member. "
 	}
-	return t.print(raw, text+"Members: "+s.names())
+	return t.Print(raw, text+"Members: "+s.Names())
 }
 
 // changeProgress says how far the new voters have caught up. Only the leader knows that.
 func (t *tool) changeProgress(ctx context.Context) string {
-	v, err := t.look(ctx)
-	if err != nil || len(v.best().CatchingUp) == 0 {
+	v, err := t.Look(ctx)
+	if err != nil || len(v.Best().CatchingUp) == 0 {
 		return "waiting for the change to be committed"
 	}
-	s := v.best()
+	s := v.Best()
 	var list []string
 	for _, id := range s.CatchingUp {
 		text := string(id)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -42,7 +43,7 @@ func TestCheckWhileAMemberReplays(t *testing.T) {
 		return run(t.Context(), members("--spare=1"), io.Discard, io.Discard) == 0
 	}
 	require.Eventually(t, passes, time.Minute, 10*time.Millisecond)
-	ctl(t, exitFailed, members("--spare=2")...)
+	ctl(t, cli.ExitFailed, members("--spare=2")...)
 
 	g.stop("n3")
 	slow := &gated{open: make(chan struct{})}
@@ -51,7 +52,7 @@ func TestCheckWhileAMemberReplays(t *testing.T) {
 	g.change = func(o *node.Options) { o.StateMachine = slow }
 	g.start("n3")
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		require.Regexp(c, `n3: has applied .*\d+ of \d+`, ctl(t, exitFailed, members("--check")...))
+		require.Regexp(c, `n3: has applied .*\d+ of \d+`, ctl(t, cli.ExitFailed, members("--check")...))
 	}, time.Minute, 10*time.Millisecond)
 
 	finish()
@@ -72,7 +73,11 @@ func TestCheckNeedsProgressOfMembersThatWereNotAsked(t *testing.T) {
 	require.Contains(t, check(0, func() time.Duration { return 0 }), "1 voter to spare")
 
 	frozen := time.Now()
-	out := check(exitFailed, func() time.Duration { return time.Since(frozen) })
+	out := check(cli.ExitFailed, func() time.Duration { return time.Since(frozen) })
 	require.Contains(t, out, "n2: not heard by the leader")
 	require.NotContains(t, out, "to spare")
+}
+
+func TestStatusIsAnotherNameForMembers(t *testing.T) {
+	require.Equal(t, ctl(t, 0, "members", "--help"), ctl(t, 0, "status", "--help"))
 }

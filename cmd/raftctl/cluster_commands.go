@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
@@ -21,16 +23,16 @@ import (
 )
 
 // clusterAction is a function that executes a raftctl command against a cluster.
-type clusterAction func(ctx context.Context, c *clusterClient, args []string, yes bool) error
+type clusterAction func(ctx context.Context, c *remote.ClusterClient, args []string, yes bool) error
 
 // clusterCommands returns the commands that only a cluster has.
 func (t *tool) clusterCommands() []*cobra.Command {
 	var yes bool
 	command := func(use, short string, args cobra.PositionalArgs, do clusterAction) *cobra.Command {
-		return t.limited(&cobra.Command{Use: use, Short: short, Args: args,
-			Annotations: map[string]string{allGroups: "true"},
-			RunE: action(func(ctx context.Context, args []string) error {
-				c, err := t.needCluster(ctx)
+		return t.Limited(&cobra.Command{Use: use, Short: short, Args: args,
+			Annotations: map[string]string{remote.AllGroups: "true"},
+			RunE: cli.Action(func(ctx context.Context, args []string) error {
+				c, err := t.NeedCluster(ctx)
 				if err != nil {
 					return err
 				}
@@ -39,10 +41,10 @@ func (t *tool) clusterCommands() []*cobra.Command {
 	}
 	var except []string
 	adopt := command("adopt [ID...]", "Register the groups of former Hosts in a cluster's directory",
-		cobra.ArbitraryArgs, func(ctx context.Context, c *clusterClient, ids []string, yes bool) error {
-			return t.adopt(ctx, c, ids, items(except...), yes)
+		cobra.ArbitraryArgs, func(ctx context.Context, c *remote.ClusterClient, ids []string, yes bool) error {
+			return t.adopt(ctx, c, ids, cli.Items(except...), yes)
 		})
-	exceptFlag(adopt, &except)
+	cli.ExceptFlag(adopt, &except)
 	return []*cobra.Command{
 		command("create-group NAME", "Create a group in a cluster, unless it exists",
 			cobra.ExactArgs(1), t.createGroup),
@@ -52,7 +54,7 @@ func (t *tool) clusterCommands() []*cobra.Command {
 			t.postChangeAction("pause", "No move begins, not even a repair, until raftctl resume")),
 		command("resume", "Let a cluster repair and balance itself again", cobra.NoArgs,
 			t.postChangeAction("resume", "The cluster repairs and balances itself")),
-		yesFlag(adopt, &yes),
+		cli.YesFlag(adopt, &yes),
 	}
 }
 
@@ -61,48 +63,48 @@ type changed struct {
 	Changed bool `json:"changed"`
 }
 
-func (t *tool) done(text string) error { return t.print(changed{true}, "done. "+text) }
+func (t *tool) done(text string) error { return t.Print(changed{true}, "done. "+text) }
 
 func (t *tool) postChangeAction(what, result string) clusterAction {
-	return func(ctx context.Context, c *clusterClient, _ []string, _ bool) error {
-		if err := c.postChange(ctx, what, nil); err != nil {
+	return func(ctx context.Context, c *remote.ClusterClient, _ []string, _ bool) error {
+		if err := c.PostChange(ctx, what, nil); err != nil {
 			return err
 		}
 		return t.done(result)
 	}
 }
 
-func (t *tool) createGroup(ctx context.Context, c *clusterClient, args []string, _ bool) error {
-	g, err := c.create(ctx, args[0])
+func (t *tool) createGroup(ctx context.Context, c *remote.ClusterClient, args []string, _ bool) error {
+	g, err := c.Create(ctx, args[0])
 	if err != nil {
 		return err
 	}
-	return t.print(g, fmt.Sprintf("done. %s runs on %s", g.Name, join(g.Replicas, ", ")))
+	return t.Print(g, fmt.Sprintf("done. %s runs on %s", g.Name, cli.Join(g.Replicas, ", ")))
 }
 
-func (t *tool) deleteNamed(ctx context.Context, c *clusterClient, args []string, discard, yes bool) error {
+func (t *tool) deleteNamed(ctx context.Context, c *remote.ClusterClient, args []string, discard, yes bool) error {
 	if name := clusterdir.RealName(args[0]); !yes && name != args[0] {
-		return t.planned("give up the unfinished restore of " + name + ", if there is one")
+		return t.Planned("give up the unfinished restore of " + name + ", if there is one")
 	} else if !yes {
-		g, err := c.lookup(ctx, args[0])
+		g, err := c.Lookup(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return t.planned(fmt.Sprintf("delete the group %s for good, with its data on %s", g.Name,
-			join(g.Replicas, ", ")))
+		return t.Planned(fmt.Sprintf("delete the group %s for good, with its data on %s", g.Name,
+			cli.Join(g.Replicas, ", ")))
 	}
 	order := url.Values{"name": args}
 	if discard {
 		order.Set("discard-events", "true") // set only if needed, because release 7 rejects this parameter
 	}
-	if err := c.postChange(ctx, "delete", order); err != nil {
+	if err := c.PostChange(ctx, "delete", order); err != nil {
 		return err
 	}
 	return t.done("The cluster has no group " + args[0])
 }
 
-func (t *tool) undrain(ctx context.Context, c *clusterClient, args []string, _ bool) error {
-	if err := c.postChange(ctx, "undrain", url.Values{"id": args}); err != nil {
+func (t *tool) undrain(ctx context.Context, c *remote.ClusterClient, args []string, _ bool) error {
+	if err := c.PostChange(ctx, "undrain", url.Values{"id": args}); err != nil {
 		return err
 	}
 	return t.done(args[0] + " takes replicas and leaders again")
@@ -110,8 +112,8 @@ func (t *tool) undrain(ctx context.Context, c *clusterClient, args []string, _ b
 
 // refuseInCluster rejects a command that moves replicas or leaders manually. A cluster places them automatically, and
 // would undo the change.
-func refuseInCluster(context.Context, *clusterClient, []string, bool) error {
-	return failed(errors.New("these processes are a cluster, which places replicas and leaders "+
+func refuseInCluster(context.Context, *remote.ClusterClient, []string, bool) error {
+	return cli.Failed(errors.New("these processes are a cluster, which places replicas and leaders "+
 		"itself, and would undo the change"), "raftctl members shows its moves, and why it waits. "+
 		"raftctl drain empties a process, and with --leaders keeps the leaders off it")
 }
@@ -122,8 +124,8 @@ func (t *tool) editsMembers(c *cobra.Command) *cobra.Command {
 	do := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		err := do(c, args)
-		if errors.Is(err, errHost) && t.findCluster(c.Root().Context()) != nil {
-			return failed(errors.New("these processes are a cluster, which manages its own membership"),
+		if errors.Is(err, remote.ErrHost) && t.FindCluster(c.Root().Context()) != nil {
+			return cli.Failed(errors.New("these processes are a cluster, which manages its own membership"),
 				"a process joins, or gives its new address, when it starts. To remove one, run "+
 					"raftctl drain ID --retire. "+clusterdir.RetireDanger)
 		}
@@ -146,24 +148,24 @@ func processOf(v *adminjson.Cluster, id raft.PeerID) (p adminjson.ClusterProcess
 // drainProcess asks the cluster to move all replicas, or only the leaders, off a process, and waits until they have
 // moved.
 func (t *tool) drainProcess(
-	ctx context.Context, c *clusterClient, id raft.PeerID, leaders, retire, yes bool,
+	ctx context.Context, c *remote.ClusterClient, id raft.PeerID, leaders, retire, yes bool,
 ) error {
 	if !yes {
-		v, err := c.verdict(ctx)
+		v, err := c.Verdict(ctx)
 		p, _ := processOf(&v, id)
 		until := "until raftctl undrain"
 		switch {
 		case err != nil:
 			return err
 		case p.ID == "":
-			return failed(fmt.Errorf("the directory has no process %q", id), "see raftctl members")
+			return cli.Failed(fmt.Errorf("the directory has no process %q", id), "see raftctl members")
 		case leaders:
-			return t.planned(fmt.Sprintf("move all %d leaders off %s, and give it none %s", p.Leaders, id,
+			return t.Planned(fmt.Sprintf("move all %d leaders off %s, and give it none %s", p.Leaders, id,
 				until))
 		case retire:
 			until = "unless it starts with an empty directory.\n" + clusterdir.RetireDanger
 		}
-		return t.planned(fmt.Sprintf("move all %d replicas off %s, and give it none %s", p.Replicas, id,
+		return t.Planned(fmt.Sprintf("move all %d replicas off %s, and give it none %s", p.Replicas, id,
 			until))
 	}
 	order := url.Values{"id": {string(id)}, "retire": {strconv.FormatBool(retire)}}
@@ -172,15 +174,15 @@ func (t *tool) drainProcess(
 		order.Set("leaders", "true") // set only if needed, because release 6 rejects this parameter
 		goal = "leads no group"
 	}
-	if err := c.postChange(ctx, "drain", order); err != nil {
+	if err := c.PostChange(ctx, "drain", order); err != nil {
 		return err
 	}
 	if retire {
 		t.warnIfSilent(ctx, c, id)
 	}
 	if err := t.awaitEmpty(ctx, c, id, leaders); err != nil {
-		return &failure{Text: fmt.Sprintf("%s is marked as drained, but is not empty: %v", id, err),
-			Changed: "yes", code: exitUnknown, partly: true,
+		return &cli.Failure{Text: fmt.Sprintf("%s is marked as drained, but is not empty: %v", id, err),
+			Changed: "yes", Code: cli.ExitUnknown, Partly: true,
 			Next: "the cluster continues the drain as soon as it can; repeat the command to wait for it"}
 	}
 	t.warnIfKept(ctx, c, id)
@@ -189,22 +191,22 @@ func (t *tool) drainProcess(
 
 // warnIfKept warns if the process still stores data of deleted groups, because the operator is likely to erase its disk
 // next.
-func (t *tool) warnIfKept(ctx context.Context, c *clusterClient, id raft.PeerID) {
+func (t *tool) warnIfKept(ctx context.Context, c *remote.ClusterClient, id raft.PeerID) {
 	// Ignore the error: this health report is needed only for a warning.
-	v, _ := c.verdict(ctx)
+	v, _ := c.Verdict(ctx)
 	for _, w := range v.Health.Warnings {
 		if w.Member == id && w.Kind == clusterhealth.KindKept {
-			fmt.Fprintf(t.messages, "warning: %s %s\n", id, w.Text)
+			fmt.Fprintf(t.Messages, "warning: %s %s\n", id, w.Text)
 		}
 	}
 }
 
 // warnIfSilent warns that decommissioning an unreachable process can lose writes. With --yes, the user has seen no
 // earlier warning.
-func (t *tool) warnIfSilent(ctx context.Context, c *clusterClient, id raft.PeerID) {
-	v, err := c.verdict(ctx)
+func (t *tool) warnIfSilent(ctx context.Context, c *remote.ClusterClient, id raft.PeerID) {
+	v, err := c.Verdict(ctx)
 	if p, _ := processOf(&v, id); err == nil && p.State != adminjson.Up {
-		fmt.Fprintf(t.messages, "warning: %s does not answer. %s\n", id, clusterdir.RetireDanger)
+		fmt.Fprintf(t.Messages, "warning: %s does not answer. %s\n", id, clusterdir.RetireDanger)
 	}
 }
 
@@ -212,13 +214,13 @@ func (t *tool) warnIfSilent(ctx context.Context, c *clusterClient, id raft.PeerI
 const drainPause = 500 * time.Millisecond
 
 func (t *tool) awaitEmpty(
-	ctx context.Context, c *clusterClient, id raft.PeerID, leaders bool,
+	ctx context.Context, c *remote.ClusterClient, id raft.PeerID, leaders bool,
 ) error {
 	var line atomic.Pointer[string]
 	line.Store(new(string))
-	defer t.showProgress(ctx, func(context.Context) string { return *line.Load() })()
+	defer t.ShowProgress(ctx, func(context.Context) string { return *line.Load() })()
 	for {
-		v, err := c.verdict(ctx)
+		v, err := c.Verdict(ctx)
 		p, others := processOf(&v, id)
 		votes := slices.Contains(v.Directory.Voters, id) || v.Directory.Leader == ""
 		if slices.ContainsFunc(v.Repair.Moves, func(m adminjson.Move) bool { return m.To == id }) {
@@ -249,7 +251,7 @@ func (t *tool) awaitEmpty(
 		default:
 			line.Store(new(fmt.Sprintf("%d %s are left", left, what)))
 		}
-		if !sleep(ctx, drainPause) {
+		if !remote.Sleep(ctx, drainPause) {
 			return fmt.Errorf("%w, and %s", context.Cause(ctx), *line.Load())
 		}
 	}
@@ -258,9 +260,9 @@ func (t *tool) awaitEmpty(
 // adoptBatch is the maximum number of groups that "raftctl adopt" sends in one request.
 const adoptBatch = 2000
 
-func (t *tool) adopt(ctx context.Context, c *clusterClient, ids, except []string, yes bool) error {
+func (t *tool) adopt(ctx context.Context, c *remote.ClusterClient, ids, except []string, yes bool) error {
 	if len(ids) == 0 {
-		list, err := c.groups(ctx, url.Values{"state": {adminjson.Unlisted}})
+		list, err := c.Groups(ctx, url.Values{"state": {adminjson.Unlisted}})
 		if err != nil {
 			return err
 		}
@@ -270,7 +272,7 @@ func (t *tool) adopt(ctx context.Context, c *clusterClient, ids, except []string
 	}
 	ids = slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(except, id) })
 	if len(ids) == 0 {
-		return t.print(changed{}, "nothing to do: no process that answers has another group that the "+
+		return t.Print(changed{}, "nothing to do: no process that answers has another group that the "+
 			"directory lacks")
 	}
 	var groups []raft.GroupID
@@ -279,15 +281,15 @@ func (t *tool) adopt(ctx context.Context, c *clusterClient, ids, except []string
 	}
 	some := health.Some(groups, len(groups))
 	if !yes {
-		return t.planned("enter " + some + " in the directory. From then on the cluster serves, " +
+		return t.Planned("enter " + some + " in the directory. From then on the cluster serves, " +
 			"repairs and moves them")
 	}
 	begun := false
 	for batch := range slices.Chunk(ids, adoptBatch) {
-		if err := c.postChange(ctx, "adopt", url.Values{"group": batch}); err != nil {
-			f := inContext(err)
+		if err := c.PostChange(ctx, "adopt", url.Values{"group": batch}); err != nil {
+			f := cli.InContext(err)
 			if begun {
-				f.Changed, f.code = "maybe", exitUnknown
+				f.Changed, f.Code = "maybe", cli.ExitUnknown
 			}
 			return f
 		}

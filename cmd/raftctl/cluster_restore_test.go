@@ -19,6 +19,8 @@ import (
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -59,9 +61,9 @@ func (pipes) Addr() net.Addr { return &net.TCPAddr{} }
 
 // serveInMemory leads all connections of raftctl to a handler.
 func serveInMemory(t *testing.T, h http.Handler) {
-	p, server, before := pipes{conns: make(chan net.Conn)}, &http.Server{Handler: h}, dial
+	p, server, before := pipes{conns: make(chan net.Conn)}, &http.Server{Handler: h}, remote.Dial
 	p.ctx, p.close = context.WithCancel(context.Background())
-	dial = func(context.Context, string, string) (net.Conn, error) {
+	remote.Dial = func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		select {
 		case p.conns <- far:
@@ -75,7 +77,7 @@ func serveInMemory(t *testing.T, h http.Handler) {
 	t.Cleanup(func() {
 		require.NoError(t, server.Close())
 		served.Wait()
-		dial = before
+		remote.Dial = before
 	})
 }
 
@@ -134,10 +136,10 @@ func TestBrokenGroupsDoNotBlockABackupAndAreRestored(t *testing.T) {
 		s.overwrite("sound", "newer")
 		want["sound"] = "newer"
 
-		require.Contains(t, ctl(t, exitDamage, "backup", file, "--timeout", "1m"),
+		require.Contains(t, ctl(t, cli.ExitDamage, "backup", file, "--timeout", "1m"),
 			"the backup lacks 2 groups (hang, panic).")
 		require.NoFileExists(t, file)
-		require.Contains(t, ctl(t, exitDamage, "backup", file+"2", "--stale", "--timeout", "1m"),
+		require.Contains(t, ctl(t, cli.ExitDamage, "backup", file+"2", "--stale", "--timeout", "1m"),
 			"panic is not in the backup")
 		ctl(t, 0, "backup", file+"3", "--except", "hang,panic")
 
@@ -168,12 +170,12 @@ func TestLostGroupHoldsUpNoBackupAndIsRestored(t *testing.T) {
 		time.Sleep(5 * time.Second)
 
 		var backup, said bytes.Buffer
-		require.Equal(t, exitDamage, run(t.Context(), []string{"backup", "-"}, &backup, &said))
+		require.Equal(t, cli.ExitDamage, run(t.Context(), []string{"backup", "-"}, &backup, &said))
 		require.Contains(t, said.String(), "the backup lacks group "+name+".")
 		require.Contains(t, backup.String(), `"missing"`)
 
 		// The group could still serve behind a partition, until its process is given up.
-		out := ctl(t, exitUnknown, "restore", file, "--group", name, "--yes", "--timeout", "20s")
+		out := ctl(t, cli.ExitUnknown, "restore", file, "--group", name, "--yes", "--timeout", "20s")
 		require.Contains(t, out, "those that are gone for good")
 		ctl(t, 0, "drain", "n2", "--retire", "--yes", "--timeout", "1m")
 		ctl(t, 0, "restore", file, "--group", name, "--yes", "--timeout", "1m")
@@ -195,9 +197,9 @@ func TestInterruptedRestoreLeavesNoEmptyGroup(t *testing.T) {
 		old.stops["n1"]()
 
 		s := virtualSite(t, "mall", 3, "m1", "m2", "m3")
-		require.Contains(t, ctl(t, exitFailed, "restore", file, "--yes"), "use --from shop")
+		require.Contains(t, ctl(t, cli.ExitFailed, "restore", file, "--yes"), "use --from shop")
 		s.cutUploads(1)
-		require.Contains(t, ctl(t, exitUnknown, "restore", file, "--from", "shop", "--yes"),
+		require.Contains(t, ctl(t, cli.ExitUnknown, "restore", file, "--from", "shop", "--yes"),
 			"repeat the command")
 		s.before.Store(nil)
 		served := s.notes()
@@ -210,10 +212,10 @@ func TestInterruptedRestoreLeavesNoEmptyGroup(t *testing.T) {
 			_, err := writeNote.Do(s.patience(), s.up["m2"].Group(name), "lost")
 			require.ErrorContains(t, err, "is being restored")
 			require.NotErrorIs(t, err, cluster.ErrNoGroup)
-			require.Contains(t, ctl(t, exitFailed, "create-group", name), "repeat raftctl restore")
+			require.Contains(t, ctl(t, cli.ExitFailed, "create-group", name), "repeat raftctl restore")
 		}
-		require.Contains(t, ctl(t, exitFailed, "members", "--check"), "a restore is unfinished")
-		require.Contains(t, ctl(t, exitDamage, "backup", file+"2"), "it is being restored")
+		require.Contains(t, ctl(t, cli.ExitFailed, "members", "--check"), "a restore is unfinished")
+		require.Contains(t, ctl(t, cli.ExitDamage, "backup", file+"2"), "it is being restored")
 
 		require.Contains(t, ctl(t, 0, "restore", file, "--from", "shop", "--yes"), "Restored 3 groups")
 		require.Equal(t, want, s.notes())
@@ -232,8 +234,8 @@ func TestGroupIsRestoredUnderAnotherName(t *testing.T) {
 		ctl(t, 0, "backup", all)
 		s.overwrite("a", "today")
 
-		require.Contains(t, ctl(t, exitFailed, "restore", one, "-g", "b", "--yes"), "use --from shop/a")
-		require.Contains(t, ctl(t, exitFailed, "restore", all, "-g", "c", "--yes"), "--from")
+		require.Contains(t, ctl(t, cli.ExitFailed, "restore", one, "-g", "b", "--yes"), "use --from shop/a")
+		require.Contains(t, ctl(t, cli.ExitFailed, "restore", all, "-g", "c", "--yes"), "--from")
 		require.Contains(t, ctl(t, 0, "restore", one, "-g", "b", "--from", "shop/a"),
 			"The present state of group b is lost")
 		ctl(t, 0, "restore", one, "-g", "b", "--from", "shop/a", "--yes")
@@ -241,7 +243,7 @@ func TestGroupIsRestoredUnderAnotherName(t *testing.T) {
 		require.Equal(t, map[string]string{"a": "today", "b": "a", "c": "b"}, s.notes())
 
 		s.cutUploads(0)
-		require.Contains(t, ctl(t, exitUnknown, "restore", one, "-g", "d", "--from", "shop/a", "--yes"),
+		require.Contains(t, ctl(t, cli.ExitUnknown, "restore", one, "-g", "d", "--from", "shop/a", "--yes"),
 			"raftctl delete-group d~restore")
 		require.Contains(t, ctl(t, 0, "delete-group", "d~restore"), "give up")
 		ctl(t, 0, "delete-group", "d~restore", "--yes")
@@ -286,7 +288,7 @@ func writeOldBackup(t *testing.T, file string, entries raft.Index) {
 	defer n.Stop(t.Context())
 	_, err = writeNote.Do(t.Context(), n, "old")
 	require.NoError(t, err)
-	_, err = newFile(file, func(w io.Writer) error {
+	_, err = cli.NewFile(file, func(w io.Writer) error {
 		_, err := n.Backup(t.Context(), w)
 		return err
 	})
@@ -365,7 +367,7 @@ func TestFailingOrHangingGroupsDoNotBlockBackupOrRestoreOfOthers(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "shop")
 		ctl(t, 0, "backup", file)
 		s.holdRequests("/backup")
-		out := ctl(t, exitDamage, "backup", file+"2", "--timeout", "20s")
+		out := ctl(t, cli.ExitDamage, "backup", file+"2", "--timeout", "20s")
 		require.Contains(t, out, "the backup lacks 2 groups (a, b).")
 		require.Contains(t, out, "half of the --timeout")
 
@@ -373,7 +375,7 @@ func TestFailingOrHangingGroupsDoNotBlockBackupOrRestoreOfOthers(t *testing.T) {
 			s.overwrite(name, "a mistake")
 		}
 		s.holdRequests("/restore")
-		out = ctl(t, exitUnknown, "restore", file, "--yes", "--timeout", "20s")
+		out = ctl(t, cli.ExitUnknown, "restore", file, "--yes", "--timeout", "20s")
 		require.Contains(t, out, "2 groups (a, b) failed")
 		require.Contains(t, out, "10 of 12 groups")
 		want["a"], want["b"] = "a mistake", "a mistake"

@@ -22,6 +22,8 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -115,12 +117,12 @@ func (s *site) serve(h http.Handler) {
 	})
 	if s.virtual {
 		serveInMemory(s.t, meddled)
-		s.t.Setenv(addrVariable, "http://ops:secret@memory.invalid/raft")
+		s.t.Setenv(remote.AddrVariable, "http://ops:secret@memory.invalid/raft")
 		return
 	}
 	server := httptest.NewServer(meddled)
 	s.t.Cleanup(server.Close)
-	s.t.Setenv(addrVariable, strings.Replace(server.URL, "//", "//ops:secret@", 1)+"/raft")
+	s.t.Setenv(remote.AddrVariable, strings.Replace(server.URL, "//", "//ops:secret@", 1)+"/raft")
 }
 
 // bootstrapped starts a cluster with three replicas of each group.
@@ -163,22 +165,22 @@ func TestLongClusterFromOneAddress(t *testing.T) {
 	for _, name := range []string{"acme", "..", "zenith"} {
 		require.Contains(t, ctl(t, 0, "create-group", name), "done. "+name+" runs on n")
 	}
-	ctl(t, exitFailed, "create-group", "a/b")
+	ctl(t, cli.ExitFailed, "create-group", "a/b")
 	s.write("acme", "first")
 	ctlUntil(t, 0, "3 groups of cluster shop, 3 ok", "members", "--check")
-	ctl(t, exitFailed, "members", "--spare", "2")
+	ctl(t, cli.ExitFailed, "members", "--spare", "2")
 	for _, path := range []string{"/directory", "/~n4/directory"} { // a voter's, and a learner's
-		ctlUntil(t, 0, "1 voter to spare", "members", "--check", "-a", os.Getenv(addrVariable)+path)
+		ctlUntil(t, 0, "1 voter to spare", "members", "--check", "-a", os.Getenv(remote.AddrVariable)+path)
 	}
 	ctlUntil(t, 0, "\n1 group", "groups", "--prefix", "ac", "--state", "ok")
 
 	require.Contains(t, ctl(t, 0, "delete-group", "zenith"), "Nothing was changed")
 	require.Len(t, s.notes(), 3)
 	ctl(t, 0, "delete-group", "zenith", "--yes")
-	require.Contains(t, ctl(t, exitFailed, "members", "--group", "zenith"), `has no group "zenith"`)
+	require.Contains(t, ctl(t, cli.ExitFailed, "members", "--group", "zenith"), `has no group "zenith"`)
 	for _, args := range []string{"rebalance", "replicate 5", "move-replica acme n1 n2",
 		"remove n2 --group acme"} {
-		require.Contains(t, ctl(t, exitFailed, strings.Fields(args+" --yes")...), "would undo")
+		require.Contains(t, ctl(t, cli.ExitFailed, strings.Fields(args+" --yes")...), "would undo")
 	}
 
 	require.Contains(t, ctl(t, 0, "drain", "n2", "--leaders", "--yes"), "n2 leads no group")
@@ -190,9 +192,9 @@ func TestLongClusterFromOneAddress(t *testing.T) {
 	require.Contains(t, ctl(t, 0, "members"), "warning: repair and balancing are paused")
 	acme := ctlJSON(t, 0, "groups", "--prefix", "acme").(map[string]any)["groups"].([]any)[0]
 	holder := acme.(map[string]any)["voters"].([]any)[0].(string)
-	ctl(t, exitFailed, "drain", "n9", "--yes")
+	ctl(t, cli.ExitFailed, "drain", "n9", "--yes")
 	require.Contains(t, ctl(t, 0, "drain", holder), "This would move all")
-	require.Contains(t, ctl(t, exitUnknown, "drain", holder, "--yes"), "paused until raftctl resume")
+	require.Contains(t, ctl(t, cli.ExitUnknown, "drain", holder, "--yes"), "paused until raftctl resume")
 	ctl(t, 0, "resume")
 	ctl(t, 0, "drain", holder, "--yes", "--timeout", "1m")
 	require.Contains(t, ctl(t, 0, "groups", "--member", holder), "\n0 groups")
@@ -207,16 +209,16 @@ func TestLongClusterFromOneAddress(t *testing.T) {
 	ctl(t, 0, "backup", file, "--group", "acme")
 	ctl(t, 0, "delete-group", "acme", "--yes")
 	ctl(t, 0, "create-group", "acme")
-	ctl(t, exitFailed, "restore", file, "--group", "..", "--yes")
+	ctl(t, cli.ExitFailed, "restore", file, "--group", "..", "--yes")
 	ctl(t, 0, "restore", file, "--group", "acme", "--yes")
 	require.Equal(t, map[string]string{"acme": "first", "..": ""}, s.notes())
 
 	s.stops["n2"]()
-	require.Contains(t, ctl(t, exitFailed, "members", "--check"), "n2: does not answer")
+	require.Contains(t, ctl(t, cli.ExitFailed, "members", "--check"), "n2: does not answer")
 	s.stops["n3"]()
 	s.stops["n4"]()
-	require.Contains(t, ctl(t, exitFailed, "members", "--check"), "the directory has no quorum")
-	require.Contains(t, ctl(t, exitFailed, "backup", file+"2"), "add --partial")
+	require.Contains(t, ctl(t, cli.ExitFailed, "members", "--check"), "the directory has no quorum")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", file+"2"), "add --partial")
 }
 
 // TestLongClusterSaysWhatToDo follows the advice of errors, which must not be that for Hosts.
@@ -233,9 +235,9 @@ func TestLongClusterSaysWhatToDo(t *testing.T) {
 
 	require.NotContains(t, ctl(t, 0, "members"), "has Replicas")
 	for _, args := range []string{"remove n2", "remove n2 --yes", "add n9=n9:1", "demote n2"} {
-		require.Contains(t, ctl(t, exitFailed, strings.Fields(args)...), "raftctl drain ID --retire")
+		require.Contains(t, ctl(t, cli.ExitFailed, strings.Fields(args)...), "raftctl drain ID --retire")
 	}
-	require.Contains(t, ctl(t, exitFailed, "undrain", "n9"), "What to do: correct the id")
+	require.Contains(t, ctl(t, cli.ExitFailed, "undrain", "n9"), "What to do: correct the id")
 
 	file := filepath.Join(t.TempDir(), "acme.backup")
 	ctl(t, 0, "backup", file, "--group", "acme")
@@ -243,18 +245,18 @@ func TestLongClusterSaysWhatToDo(t *testing.T) {
 	ctl(t, 0, "restore", file, "--group", "acme", "--yes")
 
 	// The last process of a zone can't be emptied until the zone has another.
-	ctlUntil(t, exitUnknown, "acme: no process can take the replica",
+	ctlUntil(t, cli.ExitUnknown, "acme: no process can take the replica",
 		"drain", "n2", "--yes", "--timeout", "1s")
 	ctlUntil(t, 0, "until raftctl undrain). Add a process to the zone of n2\n", "members")
 	ctl(t, 0, "undrain", "n5")
 	require.Contains(t, ctl(t, 0, "drain", "n2", "--retire"), "may go on acknowledging writes")
 	ctl(t, 0, "drain", "n2", "--retire", "--yes", "--timeout", "1m")
-	require.Contains(t, ctl(t, exitFailed, "undrain", "n2"), "start it with a new id")
+	require.Contains(t, ctl(t, cli.ExitFailed, "undrain", "n2"), "start it with a new id")
 
 	for _, id := range s.ids[1:] {
 		s.stops[id]()
 	}
-	require.Contains(t, ctl(t, exitFailed, "pause"), "says what the directory needs")
+	require.Contains(t, ctl(t, cli.ExitFailed, "pause"), "says what the directory needs")
 }
 
 func TestLongClusterIsRestoredOntoOtherMachines(t *testing.T) {
@@ -274,7 +276,7 @@ func TestLongClusterIsRestoredOntoOtherMachines(t *testing.T) {
 	old.before.Store(new(func(_ http.ResponseWriter, _ *http.Request) bool {
 		return asked.Add(1) == 2
 	}))
-	require.Contains(t, ctl(t, exitFailed, "backup", filepath.Join(t.TempDir(), "some"), "--partial"),
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", filepath.Join(t.TempDir(), "some"), "--partial"),
 		"is a process of a cluster")
 
 	// When the backup has its list, one group is deleted, one is replaced, and one is created.
@@ -301,7 +303,7 @@ func TestLongClusterIsRestoredOntoOtherMachines(t *testing.T) {
 	for _, s := range []*site{newSite(t, 3, "a", "b", "c", "d", "e"), newSite(t, 1, "solo")} {
 		s.start(s.ids...)
 		require.Contains(t, ctl(t, 0, "restore", file), "bootstrap a new cluster, restore 10 groups")
-		require.Contains(t, ctl(t, exitFailed, "members", "--check"), "has no directory yet")
+		require.Contains(t, ctl(t, cli.ExitFailed, "members", "--check"), "has no directory yet")
 
 		// The first attempt is cut off half-way.
 		var uploads atomic.Int32
@@ -312,7 +314,7 @@ func TestLongClusterIsRestoredOntoOtherMachines(t *testing.T) {
 			}
 			return false
 		}))
-		require.Contains(t, ctl(t, exitUnknown, "restore", file, "--yes"), "repeat the command")
+		require.Contains(t, ctl(t, cli.ExitUnknown, "restore", file, "--yes"), "repeat the command")
 		s.before.Store(nil)
 		require.Contains(t, ctl(t, 0, "restore", file, "--yes"), "Restored 10 groups")
 		require.Equal(t, want, s.notes())
@@ -361,10 +363,10 @@ func TestLongHostsBecomeACluster(t *testing.T) {
 	}
 	ctl(t, 0, "bootstrap")
 	ctlUntil(t, 0, "2 unlisted", "members", "--spare", "1")
-	ctlUntil(t, exitDamage, "the backup lacks 2 groups", "backup", t.TempDir(), "--keep=1")
+	ctlUntil(t, cli.ExitDamage, "the backup lacks 2 groups", "backup", t.TempDir(), "--keep=1")
 	require.Contains(t, ctl(t, 0, "adopt"), "This would enter 2 groups")
 	require.Contains(t, ctl(t, 0, "adopt", "--except", "orders.shards-2"), "group orders.shards-1 in")
-	ctl(t, exitFailed, "adopt", "--yes") // n4 is a member, and still a plain Host
+	ctl(t, cli.ExitFailed, "adopt", "--yes") // n4 is a member, and still a plain Host
 	require.Empty(t, s.notes())
 
 	stops["n4"]()
@@ -394,7 +396,7 @@ func TestLongClusterHasLostAMajority(t *testing.T) {
 	for _, stop := range s.stops {
 		stop()
 	}
-	t.Setenv(addrVariable, "")
+	t.Setenv(remote.AddrVariable, "")
 	dir := filepath.Join(s.top, "n1")
 	ctl(t, 0, "dir", "recover", dir, "--yes")
 	ctl(t, 0, "dir", "recover", filepath.Join(dir, "directory"), "--yes")

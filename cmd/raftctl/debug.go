@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"net/url"
 	"regexp"
@@ -19,8 +18,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/jraft-go/jraft/admin"
-	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 )
 
 const (
@@ -54,7 +53,7 @@ standard output. The command goes on if a member does not answer, and lists what
 			}
 			return nil
 		},
-		RunE: action(func(ctx context.Context, args []string) error { return t.debug(ctx, args[0], cpu) })}
+		RunE: cli.Action(func(ctx context.Context, args []string) error { return t.debug(ctx, args[0], cpu) })}
 	c.Flags().DurationVar(&cpu, "cpu", 10*time.Second, "the duration of the CPU profiles; 0 takes none")
 	return c
 }
@@ -62,18 +61,18 @@ standard output. The command goes on if a member does not answer, and lists what
 func (t *tool) debug(ctx context.Context, file string, cpu time.Duration) (err error) {
 	a := &debugArchive{}
 	write := func(w io.Writer) error {
-		defer t.showProgress(ctx, a.saved.line("collected"))()
-		return a.write(ctx, w, &t.client, cpu)
+		defer t.ShowProgress(ctx, a.saved.Line("collected"))()
+		return a.write(ctx, w, &t.Client, cpu)
 	}
 	subject := file
 	switch {
-	case file != standardStream:
-		_, err = newFile(file, write)
-	case isTerminal(t.out):
-		return failed(errors.New("the standard output is a terminal"), "redirect it, or name a file")
+	case file != cli.StandardStream:
+		_, err = cli.NewFile(file, write)
+	case cli.IsTerminal(t.Out):
+		return cli.Failed(errors.New("the standard output is a terminal"), "redirect it, or name a file")
 	default:
-		err = write(t.out)
-		t.out, subject = t.messages, "The archive" // the standard output holds nothing but the archive
+		err = write(t.Out)
+		t.Out, subject = t.Messages, "The archive" // the standard output holds nothing but the archive
 	}
 	if err != nil {
 		return err
@@ -83,13 +82,13 @@ func (t *tool) debug(ctx context.Context, file string, cpu time.Duration) (err e
 		missing = append(missing, g.what+": "+g.cause.Error())
 		text += "missing: " + missing[len(missing)-1] + "\n"
 	}
-	return t.print(map[string]any{"file": file, "files": a.files, "missing": missing},
+	return t.Print(map[string]any{"file": file, "files": a.files, "missing": missing},
 		fmt.Sprintf("%sdone. %s has %d files", text, subject, a.files))
 }
 
 // debugArchive writes the zip file of "raftctl debug". Its methods add and miss may be called concurrently.
 type debugArchive struct {
-	saved meter
+	saved cli.Meter
 
 	mu    sync.Mutex
 	zip   *zip.Writer
@@ -106,9 +105,9 @@ type debugGap struct {
 }
 
 // write collects everything into w. It fails only if it gets nothing, or can't write.
-func (a *debugArchive) write(ctx context.Context, w io.Writer, c *client, cpu time.Duration) error {
+func (a *debugArchive) write(ctx context.Context, w io.Writer, c *remote.Client, cpu time.Duration) error {
 	a.zip = zip.NewWriter(w)
-	sources, unreached, silent := c.endpoints(ctx)
+	sources, unreached, silent := c.Endpoints(ctx)
 	for _, id := range unreached {
 		a.miss("everything of "+string(id), errors.New("no address that answers is known to be this member's: name its address"))
 	}
@@ -141,7 +140,7 @@ func (a *debugArchive) readme() []byte {
 	for _, g := range a.gaps {
 		why := g.cause.Error()
 		// The text of a refusal can come from the program's own check of the password.
-		if _, refused := errors.AsType[*failure](g.cause); refused {
+		if _, refused := errors.AsType[*cli.Failure](g.cause); refused {
 			why = "the request has failed; raftctl has printed why"
 		}
 		text = fmt.Appendf(text, "missing: %s: %s\n", g.what, why)
@@ -167,8 +166,8 @@ func (a *debugArchive) miss(what string, cause error) {
 }
 
 // addVerdict adds the output of "raftctl members".
-func (a *debugArchive) addVerdict(ctx context.Context, c *client) {
-	report, _, err := redacting(c).examine(ctx)
+func (a *debugArchive) addVerdict(ctx context.Context, c *remote.Client) {
+	report, _, err := redacting(c).Examine(ctx)
 	var encoded []byte
 	if err == nil {
 		encoded, err = json.MarshalIndent(report, "", "  ")
@@ -177,7 +176,7 @@ func (a *debugArchive) addVerdict(ctx context.Context, c *client) {
 		a.miss("the verdict", err)
 		return
 	}
-	a.add("members.txt", []byte(printable(report.String())+"\n"))
+	a.add("members.txt", []byte(cli.Printable(report.String())+"\n"))
 	a.add("members.json", encoded)
 }
 
@@ -212,13 +211,13 @@ func debugFiles(clustered bool, cpu time.Duration) []debugFile {
 
 // addMember adds the files of one member. If the goroutines can't be fetched, as from a member that is down or runs
 // an older release, it asks only for the status.
-func (a *debugArchive) addMember(ctx context.Context, folder string, source endpoint, cpu time.Duration) {
+func (a *debugArchive) addMember(ctx context.Context, folder string, source remote.Endpoint, cpu time.Duration) {
 	servesDebug := true
-	for i, f := range debugFiles(source.clustered, cpu) {
+	for i, f := range debugFiles(source.Clustered, cpu) {
 		if f.parameters != nil && !servesDebug {
 			continue
 		}
-		data, err := fetchDebugFile(ctx, source.client, f, cpu)
+		data, err := fetchDebugFile(ctx, source.Client, f, cpu)
 		if err == nil {
 			data, err = f.redact(data)
 		}
@@ -238,14 +237,7 @@ func (a *debugArchive) addMember(ctx context.Context, folder string, source endp
 	}
 }
 
-// endpoint is a member or a process. Its client has one address.
-type endpoint struct {
-	name      string
-	client    *client
-	clustered bool
-}
-
-func fetchDebugFile(ctx context.Context, c *client, f debugFile, cpu time.Duration) ([]byte, error) {
+func fetchDebugFile(ctx context.Context, c *remote.Client, f debugFile, cpu time.Duration) ([]byte, error) {
 	timeout := debugTime
 	if f.parameters.Has("seconds") {
 		timeout += cpu
@@ -253,7 +245,7 @@ func fetchDebugFile(ctx context.Context, c *client, f debugFile, cpu time.Durati
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v", timeout))
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	body, err := openDebugFile(ctx, c.withDeadline(deadline), f)
+	body, err := openDebugFile(ctx, c.WithDeadline(deadline), f)
 	if err != nil {
 		return nil, err
 	}
@@ -261,17 +253,17 @@ func fetchDebugFile(ctx context.Context, c *client, f debugFile, cpu time.Durati
 	return io.ReadAll(io.LimitReader(body, maxDebugBytes))
 }
 
-func openDebugFile(ctx context.Context, c *client, f debugFile) (io.ReadCloser, error) {
-	addr := c.addresses()[0]
+func openDebugFile(ctx context.Context, c *remote.Client, f debugFile) (io.ReadCloser, error) {
+	addr := c.Addrs()[0]
 	if f.parameters == nil {
-		return c.get(ctx, addr, f.path)
+		return c.Get(ctx, addr, f.path)
 	}
-	response, _, err := c.forGroup("", c.addresses()).send(ctx, addr, request{path: f.path, parameters: f.parameters})
+	response, _, err := c.ForGroup("", c.Addrs()).Send(ctx, addr, remote.Request{Path: f.path, Parameters: f.parameters})
 	if err != nil {
 		return nil, err
 	}
-	if refusal := refusalOf(addr, response); refusal != nil {
-		if refusal.Next == checkAddress && strings.Contains(refusal.Text, "answers 404") {
+	if refusal := remote.RefusalOf(addr, response); refusal != nil {
+		if refusal.Next == remote.CheckAddress && strings.Contains(refusal.Text, "answers 404") {
 			refusal.Text += ", as a member before release 9 does"
 		}
 		return nil, refusal
@@ -283,76 +275,14 @@ func openDebugFile(ctx context.Context, c *client, f debugFile) (io.ReadCloser, 
 var unsafeInFolder = regexp.MustCompile(`^\.|[^\w.-]`)
 
 // byFolder gives each source a folder of its own.
-func byFolder(sources []endpoint) map[string]endpoint {
-	folders := map[string]endpoint{}
+func byFolder(sources []remote.Endpoint) map[string]remote.Endpoint {
+	folders := map[string]remote.Endpoint{}
 	for _, s := range sources {
-		folder := unsafeInFolder.ReplaceAllString(s.name, "_")
-		for folders[folder].client != nil {
+		folder := unsafeInFolder.ReplaceAllString(s.Name, "_")
+		for folders[folder].Client != nil {
 			folder += "_"
 		}
 		folders[folder] = s
 	}
 	return folders
-}
-
-// endpoints finds all members or processes. It includes those that don't send their status, because they may still send
-// their goroutines. unreached lists the members without a known address. silent is the error for the user if no member
-// answers.
-func (c *client) endpoints(ctx context.Context) (sources []endpoint, unreached []raft.PeerID, silent error) {
-	added := map[string]bool{}
-	add := func(name, addr string, user *url.Userinfo, clustered bool) {
-		if added[name] {
-			return
-		}
-		added[name] = true
-		one := *c
-		one.addrs, one.users = []string{addr}, map[string]*url.Userinfo{addr: user}
-		sources = append(sources, endpoint{name, &one, clustered})
-	}
-
-	v, silent := c.look(ctx)
-	if errors.Is(silent, errHost) {
-		if cluster := c.findCluster(ctx); cluster != nil {
-			addr := cluster.addrs[0]
-			verdict, err := cluster.verdict(ctx)
-			for _, p := range verdict.Processes {
-				add(string(p.ID), addr+"/~"+string(p.ID), c.users[addr], true)
-			}
-			add(cmp.Or(string(verdict.ID), "process"), addr, c.users[addr], true)
-			return sources, nil, err
-		}
-		v, silent = c.lookAtHosts(ctx)
-	}
-	for _, h := range v.hosts {
-		add(string(h.ID), h.addr, h.user, false)
-	}
-	for _, addr := range slices.Sorted(maps.Keys(v.silent)) {
-		_, name, _ := strings.Cut(addr, "://")
-		add(cmp.Or(c.memberAt(addr), name), addr, c.users[addr], false)
-	}
-	if c.guide != nil {
-		finder, ids := c.finder(v, map[raft.PeerID]bool{})
-		for addr, id := range ids {
-			add(string(id), addr, finder.users[addr], false)
-		}
-	}
-	for _, id := range v.unasked() {
-		if !added[string(id)] {
-			unreached = append(unreached, id)
-		}
-	}
-	return sources, unreached, silent
-}
-
-// memberAt returns the ID of the member that advertises the admin URL, or "" if none is known to.
-func (c *client) memberAt(addr string) string {
-	if c.guide == nil {
-		return ""
-	}
-	for _, d := range c.guide.status.Descriptions {
-		if strings.TrimRight(d.Labels[admin.URLLabel], "/") == addr {
-			return string(d.ID)
-		}
-	}
-	return ""
 }

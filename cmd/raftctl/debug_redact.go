@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 )
 
 // This file removes the application's data from the files of "raftctl debug". It lists what may stay, and not what
@@ -109,8 +110,8 @@ func redactValue(value any, field string, safeTexts map[string]bool) any {
 }
 
 // redacting returns a client that sees only redacted responses, so that no report which it builds can quote the rest.
-func redacting(c *client) *client {
-	return c.withTransport(func(base http.RoundTripper) http.RoundTripper { return redactingTransport{base} })
+func redacting(c *remote.Client) *remote.Client {
+	return c.WithTransport(func(base http.RoundTripper) http.RoundTripper { return redactingTransport{base} })
 }
 
 type redactingTransport struct{ base http.RoundTripper }
@@ -122,13 +123,13 @@ func (t redactingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
+	body, err := io.ReadAll(io.LimitReader(response.Body, remote.MaxAnswerBytes))
 	if err != nil {
 		return nil, err
 	}
 	body, _ = redactJSON(body)
 	var compact bytes.Buffer
-	_ = json.Compact(&compact, body) // indentation could exceed maxAnswerBytes
+	_ = json.Compact(&compact, body) // indentation could exceed remote.MaxAnswerBytes
 	redacted := *response
 	redacted.Body, redacted.ContentLength = io.NopCloser(&compact), int64(compact.Len())
 	return &redacted, nil

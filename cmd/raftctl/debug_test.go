@@ -20,6 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/internal/test/slow"
@@ -87,11 +89,11 @@ func TestDebugGoesOnWithoutAMember(t *testing.T) {
 	}
 
 	file := filepath.Join(t.TempDir(), "report.zip")
-	require.Contains(t, ctl(t, exitFailed, "debug", file, "-a", down.URL), "no member answers")
+	require.Contains(t, ctl(t, cli.ExitFailed, "debug", file, "-a", down.URL), "no member answers")
 	require.NoFileExists(t, file)
-	ctl(t, exitUsage, "debug", file, "--cpu=-1s", "-a", down.URL)
+	ctl(t, cli.ExitUsage, "debug", file, "--cpu=-1s", "-a", down.URL)
 	require.Contains(t, ctl(t, 0, "debug", file, "--cpu=0", "-a", g.urls["n1"]), "done. "+file)
-	require.Contains(t, ctl(t, exitFailed, "debug", file, "-a", g.urls["n1"]), "exists")
+	require.Contains(t, ctl(t, cli.ExitFailed, "debug", file, "-a", g.urls["n1"]), "exists")
 }
 
 // leaky is a state machine that panics with its command.
@@ -125,8 +127,8 @@ func TestDebugOmitsTheApplicationsData(t *testing.T) {
 	})))
 	defer refuser.Close()
 	t.Setenv("GODEBUG", "tracebacklabels=1")
-	t.Setenv(headerVariable, "Authorization: Bearer "+secret)
-	t.Setenv(addrVariable, strings.Replace(g.urls["n1"], "//", "//ops:"+secret+"@", 1)+","+refuser.URL)
+	t.Setenv(remote.HeaderVariable, "Authorization: Bearer "+secret)
+	t.Setenv(remote.AddrVariable, strings.Replace(g.urls["n1"], "//", "//ops:"+secret+"@", 1)+","+refuser.URL)
 	started := make(chan struct{})
 	go pprof.Do(t.Context(), pprof.Labels("user", secret), func(ctx context.Context) { waitWith(ctx, 0x5ec2e7, started) })
 	<-started

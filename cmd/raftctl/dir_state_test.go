@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/kv/kvtest"
 	"github.com/jraft-go/jraft/node"
@@ -56,14 +57,14 @@ func TestDirectoryWithStateOnDisk(t *testing.T) {
 
 	dir = stoppedOnDisk(t, 1)
 	require.Regexp(t, "without the state\n.*on disk in .*, which raftctl can't verify", ctl(t, 0, "dir", "verify", dir))
-	require.Contains(t, ctl(t, exitFailed, "dir", "export", dir, file+"2"), "inspect state "+dir+" --backup")
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "export", dir, file+"2"), "inspect state "+dir+" --backup")
 
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "log")))
-	require.Contains(t, ctl(t, exitDamage, "dir", "verify", dir), "gets its state on disk")
-	require.Contains(t, ctl(t, exitDamage, "dir", "recover", dir), "make a new group from a state on disk")
+	require.Contains(t, ctl(t, cli.ExitDamage, "dir", "verify", dir), "gets its state on disk")
+	require.Contains(t, ctl(t, cli.ExitDamage, "dir", "recover", dir), "make a new group from a state on disk")
 
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "snapshot")))
-	require.Contains(t, ctl(t, exitFailed, "dir", "import", dir, file, "--id=n1", "--voter=n1=n1:1"), "it has a state on disk")
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "import", dir, file, "--id=n1", "--voter=n1=n1:1"), "it has a state on disk")
 }
 
 func TestMissingStateOnDiskIsPointedOut(t *testing.T) {
@@ -88,5 +89,5 @@ func TestDirectoryOfAHostWithStatesOnDisk(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Join(datadir.GroupPath(dir, "g"), "typed-state", "table"), 0o700))
 
 	require.Contains(t, ctl(t, 0, "dir", "verify", dir), "on disk for 1 group, which raftctl can't verify")
-	require.Contains(t, ctl(t, exitFailed, "dir", "export", dir, "-", "--group=g"), "inspect state "+dir+" --group g --backup")
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "export", dir, "-", "--group=g"), "inspect state "+dir+" --group g --backup")
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -51,7 +52,7 @@ func TestInspectADataDirectory(t *testing.T) {
 	g := newGroup(t, "n1")
 	dir := g.dir("n1")
 	g.apply("n1", "first", "second")
-	require.Contains(t, ctl(t, exitFailed, "dir", "status", dir), "stop it first")
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "status", dir), "stop it first")
 	_, err := g.nodes["n1"].Snapshot(t.Context())
 	require.NoError(t, err)
 	g.apply("n1", "third")
@@ -73,7 +74,7 @@ func TestInspectADataDirectory(t *testing.T) {
 	require.Equal(t, "n1", d["id"])
 	require.Equal(t, before, files(t, dir), "nothing was changed")
 
-	require.Contains(t, ctl(t, exitFailed, "dir", "status", t.TempDir()), "Options.Dir of a member")
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "status", t.TempDir()), "Options.Dir of a member")
 }
 
 func TestDamageIsExplained(t *testing.T) {
@@ -90,12 +91,12 @@ func TestDamageIsExplained(t *testing.T) {
 
 	flip(t, filepath.Join(dir, "log", "*.seg"), "second")
 	before := files(t, dir)
-	out := ctl(t, exitDamage, "dir", "verify", dir)
+	out := ctl(t, cli.ExitDamage, "dir", "verify", dir)
 	require.Regexp(t, `log-00000001.seg at offset \d+: batch \d+ is damaged`, out)
 	require.Contains(t, out, "costs: this member does not start")
-	log := ctl(t, exitDamage, "dir", "log", dir)
+	log := ctl(t, cli.ExitDamage, "dir", "log", dir)
 	require.Contains(t, log, `"first"`, "what comes before the damage is shown")
-	ctl(t, exitDamage, "dir", "recover", dir)
+	ctl(t, cli.ExitDamage, "dir", "recover", dir)
 
 	require.Contains(t, ctl(t, 0, "dir", "export", dir, backup), "can't be counted")
 	require.Equal(t, before, files(t, dir), "nothing was changed")
@@ -105,11 +106,11 @@ func TestDamageIsExplained(t *testing.T) {
 	require.Equal(t, "first", g.state("n7"))
 
 	flip(t, filepath.Join(dir, "snapshot", "snap-*", "state"), "first")
-	require.Contains(t, ctl(t, exitDamage, "dir", "verify", dir), "wrong checksum")
-	ctl(t, exitDamage, "dir", "export", dir, backup+"2")
+	require.Contains(t, ctl(t, cli.ExitDamage, "dir", "verify", dir), "wrong checksum")
+	ctl(t, cli.ExitDamage, "dir", "export", dir, backup+"2")
 
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "log")))
-	require.Contains(t, ctl(t, exitDamage, "dir", "status", dir), "unknown of group default")
+	require.Contains(t, ctl(t, cli.ExitDamage, "dir", "status", dir), "unknown of group default")
 }
 
 // A backup knows its cluster. While the old group runs, another one can be made of the backup at
@@ -173,7 +174,7 @@ func TestDamageCoveredByASnapshot(t *testing.T) {
 	require.Regexp(t, `a file begins: the last entry of group default is \d+/\d+, term \d+`,
 		ctl(t, 0, "dir", "log", g.dir("n1")))
 	flip(t, filepath.Join(g.dir("n1"), "log", "log-00000001.seg"), "JRAFTLOG")
-	require.Contains(t, ctl(t, exitDamage, "dir", "verify", g.dir("n1")), "costs: nothing: a snapshot")
+	require.Contains(t, ctl(t, cli.ExitDamage, "dir", "verify", g.dir("n1")), "costs: nothing: a snapshot")
 	ctl(t, 0, "dir", "recover", g.dir("n1"), "--yes")
 	g.start("n1")
 	require.Len(t, g.state("n1"), len("first")+11*(100<<10))
@@ -194,7 +195,7 @@ func TestVerifyFindsDamageInTheArchive(t *testing.T) {
 
 			flip(t, archived, "first")
 			before := files(t, dir)
-			out := ctl(t, exitDamage, verify...)
+			out := ctl(t, cli.ExitDamage, verify...)
 			require.Regexp(t, filepath.Base(archived)+` at offset \d+: batch \d+ is damaged\n`, out)
 			require.Contains(t, out, "costs: no current data")
 			require.NotContains(t, out, "empty")
@@ -245,7 +246,7 @@ func TestRecoverALostQuorum(t *testing.T) {
 	for _, id := range all[1:] {
 		g.stop(id)
 	}
-	require.Contains(t, ctl(t, exitFailed, "dir", "recover", g.dir("n1"), g.dir("n2"), g.dir("n3")),
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "recover", g.dir("n1"), g.dir("n2"), g.dir("n3")),
 		"there is no need to recover: n1, n2, n3 are a majority")
 
 	// n3, n4 and n5 are lost.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
@@ -52,7 +53,7 @@ func (g shards) list(ids ...string) {
 	}
 	text, err := json.Marshal(map[string]any{"shards": 4, "processes": all})
 	require.NoError(g, err)
-	require.NoError(g, writeFile(filepath.Join(g.dir, "layout.json"), text))
+	require.NoError(g, cli.WriteFile(filepath.Join(g.dir, "layout.json"), text))
 	g.ask(ids...)
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -153,7 +154,7 @@ func (d *drill) shell(command string, want []string) {
 		c := exec.CommandContext(ctx, "sh", "-c", command)
 		c.Dir = d.dir
 		c.Env = append(d.env, "PATH="+d.bin+":"+os.Getenv("PATH"),
-			addrVariable+"="+strings.Join(d.asked(), ","))
+			remote.AddrVariable+"="+strings.Join(d.asked(), ","))
 		out, err := c.CombinedOutput()
 		cancel()
 		if d.autopilot && strings.Contains(string(out), "when the other change is complete") {
@@ -222,7 +223,7 @@ func newProcesses(d *drill) *processes {
 		}
 	}
 	secret := base64.StdEncoding.EncodeToString([]byte(":secret"))
-	d.env = append(d.env, "KV_PASSWORD=secret", headerVariable+"=Authorization: Basic "+secret)
+	d.env = append(d.env, "KV_PASSWORD=secret", remote.HeaderVariable+"=Authorization: Basic "+secret)
 	g.ask("n1", "n2", "n3")
 	return g
 }
@@ -334,11 +335,11 @@ func (g *processes) awaitCopy(id string) {
 	g.Helper()
 	c := clientWith(g, "--addr", strings.Join(g.asked(), ","))
 	require.Eventually(g, func() bool {
-		v, err := c.look(g.Context())
-		if err != nil || v.best().Role != "leader" {
+		v, err := c.Look(g.Context())
+		if err != nil || v.Best().Role != "leader" {
 			return false
 		}
-		return v.best().memberWith(raft.PeerID(id)).Durable == v.best().Log.Last
+		return v.Best().MemberWith(raft.PeerID(id)).Durable == v.Best().Log.Last
 	}, patience, 10*time.Millisecond)
 }
 

@@ -17,37 +17,6 @@ import (
 	"github.com/jraft-go/jraft/internal/test/logtest"
 )
 
-func TestWhichLabelsAreFollowed(t *testing.T) {
-	const secure, plain, local = "https://a/raft", "http://a/raft", "http://localhost:1/raft"
-	for _, c := range []struct {
-		from, label, member string
-		secret              bool
-		refusal             string
-	}{
-		{secure, "https://B:8080/raft", "b:7000", true, ""},
-		{plain, "https://[fd00::2]/raft", "[fd00::2]:7000", true, ""},
-		{plain, "http://b/raft", "b:7000", false, ""},
-		{local, "http://127.0.0.1:2/raft", "localhost:7000", true, ""},
-		{plain, "http://b/raft", "b:7000", true, "plain HTTP"},
-		{local, "http://b/raft", "b:7000", true, "plain HTTP"},
-		{secure, "http://b/raft", "b:7000", false, "plain HTTP"},
-		{secure, "https://c/raft", "b:7000", false, "not to the host"},
-		{secure, "https://b.c/raft", "b:7000", true, "not to the host"},
-		{local, "http://127.0.0.1:2/raft", "b:7000", true, "not to the host"},
-		{secure, "https://127.0.0.1/raft", "127.0.0.1:7000", true, "another machine"},
-		{secure, "https://b@c/raft", "b:7000", true, "not a URL"},
-		{secure, "https://b/other?", "b:7000", true, "not a URL"},
-		{secure, "https:///raft", "", true, "not a URL"},
-		{secure, "b/raft", "b:7000", true, "not a URL"},
-	} {
-		if err := mayFollow(c.from, c.label, c.member, c.secret); c.refusal == "" {
-			require.NoError(t, err, c)
-		} else {
-			require.ErrorContains(t, err, c.refusal, c)
-		}
-	}
-}
-
 // labelled is three members on loopback, which answer over HTTPS with canned statuses. n1 leads.
 type labelled struct {
 	*testing.T
@@ -167,9 +136,9 @@ func TestTheOthersAreRememberedWhenTheNamedMemberEnds(t *testing.T) {
 	g := newLabelled(t)
 	c := clientWith(t, "--addr", g.addr("n2"), "--ca", g.ca)
 	for _, want := range []int{3, 2, 2} {
-		v, err := c.look(t.Context())
+		v, err := c.Look(t.Context())
 		require.NoError(t, err)
-		require.Len(t, v.hosts, want)
+		require.Len(t, v.Hosts, want)
 		g.servers["n2"].Close()
 	}
 }

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/health"
@@ -29,10 +32,10 @@ func (f *groupFilter) check() error {
 		func(state string) bool { return slices.Contains(clusterhealth.States, state) }))
 }
 
-func (f *groupFilter) passes(g *hostedGroup) bool {
+func (f *groupFilter) passes(g *remote.HostedGroup) bool {
 	return strings.HasPrefix(string(g.Group), f.prefix) &&
 		(f.leader == "" || string(g.Leader) == f.leader) &&
-		(f.member == "" || slices.Contains(g.members(), raft.PeerID(f.member))) &&
+		(f.member == "" || slices.Contains(g.Members(), raft.PeerID(f.member))) &&
 		(f.states == nil || slices.Contains(f.states, g.State)) &&
 		(!f.problems || len(g.Problems) > 0)
 }
@@ -57,7 +60,7 @@ type listedGroup struct {
 	Voters  []raft.PeerID `json:"voters"`
 }
 
-func listed(g *hostedGroup) listedGroup {
+func listed(g *remote.HostedGroup) listedGroup {
 	row := g.GroupRow
 	row.Role = ""
 	return listedGroup{row, g.Term, g.Applied, g.Index, g.Voters}
@@ -68,28 +71,28 @@ func (t *tool) groupsCommand() *cobra.Command {
 	c := &cobra.Command{Use: "groups", Short: "List the groups of processes that run many groups",
 		Long: `Name the addresses of all processes: only the leader of a group knows how its members are.
 No sleeping group is woken. raftctl members --group ID has the details of one.`,
-		Args: cobra.NoArgs, Annotations: map[string]string{allGroups: "true"},
+		Args: cobra.NoArgs, Annotations: map[string]string{remote.AllGroups: "true"},
 		PreRunE: func(*cobra.Command, []string) error { return filter.check() },
-		RunE: action(func(ctx context.Context, _ []string) error {
-			if cluster := t.findCluster(ctx); cluster != nil {
+		RunE: cli.Action(func(ctx context.Context, _ []string) error {
+			if cluster := t.FindCluster(ctx); cluster != nil {
 				list, err := listCluster(ctx, cluster, &filter)
 				if err != nil {
 					return err
 				}
-				return t.print(list, list.String())
+				return t.Print(list, list.String())
 			}
-			v, err := t.lookAtHosts(ctx)
+			v, err := t.LookAtHosts(ctx)
 			if err != nil {
 				return err
 			}
-			list := groupList{Groups: []listedGroup{}, Total: len(v.groups), Silent: v.silent,
-				noAnswers: v.noAnswers()}
-			for _, g := range v.groups {
+			list := groupList{Groups: []listedGroup{}, Total: len(v.Groups), Silent: v.Silent,
+				noAnswers: v.NoAnswers()}
+			for _, g := range v.Groups {
 				if filter.passes(g) {
 					list.Groups = append(list.Groups, listed(g))
 				}
 			}
-			return t.print(list, list.String())
+			return t.Print(list, list.String())
 		})}
 	f := c.Flags()
 	f.StringVar(&filter.prefix, "prefix", "", "only groups whose ids begin with this `text`")
@@ -101,7 +104,7 @@ No sleeping group is woken. raftctl members --group ID has the details of one.`,
 	return c
 }
 
-func kindsOf(problems []finding) string {
+func kindsOf(problems []remote.Finding) string {
 	var kinds []string
 	for _, f := range problems {
 		kinds = append(kinds, strings.TrimPrefix(string(f.Member)+":"+f.Kind, ":"))
@@ -114,7 +117,7 @@ func (l groupList) String() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "GROUP\tSTATE\tLEADER\tTERM\tAPPLIED\tVOTERS\tLEARNERS\tSLEEPING\tPROBLEMS")
-	cell := func(ids ...raft.PeerID) string { return cmp.Or(join(ids, ","), "-") }
+	cell := func(ids ...raft.PeerID) string { return cmp.Or(cli.Join(ids, ","), "-") }
 	for i := range l.Groups {
 		g, sleeping := &l.Groups[i], "no"
 		if g.Sleeping {
@@ -124,9 +127,44 @@ func (l groupList) String() string {
 			g.Term, g.Applied, cell(g.Voters...), cell(g.Learners...), sleeping, kindsOf(g.Problems))
 	}
 	w.Flush()
-	fmt.Fprintf(&b, "\n%d of %s", len(l.Groups), countGroups(l.Total))
+	fmt.Fprintf(&b, "\n%d of %s", len(l.Groups), cli.CountGroups(l.Total))
 	for _, line := range l.noAnswers {
 		b.WriteString("\n" + line)
+	}
+	return b.String()
+}
+
+// clusterGroups is the output of "raftctl groups" for a cluster.
+type clusterGroups struct{ adminjson.ClusterGroups }
+
+func listCluster(ctx context.Context, c *remote.ClusterClient, f *groupFilter) (clusterGroups, error) {
+	query := url.Values{"prefix": {f.prefix}, "state": f.states}
+	for name, value := range map[string]string{"leader": f.leader, "member": f.member} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	all, err := c.Groups(ctx, query)
+	all.Groups = slices.DeleteFunc(all.Groups,
+		func(g adminjson.ClusterGroup) bool { return f.problems && len(g.Problems) == 0 })
+	all.Total = len(all.Groups)
+	return clusterGroups{all}, err
+}
+
+// String returns a table of the groups.
+func (l clusterGroups) String() string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "GROUP\tSTATE\tLEADER\tAPPLIED\tVOTERS\tLEARNERS\tID\tPROBLEMS")
+	cell := func(ids ...raft.PeerID) string { return cmp.Or(cli.Join(ids, ","), "-") }
+	for _, g := range l.Groups {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n", g.Name, g.State, cell(g.Leader), g.Applied,
+			cell(g.Voters...), cell(g.Learners...), g.Group, kindsOf(g.Problems))
+	}
+	w.Flush()
+	b.WriteString("\n" + cli.CountGroups(l.Total))
+	if !l.Quorum {
+		b.WriteString("\nwarning: the directory has no quorum, so the list may be out of date")
 	}
 	return b.String()
 }

@@ -11,35 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
-
-func holdFlag(c *cobra.Command, hold *bool) {
-	c.Flags().BoolVar(hold, "hold", false,
-		"ring no alarm, deliver no event and run no background work until raftctl release")
-}
-
-// warnOfActing warns that a restore without --hold will fire the backup's pending timers and send its pending events
-// again. Call it before reading the backup.
-func warnOfActing(o *output, b *backupInput, hold bool) {
-	if hold || (b.archive == nil && !b.Acts()) {
-		return
-	}
-	fmt.Fprintln(o.messages, "warning: a group acts on a backup at once. If the program has alarms or deliveries, all "+
-		"that was pending in the backup happens again. To only look at the data, use --hold")
-}
-
-// heldNote returns a reminder to run "raftctl release" after an import or restore with --hold. Without that flag it
-// returns "".
-func heldNote(hold bool) string {
-	if !hold {
-		return ""
-	}
-	return ". Alarms, deliveries and background work are held until raftctl release"
-}
 
 func (t *tool) releaseCommand() *cobra.Command {
 	var yes bool
@@ -49,71 +27,72 @@ func (t *tool) releaseCommand() *cobra.Command {
 background work. After this command, all that has become due since the backup happens at once.
 
 For processes that run many groups, it releases every held group, or only that of --group.`,
-		RunE: action(func(ctx context.Context, _ []string) error {
+		RunE: cli.Action(func(ctx context.Context, _ []string) error {
 			held, err := t.findHeld(ctx)
 			if err != nil {
 				return err
 			}
 			names := slices.Sorted(maps.Keys(held))
 			if !yes && len(names) > 0 {
-				return t.planned("release " + health.Some(names, len(names)) + ", if held. Overdue alarms ring at once, " +
+				return t.Planned("release " + health.Some(names, len(names)) + ", if held. Overdue alarms ring at once, " +
 					"and pending events are delivered")
 			}
 			return t.release(ctx, names, held)
 		})}
-	return yesFlag(t.limited(c), &yes)
+	return cli.YesFlag(t.Limited(c), &yes)
 }
 
 // findHeld returns a client for each group whose background work may be paused by --hold. Only leaders report the
 // pause, so all leaderless groups are included.
-func (t *tool) findHeld(ctx context.Context) (map[raft.GroupID]*client, error) {
-	v, err := t.look(ctx)
+func (t *tool) findHeld(ctx context.Context) (map[raft.GroupID]*remote.Client, error) {
+	v, err := t.Look(ctx)
 	if err == nil {
-		name := cmp.Or(t.groupName(), v.groups[0].Group)
-		return map[raft.GroupID]*client{name: &t.client}, nil
+		name := cmp.Or(t.GroupName(), v.Groups[0].Group)
+		return map[raft.GroupID]*remote.Client{name: &t.Client}, nil
 	}
-	if !errors.Is(err, errHost) {
+	if !errors.Is(err, remote.ErrHost) {
 		return nil, err
 	}
 	mayBeHeld := func(leader raft.PeerID, warnings []adminjson.Finding) bool {
 		return leader == "" ||
 			slices.ContainsFunc(warnings, func(f adminjson.Finding) bool { return f.Kind == bridge.HeldWarning })
 	}
-	if cluster := t.findCluster(ctx); cluster != nil {
-		list, err := cluster.groups(ctx, url.Values{})
-		held := map[raft.GroupID]*client{}
+	if cluster := t.FindCluster(ctx); cluster != nil {
+		list, err := cluster.Groups(ctx, url.Values{})
+		held := map[raft.GroupID]*remote.Client{}
 		for _, g := range list.Groups {
-			if serves(g) && mayBeHeld(g.Leader, g.Warnings) {
-				held[raft.GroupID(g.Name)] = cluster.replicasOf(g)
+			if remote.Serves(g) && mayBeHeld(g.Leader, g.Warnings) {
+				held[raft.GroupID(g.Name)] = cluster.ReplicasOf(g)
 			}
 		}
 		return held, err
 	}
-	if v, err = t.lookAtHosts(ctx); err != nil {
+	if v, err = t.LookAtHosts(ctx); err != nil {
 		return nil, err
 	}
 	var ids []raft.GroupID
-	for _, g := range v.groups {
-		if !g.best.leads() || mayBeHeld(g.Leader, g.Warnings) {
+	for _, g := range v.Groups {
+		if !g.Best.Leads() || mayBeHeld(g.Leader, g.Warnings) {
 			ids = append(ids, g.Group)
 		}
 	}
-	return t.clientsOf(v, ids)
+	return t.ClientsOf(v, ids)
 }
 
 // release resumes the background work that --hold has paused in the named groups. A failure in one group does not stop
 // the others.
-func (t *tool) release(ctx context.Context, names []raft.GroupID, clients map[raft.GroupID]*client) error {
+func (t *tool) release(ctx context.Context, names []raft.GroupID, clients map[raft.GroupID]*remote.Client) error {
 	type answer struct {
 		Released *bool `json:"released"`
 	}
 	released := []raft.GroupID{}
 	var left []raft.GroupID
-	var first *failure
+	var first *cli.Failure
 	for _, name := range names {
-		switch a, _, err := call(ctx, clients[name], request{path: "/release"}, func(a answer) bool { return a.Released != nil }); {
+		a, _, err := remote.Call(ctx, clients[name], remote.Request{Path: "/release"}, func(a answer) bool { return a.Released != nil })
+		switch {
 		case err != nil && first == nil:
-			first, left = inContext(err), append(left, name)
+			first, left = cli.InContext(err), append(left, name)
 		case err != nil:
 			left = append(left, name)
 		case *a.Released:
@@ -121,9 +100,9 @@ func (t *tool) release(ctx context.Context, names []raft.GroupID, clients map[ra
 		}
 	}
 	if first != nil && len(names) > 1 {
-		first.Text = fmt.Sprintf("released %s, but not %s: %s", countGroups(len(released)), health.Some(left, len(left)),
+		first.Text = fmt.Sprintf("released %s, but not %s: %s", cli.CountGroups(len(released)), health.Some(left, len(left)),
 			first.Text)
-		first.Changed, first.code, first.partly = "maybe", exitUnknown, true
+		first.Changed, first.Code, first.Partly = "maybe", cli.ExitUnknown, true
 	}
 	if first != nil {
 		return first
@@ -132,23 +111,23 @@ func (t *tool) release(ctx context.Context, names []raft.GroupID, clients map[ra
 	if len(released) > 0 {
 		text = "done. Released " + health.Some(released, len(released))
 	}
-	return t.print(map[string][]raft.GroupID{"released": released}, text)
+	return t.Print(map[string][]raft.GroupID{"released": released}, text)
 }
 
 // checkDelivered returns an error if deleting the group would lose typed.Feed events that have not reached their
 // consumers. It is for groups that package cluster does not manage.
 func (t *tool) checkDelivered(ctx context.Context, id raft.GroupID) error {
-	v, err := t.forGroup(id, t.addresses()).look(ctx)
-	if err != nil || v.best().Undelivered == 0 {
+	v, err := t.ForGroup(id, t.Addrs()).Look(ctx)
+	if err != nil || v.Best().Undelivered == 0 {
 		// Ignore err. A later step of the delete command reports unreachable replicas.
 		return nil
 	}
 	next := "stop its writers, let its deliveries finish and repeat the command, or add --discard-events to lose the " +
 		"events, as you must if their delivery was removed from the program"
 	isHeld := func(f adminjson.Finding) bool { return f.Kind == bridge.HeldWarning }
-	if h := v.best().Health; h != nil && slices.ContainsFunc(h.Warnings, isHeld) {
+	if h := v.Best().Health; h != nil && slices.ContainsFunc(h.Warnings, isHeld) {
 		next = "the group is held; if it is a copy, add --discard-events; a release would deliver the events and ring " +
 			"overdue alarms, even if the original group has done so already"
 	}
-	return failed(fmt.Errorf("%d events of the group %s are not delivered yet", v.best().Undelivered, id), next)
+	return cli.Failed(fmt.Errorf("%d events of the group %s are not delivered yet", v.Best().Undelivered, id), next)
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -99,7 +101,7 @@ func TestCopiesInAClusterAreHeldReleasedAndDeleted(t *testing.T) {
 		require.Contains(t, ctl(t, 0, "members", "--check"), "the group is held")
 
 		require.Regexp(t, "the group is held; if it is a copy, .*--discard-events; a release would deliver",
-			ctl(t, exitFailed, "delete-group", "d", "--yes"))
+			ctl(t, cli.ExitFailed, "delete-group", "d", "--yes"))
 		ctl(t, 0, "delete-group", "d", "--discard-events", "--yes")
 		require.Contains(t, ctl(t, 0, "release", "-g", "b", "--yes"), "Released group b")
 		require.Contains(t, ctl(t, 0, "release", "-g", "b", "--yes"), "nothing to do")
@@ -136,12 +138,12 @@ func TestBackupIsTriedWithoutSideEffects(t *testing.T) {
 func TestOtherStateMachinesAreNeitherHeldNorReleased(t *testing.T) {
 	slow.Test(t)
 	g := newGroup(t, "n1")
-	t.Setenv(addrVariable, g.urls["n1"])
+	t.Setenv(remote.AddrVariable, g.urls["n1"])
 	g.apply("n1", "a")
 	file := filepath.Join(t.TempDir(), "backup")
 	ctl(t, 0, "backup", file)
 	require.NotContains(t, ctl(t, 0, "restore", file), "--hold")
-	require.Contains(t, ctl(t, exitFailed, "restore", file, "--hold", "--yes"), "only a program of package typed")
+	require.Contains(t, ctl(t, cli.ExitFailed, "restore", file, "--hold", "--yes"), "only a program of package typed")
 	require.Contains(t, ctl(t, 0, "release", "--yes"), "nothing to do")
 	require.Equal(t, "a", g.state("n1"))
 }
@@ -159,7 +161,7 @@ func TestGroupOfHostsIsNotDeletedWithUndeliveredEvents(t *testing.T) {
 		_, err = o.write.Do(t.Context(), n, "invoice")
 		require.NoError(t, err)
 
-		require.Contains(t, ctl(t, exitFailed, "delete-group", "a", "--yes", "-a", "http://memory.invalid"), "add --discard-events")
+		require.Contains(t, ctl(t, cli.ExitFailed, "delete-group", "a", "--yes", "-a", "http://memory.invalid"), "add --discard-events")
 		err = n.DeleteGroup(t.Context())
 		require.ErrorIs(t, err, typed.ErrUndelivered)
 		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
@@ -172,7 +174,7 @@ func TestGroupOfHostsIsNotDeletedWithUndeliveredEvents(t *testing.T) {
 		require.NoError(t, n.Restore(t.Context(), held))
 		const advice = "the group is held; if it is a copy, .*--discard-events; a release would deliver"
 		require.Regexp(t, advice, n.DeleteGroup(t.Context()).Error())
-		require.Regexp(t, advice, ctl(t, exitFailed, "delete-group", "a", "--yes", "-a", "http://memory.invalid"))
+		require.Regexp(t, advice, ctl(t, cli.ExitFailed, "delete-group", "a", "--yes", "-a", "http://memory.invalid"))
 		require.NoError(t, typed.Release(t.Context(), n))
 
 		o.repair()

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/hosttest"
 	"github.com/jraft-go/jraft/internal/test/slow"
@@ -63,5 +64,5 @@ func TestDirVerifyFindsDamagedNotices(t *testing.T) {
 	c.Stop("n1")
 	ctl(t, 0, "dir", "verify", c.Dir("n1"))
 	require.NoError(t, os.WriteFile(filepath.Join(c.Dir("n1"), "notices"), []byte("JRNOT"), 0o600))
-	require.Contains(t, ctl(t, exitDamage, "dir", "verify", c.Dir("n1")), "delete that file")
+	require.Contains(t, ctl(t, cli.ExitDamage, "dir", "verify", c.Dir("n1")), "delete that file")
 }

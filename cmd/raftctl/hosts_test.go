@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/hosttest"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
@@ -40,7 +42,7 @@ func serveHosts(t *testing.T, c *hosttest.Cluster) (servers []*httptest.Server) 
 		t.Cleanup(s.Close)
 		servers, urls = append(servers, s), append(urls, s.URL)
 	}
-	t.Setenv(addrVariable, strings.Join(urls, ","))
+	t.Setenv(remote.AddrVariable, strings.Join(urls, ","))
 	return servers
 }
 
@@ -68,33 +70,33 @@ func TestLongHostsOnline(t *testing.T) {
 	c := threeHosts(t, "first")
 	servers := serveHosts(t, c)
 	ctlUntil(t, 0, "3 groups of cluster shop, 3 ok", "members", "--check")
-	ctlUntil(t, exitFailed, "Group A has no voter to spare", "members", "--spare", "1")
-	ctlUntil(t, exitFailed, "2 groups (.., a): n2: has not answered", "members", "--check",
+	ctlUntil(t, cli.ExitFailed, "Group A has no voter to spare", "members", "--spare", "1")
+	ctlUntil(t, cli.ExitFailed, "2 groups (.., a): n2: has not answered", "members", "--check",
 		"--addr", servers[0].URL+","+servers[2].URL)
 	ctlUntil(t, 0, "2 of 3 groups", "groups", "--member", "n1", "--state", "ok")
-	require.Contains(t, ctl(t, exitUsage, "groups", "--state", "fine"), `no state "fine"`)
+	require.Contains(t, ctl(t, cli.ExitUsage, "groups", "--state", "fine"), `no state "fine"`)
 
 	ctlUntil(t, 0, "group A, leader n3", "members", "--check", "--group", "A")
 	ctlUntil(t, 0, "done", "snapshot", "--group", "A")
 	ctlUntil(t, 0, "The leader is n2", "transfer", "n2", "--group", "..")
 	for _, command := range []string{"members", "transfer"} {
-		require.Contains(t, ctl(t, exitFailed, command, "-g", "b"), `processes has the group "b"`)
-		require.Contains(t, ctl(t, exitFailed, command, "-g", "a/b"), "correct --group")
-		require.Contains(t, ctl(t, exitUsage, command, "-g", ""), "--group is empty")
+		require.Contains(t, ctl(t, cli.ExitFailed, command, "-g", "b"), `processes has the group "b"`)
+		require.Contains(t, ctl(t, cli.ExitFailed, command, "-g", "a/b"), "correct --group")
+		require.Contains(t, ctl(t, cli.ExitUsage, command, "-g", ""), "--group is empty")
 	}
-	require.Contains(t, ctl(t, exitFailed, "transfer"), "name one with --group")
-	require.Contains(t, ctl(t, exitFailed, "remove", "n1"), "name one with --group")
+	require.Contains(t, ctl(t, cli.ExitFailed, "transfer"), "name one with --group")
+	require.Contains(t, ctl(t, cli.ExitFailed, "remove", "n1"), "name one with --group")
 
 	// The check fails at once, before any leader has noticed.
 	require.NoError(t, c.Member("n1", "..").Stop(t.Context()))
-	require.Contains(t, ctl(t, exitFailed, "members", "--check"), "group ..: n1: the group is stored")
+	require.Contains(t, ctl(t, cli.ExitFailed, "members", "--check"), "group ..: n1: the group is stored")
 	ctlUntil(t, 0, "n1:unstarted", "groups", "--problems", "--state", "degraded")
 	require.NoError(t, c.Hosts["n1"].Remove(t.Context(), ".."))
-	ctl(t, exitFailed, "members", "--check")
+	ctl(t, cli.ExitFailed, "members", "--check")
 	require.Contains(t, ctl(t, 0, "drain", "n3"), "no process can take the replica")
 
 	c.Stop("n2")
-	require.Contains(t, ctl(t, exitFailed, "dir", "recover", c.Dir("n2"), "--yes"), "n1 runs")
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "recover", c.Dir("n2"), "--yes"), "n1 runs")
 }
 
 func TestLongBackupAndRestoreOfHosts(t *testing.T) {
@@ -105,8 +107,8 @@ func TestLongBackupAndRestoreOfHosts(t *testing.T) {
 	ctlUntil(t, 0, "done", "backup", "all.tar")
 	ctlUntil(t, 0, "done", "backup", "one", "--group", "A")
 	require.NoError(t, old.Member("n3", "A").Stop(t.Context()))
-	require.Contains(t, ctl(t, exitFailed, "backup", "some.tar"), "answers runs group A")
-	require.Contains(t, ctl(t, exitFailed, "restore", "all.tar", "--yes"), "answers runs group A")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", "some.tar"), "answers runs group A")
+	require.Contains(t, ctl(t, cli.ExitFailed, "restore", "all.tar", "--yes"), "answers runs group A")
 	require.NoFileExists(t, "some.tar")
 	servers[0].Close()
 	ctlUntil(t, 0, "warning: no answer", "backup", "some.tar", "--except", "A")
@@ -119,9 +121,9 @@ func TestLongBackupAndRestoreOfHosts(t *testing.T) {
 	require.NoError(t, err)
 	damaged := bytes.Replace(file, []byte("old a"), []byte("odd a"), 1)
 	require.NoError(t, os.WriteFile("damaged.tar", damaged, 0o600))
-	require.Contains(t, ctl(t, exitFailed, "restore", "damaged.tar", "--yes"), "group a: ")
-	require.Contains(t, ctl(t, exitFailed, "restore", "some.tar", "-g", "A"), `has no group "A"`)
-	require.Contains(t, ctl(t, exitFailed, "restore", "one", "--yes"), "--group")
+	require.Contains(t, ctl(t, cli.ExitFailed, "restore", "damaged.tar", "--yes"), "group a: ")
+	require.Contains(t, ctl(t, cli.ExitFailed, "restore", "some.tar", "-g", "A"), `has no group "A"`)
+	require.Contains(t, ctl(t, cli.ExitFailed, "restore", "one", "--yes"), "--group")
 	require.Contains(t, ctl(t, 0, "restore", "all.tar"), "replace the state of 3 groups")
 	require.Equal(t, "new ..new Anew a", states())
 
@@ -141,7 +143,7 @@ func TestLongBackupOfTooFewHostsIsRefused(t *testing.T) {
 	c.Found("own", "n1")
 	c.Found("hidden", "n3")
 	first := serveHosts(t, c)[0].URL
-	ctlUntil(t, exitFailed, "n2, n3 did not answer or were not named", "backup", "f", "--addr", first)
+	ctlUntil(t, cli.ExitFailed, "n2, n3 did not answer or were not named", "backup", "f", "--addr", first)
 	require.NoFileExists(t, "f")
 	ctlUntil(t, 0, "warning: no answer from n2, n3", "backup", "f", "--addr", first, "--partial")
 }
@@ -157,8 +159,8 @@ func TestLongBackupPicksNoSideOfASplitGroup(t *testing.T) {
 	servers := serveHosts(t, c)
 	ctlUntil(t, 0, "done", "backup", "n1.tar", "--addr", servers[0].URL)
 	ctlUntil(t, 0, "done", "backup", "rest.tar", "--except", "twice")
-	require.Contains(t, ctl(t, exitFailed, "backup", "all.tar"), "of the same name")
-	require.Contains(t, ctl(t, exitFailed, "restore", "n1.tar", "--yes"), "of the same name")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", "all.tar"), "of the same name")
+	require.Contains(t, ctl(t, cli.ExitFailed, "restore", "n1.tar", "--yes"), "of the same name")
 }
 
 // spoil changes a text in the files that match a pattern.
@@ -181,7 +183,7 @@ func TestDirectoryOfAHost(t *testing.T) {
 		dir := c.Dir("n3")
 		_, err := c.Member("n3", "..").Snapshot(t.Context())
 		require.NoError(t, err)
-		require.Contains(t, ctl(t, exitFailed, "dir", "status", dir), "stop it first")
+		require.Contains(t, ctl(t, cli.ExitFailed, "dir", "status", dir), "stop it first")
 		for range 3 { // the log gets a second segment
 			c.Apply("n3", "A", strings.Repeat("x", 500<<10))
 		}
@@ -196,18 +198,18 @@ func TestDirectoryOfAHost(t *testing.T) {
 		require.Contains(t, records, `"first a"`)
 		require.NotContains(t, records, `"first A"`)
 		for _, command := range []string{"status", "log", "recover"} {
-			require.Contains(t, ctl(t, exitFailed, "dir", command, dir, "-g", "b"), `no group "b"`)
+			require.Contains(t, ctl(t, cli.ExitFailed, "dir", command, dir, "-g", "b"), `no group "b"`)
 		}
-		require.Contains(t, ctl(t, exitFailed, "dir", "export", dir, "file"), "--group")
+		require.Contains(t, ctl(t, cli.ExitFailed, "dir", "export", dir, "file"), "--group")
 
 		spoil(t, filepath.Join(dir, "log", "*.seg"), "first A")
-		ctlUntil(t, exitDamage, "no group needs these entries", "dir", "verify", dir)
+		ctlUntil(t, cli.ExitDamage, "no group needs these entries", "dir", "verify", dir)
 		spoil(t, filepath.Join(dir, "log", "*.seg"), "first a")
-		ctlUntil(t, exitDamage, "DAMAGE    group a: ", "dir", "verify", dir)
+		ctlUntil(t, cli.ExitDamage, "DAMAGE    group a: ", "dir", "verify", dir)
 		ctl(t, 0, "dir", "verify", dir, "-g", "A")
 
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, "log")))
-		ctlUntil(t, exitDamage, "no group of this process starts", "dir", "verify", dir)
+		ctlUntil(t, cli.ExitDamage, "no group of this process starts", "dir", "verify", dir)
 		ctl(t, 0, "dir", "export", dir, "file", "-g", "..")
 		backup, err := os.ReadFile("file")
 		require.NoError(t, err)
@@ -218,7 +220,7 @@ func TestDirectoryOfAHost(t *testing.T) {
 
 func TestRecoverHosts(t *testing.T) {
 	slow.Test(t)
-	t.Setenv(addrVariable, "")
+	t.Setenv(remote.AddrVariable, "")
 	bubble.Test(t, func(t *testing.T) {
 		all := []raft.PeerID{"n1", "n2", "n3", "n4", "n5"}
 		c := hosttest.New(t, all...)
@@ -239,12 +241,12 @@ func TestRecoverHosts(t *testing.T) {
 
 		ctlUntil(t, 0, "done", "dir", "recover", c.Dir("n1"), "--group", "first", "--yes")
 		command := []string{"dir", "recover", c.Dir("n1"), c.Dir("n2")}
-		require.Contains(t, ctl(t, exitFailed, append(command, c.Dir("n3"))...), "no need")
-		require.Contains(t, ctl(t, exitFailed, append(command, c.Dir("n1"))...), "one directory for")
-		require.Contains(t, ctl(t, exitFailed, append(command, "typo")...), "typo is not the directory")
+		require.Contains(t, ctl(t, cli.ExitFailed, append(command, c.Dir("n3"))...), "no need")
+		require.Contains(t, ctl(t, cli.ExitFailed, append(command, c.Dir("n1"))...), "one directory for")
+		require.Contains(t, ctl(t, cli.ExitFailed, append(command, "typo")...), "typo is not the directory")
 		ctlUntil(t, 0, "Left alone, with a majority: 2 groups (first, intact)", command...)
 		ctlUntil(t, 0, "Taken for lost: n3, n4, n5", append(command, "--yes")...)
-		require.Contains(t, ctl(t, exitFailed, command...), "no need")
+		require.Contains(t, ctl(t, cli.ExitFailed, command...), "no need")
 		audit, err := os.ReadFile(filepath.Join(c.Dir("n2"), "audit.log"))
 		require.NoError(t, err)
 		require.Contains(t, string(audit), `"stage":"done","cluster":"shop","group":"wide"`)
@@ -261,7 +263,7 @@ func TestRecoverHosts(t *testing.T) {
 }
 
 func TestRecoverRefusesDirectoriesOfTwoBootstraps(t *testing.T) {
-	t.Setenv(addrVariable, "")
+	t.Setenv(remote.AddrVariable, "")
 	bubble.Test(t, func(t *testing.T) {
 		found := func(only raft.GroupID, on raft.PeerID) string {
 			c := hosttest.New(t, "n1", "n2", "n3")
@@ -275,12 +277,12 @@ func TestRecoverRefusesDirectoriesOfTwoBootstraps(t *testing.T) {
 		}
 		stale, current := found("old", "n1"), found("new", "n2")
 		command := []string{"dir", "recover", stale, current, "--yes"}
-		out := ctl(t, exitFailed, command...)
+		out := ctl(t, cli.ExitFailed, command...)
 		require.Contains(t, out, "are of two groups with one name")
 		require.Contains(t, out, "name only directories that ran together")
 		require.NoFileExists(t, filepath.Join(stale, "audit.log"))
 
-		require.Contains(t, ctl(t, exitFailed, append(command, "--except", "x")...), `no group "x"`)
+		require.Contains(t, ctl(t, cli.ExitFailed, append(command, "--except", "x")...), `no group "x"`)
 		require.Contains(t, ctl(t, 0, append(command, "--except", "both")...), "In 2 groups")
 		require.FileExists(t, filepath.Join(stale, "audit.log"))
 	})

@@ -19,6 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/internal/test/logtest"
@@ -160,20 +162,20 @@ func ctlJSON(t *testing.T, code int, args ...string) (v any) {
 }
 
 func TestWrongUsage(t *testing.T) {
-	t.Setenv(addrVariable, "")
-	require.Contains(t, ctl(t, exitUsage, "nonsense"), "unknown command")
-	require.Contains(t, ctl(t, exitUsage, "add"), "requires at least 1 arg")
-	require.Contains(t, ctl(t, exitUsage, "members", "--nonsense"), "unknown flag")
-	require.Contains(t, ctl(t, exitFailed, "members"), "set RAFTCTL_ADDR")
+	t.Setenv(remote.AddrVariable, "")
+	require.Contains(t, ctl(t, cli.ExitUsage, "nonsense"), "unknown command")
+	require.Contains(t, ctl(t, cli.ExitUsage, "add"), "requires at least 1 arg")
+	require.Contains(t, ctl(t, cli.ExitUsage, "members", "--nonsense"), "unknown flag")
+	require.Contains(t, ctl(t, cli.ExitFailed, "members"), "set RAFTCTL_ADDR")
 	require.Contains(t, ctl(t, 0, "--help"), "Exit codes:")
-	require.Equal(t, "no", ctlJSON(t, exitFailed, "members").(map[string]any)["changed"])
+	require.Equal(t, "no", ctlJSON(t, cli.ExitFailed, "members").(map[string]any)["changed"])
 }
 
 func TestOperateRunningMembers(t *testing.T) {
 	g := newGroupWith(t, withoutElections, "n1")
 	g.apply("n1", "a")
 	// The first address does not answer, and the next one does.
-	t.Setenv(addrVariable, "127.0.0.1:1,"+strings.TrimPrefix(g.urls["n1"], "http://"))
+	t.Setenv(remote.AddrVariable, "127.0.0.1:1,"+strings.TrimPrefix(g.urls["n1"], "http://"))
 	g.start("n2")
 	g.start("n3")
 
@@ -193,24 +195,24 @@ func TestOperateRunningMembers(t *testing.T) {
 
 	require.Contains(t, ctl(t, 0, "remove", "n3"), "Nothing was changed")
 	require.Len(t, g.nodes["n2"].Status().Configuration.Voters, 3)
-	require.Contains(t, ctl(t, exitFailed, "remove", "n"), "n is not a member")
-	require.Contains(t, ctl(t, exitFailed, "remove", "n1,n2,n3"), "has no voter")
-	require.Contains(t, ctl(t, exitFailed, "drain", "n3"), "raftctl transfer")
+	require.Contains(t, ctl(t, cli.ExitFailed, "remove", "n"), "n is not a member")
+	require.Contains(t, ctl(t, cli.ExitFailed, "remove", "n1,n2,n3"), "has no voter")
+	require.Contains(t, ctl(t, cli.ExitFailed, "drain", "n3"), "raftctl transfer")
 	require.NotContains(t, ctl(t, 0, "remove", "n3", "--yes"), "n3")
 
-	require.Contains(t, ctl(t, exitFailed, "transfer", "n9"), "What to do:")
+	require.Contains(t, ctl(t, cli.ExitFailed, "transfer", "n9"), "What to do:")
 }
 
 func TestBackupAndRestore(t *testing.T) {
 	slow.Test(t)
 	g := newGroup(t, "n1")
-	t.Setenv(addrVariable, g.urls["n1"])
+	t.Setenv(remote.AddrVariable, g.urls["n1"])
 	g.apply("n1", "a", "b")
 	require.Contains(t, ctl(t, 0, "snapshot"), "covers the entries up to")
 
 	file := filepath.Join(t.TempDir(), "backup")
 	ctl(t, 0, "backup", file)
-	require.Contains(t, ctl(t, exitFailed, "backup", file), "exists")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", file), "exists")
 
 	g.apply("n1", "c")
 	require.Contains(t, ctl(t, 0, "restore", file), "Nothing was changed")
@@ -219,7 +221,7 @@ func TestBackupAndRestore(t *testing.T) {
 	require.Equal(t, "ab", g.state("n1"))
 
 	require.NoError(t, os.Truncate(file, 100))
-	require.Contains(t, ctl(t, exitFailed, "restore", file, "--yes"), "use another backup")
+	require.Contains(t, ctl(t, cli.ExitFailed, "restore", file, "--yes"), "use another backup")
 	require.Equal(t, "ab", g.state("n1"))
 }
 
@@ -231,7 +233,7 @@ func TestBrokenBackupLeavesNoFile(t *testing.T) {
 	}))
 	defer s.Close()
 	dir := t.TempDir()
-	ctl(t, exitFailed, "backup", filepath.Join(dir, "backup"), "-a", s.URL)
+	ctl(t, cli.ExitFailed, "backup", filepath.Join(dir, "backup"), "-a", s.URL)
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.Empty(t, left)
@@ -297,9 +299,9 @@ func TestUncertainOutcome(t *testing.T) {
 		t.Error("a change whose outcome is unknown must not go to another member")
 	}))
 	defer other.Close()
-	out := ctl(t, exitUnknown, "add", "n2=n2:7000", "-a", breaks.URL, "-a", other.URL)
+	out := ctl(t, cli.ExitUnknown, "add", "n2=n2:7000", "-a", breaks.URL, "-a", other.URL)
 	require.Contains(t, out, "not known whether anything was changed")
-	ctl(t, exitFailed, "snapshot", "-a", breaks.URL)
+	ctl(t, cli.ExitFailed, "snapshot", "-a", breaks.URL)
 }
 
 func TestAuthorization(t *testing.T) {
@@ -309,7 +311,7 @@ func TestAuthorization(t *testing.T) {
 		fmt.Fprint(w, `{"leader": "n1"}`)
 	}))
 	defer s.Close()
-	t.Setenv(headerVariable, "Authorization: Bearer x")
+	t.Setenv(remote.HeaderVariable, "Authorization: Bearer x")
 	ctl(t, 0, "transfer", "-a", s.URL)
 	require.Equal(t, "Bearer x", got)
 }
@@ -319,14 +321,14 @@ func TestWithoutPassword(t *testing.T) {
 	locked := httptest.NewServer(admin.Handler(g.nodes["n1"],
 		admin.WithAuthorize(func(*http.Request) error { return admin.ErrPassword })))
 	defer locked.Close()
-	require.Contains(t, ctl(t, exitFailed, "snapshot", "-a", locked.URL), "set RAFTCTL_HEADER")
+	require.Contains(t, ctl(t, cli.ExitFailed, "snapshot", "-a", locked.URL), "set RAFTCTL_HEADER")
 	require.Contains(t, ctl(t, 0, "--help"), "RAFTCTL_HEADER")
 
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "who are you?", http.StatusUnauthorized)
 	}))
 	defer proxy.Close()
-	require.Contains(t, ctl(t, exitFailed, "members", "-a", proxy.URL), "set RAFTCTL_HEADER")
+	require.Contains(t, ctl(t, cli.ExitFailed, "members", "-a", proxy.URL), "set RAFTCTL_HEADER")
 }
 
 func TestCheckMembers(t *testing.T) {
@@ -342,14 +344,14 @@ func TestCheckMembers(t *testing.T) {
 		follower = g.urls["n2"]
 	}
 	ctl(t, 0, "members", "-a", follower)
-	require.Contains(t, ctl(t, exitFailed, "members", "--check", "-a", follower), "name its address")
+	require.Contains(t, ctl(t, cli.ExitFailed, "members", "--check", "-a", follower), "name its address")
 
 	g.stop("n2")
 	require.Eventually(t, func() bool {
 		return g.nodes["n1"].Status().Leader.ID == ""
 	}, launch.Patience, time.Millisecond)
 	ctl(t, 0, all...)
-	require.Contains(t, ctl(t, exitFailed, append(all, "--check")...), "problems found")
+	require.Contains(t, ctl(t, cli.ExitFailed, append(all, "--check")...), "problems found")
 	v := ctlJSON(t, 0, all...).(map[string]any)
 	require.Contains(t, v["problems"].([]any)[0], "nobody leads")
 }

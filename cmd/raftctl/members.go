@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 )
 
 func (t *tool) membersCommand() *cobra.Command {
@@ -26,12 +28,12 @@ be stopped: all of the above holds for every group. Name the addresses of all pr
 
 For a cluster one address is enough. It also shows zones, the directory, and the moves under way.`,
 		Args: cobra.NoArgs,
-		RunE: action(func(ctx context.Context, _ []string) error {
-			report, verdict, err := t.examine(ctx)
+		RunE: cli.Action(func(ctx context.Context, _ []string) error {
+			report, verdict, err := t.Examine(ctx)
 			if err != nil {
 				return err
 			}
-			err = t.print(report, report.String())
+			err = t.Print(report, report.String())
 			if check || spare > 0 {
 				err = errors.Join(err, verdict(spare))
 			}
@@ -44,28 +46,14 @@ For a cluster one address is enough. It also shows zones, the directory, and the
 	return c
 }
 
-// examine returns a health report on the servers at the client's addresses, and a function that evaluates the --check
-// flag against it. The report is non-nil even after an error.
-func (c *client) examine(ctx context.Context) (_ fmt.Stringer, check func(uint) error, _ error) {
-	v, err := c.look(ctx)
-	if errors.Is(err, errHost) {
-		if cluster := c.findCluster(ctx); cluster != nil {
-			report, err := cluster.survey(ctx)
-			return report, report.check, err
-		}
-	}
-	v, err = c.surveyFrom(ctx, v, err)
-	return v.report(), v.check, err
-}
-
 func (t *tool) topCommand() *cobra.Command {
 	var interval time.Duration
 	c := &cobra.Command{Use: "top", Short: "Show the members live, until Ctrl-C", Args: cobra.NoArgs,
 		Long: `Name the addresses of all members, unless they have the label admin-url. Then each can say
 how it is: the leader alone knows only how far the others are.`,
-		RunE: action(func(ctx context.Context, _ []string) error {
+		RunE: cli.Action(func(ctx context.Context, _ []string) error {
 			if interval <= 0 {
-				return failed(fmt.Errorf("--interval is %v", interval), "use a positive time, such as 1s")
+				return cli.Failed(fmt.Errorf("--interval is %v", interval), "use a positive time, such as 1s")
 			}
 			return t.watch(ctx, interval)
 		})}
@@ -80,7 +68,7 @@ func (t *tool) watch(ctx context.Context, interval time.Duration) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
-		report, _, err := t.examine(ctx)
+		report, _, err := t.Examine(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -91,10 +79,10 @@ func (t *tool) watch(ctx context.Context, interval time.Duration) error {
 			text = report.String()
 		}
 		text = time.Now().Format(time.TimeOnly) + "  " + text + "\n"
-		if isTerminal(t.out) && !t.json {
-			fmt.Fprint(t.out, home)
+		if cli.IsTerminal(t.Out) && !t.JSON {
+			fmt.Fprint(t.Out, home)
 		}
-		if err := t.print(report, text); err != nil {
+		if err := t.Print(report, text); err != nil {
 			return err
 		}
 		select {

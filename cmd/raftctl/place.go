@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -15,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/operate/balance"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
@@ -58,7 +57,7 @@ acknowledging writes for a group that you delete or restore, which the cluster w
 	c.Flags().BoolVar(&leaders, "leaders", false, "only transfer leadership, and copy no data")
 	c.Flags().BoolVar(&retire, "retire", false, "drain permanently: this process never takes replicas again")
 	c.MarkFlagsMutuallyExclusive("leaders", "retire")
-	inCluster := func(ctx context.Context, c *clusterClient, args []string, yes bool) error {
+	inCluster := func(ctx context.Context, c *remote.ClusterClient, args []string, yes bool) error {
 		return t.drainProcess(ctx, c, raft.PeerID(args[0]), leaders, retire, yes)
 	}
 	return t.placing(c, inCluster,
@@ -112,7 +111,7 @@ first gives the deliveries a minute to finish.` + placementHelp}
 	var discard bool
 	c.Flags().BoolVar(&discard, "discard-events", false, "discard the events that the group has not delivered yet")
 	return t.placing(c,
-		func(ctx context.Context, c *clusterClient, args []string, yes bool) error {
+		func(ctx context.Context, c *remote.ClusterClient, args []string, yes bool) error {
 			return t.deleteNamed(ctx, c, args, discard, yes)
 		},
 		func(ctx context.Context, c placement.Cluster, args []string) (placement.Plan, error) {
@@ -156,70 +155,43 @@ func (t *tool) placing(c *cobra.Command, inCluster clusterAction, makePlan plann
 		}
 		return nil
 	}
-	c.RunE = action(func(ctx context.Context, args []string) error {
-		if found := t.findCluster(ctx); found != nil {
+	c.RunE = cli.Action(func(ctx context.Context, args []string) error {
+		if found := t.FindCluster(ctx); found != nil {
 			return inCluster(ctx, found, args, yes)
 		}
-		cluster := t.placementCluster(parallel)
+		cluster := t.PlacementCluster(parallel)
 		cluster.Patience = patience
 		plan, err := makePlan(ctx, cluster, args)
 		switch {
 		case err != nil:
 			return t.whyNoPlan(ctx, err)
 		case len(plan.Steps)+len(plan.Skipped) == 0:
-			return t.print(placed{Plan: plan}, describePlan(plan, false)+"There is nothing to do.")
+			return t.Print(placed{Plan: plan}, describePlan(plan, false)+"There is nothing to do.")
 		case !yes && len(plan.Steps) == 0:
-			return t.print(placed{Plan: plan}, describePlan(plan, false)+
+			return t.Print(placed{Plan: plan}, describePlan(plan, false)+
 				"Nothing can be done until the reasons above are removed.")
 		case !yes:
-			return t.print(placed{Plan: plan}, describePlan(plan, true)+
+			return t.Print(placed{Plan: plan}, describePlan(plan, true)+
 				"Nothing was changed. To do it, repeat the command with --yes.")
 		}
 		if err := t.runPlan(ctx, cluster, &plan); err != nil {
 			return err
 		}
-		return t.print(placed{true, plan}, describePlan(plan, false)+"done.")
+		return t.Print(placed{true, plan}, describePlan(plan, false)+"done.")
 	})
-	return yesFlag(t.limited(c), &yes)
+	return cli.YesFlag(t.Limited(c), &yes)
 }
 
 // whyNoPlan replaces the planning error err with advice if the command was mistakenly used on single-group processes.
 func (t *tool) whyNoPlan(ctx context.Context, err error) error {
-	if _, hostsErr := t.lookAtHosts(ctx); hostsErr == nil {
+	if _, hostsErr := t.LookAtHosts(ctx); hostsErr == nil {
 		return err
 	}
-	if _, groupErr := t.look(ctx); groupErr != nil {
+	if _, groupErr := t.Look(ctx); groupErr != nil {
 		return err
 	}
-	return failed(errors.New("this command is for processes with many groups, and these run one"),
+	return cli.Failed(errors.New("this command is for processes with many groups, and these run one"),
 		"raftctl transfer moves its leadership, and raftctl add and remove change its members")
-}
-
-func (c *client) placementCluster(parallel int) placement.Cluster {
-	header := http.Header{}
-	if name, value, ok := strings.Cut(c.header, ":"); ok {
-		header.Set(strings.TrimSpace(name), strings.TrimSpace(value))
-	}
-	cluster := placement.Cluster{Parallel: parallel,
-		Client: &http.Client{Transport: withHeader{c.http.Transport, header}}}
-	for _, addr := range c.addrs {
-		u, _ := url.Parse(addr) // parseAddrs has checked it
-		u.User = c.users[addr]
-		cluster.Addrs = append(cluster.Addrs, u.String())
-	}
-	return cluster
-}
-
-type withHeader struct {
-	next   http.RoundTripper
-	header http.Header
-}
-
-// RoundTrip implements http.RoundTripper.
-func (w withHeader) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
-	maps.Copy(r.Header, w.header)
-	return w.next.RoundTrip(r)
 }
 
 // runPlan runs a plan, and updates it to the steps actually taken. It shows progress in a single line on a terminal,
@@ -229,7 +201,7 @@ func (t *tool) runPlan(ctx context.Context, c placement.Cluster, plan *placement
 	line.Store(new(string))
 	var done []placement.Step
 	begun := false
-	stop := t.showProgress(ctx, func(context.Context) string { return *line.Load() })
+	stop := t.ShowProgress(ctx, func(context.Context) string { return *line.Load() })
 	err := c.Run(ctx, *plan, func(p placement.Progress) {
 		begun = true
 		if p.Phase == "" && p.Err == nil {
@@ -239,14 +211,14 @@ func (t *tool) runPlan(ctx context.Context, c placement.Cluster, plan *placement
 		switch {
 		case p.Phase != "":
 			line.Store(new(fmt.Sprintf("%s %s: %s", count, p.Step.Group, p.Phase)))
-			if strings.HasPrefix(p.Phase, "passing over") && !t.interactive && !t.json {
-				fmt.Fprintln(t.messages, printable(*line.Load()))
+			if strings.HasPrefix(p.Phase, "passing over") && !t.Interactive && !t.JSON {
+				fmt.Fprintln(t.Messages, cli.Printable(*line.Load()))
 			}
-		case t.interactive || t.json:
+		case t.Interactive || t.JSON:
 		case p.Err != nil:
-			fmt.Fprintln(t.messages, count, printable(p.Step.String()+": "+p.Err.Error()))
+			fmt.Fprintln(t.Messages, count, cli.Printable(p.Step.String()+": "+p.Err.Error()))
 		default:
-			fmt.Fprintln(t.messages, count, printable(p.Step.String()+": done"))
+			fmt.Fprintln(t.Messages, count, cli.Printable(p.Step.String()+": done"))
 		}
 	})
 	stop()
@@ -260,11 +232,11 @@ func (t *tool) runPlan(ctx context.Context, c placement.Cluster, plan *placement
 		amend(plan, done)
 		return nil
 	case len(done) > 0:
-		return &failure{Text: err.Error(), Changed: "yes", Next: next, code: exitUnknown, partly: true}
+		return &cli.Failure{Text: err.Error(), Changed: "yes", Next: next, Code: cli.ExitUnknown, Partly: true}
 	case begun:
-		return &failure{Text: err.Error(), Changed: "maybe", Next: next, code: exitUnknown}
+		return &cli.Failure{Text: err.Error(), Changed: "maybe", Next: next, Code: cli.ExitUnknown}
 	}
-	return failed(err, next)
+	return cli.Failed(err, next)
 }
 
 // amend updates a plan to show the steps that were actually executed. A step may have moved a replica or leader to a
@@ -298,12 +270,12 @@ func amend(plan *placement.Plan, done []placement.Step) {
 func describePlan(plan placement.Plan, withSteps bool) string {
 	var b strings.Builder
 	if withSteps {
-		writeFirst(&b, plan.Steps, placement.Step.String)
+		cli.WriteFirst(&b, plan.Steps, placement.Step.String)
 	}
-	writeFirst(&b, plan.Skipped, func(s placement.Skip) string {
+	cli.WriteFirst(&b, plan.Skipped, func(s placement.Skip) string {
 		return fmt.Sprintf("%s is skipped: %s", s.Group, s.Reason)
 	})
-	writeFirst(&b, plan.Unreachable, func(why string) string { return "no answer from " + why })
+	cli.WriteFirst(&b, plan.Unreachable, func(why string) string { return "no answer from " + why })
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "PROCESS\tREPLICAS\tLEADERS")
 	change := func(before, after int) string {
@@ -318,18 +290,4 @@ func describePlan(plan placement.Plan, withSteps bool) string {
 	}
 	_ = table.Flush() // a strings.Builder never fails
 	return b.String() + "\n"
-}
-
-// writeFirst writes the first items of a list, one per line, and then the number of items that it has omitted.
-func writeFirst[T any](b *strings.Builder, list []T, line func(T) string) {
-	const most = 20
-	for _, item := range list[:min(len(list), most)] {
-		fmt.Fprintln(b, line(item))
-	}
-	if len(list) > most {
-		fmt.Fprintf(b, "and %d more; --json lists all\n", len(list)-most)
-	}
-	if len(list) > 0 {
-		b.WriteByte('\n')
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/placement"
@@ -88,16 +89,16 @@ a        2 -> 1    2 -> 1
 b        0 -> 1    0 -> 1
 
 Nothing was changed.`)
-	require.Contains(t, ctl(t, exitUnknown, "rebalance --yes"), "wrong user name or password")
-	require.Contains(t, ctl(t, exitFailed, "drain a --leaders"+do), "no other process")
+	require.Contains(t, ctl(t, cli.ExitUnknown, "rebalance --yes"), "wrong user name or password")
+	require.Contains(t, ctl(t, cli.ExitFailed, "drain a --leaders"+do), "no other process")
 	shows("drain a --leaders", "Nothing can be done")
-	ctl(t, exitUsage, "drain a --leaders --retire")
-	ctl(t, exitUsage, "drain a --patience 0s")
+	ctl(t, cli.ExitUsage, "drain a --leaders --retire")
+	ctl(t, cli.ExitUsage, "drain a --patience 0s")
 	shows("replicate 2", "g2: add a voter on b")
-	ctl(t, exitUsage, "replicate two")
-	ctl(t, exitFailed, "drain A")
-	ctl(t, exitUsage, "drain a --group g1"+do)
-	ctl(t, exitUsage, "drain a --parallel 0")
+	ctl(t, cli.ExitUsage, "replicate two")
+	ctl(t, cli.ExitFailed, "drain A")
+	ctl(t, cli.ExitUsage, "drain a --group g1"+do)
+	ctl(t, cli.ExitUsage, "drain a --parallel 0")
 	require.Empty(t, slices.Collect(b.Stored()))
 
 	require.Contains(t, ctl(t, 0, "move-replica g2 a b"+do), "[2/2] g2: make b the leader: done")
@@ -111,7 +112,7 @@ Nothing was changed.`)
 	shows("members", "a is drained")
 	shows("rebalance", "end the drain of a")
 
-	partly := ctl(t, exitUnknown, "drain b --retire"+do)
+	partly := ctl(t, cli.ExitUnknown, "drain b --retire"+do)
 	require.Contains(t, partly, "1 of 1 steps are done, but the plan has skipped 2 of the groups")
 	require.Contains(t, partly, "remove the reason first")
 	require.NotContains(t, partly, "It is not known")
@@ -119,8 +120,8 @@ Nothing was changed.`)
 
 	shows("delete-group g1", `g1: delete the group for good, with all its data
 g1: delete what b has of the deleted group`)
-	ctl(t, exitFailed, "delete-group G1"+do)
-	ctl(t, exitUsage, "delete-group g1 --group g1"+do)
+	ctl(t, cli.ExitFailed, "delete-group G1"+do)
+	ctl(t, cli.ExitUsage, "delete-group g1 --group g1"+do)
 	require.Len(t, slices.Collect(b.Stored()), 2)
 	ctl(t, 0, "delete-group g1"+do)
 	require.Equal(t, []raft.GroupID{"g2"}, slices.Collect(b.Stored()))

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -20,14 +22,14 @@ func TestRecoverWhileTheGroupHasALeader(t *testing.T) {
 	g.stop("n3")
 	g.apply("n1", "b")
 	majority, before := g.urls["n1"]+","+g.urls["n2"], files(t, g.dir("n3"))
-	t.Setenv(addrVariable, majority)
+	t.Setenv(remote.AddrVariable, majority)
 	command := []string{"dir", "recover", g.dir("n3"), "--yes"}
-	require.Contains(t, ctl(t, exitFailed, command...), "there is no need to recover")
+	require.Contains(t, ctl(t, cli.ExitFailed, command...), "there is no need to recover")
 	require.Equal(t, before, files(t, g.dir("n3")))
 
 	other := newGroup(t, "n1", "n2", "n3")
 	other.apply("n1", "c")
-	t.Setenv(addrVariable, other.urls["n1"])
+	t.Setenv(remote.AddrVariable, other.urls["n1"])
 	ctl(t, 0, command...)
 }
 
@@ -44,7 +46,7 @@ func TestRecoveryLooksPastAnEarlierAttempt(t *testing.T) {
 	ctl(t, 0, "dir", "recover", g.dir("n1"), "--yes")
 
 	both := []string{"dir", "recover", g.dir("n1"), g.dir("n2"), "--yes"}
-	require.Contains(t, ctl(t, exitFailed, both...), "could overwrite the newer entries of n2")
+	require.Contains(t, ctl(t, cli.ExitFailed, both...), "could overwrite the newer entries of n2")
 	ctl(t, 0, append(both, "--voter", "n2="+peerOf("n2").Addr)...)
 
 	g.start("n2")
@@ -64,8 +66,8 @@ func TestEarlierAttemptIsNoPartOfAMajority(t *testing.T) {
 	ctl(t, 0, "dir", "recover", g.dir("n1"), "--yes")
 
 	both := []string{"dir", "recover", g.dir("n1"), g.dir("n2"), "--yes"}
-	require.Contains(t, ctl(t, exitFailed, both...), "could overwrite the newer entries of n2")
-	require.Contains(t, ctl(t, exitFailed, append(both, g.dir("n3"))...), "n2, n3 are a majority, but an earlier recovery on n1")
+	require.Contains(t, ctl(t, cli.ExitFailed, both...), "could overwrite the newer entries of n2")
+	require.Contains(t, ctl(t, cli.ExitFailed, append(both, g.dir("n3"))...), "n2, n3 are a majority, but an earlier recovery on n1")
 	ctl(t, 0, append(both, "--voter", "n2="+peerOf("n2").Addr)...)
 
 	g.start("n2")
@@ -118,7 +120,7 @@ func TestRecoveryWithTheMajorityThatWasGivenUp(t *testing.T) {
 		g.stop(id)
 	}
 	require.Contains(t, ctl(t, 0, "dir", "status", g.dir("n3")), "recovered without this member")
-	out := ctl(t, exitFailed, "dir", "recover", g.dir("n2"), g.dir("n3"), "--yes",
+	out := ctl(t, cli.ExitFailed, "dir", "recover", g.dir("n2"), g.dir("n3"), "--yes",
 		"--voter", "n2=10.0.0.2:7000", "--voter", "n3=10.0.0.3:7000")
 	require.Contains(t, out, "would never vote")
 	out = ctl(t, 0, "dir", "recover", g.dir("n2"), "--yes")

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -20,7 +22,7 @@ func (g *group) stopWithWitnessAhead(t *testing.T) {
 	g.apply("n1", "b")
 	g.stop("w1")
 	g.stop("n1")
-	t.Setenv(addrVariable, "")
+	t.Setenv(remote.AddrVariable, "")
 }
 
 // The survivor has the state on a new disk, but no vote yet, so it is no majority with the witness.
@@ -50,7 +52,7 @@ func TestRepeatedRecoveryKeepsTheEntriesOfTheWitness(t *testing.T) {
 
 	both := []string{"dir", "recover", g.dir("n2"), g.dir("w1"), "--yes"}
 	require.Contains(t, ctl(t, 0, both...), "Its entries are kept")
-	require.Contains(t, ctl(t, exitFailed, both...), "nothing is lost")
+	require.Contains(t, ctl(t, cli.ExitFailed, both...), "nothing is lost")
 
 	g.start("n2")
 	g.apply("n2", "c")
@@ -71,7 +73,7 @@ func TestRepeatedRecoveryReportsAWitnessThatDoesNotConnect(t *testing.T) {
 	// New members skip the entries that the leader has compacted.
 	_, err := g.nodes["n1"].Snapshot(t.Context())
 	require.NoError(t, err)
-	t.Setenv(addrVariable, g.urls["n1"])
+	t.Setenv(remote.AddrVariable, g.urls["n1"])
 	g.start("n2")
 	ctl(t, 0, "add", "n2=n2:7000")
 	g.start("w1")
@@ -80,7 +82,7 @@ func TestRepeatedRecoveryReportsAWitnessThatDoesNotConnect(t *testing.T) {
 	_, err = node.Recover(old, []raft.Peer{peerOf("n1")})
 	require.NoError(t, err)
 
-	out := ctl(t, exitFailed, "dir", "recover", old, g.dir("w1"))
+	out := ctl(t, cli.ExitFailed, "dir", "recover", old, g.dir("w1"))
 
 	require.Contains(t, out, "The log of the witness w1 is longer")
 	require.NotContains(t, out, "nothing is lost")
@@ -97,7 +99,7 @@ func TestRecoveryFromABackupKeepsTheEntriesOfTheWitness(t *testing.T) {
 	require.Contains(t, ctl(t, 0, command...), "Nothing was changed")
 	require.NoDirExists(t, g.dir("n3"))
 	require.Contains(t, ctl(t, 0, append(command, "--yes")...), "No longer members: n1, n2, w1.")
-	require.Contains(t, ctl(t, exitFailed, append(command, "--yes")...), "is not empty")
+	require.Contains(t, ctl(t, cli.ExitFailed, append(command, "--yes")...), "is not empty")
 	g.start("n3")
 	g.apply("n3", "c")
 	require.Equal(t, "abc", g.state("n3"))
@@ -115,7 +117,7 @@ func TestRecoveryRefusesABackupThatTheWitnessDoesNotContinue(t *testing.T) {
 		o.Witness, o.Snapshot.Keep, o.Snapshot.TrailingEntries = o.ID == "w1", 1, -1
 	}, "n1", "n2")
 	g.apply("n1", "a")
-	t.Setenv(addrVariable, g.urls["n1"])
+	t.Setenv(remote.AddrVariable, g.urls["n1"])
 	old := filepath.Join(t.TempDir(), "old")
 	ctl(t, 0, "backup", old)
 	// A new witness skips the entries that the leader has compacted.
@@ -130,7 +132,7 @@ func TestRecoveryRefusesABackupThatTheWitnessDoesNotContinue(t *testing.T) {
 	g.stopWithWitnessAhead(t)
 
 	for file, reason := range map[string]string{foreign: "another group", old: "does not connect"} {
-		require.Contains(t, ctl(t, exitFailed, "dir", "recover", g.dir("n3"), g.dir("w1"), "--backup", file,
+		require.Contains(t, ctl(t, cli.ExitFailed, "dir", "recover", g.dir("n3"), g.dir("w1"), "--backup", file,
 			"--voter", "n3=n3:7000", "--yes"), reason)
 		require.NoDirExists(t, g.dir("n3"))
 	}
@@ -149,7 +151,7 @@ func TestRecoveryFromAVoterThatMissedItsRemoval(t *testing.T) {
 	g.apply("n1", "b")
 	g.stop("w1")
 	g.stop("n1")
-	t.Setenv(addrVariable, "")
+	t.Setenv(remote.AddrVariable, "")
 
 	ctl(t, 0, "dir", "recover", g.dir("n2"), g.dir("w1"), "--yes")
 
@@ -167,7 +169,7 @@ func TestRecoveryFromABackupOfTheLastEntry(t *testing.T) {
 	ctl(t, 0, "backup", backup)
 	g.stop("w1")
 	g.stop("n1")
-	t.Setenv(addrVariable, "")
+	t.Setenv(remote.AddrVariable, "")
 
 	ctl(t, 0, "dir", "recover", g.dir("n3"), g.dir("w1"), "--backup", backup, "--voter", "n3=n3:7000", "--yes")
 

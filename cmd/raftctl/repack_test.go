@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
@@ -24,7 +25,7 @@ func TestBackupOfHostsThatWasUnpacked(t *testing.T) {
 	c := threeHosts(t, "new")
 	serveHosts(t, c)
 	states := func() string { return c.State("n3", "..") + c.State("n3", "A") + c.State("n3", "a") }
-	require.Contains(t, ctl(t, exitFailed, "restore", "."), "a directory without groups.json")
+	require.Contains(t, ctl(t, cli.ExitFailed, "restore", "."), "a directory without groups.json")
 	ctlUntil(t, 0, "Restored 1 group", "restore", "x", "--group", "a", "--yes")
 	require.Equal(t, "new ..new Aold a", states())
 	ctlUntil(t, 0, "Restored 3 groups", "restore", "again.tgz", "--yes")

@@ -2,24 +2,21 @@ package main
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
@@ -40,11 +37,11 @@ func answering(t *testing.T, text string) string {
 }
 
 // clientWith returns the client that a command with these flags would use.
-func clientWith(t testing.TB, flags ...string) *client {
-	c, cmd := &client{}, &cobra.Command{}
-	c.flags(cmd)
+func clientWith(t testing.TB, flags ...string) *remote.Client {
+	c, cmd := &remote.Client{}, &cobra.Command{}
+	c.Flags(cmd)
 	require.NoError(t, cmd.ParseFlags(flags))
-	require.NoError(t, c.prepare(cmd))
+	require.NoError(t, c.Prepare(cmd))
 	return c
 }
 
@@ -71,7 +68,7 @@ func TestNoRedirectIsFollowed(t *testing.T) {
 	for _, code := range []int{301, 302, 303, 307, 308} {
 		front := serve(t, http.RedirectHandler(target+"/login?token=secret", code).ServeHTTP)
 		requireAllFail(t, front, func(code int, out string) {
-			require.Equal(t, exitFailed, code)
+			require.Equal(t, cli.ExitFailed, code)
 			require.Contains(t, out, "redirects to "+target+"/login,")
 		})
 	}
@@ -80,7 +77,7 @@ func TestNoRedirectIsFollowed(t *testing.T) {
 func TestOnlyAMembersAnswerCounts(t *testing.T) {
 	page := answering(t, "<!doctype html><title>Sign in</title>")
 	requireAllFail(t, page, func(code int, out string) {
-		require.Equal(t, exitFailed, code)
+		require.Equal(t, cli.ExitFailed, code)
 		require.Contains(t, out, "web page")
 	})
 	ctl(t, 0, "transfer", "-a", page, "-a", answering(t, leaderStatus))
@@ -93,7 +90,7 @@ func TestOnlyAMembersAnswerCounts(t *testing.T) {
 	// The members are as before: a proxy has made a GET of the POST.
 	for _, command := range []string{"remove n1 --yes", "add n2=a:2", "demote n1", "move n1=b:1"} {
 		args := append(strings.Fields(command), "-a", answering(t, leaderStatus))
-		require.Contains(t, ctl(t, exitUnknown, args...), "does not confirm")
+		require.Contains(t, ctl(t, cli.ExitUnknown, args...), "does not confirm")
 	}
 }
 
@@ -102,7 +99,7 @@ func TestFailedHandshakeChangesNothing(t *testing.T) {
 	untrusted.Config.ErrorLog = log.New(io.Discard, "", 0)
 	untrusted.StartTLS()
 	defer untrusted.Close()
-	require.Contains(t, ctl(t, exitFailed, "transfer", "-a", untrusted.URL), "certificate")
+	require.Contains(t, ctl(t, cli.ExitFailed, "transfer", "-a", untrusted.URL), "certificate")
 }
 
 func TestWrongSchemeIsNamed(t *testing.T) {
@@ -113,112 +110,10 @@ func TestWrongSchemeIsNamed(t *testing.T) {
 	plain := httptest.NewServer(http.NotFoundHandler())
 	defer plain.Close()
 	for _, command := range []string{"members", "transfer", "groups", "bootstrap"} {
-		out := ctl(t, exitFailed, command, "-a", secure.Listener.Addr().String()+"/raft")
+		out := ctl(t, cli.ExitFailed, command, "-a", secure.Listener.Addr().String()+"/raft")
 		require.Contains(t, out, "use "+secure.URL+"/raft, and set RAFTCTL_CA", command)
-		out = ctl(t, exitFailed, command, "-a", "https://"+plain.Listener.Addr().String())
+		out = ctl(t, cli.ExitFailed, command, "-a", "https://"+plain.Listener.Addr().String())
 		require.Contains(t, out, "use http:// instead of https://", command)
-	}
-}
-
-// freezing is a network in virtual time. The host "frozen" never answers, and "freezes" answers no
-// POST.
-type freezing struct{ posted []string }
-
-func (f *freezing) RoundTrip(q *http.Request) (*http.Response, error) {
-	if q.Method == http.MethodPost {
-		f.posted = append(f.posted, q.Host)
-	}
-	if q.Host == "frozen" || (q.Host == "freezes" && q.Method == http.MethodPost) {
-		silent := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
-			near, _ := net.Pipe()
-			return near, nil
-		}}
-		return silent.RoundTrip(q)
-	}
-	w := httptest.NewRecorder()
-	fmt.Fprint(w, leaderStatus)
-	return w.Result(), nil
-}
-
-func TestFrozenMembers(t *testing.T) {
-	for _, row := range []struct {
-		hosts, posted string
-		timeout, took time.Duration
-		code          int
-	}{
-		{hosts: "frozen,up", posted: "up", took: readTime},
-		{hosts: "frozen,up", posted: "up", timeout: time.Second, took: time.Second / 2},
-		{hosts: "frozen", took: answerTime, code: exitFailed},
-		{hosts: "frozen,frozen", timeout: time.Second, took: time.Second, code: exitFailed},
-		{hosts: "freezes,up", posted: "freezes", timeout: time.Minute, took: time.Minute + graceTime,
-			code: exitUnknown},
-	} {
-		bubble.Test(t, func(t *testing.T) {
-			var network freezing
-			c := client{addrs: []string{row.hosts}, timeout: row.timeout}
-			require.NoError(t, c.connect())
-			c.http.Transport = &network
-			ctx, cancel := c.limit(t.Context())
-			defer cancel()
-			begin, f := time.Now(), &failure{}
-			if _, err := c.post(ctx, request{path: "/transfer"}); err != nil {
-				require.ErrorAs(t, err, &f)
-			}
-			require.Equal(t, row.code, f.code, "%+v: %v", row, f)
-			require.Equal(t, row.took, time.Since(begin), row)
-			require.Equal(t, row.posted, strings.Join(network.posted, ","), row)
-		})
-	}
-}
-
-// startingUp is a network in virtual time. The member on the host "starts" runs from runsAt on, the one on "seeks" finds
-// no group, the one on "up" runs, and "down" refuses connections.
-type startingUp struct{ runsAt time.Time }
-
-func (s startingUp) RoundTrip(q *http.Request) (*http.Response, error) {
-	w := httptest.NewRecorder()
-	switch {
-	case q.Host == "down":
-		return nil, errors.New("connection refused")
-	case q.Host == "up" || (q.Host == "starts" && !time.Now().Before(s.runsAt)):
-		fmt.Fprint(w, leaderStatus)
-	case q.Method == http.MethodPost:
-		w.WriteHeader(http.StatusServiceUnavailable)
-		fmt.Fprint(w, `{"error": "the member does not run yet", "changed": "no"}`)
-	default:
-		fmt.Fprintf(w, `{"id": "n1", "role": "learner", "starting": true, "seeking": %t}`, q.Host == "seeks")
-	}
-	return w.Result(), nil
-}
-
-func TestRequestWaitsForAStartingMember(t *testing.T) {
-	for _, row := range []struct {
-		hosts                  string
-		startup, timeout, took time.Duration
-		refused                bool
-	}{
-		{hosts: "starts", startup: time.Second, took: time.Second},
-		{hosts: "starts,down,seeks", startup: time.Second, took: time.Second},
-		{hosts: "starts,up", startup: time.Second},
-		{hosts: "seeks,down", refused: true},
-		{hosts: "starts", startup: time.Hour, took: answerTime - confirmPause, refused: true},
-		{hosts: "starts", startup: time.Hour, timeout: time.Second, took: time.Second - confirmPause, refused: true},
-	} {
-		bubble.Test(t, func(t *testing.T) {
-			begin := time.Now()
-			c := client{addrs: []string{row.hosts}, timeout: row.timeout}
-			require.NoError(t, c.connect())
-			c.http.Transport = startingUp{runsAt: begin.Add(row.startup)}
-			ctx, cancel := c.limit(t.Context())
-			defer cancel()
-			_, err := c.post(ctx, request{path: "/transfer"})
-			if row.refused {
-				require.ErrorContains(t, err, "the member does not run yet", row)
-			} else {
-				require.NoError(t, err, row)
-			}
-			require.Equal(t, row.took, time.Since(begin), row)
-		})
 	}
 }
 
@@ -232,7 +127,7 @@ func TestTimeoutEndsAStalledBackup(t *testing.T) {
 		}
 	})
 	require.Regexp(t, "--timeout of 200ms has passed|no answer within",
-		ctl(t, exitFailed, "backup", "-", "--timeout", "200ms", "-a", addr))
+		ctl(t, cli.ExitFailed, "backup", "-", "--timeout", "200ms", "-a", addr))
 }
 
 func TestPasswordsAreSentAndNotShown(t *testing.T) {
@@ -263,6 +158,6 @@ func TestHeaderInputForms(t *testing.T) {
 	})
 	ctl(t, 0, "transfer", "-a", addr, "--header", "Authorization: Basic ab\ncd\r\n")
 	for _, header := range []string{"secret", "Bearer secret:x", "A: secret\x01", ": secret"} {
-		require.NotContains(t, ctl(t, exitFailed, "transfer", "-a", addr, "--header", header), "secret")
+		require.NotContains(t, ctl(t, cli.ExitFailed, "transfer", "-a", addr, "--header", header), "secret")
 	}
 }

@@ -42,14 +42,3 @@ func refuseEmpty(c *cobra.Command, args []string) error {
 	}
 	return nil
 }
-
-// items splits the given strings at commas and line breaks. It trims each item, and skips empty items.
-func items(lists ...string) (all []string) {
-	for item := range strings.SplitSeq(strings.ReplaceAll(strings.Join(lists, ","), "\n", ","), ",") {
-		item = strings.TrimSpace(item)
-		if item != "" {
-			all = append(all, item)
-		}
-	}
-	return all
-}

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
@@ -172,16 +173,16 @@ func (c canned) transcript(t *testing.T, line string) string {
 	for _, id := range slices.Sorted(maps.Keys(c.answers)) {
 		addrs = append(addrs, "URL/"+id)
 	}
-	members := clientWith(t, "--addr", "URL").withTransport(func(http.RoundTripper) http.RoundTripper { return c })
-	ctl := &tool{&output{out: &out, json: asJSON}, *members.at(addrs...)}
+	members := clientWith(t, "--addr", "URL").WithTransport(func(http.RoundTripper) http.RoundTripper { return c })
+	ctl := &tool{&cli.Output{Out: &out, JSON: asJSON}, *members.At(addrs...)}
 	root, code := &cobra.Command{SilenceUsage: true, SilenceErrors: true}, 0
 	root.AddCommand(ctl.membersCommand(), ctl.groupsCommand())
 	root.SetArgs(strings.Fields(words))
 	if err := root.ExecuteContext(t.Context()); err != nil {
-		var f *failure
+		var f *cli.Failure
 		require.ErrorAs(t, err, &f)
-		f.print(&messages, asJSON)
-		code = f.code
+		f.Print(&messages, asJSON)
+		code = f.Code
 	}
 	text := out.String()
 	if asJSON && text != "" {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -19,7 +21,7 @@ func (v verification) String() string {
 	text := fmt.Sprintf("compared the states after entry %d", v.Index)
 	add := func(what string, ids []raft.PeerID) {
 		if len(ids) > 0 {
-			text += "\n" + what + ": " + join(ids, ", ")
+			text += "\n" + what + ": " + cli.Join(ids, ", ")
 		}
 	}
 	add("equal", v.Agreed)
@@ -32,7 +34,7 @@ func (v verification) String() string {
 // check returns an error unless all members have the same state.
 func (v verification) check() error {
 	differ := func(next string) error {
-		return &failure{Text: "the states differ", Changed: "no", Next: next, code: exitDamage}
+		return &cli.Failure{Text: "the states differ", Changed: "no", Next: next, Code: cli.ExitDamage}
 	}
 	switch {
 	case len(v.Diverged) > 0:
@@ -40,23 +42,23 @@ func (v verification) check() error {
 	case len(v.Disputed) > 0:
 		return differ("repeat this while all voters run; check that Apply and Digest are deterministic")
 	case len(v.Unchecked) > 0:
-		return failed(errors.New("not all members were compared"),
+		return cli.Failed(errors.New("not all members were compared"),
 			"see that they run the same version and have caught up, then repeat the command")
 	}
 	return nil
 }
 
 func (t *tool) verifyCommand() *cobra.Command {
-	return t.limited(&cobra.Command{Use: "verify", Args: cobra.NoArgs,
+	return t.Limited(&cobra.Command{Use: "verify", Args: cobra.NoArgs,
 		Short: "Compare the states of all members",
 		Long: `Every member hashes its state at the same index, while commands go on. The state machine must
 implement fsm.Digester. The exit code is 4 if states differ, and 1 if a member was not compared.`,
-		RunE: action(func(ctx context.Context, _ []string) error {
-			v, raw, err := call(ctx, &t.client, request{path: "/verify", harmless: true},
+		RunE: cli.Action(func(ctx context.Context, _ []string) error {
+			v, raw, err := remote.Call(ctx, &t.Client, remote.Request{Path: "/verify", Harmless: true},
 				func(v verification) bool { return v.Index > 0 })
 			if err != nil {
 				return err
 			}
-			return errors.Join(t.print(raw, v.String()), v.check())
+			return errors.Join(t.Print(raw, v.String()), v.check())
 		})})
 }

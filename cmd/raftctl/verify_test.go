@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -30,7 +31,7 @@ func TestVerifyNamesTheDivergedMember(t *testing.T) {
 	g.state("n2")
 	g.state("n3")
 
-	out := ctl(t, exitDamage, "verify", "-a", g.urls["n1"])
+	out := ctl(t, cli.ExitDamage, "verify", "-a", g.urls["n1"])
 	require.Contains(t, out, "equal: n1, n2\ndiverged: n3\n")
 	out = ctl(t, 0, "members", "-a", g.urls["n1"], "-a", g.urls["n2"], "-a", g.urls["n3"])
 	require.Regexp(t, `(?m)^group default, .*, version 2$`, out)
@@ -38,11 +39,11 @@ func TestVerifyNamesTheDivergedMember(t *testing.T) {
 	require.Contains(t, out, "its state differs")
 
 	file := func() string { return filepath.Join(t.TempDir(), "backup") }
-	require.Contains(t, ctl(t, exitFailed, "backup", file(), "-a", g.urls["n3"]), "--diverged")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", file(), "-a", g.urls["n3"]), "--diverged")
 	ctl(t, 0, "backup", file(), "-a", g.urls["n3"], "--diverged")
 	ctl(t, 0, "backup", file(), "-a", g.urls["n3"], "-a", g.urls["n1"])
 	g.stop("n3")
-	require.Contains(t, ctl(t, exitFailed, "dir", "export", g.dir("n3"), file()), "--diverged")
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "export", g.dir("n3"), file()), "--diverged")
 	ctl(t, 0, "dir", "export", g.dir("n3"), file(), "--diverged")
 
 	ctl(t, 0, "remove", "n3", "--yes", "-a", g.urls["n1"])
@@ -53,5 +54,5 @@ func TestVerifyNeedsDigests(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	g := newGroup(t, "n1")
-	require.Contains(t, ctl(t, exitFailed, "verify", "-a", g.urls["n1"]), "fsm.Digester")
+	require.Contains(t, ctl(t, cli.ExitFailed, "verify", "-a", g.urls["n1"]), "fsm.Digester")
 }

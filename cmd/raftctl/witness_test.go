@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -24,11 +26,11 @@ func newWitnessGroup(t *testing.T, full ...raft.PeerID) *group {
 	for _, id := range full {
 		addrs = append(addrs, g.urls[id])
 	}
-	require.Contains(t, ctl(t, exitFailed, "add", "w1=w1:7000", "-a", g.urls["n1"]),
+	require.Contains(t, ctl(t, cli.ExitFailed, "add", "w1=w1:7000", "-a", g.urls["n1"]),
 		"it runs as a witness")
 	require.Contains(t, ctl(t, 0, "add", "--witness", "w1=w1:7000", "-a", g.urls["n1"]),
 		"w1 (witness)")
-	t.Setenv(addrVariable, strings.Join(addrs, ","))
+	t.Setenv(remote.AddrVariable, strings.Join(addrs, ","))
 	return g
 }
 
@@ -45,20 +47,20 @@ func TestOperateWithAWitness(t *testing.T) {
 	require.NotContains(t, ctl(t, 0, "members", "--json"), `"priority"`)
 
 	file := filepath.Join(t.TempDir(), "backup")
-	require.Contains(t, ctl(t, exitFailed, "backup", file, "-a", g.urls["w1"]), "is a witness")
+	require.Contains(t, ctl(t, cli.ExitFailed, "backup", file, "-a", g.urls["w1"]), "is a witness")
 	ctl(t, 0, "backup", "--stale", file)
 	g.apply("n1", "b")
 	require.NotContains(t, ctl(t, 0, "snapshot"), "has 0 bytes")
 	ctl(t, 0, "restore", file, "--yes")
 	require.Equal(t, "a", g.state("n2"))
-	require.Contains(t, ctl(t, exitFailed, "transfer", "w1"), "w1 is a witness")
-	require.Contains(t, ctl(t, exitFailed, "remove", "n2"), "needs two full voters")
-	require.Contains(t, ctl(t, exitFailed, "remove", "n2", "--yes"), "needs two full voters")
+	require.Contains(t, ctl(t, cli.ExitFailed, "transfer", "w1"), "w1 is a witness")
+	require.Contains(t, ctl(t, cli.ExitFailed, "remove", "n2"), "needs two full voters")
+	require.Contains(t, ctl(t, cli.ExitFailed, "remove", "n2", "--yes"), "needs two full voters")
 	require.Contains(t, ctl(t, 0, "remove", "n2,w1"), "This would remove n2, w1")
-	require.Contains(t, ctl(t, exitFailed, "add", "--witness", "n2=n2:7000"), "would change between")
+	require.Contains(t, ctl(t, cli.ExitFailed, "add", "--witness", "n2=n2:7000"), "would change between")
 
 	g.start("w2")
-	require.Contains(t, ctl(t, exitFailed, "add", "--witness", "w2=w2:7000"), "in the same change")
+	require.Contains(t, ctl(t, cli.ExitFailed, "add", "--witness", "w2=w2:7000"), "in the same change")
 	require.Contains(t, ctl(t, 0, "add", "--witness", "--learner", "w2=w2:7000"),
 		"w2 (witness, learner)")
 	require.Contains(t, ctl(t, 0, "add", "--witness", "w2=w2:7000", "--remove", "w1"),
@@ -99,17 +101,17 @@ func TestDirectoryOfAWitnessIsRefusedAsASourceOfState(t *testing.T) {
 	for id := range g.nodes {
 		g.stop(id)
 	}
-	t.Setenv(addrVariable, "")
+	t.Setenv(remote.AddrVariable, "")
 	w1, n2 := g.dir("w1"), g.dir("n2")
 
 	out := ctl(t, 0, "dir", "verify", w1)
 	require.Contains(t, out, "it keeps the log, and has no state")
 	require.NotContains(t, out, "snapshot")
-	require.Contains(t, ctl(t, exitFailed, "dir", "export", w1, filepath.Join(t.TempDir(), "backup")),
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "export", w1, filepath.Join(t.TempDir(), "backup")),
 		"directory of a witness")
-	require.Contains(t, ctl(t, exitDamage, "dir", "recover", w1), "a witness has no state")
-	require.Contains(t, ctl(t, exitFailed, "dir", "recover", w1, n2, g.dir("n3")), "no need")
-	require.Contains(t, ctl(t, exitFailed, "dir", "recover", w1, n2, "--voter", "n2=n2:7000",
+	require.Contains(t, ctl(t, cli.ExitDamage, "dir", "recover", w1), "a witness has no state")
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "recover", w1, n2, g.dir("n3")), "no need")
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "recover", w1, n2, "--voter", "n2=n2:7000",
 		"--voter", "w1=w1:7000"), "w1 is a witness")
 
 	out = ctl(t, 0, "dir", "recover", w1, n2, "--yes")

@@ -83,12 +83,15 @@ func surfaceOf(t *testing.T, src source) surface {
 	s.addCommand(t, shards, "shards")
 	s.addCommand(t, shards, "shards", "serve")
 	for _, dir := range []string{
-		"admin", "cmd/raftctl", "examples/counter/demo", "examples/counter/service", "examples/kv",
+		"admin", "examples/counter/demo", "examples/counter/service", "examples/kv",
 		"examples/shards", "placement",
 		"internal/disk/backupfile", // groups.json
 		"internal/disk/datadir",    // the audit log
 	} {
 		s.addPackage(dir, typeCheck(t, src.path(dir)))
+	}
+	for _, dir := range lines(output(t, src.path("cmd/raftctl"), "go", "list", "-f", "{{.Dir}}", "./...")) {
+		s.addPackage("cmd/raftctl", typeCheck(t, dir))
 	}
 	if _, err := os.Stat(src.path("service")); err == nil { // early releases don't have it
 		s.addCommand(t, src.build(t, "examples/queue"), "queue")

@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/jraft-go/jraft/internal/net/certs"
+	"github.com/jraft-go/jraft/internal/vfs"
+)
+
+// NewFile creates a file, and calls write to fill it. The file appears only when it is complete and durable.
+func NewFile(name string, write func(io.Writer) error) (bytes int64, err error) {
+	if _, err := os.Lstat(name); err == nil {
+		return 0, Failed(fmt.Errorf("%s exists", name), "choose another name, or remove the file")
+	}
+	return replaceFile(name, write)
+}
+
+// Incomplete marks an error after which the partly written file should be kept. The file's name gets the suffix
+// ".incomplete".
+type Incomplete struct{ Err error }
+
+// Error implements error.
+func (i Incomplete) Error() string { return i.Err.Error() }
+
+// Unwrap returns the underlying error.
+func (i Incomplete) Unwrap() error { return i.Err }
+
+// IncompleteSuffix ends the name of a file that was kept after an [Incomplete] error.
+const IncompleteSuffix = ".incomplete"
+
+// replaceFile is like NewFile, but replaces an older file.
+func replaceFile(name string, write func(io.Writer) error) (bytes int64, err error) {
+	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.part")
+	if err != nil {
+		return 0, err
+	}
+	defer os.Remove(f.Name()) // fails harmlessly after the rename
+	err = write(f)
+	var gaps error
+	if i, ok := errors.AsType[Incomplete](err); ok {
+		name, gaps, err = name+IncompleteSuffix, i, nil
+	}
+	info, statErr := f.Stat()
+	if err = errors.Join(err, f.Sync(), statErr, f.Close()); err != nil {
+		return 0, err
+	}
+	if err := os.Rename(f.Name(), name); err != nil {
+		return 0, err
+	}
+	return info.Size(), cmp.Or(vfs.OS().SyncDir(filepath.Dir(name)), gaps)
+}
+
+// WriteFile writes a file that only its owner can read. It atomically replaces an existing file.
+func WriteFile(name string, data []byte) error {
+	_, err := replaceFile(name, func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	})
+	return err
+}
+
+// StandardStream is the file name that stands for standard input or output.
+const StandardStream = "-"
+
+// CertificatesIn returns the certificates in a PEM file.
+func CertificatesIn(name string) ([]*x509.Certificate, error) {
+	file, err := certs.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return file.Certificates()
+}
