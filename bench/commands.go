@@ -37,7 +37,9 @@ var commandPools = map[string]func() *commandPool{
 
 func (p *commandPool) next() []byte { return p.commands[p.taken.Add(1)%uint32(len(p.commands))] }
 
-func (p *commandPool) meanBytes() (n int) {
+// meanJSONBytes returns the mean size of the commands of kindJSON, which is also that of kindRandom.
+func meanJSONBytes() (n int) {
+	p := commandPools[kindJSON]()
 	for _, command := range p.commands {
 		n += len(command)
 	}

@@ -19,10 +19,10 @@ var compressionLinks = []struct {
 func runCompression(o options, out, progress io.Writer) error {
 	off := o.systems[0]
 	on := off + suffixDeflate
-	if !wires[on].deflate {
+	if !isJraft(on) {
 		return fmt.Errorf("-compression is for -systems %s or %s", nameTCP, nameJraft)
 	}
-	clients, bytes := o.cells[0].Clients, commandPools[kindJSON]().meanBytes()
+	clients, bytes := o.cells[0].Clients, meanJSONBytes()
 	o.systems, o.cells = []string{off, on}, []cell{{kindJSON, bytes, clients}, {kindRandom, bytes, clients}}
 	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: awaitQuiet()}
 	lines := []string{

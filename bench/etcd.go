@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"log"
 	"net"
@@ -25,6 +26,7 @@ import (
 // users: here that is one goroutine that does what etcd's server does, in the same order, and a TCP
 // connection in each direction between two members.
 type etcd struct {
+	fatal    func(error)
 	dir      string
 	listener net.Listener
 	id       uint64
@@ -195,7 +197,7 @@ func (s *etcd) run() {
 			return
 		}
 		if err := s.drain(); err != nil {
-			log.Fatalln("etcd:", err) // etcd's server also exits here
+			s.fatal(fmt.Errorf("etcd: %w", err)) // etcd's server also exits here
 		}
 	}
 }

@@ -67,7 +67,7 @@ func measureFleet(o options, system string, groups, round int) (_ groupsResult, 
 	f.result = groupsResult{System: system, Groups: groups, Round: round}
 	defer func() { err = errors.Join(err, f.end(), o.dirs.RemoveAll()) }()
 	steps := []func() error{f.start, f.trickle, f.load, f.agree, f.rest}
-	_, ours := wires[system]
+	ours := isJraft(system)
 	if ours || system == nameBaseline {
 		steps = append(steps, f.kill, f.restart)
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	hraft "github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+
+	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
 // hashicorp is github.com/hashicorp/raft with raft-wal and its own TCP transport.
@@ -37,7 +39,7 @@ var hashicorpLogger = hclog.New(&hclog.LoggerOptions{Level: hclog.Error, Output:
 
 func (s *hashicorp) listen(id, dir string) (addr string, err error) {
 	s.id, s.dir = id, dir
-	s.transport, err = hraft.NewTCPTransportWithLogger("127.0.0.1:0", nil, members, 10*time.Second,
+	s.transport, err = hraft.NewTCPTransportWithLogger("127.0.0.1:0", nil, testbed.Members, 10*time.Second,
 		hashicorpLogger)
 	if err != nil {
 		return "", err

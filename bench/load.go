@@ -8,19 +8,29 @@ import (
 	"time"
 )
 
+// loadOptions describes a load, and the system that receives it.
+type loadOptions struct {
+	cell cell
+	// apply and read send one request, and wait for its answer. They are called concurrently.
+	apply func(command []byte) error
+	read  func() error
+	// spread is the time within which the clients start.
+	spread time.Duration
+	// pause is how long each client waits between two requests.
+	pause time.Duration
+	// countFailures lets a client go on after any error.
+	countFailures bool
+	// timeline also records the latencies over time.
+	timeline bool
+}
+
 // load is a running workload: a set of client goroutines, and their measurements.
 type load struct {
-	cell    cell
-	system  system
-	spread  time.Duration // the time within which the clients start
-	pause   time.Duration
+	options loadOptions
 	phase   atomic.Int32
 	clients []*client
 	running sync.WaitGroup
 	over    chan struct{} // closed when every client has ended
-
-	// countFailures lets a client go on after any error.
-	countFailures bool
 
 	timeline *timeline // nil unless a timeline was requested
 	began    time.Time // when phaseMeasured began
@@ -52,12 +62,13 @@ var errCounted = errors.New("the request has failed")
 // failurePause keeps a client from spinning while its requests are refused.
 const failurePause = 100 * time.Millisecond
 
-func startLoad(s system, r request) *load {
-	l := &load{cell: r.Cell, system: s, spread: r.Spread, pause: r.Pause, countFailures: r.CountFailures, over: make(chan struct{})}
-	if r.Timeline {
+// startLoad starts the clients. They run until [load.measure] or [load.end] stops them.
+func startLoad(o loadOptions) *load {
+	l := &load{options: o, over: make(chan struct{})}
+	if o.timeline {
 		l.timeline = &timeline{}
 	}
-	for i := range r.Cell.Clients {
+	for i := range o.cell.Clients {
 		one := &client{}
 		l.clients = append(l.clients, one)
 		l.running.Add(1)
@@ -73,33 +84,29 @@ func startLoad(s system, r request) *load {
 func (l *load) run(c *client, seed uint64) {
 	defer l.running.Done()
 	chance := rand.New(rand.NewPCG(seed, 1))
-	command := make([]byte, l.cell.Bytes)
+	command := make([]byte, l.options.cell.Bytes)
 	for i := range command {
 		command[i] = byte(chance.Uint32())
 	}
-	pool := commandPools[l.cell.Kind]
-	read := l.system.read
-	if s, ok := l.system.(*jraft); ok && l.cell.Kind == kindLease {
-		read = s.readByLease
-	}
-	l.await(time.Duration(chance.Float64() * float64(l.spread)))
-	for ; ; l.await(l.pause) {
+	pool := commandPools[l.options.cell.Kind]
+	l.await(time.Duration(chance.Float64() * float64(l.options.spread)))
+	for ; ; l.await(l.options.pause) {
 		phase := l.phase.Load()
 		if phase == phaseOver {
 			return
 		}
-		reads := l.cell.onlyReads() || (l.cell.Kind == kindMixed && chance.IntN(10) > 0)
+		reads := l.options.cell.onlyReads() || (l.options.cell.Kind == kindMixed && chance.IntN(10) > 0)
 		if pool != nil {
 			command = pool().next()
 		}
 		begin := time.Now()
 		if reads {
-			c.err = read()
+			c.err = l.options.read()
 		} else {
-			c.err = l.system.apply(command)
+			c.err = l.options.apply(command)
 		}
 		took := time.Since(begin)
-		if c.err != nil && l.countFailures {
+		if c.err != nil && l.options.countFailures {
 			c.err = errCounted
 			l.await(failurePause)
 		}
@@ -143,6 +150,21 @@ func (l *load) ops() (n uint64) {
 	return n
 }
 
+// counts returns the number of acknowledged writes and of failed requests. Call it after the load has ended.
+func (l *load) counts() (written, failed uint64) {
+	for _, c := range l.clients {
+		written += c.written
+		failed += c.failed
+		if c.err != nil {
+			failed++
+		}
+	}
+	return written, failed
+}
+
+// slots returns the latencies over time, or nil if no timeline was requested. Call it after the load has ended.
+func (l *load) slots() []slot { return l.timeline.close() }
+
 // sample holds the throughput and the latencies of one measurement.
 type sample struct {
 	OpsPerSecond float64 `json:"ops_per_s"`
@@ -181,7 +203,7 @@ func (l *load) measure(d time.Duration) (sample, error) {
 	s := sample{OpsPerSecond: float64(ops) / took.Seconds(), Max: micros(writes.percentile(100))}
 	s.P50, s.P99 = micros(writes.percentile(50)), micros(writes.percentile(99))
 	s.ReadP50, s.ReadP99 = micros(reads.percentile(50)), micros(reads.percentile(99))
-	if l.cell.onlyReads() {
+	if l.options.cell.onlyReads() {
 		s.P50, s.P99, s.ReadP50, s.ReadP99 = s.ReadP50, s.ReadP99, 0, 0
 	}
 	return s, nil

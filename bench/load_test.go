@@ -8,18 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-type slowSystem struct{ system }
-
-func (slowSystem) read() error { return nil }
-
-func (slowSystem) apply([]byte) error {
+func applySlowly([]byte) error {
 	time.Sleep(300 * time.Millisecond)
 	return nil
 }
 
 func TestMeasurementOutlastsAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := startLoad(slowSystem{}, request{Cell: cell{Kind: kindWrite, Bytes: 8, Clients: 2}})
+		l := startLoad(loadOptions{apply: applySlowly, cell: cell{Kind: kindWrite, Bytes: 8, Clients: 2}})
 		time.Sleep(time.Millisecond)
 		s, err := l.measure(50 * time.Millisecond)
 		require.NoError(t, err)

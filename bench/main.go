@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -39,6 +40,7 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 		if err != nil {
 			return err
 		}
+		o.fatal = func(err error) { log.Fatalln(err) }
 		return runMember(o, in, out)
 	}
 	if len(args) > 0 && args[0] == installCommand {
@@ -193,7 +195,7 @@ func measureRound(
 		rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 		for _, c := range order {
 			if !supports(c.system, one) ||
-				(o.peers && wires[c.system].tls && !slices.Contains(tlsCells, one)) {
+				(o.peers && usesTLS(c.system) && !slices.Contains(tlsCells, one)) {
 				continue
 			}
 			m, err := c.run(one, o)

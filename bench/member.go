@@ -139,6 +139,8 @@ type memberOptions struct {
 	groups                 int
 	addr                   string
 	etcd                   string // the path of etcd's server program
+	// fatal ends the process after an error that occurs outside any request.
+	fatal func(error)
 }
 
 // member is the state of a child process, which runs one member and executes the benchmark's requests.
@@ -212,7 +214,7 @@ func (m *member) do(r request) (a answer, err error) {
 			return a, nil
 		}
 		a.Sample, err = m.load.measure(r.For)
-		a.Timeline = m.load.timeline.close()
+		a.Timeline = m.load.slots()
 		m.note()
 		if err == nil && !r.Forward && !m.system.leads() {
 			// The member has lost leadership, and forwarded part of the load, so the measurement is invalid.
@@ -262,13 +264,9 @@ func (m *member) do(r request) (a answer, err error) {
 // note adds the counts of the finished load to the member's totals, and discards the load.
 func (m *member) note() {
 	m.done += m.load.ops()
-	for _, c := range m.load.clients {
-		m.written += c.written
-		m.unknown += c.failed
-		if c.err != nil {
-			m.unknown++
-		}
-	}
+	written, failed := m.load.counts()
+	m.written += written
+	m.unknown += failed
 	m.load = nil
 }
 
@@ -276,7 +274,14 @@ func (m *member) begin(r request) error {
 	if !r.Forward && !m.system.leads() {
 		return errNotLeader
 	}
-	m.load = startLoad(m.system, r)
+	read := m.system.read
+	if s, ok := m.system.(*jraft); ok && r.Cell.Kind == kindLease {
+		read = s.readByLease
+	}
+	m.load = startLoad(loadOptions{
+		cell: r.Cell, apply: m.system.apply, read: read,
+		spread: r.Spread, pause: r.Pause, countFailures: r.CountFailures, timeline: r.Timeline,
+	})
 	m.load.await(r.For)
 	return nil
 }

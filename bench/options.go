@@ -61,7 +61,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		"rCLIENTS (reads), lCLIENTS (reads by lease), mBYTESxCLIENTS (nine reads to one write), "+
 		"fBYTESxCLIENTS and frCLIENTS (writes and reads on a follower), "+
 		"kBYTESxCLIENTS (writes to servers, with idempotency keys)")
-	systems := f.String("systems", nameJraft+","+strings.Join(ideals[:], ","),
+	names := f.String("systems", nameJraft+","+strings.Join(ideals[:], ","),
 		"what to compare")
 	f.IntVar(&o.rounds, "rounds", 3, "how often to measure everything; the table has medians")
 	f.DurationVar(&o.time, "time", 2*time.Second, "how long to measure each cell")
@@ -101,11 +101,11 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		return o, err
 	}
 	o.leases = slices.ContainsFunc(o.cells, func(c cell) bool { return c.Kind == kindLease })
-	if o.delay < 0 || ((o.delay > 0 || o.follower) && *systems != nameJraft) {
+	if o.delay < 0 || ((o.delay > 0 || o.follower) && *names != nameJraft) {
 		return o, errors.New("-delay and -follower are for -systems " + nameJraft +
 			", and -delay can't be negative")
 	}
-	o.systems, err = parseSystems(*systems, o.servers)
+	o.systems, err = parseSystems(*names, o.servers)
 	if o.baseline != "" && o.servers {
 		o.systems = append(o.systems, nameServiceBaseline)
 	} else if o.baseline != "" {

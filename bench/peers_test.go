@@ -118,11 +118,11 @@ func TestLatenciesOfManyRoundsHideNoPause(t *testing.T) {
 
 func TestMembersMustHaveAppliedTheSameCommands(t *testing.T) {
 	state := func(written, unknown uint64, commands ...string) answer {
-		var m machine
+		var d digest
 		for _, c := range commands {
-			m.add([]byte(c))
+			d.add([]byte(c))
 		}
-		return answer{Written: written, Unknown: unknown, Digest: new(m.digest())}
+		return answer{Written: written, Unknown: unknown, Digest: &d}
 	}
 	ab := state(0, 0, "a", "b")
 	for _, good := range [][]answer{

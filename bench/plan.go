@@ -108,7 +108,7 @@ func parseSystems(list string, servers bool) (names []string, err error) {
 		name = strings.TrimSpace(name)
 		if servers && !slices.Contains(serverSystems, name) {
 			return nil, fmt.Errorf("unknown system %q: the servers are %v", name, serverSystems)
-		} else if _, err := newSystem(name); !servers && err != nil {
+		} else if err := checkLibrary(name); !servers && err != nil {
 			return nil, err
 		}
 		if !slices.Contains(names, name) {

@@ -51,8 +51,7 @@ func startMember(system, id string, o options, more ...string) (*process, error)
 	if system == nameEtcdServer {
 		args = append(args, "-etcd", o.etcd)
 	}
-	_, ours := wires[system]
-	ours = ours || isService(system)
+	ours := isJraft(system) || isService(system)
 	suffix := strings.TrimPrefix(system, nameJraft) + "." + id
 	if ours && o.cpuProfile != "" {
 		args = append(args, "-cpuprofile", o.cpuProfile+suffix)
@@ -194,11 +193,14 @@ func (p *process) await(what string, reached func(replica) bool) (r replica, err
 	return r, err
 }
 
-const pollWithin = 5 * time.Minute
+const (
+	pollEvery  = 10 * time.Millisecond
+	pollWithin = 5 * time.Minute
+)
 
 // poll calls done until it returns true or an error.
 func poll(what string, done func() (bool, error)) error {
-	for end := time.Now().Add(pollWithin); time.Now().Before(end); <-time.After(watchEvery) {
+	for end := time.Now().Add(pollWithin); time.Now().Before(end); <-time.After(pollEvery) {
 		if ok, err := done(); ok || err != nil {
 			return err
 		}

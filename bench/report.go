@@ -118,7 +118,7 @@ type comparison struct {
 func compare(o options, all []measurement, c circumstances) section {
 	p := comparison{all, o.cells, slices.DeleteFunc(slices.Clone(o.systems), func(s string) bool {
 		// The TLS variants and the -baseline build get no column of their own. They appear only in the table of ratios.
-		return wires[s].tls || s == nameBaseline
+		return usesTLS(s) || s == nameBaseline
 	})}
 	name := "peers"
 	if len(o.dirs) == members {

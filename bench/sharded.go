@@ -169,7 +169,7 @@ func (s *sharded) loadOneGroup(c cell, d time.Duration) (h hosted, err error) {
 		return h, errNotLeader
 	}
 	s.led = s.led[:1]
-	l := startLoad(s, request{Cell: c})
+	l := startLoad(loadOptions{cell: c, apply: s.apply, read: s.read})
 	for half := range h.PeakDiskBytes {
 		for end := time.Now().Add(d / 2); time.Now().Before(end); {
 			l.await(100 * time.Millisecond)
@@ -177,9 +177,7 @@ func (s *sharded) loadOneGroup(c cell, d time.Duration) (h hosted, err error) {
 		}
 	}
 	err = l.end()
-	for _, c := range l.clients {
-		h.Written, h.Failed = h.Written+c.written, h.Failed+c.failed
-	}
+	h.Written, h.Failed = l.counts()
 	return h, err
 }
 

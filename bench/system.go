@@ -114,11 +114,17 @@ func (o memberOptions) newSystem() (system, error) {
 	case o.system == nameBulk:
 		return newBulkMember(o)
 	}
-	return newSystem(o.system)
+	return newSystem(o.system, o.fatal)
+}
+
+// checkLibrary returns an error unless the name is that of a library.
+func checkLibrary(name string) error {
+	_, err := newSystem(name, nil)
+	return err
 }
 
 // newSystem returns a member of the named library. Its clients run in the same process.
-func newSystem(name string) (system, error) {
+func newSystem(name string, fatal func(error)) (system, error) {
 	switch name {
 	case nameIdeal:
 		return &ideal{disk: &ring{}}, nil
@@ -129,7 +135,7 @@ func newSystem(name string) (system, error) {
 	case nameHashicorp:
 		return &hashicorp{}, nil
 	case nameEtcd:
-		return &etcd{}, nil
+		return &etcd{fatal: fatal}, nil
 	case nameDragonboat:
 		return &dragonboats{}, nil
 	}

@@ -19,6 +19,15 @@ var wires = map[string]wire{
 	nameJraft + suffixDeflate: {deflate: true}, nameTCP + suffixDeflate: {tcp: true, deflate: true},
 }
 
+// isJraft reports whether a system is the current version of this library, on any transport.
+func isJraft(system string) bool {
+	_, found := wires[system]
+	return found
+}
+
+// usesTLS reports whether a system is this library on a transport with TLS.
+func usesTLS(system string) bool { return wires[system].tls }
+
 const anyPort = "127.0.0.1:0"
 
 func (w wire) listen(addr, id string) (_ transport.Transport, err error) {
