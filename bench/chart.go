@@ -5,6 +5,8 @@ import (
 	"html"
 	"math"
 	"strings"
+
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // chart draws an SVG. Its colors follow the reader's preference for light or dark pages.
@@ -68,7 +70,7 @@ const (
 // series is the data of one panel in a latency chart.
 type series struct {
 	name  string
-	slots []slot
+	slots []workload.Slot
 }
 
 // drawLatencies draws the longest and the median latency over time. All panels have the same logarithmic scale.
@@ -99,13 +101,13 @@ func drawLatencies(title string, all []series) string {
 		for at := 0.0; at <= last; at += max(math.Round(last/6), 1) {
 			c.text(x(at), base+18, "mid", fmt.Sprintf("%.0f s", at))
 		}
-		c.line(s.slots, 1, func(s slot) (float64, float64) { return x(s.Seconds), y(s.Max) })
-		c.line(s.slots, 0, func(s slot) (float64, float64) { return x(s.Seconds), y(s.P50) })
+		c.line(s.slots, 1, func(s workload.Slot) (float64, float64) { return x(s.Seconds), y(s.Max) })
+		c.line(s.slots, 0, func(s workload.Slot) (float64, float64) { return x(s.Seconds), y(s.P50) })
 	}
 	return c.String()
 }
 
-func (c *chart) line(slots []slot, color int, at func(slot) (x, y float64)) {
+func (c *chart) line(slots []workload.Slot, color int, at func(workload.Slot) (x, y float64)) {
 	fmt.Fprintf(&c.b, `<polyline class="c%d line" points="`, color)
 	for _, s := range slots {
 		x, y := at(s)

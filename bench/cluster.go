@@ -6,7 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/systems"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 	"github.com/jraft-go/jraft/internal/netproxy"
 )
 
@@ -14,7 +17,7 @@ import (
 type cluster struct {
 	system  string
 	members []*process
-	peers   []peer
+	peers   []control.Peer
 	network *netproxy.Network
 
 	// clients is the separate process that generates the load when key-value servers are benchmarked. It is nil when a
@@ -47,7 +50,7 @@ func startCluster(system string, o options) (*cluster, error) {
 	if err == nil {
 		_, err = c.leader()
 	}
-	if err == nil && (isService(system) || system == nameEtcdServer) {
+	if err == nil && (systems.IsService(system) || system == systems.NameEtcdServer) {
 		err = c.startClients(o)
 	}
 	if err != nil {
@@ -58,7 +61,7 @@ func startCluster(system string, o options) (*cluster, error) {
 
 // start asks an already launched child process to start its Raft member.
 func (c *cluster) start(member int, o options) error {
-	r := request{Op: opStart, Peers: c.peers, Leases: o.leases, Bytes: o.limit}
+	r := control.Request{Op: control.OpStart, Peers: c.peers, Leases: o.leases, Bytes: o.limit}
 	_, err := c.members[member].ask(r)
 	return err
 }
@@ -76,21 +79,21 @@ func (c *cluster) relaunch(member int, o options) error {
 
 // launch starts the process of one more member. To simulate latency or limited bandwidth, it puts a proxy in front of
 // the member. The two durations are the one-way delays to the member and from it.
-func (c *cluster) launch(o options, there, back time.Duration) (peer, error) {
+func (c *cluster) launch(o options, there, back time.Duration) (control.Peer, error) {
 	p, err := startMember(c.system, fmt.Sprintf("n%d", len(c.members)+1), o)
 	if err != nil {
-		return peer{}, err
+		return control.Peer{}, err
 	}
 	c.members = append(c.members, p)
 	if there+back == 0 && o.bandwidth == 0 {
-		return peer{ID: p.id, Addr: p.addr}, nil
+		return control.Peer{ID: p.id, Addr: p.addr}, nil
 	}
 	const others = "others"
 	c.network.SetUplink(others, o.bandwidth)
 	c.network.SetDelay(others, p.id, there)
 	c.network.SetDelay(p.id, others, back)
 	addr, err := c.network.Listen(others, p.id, p.addr)
-	return peer{ID: p.id, Addr: addr}, err
+	return control.Peer{ID: p.id, Addr: addr}, err
 }
 
 const (
@@ -107,7 +110,7 @@ func (c *cluster) leader() (*process, error) {
 			if p.ended {
 				continue
 			}
-			a, err := p.ask(request{Op: opState})
+			a, err := p.ask(control.Request{Op: control.OpState})
 			if err != nil {
 				return nil, err
 			}
@@ -124,7 +127,7 @@ const tries = 3
 // run measures one workload, and retries if the measurement fails, as it does when the leader changes. With the
 // -timeline flag, which reports latency over time, it does not retry: the longest pauses cause elections, so a retry
 // would hide them.
-func (c *cluster) run(one cell, o options) (m measurement, err error) {
+func (c *cluster) run(one workload.Cell, o options) (m measurement, err error) {
 	for range tries {
 		var p *process
 		if p, err = c.leader(); err != nil {
@@ -133,7 +136,7 @@ func (c *cluster) run(one cell, o options) (m measurement, err error) {
 		if m, err = c.runOn(p, one, o); err == nil {
 			return m, c.agree()
 		}
-		if errors.Is(err, errCounted) {
+		if errors.Is(err, workload.ErrCounted) {
 			break
 		}
 		if o.timeline {
@@ -144,9 +147,9 @@ func (c *cluster) run(one cell, o options) (m measurement, err error) {
 	return m, fmt.Errorf("%s: %v: %w", c.system, one, err)
 }
 
-func (c *cluster) runOn(leader *process, one cell, o options) (m measurement, err error) {
+func (c *cluster) runOn(leader *process, one workload.Cell, o options) (m measurement, err error) {
 	m = measurement{Type: typeCell, System: c.system, Leader: leader.id, Cell: one}
-	if kind := forwarded[one.Kind]; kind != "" {
+	if kind := workload.Forwarded[one.Kind]; kind != "" {
 		one.Kind, o.follower = kind, true
 	}
 	host := leader
@@ -156,7 +159,7 @@ func (c *cluster) runOn(leader *process, one cell, o options) (m measurement, er
 	if c.clients != nil {
 		host, o.follower = c.clients, true
 	}
-	load := request{Op: opLoad, Cell: one, For: o.warm, Timeline: o.timeline, Forward: o.follower,
+	load := control.Request{Op: control.OpLoad, Cell: one, For: o.warm, Timeline: o.timeline, Forward: o.follower,
 		Spread: 2 * o.delay, Peers: c.peers, Count: c.keys}
 	if _, err = host.ask(load); err != nil {
 		return m, err
@@ -165,7 +168,7 @@ func (c *cluster) runOn(leader *process, one cell, o options) (m measurement, er
 	if err != nil {
 		return m, err
 	}
-	a, err := host.ask(request{Op: opMeasure, For: o.time, Forward: o.follower})
+	a, err := host.ask(control.Request{Op: control.OpMeasure, For: o.time, Forward: o.follower})
 	if err != nil {
 		return m, err
 	}
@@ -173,17 +176,17 @@ func (c *cluster) runOn(leader *process, one cell, o options) (m measurement, er
 	if err != nil {
 		return m, err
 	}
-	if state, err := leader.ask(request{Op: opState}); err != nil || !state.Leads {
-		return m, errors.Join(errNotLeader, err)
+	if state, err := leader.ask(control.Request{Op: control.OpState}); err != nil || !state.Leads {
+		return m, errors.Join(systems.ErrNotLeader, err)
 	}
 	if c.clients != nil {
-		if state, err := c.clients.ask(request{Op: opState}); err != nil || state.Unknown > 0 {
-			return m, errors.Join(errCounted, err)
+		if state, err := c.clients.ask(control.Request{Op: control.OpState}); err != nil || state.Unknown > 0 {
+			return m, errors.Join(workload.ErrCounted, err)
 		}
 	}
-	m.sample, m.Timeline = a.Sample, a.Timeline
+	m.Sample, m.Timeline = a.Sample, a.Timeline
 	m.HeapBytes = after.Heap
-	after.subtract(before)
+	after.Subtract(before)
 	if ops := float64(after.Ops); ops > 0 {
 		m.CPUMillisPerOp = float64(after.CPUNanos) / ops / 1e6
 		m.ClientCPUMillisPerOp = float64(after.ClientCPUNanos) / ops / 1e6
@@ -204,9 +207,9 @@ func (c *cluster) agree() error {
 	defer poll.Stop()
 	var differ error
 	for end := time.Now().Add(agreeWithin); time.Now().Before(end); <-poll.C {
-		var states []answer
+		var states []control.Answer
 		for _, p := range c.members {
-			a, err := p.ask(request{Op: opState})
+			a, err := p.ask(control.Request{Op: control.OpState})
 			if err != nil {
 				return err
 			}
@@ -216,7 +219,7 @@ func (c *cluster) agree() error {
 			states = append(states, a)
 		}
 		if c.clients != nil {
-			sent, err := c.clients.ask(request{Op: opState})
+			sent, err := c.clients.ask(control.Request{Op: control.OpState})
 			if err != nil {
 				return err
 			}
@@ -230,9 +233,9 @@ func (c *cluster) agree() error {
 	return fmt.Errorf("%s: after %v, %w", c.system, agreeWithin, differ)
 }
 
-func compareStates(members []answer) error {
+func compareStates(members []control.Answer) error {
 	written, unknown, same := uint64(0), uint64(0), true
-	var digests []digest
+	var digests []control.Digest
 	for _, a := range members {
 		written, unknown = written+a.Written, unknown+a.Unknown
 		digests = append(digests, *a.Digest)
@@ -246,20 +249,20 @@ func compareStates(members []answer) error {
 }
 
 // usage adds up the resource usage of all members.
-func (c *cluster) usage() (sum usage, err error) {
+func (c *cluster) usage() (sum control.Usage, err error) {
 	if c.clients != nil {
-		a, err := c.clients.ask(request{Op: opUsage})
+		a, err := c.clients.ask(control.Request{Op: control.OpUsage})
 		if err != nil {
 			return sum, err
 		}
-		sum = usage{Ops: a.Usage.Ops, ClientCPUNanos: a.Usage.CPUNanos}
+		sum = control.Usage{Ops: a.Usage.Ops, ClientCPUNanos: a.Usage.CPUNanos}
 	}
 	for _, p := range c.members {
-		a, err := p.ask(request{Op: opUsage})
+		a, err := p.ask(control.Request{Op: control.OpUsage})
 		if err != nil {
 			return sum, err
 		}
-		sum.add(a.Usage)
+		sum.Add(a.Usage)
 	}
 	return sum, nil
 }

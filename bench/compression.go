@@ -6,6 +6,9 @@ import (
 	"io"
 	"math/rand/v2"
 	"strings"
+
+	"github.com/jraft-go/jraft/bench/internal/systems"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // compressionLinks are the networks that -compression measures.
@@ -18,12 +21,16 @@ var compressionLinks = []struct {
 // uses only the first implementation in the -systems flag.
 func runCompression(o options, out, progress io.Writer) error {
 	off := o.systems[0]
-	on := off + suffixDeflate
-	if !isJraft(on) {
-		return fmt.Errorf("-compression is for -systems %s or %s", nameTCP, nameJraft)
+	on := off + systems.SuffixDeflate
+	if !systems.IsJraft(on) {
+		return fmt.Errorf("-compression is for -systems %s or %s", systems.NameTCP, systems.NameJraft)
 	}
-	clients, bytes := o.cells[0].Clients, meanJSONBytes()
-	o.systems, o.cells = []string{off, on}, []cell{{kindJSON, bytes, clients}, {kindRandom, bytes, clients}}
+	clients, bytes := o.cells[0].Clients, workload.MeanJSONBytes()
+	o.systems = []string{off, on}
+	o.cells = []workload.Cell{
+		{Kind: workload.KindJSON, Bytes: bytes, Clients: clients},
+		{Kind: workload.KindRandom, Bytes: bytes, Clients: clients},
+	}
 	where := circumstances{command: o.command, machine: describeMachine(o.dirs), idle: awaitQuiet()}
 	lines := []string{
 		"| link | commands x clients | writes per second: off, on | ratio | p99 in ms: off, on | CPU time per write in us: off, on |",

@@ -7,16 +7,15 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/systems"
+	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
-const groupsWithin = 2 * time.Minute
-
 // busyGroupCell is the workload for the step in which only one group is busy: 64 clients write 16 KiB commands.
-var busyGroupCell = cell{kindWrite, 16 << 10, 64}
-
-// trickleGap is the mean time between two writes to a group under the light load. It is so long that nearly every
-// write finds its group quiescent.
-const trickleGap = 20 * time.Second
+var busyGroupCell = workload.Cell{Kind: workload.KindWrite, Bytes: 16 << 10, Clients: 64}
 
 // idleWatch limits how long the cost of quiescent groups is measured.
 const idleWatch = 4 * time.Second
@@ -67,8 +66,8 @@ func measureFleet(o options, system string, groups, round int) (_ groupsResult, 
 	f.result = groupsResult{System: system, Groups: groups, Round: round}
 	defer func() { err = errors.Join(err, f.end(), o.dirs.RemoveAll()) }()
 	steps := []func() error{f.start, f.trickle, f.load, f.agree, f.rest}
-	ours := isJraft(system)
-	if ours || system == nameBaseline {
+	ours := systems.IsJraft(system)
+	if ours || system == systems.NameBaseline {
 		steps = append(steps, f.kill, f.restart)
 	}
 	if ours && round == 1 && groups == slices.Max(o.groups) {
@@ -84,9 +83,9 @@ func measureFleet(o options, system string, groups, round int) (_ groupsResult, 
 
 // end ends the processes. It stops their groups gracefully first only if they must write a profile.
 func (f *fleet) end() error {
-	return together(len(f.members), func(i int) (err error) {
+	return testbed.Together(len(f.members), func(i int) (err error) {
 		if f.o.cpuProfile != "" || f.o.memProfile != "" {
-			_, err = f.members[i].ask(request{Op: opStop})
+			_, err = f.members[i].ask(control.Request{Op: control.OpStop})
 		}
 		return errors.Join(err, f.members[i].end())
 	})
@@ -102,24 +101,24 @@ func (f *fleet) add(addr string) error {
 	return err
 }
 
-func (f *fleet) askAll(r request) ([]answer, error) { return askAll(f.members, r) }
+func (f *fleet) askAll(r control.Request) ([]control.Answer, error) { return askAll(f.members, r) }
 
 // await asks all processes again and again, until check accepts their answers.
-func (f *fleet) await(op string, check func([]answer) error) ([]answer, error) {
+func (f *fleet) await(op string, check func([]control.Answer) error) ([]control.Answer, error) {
 	for began := time.Now(); ; <-time.After(20*time.Millisecond + time.Since(began)/20) {
-		answers, err := f.askAll(request{Op: op})
+		answers, err := f.askAll(control.Request{Op: op})
 		if err != nil {
 			return nil, err
 		}
-		if err = check(answers); err == nil || time.Since(began) > groupsWithin {
+		if err = check(answers); err == nil || time.Since(began) > systems.GroupsWithin {
 			return answers, err
 		}
 	}
 }
 
 // census waits until every process knows the leader of every group.
-func (f *fleet) census() ([]answer, error) {
-	return f.await(opCensus, func(answers []answer) error {
+func (f *fleet) census() ([]control.Answer, error) {
+	return f.await(control.OpCensus, func(answers []control.Answer) error {
 		led, leaderless := 0, 0
 		for _, a := range answers {
 			led, leaderless = led+a.Hosted.Led, leaderless+a.Hosted.Leaderless
@@ -133,7 +132,7 @@ func (f *fleet) census() ([]answer, error) {
 
 // agree waits until all processes have applied the same commands, including all acknowledged writes.
 func (f *fleet) agree() error {
-	_, err := f.await(opState, func(states []answer) error {
+	_, err := f.await(control.OpState, func(states []control.Answer) error {
 		states[0].Written += f.written
 		states[0].Unknown += f.unknown
 		return compareStates(states)
@@ -144,12 +143,12 @@ func (f *fleet) agree() error {
 func (f *fleet) start() error {
 	began := time.Now()
 	for i := range members {
-		if err := f.add(anyPort); err != nil {
+		if err := f.add(systems.AnyPort); err != nil {
 			return err
 		}
-		f.peers = append(f.peers, peer{ID: f.members[i].id, Addr: f.members[i].addr})
+		f.peers = append(f.peers, control.Peer{ID: f.members[i].id, Addr: f.members[i].addr})
 	}
-	_, err := f.askAll(request{Op: opStart, Peers: f.peers})
+	_, err := f.askAll(control.Request{Op: control.OpStart, Peers: f.peers})
 	if err == nil {
 		_, err = f.census()
 	}
@@ -162,7 +161,7 @@ func (f *fleet) start() error {
 func (f *fleet) trickle() error {
 	var written uint64
 	write := func(d time.Duration) error {
-		answers, err := f.askAll(request{Op: opTrickle, Cell: f.o.cells[0], For: d})
+		answers, err := f.askAll(control.Request{Op: control.OpTrickle, Cell: f.o.cells[0], For: d})
 		written = 0
 		for _, a := range answers {
 			written += a.Hosted.Written
@@ -188,17 +187,17 @@ func (f *fleet) load() error {
 	if err != nil {
 		return err
 	}
-	err = together(members, func(i int) error {
+	err = testbed.Together(members, func(i int) error {
 		c := f.o.cells[0]
 		c.Clients = (c.Clients*census[i].Hosted.Led + f.result.Groups/2) / f.result.Groups
-		_, err := f.members[i].ask(request{Op: opLoad, Cell: c, For: f.o.warm, Forward: true})
+		_, err := f.members[i].ask(control.Request{Op: control.OpLoad, Cell: c, For: f.o.warm, Forward: true})
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	used, err := f.usageOf(func() error {
-		answers, err := f.askAll(request{Op: opMeasure, For: f.o.time, Forward: true})
+		answers, err := f.askAll(control.Request{Op: control.OpMeasure, For: f.o.time, Forward: true})
 		for _, a := range answers {
 			f.result.WritesPerSecond += a.Sample.OpsPerSecond
 			f.result.P99 = max(f.result.P99, a.Sample.P99)
@@ -209,30 +208,30 @@ func (f *fleet) load() error {
 		return err
 	}
 	f.result.CPUPerWrite = float64(used.CPUNanos) / 1000 / float64(max(used.Ops, 1))
-	states, err := f.askAll(request{Op: opState})
+	states, err := f.askAll(control.Request{Op: control.OpState})
 	for _, a := range states {
 		f.result.Failed += a.Unknown
 	}
 	return err
 }
 
-func (f *fleet) usageOf(step func() error) (usage, error) {
+func (f *fleet) usageOf(step func() error) (control.Usage, error) {
 	before, err := f.usage()
 	if err == nil {
 		err = step()
 	}
 	if err != nil {
-		return usage{}, err
+		return control.Usage{}, err
 	}
 	after, err := f.usage()
-	after.subtract(before)
+	after.Subtract(before)
 	return after, err
 }
 
 // rest measures the CPU time, goroutines and memory that the groups use once they are quiescent.
 func (f *fleet) rest() error {
 	asleep := 6 * time.Second
-	if f.system == nameDragonboat {
+	if f.system == systems.NameDragonboat {
 		// Wait longer for dragonboat, whose groups become quiescent only after twenty election timeouts.
 		asleep = 25 * time.Second
 	}
@@ -243,7 +242,7 @@ func (f *fleet) rest() error {
 		return err
 	}
 	f.result.IdleCores = float64(used.CPUNanos) / float64(time.Since(began))
-	answers, err := f.askAll(request{Op: opWeigh})
+	answers, err := f.askAll(control.Request{Op: control.OpWeigh})
 	for _, a := range answers {
 		f.result.Goroutines += a.Hosted.Goroutines
 		f.result.LiveBytes += a.Hosted.LiveBytes
@@ -255,7 +254,7 @@ func (f *fleet) rest() error {
 // to every group.
 func (f *fleet) kill() error {
 	victim := f.members[members-1]
-	state, err := victim.ask(request{Op: opState})
+	state, err := victim.ask(control.Request{Op: control.OpState})
 	if err != nil {
 		return err
 	}
@@ -264,7 +263,7 @@ func (f *fleet) kill() error {
 		return err
 	}
 	f.members = f.members[:members-1]
-	a, err := f.members[0].ask(request{Op: opSweep, Cell: f.o.cells[0]})
+	a, err := f.members[0].ask(control.Request{Op: control.OpSweep, Cell: f.o.cells[0]})
 	f.result.Failover = time.Since(began)
 	f.written += state.Written + a.Hosted.Written
 	f.unknown += state.Unknown + a.Hosted.Failed
@@ -277,7 +276,7 @@ func (f *fleet) restart() error {
 	if err := f.add(f.peers[members-1].Addr); err != nil {
 		return err
 	}
-	_, err := f.members[members-1].ask(request{Op: opStart, Peers: f.peers})
+	_, err := f.members[members-1].ask(control.Request{Op: control.OpStart, Peers: f.peers})
 	if err == nil {
 		err = f.agree()
 	}
@@ -291,8 +290,8 @@ func (f *fleet) loadOneGroup() error {
 	if err != nil {
 		return err
 	}
-	p := f.members[slices.IndexFunc(census, func(a answer) bool { return a.Hosted.Led > 0 })]
-	a, err := p.ask(request{Op: opPress, Cell: busyGroupCell, For: 6 * f.o.time})
+	p := f.members[slices.IndexFunc(census, func(a control.Answer) bool { return a.Hosted.Led > 0 })]
+	a, err := p.ask(control.Request{Op: control.OpPress, Cell: busyGroupCell, For: 6 * f.o.time})
 	f.written, f.unknown = f.written+a.Hosted.Written, f.unknown+a.Hosted.Failed
 	f.result.Failed += a.Hosted.Failed
 	f.result.PressedBytes = a.Hosted.Written * uint64(busyGroupCell.Bytes)

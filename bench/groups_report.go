@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jraft-go/jraft/bench/internal/systems"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
@@ -37,7 +38,7 @@ func runGroups(o options, out, progress io.Writer) (err error) {
 	for _, groups := range o.groups[1:] {
 		columns = append(columns, &groupsColumn{system: o.systems[0], groups: groups})
 		if o.baseline != "" {
-			columns = append(columns, &groupsColumn{system: nameBaseline, groups: groups})
+			columns = append(columns, &groupsColumn{system: systems.NameBaseline, groups: groups})
 		}
 	}
 	order := slices.Clone(columns)

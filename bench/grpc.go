@@ -10,6 +10,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/mem"
+
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // plain is a gRPC codec for *[]byte.
@@ -30,7 +33,7 @@ const grpcWindow = 1 << 20
 
 // measureGRPC sends messages to two other processes, over a gRPC stream to each, and waits for the
 // first answer. That is what a linearizable read does, without Raft.
-func measureGRPC(d time.Duration) (h histogram, err error) {
+func measureGRPC(d time.Duration) (h workload.Histogram, err error) {
 	answered := make(chan byte, members)
 	var streams []grpc.ClientStream
 	for range members - 1 {
@@ -85,7 +88,7 @@ func runGRPC(in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := json.NewEncoder(out).Encode(answer{Addr: listener.Addr().String()}); err != nil {
+	if err := json.NewEncoder(out).Encode(control.Answer{Addr: listener.Addr().String()}); err != nil {
 		return err
 	}
 	server := grpc.NewServer(grpc.ForceServerCodecV2(plain{}), grpc.StaticConnWindowSize(grpcWindow),

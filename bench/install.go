@@ -13,7 +13,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/systems"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // installCommand is the subcommand that measures how a member catches up, both from the log and from a large snapshot.
@@ -31,13 +34,13 @@ type installer struct {
 	saves   int
 	// third is the directory under which the member that receives the snapshot stores its data (the -third flag).
 	third string
-	load  request
+	load  control.Request
 }
 
 const late = members - 1
 
 func parseInstall(args []string, usage io.Writer) (*installer, error) {
-	g := &installer{load: request{Op: opLoad, Cell: cell{Kind: kindWrite, Bytes: 128}}}
+	g := &installer{load: control.Request{Op: control.OpLoad, Cell: workload.Cell{Kind: workload.KindWrite, Bytes: 128}}}
 	f := flag.NewFlagSet(installCommand, flag.ContinueOnError)
 	f.SetOutput(usage)
 	size := f.String("size", "1GiB", "of the state: a number with MiB or GiB; 0MiB: only the log")
@@ -100,7 +103,7 @@ func (g installer) inNewGroup(steps ...func(g *installer, leader *process) error
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(g.third)) }()
-	if g.cluster, err = startCluster(nameBulk, g.o); err != nil {
+	if g.cluster, err = startCluster(systems.NameBulk, g.o); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, g.stop()) }()
@@ -125,14 +128,14 @@ func (g *installer) startLate() error {
 
 // catchUp writes while one member is down, and measures how fast that member catches up after a restart.
 func (g *installer) catchUp(leader *process) error {
-	target, err := leader.askEach(request{Op: opFill, Count: g.entries}, request{Op: opStatus})
+	target, err := leader.askEach(control.Request{Op: control.OpFill, Count: g.entries}, control.Request{Op: control.OpStatus})
 	if err = cmp.Or(err, g.relaunch(late, g.o)); err != nil {
 		return err
 	}
 	began := time.Now()
 	var first time.Time
 	var from uint64
-	end, err := g.members[late].await("catching up", func(r replica) bool {
+	end, err := g.members[late].await("catching up", func(r control.Replica) bool {
 		if first.IsZero() && r.Last > 10 {
 			first, from = time.Now(), r.Last
 		}
@@ -169,11 +172,11 @@ func (g *installer) save(leader *process) error {
 	var plain, took time.Duration
 	_, errs[0] = g.writes(leader, "alone", nil)
 	plain, errs[1] = g.writes(leader, "during that of a file", func() error {
-		return writePlainly(filepath.Join(g.o.dirs.Of(memberNumber(leader.id)), "plain"), g.size)
+		return writePlainly(filepath.Join(g.o.dirs.Of(control.MemberNumber(leader.id)), "plain"), g.size)
 	})
 	_, errs[2] = g.writes(leader, "alone", nil)
 	took, errs[3] = g.writes(leader, "during the save", func() error {
-		_, err := leader.ask(request{Op: opSnapshot})
+		_, err := leader.ask(control.Request{Op: control.OpSnapshot})
 		return err
 	})
 	if err := cmp.Or(errs[:]...); err != nil {
@@ -187,7 +190,7 @@ func (g *installer) save(leader *process) error {
 
 // install has an empty member install a snapshot while clients write.
 func (g *installer) install(leader *process) error {
-	_, err := leader.ask(request{Op: opGrow, Bytes: g.size})
+	_, err := leader.ask(control.Request{Op: control.OpGrow, Bytes: g.size})
 	for i := 0; err == nil && i < max(g.saves, 1); i++ {
 		err = g.save(leader)
 	}
@@ -198,21 +201,21 @@ func (g *installer) install(leader *process) error {
 		return err
 	}
 	// Read the peak memory use twice. Each read resets the peak, so the second read gives the level before the install.
-	base, err := leader.askEach(request{Op: opPeak}, request{Op: opPeak})
+	base, err := leader.askEach(control.Request{Op: control.OpPeak}, control.Request{Op: control.OpPeak})
 	if err != nil {
 		return err
 	}
-	var fetched replica
+	var fetched control.Replica
 	var fetch time.Duration
 	whole, err := g.writes(leader, "during", func() error {
 		began := time.Now()
 		if err := g.startLate(); err != nil {
 			return err
 		}
-		fetched, err = g.members[late].await("the fetch", func(r replica) bool { return r.Snapshot > 0 })
+		fetched, err = g.members[late].await("the fetch", func(r control.Replica) bool { return r.Snapshot > 0 })
 		fetch = time.Since(began).Round(time.Millisecond)
 		if err == nil {
-			_, err = g.members[late].await("the install", func(r replica) bool { return r.Restored > 0 })
+			_, err = g.members[late].await("the install", func(r control.Replica) bool { return r.Restored > 0 })
 		}
 		return err
 	})
@@ -221,7 +224,7 @@ func (g *installer) install(leader *process) error {
 	}
 	g.say("install: %.0f MiB fetched in %v (%.0f MB/s), restored %v after the start (%.0f MB/s)",
 		mebibytes(fetched.Bytes), fetch, rate(fetched.Bytes, fetch), whole, rate(fetched.Bytes, whole))
-	peaks, err := askAll([]*process{leader, g.members[late]}, request{Op: opPeak})
+	peaks, err := askAll([]*process{leader, g.members[late]}, control.Request{Op: control.OpPeak})
 	if err != nil {
 		return err
 	}
@@ -241,13 +244,13 @@ func (g *installer) kills(leader *process) error {
 	if err := g.members[late].kill(); err != nil {
 		return err
 	}
-	at, err := leader.askEach(request{Op: opFill, Count: 1024}, request{Op: opStatus})
+	at, err := leader.askEach(control.Request{Op: control.OpFill, Count: 1024}, control.Request{Op: control.OpStatus})
 	if err == nil {
-		_, err = other.await("applying", func(r replica) bool { return r.Applied == at.Replica.Last })
+		_, err = other.await("applying", func(r control.Replica) bool { return r.Applied == at.Replica.Last })
 	}
 	// Have both running members take a snapshot at the same index, so that either can send it.
 	if err == nil {
-		_, err = askAll([]*process{leader, other}, request{Op: opSnapshot})
+		_, err = askAll([]*process{leader, other}, control.Request{Op: control.OpSnapshot})
 	}
 	began := time.Now()
 	if err = cmp.Or(err, g.startLate()); err != nil {
@@ -257,13 +260,13 @@ func (g *installer) kills(leader *process) error {
 		return err
 	}
 	p := g.members[late]
-	again, err := p.await("going on", func(r replica) bool { return r.Arrived > 0 })
+	again, err := p.await("going on", func(r control.Replica) bool { return r.Arrived > 0 })
 	if err != nil {
 		return err
 	}
 	g.say("kill -9: %s continues with %.0f MiB", p.id, mebibytes(again.Arrived))
 	if err = g.killAt(leader, g.size*6/10); err == nil {
-		_, err = p.await("the install", func(r replica) bool { return r.Restored >= at.Replica.Last })
+		_, err = p.await("the install", func(r control.Replica) bool { return r.Restored >= at.Replica.Last })
 	}
 	if err != nil {
 		return err
@@ -274,7 +277,7 @@ func (g *installer) kills(leader *process) error {
 
 // killAt kills the victim process once the lagging member has received the given number of snapshot bytes.
 func (g *installer) killAt(victim *process, bytes int64) error {
-	at, err := g.members[late].await("the fetch", func(r replica) bool { return r.Arrived >= bytes })
+	at, err := g.members[late].await("the fetch", func(r control.Replica) bool { return r.Arrived >= bytes })
 	if err != nil {
 		return err
 	}
@@ -283,14 +286,12 @@ func (g *installer) killAt(victim *process, bytes int64) error {
 }
 
 func sameFile(a, b *process) error {
-	sums, err := askAll([]*process{a, b}, request{Op: opSum})
+	sums, err := askAll([]*process{a, b}, control.Request{Op: control.OpSum})
 	if err == nil && sums[0].Replica.Sum != sums[1].Replica.Sum {
 		err = fmt.Errorf("%s and %s have different states", a.id, b.id)
 	}
 	return err
 }
-
-const copyBytes = 1 << 20
 
 // writePlainly writes a file in one go, syncs it and removes it.
 func writePlainly(name string, size int64) error {
@@ -298,9 +299,9 @@ func writePlainly(name string, size int64) error {
 	if err != nil {
 		return err
 	}
-	piece := make([]byte, copyBytes)
+	piece := make([]byte, systems.CopyBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(piece) // never fails
-	for at := int64(0); at < size && err == nil; at += copyBytes {
+	for at := int64(0); at < size && err == nil; at += systems.CopyBytes {
 		_, err = f.WriteAt(piece, at)
 	}
 	return errors.Join(err, f.Sync(), f.Close(), os.Remove(name))

@@ -10,6 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/systems"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 	"github.com/jraft-go/jraft/internal/vfs"
 )
 
@@ -30,13 +33,13 @@ func measureLimits(o options, round int) (m measurement, err error) {
 	if err != nil {
 		return m, err
 	}
-	m.RoundTrip = micros(h.percentile(50))
+	m.RoundTrip = workload.Micros(h.Percentile(50))
 	if h, err = measureGRPC(o.time / 4); err != nil {
 		return m, err
 	}
-	m.GRPCRoundTrip = micros(h.percentile(50))
+	m.GRPCRoundTrip = workload.Micros(h.Percentile(50))
 	h, err = measureRoundTrips(o.time/4, idleTime)
-	m.IdleRoundTrip = micros(h.percentile(50))
+	m.IdleRoundTrip = workload.Micros(h.Percentile(50))
 	return m, err
 }
 
@@ -51,12 +54,12 @@ func measureSyncs(
 ) (t syncTimes, err error) {
 	measure := func(kind string, size int64) float64 {
 		var writers [members]syncWriter
-		var all histogram
+		var all workload.Histogram
 		for i := range writers {
 			w := &writers[i]
 			w.size = size
 			path := filepath.ToSlash(filepath.Join(o.dirs.Of(i), fmt.Sprintf("%s-%s-%d", name, kind, i)))
-			if w.file, w.err = makeZeros(vfs.OS(), path, size); w.err != nil {
+			if w.file, w.err = systems.MakeZeros(vfs.OS(), path, size); w.err != nil {
 				err = errors.Join(err, w.err)
 				return 0
 			}
@@ -64,10 +67,10 @@ func measureSyncs(
 		}
 		play(&writers, time.Now().Add(o.time/4))
 		for i := range writers {
-			all.add(&writers[i].took)
+			all.Add(&writers[i].took)
 			err = errors.Join(err, writers[i].err)
 		}
-		return micros(all.percentile(50))
+		return workload.Micros(all.Percentile(50))
 	}
 	t.Overwrite = measure("overwrite", syncFileBytes)
 	t.Append = measure("append", 0)
@@ -106,7 +109,7 @@ type syncWriter struct {
 	size int64
 	at   int64
 	buf  [syncBytes]byte
-	took histogram
+	took workload.Histogram
 	err  error
 }
 
@@ -116,7 +119,7 @@ func (w *syncWriter) write() {
 	if err == nil {
 		err = w.file.SyncData()
 	}
-	w.took.record(time.Since(begin))
+	w.took.Record(time.Since(begin))
 	w.err = errors.Join(w.err, err)
 	w.at += syncBytes
 	if w.size > 0 {
@@ -131,7 +134,7 @@ const (
 
 // measureRoundTrips measures TCP round trips to another process. Before each message it sleeps for idle, like a member
 // that waits for its disk, so that the other process and its processor have to wake up.
-func measureRoundTrips(d, idle time.Duration) (h histogram, err error) {
+func measureRoundTrips(d, idle time.Duration) (h workload.Histogram, err error) {
 	p, err := startProcess("echo", echoCommand)
 	if err != nil {
 		return h, err
@@ -151,7 +154,7 @@ func measureRoundTrips(d, idle time.Duration) (h histogram, err error) {
 	})
 }
 
-func measureTrips(d, idle time.Duration, trip func(buf []byte) error) (h histogram, err error) {
+func measureTrips(d, idle time.Duration, trip func(buf []byte) error) (h workload.Histogram, err error) {
 	buf := make([]byte, roundTripBytes)
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		if idle > 0 {
@@ -161,7 +164,7 @@ func measureTrips(d, idle time.Duration, trip func(buf []byte) error) (h histogr
 		if err := trip(buf); err != nil {
 			return h, err
 		}
-		h.record(time.Since(begin))
+		h.Record(time.Since(begin))
 	}
 	return h, nil
 }
@@ -172,7 +175,7 @@ func runEcho(in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := json.NewEncoder(out).Encode(answer{Addr: listener.Addr().String()}); err != nil {
+	if err := json.NewEncoder(out).Encode(control.Answer{Addr: listener.Addr().String()}); err != nil {
 		return err
 	}
 	go func() {

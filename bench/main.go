@@ -10,6 +10,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+
+	"github.com/jraft-go/jraft/bench/internal/systems"
 )
 
 // These are the subcommands with which the benchmark starts its child processes.
@@ -40,8 +42,8 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 		if err != nil {
 			return err
 		}
-		o.fatal = func(err error) { log.Fatalln(err) }
-		return runMember(o, in, out)
+		o.Fatal = func(err error) { log.Fatalln(err) }
+		return systems.RunMember(o, in, out)
 	}
 	if len(args) > 0 && args[0] == installCommand {
 		return runInstall(args[1:], out, progress)
@@ -74,16 +76,16 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 	return runAll(o, out, progress)
 }
 
-func parseMember(args []string) (o memberOptions, err error) {
+func parseMember(args []string) (o systems.MemberOptions, err error) {
 	f := flag.NewFlagSet(memberCommand, flag.ContinueOnError)
-	f.StringVar(&o.system, "system", "", "what to run")
-	f.StringVar(&o.id, "id", "", "of this member")
-	f.StringVar(&o.dir, "dir", "", "its data")
-	f.IntVar(&o.groups, "groups", 0, "how many to host; 0: one, without a host")
-	f.StringVar(&o.addr, "addr", anyPort, "of a host or a server")
-	f.StringVar(&o.etcd, "etcd", "", "the program")
-	f.StringVar(&o.cpuProfile, "cpuprofile", "", "file")
-	f.StringVar(&o.memProfile, "memprofile", "", "file")
+	f.StringVar(&o.System, "system", "", "what to run")
+	f.StringVar(&o.ID, "id", "", "of this member")
+	f.StringVar(&o.Dir, "dir", "", "its data")
+	f.IntVar(&o.Groups, "groups", 0, "how many to host; 0: one, without a host")
+	f.StringVar(&o.Addr, "addr", systems.AnyPort, "of a host or a server")
+	f.StringVar(&o.Etcd, "etcd", "", "the program")
+	f.StringVar(&o.CPUProfile, "cpuprofile", "", "file")
+	f.StringVar(&o.MemProfile, "memprofile", "", "file")
 	return o, f.Parse(args)
 }
 
@@ -194,8 +196,8 @@ func measureRound(
 	for _, one := range o.cells {
 		rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 		for _, c := range order {
-			if !supports(c.system, one) ||
-				(o.peers && usesTLS(c.system) && !slices.Contains(tlsCells, one)) {
+			if !systems.Supports(c.system, one) ||
+				(o.peers && systems.UsesTLS(c.system) && !slices.Contains(tlsCells, one)) {
 				continue
 			}
 			m, err := c.run(one, o)

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // TestMain makes the test's own binary what bench starts its processes from.
@@ -52,10 +54,10 @@ func TestTheWholeToolMeasuresAllSystems(t *testing.T) {
 		require.Positive(t, m.OpsPerSecond, line)
 		require.Positive(t, m.P50, line)
 		require.GreaterOrEqual(t, m.P99, m.P50, line)
-		if m.Cell.Kind == kindWrite {
+		if m.Cell.Kind == workload.KindWrite {
 			require.Positive(t, m.SyncsPerOp, line)
 		}
-		if m.Cell.Kind == kindMixed {
+		if m.Cell.Kind == workload.KindMixed {
 			require.Positive(t, m.ReadP50, line)
 		}
 	}

@@ -12,12 +12,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/bench/internal/systems"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 type options struct {
 	systems    []string
-	cells      []cell
+	cells      []workload.Cell
 	rounds     int
 	warm, time time.Duration
 	dirs       testbed.Dirs
@@ -61,7 +63,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		"rCLIENTS (reads), lCLIENTS (reads by lease), mBYTESxCLIENTS (nine reads to one write), "+
 		"fBYTESxCLIENTS and frCLIENTS (writes and reads on a follower), "+
 		"kBYTESxCLIENTS (writes to servers, with idempotency keys)")
-	names := f.String("systems", nameJraft+","+strings.Join(ideals[:], ","),
+	names := f.String("systems", systems.NameJraft+","+strings.Join(systems.Ideals[:], ","),
 		"what to compare")
 	f.IntVar(&o.rounds, "rounds", 3, "how often to measure everything; the table has medians")
 	f.DurationVar(&o.time, "time", 2*time.Second, "how long to measure each cell")
@@ -70,15 +72,15 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	f.StringVar(&o.json, "json", "", "write each measurement as a line of JSON to this file; "+
 		"-: to standard output, instead of the table")
 	f.StringVar(&o.cpuProfile, "cpuprofile", "", "CPU profile of each member of "+
-		nameJraft+"; the member's id is added to the name")
+		systems.NameJraft+"; the member's id is added to the name")
 	f.StringVar(&o.memProfile, "memprofile", "", "profile of the allocations of each member of "+
-		nameJraft+"; the member's id is added to the name")
+		systems.NameJraft+"; the member's id is added to the name")
 	f.DurationVar(&o.delay, "delay", 0, "round trip between two members, added by a proxy; "+
-		nameJraft+" only")
+		systems.NameJraft+" only")
 	f.BoolVar(&o.follower, "follower", false, "run the clients in a follower's process; "+
-		nameJraft+" only")
-	f.StringVar(&o.baseline, "baseline", "", "also measure "+nameJraft+", or with -servers the service, in this `program`, which is "+
-		"bench as built with another version")
+		systems.NameJraft+" only")
+	f.StringVar(&o.baseline, "baseline", "", "also measure "+systems.NameJraft+
+		", or with -servers the service, in this `program`, which is bench as built with another version")
 	f.IntVar(&o.keys, "keys", 10000, "with -servers and -refill: how many keys the service has")
 	o.defineReports(f)
 	if err := f.Parse(args); err != nil {
@@ -100,16 +102,16 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	if o.cells, err = parseCells(*cells); err != nil {
 		return o, err
 	}
-	o.leases = slices.ContainsFunc(o.cells, func(c cell) bool { return c.Kind == kindLease })
-	if o.delay < 0 || ((o.delay > 0 || o.follower) && *names != nameJraft) {
-		return o, errors.New("-delay and -follower are for -systems " + nameJraft +
+	o.leases = slices.ContainsFunc(o.cells, func(c workload.Cell) bool { return c.Kind == workload.KindLease })
+	if o.delay < 0 || ((o.delay > 0 || o.follower) && *names != systems.NameJraft) {
+		return o, errors.New("-delay and -follower are for -systems " + systems.NameJraft +
 			", and -delay can't be negative")
 	}
 	o.systems, err = parseSystems(*names, o.servers)
 	if o.baseline != "" && o.servers {
-		o.systems = append(o.systems, nameServiceBaseline)
+		o.systems = append(o.systems, systems.NameServiceBaseline)
 	} else if o.baseline != "" {
-		o.systems = append(o.systems, nameBaseline)
+		o.systems = append(o.systems, systems.NameBaseline)
 	}
 	return o, err
 }
@@ -118,12 +120,12 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 func (o *options) defineReports(f *flag.FlagSet) {
 	f.BoolVar(&o.regions, "regions", false, "instead, count the round trips of reads and writes, and "+
 		"add a far voter: at 40 and 150 ms, or at -delay")
-	f.BoolVar(&o.overload, "overload", false, "instead, offer "+nameJraft+" ten times what it can "+
+	f.BoolVar(&o.overload, "overload", false, "instead, offer "+systems.NameJraft+" ten times what it can "+
 		"take, and fail if it does not keep its promises")
 	f.BoolVar(&o.peers, "peers", false, "compare with other libraries: other defaults for "+
 		"-systems and -cells, and a report instead of the table")
 	f.BoolVar(&o.timeline, "timeline", false, "show the latency of writes over time: one round of "+
-		"a minute of "+timelineCell+" in "+nameJraft+", if nothing else is asked for")
+		"a minute of "+timelineCell+" in "+systems.NameJraft+", if nothing else is asked for")
 	f.BoolVar(&o.servers, "servers", false, "instead, compare a typed service with etcd's server, "+
 		"through TLS")
 	f.StringVar(&o.etcd, "etcd", "", "with -servers: etcd's `program`; default: build the version in go.mod")
@@ -182,11 +184,11 @@ func (o *options) complete(f *flag.FlagSet) error {
 		defaults = map[string]string{"systems": strings.Join(peerSystems, ","), "cells": peerCells}
 	case o.timeline:
 		defaults = map[string]string{
-			"systems": nameJraft, "cells": timelineCell, "rounds": "1", "time": "1m",
+			"systems": systems.NameJraft, "cells": timelineCell, "rounds": "1", "time": "1m",
 		}
 	case o.groups != nil:
 		defaults = map[string]string{
-			"systems": nameJraft + "," + nameTCP + "," + nameDragonboat,
+			"systems": systems.NameJraft + "," + systems.NameTCP + "," + systems.NameDragonboat,
 			// Warm up for longer than any group stays at a reduced heartbeat rate.
 			"cells": "128x4096", "time": "10s", "warm": "6s",
 		}
@@ -197,15 +199,15 @@ func (o *options) complete(f *flag.FlagSet) error {
 	case o.sustain:
 		defaults = map[string]string{"cells": "k128x256"}
 	case o.compress:
-		defaults = map[string]string{"systems": nameTCP, "cells": "0x64", "time": "3s"}
+		defaults = map[string]string{"systems": systems.NameTCP, "cells": "0x64", "time": "3s"}
 	case o.refill:
 		defaults = map[string]string{"keys": "1000000", "cells": "128x8", "time": "3s"}
 	case o.slow != nil:
 		defaults = map[string]string{"systems": strings.Join(slowSystems, ","), "cells": "2048x64", "time": "30s", "warm": "5s"}
 	case o.regions:
-		defaults = map[string]string{"systems": nameJraft, "time": "3s"}
+		defaults = map[string]string{"systems": systems.NameJraft, "time": "3s"}
 	case o.delay > 0 || o.follower:
-		defaults = map[string]string{"systems": nameJraft}
+		defaults = map[string]string{"systems": systems.NameJraft}
 	}
 	for name, value := range defaults {
 		if !given[name] {

@@ -7,6 +7,10 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/systems"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // overload is one scenario for overloading a group.
@@ -23,7 +27,7 @@ func (o overload) String() string {
 	if o.forward {
 		where = "through followers"
 	}
-	return formatSize(o.bytes) + " " + where
+	return workload.FormatSize(o.bytes) + " " + where
 }
 
 const (
@@ -50,7 +54,7 @@ type overloaded struct {
 	// failed counts the commands that failed with an error other than raft.ErrBusy.
 	failed uint64
 	// peaks has the peak memory of each member, the leader first.
-	peaks []peak
+	peaks []control.Peak
 	// terms are the leader's terms before and after the flood.
 	terms [2]uint64
 	// alone is the median latency of a single client before the group is overloaded.
@@ -89,7 +93,7 @@ func measureOverload(one overload, o options) (r overloaded, err error) {
 	if o.dirs, err = o.dirs.MkdirTemp("jraft-overload-"); err != nil {
 		return r, err
 	}
-	c, err := startCluster(nameJraft, o)
+	c, err := startCluster(systems.NameJraft, o)
 	if err != nil {
 		return r, err
 	}
@@ -120,7 +124,7 @@ func measureOverload(one overload, o options) (r overloaded, err error) {
 	if r.best, err = goodput(from, one, r.clients, o); err != nil {
 		return r, err
 	}
-	before, err := leader.ask(request{Op: opAlone, Cell: cell{Bytes: one.bytes}, For: o.time})
+	before, err := leader.ask(control.Request{Op: control.OpAlone, Cell: workload.Cell{Bytes: one.bytes}, For: o.time})
 	if err != nil {
 		return r, err
 	}
@@ -135,7 +139,7 @@ func measureOverload(one overload, o options) (r overloaded, err error) {
 
 // flood overloads the group, and then measures how soon the latency of a single client recovers.
 func (r *overloaded) flood(c *cluster, leader *process, from []*process, o options) error {
-	state, err := leader.ask(request{Op: opState})
+	state, err := leader.ask(control.Request{Op: control.OpState})
 	if err != nil {
 		return err
 	}
@@ -144,12 +148,12 @@ func (r *overloaded) flood(c *cluster, leader *process, from []*process, o optio
 		return err
 	}
 	rate := overloadFactor * r.best / float64(len(from))
-	size := cell{Bytes: r.bytes}
-	answers, err := askAll(from, request{Op: opFlood, Cell: size, Rate: rate, For: o.time})
+	size := workload.Cell{Bytes: r.bytes}
+	answers, err := askAll(from, control.Request{Op: control.OpFlood, Cell: size, Rate: rate, For: o.time})
 	if err != nil {
 		return err
 	}
-	after, err := leader.ask(request{Op: opAlone, Cell: size, For: 2 * maxBack})
+	after, err := leader.ask(control.Request{Op: control.OpAlone, Cell: size, For: 2 * maxBack})
 	if err != nil {
 		return err
 	}
@@ -167,14 +171,14 @@ func (r *overloaded) flood(c *cluster, leader *process, from []*process, o optio
 	if r.peaks, err = takePeaks(c, leader); err != nil {
 		return err
 	}
-	state, err = leader.ask(request{Op: opState})
+	state, err = leader.ask(control.Request{Op: control.OpState})
 	r.terms[1] = state.Term
 	return err
 }
 
-func takePeaks(c *cluster, leader *process) (peaks []peak, err error) {
+func takePeaks(c *cluster, leader *process) (peaks []control.Peak, err error) {
 	for _, p := range c.members {
-		a, err := p.ask(request{Op: opPeak})
+		a, err := p.ask(control.Request{Op: control.OpPeak})
 		if err != nil {
 			return nil, err
 		}
@@ -189,12 +193,12 @@ func takePeaks(c *cluster, leader *process) (peaks []peak, err error) {
 
 // goodput returns the commands per second of clients that wait for each answer.
 func goodput(from []*process, one overload, clients int, o options) (ops float64, err error) {
-	r := request{Op: opLoad, Cell: cell{kindWrite, one.bytes, clients / len(from)}, For: o.warm,
+	r := control.Request{Op: control.OpLoad, Cell: workload.Cell{Kind: workload.KindWrite, Bytes: one.bytes, Clients: clients / len(from)}, For: o.warm,
 		Forward: true}
 	if _, err := askAll(from, r); err != nil {
 		return 0, err
 	}
-	r.Op, r.For = opMeasure, o.time
+	r.Op, r.For = control.OpMeasure, o.time
 	answers, err := askAll(from, r)
 	for _, a := range answers {
 		ops += a.Sample.OpsPerSecond
@@ -202,7 +206,7 @@ func goodput(from []*process, one overload, clients int, o options) (ops float64
 	return ops, err
 }
 
-func medianTook(all []single) time.Duration {
+func medianTook(all []control.Single) time.Duration {
 	if len(all) == 0 {
 		return 0
 	}
@@ -221,7 +225,7 @@ const recoveryWindow = 20
 // recoveryTime returns the send time of the first command at which the latency has recovered, or -1 if there is none.
 // Both that command and the median of the recoveryWindow commands that start with it must take at most twice the usual
 // time.
-func recoveryTime(all []single, usual time.Duration) time.Duration {
+func recoveryTime(all []control.Single, usual time.Duration) time.Duration {
 	for i := range len(all) - recoveryWindow + 1 {
 		if all[i].Took <= 2*usual && medianTook(all[i:i+recoveryWindow]) <= 2*usual {
 			return all[i].At

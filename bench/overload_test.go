@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/bench/internal/control"
 )
 
 func TestOverloadIsMeasured(t *testing.T) {
@@ -25,11 +27,11 @@ func TestOverloadIsMeasured(t *testing.T) {
 }
 
 func TestLatencyCountsAsRecoveredWhenMostCommandsAreFast(t *testing.T) {
-	var all []single
+	var all []control.Single
 	at := time.Duration(0)
 	add := func(n int, took time.Duration) {
 		for range n {
-			all = append(all, single{at, took})
+			all = append(all, control.Single{At: at, Took: took})
 			at += took
 		}
 	}
@@ -47,9 +49,9 @@ func TestLatencyCountsAsRecoveredWhenMostCommandsAreFast(t *testing.T) {
 
 func TestViolatedOverloadGuaranteesAreReported(t *testing.T) {
 	good := overloaded{overload: overloads[0], best: 100, goodput: 90, terms: [2]uint64{3, 3},
-		peaks: []peak{{Resident: 1 << 20}}, back: time.Millisecond}
+		peaks: []control.Peak{{Resident: 1 << 20}}, back: time.Millisecond}
 	slow, late, elected, fat := good, good, good, good
-	slow.goodput, late.back, elected.terms[1], fat.peaks = 50, -1, 4, []peak{{Resident: 2 << 30}}
+	slow.goodput, late.back, elected.terms[1], fat.peaks = 50, -1, 4, []control.Peak{{Resident: 2 << 30}}
 	require.NoError(t, judge([]overloaded{good, slow, good, late, good}), "one round may be disturbed")
 	for want, bad := range map[string]overloaded{
 		"goodput": slow, "latency": late, "term": elected, "memory": fat,

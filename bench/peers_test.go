@@ -12,6 +12,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/systems"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // documents makes a directory like docs.
@@ -54,7 +58,7 @@ func TestEveryLibraryReplicates(t *testing.T) {
 	require.Len(t, keys(all), 9+7+8+5+5, "the systems that serve each cell")
 	for _, m := range only(all, func(m measurement) bool { return m.Type == typeCell }) {
 		require.Positive(t, m.OpsPerSecond, m.System)
-		require.True(t, m.SyncsPerOp > 0 || m.Cell.onlyReads(), m.System)
+		require.True(t, m.SyncsPerOp > 0 || m.Cell.OnlyReads(), m.System)
 	}
 	text, err := os.ReadFile(filepath.Join(docs, "PERFORMANCE.md"))
 	require.NoError(t, err)
@@ -83,30 +87,30 @@ func TestLatenciesAreShownBeforeAndAfter(t *testing.T) {
 }
 
 func TestATimelineWithAnElectionIsNotRepeated(t *testing.T) {
-	for timeline, want := range map[bool]error{false: nil, true: errNotLeader} {
+	for timeline, want := range map[bool]error{false: nil, true: systems.ErrNotLeader} {
 		// The answers to state, load, usage, measure, usage and state. Only the last one denies.
 		const leads = `{"leads":true}`
 		script := strings.Repeat(leads, 5) + "{}" + strings.Repeat(leads, 7)
-		c := &cluster{system: nameJraft, members: []*process{{
+		c := &cluster{system: systems.NameJraft, members: []*process{{
 			requests: json.NewEncoder(io.Discard), answers: json.NewDecoder(strings.NewReader(script)),
 		}}}
-		_, err := c.run(cell{kindWrite, 128, 64}, options{timeline: timeline})
+		_, err := c.run(workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 64}, options{timeline: timeline})
 		require.ErrorIs(t, err, want)
 	}
 }
 
 func TestLatenciesOfManyRoundsHideNoPause(t *testing.T) {
 	round := func(system string, longest ...float64) measurement {
-		m := measurement{Type: typeCell, System: system, Cell: cell{kindWrite, 128, 64},
-			sample: sample{P50: 1500}}
+		m := measurement{Type: typeCell, System: system, Cell: workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 64},
+			Sample: workload.Sample{P50: 1500}}
 		for i, ms := range longest {
-			m.Timeline = append(m.Timeline, slot{Seconds: float64(i) / 10, P50: 1500, Max: ms * 1000})
+			m.Timeline = append(m.Timeline, workload.Slot{Seconds: float64(i) / 10, P50: 1500, Max: ms * 1000})
 		}
 		return m
 	}
 	all := []measurement{
-		round(nameJraft, 20, 30), round(nameBaseline, 80, 90),
-		round(nameJraft, 210, 51, 50), round(nameJraft, 9),
+		round(systems.NameJraft, 20, 30), round(systems.NameBaseline, 80, 90),
+		round(systems.NameJraft, 210, 51, 50), round(systems.NameJraft, 9),
 	}
 	s, err := latencies("", all, circumstances{idle: 1})
 	require.NoError(t, err)
@@ -117,15 +121,15 @@ func TestLatenciesOfManyRoundsHideNoPause(t *testing.T) {
 }
 
 func TestMembersMustHaveAppliedTheSameCommands(t *testing.T) {
-	state := func(written, unknown uint64, commands ...string) answer {
-		var d digest
+	state := func(written, unknown uint64, commands ...string) control.Answer {
+		var d control.Digest
 		for _, c := range commands {
-			d.add([]byte(c))
+			d.Add([]byte(c))
 		}
-		return answer{Written: written, Unknown: unknown, Digest: &d}
+		return control.Answer{Written: written, Unknown: unknown, Digest: &d}
 	}
 	ab := state(0, 0, "a", "b")
-	for _, good := range [][]answer{
+	for _, good := range [][]control.Answer{
 		{state(2, 0, "a", "b"), ab, ab},
 		{state(1, 0, "a", "b"), ab, state(1, 0, "a", "b")}, // the leader has changed
 		{state(1, 1, "a", "b"), ab, ab},
@@ -133,7 +137,7 @@ func TestMembersMustHaveAppliedTheSameCommands(t *testing.T) {
 	} {
 		require.NoError(t, compareStates(good))
 	}
-	for name, bad := range map[string][]answer{
+	for name, bad := range map[string][]control.Answer{
 		"another order": {state(2, 0, "a", "b"), ab, state(0, 0, "b", "a")},
 		"one is late":   {state(2, 0, "a", "b"), ab, state(0, 0, "a")},
 		"lost":          {state(3, 0, "a", "b"), ab, ab},
@@ -144,14 +148,14 @@ func TestMembersMustHaveAppliedTheSameCommands(t *testing.T) {
 }
 
 func TestTheReportSaysWhereOthersAreBetter(t *testing.T) {
-	one := cell{kindWrite, 128, 1}
-	p := comparison{cells: []cell{one}, systems: []string{nameJraft, nameEtcd, nameIdeal}}
-	for system, ops := range map[string]float64{nameJraft: 100, nameEtcd: 150, nameIdeal: 200} {
+	one := workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 1}
+	p := comparison{cells: []workload.Cell{one}, systems: []string{systems.NameJraft, systems.NameEtcd, systems.NameIdeal}}
+	for system, ops := range map[string]float64{systems.NameJraft: 100, systems.NameEtcd: 150, systems.NameIdeal: 200} {
 		p.all = append(p.all, measurement{Type: typeCell, System: system, Cell: one,
-			sample: sample{OpsPerSecond: ops, P50: 5, P99: 7}, CPUMillisPerOp: 1, HeapBytes: 9})
+			Sample: workload.Sample{OpsPerSecond: ops, P50: 5, P99: 7}, CPUMillisPerOp: 1, HeapBytes: 9})
 	}
 	require.Equal(t, "\nWhere `jraft` loses:\n\n"+
 		"- `etcd` has more operations per second: 128 B x 1 (1.50 x).\n", p.losses())
-	p.systems = []string{nameJraft, nameIdeal}
+	p.systems = []string{systems.NameJraft, systems.NameIdeal}
 	require.Contains(t, p.losses(), "no other library was better")
 }

@@ -5,57 +5,17 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/jraft-go/jraft/bench/internal/systems"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
-
-const (
-	kindWrite = "write"
-	kindRead  = "read"
-	kindLease = "lease"       // reads with node.Lease
-	kindMixed = "mixed"       // nine reads to one write
-	kindKeyed = "keyed write" // with an idempotency key
-
-	kindFollowerWrite = "follower write"
-	kindFollowerRead  = "follower read"
-)
-
-// forwarded maps each kind of workload that runs on a follower to the operation that its clients perform: a write or a
-// read.
-var forwarded = map[string]string{kindFollowerWrite: kindWrite, kindFollowerRead: kindRead}
-
-// cell is a kind of load. Each client sends the next request when the last one is answered.
-type cell struct {
-	Kind    string `json:"kind"`
-	Bytes   int    `json:"bytes"` // the size of a command
-	Clients int    `json:"clients"`
-}
-
-func (c cell) String() string {
-	if c.onlyReads() {
-		return fmt.Sprintf("%s x %d", c.Kind, c.Clients)
-	}
-	return fmt.Sprintf("%s %s x %d", c.Kind, formatSize(c.Bytes), c.Clients)
-}
-
-func (c cell) onlyReads() bool {
-	return c.Kind == kindRead || c.Kind == kindLease || c.Kind == kindFollowerRead
-}
-
-// label returns the workload's name for a table row. It omits the prefix "write", which most rows would repeat.
-func (c cell) label() string { return strings.TrimPrefix(c.String(), kindWrite+" ") }
-
-func formatSize(bytes int) string {
-	if bytes >= 1024 && bytes%1024 == 0 {
-		return fmt.Sprintf("%d KiB", bytes/1024)
-	}
-	return fmt.Sprintf("%d B", bytes)
-}
 
 const defaultCells = "128x1,128x16,128x64,128x256,128x1024,16x1024,1024x1024,16384x64," +
 	"r1,r64,r256,m128x64"
 
 // parseCells parses a list like "128x64,r64,m128x64". There, 128x64 means 64 clients that write 128 bytes, r64 means 64
 // readers, and the prefix m mixes reads with the writes.
-func parseCells(list string) (cells []cell, err error) {
+func parseCells(list string) (cells []workload.Cell, err error) {
 	for text := range strings.SplitSeq(list, ",") {
 		c, err := parseCell(strings.TrimSpace(text))
 		if err != nil {
@@ -66,26 +26,26 @@ func parseCells(list string) (cells []cell, err error) {
 	return cells, nil
 }
 
-func parseCell(text string) (cell, error) {
-	c := cell{Kind: kindWrite}
+func parseCell(text string) (workload.Cell, error) {
+	c := workload.Cell{Kind: workload.KindWrite}
 	rest := text
 	if r, ok := strings.CutPrefix(text, "r"); ok {
-		c.Kind, rest = kindRead, "0x"+r
+		c.Kind, rest = workload.KindRead, "0x"+r
 	}
 	if l, ok := strings.CutPrefix(text, "l"); ok {
-		c.Kind, rest = kindLease, "0x"+l
+		c.Kind, rest = workload.KindLease, "0x"+l
 	}
 	if m, ok := strings.CutPrefix(text, "m"); ok {
-		c.Kind, rest = kindMixed, m
+		c.Kind, rest = workload.KindMixed, m
 	}
 	if k, ok := strings.CutPrefix(text, "k"); ok {
-		c.Kind, rest = kindKeyed, k
+		c.Kind, rest = workload.KindKeyed, k
 	}
 	if f, ok := strings.CutPrefix(text, "f"); ok {
-		c.Kind, rest = kindFollowerWrite, f
+		c.Kind, rest = workload.KindFollowerWrite, f
 	}
 	if f, ok := strings.CutPrefix(text, "fr"); ok {
-		c.Kind, rest = kindFollowerRead, "0x"+f
+		c.Kind, rest = workload.KindFollowerRead, "0x"+f
 	}
 	bytes, clients, ok := strings.Cut(rest, "x")
 	var errs [2]error
@@ -93,7 +53,7 @@ func parseCell(text string) (cell, error) {
 	c.Clients, errs[1] = strconv.Atoi(clients)
 	bad := !ok || errs[0] != nil || errs[1] != nil || c.Bytes < 0 || c.Bytes > 1<<20
 	if bad || c.Clients < 1 || c.Clients > 1<<16 {
-		return cell{}, fmt.Errorf("%q is not a cell; "+
+		return workload.Cell{}, fmt.Errorf("%q is not a cell; "+
 			"examples are 128x64 (writes of 128 bytes by 64 clients), "+
 			"r64 (64 readers), l64 (the same by lease), m128x64 (nine reads to one write), "+
 			"f128x64 and fr64 (on a follower), k128x64 (with idempotency keys)", text)
@@ -108,7 +68,7 @@ func parseSystems(list string, servers bool) (names []string, err error) {
 		name = strings.TrimSpace(name)
 		if servers && !slices.Contains(serverSystems, name) {
 			return nil, fmt.Errorf("unknown system %q: the servers are %v", name, serverSystems)
-		} else if err := checkLibrary(name); !servers && err != nil {
+		} else if err := systems.CheckLibrary(name); !servers && err != nil {
 			return nil, err
 		}
 		if !slices.Contains(names, name) {

@@ -8,9 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/systems"
+	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // process is the benchmark's handle on a child process, which it controls through standard input and output.
@@ -27,13 +31,7 @@ type process struct {
 }
 
 func memberDir(system, id string, o options) string {
-	return filepath.Join(o.dirs.Of(memberNumber(id)), system+"-"+id)
-}
-
-// memberNumber returns 0 for the member "n1", 1 for "n2", and so on. It returns 0 for a process that is no member.
-func memberNumber(id string) int {
-	n, _ := strconv.Atoi(strings.TrimPrefix(id, "n"))
-	return max(0, n-1)
+	return filepath.Join(o.dirs.Of(control.MemberNumber(id)), system+"-"+id)
 }
 
 func startMember(system, id string, o options, more ...string) (*process, error) {
@@ -42,17 +40,17 @@ func startMember(system, id string, o options, more ...string) (*process, error)
 		return nil, err
 	}
 	args := append([]string{memberCommand, "-id", id, "-dir", dir}, more...)
-	if system == nameBaseline {
-		return startProgram(o.baseline, id, append(args, "-system", nameJraft)...)
+	if system == systems.NameBaseline {
+		return startProgram(o.baseline, id, append(args, "-system", systems.NameJraft)...)
 	}
-	if system == nameServiceBaseline {
-		return startProgram(o.baseline, id, append(args, "-system", nameService)...)
+	if system == systems.NameServiceBaseline {
+		return startProgram(o.baseline, id, append(args, "-system", systems.NameService)...)
 	}
-	if system == nameEtcdServer {
+	if system == systems.NameEtcdServer {
 		args = append(args, "-etcd", o.etcd)
 	}
-	ours := isJraft(system) || isService(system)
-	suffix := strings.TrimPrefix(system, nameJraft) + "." + id
+	ours := systems.IsJraft(system) || systems.IsService(system)
+	suffix := strings.TrimPrefix(system, systems.NameJraft) + "." + id
 	if ours && o.cpuProfile != "" {
 		args = append(args, "-cpuprofile", o.cpuProfile+suffix)
 	}
@@ -94,9 +92,9 @@ func startProgram(program, id string, args ...string) (p *process, err error) {
 	return p, nil
 }
 
-func (p *process) ask(r request) (answer, error) {
+func (p *process) ask(r control.Request) (control.Answer, error) {
 	if err := p.requests.Encode(r); err != nil {
-		return answer{}, fmt.Errorf("member %s: %s: %w", p.id, r.Op, err)
+		return control.Answer{}, fmt.Errorf("member %s: %s: %w", p.id, r.Op, err)
 	}
 	a, err := p.answer()
 	if err != nil {
@@ -105,7 +103,7 @@ func (p *process) ask(r request) (answer, error) {
 	return a, nil
 }
 
-func (p *process) answer() (a answer, err error) {
+func (p *process) answer() (a control.Answer, err error) {
 	if err := p.answers.Decode(&a); err != nil {
 		return a, fmt.Errorf("its process has ended: %w", err)
 	}
@@ -139,7 +137,7 @@ func (p *process) stop() error {
 	if p.ended {
 		return nil
 	}
-	_, err := p.ask(request{Op: opStop})
+	_, err := p.ask(control.Request{Op: control.OpStop})
 	return errors.Join(err, p.end())
 }
 
@@ -152,7 +150,7 @@ func (p *process) kill() error {
 }
 
 // askEach sends one request after the other, and returns the last answer.
-func (p *process) askEach(requests ...request) (a answer, err error) {
+func (p *process) askEach(requests ...control.Request) (a control.Answer, err error) {
 	for _, r := range requests {
 		if a, err = p.ask(r); err != nil {
 			break
@@ -162,9 +160,9 @@ func (p *process) askEach(requests ...request) (a answer, err error) {
 }
 
 // askAll sends a request to several processes at once.
-func askAll(processes []*process, r request) ([]answer, error) {
-	answers := make([]answer, len(processes))
-	return answers, together(len(answers), func(i int) (err error) {
+func askAll(processes []*process, r control.Request) ([]control.Answer, error) {
+	answers := make([]control.Answer, len(processes))
+	return answers, testbed.Together(len(answers), func(i int) (err error) {
 		answers[i], err = processes[i].ask(r)
 		return err
 	})
@@ -172,21 +170,21 @@ func askAll(processes []*process, r request) ([]answer, error) {
 
 // during makes process p generate the given load while the function step runs. It returns the measured throughput and
 // latencies, and the duration of the step.
-func (p *process) during(load request, step func() error) (sample, time.Duration, error) {
-	if _, err := p.askEach(load, request{Op: opRecord}); err != nil {
-		return sample{}, 0, err
+func (p *process) during(load control.Request, step func() error) (workload.Sample, time.Duration, error) {
+	if _, err := p.askEach(load, control.Request{Op: control.OpRecord}); err != nil {
+		return workload.Sample{}, 0, err
 	}
 	began := time.Now()
 	failed := step()
 	took := time.Since(began)
-	a, err := p.ask(request{Op: opMeasure, Forward: load.Forward})
+	a, err := p.ask(control.Request{Op: control.OpMeasure, Forward: load.Forward})
 	return a.Sample, took, errors.Join(failed, err)
 }
 
 // await polls the member's status until reached returns true.
-func (p *process) await(what string, reached func(replica) bool) (r replica, err error) {
+func (p *process) await(what string, reached func(control.Replica) bool) (r control.Replica, err error) {
 	err = poll("member "+p.id+": "+what, func() (bool, error) {
-		a, err := p.ask(request{Op: opStatus})
+		a, err := p.ask(control.Request{Op: control.OpStatus})
 		r = a.Replica
 		return err == nil && reached(r), err
 	})

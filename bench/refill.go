@@ -11,7 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/systems"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // refillPause is how long each client of -refill waits between two writes. Eight clients then write about 300 times a
@@ -39,7 +42,7 @@ type refill struct {
 	// received is how long the member took to receive the snapshot, and caughtUp is how long it took to catch up fully.
 	// Both are measured from the start of its process.
 	received, caughtUp time.Duration
-	before, meanwhile  sample
+	before, meanwhile  workload.Sample
 }
 
 // refillRows defines the rows of the report on how an empty member catches up. Each row shows the median over all
@@ -90,7 +93,7 @@ func measureRefills(o options, progress io.Writer) (all [len(refillRates)][]refi
 	}
 	defer func() { err = errors.Join(err, o.dirs.RemoveAll()) }()
 	l := &refilled{o: o}
-	if l.cluster, err = startCluster(nameService, o); err != nil {
+	if l.cluster, err = startCluster(systems.NameService, o); err != nil {
 		return all, err
 	}
 	defer func() { err = errors.Join(err, l.stop()) }()
@@ -103,8 +106,8 @@ func measureRefills(o options, progress io.Writer) (all [len(refillRates)][]refi
 	}
 	// Take two snapshots, because the log is compacted only up to the second-newest snapshot. That forces an empty
 	// member to install a snapshot instead of replaying the log.
-	write, snapshot := request{Op: opFill, Count: 1, Cell: o.cells[0]}, request{Op: opSnapshot}
-	first, err := l.leader.askEach(request{Op: opTune}, snapshot, write, snapshot, request{Op: opStatus})
+	write, snapshot := control.Request{Op: control.OpFill, Count: 1, Cell: o.cells[0]}, control.Request{Op: control.OpSnapshot}
+	first, err := l.leader.askEach(control.Request{Op: control.OpTune}, snapshot, write, snapshot, control.Request{Op: control.OpStatus})
 	if err != nil {
 		return all, err
 	}
@@ -118,21 +121,21 @@ func measureRefills(o options, progress io.Writer) (all [len(refillRates)][]refi
 			all[i] = append(all[i], r)
 		}
 	}
-	last, errLeader := l.leader.ask(request{Op: opStatus})
-	sent, errClients := l.clients.ask(request{Op: opState})
+	last, errLeader := l.leader.ask(control.Request{Op: control.OpStatus})
+	sent, errClients := l.clients.ask(control.Request{Op: control.OpState})
 	return all, cmp.Or(errLeader, errClients, undisturbed(last.Term-first.Term, sent.Unknown), l.agree())
 }
 
 // refill erases the follower, and lets it catch up while the clients write to the two other members.
 func (l *refilled) refill(bytesPerSecond int64) (r refill, err error) {
-	if _, err := l.leader.ask(request{Op: opTune, Bytes: bytesPerSecond}); err != nil {
+	if _, err := l.leader.ask(control.Request{Op: control.OpTune, Bytes: bytesPerSecond}); err != nil {
 		return r, err
 	}
 	if err := cmp.Or(l.members[l.follower].stop(), os.RemoveAll(memberDir(l.system, l.peers[l.follower].ID, l.o))); err != nil {
 		return r, err
 	}
-	load := request{
-		Op: opLoad, Cell: l.o.cells[0], For: l.o.warm, Pause: refillPause, Spread: refillPause, Count: l.keys,
+	load := control.Request{
+		Op: control.OpLoad, Cell: l.o.cells[0], For: l.o.warm, Pause: refillPause, Spread: refillPause, Count: l.keys,
 		Peers: slices.Delete(slices.Clone(l.peers), l.follower, l.follower+1), Forward: true,
 	}
 	if r.before, _, err = l.clients.during(load, func() error { <-time.After(l.o.time); return nil }); err != nil {
@@ -143,7 +146,7 @@ func (l *refilled) refill(bytesPerSecond int64) (r refill, err error) {
 		if err := l.relaunch(l.follower, l.o); err != nil {
 			return err
 		}
-		at, err := l.members[l.follower].await("the transfer", func(r replica) bool { return r.Snapshot > 0 })
+		at, err := l.members[l.follower].await("the transfer", func(r control.Replica) bool { return r.Snapshot > 0 })
 		if err != nil {
 			return err
 		}
@@ -154,7 +157,7 @@ func (l *refilled) refill(bytesPerSecond int64) (r refill, err error) {
 }
 
 func (l *refilled) grow() error {
-	_, err := l.leader.ask(request{Op: opFill, Count: l.keys, Cell: l.o.cells[0]})
+	_, err := l.leader.ask(control.Request{Op: control.OpFill, Count: l.keys, Cell: l.o.cells[0]})
 	for i := range members {
 		err = cmp.Or(err, l.catchUp(i))
 	}
@@ -164,12 +167,12 @@ func (l *refilled) grow() error {
 // catchUp polls until the member has reached the leader's applied index from the previous poll, and the leader counts
 // every voter toward the quorum again.
 func (l *refilled) catchUp(member int) error {
-	var leader answer
+	var leader control.Answer
 	return poll("catching up", func() (bool, error) {
 		target := leader
-		a, err := l.members[member].ask(request{Op: opStatus})
+		a, err := l.members[member].ask(control.Request{Op: control.OpStatus})
 		if err == nil {
-			leader, err = l.leader.ask(request{Op: opStatus})
+			leader, err = l.leader.ask(control.Request{Op: control.OpStatus})
 		}
 		return target.Term > 0 && a.Replica.Applied >= target.Replica.Applied &&
 			leader.Replica.NoVote == 0, err

@@ -1,15 +1,15 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"time"
 
-	"github.com/jraft-go/jraft/node"
-	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/systems"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // regionTrips are the round-trip times of -regions: across a continent, and between two continents.
@@ -18,25 +18,22 @@ var regionTrips = []time.Duration{40 * time.Millisecond, 150 * time.Millisecond}
 // regionRows are the latencies that -regions measures.
 var regionRows = []struct {
 	label    string
-	cell     cell
+	cell     workload.Cell
 	follower bool
 }{
-	{"read on the leader", cell{kindRead, 0, 64}, false},
-	{"read on a follower", cell{kindRead, 0, 64}, true},
-	{"read on a follower, by the leader's lease", cell{kindLease, 0, 64}, true},
-	{"write on the leader", cell{kindWrite, 128, 64}, false},
-	{"write through a follower", cell{kindWrite, 128, 64}, true},
+	{"read on the leader", workload.Cell{Kind: workload.KindRead, Bytes: 0, Clients: 64}, false},
+	{"read on a follower", workload.Cell{Kind: workload.KindRead, Bytes: 0, Clients: 64}, true},
+	{"read on a follower, by the leader's lease", workload.Cell{Kind: workload.KindLease, Bytes: 0, Clients: 64}, true},
+	{"write on the leader", workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 64}, false},
+	{"write through a follower", workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 64}, true},
 }
 
 // bulkCell is the workload that measures bandwidth. It keeps 8 MiB in flight, twice the default replication window. A
 // write through a follower takes two round trips, so it needs that much to fill the window.
-var bulkCell = cell{kindWrite, 16 << 10, 512}
+var bulkCell = workload.Cell{Kind: workload.KindWrite, Bytes: 16 << 10, Clients: 512}
 
-const (
-	// addRate is the background load, in writes per second, while a voter is being added.
-	addRate   = 20_000
-	addWithin = 30 * time.Second
-)
+// addRate is the background load, in writes per second, while a voter is being added.
+const addRate = 20_000
 
 // figure is one field of a table.
 type figure struct{ label, value string }
@@ -90,7 +87,7 @@ func runRegions(o options, out, progress io.Writer) (err error) {
 // measureCalls measures a group whose members are equally far apart.
 func measureCalls(o options) (column []figure, err error) {
 	o.leases, o.warm = true, max(o.warm, 4*o.delay)
-	c, err := startCluster(nameJraft, o)
+	c, err := startCluster(systems.NameJraft, o)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +98,7 @@ func measureCalls(o options) (column []figure, err error) {
 		if err != nil {
 			return nil, err
 		}
-		column = append(column, figure{row.label, fmt.Sprintf("%.2f RT", m.P50/micros(o.delay))})
+		column = append(column, figure{row.label, fmt.Sprintf("%.2f RT", m.P50/workload.Micros(o.delay))})
 	}
 	var rates [2]float64
 	for i := range rates {
@@ -112,7 +109,7 @@ func measureCalls(o options) (column []figure, err error) {
 		}
 		rates[i] = m.OpsPerSecond * float64(bulkCell.Bytes) / (1 << 20)
 	}
-	return append(column, figure{bulkCell.label() + ": on the leader, through a follower",
+	return append(column, figure{bulkCell.Label() + ": on the leader, through a follower",
 		fmt.Sprintf("%.0f, %.0f MiB/s (%.2f)", rates[0], rates[1], rates[1]/rates[0])}), nil
 }
 
@@ -120,7 +117,7 @@ func measureCalls(o options) (column []figure, err error) {
 func measureAdd(o options) (f figure, err error) {
 	near := o
 	near.delay = 0
-	c, err := startCluster(nameJraft, near)
+	c, err := startCluster(systems.NameJraft, near)
 	if err != nil {
 		return f, err
 	}
@@ -133,30 +130,12 @@ func measureAdd(o options) (f figure, err error) {
 	// connections that have no delay.
 	far, err := c.launch(o, o.delay, 0)
 	if err == nil {
-		_, err = c.members[members].ask(request{Op: opStart})
+		_, err = c.members[members].ask(control.Request{Op: control.OpStart})
 	}
 	if err != nil {
 		return f, err
 	}
-	a, err := leader.ask(request{Op: opAdd, Peers: []peer{far}, Rate: addRate})
+	a, err := leader.ask(control.Request{Op: control.OpAdd, Peers: []control.Peer{far}, Rate: addRate})
 	return figure{"`Add` of a far voter at 20,000 writes/s", fmt.Sprintf("%.2f s", a.Took.Seconds())},
 		err
-}
-
-// add returns how long it takes to add p as a voter under load. The load runs at the given rate in commands per second,
-// and starts one second earlier.
-func (s *jraft) add(p peer, rate float64) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), addWithin)
-	ended := make(chan struct{})
-	defer func() { cancel(); <-ended }()
-	go func() {
-		defer close(ended)
-		for ctx.Err() == nil {
-			s.flood(128, rate, floodWarm)
-		}
-	}()
-	<-time.After(time.Second)
-	began := time.Now()
-	_, err := s.node.ChangePeers(ctx, node.Add(raft.Peer{ID: raft.PeerID(p.ID), Addr: p.Addr}))
-	return time.Since(began), err
 }

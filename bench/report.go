@@ -10,28 +10,31 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/bench/internal/systems"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // peerCells are the loads with which -peers measures all libraries.
 const peerCells = "128x1,128x4,128x64,128x1024,16384x1,16384x64,r1,r64,f128x64,fr64"
 
 // tlsCells are the peerCells that are also measured with TLS.
-var tlsCells = []cell{
-	{kindWrite, 128, 1}, {kindWrite, 128, 1024}, {kindWrite, 16 << 10, 64}, {kindRead, 0, 1},
+var tlsCells = []workload.Cell{
+	{Kind: workload.KindWrite, Bytes: 128, Clients: 1}, {Kind: workload.KindWrite, Bytes: 128, Clients: 1024}, {Kind: workload.KindWrite, Bytes: 16 << 10, Clients: 64}, {Kind: workload.KindRead, Bytes: 0, Clients: 1},
 }
 
 // peerSystems are the systems that -peers compares. The first is this library, and throughput is shown relative to the
 // last.
 var peerSystems = []string{
-	nameJraft, nameTCP, nameHashicorp, nameEtcd, nameDragonboat, nameTLS, nameTCPTLS, nameIdeal,
+	systems.NameJraft, systems.NameTCP, systems.NameHashicorp, systems.NameEtcd, systems.NameDragonboat,
+	systems.NameTLS, systems.NameTCPTLS, systems.NameIdeal,
 }
 
 // modules has the Go modules of each other library, whose versions the report names.
 var modules = map[string][]string{
-	nameHashicorp:  {"github.com/hashicorp/raft", "github.com/hashicorp/raft-wal"},
-	nameEtcd:       {"go.etcd.io/raft/v3", "go.etcd.io/etcd/server/v3"},
-	nameDragonboat: {"github.com/lni/dragonboat/v4"},
+	systems.NameHashicorp:  {"github.com/hashicorp/raft", "github.com/hashicorp/raft-wal"},
+	systems.NameEtcd:       {"go.etcd.io/raft/v3", "go.etcd.io/etcd/server/v3"},
+	systems.NameDragonboat: {"github.com/lni/dragonboat/v4"},
 }
 
 // circumstances say when, where and how something was measured.
@@ -111,32 +114,33 @@ func (s section) write(docs string) error {
 // comparison has the measurements for the -peers report, which compares this library with other Raft libraries.
 type comparison struct {
 	all     []measurement
-	cells   []cell
+	cells   []workload.Cell
 	systems []string
 }
 
 func compare(o options, all []measurement, c circumstances) section {
 	p := comparison{all, o.cells, slices.DeleteFunc(slices.Clone(o.systems), func(s string) bool {
 		// The TLS variants and the -baseline build get no column of their own. They appear only in the table of ratios.
-		return usesTLS(s) || s == nameBaseline
+		return systems.UsesTLS(s) || s == systems.NameBaseline
 	})}
 	name := "peers"
 	if len(o.dirs) == members {
 		name = "volumes"
 	}
-	return section{name: name, text: c.String() + versions(p.systems) + p.summary(nameTCP, p.bestPeer, "the best peer"), details: p.details()}
+	return section{name: name, text: c.String() + versions(p.systems) + p.summary(systems.NameTCP, p.bestPeer, "the best peer"),
+		details: p.details()}
 }
 
 // summary is the table that the manual has. Its last column divides two of the medians in its row: that of the system
 // ours, and that of the rival in that cell.
-func (p comparison) summary(ours string, rival func(cell) string, rivalLabel string) string {
+func (p comparison) summary(ours string, rival func(workload.Cell) string, rivalLabel string) string {
 	text := "\nOperations per second, and in parentheses their p99 in ms:\n\n" +
 		testbed.TableHeader(slices.Concat([]string{"bytes x clients"}, p.systems, []string{ours + " to " + rivalLabel})...)
 	for _, one := range p.cells {
-		row := []string{one.label()}
+		row := []string{one.Label()}
 		for _, system := range p.systems {
 			var figures string
-			if supports(system, one) {
+			if systems.Supports(system, one) {
 				figures = fmt.Sprintf("%s (%.1f)", thousands(p.median(one, system, opsPerSecond)), p.median(one, system, p99)/1000)
 			}
 			row = append(row, figures)
@@ -151,9 +155,9 @@ func (p comparison) summary(ours string, rival func(cell) string, rivalLabel str
 }
 
 func (p comparison) details() string {
-	return p.table("Operations per second, and the share of `ideal`", func(one cell, system string) string {
+	return p.table("Operations per second, and the share of `ideal`", func(one workload.Cell, system string) string {
 		text := thousands(p.median(one, system, opsPerSecond))
-		if r := p.ratio(one, system, nameIdeal, opsPerSecond); r != 0 && system != nameIdeal {
+		if r := p.ratio(one, system, systems.NameIdeal, opsPerSecond); r != 0 && system != systems.NameIdeal {
 			text += fmt.Sprintf(" (%.2f)", r)
 		}
 		return text
@@ -161,28 +165,28 @@ func (p comparison) details() string {
 		p.leads() +
 		p.latencies() +
 		p.table("CPU time of all members per operation, in us, and how much of the machine's "+
-			"they used", func(one cell, system string) string {
+			"they used", func(one workload.Cell, system string) string {
 			return fmt.Sprintf("%.0f, %.0f %%", p.median(one, system, cpu), 100*p.busy(one, system))
 		}) +
-		p.table("Context switches of all members per operation", func(one cell, system string) string {
+		p.table("Context switches of all members per operation", func(one workload.Cell, system string) string {
 			return fmt.Sprintf("%.2f", p.median(one, system, switches))
 		}) +
 		p.syncs() +
 		p.table("Heap of all members at the end, garbage included, in MB",
-			func(one cell, system string) string {
+			func(one workload.Cell, system string) string {
 				return fmt.Sprintf("%.0f", p.median(one, system, heap)/1e6)
 			}) +
 		p.bounds() + p.losses()
 }
 
 func (p comparison) latencies() string {
-	return p.table("Latency, median and p99, in ms", func(one cell, system string) string {
+	return p.table("Latency, median and p99, in ms", func(one workload.Cell, system string) string {
 		return fmt.Sprintf("%.2f, %.1f", p.median(one, system, p50)/1000, p.median(one, system, p99)/1000)
 	})
 }
 
 func (p comparison) syncs() string {
-	return p.table("Syncs of all members per operation", func(one cell, system string) string {
+	return p.table("Syncs of all members per operation", func(one workload.Cell, system string) string {
 		return fmt.Sprintf("%.3f", p.median(one, system, syncs))
 	})
 }
@@ -195,25 +199,25 @@ func switches(m measurement) float64     { return m.SwitchesPerOp }
 func syncs(m measurement) float64        { return m.SyncsPerOp }
 func heap(m measurement) float64         { return float64(m.HeapBytes) }
 
-func (p comparison) median(c cell, system string, f func(measurement) float64) float64 {
+func (p comparison) median(c workload.Cell, system string, f func(measurement) float64) float64 {
 	return median(key{c, system}.in(p.all), f)
 }
 
 // ratio divides one system's value of the metric f by the other system's value in each round, and returns the median of
 // those ratios.
-func (p comparison) ratio(c cell, system, other string, f func(measurement) float64) float64 {
+func (p comparison) ratio(c workload.Cell, system, other string, f func(measurement) float64) float64 {
 	return ratios(key{c, system}.in(p.all), key{c, other}.in(p.all),
 		func(mine, theirs measurement) float64 { return f(mine) / f(theirs) })
 }
 
-func (p comparison) table(title string, value func(cell, string) string) string {
+func (p comparison) table(title string, value func(workload.Cell, string) string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s:\n\n| bytes x clients | %s |\n|---%s|\n", title,
 		strings.Join(p.systems, " | "), strings.Repeat("|---", len(p.systems)))
 	for _, one := range p.cells {
-		fmt.Fprintf(&b, "| %s |", one.label())
+		fmt.Fprintf(&b, "| %s |", one.Label())
 		for _, system := range p.systems {
-			if supports(system, one) {
+			if systems.Supports(system, one) {
 				b.WriteString(" " + value(one, system))
 			}
 			b.WriteString(" |")

@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/bench/internal/systems"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 func TestTheManualHasAPlaceForEachSection(t *testing.T) {
@@ -23,28 +26,28 @@ func TestTheManualHasAPlaceForEachSection(t *testing.T) {
 }
 
 func TestTheComparisonCountsContextSwitches(t *testing.T) {
-	one := cell{kindWrite, 128, 1}
+	one := workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 1}
 	var all []measurement
 	for round, n := range []float64{40, 90, 38} {
 		all = append(all,
-			measurement{Type: typeCell, Round: round, System: nameJraft, Cell: one, SwitchesPerOp: n},
-			measurement{Type: typeCell, Round: round, System: nameEtcd, Cell: one, SwitchesPerOp: n - 2.5})
+			measurement{Type: typeCell, Round: round, System: systems.NameJraft, Cell: one, SwitchesPerOp: n},
+			measurement{Type: typeCell, Round: round, System: systems.NameEtcd, Cell: one, SwitchesPerOp: n - 2.5})
 	}
-	o := options{cells: []cell{one}, systems: []string{nameJraft, nameEtcd}}
+	o := options{cells: []workload.Cell{one}, systems: []string{systems.NameJraft, systems.NameEtcd}}
 	require.Contains(t, compare(o, all, circumstances{}).details,
 		"Context switches of all members per operation:\n\n| bytes x clients | jraft | etcd |\n"+
 			"|---|---|---|\n| 128 B x 1 | 40.00 | 37.50 |\n")
 }
 
 func TestAPublishedRatioAgreesWithItsFigures(t *testing.T) {
-	one := cell{kindWrite, 128, 1}
-	o := options{cells: []cell{one}, systems: []string{nameTCP, nameEtcd}}
+	one := workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 1}
+	o := options{cells: []workload.Cell{one}, systems: []string{systems.NameTCP, systems.NameEtcd}}
 	var all []measurement
 	// The median of these rounds' ratios is 1.5.
 	for round, rates := range [][]float64{{900, 600}, {1500, 1000}, {800, 2000}} {
 		for i, rate := range rates {
 			all = append(all, measurement{
-				Type: typeCell, Round: round, System: o.systems[i], Cell: one, sample: sample{OpsPerSecond: rate, P99: 2500},
+				Type: typeCell, Round: round, System: o.systems[i], Cell: one, Sample: workload.Sample{OpsPerSecond: rate, P99: 2500},
 			})
 		}
 	}

@@ -3,10 +3,15 @@ package main
 import (
 	"fmt"
 	"io"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/systems"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // serverCells lists the default workloads of the -servers benchmark, in the syntax of the -cells flag.
@@ -15,38 +20,36 @@ const serverCells = "128x64,128x512,k128x64,k128x512,r64,r512"
 // serverSystems lists the key-value servers that the -servers benchmark compares. Their clients run in a separate
 // process.
 var serverSystems = []string{
-	nameServiceClient, nameServiceAtomic, nameService, nameServiceH2, nameEtcdServer, nameServiceEmpty,
+	systems.NameServiceClient, systems.NameServiceAtomic, systems.NameService, systems.NameServiceH2,
+	systems.NameEtcdServer, systems.NameServiceEmpty,
 }
-
-// isService reports whether a system is the typed service of kv.go.
-func isService(system string) bool { return strings.HasPrefix(system, nameService) }
 
 // startClients waits until all three servers are ready, and then starts the clients' process.
 func (c *cluster) startClients(o options) (err error) {
 	for _, p := range c.members {
 		// Skip the wait for etcd, whose clients block until their server is ready.
-		if err == nil && c.system != nameEtcdServer {
-			_, err = p.await("the start", func(r replica) bool { return r.Applied > 0 })
+		if err == nil && c.system != systems.NameEtcdServer {
+			_, err = p.await("the start", func(r control.Replica) bool { return r.Applied > 0 })
 		}
 	}
 	if err != nil {
 		return err
 	}
-	if c.clients, err = startMember(c.system, clientsID, o); err != nil {
+	if c.clients, err = startMember(c.system, systems.ClientsID, o); err != nil {
 		return err
 	}
-	_, err = c.clients.ask(request{Op: opStart, Peers: c.peers})
+	_, err = c.clients.ask(control.Request{Op: control.OpStart, Peers: c.peers})
 	return err
 }
 
 // fill stores each key once, so that every get finds a value.
 func (c *cluster) fill(keys int) error {
 	c.keys = keys
-	if isService(c.system) {
+	if systems.IsService(c.system) {
 		return c.fillOnLeader()
 	}
-	_, err := c.clients.ask(request{
-		Op: opFill, Peers: c.peers, Count: keys, Cell: cell{kindWrite, 128, 64},
+	_, err := c.clients.ask(control.Request{
+		Op: control.OpFill, Peers: c.peers, Count: keys, Cell: workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 64},
 	})
 	return err
 }
@@ -58,13 +61,13 @@ func (c *cluster) fillOnLeader() error {
 	if err != nil {
 		return err
 	}
-	if _, err := leader.ask(request{Op: opFill, Count: c.keys, Cell: cell{kindWrite, 128, 1}}); err != nil {
+	if _, err := leader.ask(control.Request{Op: control.OpFill, Count: c.keys, Cell: workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 1}}); err != nil {
 		return err
 	}
-	filled, err := leader.ask(request{Op: opStatus})
+	filled, err := leader.ask(control.Request{Op: control.OpStatus})
 	for _, p := range c.members {
 		if err == nil {
-			_, err = p.await("the keys", func(r replica) bool { return r.Applied >= filled.Replica.Applied })
+			_, err = p.await("the keys", func(r control.Replica) bool { return r.Applied >= filled.Replica.Applied })
 		}
 	}
 	return err
@@ -73,7 +76,7 @@ func (c *cluster) fillOnLeader() error {
 // withEtcd removes etcd's server from the options if its program can't be run. It also returns a sentence for the
 // report, with etcd's version or the reason for skipping it.
 func withEtcd(o options, progress io.Writer) (options, string) {
-	at := slices.Index(o.systems, nameEtcdServer)
+	at := slices.Index(o.systems, systems.NameEtcdServer)
 	if at < 0 {
 		return o, ""
 	}
@@ -87,9 +90,9 @@ func withEtcd(o options, progress io.Writer) (options, string) {
 		version, err = testbed.EtcdVersion(o.etcd)
 	}
 	if err == nil {
-		return o, "`" + nameEtcdServer + "` is " + version + ".\n"
+		return o, "`" + systems.NameEtcdServer + "` is " + version + ".\n"
 	}
-	skipped := fmt.Sprintf("`%s` was skipped: %v.\n", nameEtcdServer, err)
+	skipped := fmt.Sprintf("`%s` was skipped: %v.\n", systems.NameEtcdServer, err)
 	fmt.Fprint(progress, skipped)
 	o.systems = slices.Delete(slices.Clone(o.systems), at, at+1)
 	return o, skipped
@@ -98,19 +101,19 @@ func withEtcd(o options, progress io.Writer) (options, string) {
 // compareServers formats the measurements of the -servers benchmark as a section of the report.
 func compareServers(o options, all []measurement, c circumstances) section {
 	p := comparison{all, o.cells, o.systems}
-	summary := p.summary(o.systems[0], func(cell) string { return nameEtcdServer }, "etcd")
+	summary := p.summary(o.systems[0], func(workload.Cell) string { return systems.NameEtcdServer }, "etcd")
 	return section{name: "servers", text: c.String() + summary, details: strings.Join([]string{
-		p.table("Requests per second, and the ratio to etcd's", func(one cell, system string) string {
+		p.table("Requests per second, and the ratio to etcd's", func(one workload.Cell, system string) string {
 			text := thousands(p.median(one, system, opsPerSecond))
-			if r := p.ratio(one, system, nameEtcdServer, opsPerSecond); r != 0 &&
-				system != nameEtcdServer {
+			if r := p.ratio(one, system, systems.NameEtcdServer, opsPerSecond); r != 0 &&
+				system != systems.NameEtcdServer {
 				text += fmt.Sprintf(" (%.2f)", r)
 			}
 			return text
 		}),
 		p.latencies(),
 		p.table("CPU time per request in us, of the three servers and of the clients, and how much of "+
-			"the machine's they used", func(one cell, system string) string {
+			"the machine's they used", func(one workload.Cell, system string) string {
 			return fmt.Sprintf("%.0f + %.0f, %.0f %%", p.median(one, system, cpu),
 				p.median(one, system, clientCPU), 100*p.busy(one, system))
 		}),
@@ -119,3 +122,12 @@ func compareServers(o options, all []measurement, c circumstances) section {
 }
 
 func clientCPU(m measurement) float64 { return m.ClientCPUMillisPerOp * 1000 }
+
+// buildEtcd builds etcd's server into dir, from the version in go.mod, and returns the path of the program.
+func buildEtcd(dir string) (string, error) {
+	program := filepath.Join(dir, "etcd")
+	if text, err := exec.Command("go", "build", "-o", program, "go.etcd.io/etcd/server/v3").CombinedOutput(); err != nil {
+		return "", fmt.Errorf("building etcd failed: %w: %s; run this command in the directory bench, or name a program with -etcd", err, text)
+	}
+	return program, nil
+}

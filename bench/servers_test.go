@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/bench/internal/control"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
@@ -61,9 +62,9 @@ func TestTheClientSustainsALoadThroughAKill(t *testing.T) {
 }
 
 func TestARefusedKeyOrAFailedWriteFailsTheRun(t *testing.T) {
-	require.NoError(t, sustained(0, attempts{Failed: 5}))
-	require.ErrorContains(t, sustained(1, attempts{}), "1 writes have failed")
-	require.ErrorContains(t, sustained(0, attempts{2, 2}), "2 attempts found the table of keys full")
+	require.NoError(t, sustained(0, control.Attempts{Failed: 5}))
+	require.ErrorContains(t, sustained(1, control.Attempts{}), "1 writes have failed")
+	require.ErrorContains(t, sustained(0, control.Attempts{Failed: 2, RefusedKeys: 2}), "2 attempts found the table of keys full")
 }
 
 func TestInstallThroughKills(t *testing.T) {

@@ -10,11 +10,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/systems"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // slowSystems are the libraries that -slow compares.
-var slowSystems = []string{nameTCP, nameEtcd, nameDragonboat, nameHashicorp}
+var slowSystems = []string{systems.NameTCP, systems.NameEtcd, systems.NameDragonboat, systems.NameHashicorp}
 
 // The time after a fault is measured in slowSteps equal steps. A rate is the mean of rateSteps of them.
 const (
@@ -115,7 +118,7 @@ func measureSlow(system string, fault slowdown, o options) (r slowRun, err error
 	if err := errors.Join(l.watch(leader, &r), heal(), l.end()); err != nil {
 		return r, err
 	}
-	states, err := askAll(c.members, request{Op: opState})
+	states, err := askAll(c.members, control.Request{Op: control.OpState})
 	for _, s := range states {
 		r.failed += s.Unknown
 	}
@@ -126,7 +129,7 @@ func measureSlow(system string, fault slowdown, o options) (r slowRun, err error
 // clients run in the leader's process, and move with the leadership.
 type slowLoad struct {
 	*cluster
-	cell cell
+	cell workload.Cell
 	step time.Duration
 	// host is the process that has the clients. It is nil before the first measurement.
 	host *process
@@ -154,13 +157,13 @@ func (l *slowLoad) measure(d time.Duration) (rate float64, leader *process, err 
 	if err := l.placeClients(); err != nil {
 		return 0, nil, err
 	}
-	before, err := l.host.ask(request{Op: opUsage})
+	before, err := l.host.ask(control.Request{Op: control.OpUsage})
 	if err != nil {
 		return 0, nil, err
 	}
 	began := time.Now()
 	<-time.After(d)
-	after, err := l.host.ask(request{Op: opUsage})
+	after, err := l.host.ask(control.Request{Op: control.OpUsage})
 	if err != nil {
 		return 0, nil, err
 	}
@@ -170,7 +173,7 @@ func (l *slowLoad) measure(d time.Duration) (rate float64, leader *process, err 
 }
 
 func (l *slowLoad) placeClients() error {
-	forwards := l.system != nameHashicorp
+	forwards := l.system != systems.NameHashicorp
 	if forwards && l.host != nil {
 		return nil
 	}
@@ -185,13 +188,13 @@ func (l *slowLoad) placeClients() error {
 		return err
 	}
 	l.host = host
-	_, err = host.ask(request{Op: opLoad, Cell: l.cell, Forward: true, CountFailures: true})
+	_, err = host.ask(control.Request{Op: control.OpLoad, Cell: l.cell, Forward: true, CountFailures: true})
 	return err
 }
 
 func (l *slowLoad) end() (err error) {
 	if l.host != nil {
-		_, err = l.host.ask(request{Op: opMeasure, Forward: true})
+		_, err = l.host.ask(control.Request{Op: control.OpMeasure, Forward: true})
 	}
 	return err
 }

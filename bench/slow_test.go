@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/bench/internal/systems"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
@@ -46,13 +47,13 @@ func TestEachMemberGetsItsDirectory(t *testing.T) {
 
 	o, err := parseOptions([]string{"-dir", dirs[0], "-dir", dirs[1], "-dir", dirs[2]}, io.Discard)
 	require.NoError(t, err)
-	c, err := startCluster(nameTCP, o)
+	c, err := startCluster(systems.NameTCP, o)
 	require.NoError(t, err)
 	require.NoError(t, c.stop())
 	for i, dir := range dirs {
 		entries, err := os.ReadDir(dir)
 		require.NoError(t, err)
 		require.Len(t, entries, 1)
-		require.Equal(t, nameTCP+"-"+c.members[i].id, entries[0].Name())
+		require.Equal(t, systems.NameTCP+"-"+c.members[i].id, entries[0].Name())
 	}
 }

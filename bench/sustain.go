@@ -8,17 +8,13 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/systems"
 )
 
 // defaultKeyLimit is how many idempotency keys a group remembers by default.
 const defaultKeyLimit = 1 << 20
-
-// attempts counts the failed HTTP attempts of the clients in the -sustain benchmark.
-type attempts struct {
-	Failed uint64
-	// RefusedKeys is the number of failed attempts that found the table of idempotency keys full.
-	RefusedKeys uint64
-}
 
 // runSustain sends o.writes writes through package client to a service with the default limits on idempotency keys.
 // Halfway it kills and restarts the leader. It fails if a write is refused, fails, is lost or is applied twice.
@@ -28,13 +24,13 @@ func runSustain(o options, out, progress io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, o.dirs.RemoveAll()) }()
-	c, err := startCluster(nameServiceSustain, o)
+	c, err := startCluster(systems.NameServiceSustain, o)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.stop()) }()
 
-	s, took, err := c.clients.during(request{Op: opLoad, Cell: o.cells[0], Forward: true}, func() error {
+	s, took, err := c.clients.during(control.Request{Op: control.OpLoad, Cell: o.cells[0], Forward: true}, func() error {
 		if err := c.awaitWrites(o.writes/2, progress); err != nil {
 			return err
 		}
@@ -46,11 +42,11 @@ func runSustain(o options, out, progress io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	sent, err := c.clients.ask(request{Op: opState})
+	sent, err := c.clients.ask(control.Request{Op: control.OpState})
 	if err != nil {
 		return err
 	}
-	tried, err := c.clients.ask(request{Op: opStatus})
+	tried, err := c.clients.ask(control.Request{Op: control.OpStatus})
 	if err != nil {
 		return err
 	}
@@ -71,7 +67,7 @@ func runSustain(o options, out, progress io.Writer) (err error) {
 	return section{name: "sustain", text: where.String() + "\n" + strings.Join(lines, "\n") + "\n"}.show(o, out)
 }
 
-func sustained(failedWrites uint64, a attempts) error {
+func sustained(failedWrites uint64, a control.Attempts) error {
 	if failedWrites+a.RefusedKeys == 0 {
 		return nil
 	}
@@ -84,13 +80,13 @@ func (c *cluster) awaitWrites(writes uint64, progress io.Writer) error {
 	for done := uint64(0); done < writes; {
 		next := min(done+defaultKeyLimit/10, writes)
 		err := poll("the writes", func() (bool, error) {
-			tried, err := c.clients.ask(request{Op: opStatus})
+			tried, err := c.clients.ask(control.Request{Op: control.OpStatus})
 			if err = cmp.Or(err, sustained(0, tried.Attempts)); err != nil {
 				return false, err
 			}
 			// Poll slowly, because each request for resource usage briefly pauses the clients.
 			<-time.After(100 * time.Millisecond)
-			a, err := c.clients.ask(request{Op: opUsage})
+			a, err := c.clients.ask(control.Request{Op: control.OpUsage})
 			done = a.Usage.Ops
 			return done >= next, err
 		})

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jraft-go/jraft/bench/internal/systems"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // measurement is one line of the benchmark's JSON output. It has either the machine's raw disk and network latencies,
@@ -27,17 +29,17 @@ type measurement struct {
 	IdleRoundTrip float64 `json:"idle_round_trip_us,omitempty"`
 
 	// The following fields are one system's results under one workload. They are set if Type is typeCell.
-	System string `json:"system,omitempty"`
-	Leader string `json:"leader,omitempty"`
-	Cell   cell   `json:"cell,omitzero"`
-	sample
-	CPUMillisPerOp float64 `json:"cpu_ms_per_op,omitempty"` // this and the following costs are summed over all members
-	AllocsPerOp    float64 `json:"allocs_per_op,omitempty"`
-	BytesPerOp     float64 `json:"bytes_per_op,omitempty"`
-	SwitchesPerOp  float64 `json:"switches_per_op,omitempty"`
-	SyncsPerOp     float64 `json:"syncs_per_op,omitempty"`
-	HeapBytes      uint64  `json:"heap_bytes,omitempty"`
-	Timeline       []slot  `json:"timeline,omitempty"`
+	System string        `json:"system,omitempty"`
+	Leader string        `json:"leader,omitempty"`
+	Cell   workload.Cell `json:"cell,omitzero"`
+	workload.Sample
+	CPUMillisPerOp float64         `json:"cpu_ms_per_op,omitempty"` // this and the following costs are summed over all members
+	AllocsPerOp    float64         `json:"allocs_per_op,omitempty"`
+	BytesPerOp     float64         `json:"bytes_per_op,omitempty"`
+	SwitchesPerOp  float64         `json:"switches_per_op,omitempty"`
+	SyncsPerOp     float64         `json:"syncs_per_op,omitempty"`
+	HeapBytes      uint64          `json:"heap_bytes,omitempty"`
+	Timeline       []workload.Slot `json:"timeline,omitempty"`
 
 	ClientCPUMillisPerOp float64 `json:"client_cpu_ms_per_op,omitempty"` // set if the clients have their own process
 }
@@ -70,13 +72,13 @@ func writeTable(out io.Writer, all []measurement) error {
 		of(func(m measurement) float64 { return m.IdleRoundTrip }),
 		of(func(m measurement) float64 { return m.GRPCRoundTrip }))
 	fmt.Fprintf(&b, "| cell | system | ops/s | of %s | of %s | p50 us | p99 us | CPU us/op | "+
-		"allocs/op | B/op | switches/op | syncs/op | heap MB |\n%s|\n", ideals[0], ideals[1],
+		"allocs/op | B/op | switches/op | syncs/op | heap MB |\n%s|\n", systems.Ideals[0], systems.Ideals[1],
 		strings.Repeat("|---", 13))
 	for _, key := range keys(all) {
 		writeRow(&b, key, all)
 	}
 	for _, key := range keys(all) {
-		if key.cell.Kind == kindWrite && key.cell.Clients == 1 {
+		if key.cell.Kind == workload.KindWrite && key.cell.Clients == 1 {
 			writeLatency(&b, key, all)
 		}
 	}
@@ -86,7 +88,7 @@ func writeTable(out io.Writer, all []measurement) error {
 
 // key identifies a row of the results table by its workload and the measured system.
 type key struct {
-	cell   cell
+	cell   workload.Cell
 	system string
 }
 
@@ -112,7 +114,7 @@ func writeRow(b *strings.Builder, k key, all []measurement) {
 	of := func(f func(measurement) float64) float64 { return median(mine, f) }
 	fmt.Fprintf(b, "| %v | %s | %.0f | %s | %s | %.0f | %.0f | %.1f | %.1f | %.0f | %.2f | %.3f | "+
 		"%.1f |\n", k.cell, k.system, of(func(m measurement) float64 { return m.OpsPerSecond }),
-		toIdeal(k, ideals[0], all), toIdeal(k, ideals[1], all),
+		toIdeal(k, systems.Ideals[0], all), toIdeal(k, systems.Ideals[1], all),
 		of(func(m measurement) float64 { return m.P50 }),
 		of(func(m measurement) float64 { return m.P99 }),
 		of(func(m measurement) float64 { return m.CPUMillisPerOp * 1000 }),
@@ -124,13 +126,13 @@ func writeRow(b *strings.Builder, k key, all []measurement) {
 }
 
 // writeLatency prints a single client's median latency as a multiple of the machine's raw sync and round-trip time, and
-// as a multiple of the latency of [ideal], a replicated log without Raft.
+// as a multiple of the latency of "ideal", a replicated log without Raft.
 func writeLatency(b *strings.Builder, k key, all []measurement) {
 	fmt.Fprintf(b, "\n%v: p50 of %s is %.2f x (three files synced at once + a round trip), "+
 		"%.2f x (by free-running loops + one after idleness)", k.cell, k.system,
 		toFloor(k, all, func(m measurement) float64 { return m.AtOnce.Overwrite + m.RoundTrip }),
 		toFloor(k, all, func(m measurement) float64 { return m.Free.Overwrite + m.IdleRoundTrip }))
-	for _, ideal := range ideals {
+	for _, ideal := range systems.Ideals {
 		r := ratios(k.in(all), key{k.cell, ideal}.in(all),
 			func(mine, ideal measurement) float64 { return mine.P50 / ideal.P50 })
 		if r != 0 && k.system != ideal {
@@ -140,7 +142,7 @@ func writeLatency(b *strings.Builder, k key, all []measurement) {
 	b.WriteByte('\n')
 }
 
-// toIdeal formats the throughput of row k relative to the named variant of [ideal], a replicated log without Raft. It
+// toIdeal formats the throughput of row k relative to the named variant of "ideal", a replicated log without Raft. It
 // returns "" if there is nothing to compare.
 func toIdeal(k key, ideal string, all []measurement) string {
 	r := ratios(k.in(all), key{k.cell, ideal}.in(all),

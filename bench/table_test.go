@@ -6,11 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/bench/internal/systems"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 func TestTheTableShowsMediansAndTheRatiosOfEachRound(t *testing.T) {
-	one, many := cell{kindWrite, 128, 1}, cell{kindWrite, 128, 64}
+	one, many := workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 1}, workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 64}
 	var all []measurement
 	// The machine gets slower from round to round, which the ratios must not show.
 	for round, slow := range []float64{1, 2, 4} {
@@ -21,14 +23,14 @@ func TestTheTableShowsMediansAndTheRatiosOfEachRound(t *testing.T) {
 		note(measurement{Type: typeLimits, AtOnce: syncTimes{Overwrite: 90 * slow}, RoundTrip: 10 * slow,
 			Free:          syncTimes{Append: 7, Overwrite: 150 * slow},
 			IdleRoundTrip: 50 * slow, GRPCRoundTrip: 20 * slow})
-		for _, c := range []cell{one, many} {
+		for _, c := range []workload.Cell{one, many} {
 			ops := float64(c.Clients) * 1000 / slow
-			note(measurement{Type: typeCell, System: nameJraft, Cell: c,
-				sample: sample{OpsPerSecond: ops / 2, P50: 150 * slow}})
-			note(measurement{Type: typeCell, System: nameIdeal, Cell: c,
-				sample: sample{OpsPerSecond: ops, P50: 120 * slow}})
-			note(measurement{Type: typeCell, System: nameIdealAppend, Cell: c,
-				sample: sample{OpsPerSecond: ops * 0.8, P50: 140 * slow}})
+			note(measurement{Type: typeCell, System: systems.NameJraft, Cell: c,
+				Sample: workload.Sample{OpsPerSecond: ops / 2, P50: 150 * slow}})
+			note(measurement{Type: typeCell, System: systems.NameIdeal, Cell: c,
+				Sample: workload.Sample{OpsPerSecond: ops, P50: 120 * slow}})
+			note(measurement{Type: typeCell, System: systems.NameIdealAppend, Cell: c,
+				Sample: workload.Sample{OpsPerSecond: ops * 0.8, P50: 140 * slow}})
 		}
 	}
 	var out strings.Builder
@@ -53,7 +55,7 @@ func TestMedian(t *testing.T) {
 func TestCellsAreReadFromText(t *testing.T) {
 	cells, err := parseCells("128x64, r16,m1024x2")
 	require.NoError(t, err)
-	require.Equal(t, []cell{{kindWrite, 128, 64}, {kindRead, 0, 16}, {kindMixed, 1024, 2}}, cells)
+	require.Equal(t, []workload.Cell{{Kind: workload.KindWrite, Bytes: 128, Clients: 64}, {Kind: workload.KindRead, Bytes: 0, Clients: 16}, {Kind: workload.KindMixed, Bytes: 1024, Clients: 2}}, cells)
 	require.Equal(t, "mixed 1 KiB x 2", cells[2].String())
 	for _, bad := range []string{"", "128", "128x0", "-1x1", "rx", "m64", "128x1x1", "128x99999"} {
 		_, err := parseCells(bad)

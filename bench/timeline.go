@@ -10,74 +10,11 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
-
-// timeline collects latencies for each tenth of a second in which writes were completed.
-type timeline struct {
-	mu    sync.Mutex
-	begin time.Time
-	// last is the index of the timeline's final interval. Writes that complete later are counted in that interval too.
-	last int
-	// at is the index of the interval for which latencies are currently being collected.
-	at    int
-	now   histogram
-	slots []slot
-}
-
-// slot has the latencies, in microseconds, of the writes that completed in one slotTime.
-type slot struct {
-	Seconds float64 `json:"s"`
-	P50     float64 `json:"p50_us"`
-	Max     float64 `json:"max_us"`
-}
-
-const slotTime = 100 * time.Millisecond
-
-// limit sets the duration of the timeline. Call it before recording any latency.
-func (t *timeline) limit(d time.Duration) {
-	if t != nil {
-		t.last = max(int(d/slotTime)-1, 0)
-	}
-}
-
-func (t *timeline) note(took time.Duration) {
-	if t == nil {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.begin.IsZero() {
-		t.begin = time.Now()
-	}
-	if at := min(int(time.Since(t.begin)/slotTime), t.last); at != t.at {
-		t.endSlot()
-		t.at = at
-	}
-	t.now.record(took)
-}
-
-func (t *timeline) endSlot() {
-	if t.now.total > 0 {
-		t.slots = append(t.slots, slot{Seconds: float64(t.at) * slotTime.Seconds(),
-			P50: micros(t.now.percentile(50)), Max: micros(t.now.percentile(100))})
-	}
-	t.now = histogram{}
-}
-
-// close returns what was collected.
-func (t *timeline) close() []slot {
-	if t == nil {
-		return nil
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.endSlot()
-	return t.slots
-}
 
 // timelineCell is the default workload of the -timeline benchmark: 64 clients write 128-byte commands.
 const timelineCell = "128x64"
@@ -95,7 +32,7 @@ type rounds struct {
 func roundsIn(all []measurement, prefix string) (found []rounds) {
 	all = only(all, func(m measurement) bool { return len(m.Timeline) > 0 })
 	for _, k := range keys(all) {
-		found = append(found, rounds{prefix + k.system + ", " + k.cell.label(), k.in(all)})
+		found = append(found, rounds{prefix + k.system + ", " + k.cell.Label(), k.in(all)})
 	}
 	return found
 }
@@ -132,7 +69,7 @@ func (r rounds) row() string {
 	for _, m := range r.all {
 		each = append(each, longest(m))
 		for _, s := range m.Timeline {
-			if s.Max > micros(longWrite) {
+			if s.Max > workload.Micros(longWrite) {
 				heldUp++
 			}
 		}

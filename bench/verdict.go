@@ -6,17 +6,20 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+
+	"github.com/jraft-go/jraft/bench/internal/systems"
+	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
 // busy returns how much of the machine's processors the members and clients used.
-func (p comparison) busy(c cell, system string) float64 {
+func (p comparison) busy(c workload.Cell, system string) float64 {
 	return median(key{c, system}.in(p.all), func(m measurement) float64 {
 		return (cpu(m) + clientCPU(m)) / 1e6 * m.OpsPerSecond / float64(runtime.NumCPU())
 	})
 }
 
 // bestPeer returns the name of the competing library with the highest throughput under workload c.
-func (p comparison) bestPeer(c cell) (best string) {
+func (p comparison) bestPeer(c workload.Cell) (best string) {
 	for _, s := range p.systems {
 		if modules[s] != nil && p.median(c, s, opsPerSecond) > p.median(c, best, opsPerSecond) {
 			best = s
@@ -34,10 +37,10 @@ func (p comparison) leads() string {
 		"jraft-tcp, TLS to none |\n" + strings.Repeat("|---", 7) + "|\n")
 	for _, one := range p.cells {
 		best := p.bestPeer(one)
-		fmt.Fprintf(&b, "| %s | %s |", one.label(), best)
+		fmt.Fprintf(&b, "| %s | %s |", one.Label(), best)
 		for _, pair := range [][2]string{
-			{nameJraft, best}, {nameTCP, best}, {nameJraft, nameBaseline},
-			{nameTLS, nameJraft}, {nameTCPTLS, nameTCP},
+			{systems.NameJraft, best}, {systems.NameTCP, best}, {systems.NameJraft, systems.NameBaseline},
+			{systems.NameTLS, systems.NameJraft}, {systems.NameTCPTLS, systems.NameTCP},
 		} {
 			if r := p.ratio(one, pair[0], pair[1], opsPerSecond); r != 0 {
 				fmt.Fprintf(&b, " %.2f", r)
@@ -56,9 +59,9 @@ func (p comparison) bounds() string {
 	limits := only(p.all, func(m measurement) bool { return m.Type == typeLimits })
 	parts := median(limits, func(m measurement) float64 { return m.Free.Overwrite + m.IdleRoundTrip })
 	for _, one := range p.cells {
-		if one.Clients == 1 && one.Kind == kindWrite {
+		if one.Clients == 1 && one.Kind == workload.KindWrite {
 			fmt.Fprintf(&b, "\nAt %s a write of `%s` takes %.0f us. One sync on the shared disk and one "+
-				"round trip take %.0f us.\n", one.label(), nameJraft, p.median(one, nameJraft, p50), parts)
+				"round trip take %.0f us.\n", one.Label(), systems.NameJraft, p.median(one, systems.NameJraft, p50), parts)
 		}
 	}
 	return b.String()
@@ -88,9 +91,9 @@ func (p comparison) losses() string {
 			}
 			var cells []string
 			for _, one := range p.cells {
-				r := p.ratio(one, system, nameJraft, by.f)
+				r := p.ratio(one, system, systems.NameJraft, by.f)
 				if r != 0 && ((by.higher && r >= 1+tie) || (!by.higher && r < 1-tie)) {
-					cells = append(cells, fmt.Sprintf("%s (%.2f x)", one.label(), r))
+					cells = append(cells, fmt.Sprintf("%s (%.2f x)", one.Label(), r))
 				}
 			}
 			if len(cells) > 0 {
@@ -100,9 +103,9 @@ func (p comparison) losses() string {
 	}
 	if b.Len() == 0 {
 		return fmt.Sprintf("\nIn this run no other library was better than `%s` in any cell.\n",
-			nameJraft)
+			systems.NameJraft)
 	}
-	return fmt.Sprintf("\nWhere `%s` loses:\n\n%s", nameJraft, &b)
+	return fmt.Sprintf("\nWhere `%s` loses:\n\n%s", systems.NameJraft, &b)
 }
 
 // versions names the modules of the other libraries.

@@ -1,0 +1,103 @@
+package systems
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/jraft-go/jraft/bench/internal/control"
+	"github.com/jraft-go/jraft/bench/internal/testbed"
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// jraft is this library with its defaults, so it takes snapshots and compacts its log.
+type jraft struct {
+	wire      wire
+	id        raft.PeerID
+	dir       string
+	leases    bool
+	transport transport.Transport
+	node      *node.Node
+	machine
+}
+
+const benchCluster = testbed.Cluster
+
+func (s *jraft) listen(id, dir string) (addr string, err error) {
+	s.id, s.dir = raft.PeerID(id), dir
+	if s.transport, err = s.wire.listen(AnyPort, id); err != nil {
+		return "", err
+	}
+	return s.transport.Addr(), nil
+}
+
+func (s *jraft) prepare(r control.Request) { s.leases = s.leases || r.Leases }
+
+func (s *jraft) start(peers []control.Peer) (err error) {
+	s.node, err = node.Start(node.Options{
+		ID: s.id, Cluster: benchCluster, Dir: s.dir, Peers: voters(peers),
+		StateMachine: jraftMachine{&s.machine}, Transport: s.transport, LeaseReads: s.leases,
+	})
+	return err
+}
+
+func voters(peers []control.Peer) (all []raft.Peer) {
+	for _, p := range peers {
+		all = append(all, raft.Peer{ID: raft.PeerID(p.ID), Addr: p.Addr})
+	}
+	return all
+}
+
+func (s *jraft) leads() bool   { return s.node.Status().Role == node.Leader }
+func (s *jraft) syncs() uint64 { return s.node.Metrics().Sync.Count }
+
+func (s *jraft) apply(cmd []byte) error {
+	_, err := s.node.Apply(context.Background(), cmd)
+	return err
+}
+
+func (s *jraft) read() error {
+	_, err := s.node.Read(context.Background())
+	return err
+}
+
+func (s *jraft) readByLease() error {
+	_, err := s.node.Read(context.Background(), node.Mode(node.Lease))
+	return err
+}
+
+func (s *jraft) stop() error {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	if s.node != nil {
+		if err := s.node.Stop(ctx); err != nil {
+			return err
+		}
+	}
+	return s.transport.Close()
+}
+
+// jraftMachine adapts machine to fsm.StateMachine.
+type jraftMachine struct{ *machine }
+
+// Apply implements fsm.StateMachine.
+func (m jraftMachine) Apply(e raft.Entry) any {
+	m.add(e.Data)
+	return nil
+}
+
+// Snapshot implements fsm.StateMachine.
+func (m jraftMachine) Snapshot() (fsm.Saver, error) {
+	state, err := json.Marshal(m.digest())
+	return fsm.Bytes(state), err
+}
+
+// Restore implements fsm.StateMachine.
+func (m jraftMachine) Restore(r fsm.SnapshotReader) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return json.NewDecoder(r).Decode(&m.now)
+}

@@ -1,0 +1,8 @@
+//go:build older && service
+
+package systems
+
+import "github.com/jraft-go/jraft/typed"
+
+// kvOptions returns the options of the key-value service in a build against an older release, which may lack typed.Atomic.
+func kvOptions(string) []typed.Option { return []typed.Option{manyKeys} }

@@ -1,8 +1,0 @@
-//go:build older && service
-
-package main
-
-import "github.com/jraft-go/jraft/typed"
-
-// kvOptions returns the options of the key-value service in a build against an older release, which may lack typed.Atomic.
-func kvOptions(string) []typed.Option { return []typed.Option{manyKeys} }
