@@ -15,7 +15,7 @@ import (
 )
 
 // busyGroupCell is the workload for the step in which only one group is busy: 64 clients write 16 KiB commands.
-var busyGroupCell = workload.Cell{Kind: workload.KindWrite, Bytes: 16 << 10, Clients: 64}
+var busyGroupCell = workload.Writes(16<<10, 64)
 
 // idleWatch limits how long the cost of quiescent groups is measured.
 const idleWatch = 4 * time.Second

@@ -193,7 +193,7 @@ func takePeaks(c *cluster, leader *process) (peaks []control.Peak, err error) {
 
 // goodput returns the commands per second of clients that wait for each answer.
 func goodput(from []*process, one overload, clients int, o options) (ops float64, err error) {
-	r := control.Request{Op: control.OpLoad, Cell: workload.Cell{Kind: workload.KindWrite, Bytes: one.bytes, Clients: clients / len(from)}, For: o.warm,
+	r := control.Request{Op: control.OpLoad, Cell: workload.Writes(one.bytes, clients/len(from)), For: o.warm,
 		Forward: true}
 	if _, err := askAll(from, r); err != nil {
 		return 0, err

@@ -94,14 +94,14 @@ func TestATimelineWithAnElectionIsNotRepeated(t *testing.T) {
 		c := &cluster{system: systems.NameJraft, members: []*process{{
 			requests: json.NewEncoder(io.Discard), answers: json.NewDecoder(strings.NewReader(script)),
 		}}}
-		_, err := c.run(workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 64}, options{timeline: timeline})
+		_, err := c.run(workload.Writes(128, 64), options{timeline: timeline})
 		require.ErrorIs(t, err, want)
 	}
 }
 
 func TestLatenciesOfManyRoundsHideNoPause(t *testing.T) {
 	round := func(system string, longest ...float64) measurement {
-		m := measurement{Type: typeCell, System: system, Cell: workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 64},
+		m := measurement{Type: typeCell, System: system, Cell: workload.Writes(128, 64),
 			Sample: workload.Sample{P50: 1500}}
 		for i, ms := range longest {
 			m.Timeline = append(m.Timeline, workload.Slot{Seconds: float64(i) / 10, P50: 1500, Max: ms * 1000})
@@ -148,7 +148,7 @@ func TestMembersMustHaveAppliedTheSameCommands(t *testing.T) {
 }
 
 func TestTheReportSaysWhereOthersAreBetter(t *testing.T) {
-	one := workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 1}
+	one := workload.Writes(128, 1)
 	p := comparison{cells: []workload.Cell{one}, systems: []string{systems.NameJraft, systems.NameEtcd, systems.NameIdeal}}
 	for system, ops := range map[string]float64{systems.NameJraft: 100, systems.NameEtcd: 150, systems.NameIdeal: 200} {
 		p.all = append(p.all, measurement{Type: typeCell, System: system, Cell: one,

@@ -21,16 +21,16 @@ var regionRows = []struct {
 	cell     workload.Cell
 	follower bool
 }{
-	{"read on the leader", workload.Cell{Kind: workload.KindRead, Bytes: 0, Clients: 64}, false},
-	{"read on a follower", workload.Cell{Kind: workload.KindRead, Bytes: 0, Clients: 64}, true},
+	{"read on the leader", workload.Reads(64), false},
+	{"read on a follower", workload.Reads(64), true},
 	{"read on a follower, by the leader's lease", workload.Cell{Kind: workload.KindLease, Bytes: 0, Clients: 64}, true},
-	{"write on the leader", workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 64}, false},
-	{"write through a follower", workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 64}, true},
+	{"write on the leader", workload.Writes(128, 64), false},
+	{"write through a follower", workload.Writes(128, 64), true},
 }
 
 // bulkCell is the workload that measures bandwidth. It keeps 8 MiB in flight, twice the default replication window. A
 // write through a follower takes two round trips, so it needs that much to fill the window.
-var bulkCell = workload.Cell{Kind: workload.KindWrite, Bytes: 16 << 10, Clients: 512}
+var bulkCell = workload.Writes(16<<10, 512)
 
 // addRate is the background load, in writes per second, while a voter is being added.
 const addRate = 20_000

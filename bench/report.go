@@ -20,7 +20,7 @@ const peerCells = "128x1,128x4,128x64,128x1024,16384x1,16384x64,r1,r64,f128x64,f
 
 // tlsCells are the peerCells that are also measured with TLS.
 var tlsCells = []workload.Cell{
-	{Kind: workload.KindWrite, Bytes: 128, Clients: 1}, {Kind: workload.KindWrite, Bytes: 128, Clients: 1024}, {Kind: workload.KindWrite, Bytes: 16 << 10, Clients: 64}, {Kind: workload.KindRead, Bytes: 0, Clients: 1},
+	workload.Writes(128, 1), workload.Writes(128, 1024), workload.Writes(16<<10, 64), workload.Reads(1),
 }
 
 // peerSystems are the systems that -peers compares. The first is this library, and throughput is shown relative to the

@@ -26,7 +26,7 @@ func TestTheManualHasAPlaceForEachSection(t *testing.T) {
 }
 
 func TestTheComparisonCountsContextSwitches(t *testing.T) {
-	one := workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 1}
+	one := workload.Writes(128, 1)
 	var all []measurement
 	for round, n := range []float64{40, 90, 38} {
 		all = append(all,
@@ -40,7 +40,7 @@ func TestTheComparisonCountsContextSwitches(t *testing.T) {
 }
 
 func TestAPublishedRatioAgreesWithItsFigures(t *testing.T) {
-	one := workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 1}
+	one := workload.Writes(128, 1)
 	o := options{cells: []workload.Cell{one}, systems: []string{systems.NameTCP, systems.NameEtcd}}
 	var all []measurement
 	// The median of these rounds' ratios is 1.5.

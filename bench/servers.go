@@ -49,7 +49,7 @@ func (c *cluster) fill(keys int) error {
 		return c.fillOnLeader()
 	}
 	_, err := c.clients.ask(control.Request{
-		Op: control.OpFill, Peers: c.peers, Count: keys, Cell: workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 64},
+		Op: control.OpFill, Peers: c.peers, Count: keys, Cell: workload.Writes(128, 64),
 	})
 	return err
 }
@@ -61,7 +61,7 @@ func (c *cluster) fillOnLeader() error {
 	if err != nil {
 		return err
 	}
-	if _, err := leader.ask(control.Request{Op: control.OpFill, Count: c.keys, Cell: workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 1}}); err != nil {
+	if _, err := leader.ask(control.Request{Op: control.OpFill, Count: c.keys, Cell: workload.Writes(128, 1)}); err != nil {
 		return err
 	}
 	filled, err := leader.ask(control.Request{Op: control.OpStatus})

@@ -12,7 +12,7 @@ import (
 )
 
 func TestTheTableShowsMediansAndTheRatiosOfEachRound(t *testing.T) {
-	one, many := workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 1}, workload.Cell{Kind: workload.KindWrite, Bytes: 128, Clients: 64}
+	one, many := workload.Writes(128, 1), workload.Writes(128, 64)
 	var all []measurement
 	// The machine gets slower from round to round, which the ratios must not show.
 	for round, slow := range []float64{1, 2, 4} {
@@ -55,7 +55,9 @@ func TestMedian(t *testing.T) {
 func TestCellsAreReadFromText(t *testing.T) {
 	cells, err := parseCells("128x64, r16,m1024x2")
 	require.NoError(t, err)
-	require.Equal(t, []workload.Cell{{Kind: workload.KindWrite, Bytes: 128, Clients: 64}, {Kind: workload.KindRead, Bytes: 0, Clients: 16}, {Kind: workload.KindMixed, Bytes: 1024, Clients: 2}}, cells)
+	require.Equal(t, []workload.Cell{
+		workload.Writes(128, 64), workload.Reads(16), {Kind: workload.KindMixed, Bytes: 1024, Clients: 2},
+	}, cells)
 	require.Equal(t, "mixed 1 KiB x 2", cells[2].String())
 	for _, bad := range []string{"", "128", "128x0", "-1x1", "rx", "m64", "128x1x1", "128x99999"} {
 		_, err := parseCells(bad)

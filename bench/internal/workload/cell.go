@@ -28,6 +28,12 @@ type Cell struct {
 	Clients int    `json:"clients"`
 }
 
+// Writes returns the cell in which the clients write commands of the given size.
+func Writes(bytes, clients int) Cell { return Cell{KindWrite, bytes, clients} }
+
+// Reads returns the cell in which the clients only read.
+func Reads(clients int) Cell { return Cell{KindRead, 0, clients} }
+
 // String returns a text such as "write 128 B x 64".
 func (c Cell) String() string {
 	if c.OnlyReads() {
