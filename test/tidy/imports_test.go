@@ -292,9 +292,32 @@ var publicOnly = []string{"examples", "test/compat"}
 // copied are the examples that people copy into modules of their own, with the tests.
 var copied = []string{"examples/kv", "examples/shards"}
 
-// programs are the directories that no package of the library imports. They need no entry in the
-// import table.
+// programs are the directories that no package of the library imports. They need no entry in
+// mayImport.
 var programs = []string{"examples", "cmd", "test"}
+
+// programParts is the import table within a program: for each package in the program's folder internal, the other
+// packages there that it may import.
+var programParts = map[string]map[string][]string{
+	"cmd/raftctl": {
+		"cli":     nil,
+		"remote":  {"cli"},
+		"backup":  {"cli", "remote"},
+		"stopped": {"cli", "remote", "backup"},
+	},
+	"bench": {
+		"testbed":  nil,
+		"workload": nil,
+		"control":  {"workload"},
+		"systems":  {"control", "workload", "testbed"},
+	},
+}
+
+// measured are the libraries that the experiments of bench reach only through bench/internal/systems.
+var measured = []string{
+	module + "/node", module + "/typed", module + "/service", module + "/client", module + "/transport",
+	"github.com/hashicorp/raft", "github.com/lni/dragonboat", "go.etcd.io/",
+}
 
 // soleImporters are the third-party modules that only these directories of the core module may
 // import, apart from programs.
@@ -322,6 +345,7 @@ func (f *goFile) public() bool {
 func importTable(t *tree) []string {
 	var out []string
 	for _, f := range t.sources {
+		out = append(out, crossedParts(f)...)
 		if !f.core {
 			continue
 		}
@@ -338,6 +362,30 @@ func importTable(t *tree) []string {
 			if why := forbidden(f, p); why != "" {
 				out = append(out, f.at(s)+": "+why)
 			}
+		}
+	}
+	return out
+}
+
+// crossedParts returns the file's violations of programParts and measured.
+func crossedParts(f *goFile) (out []string) {
+	program, part, isPart := strings.Cut(f.dir, "/internal/")
+	if programParts[program] == nil {
+		return nil
+	}
+	allowed, known := programParts[program][part]
+	if isPart && !known {
+		return []string{f.path + ": package " + f.dir + " is not in programParts; add it to test/tidy/imports_test.go"}
+	}
+	for _, s := range f.ast.Imports {
+		p, _ := strconv.Unquote(s.Path.Value)
+		other, isSibling := strings.CutPrefix(p, module+"/"+program+"/internal/")
+		if isPart && isSibling && other != part && !slices.Contains(allowed, other) {
+			out = append(out, f.at(s)+": "+f.dir+" may not import "+other+"; pass what it needs as an argument")
+		}
+		isMeasured := slices.ContainsFunc(measured, func(prefix string) bool { return strings.HasPrefix(p, prefix) })
+		if program == "bench" && part != "systems" && isMeasured {
+			out = append(out, f.at(s)+": code that uses "+p+" belongs in bench/internal/systems")
 		}
 	}
 	return out
@@ -404,6 +452,8 @@ func TestImportTable(t *testing.T) {
 			"examples/x/main.go":           imports(module + "/node"),
 			"examples/x/main_test.go":      imports(module + "/internal/test/launch"),
 			"examples/y/main.go":           imports("go.etcd.io/bbolt"),
+			"bench/internal/systems/a.go":  imports(module + "/node"),
+			"bench/internal/control/a.go":  imports(module + "/bench/internal/workload"),
 			"bench/go.mod":                 "module x\n",
 			"bench/a.go":                   imports("google.golang.org/grpc"),
 		},
@@ -420,6 +470,10 @@ func TestImportTable(t *testing.T) {
 		files{"examples/kv/main_test.go": imports(module + "/internal/test/slow")},
 		files{"node/a_test.go": imports("google.golang.org/grpc/codes")},
 		files{"snapshot/a.go": imports("go.etcd.io/bbolt")},
+		files{"cmd/raftctl/internal/remote/a.go": imports(module + "/cmd/raftctl/internal/backup")},
+		files{"cmd/raftctl/internal/more/a.go": "package more\n"},
+		files{"bench/go.mod": "module x\n", "bench/a.go": imports(module + "/node")},
+		files{"bench/go.mod": "module x\n", "bench/internal/workload/a.go": imports(module + "/bench/internal/control")},
 		files{"helpers/a.go": "package helpers\n"},
 	)
 }
