@@ -13,7 +13,7 @@
 // Start here:
 //
 //	replica.go            the fields of a [Replica]
-//	command.go            [Replica.Apply] admits a command, puts a waiter into the inbox, and waits
+//	command.go            [Replica.Apply] has a command's whole way: its key, its turn, the proposal, its trial and its retries
 //	inbox.go              input from other goroutines waits for the next turn
 //	loop.go               a turn takes the whole inbox, and feeds the member
 //	effects.go            the member has the command written, sent and applied
@@ -24,14 +24,11 @@
 // A policy keeps its rules and its data in a package that can't import this one. The files here gather the facts, and
 // carry out the decisions.
 //
-// Which commands may enter, and when:
+// Which commands may enter, and when (package admission):
 //
 //	admit.go              the limits on pending commands and their bytes
 //	overload.go           commands stay with their callers while the state machine has no time
-//	throttle.go           the queue of those commands
-//	passage.go            how long an admitted command has taken
 //	submit_wait.go        SubmitWait blocks until there is room
-//	submit_window.go      how many commands SubmitWait has under way
 //
 // Trials of atomic commands (package trialwatch):
 //
@@ -48,7 +45,7 @@
 //
 // Slow machines (packages gauge and speed):
 //
-//	speed.go              the measurements by which members compare their machines
+//	speed.go              the gauge is connected to the applier and to the core
 //
 // # The rest of a replica
 //
@@ -66,6 +63,8 @@
 // Serving callers:
 //
 //	call.go               a caller waits for a result, or for its context
+//	command_options.go    the options and the result of a command
+//	submit.go             commands whose callers don't wait
 //	callbacks.go          the callbacks of rejected commands
 //	keys.go               commands with idempotency keys
 //	version.go            commands that need a newer version of the application
