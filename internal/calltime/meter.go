@@ -116,6 +116,7 @@ func (m *Meter) EndBatch() {
 	if m == nil {
 		return
 	}
+	stall := m.stalls.justEnded()
 	batch, isStall := m.finish()
 	if m.reference.commands == 0 {
 		m.reference, m.shortest = batch, batch
@@ -123,6 +124,10 @@ func (m *Meter) EndBatch() {
 	}
 	if batch.took < m.shortest.took {
 		m.shortest = batch
+	}
+	// A stall that the next batch repeats may be a rise of the overhead, about which the earlier batches say nothing.
+	if stall.commands > 0 && (batch.took-stall.took).Abs() < stall.took/4 {
+		m.reference = stall
 	}
 	if !isStall {
 		m.add(batch, m.learnOverhead(batch))

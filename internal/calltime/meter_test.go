@@ -90,3 +90,15 @@ func TestMeterLeavesOutTheWaitForAQuery(t *testing.T) {
 		require.Equal(t, c.want, m.Cost(m.now), name)
 	}
 }
+
+func TestOnlyARepeatedStallCountsAsOverhead(t *testing.T) {
+	for next, rises := range map[time.Duration]bool{time.Second: true, 0: false} {
+		m := newClockedMeter()
+		for i := range 20 {
+			m.batch(1+i%4, 0, 10*ms)
+		}
+		m.batch(1, time.Second, 10*ms)
+		m.batch(5, next, 10*ms)
+		require.Equal(t, rises, m.overhead.Load() > int64(10*ms))
+	}
+}

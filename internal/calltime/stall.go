@@ -74,3 +74,11 @@ func (d *stallDetector) suspicion() time.Duration {
 	}
 	return min(d.cost, maxStallCost) >> d.after
 }
+
+// justEnded returns the last run if that was a stall, and otherwise the zero sample.
+func (d *stallDetector) justEnded() sample {
+	if d.cost == 0 || d.after > 0 {
+		return sample{}
+	}
+	return sample{int64(d.long.Length() / d.cost), d.long.Length()}
+}
