@@ -50,8 +50,7 @@ func (c Call) backlog(f Facts, proposed time.Duration) time.Duration {
 		return backlog
 	}
 	// A call that has waited for long has less time to spare, and so do the calls behind it.
-	c.Begun = proposed
-	return max(backlog, c.reserve(f))
+	return max(backlog, min(c.reserve(f), (c.Deadline-proposed)/2))
 }
 
 // runs returns how often the leader runs the command.

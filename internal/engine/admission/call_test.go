@@ -30,5 +30,5 @@ func TestOnlySteadyWorkRefusesACallThatHasItsReserve(t *testing.T) {
 func TestCallThatHasWaitedAffordsAShorterBacklog(t *testing.T) {
 	call, f := Call{Deadline: 10 * time.Second}, Facts{ElectionTimeout: time.Second}
 	require.Equal(t, 1500*ms, call.backlog(f, 0))
-	require.Equal(t, 625*ms, call.backlog(f, 8*time.Second))
+	require.Equal(t, time.Second, call.backlog(f, 8*time.Second))
 }

@@ -13,6 +13,9 @@
 // The window is filled by an [Estimate] from earlier commands, which may be wrong. So each applied command checks the estimate: its
 // passage shows how many commands the state machine had time for, and that many may be under way in any case (passage.go).
 //
+// A command is quick if its time is too short to be tracked, and otherwise slow. A plain state machine is one that package typed has not
+// made, so its commands have no names. A trial is an extra run of a command on the leader, before the command enters the log.
+//
 // The package reads no clock, measures nothing, and never waits. Its user passes [Facts], and carries out the decisions. All times
 // are durations on one monotonic clock. The reasons for the rules are in docs/internals/decisions/0035-overload.md.
 package admission

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// In one round trip, the number of commands under way grows by at most minGrowth, and by one more for each idleStep for
+	// In one round trip, the number of commands under way may be multiplied by minGrowth, and by one more for each idleStep for
 	// which the state machine was idle, up to maxGrowth. So the commands that pass by mistake are few beside those that
 	// have proved quick, and growth takes about the same time on short and long links.
 	minGrowth, maxGrowth = 2, 8
@@ -64,10 +64,11 @@ func (p passage) capacity(backlog time.Duration) int64 {
 	return int64(growth * float64(p.position))
 }
 
-// fitting returns how many commands of this passage's queue fit into the given running time. Beside an import, the state machine is busy
+// fitting returns how many commands of the given cost fit into the given running time. Beside an import, the state machine is busy
 // throughout every passage, so only this rule can show that the commands are cheaper than their estimate.
-func (p passage) fitting(into time.Duration) int64 {
-	return int64(min(growthAfter(p.took-p.expected), float64(into)/float64(max(p.expected, 1))) * float64(p.position))
+func (p passage) fitting(into, cost time.Duration) int64 {
+	own := time.Duration(p.position) * cost
+	return int64(min(growthAfter(p.took-own), float64(into)/float64(max(own, 1))) * float64(p.position))
 }
 
 func (p passage) idle() time.Duration { return max(p.took-p.busy, 0) }

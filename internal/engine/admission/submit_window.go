@@ -28,7 +28,7 @@ const (
 // because one goroutine submits thousands of them before the first has run. Instead, each command that completes shows how
 // many fit into the window.
 //
-// The callers must queue up, so that only one of them at a time waits for the window and enters it. Any goroutine may complete a command.
+// The callers must queue up, so that only one of them at a time waits for the window and enters it. Only one goroutine at a time may call Applied.
 type SubmitWindow struct {
 	underWay, limit atomic.Int64
 	// pausedAt is the time from which the import counts as ended or stalled, unless another command completes.
@@ -62,7 +62,8 @@ func SubmitBy(f Facts, deadline time.Duration) time.Duration { return deadline -
 // AddHurried adds n to the number of queued callers whose time from [SubmitBy] has passed.
 func (s *SubmitWindow) AddHurried(n int64) { s.hurried.Add(n) }
 
-// Enter counts a command as under way, until [SubmitWindow.Leave]. It calls estimate only for the first command of an import.
+// Enter counts a command as under way, until [SubmitWindow.Leave]. It calls estimate only for the first command after a pause,
+// which begins a new import.
 func (s *SubmitWindow) Enter(f Facts, tried bool, estimate func() Estimate) Place {
 	p := Place{entrance{position: s.underWay.Add(1), at: f.Now, busy: f.Busy}, tried}
 	if p.position == 1 {
@@ -97,7 +98,7 @@ func (s *SubmitWindow) Leave() { s.underWay.Add(-1) }
 func (s *SubmitWindow) PausedAt() time.Duration { return time.Duration(s.pausedAt.Load()) }
 
 // NotePause records that no command has completed for long. With slow commands, or without a quorum, it would be costly to lift the
-// limit by mistake. So the limit only doubles.
+// limit by mistake. So the limit only becomes twice the number of commands under way.
 func (s *SubmitWindow) NotePause(f Facts) {
 	s.limit.Store(2 * s.underWay.Load())
 	s.pausedAt.Store(int64(f.Now + submitPauseWindows*f.window()))

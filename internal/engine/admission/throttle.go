@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// newestFirstFor is how long a queue serves its newest caller first after a caller has given up.
+	// newestFirstFor is how long a queue serves its newest caller first after its oldest caller has given up.
 	newestFirstFor = 2 * time.Second
 
 	// The windows of all members add up, and may exceed the patience of the callers or of the leader. A member that notices
@@ -50,7 +50,7 @@ type throttleQueue struct {
 	applied int
 	// underWay counts the tickets that were granted and not returned.
 	underWay int
-	// waiting holds values of type *Ticket, the oldest first.
+	// waiting holds values of type *Ticket, the oldest first. A call that has waited before counts as the oldest.
 	waiting list.List
 	// newestFirstUntil is the time until which the newest ticket is granted first. While callers give up, the oldest
 	// of the others is about to do so too, and would leave before its answer.
@@ -76,7 +76,7 @@ type Ticket struct {
 // Command returns the name of the ticket's command.
 func (k *Ticket) Command() string { return k.call.Command }
 
-// TookMostOf reports whether a call has spent most of its time behind the throttle, rather than waiting for it. That is
+// TookMostOf reports whether a call has spent most of its time after its ticket was granted, rather than before. That is
 // true of a quick command, whose ticket is nil.
 func (k *Ticket) TookMostOf(begun, now time.Duration) bool {
 	return k == nil || now-k.entered.at > k.entered.at-begun
@@ -136,11 +136,15 @@ func (t *Throttle) Applied(k *Ticket, f Facts, e Estimate, ran time.Duration) {
 	q.setCost(a)
 	q.underWay--
 	q.applied = min(q.applied+1, ownSample)
-	q.ownCost += (ran*k.call.runs() - q.ownCost) / time.Duration(q.applied)
+	ran *= k.call.runs()
+	q.ownCost += (ran - q.ownCost) / time.Duration(q.applied)
 
 	p := k.entered.passageUntil(f, k.call.Tried)
 	p.expected = time.Duration(p.position) * q.ownCost
-	q.setCapacity(k, int(max(p.capacity(k.call.backlog(f, k.entered.at)), p.fitting(t.part(a)))))
+	capacity := p.capacity(k.call.backlog(f, k.entered.at))
+	// The mean is slow to follow a command that turns dear.
+	fitting := p.fitting(t.part(a), max(q.ownCost, ran))
+	q.setCapacity(k, int(max(capacity, fitting)))
 	t.grant(a)
 }
 
@@ -154,8 +158,11 @@ func (t *Throttle) Return(k *Ticket, f Facts, e Estimate) {
 		q.underWay--
 		q.capacity = 0
 	} else {
+		// A caller that leaves before an older one is merely hasty, and says nothing about the others.
+		if k.place == q.waiting.Front() {
+			q.newestFirstUntil = a.now + newestFirstFor
+		}
 		q.waiting.Remove(k.place)
-		q.newestFirstUntil = a.now + newestFirstFor
 	}
 	t.grant(a)
 }
@@ -180,7 +187,7 @@ func (t *Throttle) HasWaiting() bool {
 	return slices.ContainsFunc(t.queues, (*throttleQueue).hasWaiting)
 }
 
-// openShare returns the share of the window that is in use; see narrowShare.
+// openShare returns the share of the window that is available; see narrowShare.
 func (t *Throttle) openShare(now time.Duration) float64 {
 	return 1 - (1-narrowShare)*float64(max(t.narrowUntil-now, 0))/float64(widenTime)
 }

@@ -139,3 +139,20 @@ func TestOneQuickPassageLetsNoBacklogOfSlowCommandsPass(t *testing.T) {
 	}
 	require.Less(t, b.round(160*ms, 0, 0), 50, "that is a second of work")
 }
+
+func TestCommandThatTurnsDearGainsNothingFromItsCheapPast(t *testing.T) {
+	b := newBacklog(2000, 200*ms)
+	for range 4 {
+		b.round(0, time.Second, 3*ms)
+	}
+	require.Less(t, b.round(0, 0, 200*ms), 10)
+}
+
+func TestOnlyTheOldestCallerReversesTheOrderByGivingUp(t *testing.T) {
+	for leaves, next := range map[int]int{1: 4, 2: 1} {
+		b := newBacklog(5, time.Second)
+		b.Return(b.tickets[leaves], b.facts, b.estimate)
+		b.Return(b.tickets[0], b.facts, b.estimate)
+		require.True(t, b.tickets[next].isGranted(), "after caller %d has left", leaves)
+	}
+}
