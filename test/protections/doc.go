@@ -32,6 +32,8 @@
 //   - Typed queries that take time. They hold a sync.RWMutex, and virtual time stands still while a command waits for it.
 //   - For the throttle and the window, jobs that lock the state outside node.Query. The member takes the waits for that lock for
 //     slow commands. The handover is compared on them.
+//   - Likewise, a cheap burst that looks like the dear commands before it, if it begins beside an import (seeds 7100027 and 7100477).
+//   - For the delays of a handover, an import through a newer machine that saturates the leader (seed 5000595).
 //   - A saturated processor, which virtual time lacks; see test/chaos.
 //   - Node.Submit, which is documented to fail during any transfer.
 //

@@ -175,6 +175,15 @@ func (g *group) member(i int) *member {
 	return g.running[i]
 }
 
+// awaitApplied waits until all state machines have applied the index.
+func (g *group) awaitApplied(t *testing.T, index raft.Index) {
+	ctx, cancel := callContext(patience)
+	defer cancel()
+	for _, i := range g.serving() {
+		assert.NoError(t, g.running[i].node.WaitApplied(ctx, index))
+	}
+}
+
 // watchLeaders notes each change of the leader, until stop is called.
 func (g *group) watchLeaders() (stop func() []string) {
 	began, observer := time.Now(), g.running[0].node

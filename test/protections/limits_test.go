@@ -34,9 +34,29 @@ func (w *workload) hidesItsLock() bool {
 	return known.Excuse(checkers.HiddenLock, w.job != nil && w.job.locksDirectly)
 }
 
-// isBesideImport reports whether a call has begun while the import was running.
+// hasCheapBurstBesideImport reports whether the limit "A burst looks like an overload" applies beside an import, where it states no bound.
+// Only the handover is compared then.
+func (w *workload) hasCheapBurstBesideImport(o *outcome) bool {
+	var known checkers.History
+	return known.Excuse(checkers.CheapBurst, w.burst != nil && w.burstLooksLikeOverload() && w.isBesideImport(call{at: w.burst.at}, o))
+}
+
+// importOverloadsLeader reports whether the limit "An import can overload older machines" applies to the first leader. A handover may
+// then delay calls, but must fail none.
+func (w *workload) importOverloadsLeader() bool {
+	if w.bulk == nil {
+		return false
+	}
+	leader, importer := w.members[0].costFactor, w.members[w.bulk.via].costFactor
+	rows := float64(w.bulk.cost) / float64(max(w.bulk.pause, times(w.bulk.cost, importer)))
+	busy := leader * w.kind.runs() * (rows + w.traffic.rate*w.traffic.cost.Seconds())
+	var known checkers.History
+	return known.Excuse(checkers.ImportOverloads, importer < leader && busy > 0.9)
+}
+
+// isBesideImport reports whether a call has begun while any member was still applying the import.
 func (w *workload) isBesideImport(c call, o *outcome) bool {
-	return w.bulk != nil && c.at >= w.bulk.at && c.at <= w.bulk.at+longest(o.Rows)
+	return w.bulk != nil && c.at >= w.bulk.at && c.at <= o.ImportEnded
 }
 
 // withLimits returns the baseline with the delays that the two limits allow in o.

@@ -36,6 +36,8 @@ type outcome struct {
 	Calls []result
 	// Rows has an element for each row. Its times count from the beginning of the import.
 	Rows []result
+	// ImportEnded is when the last member has applied the last row.
+	ImportEnded time.Duration
 	// Disorder describes the first row that was not applied right after its predecessor.
 	Disorder string
 	// Jobs has the attempts at the leader's job that have ended before the traffic did.
@@ -61,7 +63,12 @@ func (w *workload) play(t *testing.T, configure func(*node.Options)) *outcome {
 	began, leaders := time.Now(), g.watchLeaders()
 	var callers sync.WaitGroup
 	if w.bulk != nil {
-		callers.Go(func() { o.Rows, o.Disorder = w.bulk.play(g.running[w.bulk.via]) })
+		callers.Go(func() {
+			importer := g.running[w.bulk.via]
+			o.Rows, o.Disorder = w.bulk.play(importer)
+			g.awaitApplied(t, importer.node.Status().Applied)
+			o.ImportEnded = time.Since(began)
+		})
 	}
 	if w.job != nil {
 		callers.Go(func() { o.Jobs = w.job.play(g, w.traffic.lasts) })

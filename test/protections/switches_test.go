@@ -51,12 +51,15 @@ func TestGroups(t *testing.T) {
 				if name != "without the handover" && !*strictFlag {
 					allowed = w.withLimits(o, baseline)
 				}
+				if len(o.Leaders) > 0 && w.importOverloadsLeader() && !*strictFlag {
+					return w.failures(o, allowed)
+				}
 				return append(w.failures(o, allowed), w.delays(o, allowed)...)
 			})...)
 			return baseline
 		}
 
-		if w.hidesItsLock() && !*strictFlag {
+		if (w.hidesItsLock() || w.hasCheapBurstBesideImport(protected)) && !*strictFlag {
 			// How much the throttle refuses depends on which member leads, so it is off in both runs.
 			compare(w.run(t, withoutThrottle, withoutWindow), "without the handover", withoutHandover, withoutThrottle, withoutWindow)
 			w.skipIfElecting(t, protected, &r)

@@ -110,6 +110,8 @@ const (
 	CheapBurst
 	// HiddenLock keeps tests from judging the throttle while a job locks the state outside node.Query.
 	HiddenLock
+	// ImportOverloads lets a handover delay the callers of a member that an import through a faster member saturates.
+	ImportOverloads
 	// ImportTakesTurns lets an import delay bursts, and calls with short deadlines.
 	ImportTakesTurns
 	Excuses // the number of excuses
@@ -154,6 +156,7 @@ func (e Excuse) String() string {
 		DisturbedTransfer:  "A transfer is disturbed",
 		CheapBurst:         "A burst looks like an overload",
 		HiddenLock:         "A lock of your own looks like slow commands",
+		ImportOverloads:    "An import can overload older machines",
 		ImportTakesTurns:   "An import takes turns",
 	}[e]
 }
