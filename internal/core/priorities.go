@@ -278,7 +278,7 @@ func (c *Core) leadsBetter(p *follower) bool {
 	case c.leadsSlowly():
 		// Behind slow links, many entries are in flight at any time.
 		return theirs.fitness == fit && p.Match+maxTransferLag >= c.box.Commit()
-	case c.surveys.handover.AwaitsJob(c.now, c.o.Speed.Patience, p.ID):
+	case c.surveys.handover.AwaitsJob(c.now, c.o.Speed.Patience):
 		return false
 	}
 	return theirs.outranks(own) && theirs.fitness < readOnly &&

@@ -30,6 +30,9 @@ type Handover struct {
 	From raft.PeerID
 	// at is the time of the transfer, and fromSlowAt is when From was last slow.
 	at, fromSlowAt time.Duration
+	// slowLead is how many more measurements of From's state machine have looked slow since the transfer than have not. A machine that has
+	// always been somewhat slower looks slow now and then, so one measurement proves nothing.
+	slowLead int
 	// given has the parts for which this member has handed over, while it does not lead again. kept has those of them for which its
 	// own callers wait whoever leads.
 	given, kept Parts
@@ -87,6 +90,12 @@ func (h *Handover) Review(now, patience time.Duration, own *Own, peers Peers, le
 		// A leader's job that begins later shows in the state machine. Any other part that turns slow now has really declined.
 		h.onProbation, h.futile = false, h.futile&(1<<Machine)
 	}
+	from := peers.Find(h.From)
+	if from != nil && stillLooksSlow(Machine, &from.Speed[Machine]) {
+		h.slowLead++
+	} else if from != nil {
+		h.slowLead--
+	}
 	// The figures and the callers need some time to follow the leadership.
 	if now-h.at < patience {
 		return
@@ -98,16 +107,15 @@ func (h *Handover) Review(now, patience time.Duration, own *Own, peers Peers, le
 	} else if h.given.has(Machine) && leader[Machine].Slow && !isFirmlySlow(&own.Speed[Machine]) {
 		h.futile |= 1 << Machine
 	}
-	if from := peers.Find(h.From); from != nil {
+	if from != nil {
 		h.reviewPredecessor(now, patience, &from.Speed)
 	}
 }
 
 func (h *Handover) reviewPredecessor(now, patience time.Duration, from *message.Speed) {
 	for i := range from {
-		// The latest measurement shows that the part is slow without the leadership too, so the handover has helped. The verdict alone
-		// would not do, because it lingers on a machine that has always been somewhat slower.
-		if f := &from[i]; isFirmlySlow(f) && reported(i, f) >= f.Was {
+		// The part is slow without the leadership too, so the handover has helped.
+		if stillLooksSlow(i, &from[i]) && (i != Machine || h.slowLead > 0) {
 			h.futile &^= 1 << i
 		}
 	}
@@ -116,6 +124,11 @@ func (h *Handover) reviewPredecessor(now, patience time.Duration, from *message.
 	} else if now-h.fromSlowAt > memory*patience {
 		h.From = ""
 	}
+}
+
+// stillLooksSlow reports whether the latest measurement of a part confirms its verdict, which may otherwise only linger.
+func stillLooksSlow(part int, f *message.Figure) bool {
+	return isFirmlySlow(f) && reported(part, f) >= f.Was
 }
 
 // isFirmlySlow reports whether a part is slow, and shows no sign of a recovery.
@@ -142,8 +155,8 @@ func (h *Handover) IsFutile(now, patience time.Duration, own *message.Speed) boo
 	return slow != 0 && slow&^h.futile == 0 && (h.onProbation || now-h.slowSince < endurance*patience<<(2*h.endured))
 }
 
-// AwaitsJob reports whether this member has lately taken over from the voter id, whose state machine was quick again at once. If a job
-// was the cause, the members learn that only when it runs here. So a priority must not return the leadership yet.
-func (h *Handover) AwaitsJob(now, patience time.Duration, id raft.PeerID) bool {
-	return id == h.From && h.futile.has(Machine) && now-h.at < endurance*patience
+// AwaitsJob reports whether this member has lately taken over from a voter whose state machine was quick again at once. If a job
+// was the cause, the members learn that only when it runs here. So no priority may move the leadership yet.
+func (h *Handover) AwaitsJob(now, patience time.Duration) bool {
+	return h.From != "" && h.futile.has(Machine) && now-h.at < endurance*patience
 }
