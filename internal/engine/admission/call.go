@@ -11,7 +11,7 @@ const (
 	steadyShare = 1.0 / 3
 	// backlogWindows is the backlog up to which more calls may pass than the estimate allows. It is above 1, so that calls
 	// also pass beside an import, which keeps a backlog of one window. With a plain state machine, a short backlog lets no
-	// quick command pass, so the backlog may be as long as a call's reserve.
+	// quick command pass, so the backlog may be up to half of a call's remaining time.
 	backlogWindows = 1.25
 )
 
@@ -39,8 +39,7 @@ func (c Call) NeedsTicket(f Facts, e Estimate, pending int64) bool {
 // reserve returns the time that a call with a deadline should have left when it is proposed. A command that is proposed later would
 // probably end with an unknown outcome, whereas a refusal is safe to retry.
 func (c Call) reserve(f Facts) time.Duration {
-	// The leader tries or refuses a command after little more than an election timeout.
-	return min(f.ElectionTimeout*3/2, (c.Deadline-c.Begun)/4)
+	return min(f.maxReserve(), (c.Deadline-c.Begun)/4)
 }
 
 // backlog returns the running time that the call can afford to find before it in the log, if it is proposed at the given time.
@@ -49,8 +48,7 @@ func (c Call) backlog(f Facts, proposed time.Duration) time.Duration {
 	if f.Named {
 		return backlog
 	}
-	// A call that has waited for long has less time to spare, and so do the calls behind it.
-	return max(backlog, min(c.reserve(f), (c.Deadline-proposed)/2))
+	return max(backlog, min(f.maxReserve(), (c.Deadline-proposed)/2))
 }
 
 // runs returns how often the leader runs the command.

@@ -22,6 +22,10 @@ type Facts struct {
 // window returns the running time for which the member may have slow commands under way.
 func (f Facts) window() time.Duration { return max(minWindowTime, f.ElectionTimeout/2) }
 
+// maxReserve returns the longest time that a proposed command should need. The leader tries or refuses a command after little more
+// than an election timeout.
+func (f Facts) maxReserve() time.Duration { return f.ElectionTimeout * 3 / 2 }
+
 // Estimate says how long one more command would run. Each field is 0 if the command is quick, or has never run.
 type Estimate struct {
 	// Mean is the mean of the recent runs. Latest is the time that the last or the present run suggests.
