@@ -32,12 +32,13 @@
 //   - Typed queries that take time. They hold a sync.RWMutex, and virtual time stands still while a command waits for it.
 //   - For the throttle and the window, jobs that lock the state outside node.Query. The member takes the waits for that lock for
 //     slow commands. The handover is compared on them.
-//   - Likewise, a cheap burst that looks like the dear commands before it, if it begins beside an import (seeds 7100027 and 7100477).
-//   - For the delays of a handover, an import through a newer machine that saturates the leader (seed 5000595).
+//   - For the throttle and the window, a burst or a stall that overlaps an import (seeds 7100027, 7100477, 9100150 and 9100399).
+//   - For those two, and for the delays of a handover, an import through a newer machine that saturates an older one (seeds 5000595
+//     and 9000115).
 //   - A saturated processor, which virtual time lacks; see test/chaos.
 //   - Node.Submit, which is documented to fail during any transfer.
 //
 // In two more classes, the throttle and the window are known to delay calls, and to fail those with short deadlines: a burst
-// of cheap commands that look like the dear ones before them, and bursts or calls with deadlines below 2 s beside an import.
+// of cheap commands that look like the dear ones before them, and calls with deadlines below 2 s beside an import.
 // limits_test.go says how much delay TestGroups excuses there. TestLongLastRelease excuses none.
 package protections

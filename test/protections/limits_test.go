@@ -2,6 +2,7 @@ package protections
 
 import (
 	"flag"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
@@ -34,24 +35,29 @@ func (w *workload) hidesItsLock() bool {
 	return known.Excuse(checkers.HiddenLock, w.job != nil && w.job.locksDirectly)
 }
 
-// hasCheapBurstBesideImport reports whether the limit "A burst looks like an overload" applies beside an import, where it states no bound.
-// Only the handover is compared then.
-func (w *workload) hasCheapBurstBesideImport(o *outcome) bool {
+// importMeetsBacklog reports whether a burst or a stall overlaps the import, so that the limit "An import leaves no time to catch up"
+// applies. Only the handover is compared then.
+func (w *workload) importMeetsBacklog(o *outcome) bool {
+	overlaps := func(at, lasts time.Duration) bool {
+		return w.bulk != nil && at <= o.ImportEnded && at+times(lasts, w.kind.runs()) >= w.bulk.at
+	}
+	burst := w.burst != nil && overlaps(w.burst.at, times(w.burst.cost, float64(w.burst.size)))
+	stall := w.stall != nil && w.stall.lasts > window && overlaps(w.stall.at, w.stall.lasts)
 	var known checkers.History
-	return known.Excuse(checkers.CheapBurst, w.burst != nil && w.burstLooksLikeOverload() && w.isBesideImport(call{at: w.burst.at}, o))
+	return known.Excuse(checkers.ImportMeetsBacklog, burst || stall)
 }
 
-// importOverloadsLeader reports whether the limit "An import can overload older machines" applies to the first leader. A handover may
-// then delay calls, but must fail none.
-func (w *workload) importOverloadsLeader() bool {
+// importOverloads reports whether the limit "An import can overload older machines" applies to a member. Only the handover is compared
+// then. If that member is the leader, its handover may delay calls, but must fail none.
+func (w *workload) importOverloads(member int) bool {
 	if w.bulk == nil {
 		return false
 	}
-	leader, importer := w.members[0].costFactor, w.members[w.bulk.via].costFactor
+	older, importer := w.members[member].costFactor, w.members[w.bulk.via].costFactor
 	rows := float64(w.bulk.cost) / float64(max(w.bulk.pause, times(w.bulk.cost, importer)))
-	busy := leader * w.kind.runs() * (rows + w.traffic.rate*w.traffic.cost.Seconds())
+	busy := older * w.kind.runs() * (rows + w.traffic.rate*w.traffic.cost.Seconds())
 	var known checkers.History
-	return known.Excuse(checkers.ImportOverloads, importer < leader && busy > 0.9)
+	return known.Excuse(checkers.ImportOverloads, importer < older && busy > 0.9)
 }
 
 // isBesideImport reports whether a call has begun while any member was still applying the import.
@@ -70,7 +76,7 @@ func (w *workload) withLimits(o, baseline *outcome) *outcome {
 			r.Took += min(extraRoundTrips*max(r.Took, window/4), 2*second)
 		}
 		isHasty := c.deadline > 0 && c.deadline < leastDeadlineBesideImport
-		if known.Excuse(checkers.ImportTakesTurns, w.isBesideImport(c, o) && (c.source == burstCalls || isHasty)) {
+		if known.Excuse(checkers.ImportTakesTurns, w.isBesideImport(c, o) && isHasty) {
 			// The call may wait for one more window of rows.
 			r.Took += window
 		}

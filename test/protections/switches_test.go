@@ -1,6 +1,7 @@
 package protections
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/jraft-go/jraft/client"
@@ -51,7 +52,7 @@ func TestGroups(t *testing.T) {
 				if name != "without the handover" && !*strictFlag {
 					allowed = w.withLimits(o, baseline)
 				}
-				if len(o.Leaders) > 0 && w.importOverloadsLeader() && !*strictFlag {
+				if len(o.Leaders) > 0 && w.importOverloads(0) && !*strictFlag {
 					return w.failures(o, allowed)
 				}
 				return append(w.failures(o, allowed), w.delays(o, allowed)...)
@@ -59,7 +60,7 @@ func TestGroups(t *testing.T) {
 			return baseline
 		}
 
-		if (w.hidesItsLock() || w.hasCheapBurstBesideImport(protected)) && !*strictFlag {
+		if w.hidesItsLock() && !*strictFlag {
 			// How much the throttle refuses depends on which member leads, so it is off in both runs.
 			compare(w.run(t, withoutThrottle, withoutWindow), "without the handover", withoutHandover, withoutThrottle, withoutWindow)
 			w.skipIfElecting(t, protected, &r)
@@ -69,6 +70,11 @@ func TestGroups(t *testing.T) {
 		staying := protected
 		if len(protected.Leaders) > 0 {
 			staying = compare(protected, "without the handover", withoutHandover)
+		}
+		if (w.importMeetsBacklog(staying) || slices.ContainsFunc(w.serving(), w.importOverloads)) && !*strictFlag {
+			r.note("the import causes an overload")
+			w.skipIfElecting(t, protected, &r)
+			return
 		}
 		compare(staying, "without the throttle", withoutHandover, withoutThrottle)
 		if w.bulk != nil {

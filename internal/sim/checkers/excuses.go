@@ -110,9 +110,11 @@ const (
 	CheapBurst
 	// HiddenLock keeps tests from judging the throttle while a job locks the state outside node.Query.
 	HiddenLock
-	// ImportOverloads lets a handover delay the callers of a member that an import through a faster member saturates.
+	// ImportOverloads lets the protections delay the callers of a member that an import through a faster member saturates.
 	ImportOverloads
-	// ImportTakesTurns lets an import delay bursts, and calls with short deadlines.
+	// ImportMeetsBacklog keeps tests from judging the throttle while a burst or a stall overlaps an import.
+	ImportMeetsBacklog
+	// ImportTakesTurns lets an import delay calls with short deadlines.
 	ImportTakesTurns
 	Excuses // the number of excuses
 )
@@ -157,6 +159,7 @@ func (e Excuse) String() string {
 		CheapBurst:         "A burst looks like an overload",
 		HiddenLock:         "A lock of your own looks like slow commands",
 		ImportOverloads:    "An import can overload older machines",
+		ImportMeetsBacklog: "An import leaves no time to catch up",
 		ImportTakesTurns:   "An import takes turns",
 	}[e]
 }
