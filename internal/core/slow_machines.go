@@ -49,6 +49,7 @@ func (c *Core) forecast() {
 	f := speed.Forecast{
 		Now: c.now, Own: &s.own, Peers: s.peers, QuorumDisk: quorumDisk, DiskHoldsUp: c.o.DurableState || c.diskFallsBehind(),
 	}
+	f.CompareMachines()
 	for _, p := range c.leading.peers {
 		p.prospect = speed.Prospect{}
 		if ranking.letsLead(p.ID) && !c.o.Speed.KeepLeader {

@@ -16,6 +16,8 @@ const (
 	// unseenCalls is how many calls a minute each member is assumed to have besides those that it reports. So a few calls don't
 	// decide where the callers are, and an idle group is judged as if they were everywhere.
 	unseenCalls = 15
+	// clearLead is the value of Peer.machineLead from which a voter's state machine counts as faster than the leader's.
+	clearLead = 3
 )
 
 // Forecast estimates how long the callers of a group wait under its present leader, and how long they would under another voter.
@@ -57,6 +59,18 @@ func (p Prospect) Beats(q Prospect) bool {
 	return p.Relieves && q.call-p.call >= max(scale(q.call, clearGain), noticeableEntry)
 }
 
+// CompareMachines notes which voters have a much faster state machine than the leader. Call it once after each measurement. The members
+// measure different entries, so an equal machine looks faster now and then.
+func (f *Forecast) CompareMachines() {
+	for _, p := range f.Peers {
+		if own, theirs := f.machines(p); own.Cost > quickFactor*theirs.Cost {
+			p.machineLead = min(p.machineLead+1, 2*clearLead)
+		} else {
+			p.machineLead = max(p.machineLead-2, 0)
+		}
+	}
+}
+
 // Under returns the callers' prospect under the voter id. isFavored is true if the leader has a higher priority than that voter.
 func (f *Forecast) Under(id raft.PeerID, isFavored bool) Prospect {
 	p := f.Peers.Find(id)
@@ -86,16 +100,17 @@ func (f *Forecast) Under(id raft.PeerID, isFavored bool) Prospect {
 // relievedBy returns the leader's slow parts from which callers could gain under p.
 func (f *Forecast) relievedBy(p *Peer) Parts {
 	relieved := SlowParts(&f.Own.Speed)
-	for i := range parts {
-		// Equal machines get their verdicts at different moments, and a single figure of one of them may look quick by chance.
-		if p.Speed[i].Doubted {
-			relieved &^= 1 << i
-		}
-	}
-	if !f.machineHoldsUp(p) {
+	if p.machineLead < clearLead || !f.machineHoldsUp(p) {
 		relieved &^= 1 << Machine
 	}
 	return relieved
+}
+
+// machines returns the figures of the leader's state machine, and of p's with the batches that it would inherit. They leave out the
+// leader's waits for queries, because the queries of its job would move to the successor.
+func (f *Forecast) machines(p *Peer) (own, inherited message.Figure) {
+	own = f.Own.Speed[Machine]
+	return without(f.Own.machine.blocked, own), forBatch(&p.Speed[Machine], batchSize(&own))
 }
 
 // machineHoldsUp reports whether any caller waits for the leader's state machine, or soon may. The callers of a follower do so only with
@@ -117,11 +132,9 @@ func (f *Forecast) times(p *Peer, ownCallersStay bool) (present, next times) {
 	}
 
 	n := float64(runs(f.Own.Last.Tries))
-	// The waits for queries are no gain, because the queries of the leader's job would move to the successor.
-	net := without(f.Own.machine.blocked, own[Machine])
+	net, inherited := f.machines(p)
 	present[Machine] = scale(machineWait(&net), n)
-	// The successor would inherit the leader's batches. Its own callers wait for its state machine whoever leads.
-	inherited := forBatch(&theirs[Machine], batchSize(&own[Machine]))
+	// The successor's own callers wait for its state machine whoever leads.
 	next[Machine] = scale(max(machineWait(&theirs[Machine]), machineWait(&inherited)), n-f.share(p))
 
 	present[Disk], next[Disk] = f.QuorumDisk, f.QuorumDisk

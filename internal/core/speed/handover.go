@@ -30,9 +30,10 @@ type Handover struct {
 	From raft.PeerID
 	// at is the time of the transfer, and fromSlowAt is when From was last slow.
 	at, fromSlowAt time.Duration
-	// slowLead is how many more measurements of From's state machine have looked slow since the transfer than have not. A machine that has
-	// always been somewhat slower looks slow now and then, so one measurement proves nothing.
-	slowLead int
+	// fromBatch is how long a batch of the state machine took on From at that transfer. slowLead is how many more of its later
+	// measurements have come near that time than have not. An older machine looks slow now and then, so one measurement proves nothing.
+	fromBatch time.Duration
+	slowLead  int
 	// given has the parts for which this member has handed over, while it does not lead again. kept has those of them for which its
 	// own callers wait whoever leads.
 	given, kept Parts
@@ -65,6 +66,7 @@ func (h *Handover) HandedOver(now time.Duration, own *Own) {
 func (h *Handover) Invited(now time.Duration, own *Own, from raft.PeerID, theirs *message.Speed) {
 	if IsSlow(theirs) {
 		*h = Handover{From: from, at: now, fromSlowAt: now, futile: SlowParts(theirs), onProbation: true, endured: h.endured}
+		h.fromBatch = theirs[Machine].Delay
 	} else if h.From == "" {
 		// A member that is still slow gets the leadership back only because the callers were worse off without it.
 		h.futile |= h.given & SlowParts(&own.Speed)
@@ -91,7 +93,7 @@ func (h *Handover) Review(now, patience time.Duration, own *Own, peers Peers, le
 		h.onProbation, h.futile = false, h.futile&(1<<Machine)
 	}
 	from := peers.Find(h.From)
-	if from != nil && stillLooksSlow(Machine, &from.Speed[Machine]) {
+	if from != nil && from.Speed[Machine].Delay >= h.fromBatch/quickFactor {
 		h.slowLead++
 	} else if from != nil {
 		h.slowLead--

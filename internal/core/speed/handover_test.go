@@ -14,11 +14,11 @@ func TestOnlyAPredecessorThatStaysSlowRulesOutAJob(t *testing.T) {
 	for seconds, awaitsJob := range map[string]bool{"ssssss": false, "s.ss.s": false, "s.....": true, "s....s": true} {
 		var h Handover
 		var own Own
-		from, now := &Peer{ID: "a", Speed: message.Speed{Machine: {Slow: true, Was: 50 * ms}}}, time.Minute
+		from, now := &Peer{ID: "a", Speed: message.Speed{Machine: {Slow: true, Delay: 50 * ms}}}, time.Minute
 		h.Invited(now, &own, from.ID, &from.Speed)
 		for _, s := range seconds {
 			now += time.Second
-			from.Speed[Machine].Cost = map[rune]time.Duration{'s': 50 * ms, '.': 20 * ms}[s]
+			from.Speed[Machine].Delay = map[rune]time.Duration{'s': 50 * ms, '.': 20 * ms}[s]
 			h.Review(now, patience, &own, Peers{from}, &own.Speed)
 		}
 		require.Equal(t, awaitsJob, h.AwaitsJob(now, patience), seconds)

@@ -21,7 +21,9 @@ type Peer struct {
 
 	// roundTrip is the latest round trip, and usual is the round trip at the link's best times.
 	roundTrip, usual time.Duration
-	unanswered       int
+	unanswered       int32
+	// machineLead rises while the peer's state machine looks much faster than this leader's; see [Forecast.CompareMachines].
+	machineLead int32
 	// stalls is nil until the link has stalled.
 	stalls *stalls
 	// heartbeatTrip is the round trip of heartbeats at the last survey; see [Peer.Slowed].
