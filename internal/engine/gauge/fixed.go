@@ -11,6 +11,8 @@ const (
 	regressionBatches = 64
 	// minBatches is how many batches it takes before their scatter is known.
 	minBatches = 16
+	// maxSpread is the standard deviation of the sizes, as a multiple of their mean, above which a few large batches decide the result.
+	maxSpread = 2
 )
 
 // regression fits a line through the sizes and the durations of the latest batches, by least squares. The duration of an empty
@@ -31,6 +33,10 @@ func (r *regression) add(b speed.Batch) {
 	r.sizeVar = (1 - weight) * (r.sizeVar + weight*size*size)
 	r.tookVar = (1 - weight) * (r.tookVar + weight*took*took)
 	r.covariance = (1 - weight) * (r.covariance + weight*size*took)
+	// The large batches of a cheap import would make nearly all the time of later, dearer commands look fixed, for hundreds of batches.
+	if r.sizeVar > maxSpread*maxSpread*r.size*r.size {
+		*r = regression{}
+	}
 }
 
 // share returns speed.Work.FixedShare. Too large a share would make an equal machine with larger batches look slow. So the time
