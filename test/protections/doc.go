@@ -31,8 +31,8 @@
 //     long pause of a link is drawn, and a seed is skipped if its import leaves the leader so far behind that it is replaced.
 //   - Typed queries that take time. They hold a sync.RWMutex, and virtual time stands still while a command waits for it.
 //   - For the throttle and the window, jobs that lock the state outside node.Query. The member takes the waits for that lock for
-//     slow commands. The handover is compared on them.
-//   - For the throttle and the window, a burst or a stall that overlaps an import (seeds 7100027, 7100477, 9100150 and 9100399).
+//     slow commands. The handover is compared on them, but may move the job to an older machine (seed 13000739).
+//   - For the throttle and the window, a burst, a stall or a job that overlaps an import (seeds 7100027, 7100477, 9100399 and 12000588).
 //   - For those two, and for the delays of a handover, an import through a newer machine that saturates an older one (seeds 5000595
 //     and 9000115).
 //   - A saturated processor, which virtual time lacks; see test/chaos.

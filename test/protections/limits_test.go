@@ -2,6 +2,7 @@ package protections
 
 import (
 	"flag"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/sim/checkers"
@@ -35,7 +36,17 @@ func (w *workload) hidesItsLock() bool {
 	return known.Excuse(checkers.HiddenLock, w.job != nil && w.job.locksDirectly)
 }
 
-// importMeetsBacklog reports whether a burst or a stall overlaps the import, so that the limit "An import leaves no time to catch up"
+// withJobsOnOldestMachine returns the baseline with the times that the same limit allows for the jobs after a handover.
+func (w *workload) withJobsOnOldestMachine(baseline *outcome) *outcome {
+	allowed := *baseline
+	allowed.Jobs = slices.Clone(baseline.Jobs)
+	for i, r := range allowed.Jobs {
+		allowed.Jobs[i].Took = times(r.Took, 1/w.members[0].costFactor)
+	}
+	return &allowed
+}
+
+// importMeetsBacklog reports whether a burst, a stall or a job overlaps the import, so that the limit "An import leaves no time to catch up"
 // applies. Only the handover is compared then.
 func (w *workload) importMeetsBacklog(o *outcome) bool {
 	overlaps := func(at, lasts time.Duration) bool {
@@ -43,8 +54,9 @@ func (w *workload) importMeetsBacklog(o *outcome) bool {
 	}
 	burst := w.burst != nil && overlaps(w.burst.at, times(w.burst.cost, float64(w.burst.size)))
 	stall := w.stall != nil && w.stall.lasts > window && overlaps(w.stall.at, w.stall.lasts)
+	job := w.job != nil && overlaps(w.job.pause, w.job.lasts())
 	var known checkers.History
-	return known.Excuse(checkers.ImportMeetsBacklog, burst || stall)
+	return known.Excuse(checkers.ImportMeetsBacklog, burst || stall || job)
 }
 
 // importOverloads reports whether the limit "An import can overload older machines" applies to a member. Only the handover is compared

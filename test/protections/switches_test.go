@@ -51,6 +51,8 @@ func TestGroups(t *testing.T) {
 				// The limits are those of the throttle and the window, so they excuse no handover.
 				if name != "without the handover" && !*strictFlag {
 					allowed = w.withLimits(o, baseline)
+				} else if w.hidesItsLock() && !*strictFlag {
+					allowed = w.withJobsOnOldestMachine(baseline)
 				}
 				if len(o.Leaders) > 0 && w.importOverloads(0) && !*strictFlag {
 					return w.failures(o, allowed)

@@ -112,7 +112,7 @@ const (
 	HiddenLock
 	// ImportOverloads lets the protections delay the callers of a member that an import through a faster member saturates.
 	ImportOverloads
-	// ImportMeetsBacklog keeps tests from judging the throttle while a burst or a stall overlaps an import.
+	// ImportMeetsBacklog keeps tests from judging the throttle while a burst, a stall or a job overlaps an import.
 	ImportMeetsBacklog
 	// ImportTakesTurns lets an import delay calls with short deadlines.
 	ImportTakesTurns
