@@ -35,6 +35,7 @@
 //   - For the throttle and the window, a burst, a stall or a job that overlaps an import (seeds 7100027, 7100477, 9100399 and 12000588).
 //   - For those two, and for the delays of a handover, an import through a newer machine that saturates an older one (seeds 5000595
 //     and 9000115).
+//   - Deadlines that are too short for the steps of a job that locks the state.
 //   - A saturated processor, which virtual time lacks; see test/chaos.
 //   - Node.Submit, which is documented to fail during any transfer.
 //

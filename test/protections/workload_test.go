@@ -162,6 +162,10 @@ func (w *workload) drawTraffic(d dice, hasStall bool) {
 		if !w.job.writes {
 			// Calls must pile up behind each step for the job to look like slowness.
 			t.rate *= 3
+			// A call may wait for two steps. With less time, the job itself would fail calls, and a handover would only change which.
+			if t.deadline != 0 {
+				t.deadline = max(t.deadline, 3*w.job.step)
+			}
 		}
 	case hasStall && d.chance(0.4):
 		t.lasts, t.rate = 11*second, d.scale(60, 200)
