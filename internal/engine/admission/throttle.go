@@ -34,13 +34,6 @@ type Throttle struct {
 	queues []*throttleQueue
 	// narrowUntil is the time from which the whole window is used again.
 	narrowUntil time.Duration
-	// latest is the capacity that the last applied call has shown. The end of a batch may empty that call's queue for a moment, and its
-	// successor then begins with this capacity.
-	latest struct {
-		command  string
-		capacity int
-		until    time.Duration
-	}
 }
 
 type throttleQueue struct {
@@ -122,9 +115,6 @@ func (t *Throttle) Request(c Call, f Facts, e Estimate, w Waiter) *Ticket {
 	if i < 0 {
 		i = len(t.queues)
 		t.queues = append(t.queues, &throttleQueue{command: k.call.Command})
-		if t.latest.command == c.Command && a.now < t.latest.until {
-			t.queues[i].capacity = t.latest.capacity
-		}
 	}
 	q := t.queues[i]
 	k.queue = q
@@ -155,7 +145,6 @@ func (t *Throttle) Applied(k *Ticket, f Facts, e Estimate, ran time.Duration) {
 	// The mean is slow to follow a command that turns dear.
 	fitting := p.fitting(t.part(a), max(q.ownCost, ran))
 	q.setCapacity(k, int(max(capacity, fitting)))
-	t.latest.command, t.latest.capacity, t.latest.until = q.command, q.capacity, a.now+a.window
 	t.grant(a)
 }
 
@@ -252,7 +241,7 @@ func (q *throttleQueue) setCapacity(k *Ticket, capacity int) {
 		capacity = max(capacity, q.capacity-1)
 	}
 	// Keep little room for later calls, which may be slower.
-	q.capacity = min(capacity, minGrowth*max(q.underWay+q.waiting.Len()+1, int(k.entered.position)))
+	q.capacity = min(capacity, minGrowth*(q.underWay+q.waiting.Len()+1))
 }
 
 func (q *throttleQueue) callersGiveUp(now time.Duration) bool { return now < q.newestFirstUntil }

@@ -156,17 +156,3 @@ func TestOnlyTheOldestCallerReversesTheOrderByGivingUp(t *testing.T) {
 		require.True(t, b.tickets[next].isGranted(), "after caller %d has left", leaves)
 	}
 }
-
-func TestCapacityOutlastsAnEmptyQueueOnlyBriefly(t *testing.T) {
-	for pause, want := range map[time.Duration]int{10 * ms: 20, time.Second: 11} {
-		b := newBacklog(10, 50*ms)
-		for _, k := range b.tickets {
-			b.Applied(k, b.facts, b.estimate, 0)
-		}
-		b.facts.Now += pause
-		for range 100 {
-			b.Request(Call{}, b.facts, b.estimate, new(grants))
-		}
-		require.Equal(t, want, b.queues[0].underWay)
-	}
-}
