@@ -371,7 +371,7 @@ var historyMutants = []mutant{
 	{"overload: a follower does not say that it retries", "internal/core/forward/sender.go", [][2]string{
 		{"b.retrying++", ""}}},
 	{"overload: the throttle lets everything pass", "internal/engine/admission/throttle.go", [][2]string{
-		{"for work <= window ||", "for true ||"}}},
+		{"for work <= window ||", "for true || work <= window ||"}}},
 	{"overload: the oldest caller always goes first", "internal/engine/admission/throttle.go", [][2]string{
 		{"next = q.waiting.Back()", ""}}},
 	{"overload: the window never narrows", "internal/engine/admission/throttle.go", [][2]string{

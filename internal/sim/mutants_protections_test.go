@@ -30,7 +30,7 @@ var harmfulProtections = []harmfulProtection{
 		"TestGroups", "without the handover: steady calls are slower", 93},
 	{mutant{"protections: the throttle believes only its estimate", "internal/engine/admission/throttle.go", [][2]string{
 		{" || q.underWay < q.capacity", ""}}},
-		"TestGroups", "without the throttle: calls fail", 125},
+		"TestGroups", "without the throttle: calls fail", 9100348},
 	{mutant{"protections: the window of an import never opens", "internal/engine/admission/submit_window.go", [][2]string{
 		{"max(s.limit.Load(), minSubmits)", "minSubmits"}}},
 		"TestGroups", "without the window: the import is slower", 1},
