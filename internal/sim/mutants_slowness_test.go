@@ -15,7 +15,7 @@ var slownessScripted = []mutant{
 	{"lost packets pass for spikes", "internal/core/speed/loss.go", [][2]string{
 		{"return max(p.roundTrip, p.stalls.trip)", "return p.roundTrip"}}},
 	{"large batches hide slow commits", "internal/core/speed/own.go", [][2]string{
-		{"f.Fixed = scale(f.Delay, total.FixedShare)", "f.Fixed = 0"}}},
+		{"f.Fixed = scale(f.Delay, float64(total.FixedShare))", "f.Fixed = 0"}}},
 	{"the successor's distance is no loss", "internal/core/speed/forecast.go", [][2]string{
 		{"if next[i] > present[i] || (", "if ("}}},
 	{"a handover that has made the callers slower is not undone", "internal/core/priorities.go", [][2]string{

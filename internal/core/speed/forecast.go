@@ -110,7 +110,7 @@ func (f *Forecast) relievedBy(p *Peer) Parts {
 // leader's waits for queries, because the queries of its job would move to the successor.
 func (f *Forecast) machines(p *Peer) (own, inherited message.Figure) {
 	own = f.Own.Speed[Machine]
-	return without(f.Own.machine.blocked, own), forBatch(&p.Speed[Machine], batchSize(&own))
+	return without(float64(f.Own.machine.blocked), own), forBatch(&p.Speed[Machine], batchSize(&own))
 }
 
 // machineHoldsUp reports whether any caller waits for the leader's state machine, or soon may. The callers of a follower do so only with

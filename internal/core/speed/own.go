@@ -24,7 +24,7 @@ type Work struct {
 	// InOneCall is set if the state machine gets each batch in one call of ApplyBatch.
 	InOneCall bool
 	// FixedShare is the share of a batch's duration that is known not to depend on its size, as for the commit of a transaction.
-	FixedShare float64
+	FixedShare float32
 	// BetweenStalls is the mean of the recent batches, apart from single long ones. It is zero if it is unknown.
 	BetweenStalls Batch
 }
@@ -98,10 +98,10 @@ type window struct {
 	at time.Duration
 	// batch is the mean number of entries in the latest batches that have begun.
 	batch float64
-	// blocked is the share of the previous measurement that queries may explain.
-	blocked float64
 	// earlier is the index at which the previous measurement began.
 	earlier raft.Index
+	// blocked is the share of the previous measurement that queries may explain.
+	blocked float32
 	// looksSlow is the result of the previous measurement. The time until weighedAt has counted toward the verdict.
 	looksSlow bool
 	weighedAt time.Duration
@@ -177,11 +177,11 @@ func (j judge) work(part int, w *window, total Work, index raft.Index) {
 	}
 	f.Delay = scale(busy/count, max(w.batch, 1))
 	f.Cost = max(busy/(count+time.Duration((total.Bytes-w.Bytes)/writeBytes)), 1)
-	f.Fixed = scale(f.Delay, total.FixedShare)
+	f.Fixed = scale(f.Delay, float64(total.FixedShare))
 	f.Busy = time.Duration(float64(busy) / span.Seconds())
 	j.blocked = min(max(float64(total.Blocked-w.Blocked)/float64(max(busy, 1)), 0), 1)
 	e := j.weigh(part, j.now-w.weighedAt, w.earlier)
-	*w = window{totals: total.totals(), at: j.now, batch: w.batch, blocked: j.blocked, earlier: f.Index, looksSlow: e == slow, weighedAt: j.now}
+	*w = window{totals: total.totals(), at: j.now, batch: w.batch, blocked: float32(j.blocked), earlier: f.Index, looksSlow: e == slow, weighedAt: j.now}
 	f.Index = index
 }
 

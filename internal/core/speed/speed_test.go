@@ -47,7 +47,7 @@ func TestWhatCountsAsSlow(t *testing.T) {
 		return second{machine: Work{Busy: 600 * ms, Count: 20, BetweenStalls: Batch{between, 1}}}
 	}
 	// database applies 1,000 entries, in batches of which each takes the given time.
-	database := func(batches uint64, each time.Duration, fixedShare float64) second {
+	database := func(batches uint64, each time.Duration, fixedShare float32) second {
 		return second{machine: Work{Busy: time.Duration(batches) * each, Count: 1000, Batches: batches, Batched: 1000, FixedShare: fixedShare}}
 	}
 	disk := func(n, bytes uint64) second { return second{disk: Work{Busy: time.Second, Count: n, Bytes: bytes}} }

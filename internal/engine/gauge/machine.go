@@ -96,7 +96,7 @@ func (m *Machine) Totals(now time.Duration, applied raft.Index) speed.Work {
 	}
 	w.BetweenStalls = m.stalls.between(present, applied > m.after)
 	if m.fixed != nil {
-		w.InOneCall, w.FixedShare = true, m.fixed.share()
+		w.InOneCall, w.FixedShare = true, float32(m.fixed.share())
 	}
 	return w
 }

@@ -131,7 +131,7 @@ func TestFixedShare(t *testing.T) {
 				entries := c.minSize + random.IntN(c.sizes)
 				a.batch(entries, time.Duration(float64(c.fixed+c.perEntry*time.Duration(entries))*(0.6+0.8*random.Float64())))
 			}
-			share := a.work().FixedShare
+			share := float64(a.work().FixedShare)
 			require.True(t, c.least <= share && share <= c.most, "%s, seed %d: %.2f", name, seed, share)
 		}
 	}
