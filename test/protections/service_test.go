@@ -179,6 +179,10 @@ func (s *service) failures(o, baseline *outcome) []string {
 }
 
 func (s *service) delays(o, baseline *outcome) []string {
+	if failsMoreOften(countFailed(baseline.Calls), countFailed(o.Calls)) {
+		// The baseline has dropped work, which left more time for its other requests.
+		return nil
+	}
 	if took, usual := mean(o.Calls), mean(baseline.Calls); isClearlySlower(took, usual, callMargin) {
 		return []string{fmt.Sprintf("requests are slower: the mean is %v instead of %v", rounded(took), rounded(usual))}
 	}
