@@ -40,6 +40,8 @@ type members struct {
 	readTurn, writeTurn int
 	// readShift is the index of the member with which the current round of reads has begun.
 	readShift int
+	// chance draws the turns and the times of trials.
+	chance *rand.Rand
 	identity
 }
 
@@ -97,8 +99,14 @@ func newMembers(urls []string) (*members, error) {
 		}
 	}
 	m.all = m.given
-	m.readTurn, m.writeTurn = rand.IntN(len(m.all)), rand.IntN(len(m.all))
+	m.seed(rand.Uint64())
 	return m, nil
+}
+
+// seed determines all random choices among the members, so that a test can repeat them.
+func (m *members) seed(seed uint64) {
+	m.chance = rand.New(rand.NewPCG(seed, 0))
+	m.readTurn, m.writeTurn = m.chance.IntN(len(m.all)), m.chance.IntN(len(m.all))
 }
 
 // parseMember parses a URL that must have only a scheme, a host and a port.

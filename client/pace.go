@@ -73,7 +73,7 @@ func (p *pace) noteOwn(took time.Duration, now time.Time) {
 }
 
 // noteOther records an answer of one of the given number of other members.
-func (p *pace) noteOther(took time.Duration, others int, now time.Time) {
+func (p *pace) noteOther(took time.Duration, others int, now time.Time, chance *rand.Rand) {
 	switch {
 	case p.slow:
 		p.trialAfter, p.othersFloor = max(p.trialAfter-1, 0), min(p.othersFloor, took)
@@ -81,15 +81,16 @@ func (p *pace) noteOther(took time.Duration, others int, now time.Time) {
 		p.beaten, p.rival = min(p.beaten+1, quickAnswers*others), max(p.rival, took)
 		if p.answers >= slowAnswers && p.beaten == quickAnswers*others && now.Sub(p.since) >= spikeTime {
 			p.slow = true
-			p.scheduleTrial(now)
+			p.scheduleTrial(now, chance)
 		}
 	}
 }
 
 // scheduleTrial adds jitter, so that the trials don't keep meeting the same route.
-func (p *pace) scheduleTrial(now time.Time) {
+func (p *pace) scheduleTrial(now time.Time, chance *rand.Rand) {
 	p.trialPause = min(max(2*p.trialPause, leastTrialPause), maxTrialPause)
-	p.trialAt, p.trialAfter = now.Add(p.trialPause+rand.N(p.trialPause/4)), trialSpacing+rand.N(trialSpacing)
+	p.trialAt = now.Add(p.trialPause + time.Duration(chance.Int64N(int64(p.trialPause/4))))
+	p.trialAfter = trialSpacing + chance.IntN(trialSpacing)
 	p.earlierFloor, p.othersFloor = p.othersFloor, never
 }
 
@@ -107,9 +108,9 @@ func (m *members) notePace(member *member, status int, took time.Duration) {
 		switch {
 		case other == member:
 		case member.statuses.canOutpace(&other.statuses):
-			other.pace.noteOther(took, len(m.all)-1, now)
+			other.pace.noteOther(took, len(m.all)-1, now, m.chance)
 		default:
-			other.pace.noteOther(never, len(m.all)-1, now)
+			other.pace.noteOther(never, len(m.all)-1, now, m.chance)
 		}
 	}
 }
@@ -144,7 +145,7 @@ func (m *members) first(write bool) *member {
 		}
 		p := &member.pace
 		if !write && p.slow && p.trialAfter == 0 && !now.Before(p.trialAt) {
-			p.scheduleTrial(now)
+			p.scheduleTrial(now, m.chance)
 			return member
 		}
 		anyWorks, anyQuick = true, anyQuick || !isSlow(p)
@@ -167,7 +168,7 @@ func (m *members) advance(write, vary bool) *member {
 	}
 	m.readTurn = (m.readTurn + 1) % len(m.all)
 	if m.readTurn == 0 && vary {
-		m.readShift = rand.IntN(len(m.all))
+		m.readShift = m.chance.IntN(len(m.all))
 	}
 	return m.all[(m.readTurn+m.readShift)%len(m.all)]
 }

@@ -40,6 +40,7 @@ func newPaced(t *testing.T, members int) *paced {
 	}
 	p.transport = client.New(urls...)
 	p.transport.Base = p
+	p.transport.Seed(1)
 	return p
 }
 
@@ -55,7 +56,7 @@ func (p *paced) RoundTrip(r *http.Request) (*http.Response, error) {
 		status, work = p.answer(r.URL.Host)
 	}
 	p.mu.Unlock()
-	time.Sleep(p.delays[r.URL.Host] + work)
+	time.Sleep((p.delays[r.URL.Host] + work).Truncate(time.Microsecond))
 	return &http.Response{StatusCode: status}, nil
 }
 
@@ -63,8 +64,10 @@ func (p *paced) RoundTrip(r *http.Request) (*http.Response, error) {
 func (p *paced) send(method string, callers, requests int, pause time.Duration, work func(i int) time.Duration) map[string]int {
 	p.got = map[string]int{}
 	var all sync.WaitGroup
-	for range callers {
+	for caller := range callers {
 		all.Go(func() {
+			// No two callers ever wake at the same time, so the scheduler can't change the outcome.
+			time.Sleep(time.Duration(caller))
 			for i := range requests {
 				p.mu.Lock()
 				r, _ := http.NewRequest(method, "/?"+work(i).String(), nil)
