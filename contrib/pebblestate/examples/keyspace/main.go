@@ -10,7 +10,6 @@ import (
 	"log"
 	"net/http"
 	"os"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -81,16 +80,10 @@ func routes(c *cluster.Cluster, mux *http.ServeMux) {
 		return get.Do(r.Context(), c.Group(groupOf(key)), key)
 	})
 	handle(mux, "GET /keys", func(r *http.Request, _ string) ([]string, error) {
-		keys := []string{}
-		for i := range *groups {
-			some, err := list.Do(r.Context(), c.Group(groupName(i)), span{r.FormValue("prefix"), r.FormValue("after")})
-			if err != nil {
-				return nil, err
-			}
-			keys = append(keys, some...)
-		}
-		slices.Sort(keys)
-		return keys[:min(len(keys), pageSize)], nil
+		in := span{r.FormValue("prefix"), r.FormValue("after")}
+		return mergePages(r.Context(), func(ctx context.Context, group string) ([]string, error) {
+			return list.Do(ctx, c.Group(group), in)
+		})
 	})
 	importRoute(c, mux)
 }
