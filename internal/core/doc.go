@@ -88,6 +88,7 @@
 //
 //	full_disk.go          a full disk stops commands, not members
 //	damaged_snapshot.go   a member starts without its state
+//	commit_hint.go        a restarted member applies its log without a leader
 //	catch_up.go           whether a lagging peer catches up, and why not
 //	status.go             what operators see
 //

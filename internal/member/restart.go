@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -59,6 +60,12 @@ func Recover(
 	}
 	return r, errors.Join(err, reader.Close())
 }
+
+// CommitHint returns [core.Core.CommitHint], which a host may store for the member's next start.
+func (m *Member[C]) CommitHint() (core.CommitHint, bool) { return m.core.CommitHint() }
+
+// RecallCommit calls [core.Core.RecallCommit]. A host may call it only before the member's first turn.
+func (m *Member[C]) RecallCommit(h core.CommitHint) raft.Index { return m.core.RecallCommit(h) }
 
 // foreseeConfigurations passes the configurations that a durable state machine has seen since the snapshot to the applier.
 func foreseeConfigurations(a *apply.Applier, log *logmanager.Stored, r *Recovered) {

@@ -1,0 +1,65 @@
+package core
+
+import (
+	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// In Figure 2 the commit index is volatile, so a restarted member applies nothing until it hears from a leader. This file
+// lets the caller store that index outside the log, whenever it likes, and pass it back after a restart.
+//
+// The log may have changed in between: by a power loss, a rollback, or a forced recovery during a run that stored no
+// hints. So a bare index proves nothing, and a hint names the committed entry. Any log of the same group that has this
+// entry, or an earlier entry of the same term, is committed up to there (Log Matching, §5.3).
+
+// CommitHint states that an entry is committed. The zero value states nothing.
+type CommitHint struct {
+	// Incarnation and Life identify the data directory and the group, because another group uses the same terms and indexes.
+	// Neither suffices alone: groups that came from another library have fixed incarnations, and old groups have no life ID.
+	Incarnation, Life uint64
+	// Term is the member's term at the time. In an earlier term, the member could follow a leader that lacks Entry.
+	Term  raft.Term
+	Entry raft.LogID
+}
+
+// CommitHint returns the hint to store for [Core.RecallCommit]. It returns false if the caller should keep its previous
+// hint, because a restart could not use a new one.
+func (c *Core) CommitHint() (CommitHint, bool) {
+	if !c.termDurable() || !c.incarnationDurable() || !c.replaysLog() {
+		return CommitHint{}, false
+	}
+	_, last := c.Settled()
+	term, _ := c.tail.TermAt(last)
+	// Include the entries of that term that are still being written. A graceful stop completes those writes.
+	if commitTerm, _ := c.tail.TermAt(c.box.Commit()); commitTerm == term {
+		last = c.box.Commit()
+	}
+	return CommitHint{
+		Incarnation: c.incarnation(), Life: c.tail.ConfigurationAt(last).Life, Term: c.term(),
+		Entry: raft.LogID{Term: term, Index: last},
+	}, term != 0
+}
+
+// RecallCommit raises the commit index as far as a stored hint proves, and returns the new index. It returns 0 if the
+// hint adds nothing. It must be called before any input.
+func (c *Core) RecallCommit(h CommitHint) raft.Index {
+	invariant.Check(c.leader == "" && c.dispatched == c.applied, "a commit index is recalled only at the start")
+	i := min(h.Entry.Index, c.tail.Last().Index)
+	if i <= c.box.Commit() || c.term() < h.Term || !c.replaysLog() {
+		return 0
+	}
+	if !sameDataDir(c.incarnation(), h.Incarnation) || c.tail.ConfigurationAt(i).Life != h.Life {
+		return 0
+	}
+	if term, _ := c.tail.TermAt(i); term != h.Entry.Term {
+		return 0
+	}
+	c.box.Learn(i)
+	c.verified = i
+	return i
+}
+
+// replaysLog reports whether this member can build its state from its own log.
+func (c *Core) replaysLog() bool {
+	return !c.stateless() && !c.givenUp() && c.programConflict() == nil
+}
