@@ -147,6 +147,14 @@ type Options struct {
 	Snapshots snapshot.Store
 	// Snapshot says when snapshots are taken, and how many snapshots and log entries are kept.
 	Snapshot SnapshotPolicy
+	// RememberCommit lets a restarted member apply the entries that it knew to be committed, without a leader. [Stale]
+	// reads wait for that, so they see the state even if the quorum is lost. By default, a member has only the state of
+	// its snapshot or its database until it hears from a leader.
+	//
+	// The commit index is saved in Dir at a stop, and in the background about once a second while it changes; less often
+	// in a [Host] with thousands of groups. No write waits for that, so after a crash the state may lack the last writes
+	// until there is a leader. Each member may choose for itself. A witness ignores the option.
+	RememberCommit bool
 	// ArchiveAge is how long deleted data may stay in the files of a running member: in its log, its snapshots, its State, and the
 	// archive of its log. It must be at least 10m. With package typed, the member archives its log for three quarters of that time,
 	// so that the command "inspect" of package service can undo a mistake. A negative value deletes the archive, and limits the other
@@ -219,6 +227,7 @@ func (o Options) withDefaults() Options {
 	o.Snapshot = o.Snapshot.WithDefaults()
 	if o.Witness {
 		o.StateMachine, o.State, o.Version, o.VerifyInterval = nil, nil, 0, 0
+		o.RememberCommit = false
 	}
 	if o.Logger == nil {
 		o.Logger = logs.Default()
@@ -252,6 +261,9 @@ func (o Options) Validate() error {
 	}
 	if o.Dir == "" && (o.Store == nil || o.Snapshots == nil) {
 		bad("Dir", `""`, "a directory, or Store and Snapshots instead")
+	}
+	if o.Dir == "" && o.RememberCommit {
+		bad("Dir", `""`, "a directory with RememberCommit, which saves the commit index there")
 	}
 	o.validateTuning(bad)
 	if !(o.ClockDrift >= 0.001 && o.ClockDrift <= 0.5) { // written this way to reject NaN too

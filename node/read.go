@@ -25,7 +25,7 @@ const (
 	// group of any size. While the leader has no lease, the read falls back to ReadIndex.
 	Lease
 	// Stale reads what this member has applied, without any message. It may be arbitrarily old; see
-	// [MaxStale] for a bound.
+	// [MaxStale] for a bound, and [Options].RememberCommit for the state after a restart.
 	Stale
 )
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"runtime"
 	"slices"
 	"strconv"
@@ -284,6 +285,11 @@ func (g *Group) stop() {
 	for _, m := range running {
 		if !m.reboot() {
 			g.t.Errorf("rafttest: %s does not stop, so the bubble can't end:%s", m.id, g.describe())
+		}
+	}
+	for _, m := range g.members {
+		if err := os.RemoveAll(m.tempDir); err != nil {
+			g.t.Errorf("rafttest: %v", err)
 		}
 	}
 	if !g.t.Failed() {

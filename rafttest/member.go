@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -34,6 +35,8 @@ type member struct {
 	delay atomic.Int64
 	// With NewDurable, the database and Options.Dir are real directories.
 	databaseDir, dataDir string
+	// tempDir is the result of commitDir, or "".
+	tempDir string
 
 	// The following fields are replaced at each start.
 	node      *node.Node // nil while the member is down
@@ -114,12 +117,27 @@ func (m *member) start() error {
 		return errors.New("rafttest keeps every state in memory, where commands give the same results as on disk: " +
 			"leave Options.State unset")
 	}
+	if o.RememberCommit && o.Dir == "" {
+		if o.Dir, err = m.commitDir(); err != nil {
+			m.close()
+			return err
+		}
+	}
 	if m.node, err = node.Start(o); err != nil {
 		m.node = nil
 		m.close()
 		return fmt.Errorf("%s does not start: %w", m.id, err)
 	}
 	return nil
+}
+
+// commitDir returns a real directory for Options.RememberCommit. Group.stop removes it, because the cleanup of
+// testing.TB.TempDir would run before the member has stopped.
+func (m *member) commitDir() (dir string, err error) {
+	if m.tempDir == "" {
+		m.tempDir, err = os.MkdirTemp("", "rafttest")
+	}
+	return m.tempDir, err
 }
 
 // kill cuts the power: nothing that the member does from now on has any effect.

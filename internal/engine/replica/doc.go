@@ -56,6 +56,8 @@
 //	start.go              the stores are opened, and the member begins to run
 //	start_log.go          the log is loaded, or initialized
 //	start_index.go        a group begins with existing data
+//	commit_recall.go      a restarted member applies what it knew to be committed
+//	commit_file.go        the commit indexes of all groups are saved together
 //	bootstrap.go          why a member with an empty log founds no group
 //	stop.go               graceful stops, and failures
 //	skip.go               a leader finishes a skip of the log before it stops

@@ -55,6 +55,7 @@ type Host struct {
 	rewriting chan struct{}
 
 	states      hostStates
+	commits     hostCommits
 	room        hostRoom
 	comparisons comparisons
 	upgrades    upgrades
@@ -262,6 +263,9 @@ func (h *Host) shutdown() {
 	h.claims.Wait()
 	for _, r := range members {
 		<-r.closed
+	}
+	if f := h.commits.file.Load(); f != nil {
+		f.close()
 	}
 	if h.closeLog != nil {
 		if err := h.closeLog(); err != nil {

@@ -69,6 +69,9 @@ func (h *Host) erase(id raft.GroupID) error {
 		h.log.Info("raft: removed a group from this host", "group", string(id))
 	}
 	h.states.forget(id)
+	if f := h.commits.file.Load(); f != nil {
+		f.remove(id)
+	}
 	return h.dataDir().RemoveGroup(id)
 }
 

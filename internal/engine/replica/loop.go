@@ -100,6 +100,7 @@ func (l *loop) Turn(out *core.Output) (time.Duration, error) {
 		return 0, err
 	}
 	r.settled.store(l.member.Settled())
+	l.rememberCommit()
 	l.paceComparisons()
 	l.reportLeaderless(now)
 	next := min(l.member.Deadline(), l.leaderlessDeadline(), l.refreshStatus(now), l.manageMemory(now))

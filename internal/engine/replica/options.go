@@ -63,6 +63,7 @@ type Options struct {
 	ClockDrift       float64
 	StrictMembership bool
 	KeepSlowLeader   bool
+	RememberCommit   bool
 	// Off lists the protections that a test has turned off.
 	Off switches.Off
 	// HangTimeout is 0 unless the user has set it; see hangTimeout.

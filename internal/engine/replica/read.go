@@ -51,6 +51,11 @@ func (r *Replica) awaitFresh(ctx context.Context, o ReadOptions, timed *calltime
 	if err := cmp.Or(ctx.Err(), r.CheckFull()); err != nil {
 		return 0, r.Wrap("read", raft.NotAppended, err)
 	}
+	if o.Mode == Stale && r.remembered != nil {
+		if err := r.remembered.awaitReplay(ctx, r); err != nil {
+			return 0, r.Wrap("read", raft.NotAppended, err)
+		}
+	}
 	from, local := r.localReadIndex(&o)
 	from = max(from, r.provingIndex(o.AtLeast))
 	if local {

@@ -59,6 +59,8 @@ type Replica struct {
 	submitQueue submitQueue
 	leader      knownLeader
 	loop        publisher
+	// remembered is nil without Options.RememberCommit.
+	remembered *rememberedCommit
 
 	opts  Options
 	log   *slog.Logger

@@ -247,6 +247,7 @@ func newLoop(r *Replica, stored logmanager.Stored, state member.Recovered, a *ap
 		return nil, err
 	}
 	l.member = m
+	l.recallCommit()
 	return l, r.checkStateExists(l.member.Status())
 }
 

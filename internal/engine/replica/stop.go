@@ -121,6 +121,9 @@ func (r *Replica) finish() {
 	r.host.mode.detach(r)
 	// Wait for the queued log writes. An error means that the writer has stopped, so there is nothing to wait for.
 	_ = r.host.engine.AfterWrites(func() error { return nil })
+	if r.remembered != nil {
+		r.remembered.file.flush()
+	}
 	<-r.applier.Ended()
 	r.snapshotter.Wait()
 	r.saveResults()

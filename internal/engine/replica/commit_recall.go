@@ -1,0 +1,83 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// rememberedCommit is a replica's state for Options.RememberCommit.
+type rememberedCommit struct {
+	file *commitFile
+	// recalled is the commit index that the member got from the file at its start, or 0.
+	recalled raft.Index
+	// newest is the hint that the file has for this group. Only the event loop uses it.
+	newest core.CommitHint
+}
+
+// hostCommits has a Host's commit file, which is nil until a group starts with Options.RememberCommit.
+type hostCommits struct {
+	opening sync.Once
+	file    atomic.Pointer[commitFile]
+}
+
+// commitFileFor returns the Host's commit file for a replica that is starting.
+func (h *Host) commitFileFor(o *Options) *commitFile {
+	h.commits.opening.Do(func() {
+		dir := datadir.Dir{Path: o.Dir}
+		if h.mode.settings().sharedLog {
+			dir = h.dataDir()
+		}
+		exists := func(g raft.GroupID) bool { return g == o.Group || h.stores(g) }
+		h.commits.file.Store(openCommitFile(dir, h.log, exists))
+	})
+	return h.commits.file.Load()
+}
+
+// recallCommit passes the stored hint to a member that has not run yet.
+func (l *loop) recallCommit() {
+	r := l.replica
+	if !r.opts.RememberCommit {
+		return
+	}
+	file := r.host.commitFileFor(&r.opts)
+	hint := file.get(r.opts.Group)
+	r.remembered = &rememberedCommit{file: file, recalled: l.member.RecallCommit(hint), newest: hint}
+}
+
+// rememberCommit passes the member's hint to the file, if it has changed. It does not wait for the disk.
+func (l *loop) rememberCommit() {
+	c := l.replica.remembered
+	if c == nil {
+		return
+	}
+	if hint, ok := l.member.CommitHint(); ok && hint != c.newest {
+		c.newest = hint
+		c.file.set(l.replica.opts.Group, hint)
+	}
+}
+
+// awaitReplay makes a Stale read wait until r has applied the recalled entries. It gives way to a state machine that waits
+// for room, because such a member can serve no other reads.
+func (c *rememberedCommit) awaitReplay(ctx context.Context, r *Replica) error {
+	for r.applied.Load() < c.recalled && !r.stateIsFull() {
+		attempt, cancel := context.WithTimeout(ctx, r.heartbeatInterval())
+		_, err := r.awaitApplied(attempt, c.recalled, Stale, nil)
+		cancel()
+		switch {
+		case err == nil:
+		case ctx.Err() != nil:
+			return fmt.Errorf("%w: this member has restarted, and has applied its log up to entry %d of %d; try again",
+				ctx.Err(), r.applied.Load(), c.recalled)
+		case !errors.Is(err, context.DeadlineExceeded) || !r.Running():
+			return err
+		}
+	}
+	return nil
+}
