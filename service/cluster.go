@@ -90,6 +90,7 @@ func (c *Config) adjustedOptions(
 	opts.Configure = func(group string, o *node.Options) {
 		// A program that replaces Configure must neither move to memory unawares, nor override --typed-state=memory.
 		o.State = c.Node.State
+		o.RememberCommit = c.Node.RememberCommit
 		if configure != nil {
 			configure(group, o)
 		}

@@ -31,6 +31,7 @@ import (
 //	--compress-raft       compress entries and snapshots between the members that have this flag
 //	--typed-state         memory or disk; default: disk if the program sets Node.State
 //	--typed-archive-age   how long deleted data may stay on the disk, such as 30d; off is no archive
+//	--remember-commit     after a restart, have the state for stale reads even without a quorum
 //	--seeds               the --addr of the first machines, with commas; otherwise a group of one
 //	--seed-name           instead of --seeds, a name:port that resolves to all machines
 //	--voters              how many members vote; default 3
@@ -126,6 +127,8 @@ func (c *Config) defineProcess(f *flag.FlagSet) {
 		c.stateLocation.set)
 	f.Func("typed-archive-age", "`time` for which deleted data may stay in this member's files, such as 30d; off deletes the archive "+
 		"of the log (default: 35 days in the archive, and no limit elsewhere)", c.setArchiveAge)
+	f.BoolVar(&n.RememberCommit, "remember-commit", n.RememberCommit,
+		"save the commit index, so that stale reads see the state after a restart without a quorum")
 	f.Func("label", "`key=value` about this member, such as zone=a; may be repeated", c.setLabel)
 	f.DurationVar(&c.RequestTimeout, "request-timeout", cmp.Or(c.RequestTimeout, 10*time.Second),
 		"`time` after which a client's request fails; 0 disables the timeout")
