@@ -47,6 +47,8 @@ type Config struct {
 	SlowAfter int
 	// Trials makes the leaders try each command before they append it. It can't be combined with User or Protocol.
 	Trials bool
+	// RememberCommit makes the members store their commit indexes, and start with them.
+	RememberCommit bool
 
 	// Protocol, if not nil, makes the members communicate in the wire protocol of another Raft library.
 	Protocol Protocol
@@ -154,7 +156,7 @@ func Run(cfg Config) (r record.Report) {
 // from the code under test.
 func (c *Cluster) failure(p any) *record.Failure {
 	f := &record.Failure{Seed: c.Seed, At: c.now, Trace: c.trace.Last(), Hosts: c.report.Hosts != nil,
-		Trials: c.Trials}
+		Trials: c.Trials, RememberCommit: c.RememberCommit}
 	switch v := p.(type) {
 	case *checkers.Broken:
 		f.Invariant, f.What = v.Invariant, v.What

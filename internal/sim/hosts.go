@@ -69,7 +69,9 @@ func (c *Cluster) newSite(w *swarm.Hosts) *site {
 		s.hosts = append(s.hosts, newHost(s, i, machines))
 	}
 	for i := range w.Groups {
-		g := newCluster(Config{Seed: swarm.GroupSeed(c.Seed, i), Swarm: &w.Groups[i], Trials: c.Trials}, c.timeline)
+		g := newCluster(Config{
+			Seed: swarm.GroupSeed(c.Seed, i), Swarm: &w.Groups[i], Trials: c.Trials, RememberCommit: c.RememberCommit,
+		}, c.timeline)
 		g.SlowAfter = c.SlowAfter
 		g.site, s.groups = s, append(s.groups, g)
 		g.build()

@@ -59,6 +59,7 @@ type member struct {
 	// an operator had replaced only part of the data directory.
 	checkpoint   core.WitnessCheckpoint
 	checkpointAt time.Duration
+	commitFile   commitFile
 
 	// offset is added to the member's monotonic clock.
 	offset time.Duration
@@ -243,6 +244,7 @@ func (m *member) boot() {
 		m.c.report.Witnesses.Lacking += int(record.Bit(m.Witness))
 	}
 	m.cause = nil
+	m.recallCommit()
 	if m.c.Protocol != nil {
 		m.translator = m.c.Protocol(m.wire())
 	}

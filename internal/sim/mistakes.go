@@ -22,7 +22,7 @@ func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 			c.trace.Note(c.now, machine, what, nums...)
 		},
 		Fail:   func(invariant, what string) { c.check(false, invariant, "%s", what) },
-		Excuse: c.history.Excuse,
+		Excuse: c.history.Excuse, RememberCommit: c.RememberCommit,
 	})
 	c.now += before
 }

@@ -136,5 +136,5 @@ func everyScripted() []mutant {
 		scripted, memberScripted, lostScripted, claimScripted, requestScripted,
 		pipelineScripted, programScripted, autopilotScripted, hostScripted, roomScripted,
 		snapshotScripted, commandScripted, leaseScripted, electionScripted, healthScripted,
-		witnessScripted, pairScripted, trialScripted, slownessScripted)
+		witnessScripted, pairScripted, trialScripted, slownessScripted, rememberScripted)
 }

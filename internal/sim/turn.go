@@ -149,6 +149,7 @@ func (m *member) observe(o *core.Output) {
 	m.countChanges(&before)
 	m.countWitnesses(&before, o, committed)
 	m.saveCheckpoint()
+	m.rememberCommit()
 	if m.Status.Role == core.Leader {
 		m.ledAt = m.c.now
 	}

@@ -115,6 +115,8 @@ type History struct {
 
 	// Trials is nil unless the leaders try commands before they append them.
 	Trials *Trials
+	// Recalls counts the starts at which a member has used a remembered commit index.
+	Recalls int
 
 	// absent lists the peers that were ever outside the configuration. No other peer may claim that it was removed.
 	absent []raft.PeerID

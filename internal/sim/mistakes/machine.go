@@ -21,6 +21,8 @@ type machine struct {
 	index int
 	disk  disk
 	program
+	// commitHint is not part of disk, so that it outlives the log and the group for which it was stored.
+	commitHint core.CommitHint
 
 	// never is true if the member is started with BootstrapNever.
 	never bool
@@ -96,6 +98,9 @@ func (m *machine) startMember(peers []raft.Peer) {
 	}, w.Now(), m.disk.stored(), m.disk.snapshot.SnapshotMeta)
 	w.check(err == nil, makesProgress, "m%d does not start: %v", m.index, err)
 	w.Note(m.index, "boot", uint64(stored.HardState.Term), uint64(stored.Last.Index))
+	if !m.older && c.RecallCommit(m.commitHint) != 0 {
+		w.counts["recalls"]++
+	}
 	m.member, m.state, m.timer = c, m.disk.snapshot, -1
 	m.digested = 0
 	m.digest()
@@ -149,6 +154,9 @@ func (m *machine) input(f func(now time.Duration)) {
 	now := m.w.Now()
 	for f(now); m.member.Take(now, &m.out); {
 		m.carryOut(now, &m.out)
+	}
+	if hint, ok := m.member.CommitHint(); ok && m.w.RememberCommit && !m.older {
+		m.commitHint = hint
 	}
 	if at := max(m.member.Deadline(), now); m.timer < 0 || at < m.timer {
 		m.timer = at

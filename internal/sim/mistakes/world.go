@@ -28,6 +28,8 @@ type Env struct {
 	Note     func(machine int, what string, nums ...uint64)
 	Fail     func(invariant, what string) // does not return
 	Excuse   func(checkers.Excuse, bool) bool
+	// RememberCommit makes the members store their commit indexes, and start with them.
+	RememberCommit bool
 }
 
 // world has the machines, the network between them, and the commands that were acknowledged to clients.

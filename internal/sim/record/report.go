@@ -154,7 +154,9 @@ type Failure struct {
 	Hosts bool
 	// Trials is true if the leaders tried commands, as they do with the -trials test flag.
 	Trials bool
-	Trace  []string
+	// RememberCommit is true if the members stored their commit indexes, as they do with the -remember test flag.
+	RememberCommit bool
+	Trace          []string
 	// Stack is the stack trace if the code under test panicked.
 	Stack string
 }
@@ -164,6 +166,9 @@ func (f *Failure) Replay() string {
 	cmd := fmt.Sprintf("go test ./internal/sim -run 'TestSeed$' -v -seed %d", f.Seed)
 	if f.Trials {
 		cmd += " -trials"
+	}
+	if f.RememberCommit {
+		cmd += " -remember"
 	}
 	if f.Hosts {
 		return cmd + " -hosts"
