@@ -18,7 +18,9 @@ import (
 // with every attempt, because a group has room for only about a million keys of each kind. A command that reaches the
 // log after its key has expired and been forgotten does not run.
 //
-// Every attempt must have the same bytes, or it fails with typed.ErrKeyReused. So take the time from the command's entry.
+// Every attempt must have the same bytes, or it fails with typed.ErrKeyReused. If a command has a new time or ID in each
+// attempt, or is encoded with gob or from a map, use [OnceByRequest]. Do so too if commands end in their own CRC-32C: the group
+// compares that checksum and the size, so it would take any such command of the same size for a retry.
 //
 // Until the leader has once heard that all members support keys, [Node.Apply] gives each key one of the group's 65,536
 // sessions instead, and [Node.Submit] fails with raft.ErrVersion.
@@ -31,6 +33,25 @@ func OnceByKey(key string, expires time.Time) ApplyOption {
 		if !expires.IsZero() {
 			a.Session.Expires = max(expires.UnixMilli(), 1)
 		}
+	}
+}
+
+// OnceByRequest is like [OnceByKey], but recognizes a retry by the request from which the command was made. An attempt with the same
+// key and request gets the first result, whatever its command is. An attempt with another request fails with typed.ErrKeyReused.
+// So request must have everything that the caller has asked for, and each command of a request needs its own key. Only a hash of
+// request is stored. In an HTTP route, use service.ByRequest.
+//
+// Until the leader has once heard that all members support this option, [Node.Apply] treats it as OnceByKey, and [Node.Submit]
+// fails with raft.ErrVersion. Afterwards, no release without this option can run the group.
+func OnceByRequest(key string, expires time.Time, request []byte) ApplyOption {
+	byKey := OnceByKey(key, expires)
+	if key == "" {
+		return byKey
+	}
+	hash := message.RequestHash(key, request)
+	return func(a *applyOptions) {
+		byKey(a)
+		a.Session.Request = hash
 	}
 }
 

@@ -15,9 +15,15 @@ import (
 //
 //	result, err := n.Apply(r.Context(), command, service.Once(r, user))
 //
-// Each attempt must lead to the same command. If a route applies several commands, give each its own scope, such as
-// user+"/debit". See [node.OnceByKey] for the limits.
-func Once(r *http.Request, scope string) node.ApplyOption { return node.OnceByKey(scopedKey(r, scope)) }
+// Each attempt must lead to the same bytes, unless the route is wrapped in [ByRequest]. If a route applies several commands, give each
+// its own scope, such as user+"/debit". See [node.OnceByKey] for the limits.
+func Once(r *http.Request, scope string) node.ApplyOption {
+	key, expires := scopedKey(r, scope)
+	if request, ok := r.Context().Value(hashedRequestKey{}).(*hashedRequest); ok {
+		return chooseAtUse(func() node.ApplyOption { return request.once(key, expires) })
+	}
+	return node.OnceByKey(key, expires)
+}
 
 // Idempotent declares that a route needs neither [Once] nor [Key], because it may run twice or recognizes retries itself:
 //

@@ -24,6 +24,7 @@ import (
 
 	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -34,7 +35,7 @@ import (
 
 var retrySeeds = flag.Uint64("retry-seeds", 4, "how many seeds TestRetriesUnderFaults plays with each state machine")
 
-// table is a plain state machine. A command adds a row, and its result is the row's position.
+// table is a plain state machine. A command adds its first line as a row, and its result is the row's position.
 type table struct {
 	mu      sync.Mutex
 	rows    []string
@@ -44,7 +45,8 @@ type table struct {
 func (m *table) Apply(e raft.Entry) any {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.rows, m.applied = append(m.rows, string(e.Data)), e.Index
+	row, _, _ := strings.Cut(string(e.Data), "\n")
+	m.rows, m.applied = append(m.rows, row), e.Index
 	return len(m.rows) - 1
 }
 
@@ -93,6 +95,9 @@ type tables struct {
 	nodes   [3]atomic.Pointer[node.Node]
 	tables  [3]*table
 	full    [3]atomic.Bool
+	// byRequest makes the route use ByRequest, with another command for each attempt.
+	byRequest bool
+	attempts  atomic.Int64
 }
 
 func newTables(t *testing.T, durable bool, running int) *tables {
@@ -155,19 +160,27 @@ func (g *tables) strike(chance *rand.Rand) (lostResults bool) {
 
 func (g *tables) server(i int) http.Handler {
 	s := &Server{streams: g.t.Context(), config: Config{RequestTimeout: 5 * time.Second}}
-	s.routes.Store(new(http.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	route := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		command := []byte(r.URL.Path)
+		if g.byRequest {
+			command = fmt.Append(command, "\n", g.attempts.Add(1))
+		}
 		result, err := node.Result{}, errStarting
 		if n := g.nodes[i].Load(); n != nil {
-			result, err = n.Apply(r.Context(), []byte(r.URL.Path), Once(r, "ann"))
+			result, err = n.Apply(r.Context(), command, Once(r, "ann"))
 		}
 		Reply(w, result.Value, err)
-	}))))
+	})
+	if g.byRequest {
+		route = ByRequest(route)
+	}
+	s.routes.Store(new(http.Handler(route)))
 	return s.handler()
 }
 
 // Requests and answers are lost or come minutes late, while members restart, crash, are cut off and lack room. With odd
 // seeds one member starts late, so the first keys get sessions, as they do beside an earlier release. A seed fixes the faults, but not
-// the client's jitter, so a replay takes several runs.
+// the client's jitter, so a replay takes several runs. With every fourth seed, retries are recognized by their requests.
 func TestRetriesUnderFaults(t *testing.T) {
 	slow.Test(t)
 	for _, machine := range []string{"plain", "durable"} {
@@ -182,6 +195,12 @@ func TestRetriesUnderFaults(t *testing.T) {
 func playRetries(t *testing.T, seed uint64, durable bool) {
 	replay := fmt.Sprintf("replay: go test ./service -run '%s$' -retry-seeds %d -count 20", t.Name(), seed+1)
 	g, chance := newTables(t, durable, 3-int(seed%2)), rand.New(rand.NewPCG(seed, 0))
+	if seed%4 == 2 {
+		g.byRequest = true
+		// The group's first key with a request needs all members.
+		_, err := g.nodes[0].Load().Apply(t.Context(), []byte("first"), node.OnceByRequest("first", time.Time{}, nil))
+		require.NoError(t, err, replay)
+	}
 	way := &unreliable{chance: rand.New(rand.NewPCG(seed, 1)), servers: map[string]http.Handler{"n0": g.server(0), "n1": g.server(1), "n2": g.server(2)}}
 	members := client.New("http://n0", "http://n1", "http://n2")
 	members.Base = way
@@ -227,6 +246,7 @@ func playRetries(t *testing.T, seed uint64, durable bool) {
 				require.Negative(t, position, "write %d: %v; %s", i, err, replay)
 				unanswered++
 			default:
+				require.NotContains(t, err.Error(), bridge.ErrKeyReused.Error(), "the retry of write %d; %s", i, replay)
 				unanswered++
 			}
 		}

@@ -29,3 +29,21 @@ func TestTheFirstKeyWaitsForTheUpgradeOfAllMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFirstKeyWithARequestWaitsForRevision7(t *testing.T) {
+	for old, want := range map[raft.PeerID]error{"a": message.ErrNoKeys, "c": message.ErrNoKeys, "none": nil} {
+		c := newClusterOf(t, func(o *Options) {
+			o.Revision = envelope.Revision7
+			if o.ID == old {
+				o.Revision = envelope.Revision6
+			}
+		}, "a", "b", "c")
+		c.elect("a")
+		c.settle()
+		m, entry := c.member("b"), message.Session{Op: message.SessionKeyed, ID: message.KeyID("k"), Request: 1}
+		m.Propose(c.now, []Proposal{{ID: 99, Kind: raft.EntrySession, Data: entry.Append(nil)}})
+		m.pump()
+		c.settle()
+		require.Equal(t, want, m.placed[len(m.placed)-1].Err, "while %s is old", old)
+	}
+}

@@ -105,6 +105,16 @@ func (s *Store) Recall(key, command Hash) []byte {
 	return s.ordinary.recall(key, command)
 }
 
+// CommandOf returns the hash of the command that has used an idempotency key, or false if the key is unknown.
+func (s *Store) CommandOf(key Hash) (command Hash, known bool) {
+	for i := range s.expiring {
+		if command, known = s.expiring[i].commandOf(key); known {
+			return command, true
+		}
+	}
+	return s.ordinary.commandOf(key)
+}
+
 // Answer returns nil if a command with an idempotency key should run. Otherwise it returns the reply to give instead,
 // such as the stored result for a retry, or a rejection because the key has expired or the store is full.
 func (s *Store) Answer(c *Call, r Record) []byte {

@@ -49,6 +49,14 @@ func (t *keyTable) numberOf(key Hash) (uint64, bool) {
 	return number, known && number >= t.first
 }
 
+func (t *keyTable) commandOf(key Hash) (command Hash, known bool) {
+	number, known := t.numberOf(key)
+	if !known {
+		return Hash{}, false
+	}
+	return t.records[number-t.first].command, true
+}
+
 // keyList is the part of a [keyTable] that is saved in snapshots. The elements of its slices are never modified, so a
 // shallow copy stays valid while commands continue.
 type keyList struct {

@@ -3,6 +3,7 @@ package message
 import (
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/binary"
 	"fmt"
 	"strings"
 
@@ -18,6 +19,15 @@ func KeyID(key string) raft.SessionID {
 	return raft.SessionID(keyPrefix + base64.RawURLEncoding.EncodeToString(sum[:12])[:SessionIDBytes-len(keyPrefix)])
 }
 
+// RequestHash identifies the request behind a command with an idempotency key. It has 56 bits, and is never 0. The key is part of
+// the hash, so that a snapshot does not reveal a request that is easy to guess.
+func RequestHash(key string, request []byte) uint64 {
+	h := sha256.New()
+	h.Write([]byte(key))
+	h.Write(request)
+	return max(binary.LittleEndian.Uint64(h.Sum(nil))>>8, 1)
+}
+
 // IsKey reports whether the entry's ID is from [KeyID].
 func (s *Session) IsKey() bool { return strings.HasPrefix(string(s.ID), keyPrefix) }
 
@@ -29,5 +39,5 @@ func (s *Session) InSession() *Session {
 	return &Session{Op: SessionCommand, ID: s.ID, Number: 1, Command: s.Command}
 }
 
-// ErrNoKeys refuses a group's first entry of the kind [SessionKeyed].
-var ErrNoKeys = fmt.Errorf("%w: a member does not answer, or runs a release without a table of idempotency keys", raft.ErrVersion)
+// ErrNoKeys refuses a group's first entry of the kind [SessionKeyed], or its first such entry with a request.
+var ErrNoKeys = fmt.Errorf("%w: a member does not answer, or runs a release without a table of idempotency keys of this kind", raft.ErrVersion)

@@ -24,8 +24,10 @@ type Session struct {
 
 	// Expires is when the key of a SessionKeyed entry expires, in Unix milliseconds, or 0 if its caller has set no expiry.
 	Expires int64
-	// KeysInUse is true in a SessionKeyed entry whose sender has already applied such an entry.
+	// KeysInUse is true in a SessionKeyed entry whose sender has already applied an entry that needs the same revision.
 	KeysInUse bool
+	// Request is the [RequestHash] of a SessionKeyed entry, or 0 if a retry must have the same command. It needs revision 7.
+	Request uint64
 }
 
 // SessionOp is the operation that a [Session] entry performs.
@@ -38,6 +40,9 @@ const (
 	SessionCommand SessionOp = 3
 	// SessionKeyed is a command with an idempotency key in place of a session. It needs revision 6.
 	SessionKeyed SessionOp = 4
+	// keyedWithRequest is how SessionKeyed is encoded if the entry has a Request. Revision 6 stops at an unknown operation,
+	// whereas it would skip a malformed SessionKeyed entry, and diverge.
+	keyedWithRequest SessionOp = 5
 )
 
 // A [Session] entry is encoded as follows. The first column is the byte offset, and integers are little endian.
@@ -45,7 +50,7 @@ const (
 //	0   op        uint8
 //	1   id        16 characters
 //	17  number    uint64  for SessionKeyed, the expiry; 0 without a command
-//	25  answered  uint64  for SessionKeyed, 1 if keys are in use; 0 without a command
+//	25  answered  uint64  for SessionKeyed, a byte that is 1 if keys are in use, and the request; 0 without a command
 //	33  command
 const (
 	// SessionHead is the size of the header that precedes the command in a client session entry.
@@ -56,12 +61,16 @@ const (
 
 // Append appends the encoded entry data to b. The id must be [SessionIDBytes] long.
 func (s *Session) Append(b []byte) []byte {
-	b = append(append(b, byte(s.Op)), s.ID...)
+	op := s.Op
+	if s.Request != 0 {
+		op = keyedWithRequest
+	}
+	b = append(append(b, byte(op)), s.ID...)
 	first, second := s.Number, s.Answered
 	if s.Op == SessionKeyed {
-		first, second = uint64(s.Expires), 0
+		first, second = uint64(s.Expires), s.Request<<8
 		if s.KeysInUse {
-			second = 1
+			second |= 1
 		}
 	}
 	b = binary.LittleEndian.AppendUint64(b, first)
@@ -93,11 +102,12 @@ func DecodeSession(b []byte) (Session, error) {
 			return Session{}, fmt.Errorf("%w: session command %d claims that the commands up to %d are answered",
 				raft.ErrCorrupt, s.Number, s.Answered)
 		}
-	case SessionKeyed:
-		if !s.IsKey() || int64(s.Number) < 0 || s.Answered > 1 {
+	case SessionKeyed, keyedWithRequest:
+		inUse, request := byte(s.Answered), s.Answered>>8
+		if !s.IsKey() || int64(s.Number) < 0 || inUse > 1 || (request != 0) != (s.Op == keyedWithRequest) {
 			return Session{}, fmt.Errorf("%w: the idempotency key of a command is malformed", raft.ErrCorrupt)
 		}
-		s.Expires, s.KeysInUse, s.Number, s.Answered = int64(s.Number), s.Answered == 1, 0, 0
+		s = Session{Op: SessionKeyed, ID: s.ID, Command: s.Command, Expires: int64(s.Number), KeysInUse: inUse == 1, Request: request}
 	default:
 		return Session{}, format.Unknown("the operation of a session command", byte(s.Op))
 	}

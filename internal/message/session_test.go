@@ -42,6 +42,7 @@ func FuzzDecodeSession(f *testing.F) {
 		{Op: message.SessionBegin, ID: sessionID}, {Op: message.SessionEnd, ID: sessionID},
 		{Op: message.SessionCommand, ID: sessionID, Number: 3, Answered: 1, Command: []byte("x")},
 		{Op: message.SessionKeyed, ID: message.KeyID("k"), Expires: 7, KeysInUse: true, Command: []byte("x")},
+		{Op: message.SessionKeyed, ID: message.KeyID("k"), KeysInUse: true, Request: message.RequestHash("k", nil)},
 	} {
 		f.Add(s.Append(nil))
 	}

@@ -39,6 +39,8 @@ var retryMutants = []mutant{
 		{"case c.Expires != 0 && r.at > c.Expires:", "case false:"}}},
 	{"retries: the table overlooks the session of a key", "internal/member/apply/keys.go", [][2]string{
 		{"t.byID[c.ID] != nil", "false"}}},
+	{"retries: the table compares commands in place of requests", "internal/member/apply/keys_match.go", [][2]string{
+		{"if haveRequests(first, later) {", "if false {"}}},
 }
 
 // failSeeded runs the given tests of the package in dir, with each mutant of list that is in table.

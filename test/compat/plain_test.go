@@ -2,6 +2,7 @@ package compat
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,11 +23,11 @@ func (s source) plainVersion(t *testing.T, name, once string) version {
 func startMixedPlainGroup(t *testing.T) *upgrade {
 	long(t)
 	withArchive.skipIfOld(t)
-	return startPlainGroupBeside(t, withArchive.source(t).plainVersion(t, "old", "once_ignored.go"))
+	return startPlainGroupBeside(t, withArchive.source(t).plainVersion(t, "old", "once_ignored.go"), "once.go")
 }
 
-func startPlainGroupBeside(t *testing.T, old version) *upgrade {
-	u := &upgrade{t: t, old: old, new: checkout(t).plainVersion(t, "new", "once.go"), members: membersOf("", newProcesses(t, 3)...)}
+func startPlainGroupBeside(t *testing.T, old version, once string) *upgrade {
+	u := &upgrade{t: t, old: old, new: checkout(t).plainVersion(t, "new", once), members: membersOf("", newProcesses(t, 3)...)}
 	for i, v := range []version{u.new, u.new, u.old} {
 		u.members[i].start(v)
 	}
@@ -73,7 +74,7 @@ func TestLongKeysStored(t *testing.T) {
 func TestLongUpgradeWithKeys(t *testing.T) {
 	long(t)
 	recentReleases(t, withOnce, func(t *testing.T, r release) {
-		u := startPlainGroupBeside(t, r.source(t).plainVersion(t, "old", "once.go"))
+		u := startPlainGroupBeside(t, r.source(t).plainVersion(t, "old", "once.go"), "once.go")
 		a, c := u.members[0], u.members[2]
 		sendAll := u.keySender(u.old, u.new)
 		u.under(c, func() { sendAll("old-leader") })
@@ -81,6 +82,34 @@ func TestLongUpgradeWithKeys(t *testing.T) {
 		u.under(a, func() { sendAll("new-leader") })
 		u.catchUpBySnapshot(c, a)
 		sendAll("restored")
+	})
+}
+
+// Release 11 can't read the hash of a request, so no entry has one until its last member is upgraded.
+func TestLongRequestsBesideARelease(t *testing.T) {
+	long(t)
+	withOnce.skipIfOld(t)
+	u := startPlainGroupBeside(t, withOnce.source(t).plainVersion(t, "old", "once.go"), "once_by_request.go")
+	a, b, c := u.members[0], u.members[1], u.members[2]
+	sendAll := u.keySender(u.old, u.new)
+	u.under(c, func() { sendAll("old-leader") })
+	u.under(a, func() { sendAll("new-leader") })
+	u.catchUpBySnapshot(c, a)
+	sendAll("restored")
+
+	u.restart(c, u.new)
+	sendAll("upgraded")
+	round := 0
+	eventually(t, "the group compares requests", func() error {
+		round++
+		path := fmt.Sprint("/keys/compared", round)
+		if _, err := a.call("POST", path); err != nil {
+			return err
+		}
+		if _, err := b.call("POST", path+"?other"); err == nil || !strings.Contains(err.Error(), "requests differ") {
+			return fmt.Errorf("another request with the key got %v", err)
+		}
+		return nil
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/message"
@@ -18,7 +19,9 @@ func (r *Replica) Keys() *apply.KeyStatus { return &r.keys }
 type idempotencyKey struct {
 	// forTable is the form for the group's table of keys. It is nil if the command has no key.
 	forTable *message.Session
-	// earlier is the outcome of the command's attempts with the key's other form.
+	// withRequest is forTable with the hash of the caller's request. It is tried first, and is nil if the caller has given no request.
+	withRequest *message.Session
+	// earlier is the outcome of the command's attempts with the key's other forms.
 	earlier raft.Outcome
 }
 
@@ -26,7 +29,12 @@ func keyOf(o CommandOptions) idempotencyKey {
 	if o.Session == nil || o.Session.Op != message.SessionKeyed {
 		return idempotencyKey{}
 	}
-	return idempotencyKey{forTable: o.Session, earlier: raft.NotAppended}
+	k := idempotencyKey{forTable: o.Session, earlier: raft.NotAppended}
+	if o.Session.Request != 0 {
+		k.withRequest, k.forTable = o.Session, new(*o.Session)
+		k.forTable.Request = 0
+	}
+	return k
 }
 
 // limit returns a context that ends well before the key is forgotten.
@@ -39,9 +47,9 @@ func (k idempotencyKey) limit(ctx context.Context) (context.Context, context.Can
 	return ctx, func() {}
 }
 
-// otherFormOfKey is called after a command has finally failed with err. If the form of its key was the cause, it returns the other
+// otherFormOfKey is called after a command has finally failed with err. If the form of its key was the cause, it returns another
 // form, and otherwise the error for the caller. Until all members are known to have a table of keys, a key gets a session of
-// its own, which every release understands.
+// its own, which every release understands. Until they are known to read the hash of a request, that hash is left out.
 func (r *Replica) otherFormOfKey(ctx context.Context, k *idempotencyKey, o CommandOptions, err error) (*message.Session, error) {
 	if k.forTable == nil {
 		return nil, err
@@ -50,6 +58,16 @@ func (r *Replica) otherFormOfKey(ctx context.Context, k *idempotencyKey, o Comma
 		err = r.Wrap("apply", k.earlier, errors.Unwrap(err))
 	}
 	k.earlier = raft.OutcomeOf(err)
+	if o.Session == k.withRequest {
+		if isTooNew(o.Session, err) {
+			return k.forTable, nil
+		}
+		return nil, err
+	}
+	// This member may have learned only now, by applying the key's first command, that the group compares requests.
+	if k.withRequest != nil && errors.Is(err, bridge.ErrKeyReused) && r.keys.HasHad(k.withRequest) {
+		return k.withRequest, nil
+	}
 	if o.Session != k.forTable {
 		// The session does not exist if the group has begun to use the table meanwhile.
 		if errors.Is(err, raft.ErrSessionExpired) {
@@ -57,8 +75,7 @@ func (r *Replica) otherFormOfKey(ctx context.Context, k *idempotencyKey, o Comma
 		}
 		return nil, err
 	}
-	// A leader that has just been rolled back takes the entry for corrupt.
-	if k.forTable.KeysInUse || (!errors.Is(err, message.ErrNoKeys) && errors.Unwrap(err) != raft.ErrCorrupt) {
+	if !isTooNew(k.forTable, err) {
 		return nil, err
 	}
 	o.Session = &message.Session{Op: message.SessionBegin, ID: k.forTable.ID}
@@ -66,4 +83,10 @@ func (r *Replica) otherFormOfKey(ctx context.Context, k *idempotencyKey, o Comma
 		return nil, r.Wrap("apply", k.earlier, errors.Unwrap(err))
 	}
 	return k.forTable.InSession(), nil
+}
+
+// isTooNew reports whether err has refused a form of a key because a member may be unable to read that form.
+func isTooNew(form *message.Session, err error) bool {
+	// A leader that has just been rolled back takes the entry for corrupt.
+	return !form.KeysInUse && (errors.Is(err, message.ErrNoKeys) || errors.Unwrap(err) == raft.ErrCorrupt)
 }

@@ -35,8 +35,8 @@ const (
 type keys struct {
 	// table has the keys of the commands that were applied. Nothing else changes it.
 	table keytable.Store
-	// used is true once table has had a key.
-	used bool
+	// used is true once table has had a key, and hadRequest once it has had a key with the hash of a request.
+	used, hadRequest bool
 	// newest is the index of the last command that this member has added to table.
 	newest raft.Index
 
@@ -56,13 +56,8 @@ type admittedKey struct {
 	now    int64
 	call   keytable.Call
 	record keytable.Record
-}
-
-func hashesOf(c *message.Session) (key, command keytable.Hash) {
-	copy(key[:], c.ID)
-	binary.LittleEndian.PutUint32(command[:], raft.Checksum(c.Command))
-	binary.LittleEndian.PutUint32(command[4:], uint32(len(c.Command)))
-	return key, command
+	// hasRequest is true if record includes the hash of a request.
+	hasRequest bool
 }
 
 // takeAt is [sessions.take] for an entry that may have a key. now is the time that the state machine sees for the entry.
@@ -83,16 +78,20 @@ func (k *keys) take(c *message.Session, limits keytable.Limits, index raft.Index
 	if k.ahead == nil {
 		k.ahead = new(k.table.Fork())
 	}
-	key, command := hashesOf(c)
-	call, record := keytable.Call{Keyed: true, Limits: limits, Expires: c.Expires}, keytable.NewRecord(key, command, now)
+	call := keytable.Call{Keyed: true, Limits: limits, Expires: c.Expires}
 	k.ahead.Advance(&call, now)
+	key, command := hashesIn(k.ahead, c)
+	record := keytable.NewRecord(key, command, now)
 	switch reply := k.ahead.Answer(&call, record); {
 	case reply == nil:
 		k.ahead.Add(&call, record, string(rune(replyPending)))
-		k.admitted = append(k.admitted, admittedKey{index, now, call, record})
+		k.admitted = append(k.admitted, admittedKey{index, now, call, record, c.Request != 0})
 		return nil
 	case reply[0] == keytable.ReplyReused:
-		return refused(raft.NotAppended, "%w", bridge.ErrKeyReused)
+		if first, _ := k.ahead.CommandOf(key); haveRequests(first, command) {
+			return refused(raft.NotAppended, "%w", errOtherRequest)
+		}
+		return refused(raft.NotAppended, "%w", errOtherBytes)
 	case reply[0] == keytable.ReplyExpired:
 		return refused(raft.Unknown, "%w", bridge.KeyExpired{Now: keytable.TimeOf(reply)})
 	case reply[0] == keytable.ReplyFull:
@@ -112,7 +111,7 @@ func IsKeyRefusal(err error) bool {
 
 // recall returns the stored answer to a command, or zero if there is none.
 func (k *keys) recall(c *message.Session) answer {
-	reply := k.table.Recall(hashesOf(c))
+	reply := k.table.Recall(hashesIn(&k.table, c))
 	if len(reply) == 0 || reply[0] != replyApplied {
 		return answer{}
 	}
@@ -131,7 +130,7 @@ func (k *keys) applying(c *message.Session) bool {
 	if k.ahead == nil {
 		return false
 	}
-	reply := k.ahead.Recall(hashesOf(c))
+	reply := k.ahead.Recall(hashesIn(k.ahead, c))
 	return reply != nil && reply[0] == replyPending
 }
 
@@ -145,6 +144,7 @@ func (k *keys) applied(at raft.LogID, r result) bool {
 	reply = binary.AppendUvarint(binary.AppendUvarint(reply, uint64(at.Index)), uint64(at.Term))
 	k.table.Advance(&a.call, a.now)
 	k.table.Add(&a.call, a.record, string(append(reply, r.encoded...)))
+	k.hadRequest = k.hadRequest || a.hasRequest
 	k.used, k.newest, k.ahead, k.admitted = true, at.Index, nil, k.admitted[1:]
 
 	if r.live != nil {
@@ -162,20 +162,23 @@ func (k *keys) rollBack() { k.ahead, k.admitted = nil, nil }
 
 // KeyStatus publishes the state of an applier's table of keys to other goroutines.
 type KeyStatus struct {
-	used     atomic.Bool
-	pressure keytable.Pressure
+	used, hadRequest atomic.Bool
+	pressure         keytable.Pressure
 }
 
 // Note updates s. Only the applier's goroutine may call it.
 func (s *KeyStatus) Note(a *Applier) {
 	if k := &a.sessions.keys; k.used || s.used.Load() {
 		s.used.Store(k.used)
+		s.hadRequest.Store(k.hadRequest)
 		s.pressure.Note(&k.table, a.sessions.limits.Keys)
 	}
 }
 
-// InUse reports whether the table has had a key, which proves that all members can read it.
-func (s *KeyStatus) InUse() bool { return s.used.Load() }
+// HasHad reports whether the table has had a key of the same form as c, which proves that all members can read c.
+func (s *KeyStatus) HasHad(c *message.Session) bool {
+	return s.used.Load() && (c.Request == 0 || s.hadRequest.Load())
+}
 
 // Pressure returns the table's capacity, and until when it stays 75% full and completely full.
 func (s *KeyStatus) Pressure() (limit uint64, high, full time.Time) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -137,7 +136,7 @@ func (t *sessions) take(c *message.Session) *settled {
 	sum := raft.Checksum(c.Command)
 	switch {
 	case found && s.answers[i].sum != sum && c.IsKey():
-		return refused(raft.NotAppended, "%w", bridge.ErrKeyReused)
+		return refused(raft.NotAppended, "%w", errOtherBytes)
 	case found && s.answers[i].sum != sum:
 		return refused(raft.NotAppended, "%w: command %d of the session was sent before with different data", raft.ErrSessionExpired,
 			c.Number)

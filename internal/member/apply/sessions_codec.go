@@ -25,6 +25,9 @@ const sessionsVersion = 1
 // sessions: a byte that is 1 if it has had expiring keys, and the keys in the format of package keytable.
 const keysVersion = 2
 
+// requestsVersion replaces keysVersion once a key has had the hash of a request. The layout is the same.
+const requestsVersion = 3
+
 // encode returns the session table in the form that snapshots store, or nil if there are no sessions.
 func (t *sessions) encode() []byte { return t.pin().encode() }
 
@@ -33,6 +36,7 @@ type pinnedSessions struct {
 	// keys is nil until the group uses its table of keys. Encoding the keys takes about keyBytes.
 	keys       *keytable.Saved
 	keyBytes   int
+	version    byte
 	usesExpiry byte
 	// sessions is already encoded, because commands change the sessions in place.
 	sessions []byte
@@ -42,7 +46,10 @@ type pinnedSessions struct {
 func (t *sessions) pin() pinnedSessions {
 	p := pinnedSessions{sessions: t.encodeSessions()}
 	if table := &t.keys.table; t.keys.used {
-		p.keys, p.keyBytes = new(table.Save()), table.Bytes()
+		p.keys, p.keyBytes, p.version = new(table.Save()), table.Bytes(), keysVersion
+		if t.keys.hadRequest {
+			p.version = requestsVersion
+		}
 		if table.UsesExpiry() {
 			p.usesExpiry = 1
 		}
@@ -57,7 +64,7 @@ func (p pinnedSessions) encode() []byte {
 	case p.keys == nil:
 		return append([]byte{sessionsVersion}, p.sessions...)
 	}
-	buffer := bytes.NewBuffer([]byte{keysVersion, p.usesExpiry})
+	buffer := bytes.NewBuffer([]byte{p.version, p.usesExpiry})
 	buffer.Grow(p.keyBytes + len(p.sessions))
 	w := bufio.NewWriter(buffer)
 	p.keys.Write(w)
@@ -92,12 +99,13 @@ func decodeSessions(b []byte, limits SessionLimits) (*sessions, error) {
 	if len(b) == 0 {
 		return t, nil
 	}
-	if b[0] != sessionsVersion && b[0] != keysVersion {
-		return nil, format.Version("the table of sessions", uint32(b[0]), keysVersion)
+	if b[0] < sessionsVersion || b[0] > requestsVersion {
+		return nil, format.Version("the table of sessions", uint32(b[0]), requestsVersion)
 	}
 	d := decoder{rest: b[1:]}
-	if b[0] == keysVersion {
+	if b[0] >= keysVersion {
 		t.keys.decode(&d)
+		t.keys.hadRequest = b[0] == requestsVersion
 	}
 	for len(d.rest) > 0 && !d.bad {
 		s := &session{id: raft.SessionID(d.bytes(message.SessionIDBytes)), answered: d.number()}

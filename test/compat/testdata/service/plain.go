@@ -25,7 +25,7 @@ func (s *slowable) Apply(e raft.Entry) any {
 	return s.counters.Apply(e)
 }
 
-// This program also needs once.go or once_ignored.go.
+// This program also needs once.go, once_by_request.go or once_ignored.go.
 func main() {
 	flag.Parse()
 	o, state := memberOptions(), &slowable{counters: newCounters()}

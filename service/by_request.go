@@ -1,0 +1,100 @@
+package service
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/node"
+)
+
+// ByRequest makes [Once] recognize a route's retries by the request's method, path, query and body, instead of by the command's bytes:
+//
+//	mux.HandleFunc("POST /orders", service.ByRequest(addOrder))
+//
+// The command may then differ between attempts, as it does with gob, a map, a time or a random ID. Only the first command is
+// applied, so reply with its result, and not with a value that the route has drawn. Another request with the same key gets 422.
+// Headers are not compared, so put a header that changes the command into the scope. ByRequest has no effect on [Key].
+//
+// The body of a write with a key is read into memory before the route runs. It may have [Config].RequestBodyLimit bytes, even with
+// [StreamContext], or 32 MiB behind an HTTP server of your own. If middleware has consumed the body, commands are compared by their
+// bytes. So is a command whose scope the route has already used in this attempt. For upgrades, see [node.OnceByRequest].
+func ByRequest(route http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !isWriteWithKey(r) {
+			route(w, r)
+			return
+		}
+		body, err := readBody(w, r)
+		switch {
+		case err != nil:
+			fail(w, err)
+		case len(body) == 0 && r.ContentLength != 0:
+			// Without their bodies, different requests would pass for retries.
+			route(w, r)
+		default:
+			r = r.WithContext(context.WithValue(r.Context(), hashedRequestKey{}, &hashedRequest{hash: hashRequest(r, body)}))
+			r.Body = http.MaxBytesReader(nil, io.NopCloser(bytes.NewReader(body)), int64(len(body))) // see Server.serveRoutes
+			route(w, r)
+		}
+	}
+}
+
+// readBody reads the whole body of a request. It limits the size, unless a [Server] is responsible for that.
+func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	source := r.Body
+	if source == nil {
+		return nil, nil
+	}
+	if r.Context().Value(streamKey{}) == nil {
+		source = http.MaxBytesReader(w, source, leastBodyLimit)
+	}
+	body, err := io.ReadAll(source)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w; %w", errMalformed, err, bridge.ErrKeyUnchecked)
+	}
+	return body, nil
+}
+
+// hashRequest must never change, because a retry may reach another release.
+func hashRequest(r *http.Request, body []byte) []byte {
+	// Prefer the target that the client has sent, because http.StripPrefix shortens r.URL.
+	target, err := url.ParseRequestURI(r.RequestURI)
+	if err != nil {
+		target = r.URL
+	}
+	h := sha256.New()
+	fmt.Fprintf(h, "%s %s\n", r.Method, target.RequestURI())
+	h.Write(body)
+	return h.Sum(nil)
+}
+
+type hashedRequestKey struct{}
+
+// hashedRequest is one attempt of a request to a route of [ByRequest].
+type hashedRequest struct {
+	hash []byte
+	// usedKeys has the scoped keys of the attempt's commands so far.
+	usedKeys sync.Map
+}
+
+// once returns the option for the attempt's next command. The request identifies only the first command with a key. Otherwise a second,
+// different command would get the first one's result without having run.
+func (h *hashedRequest) once(key string, expires time.Time) node.ApplyOption {
+	if _, used := h.usedKeys.LoadOrStore(key, struct{}{}); used {
+		return node.OnceByKey(key, expires)
+	}
+	return node.OnceByRequest(key, expires, h.hash)
+}
+
+// chooseAtUse returns an option that calls choose for each command, because a route may pass one option to several commands.
+func chooseAtUse[Option ~func(T), T any](choose func() Option) Option {
+	return func(options T) { choose()(options) }
+}
