@@ -66,20 +66,14 @@ func Error(status int, text string) error {
 	if status < 400 || status > 599 {
 		panic(fmt.Sprintf("service: %d is not the HTTP status of an error", status))
 	}
-	return &statusError{status, text}
+	return bridge.NewStatusError(status, text)
 }
 
 // finalHeader marks the response for an [Error], or for another error of a command. Package client would otherwise take
 // a status such as 503 for a gateway's, and retry.
 const finalHeader = "Raft-Final"
 
-type statusError struct {
-	status int
-	text   string
-}
-
-// Error implements error.
-func (e *statusError) Error() string { return e.text }
+type statusError = bridge.StatusError
 
 // Failure is the body of the response to a request that has failed.
 type Failure struct {
@@ -188,7 +182,7 @@ func classify(err error) (status int, changed, next string) {
 	}[outcome]
 	switch {
 	case isOwn:
-		return own.status, "", ""
+		return bridge.StatusOf(own), "", ""
 	case errors.Is(err, errWitness), errors.Is(err, errUnready):
 		return http.StatusServiceUnavailable, "no", "repeat the request on another member"
 	case errors.Is(err, typed.ErrCursor):

@@ -7,7 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strconv"
+	"strings"
 	"sync"
+
+	"github.com/jraft-go/jraft/internal/bridge"
 )
 
 // result is a command's result, cached to answer retries. It is encoded at once, because the caller may modify the
@@ -46,7 +50,7 @@ const (
 	resultString = 6
 	resultBytes  = 7
 	resultGob    = 8 // an interface value in the encoding of encoding/gob
-	resultError  = 9 // the text of an error
+	resultError  = 9 // the text of an error, and perhaps its status; see statusMark
 
 	resultNilBytes = 10
 )
@@ -125,14 +129,38 @@ func encodeFaithfully(value any, was fingerprint) []byte {
 	return b
 }
 
-// encodeError encodes the text of err. It returns nil if err.Error panics, or if err is the zero value of a non-struct
-// type, such as a nil *MyError. Such a value means success, and must not be decoded as a failure.
+// encodeError encodes the text and the HTTP status of err. It returns nil if err.Error panics, or if err is the zero value of a
+// non-struct type, such as a nil *MyError. Such a value means success, and must not be decoded as a failure.
 func encodeError(err error) (b []byte) {
 	if v := reflect.ValueOf(err); v.Kind() != reflect.Struct && v.IsZero() {
 		return nil
 	}
 	defer func() { _ = recover() }()
-	return append([]byte{resultError}, err.Error()...)
+	b = append([]byte{resultError}, err.Error()...)
+	if own, ok := errors.AsType[*bridge.StatusError](err); ok {
+		return fmt.Append(b, statusMark, bridge.StatusOf(own))
+	}
+	if bytes.Contains(b, []byte(statusMark)) {
+		// The text may quote a client, who must not be able to choose the status.
+		return fmt.Append(b, statusMark, 0)
+	}
+	return b
+}
+
+// statusMark separates the text of an error from its HTTP status, which is 0 if it has none. Such an error has no type tag of its
+// own, because earlier releases would then report the refused command as applied, with a lost result.
+const statusMark = "\x00status "
+
+func decodeError(text string) error {
+	if end := strings.LastIndex(text, statusMark); end >= 0 {
+		switch status, err := strconv.Atoi(text[end+len(statusMark):]); {
+		case err == nil && status == 0:
+			return errors.New(text[:end])
+		case status >= 400 && status <= 599:
+			return bridge.NewStatusError(status, text[:end])
+		}
+	}
+	return errors.New(text)
 }
 
 // bytes estimates the result's memory use, which counts towards the limit maxResultBytes.
@@ -173,7 +201,7 @@ func (r *result) value() (any, error) {
 	case kind == resultNilBytes && len(b) == 0:
 		return []byte(nil), nil
 	case kind == resultError:
-		return errors.New(string(b)), nil
+		return decodeError(string(b)), nil
 	case kind == resultGob:
 		value, err := decodeGob(b)
 		if err != nil {
