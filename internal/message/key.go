@@ -29,7 +29,10 @@ func RequestHash(key string, request []byte) uint64 {
 }
 
 // IsKey reports whether the entry's ID is from [KeyID].
-func (s *Session) IsKey() bool { return strings.HasPrefix(string(s.ID), keyPrefix) }
+func (s *Session) IsKey() bool { return IsKeyID(s.ID) }
+
+// IsKeyID reports whether id is from [KeyID].
+func IsKeyID(id raft.SessionID) bool { return strings.HasPrefix(string(id), keyPrefix) }
 
 // HasCommand reports whether the entry carries a command for the state machine.
 func (s *Session) HasCommand() bool { return s.Op == SessionCommand || s.Op == SessionKeyed }

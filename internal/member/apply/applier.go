@@ -385,6 +385,7 @@ func (a *Applier) advance(e *raft.Entry, value any, w Waiter) {
 	a.bytes += int64(e.FrameBytes())
 	a.done++
 	a.history.add(e.ID(), value)
+	a.sessions.keys.expire(e.Time)
 	if refusal, ok := value.(error); ok && a.DiskErrorAsResult != nil && isCommand(e) {
 		a.checkRefusal(e.Index, refusal)
 	}

@@ -64,11 +64,13 @@ type admittedKey struct {
 func (t *sessions) takeAt(c *message.Session, index raft.Index, now time.Time) *settled {
 	switch {
 	case c.Op == message.SessionKeyed && t.byID[c.ID] != nil:
-		return t.take(c.InSession())
+		return t.takeForKey(c.InSession(), now)
 	case c.Op == message.SessionKeyed:
 		return t.keys.take(c, t.limits.Keys, index, now.UnixMilli())
 	case c.Op == message.SessionBegin && c.IsKey() && (t.keys.used || len(t.keys.admitted) > 0):
 		return &settled{}
+	case c.IsKey():
+		return t.takeForKey(c, now)
 	}
 	return t.take(c)
 }

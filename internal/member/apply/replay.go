@@ -46,6 +46,7 @@ func (a *Applier) ResultsAfter(covered raft.Index) (table []byte, ok bool) {
 	if a.fault != nil || a.applied.Index < a.replay.end {
 		return nil, false
 	}
+	a.sessions.expireKeyResults(a.time)
 	if a.sessions.keys.newest > covered {
 		return a.sessions.encode(), true
 	}

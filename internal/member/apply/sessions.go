@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/internal/message"
@@ -64,6 +65,8 @@ type session struct {
 	answered uint64
 	// answers records the applied commands that the client may still retry, sorted by sequence number.
 	answers []answer
+	// keyUsedAt is when the command of an idempotency key's session was applied, at the latest. It is zero if that is unknown.
+	keyUsedAt time.Time
 }
 
 // answer is the session table's record of one applied command.
@@ -198,11 +201,14 @@ func (t *sessions) applied(c *message.Session, at raft.LogID, r result) {
 // so that it rarely needs to run.
 func (t *sessions) forgetResults() {
 	for e := t.order.Front(); e != nil && t.bytes > maxResultBytes/2; e = e.Next() {
-		for i := range e.Value.(*session).answers {
-			r := &e.Value.(*session).answers[i].result
-			t.bytes -= r.bytes()
-			*r = result{}
-		}
+		t.forgetResultsOf(e.Value.(*session))
+	}
+}
+
+func (t *sessions) forgetResultsOf(s *session) {
+	for i := range s.answers {
+		t.bytes -= s.answers[i].result.bytes()
+		s.answers[i].result = result{}
 	}
 }
 

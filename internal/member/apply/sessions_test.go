@@ -96,7 +96,7 @@ func (l *sessionLog) reload() {
 	cut, err := l.a.Pin(true)
 	require.NoError(l.t, err)
 	photo := photoAt(cut.Last)
-	photo.sessions = cut.Sessions()
+	photo.sessions, photo.meta.Time = cut.Sessions(), cut.Time
 	l.a = NewWithLimits(l.a.machine, 0, l.a.sessions.limits)
 	require.NoError(l.t, l.a.Restore(photo))
 	require.Equal(l.t, cut.Sessions(), l.a.sessions.encode())

@@ -111,6 +111,7 @@ func (a *Applier) Pin(withState bool) (cut Cut, err error) {
 	if err != nil {
 		return Cut{}, err
 	}
+	a.sessions.expireKeyResults(a.time)
 	return Cut{a.applied, a.members.Clone(), a.time, a.bytes, a.sessions.pin(), state, saver,
 		mark, a.restored}, nil
 }
@@ -198,5 +199,9 @@ func (a *Applier) readSessions(r Snapshot) (*sessions, error) {
 	if err != nil {
 		return nil, err
 	}
-	return decodeSessions(b, a.sessions.limits)
+	t, err := decodeSessions(b, a.sessions.limits)
+	if err == nil {
+		t.dateKeys(r.Meta().Time)
+	}
+	return t, err
 }
