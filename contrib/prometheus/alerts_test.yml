@@ -141,6 +141,32 @@ tests:
               runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftrestarts
       - {alertname: RaftRestarts, eval_time: 40m}
 
+  - name: n1 restarts once in place and three times at a new address, and n2 with two groups is rolled out and back
+    interval: 1m
+    input_series:
+      - {series: 'jraft_problem{instance="a", raft_cluster="queue", peer="n1", group="g", problem="failed"}', values: 0 0 stale}
+      - {series: 'process_start_time_seconds{instance="a"}', values: 1 2 stale}
+      - {series: 'jraft_problem{instance="b", raft_cluster="queue", peer="n1", group="g", problem="failed"}', values: _x2 0 0 stale}
+      - {series: 'jraft_problem{instance="c", raft_cluster="queue", peer="n1", group="g", problem="failed"}', values: _x4 0 0 stale}
+      - {series: 'jraft_problem{instance="d", raft_cluster="queue", peer="n1", group="g", problem="failed"}', values: _x6 0x50}
+      - {series: 'jraft_problem{instance="e", raft_cluster="queue", peer="n2", group="g", problem="failed"}', values: 0 0 stale}
+      - {series: 'jraft_problem{instance="f", raft_cluster="queue", peer="n2", group="g", problem="failed"}', values: _x2 0 0 stale}
+      - {series: 'jraft_problem{instance="g", raft_cluster="queue", peer="n2", group="g", problem="failed"}', values: _x4 0x50}
+      - {series: 'jraft_problem{instance="e", raft_cluster="queue", peer="n2", group="h", problem="failed"}', values: 0 0 stale}
+      - {series: 'jraft_problem{instance="f", raft_cluster="queue", peer="n2", group="h", problem="failed"}', values: _x2 0 0 stale}
+      - {series: 'jraft_problem{instance="g", raft_cluster="queue", peer="n2", group="h", problem="failed"}', values: _x4 0x50}
+    alert_rule_test:
+      - {alertname: RaftRestarts, eval_time: 5m}
+      - alertname: RaftRestarts
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, raft_cluster: queue, peer: n1}
+            exp_annotations:
+              summary: Member n1 of queue keeps restarting.
+              description: Read the end of its output before the last restart, and check whether it ran out of memory.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftrestarts
+      - {alertname: RaftRestarts, eval_time: 40m}
+
   - name: leaders change 19 times in seven minutes, or only in a rollout and its rollback
     interval: 1m
     input_series:

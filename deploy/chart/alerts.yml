@@ -271,14 +271,22 @@ groups:
     rules:
       # The second part is for a registry without the metrics of the process, and for a member that is
       # started again within its process. It misses a restart after which the counter is no lower.
+      # The last part counts each address that the member has left, as a pod does that is replaced.
       - alert: RaftRestarts
         expr: |
-          max by (cluster, namespace, job, raft_cluster, peer) (
-            0 * last_over_time(jraft_problem{problem="failed"}[30m])
-            + on (cluster, namespace, job, instance) group_left ()
-            max by (cluster, namespace, job, instance) (changes(process_start_time_seconds[30m]))
+          sum by (cluster, namespace, job, raft_cluster, peer) (
+            max by (cluster, namespace, job, raft_cluster, peer, instance) (
+              0 * last_over_time(jraft_problem{problem="failed"}[30m])
+              + on (cluster, namespace, job, instance) group_left ()
+              max by (cluster, namespace, job, instance) (changes(process_start_time_seconds[30m]))
+              or
+              resets(jraft_sync_duration_seconds_count[30m])
+            )
             or
-            resets(jraft_sync_duration_seconds_count[30m])
+            group by (cluster, namespace, job, raft_cluster, peer, instance, problem) (
+              last_over_time(jraft_problem{problem="failed"}[30m])
+              unless on (cluster, namespace, job, raft_cluster, peer, instance) jraft_problem{problem="failed"}
+            )
           ) >= 4
         labels:
           severity: warning
