@@ -19,6 +19,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 )
@@ -113,17 +114,21 @@ func TestByRequestNeedsAllMembersOnlyOnce(t *testing.T) {
 		require.Equal(t, "200 1", send(0, "complete"))
 		require.Equal(t, "200 1", send(1, "complete"))
 
-		_, err := g.nodes[0].Load().Snapshot(t.Context())
+		_, err := g.nodes[1].Load().Snapshot(t.Context())
 		require.NoError(t, err)
 		for i := range 3 {
 			g.stop(i)
 		}
 		g.start(0)
 		g.start(1)
-		time.Sleep(time.Minute)
+		// The first call begins before its member has replayed the log.
+		for member := range 2 {
+			result, err := g.nodes[member].Load().Apply(t.Context(), fmt.Append(nil, member), node.OnceByRequest("k", time.Time{}, nil))
+			require.NoError(t, err)
+			require.Equal(t, 2, result.Value)
+		}
 		for member := range 2 {
 			require.Equal(t, "200 1", send(member, "complete"))
-			require.Equal(t, "200 2", send(member, "restarted"))
 		}
 	})
 }

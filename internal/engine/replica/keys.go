@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/message"
@@ -59,14 +58,17 @@ func (r *Replica) otherFormOfKey(ctx context.Context, k *idempotencyKey, o Comma
 	}
 	k.earlier = raft.OutcomeOf(err)
 	if o.Session == k.withRequest {
-		if isTooNew(o.Session, err) {
-			return k.forTable, nil
+		if !isTooNew(o.Session, err) {
+			return nil, err
 		}
-		return nil, err
-	}
-	// This member may have learned only now, by applying the key's first command, that the group compares requests.
-	if k.withRequest != nil && errors.Is(err, bridge.ErrKeyReused) && r.keys.HasHad(k.withRequest) {
-		return k.withRequest, nil
+		// A member that has just started, or lags, may not know yet that the group compares requests.
+		if _, err := r.AwaitFresh(ctx, ReadOptions{}); err != nil {
+			return nil, r.Wrap("apply", k.earlier, errors.Unwrap(err))
+		}
+		if r.applier.HasHadRequest() {
+			return k.withRequest, nil
+		}
+		return k.forTable, nil
 	}
 	if o.Session != k.forTable {
 		// The session does not exist if the group has begun to use the table meanwhile.

@@ -47,7 +47,10 @@ func (r *Replica) newWaiter(cmd []byte, options CommandOptions) *waiter {
 		w = &waiter{call: newCall()}
 	}
 	if s := options.Session; s != nil && s.Op == message.SessionKeyed {
-		s.KeysInUse = r.keys.HasHad(s)
+		s.KeysInUse = r.keys.InUse()
+		if s.Request != 0 {
+			s.KeysInUse = r.applier.HasHadRequest()
+		}
 	}
 	w.replica, w.command = r, options.appendData(w.command[:0], cmd)
 	w.size = int64(raft.FrameHead + len(w.command))

@@ -3,6 +3,7 @@ package apply
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
@@ -118,6 +119,8 @@ type Applier struct {
 	offered raft.Index
 	// trying is true while the Try callback is test-restoring a backup.
 	trying bool
+	// hadRequest is the result of [Runner.HasHadRequest].
+	hadRequest atomic.Bool
 
 	// batchEnd is the index of the last command of the latest batch, for error messages.
 	batchEnd raft.Index
@@ -386,6 +389,7 @@ func (a *Applier) advance(e *raft.Entry, value any, w Waiter) {
 	a.done++
 	a.history.add(e.ID(), value)
 	a.sessions.keys.expire(e.Time)
+	a.publishHadRequest()
 	if refusal, ok := value.(error); ok && a.DiskErrorAsResult != nil && isCommand(e) {
 		a.checkRefusal(e.Index, refusal)
 	}

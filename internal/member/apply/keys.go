@@ -164,23 +164,20 @@ func (k *keys) rollBack() { k.ahead, k.admitted = nil, nil }
 
 // KeyStatus publishes the state of an applier's table of keys to other goroutines.
 type KeyStatus struct {
-	used, hadRequest atomic.Bool
-	pressure         keytable.Pressure
+	used     atomic.Bool
+	pressure keytable.Pressure
 }
 
 // Note updates s. Only the applier's goroutine may call it.
 func (s *KeyStatus) Note(a *Applier) {
 	if k := &a.sessions.keys; k.used || s.used.Load() {
 		s.used.Store(k.used)
-		s.hadRequest.Store(k.hadRequest)
 		s.pressure.Note(&k.table, a.sessions.limits.Keys)
 	}
 }
 
-// HasHad reports whether the table has had a key of the same form as c, which proves that all members can read c.
-func (s *KeyStatus) HasHad(c *message.Session) bool {
-	return s.used.Load() && (c.Request == 0 || s.hadRequest.Load())
-}
+// InUse reports whether the table has had a key, which proves that all members can read it.
+func (s *KeyStatus) InUse() bool { return s.used.Load() }
 
 // Pressure returns the table's capacity, and until when it stays 75% full and completely full.
 func (s *KeyStatus) Pressure() (limit uint64, high, full time.Time) {

@@ -51,3 +51,14 @@ func haveRequests(first, later keytable.Hash) bool {
 func requestOf(command keytable.Hash) uint64 {
 	return binary.LittleEndian.Uint64(command[requestOffset:])
 }
+
+// HasHadRequest reports whether a key has had the hash of a request, which proves that all members can read such a hash. Any
+// goroutine may call it. Unlike [KeyStatus], it covers every entry that a read has waited for.
+func (r *Runner) HasHadRequest() bool { return r.applier.hadRequest.Load() }
+
+// publishHadRequest must be called before a.Progress.
+func (a *Applier) publishHadRequest() {
+	if had := a.sessions.keys.hadRequest; had != a.hadRequest.Load() {
+		a.hadRequest.Store(had)
+	}
+}

@@ -38,6 +38,7 @@ func TestARetryIsRecognizedByItsRequest(t *testing.T) {
 			l := newSessionLog(t, machine)
 			got := l.apply(c.first, c.later)
 			l.reload()
+			require.Equal(t, c.first.Request != 0, l.a.hadRequest.Load(), name)
 			for _, later := range append(l.apply(c.later), got[1]) {
 				require.ErrorIs(t, later.err, c.want, name)
 				if c.want == nil {
@@ -45,10 +46,6 @@ func TestARetryIsRecognizedByItsRequest(t *testing.T) {
 				}
 			}
 			require.Equal(t, 2, l.apply(keyed("next", "a"))[0].value, name)
-
-			var status KeyStatus
-			status.Note(l.a)
-			require.Equal(t, c.first.Request != 0, status.HasHad(new(requested("r", "a"))), name)
 		}
 	}
 }
