@@ -34,7 +34,7 @@ func hostName(host string) string {
 func (h *handler) admit(r *http.Request) error {
 	err := h.checkAccess(r)
 	if err != nil {
-		h.audit.Refusal(r)
+		h.audit.Refusal(r, err)
 	} else if r.Method == http.MethodPost && r.URL.Path == "/backup" {
 		h.audit.Download(r)
 	}

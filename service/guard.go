@@ -3,6 +3,7 @@ package service
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"unicode"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/operate/audit"
 	"github.com/jraft-go/jraft/service/internal/owner"
 )
 
@@ -95,6 +97,9 @@ func (c *Config) checkUser(r *http.Request) error {
 	client, _ := netip.ParseAddrPort(r.RemoteAddr)
 	server, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	uid, err := owner.Of(client, server.AddrPort())
+	if errors.Is(err, owner.ErrUnlisted) {
+		err = fmt.Errorf("%w: %w", audit.ErrClientLeft, err)
+	}
 	if err != nil {
 		return fmt.Errorf("the user who has connected is not known, and there is no password: %w", err)
 	}

@@ -23,7 +23,7 @@ func (s *Server) handleMetrics(b Backend) {
 			err = s.guard().authorize(r)
 		}
 		if err != nil {
-			log.Refusal(r)
+			log.Refusal(r, err)
 		}
 		switch {
 		case errors.Is(err, admin.ErrPassword):

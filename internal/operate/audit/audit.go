@@ -4,6 +4,7 @@
 package audit
 
 import (
+	"errors"
 	"log/slog"
 	"net/http"
 	"sync"
@@ -44,9 +45,14 @@ func (l *Log) Download(r *http.Request) {
 	logger.Info("admin: allowed the download of a backup", "client", r.RemoteAddr)
 }
 
+// ErrClientLeft means that a client can't be identified, because it has closed its connection.
+var ErrClientLeft = errors.New("the client seems to have left")
+
 // Refusal logs a request that was not authorized, or only counts it if there are too many.
-func (l *Log) Refusal(r *http.Request) {
-	if l == nil {
+func (l *Log) Refusal(r *http.Request, why error) {
+	// raftctl asks all its addresses at once, and abandons the other requests when it has an answer.
+	isAbandonedRead := r.Method == http.MethodGet && errors.Is(why, ErrClientLeft)
+	if l == nil || isAbandonedRead {
 		return
 	}
 	if unlogged, ok := l.admit(); ok {

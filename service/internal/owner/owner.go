@@ -17,7 +17,8 @@ import (
 	"strings"
 )
 
-var errUnlisted = errors.New("the system lists no such open socket")
+// ErrUnlisted is the error of [Of] for a socket that is closed.
+var ErrUnlisted = errors.New("the system lists no such open socket")
 
 // Available checks that [Of] works on this system, by calling it on one of this process's listeners.
 func Available(listener netip.AddrPort) error {
@@ -41,12 +42,12 @@ func Of(local, remote netip.AddrPort) (uid int, err error) {
 			}
 			uid, err = find(f, local, remote)
 			_ = f.Close()
-			if !errors.Is(err, errUnlisted) {
+			if !errors.Is(err, ErrUnlisted) {
 				return uid, err
 			}
 		}
 	}
-	return 0, errUnlisted
+	return 0, ErrUnlisted
 }
 
 // These are column indexes in /proc/net/tcp and /proc/net/tcp6.
@@ -72,7 +73,7 @@ func find(table io.Reader, local, remote netip.AddrPort) (uid int, err error) {
 	if rows.Err() != nil {
 		return 0, rows.Err()
 	}
-	return 0, errUnlisted
+	return 0, ErrUnlisted
 }
 
 // isAddress reports whether a field of /proc/net/tcp holds the given address. Linux prints the IP as 32-bit words in

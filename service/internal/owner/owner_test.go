@@ -62,7 +62,7 @@ func TestAClientIsKnownUntilItCloses(t *testing.T) {
 
 			require.NoError(t, c.Close())
 			_, err = Of(client, server)
-			require.ErrorIs(t, err, errUnlisted)
+			require.ErrorIs(t, err, ErrUnlisted)
 		})
 	}
 }
