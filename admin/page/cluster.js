@@ -24,7 +24,7 @@ function summary({ health, directory, processes }) {
 
 // Zones and processes.
 
-function card(p, { directory }, most) {
+function card(p, { directory, health }, most) {
   const up = p.state === "up", bar = make("div", "");
   bar.style.width = `${100 * p.replicas / most}%`;
   const state = p.state + (p.retired ? ", retired" : p.drained ? ", drained" : p.no_leaders ? ", no leaders" : "");
@@ -36,9 +36,11 @@ function card(p, { directory }, most) {
     const role = p.id === directory.leader ? "directory leader" : "directory voter";
     place.append(", ", up ? link(role, `${pageOf(p.id)}directory/`) : role);
   }
-  return make("div", `member ${!up ? "down" : p.drained ? "unknown" : ""}`,
+  const own = up ? (health.problems ?? []).filter(f => f.member === p.id && f.kind !== "unconfirmed") : [];
+  const troubles = own.length ? [make("p", "facts", make("b", "", [...new Set(own.map(f => f.kind))].join(", ")))] : [];
+  return make("div", `member ${!up ? "down" : own.length ? "candidate" : p.drained ? "unknown" : ""}`,
     make("h4", "", up ? link(p.id, pageOf(p.id)) : p.id, make("span", "role", state)),
-    make("div", "log", bar), facts, place);
+    make("div", "log", bar), facts, place, ...troubles);
 }
 
 function showZones(cluster) {

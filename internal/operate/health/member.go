@@ -161,8 +161,9 @@ func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bo
 			rounded(silence))
 	case p.Misfit && p.Hindrance != "":
 		j.problem(p.ID, WrongKind, "%s", p.Hindrance)
+	// The log has preallocated space, so it may have room on a disk where the state has none.
 	case p.DiskFull && seen.HostHasRoom:
-		j.problem(p.ID, DiskFull, "takes no commands although its Host has room: check its status for the reason")
+		j.problem(p.ID, DiskFull, "takes no commands: make room if its disk is full, and otherwise check its state machine")
 	case p.DiskFull:
 		j.problem(p.ID, DiskFull, "the disk is full: make room")
 	case p.Snapshot.Last.Index > 0 && p.Hindrance != "":
