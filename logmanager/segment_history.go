@@ -71,12 +71,18 @@ func isCopy(payload []byte) bool {
 // historySource implements [logarchive.Source] for a log that is not being written.
 type historySource struct{ log *Shared }
 
-// Replay implements [logarchive.Source].
-func (s historySource) Replay(id raft.GroupID, h *logarchive.History) {
-	g := s.log.byID[id]
-	if g == nil {
-		return
+// Number implements [logarchive.Source].
+func (s historySource) Number(id raft.GroupID) uint32 {
+	if g := s.log.byID[id]; g != nil {
+		return g.number
 	}
+	return 0
+}
+
+// Replay implements [logarchive.Source].
+func (s historySource) Replay(id raft.GroupID, replica uint32, first, last uint64, h *logarchive.History) {
+	g := &sharedGroup{id: id}
+	g.number = replica
 	var numbers []uint64
 	for _, f := range s.log.archive.Files() {
 		numbers = append(numbers, f.Segment)
@@ -85,16 +91,19 @@ func (s historySource) Replay(id raft.GroupID, h *logarchive.History) {
 		numbers = append(numbers, seg.number)
 	}
 	for _, number := range numbers {
+		if number < first || number > last {
+			continue
+		}
 		r := historyReplay{group: g, history: h}
-		if err := s.eachRecord(g, logarchive.Place{Segment: number, Offset: segmentHead}, r.apply, h.Interrupt); err != nil {
+		if err := s.eachRecord(logarchive.Place{Segment: number, Offset: segmentHead, Number: replica}, r.apply, h.Interrupt); err != nil {
 			h.Interrupt(err)
 		}
 	}
 }
 
 // Entries implements [logarchive.Source].
-func (s historySource) Entries(id raft.GroupID, from logarchive.Place, visit func(*raft.Entry) bool) error {
-	err := s.eachRecord(s.log.byID[id], from, func(_ logarchive.Place, kind byte, record []byte) error {
+func (s historySource) Entries(from logarchive.Place, visit func(*raft.Entry) bool) error {
+	err := s.eachRecord(from, func(_ logarchive.Place, kind byte, record []byte) error {
 		if !isEntry(kind) {
 			return nil
 		}
@@ -126,10 +135,10 @@ func (s historySource) Verify(f logarchive.File) error {
 	})
 }
 
-// eachRecord calls visit for the records of one segment that are in its checkpoint or have the group's number. It calls
+// eachRecord calls visit for the records of one segment that are in its checkpoint or have the place's number. It calls
 // damaged for each such batch that it has to skip.
 func (s historySource) eachRecord(
-	g *sharedGroup, from logarchive.Place, visit func(at logarchive.Place, kind byte, record []byte) error, damaged func(error),
+	from logarchive.Place, visit func(at logarchive.Place, kind byte, record []byte) error, damaged func(error),
 ) error {
 	name := segmentName(from.Segment) + segmentSuffix
 	for _, f := range s.log.archive.Files() {
@@ -148,7 +157,7 @@ func (s historySource) eachRecord(
 	}
 	return eachBatch(seg, from.Offset, func(at int64, h *batch, payload []byte) error {
 		switch {
-		case h.group != g.number && at != segmentHead:
+		case h.group != from.Number && at != segmentHead:
 			return nil
 		case raft.Checksum(payload) != h.sum:
 			damaged(corrupt(seg.name, at, fmt.Sprintf("batch %d is damaged", h.sequence)))
@@ -161,7 +170,7 @@ func (s historySource) eachRecord(
 			if !ok {
 				return corrupt(seg.name, at, errBadRecord.Error())
 			}
-			if err := visit(logarchive.Place{Segment: seg.number, Offset: at}, kind, payload[:n]); err != nil {
+			if err := visit(logarchive.Place{Segment: seg.number, Offset: at, Number: from.Number}, kind, payload[:n]); err != nil {
 				return err
 			}
 			payload = payload[n:]

@@ -15,7 +15,9 @@ type recordsSource struct {
 	records []byte
 }
 
-func (s recordsSource) Replay(id raft.GroupID, h *logarchive.History) {
+func (recordsSource) Number(raft.GroupID) uint32 { return 1 }
+
+func (s recordsSource) Replay(id raft.GroupID, _ uint32, _, _ uint64, h *logarchive.History) {
 	r := historyReplay{group: &sharedGroup{id: id}, history: h, isNamed: true}
 	for rest := s.records; ; {
 		n, kind, ok := recordSize(rest)

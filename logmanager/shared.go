@@ -114,6 +114,10 @@ func (s *Shared) load(files FS, dir string, o SegmentOptions, d *dialect) error 
 	if err := s.init(files, dir, o, d, s); err != nil {
 		return err
 	}
+	// The erasure of a new group with the number of a former replica would also erase that replica's entries.
+	for _, f := range s.archive.FormerReplicas() {
+		s.lastNumber = max(s.lastNumber, f.Number)
+	}
 	s.publish()
 	s.archive.NoteSource(historySource{s})
 	return nil

@@ -46,12 +46,15 @@ func (s *Shared) Remove(id raft.GroupID, note []byte) error {
 
 func (s *Shared) remove(id raft.GroupID, note string) {
 	s.tombstones.add(id, note)
+	if s.archive.NoteTombstone(id, note) {
+		s.purge.removedIn = s.last().number
+	}
 	g := s.byID[id]
 	if g == nil {
 		return
 	}
 	s.purge.removedIn = s.last().number
-	s.archive.NoteRemoval(id, g.number)
+	s.archive.NoteRemoval(id, g.number, g.last, note)
 	s.noteShrinking(g)
 	g.reset(raft.LogID{})
 	g.removed = true

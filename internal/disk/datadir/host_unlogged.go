@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
 )
 
 // unloggedMarker is an empty directory in the subdirectory of a new group that keeps its state on disk. Such a group has files
@@ -49,10 +50,7 @@ func (d Dir) removeIfUnlogged(folder string) error {
 
 // RemoveAllUnlogged is like [Dir.RemoveIfUnlogged], for all groups except those in the log.
 func (d Dir) RemoveAllUnlogged(logged []raft.GroupID) error {
-	isLogged := make(map[string]bool, len(logged))
-	for _, group := range logged {
-		isLogged[GroupPath(d.Path, group)] = true
-	}
+	isLogged := d.foldersOf(logged)
 	names, err := d.files().List(filepath.Join(d.Path, groupsDir))
 	for _, name := range names {
 		if folder := filepath.Join(d.Path, groupsDir, name); isData(name) && !isLogged[folder] {
@@ -60,4 +58,30 @@ func (d Dir) RemoveAllUnlogged(logged []raft.GroupID) error {
 		}
 	}
 	return err
+}
+
+// GroupsWithoutLog returns the groups that have a snapshot, and are not among those in the log.
+func (d Dir) GroupsWithoutLog(logged []raft.GroupID) (groups []raft.GroupID) {
+	isLogged := d.foldersOf(logged)
+	// A group that is missed here is found when it fails to start.
+	names, _ := d.files().List(filepath.Join(d.Path, groupsDir))
+	for _, name := range names {
+		folder := filepath.Join(d.Path, groupsDir, name)
+		if isLogged[folder] {
+			continue
+		}
+		cluster, group, err := snapshot.OwnerOf(filepath.Join(folder, snapshotDir))
+		if err == nil && cluster == d.Member.Cluster && folder == GroupPath(d.Path, group) {
+			groups = append(groups, group)
+		}
+	}
+	return groups
+}
+
+func (d Dir) foldersOf(groups []raft.GroupID) map[string]bool {
+	folders := make(map[string]bool, len(groups))
+	for _, group := range groups {
+		folders[GroupPath(d.Path, group)] = true
+	}
+	return folders
 }

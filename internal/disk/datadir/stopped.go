@@ -20,6 +20,10 @@ type Stopped struct {
 	*Report
 	// Parts has the ranges of the log between its holes, oldest first. It is empty if LogError is set.
 	Parts []logarchive.Part
+	// HasMovedAway is set if the log ends where the replica moved to another Host. The group has later entries there.
+	HasMovedAway bool
+	// formerCommitted is the commit index of a replica that has moved away, or 0.
+	formerCommitted raft.Index
 
 	// history has the entries before firstLive.
 	history   *logarchive.History
@@ -43,7 +47,7 @@ func OpenStopped(
 		return nil, errors.Join(err, s.Close())
 	}
 	if s.LogError == nil {
-		s.addHistory(archive.History(s.Member.Group, s.Base))
+		s.readHistory(archive)
 	}
 	return s, nil
 }
@@ -97,7 +101,7 @@ func (s *Stopped) openHosted(d Dir, choose func([]raft.GroupID) (raft.GroupID, e
 	log, err := d.openShared()
 	s.Report = &Report{LogError: err}
 	if err == nil {
-		s.log, groups = log, log.Groups()
+		s.log, groups = log, withMovedGroups(log.Groups(), d.Archive)
 	} else if errors.Is(err, raft.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
 		groups, err = d.groupsWithSnapshots()
 	}
@@ -179,7 +183,7 @@ func (s *Stopped) Committed() raft.Index {
 	if c := &s.Configuration; !c.Joint() && len(c.Voters) == 1 && c.Voters[0].ID == s.Member.ID {
 		return s.Last.Index
 	}
-	return s.newest().Last.Index
+	return max(s.newest().Last.Index, s.formerCommitted)
 }
 
 // Close releases the directory.

@@ -46,6 +46,8 @@ type Archive struct {
 	// strays must be removed. They are second names of live segments, or may have entries of unknown removed groups.
 	strays []File
 	index  index
+	// movedGroups has the groups of the removals whose entries are kept. It spares each tombstone a search.
+	movedGroups map[raft.GroupID]bool
 	// isDirty is set while the stored index is out of date.
 	isDirty bool
 }
@@ -53,7 +55,7 @@ type Archive struct {
 // New returns the archive of a running member or Host. The functions must not block.
 func New(limits func() Limits, admission func() Admission) *Archive {
 	return &Archive{
-		limits: limits, admission: admission,
+		limits: limits, admission: admission, movedGroups: map[raft.GroupID]bool{},
 		clock: clock{untimed: map[raft.GroupID]bool{}}, index: index{Events: map[raft.GroupID][]event{}},
 	}
 }
@@ -91,6 +93,7 @@ func (a *Archive) Load(names []string, stored []byte, firstLive uint64, removesG
 			x.LostUntil = time.Time{}
 		}
 		a.index = x
+		a.listMovedGroups()
 	}
 	a.index.FirstLive, a.index.Unbroken = firstLive, unbroken
 	a.isDirty = len(a.files) == 0 && slices.Contains(names, IndexName)

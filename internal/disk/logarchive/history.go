@@ -2,6 +2,7 @@ package logarchive
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sort"
 
@@ -10,10 +11,12 @@ import (
 
 // Source gives access to the archived and the live segments of a log. Package logmanager implements it.
 type Source interface {
-	// Replay reports all records of a group to h, oldest first.
-	Replay(group raft.GroupID, h *History)
-	// Entries calls visit for a group's entries from a place to the end of its segment, until visit returns false.
-	Entries(group raft.GroupID, from Place, visit func(*raft.Entry) bool) error
+	// Number returns a group's number in the log, or 0 if the log does not have the group.
+	Number(group raft.GroupID) uint32
+	// Replay reports the records of the replica with the given number to h, from the segments first to last.
+	Replay(group raft.GroupID, number uint32, first, last uint64, h *History)
+	// Entries calls visit for a replica's entries from a place to the end of its segment, until visit returns false.
+	Entries(from Place, visit func(*raft.Entry) bool) error
 	// Verify reads all of an archived segment, and returns its first damage.
 	Verify(f File) error
 	// Seal continues the log in a new file, and keeps all earlier files from being recycled. It returns false if nothing was
@@ -25,6 +28,8 @@ type Source interface {
 type Place struct {
 	Segment uint64
 	Offset  int64
+	// Number is the number in the log of the replica that has written the batch.
+	Number uint32
 }
 
 // NoteSource records that the log is open.
@@ -58,15 +63,19 @@ type History struct {
 	Parts []Part
 	// Damage describes the first file that could not be read in full, or is nil.
 	Damage error
+	// Configuration is the last one that the files have, or zero.
+	Configuration raft.Configuration
 
 	source Source
-	group  raft.GroupID
 	// runs is sorted, and covers all parts.
 	runs []run
 	// markers maps the end of each announced gap to the entry that announced it.
 	markers map[raft.LogID]raft.LogID
 	// isInterrupted is set if records may be missing before the next one.
 	isInterrupted bool
+	// repeated is the last entry of a replica that has come back to this Host, while it only repeats what an earlier replica had.
+	// Otherwise it is nil.
+	repeated *raft.LogID
 }
 
 // run is a range of entries with one term. They are in one segment, from the given place on, or else they are a gap.
@@ -83,11 +92,45 @@ const runBytes = 1 << 20
 
 // History reads all files, and returns a group's history up to the entry after which its live log begins.
 func (a *Archive) History(group raft.GroupID, base raft.LogID) *History {
-	h := &History{source: a.source, group: group, markers: map[raft.LogID]raft.LogID{}}
-	h.ContinueAfter(raft.LogID{})
-	a.source.Replay(group, h)
+	h, former := a.replayFormerReplicas(group)
+	if number := a.source.Number(group); number != 0 {
+		a.source.Replay(group, number, former.Segment, math.MaxUint64, h)
+	}
+	h.repeated = nil
 	h.ContinueAfter(base)
 	return h
+}
+
+// FormerHistory is like [Archive.History], but has all entries of the group's [FormerReplica] values, and no others.
+func (a *Archive) FormerHistory(group raft.GroupID) *History {
+	h, _ := a.replayFormerReplicas(group)
+	return h
+}
+
+func (a *Archive) replayFormerReplicas(group raft.GroupID) (h *History, latest FormerReplica) {
+	h = &History{source: a.source, markers: map[raft.LogID]raft.LogID{}}
+	h.ContinueAfter(raft.LogID{})
+	for _, f := range a.FormerReplicas() {
+		if f.Group != group {
+			continue
+		}
+		a.source.Replay(group, f.Number, latest.Segment, f.Segment, h)
+		h.repeated = nil
+		h.ContinueAfter(f.Last)
+		h.Compacted(f.Committed)
+		h.repeated, latest = new(raft.LogID), f
+	}
+	return h, latest
+}
+
+// skipIfRepeated reports whether a replica that has come back is still catching up with its predecessor. Its records must not cut
+// the history short then, because it may get a snapshot in place of the remaining entries.
+func (h *History) skipIfRepeated(id raft.LogID) bool {
+	if h.repeated == nil || (id.Index != 0 && id != h.lastPart().Base && !h.has(id)) {
+		return false
+	}
+	*h.repeated = id
+	return true
 }
 
 func (h *History) lastPart() *Part { return &h.Parts[len(h.Parts)-1] }
@@ -106,6 +149,10 @@ func (h *History) has(id raft.LogID) bool {
 // that entry only if they include it, by Raft's Log Matching Property, or if they announce a gap up to it.
 func (h *History) ContinueAfter(id raft.LogID) {
 	h.isInterrupted = false
+	if h.skipIfRepeated(id) {
+		return
+	}
+	h.repeated = nil
 	switch marker := h.markers[id]; {
 	case h.has(id):
 		h.dropFrom(id.Index + 1)
@@ -149,6 +196,15 @@ func (h *History) Compacted(i raft.Index) { h.lastPart().Committed = max(h.lastP
 
 // Append records an entry, and the place of its batch.
 func (h *History) Append(e *raft.Entry, at Place) {
+	if h.skipIfRepeated(e.ID()) {
+		return
+	}
+	if previous := h.repeated; previous != nil {
+		h.repeated = nil
+		if previous.Index+1 == e.Index {
+			h.ContinueAfter(*previous)
+		}
+	}
 	if h.isInterrupted || e.Index != h.lastPart().Last+1 {
 		h.ContinueAfter(raft.LogID{Index: e.Index - 1})
 	}
@@ -156,9 +212,15 @@ func (h *History) Append(e *raft.Entry, at Place) {
 	if end, ok := skipOf(e); ok {
 		h.markers[end] = e.ID()
 	}
+	if e.Kind == raft.EntryConfiguration {
+		if c, err := raft.DecodeConfiguration(e.Index, slices.Clone(e.Data)); err == nil {
+			h.Configuration = c
+		}
+	}
 	if n := len(h.runs); n > 0 {
 		r := &h.runs[n-1]
-		if r.last+1 == e.Index && r.term == e.Term && r.at.Segment == at.Segment && at.Offset-r.at.Offset < runBytes {
+		if r.last+1 == e.Index && r.term == e.Term && r.at.Segment == at.Segment && r.at.Number == at.Number &&
+			at.Offset-r.at.Offset < runBytes {
 			r.last = e.Index
 			return
 		}
@@ -206,7 +268,7 @@ func (h *History) Count(first, last raft.Index) (n int64) {
 
 func (h *History) read(r run, visit func(*raft.Entry) error) error {
 	var failure error
-	err := h.source.Entries(h.group, r.at, func(e *raft.Entry) bool {
+	err := h.source.Entries(r.at, func(e *raft.Entry) bool {
 		// The segment may also have entries that were replaced.
 		if e.Index == r.first && e.Term == r.term {
 			r.first++

@@ -10,7 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// IndexName is the file that has what a restarted member must know about the archived segments. "inspect" does not need it.
+// IndexName is the file that has what a restarted member must know about the archived segments. "inspect" needs it only
+// to find the replicas that have moved away.
 const IndexName = "archive-index"
 
 // indexMagic ends with the format's version.

@@ -184,6 +184,10 @@ var Beginning = time.Unix(0, 0).UTC()
 func (a *Archive) KeptSince() time.Time {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	return a.keptSince()
+}
+
+func (a *Archive) keptSince() time.Time {
 	switch {
 	case a.index.Unbroken <= 1:
 		return Beginning
