@@ -135,7 +135,7 @@ func (k *replicaManager) replica(b requestBasis, voters []raft.Peer) (n *node.No
 func (b requestBasis) checkLife(life uint64) error {
 	if life != 0 && b.life != 0 && life != b.life {
 		return badRequest(errors.New("the replica here belongs to another group of the same " +
-			"name, and is kept; if it is the wrong one, delete it with Host.Remove"))
+			"name, and is kept; if it is the wrong one, delete it with Host.Remove, or run raftctl drain for this process and empty its directory"))
 	}
 	return nil
 }
@@ -237,7 +237,7 @@ func (k *replicaManager) delete(ctx context.Context, _ http.ResponseWriter, r *h
 	result := make(chan error, 1)
 	go func() {
 		defer unlock()
-		err := k.host.Remove(context.WithoutCancel(ctx), b.group)
+		err := k.notices.RemoveMoved(context.WithoutCancel(ctx), b.group)
 		if err == nil {
 			k.notices.Room().Release(b.group, false)
 			err = k.free(b.group)
@@ -286,7 +286,12 @@ func (k *replicaManager) checkUnstarted(b requestBasis, startErr error) error {
 	if err != nil {
 		return errors.Join(startErr, err)
 	}
-	if !u.HasStore && !errors.Is(startErr, raft.ErrDiskFull) {
+	hasLostLog := k.notices.HasLostLog(b.group)
+	if hasLostLog {
+		// Without a snapshot, the last entry of the state on disk is unknown, but the replica must not count as empty.
+		u.Last.Index = max(u.Last.Index, 1)
+	}
+	if !u.HasStore && !hasLostLog && !errors.Is(startErr, raft.ErrDiskFull) {
 		// Replicas.Deleted would erase the application's own data, which may not be from this log, and may be the only copy.
 		return startErr
 	}

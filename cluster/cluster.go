@@ -132,7 +132,7 @@ func (c *Cluster) start() error {
 		return err
 	}
 	c.atStop(c.rpc.Close)
-	for _, start := range []func() error{c.startSync, c.startRoom, c.startRepair, c.startRouter, c.startOperator} {
+	for _, start := range []func() error{c.startSync, c.startRoom, c.startLastBackup, c.startRepair, c.startRouter, c.startOperator} {
 		if err := start(); err != nil {
 			return err
 		}

@@ -61,7 +61,8 @@ func (c *Cluster) fillingPath() string { return filepath.Join(c.hostOpts.Dir, "f
 // records this, because the process may restart when it has received only some of its replicas.
 func (c *Cluster) beginFilling() bool {
 	files := vfs.OS()
-	empty := len(slices.Collect(c.host.Stored())) == 0
+	hasLog := func(id raft.GroupID) bool { return !notice.Unwrap(c.host).HasLostLog(id) }
+	empty := !slices.ContainsFunc(slices.Collect(c.host.Stored()), hasLog)
 	if _, err := os.Stat(c.fillingPath()); err != nil && !empty {
 		return false
 	} else if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -25,6 +26,8 @@ type replicas struct {
 	unstarted sync.Map // the ids of stored replicas that could not be started yet
 	// kept is the set of deleted groups whose data stays on disk until an operator erases it.
 	kept sync.Map
+	// arrived has an element if a replica has moved to this process since it last asked for the time of the last backup.
+	arrived chan struct{}
 
 	mu  sync.Mutex
 	all bool // every group must be reconciled
@@ -47,7 +50,7 @@ type replicas struct {
 // startReplicas starts the replicas on disk, and the goroutine that reconciles them with the cluster's directory.
 func (c *Cluster) startReplicas() error {
 	c.replicas = replicas{
-		wake: make(chan struct{}, 1), all: true, addresses: true,
+		wake: make(chan struct{}, 1), arrived: make(chan struct{}, 1), all: true, addresses: true,
 		due: map[raft.GroupID]bool{}, busy: map[raft.GroupID]bool{}, failed: map[raft.GroupID]bool{},
 		permits:   map[raft.GroupID][]directory.Founder{},
 		reporters: map[raft.GroupID]reporter{},
@@ -55,6 +58,8 @@ func (c *Cluster) startReplicas() error {
 	if err := c.loadKept(); err != nil {
 		return err
 	}
+	c.keepMovedEntries()
+	c.findLostLogs()
 	c.startStored()
 	c.dir.watch(c.noteChanges)
 	c.spawn(c.dispatch)
@@ -111,6 +116,10 @@ func (c *Cluster) startReplica(o node.Options) (*node.Node, error) {
 		return nil, fmt.Errorf("cluster: group %s: %w", o.Group, err)
 	}
 	n, err := c.runReplica(o)
+	if errors.Is(err, raft.ErrLostLog) && notice.Unwrap(c.host).NoteLostLog(o.Group) {
+		c.replicas.unstarted.Store(o.Group, true)
+	}
+	nudge(c.replicas.arrived)
 	c.replicas.enqueue(o.Group) // the group may have been deleted while the replica was starting
 	return n, err
 }
@@ -128,7 +137,11 @@ func (c *Cluster) runReplica(o node.Options) (*node.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.host.Start(all)
+	n, err := c.host.Start(all)
+	if errors.Is(err, raft.ErrLostLog) {
+		err = c.lostLogError(o.Group)
+	}
+	return n, err
 }
 
 // replicaOptions completes the argument of [Cluster.runReplica].
@@ -227,9 +240,9 @@ func (c *Cluster) dispatch() {
 	}
 }
 
-// ownGroups returns the groups that are stored on this process or assigned to it.
+// ownGroups returns the groups that are stored on this process, are assigned to it, or have left their entries here.
 func (c *Cluster) ownGroups() []raft.GroupID {
-	ids := slices.Collect(c.host.Stored())
+	ids := slices.AppendSeq(notice.Unwrap(c.host).MovedAway(), c.host.Stored())
 	c.dir.read(func(s *directory.State) {
 		for g := range s.Groups() {
 			if g.Lists(c.hostOpts.ID) {

@@ -185,18 +185,21 @@ func (t *tool) drainProcess(
 			Changed: "yes", Code: cli.ExitUnknown, Partly: true,
 			Next: "the cluster continues the drain as soon as it can; repeat the command to wait for it"}
 	}
-	t.warnIfKept(ctx, c, id)
+	t.warnIfNeeded(ctx, c, id)
 	return t.done(string(id) + " " + goal)
 }
 
-// warnIfKept warns if the process still stores data of deleted groups, because the operator is likely to erase its disk
+// warnIfNeeded warns if the process may store data that no other process has, because the operator is likely to erase its disk
 // next.
-func (t *tool) warnIfKept(ctx context.Context, c *remote.ClusterClient, id raft.PeerID) {
+func (t *tool) warnIfNeeded(ctx context.Context, c *remote.ClusterClient, id raft.PeerID) {
 	// Ignore the error: this health report is needed only for a warning.
 	v, _ := c.Verdict(ctx)
 	for _, w := range v.Health.Warnings {
-		if w.Member == id && w.Kind == clusterhealth.KindKept {
+		switch {
+		case w.Member == id && (w.Kind == clusterhealth.KindKept || w.Kind == clusterhealth.KindArchiveNeeded):
 			fmt.Fprintf(t.Messages, "warning: %s %s\n", id, w.Text)
+		case w.Kind == clusterhealth.KindNoWayBack:
+			fmt.Fprintf(t.Messages, "warning: %s: %s\n", health.Some(w.Examples, w.Groups), w.Text)
 		}
 	}
 }

@@ -33,6 +33,7 @@ var safeFields = wordSet(`id group life origin role leader addr addrs kind membe
 var safeKinds = wordSet(`slow silent unreachable stalled behind blocked no-leader no-vote lacks-state diverged disk-full
 	no-listener witness-full witness-high wrong-kind mismatched certificate changing stopped removed keys-high keys-full
 	not-atomic unguarded calls-refused held clock time-ahead moved unreported unasked missing unconfirmed directory crashing restarts
+	no-way-back archive-needed
 	archive-short few-voters restoring paused one-zone unlisted retired kept settings memory-low overloaded hung state-waits disk-low`)
 
 // safeLabels are the labels of members that this library reads, besides the admin URL.

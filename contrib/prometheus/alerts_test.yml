@@ -308,6 +308,20 @@ tests:
               description: A mistake may not be undone exactly. Back up now. Then make room on the disks, or back up more often.
               runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftnowayback
 
+  - name: the processes that a group has left are gone
+    interval: 1m
+    input_series:
+      - {series: 'jraft_cluster_finding{raft_cluster="queue", peer="n1", kind="no-way-back"}', values: 1x20}
+    alert_rule_test:
+      - alertname: RaftNoWayBack
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, raft_cluster: queue, group: "*"}
+            exp_annotations:
+              summary: The archived log of queue does not reach back to the last scheduled backup.
+              description: A mistake may not be undone exactly. Back up now. Then make room on the disks, or back up more often.
+              runbook_url: https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#raftnowayback
+
   - name: a group is never backed up, and its members restart in turn
     interval: 5m
     input_series:

@@ -394,6 +394,8 @@ groups:
           > max by (cluster, namespace, job, raft_cluster, group) (jraft_last_backup_timestamp_seconds > 0)
           or
           max by (cluster, namespace, job, raft_cluster, group) (jraft_finding{group="*",kind="archive-short"})
+          or
+          max by (cluster, namespace, job, raft_cluster, group) (label_replace(jraft_cluster_finding{kind="no-way-back"}, "group", "*", "", ""))
         for: 5m
         labels:
           severity: warning

@@ -128,7 +128,7 @@ func (m *Loop) own() Own {
 		replica := Replica{}
 		if n, runs := m.Host.Group(g); runs {
 			replica = m.describe(n, false)
-		} else if stored[g] {
+		} else if stored[g] && !notice.Unwrap(m.Host).HasLostLog(g) {
 			replica.Condition = Broken
 		}
 		if !slices.Contains(replica.Voters, self) {

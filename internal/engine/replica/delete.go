@@ -124,7 +124,7 @@ func (h *Host) discard(ctx context.Context, id raft.GroupID) error {
 				<-r.closed
 			}
 			h.log.Info("raft: the group was deleted, so this host deletes its replica", "group", string(id))
-			err := h.erase(id)
+			err := h.erase(id, nil)
 			if !h.stores(id) {
 				h.free(id)
 			}

@@ -121,6 +121,8 @@
 //	host_mode.go          many groups, or one standalone replica
 //	host_groups.go        groups are started and listed
 //	host_remove.go        a replica is removed from this process
+//	host_moved.go         the entries of a replica that has moved away stay in the archive
+//	host_lost_log.go      a replica that has lost only its log counts as stored
 //	delete.go             a group is deleted from all processes
 //	host_notices.go       the durable list of deleted groups, and of processes that take no replicas
 //	host_janitor.go       the replicas of deleted groups are erased

@@ -38,7 +38,7 @@ func (h *Host) watchLifetime() {
 			return
 		}
 		members := h.members()
-		if l := retention.LifetimeOf(archiveSettingsOf(members).Age()); l > 0 {
+		if l := retention.LifetimeOf(h.archiveSettings(members).Age()); l > 0 {
 			h.expire(h.archive, members, l)
 			pause = l.NextPause(pause)
 		}

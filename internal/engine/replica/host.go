@@ -54,6 +54,9 @@ type Host struct {
 	// rewriting has an element while a state on disk is being rewritten.
 	rewriting chan struct{}
 
+	// movedAge is the argument of [keeper.KeepMovedEntries], or nil if that was not called.
+	movedAge atomic.Pointer[time.Duration]
+
 	states      hostStates
 	commits     hostCommits
 	room        hostRoom

@@ -27,8 +27,8 @@ func (h *Host) newArchive() *logarchive.Archive {
 					inMemory += r.snapshotter.NewestBytes()
 				}
 			}
-			if len(members) > 0 {
-				age, isAgeKnown = archiveSettingsOf(members).Age(), true
+			if len(members) > 0 || h.hasOnlyFormerReplicas() {
+				age, isAgeKnown = h.archiveSettings(members).Age(), true
 			}
 		}
 		facts := retention.ArchiveFacts{InMemoryBytes: inMemory, Age: age, IsAgeUnknown: !isAgeKnown, LogHasOwnDisk: h.states.ownDisk != nil}
@@ -51,7 +51,7 @@ func archiveSettingsOf(members []*Replica) (all retention.HostSettings) {
 }
 
 func (h *Host) archiveAdmission() logarchive.Admission {
-	settings := archiveSettingsOf(h.members())
+	settings := h.archiveSettings(h.members())
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return settings.Admission(len(h.groups))

@@ -33,6 +33,8 @@ type hosted struct {
 	life uint64
 	// hasStore is true once the group was started with its state on disk.
 	hasStore bool
+	// hasLostLog is true if the group counts as stored only because of its snapshots or its state; see host_lost_log.go.
+	hasLostLog bool
 }
 
 // Start starts a replica that [Host.NewReplica] has created. node.Host.Start documents the errors.
@@ -138,7 +140,7 @@ func (h *Host) adopt(r *Replica, run func()) error {
 		return h.refusal
 	}
 	g := h.groups[r.opts.Group]
-	g.replica, g.stored, g.synced = r, true, false
+	g.replica, g.stored, g.synced, g.hasLostLog = r, true, false, false
 	run()
 	return nil
 }

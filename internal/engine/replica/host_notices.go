@@ -139,12 +139,17 @@ func (k keeper) Inspect(id raft.GroupID) (notice.Unstarted, error) {
 	if g.replica != nil {
 		return notice.Unstarted{}, fmt.Errorf("%w: its member has just started", ErrGroupInUse)
 	}
-	log, logErr := k.store.Load(id)
-	newest, err := k.dataDir().NewestSnapshotOf(id)
+	return k.readStopped(id)
+}
+
+// readStopped describes a replica that does not run. The caller must have claimed its group.
+func (h *Host) readStopped(id raft.GroupID) (notice.Unstarted, error) {
+	log, logErr := h.store.Load(id)
+	newest, err := h.dataDir().NewestSnapshotOf(id)
 	if err := errors.Join(logErr, err); err != nil {
 		return notice.Unstarted{}, err
 	}
-	u := notice.Unstarted{Configuration: newest.Configuration, Last: newest.Last, HasStore: k.hasStateFiles(id)}
+	u := notice.Unstarted{Configuration: newest.Configuration, Last: newest.Last, HasStore: h.hasStateFiles(id)}
 	// A crash during an installation leaves a log that the snapshot has superseded.
 	if log.Last.Term < newest.Last.Term || log.Last.Index < newest.Last.Index {
 		return u, nil

@@ -8,22 +8,34 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // Remove implements node.Host.Remove.
-func (h *Host) Remove(ctx context.Context, id raft.GroupID) error {
+func (h *Host) Remove(ctx context.Context, id raft.GroupID) error { return h.remove(ctx, id, false) }
+
+// remove stops and deletes a replica. If isMove is set, the archive may keep the replica's entries.
+func (h *Host) remove(ctx context.Context, id raft.GroupID, isMove bool) error {
 	if err := errors.Join(id.Validate(), ctx.Err()); err != nil {
 		return err
 	}
 	return h.withClaim(ctx, id, func(g hosted) error {
+		var age time.Duration
+		if isMove {
+			// The replica's own settings count only until it stops.
+			age, isMove = h.ageOfMovedEntries(id)
+		}
 		if r := g.replica; r != nil {
 			r.handOver(ctx)
 			r.End(nil)
 			<-r.closed
 		}
-		return h.erase(id)
+		if isMove {
+			return h.erase(id, h.departureOf(id, g.replica, age))
+		}
+		return h.erase(id, nil)
 	})
 }
 
@@ -51,14 +63,18 @@ func (h *Host) withClaim(ctx context.Context, id raft.GroupID, f func(hosted) er
 //
 // It marks the log as removed before it deletes the snapshots. A crash in between then leaves only unused snapshots,
 // and not a log whose snapshots are missing.
-func (h *Host) erase(id raft.GroupID) error {
+//
+// With a departure, the group's entries stay in the archive. Without one, those of its former replicas are erased too.
+func (h *Host) erase(id raft.GroupID, departure *logarchive.Departure) error {
 	h.mu.RLock()
 	g := *h.groups[id]
 	h.mu.RUnlock()
 	if g.stored {
 		var note []byte
-		if g.removedFromGroup || h.loggedAsRemoved(id) {
-			note = binary.LittleEndian.AppendUint64([]byte{noteRemovedFromGroup}, h.storedLife(id))
+		if departure != nil {
+			note = departure.Note()
+		} else if g.removedFromGroup || h.loggedAsRemoved(id) {
+			note = binary.LittleEndian.AppendUint64([]byte{logarchive.GroupContinues}, h.storedLife(id))
 		}
 		if err := h.writeTombstone(id, note); err != nil {
 			return err
@@ -67,6 +83,10 @@ func (h *Host) erase(id raft.GroupID) error {
 		*h.groups[id] = hosted{claimed: true}
 		h.mu.Unlock()
 		h.log.Info("raft: removed a group from this host", "group", string(id))
+	} else if departure == nil {
+		if err := h.eraseFormerReplicas(id); err != nil {
+			return err
+		}
 	}
 	h.states.forget(id)
 	if f := h.commits.file.Load(); f != nil {
@@ -75,14 +95,10 @@ func (h *Host) erase(id raft.GroupID) error {
 	return h.dataDir().RemoveGroup(id)
 }
 
-// noteRemovedFromGroup is a flag in the first byte of a deleted replica's tombstone. It means that the group continues
-// without this member. The group's unique ID may follow that byte.
-const noteRemovedFromGroup = 1
-
 // movedAway reports whether a locally deleted group still exists on other Hosts. The note argument is the payload of
 // its tombstone. The first result is the group's unique ID, or 0 if unknown.
 func (h *Host) movedAway(id raft.GroupID, note []byte) (life uint64, moved bool) {
-	if len(note) == 0 || note[0]&noteRemovedFromGroup == 0 {
+	if len(note) == 0 || note[0]&logarchive.GroupContinues == 0 {
 		return 0, false
 	}
 	if len(note) > 8 {
@@ -180,6 +196,12 @@ func (h *Host) checkTombstone(o *Options) error {
 		return fmt.Errorf("%w; the group lives on in other processes, so it is not bootstrapped again "+
 			"here. To join it, or a new group of that name, start without BootstrapIfEmpty. If no process "+
 			"has a group of that name any more, raftctl delete-group ends this refusal", raft.ErrRemoved)
+	}
+	if o.bootstraps() {
+		// A new group must not continue the entries of an earlier one.
+		if err := h.eraseFormerReplicas(o.Group); err != nil {
+			return err
+		}
 	}
 	// Delete any snapshots that the erased replica has left, so that the new replica does not load them.
 	return h.dataDir().RemoveGroup(o.Group)

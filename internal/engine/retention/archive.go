@@ -63,8 +63,21 @@ func (h *HostSettings) Add(s Settings) {
 	h.members++
 	h.strictest = max(h.strictest, s.allowedAdmission())
 	h.isWanted = h.isWanted || s.wantsArchive()
-	if s.Age != 0 && (h.age == 0 || s.Age < h.age) {
-		h.age = s.Age
+	h.limitAge(s.Age)
+}
+
+// AddFormer includes a replica that has moved away, and whose entries are kept. It takes that replica's Options.ArchiveAge.
+func (h *HostSettings) AddFormer(age time.Duration) {
+	h.isWanted = true
+	if age < 0 {
+		h.strictest = logarchive.AdmitNone
+	}
+	h.limitAge(age)
+}
+
+func (h *HostSettings) limitAge(age time.Duration) {
+	if age != 0 && (h.age == 0 || age < h.age) {
+		h.age = age
 	}
 }
 

@@ -18,6 +18,8 @@ type Cluster struct {
 	Directory Directory        `json:"directory"`
 	Processes []ClusterProcess `json:"processes"` // sorted by zone and ID
 	Repair    Repair           `json:"repair"`
+	// LastBackup is when the last scheduled backup was reported to any process that answers.
+	LastBackup time.Time `json:"last_backup,omitzero"`
 }
 
 // ClusterHealth summarizes the health of a cluster. Each problem or warning has a count of affected groups, which may

@@ -113,6 +113,7 @@ func judge(f *facts) *View {
 	j.judgeProcesses()
 	j.judgeRepair()
 	j.judgeKept()
+	j.judgeWayBack()
 	j.sumUpGroups()
 	j.Health.OK = len(j.Health.Problems) == 0
 	return new(j.View) // copy the View, so that the reports can be freed

@@ -1,6 +1,9 @@
 package clusterhealth
 
 import (
+	"time"
+
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/operate/notice"
@@ -27,12 +30,16 @@ type report struct {
 	Kept []raft.GroupID `json:"kept,omitempty"`
 	// Disk is nil unless the process keeps its states on disk.
 	Disk *room.Disk `json:"disk,omitempty"`
+	// LastBackup is when the last scheduled backup was reported. Release 11 sends neither it nor Spans.
+	LastBackup time.Time `json:"last_backup,omitzero"`
+	// Spans has the entries that the process keeps of each group. It is nil only in the report of an earlier release.
+	Spans map[raft.GroupID][]notice.Span `json:"spans"`
 }
 
 func (o *Monitor) report() *report {
 	host := o.Host()
 	r := &report{ID: host.ID(), Replicas: o.Intent().Replicas, RepairStatus: o.RepairStatus(),
-		Disk: notice.Unwrap(host).Room().Disk()}
+		Disk: notice.Unwrap(host).Room().Disk(), LastBackup: bridge.LastBackupOf(host).Time(), Spans: notice.Unwrap(host).Spans()}
 	if err := host.Err(); err != nil {
 		r.Fault = err.Error()
 	}
@@ -50,10 +57,21 @@ func (o *Monitor) report() *report {
 				r.Empty = append(r.Empty, g)
 			}
 		} else {
-			r.Groups = append(r.Groups, Row(g, nil, Unstarted(r.ID)))
+			r.Groups = append(r.Groups, Row(g, nil, unstartedInCluster(host, g)))
 		}
 	}
 	return r
+}
+
+// unstartedInCluster is like [Unstarted], with advice for an operator who does not start or remove replicas.
+func unstartedInCluster(host *node.Host, g raft.GroupID) node.Health {
+	text := "the group is stored, but the program has not started it: see the log of that process"
+	if notice.Unwrap(host).HasLostLog(g) {
+		text = "has lost its log, and still has its state"
+	}
+	return node.Health{Problems: []node.Finding{{Member: host.ID(), Kind: health.Unstarted,
+		Text: text + ". If the group has a leader, the cluster rebuilds the replica after --dead-after; otherwise keep the " +
+			"data directory, and see raftctl groups --problems"}}}
 }
 
 // Unstarted returns the health of a replica that is on disk but not running.

@@ -2,6 +2,7 @@ package notice
 
 import (
 	"context"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/operate/room"
 	"github.com/jraft-go/jraft/raft"
@@ -42,6 +43,35 @@ type Keeper interface {
 	// OnDeletion registers f to be called after the Host has removed its replica of a deleted group, and before the
 	// group's name can be reused.
 	OnDeletion(f func(raft.GroupID) error)
+
+	// KeepMovedEntries makes RemoveMoved leave a replica's entries in the archive. The caller must call Host.Remove for each group
+	// of MovedAway that is deleted. Unless age is 0, it limits those entries like Options.ArchiveAge, also if no replica runs.
+	KeepMovedEntries(age time.Duration)
+	// RemoveMoved is like Host.Remove, for a replica whose group continues on other Hosts.
+	RemoveMoved(ctx context.Context, g raft.GroupID) error
+	// MovedAway returns the groups of which the archive keeps the entries of a former replica.
+	MovedAway() []raft.GroupID
+	// Spans describes the entries of the present and the former replicas. It is empty if the Host has no archive.
+	Spans() map[raft.GroupID][]Span
+
+	// WithoutLog returns the groups that have a snapshot, and are unknown to the log.
+	WithoutLog() []raft.GroupID
+	// NoteLostLog makes Host.Stored list a group that has files, but no log. It returns false if the group is listed or in use.
+	NoteLostLog(g raft.GroupID) bool
+	// HasLostLog reports whether a group is listed only because of NoteLostLog.
+	HasLostLog(g raft.GroupID) bool
+}
+
+// Span is a range of a group's committed entries that a Host has without a hole. Other releases read it, so it may only gain fields.
+type Span struct {
+	// The entries continue each state that is later than Since, unless that is zero, and each state that has the entry Base.
+	Since time.Time  `json:"since,omitzero"`
+	Base  raft.Index `json:"base,omitempty"`
+	// Last is the last entry, and Until is its timestamp, or zero.
+	Last  raft.Index `json:"last,omitempty"`
+	Until time.Time  `json:"until,omitzero"`
+	// HasMovedAway is set for the entries of a former replica.
+	HasMovedAway bool `json:"moved_away,omitempty"`
 }
 
 // Unstarted is the result of [Keeper.Inspect].

@@ -88,6 +88,9 @@ func (r clusterReport) String() string {
 	if r.Repair.Waiting != "" && !slices.ContainsFunc(r.Health.Problems, said) {
 		b.WriteString("repair waits: " + r.Repair.Waiting + "\n")
 	}
+	if !r.LastBackup.IsZero() {
+		b.WriteString("last scheduled backup: " + r.LastBackup.UTC().Format(time.RFC3339) + "\n")
+	}
 	for _, f := range r.Health.Warnings {
 		b.WriteString("warning: " + describeFinding(f) + "\n")
 	}

@@ -127,7 +127,12 @@ func (r *groupReport) conclusion() (lines []string) {
 			lines = append(lines, fmt.Sprintf("data of %s: %s", s.ID, text))
 		}
 	}
-	lines = append(lines, describeLastBackup(r.Answers)...)
+	backup := describeLastBackup(r.Answers)
+	lines = append(lines, backup...)
+	// Only the processes of a cluster have addresses of this form.
+	if len(backup) > 1 && strings.Contains(r.group.Best.host.addr, "/~") {
+		lines = append(lines, "the processes that the group has left may have those entries: raftctl members, without --group, warns if they don't")
+	}
 	for _, f := range r.group.Warnings {
 		if f.Kind != health.Unreported || r.group.of(f.Member) == nil {
 			// Show all warnings, except "applied index unknown" for a member whose status raftctl has fetched directly.

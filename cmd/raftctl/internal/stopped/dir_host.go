@@ -38,7 +38,7 @@ func inspectHost(dir string, only raft.GroupID, all bool) (*hostDirectory, error
 		d := newDirectory(dir, g)
 		if g.LogError != nil && r.LogError == nil {
 			d.Damage[0].What, _, _ = strings.Cut(d.Damage[0].What, ". Other groups")
-			d.Damage[0].Next = "keep the directory: the other groups need it. Have the program call " +
+			d.Damage[0].Next = "keep the directory: the other groups need it. A cluster rebuilds the replica by itself. Otherwise have the program call " +
 				"Host.Remove and start this group again: its other members bring it up to date"
 		}
 		h.Groups = append(h.Groups, d)
