@@ -105,11 +105,11 @@ func (s *processes) Boot(m history.Machine) error {
 			o.StateMachine, o.Snapshot, o.LeaseReads = machine, snapshots, s.leases
 			if s.disks {
 				o.StateMachine = observedTyped{machine.StateMachine.(typedMachine), machine}
+				// With such a short log, a replica keeps an archive and earlier states only on request.
+				o.ArchiveAge = 24 * time.Hour
 			}
 			if m.OnDisk {
 				o.State = m.Volume
-				// With such a short log, a replica keeps earlier states only on request.
-				o.ArchiveAge = 24 * time.Hour
 			}
 		},
 	})

@@ -49,6 +49,15 @@ type Directed interface {
 	Recover(survivors []raft.PeerID) ([]raft.GroupID, error)
 	// WipeDirectory deletes a stopped machine's replica of the directory group.
 	WipeDirectory(raft.PeerID)
+	// WipeLog deletes the log that the groups of a stopped machine share.
+	WipeLog(raft.PeerID)
+
+	// ReportBackup tells a running machine that a scheduled backup has just succeeded.
+	ReportBackup(raft.PeerID) error
+	// AsksForBackup reports whether the health report warns that entries since that backup are gone, or only on drained machines.
+	AsksForBackup(via raft.PeerID) bool
+	// LoggedItems returns the items of a group's commands that "inspect" finds in the directory of a stopped machine.
+	LoggedItems(raft.PeerID, raft.GroupID) ([]int, error)
 
 	// Directory returns a machine's member of the directory group, or nil.
 	Directory(raft.PeerID) *node.Node

@@ -19,6 +19,8 @@ var diskOperations = []operation{
 	{name: "fill a disk", directed: 2, play: (*run).fillDisk},
 	{name: "move to disk or back", directed: 2, play: (*run).switchStorage},
 	{name: "move all by the probe", directed: 1, play: (*run).switchAllByProbe},
+	{name: "move a group after a backup", directed: 1, play: (*run).moveAfterBackup},
+	{name: "lose a log", directed: 1, play: (*run).loseLog},
 }
 
 // drawWithDisks chooses the operations for a cluster with [Traits].Disks. Half of the kinds are faults of disks, unless
@@ -268,4 +270,22 @@ func (r *run) switchAllByProbe(d dice) bool {
 	r.compactTarget(d)
 	onDisk := d.oneIn(2) || !slices.ContainsFunc(r.machines, func(m *machine) bool { return m.runs() && m.OnDisk })
 	return r.settle() && r.roll(d, func(m *machine) { r.restartWith(m, onDisk, d) })
+}
+
+// loseLog deletes a machine's shared log, and leaves its snapshots and stores. The cluster must refill it without an operator.
+func (r *run) loseLog(d dice) bool {
+	if !r.settle() {
+		return false
+	}
+	g, m := r.pickTarget(d)
+	if g == nil || !m.serves() || !r.awaitSafeToLose(m) {
+		return false
+	}
+	r.halt(m, d.oneIn(2))
+	r.logf("%s loses its log", m.ID)
+	r.loseVotes(m, r.groups)
+	r.directed.WipeLog(m.ID)
+	m.wiped, m.mayRevert, m.holdings = true, false, nil
+	r.boot(m)
+	return r.settle()
 }

@@ -127,13 +127,17 @@ func (r *run) awaitSafeToLose(victims ...*machine) bool {
 	return true
 }
 
-func (r *run) wipe(m *machine) {
-	r.logf("wipe %s", m.ID)
-	for _, g := range r.withDirectory(r.groups) {
+func (r *run) loseVotes(m *machine, groups []*group) {
+	for _, g := range groups {
 		for _, c := range r.possibleConfigs(g) {
 			r.lostVotes[vote{replica{m.ID, g.name}, c.Incarnation(m.ID)}] = true
 		}
 	}
+}
+
+func (r *run) wipe(m *machine) {
+	r.logf("wipe %s", m.ID)
+	r.loseVotes(m, r.withDirectory(r.groups))
 	r.system.Wipe(m.ID)
 	m.wiped, m.mayRevert, m.holdings = true, false, nil
 	// A self-managing cluster treats a wiped machine as new, so the machine may receive replicas again.

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
@@ -264,6 +265,50 @@ func (s *processes) Keepers(via raft.PeerID) (ids []raft.PeerID) {
 
 func (s *processes) WipeDirectory(id raft.PeerID) {
 	require.NoError(s.t, os.RemoveAll(filepath.Join(s.path(id), "directory")))
+}
+
+func (s *processes) WipeLog(id raft.PeerID) {
+	require.NoError(s.t, os.RemoveAll(filepath.Join(s.path(id), "log")))
+}
+
+func (s *processes) ReportBackup(id raft.PeerID) error {
+	return s.call(context.Background(), id, func(ctx context.Context, p *process) error { return p.post(ctx, "/backup/done") })
+}
+
+func (s *processes) AsksForBackup(via raft.PeerID) (asks bool) {
+	_ = s.call(context.Background(), via, func(ctx context.Context, p *process) error { // the caller asks again
+		verdict, err := p.Health(ctx)
+		for _, f := range verdict.Warnings {
+			asks = asks || f.Kind == "no-way-back" || f.Kind == "archive-needed"
+		}
+		return err
+	})
+	return asks
+}
+
+func (s *processes) LoggedItems(id raft.PeerID, g raft.GroupID) (items []int, _ error) {
+	isListed := false
+	d, err := datadir.OpenStopped(s.path(id), func(all []raft.GroupID) (raft.GroupID, error) {
+		isListed = slices.Contains(all, g)
+		return g, nil
+	}, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close()
+	if !isListed {
+		return nil, nil
+	}
+	adds := newRelease(2, s.atomic, s.program).adds
+	err = d.Entries(d.First, d.Last.Index, func(e *raft.Entry) error {
+		for _, add := range adds {
+			if item, ok := add.Decode(e.Data); ok {
+				items = append(items, item)
+			}
+		}
+		return nil
+	})
+	return items, err
 }
 
 // Recover is the runbook's "A cluster has lost a majority".
