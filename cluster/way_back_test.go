@@ -65,7 +65,7 @@ func (w *ward) wayBackWarnings() (found []string) {
 // drain waits until the process has no replica of the group.
 func (w *ward) drain(id raft.PeerID, g raft.GroupID) {
 	w.setState(id, notice.Drained)
-	w.eventually("the replica has left", func() bool { return !slices.Contains(w.holders(g), id) })
+	w.eventually("the replica has left", func() bool { return !slices.Contains(w.holders(g), id) && !w.hasFolder(id, g) })
 }
 
 func (w *ward) awaitArchive(id raft.PeerID, exists bool) {
@@ -90,7 +90,6 @@ func TestNewMachinesKeepTheWayBackOrWarn(t *testing.T) {
 			require.Empty(t, w.wayBackWarnings())
 			w.drain(id, g)
 		}
-		require.False(t, w.hasFolder("n1", g))
 		w.awaitArchive("n1", true)
 		require.Equal(t, []string{"n1:archive-needed", "n2:archive-needed", "n3:archive-needed"}, w.wayBackWarnings())
 

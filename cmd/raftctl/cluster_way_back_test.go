@@ -39,9 +39,10 @@ func TestDrainWarnsBeforeTheWayBackIsRemoved(t *testing.T) {
 			s.overwrite("a", "later")
 		}
 		s.start("n2")
-		ctlUntil(t, 0, "n2", "members")
+		ctlUntil(t, 0, peerOf("n2").Addr+"  ", "members")
 
-		require.Contains(t, ctl(t, 0, "drain", "n1", "--yes"), "warning: n1 has entries since the last scheduled backup")
+		require.Regexp(t, "warning: .* entries since the last scheduled backup", ctl(t, 0, "drain", "n1", "--yes"))
+		ctlUntil(t, 0, "n1: has entries since the last scheduled backup", "members")
 		ctlUntil(t, 0, "the processes that the group has left may have those entries", "members", "--group", "a")
 
 		ctl(t, 0, "backup", backups, "--keep", "2")
