@@ -34,6 +34,9 @@ func (c *Cluster) keepMovedEntries() {
 	keeper.KeepMovedEntries(age)
 }
 
+// LastBackup implements [clusterhealth.Cluster].
+func (c operated) LastBackup() time.Time { return bridge.LastBackupOf(c.host).Time() }
+
 // lastBackupService names an RPC that returns the Unix time of the last reported backup, or 0.
 const lastBackupService = "last-backup"
 

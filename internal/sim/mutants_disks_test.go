@@ -17,7 +17,7 @@ func init() {
 		{"a new replica claims the whole archive", "host_moved.go", "Since: r.ArchiveSince(),", "Since: k.ArchiveSince(),",
 			"the way back is kept", "move a group after a backup"},
 		{"a replica without its log is not listed", "host_lost_log.go", "if before.stored {", "if before.stored || true {",
-			freed, "lose a log"},
+			"everything ends", "lose a log"},
 	} {
 		name := "disks: " + m.name
 		historyMutants = append(historyMutants, mutant{name, dir + m.file, [][2]string{{m.from, m.to}}})

@@ -8,6 +8,7 @@ package clusterhealth
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
@@ -46,6 +47,8 @@ type Cluster interface {
 	Ready(ctx context.Context) error
 	// CutOff reports whether this process is unready as a whole, and not just because single groups miss it.
 	CutOff(ctx context.Context) bool
+	// LastBackup returns the time of the last scheduled backup that this process knows of, or zero.
+	LastBackup() time.Time
 	// RepairStatus returns nil unless this is the process that repairs the cluster.
 	RepairStatus() *RepairStatus
 

@@ -3,7 +3,6 @@ package clusterhealth
 import (
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/operate/notice"
@@ -39,7 +38,7 @@ type report struct {
 func (o *Monitor) report() *report {
 	host := o.Host()
 	r := &report{ID: host.ID(), Replicas: o.Intent().Replicas, RepairStatus: o.RepairStatus(),
-		Disk: notice.Unwrap(host).Room().Disk(), LastBackup: bridge.LastBackupOf(host).Time(), Spans: notice.Unwrap(host).Spans()}
+		Disk: notice.Unwrap(host).Room().Disk(), LastBackup: o.LastBackup(), Spans: notice.Unwrap(host).Spans()}
 	if err := host.Err(); err != nil {
 		r.Fault = err.Error()
 	}
