@@ -13,6 +13,10 @@ import (
 // maxOpenTables keeps all tables of a single store open up to about 30 GB. Others are opened on demand.
 const maxOpenTables = 4096
 
+// leastSharedShardTables is the least capacity of a shard of the file cache that a Host's stores share. Pebble picks the
+// shard by the file's number alone, and equal stores have equal numbers. So one shard must fit tables of all stores.
+const leastSharedShardTables = 1024
+
 // sizes holds the limits of each store.
 type sizes struct {
 	// memTableBytes is the size of a memtable. A batch of more than half of it bypasses the memtable, which is cheaper.
@@ -54,16 +58,18 @@ type budget struct {
 // takeResources returns the resources for one more store. The first store of a budget decides the size of the cache.
 func (e engine) takeResources(shared *kv.Budget) (_ *resources, release func()) {
 	b, sizes, openTables := new(budget), singleSizes, maxOpenTables
+	shards := runtime.GOMAXPROCS(0)
 	if shared != nil {
 		// Many small stores reach the limit much earlier than a large one, and the connections need descriptors too.
 		b, sizes, openTables = kv.PartOf[budget](shared), sharedSizes, min(maxOpenTables, descriptorLimit()/4)
+		shards = min(shards, max(openTables/leastSharedShardTables, 1))
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.stores == 0 {
 		b.resources = &resources{
 			sizes: sizes, cache: pebble.NewCache(e.cacheBytes),
-			tables:      pebble.NewFileCache(runtime.GOMAXPROCS(0), pebble.FileCacheSize(openTables)),
+			tables:      pebble.NewFileCache(shards, pebble.FileCacheSize(openTables)),
 			compactions: make(turns, maxCompactions()), verifications: make(turns, 1),
 		}
 	}

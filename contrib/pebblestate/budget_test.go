@@ -203,3 +203,29 @@ func TestIdleStoresCostLittle(t *testing.T) {
 		require.LessOrEqual(t, (goroutines-goroutinesBefore)/n, 5)
 	})
 }
+
+func TestTablesOfEqualStoresStayOpenOnManyCores(t *testing.T) {
+	const cores, stores = 256, 24
+	var b kv.Budget
+	usual := runtime.GOMAXPROCS(0)
+	defer runtime.GOMAXPROCS(usual)
+	bubble.Test(t, func(t *testing.T) {
+		var all []*store
+		// The first store sizes the caches.
+		runtime.GOMAXPROCS(cores)
+		for i := range stores {
+			all = append(all, openIn(t, &b, vfs.NewMem(), testDir))
+			runtime.GOMAXPROCS(usual)
+			require.NoError(t, new(writer).run(all[i], 1))
+		}
+		readAll := func() (misses int64) {
+			for _, s := range all {
+				require.NotEmpty(t, content(t, s))
+			}
+			return all[0].db.Metrics().FileCache.Misses
+		}
+		opened := readAll()
+		require.GreaterOrEqual(t, opened, int64(stores))
+		require.Equal(t, opened, readAll())
+	})
+}
