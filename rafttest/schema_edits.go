@@ -139,7 +139,8 @@ var (
 )
 
 const queryNote = "In a cluster, a call during the upgrade may fail with raft.ErrVersion, if it " +
-	"reaches no replica whose program has the query as the caller knows it."
+	"reaches no replica whose program has the query as the caller knows it. Package client then repeats a GET on " +
+	"another process. With typed.AllowMissingFields, a field that the replica's result lacks is zero instead."
 
 const ungated = "With your own codec, nothing keeps such a call from the earlier release, whose " +
 	"members then stop, or apply something else."

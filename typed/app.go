@@ -66,7 +66,10 @@ type method struct {
 
 	// shape describes a query's result type, so that a remote replica can check that its own type is compatible. It is
 	// nil for a command.
-	shape    []byte
+	shape []byte
+	// allowsMissingFields is set by [AllowMissingFields].
+	allowsMissingFields bool
+
 	replaces []predecessor
 	fallback *fallback // set by [Fallback], or nil
 	panics   panicLog
@@ -182,6 +185,7 @@ func (r *registry) register(kind usage, m *method, opts []Option) error {
 		return err
 	}
 	m.app, m.since, m.errors = r, o.since, map[string]error{}
+	m.allowsMissingFields = o.allowsMissingFields
 	if err := m.setFallback(o.fallback); err != nil {
 		return err
 	}

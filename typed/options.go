@@ -36,6 +36,8 @@ type options struct {
 	// rebuild is the function that was passed to [Rebuild], or nil. Its type is func(*S), where S is the state's type.
 	rebuild any
 
+	allowsMissingFields bool
+
 	unique bool
 	// where holds the arguments of [Where].
 	where []string

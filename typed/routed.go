@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/calltime"
@@ -42,9 +43,35 @@ func unansweredByGroup(err error) bool {
 		!errors.As(err, new(finalError)) && !errors.Is(err, raft.ErrTooLarge)
 }
 
+// AllowMissingFields is an option of [Query] for a program of package cluster, where a query may run in another process.
+// It lets a replica answer although its release lacks fields of the result. The caller gets zero in those fields. Without
+// the option, the query fails with raft.ErrVersion until one of the group's replicas is upgraded.
+//
+// Use it for a query that returns stored records, whose new fields are zero anyway until all replicas are upgraded.
+// Don't use it if a new field is computed, or reveals data that is already stored: its zero would be a wrong answer.
+//
+// Only the caller's release needs the option, so it can be added together with the field.
+func AllowMissingFields() Option {
+	return Option{"AllowMissingFields", []usage{forQuery}, func(o *options) error {
+		o.allowsMissingFields = true
+		return nil
+	}}
+}
+
+// fieldlessShape returns the shape of a result without fields, which every replica accepts. Sending no shape would also
+// drop the flags of the request.
+var fieldlessShape = sync.OnceValue(func() []byte {
+	empty := reflect.TypeFor[struct{}]()
+	coder, _ := wire.NewCoder(empty, nil) // an empty struct can be encoded
+	return shapeOf(coder.Packed, empty)
+})
+
 // routed builds the request for a query to a cluster's group.
 func (m *method) routed(r router, arg any, opts []node.ReadOption) (routedQuery, error) {
 	call := routedQuery{Name: m.name, Options: opts, Shape: m.shape}
+	if m.allowsMissingFields {
+		call.Shape = fieldlessShape()
+	}
 	err := m.checkRouter(r)
 	if err != nil {
 		return call, querying.fail(m, raft.NotAppended, "%w", err)
@@ -106,7 +133,7 @@ func (m describer) CheckQuery(name string, shape []byte) error {
 		return fmt.Errorf("%w: the program of the replica that was asked has no query %.255q",
 			raft.ErrVersion, name)
 	}
-	if len(shape) == 0 || bytes.Equal(shape, q.shape) {
+	if len(shape) == 0 || bytes.Equal(shape, q.shape) || bytes.Equal(shape, fieldlessShape()) {
 		return nil
 	}
 	ours, _ := pack.DecodeOutline(q.shape)
