@@ -15,6 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/net/leaderheader"
 )
 
 // smallBody is the size up to which an HTTP body is assumed to take almost no time to transfer. A response body below
@@ -85,6 +87,9 @@ func (c *call) attempt(member *member) outcome {
 	if c.write {
 		c.t.clock.observe(member, response)
 	}
+	if c.group != "" {
+		c.t.members.noteLeader(member, c.group, response)
+	}
 	c.t.learn(member, response)
 	return o
 }
@@ -119,6 +124,12 @@ func (c *call) outgoing(ctx context.Context, member *member, w *watchdog) *http.
 	c.t.members.nameGroups(r.Header, member)
 	if c.t.LearnMembers && c.t.members.wantsList() {
 		r.Header.Set(membersHeader, "?")
+	}
+	if c.group != "" {
+		r.Header.Set(leaderheader.Name, c.group)
+	}
+	if c.reconnects && r.Header.Get("Upgrade") == "" {
+		r.Close = true
 	}
 	if c.maybeApplied {
 		r.Header.Set(retryHeader, "true")

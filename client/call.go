@@ -33,6 +33,10 @@ type call struct {
 	body   *requestBody
 	write  bool
 	keyed  bool
+	// group is the result of [Transport].GroupOf, or empty.
+	group string
+	// reconnects makes each attempt the last on its connection, so that a load balancer picks a process for the next.
+	reconnects bool
 
 	// lastStart is the latest time at which an attempt may begin.
 	lastStart time.Time
@@ -49,6 +53,7 @@ type call struct {
 func newCall(t *Transport, r *http.Request) *call {
 	c := &call{t: t, request: r, header: withKeyOfRedirect(r).Header.Clone(), body: newRequestBody(r), write: isWrite(r),
 		lastStart: time.Now().Add(t.retryFor()), notBefore: map[*member]time.Time{}, initialDoubt: initialDoubt(r)}
+	c.group = t.groupName(r)
 	if c.header == nil {
 		c.header = http.Header{}
 	}
@@ -121,6 +126,15 @@ func (c *call) run() (*http.Response, error) {
 		if c.write {
 			c.t.leader.observe(member, o.response)
 		}
+		if c.isMismatch(&o) {
+			members.noteAnswer(member, o.response)
+			member = c.afterMismatch(member)
+			if member == nil || c.isLate() || !c.body.rewind() {
+				return c.finish(o)
+			}
+			o.discard()
+			continue
+		}
 		if !o.retryable {
 			members.noteAnswer(member, o.response)
 			// A retry or a redirect is not spread evenly, so it can't be compared.
@@ -166,6 +180,11 @@ func (c *call) firstMember() *member {
 	if named := members.find(c.request.URL); named != nil && c.request.Response != nil {
 		// The request follows an HTTP redirect to this member.
 		return named
+	}
+	if c.group != "" && c.request.Context().Value(followsKey{}) == nil {
+		if leader := members.pickLeader(c.group, c.write); leader != nil {
+			return leader
+		}
 	}
 	if c.write {
 		if leader, ok := c.t.leader.pick(); ok {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/net/leaderheader"
 )
 
 const (
@@ -42,6 +44,8 @@ type members struct {
 	readShift int
 	// chance draws the turns and the times of trials.
 	chance *rand.Rand
+	// leaders has the tag of the process that last led each group of a cluster.
+	leaders map[string]leaderheader.Tag
 	identity
 }
 
@@ -54,6 +58,7 @@ type member struct {
 	occupant
 	pace     pace
 	statuses statuses
+	process  process
 }
 
 // health has the recent failures of one member. After a failed attempt, requests avoid the member until it passes a

@@ -57,6 +57,12 @@ type pace struct {
 	othersFloor, earlierFloor time.Duration
 }
 
+// isAvoided reports whether a request avoids the member as slow. Only reads show that a member has recovered, so writes
+// return to it when the reads have ceased.
+func (p *pace) isAvoided(write bool, now time.Time) bool {
+	return p.slow && (!write || now.Sub(p.trialAt) < maxTrialPause)
+}
+
 // noteOwn records an answer of the member itself. A quick answer ends the streak. So does one that is no longer much
 // slower than those of the others, which may have become slow too.
 func (p *pace) noteOwn(took time.Duration, now time.Time) {
@@ -136,8 +142,6 @@ func (m *members) first(write bool) *member {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// Only reads show that a member has recovered, so writes return to it when the reads have ceased.
-	isSlow := func(p *pace) bool { return p.slow && (!write || now.Sub(p.trialAt) < maxTrialPause) }
 	var anyWorks, anyQuick, anySuspect bool
 	for _, member := range m.all {
 		if member.hasFailed() {
@@ -148,13 +152,13 @@ func (m *members) first(write bool) *member {
 			p.scheduleTrial(now, m.chance)
 			return member
 		}
-		anyWorks, anyQuick = true, anyQuick || !isSlow(p)
+		anyWorks, anyQuick = true, anyQuick || !p.isAvoided(write, now)
 		anySuspect = anySuspect || (!p.slow && p.answers >= suspectAnswers)
 	}
 	// A whole round visits every member, so the loop ends within two rounds.
 	for {
 		next := m.advance(write, anySuspect)
-		if skip := (anyWorks && next.hasFailed()) || (anyQuick && isSlow(&next.pace)); !skip {
+		if skip := (anyWorks && next.hasFailed()) || (anyQuick && next.pace.isAvoided(write, now)); !skip {
 			return next
 		}
 	}

@@ -49,6 +49,9 @@ const (
 //   - A write has no key, and may have been applied.
 //   - More than 64 KiB of the body were read, and the request has no GetBody. [http.NewRequest] sets that for bytes and strings.
 //
+// While a cluster is being upgraded, a process may answer a read with 501, because the group's replicas run another
+// release of the program. The Transport then tries each other member once.
+//
 // When it stops retrying, it returns the last response or error. A write that has failed with an error may have been
 // applied, unless that error is [ErrNotApplied]. A response has "changed": "no" only if that holds for all attempts.
 //
@@ -96,6 +99,16 @@ type Transport struct {
 	// A learned member is verified like a given one. If any given URL has HTTPS, the Transport neither learns a URL with
 	// plain HTTP, nor trusts a list that has come over plain HTTP.
 	LearnMembers bool
+
+	// GroupOf, if set, makes the Transport send each request for a service with many groups straight to the process that
+	// leads its group, which saves a hop between processes. It returns the name that the route passes to
+	// cluster.Cluster.Group, or "" for a request that should be spread. It is called once for each request, concurrently,
+	// and must neither change the request nor read its body.
+	//
+	// The Transport learns the leaders from the responses of a service.Server. It picks only among the members that it
+	// would use anyway, so it needs the URLs of all processes, or LearnMembers. A wrong name or a former leader costs
+	// only the hop.
+	GroupOf func(*http.Request) string
 
 	testSwitches //lint:ignore U1000 package switches reaches it through its method
 

@@ -33,6 +33,8 @@ type router struct {
 	panicLog rate.Sometimes
 	// commands counts the commands that wait for a replica of this process.
 	commands atomic.Int64
+	// lastMismatch is nil until a query has found no replica with a fitting program.
+	lastMismatch atomic.Pointer[mismatch]
 
 	mu      sync.RWMutex
 	leaders map[raft.GroupID]raft.PeerID // the process that served each group's last call
@@ -116,6 +118,7 @@ func (r *route) tryReplicas(ctx context.Context, call *groupCall, timed *calltim
 			if !call.anyVoter() && !attempt.followers {
 				c.router.remember(call.group, peer.ID)
 			}
+			r.hintLeader(ctx, call.group, peer.ID)
 			return answer, nil
 		}
 		s.hint, _ = raft.LeaderOf(err)
@@ -139,6 +142,19 @@ func (r *route) tryReplicas(ctx context.Context, call *groupCall, timed *calltim
 			}
 		}
 	}
+}
+
+// hintLeader records the group's leader for the client of an HTTP request, if that client has asked for it. A remote
+// server of the call is the leader, or else a replica, which names the leader when it gets the next request.
+func (r *route) hintLeader(ctx context.Context, group raft.GroupID, server raft.PeerID) {
+	request := bridge.RequestOf(ctx)
+	if request == nil || request.Hint.Group != r.name {
+		return
+	}
+	if n, ok := r.c.host.Group(group); ok && server == r.c.hostOpts.ID {
+		server = cmp.Or(r.c.router.host.Leader(n).ID, server)
+	}
+	request.Hint.Set(server)
 }
 
 // next resolves the group's name, stores the group's ID in call, and returns the process to send the call to. Once all
@@ -172,7 +188,7 @@ func (r *route) next(ctx context.Context, call *groupCall, s *search) (raft.Peer
 			return peer, nil
 		}
 		if err := s.endRound(); err != nil {
-			return raft.Peer{}, err
+			return raft.Peer{}, r.noteMismatch(call, err)
 		}
 		sleep(ctx, s.pause)
 	}

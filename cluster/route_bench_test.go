@@ -21,7 +21,7 @@ import (
 // has no replica, with real disks and sockets. They take turns, so that a busy machine slows both
 // alike.
 func BenchmarkRoutedWrites(b *testing.B) {
-	leader, outsider := startOverTCP(b)
+	leader, _, outsider := startOverTCP(b)
 	payload := make([]byte, 100)
 	for _, clients := range []int{1, 64, 512} {
 		b.Run(fmt.Sprint("clients=", clients), func(b *testing.B) {
@@ -53,8 +53,36 @@ func BenchmarkRoutedWrites(b *testing.B) {
 	}
 }
 
+// BenchmarkRoutedReads shows what routing adds to a query. Like a route of package service, each call has its own
+// deadline, and its own [Group].
+func BenchmarkRoutedReads(b *testing.B) {
+	leader, leading, outsider := startOverTCP(b)
+	for _, way := range []struct {
+		name   string
+		target func() typed.Target
+	}{
+		{"node", func() typed.Target { return leader }},
+		{"leader", func() typed.Target { return leading.Group("acme") }},
+		{"outsider", func() typed.Target { return outsider.Group("acme") }},
+	} {
+		b.Run(way.name, func(b *testing.B) {
+			b.ReportAllocs()
+			b.SetParallelism(16)
+			b.RunParallel(func(pb *testing.PB) {
+				for pb.Next() {
+					ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+					if _, err := tallySum.Do(ctx, way.target(), struct{}{}); err != nil {
+						b.Error(err)
+					}
+					cancel()
+				}
+			})
+		})
+	}
+}
+
 // startOverTCP starts four processes with the group "acme".
-func startOverTCP(b *testing.B) (leader *node.Node, outsider *Cluster) {
+func startOverTCP(b *testing.B) (leader *node.Node, leading, outsider *Cluster) {
 	silent := slog.New(slog.DiscardHandler)
 	var hosts []node.HostOptions
 	var seeds []string
@@ -81,7 +109,8 @@ func startOverTCP(b *testing.B) (leader *node.Node, outsider *Cluster) {
 	}
 	_, err := tallyAdd.Do(b.Context(), outsider.Group("acme"), 1)
 	require.NoError(b, err)
-	leader, ok := all[outsider.router.leader(g.ID)].host.Group(g.ID)
+	leading = all[outsider.router.leader(g.ID)]
+	leader, ok := leading.host.Group(g.ID)
 	require.True(b, ok)
-	return leader, outsider
+	return leader, leading, outsider
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/test/bubble"
@@ -127,6 +128,24 @@ func TestRoutedCallsCostOneRoundTripMore(t *testing.T) {
 		for _, stale := range []node.ReadOption{node.Mode(node.Stale), node.MaxStale(time.Minute)} {
 			require.Zero(t, timeOf(func() { require.Equal(t, total, r.sum(r.follower, stale)) }))
 			require.Equal(t, trip, timeOf(func() { require.Equal(t, total, r.sum(r.outsider, stale)) }))
+		}
+	})
+}
+
+func TestCallsNameTheLeaderOfTheClientsGroup(t *testing.T) {
+	slow.Test(t)
+	withRoutes(t, func(t *testing.T, r *routes) {
+		for group, want := range map[string]raft.PeerID{"acme": r.leader.hostOpts.ID, "other": ""} {
+			for _, c := range []*Cluster{r.leader, r.follower, r.outsider} {
+				var read, write bridge.Request
+				read.Hint.Group, write.Hint.Group = group, group
+				_, err := tallySum.Do(bridge.WithRequest(r.minute(), &read), c.Group("acme"), struct{}{})
+				require.NoError(t, err)
+				_, err = tallyAdd.Do(bridge.WithRequest(r.minute(), &write), c.Group("acme"), 1)
+				require.NoError(t, err)
+				require.Equal(t, want, read.Hint.Leader())
+				require.Equal(t, want, write.Hint.Leader())
+			}
 		}
 	})
 }

@@ -29,7 +29,7 @@ import (
 //	410  a feed can't continue from the cursor
 //	413  the request or the command is too large
 //	422  the idempotency key belongs to another request, has expired, or is ignored by the route
-//	501  the command needs a version that not all members run yet
+//	501  the command needs a version that not all members run yet, or no replica's program has the query as this one
 //	503  this attempt has changed nothing, and the request may be repeated on any member after Retry-After
 //	504  the write may have happened: repeat it only with the same idempotency key
 //	507  the disk or the cluster is full, and this attempt has changed nothing
@@ -72,6 +72,9 @@ func Error(status int, text string) error {
 // finalHeader marks the response for an [Error], or for another error of a command. Package client would otherwise take
 // a status such as 503 for a gateway's, and retry.
 const finalHeader = "Raft-Final"
+
+// mismatchHeader marks a query's failure that a process with another release of the program may not have.
+const mismatchHeader = "Raft-Mismatch"
 
 type statusError = bridge.StatusError
 
@@ -156,6 +159,10 @@ func describeFailure(err error, classify func(error) (int, string, string)) (sta
 	}
 	if errors.As(err, new(*statusError)) || errors.Is(err, typed.ErrRefused) {
 		header.Set(finalHeader, "true")
+	}
+	if status == http.StatusNotImplemented && errors.As(err, new(bridge.QueryMismatch)) {
+		header.Set(mismatchHeader, "true")
+		f.Next += ", or a read on another process now"
 	}
 	if errors.Is(err, bridge.ErrKeyUnchecked) {
 		f.allowForEarlierAttempt()

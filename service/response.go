@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/net/leaderheader"
 )
 
 // Responses are written in 64 KiB pieces. The client must read each piece within six times Config.RequestTimeout, which
@@ -54,6 +55,8 @@ type response struct {
 	request *http.Request
 	// route records the commands and queries of that route.
 	route bridge.Request
+	// ownTag is this process's tag while the response has yet to name a group's leader, and otherwise zero.
+	ownTag leaderheader.Tag
 
 	cutoff cutoff
 }
@@ -112,6 +115,9 @@ func (r *response) WriteHeader(status int) {
 	if r.request != nil {
 		r.markRoute(status)
 	}
+	if status >= http.StatusOK {
+		r.nameLeader()
+	}
 	if status >= http.StatusInternalServerError {
 		// The member may have become unready while the request was waiting for its group.
 		r.server.closeIfUnready(r.Header())
@@ -142,6 +148,7 @@ func (r *response) Write(p []byte) (written int, err error) {
 	if r.replaced {
 		return len(p), nil
 	}
+	r.nameLeader()
 	r.length += int64(len(p))
 	if r.length <= bufferedBytes {
 		return r.ResponseWriter.Write(p)
@@ -159,6 +166,7 @@ func (r *response) Write(p []byte) (written int, err error) {
 
 // FlushError is for [http.ResponseController].
 func (r *response) FlushError() error {
+	r.nameLeader()
 	r.begin()
 	defer r.end()
 	return r.control.Flush()

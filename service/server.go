@@ -18,6 +18,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/net/mesh"
+	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/node"
 )
 
@@ -278,6 +279,9 @@ func (s *Server) serve(
 	s.identity.set(b, s.config.cluster())
 	if n, ok := b.(*node.Node); ok {
 		routes = s.withLeaderHint(n, routes)
+	}
+	if process, ok := b.(clusterhealth.Holder); ok {
+		routes = withGroupHints(clusterhealth.Unwrap(process).Host().ID(), routes)
 	}
 	if s.config.ListMembers {
 		routes = s.withMemberList(b, routes)

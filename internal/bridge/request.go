@@ -12,6 +12,8 @@ import (
 type Request struct {
 	// Retry is true if the client has repeated the request because it relies on the idempotency key. It is read-only.
 	Retry bool
+	// Hint tells the client where to send its next request.
+	Hint LeaderHint
 
 	mu    sync.Mutex
 	calls RouteCalls

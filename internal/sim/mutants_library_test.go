@@ -26,6 +26,9 @@ var clientMutants = []mutant{
 	{"the client stays with a slow member", "client/pace.go", [][2]string{{"p.slow = true", ""}}},
 	{"the client never tries a slow member again", "client/pace.go", [][2]string{{"p.trialAfter == 0", "false"}}},
 	{"the client blames a member for a slow route", "client/pace.go", [][2]string{{"m.readTurn == 0 && vary", "false"}}},
+	{"the client keeps a group's first leader", "client/groups.go", [][2]string{{"if old == leader {", "if old != 0 {"}}},
+	{"the client stays with a group's failed leader", "client/groups.go", [][2]string{{"member.hasFailed()", "false"}}},
+	{"the client stays with a group's frozen leader", "client/groups.go", [][2]string{{"now.Sub(p.waitingSince) < leaderPatience", "true"}}},
 	{"the client moves to a group that has run beside its own", "client/identity.go", [][2]string{
 		{"gone && !member.coexists", "gone && true"}}},
 	{"the client believes a server that names no group", "client/identity.go", [][2]string{

@@ -12,9 +12,10 @@ import (
 // package needs an entry here. docs/internals/PACKAGES.md describes the layers.
 var mayImport = map[string][]string{
 	"raft":                         {"internal/address"},
-	"client":                       {"internal/net/dialing", "internal/net/groupheader", "internal/switches"}, // programs that only call a service import nothing else
+	"client":                       {"internal/net/dialing", "internal/net/groupheader", "internal/net/leaderheader", "internal/switches"}, // programs that only call a service import nothing else
 	"internal/net/dialing":         nil,
 	"internal/net/groupheader":     nil,
+	"internal/net/leaderheader":    nil,
 	"internal/address":             nil,
 	"internal/operate/audit":       {},
 	"internal/operate/adminjson":   {"raft"},
@@ -185,7 +186,7 @@ var mayImport = map[string][]string{
 	"service": {
 		"internal/kv", "internal/kv/kvtest",
 		"raft", "fsm", "node", "typed", "admin", "autopilot", "transport/tcptransport",
-		"internal/bridge", "internal/net/groupheader",
+		"internal/bridge", "internal/net/groupheader", "internal/net/leaderheader",
 		"snapshot", // only in tests
 		"service/internal/inspect", "service/internal/owner", "internal/vfs", "service/internal/statefulset",
 		"internal/operate/adminjson", "internal/operate/health", "internal/operate/clusterhealth", "internal/operate/audit",

@@ -41,6 +41,8 @@ type Cluster interface {
 	Intent() Intent
 	// ActiveLabels returns the labels of each process that is not drained, from the local cache. They are read-only.
 	ActiveLabels() []map[string]string
+	// RefusedQuery names a query for which this process has lately found no replica with a fitting program, or is empty.
+	RefusedQuery() string
 	// Lookup finds a group by name in the local cache. It returns false unless the group is ready for requests.
 	Lookup(name string) (adminjson.ClusterGroup, bool)
 	// Ready returns why this process is not ready, or nil.

@@ -111,6 +111,7 @@ func judge(f *facts) *View {
 	j.judgeDirectory()
 	j.judgeGroups()
 	j.judgeProcesses()
+	j.judgeRefusedQueries()
 	j.judgeRepair()
 	j.judgeKept()
 	j.judgeWayBack()

@@ -21,6 +21,8 @@ type report struct {
 	Directory    *adminjson.GroupRow  `json:"directory,omitempty"`
 	RepairStatus *RepairStatus        `json:"mending,omitempty"`
 	Groups       []adminjson.GroupRow `json:"groups"`
+	// RefusedQuery is the result of [Cluster.RefusedQuery]. Release 11 does not send it.
+	RefusedQuery string `json:"refused_query,omitempty"`
 	// Empty lists the groups led by this process that were created for a restore, and have applied their whole log
 	// without finding a backup. Repeating their restore therefore loses no data.
 	Empty []raft.GroupID `json:"empty,omitempty"`
@@ -42,6 +44,7 @@ func (o *Monitor) report() *report {
 	if err := host.Err(); err != nil {
 		r.Fault = err.Error()
 	}
+	r.RefusedQuery = o.RefusedQuery()
 	if n := o.Pilot().Node(); n != nil {
 		s := n.Status()
 		r.Directory = new(Row(s.Group, &s, n.Health()))

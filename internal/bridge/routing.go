@@ -1,0 +1,40 @@
+package bridge
+
+import (
+	"sync"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// QueryMismatch is the error of a query that no replica's program defines as the caller's does. A process with another
+// program may be able to serve the request.
+type QueryMismatch struct{ Err error }
+
+// Error implements error.
+func (e QueryMismatch) Error() string { return e.Err.Error() }
+
+// Unwrap is for [errors.Is].
+func (e QueryMismatch) Unwrap() error { return e.Err }
+
+// LeaderHint is the part of a [Request] in which package cluster records who leads the group that the client has named.
+type LeaderHint struct {
+	// Group is empty unless the client has named a group. It is read-only.
+	Group string
+
+	mu     sync.Mutex
+	leader raft.PeerID
+}
+
+// Set records the leader.
+func (h *LeaderHint) Set(leader raft.PeerID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.leader = leader
+}
+
+// Leader returns the leader, or "" if the group has served no call of the request.
+func (h *LeaderHint) Leader() raft.PeerID {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.leader
+}
