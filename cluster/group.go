@@ -120,6 +120,10 @@ func (r *route) record(ctx context.Context) (g directory.Group, err error) {
 			return g, err
 		}
 		r.pin(g.Lineage(), false)
+		// A concurrent call may have found another group.
+		if lineage, _ := r.pinned(); lineage == g.Lineage() && g.Phase == directory.Ready {
+			return g, nil
+		}
 	}
 	lineage, guessed := r.pinned()
 	g = r.c.dir.group(r.name)

@@ -34,7 +34,13 @@ func (c *Cluster) recordOf(id raft.GroupID) (st replicaRecord) {
 	st.kept = c.isKept(id)
 	var life uint64
 	c.dir.read(func(s *directory.State) {
-		st.Group, _ = s.GroupByID(id)
+		var listed bool
+		st.Group, listed = s.GroupByID(id)
+		if listed && st.Phase == directory.Ready {
+			// Each routed call comes here. Such a group has not ended, and needs no claim.
+			life = s.Life(id)
+			return
+		}
 		st.dead, st.givenUp, life = s.Dead(id), s.GivenUp(id), s.Life(id)
 		name, unknown := s.Claimable(id)
 		holder, taken := s.Group(name)

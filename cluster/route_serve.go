@@ -170,10 +170,13 @@ func (c *Cluster) read(
 ) (reply []byte, index raft.Index, err error) {
 	// Time out, so that the caller can try another replica if this one is cut off from its group. That does not limit
 	// the query's method.
-	waiting, cancel := context.WithTimeout(ctx, call.patience)
-	defer cancel()
+	waiting := bridge.NewTimeout(ctx, call.patience)
+	defer waiting.Release()
 	o = c.bounded(o)
-	opts := []node.ReadOption{node.Mode(node.ReadMode(o.Mode)), node.AtLeast(o.AtLeast), node.MaxStale(o.MaxStale)}
+	var opts []node.ReadOption
+	if o != (bridge.Read{}) {
+		opts = []node.ReadOption{node.Mode(node.ReadMode(o.Mode)), node.AtLeast(o.AtLeast), node.MaxStale(o.MaxStale)}
+	}
 	reply, err = bridge.RunQuery(waiting, n, call.name, opts, func() ([]byte, calltime.Span, error) {
 		if call.once {
 			index = n.Status().Applied

@@ -150,6 +150,26 @@ func TestCallsNameTheLeaderOfTheClientsGroup(t *testing.T) {
 	})
 }
 
+func TestQueryOnTheLeaderAllocatesLittleMoreThanOnItsNode(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		r := newRig(t, 1, func(_ *node.HostOptions, o *Options) { o.Seeds, o.Replicas = o.Seeds[:1], 1 })
+		ctx := r.minute()
+		require.NoError(t, r.up["n1"].Create(ctx, "acme"))
+		time.Sleep(time.Second)
+		allocations := func(to typed.Target) float64 {
+			return testing.AllocsPerRun(1000, func() {
+				request, cancel := context.WithCancel(ctx)
+				defer cancel()
+				_, err := tallySum.Do(request, to, struct{}{})
+				require.NoError(t, err)
+			})
+		}
+		// Routing takes two. The rest is room for the race detector, under which pools drop items.
+		require.LessOrEqual(t, allocations(r.up["n1"].Group("acme")), allocations(r.replica("acme"))+6)
+	})
+}
+
 func TestRoutedErrorsAreThoseOfALocalCall(t *testing.T) {
 	slow.Test(t)
 	withRoutes(t, func(t *testing.T, r *routes) {

@@ -3,7 +3,9 @@ package replica
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
+	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/member"
 )
 
@@ -63,12 +65,38 @@ type readCall struct {
 	err error
 	// confirmedAt is when the leader's read index arrived, or 0. A caller that gives up may read it at any moment.
 	confirmedAt atomic.Int64
+	// timer is nil until a read has had a [bridge.Timeout]. Only the caller uses it.
+	timer *time.Timer
 }
 
 func newReadCall() *readCall {
 	r := &readCall{call: newCall()}
 	r.Caller = r
 	return r
+}
+
+// wait is like [call.wait], but reuses one timer for the timeouts of package cluster.
+func (r *readCall) wait(ctx context.Context) error {
+	timeout, ok := ctx.(*bridge.Timeout)
+	if !ok {
+		return r.call.wait(ctx)
+	}
+	canceled, left := timeout.Parts()
+	if r.timer == nil {
+		r.timer = time.NewTimer(left)
+	} else {
+		r.timer.Reset(left)
+	}
+	select {
+	case <-r.ready:
+		r.timer.Stop()
+		return nil
+	case <-canceled:
+	case <-r.timer.C:
+	}
+	r.timer.Stop()
+	// The context decides, because with GODEBUG=asynctimerchan=1 the tick may stem from an earlier read.
+	return r.call.wait(ctx)
 }
 
 // Ready implements member.Reader.

@@ -1,0 +1,45 @@
+package bridge
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/bubble"
+)
+
+func TestTimeoutEndsAsAnOrdinaryContextDoes(t *testing.T) {
+	for name, c := range map[string]struct {
+		end  func(*Timeout, context.CancelFunc)
+		want error
+	}{
+		"time":    {func(*Timeout, context.CancelFunc) { time.Sleep(time.Second) }, context.DeadlineExceeded},
+		"parent":  {func(_ *Timeout, cancel context.CancelFunc) { cancel() }, context.Canceled},
+		"release": {func(ctx *Timeout, _ context.CancelFunc) { ctx.Release() }, context.Canceled},
+	} {
+		for _, started := range []bool{false, true} {
+			bubble.Test(t, func(t *testing.T) {
+				parent, cancel := context.WithTimeout(t.Context(), time.Hour)
+				defer cancel()
+				ctx := NewTimeout(parent, time.Second)
+				defer ctx.Release()
+				if started {
+					ctx.Done()
+				}
+				end, _ := ctx.Deadline()
+				require.Equal(t, time.Second, time.Until(end))
+				require.NoError(t, ctx.Err())
+
+				c.end(ctx, cancel)
+				synctest.Wait()
+
+				require.Equal(t, c.want, ctx.Err(), name)
+				<-ctx.Done()
+				require.Equal(t, c.want, context.Cause(ctx), name)
+			})
+		}
+	}
+}
