@@ -74,6 +74,8 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (answer groupA
 			"machine by one that has no method Unwrap")))
 	case isEndRequest(call):
 		return c.serveEnd(ctx, n, call)
+	case isAdvanceRequest(call):
+		return groupAnswer{}, c.serveAdvance(ctx, n, call)
 	case call.op == opApply:
 		c.router.commands.Add(1)
 		defer c.router.commands.Add(-1)

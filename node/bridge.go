@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/engine/replica"
@@ -49,6 +51,10 @@ func (inside) Leader(n *Node) raft.Peer { return n.replica.View().Leader }
 func (inside) Settled(n *Node) bool     { return n.replica.Settled() }
 
 func (inside) HasData(n *Node) (bool, error) { return n.replica.HasData() }
+
+func (inside) PadLog(ctx context.Context, n *Node, last raft.Index) error {
+	return n.replica.Snapshotter().PadLog(ctx, n.Status().Applied, last)
+}
 
 func newClusterHandle(h *replica.Host) clusterHandle {
 	return bridge.NewHostHandle[*Node, ApplyOption, ReadOption](inside{h})

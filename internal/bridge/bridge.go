@@ -43,6 +43,8 @@ type Inside[N, A, R any] interface {
 	Settled(replica N) bool
 	// HasData reports whether a replica stores a command, committed or not, or a snapshot.
 	HasData(replica N) (bool, error)
+	// PadLog extends the log of a replica's group with no-ops, until the entry at index last is committed.
+	PadLog(ctx context.Context, replica N, last raft.Index) error
 	// SetMinVotersToUpgrade sets how many voters a group needs to raise its state machine version.
 	SetMinVotersToUpgrade(voters int)
 	// SeemsDown reports whether a peer sends no heartbeats, or says that it is stalled.

@@ -29,6 +29,21 @@ type padding struct {
 	appended raft.Index
 	// skipAbove is the number of missing entries above which the leader is asked to skip them.
 	skipAbove raft.Index
+	// isAlone is true if no backup follows the no-op entries.
+	isAlone bool
+}
+
+// aloneSkipAbove replaces defaultSkipAbove if no backup follows. Many new groups are then padded in a row, and the snapshots
+// of their empty states are cheaper than the entries.
+const aloneSkipAbove = 1024
+
+// NewPadding returns a Restore that changes no state, and only extends the log from a committed index up to a higher one.
+// The id must be random.
+func NewPadding(id uint64, committed, goal raft.Index) *Restore {
+	return &Restore{
+		id: id, tried: true, pause: firstRestorePause,
+		padding: padding{goal: goal, reached: committed, skipAbove: aloneSkipAbove, isAlone: true},
+	}
 }
 
 func (p *padding) missing() raft.Index { return p.goal - min(p.goal, p.reached) }
@@ -62,6 +77,8 @@ func (r *Restore) nextPadding() (p RestoreProposal, ok bool) {
 func (r *Restore) settlePadding(now time.Duration, err error) {
 	r.padding.inFlight--
 	switch {
+	case r.padding.missing() == 0 && r.padding.isAlone && !r.over:
+		r.over, r.outcome = true, raft.Committed
 	case r.padding.missing() == 0:
 	case err == nil:
 		r.pause = firstRestorePause

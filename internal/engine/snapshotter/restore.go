@@ -79,6 +79,15 @@ func (s *Snapshotter) Restore(ctx context.Context, r io.Reader) (outcome raft.Ou
 	return raft.Committed, nil
 }
 
+// PadLog extends the group's log as a restore does, from an index that is committed up to last. It changes no state.
+func (s *Snapshotter) PadLog(ctx context.Context, committed, last raft.Index) error {
+	if committed >= last {
+		return nil
+	}
+	_, err := (&sender{snapshotter: s}).run(ctx, member.NewPadding(rand.Uint64(), committed, last))
+	return err
+}
+
 // abandon proposes an entry that aborts a backup restore, so that members discard its chunks. It need not retry: any
 // member whose snapshots are blocked by the unfinished restore proposes the abort again. See [member.SaveSchedule.End].
 func (s *Snapshotter) abandon(id uint64) {
