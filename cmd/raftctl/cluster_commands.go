@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -46,8 +47,8 @@ func (t *tool) clusterCommands() []*cobra.Command {
 		})
 	cli.ExceptFlag(adopt, &except)
 	return []*cobra.Command{
-		command("create-group NAME", "Create a group in a cluster, unless it exists",
-			cobra.ExactArgs(1), t.createGroup),
+		command("create-group NAME...", "Create groups in a cluster, unless they exist",
+			cobra.MinimumNArgs(1), t.createGroup),
 		command("undrain ID", "Let a drained process of a cluster take replicas again",
 			cobra.ExactArgs(1), t.undrain),
 		command("pause", "Stop a cluster from repairing and balancing itself", cobra.NoArgs,
@@ -75,11 +76,42 @@ func (t *tool) postChangeAction(what, result string) clusterAction {
 }
 
 func (t *tool) createGroup(ctx context.Context, c *remote.ClusterClient, args []string, _ bool) error {
+	if len(args) > 1 {
+		return t.createGroups(ctx, c, args)
+	}
 	g, err := c.Create(ctx, args[0])
 	if err != nil {
 		return err
 	}
 	return t.Print(g, fmt.Sprintf("done. %s runs on %s", g.Name, cli.Join(g.Replicas, ", ")))
+}
+
+func (t *tool) createGroups(ctx context.Context, c *remote.ClusterClient, names []string) error {
+	for _, name := range names {
+		if err := clusterdir.CheckName(name); err != nil {
+			return cli.Failed(err, "correct the name")
+		}
+	}
+	var done atomic.Int64
+	stop := sync.OnceFunc(t.ShowProgress(ctx, func(context.Context) string {
+		return fmt.Sprintf("created %d of %s", done.Load(), cli.CountGroups(len(names)))
+	}))
+	defer stop()
+	var all []adminjson.ClusterGroup
+	for i, name := range names {
+		g, err := c.Create(ctx, name)
+		if err != nil && i == 0 {
+			return err
+		}
+		if err != nil {
+			return &cli.Failure{Text: fmt.Sprintf("the first %d of %s exist, but %s has failed: %v", i, cli.CountGroups(len(names)), name, err),
+				Changed: "maybe", Code: cli.ExitUnknown, Partly: true, Next: "remove the cause, and repeat the command"}
+		}
+		all = append(all, g)
+		done.Add(1)
+	}
+	stop()
+	return t.Print(map[string][]adminjson.ClusterGroup{"groups": all}, "done. All "+cli.CountGroups(len(all))+" exist")
 }
 
 func (t *tool) deleteNamed(ctx context.Context, c *remote.ClusterClient, args []string, discard, yes bool) error {

@@ -29,7 +29,7 @@ The commands below "dir" work on the data directory of a member that does not ru
 have mounted admin.Handler.
 
 Processes that run many groups mount admin.HostHandler. There, --group names one group. Without it,
-members, top, groups, backup, restore and the commands below "dir" work on all groups.
+members, top, groups, verify, backup, restore and the commands below "dir" work on all groups.
 
 The processes of a cluster mount admin.ClusterHandler. There, the address of any one is enough, and
 --group takes a group's name.

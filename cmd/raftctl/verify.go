@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -48,14 +49,22 @@ func (v verification) check() error {
 	return nil
 }
 
+func compareStates(ctx context.Context, group *remote.Client) (verification, json.RawMessage, error) {
+	return remote.Call(ctx, group, remote.Request{Path: "/verify", Harmless: true}, func(v verification) bool { return v.Index > 0 })
+}
+
 func (t *tool) verifyCommand() *cobra.Command {
 	return t.Limited(&cobra.Command{Use: "verify", Args: cobra.NoArgs,
 		Short: "Compare the states of all members",
 		Long: `Every member hashes its state at the same index, while commands go on. The state machine must
-implement fsm.Digester. The exit code is 4 if states differ, and 1 if a member was not compared.`,
+implement fsm.Digester. The exit code is 4 if states differ, and 1 if a member was not compared.
+
+For processes that run many groups, it compares the members of every group, or only those of --group.`,
 		RunE: cli.Action(func(ctx context.Context, _ []string) error {
-			v, raw, err := remote.Call(ctx, &t.Client, remote.Request{Path: "/verify", Harmless: true},
-				func(v verification) bool { return v.Index > 0 })
+			v, raw, err := compareStates(ctx, &t.Client)
+			if errors.Is(err, remote.ErrHost) {
+				return t.verifyAll(ctx)
+			}
 			if err != nil {
 				return err
 			}

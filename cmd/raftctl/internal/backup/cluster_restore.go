@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -41,12 +42,14 @@ type clusterRestore struct {
 	// stale, and may miss unfinished restores.
 	directoryHasQuorum bool
 	hold               bool
+	// replace is true if no backup may be restored into an existing group.
+	replace bool
 }
 
 func (t *restorer) restoreCluster(
 	ctx context.Context, c *remote.ClusterClient, b *Input, flags restoreFlags,
 ) error {
-	r := &clusterRestore{ClusterClient: c, hold: t.hold}
+	r := &clusterRestore{ClusterClient: c, hold: t.hold, replace: flags.replace}
 	if err := r.match(ctx, b, t.client.Group(), flags); err != nil {
 		return err
 	}
@@ -80,6 +83,10 @@ func (t *restorer) restoreCluster(
 	}
 	if !flags.yes {
 		return t.output.Planned(r.plan(b, isNew))
+	}
+	if r.replace && !r.stages && len(r.existing) > 0 {
+		return cli.Failed(errors.New("the cluster can't replace groups while a process runs an old release, or holds its version"),
+			"finish the upgrade, or leave --replace out")
 	}
 	absent := r.absent()
 	if len(absent) > 0 && !r.stages {
@@ -236,7 +243,7 @@ func (r *clusterRestore) target(
 	old, exists := r.existing[name]
 	// Reuse the existing group if possible. Don't if an earlier restore is unfinished, because that restore may still
 	// replace the group.
-	if exists && r.directoryHasQuorum && !r.unfinished[name] && works(old) && last <= old.Applied+maxPadding {
+	if exists && !r.replace && r.directoryHasQuorum && !r.unfinished[name] && works(old) && last <= old.Applied+maxPadding {
 		// Look the group up again, because its replicas may have moved since the groups were listed.
 		if g, err = r.Lookup(ctx, name); !remote.IsAbsent(err) {
 			return g, false, err
@@ -271,6 +278,9 @@ func (r *clusterRestore) plan(b *Input, isNew bool) string {
 	if len(replaced) > 0 {
 		plan += ". The present state of " + health.Some(replaced, len(replaced)) +
 			" is lost, unless you back it up first"
+	}
+	if len(replaced) > 0 && r.replace {
+		plan += ". Their logs are deleted too, so no earlier moment can be computed any more"
 	}
 	if others := len(r.existing) - len(replaced); others > 0 {
 		plan += ". That leaves " + cli.CountGroups(others) + " unchanged"

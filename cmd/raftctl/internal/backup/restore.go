@@ -48,7 +48,8 @@ the directory into which that backup was unpacked.
 In a cluster, a group that does not exist or does not work is made anew, and serves once it has its
 data. Empty machines that wait for their bootstrap get it. They may be other machines than before,
 and fewer or more. With --from, the backup may be of another cluster, or of another group than
---group.`,
+--group. With --replace, working groups are made anew too, and the old ones are deleted with their
+files and their history.`,
 		Args: cobra.ExactArgs(1), Annotations: map[string]string{remote.ResolvesGroup: "true"},
 		RunE: cli.Action(func(ctx context.Context, args []string) error {
 			b, err := Open(ctx, args[0])
@@ -71,6 +72,9 @@ and fewer or more. With --from, the backup may be of another cluster, or of anot
 				return cli.Failed(errors.New("--from needs the address of a cluster, and --group for the "+
 					"backup of one group"), "add those; outside a cluster, raftctl dir import gives a backup "+
 					"other names")
+			case flags.replace:
+				return cli.Failed(errors.New("--replace needs the address of a cluster, and --group for the "+
+					"backup of one group"), "add those; outside a cluster, raftctl dir import makes a new group")
 			case b.Archive != nil:
 				return t.restoreAll(ctx, b, cli.Items(flags.except...), flags.yes)
 			case flags.yes:
@@ -82,14 +86,17 @@ and fewer or more. With --from, the backup may be of another cluster, or of anot
 	HoldFlag(c, &t.hold)
 	c.Flags().StringVar(&flags.from, "from", "",
 		"in a cluster, accept the backup of this `CLUSTER[/GROUP]`; that group is restored as --group")
+	c.Flags().BoolVar(&flags.replace, "replace", false,
+		"in a cluster, restore into new groups, and delete the old ones with their history")
 	return cli.YesFlag(t.client.Limited(c), &flags.yes)
 }
 
 // restoreFlags has the flags of "raftctl restore".
 type restoreFlags struct {
-	yes    bool
-	except []string
-	from   string
+	yes     bool
+	except  []string
+	from    string
+	replace bool
 }
 
 // verify reads a backup to its end, and returns its uncompressed size.

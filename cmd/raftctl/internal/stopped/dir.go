@@ -356,8 +356,10 @@ other by those in --voter and --learner. If the two groups meet, they refuse eac
 			}
 			defer b.Close()
 			if b.Archive != nil {
-				return cli.Failed(fmt.Errorf("%s is the backup of many groups", args[1]), "start the groups "+
-					"empty and use raftctl restore, or unpack it with tar and import one group")
+				return cli.Failed(fmt.Errorf("%s is the backup of many groups", args[1]), fmt.Sprintf("a cluster needs no import: "+
+					"start the program with an empty directory and the cluster id %q, and run raftctl restore %s --yes against it. "+
+					"To only try the backup, start one process without seeds, and add --hold. On Hosts, start the groups "+
+					"empty and use raftctl restore, or unpack it with tar and import one group", b.Archive.Cluster, args[1]))
 			}
 			ofCluster, ofGroup := b.Cluster, b.Group
 			o := node.Options{Dir: args[0], ID: raft.PeerID(id),
