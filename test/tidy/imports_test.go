@@ -179,7 +179,8 @@ var mayImport = map[string][]string{
 	"typed/internal/dump":     {"internal/bridge", "typed/internal/pack"},
 	"service/internal/inspect": {
 		"raft", "snapshot", "internal/bridge", "internal/disk/backupfile", "internal/disk/datadir",
-		"internal/member/apply", "internal/message", "internal/vfs", "internal/kv", "fsm",
+		"internal/member/apply", "internal/message", "internal/vfs", "internal/kv", "fsm", "internal/operate/directory",
+		"cluster", "autopilot", // only in tests
 		"node", "transport", "typed", "internal/kv/kvtest", "internal/disk/logarchive", // only in tests
 	},
 	"service/testdata/unused": {"service", "typed"},

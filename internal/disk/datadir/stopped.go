@@ -30,6 +30,11 @@ type Stopped struct {
 	firstLive raft.Index
 	log       logmanager.Store // nil if the log can't be opened
 	snapshots *snapshot.Files
+
+	// pieces, if set, replaces history and log; see [Join].
+	pieces []piece
+	// sharesLog is set if a [StoppedHost] closes the log.
+	sharesLog bool
 }
 
 // OpenStopped opens one group in a data directory, read-only, and verifies all of its snapshots. The callback choose
@@ -97,14 +102,7 @@ func (s *Stopped) openMember(d Dir, choose func([]raft.GroupID) (raft.GroupID, e
 }
 
 func (s *Stopped) openHosted(d Dir, choose func([]raft.GroupID) (raft.GroupID, error)) error {
-	var groups []raft.GroupID
-	log, err := d.openShared()
-	s.Report = &Report{LogError: err}
-	if err == nil {
-		s.log, groups = log, withMovedGroups(log.Groups(), d.Archive)
-	} else if errors.Is(err, raft.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
-		groups, err = d.groupsWithSnapshots()
-	}
+	groups, err := s.openSharedLog(&d)
 	if err != nil {
 		return err
 	}
@@ -112,6 +110,22 @@ func (s *Stopped) openHosted(d Dir, choose func([]raft.GroupID) (raft.GroupID, e
 	if err != nil {
 		return err
 	}
+	return s.openFolder(d, group)
+}
+
+// openSharedLog opens a Host's log, stores the Host's identity in d, and returns the Host's groups.
+func (s *Stopped) openSharedLog(d *Dir) (groups []raft.GroupID, err error) {
+	log, err := d.openShared()
+	s.Report = &Report{LogError: err}
+	if err == nil {
+		s.log, groups = log, withMovedGroups(log.Groups(), d.Archive)
+	} else if errors.Is(err, raft.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
+		groups, err = d.groupsWithSnapshots()
+	}
+	return groups, err
+}
+
+func (s *Stopped) openFolder(d Dir, group raft.GroupID) error {
 	folder := d.folderOf(group)
 	s.Member, folder.Logger = folder.Member, nil
 	s.setFolder(folder)
@@ -121,7 +135,7 @@ func (s *Stopped) openHosted(d Dir, choose func([]raft.GroupID) (raft.GroupID, e
 	if err := s.openSnapshots(folder); err != nil || s.LogError != nil {
 		return err
 	}
-	return s.load(log)
+	return s.load(s.log)
 }
 
 func (s *Stopped) openSnapshots(d Dir) (err error) {
@@ -149,6 +163,9 @@ func (s *Stopped) Entries(first, last raft.Index, visit func(*raft.Entry) error)
 	if s.LogError != nil {
 		return s.LogError
 	}
+	if s.pieces != nil {
+		return s.joinedEntries(first, last, visit)
+	}
 	if err := s.history.Entries(first, last, visit); err != nil {
 		return err
 	}
@@ -173,6 +190,9 @@ func (s *Stopped) Count(first, last raft.Index) int64 {
 	if s.LogError != nil {
 		return 0
 	}
+	if s.pieces != nil {
+		return s.joinedCount(first, last)
+	}
 	return s.history.Count(first, last) + int64(last+1-min(max(first, s.firstLive), last+1))
 }
 
@@ -191,7 +211,7 @@ func (s *Stopped) Close() (err error) {
 	if s.snapshots != nil {
 		err = s.snapshots.Close()
 	}
-	if s.log != nil {
+	if s.log != nil && !s.sharesLog {
 		err = errors.Join(err, s.log.Close())
 	}
 	return err

@@ -19,7 +19,7 @@ func (r *request) printBackup() error {
 	_, err := r.eachBackup(r.path, false, func(b snapshot.Staged, group raft.GroupID) (err error) {
 		if restored, err = r.restore(b); err == nil {
 			meta := b.Meta()
-			r.note("the state of group %s after entry %d, of %s", group, meta.State,
+			r.detail("the state of group %s after entry %d, of %s", group, meta.State,
 				meta.Time.UTC().Format(time.RFC3339))
 		}
 		return err
@@ -88,19 +88,21 @@ func (r *request) eachHeader(
 ) (cluster string, err error) {
 	in := r.Stdin
 	var file *os.File
-	switch {
-	case path == "-":
-	case backupfile.IsUnpacked(path):
-		packed, w := io.Pipe()
-		defer packed.Close()
-		go func() { w.CloseWithError(backupfile.PackDir(w, path)) }()
-		in = packed
-	default:
-		if file, err = os.Open(path); err != nil {
-			return "", errors.Unwrap(err)
+	if path != "-" {
+		opened, err := openBackupFile(path)
+		if err != nil {
+			return "", err
 		}
-		defer file.Close()
-		in = file
+		defer opened.Close()
+		in = opened
+		file, _ = opened.(*os.File)
+	}
+	if section := r.locateGroup(file); section != nil {
+		b, err := backupfile.Open(section)
+		if err != nil {
+			return "", err
+		}
+		return b.Cluster, use(b, section)
 	}
 	b, archive, err := backupfile.OpenEither(in)
 	if err != nil {
@@ -130,6 +132,20 @@ func (r *request) eachHeader(
 		}
 		return use(b, nil)
 	})
+}
+
+// openBackupFile opens a file, or packs the directory into which an archive was unpacked. Its error lacks the path.
+func openBackupFile(path string) (io.ReadCloser, error) {
+	if backupfile.IsUnpacked(path) {
+		packed, w := io.Pipe()
+		go func() { w.CloseWithError(backupfile.PackDir(w, path)) }()
+		return packed, nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, errors.Unwrap(err)
+	}
+	return file, nil
 }
 
 // uncompressedFile returns f if it is an uncompressed backup that allows random access, and otherwise nil. f may be

@@ -16,17 +16,33 @@ import (
 )
 
 func (r *request) inspectDirectory() error {
+	d, err := datadir.OpenStopped(r.path, r.chooseGroup, r.openingLogger())
+	if err != nil {
+		return explainOpening(err)
+	}
+	defer d.Close()
+	if listed := listIn(r.path); r.group == "" && listed != nil && listed.Len() > 1 {
+		r.note("warning: this is only one of the cluster's %d groups: for all, add the directories of the other processes", listed.Len())
+	}
+	return r.inspectStopped(d)
+}
+
+func (r *request) openingLogger() *slog.Logger {
 	logger := slog.New(slog.NewTextHandler(r.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	d, err := datadir.OpenStopped(r.path, r.chooseGroup, logger.With("changed", "nothing, this is what a start would do"))
+	return logger.With("changed", "nothing, this is what a start would do")
+}
+
+func explainOpening(err error) error {
 	switch {
 	case errors.Is(err, vfs.ErrLocked):
 		return fmt.Errorf(`%w; stop that member first, or inspect the file that "raftctl backup" writes`, err)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w; run this as the user that runs the member", err)
-	case err != nil:
-		return err
 	}
-	defer d.Close()
+	return err
+}
+
+func (r *request) inspectStopped(d *datadir.Stopped) error {
 	for _, damage := range append(slices.Clone(d.SnapshotErrors), d.CoveredError) {
 		if damage != nil {
 			r.note("warning: the directory has damage: %v", damage)
@@ -36,6 +52,9 @@ func (r *request) inspectDirectory() error {
 		r.note("warning: the state of member %s was found to differ from that of the majority", d.Member.ID)
 	}
 	if err := r.resolveTimes(d); err != nil {
+		return err
+	}
+	if err := r.checkSpan(d); err != nil {
 		return err
 	}
 	if r.Machine != nil && !r.noReplay && r.State != nil {
@@ -77,10 +96,17 @@ func provenAt(d *datadir.Stopped, i, committed raft.Index) raft.Index {
 	return committed
 }
 
+func checkIsNew(backup string) error {
+	if _, err := os.Lstat(backup); err == nil && backup != "-" {
+		return fmt.Errorf("%s exists already: name a new file for --backup", backup)
+	}
+	return nil
+}
+
 // printDirectory prints the member's state, or writes it as a backup.
 func (r *request) printDirectory(d *datadir.Stopped) error {
-	if _, err := os.Lstat(r.backup); err == nil && r.backup != "-" {
-		return fmt.Errorf("%s exists already: name a new file for --backup", r.backup)
+	if err := checkIsNew(r.backup); err != nil {
+		return err
 	}
 	if d.Witness() && r.base == "" {
 		return fmt.Errorf(`member %s is a witness, which has no state: inspect a full member, or use "inspect log"`,
@@ -104,7 +130,7 @@ func (r *request) printDirectory(d *datadir.Stopped) error {
 	if err != nil {
 		return err
 	}
-	r.note("the state of group %s on member %s after entry %d", d.Member.Group, d.Member.ID, last)
+	r.detail("the state of group %s on member %s after entry %d", d.Member.Group, d.Member.ID, last)
 	switch proven := max(provenAt(d, last, r.committed(d)), p.start.Last.Index); {
 	case proven >= last:
 	// The member has since caught up, so the operator has no other reason to distrust its log.
@@ -114,9 +140,9 @@ func (r *request) printDirectory(d *datadir.Stopped) error {
 			"on another member", proven+1, last)
 	// Don't advise leaving the entries out: in a recovery, that would lose acknowledged writes.
 	case (r.backup != "" || r.useState != nil) && last < d.Last.Index:
-		r.note("if entry %d has taken effect, then all entries in this state are committed", last+1)
+		r.detail("if entry %d has taken effect, then all entries in this state are committed", last+1)
 	default:
-		r.note("the directory can't prove that entries %d to %d are committed: the group may have replaced the last of "+
+		r.detail("the directory can't prove that entries %d to %d are committed: the group may have replaced the last of "+
 			"them, and may have later ones. To leave them out, use --before %[1]d", proven+1, last)
 	}
 	if r.backup != "" {

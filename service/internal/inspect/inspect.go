@@ -1,6 +1,7 @@
 // Package inspect implements the "inspect" subcommand of every program that is built on package service. It prints the
 // state of a backup or of a stopped member, prints a member's log, and verifies backups. It also writes an earlier
-// state of a member as a backup.
+// state of a member as a backup. For a cluster, it works on all groups in turn (all_groups.go, all_backups.go), and on the
+// directories of several processes together (processes.go).
 //
 // It applies entries with the same code as a running member, so client sessions and restores have the same effect as in
 // the group. But it starts no member, so the application's timers, event delivery and background work don't run.
@@ -29,10 +30,10 @@ import (
 )
 
 const usage = `Usage:
-  PROGRAM inspect state FILE|DIR [--group NAME] [--before ENTRY] [--base FILE|DIR]
+  PROGRAM inspect state FILE|DIR... [--group NAME] [--before ENTRY] [--base FILE|DIR]
                         [--backup NEW-FILE | --minus ENTRY|FILE [--key FIELD] | --duplicates INDEX]
       Print the state of a backup, or of a stopped member, as JSON.
-  PROGRAM inspect log DIR [--group NAME] [--from ENTRY] [--before ENTRY] [--no-replay]
+  PROGRAM inspect log DIR... [--group NAME] [--from ENTRY] [--before ENTRY] [--no-replay]
       Print the log of a stopped member, one JSON object for each entry.
   PROGRAM inspect verify FILE [--group NAME]
       Check that a backup is complete, and that this program can restore it.
@@ -53,6 +54,10 @@ const usage = `Usage:
 ENTRY is an index, or a time such as 2027-01-04T15:30:00+01:00, which stands for the first entry from then on.
 FILE may be compressed with gzip or bzip2, and - is the standard input. Nothing is changed, no port is opened, and no
 alarm, delivery or background work starts.
+
+For a cluster, name the directories of several stopped processes, or copies of them: the logs of each group are joined.
+Without --group, "log", --backup and --minus take all groups, and ENTRY must be a time. If a group fails, the others
+are handled all the same, the exit code is 1, and a backup is called NEW-FILE.incomplete.
 
 A program that keeps its state on disk does so here too, in a temporary directory below $TMPDIR. That needs room for the
 state, unless it is the member's own state on disk, and for FILE if that is compressed or piped.
@@ -106,8 +111,24 @@ type request struct {
 	step   atomic.Pointer[step]
 	stored storedState
 
+	arguments
+	// useState, if set, gets the state instead of its being printed.
+	useState func(*replay) error
+	// hasOutput is set once the state is being printed or used, so that no other replica may be tried.
+	hasOutput bool
+
+	// replicas, if set, has the open group, which replaces path.
+	replicas *replicas
+	// all is nil unless the request is one group's part of a request for all groups.
+	all *allGroups
+}
+
+// arguments is a parsed command line.
+type arguments struct {
 	verb, path, group string
-	from, before      point
+	// morePaths has the directories after the first one.
+	morePaths    []string
+	from, before point
 	// base and backup are the files that the flags of those names give.
 	base, backup string
 	noReplay     bool
@@ -115,9 +136,21 @@ type request struct {
 	duplicates *string
 	// minus and key are the values of the flags of those names.
 	minus, key string
-	// useState, if set, gets the state instead of its being printed.
-	useState func(*replay) error
 }
+
+// fork returns a request with the same arguments and output, but with temporary files of its own. end removes those files.
+func (r *request) fork() (part *request, end func()) {
+	part = &request{
+		Program: r.Program, ctx: r.ctx, cancel: r.cancel, out: r.out, arguments: r.arguments,
+		useState: r.useState, replicas: r.replicas, all: r.all,
+	}
+	if r.State != nil {
+		part.cleanups.add(part.showProgress())
+	}
+	return part, part.cleanups.run
+}
+
+func (a *arguments) paths() []string { return append([]string{a.path}, a.morePaths...) }
 
 // Run executes a command line that [IsCommand] accepts. It returns usage errors as a [bridge.WrongSetting].
 func (p Program) Run(ctx context.Context, args []string) error {
@@ -127,7 +160,7 @@ func (p Program) Run(ctx context.Context, args []string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	p.Stderr = &lockedWriter{w: p.Stderr}
-	r := &request{Program: p, ctx: ctx, cancel: cancel, verb: args[1]}
+	r := &request{Program: p, ctx: ctx, cancel: cancel, arguments: arguments{verb: args[1]}}
 	defer r.cleanups.run()
 	r.out = bufio.NewWriterSize(contextWriter{ctx, p.Stdout}, 64<<10)
 	err := r.parse(args[2:])
@@ -141,11 +174,7 @@ func (p Program) Run(ctx context.Context, args []string) error {
 	if r.State != nil {
 		defer r.showProgress()()
 	}
-	if r.minus != "" {
-		err = r.runMinus()
-	} else {
-		err = r.run()
-	}
+	err = r.runAny()
 	if flushed := r.out.Flush(); err == nil {
 		err = flushed
 	}
@@ -154,7 +183,7 @@ func (p Program) Run(ctx context.Context, args []string) error {
 		err = interruption{context.Cause(ctx), ctx.Err()}
 	}
 	if err != nil {
-		return printableError{fmt.Errorf("inspect %s: %s: %w%s", r.verb, r.path, err, pathHint(r.path))}
+		return printableError{fmt.Errorf("inspect %s: %s: %w%s", r.verb, strings.Join(r.paths(), " "), err, pathHint(r.path))}
 	}
 	return nil
 }
@@ -210,15 +239,15 @@ func (r *request) parse(args []string) error {
 		paths, args = append(paths, set.Arg(0)), set.Args()[1:]
 	}
 	switch {
-	case len(paths) != 1:
-		return fmt.Errorf("need one path, and got %q", paths)
+	case len(paths) == 0, len(paths) > 1 && (r.verb == "verify" || slices.ContainsFunc(paths, isNoDirectory)):
+		return fmt.Errorf("need one path, or several data directories, and got %q", paths)
 	case r.duplicates != nil && r.backup != "":
 		return errors.New("use either --backup or --duplicates")
 	case r.before.index != 0 && r.from.index >= r.before.index,
 		!r.before.time.IsZero() && !r.from.time.Before(r.before.time):
 		return errors.New("--from must be less than --before")
 	}
-	r.path = paths[0]
+	r.path, r.morePaths = paths[0], paths[1:]
 	return r.checkMinus()
 }
 
@@ -232,6 +261,33 @@ func setFile(name *string) func(string) error {
 		*name = text
 		return nil
 	}
+}
+
+// isNoDirectory reports whether path is missing, or may be a backup.
+func isNoDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err != nil || !info.IsDir() || backupfile.IsUnpacked(path)
+}
+
+// runAny handles one group or all groups, depending on the arguments and on what the paths contain.
+func (r *request) runAny() error {
+	if len(r.morePaths) > 0 {
+		return r.runProcesses()
+	}
+	switch err := r.runGroup(); {
+	case !errors.Is(err, errManyGroups) || !r.mayTakeAllGroups():
+		return err
+	case isNoDirectory(r.path):
+		return r.runArchive()
+	}
+	return r.runProcesses()
+}
+
+func (r *request) runGroup() error {
+	if r.minus != "" {
+		return r.runMinus()
+	}
+	return r.run()
 }
 
 func (r *request) run() error {
@@ -251,6 +307,8 @@ func (r *request) run() error {
 		return errors.New(`it is a directory: name the file of a backup, or use "raftctl dir verify"`)
 	case r.verb == "verify":
 		return r.verifyBackup()
+	case r.replicas != nil:
+		return r.inspectReplicas()
 	case isDir:
 		return r.inspectDirectory()
 	case r.verb == "log" || r.before != (point{}) || r.base != "" || r.backup != "":
@@ -262,8 +320,21 @@ func (r *request) run() error {
 
 // note prints a message for the operator. It uses Stderr, so that the message does not mix with the JSON output.
 func (r *request) note(format string, args ...any) {
-	fmt.Fprintln(r.Stderr, escapeText(fmt.Sprintf(format, args...)))
+	text := fmt.Sprintf(format, args...)
+	if r.all != nil {
+		text = r.group + ": " + text
+	}
+	fmt.Fprintln(r.Stderr, escapeText(text))
 }
+
+// detail is like note, for a message that would bury the warnings if it were repeated for all groups.
+func (r *request) detail(format string, args ...any) {
+	if r.all == nil {
+		r.note(format, args...)
+	}
+}
+
+var errManyGroups = errors.New("choose one group with --group")
 
 // chooseGroup returns the group that --group names. In a cluster, a group's ID is its name with a suffix.
 func (r *request) chooseGroup(groups []raft.GroupID) (raft.GroupID, error) {
@@ -281,7 +352,7 @@ func (r *request) chooseGroup(groups []raft.GroupID) (raft.GroupID, error) {
 	case len(matches) == 0:
 		return "", fmt.Errorf("it has no group %q, only %s", r.group, some(groups))
 	}
-	return "", fmt.Errorf("choose one group with --group: it has %s", some(matches))
+	return "", fmt.Errorf("%w: it has %s", errManyGroups, some(matches))
 }
 
 // hasName reports whether id belongs to a cluster's group with the given name.

@@ -18,6 +18,8 @@ import (
 
 // line is the JSON output for one log entry.
 type line struct {
+	// Group is set if the logs of all groups are printed.
+	Group string     `json:"group,omitempty"`
 	Index raft.Index `json:"index"`
 	Term  raft.Term  `json:"term"`
 	Time  string     `json:"time,omitempty"`
@@ -47,7 +49,8 @@ func (r *request) printLog(d *datadir.Stopped) error {
 		return fmt.Errorf(`%w; "raftctl dir log" shows the records before the damage`, d.LogError)
 	}
 	first, last, proven := max(r.from.index, d.First), r.lastEntry(d), r.committed(d)
-	r.note("member %s has entries %d to %d of group %s", d.Member.ID, d.First, d.Last.Index, d.Member.Group)
+	r.hasOutput = true
+	r.detail("member %s has entries %d to %d of group %s", d.Member.ID, d.First, d.Last.Index, d.Member.Group)
 	if len(d.Parts) > 1 {
 		r.note("warning: %s", describeHoles(d))
 	}
@@ -87,7 +90,7 @@ func (r *request) replayForLog(d *datadir.Stopped, first, last raft.Index) *repl
 	}
 	all := r.starts(d, last)
 	if d.Witness() || len(all) == 0 || all[0].index >= last {
-		r.note("the entries have no outcome, because the member lacks the state before them")
+		r.detail("the entries have no outcome, because the member lacks the state before them")
 		return nil
 	}
 	start, err := r.startFor(d, first-1)
@@ -101,7 +104,7 @@ func (r *request) replayForLog(d *datadir.Stopped, first, last raft.Index) *repl
 	case err != nil:
 		r.note("warning: the entries have no outcome: %v", err)
 	case start.index >= first:
-		r.note("the entries up to %d have no outcome, because the member lacks the state before them", start.index)
+		r.detail("the entries up to %d have no outcome, because the member lacks the state before them", start.index)
 	}
 	return p
 }
@@ -135,6 +138,9 @@ func (p *replay) addOutcome(l *line, e *raft.Entry) error {
 
 func (r *request) describe(e *raft.Entry, proven raft.Index) line {
 	l := line{Index: e.Index, Term: e.Term, Commit: "proven"}
+	if r.all != nil {
+		l.Group = r.group
+	}
 	if e.Index > proven {
 		l.Commit = "unproven"
 	}

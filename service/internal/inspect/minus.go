@@ -51,18 +51,17 @@ func (r *request) runMinus() error {
 
 // digestOther loads the state that --minus names, adds its records to d, and releases it.
 func (r *request) digestOther(d *digests) error {
-	other := &request{
-		Program: r.Program, ctx: r.ctx, cancel: r.cancel, verb: r.verb, path: r.minus, group: r.group, key: r.key,
-		useState: func(p *replay) error { return p.eachRecord(d.add) },
+	other, end := r.fork()
+	defer end()
+	other.useState = func(p *replay) error { return p.eachRecord(d.add) }
+	if other.before.set(r.minus) != nil {
+		other.path, other.base, other.before, other.replicas = r.minus, "", point{}, nil
+		if r.all != nil && r.all.isAbsentFromOther(r.group) {
+			r.note("warning: %s has no such group, so all its records are absent", r.minus)
+			return nil
+		}
 	}
-	if other.before.set(r.minus) == nil {
-		other.path, other.base = r.path, r.base
-	}
-	defer other.cleanups.run()
-	if r.State != nil {
-		defer other.showProgress()()
-	}
-	if err := other.run(); err != nil {
+	if err := other.run(); err != nil && !errors.Is(err, errCreatedLater) {
 		return err
 	}
 	return d.out.Flush()
@@ -95,7 +94,10 @@ func keyIn(object, name string) string {
 }
 
 func (p *replay) printMissingFrom(other *digests) error {
-	counts, warned := map[presence]int{}, ""
+	counts, warned, group := map[presence]int{}, "", ""
+	if p.all != nil {
+		counts, group = p.all.counts, fmt.Sprintf(`"group":%q,`, p.group)
+	}
 	err := p.eachRecord(func(record bridge.Record) error {
 		found, err := other.find(record)
 		if err != nil || found == equal {
@@ -110,11 +112,15 @@ func (p *replay) printMissingFrom(other *digests) error {
 			p.note("warning: %s is a slice, so an element that has only changed counts as absent. To tell the two apart, "+
 				"give --key the name of the field that identifies an element", record.Field)
 		}
-		_, err = fmt.Fprintf(p.out, `{"field":%s,%s"other":"%s","value":%s}`+"\n", record.Field, key, found, record.Value)
+		_, err = fmt.Fprintf(p.out, `{%s"field":%s,%s"other":"%s","value":%s}`+"\n", group, record.Field, key, found, record.Value)
 		return err
 	})
 	if err == nil {
-		p.note("records that are absent from the other state: %d; that are different there: %d", counts[absent], counts[different])
+		p.noteCounts(counts)
 	}
 	return err
+}
+
+func (r *request) noteCounts(counts map[presence]int) {
+	r.detail("records that are absent from the other state: %d; that are different there: %d", counts[absent], counts[different])
 }

@@ -42,6 +42,9 @@ func (r *request) needsNoBackup(d *datadir.Stopped, last raft.Index) bool {
 	return !d.Witness() && slices.ContainsFunc(r.allStarts(d), func(s startPoint) bool { return s.leadsTo(last) })
 }
 
+// noBackupServes is the error if the log continues no backup in the directory of --base.
+type noBackupServes struct{ error }
+
 // shownRejections is for how many files an error says why they don't serve.
 const shownRejections = 3
 
@@ -61,7 +64,7 @@ func (r *request) replayFromBestBackup(d *datadir.Stopped, last raft.Index) (*re
 		p, err := r.replayFromBackup(d, file, last)
 		switch {
 		case err == nil:
-			r.note("the base is %s, which ends with entry %d", file, p.start.Last.Index)
+			r.detail("the base is %s, which ends with entry %d", file, p.start.Last.Index)
 			return p, nil
 		case r.ctx.Err() != nil:
 			return nil, err
@@ -72,10 +75,10 @@ func (r *request) replayFromBestBackup(d *datadir.Stopped, last raft.Index) (*re
 	}
 	r.openStored(d)
 	if !r.needsNoBackup(d, last) {
-		return nil, fmt.Errorf("--base %s: none of its %d backups leads to entry %d. %s", r.base, len(files), last,
-			cmp.Or(strings.Join(reasons[:min(len(reasons), shownRejections)], ""), r.available(d)))
+		return nil, noBackupServes{fmt.Errorf("--base %s: none of its %d backups leads to entry %d. %s", r.base, len(files), last,
+			cmp.Or(strings.Join(reasons[:min(len(reasons), shownRejections)], ""), r.available(d)))}
 	}
-	r.note("no backup in %s leads to entry %d, but the member needs none", r.base, last)
+	r.detail("no backup in %s leads to entry %d, but the member needs none", r.base, last)
 	r.base = ""
 	return r.replayFromOwnState(d, last)
 }

@@ -62,6 +62,8 @@ func (r *request) resolveTimes(d *datadir.Stopped) error {
 		case errors.Is(err, errFound):
 		case err != nil:
 			return err
+		// Among many groups, some are quiet. [request.checkSpan] tells those from the logs that end too early.
+		case r.all != nil:
 		// The member may have stopped or lagged before that time, or the time may be in the wrong zone. Its whole log would
 		// then pass for the state before a mistake.
 		case r.verb == "state" && latest.IsZero():

@@ -86,13 +86,9 @@ func (p *replay) writeBackup(d *datadir.Stopped) error {
 	}
 
 	// A backup begins with its checksums, so the state is first saved as a snapshot in a temporary directory.
-	parent := filepath.Dir(p.backup)
-	if p.backup == "-" {
-		parent = os.TempDir()
-	}
-	scratch, remove, err := p.tempDir(parent)
+	scratch, remove, err := p.dirBesideBackup()
 	if err != nil {
-		return fmt.Errorf("--backup %s: %w", p.backup, err)
+		return err
 	}
 	defer remove()
 	store, err := snapshot.Open(vfs.OS(), filepath.Join(scratch, "snapshots"),
@@ -105,14 +101,30 @@ func (p *replay) writeBackup(d *datadir.Stopped) error {
 		return fmt.Errorf("save the state: %w", err)
 	}
 	if p.backup == "-" {
+		p.hasOutput = true
 		return store.Export(io.MultiWriter(p.out, p.beginBytes("writing the backup", 0)), meta.Last)
 	}
 	if err := p.export(store, meta.Last, filepath.Join(scratch, "backup")); err != nil {
 		return fmt.Errorf("--backup %s: %w", p.backup, err)
 	}
+	if p.all != nil {
+		return nil
+	}
 	_, err = fmt.Fprintf(p.out, "done. %s has the state after entry %d, of %s\n", escapeText(p.backup), cut.Last.Index,
 		formatTime(cut.Time))
 	return err
+}
+
+// dirBesideBackup creates a temporary directory from which a file can be renamed to that of --backup.
+func (r *request) dirBesideBackup() (dir string, remove func(), err error) {
+	parent := filepath.Dir(r.backup)
+	if r.backup == "-" {
+		parent = os.TempDir()
+	}
+	if dir, remove, err = r.tempDir(parent); err != nil {
+		return "", nil, fmt.Errorf("--backup %s: %w", r.backup, err)
+	}
+	return dir, remove, nil
 }
 
 // noteUndone says how much of the log a backup leaves out. The archive reaches back for weeks, so an operator who has picked
@@ -120,7 +132,7 @@ func (p *replay) writeBackup(d *datadir.Stopped) error {
 func (r *request) noteUndone(d *datadir.Stopped, backup *raft.SnapshotMeta) {
 	end, err := entryAt(d, d.Last.Index)
 	if err == nil && !end.Time.IsZero() && !backup.Time.IsZero() {
-		r.note("restoring this backup undoes the writes of at least %v, from entry %d on",
+		r.detail("restoring this backup undoes the writes of at least %v, from entry %d on",
 			max(end.Time.Sub(backup.Time), 0).Truncate(time.Second), backup.Last.Index+1)
 	}
 }

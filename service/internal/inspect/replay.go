@@ -156,6 +156,7 @@ func (p *replay) explain(err error) error {
 }
 
 func (p *replay) printState() error {
+	p.hasOutput = true
 	if p.useState != nil {
 		return p.useState(p)
 	}
