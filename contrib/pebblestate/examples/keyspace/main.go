@@ -10,6 +10,7 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -30,14 +31,24 @@ var (
 	app       = typed.New[shard](typed.Isolated(), typed.Errors(errNoKey, errBadKey))
 )
 
-type shard struct{ Values typed.Map[string, string] }
+type shard struct {
+	Values typed.Map[string, string]
+	Import progress // see import.go
+}
 type record struct{ Key, Value string }
 type span struct{ Prefix, After string }
 
+func checkKey(key string) error {
+	if key == "" || len(key) > 1024 || !utf8.ValidString(key) {
+		return fmt.Errorf("%w: %.40q", errBadKey, key)
+	}
+	return nil
+}
+
 var put = typed.Command(app, "put", func(s *shard, _ raft.Entry, records []record) (string, error) {
 	for _, r := range records {
-		if r.Key == "" || len(r.Key) > 1024 || !utf8.ValidString(r.Key) {
-			return "", fmt.Errorf("%w: %.40q", errBadKey, r.Key)
+		if err := checkKey(r.Key); err != nil {
+			return "", err
 		}
 		s.Values.Set(r.Key, r.Value)
 	}
@@ -86,6 +97,7 @@ func routes(c *cluster.Cluster, mux *http.ServeMux) {
 		})
 	})
 	importRoute(c, mux)
+	undeleteRoute(c, mux)
 }
 
 func handle[T any](mux *http.ServeMux, pattern string, f func(r *http.Request, key string) (T, error)) {
@@ -102,7 +114,10 @@ func main() {
 	config := service.Flags(flag.CommandLine, service.Config{Name: "keys"})
 	flag.Parse()
 	// The library refuses directories, processes and backups with another cluster id, and so with another number.
-	if *groups == 0 || !strings.HasSuffix(config.Node.Cluster, fmt.Sprint("-", *groups)) {
+	fits := *groups > 0 && strings.HasSuffix(config.Node.Cluster, fmt.Sprint("-", *groups))
+	// A scheduled backup runs "inspect verify" without flags.
+	inspects := flag.Arg(0) == "inspect" && slices.Contains([]string{"state", "log", "verify", "help"}, flag.Arg(1))
+	if !fits && !inspects {
 		log.Fatalf("--cluster must end in the number of groups, as in keys-64, but is %q with --groups %d", config.Node.Cluster, *groups)
 	}
 	config.Node.State = pebblestate.New(pebblestate.Cache(256 << 20))

@@ -1,4 +1,6 @@
-package main
+// Package keyspacetest runs examples/keyspace as real processes. The example's own tests import nothing internal, so that users
+// can copy them.
+package keyspacetest
 
 import (
 	"fmt"
@@ -8,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,37 +18,25 @@ import (
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
-func TestKeysKeepTheirGroups(t *testing.T) {
-	// The check value of CRC-32 is 0xcbf43926.
-	require.Equal(t, "38-of-64", groupOf("123456789"))
-}
-
-func TestSimilarKeysAreSpreadEvenly(t *testing.T) {
-	counts := map[string]int{}
-	for i := range 64_000 {
-		counts[groupOf(fmt.Sprint("user-", i))]++
-	}
-	for i := range *groups {
-		require.InDelta(t, 1000, counts[groupName(i)], 150)
-	}
-}
+// partBytes is the size of the parts in which the example imports records.
+const partBytes = 256 << 10
 
 func TestProcesses(t *testing.T) {
 	slow.Test(t)
-	raftctl := launch.Build(t, "../../../../cmd/raftctl")
-	for name, test := range map[string]func(*testing.T, string){
+	bin := programs{launch.Build(t, "../../../../cmd/raftctl"), launch.Build(t, "../../examples/keyspace")}
+	for name, test := range map[string]func(*testing.T, programs){
 		"keys": testKeys, "listing": testListing, "restart": testRestartWithAnotherNumber,
-		"race": testRaceOfTwoNumbers, "restore": testRestore, "import": testImport,
+		"race": testRaceOfTwoNumbers, "restore": testRestore, "import": testImport, "undo": testUndoAndMove,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, raftctl)
+			test(t, bin)
 		})
 	}
 }
 
-func testKeys(t *testing.T, raftctl string) {
-	s := newSite(t, raftctl).start(3).createGroups(3)
+func testKeys(t *testing.T, bin programs) {
+	s := newSite(t, bin).start(3).createGroups(3)
 	for _, key := range []string{"a", "a/b", "ä ?&+", "a\x00", strings.Repeat("k", 1024)} {
 		s.put(key, "first")
 		s.put(key, "second")
@@ -61,8 +52,8 @@ func testKeys(t *testing.T, raftctl string) {
 	require.Equal(t, "[]", s.expect(http.StatusOK, "GET", "/keys", ""))
 }
 
-func testListing(t *testing.T, raftctl string) {
-	s := newSite(t, raftctl).start(2).createGroups(2)
+func testListing(t *testing.T, bin programs) {
+	s := newSite(t, bin).start(2).createGroups(2)
 	// Each group gets more than a page.
 	var keys []string
 	for i := range 250 {
@@ -83,8 +74,8 @@ func testListing(t *testing.T, raftctl string) {
 	require.Equal(t, append(keys[201:], "kz"), s.page("k", keys[200]))
 }
 
-func testRestartWithAnotherNumber(t *testing.T, raftctl string) {
-	s := newSite(t, raftctl).start(2).createGroups(2)
+func testRestartWithAnotherNumber(t *testing.T, bin programs) {
+	s := newSite(t, bin).start(2).createGroups(2)
 	s.put("a", "kept")
 	s.Kill()
 
@@ -97,8 +88,8 @@ func testRestartWithAnotherNumber(t *testing.T, raftctl string) {
 	require.Equal(t, "kept", s.start(2).get("a"))
 }
 
-func testRaceOfTwoNumbers(t *testing.T, raftctl string) {
-	a, b, c := newSite(t, raftctl), newSite(t, raftctl), newSite(t, raftctl)
+func testRaceOfTwoNumbers(t *testing.T, bin programs) {
+	a, b, c := newSite(t, bin), newSite(t, bin), newSite(t, bin)
 	seeds := "--seeds=" + a.addr + "," + b.addr + "," + c.addr
 	a.start(2, seeds, "--id=a")
 	b.start(2, seeds, "--id=b")
@@ -117,9 +108,9 @@ func testRaceOfTwoNumbers(t *testing.T, raftctl string) {
 	require.Equal(t, "shared", c.get("a"))
 }
 
-func testRestore(t *testing.T, raftctl string) {
+func testRestore(t *testing.T, bin programs) {
 	backup, keys := filepath.Join(t.TempDir(), "backup"), []string{"a", "b", "c", "d", "e"}
-	lost := newSite(t, raftctl).start(2).createGroups(2)
+	lost := newSite(t, bin).start(2).createGroups(2)
 	for _, key := range keys {
 		lost.put(key, "saved")
 	}
@@ -127,7 +118,7 @@ func testRestore(t *testing.T, raftctl string) {
 	lost.Kill()
 
 	// A cluster with another number refuses the backup. If it is forced, it serves no key from those groups.
-	wrong := newSite(t, raftctl).start(1)
+	wrong := newSite(t, bin).start(1)
 	wrong.awaitStatus("/raft/readyz")
 	out, err := wrong.tryRaftctl("restore", backup, "--yes")
 	require.Error(t, err)
@@ -137,7 +128,7 @@ func testRestore(t *testing.T, raftctl string) {
 	wrong.expect(http.StatusServiceUnavailable, "PUT", pathOf("a"), `"v"`)
 
 	// A missing group is an error, and does not look empty.
-	s := newSite(t, raftctl).start(2)
+	s := newSite(t, bin).start(2)
 	s.awaitStatus("/raft/readyz")
 	s.raftctl("restore", backup, "--group", "0-of-2", "--yes")
 	s.expect(http.StatusServiceUnavailable, "GET", "/keys", "")
@@ -147,8 +138,8 @@ func testRestore(t *testing.T, raftctl string) {
 	require.EqualError(t, s.start(3).Wait(), "exit status 78")
 }
 
-func testImport(t *testing.T, raftctl string) {
-	backup, old := filepath.Join(t.TempDir(), "backup"), newSite(t, raftctl)
+func testImport(t *testing.T, bin programs) {
+	backup, old := filepath.Join(t.TempDir(), "backup"), newSite(t, bin)
 	old.launch("single")
 	old.AwaitLog("service: listening")
 	values := map[string]string{"k2-large": strings.Repeat("x", 2*partBytes)}
@@ -159,7 +150,7 @@ func testImport(t *testing.T, raftctl string) {
 		old.put(key, value)
 	}
 	old.raftctl("backup", backup)
-	s := newSite(t, raftctl).start(3).createGroups(3)
+	s := newSite(t, bin).start(3).createGroups(3)
 	s.raftctl("restore", backup, "--from", "store/default", "--group", "import", "--hold", "--yes")
 
 	// An import that has failed can be repeated.
@@ -179,11 +170,50 @@ func testImport(t *testing.T, raftctl string) {
 
 	// The groups of a key space are imported in the same way, to change their number.
 	s.raftctl("backup", backup+"-3")
-	next := newSite(t, raftctl).start(2).createGroups(2)
+	next := newSite(t, bin).start(2).createGroups(2)
 	for i := range 3 {
 		next.raftctl("restore", backup+"-3", "--from", fmt.Sprintf("keys-3/%d-of-3", i), "--group", "import", "--hold", "--yes")
 		next.expect(http.StatusOK, "POST", "/import", "")
 	}
 	require.Equal(t, s.page("", ""), next.page("", ""))
 	require.Equal(t, "newer", next.get("k1"))
+}
+
+// testUndoAndMove takes the manual's steps for all groups: a scheduled backup, both kinds of undo, and a change of their number.
+func testUndoAndMove(t *testing.T, bin programs) {
+	// The pauses keep a coarse clock from giving an entry the same time.
+	now := func() string {
+		time.Sleep(20 * time.Millisecond)
+		defer time.Sleep(20 * time.Millisecond)
+		return time.Now().Format(time.RFC3339Nano)
+	}
+	s, backups := newSite(t, bin).start(3).createGroups(3), t.TempDir()
+	s.raftctl("backup", backups, "--keep", "48", "--verify-with", bin.keyspace)
+	keys := []string{"a", "b", "c", "d", "e", "f", "g", "\ufffd\"\\"}
+	for _, key := range keys {
+		s.put(key, "old")
+	}
+	before := now()
+	for _, key := range keys {
+		s.remove(key)
+	}
+	after := now()
+	s.put("a", "newer")
+	s.Kill()
+
+	earlier := filepath.Join(t.TempDir(), "before.backup")
+	lost := s.inspect("state", s.dir, "--before", before, "--minus", after, "--base", backups)
+	s.inspect("state", s.dir, "--before", before, "--base", backups, "--backup", earlier)
+	s.start(3).awaitStatus("/raft/readyz")
+	s.expect(http.StatusBadRequest, "POST", "/undelete", "no JSON")
+	s.expect(http.StatusOK, "POST", "/undelete", lost)
+	require.Equal(t, keys, s.page("", ""))
+	require.Equal(t, "newer", s.get("a"))
+	s.raftctl("restore", earlier, "--yes")
+	require.Equal(t, "old", s.get("a"))
+
+	next := newSite(t, bin).start(2).createGroups(2)
+	next.raftctl("restore", earlier, "--from", "keys-3", "--hold", "--yes")
+	require.Equal(t, "8", next.expect(http.StatusOK, "POST", "/import", ""))
+	require.Equal(t, keys, next.page("", ""))
 }

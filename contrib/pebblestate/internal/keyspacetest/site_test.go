@@ -1,4 +1,4 @@
-package main
+package keyspacetest
 
 import (
 	"context"
@@ -29,19 +29,16 @@ import (
 const programVariable = "KEYSPACE_TEST_PROGRAM"
 
 func TestMain(m *testing.M) {
-	switch os.Getenv(programVariable) {
-	case "keyspace":
-		main()
-	case "single":
+	if os.Getenv(programVariable) == "single" {
 		runSingleGroup()
-	default:
-		m.Run()
 	}
+	m.Run()
 }
 
 // runSingleGroup is a service before its move. It has the Map of the example, but another command.
 func runSingleGroup() {
 	type store struct{ Values typed.Map[string, string] }
+	type record struct{ Key, Value string }
 	single := typed.New[store]()
 	set := typed.Command(single, "set", func(s *store, _ raft.Entry, r record) (int, error) {
 		s.Values.Set(r.Key, r.Value)
@@ -50,27 +47,31 @@ func runSingleGroup() {
 	config := service.Flags(flag.CommandLine, service.Config{Name: "store", Node: node.Options{State: pebblestate.New()}})
 	flag.Parse()
 	log.Fatal(service.Run(context.Background(), config, single, func(n *node.Node, mux *http.ServeMux) {
-		handle(mux, "PUT /keys/{key}", func(r *http.Request, key string) (int, error) {
+		mux.HandleFunc("PUT /keys/{key}", func(w http.ResponseWriter, r *http.Request) {
 			var value string
-			if err := service.Decode(r, &value); err != nil {
-				return 0, err
+			err := service.Decode(r, &value)
+			if err == nil {
+				_, err = set.Do(r.Context(), n, record{r.PathValue("key"), value}, service.Key(r, ""))
 			}
-			return set.Do(r.Context(), n, record{key, value}, service.Key(r, ""))
+			service.Reply(w, "stored", err)
 		})
 	}))
 }
+
+// programs has the paths of the built commands.
+type programs struct{ raftctl, keyspace string }
 
 // site is the place of one process, which may be started several times.
 type site struct {
 	*launch.Process
 	t                   *testing.T
-	raftctlPath         string
+	bin                 programs
 	dir, addr, httpAddr string
 	client              *http.Client
 }
 
-func newSite(t *testing.T, raftctl string) *site {
-	s := &site{t: t, raftctlPath: raftctl, dir: t.TempDir(), addr: launch.Addr(t), httpAddr: launch.Addr(t)}
+func newSite(t *testing.T, bin programs) *site {
+	s := &site{t: t, bin: bin, dir: t.TempDir(), addr: launch.Addr(t), httpAddr: launch.Addr(t)}
 	s.client = &http.Client{Transport: client.New("http://" + s.httpAddr)}
 	t.Cleanup(s.client.CloseIdleConnections)
 	return s
@@ -78,7 +79,11 @@ func newSite(t *testing.T, raftctl string) *site {
 
 func (s *site) launch(program string, args ...string) {
 	args = append(args, "--dir", s.dir, "--addr", s.addr, "--http", s.httpAddr)
-	s.Process = launch.Start(s.t, program, launch.Self([]string{programVariable + "=" + program}, args...))
+	cmd := exec.Command(s.bin.keyspace, args...)
+	if program == "single" {
+		cmd = launch.Self([]string{programVariable + "=" + program}, args...)
+	}
+	s.Process = launch.Start(s.t, program, cmd)
 }
 
 // start runs the example with a number of groups, and with the cluster id that belongs to that number.
@@ -99,14 +104,16 @@ func (s *site) awaitStatus(path string) {
 
 func (s *site) createGroups(groups int) *site {
 	s.awaitStatus("/raft/readyz")
+	args := []string{"create-group"}
 	for i := range groups {
-		s.raftctl("create-group", fmt.Sprint(i, "-of-", groups))
+		args = append(args, fmt.Sprint(i, "-of-", groups))
 	}
+	s.raftctl(args...)
 	return s
 }
 
 func (s *site) tryRaftctl(args ...string) (string, error) {
-	cmd := exec.CommandContext(s.t.Context(), s.raftctlPath, args...)
+	cmd := exec.CommandContext(s.t.Context(), s.bin.raftctl, args...)
 	cmd.Env = append(os.Environ(), "RAFTCTL_ADDR=http://"+s.httpAddr+"/raft")
 	out, err := cmd.CombinedOutput()
 	return string(out), err
@@ -116,6 +123,16 @@ func (s *site) raftctl(args ...string) {
 	s.t.Helper()
 	out, err := s.tryRaftctl(args...)
 	require.NoError(s.t, err, out)
+}
+
+// inspect runs that command of the example without any of its flags, and returns the standard output.
+func (s *site) inspect(args ...string) string {
+	var messages strings.Builder
+	cmd := exec.Command(s.bin.keyspace, append([]string{"inspect"}, args...)...)
+	cmd.Stderr = &messages
+	out, err := cmd.Output()
+	require.NoError(s.t, err, messages.String())
+	return string(out)
 }
 
 func (s *site) send(method, path, body string) (int, string) {
