@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
@@ -22,9 +23,10 @@ type allGroups struct {
 	other *backupfile.Contents
 	// counts has the numbers of the records that --minus has printed.
 	counts map[presence]int
-	// before is the value of --before, and isReached says whether any group has an entry from that time on.
-	before    point
-	isReached bool
+	// minus is the value of --minus, unless that is a file.
+	minus point
+	// reached is the later of the times of --before and --minus from which on some group has an entry, or zero.
+	reached time.Time
 	// unproven has the groups for which the logs of most voters are missing.
 	unproven map[raft.GroupID]bool
 	// handled and failed are sorted. A group that did not exist at the requested time is in neither.
@@ -43,15 +45,14 @@ func (a *arguments) mayTakeAllGroups() bool {
 func (r *request) newAllGroups() (all *allGroups, err error) {
 	all = &allGroups{
 		extents: map[string]map[raft.GroupID]backupfile.Extent{}, counts: map[presence]int{},
-		before: r.before, unproven: map[raft.GroupID]bool{},
+		unproven: map[raft.GroupID]bool{},
 	}
-	var minus point
-	if r.minus != "" && minus.set(r.minus) != nil {
+	if r.minus != "" && all.minus.set(r.minus) != nil {
 		if all.other, err = contentsOf(r.minus); err != nil {
 			return nil, fmt.Errorf("--minus %s: %w", r.minus, err)
 		}
 	}
-	for _, p := range []point{r.from, r.before, minus} {
+	for _, p := range []point{r.from, r.before, all.minus} {
 		if p.index != 0 && p.time.IsZero() {
 			return nil, fmt.Errorf("each group counts its own entries: give a time in place of %d, or %w", p.index, errManyGroups)
 		}
@@ -134,9 +135,13 @@ func (r *request) checkOutcomes(all *allGroups) error {
 		return fmt.Errorf("no group existed before %s: check the time and its zone", formatTime(r.before.time))
 	case len(all.handled) == 0:
 		return errors.New("it has no groups")
-	case hasTime && !all.isReached:
+	case hasTime && all.reached.Before(r.before.time):
 		return fmt.Errorf("all logs end before %s: check the time and its zone, or leave --before out", formatTime(r.before.time))
-	case len(all.unproven) > 0:
+	case all.reached.Before(all.minus.time):
+		r.note("warning: all logs end before %s, so the other state is their latest one. If the cluster had later writes, "+
+			"check the time and its zone, and when the directories were copied", formatTime(all.minus.time))
+	}
+	if len(all.unproven) > 0 {
 		r.note("warning: the directories of most voters of %s are missing. Those groups may have later entries, and may have "+
 			"replaced the last ones here", some(slices.Sorted(maps.Keys(all.unproven))))
 	}
@@ -178,8 +183,8 @@ func (r *request) checkSpan(d *datadir.Stopped) error {
 	case usesWholeLog && r.replicas.unseen != nil:
 		return fmt.Errorf("the log ends with entry %d, and the group may have later ones that belong to this state: add the "+
 			"directories of %v", d.Last.Index, r.replicas.unseen)
-	case !usesWholeLog && r.before.time.Equal(r.all.before.time):
-		r.all.isReached = true
+	case !usesWholeLog && r.before.time.After(r.all.reached):
+		r.all.reached = r.before.time
 	}
 	if r.replicas.unseen != nil {
 		r.all.unproven[raft.GroupID(r.group)] = true

@@ -116,6 +116,7 @@ func TestAllGroupsWhenNoProcessHasAll(t *testing.T) {
 
 		require.Equal(t, changed, c.inspectAll("state", "--before", before, "--minus", after).differences(t))
 		require.Equal(t, append(changed, "young tea absent"), c.inspectAll("state", "--before", after, "--minus", before).differences(t))
+		require.Contains(t, c.inspectAll("state", "--before", before, "--minus", "2100-01-01T00:00:00Z").stderr, "warning: all logs end")
 		log := c.inspectAll("log", "--from", after)
 		require.Equal(t, []string{`add "gin" applied`}, log.commands(t))
 		require.Contains(t, log.stdout, `{"group":"a",`)
