@@ -95,9 +95,10 @@ type wireReadIndex struct {
 }
 
 type wireReadIndexReply struct {
-	ID      uint64 `codec:"id,omitempty"`
-	Index   uint64 `codec:"index,omitempty"`
-	Refused bool   `codec:"refused,omitempty"`
+	ID          uint64 `codec:"id,omitempty"`
+	Index       uint64 `codec:"index,omitempty"`
+	Refused     bool   `codec:"refused,omitempty"`
+	Uncommitted bool   `codec:"uncommitted,omitempty"`
 }
 
 type wireInstallSnapshot struct {
@@ -170,7 +171,7 @@ func appendControl(dst []byte, body raft.Body) []byte {
 	case *message.ReadIndex:
 		w = &wireReadIndex{b.ID, b.Lease, b.Incarnation, uint64(b.Received)}
 	case *message.ReadIndexReply:
-		w = &wireReadIndexReply{b.ID, uint64(b.Index), b.Refused}
+		w = &wireReadIndexReply{b.ID, uint64(b.Index), b.Refused, b.Uncommitted}
 	case *message.InstallSnapshot:
 		m := &b.Meta
 		w = &wireInstallSnapshot{uint64(m.Last.Term), uint64(m.Last.Index),
@@ -257,7 +258,7 @@ func decodeControl(kind byte, body []byte) (raft.Body, error) {
 	case kindReadIndexReply:
 		var w wireReadIndexReply
 		err := decodeMap(body, &w, &w.Index)
-		return &message.ReadIndexReply{ID: w.ID, Index: raft.Index(w.Index), Refused: w.Refused}, err
+		return &message.ReadIndexReply{ID: w.ID, Index: raft.Index(w.Index), Refused: w.Refused, Uncommitted: w.Uncommitted}, err
 	case kindInstallSnapshot:
 		return decodeInstallSnapshot(body)
 	case kindInstallSnapshotReply:

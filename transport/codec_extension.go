@@ -56,7 +56,8 @@ func bodyFields(f *fields, body raft.Body) {
 		field(f, &b.Pace.Interval)
 		field(f, &b.Pace.RoundTrip)
 		field(f, &b.Pace.Lateness)
-		room := b.WitnessRoom != message.WitnessRoom{} || b.Leaving
+		offer := b.Offer != message.CommitOffer{}
+		room := b.WitnessRoom != message.WitnessRoom{} || b.Leaving || offer
 		supportFields(f, &b.Support, b.KeepFrom != 0 || room)
 		if f.reading || b.KeepFrom != 0 || room {
 			field(f, &b.KeepFrom)
@@ -66,8 +67,12 @@ func bodyFields(f *fields, body raft.Body) {
 			field(f, &b.WitnessRoom.Limit)
 			f.flag(&b.WitnessRoom.Filling)
 		}
-		if f.reading || b.Leaving {
+		if f.reading || b.Leaving || offer {
 			f.flag(&b.Leaving)
+		}
+		if f.reading || offer {
+			field(f, &b.Offer.Index)
+			field(f, &b.Offer.Incarnation)
 		}
 	case *message.HeartbeatReply:
 		field(f, &b.Applied)

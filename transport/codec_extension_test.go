@@ -191,7 +191,11 @@ func goldenOfRevision7() map[string]raft.Message {
 	leaving := &message.Heartbeat{Commit: 41, Leaving: true}
 	batch := &message.Propose{Sender: 11, Seq: 12, Ordered: true, Commands: []message.Command{{Data: []byte("x")}}}
 	survey := &message.Survey{Reply: true, Stamp: 5e9, Calls: 600, Speed: message.Speed{1: {Delay: 4e6, Cost: 1e6, Fixed: 2e6}}}
+	offer := &message.Heartbeat{Offer: message.CommitOffer{Index: 42, Incarnation: 1 << 60}}
+	uncommitted := &message.ReadIndexReply{ID: 7, Index: 42, Uncommitted: true}
 	return map[string]raft.Message{
+		"heartbeat_offer":   {Group: "g", From: "a", To: "b", Term: 3, Body: offer, Envelope: e},
+		"read_uncommitted":  {Group: "g", From: "a", To: "b", Term: 3, Body: uncommitted, Envelope: e},
 		"heartbeat_leaving": {Group: "g", From: "a", To: "b", Term: 3, Body: leaving, Envelope: e},
 		"survey_calls":      {Group: "g", From: "a", To: "b", Term: 3, Body: survey, Envelope: e},
 		"propose_ordered":   {Group: "g", From: "a", To: "b", Term: 3, Body: batch, Envelope: e},

@@ -105,6 +105,15 @@ type Heartbeat struct {
 	WitnessRoom WitnessRoom
 	// Leaving means that the leader is asking another voter to take over. It needs protocol revision 7.
 	Leaving bool
+	// Offer is zero, except in a heartbeat that has no other content. It needs protocol revision 7.
+	Offer CommitOffer
+}
+
+// CommitOffer says that the leader's log is durable up to Index, and that the leader forms a quorum with the receiver's
+// data directory of that Incarnation. So the receiver may commit those of the entries that are durable there too.
+type CommitOffer struct {
+	Index       raft.Index
+	Incarnation uint64
 }
 
 // Pace is the heartbeat timing that a leader announces, for the follower's failure detector.
@@ -206,6 +215,8 @@ type ReadIndexReply struct {
 	ID      uint64
 	Index   raft.Index
 	Refused bool
+	// Uncommitted means that the leader has only offered Index; see [CommitOffer]. It needs protocol revision 7.
+	Uncommitted bool
 }
 
 // Propose forwards a batch of commands from a follower to the leader of the message's term.
