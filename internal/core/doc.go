@@ -74,6 +74,7 @@
 // Serving callers:
 //
 //	forwarding.go         followers accept commands
+//	follower_commit.go    among three voters, a follower commits its commands without a second round trip
 //	transfer_commands.go  commands keep their order and get their outcomes across a leadership transfer
 //	trials.go             the state machine tries each command before the leader appends it
 //	trial_queue.go        commands that wait too long for their trials go back to their callers

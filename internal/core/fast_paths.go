@@ -225,7 +225,7 @@ func (c *Core) writtenWaits() bool {
 			return false
 		}
 	}
-	return true
+	return !slices.ContainsFunc(c.leading.peers, c.owesOffer)
 }
 
 // appliedWaits reports whether the call of [Core.Applied] can be postponed. It can't if that would delay sending a new

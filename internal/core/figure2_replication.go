@@ -229,6 +229,7 @@ func (c *Core) appendEntriesAt(at time.Time, kind raft.EntryKind, data [][]byte)
 		invariant.Check(err == nil, "a leader's own entries are well formed")
 		c.room.countAppended([]raft.Entry{e})
 		c.noteSkipRequest(&e)
+		c.noteRestoreChunk(&e)
 	}
 	invariant.Check(len(slab) <= size, "the slab was sized for the entries",
 		uint64(len(slab)), uint64(size))
@@ -594,7 +595,7 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 // countCommit raises the commit index to the highest index that is durable on a quorum. The leader's own entries also
 // count only once they are durable (thesis §10.2.1).
 func (c *Core) countCommit() {
-	conf := c.configuration()
+	conf, readsWait := c.configuration(), c.offersOutstanding()
 	rose := c.box.Count(conf, func(id raft.PeerID) raft.Index {
 		if id == c.o.ID && c.votes() {
 			return c.tail.Durable()
@@ -614,6 +615,9 @@ func (c *Core) countCommit() {
 		invariant.Check(ok && term == c.term(),
 			"only an entry of the current term is committed by counting (§5.4.2)",
 			uint64(term), uint64(c.term()), uint64(commit))
+		if readsWait {
+			c.onRoundAnswered()
+		}
 	}
 }
 
@@ -675,7 +679,8 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 	// Remember the leader's commit index, because the heartbeat may arrive before the entries that it commits.
 	c.leaderCommit = max(c.leaderCommit, b.Commit)
 	c.learnCommit(min(b.Commit, c.verified))
-	if b.Round == 0 { // the heartbeat only announces the commit index
+	if b.Round == 0 { // the heartbeat only announces the commit index, or makes an offer
+		c.noteOffer(b.Offer)
 		return
 	}
 	reply := c.onHeartbeatExtensions(b)

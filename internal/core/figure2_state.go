@@ -232,6 +232,8 @@ type roleState struct {
 	support leaderSupport
 	// leaderCommit is the highest commit index in the leader's heartbeats and read index replies.
 	leaderCommit raft.Index
+	// offer is the leader's highest offer to commit; see follower_commit.go.
+	offer message.CommitOffer
 	// appendCommit is the highest commit index in the leader's AppendEntries. It may be beyond the local log.
 	appendCommit raft.Index
 	// reportAt is the earliest time to send the leader this member's version and labels again.
@@ -284,6 +286,7 @@ type leadership struct {
 	// waitingSince is when uncommitted entries began to wait, or last made progress.
 	waitingSince time.Duration
 	announce     announcement
+	offers       commitOffers
 
 	// pending lists the appended commands that are not yet durable and applied, oldest first.
 	pending   []span
@@ -425,6 +428,9 @@ type follower struct {
 	// toldAhead is the last commit index that was sent before the peer had acknowledged entries up to it; see
 	// announceAtOnce.
 	toldAhead raft.Index
+	// awaited is the last entry for whose commit a caller of the peer waits, and offered is the last that the peer may
+	// commit by itself; see follower_commit.go.
+	awaited, offered raft.Index
 	// lacked is set only on a witness that leads. It is the commit index at the election, if the peer's log was behind
 	// it. The witness may discard entries up to it once the peer has them; see witness_relay.go.
 	lacked raft.Index
@@ -466,6 +472,7 @@ func (c *Core) startOver(p *follower) {
 	p.Progress = *replicator.New(p.ID, c.tail.Last().Index, c.o.Replication, c.times.repeat, c.now)
 	p.Forgetful, p.Fetching, p.seen = forgetful, slices.Contains(c.fetching, p.ID), nil
 	p.toldAhead, p.lacked = 0, 0
+	p.awaited, p.offered = 0, 0
 	p.catchUp = catchUp{
 		roundEnd: max(c.box.Commit(), 1), roundBegan: c.now, gapAt: c.now, movedAt: c.now,
 		probeBase: c.leading.lastProbe,

@@ -176,6 +176,7 @@ func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.Pr
 			c.queueForTrial(untried{Command: *cmd, batch: queued, id: uint64(i), expires: b.Retries(i)})
 		default:
 			reply.At[i] = c.addToBatch(&r, cmd.Data, cmd.Kind, raft.FrameHead+len(cmd.Data))
+			c.noteAwaited(from, reply.At[i].Index)
 		}
 	}
 	c.appendBatch(&r)

@@ -244,6 +244,8 @@ func (c *Core) beforeEntriesLeave() {
 		// Stop replicating to removed peers whose grace period has expired. Check before sending, because this process
 		// may have been paused.
 		c.releaseLeavers()
+	} else {
+		c.takeOffer()
 	}
 	c.checkBacklog()
 	c.advanceSchemas()
@@ -270,6 +272,7 @@ func (c *Core) beforeEntriesLeave() {
 func (c *Core) afterEntriesLeave() {
 	if c.leading != nil {
 		c.announceCommit()
+		c.offerCommit()
 	}
 	c.flushLinks()
 	c.sendBatches()

@@ -44,6 +44,9 @@ func (c *Core) leaseEnd() time.Duration {
 	if l == nil || c.leaseWanted() == 0 || !c.box.OwnTermCommitted() || c.stateless() {
 		return 0
 	}
+	if c.offersOutstanding() {
+		return 0 // a lease read uses the commit index, which does not cover these offers
+	}
 	began, promiseLength := uint64(c.now), c.o.ElectionTimeout
 	if !c.alone() {
 		began = min(began, c.leasedRound())
@@ -270,7 +273,7 @@ func (c *Core) learnFreshness(f message.Freshness) {
 	}
 }
 
-// freshnessRound is a heartbeat round in flight, and the commit index at its start. Once a quorum has answered the
+// freshnessRound is a heartbeat round in flight, and [Core.readFloor] at its start. Once a quorum has answered the
 // round, followers can use that index for bounded-staleness reads.
 type freshnessRound struct {
 	// round identifies the heartbeat round that awaits a quorum of replies, or is 0 if there is none.
@@ -278,7 +281,7 @@ type freshnessRound struct {
 	index raft.Index
 }
 
-// beginFreshnessRound saves the commit index and each follower's latest timestamp at the start of a heartbeat round.
+// beginFreshnessRound saves the read floor and each follower's latest timestamp at the start of a heartbeat round.
 // Once a quorum answers, the index is known to cover every write acknowledged before those timestamps. The leader then
 // sends both values to each follower, for bounded-staleness reads.
 func (c *Core) beginFreshnessRound() {
@@ -286,7 +289,7 @@ func (c *Core) beginFreshnessRound() {
 	if l.freshness.round != 0 || !c.box.OwnTermCommitted() {
 		return
 	}
-	l.freshness = freshnessRound{l.round, c.box.Commit()}
+	l.freshness = freshnessRound{l.round, c.readFloor()}
 	for _, p := range l.peers {
 		p.Inquiry = p.Clock
 	}
@@ -299,10 +302,14 @@ func (c *Core) endFreshnessRound(answered uint64) {
 	if !c.box.OwnTermCommitted() {
 		return
 	}
-	c.learnFresh(Fresh{time.Duration(min(answered, uint64(c.now))), c.box.Commit()})
-	if l.freshness.round == 0 || answered < l.freshness.round {
+	if !c.offersOutstanding() {
+		c.learnFresh(Fresh{time.Duration(min(answered, uint64(c.now))), c.box.Commit()})
+	}
+	if l.freshness.round == 0 || answered < l.freshness.round || l.freshness.index > c.box.Commit() {
 		return
 	}
+	// Under a steady load, offers to commit are always outstanding. But those from before this round are not.
+	c.learnFresh(Fresh{time.Duration(min(l.freshness.round, uint64(c.now))), l.freshness.index})
 	for _, p := range l.peers {
 		p.FreshClock, p.FreshIndex = p.Inquiry, l.freshness.index
 	}

@@ -86,6 +86,8 @@ type Options struct {
 	// CommandCost, if set, estimates the running time of a command that waits for its trial; see trial_queue.go.
 	CommandCost func(message.Command) time.Duration
 
+	// FollowerCommit makes a leader let its followers commit the commands that they forward; see follower_commit.go.
+	FollowerCommit bool
 	// LeaseReads makes a leader keep a lease, so that reads need no messages; see lease_reads.go.
 	LeaseReads bool
 	// ClockDrift is the clock error that leases tolerate, as a fraction of the lease's duration. The default is 0.1.

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -146,7 +147,7 @@ func (c *Core) readRoundSent() {
 		return
 	}
 	for _, w := range r.waiting {
-		w.round, w.index = c.leading.round, c.box.Commit()
+		w.round, w.index = c.leading.round, c.readFloor()
 		r.inRound = append(r.inRound, w)
 	}
 	r.waiting = r.waiting[:0]
@@ -161,7 +162,10 @@ func (c *Core) confirmReads(answered uint64) {
 	done := 0
 	for done < len(r.inRound) && r.inRound[done].round <= answered {
 		w := r.inRound[done]
-		invariant.Check(w.index <= c.box.Commit(), "a read index is committed", uint64(w.index))
+		if w.index > c.box.Commit() {
+			invariant.Check(w.index <= c.readFloor(), "a read index is committed or offered", uint64(w.index))
+			break
+		}
 		if w.from == "" {
 			c.readReady(w.id, w.index, nil)
 		} else {
@@ -191,8 +195,13 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 	// The follower's read began before c.now, so a lease that is valid now covers the read.
 	leased := b.Lease && c.now < c.leaseEnd()
 	if leased || c.confirmedByRequest(c.peer(from), b) {
-		c.send(from, &message.ReadIndexReply{ID: b.ID, Index: c.box.Commit()})
-		return
+		if !c.offersOutstanding() {
+			c.send(from, &message.ReadIndexReply{ID: b.ID, Index: c.box.Commit()})
+			return
+		}
+		if c.answerWithOffer(c.peer(from), b.ID) {
+			return
+		}
 	}
 	waits := slices.IndexFunc(c.reads.waiting, func(r read) bool {
 		return r.from == from && r.lease == b.Lease
@@ -247,6 +256,8 @@ type readRequest struct {
 	askedAt time.Duration
 	// reads is how many pending reads this request is the first to cover.
 	reads int
+	// uncommitted is a read index that the leader has sent before its commit, or 0; see follower_commit.go.
+	uncommitted raft.Index
 }
 
 // nextAt returns when the next request may be sent.
@@ -273,7 +284,7 @@ func (c *Core) requestReadIndex(q *readRequests, lease bool) {
 		return
 	}
 	c.lastReadIndexID++
-	next := readRequest{&message.ReadIndex{ID: c.lastReadIndexID, Lease: lease}, c.now, len(q.ids) - q.asked}
+	next := readRequest{&message.ReadIndex{ID: c.lastReadIndexID, Lease: lease}, c.now, len(q.ids) - q.asked, 0}
 	// Prove that this follower has lost no data, by sending its data directory ID and log position. The leader can then
 	// count the request as a heartbeat reply; see confirmedByRequest.
 	if c.understands(c.leader, envelope.Revision3) {
@@ -300,6 +311,9 @@ func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
 			c.setRole(Follower, "", nil) // the sender has stepped down, so this term has no leader
 		case c.contradictsReadIndex(b.Index):
 			c.dropMessage(from, contradiction)
+		case b.Uncommitted:
+			// Keep the first answer. That to a repeated request may have a higher index each time.
+			q.sent[at].uncommitted = cmp.Or(q.sent[at].uncommitted, b.Index)
 		default:
 			c.learnReadIndex(b.Index)
 			c.settleReadRequests(q, at, b.Index)

@@ -286,6 +286,7 @@ func (c *Core) settle(r *entryBatch, u *untried, data []byte, refusal error) {
 		return
 	}
 	b.reply.At[u.id], b.reply.Refused[u.id] = at, message.RefusalOf(refusal)
+	c.noteAwaited(b.from, at.Index)
 	b.left--
 	if b.left == 0 {
 		c.leading.forwarded.Answered(b.from, b.reply)

@@ -1,0 +1,143 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// A command that a follower forwards takes two round trips: one until the entry reaches the follower, and one until the
+// commit index does. But among three voters, the leader and that follower are a quorum. So with Options.FollowerCommit,
+// the leader sends the follower a [message.CommitOffer] once the entry is on the leader's disk, and the follower commits
+// the entry once it is on its own disk.
+//
+// That changes one rule of the paper, in which only the leader counts replicas (§5.3). It is safe, because the follower
+// commits exactly what the leader would have committed, had the follower's acknowledgement arrived right after the offer.
+// A configuration that the leader appends later does not matter: each log that has it also has the offered entries.
+//
+// The leader's commit index then no longer covers every acknowledged write. So reads use [Core.readFloor], and wait in the
+// core until that index is committed. They fail if the leader changes first, because the next one may replace the entry.
+//
+// See docs/internals/decisions/0038-follower-commit.md.
+
+// commitOffers is a leader's record of its offers to all followers.
+type commitOffers struct {
+	// highest is the highest index that was offered.
+	highest raft.Index
+	// lastChunk is the index of the last entry of a restore that this leader has appended.
+	lastChunk raft.Index
+}
+
+// The functions below run on the leader.
+
+// noteAwaited records that a caller of a follower waits for the commit of entry i.
+func (c *Core) noteAwaited(by raft.PeerID, i raft.Index) {
+	if !c.o.FollowerCommit {
+		return
+	}
+	if p := c.peer(by); p != nil {
+		p.awaited = max(p.awaited, i)
+	}
+}
+
+// noteRestoreChunk suspends the offers until e is committed, if e belongs to a restore.
+func (c *Core) noteRestoreChunk(e *raft.Entry) {
+	if c.o.FollowerCommit && e.Kind == raft.EntryRestore {
+		c.leading.offers.lastChunk = e.Index
+	}
+}
+
+// offerCommit tells each follower how many of the entries that its callers await are on the leader's disk.
+func (c *Core) offerCommit() {
+	l := c.leading
+	for _, p := range l.peers {
+		i := min(p.awaited, c.tail.Durable())
+		if i > max(p.offered, c.box.Commit()) && c.mayOfferTo(p) {
+			p.offered, l.offers.highest = i, max(l.offers.highest, i)
+			c.send(p.ID, &message.Heartbeat{Offer: message.CommitOffer{Index: i, Incarnation: p.Incarnation}})
+		}
+	}
+}
+
+// owesOffer reports whether the leader may send p an offer when its own write ends.
+func (c *Core) owesOffer(p *follower) bool { return p.awaited > max(p.offered, c.box.Commit()) }
+
+// mayOfferTo reports whether p's acknowledgement would commit an entry that is on the leader's disk. A follower that is
+// short of room gets no offer, because reads would wait for an entry that it may refuse.
+func (c *Core) mayOfferTo(p *follower) bool {
+	inPair := func(id raft.PeerID) bool { return (id == c.o.ID || id == p.ID) && c.voteStatus(id) == counts }
+	return ballotbox.Agreed(c.configuration(), inPair) && p.Incarnation != 0 && !p.DiskFull && !p.NoRoom &&
+		c.understands(p.ID, envelope.Revision7) && c.makesOffers()
+}
+
+// makesOffers reports whether the group is in the ordinary state to which offers are limited.
+func (c *Core) makesOffers() bool {
+	l, conf := c.leading, c.configuration()
+	isOlder := func(p *follower) bool { return c.peerRevision(p.ID) != nil && !c.understands(p.ID, envelope.Revision7) }
+	switch {
+	case c.o.LeaseReads || c.o.Foreign || c.portable() || slices.ContainsFunc(l.peers, isOlder):
+		return false
+	// A term begins with a configuration, so there is no offer before an entry of the term is committed.
+	case conf.Index > c.box.Commit() || conf.Joint():
+		return false
+	}
+	return l.offers.lastChunk <= c.box.Commit() && conf.SkipTo.Index == 0 && !c.busyLeading()
+}
+
+// readFloor returns the highest index that any member may have committed in this leader's term.
+func (c *Core) readFloor() raft.Index { return max(c.box.Commit(), c.leading.offers.highest) }
+
+// offersOutstanding reports whether a follower may have committed more than this leader.
+func (c *Core) offersOutstanding() bool { return c.readFloor() > c.box.Commit() }
+
+// answerWithOffer gives p a read index that is not committed yet, and reports whether p can use one. An offer follows,
+// so the read waits for p's disk, instead of another round trip. The caller has confirmed the leadership.
+func (c *Core) answerWithOffer(p *follower, request uint64) bool {
+	if !c.mayOfferTo(p) {
+		return false
+	}
+	c.noteAwaited(p.ID, c.readFloor())
+	c.send(p.ID, &message.ReadIndexReply{ID: request, Index: c.readFloor(), Uncommitted: true})
+	return true
+}
+
+// The functions below run on a follower.
+
+// noteOffer keeps the leader's highest offer, which may arrive before its entries.
+func (c *Core) noteOffer(o message.CommitOffer) {
+	if o.Index > c.offer.Index {
+		c.offer = o
+	}
+}
+
+// commitOffered commits the offered entries that this follower could acknowledge now.
+func (c *Core) commitOffered() {
+	if c.offer.Index <= c.box.Commit() || c.offer.Incarnation != c.incarnation() {
+		return
+	}
+	i := min(c.offer.Index, c.verified, c.durableInTerm())
+	// A newer configuration may have another quorum. An entry of an earlier term is never committed by counting (§5.4.2).
+	if term, _ := c.tail.TermAt(i); term == c.term() && c.configuration().Index <= c.box.Commit() {
+		c.learnCommit(i)
+	}
+}
+
+// settleOfferedReads completes the reads whose read index was not committed when the leader sent it, and now is.
+func (c *Core) settleOfferedReads(q *readRequests) {
+	for at, r := range slices.Backward(q.sent) {
+		if r.uncommitted != 0 && r.uncommitted <= c.box.Commit() {
+			c.settleReadRequests(q, at, r.uncommitted)
+			return
+		}
+	}
+}
+
+// takeOffer lets a follower commit and read what the leader has offered.
+func (c *Core) takeOffer() {
+	c.commitOffered()
+	c.settleOfferedReads(&c.reads.byQuorum)
+	c.settleOfferedReads(&c.reads.byLease)
+}
