@@ -62,6 +62,7 @@ func (n *Node) backup(
 		err = n.replica.AwaitExistingData(ctx)
 	}
 	if err == nil {
+		n.replica.AwaitFollowerCommits(ctx)
 		meta, err = n.replica.Snapshotter().Backup(ctx, guardedWriter{w, allowed})
 	}
 	if err != nil {

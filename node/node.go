@@ -46,7 +46,7 @@ func newNode(given Options, create func(replica.Options, replica.Tuned) *replica
 		Schema: schema, CheckCommand: checkCommand, Typed: n.typed, State: o.State,
 		ArchiveAge: o.ArchiveAge, ArchivesByDefault: bridge.ArchivesByDefault(o),
 		LeaseReads: o.LeaseReads, ClockDrift: o.ClockDrift, StrictMembership: o.StrictMembership,
-		KeepSlowLeader: o.KeepSlowLeader, RememberCommit: o.RememberCommit, Off: *switches.Of(o),
+		KeepSlowLeader: o.KeepSlowLeader, RememberCommit: o.RememberCommit, FollowerCommit: o.FollowerCommit, Off: *switches.Of(o),
 		MaxCommandBytes: o.MaxCommandBytes, MaxPendingBytes: o.maxPendingFrames(),
 		MaxEntryBytes: o.Transport.MaxMessageBytes() - o.messageHeadBytes(),
 		Replication:   o.Replication, VerifyInterval: o.VerifyInterval, HangTimeout: o.HangTimeout,

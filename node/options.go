@@ -105,6 +105,13 @@ type Options struct {
 	// for some minutes after heartbeats were late. It must be at least three heartbeat intervals; the default is three
 	// intervals or 300ms, whichever is longer. Set it to ElectionTimeout to tolerate all shorter pauses.
 	SuspicionTimeout time.Duration
+	// FollowerCommit makes a write on a follower take one round trip to the leader instead of two, if the group has at most
+	// three voters. The follower then commits an entry that it and the leader have synced, before the leader knows. In
+	// return, a linearizable read may have to wait until a follower has synced such an entry. No guarantee changes.
+	//
+	// It has no effect while the leader keeps a lease, for LeaseReads or [Node.WhileLeading]. The leader's setting decides,
+	// so set it on all members.
+	FollowerCommit bool
 	// KeepSlowLeader turns off the transfers away from slow machines. By default, a leader hands over once its links, its
 	// state machine or its disk have been much slower than another voter's for five seconds, if its callers gain by that.
 	// A priority then does not count until the member has recovered. The warning "slow" of [Node.Health] appears in either

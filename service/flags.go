@@ -40,6 +40,7 @@ import (
 //	--dead-after          when a silent member is replaced; default 10m, and 0 is never
 //	--label               key=value about this member, such as zone=a; may be repeated, or a list
 //	--election-timeout    default 1s
+//	--follower-commit     among three voters, a write on a follower takes one round trip
 //	--keep-slow-leader    a leader on a slow machine is reported, but does not hand over
 //	--typed-hang-timeout  when an atomic command counts as one that never returns; default 1m
 //	--verify              the time between comparisons of the states; 0 is never. Default: about
@@ -152,6 +153,8 @@ func (c *Config) defineGroup(f *flag.FlagSet) {
 		"`time` after which a silent member is replaced; 0 disables replacement")
 	f.DurationVar(&n.ElectionTimeout, "election-timeout", cmp.Or(n.ElectionTimeout, time.Second),
 		"`time` after which followers start an election if the leader is silent")
+	f.BoolVar(&n.FollowerCommit, "follower-commit", n.FollowerCommit,
+		"among three voters, a write on a follower takes one round trip, but reads may wait for a disk")
 	f.BoolVar(&n.KeepSlowLeader, "keep-slow-leader", n.KeepSlowLeader,
 		"keep the leadership even if this machine is much slower than another voter's")
 	f.DurationVar(&n.HangTimeout, "typed-hang-timeout", n.HangTimeout,

@@ -185,6 +185,15 @@ func TestIndividualPartsRefuseUnsafeSettings(t *testing.T) {
 	require.ErrorContains(t, err, "JOB_QUEUE_PASSWORD")
 }
 
+func TestFollowerCommitFlag(t *testing.T) {
+	require.False(t, parse(t).Node.FollowerCommit)
+	require.True(t, parse(t, "--follower-commit").Node.FollowerCommit)
+	_, opts := parse(t, "--follower-commit", "--seeds", "n1:1").clusterOptions()
+	group := parse(t).Node
+	opts.Configure("g", &group)
+	require.True(t, group.FollowerCommit)
+}
+
 func TestKeepSlowLeaderFlag(t *testing.T) {
 	require.False(t, parse(t).Node.KeepSlowLeader)
 	require.True(t, parse(t, "--keep-slow-leader").Node.KeepSlowLeader)

@@ -65,12 +65,13 @@ func TestLongChaos(t *testing.T) {
 }
 
 func runChaos(t *testing.T, size int, leases, tcp bool) {
-	t.Logf("seed %d, leases: %v, tcptransport: %v", *seed, leases, tcp)
+	followerCommit := *seed/4%2 == 0
+	t.Logf("seed %d, leases: %v, tcptransport: %v, FollowerCommit: %v", *seed, leases, tcp, followerCommit)
 	modes := []node.ReadMode{node.ReadIndex}
 	if leases {
 		modes = append(modes, node.Lease)
 	}
-	g := startProcesses(t, size, Settings{Leases: leases, TCP: tcp})
+	g := startProcesses(t, size, Settings{Leases: leases, TCP: tcp, FollowerCommit: followerCommit})
 	c := startClients(g, modes...)
 	g.awaitRecovery()
 	before := g.hosts[0].usage()

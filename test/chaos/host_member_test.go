@@ -48,7 +48,8 @@ func (m *Members) Start(s Settings, listening *string) error {
 func (m *Members) StartGroup(i int, _ *None) (err error) {
 	member := &Member{state: registers{values: map[int]int64{}}}
 	o := node.Options{Group: groupID(i), Peers: m.settings.Peers, StateMachine: &member.state,
-		LeaseReads: hasLeases(i), Snapshot: node.SnapshotPolicy{Entries: 20, TrailingEntries: 5}}
+		FollowerCommit: i%3 == 2,
+		LeaseReads:     hasLeases(i), Snapshot: node.SnapshotPolicy{Entries: 20, TrailingEntries: 5}}
 	if !m.settings.Founded {
 		o.Bootstrap = node.BootstrapIfEmpty
 	}

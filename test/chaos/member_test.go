@@ -58,16 +58,17 @@ func serveMember() {
 
 // Settings are the argument of Start.
 type Settings struct {
-	Self          raft.Peer
-	Peers         []raft.Peer
-	Proxies       map[string]string // by the address in the configuration
-	Dir           string
-	Cert, Key, CA string
-	Leases        bool
-	TCP           bool // tcptransport, in place of grpctransport
-	Defaults      bool // of timeouts and snapshots, in place of ones that make much happen
-	Groups        int  // how many a node.Host runs; 0: one, with node.Start
-	Founded       bool // the Host may not found them
+	Self           raft.Peer
+	Peers          []raft.Peer
+	Proxies        map[string]string // by the address in the configuration
+	Dir            string
+	Cert, Key, CA  string
+	Leases         bool
+	FollowerCommit bool
+	TCP            bool // tcptransport, in place of grpctransport
+	Defaults       bool // of timeouts and snapshots, in place of ones that make much happen
+	Groups         int  // how many a node.Host runs; 0: one, with node.Start
+	Founded        bool // the Host may not found them
 }
 
 func listen(s Settings, logger *slog.Logger) (transport.Transport, error) {
@@ -94,7 +95,8 @@ func (m *Member) Start(s Settings, listening *string) error {
 	m.state.values = make(map[int]int64)
 	o := node.Options{ID: s.Self.ID, Cluster: cluster, Dir: s.Dir, Peers: s.Peers,
 		StateMachine: &m.state, Transport: t, Logger: logger, ElectionTimeout: electionTimeout,
-		LeaseReads: s.Leases, Snapshot: node.SnapshotPolicy{Entries: 50, TrailingEntries: 10}}
+		FollowerCommit: s.FollowerCommit,
+		LeaseReads:     s.Leases, Snapshot: node.SnapshotPolicy{Entries: 50, TrailingEntries: 10}}
 	if s.Defaults {
 		o.ElectionTimeout, o.Snapshot = 0, node.SnapshotPolicy{}
 	}

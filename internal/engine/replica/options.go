@@ -59,6 +59,7 @@ type Options struct {
 	CheckCommand   func(cmd []byte, schema string, version uint32) error
 	// Typed is the state machine of package typed that StateMachine is or wraps, or nil.
 	Typed            bridge.Machine
+	FollowerCommit   bool
 	LeaseReads       bool
 	ClockDrift       float64
 	StrictMembership bool

@@ -123,6 +123,17 @@ func (r *Replica) localReadIndex(o *ReadOptions) (from raft.Index, local bool) {
 	return 0, false
 }
 
+// AwaitFollowerCommits lets a leader apply the entries that its followers may have committed first. It gives up after an
+// election timeout, because its caller must also work without a quorum.
+func (r *Replica) AwaitFollowerCommits(ctx context.Context) {
+	if !r.opts.FollowerCommit || r.View().Leader.ID != r.opts.ID {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.ElectionTimeout())
+	defer cancel()
+	_, _ = r.awaitApplied(ctx, 0, ReadIndex, nil)
+}
+
 // WaitApplied implements node.Node.WaitApplied.
 func (r *Replica) WaitApplied(ctx context.Context, i raft.Index) error {
 	i = r.provingIndex(i)

@@ -259,7 +259,7 @@ func (r *Replica) coreOptions() core.Options {
 		SuspicionTimeout: t.SuspicionTimeout, Links: r.links,
 		Foreign: r.opts.foreign() != nil, CheckPeer: r.opts.checkPeer(),
 		Revision: r.opts.revision(), ForwardOnly: r.opts.forwardOnly(),
-		LeaseReads: r.opts.LeaseReads, ClockDrift: r.opts.ClockDrift,
+		LeaseReads: r.opts.LeaseReads, ClockDrift: r.opts.ClockDrift, FollowerCommit: r.opts.FollowerCommit,
 		Origin: r.opts.Origin,
 		Peers:  r.opts.First, NeverFounds: r.opts.NeverFounds, Witness: r.opts.Witness,
 		Version: r.opts.Version, Labels: r.opts.Labels, VerifyInterval: r.opts.VerifyInterval,

@@ -32,15 +32,16 @@ import (
 
 // processes is a cluster of package cluster. A DNS name lists the machines that run.
 type processes struct {
-	t       *testing.T
-	program history.Program
-	network *transport.Network
-	dir     string
-	leases  bool
-	atomic  bool     // the application has the option typed.Atomic
-	repeats bool     // the network delivers some requests twice
-	disks   bool     // some processes keep their states on disk
-	running sync.Map // *process, by id
+	t              *testing.T
+	program        history.Program
+	network        *transport.Network
+	dir            string
+	leases         bool
+	followerCommit bool
+	atomic         bool     // the application has the option typed.Atomic
+	repeats        bool     // the network delivers some requests twice
+	disks          bool     // some processes keep their states on disk
+	running        sync.Map // *process, by id
 	// caller encodes the commands that clients give directly to a member.
 	caller *release
 	trap
@@ -56,7 +57,7 @@ type process struct {
 
 func openCluster(t *testing.T, seed uint64, p history.Program) history.System {
 	s := &processes{t: t, program: p, network: transport.NewNetwork(seed), dir: t.TempDir(),
-		leases: seed%3 == 1, repeats: seed%4 == 2, atomic: seed%5 != 0}
+		leases: seed%3 == 1, followerCommit: seed%3 == 2, repeats: seed%4 == 2, atomic: seed%5 != 0}
 	s.caller = newRelease(1, s.atomic, p)
 	t.Cleanup(func() {
 		for id := range s.running.Range {
@@ -103,6 +104,7 @@ func (s *processes) Boot(m history.Machine) error {
 		Configure: func(_ string, o *node.Options) {
 			machine := observed{o.StateMachine, s.program.StateMachine(m.ID, o.Group), r}
 			o.StateMachine, o.Snapshot, o.LeaseReads = machine, snapshots, s.leases
+			o.FollowerCommit = s.followerCommit
 			if s.disks {
 				o.StateMachine = observedTyped{machine.StateMachine.(typedMachine), machine}
 				// With such a short log, a replica keeps an archive and earlier states only on request.
