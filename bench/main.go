@@ -55,6 +55,9 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 	if o.overload {
 		return runOverload(o, out, progress)
 	}
+	if o.forwarding {
+		return runForwarding(o, out, progress)
+	}
 	if o.regions {
 		return runRegions(o, out, progress)
 	}

@@ -18,6 +18,9 @@ import (
 )
 
 type options struct {
+	// forwarding selects that report, and followerCommit starts jraft with that option.
+	forwarding, followerCommit bool
+
 	systems    []string
 	cells      []workload.Cell
 	rounds     int
@@ -93,11 +96,11 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		return o, errors.New("need -rounds and -keys of 1 or more, a positive -time, and no other arguments")
 	}
 	reports := len(slices.DeleteFunc([]bool{
-		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.sustain, o.compress, o.refill, o.slow != nil,
+		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.sustain, o.compress, o.refill, o.slow != nil, o.forwarding,
 	}, func(asked bool) bool { return !asked }))
 	if reports > 1 || (o.write != "" && reports == 0) {
 		return o, errors.New("ask for at most one of -peers, -timeline, -regions, -groups, -servers, " +
-			"-sustain, -compression, -refill and -slow; -write needs one")
+			"-sustain, -compression, -refill, -forwarding and -slow; -write needs one")
 	}
 	if o.cells, err = parseCells(*cells); err != nil {
 		return o, err
@@ -120,6 +123,8 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 func (o *options) defineReports(f *flag.FlagSet) {
 	f.BoolVar(&o.regions, "regions", false, "instead, count the round trips of reads and writes, and "+
 		"add a far voter: at 40 and 150 ms, or at -delay")
+	f.BoolVar(&o.forwarding, "forwarding", false, "instead, write on a follower of each library, and of "+systems.NameJraft+
+		" with FollowerCommit: on loopback and at 2 and 40 ms, or at -delay")
 	f.BoolVar(&o.overload, "overload", false, "instead, offer "+systems.NameJraft+" ten times what it can "+
 		"take, and fail if it does not keep its promises")
 	f.BoolVar(&o.peers, "peers", false, "compare with other libraries: other defaults for "+
@@ -169,7 +174,7 @@ func (o *options) complete(f *flag.FlagSet) error {
 			o.command += " -slow " + strings.Join(o.slow, ",")
 		case "groups":
 			o.command += " -groups " + strings.ReplaceAll(strings.Trim(fmt.Sprint(o.groups), "[]"), " ", ",")
-		case "peers", "timeline", "regions", "follower", "servers", "sustain", "compression", "refill":
+		case "peers", "timeline", "regions", "follower", "servers", "sustain", "compression", "refill", "forwarding":
 			o.command += " -" + one.Name
 		default:
 			o.command += " -" + one.Name + " " + one.Value.String()
@@ -204,6 +209,8 @@ func (o *options) complete(f *flag.FlagSet) error {
 		defaults = map[string]string{"keys": "1000000", "cells": "128x8", "time": "3s"}
 	case o.slow != nil:
 		defaults = map[string]string{"systems": strings.Join(slowSystems, ","), "cells": "2048x64", "time": "30s", "warm": "5s"}
+	case o.forwarding:
+		defaults = map[string]string{"systems": systems.NameJraft, "cells": "128x1,128x64"}
 	case o.regions:
 		defaults = map[string]string{"systems": systems.NameJraft, "time": "3s"}
 	case o.delay > 0 || o.follower:

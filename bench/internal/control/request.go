@@ -29,6 +29,8 @@ type Request struct {
 	// Spread, in OpLoad, is the period over which the starts of the clients are staggered. Clients that started
 	// together would stay in lockstep, and all their requests would share one round trip.
 	Spread time.Duration `json:"spread,omitempty"`
+	// FollowerCommit, in OpStart, runs jraft with that option.
+	FollowerCommit bool `json:"follower_commit,omitempty"`
 	// Leases, in OpStart, runs jraft with LeaseReads.
 	Leases bool `json:"leases,omitempty"`
 	// Pause, in OpLoad, is how long each client waits between two requests.

@@ -3,6 +3,7 @@ package systems
 import (
 	"context"
 	"encoding/json"
+	"reflect"
 	"time"
 
 	"github.com/jraft-go/jraft/bench/internal/control"
@@ -15,12 +16,13 @@ import (
 
 // jraft is this library with its defaults, so it takes snapshots and compacts its log.
 type jraft struct {
-	wire      wire
-	id        raft.PeerID
-	dir       string
-	leases    bool
-	transport transport.Transport
-	node      *node.Node
+	wire           wire
+	id             raft.PeerID
+	dir            string
+	leases         bool
+	followerCommit bool
+	transport      transport.Transport
+	node           *node.Node
 	machine
 }
 
@@ -34,13 +36,20 @@ func (s *jraft) listen(id, dir string) (addr string, err error) {
 	return s.transport.Addr(), nil
 }
 
-func (s *jraft) prepare(r control.Request) { s.leases = s.leases || r.Leases }
+func (s *jraft) prepare(r control.Request) {
+	s.leases, s.followerCommit = s.leases || r.Leases, s.followerCommit || r.FollowerCommit
+}
 
 func (s *jraft) start(peers []control.Peer) (err error) {
-	s.node, err = node.Start(node.Options{
+	o := node.Options{
 		ID: s.id, Cluster: benchCluster, Dir: s.dir, Peers: voters(peers),
 		StateMachine: jraftMachine{&s.machine}, Transport: s.transport, LeaseReads: s.leases,
-	})
+	}
+	if s.followerCommit {
+		// This file is also built with releases that lack the field.
+		reflect.ValueOf(&o).Elem().FieldByName("FollowerCommit").SetBool(true)
+	}
+	s.node, err = node.Start(o)
 	return err
 }
 
