@@ -299,7 +299,10 @@ step_seeds() {
 # The step seeds plays a sample of these cases.
 step_pairs() { spend_memory; gotest ./internal/sim -run 'TestPairs$' -pairs 1 -timeout 0; }
 
-step_fresh() { FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds; }
+step_fresh() {
+    FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds
+    gotest ./internal/sim -run 'TestScenarioOffers$' -from "$(date +%s)" -offer-seeds $((${SEEDS:-10000} / 10)) -timeout 0
+}
 
 step_histories() {
     JRAFT_LONG=1 go -C test test -count=1 -vet=off ./internal/history -run 'TestHistories|TestLongCrashes' \

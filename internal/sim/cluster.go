@@ -45,6 +45,8 @@ type Config struct {
 	Release10 uint64
 	// SlowAfter, if not 0, makes the members survey each other. It is the number of election timeouts after which one counts as slow.
 	SlowAfter int
+	// FollowerCommit gives the members that option, except at one start in eight.
+	FollowerCommit bool
 	// Trials makes the leaders try each command before they append it. It can't be combined with User or Protocol.
 	Trials bool
 	// RememberCommit makes the members store their commit indexes, and start with them.
@@ -144,7 +146,7 @@ func Run(cfg Config) (r record.Report) {
 		cfg.Finish(c)
 	}
 	if cfg.User == nil && cfg.Protocol == nil && !cfg.OneGroup {
-		if !cfg.Trials { // the groups of that phase try no commands
+		if !cfg.Trials && !cfg.FollowerCommit { // the groups of that phase have neither
 			c.mistakes()
 		}
 		c.hosts()
@@ -156,7 +158,7 @@ func Run(cfg Config) (r record.Report) {
 // from the code under test.
 func (c *Cluster) failure(p any) *record.Failure {
 	f := &record.Failure{Seed: c.Seed, At: c.now, Trace: c.trace.Last(), Hosts: c.report.Hosts != nil,
-		Trials: c.Trials, RememberCommit: c.RememberCommit}
+		Trials: c.Trials, RememberCommit: c.RememberCommit, FollowerCommit: c.FollowerCommit}
 	switch v := p.(type) {
 	case *checkers.Broken:
 		f.Invariant, f.What = v.Invariant, v.What
@@ -185,6 +187,11 @@ func (c *Cluster) build() {
 	if c.drawsWitnesses() {
 		c.swarm.DrawWitnesses(c.Seed)
 		c.report.Witnesses.Runs++
+	}
+	if c.FollowerCommit {
+		// Only calls of followers lead to offers, and only while the leader keeps no lease.
+		c.swarm.FollowLeader /= 4
+		c.swarm.Leases.Reads &= 1
 	}
 	if c.Skips {
 		c.swarm.Gap[swarm.Restore] /= 4

@@ -70,7 +70,7 @@ func (c *Cluster) newSite(w *swarm.Hosts) *site {
 	}
 	for i := range w.Groups {
 		g := newCluster(Config{
-			Seed: swarm.GroupSeed(c.Seed, i), Swarm: &w.Groups[i], Trials: c.Trials, RememberCommit: c.RememberCommit,
+			Seed: swarm.GroupSeed(c.Seed, i), Swarm: &w.Groups[i], Trials: c.Trials, RememberCommit: c.RememberCommit, FollowerCommit: c.FollowerCommit,
 		}, c.timeline)
 		g.SlowAfter = c.SlowAfter
 		g.site, s.groups = s, append(s.groups, g)

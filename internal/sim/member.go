@@ -294,6 +294,9 @@ func (m *member) options() core.Options {
 	if m.c.Trials && !m.Witness {
 		o.Tries, o.CheckCommand = func(string) bool { return true }, register.CheckCommand
 	}
+	if m.c.FollowerCommit {
+		o.FollowerCommit = o.StartNonce%8 != 0
+	}
 	o.LeaseReads = m.c.swarm.Leases.LeaseReads(m.Index)
 	// A sole initial voter abandons its group if a peer claims that the group is a duplicate. Turn that off if a
 	// simulated attacker could fake the claim.

@@ -132,7 +132,7 @@ func everyMutant() []mutant {
 
 // everyScripted returns the defects that a scenario finds.
 func everyScripted() []mutant {
-	return slices.Concat(identityScripted, readScripted,
+	return slices.Concat(identityScripted, readScripted, offerScripted,
 		scripted, memberScripted, lostScripted, claimScripted, requestScripted,
 		pipelineScripted, programScripted, autopilotScripted, hostScripted, roomScripted,
 		snapshotScripted, commandScripted, leaseScripted, electionScripted, healthScripted,

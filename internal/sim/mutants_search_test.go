@@ -42,6 +42,13 @@ var searched = map[string]string{
 	"a new leader answers a question before it has committed an entry": "read_recovery",
 	"a read index also serves reads that came after the question":      "read_late",
 
+	"a follower commits before its own sync":              "offer_writes",
+	"a follower commits before its leader's sync":         "offer_writes",
+	"a follower commits an entry of an earlier term":      "offer_earlier_term",
+	"a read index leaves out the offers to commit":        "offer_reads",
+	"a follower's request is answered without the offers": "offer_reads",
+	"a wiped follower accepts an offer to commit":         "offer_wiped_disk",
+
 	"a restarted member takes its gap for committed":      "skip",
 	"a follower keeps a gap that its leader lacks":        "skip",
 	"a gap is appended before a witness may drop its log": "skip_witness",

@@ -34,6 +34,8 @@ type groupShape struct {
 	// These are bit sets of machines. Beside a voter of release 9, the log skips with a joint configuration.
 	witnesses, databases uint
 	release9             uint64
+	// followerCommit sets that option, and makes each member write and read while the operations meet.
+	followerCommit bool
 }
 
 var groupShapes = []groupShape{
@@ -41,6 +43,8 @@ var groupShapes = []groupShape{
 	{name: "three-voters"},
 	{name: "witness", witnesses: 1 << 2},
 	{name: "databases-and-release-9", databases: 0b1011, release9: 1 << 2},
+	{name: "follower-commit", databases: 0b0010, followerCommit: true},
+	{name: "follower-commit-and-witness", witnesses: 1 << 2, followerCommit: true},
 }
 
 // TestPairs begins each operation at every step of each other one, and of itself.
@@ -60,7 +64,7 @@ func TestScenarioSomePairs(t *testing.T) {
 // playPairs plays one in so many of the table's cases.
 func playPairs(t *testing.T, oneIn int) {
 	var all tally
-	t.Cleanup(func() { t.Logf("%d cases: %v", all.cases, all.outcomes) })
+	t.Cleanup(func() { t.Logf("%d cases, %d with a follower's commit: %v", all.cases, all.offered, all.outcomes) })
 	for _, shape := range groupShapes {
 		for _, first := range operations {
 			t.Run(shape.name+"/"+first.name, func(t *testing.T) {
@@ -93,6 +97,7 @@ func playRow(t *testing.T, shape groupShape, first operation, oneIn int, all *ta
 type tally struct {
 	mu       sync.Mutex
 	cases    int
+	offered  int
 	outcomes map[outcome]int
 }
 
@@ -103,6 +108,7 @@ func (y *tally) add(p *pair) {
 		y.outcomes = map[outcome]int{}
 	}
 	y.cases++
+	y.offered += min(p.history.FollowerCommits, 1)
 	for _, k := range p.tasks {
 		y.outcomes[k.outcome]++
 	}
@@ -113,6 +119,7 @@ func playPair(t *testing.T, shape groupShape, first, second operation, step int)
 	w := roomy(1, spare)
 	w.Witnesses.Machines, w.Databases, w.KeepSnapshots = shape.witnesses, shape.databases, 1
 	w.Limits.Replication.BatchBytes = 1 << 20
+	w.Limits.FollowerCommit = shape.followerCommit
 	p := &pair{shape: shape}
 	config := Config{Seed: *fromFlag, Swarm: w, ExistingData: 0xda7a, Release9: shape.release9, Script: func(c *Cluster) {
 		p.Cluster = c
@@ -216,6 +223,9 @@ func (p *pair) play(first, second operation, step int) {
 	p.runTasks(func() bool {
 		now := p.progress()
 		p.steps += int(record.Bit(now != before))
+		if now != before && p.steps == max(step-1-step%4, 1) {
+			p.callEachMember()
+		}
 		before = now
 		return p.steps == step
 	})
@@ -223,10 +233,21 @@ func (p *pair) play(first, second operation, step int) {
 	if l := p.leader(); l != nil && step%2 == 1 {
 		p.writeOne(l)
 	}
+	p.callEachMember()
 	p.begin(second)
 	p.runTasks(func() bool { return false })
 	if !p.excused {
 		p.checkWhole()
+	}
+}
+
+// callEachMember puts offers to commit in flight, and reads that depend on them, if the group has that option.
+func (p *pair) callEachMember() {
+	for _, m := range p.members {
+		if p.shape.followerCommit && m.up() && !m.Witness && m.Status.Leader != "" {
+			p.writeOne(m)
+			p.readIn(mode{}, nil, m, 0)
+		}
 	}
 }
 

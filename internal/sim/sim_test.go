@@ -45,7 +45,7 @@ const defaultSeeds = 8
 
 // TestSeed replays one seed.
 func TestSeed(t *testing.T) {
-	cfg := Config{Seed: uint64(max(*seedFlag, 0)), Trials: *trialsFlag, RememberCommit: *rememberFlag}
+	cfg := Config{Seed: uint64(max(*seedFlag, 0)), Trials: *trialsFlag, RememberCommit: *rememberFlag, FollowerCommit: *followerCommitFlag}
 	if *hostsFlag {
 		cfg.Script, cfg.Finish = (*Cluster).hosts, secondOpinion
 	}

@@ -67,6 +67,7 @@ func (e *explorer) firstStart() (p position) {
 	for i, id := range ids[:e.members] {
 		o := &options{neverFounds: id != "a" && !e.allMayFound, leases: e.leases}
 		o.witness = strings.Contains(e.witnesses, string(id))
+		o.followerCommit, o.lateVotes = e.followerCommit, e.lateVotes
 		o.revision = envelope.Newest
 		if e.noRelay {
 			o.revision = envelope.Revision3

@@ -41,6 +41,10 @@ type machine struct {
 	leaseEnd  time.Duration
 	changing  bool // a change of the membership was asked for, and has not ended
 	reading   reading
+	// committedFirst is the last term in which this member has committed more than its leader.
+	committedFirst raft.Term
+	// resumed is set once a vote has made this member a candidate or the leader after its timeout.
+	resumed bool
 
 	// requests are those of the last round of votes or pre-votes. They stay in the network, and may
 	// arrive at any time and repeatedly, until that election is over for this member.
@@ -59,6 +63,8 @@ type options struct {
 	leases      bool
 	witness     bool
 	revision    envelope.Revision
+
+	followerCommit, lateVotes bool
 }
 
 // start starts the member from its disk. Unfinished writes are lost.
@@ -67,7 +73,7 @@ func (m *machine) start() {
 	m.applied = m.disk.newest.Last
 	m.member = must(membertest.Start(core.Options{
 		Cluster: "explore", Group: group, ID: m.id, Addr: peer(m.id).Addr, StartNonce: 1,
-		Revision: m.options.revision, Witness: m.options.witness,
+		Revision: m.options.revision, Witness: m.options.witness, FollowerCommit: m.options.followerCommit,
 		Peers: m.options.peers, NeverFounds: m.options.neverFounds, LeaseReads: m.options.leases,
 		ElectionTimeout: electionTimeout, HeartbeatInterval: heartbeatInterval,
 		Replication:     replicator.Limits{BatchBytes: 1}, // one entry a message
@@ -102,6 +108,7 @@ var coreField, _ = reflect.TypeFor[membertest.Member]().FieldByName("core")
 // carryOut does what the member asks for, until it asks for nothing.
 func (m *machine) carryOut() {
 	for o := (core.Output{}); m.member.Take(m.now, &o); {
+		m.noteResumption(o.Situation)
 		m.situation, m.leaseEnd = o.Situation, o.Readable.LeaseEnd
 		m.post(o.Messages)
 		if o.Write.Seq != 0 {
@@ -150,6 +157,11 @@ func (m *machine) carryOut() {
 		m.situation.Role != core.Candidate {
 		m.requests = nil
 	}
+}
+
+func (m *machine) noteResumption(next core.Situation) {
+	campaigns := next.Role == core.Candidate || next.Role == core.Leader
+	m.resumed = m.resumed || (campaigns && m.situation.Role == core.PreCandidate && next.Term == m.situation.Term)
 }
 
 // post sends the messages whose receiver's address is known.

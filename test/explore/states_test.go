@@ -71,10 +71,14 @@ func (s *states) freeze(m *machine) *state {
 }
 
 // numberOf returns the number of a message that may be late; 0: it may not. Heartbeats and their
-// answers are never late, because they are numbered by a clock that keys don't keep.
+// answers are never late, because they are numbered by a clock that keys don't keep. An offer to commit has no number.
 func (s *states) numberOf(msg raft.Message) int32 {
-	switch msg.Body.(type) {
-	case *message.Heartbeat, *message.HeartbeatReply:
+	switch b := msg.Body.(type) {
+	case *message.Heartbeat:
+		if b.Offer.Index == 0 {
+			return 0
+		}
+	case *message.HeartbeatReply:
 		return 0
 	}
 	k := s.keys.ofMessage(msg)
@@ -159,6 +163,7 @@ func (c *conversation) deliver() {
 // carryOut ends an input, and notes the moment after it.
 func (c *conversation) carryOut(m *machine) {
 	m.carryOut()
+	c.noteFirstCommit(m)
 	for _, msg := range m.sent {
 		if msg.To == c.who.id || msg.To == c.whom.id {
 			c.queue = append(c.queue, msg)

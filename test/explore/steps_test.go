@@ -29,7 +29,7 @@ var allSteps = []*step{
 	addD, addLearnerD, replaceCByD, removeA, replaceBByD, replaceWitness,
 	restart, hangDisk, wipe, rollBack, takeSnapshot, loseSnapshot, damageSnapshot,
 	loseStream, wait, loseMessage, arriveLate,
-	followerRead, olderCopyRead, recoverWith, skip,
+	followerRead, olderCopyRead, recoverWith, skip, forward,
 }
 
 // alone returns the action of a step in which one member gets one input.

@@ -22,6 +22,10 @@ type world struct {
 	safetyOnly  bool // liveness is not checked
 	// cutLink also requires liveness, of all members, while the link between a and b is cut.
 	cutLink bool
+	// followerCommit sets that option on all members.
+	followerCommit bool
+	// lateVotes adds a campaign that has timed out to the keys, so that a late vote can resume it.
+	lateVotes bool
 	// noRelay makes all members speak protocol revision 3, in which a witness supplies a voter only as its leader.
 	noRelay bool
 	// release9 has the ids of the members that speak protocol revision 4, which knows no gaps.
@@ -70,6 +74,9 @@ var (
 	lacksState   = goal{"a member lacks state", func(m *state) bool { return m.LacksState }}
 	standsIn     = goal{"a member that lacks state leads", func(m *state) bool {
 		return m.LacksState && m.leads()
+	}}
+	winsByLateVote = goal{"a vote that comes after the timeout elects a leader", func(m *state) bool {
+		return m.resumed && serving(m)
 	}}
 	secondLease = goal{"a second leader has a lease", func(m *state) bool {
 		return m.Term > 1 && m.now < m.leaseEnd

@@ -106,6 +106,8 @@ type History struct {
 	// ReadsAtOnce counts the follower reads in which the follower's request itself completed the leader's ReadIndex
 	// quorum.
 	ReadsAtOnce int
+	// FollowerCommits counts how often a follower was the first to commit an entry.
+	FollowerCommits int
 
 	// Now is the simulated time. The simulator sets it and the next three fields.
 	Now       time.Duration
@@ -201,6 +203,8 @@ type leadership struct {
 	// chains[i] is the hash of the leader's log up to index i+1.
 	chains []uint64
 	rounds rounds
+	// offers holds the highest index that the leader has offered each follower to commit.
+	offers map[raft.PeerID]raft.Index
 }
 
 // chain returns the hash of the leader's entries 1 to i, or 0 if entry i does not exist.
@@ -253,7 +257,7 @@ func (h *History) Members() *raft.Configuration {
 	return h.committed[len(h.committed)-1].config
 }
 
-// Commit returns the highest index that any leader has committed.
+// Commit returns the highest index that any member has committed.
 func (h *History) Commit() raft.Index { return raft.Index(len(h.committed)) }
 
 // Observe runs the checkers on an output of member m and its resulting status. received and singleInput describe m's
@@ -305,6 +309,7 @@ func (h *History) Observe(
 func (h *History) Sent(m *Member, msg *raft.Message) {
 	h.votesOnce(m, msg)
 	h.acksTrue(m, msg)
+	h.noteOffer(msg)
 	h.batchBounds(m, msg)
 	h.forwarded(msg)
 	h.noteTransfer(msg)
@@ -346,9 +351,11 @@ func (h *History) commits(s *step) {
 		return
 	}
 	leader := s.after.Role == core.Leader || s.before.Role == core.Leader
-	if leader && i > h.Commit() {
+	if i > h.Commit() && (leader || h.offered(s.m, s.after.Term, i)) {
 		term := s.after.Term
-		if s.after.Role != core.Leader {
+		if !leader {
+			h.FollowerCommits++
+		} else if s.after.Role != core.Leader {
 			term = s.before.Term
 		}
 		h.commitDurable(s, i, term)
@@ -360,7 +367,7 @@ func (h *History) commits(s *step) {
 	h.stateMachineSafety(s.m, i)
 }
 
-// extend records one more entry of leader m's log as committed.
+// extend records one more entry of m's log as committed.
 func (h *History) extend(m *Member, by raft.Term) {
 	x := m.Current.log[len(h.committed)]
 	latest := x.time

@@ -9,5 +9,5 @@ import "github.com/jraft-go/jraft/raft"
 // moves its commit index, the entry there must be of its own term.
 func (h *History) currentTermOnly(m *Member, i raft.Index, term raft.Term) {
 	h.Check(i <= m.Current.Last() && m.Current.log[i-1].term == term, "I7 commit in the current term",
-		"m%d leads term %d and commits up to %d, an entry of another term", m.Index, term, i)
+		"m%d is in term %d and commits up to %d, an entry of another term", m.Index, term, i)
 }

@@ -152,6 +152,8 @@ type Failure struct {
 	// Hosts is true if the simulation of several groups per machine failed. The -hosts test flag replays only that
 	// simulation.
 	Hosts bool
+	// FollowerCommit is true if the members had that option, as they do with the -follower-commit test flag.
+	FollowerCommit bool
 	// Trials is true if the leaders tried commands, as they do with the -trials test flag.
 	Trials bool
 	// RememberCommit is true if the members stored their commit indexes, as they do with the -remember test flag.
@@ -164,6 +166,9 @@ type Failure struct {
 // Replay returns the command that runs the failing seed again.
 func (f *Failure) Replay() string {
 	cmd := fmt.Sprintf("go test ./internal/sim -run 'TestSeed$' -v -seed %d", f.Seed)
+	if f.FollowerCommit {
+		cmd += " -follower-commit"
+	}
 	if f.Trials {
 		cmd += " -trials"
 	}

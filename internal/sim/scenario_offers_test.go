@@ -1,0 +1,161 @@
+package sim
+
+import (
+	"cmp"
+	"flag"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
+	"github.com/jraft-go/jraft/internal/sim/swarm"
+	"github.com/jraft-go/jraft/internal/test/slow"
+)
+
+var (
+	followerCommitFlag = flag.Bool("follower-commit", false, "in TestSeed, the members have Options.FollowerCommit")
+	offerSeedsFlag     = flag.Int("offer-seeds", 0, "how many seeds TestScenarioOffers runs")
+)
+
+// TestScenarioOffers plays ordinary seeds, with all their faults, in which followers may commit. It passes over most of
+// the seeds whose groups are too large or too small for that.
+func TestScenarioOffers(t *testing.T) {
+	slow.Test(t)
+	n, seed := cmp.Or(*offerSeedsFlag, sample(20)), *fromFlag
+	var commits, groups int
+	for played := 0; played < n && !(t.Failed() && *stopFlag); seed++ {
+		if size := swarm.Draw(seed).Members; size != 2 && size != 3 && seed%11 != 0 {
+			continue
+		}
+		played++
+		config := Config{Seed: seed, FollowerCommit: true, Trials: seed%3 == 0, OneGroup: seed%4 != 0, RememberCommit: seed%5 == 0}
+		config.Finish = func(c *Cluster) {
+			secondOpinion(c)
+			commits, groups = commits+c.history.FollowerCommits, groups+min(c.history.FollowerCommits, 1)
+		}
+		if r := Run(config); r.Failure != nil {
+			t.Error(r.Failure)
+		}
+	}
+	t.Logf("in %d seeds from %d to %d, followers in %d groups committed first %d times", n, *fromFlag, seed-1, groups, commits)
+	if n >= 20 && !t.Failed() {
+		require.Greater(t, commits, n, "I35 not vacuous: commits of followers")
+	}
+}
+
+// playOffers runs a script on a calm group with Options.FollowerCommit, a leader l, and followers f and g.
+func playOffers(t *testing.T, members int, script func(c *Cluster, l, f, g *member)) {
+	w := calm(members)
+	w.Limits.FollowerCommit = true
+	playIn(t, w, func(c *Cluster) {
+		l := c.elect()
+		c.elapse(3 * w.Election)
+		script(c, l, c.but(l)[0], c.but(l)[1])
+		c.mend()
+	})
+}
+
+// loseAcknowledgements drops all that a member sends, except for the commands that it forwards.
+func (c *Cluster) loseAcknowledgements(of *member) {
+	c.filter = func(from, _ int, data []byte) int {
+		if _, forwards := c.decoded(data).Body.(*message.Propose); from == of.Index && !forwards {
+			return 0
+		}
+		return 1
+	}
+}
+
+// Only the follower knows that its write is committed. The third voter confirms the leader, but lacks the entry.
+func TestScenarioOfferHoldsReadsBack(t *testing.T) {
+	playOffers(t, 3, func(c *Cluster, l, f, g *member) {
+		c.cut([]int{l.Index}, []int{g.Index}, bulk)
+		c.loseAcknowledgements(f)
+		write := c.writeOne(f)
+		c.elapse(8 * c.swarm.Heartbeat)
+		c.check(write.Fate == checkers.Acked && l.Status.Committed < write.At.Index, "I35 not vacuous", "the leader knows first")
+		for _, m := range []*member{l, g} {
+			c.readIn(mode{}, nil, m, 0)
+			c.readIn(mode{maxStale: 5 * c.swarm.Heartbeat}, nil, m, 0)
+		}
+		c.elapse(c.swarm.Heartbeat)
+	})
+}
+
+// Reads wait for an offered entry that only the leader has, and the next leader replaces that entry.
+func TestScenarioOfferOfAReplacedEntry(t *testing.T) {
+	playOffers(t, 3, func(c *Cluster, l, f, g *member) {
+		c.cut([]int{l.Index}, c.others(l.Index), bulk)
+		for range 5 {
+			c.writeOne(f)
+		}
+		c.elapse(c.swarm.Heartbeat)
+		for _, m := range c.members {
+			c.readIn(mode{}, nil, m, 0)
+		}
+		c.elapse(c.swarm.Heartbeat)
+		c.check(len(l.open) > 0 && len(g.open) > 0, "I35 not vacuous", "no read waits")
+		c.cutFor(never, []int{l.Index}, c.others(l.Index))
+		c.elect(f, g)
+		c.elapse(3 * c.swarm.Election)
+		c.check(len(l.open)+len(f.open)+len(g.open) == 0, "I21 one outcome", "a call still waits")
+	})
+}
+
+// An offer is delayed until its follower has lost its disk, and has got the entry again.
+func TestScenarioOfferReachesAWipedFollower(t *testing.T) {
+	playOffers(t, 3, func(c *Cluster, l, f, g *member) {
+		c.cut([]int{l.Index}, []int{g.Index}, bulk)
+		mend := c.cut([]int{l.Index}, []int{f.Index}, bulk)
+		var offer []byte
+		c.filter = func(_, _ int, data []byte) int {
+			if b, ok := c.decoded(data).Body.(*message.Heartbeat); ok && b.Offer.Index != 0 {
+				offer = append([]byte(nil), data...)
+			}
+			return 1
+		}
+		c.writeOne(f)
+		c.await("an offer", func() bool { return offer != nil }, c.now+c.swarm.Election)
+		last := l.Status.Last.Index
+		f.loseDisk(c.first, &episode{})
+		mend()
+		c.await("it has the entry", func() bool { return f.up() && f.Durable.Last() >= last }, c.now+5*c.swarm.Election)
+		f.receive(offer)
+		c.elapse(c.swarm.Heartbeat)
+	})
+}
+
+// A follower forwards a command to a new leader, which has inherited an entry that is not committed (§5.4.2).
+func TestScenarioOfferAfterAnInheritedEntry(t *testing.T) {
+	playOffers(t, 3, func(c *Cluster, old, l, f *member) {
+		// Only l gets the entry, and its acknowledgement is lost.
+		c.cut([]int{old.Index}, []int{f.Index})
+		c.cut([]int{l.Index}, []int{old.Index})
+		c.writeOne(old)
+		c.elapse(c.swarm.Heartbeat / 2)
+		c.cutFor(never, []int{old.Index}, c.others(old.Index))
+		inherited := l.Status.Last
+		c.filter = func(_, _ int, data []byte) int {
+			msg := c.decoded(data)
+			if list := entriesOf(&msg); len(list) > 0 && list[0].Term > inherited.Term {
+				return 0
+			}
+			return 1
+		}
+		c.elect(l)
+		c.await("it has the entry", func() bool { return f.Durable.Last() == inherited.Index }, c.now+3*c.swarm.Election)
+		c.writeOne(f)
+		c.elapse(c.swarm.Heartbeat)
+	})
+}
+
+func TestScenarioOfferNeedsAQuorum(t *testing.T) {
+	playOffers(t, 4, func(c *Cluster, l, f, _ *member) {
+		for _, m := range c.but(l, f) {
+			c.cut([]int{l.Index}, []int{m.Index}, bulk)
+		}
+		write := c.writeOne(f)
+		c.elapse(c.swarm.Heartbeat)
+		c.check(write.At.Index > 0 && f.Durable.Last() == write.At.Index, "I35 not vacuous", "the follower lacks the entry")
+	})
+}
