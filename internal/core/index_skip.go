@@ -357,6 +357,14 @@ func (c *Core) saveForGap(i raft.Index) {
 	}
 }
 
+// repeatGapSave lets [Core.saveForGap] ask again if the snapshot that has ended does not cover the needed index. That
+// snapshot may have the index of the one before, as when a durable state machine is saved in full.
+func (c *Core) repeatGapSave(ended raft.SnapshotMeta) {
+	if ended.Last.Index < c.gapSave.needed {
+		c.gapSave.covered = 0
+	}
+}
+
 // dispatchGap outputs the last entry of a committed gap, which stands for all of them.
 func (c *Core) dispatchGap() {
 	end := c.tail.ConfigurationAt(c.dispatched).SkipTo

@@ -18,6 +18,7 @@ func (c *Core) Saved(now time.Duration, meta raft.SnapshotMeta) {
 	c.advance(now)
 	invariant.Check(meta.Last.Index <= c.applied, "a snapshot covers what is applied",
 		uint64(meta.Last.Index), uint64(c.applied))
+	c.repeatGapSave(meta)
 	// Accept an equal index too, because the new snapshot may replace a damaged one.
 	if meta.Last.Index >= c.snapshot.Last.Index {
 		c.setSnapshot(meta)

@@ -61,6 +61,16 @@ func TestScenarioSomePairs(t *testing.T) {
 	playPairs(t, 250/sample(5))
 }
 
+// A durable member saves the marker's snapshot again, in full, while the gap is committed. It must then take one more.
+func TestScenarioFullSnapshotDuringASkip(t *testing.T) {
+	named := func(name string) operation {
+		return operations[slices.IndexFunc(operations, func(o operation) bool { return o.name == name })]
+	}
+	for step := 60; step < 68; step++ {
+		playPair(t, groupShape{name: "follower-commit", databases: 0b0010, followerCommit: true}, named("restore-with-skip"), named("snapshot"), step)
+	}
+}
+
 // playPairs plays one in so many of the table's cases.
 func playPairs(t *testing.T, oneIn int) {
 	var all tally
