@@ -90,8 +90,9 @@ func TestLeaderMissesNoCommitOfAFollower(t *testing.T) {
 		}
 		require.Equal(t, []raft.Index{i}, got)
 
+		write()
 		r.setLinks(transport.Link{Cut: true})
-		_, err = r.lead.Backup(t.Context(), io.Discard)
+		_, err = r.lead.Backup(within(t, time.Second/2), io.Discard)
 		require.NoError(t, err, "a backup needs no quorum")
 	})
 }

@@ -107,7 +107,7 @@ type Options struct {
 	SuspicionTimeout time.Duration
 	// FollowerCommit makes a write on a follower take one round trip to the leader instead of two, if the group has at most
 	// three voters. The follower then commits an entry that it and the leader have synced, before the leader knows. In
-	// return, a linearizable read may have to wait until a follower has synced such an entry. No guarantee changes.
+	// return, a linearizable read may have to wait until such an entry is committed, or that follower answers.
 	//
 	// It has no effect while the leader keeps a lease, for LeaseReads or [Node.WhileLeading]. The leader's setting decides,
 	// so set it on all members.

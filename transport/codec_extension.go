@@ -56,7 +56,7 @@ func bodyFields(f *fields, body raft.Body) {
 		field(f, &b.Pace.Interval)
 		field(f, &b.Pace.RoundTrip)
 		field(f, &b.Pace.Lateness)
-		offer := b.Offer != message.CommitOffer{}
+		offer := b.Offer != message.CommitOffer{} || b.AsksDurable
 		room := b.WitnessRoom != message.WitnessRoom{} || b.Leaving || offer
 		supportFields(f, &b.Support, b.KeepFrom != 0 || room)
 		if f.reading || b.KeepFrom != 0 || room {
@@ -74,11 +74,14 @@ func bodyFields(f *fields, body raft.Body) {
 			field(f, &b.Offer.Index)
 			field(f, &b.Offer.Incarnation)
 		}
+		if f.reading || b.AsksDurable {
+			f.flag(&b.AsksDurable)
+		}
 	case *message.HeartbeatReply:
 		field(f, &b.Applied)
 		f.flag(&b.Replaying)
 		field(f, &b.Wall)
-		flags := b.ForwardOnly || b.Contradicts
+		flags := b.ForwardOnly || b.Contradicts || b.Durable != 0
 		witness := b.Witness != message.WitnessLog{} || flags
 		supportFields(f, &b.Support, witness)
 		if f.reading || witness {
@@ -88,6 +91,9 @@ func bodyFields(f *fields, body raft.Body) {
 		if f.reading || flags {
 			f.flag(&b.ForwardOnly)
 			f.flag(&b.Contradicts)
+		}
+		if f.reading || b.Durable != 0 {
+			field(f, &b.Durable)
 		}
 	}
 }

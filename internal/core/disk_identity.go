@@ -241,6 +241,7 @@ func (c *Core) waiveRenewal(p *follower) {
 	fixed := c.o.Foreign || c.portable()
 	if p.LostLog() && (fixed || !ballotbox.Agreed(c.configuration(), counting)) {
 		p.StartOver()
+		c.orphanOffers(p)
 	}
 }
 

@@ -428,9 +428,7 @@ type follower struct {
 	// toldAhead is the last commit index that was sent before the peer had acknowledged entries up to it; see
 	// announceAtOnce.
 	toldAhead raft.Index
-	// awaited is the last entry for whose commit a caller of the peer waits, and offered is the last that the peer may
-	// commit by itself; see follower_commit.go.
-	awaited, offered raft.Index
+	followerOffer
 	// lacked is set only on a witness that leads. It is the commit index at the election, if the peer's log was behind
 	// it. The witness may discard entries up to it once the peer has them; see witness_relay.go.
 	lacked raft.Index
@@ -472,7 +470,7 @@ func (c *Core) startOver(p *follower) {
 	p.Progress = *replicator.New(p.ID, c.tail.Last().Index, c.o.Replication, c.times.repeat, c.now)
 	p.Forgetful, p.Fetching, p.seen = forgetful, slices.Contains(c.fetching, p.ID), nil
 	p.toldAhead, p.lacked = 0, 0
-	p.awaited, p.offered = 0, 0
+	c.orphanOffers(p)
 	p.catchUp = catchUp{
 		roundEnd: max(c.box.Commit(), 1), roundBegan: c.now, gapAt: c.now, movedAt: c.now,
 		probeBase: c.leading.lastProbe,

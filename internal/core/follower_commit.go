@@ -7,6 +7,7 @@ import (
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
 )
 
 // A command that a follower forwards takes two round trips: one until the entry reaches the follower, and one until the
@@ -20,6 +21,7 @@ import (
 //
 // The leader's commit index then no longer covers every acknowledged write. So reads use [Core.readFloor], and wait in the
 // core until that index is committed. They fail if the leader changes first, because the next one may replace the entry.
+// A read also ends once the followers have shown that they did not use their offers; see [Core.offersUnusedAt].
 //
 // See docs/internals/decisions/0038-follower-commit.md.
 
@@ -27,8 +29,20 @@ import (
 type commitOffers struct {
 	// highest is the highest index that was offered.
 	highest raft.Index
+	// orphaned is the highest index that was offered to a follower that has since lost data, and can't tell what it committed.
+	orphaned raft.Index
 	// lastChunk is the index of the last entry of a restore that this leader has appended.
 	lastChunk raft.Index
+}
+
+// followerOffer is a leader's record of its offers to one follower.
+type followerOffer struct {
+	// awaited is the last entry for whose commit a caller of the follower waits.
+	awaited raft.Index
+	// offered is the last entry that the follower may commit by itself.
+	offered raft.Index
+	// durable is the end of the follower's durable log according to its latest heartbeat reply, or 0.
+	durable raft.Index
 }
 
 // The functions below run on the leader.
@@ -54,7 +68,7 @@ func (c *Core) noteRestoreChunk(e *raft.Entry) {
 func (c *Core) offerCommit() {
 	l := c.leading
 	for _, p := range l.peers {
-		i := min(p.awaited, c.tail.Durable())
+		i := min(p.awaited, p.Next-1, c.tail.Durable())
 		if i > max(p.offered, c.box.Commit()) && c.mayOfferTo(p) {
 			p.offered, l.offers.highest = i, max(l.offers.highest, i)
 			c.send(p.ID, &message.Heartbeat{Offer: message.CommitOffer{Index: i, Incarnation: p.Incarnation}})
@@ -65,11 +79,11 @@ func (c *Core) offerCommit() {
 // owesOffer reports whether the leader may send p an offer when its own write ends.
 func (c *Core) owesOffer(p *follower) bool { return p.awaited > max(p.offered, c.box.Commit()) }
 
-// mayOfferTo reports whether p's acknowledgement would commit an entry that is on the leader's disk. A follower that is
-// short of room gets no offer, because reads would wait for an entry that it may refuse.
+// mayOfferTo reports whether p's acknowledgement would commit an entry that is on the leader's disk. A follower that can't
+// store entries now gets no offer, which would only delay reads.
 func (c *Core) mayOfferTo(p *follower) bool {
 	inPair := func(id raft.PeerID) bool { return (id == c.o.ID || id == p.ID) && c.voteStatus(id) == counts }
-	return ballotbox.Agreed(c.configuration(), inPair) && p.Incarnation != 0 && !p.DiskFull && !p.NoRoom &&
+	return ballotbox.Agreed(c.configuration(), inPair) && p.State == replicator.Replicate && !p.DiskFull && !p.NoRoom &&
 		c.understands(p.ID, envelope.Revision7) && c.makesOffers()
 }
 
@@ -93,10 +107,30 @@ func (c *Core) readFloor() raft.Index { return max(c.box.Commit(), c.leading.off
 // offersOutstanding reports whether a follower may have committed more than this leader.
 func (c *Core) offersOutstanding() bool { return c.readFloor() > c.box.Commit() }
 
+// offersUnusedAt reports whether no follower had committed more than the present commit index when a round of heartbeats
+// began. That is known of a follower that has answered the round, and had no more on its disk. So reads go on while no
+// follower can store an offered entry.
+func (c *Core) offersUnusedAt(round uint64) bool {
+	commit := c.box.Commit()
+	mayHaveUsed := func(p *follower) bool {
+		// A log that ends before the acknowledged entries may have been rolled back.
+		return p.offered > commit && (p.AnsweredRound < round || p.durable > commit || p.durable < max(p.Match, 1))
+	}
+	// A new configuration may have moved a follower to a copy of its directory.
+	return max(c.leading.offers.orphaned, c.configuration().Index) <= commit && !slices.ContainsFunc(c.leading.peers, mayHaveUsed)
+}
+
+// orphanOffers is called when a follower has lost data.
+func (c *Core) orphanOffers(p *follower) {
+	c.leading.offers.orphaned = max(c.leading.offers.orphaned, p.offered)
+	p.followerOffer = followerOffer{}
+}
+
 // answerWithOffer gives p a read index that is not committed yet, and reports whether p can use one. An offer follows,
 // so the read waits for p's disk, instead of another round trip. The caller has confirmed the leadership.
 func (c *Core) answerWithOffer(p *follower, request uint64) bool {
-	if !c.mayOfferTo(p) {
+	// While nothing gets committed, a round of heartbeats ends the read sooner.
+	if !c.mayOfferTo(p) || c.now-c.leading.waitingSince >= c.times.repeat {
 		return false
 	}
 	c.noteAwaited(p.ID, c.readFloor())
@@ -111,6 +145,15 @@ func (c *Core) noteOffer(o message.CommitOffer) {
 	if o.Index > c.offer.Index {
 		c.offer = o
 	}
+}
+
+// durableIfAsked returns the value of [message.HeartbeatReply].Durable for the reply to b.
+func (c *Core) durableIfAsked(b *message.Heartbeat) raft.Index {
+	if !b.AsksDurable {
+		return 0
+	}
+	// The log on disk is empty while a snapshot replaces it.
+	return max(c.tail.Durable(), c.box.Commit())
 }
 
 // commitOffered commits the offered entries that this follower could acknowledge now.

@@ -8,6 +8,7 @@ import (
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
 )
 
 // offering returns a leader with Options.FollowerCommit, which hears of no entry that a follower stores, and a follower.
@@ -57,6 +58,7 @@ func TestNoOfferInDoubtfulCases(t *testing.T) {
 		"a transfer":                       {begin: func(a *member) { a.Transfer(a.now, 1, "c") }},
 		"a change":                         {begin: func(a *member) { a.Change(a.now, Change{ID: 1, Edits: []message.Edit{learner}}) }},
 		"a restore":                        {begin: func(a *member) { a.Propose(a.now, []Proposal{{Kind: raft.EntryRestore, Data: chunk.Encode()}}) }},
+		"an install":                       {begin: func(a *member) { a.peer("b").State = replicator.Snapshot }},
 		"a full disk":                      {begin: func(a *member) { a.peer("b").DiskFull = true }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -77,6 +79,23 @@ func TestNoOfferInDoubtfulCases(t *testing.T) {
 			require.Empty(t, b.commands())
 		})
 	}
+}
+
+func TestReadsGoOnWhileNobodyStoresAnOfferedEntry(t *testing.T) {
+	c, a, b := offering(t, func(*Options) {})
+	c.member("c").crash()
+	c.lose, b.hold = nil, true
+	b.propose("x")
+	c.settle()
+	require.True(t, a.offersOutstanding())
+	want, began := []ReadReady{{ID: 1, Index: a.box.Commit()}}, c.now
+	a.Read(c.now, 1)
+	b.Read(c.now, 1)
+	c.settle()
+	require.Equal(t, want, a.reads)
+	c.pass(testElection)
+	require.Equal(t, want, b.reads)
+	require.Greater(t, min(a.fresh.At, b.fresh.At), began+testElection/2)
 }
 
 func TestNoLeaseWhileAnOfferIsOutstanding(t *testing.T) {

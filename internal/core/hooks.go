@@ -281,7 +281,10 @@ func (c *Core) afterEntriesLeave() {
 // extendOutput sets Output.Readable, which includes the read lease, and reports whether it has changed. It also
 // requests space if the disk has just filled up.
 func (c *Core) extendOutput() bool {
-	c.out.Readable = Readable{c.leaseEnd(), c.box.Commit(), c.fresh, c.wall.OffsetSinceJump()}
+	c.out.Readable = Readable{c.leaseEnd(), c.box.Commit(), c.fresh, c.wall.OffsetSinceJump(), 0}
+	if c.leading != nil {
+		c.out.Readable.Offered = c.leading.offers.highest
+	}
 	readableChanged := c.out.Readable != c.lastReadable
 	c.lastReadable = c.out.Readable
 	c.wasMember = c.wasMember || c.isMember()
@@ -407,6 +410,7 @@ func (c *Core) extendHeartbeat(p *follower, heartbeat *message.Heartbeat) {
 	heartbeat.Blocked, heartbeat.Lease = c.blocked(), c.leaseWanted()
 	heartbeat.Fresh = message.Freshness{Clock: p.FreshClock, Index: p.FreshIndex}
 	heartbeat.Pace = c.pace(p)
+	heartbeat.AsksDurable = p.offered > c.box.Commit()
 	heartbeat.Support = c.offerSupport(p)
 	c.addWitnessFields(p, heartbeat)
 	if heartbeat.Blocked {
@@ -448,6 +452,7 @@ func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatRep
 		Leased: c.promiseLease(b), Lacks: lacks, Clock: c.clockReading(),
 		Applied: max(c.applied, 1), Replaying: c.needsReplay(),
 		Support: c.answerSupport(b), Witness: c.witnessLog(), ForwardOnly: c.o.ForwardOnly,
+		Durable: c.durableIfAsked(b),
 	}
 }
 
@@ -478,6 +483,7 @@ func (c *Core) afterHeartbeatReply(p *follower, b *message.HeartbeatReply) bool 
 		return false
 	}
 	c.measureReply(p, b)
+	p.durable = b.Durable
 	if b.Leased {
 		p.LeasedRound = b.Round
 	}

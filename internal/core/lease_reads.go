@@ -305,8 +305,14 @@ func (c *Core) endFreshnessRound(answered uint64) {
 	if !c.offersOutstanding() {
 		c.learnFresh(Fresh{time.Duration(min(answered, uint64(c.now))), c.box.Commit()})
 	}
-	if l.freshness.round == 0 || answered < l.freshness.round || l.freshness.index > c.box.Commit() {
+	if l.freshness.round == 0 || answered < l.freshness.round {
 		return
+	}
+	if l.freshness.index > c.box.Commit() {
+		if !c.offersUnusedAt(l.freshness.round) {
+			return
+		}
+		l.freshness.index = c.box.Commit()
 	}
 	// Under a steady load, offers to commit are always outstanding. But those from before this round are not.
 	c.learnFresh(Fresh{time.Duration(min(l.freshness.round, uint64(c.now))), l.freshness.index})

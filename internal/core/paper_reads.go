@@ -164,7 +164,10 @@ func (c *Core) confirmReads(answered uint64) {
 		w := r.inRound[done]
 		if w.index > c.box.Commit() {
 			invariant.Check(w.index <= c.readFloor(), "a read index is committed or offered", uint64(w.index))
-			break
+			if !c.offersUnusedAt(w.round) {
+				break
+			}
+			w.index = c.box.Commit()
 		}
 		if w.from == "" {
 			c.readReady(w.id, w.index, nil)

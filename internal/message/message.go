@@ -105,6 +105,8 @@ type Heartbeat struct {
 	WitnessRoom WitnessRoom
 	// Leaving means that the leader is asking another voter to take over. It needs protocol revision 7.
 	Leaving bool
+	// AsksDurable asks for [HeartbeatReply].Durable. It needs protocol revision 7.
+	AsksDurable bool
 	// Offer is zero, except in a heartbeat that has no other content. It needs protocol revision 7.
 	Offer CommitOffer
 }
@@ -174,6 +176,9 @@ type HeartbeatReply struct {
 	ForwardOnly bool
 	// Contradicts means that the sender does not follow, because it has committed entries that the leader lacks. Round is 0.
 	Contradicts bool
+	// Durable is the end of the sender's durable log, or 0 unless the leader has asked. The sender has never committed
+	// more. Match can't show that, because it falls at a restart.
+	Durable raft.Index
 
 	// Incarnation is the random ID of the sender's data directory, which reveals a lost disk. See [raft.Incarnation].
 	Incarnation uint64

@@ -5,7 +5,7 @@ const followerCommit = "internal/core/follower_commit.go"
 // offerScripted are the defects of Options.FollowerCommit. The search must find some of them too.
 var offerScripted = []mutant{
 	{"a follower commits before its own sync", followerCommit, [][2]string{{"c.verified, c.durableInTerm())", "c.verified)"}}},
-	{"a follower commits before its leader's sync", followerCommit, [][2]string{{"min(p.awaited, c.tail.Durable())", "p.awaited"}}},
+	{"a follower commits before its leader's sync", followerCommit, [][2]string{{"p.Next-1, c.tail.Durable())", "p.Next-1)"}}},
 	// Three conditions each prevent this.
 	{"a follower commits an entry of an earlier term", followerCommit, [][2]string{
 		{"case conf.Index > c.box.Commit() || conf.Joint():", "case conf.Joint():"},
@@ -14,6 +14,10 @@ var offerScripted = []mutant{
 	{"a follower without a quorum gets an offer to commit", followerCommit, [][2]string{
 		{"ballotbox.Agreed(c.configuration(), inPair)", "(ballotbox.Agreed(c.configuration(), inPair) || inPair(p.ID))"}}},
 	{"a read is served at an index that is only offered", followerCommit, [][2]string{{" && r.uncommitted <= c.box.Commit()", ""}}},
+	{"an old reply shows that an offer is unused", followerCommit, [][2]string{{"p.AnsweredRound < round || ", ""}}},
+	{"a restarted follower denies that it has used an offer", followerCommit, [][2]string{
+		{"return max(c.tail.Durable(), c.box.Commit())", "return b.Acked.Last.Index"}}},
+	{"an offer is forgotten with the follower's disk", followerCommit, [][2]string{{"max(c.leading.offers.orphaned, p.offered)", "0"}}},
 	{"a read index leaves out the offers to commit", "internal/core/paper_reads.go", [][2]string{
 		{"c.leading.round, c.readFloor()", "c.leading.round, c.box.Commit()"}}},
 	{"a follower's request is answered without the offers", "internal/core/paper_reads.go", [][2]string{

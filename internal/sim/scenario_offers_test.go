@@ -82,6 +82,44 @@ func TestScenarioOfferHoldsReadsBack(t *testing.T) {
 	})
 }
 
+// A follower first reports that it lacks an offered entry, then commits the entry unheard, and then forgets that.
+func TestScenarioOfferIsUsedAndForgotten(t *testing.T) {
+	for _, losesDisk := range []bool{false, true} {
+		playOffers(t, 3, func(c *Cluster, l, f, g *member) {
+			var entries []byte
+			c.filter = func(_, to int, data []byte) int {
+				if msg := c.decoded(data); to == f.Index && len(entriesOf(&msg)) > 0 {
+					entries = append([]byte(nil), data...)
+					return 0
+				}
+				return 1
+			}
+			read := func() *op {
+				defer c.elapse(c.swarm.Heartbeat / 4)
+				return c.readIn(mode{}, nil, l, 0)
+			}
+			c.cut([]int{l.Index}, []int{g.Index}, bulk)
+			write := c.writeOne(f)
+			c.elapse(c.swarm.Heartbeat / 4)
+			c.check(read().Fate == checkers.Acked, "I33 convergence", "a read waits for an offer that is not used")
+
+			c.cut([]int{l.Index}, []int{f.Index}, bulk)
+			c.loseAcknowledgements(f)
+			f.receive(entries)
+			c.await("it commits", func() bool { return write.Fate == checkers.Acked }, c.now+c.swarm.Heartbeat)
+			read()
+
+			if losesDisk {
+				f.loseDisk(c.first, &episode{})
+			} else {
+				f.crash(true, 0)
+			}
+			c.filter = nil
+			c.elapse(2 * c.swarm.Election)
+		})
+	}
+}
+
 // Reads wait for an offered entry that only the leader has, and the next leader replaces that entry.
 func TestScenarioOfferOfAReplacedEntry(t *testing.T) {
 	playOffers(t, 3, func(c *Cluster, l, f, g *member) {
@@ -89,6 +127,7 @@ func TestScenarioOfferOfAReplacedEntry(t *testing.T) {
 		for range 5 {
 			c.writeOne(f)
 		}
+		c.loseAcknowledgements(f)
 		c.elapse(c.swarm.Heartbeat)
 		for _, m := range c.members {
 			c.readIn(mode{}, nil, m, 0)
@@ -96,6 +135,7 @@ func TestScenarioOfferOfAReplacedEntry(t *testing.T) {
 		c.elapse(c.swarm.Heartbeat)
 		c.check(len(l.open) > 0 && len(g.open) > 0, "I35 not vacuous", "no read waits")
 		c.cutFor(never, []int{l.Index}, c.others(l.Index))
+		c.filter = nil
 		c.elect(f, g)
 		c.elapse(3 * c.swarm.Election)
 		c.check(len(l.open)+len(f.open)+len(g.open) == 0, "I21 one outcome", "a call still waits")

@@ -124,14 +124,18 @@ func (r *Replica) localReadIndex(o *ReadOptions) (from raft.Index, local bool) {
 }
 
 // AwaitFollowerCommits lets a leader apply the entries that its followers may have committed first. It gives up after an
-// election timeout, because its caller must also work without a quorum.
+// election timeout, or half of the caller's time, because the caller must also work without a quorum.
 func (r *Replica) AwaitFollowerCommits(ctx context.Context) {
-	if !r.opts.FollowerCommit || r.View().Leader.ID != r.opts.ID {
+	offered, patience := r.published.Offered(), r.ElectionTimeout()
+	if offered <= r.applied.Load() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.ElectionTimeout())
+	if deadline, ok := ctx.Deadline(); ok {
+		patience = min(patience, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	_, _ = r.awaitApplied(ctx, 0, ReadIndex, nil)
+	_, _ = r.awaitApplied(ctx, offered, Stale, nil)
 }
 
 // WaitApplied implements node.Node.WaitApplied.
