@@ -282,3 +282,27 @@ func TestLeaderWithDamagedSnapshotHandsOver(t *testing.T) {
 	c.pass(testElection)
 	require.Len(t, full.commands(), 101)
 }
+
+func TestStatelessLeaderMakesWayForNeverLeader(t *testing.T) {
+	voters := peersOf("a", "b", "c")
+	voters[1].Priority = raft.NeverLeader
+	c := newClusterWith(t, nil, raft.Configuration{Voters: voters})
+	a, b, lagging := c.elect("a"), c.member("b"), c.member("c")
+	lagging.crash()
+	a.propose("x", "y", "z")
+	c.pass(30 * testElection)
+	a.save()
+	require.Greater(t, a.base.Index, lagging.index())
+	b.crash()
+	a.propose("only on a")
+	c.settle()
+	damaged := a.snap
+	a.snap, a.adjust = raft.SnapshotMeta{}, func(o *Options) { o.Damaged = damaged }
+	a.restart()
+	b.start()
+	lagging.start()
+	c.pass(40 * testElection)
+	require.Equal(t, Leader, b.role)
+	require.Equal(t, b.id, lagging.install.From)
+	require.Equal(t, b.id, a.install.From)
+}

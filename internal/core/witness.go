@@ -131,7 +131,9 @@ func (c *Core) advanceWitness() {
 		return
 	}
 	current := func(p *follower) bool {
-		return (p.witness.Limit > 0) != c.o.Witness && p.Match == last && c.voteStatus(p.ID) == counts
+		voter, _ := c.configuration().Peer(p.ID)
+		canSupply := (p.witness.Limit > 0) != c.o.Witness || voter.Priority == raft.NeverLeader
+		return canSupply && p.Match == last && c.voteStatus(p.ID) == counts
 	}
 	stranded := func(p *follower) bool {
 		return p.Next < c.firstToSend() && c.ranking().letsLead(p.ID) &&
