@@ -65,6 +65,10 @@ type Raft struct {
 	// watchPauses.
 	stretch int
 
+	// stalled has the progress at which AddVoter gave up on each server that is Staging. Only the holder of the token in
+	// changing may use it.
+	stalled map[jraft.PeerID]joinProgress
+
 	changing  chan struct{} // holds a token during a membership change
 	reloaded  chan struct{}
 	observers observers

@@ -5,8 +5,10 @@ package raft
 import (
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/jraft-go/jraft/node"
@@ -32,6 +34,43 @@ func isStaging(c *jraft.Configuration, id jraft.PeerID) bool {
 	return p.Priority == stagingPriority
 }
 
+// joinProgress is the most that a new server at an address has received, of the log and of a snapshot.
+type joinProgress struct {
+	addr          string
+	match         jraft.Index
+	snapshotBytes int64
+}
+
+// advance records the leader's view of the server, and reports whether the server has received more.
+func (j *joinProgress) advance(p node.PeerStatus) bool {
+	if p.Match <= j.match && p.InstallingBytes <= j.snapshotBytes {
+		return false
+	}
+	j.match, j.snapshotBytes = p.Match, p.InstallingBytes
+	return true
+}
+
+// isStillStalled reports whether an earlier AddVoter has given up on p, and p has made no progress since.
+func (c *changer) isStillStalled(p jraft.Peer) bool {
+	last, ok := c.raft.stalled[p.ID]
+	if !ok || last.addr != p.Addr || !isStaging(&c.members, p.ID) {
+		return false
+	}
+	return !slices.ContainsFunc(c.raft.Node().Status().Peers, func(s node.PeerStatus) bool {
+		return s.ID == p.ID && last.advance(s)
+	})
+}
+
+// noteStalled records a server's progress, and forgets the servers that are no longer Staging.
+func (c *changer) noteStalled(id jraft.PeerID, last joinProgress) {
+	r := c.raft
+	if r.stalled == nil {
+		r.stalled = map[jraft.PeerID]joinProgress{}
+	}
+	maps.DeleteFunc(r.stalled, func(other jraft.PeerID, _ joinProgress) bool { return !isStaging(&c.members, other) })
+	r.stalled[id] = last
+}
+
 // addVoter makes p a voter once it has caught up. If p makes no progress, it is marked as Staging, to be promoted
 // later.
 func (c *changer) addVoter(p jraft.Peer) error {
@@ -41,18 +80,25 @@ func (c *changer) addVoter(p jraft.Peer) error {
 		if err := c.make(node.SetAddr(p.ID, p.Addr)); err != nil {
 			return err
 		}
+		if c.isStillStalled(p) {
+			return nil
+		}
 		vote, wish = promotion(&c.members, p.ID), node.SetPriority(p.ID, stagingPriority)
 	}
 	ctx, cancel := context.WithCancelCause(c.ctx)
-	defer cancel(nil)
-	go func() {
-		if c.raft.awaitStall(ctx, p.ID) {
+	progress := joinProgress{addr: p.Addr}
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		if c.raft.awaitStall(ctx, p.ID, &progress) {
 			cancel(errStalled)
 		}
-	}()
+	})
 	err := c.makeUntil(ctx, vote...)
+	cancel(nil)
+	watcher.Wait()
 	if err != nil && c.ctx.Err() == nil && jraft.OutcomeOf(err) == jraft.NotAppended &&
 		(context.Cause(ctx) == errStalled || errors.Is(err, jraft.ErrCatchUp)) {
+		c.noteStalled(p.ID, progress)
 		return c.make(wish)
 	}
 	return err
@@ -60,8 +106,7 @@ func (c *changer) addVoter(p jraft.Peer) error {
 
 // awaitStall watches a server that AddVoter is catching up. It returns true once the server stops making progress, or
 // false if ctx ends first. A server stalls if it is down, or if its FSM.Restore blocks until AddVoter has returned.
-func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID) bool {
-	var last node.PeerStatus
+func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID, progress *joinProgress) bool {
 	for tick, advanced := time.Tick(joinStallTimeout/10), time.Now(); ; {
 		select {
 		case <-tick:
@@ -73,8 +118,8 @@ func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID) bool {
 		if i < 0 || s.Configuration.IsVoter(id) {
 			continue
 		}
-		if p := s.Peers[i]; p.Match > last.Match || p.InstallingBytes > last.InstallingBytes {
-			last, advanced = p, time.Now()
+		if progress.advance(s.Peers[i]) {
+			advanced = time.Now()
 		}
 		if time.Since(advanced) > max(joinStallTimeout, r.heartbeats(3)) {
 			return true
