@@ -93,7 +93,7 @@ type SnapshotReader interface {
 	Meta() raft.SnapshotMeta
 	// Files returns the names of the files, sorted. The caller may change the slice.
 	Files() []string
-	// OpenFile opens a file for reading. The caller closes it.
+	// OpenFile opens a file for reading. The caller closes it. To take a file without copying it, see [LinkFile].
 	OpenFile(name string) (io.ReadCloser, error)
 }
 

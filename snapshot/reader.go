@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -104,6 +105,16 @@ func (r *fileReader) Read(p []byte) (int, error) {
 	n := copy(p, r.rest)
 	r.rest = r.rest[n:]
 	return n, nil
+}
+
+// TryLink implements [vfs.Linker].
+func (r *fileReader) TryLink(path string) bool {
+	if !vfs.IsOSFile(r.in.file) || r.store.mustCopy() {
+		return false
+	}
+	// The file on disk is longer if it is a whole backup, or if the state machine has appended to it since AddFile.
+	size, err := r.in.file.Size()
+	return err == nil && size == r.in.Size && vfs.OS().Link(r.in.path, path) == nil
 }
 
 func (r *fileReader) Close() error { return failed("close "+r.in.path, r.in.file.Close()) }

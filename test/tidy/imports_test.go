@@ -43,7 +43,7 @@ var mayImport = map[string][]string{
 	"internal/member/apply":        {"raft", "fsm", "internal/keytable", "internal/prefetch", "internal/bridge", "internal/vfs", "internal/calltime"},
 	"ballotbox":                    {"raft"},
 	"replicator":                   {"raft"},
-	"fsm":                          {"raft"},
+	"fsm":                          {"raft", "internal/vfs"},
 	"transport":                    {"raft"},
 	"transport/transporttest":      {"raft", "transport"},
 	"internal/disk/logarchive":     {"raft"},
@@ -111,7 +111,7 @@ var mayImport = map[string][]string{
 	"internal/engine/gauge":     {"raft", "internal/core/speed", "internal/calltime"},
 	"internal/engine/admission": {"raft"},
 	"internal/engine/snapshotter": {
-		"raft", "internal/member", "internal/member/apply", "fsm", "snapshot", "transport",
+		"raft", "internal/member", "internal/member/apply", "fsm", "snapshot", "transport", "internal/vfs",
 		"internal/bridge",
 	},
 	"internal/hosttest": {"raft", "node", "fsm", "transport"},

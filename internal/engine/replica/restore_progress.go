@@ -8,6 +8,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/headroom"
 	"github.com/jraft-go/jraft/internal/member/apply"
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/snapshot"
 )
 
@@ -104,3 +105,6 @@ func (c countedFile) Read(p []byte) (int, error) {
 	c.bytes.Add(int64(n))
 	return n, err
 }
+
+// TryLink implements [vfs.Linker].
+func (c countedFile) TryLink(path string) bool { return vfs.TryLink(c.ReadCloser, path) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/snapshot"
 )
 
@@ -46,3 +47,6 @@ func (s stoppableFile) Read(p []byte) (int, error) {
 	}
 	return s.ReadCloser.Read(p)
 }
+
+// TryLink implements [vfs.Linker].
+func (s stoppableFile) TryLink(path string) bool { return vfs.TryLink(s.ReadCloser, path) }
