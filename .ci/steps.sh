@@ -330,7 +330,10 @@ step_protections() {
     return $code
 }
 
-step_bulk() { go -C contrib/pebblestate test -count=1 -vet=off ./internal/processes -run TestBackfillAndPurge -records 1000000 -timeout 0 -v; }
+step_bulk() {
+    go -C contrib/pebblestate test -count=1 -vet=off ./internal/processes -run TestBackfillAndPurge -records 1000000 -timeout 0 -v &&
+        go -C examples/pebble test -count=1 -vet=off . -run 'TestRefill$' -mib 1024 -timeout 0 -v
+}
 
 # A store through a year of snapshots, and a recovery from far back in the log.
 step_aging() {

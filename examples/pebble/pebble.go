@@ -1,6 +1,6 @@
 // Package pebble shows a state machine for a large state on disk, in a pebble database. After a
 // restart, the member applies only the commands that the database lacks. No command waits for the
-// disk, and a snapshot links to the files of the database instead of copying them.
+// disk. Taking a snapshot and restoring one link the tables of the database instead of copying them.
 //
 // It is a module of its own, so that pebble is no dependency of the library.
 package pebble
@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -46,6 +47,8 @@ func key(name []byte) []byte { return append([]byte("votes/"), name...) }
 type Tally struct {
 	dir   string
 	taken int // the number of checkpoints taken, which names the next one
+	// ranShort is set if the last Restore has run out of room. The next one then waits until a whole copy fits.
+	ranShort bool
 
 	mu sync.RWMutex // guards db, which Restore replaces
 	db *pebble.DB
@@ -196,10 +199,7 @@ func (s saver) Release() { _ = os.RemoveAll(string(s)) }
 // Restore writes a second database, and replaces the old one when the new one is complete. So after a crash there is
 // either the old state with the old index, or the new state with the new index.
 func (t *Tally) Restore(r fsm.SnapshotReader) error {
-	if err := t.checkRoom(r.Meta().Bytes); err != nil {
-		return err
-	}
-	if err := t.prepare(r); err != nil {
+	if err := t.prepareIfRoom(r); err != nil {
 		return err
 	}
 	t.mu.Lock()
@@ -218,7 +218,28 @@ func (t *Tally) Restore(r fsm.SnapshotReader) error {
 	return t.open()
 }
 
-// prepare copies a snapshot's files into a temporary database, and stores the snapshot's last index there as the
+// prepareIfRoom calls prepare, and returns raft.ErrDiskFull if the files don't fit. Links need no room, but only an attempt
+// shows whether the tables can be linked.
+func (t *Tally) prepareIfRoom(r fsm.SnapshotReader) error {
+	var need int64
+	if t.ranShort {
+		need = r.Meta().Bytes
+	}
+	if err := t.checkRoom(need); err != nil {
+		return err
+	}
+	err := t.prepare(r)
+	if errors.Is(err, syscall.ENOSPC) {
+		err = fmt.Errorf("%w: %w", raft.ErrDiskFull, err)
+	}
+	t.ranShort = errors.Is(err, raft.ErrDiskFull)
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(t.path(restoring)))
+	}
+	return nil
+}
+
+// prepare puts a snapshot's files into a temporary database, and stores the snapshot's last index there as the
 // applied index.
 func (t *Tally) prepare(r fsm.SnapshotReader) error {
 	if err := os.RemoveAll(t.path(restoring)); err != nil {
@@ -228,7 +249,10 @@ func (t *Tally) prepare(r fsm.SnapshotReader) error {
 		return err
 	}
 	for _, name := range r.Files() {
-		if err := copyFile(r, name, filepath.Join(t.path(restoring), name)); err != nil {
+		if err := takeFile(r, name, filepath.Join(t.path(restoring), name)); err != nil {
+			return err
+		}
+		if err := t.checkRoom(0); err != nil {
 			return err
 		}
 	}
@@ -257,6 +281,15 @@ func (t *Tally) rename(from, to string) error {
 		return err
 	}
 	return syncDir(t.dir)
+}
+
+// takeFile links a table, because pebble never changes one. It copies the other files, which are small: pebble may
+// reuse the file of a write-ahead log, and that would damage the snapshot.
+func takeFile(r fsm.SnapshotReader, name, to string) error {
+	if filepath.Ext(name) == ".sst" {
+		return fsm.LinkFile(r, name, to)
+	}
+	return copyFile(r, name, to)
 }
 
 func copyFile(r fsm.SnapshotReader, name, to string) error {
