@@ -28,6 +28,10 @@ type Policy struct {
 	Keep int
 	// TrailingEntries is how many entries stay in the log although a snapshot covers them, so that a follower that is
 	// slightly behind needs no snapshot. The default is 10,000. A negative value keeps no such entries.
+	//
+	// While this field is 0, a member whose state is on disk, as with an fsm.Durable, also keeps the older entries that another
+	// member lacks, up to TrailingBytes. Such groups of a Host get equal shares of that size. If TrailingBytes is negative,
+	// no older entries are kept.
 	TrailingEntries int
 	// TrailingBytes roughly bounds the size of the entries that stay in the log although a snapshot covers them (see
 	// TrailingEntries). The default is 64 MiB. A negative value removes the bound.

@@ -56,7 +56,7 @@ func bodyFields(f *fields, body raft.Body) {
 		field(f, &b.Pace.Interval)
 		field(f, &b.Pace.RoundTrip)
 		field(f, &b.Pace.Lateness)
-		offer := b.Offer != message.CommitOffer{} || b.AsksDurable
+		offer := b.Offer != message.CommitOffer{} || b.AsksDurable || b.LaggingFrom != 0
 		room := b.WitnessRoom != message.WitnessRoom{} || b.Leaving || offer
 		supportFields(f, &b.Support, b.KeepFrom != 0 || room)
 		if f.reading || b.KeepFrom != 0 || room {
@@ -74,8 +74,11 @@ func bodyFields(f *fields, body raft.Body) {
 			field(f, &b.Offer.Index)
 			field(f, &b.Offer.Incarnation)
 		}
-		if f.reading || b.AsksDurable {
+		if f.reading || b.AsksDurable || b.LaggingFrom != 0 {
 			f.flag(&b.AsksDurable)
+		}
+		if f.reading || b.LaggingFrom != 0 {
+			field(f, &b.LaggingFrom)
 		}
 	case *message.HeartbeatReply:
 		field(f, &b.Applied)

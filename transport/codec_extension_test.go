@@ -198,6 +198,7 @@ func goldenOfRevision7() map[string]raft.Message {
 		"heartbeat_reply_durable": {Group: "g", From: "b", To: "a", Term: 3, Body: &message.HeartbeatReply{Round: 5, Durable: 41}, Envelope: e},
 		"heartbeat_offer":         {Group: "g", From: "a", To: "b", Term: 3, Body: offer, Envelope: e},
 		"read_uncommitted":        {Group: "g", From: "a", To: "b", Term: 3, Body: uncommitted, Envelope: e},
+		"heartbeat_lagging":       {Group: "g", From: "a", To: "b", Term: 3, Body: &message.Heartbeat{Round: 5, LaggingFrom: 7}, Envelope: e},
 		"heartbeat_leaving":       {Group: "g", From: "a", To: "b", Term: 3, Body: leaving, Envelope: e},
 		"survey_calls":            {Group: "g", From: "a", To: "b", Term: 3, Body: survey, Envelope: e},
 		"propose_ordered":         {Group: "g", From: "a", To: "b", Term: 3, Body: batch, Envelope: e},

@@ -91,6 +91,7 @@
 //	damaged_snapshot.go   a member starts without its state
 //	commit_hint.go        a restarted member applies its log without a leader
 //	catch_up.go           whether a lagging peer catches up, and why not
+//	lagging_peers.go      a database that was down catches up from the log
 //	status.go             what operators see
 //
 // Cost:

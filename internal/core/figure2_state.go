@@ -65,6 +65,8 @@ type Core struct {
 
 	// snapshot is this member's newest snapshot, or zero if it has none.
 	snapshot raft.SnapshotMeta
+	// toldLaggingFrom is Heartbeat.LaggingFrom of the latest heartbeat.
+	toldLaggingFrom raft.Index
 	// olderSnapshots holds the last index of each retained snapshot except the newest, oldest first.
 	olderSnapshots []raft.Index
 	installing     Install

@@ -413,6 +413,7 @@ func (c *Core) extendHeartbeat(p *follower, heartbeat *message.Heartbeat) {
 	heartbeat.AsksDurable = p.offered > c.box.Commit()
 	heartbeat.Support = c.offerSupport(p)
 	c.addWitnessFields(p, heartbeat)
+	c.announceLagging(p, heartbeat)
 	if heartbeat.Blocked {
 		c.releaseLease()
 	}
@@ -445,6 +446,7 @@ func (c *Core) onHeartbeatExtensions(b *message.Heartbeat) *message.HeartbeatRep
 	c.learnFreshness(b.Fresh)
 	c.learnDroppable(b.KeepFrom)
 	c.toldRoom = b.WitnessRoom
+	c.toldLaggingFrom = b.LaggingFrom
 	c.askForState()
 	c.reportMarkerSnapshot()
 	return &message.HeartbeatReply{

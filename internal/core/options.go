@@ -128,10 +128,14 @@ type Options struct {
 	TrailingEntries int
 	// TrailingBytes, if nonzero, limits the size of the log that is kept behind a snapshot.
 	TrailingBytes int64
+	// DurableGroups returns how many groups share TrailingBytes for their lagging peers; see KeepsForLagging. Nil means one.
+	DurableGroups func() int64
 	// CatchUpBytes, if nonzero, limits the log that is kept for followers that are installing a snapshot.
 	CatchUpBytes int64
 	// CatchUpScales raises CatchUpBytes to at least the size of the snapshot.
 	CatchUpScales bool
+	// KeepsForLagging keeps more than TrailingEntries, up to TrailingBytes, while a peer lacks those entries.
+	KeepsForLagging bool
 
 	// BoundsBacklog enables a limit on the entries that this group can't compact yet. It is set if several groups share
 	// one log, so that one group can't fill it; see full_disk.go.
@@ -186,6 +190,7 @@ type Retention struct {
 	TrailingEntries             int
 	TrailingBytes, CatchUpBytes int64
 	CatchUpScales               bool
+	KeepsForLagging             bool
 }
 
 // SetRetention changes how much of the log is kept behind a snapshot, and removes the rest.
@@ -193,6 +198,7 @@ func (c *Core) SetRetention(now time.Duration, r Retention) {
 	c.advance(now)
 	c.o.TrailingEntries, c.o.TrailingBytes = r.TrailingEntries, r.TrailingBytes
 	c.o.CatchUpBytes, c.o.CatchUpScales = r.CatchUpBytes, r.CatchUpScales
+	c.o.KeepsForLagging = r.KeepsForLagging
 	c.compact()
 }
 

@@ -45,7 +45,7 @@ func (c *Core) Covered() raft.Index { return c.snapshot.Last.Index }
 
 // compact removes the entries that the newest snapshot covers. Unless the disk is full, it keeps the last
 // Options.TrailingEntries, and the entries that peers need after installing a snapshot. That saves those peers a second
-// install. Options.CatchUpBytes keeps a slow peer from filling this disk.
+// install. Options.CatchUpBytes keeps a slow peer from filling this disk. See also lagging_peers.go.
 func (c *Core) compact() {
 	// Keep unapplied entries even if a snapshot covers them. A snapshot that arrives after its entries is not restored,
 	// so the state machine still needs the entries.
@@ -56,7 +56,7 @@ func (c *Core) compact() {
 		tail = max(tail, c.tail.Trailing(to, c.o.TrailingBytes))
 	}
 	if !c.room.full() {
-		to = c.keepForInstalls(min(tail, older), tail)
+		to = c.keepForInstalls(c.keepForLagging(min(tail, older), to), tail)
 	}
 	to = min(to, c.compactable())
 	if to >= c.tail.First() {

@@ -109,6 +109,9 @@ type Heartbeat struct {
 	AsksDurable bool
 	// Offer is zero, except in a heartbeat that has no other content. It needs protocol revision 7.
 	Offer CommitOffer
+	// LaggingFrom is the first entry that a lagging member may lack, or 0. The receiver keeps the log from there if it has
+	// the room. It needs protocol revision 7.
+	LaggingFrom raft.Index
 }
 
 // CommitOffer says that the leader's log is durable up to Index, and that the leader forms a quorum with the receiver's

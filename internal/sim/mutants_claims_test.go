@@ -66,6 +66,10 @@ var claimScripted = []mutant{
 		{"return now-p.progressedAt >= d", "return false"}}},
 	{"a peer that is added again gets the probe numbers that it had before",
 		"internal/core/figure2_state.go", [][2]string{{"probeBase: c.leading.lastProbe,", ""}}},
+	{"only the leader keeps entries for a lagging peer", "internal/core/lagging_peers.go", [][2]string{
+		{"return c.toldLaggingFrom", "return 0"}}},
+	{"a new leader keeps no entries for a silent peer", "internal/core/lagging_peers.go", [][2]string{
+		{"cmp.Or(p.Match, p.Next-1)", "cmp.Or(p.Match)"}}},
 	{"the trailing log has no limit in bytes", "internal/core/paper_snapshots.go", [][2]string{
 		{"tail = max(tail, c.tail.Trailing(to, c.o.TrailingBytes))", ""}}},
 }

@@ -24,7 +24,7 @@ func (c *Cluster) firstTuning() tuning {
 		},
 		core.Retention{
 			TrailingEntries: o.TrailingEntries, TrailingBytes: o.TrailingBytes,
-			CatchUpBytes: o.CatchUpBytes, CatchUpScales: o.CatchUpScales,
+			CatchUpBytes: o.CatchUpBytes, CatchUpScales: o.CatchUpScales, KeepsForLagging: o.KeepsForLagging,
 		},
 		c.swarm.SnapshotEvery,
 	}

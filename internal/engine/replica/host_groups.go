@@ -141,6 +141,9 @@ func (h *Host) adopt(r *Replica, run func()) error {
 	}
 	g := h.groups[r.opts.Group]
 	g.replica, g.stored, g.synced, g.hasLostLog = r, true, false, false
+	if r.durable() {
+		h.states.durableGroups.Add(1)
+	}
 	run()
 	return nil
 }
@@ -156,6 +159,9 @@ func (h *Host) release(r *Replica) {
 		g.replica = nil
 	}
 	h.changes.Add(1)
+	if r.durable() {
+		h.states.durableGroups.Add(-1)
+	}
 	h.ended.include(&r.metrics)
 	close(r.closed)
 }

@@ -28,6 +28,8 @@ const maxUncoveredBytes = 64 << 20
 // hostStates is the part of a Host that this file maintains.
 type hostStates struct {
 	budget kv.Budget
+	// durableGroups counts the running replicas that have a store or an fsm.Durable.
+	durableGroups atomic.Int64
 	// ownDisk is nil unless the earlier states are on another disk than the log.
 	ownDisk *logarchive.Budget
 	// total is the sum of the replicas' readings of the disk. It is nil until a store has been read.

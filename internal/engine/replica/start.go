@@ -277,6 +277,8 @@ func (r *Replica) coreOptions() core.Options {
 		TrailingBytes:   t.Snapshot.TrailingBytes,
 		CatchUpBytes:    t.Snapshot.CatchUpBytes,
 		CatchUpScales:   t.catchUpScales(),
+		KeepsForLagging: t.keepsForLagging(r.durable()),
+		DurableGroups:   r.host.states.durableGroups.Load,
 		MaxEntryBytes:   r.opts.MaxEntryBytes,
 		BoundsBacklog:   r.host.mode.settings().sharedLog,
 		KeepSnapshots:   t.Snapshot.Keep,

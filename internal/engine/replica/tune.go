@@ -32,7 +32,7 @@ func (r *Replica) Tune(t Tuned) error {
 	// Serialize calls of Tune, because the event loop can queue only one such request at a time.
 	r.tuning.Lock()
 	defer r.tuning.Unlock()
-	call := &tuneCall{&t, make(chan struct{})}
+	call := &tuneCall{&t, r.durable(), make(chan struct{})}
 	if err := r.inbox.tune(call); err != nil {
 		return err
 	}
@@ -43,6 +43,12 @@ func (r *Replica) Tune(t Tuned) error {
 // It does unless the user has set Snapshot.CatchUpBytes.
 func (t *Tuned) catchUpScales() bool { return t.Given.Snapshot.CatchUpBytes == 0 }
 
+// keepsForLagging reports whether the log keeps more than Snapshot.TrailingEntries for a member that lacks those entries. A
+// number that the user has set is a limit.
+func (t *Tuned) keepsForLagging(isDurable bool) bool {
+	return isDurable && t.Given.Snapshot.TrailingEntries == 0
+}
+
 // ElectionTimeout returns the election timeout that is in effect.
 func (r *Replica) ElectionTimeout() time.Duration { return r.tuned.Load().ElectionTimeout }
 
@@ -51,7 +57,8 @@ func (r *Replica) heartbeatInterval() time.Duration { return r.tuned.Load().Hear
 // tuneCall asks the event loop to apply new settings. The loop closes done when they are in effect.
 type tuneCall struct {
 	*Tuned
-	done chan struct{}
+	isDurable bool
+	done      chan struct{}
 }
 
 // finishTune completes a pending call of Tune, if any, after the Raft core has received the new settings.
@@ -67,7 +74,7 @@ func (l *loop) finishTune() {
 	close(t.done)
 }
 
-func (t *Tuned) forMember() member.Tuning {
+func (t *tuneCall) forMember() member.Tuning {
 	return member.Tuning{
 		Timeouts: core.Timeouts{
 			Election: t.ElectionTimeout, Heartbeat: t.HeartbeatInterval, Suspicion: t.SuspicionTimeout,
@@ -75,6 +82,7 @@ func (t *Tuned) forMember() member.Tuning {
 		Retention: core.Retention{
 			TrailingEntries: t.Snapshot.TrailingEntries, TrailingBytes: t.Snapshot.TrailingBytes,
 			CatchUpBytes: t.Snapshot.CatchUpBytes, CatchUpScales: t.catchUpScales(),
+			KeepsForLagging: t.keepsForLagging(t.isDurable),
 		},
 	}
 }

@@ -1,0 +1,62 @@
+package core
+
+import (
+	"cmp"
+
+	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
+)
+
+// This file keeps the entries that a lagging peer lacks, if Options.KeepsForLagging is set. A state in memory needs no such
+// rule, because its snapshots get rarer as it grows, and so its log reaches further back. The routine snapshots of a
+// database are empty, so a peer that was down for minutes would have to copy the whole database.
+//
+// Followers keep those entries too, because one of them may lead when the peer returns. The entries are only an
+// optimization: a full disk and [Core.Shed] remove them regardless.
+
+// keepForLagging lowers the compaction index to. covered is the highest index that could be compacted.
+func (c *Core) keepForLagging(to, covered raft.Index) raft.Index {
+	from := c.laggingFrom()
+	if from == 0 {
+		return to
+	}
+	limit := c.o.TrailingBytes
+	if c.o.DurableGroups != nil {
+		limit /= max(c.o.DurableGroups(), 1)
+	}
+	return min(to, max(from-1, c.tail.Trailing(covered, limit)))
+}
+
+// laggingFrom returns the first entry to keep for a lagging peer, or 0 if there is none. A new leader doesn't know what a
+// silent peer has, and so keeps all entries that it can, until its log no longer reaches back to its election.
+func (c *Core) laggingFrom() (from raft.Index) {
+	if !c.o.KeepsForLagging || c.o.TrailingBytes <= 0 {
+		return 0
+	}
+	if c.leading == nil {
+		return c.toldLaggingFrom
+	}
+	for _, p := range c.peers() {
+		// Half of the trailing entries leaves time for a heartbeat to reach the followers before they compact.
+		lags := p.Match+raft.Index(c.o.TrailingEntries/2) < c.box.Commit()
+		has := cmp.Or(p.Match, p.Next-1)
+		needsSnapshot := p.State == replicator.Snapshot || has+1 < c.tail.First()
+		// A witness's snapshot has no state, and is cheaper than the entries.
+		if !lags || needsSnapshot || c.configuration().IsWitness(p.ID) {
+			continue
+		}
+		if from == 0 || p.Match < from {
+			from = p.Match + 1
+		}
+	}
+	return from
+}
+
+// announceLagging asks the receiver of a heartbeat to keep the entries that a lagging peer lacks.
+func (c *Core) announceLagging(p *follower, heartbeat *message.Heartbeat) {
+	if from := c.laggingFrom(); from != 0 && c.understands(p.ID, envelope.Revision7) {
+		heartbeat.LaggingFrom = from
+	}
+}
