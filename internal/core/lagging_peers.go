@@ -39,19 +39,31 @@ func (c *Core) laggingFrom() (from raft.Index) {
 		return c.toldLaggingFrom
 	}
 	for _, p := range c.peers() {
+		next := c.firstNeededBy(p)
 		// Half of the trailing entries leaves time for a heartbeat to reach the followers before they compact.
-		lags := p.Match+raft.Index(c.o.TrailingEntries/2) < c.box.Commit()
-		has := cmp.Or(p.Match, p.Next-1)
-		needsSnapshot := p.State == replicator.Snapshot || has+1 < c.tail.First()
-		// A witness's snapshot has no state, and is cheaper than the entries.
-		if !lags || needsSnapshot || c.configuration().IsWitness(p.ID) {
-			continue
-		}
-		if from == 0 || p.Match < from {
-			from = p.Match + 1
+		lags := next != 0 && next+raft.Index(c.o.TrailingEntries/2) <= c.box.Commit()
+		if lags && (from == 0 || next < from) {
+			from = next
 		}
 	}
 	return from
+}
+
+// firstNeededBy returns the first entry that a peer may need, or 0 if keeping entries would spare it no copy of the state.
+func (c *Core) firstNeededBy(p *follower) raft.Index {
+	// The peer will continue after an index between least and most.
+	least, most := p.Match, cmp.Or(p.Match, p.Next-1)
+	if p.State == replicator.Snapshot {
+		if p.Installing.Mark && !p.catchUp.awaitsSave {
+			return 0 // the peer has not asked for the state yet, and will get a later snapshot
+		}
+		// Unlike keepForInstalls, include an install that is stuck, because the peer resumes it after a restart.
+		least, most = p.CompactableTo(), p.CompactableTo()
+	}
+	if most+1 < c.tail.First() || c.configuration().IsWitness(p.ID) {
+		return 0
+	}
+	return least + 1
 }
 
 // announceLagging asks the receiver of a heartbeat to keep the entries that a lagging peer lacks.

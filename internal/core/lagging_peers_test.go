@@ -85,3 +85,13 @@ func TestEarlierReleaseIsNotToldOfALaggingPeer(t *testing.T) {
 	})
 	require.Equal(t, [2]int{6, 2}, c.writeAndSave(6))
 }
+
+func TestEntriesAreKeptForALaggingPeerWhoseInstallIsInterrupted(t *testing.T) {
+	c, a := compacted(t)
+	a.SetRetention(c.now, Retention{KeepsForLagging: true, TrailingBytes: 2 << 20})
+	installing := c.member("c").install.Meta.Last
+	c.member("c").crash()
+	c.pass(12 * testElection)
+	c.writeAndSave(2)
+	require.Equal(t, installing.Index, a.base.Index)
+}
