@@ -32,10 +32,10 @@ func (h *History) Reset(m *Member, target *raft.Configuration) {
 	h.targets = append(h.targets, target.Clone())
 	h.committed = h.committed[:kept:kept]
 	for k := range h.floor {
-		h.floor[k] = min(h.floor[k], kept)
+		h.floor[k] = h.survivingFloor(k, h.floor[k])
 	}
 	for _, o := range h.ops {
-		o.Floor, o.Committed = min(o.Floor, kept), min(o.Committed, kept)
+		o.Floor, o.Committed = h.survivingFloor(o.Key, o.Floor), min(o.Committed, kept)
 		if o.Logged > kept {
 			o.Lost, o.Logged = o.Fate == Acked, 0
 		}
@@ -49,6 +49,20 @@ func (h *History) Reset(m *Member, target *raft.Configuration) {
 	h.sessionCommands.now = h.StateAt(kept).sessions
 	// ResetPeers may have discarded applied commands, so a client's retry may legitimately apply them again.
 	clear(h.sessionCommands.effect)
+}
+
+// survivingFloor returns the index of the write that a read of the key must see after a forced recovery. If the write at
+// floor is lost, that is the key's last write that has survived.
+func (h *History) survivingFloor(key int, floor raft.Index) raft.Index {
+	if floor <= h.Commit() {
+		return floor
+	}
+	for i := h.Commit(); i > 0; i-- {
+		if w := h.writeAt(i); w != nil && w.Key == key {
+			return i
+		}
+	}
+	return 0
 }
 
 // resets reports whether e is the configuration entry that ResetPeers forced on m.
