@@ -77,7 +77,12 @@ func (c *Core) allUnderstand(r envelope.Revision) bool {
 func (c *Core) noteRevision(m *raft.Message) {
 	if c.revision() == envelope.Revision0 {
 		// Ignore the message's header, to behave like an old release that can't read it.
+		incarnation := m.Envelope.Incarnation
 		m.Envelope = envelope.Envelope{}
+		// Without the incarnation no answer about an unknown peer would count, and this member would soon accept any peer.
+		if _, answers := m.Body.(*message.Members); answers {
+			m.Envelope.Incarnation = incarnation
+		}
 	}
 	switch m.Body.(type) {
 	case *message.Propose, *message.ProposeReply, *message.Relay:
