@@ -75,6 +75,7 @@ func TestAMajorityThatLostItsLogKeepsItsStates(t *testing.T) {
 		require.True(t, w.hasFolder("n1", g) && w.hasFolder("n2", g))
 		w.awaitUnready("n1", "n2")
 		require.Contains(t, fmt.Sprint(w.verdictAt("n3").Problems), "has lost its log, and still has its state")
+		require.Contains(t, fmt.Sprint(w.up["n1"].host.Health().Problems), "in a cluster, see raftctl groups --problems")
 		_, err := w.up["n1"].runReplica(node.Options{Group: g})
 		for errors.Is(err, node.ErrGroupInUse) {
 			time.Sleep(time.Millisecond)

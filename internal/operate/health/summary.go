@@ -58,8 +58,8 @@ func rank(state string) int { return slices.Index(States, state) }
 
 // NotStarted returns the health finding for a group that is on a Host's disk, but is not running.
 func NotStarted(id raft.PeerID) Finding {
-	return Finding{id, Unstarted, "the group is stored, but the program has not started it: start " +
-		"it, or delete it with Host.Remove"}
+	return Finding{id, Unstarted, "the group is stored, but the program has not started it: in a cluster, see " +
+		"raftctl groups --problems; otherwise start it, or delete it with Host.Remove"}
 }
 
 // MaxExamples limits how many of the affected groups a [Summary] lists.
