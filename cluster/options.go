@@ -67,7 +67,8 @@ type Options struct {
 	//
 	// To keep this process's states on disk, set o.State for every name, and don't wrap o.StateMachine. Each process may
 	// choose for itself. To learn the choice, [Start] calls Configure once with an empty name if the program imports
-	// contrib/pebblestate.
+	// contrib/pebblestate. To learn o.ArchiveAge, it also calls Configure for each group that has moved away, and has left
+	// its entries in this process's archive.
 	Configure func(name string, o *node.Options)
 }
 

@@ -21,17 +21,14 @@ import (
 // keepMovedEntries is safe only in a cluster, where the deletion of a group also reaches the processes that it has left.
 func (c *Cluster) keepMovedEntries() {
 	keeper := notice.Unwrap(c.host)
-	var age time.Duration
-	// The operator may have lowered ArchiveAge to erase a record, and a Host learns that option only from its replicas.
-	if len(slices.Collect(c.host.Stored())) == 0 {
-		for _, id := range keeper.MovedAway() {
-			if o, err := c.replicaOptions(node.Options{Group: id}); err == nil {
-				age = o.ArchiveAge
-				break
-			}
+	ages := map[raft.GroupID]time.Duration{}
+	// The operator may have changed ArchiveAge, as for the erasure of a record, and a Host learns that option only from its replicas.
+	for _, id := range keeper.MovedAway() {
+		if o, err := c.replicaOptions(node.Options{Group: id}); err == nil {
+			ages[id] = o.ArchiveAge
 		}
 	}
-	keeper.KeepMovedEntries(age)
+	keeper.KeepMovedEntries(ages)
 }
 
 // LastBackup implements [clusterhealth.Cluster].

@@ -143,3 +143,32 @@ func TestEntriesOfAMovedReplica(t *testing.T) {
 		w.awaitArchive("n1", false)
 	})
 }
+
+func TestFormerProcessObeysTheAgeThatAGroupHasNow(t *testing.T) {
+	slow.Test(t)
+	const short, long = 10 * time.Minute, 24 * time.Hour
+	for name, c := range map[string]struct{ before, after time.Duration }{"lowered": {long, short}, "raised": {short, long}} {
+		bubble.Run(t, name, func(t *testing.T) {
+			age := c.before
+			w := newWard(t, 3, 2, func(h *node.HostOptions, o *Options) {
+				t.Cleanup(vfs.Mount(h.Dir, roomyDisk{vfs.OS()}))
+				ages := map[string]time.Duration{"g0": long, "g1": age}
+				o.Configure = func(name string, o *node.Options) { o.ArchiveAge = ages[name] }
+			})
+			groups := []raft.GroupID{w.replica("g0").Status().Group, w.replica("g1").Status().Group}
+			w.write()
+			w.start("n4")
+			for _, g := range groups {
+				w.drain("n1", g)
+			}
+			w.stop(w.ids()...)
+
+			age = c.after
+			w.start("n1")
+			time.Sleep(short)
+
+			w.stop("n1")
+			require.Equal(t, age == long, len(w.storedAmounts("n1", groups[1])) > 0)
+		})
+	}
+}

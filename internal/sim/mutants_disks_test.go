@@ -12,7 +12,7 @@ func init() {
 			"Failed: func(err error) { for _, other := range r.host.members() { other.End(err) } },", "members run", "damage a store"},
 		{"every disk has room for a replica", "host_room.go", "min(free, 1<<62)", "max(free, 1<<62)",
 			"replicas need room", "fill a disk"},
-		{"a move erases the replica's entries", "host_moved.go", "k.remove(ctx, id, k.movedAge.Load() != nil)", "k.remove(ctx, id, false)",
+		{"a move erases the replica's entries", "host_moved.go", "k.remove(ctx, id, k.movedAges.Load() != nil)", "k.remove(ctx, id, false)",
 			"the way back is kept", "move a group after a backup"},
 		{"a new replica claims the whole archive", "host_moved.go", "Since: r.ArchiveSince(),", "Since: k.ArchiveSince(),",
 			"the way back is kept", "move a group after a backup"},

@@ -54,8 +54,8 @@ type Host struct {
 	// rewriting has an element while a state on disk is being rewritten.
 	rewriting chan struct{}
 
-	// movedAge is the argument of [keeper.KeepMovedEntries], or nil if that was not called.
-	movedAge atomic.Pointer[time.Duration]
+	// movedAges is the argument of [keeper.KeepMovedEntries], or nil if that was not called.
+	movedAges atomic.Pointer[map[raft.GroupID]time.Duration]
 
 	states      hostStates
 	commits     hostCommits

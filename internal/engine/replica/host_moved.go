@@ -15,11 +15,11 @@ import (
 // This file keeps the entries of the replicas that have moved away, and reports which entries a Host has of each group.
 
 // KeepMovedEntries implements notice.Keeper.
-func (k keeper) KeepMovedEntries(age time.Duration) { k.movedAge.Store(&age) }
+func (k keeper) KeepMovedEntries(ages map[raft.GroupID]time.Duration) { k.movedAges.Store(&ages) }
 
 // RemoveMoved implements notice.Keeper.
 func (k keeper) RemoveMoved(ctx context.Context, id raft.GroupID) error {
-	return k.remove(ctx, id, k.movedAge.Load() != nil)
+	return k.remove(ctx, id, k.movedAges.Load() != nil)
 }
 
 // MovedAway implements notice.Keeper.
@@ -71,12 +71,16 @@ func (h *Host) eraseFormerReplicas(id raft.GroupID) error {
 
 // archiveSettings combines the settings of the given members and of the former replicas.
 func (h *Host) archiveSettings(members []*Replica) retention.HostSettings {
-	all, former := archiveSettingsOf(members), h.archive.FormerReplicas()
-	for _, f := range former {
-		all.AddFormer(f.Age)
+	all, ages := archiveSettingsOf(members), h.movedAges.Load()
+	if ages == nil {
+		ages = new(map[raft.GroupID]time.Duration)
 	}
-	if age := h.movedAge.Load(); age != nil && len(former) > 0 {
-		all.AddFormer(*age)
+	for _, f := range h.archive.FormerReplicas() {
+		age, isKnown := (*ages)[f.Group]
+		if !isKnown {
+			age = f.Age
+		}
+		all.AddFormer(age)
 	}
 	return all
 }
@@ -85,7 +89,7 @@ func (h *Host) hasOnlyFormerReplicas() bool {
 	h.mu.RLock()
 	isEmpty := len(h.groups) == 0
 	h.mu.RUnlock()
-	return isEmpty && h.movedAge.Load() != nil && len(h.archive.FormerReplicas()) > 0
+	return isEmpty && h.movedAges.Load() != nil && len(h.archive.FormerReplicas()) > 0
 }
 
 // Spans implements notice.Keeper.

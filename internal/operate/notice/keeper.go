@@ -45,8 +45,8 @@ type Keeper interface {
 	OnDeletion(f func(raft.GroupID) error)
 
 	// KeepMovedEntries makes RemoveMoved leave a replica's entries in the archive. The caller must call Host.Remove for each group
-	// of MovedAway that is deleted. Unless age is 0, it limits those entries like Options.ArchiveAge, also if no replica runs.
-	KeepMovedEntries(age time.Duration)
+	// of MovedAway that is deleted. ages has the present Options.ArchiveAge of those groups, and must not change afterwards.
+	KeepMovedEntries(ages map[raft.GroupID]time.Duration)
 	// RemoveMoved is like Host.Remove, for a replica whose group continues on other Hosts.
 	RemoveMoved(ctx context.Context, g raft.GroupID) error
 	// MovedAway returns the groups of which the archive keeps the entries of a former replica.
