@@ -148,8 +148,9 @@ func encodeError(err error) (b []byte) {
 }
 
 // statusMark separates the text of an error from its HTTP status, which is 0 if it has none. Such an error has no type tag of its
-// own, because earlier releases would then report the refused command as applied, with a lost result.
-const statusMark = "\x00status "
+// own, because earlier releases would then report the refused command as applied, with a lost result. They show the mark as a
+// part of the text, so it must be printable.
+const statusMark = "; service.Error status "
 
 func decodeError(text string) error {
 	if end := strings.LastIndex(text, statusMark); end >= 0 {

@@ -13,7 +13,7 @@ import (
 func TestARetryGetsTheStatusOfItsError(t *testing.T) {
 	refusal := fmt.Errorf("order 7: %w", bridge.NewStatusError(404, "not found"))
 	want := bridge.NewStatusError(404, "order 7: not found")
-	require.Equal(t, "\x09order 7: not found\x00status 404", string(resultOf(refusal).encoded), "this format never changes")
+	require.Equal(t, "\x09order 7: not found; service.Error status 404", string(resultOf(refusal).encoded), "this format never changes")
 
 	l := newSessionLog(t, &tape{result: func(string) any { return refusal }})
 	l.apply(begin(1), call(1, 1, "a"))
