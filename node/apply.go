@@ -19,7 +19,11 @@ type Result struct {
 // ApplyOption is an option of [Node.Apply] and [Node.Submit].
 type ApplyOption func(*applyOptions)
 
-type applyOptions replica.CommandOptions
+type applyOptions struct {
+	replica.CommandOptions
+	// firstCommands is set only together with the option [OnceByRequest].
+	firstCommands *bridge.FirstCommands
+}
 
 // ExpectTerm rejects the command with [raft.ErrTermChanged] unless it is appended to the log in
 // term t. So a command that was computed while this member led is not applied under another leader.
@@ -44,7 +48,7 @@ func NoForward() ApplyOption { return func(a *applyOptions) { a.NoForward = true
 //
 // Don't call Apply from the state machine: it would wait for itself. Use [Node.Submit] there.
 func (n *Node) Apply(ctx context.Context, cmd []byte, opts ...ApplyOption) (Result, error) {
-	o, err := commandOptions(opts)
+	o, err := commandOptions(cmd, opts)
 	if err == nil && o.Session != nil {
 		err = n.opts.unknownToForeign("sessions")
 	}
@@ -57,12 +61,15 @@ func (n *Node) Apply(ctx context.Context, cmd []byte, opts ...ApplyOption) (Resu
 }
 
 // commandOptions collects and validates the options of a command.
-func commandOptions(opts []ApplyOption) (replica.CommandOptions, error) {
+func commandOptions(cmd []byte, opts []ApplyOption) (replica.CommandOptions, error) {
 	o, err := collect(opts)
 	if err == nil {
 		err = checkSession(o.Session)
 	}
-	return replica.CommandOptions(o), bridge.Final(err)
+	if o.firstCommands != nil && !o.firstCommands.Claim(o.Session.ID, cmd) {
+		o.Session.Request = 0
+	}
+	return o.CommandOptions, bridge.Final(err)
 }
 
 // counted records a failed command in the metrics, and converts r to the public Result type.
@@ -100,7 +107,7 @@ func collect[T any, F ~func(*T)](opts []F) (T, error) {
 // leadership is being transferred. The caller may change cmd afterwards. If tens of thousands of rejected commands are
 // waiting for their callbacks, Submit calls done in the caller's goroutine.
 func (n *Node) Submit(cmd []byte, done func(Result, error), opts ...ApplyOption) {
-	o, err := commandOptions(opts)
+	o, err := commandOptions(cmd, opts)
 	n.replica.Submit(cmd, callbackFor(o.Session, done), o, err)
 }
 
@@ -119,7 +126,7 @@ func (n *Node) Submit(cmd []byte, done func(Result, error), opts ...ApplyOption)
 func (n *Node) SubmitWait(
 	ctx context.Context, cmd []byte, done func(Result, error), opts ...ApplyOption,
 ) {
-	o, err := commandOptions(opts)
+	o, err := commandOptions(cmd, opts)
 	if o.Session == nil && n.typed == nil {
 		bridge.RequestOf(ctx).NoteUnprotected()
 	}

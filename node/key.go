@@ -55,6 +55,13 @@ func OnceByRequest(key string, expires time.Time, request []byte) ApplyOption {
 	}
 }
 
+// LimitRequestTo implements [bridge.RequestOptions].
+func (a *applyOptions) LimitRequestTo(first *bridge.FirstCommands) {
+	if a.Session != nil {
+		a.firstCommands = first
+	}
+}
+
 // propose applies a command in the way that its options ask for.
 func (n *Node) propose(ctx context.Context, cmd []byte, o replica.CommandOptions) (replica.Result, error) {
 	result, err := n.replica.Apply(ctx, cmd, o, member.Attempts{Plain: o.Session == nil})

@@ -4,15 +4,13 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"sync"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
-	"github.com/jraft-go/jraft/node"
 )
 
 // ByRequest makes [Once] recognize a route's retries by the request's method, path, query and body, instead of by the command's bytes:
@@ -25,7 +23,7 @@ import (
 //
 // The body of a write with a key is read into memory before the route runs. It may have [Config].RequestBodyLimit bytes, even with
 // [StreamContext], or 32 MiB behind an HTTP server of your own. If middleware has consumed the body, commands are compared by their
-// bytes. So is a command whose scope the route has already used in this attempt. For upgrades, see [node.OnceByRequest].
+// bytes. So is a second, different command with the same scope in one attempt. For upgrades, see [node.OnceByRequest].
 func ByRequest(route http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !isWriteWithKey(r) {
@@ -34,17 +32,30 @@ func ByRequest(route http.HandlerFunc) http.HandlerFunc {
 		}
 		body, err := readBody(w, r)
 		switch {
+		case errors.Is(err, http.ErrBodyReadAfterClose):
+			route(w, r)
 		case err != nil:
 			fail(w, err)
-		case len(body) == 0 && r.ContentLength != 0:
-			// Without their bodies, different requests would pass for retries.
-			route(w, r)
 		default:
-			r = r.WithContext(context.WithValue(r.Context(), hashedRequestKey{}, &hashedRequest{hash: hashRequest(r, body)}))
+			ctx := r.Context()
+			// Without their whole bodies, different requests would pass for retries.
+			if isWholeBody(r, body) {
+				ctx = context.WithValue(ctx, hashedRequestKey{}, &hashedRequest{hash: hashRequest(r, body)})
+			}
+			r = r.WithContext(ctx)
 			r.Body = http.MaxBytesReader(nil, io.NopCloser(bytes.NewReader(body)), int64(len(body))) // see Server.serveRoutes
 			route(w, r)
 		}
 	}
+}
+
+// isWholeBody returns false if middleware has evidently consumed a part of the request's body.
+func isWholeBody(r *http.Request, body []byte) bool {
+	if r.ContentLength < 0 || (r.ContentLength > 0 && r.Header.Get("Content-Encoding") != "") {
+		// The size is unknown, or middleware may have decompressed the body. A decoder may leave a final newline unread.
+		return len(bytes.TrimSpace(body)) > 0
+	}
+	return int64(len(body)) >= r.ContentLength
 }
 
 // readBody reads the whole body of a request. It limits the size, unless a [Server] is responsible for that.
@@ -80,21 +91,6 @@ type hashedRequestKey struct{}
 
 // hashedRequest is one attempt of a request to a route of [ByRequest].
 type hashedRequest struct {
-	hash []byte
-	// usedKeys has the scoped keys of the attempt's commands so far.
-	usedKeys sync.Map
-}
-
-// once returns the option for the attempt's next command. The request identifies only the first command with a key. Otherwise a second,
-// different command would get the first one's result without having run.
-func (h *hashedRequest) once(key string, expires time.Time) node.ApplyOption {
-	if _, used := h.usedKeys.LoadOrStore(key, struct{}{}); used {
-		return node.OnceByKey(key, expires)
-	}
-	return node.OnceByRequest(key, expires, h.hash)
-}
-
-// chooseAtUse returns an option that calls choose for each command, because a route may pass one option to several commands.
-func chooseAtUse[Option ~func(T), T any](choose func() Option) Option {
-	return func(options T) { choose()(options) }
+	hash  []byte
+	first bridge.FirstCommands
 }

@@ -20,7 +20,7 @@ import (
 func Once(r *http.Request, scope string) node.ApplyOption {
 	key, expires := scopedKey(r, scope)
 	if request, ok := r.Context().Value(hashedRequestKey{}).(*hashedRequest); ok {
-		return chooseAtUse(func() node.ApplyOption { return request.once(key, expires) })
+		return bridge.LimitRequest(node.OnceByRequest(key, expires, request.hash), &request.first)
 	}
 	return node.OnceByKey(key, expires)
 }
