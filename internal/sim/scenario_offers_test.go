@@ -199,3 +199,13 @@ func TestScenarioOfferNeedsAQuorum(t *testing.T) {
 		c.check(write.At.Index > 0 && f.Durable.Last() == write.At.Index, "I35 not vacuous", "the follower lacks the entry")
 	})
 }
+
+// In these seeds, the simulator once misjudged a member, or its stand-in for release 2 believed a stranger.
+func TestScenarioSeedsWithRareRefusals(t *testing.T) {
+	slow.Test(t)
+	for _, seed := range []uint64{1798776171, 1798781378, 1798783149, 1798785423} {
+		if f := Run(Config{Seed: seed, FollowerCommit: true, Trials: seed%3 == 0, OneGroup: true}).Failure; f != nil {
+			t.Error(f)
+		}
+	}
+}

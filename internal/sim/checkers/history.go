@@ -271,7 +271,7 @@ func (h *History) Observe(
 		m: m, out: out, received: received, singleInput: singleInput,
 		before: m.Status, after: after, config: m.Configuration(),
 	}
-	m.mostPending = s.mostPending()
+	m.mostPending = s.mostPending(h.Trials != nil)
 	m.Status = after
 	h.leaderAppendOnly(s)
 	h.snapshotsMonotonic(s)

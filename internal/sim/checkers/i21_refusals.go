@@ -97,12 +97,20 @@ func (s *step) lacksLeader() bool {
 
 // mostPending returns an upper bound on the total size of the member's pending commands while it handled its latest
 // inputs.
-func (s *step) mostPending() int64 {
+func (s *step) mostPending(trials bool) int64 {
 	most := s.before.PendingBytes + s.m.proposed
 	// On a leader, also count the new log entries, because s.m.proposed omits commands that followers forwarded.
 	for i := range s.out.Write.Entries {
 		if s.before.Role == core.Leader || s.after.Role == core.Leader {
 			most += int64(s.out.Write.Entries[i].FrameBytes())
+		}
+	}
+	// With trials, forwarded commands are pending before they are in the log.
+	for _, msg := range s.received {
+		if b, ok := msg.Body.(*message.Propose); ok && trials && s.before.Role == core.Leader {
+			for i := range b.Commands {
+				most += int64(raft.FrameHead + len(b.Commands[i].Data))
+			}
 		}
 	}
 	return max(most, s.after.PendingBytes)
@@ -165,7 +173,8 @@ func (h *History) full(pending int64, bytes int) bool {
 // just arrived. The reasons are kept while commands are pending, because the member may handle an out-of-order reply
 // later.
 func (s *step) noteRefusals() (replied bool) {
-	if s.before.PendingBytes == 0 {
+	// The commands that an old leader has yet to answer don't count in PendingBytes.
+	if s.before.PendingBytes == 0 && !s.m.proposals.succession.open {
 		clear(s.m.refusals[:])
 	}
 	for _, msg := range s.received {
