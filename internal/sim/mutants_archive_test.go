@@ -9,7 +9,7 @@ import (
 
 const archiveDir = "internal/disk/logarchive/"
 
-var archiveMutants = slices.Concat(budgetMutants, archivedLogMutants)
+var archiveMutants = slices.Concat(budgetMutants, archivedLogMutants, joinedLogMutants)
 
 // budgetMutants are defects of the rule that shares a disk. The seeds of TestBudgetUnderFaults must find them.
 var budgetMutants = []mutant{
@@ -47,9 +47,19 @@ var archivedLogMutants = []mutant{
 		{"!s.archive.Has(seg.number) && s.spares.reuse(seg)", "s.spares.reuse(seg)"}}},
 }
 
+// joinedLogMutants are defects in joining the logs of several data directories. The seeds of
+// TestJoinedLogReachesBackWithoutReplacedEntries must find them.
+var joinedLogMutants = []mutant{
+	{"the joined log matches entries by their index alone", "internal/disk/datadir/stopped_join.go", [][2]string{
+		{"earlier.idAt(common.Index) == common", "earlier.idAt(common.Index).Term != 0"}}},
+	{"the joined log ends like the longest log", "internal/disk/datadir/stopped_join.go", [][2]string{
+		{"newest.Last.Less(s.Last)", "newest.Last.Index < s.Last.Index"}}},
+}
+
 // failArchive runs those seeds with the mutants that they must find.
 func failArchive(t *testing.T, list []mutant) {
 	failSeeded(t, list, budgetMutants, "../disk/logarchive", "TestBudgetUnderFaults")
+	failSeeded(t, list, joinedLogMutants, "../disk/datadir", "TestJoinedLogReachesBackWithoutReplacedEntries")
 	list = slices.DeleteFunc(slices.Clone(list), func(m mutant) bool { return !m.isIn(archivedLogMutants) })
 	programs := plant(t, "../../logmanager", list, "-test.run", "TestArchiveUnderFaults/seed=0")
 	for _, m := range list {
