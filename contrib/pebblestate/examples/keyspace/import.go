@@ -35,7 +35,7 @@ type summary struct {
 }
 
 var (
-	errNoSource = service.Error(http.StatusNotFound, "there is no old group: either the import is complete, or no backup was restored")
+	errNoSource = service.Error(http.StatusNotFound, "there is no old group")
 
 	// summarize is a command, so that its caller also learns a current index of the group.
 	summarize = typed.Command(app, "summarize", func(s *shard, _ raft.Entry, _ struct{}) (summary, error) {
@@ -124,9 +124,21 @@ func (j importJob) findSources(ctx context.Context) (sources []string, _ error) 
 		}
 	}
 	if sources == nil {
-		return nil, errNoSource
+		return nil, j.explainNoSource(ctx)
 	}
 	return sources, nil
+}
+
+// explainNoSource lets the operator tell a complete import from a restore or a request that has gone to the wrong cluster.
+func (j importJob) explainNoSource(ctx context.Context) error {
+	stored, err := j.countNew(ctx)
+	if err != nil {
+		return err
+	}
+	if stored == 0 {
+		return fmt.Errorf("%w, and nothing was imported: the %d groups here are empty; restore the backup into this cluster", errNoSource, *groups)
+	}
+	return fmt.Errorf("%w, and the %d groups here have %d records; the import is complete only if you expect both numbers", errNoSource, *groups, stored)
 }
 
 func (j importJob) copyAll(ctx context.Context, sources []string) error {
@@ -166,7 +178,7 @@ func (j importJob) copyAll(ctx context.Context, sources []string) error {
 
 // countBothSides returns the number of the old records, if the new groups have exactly those.
 func (j importJob) countBothSides(ctx context.Context, sources []string) (int, error) {
-	var old, equal, stored int
+	var old, equal int
 	for _, name := range sources {
 		records, found, err := j.compare(ctx, name)
 		if err != nil {
@@ -175,12 +187,9 @@ func (j importJob) countBothSides(ctx context.Context, sources []string) (int, e
 		old, equal = old+records, equal+found
 		j.log.Info("import: counted an old group", "group", name, "records", records, "found", found)
 	}
-	for i := range *groups {
-		s, _, err := j.summarize(ctx, groupName(i))
-		if err != nil {
-			return 0, err
-		}
-		stored += s.Records
+	stored, err := j.countNew(ctx)
+	if err != nil {
+		return 0, err
 	}
 	switch {
 	case equal != old:
@@ -190,6 +199,18 @@ func (j importJob) countBothSides(ctx context.Context, sources []string) (int, e
 		return 0, conflict("the new groups have %d records, and the old ones only %d; delete the other keys, and repeat the request", stored, old)
 	}
 	return old, nil
+}
+
+// countNew returns the number of records in the new groups.
+func (j importJob) countNew(ctx context.Context) (stored int, _ error) {
+	for i := range *groups {
+		s, _, err := j.summarize(ctx, groupName(i))
+		if err != nil {
+			return 0, err
+		}
+		stored += s.Records
+	}
+	return stored, nil
 }
 
 // compare counts the records of an old group, and those that the new groups have with the same value. If the numbers differ,

@@ -70,6 +70,7 @@ func requireImportEnds(t *testing.T, c *cluster.Cluster, want []record) {
 	}
 	_, err = importUntil(t, c, "never")
 	require.ErrorIs(t, err, errNoSource)
+	require.ErrorContains(t, err, fmt.Sprintf("the %d groups here have %d records", *groups, len(want)))
 }
 
 func TestAnyProcessResumesAnImport(t *testing.T) {
@@ -92,6 +93,7 @@ func TestImportCountsBothSides(t *testing.T) {
 			_, err := importUntil(t, c, until)
 			require.ErrorContains(t, err, text)
 		}
+		requireFails("never", "nothing was imported")
 		want := addOldGroups(t, c, 0, 1)
 		requireFails("never", "2-of-3")
 		want = append(want, addOldGroups(t, c, 2)...)

@@ -116,7 +116,7 @@ func main() {
 	// The library refuses directories, processes and backups with another cluster id, and so with another number.
 	fits := *groups > 0 && strings.HasSuffix(config.Node.Cluster, fmt.Sprint("-", *groups))
 	// A scheduled backup runs "inspect verify" without flags.
-	inspects := flag.Arg(0) == "inspect" && slices.Contains([]string{"state", "log", "verify", "help"}, flag.Arg(1))
+	inspects := flag.Arg(0) == "inspect" && (flag.NArg() == 1 || slices.Contains([]string{"state", "log", "verify", "help", "-h", "--help"}, flag.Arg(1)))
 	if !fits && !inspects {
 		log.Fatalf("--cluster must end in the number of groups, as in keys-64, but is %q with --groups %d", config.Node.Cluster, *groups)
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -83,8 +84,14 @@ func undelete(ctx context.Context, c *cluster.Cluster, lost io.Reader) (stored i
 
 func parseLost(line []byte) (r record, isLost bool, err error) {
 	var kind struct{ Field, Other string }
-	if err := json.Unmarshal(line, &kind); err != nil || kind.Field != "Values" || kind.Other != "absent" {
+	if err := json.Unmarshal(line, &kind); err != nil {
 		return r, false, err
+	}
+	if kind.Other == "" {
+		return r, false, errors.New(`it is not from "inspect state --minus"`)
+	}
+	if kind.Field != "Values" || kind.Other != "absent" {
+		return r, false, nil
 	}
 	err = json.Unmarshal(line, &r)
 	for _, text := range []*string{&r.Key, &r.Value} {

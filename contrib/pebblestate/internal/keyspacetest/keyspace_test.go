@@ -202,10 +202,12 @@ func testUndoAndMove(t *testing.T, bin programs) {
 	s.Kill()
 
 	earlier := filepath.Join(t.TempDir(), "before.backup")
+	require.Contains(t, s.inspect("--help"), "Usage:")
 	lost := s.inspect("state", s.dir, "--before", before, "--minus", after, "--base", backups)
 	s.inspect("state", s.dir, "--before", before, "--base", backups, "--backup", earlier)
 	s.start(3).awaitStatus("/raft/readyz")
 	s.expect(http.StatusBadRequest, "POST", "/undelete", "no JSON")
+	s.expect(http.StatusBadRequest, "POST", "/undelete", `{"group":"0-of-3","index":7,"command":"delete"}`)
 	s.expect(http.StatusOK, "POST", "/undelete", lost)
 	require.Equal(t, keys, s.page("", ""))
 	require.Equal(t, "newer", s.get("a"))
