@@ -26,6 +26,9 @@ type capacity struct{ cores, load float64 }
 // saturated adds a measurement, and reports whether the process's own work explains a long round trip. That is so if the work queues
 // up for the cores, while the process gets and does about as much as before. Behind slow links, nothing queues up for the cores. A
 // process that is starved uses less of them, and one whose cores have become slower gets less done.
+//
+// The process must keep 1/quickFactor of its former processor time, and 1/slowFactor of its former load. Work that costs the group
+// more of its rate can't be told from a slow machine, and so causes a handover.
 func (c *capacity) saturated(before, now ProcessorUse, span, trip, usualTrip time.Duration, load float64) bool {
 	if now.Cores == 0 || span <= 0 {
 		return false
