@@ -98,7 +98,8 @@ func (c *call) attempt(member *member) outcome {
 func (c *call) isRepeatable() bool { return (c.keyed || !c.write) && c.body.replayable() }
 
 // ranOutOfTime reports whether an attempt has failed because someone has given up waiting for the member. That includes
-// a caller who cancels the request after a long wait, since cancellation is also how timeouts are passed on.
+// a caller who cancels the request after a long wait, since cancellation is also how timeouts are passed on. A cancellation
+// within leastPenalty does not count against the member.
 func (c *call) ranOutOfTime(begun time.Time, err error) bool {
 	ctx := c.request.Context()
 	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
