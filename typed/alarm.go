@@ -30,6 +30,7 @@ import (
 // repeatedly while the deadline is in the past, so each call may do a part of the work, such as the first thousand
 // items. If the alarm stays overdue for a minute, node.Node.Health warns. It then rings only once a second, unless each call
 // makes progress: it moves the deadline, or it changes the state and reaches other records than the earlier calls did.
+// A call reaches other records if it reads or writes other keys of a [Map], or gives a slice or a Go map a new length.
 // A cursor through a slice or a Go map counts too, for one call for each element.
 // With the deadline time.Unix(0, 0), which marks a long job, any change is progress. A change counts if it is in a [Map] or
 // in an exported field, but of a large slice or Go map, only the length counts.
