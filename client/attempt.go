@@ -26,6 +26,7 @@ const smallBody = 64 << 10
 
 func (c *call) attempt(member *member) outcome {
 	c.attempts++
+	c.probeRelease(member)
 	ctx, cancel := context.WithCancelCause(c.request.Context())
 	w := startWatchdog(c.t.attemptTimeout(), c.isRepeatable, cancel)
 	ctx = httptrace.WithClientTrace(ctx, w.trace())

@@ -64,6 +64,8 @@ type occupant struct {
 	// claimsShared is true if the last response came from release 11, which refuses a request unless the first value of
 	// groupheader.Shared is the library's.
 	claimsShared bool
+	// releaseKnown is true once a response has determined claimsShared.
+	releaseKnown bool
 }
 
 // groupOf returns the identity of the group that has sent a response, or "".
@@ -106,10 +108,31 @@ func (m *members) nameGroups(h http.Header, to *member) {
 
 // noteRelease records which of the two headers a member understands.
 func (m *members) noteRelease(from *member, response *http.Response) {
-	claims := response.Header.Get(groupheader.Reserved) == "" && groupheader.IsLibraryValue(response.Header.Get(groupheader.Shared))
+	claims := response.Header.Get(groupheader.Reserved) == "" && groupheader.IsLibraryValue(groupOf(response))
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	from.claimsShared = claims
+	from.claimsShared, from.releaseKnown = claims, true
+}
+
+func (m *members) knowsRelease(of *member) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return of.releaseKnown
+}
+
+// probeRelease finds out which header a member understands, if the request has the program's own groupheader.Shared and may
+// get only one attempt. Other requests learn that from the refusal by a member of release 11, and are then retried.
+func (c *call) probeRelease(of *member) {
+	canRetry := c.t.retryFor() > 0 && c.body.stream == nil
+	isProgramsValue := func(value string) bool { return !groupheader.IsLibraryValue(value) }
+	if canRetry || !slices.ContainsFunc(c.header[groupheader.Shared], isProgramsValue) || c.t.members.knowsRelease(of) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.request.Context(), c.t.attemptTimeout())
+	defer cancel()
+	if response := c.t.probe(ctx, of, http.Header{}); response != nil {
+		c.t.members.noteRelease(of, response)
+	}
 }
 
 // rejectStranger returns o, or a failure in its place if the response has not come from the client's group.

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"strings"
@@ -172,6 +173,36 @@ func TestAProgramsOwnGroupHeaderWorksThroughAnUpgradeFromRelease11(t *testing.T)
 			require.Equal(t, shop, r.header.Get("Jraft-Group"))
 		}
 	})
+}
+
+func TestAProgramsOwnGroupHeaderNeedsNoRetry(t *testing.T) {
+	for name, c := range map[string]struct {
+		server http.HandlerFunc
+		want   []string
+	}{
+		"release 11":           {memberOf(shop), []string{"?", "orders"}},
+		"the program's server": {echoGroup, []string{"orders"}},
+	} {
+		for _, streams := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", streams=", streams), func(t *testing.T) {
+				onNetwork(t, func(t *testing.T, n *network) {
+					n.set(c.server, "n1", "n2", "n3")
+					var body io.Reader
+					if streams {
+						body = io.MultiReader(strings.NewReader(strings.Repeat("x", 2<<20)))
+					} else {
+						n.transport.RetryFor = -1
+					}
+
+					status, err := n.do(t.Context(), "POST", "/", body, "Raft-Group", "orders")
+
+					require.NoError(t, err)
+					require.Equal(t, 200, status)
+					require.Equal(t, c.want, n.take()[0].header["Raft-Group"])
+				})
+			})
+		}
+	}
 }
 
 func TestAProxyDoesNotPassOnTheGroupsOfItsCaller(t *testing.T) {
