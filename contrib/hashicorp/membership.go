@@ -20,7 +20,7 @@ func (r *Raft) GetConfiguration() ConfigurationFuture {
 // AddVoter adds a voter, promotes a nonvoter, or changes the address of a voter. A server becomes a voter only after it
 // has caught up, and the call waits for that. If the server makes no progress for a second or three heartbeat
 // intervals, whichever is longer, it is added as [Staging] instead, and promoted later. A repeated call
-// returns at once, unless the server has made progress since, or has another address.
+// does not wait again, unless the server has become reachable or made progress since, or has another address.
 //
 // Like all membership changes, AddVoter must be called on the leader. It fails if prevIndex is not 0 and the servers
 // have changed since that index. It blocks for up to timeout while another change is in progress.

@@ -39,6 +39,8 @@ type joinProgress struct {
 	addr          string
 	match         jraft.Index
 	snapshotBytes int64
+	// isSilent is true if the leader had not heard from the server lately when AddVoter gave up.
+	isSilent bool
 }
 
 // advance records the leader's view of the server, and reports whether the server has received more.
@@ -56,9 +58,44 @@ func (c *changer) isStillStalled(p jraft.Peer) bool {
 	if !ok || last.addr != p.Addr || !isStaging(&c.members, p.ID) {
 		return false
 	}
+	// A server that has only just started has had no chance to make progress.
+	if last.isSilent && c.raft.isReachable(c.ctx, p) {
+		return false
+	}
 	return !slices.ContainsFunc(c.raft.Node().Status().Peers, func(s node.PeerStatus) bool {
 		return s.ID == p.ID && last.advance(s)
 	})
+}
+
+// isReachable makes one brief attempt to contact a server. It does not use the member's own connection, which pauses
+// between its attempts to reconnect.
+func (r *Raft) isReachable(ctx context.Context, p jraft.Peer) bool {
+	ctx, cancel := context.WithTimeout(ctx, joinStallTimeout/10)
+	defer cancel()
+	var network *NetworkTransport
+	switch t := r.transport.(type) {
+	case namingTransport:
+		network = t.network
+	case throughWrapper:
+		network = t.network
+	}
+	if network != nil {
+		conn, err := network.dial(ctx, p.Addr)
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err == nil
+	}
+	call := async(func() error {
+		_, err := r.tunnel.carry(route{id: p.ID, addr: p.Addr}, tunnelMessages, nil)
+		return err
+	})
+	select {
+	case <-call.done:
+		return call.err == nil
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // noteStalled records a server's progress, and forgets the servers that are no longer Staging.
@@ -122,6 +159,7 @@ func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID, progress *joinPr
 			advanced = time.Now()
 		}
 		if time.Since(advanced) > max(joinStallTimeout, r.heartbeats(3)) {
+			progress.isSilent = s.Peers[i].LastHeard > r.heartbeats(2)
 			return true
 		}
 	}

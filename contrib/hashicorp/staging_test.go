@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	jraft "github.com/jraft-go/jraft/raft"
 )
 
 func TestSameRepeatedAddVoterDoesNotWaitAgain(t *testing.T) {
@@ -37,6 +39,26 @@ func TestSameRepeatedAddVoterDoesNotWaitAgain(t *testing.T) {
 			require.Equal(g, only(g.members...), a.GetConfiguration().Configuration())
 		})
 	}
+}
+
+func TestSameRepeatedAddVoterGivesAVoteToAServerThatHasStarted(t *testing.T) {
+	compare(t, func(g *testGroup) {
+		a, late := g.found(2), g.add()
+		g.isolate(late)
+		g.must(a.AddVoter(late.ID, late.Address, 0, 0))
+		g.connect(late)
+		g.must(a.AddVoter(late.ID, late.Address, 0, 0))
+		require.Equal(g, only(g.members...), a.GetConfiguration().Configuration())
+	})
+}
+
+func TestReachabilityOverTCP(t *testing.T) {
+	trans, err := NewTCPTransport("127.0.0.1:0", nil, 1, patience, nil)
+	require.NoError(t, err)
+	r, p := &Raft{transport: namingTransport{network: trans}}, jraft.Peer{ID: "a", Addr: peerAddr(trans.LocalAddr())}
+	require.Eventually(t, func() bool { return r.isReachable(t.Context(), p) }, patience, time.Millisecond)
+	require.NoError(t, trans.Close())
+	require.False(t, r.isReachable(t.Context(), p))
 }
 
 func TestAddVoterWaitsAgainAtAnotherAddress(t *testing.T) {
