@@ -12,6 +12,7 @@ import (
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/service/internal/inspect"
 	"github.com/jraft-go/jraft/typed"
 )
 
@@ -40,7 +41,7 @@ func RunCluster[S any](
 	c := *config
 	c.Node.Version = app.Version()
 	if c.inspects() {
-		return c.inspect(ctx, app.NewMachine())
+		return c.inspect(ctx, app.NewMachine(), inspect.ReadGroupList)
 	}
 	if err := c.checkCluster(); err != nil {
 		return bridge.Setting(err)

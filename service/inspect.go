@@ -24,8 +24,8 @@ func (c *Config) inspects() bool { return inspect.IsCommand(c.arguments()) }
 
 // inspect runs the "inspect" subcommand, even if the settings in c are invalid. It uses m only if m is from package
 // typed, because other state machines might modify files.
-func (c *Config) inspect(ctx context.Context, m fsm.StateMachine) error {
-	p := inspect.Program{Version: c.Node.Version, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
+func (c *Config) inspect(ctx context.Context, m fsm.StateMachine, readGroupList func(path string) *inspect.GroupList) error {
+	p := inspect.Program{Version: c.Node.Version, ReadGroupList: readGroupList, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
 	p.Machine, _ = m.(bridge.Machine)
 	p.State = c.stateStorage()
 	if p.State != nil {

@@ -63,7 +63,7 @@ func RunMachine(
 ) error {
 	c := *config
 	if c.inspects() {
-		return c.inspect(ctx, m)
+		return c.inspect(ctx, m, nil)
 	}
 	c.Node.StateMachine = m
 	return c.run(ctx, c.launch, func(b Backend, mux *http.ServeMux) { routes(b.(*node.Node), mux) })

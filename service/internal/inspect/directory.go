@@ -21,8 +21,8 @@ func (r *request) inspectDirectory() error {
 		return explainOpening(err)
 	}
 	defer d.Close()
-	if listed := listIn(r.path); r.group == "" && listed != nil && listed.Len() > 1 {
-		r.note("warning: this is only one of the cluster's %d groups: for all, add the directories of the other processes", listed.Len())
+	if listed := r.listIn(r.path); r.group == "" && listed != nil && len(listed.groups) > 1 {
+		r.note("warning: this is only one of the cluster's %d groups: for all, add the directories of the other processes", len(listed.groups))
 	}
 	return r.inspectStopped(d)
 }

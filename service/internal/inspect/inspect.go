@@ -72,6 +72,8 @@ type Program struct {
 	Version uint32
 	// State opens the stores for a program that keeps its state on disk. It is nil if the state is in memory.
 	State kv.Engine
+	// ReadGroupList is [ReadGroupList] in a cluster's program. Other programs leave it nil, so that they don't link that code.
+	ReadGroupList func(path string) *GroupList
 
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer

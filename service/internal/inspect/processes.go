@@ -5,12 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/disk/datadir"
-	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -20,7 +17,7 @@ import (
 type processes struct {
 	dirs []*datadir.StoppedHost
 	// listed is the newest of their copies of the cluster's list of groups. It is nil for Hosts outside a cluster.
-	listed *directory.State
+	listed *GroupList
 }
 
 // replicas is one group in the directories of several processes.
@@ -44,7 +41,7 @@ func (r *request) runProcesses() error {
 		return r.runJoined(all, id)
 	}
 	if all.listed == nil {
-		r.note("warning: no directory has the list of a cluster's groups, so a group that only other processes have is left out")
+		r.note("warning: this program finds no list of a cluster's groups, so a group that only other processes have is left out")
 	}
 	ids := all.idsByName()
 	return r.runAll(all.dirs[0].Cluster(), slices.Sorted(maps.Keys(ids)), func(part *request) error {
@@ -68,19 +65,11 @@ func (r *request) openProcesses() (*processes, error) {
 		if first := all.dirs[0].Cluster(); d.Cluster() != first {
 			return nil, fmt.Errorf("%w: %s is of cluster %q, and %s of %q", raft.ErrWrongCluster, r.path, first, path, d.Cluster())
 		}
-		if s := listIn(path); s != nil && (all.listed == nil || s.Index > all.listed.Index) {
+		if s := r.listIn(path); s != nil && (all.listed == nil || s.index > all.listed.index) {
 			all.listed = s
 		}
 	}
 	return all, nil
-}
-
-// listIn returns the copy of the cluster's list of groups that package cluster keeps in a data directory, or nil.
-func listIn(path string) *directory.State {
-	// A file that is missing or damaged counts as none, as it does for the process itself.
-	journal, _ := os.ReadFile(filepath.Join(path, "directory", "copy"))
-	s, _ := directory.DecodeJournal(journal)
-	return s
 }
 
 func (p *processes) storedIDs() (ids []raft.GroupID) {
@@ -101,10 +90,8 @@ func (p *processes) idsByName() map[raft.GroupID]raft.GroupID {
 		}
 		return ids
 	}
-	for g := range p.listed.Groups() {
-		if (g.Phase == directory.Ready || g.Phase == directory.Found) && !g.Staged() {
-			ids[raft.GroupID(g.Name)] = g.ID
-		}
+	for id, g := range p.listed.groups {
+		ids[g.name] = id
 	}
 	return ids
 }
@@ -133,8 +120,7 @@ func (r *request) runJoined(all *processes, id raft.GroupID) error {
 	case len(sound) == 0 && damage != nil:
 		return damage
 	case len(sound) == 0:
-		g, _ := all.listed.GroupByID(id)
-		return fmt.Errorf("none of these directories has the group: add those of %v", g.Replicas)
+		return fmt.Errorf("none of these directories has the group: add those of %v", all.listed.groups[id].replicas)
 	}
 	var err error
 	if r.replicas, err = join(sound); err != nil {

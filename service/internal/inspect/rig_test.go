@@ -116,7 +116,8 @@ func commandLine(args []any) []string {
 
 func inspectWith[S any](app *typed.App[S], stdin []byte, args ...any) output {
 	var stdout, stderr strings.Builder
-	p := Program{Machine: app.NewMachine().(bridge.Machine), Stdin: bytes.NewReader(stdin), Stdout: &stdout, Stderr: &stderr}
+	p := Program{Machine: app.NewMachine().(bridge.Machine), Stdin: bytes.NewReader(stdin), Stdout: &stdout, Stderr: &stderr,
+		ReadGroupList: ReadGroupList}
 	err := p.Run(context.Background(), commandLine(args))
 	return output{stdout.String(), stderr.String(), err}
 }
