@@ -6,6 +6,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/engine/replica"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -20,7 +21,11 @@ type Result struct {
 type ApplyOption func(*applyOptions)
 
 type applyOptions struct {
-	replica.CommandOptions
+	ExpectTerm raft.Term
+	NoForward  bool
+	Session    *message.Session
+	Version    uint32
+
 	// firstCommands is set only together with the option [OnceByRequest].
 	firstCommands *bridge.FirstCommands
 }
@@ -69,7 +74,7 @@ func commandOptions(cmd []byte, opts []ApplyOption) (replica.CommandOptions, err
 	if o.firstCommands != nil && !o.firstCommands.Claim(o.Session.ID, cmd) {
 		o.Session.Request = 0
 	}
-	return o.CommandOptions, bridge.Final(err)
+	return replica.CommandOptions{ExpectTerm: o.ExpectTerm, NoForward: o.NoForward, Session: o.Session, Version: o.Version}, bridge.Final(err)
 }
 
 // counted records a failed command in the metrics, and converts r to the public Result type.
