@@ -119,7 +119,7 @@ func testdata(t *testing.T, name string) string {
 }
 
 func (s source) compile(t *testing.T, dir, name string, files ...string) string {
-	program := filepath.Join(programs, fmt.Sprintf("%.8x", sha256.Sum256([]byte(s))), name+".exe")
+	program := filepath.Join(programs, fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, s.path(dir), files))), name+".exe")
 	if _, err := os.Stat(program); err != nil {
 		build := []string{"build", "-buildvcs=false", "-ldflags=-w", "-o", program}
 		output(t, s.path(dir), "go", append(build, files...)...)
