@@ -126,6 +126,8 @@ groups:
         expr: |
           max by (cluster, namespace, job, raft_cluster, group, kind) (
             jraft_finding{kind=~"lossy-state|no-snapshot|alarm-late|delivery-behind|held|background-failed|not-small|not-unique|calls-refused|memory-low|state-waits|disk-low"}
+            or
+            label_replace(jraft_cluster_finding{kind="calls-refused"}, "group", "*", "", "")
           )
         for: 5m
         labels:

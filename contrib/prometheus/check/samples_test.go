@@ -75,6 +75,8 @@ func TestAlertsOnSamples(t *testing.T) {
 	} {
 		fires(kind, values{`jraft_finding{group="*",kind="` + kind + `"}`: 1}, "RaftApplication")
 	}
+	fires("a cluster's canary refuses queries", values{`jraft_cluster_finding{kind="calls-refused"}`: 1}, "RaftApplication")
+	fires("a cluster has no way back", values{`jraft_cluster_finding{kind="no-way-back"}`: 1}, "RaftNoWayBack")
 	fires("a diverged state", values{`jraft_finding{member="n2",kind="diverged"}`: 1},
 		"RaftStateDiverged")
 	fires("a member of another library", values{`jraft_finding{member="n2",kind="unreported"}`: 1})
