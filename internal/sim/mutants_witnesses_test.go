@@ -62,7 +62,7 @@ var witnessScripted = []mutant{
 	{"a leader without state does not give way to the witness", witnessFile, [][2]string{
 		{"l == nil || !c.stateless() ||", "l == nil || !c.o.Witness ||"}}},
 	{"a witness does not give way to a full voter", witnessFile, [][2]string{
-		{"(p.witness.Limit > 0) != c.o.Witness", "p.witness.Limit > 0"}}},
+		{"return canSupply && p.Match == last", "return canSupply && !c.o.Witness && p.Match == last"}}},
 	{"a witness is added beside an earlier release", witnessFile, [][2]string{
 		{"case !hasWitness(to) || hasWitness(from):", "case true:"}}},
 	{"a witness holds back the version", "internal/core/metadata/version.go", [][2]string{
