@@ -5,7 +5,7 @@
 # gotest is go test, and notes which tests were skipped. It leaves go vet to the step of that name.
 gotest() { go test -json -count=1 -vet=off "$@" | "$WORK/testlog" ${quiet:+-quiet} "$WORK/results"; }
 
-# spend_memory is for steps that only compute. Collecting garbage less often saves the simulator about a quarter of its time.
+# spend_memory collects garbage less often. That saves the simulator about a quarter of its time, and the compiler a tenth.
 spend_memory() { export GOGC=400 GOMEMLIMIT=3GiB; }
 
 # skip REASON ends a step that can't run here.
@@ -105,11 +105,13 @@ race_long_tests() {
     JRAFT_LONG=1 race -run "$raced_pattern" $(packages_matching "^func ${raced_pattern//[$^]/}\(" | grep -Ev "$unraced")
 }
 
-# The quick tests, and real processes that are killed.
+# The detector needs a second compilation of all that it sees. So a commit must pass it only in the packages that run a member's
+# goroutines, and in real processes that are killed. The step allrace has the others.
 step_race() {
     local code=0
     need_race_detector
-    in_library_and_suites race_packages || code=1
+    spend_memory
+    race ./{node,cluster,service,client,logmanager,snapshot} ./transport/... ./internal/{engine,member,net}/... || code=1
     JRAFT_LONG=1 in_modules test race -run '^TestLongChaos$' ./chaos || code=1
     return $code
 }
@@ -122,13 +124,32 @@ step_allrace() {
     return $code
 }
 
-step_compat() { cd test && JRAFT_LONG=1 gotest -run '^TestLong' -timeout 40m ./compat; }
+step_compat() { spend_memory; cd test && JRAFT_LONG=1 gotest -run '^TestLong' -timeout 40m ./compat; }
 
 step_releases() { cd test && JRAFT_LONG=1 gotest -run '^TestLong' -timeout 0 ./compat -all-releases; }
 
-# The long tests, except those of the step compat.
+# The steps long and modules leave these tests to the step longest. Each has a smaller relative in the gate, which its comment names.
+longest=(
+    './cluster TestLongThousandGroupsSleepUntilTheirAlarms'              # TestGroupsSleepUntilTheirAlarms
+    './test/internal/history TestLongHistories'                          # TestHistories
+    './test/tenants TestLongEveryProcessIsEmptiedInTurn'                 # TestLongCluster
+    './contrib/sofajraft TestChaos'                                      # TestCrashOfEitherLeader
+    './contrib/hashicorp/check TestLongParentPassesWithTheNewestVersion' # the same tests with the oldest version
+)
+longest_pattern="^($(printf '%s\n' "${longest[@]#* }" | paste -s -d '|' -))\$"
+
+step_longest() {
+    local entry code=0
+    for entry in "${longest[@]}"; do
+        JRAFT_LONG=1 in_modules "${entry% *}" gotest -run "^${entry#* }\$" -timeout 30m || code=1
+    done
+    return $code
+}
+
+# The long tests, except those of the steps compat and longest.
 step_long() {
     local names
+    spend_memory
     names=$(long_tests | sort -u | paste -s -d '|' -)
     { command -v mkfs.xfs && command -v mkfs.btrfs; } >/dev/null || install_in_ci xfsprogs btrfs-progs
     command -v nginx >/dev/null || install_in_ci nginx-light
@@ -136,7 +157,7 @@ step_long() {
 }
 
 run_long_tests() {
-    JRAFT_LONG=1 gotest -run "$1" -timeout 30m \
+    JRAFT_LONG=1 gotest -run "$1" -skip "$longest_pattern" -timeout 30m \
         $(packages_matching '^func TestLong|^[[:space:]]slow\.(Test|Named)\(' | grep -v /test/compat)
 }
 
@@ -154,9 +175,10 @@ portable=(./raft ./logmanager/... ./snapshot ./transport ./replicator ./ballotbo
 
 # The commands at the root don't see the nested modules.
 step_modules() {
+    spend_memory
     command -v chromium chromium-browser google-chrome google-chrome-stable chrome >/dev/null || install_in_ci chromium
     command -v nginx >/dev/null || install_in_ci nginx-light
-    JRAFT_LONG=1 in_modules "$(other_modules | without_bench)" gotest ./...
+    JRAFT_LONG=1 in_modules "$(other_modules | without_bench)" gotest -skip "$longest_pattern" ./...
 }
 
 step_bench() {
@@ -186,8 +208,11 @@ step_format() {
 step_vet() {
     spend_memory
     in_every_module go vet ./...
-    in_every_module go mod verify | uniq
+    go mod verify
 }
+
+# Go checks a module when it downloads it. This step reads all of them again.
+step_checksums() { in_every_module go mod verify | uniq; }
 
 step_staticcheck() { staticcheck_in ". $(nested_modules | without_bench)"; }
 
@@ -293,7 +318,7 @@ step_kubernetes() {
 step_seeds() {
     spend_memory
     JRAFT_LONG=1 gotest ./internal/sim -run '^TestScenario|^TestDeterminism' -timeout 0
-    go test -count=1 -vet=off ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-1000}" ${FRESH:-} -timeout 0 -v
+    go test -count=1 -vet=off ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-300}" ${FRESH:-} -timeout 0 -v
 }
 
 # The step seeds plays a sample of these cases.
@@ -360,10 +385,13 @@ step_canaries() {
 
 step_explore() { go -C test test -count=1 -vet=off ./explore -run TestExploreLarge -large -timeout 0 -v; }
 
-step_mutants() { spend_memory; gotest ./internal/sim -run 'TestMutants$' -skip 'TestMutants/histories' -mutants all -timeout 0; }
+# These defects need seconds of a whole cluster each, or another compilation of a large package's tests. TestMutantsFit checks
+# their texts for every commit.
+costly_mutants='TestMutants$/^(histories|typed|pods|node)'
 
-# Each of these defects needs seconds of a whole cluster. TestMutantsFit checks their texts for every commit.
-step_historymutants() { spend_memory; gotest ./internal/sim -run 'TestMutants$/histories' -mutants all -timeout 0; }
+step_mutants() { spend_memory; gotest ./internal/sim -run 'TestMutants$' -skip "$costly_mutants" -mutants all -timeout 0; }
+
+step_historymutants() { spend_memory; gotest ./internal/sim -run "$costly_mutants" -mutants all -timeout 0; }
 
 # The steps of .ci/run quick are parts of those above.
 

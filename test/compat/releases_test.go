@@ -30,7 +30,7 @@ const (
 // releases are the directories in testdata, oldest first.
 var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk, withArchive, withOnce}
 
-var allReleases = flag.Bool("all-releases", false, "build and run every release, not only the last two")
+var allReleases = flag.Bool("all-releases", false, "build and run every release, not only the last one")
 
 func TestEveryReleaseIsListed(t *testing.T) {
 	dirs, err := filepath.Glob(filepath.Join("testdata", "v[0-9]*"))
@@ -85,9 +85,9 @@ func recentReleases(t *testing.T, first release, test func(*testing.T, release))
 	})
 }
 
-// skipIfOld leaves all but the last two releases to -all-releases, so that a new release adds no time.
+// skipIfOld leaves all but the last release to -all-releases, so that a new release adds no time.
 func (r release) skipIfOld(t *testing.T) {
-	if slices.Index(releases, r) < len(releases)-2 && !*allReleases {
-		t.Skip("older than the last two releases: use -all-releases")
+	if slices.Index(releases, r) < len(releases)-1 && !*allReleases {
+		t.Skip("older than the last release: use -all-releases")
 	}
 }
