@@ -76,7 +76,8 @@ func TestAlertsOnSamples(t *testing.T) {
 		fires(kind, values{`jraft_finding{group="*",kind="` + kind + `"}`: 1}, "RaftApplication")
 	}
 	fires("a cluster's canary refuses queries", values{`jraft_cluster_finding{kind="calls-refused"}`: 1}, "RaftApplication")
-	fires("a cluster has no way back", values{`jraft_cluster_finding{kind="no-way-back"}`: 1}, "RaftNoWayBack")
+	require.Equal(t, []string{"RaftNoWayBack"},
+		constant(t, values{`jraft_cluster_finding{kind="no-way-back"}`: 1}).firing(t, ruleGroups(t)[5].Rules))
 	fires("a diverged state", values{`jraft_finding{member="n2",kind="diverged"}`: 1},
 		"RaftStateDiverged")
 	fires("a member of another library", values{`jraft_finding{member="n2",kind="unreported"}`: 1})
