@@ -14,9 +14,9 @@ core: ## the checks for an edit of internal/core, in under a minute
 quick: ## the checks for use while working
 	.ci/run quick
 
-verify: ## what CI runs, with fewer seeds
+verify: ## what CI runs
 	go mod tidy -diff
-	SEEDS=200 .ci/run
+	.ci/run
 
 nightly: ## fresh seeds, large searches, fuzzers, and builds for other platforms
 	.ci/run nightly

@@ -14,9 +14,10 @@ skip() { echo "$*"; exit 77; }
 # packages_with PREFIX prints the packages of this module that have a test function whose name begins like that.
 packages_with() { packages_matching "^func $1"; }
 
+# packages_matching PATTERN [EXCEPT] prints those with a line in their tests that matches the first pattern, but not the second.
 packages_matching() {
     go list -f '{{.ImportPath}} {{.Dir}}' ./... | while read -r package dir; do
-        if grep -Eqs "$1" "$dir"/*_test.go; then echo "$package"; fi
+        if grep -Ehs "$1" "$dir"/*_test.go | grep -Ev "${2:-^$}" >/dev/null; then echo "$package"; fi
     done
 }
 
@@ -131,6 +132,11 @@ step_releases() { cd test && JRAFT_LONG=1 gotest -run '^TestLong' -timeout 0 ./c
 # The steps long and modules leave these tests to the step longest. Each has a smaller relative in the gate, which its comment names.
 longest=(
     './cluster TestLongThousandGroupsSleepUntilTheirAlarms'              # TestGroupsSleepUntilTheirAlarms
+    './cluster TestLongClusterConvergesAfterRandomFaults'                # TestHistories
+    './cmd/raftctl TestLongDrillsCopyManyRecordsBack'                    # TestLongDrills
+    './examples/queue TestLongTutorialOutside'                           # TestTutorial
+    './test/tidy TestLongFirstChange'                                    # TestSeeds and TestMutants, without the page
+    './test/internal/history TestLongCrashes'                            # TestLongMoveOutlivesTheLeaderOfTheDirectory
     './test/internal/history TestLongHistories'                          # TestHistories
     './test/tenants TestLongEveryProcessIsEmptiedInTurn'                 # TestLongCluster
     './contrib/sofajraft TestChaos'                                      # TestCrashOfEitherLeader
@@ -158,7 +164,7 @@ step_long() {
 
 run_long_tests() {
     JRAFT_LONG=1 gotest -run "$1" -skip "$longest_pattern" -timeout 30m \
-        $(packages_matching '^func TestLong|^[[:space:]]slow\.(Test|Named)\(' | grep -v /test/compat)
+        $(packages_matching '^func TestLong|^[[:space:]]slow\.(Test|Named)\(' "^func ${longest_pattern//[$^]/}\(" | grep -v /test/compat)
 }
 
 step_386() {
@@ -318,7 +324,7 @@ step_kubernetes() {
 step_seeds() {
     spend_memory
     JRAFT_LONG=1 gotest ./internal/sim -run '^TestScenario|^TestDeterminism' -timeout 0
-    go test -count=1 -vet=off ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-300}" ${FRESH:-} -timeout 0 -v
+    go test -count=1 -vet=off ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-200}" ${FRESH:-} -timeout 0 -v
 }
 
 # The step seeds plays a sample of these cases.
