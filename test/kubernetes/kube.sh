@@ -17,7 +17,7 @@ inner=(env -i K="$K" KUBE="$self" PATH="$path" HOME="$K" KUBECONFIG="$K/kubeconf
 lacks() {
 	local c
 	[ "$(id -u)" = 0 ] || echo root
-	for c in go openssl ip unshare nsenter pgrep micromamba apt-get dpkg; do command -v $c >/dev/null || echo $c; done
+	for c in go openssl curl jq ip unshare nsenter pgrep micromamba apt-get dpkg; do command -v $c >/dev/null || echo $c; done
 	for c in $controllers; do [ -w /sys/fs/cgroup/$c/cgroup.procs ] || { echo "cgroup v1 with $c"; break; }; done
 	unshare --net --mount --pid --cgroup --fork true 2>/dev/null || echo "the right to make namespaces"
 }
@@ -27,7 +27,7 @@ install() { # Debian's packages are unpacked, not installed, so that no service 
 	[ -d "$K/conda" ] || micromamba create -q -y -p "$K/conda" -c conda-forge kubernetes-{server,node,client}=1.34 kubernetes-helm=4 etcd coredns rclone
 	[ -d "$K/helm3" ] || micromamba create -q -y -p "$K/helm3" -c conda-forge kubernetes-helm=3
 	cd "$K/debs"
-	apt-get download prometheus containerd runc containernetworking-plugins iptables libip4tc2 libip6tc2 libxtables12 libnftnl11 libnetfilter-conntrack3 libnfnetlink0
+	apt-get download busybox-static prometheus containerd runc containernetworking-plugins iptables libip4tc2 libip6tc2 libxtables12 libnftnl11 libnetfilter-conntrack3 libnfnetlink0
 	for d in *.deb; do dpkg -x "$d" "$K/deb"; done
 	for n in iptables iptables-save iptables-restore ip6tables ip6tables-save ip6tables-restore; do
 		printf '#!/bin/sh\nLD_LIBRARY_PATH=%s exec %s %s "$@"\n' "$K/deb/usr/lib/x86_64-linux-gnu" "$K/deb/usr/sbin/xtables-nft-multi" $n >"$K/bin/$n"

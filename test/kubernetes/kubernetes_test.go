@@ -186,12 +186,16 @@ func (r *release) loaded(name string, replicas int, f func()) {
 			f()
 			r.awaitPods(replicas)
 			if replicas == 3 {
-				r.await("the verdict is good", func() bool {
-					_, err := r.try("kubectl exec queue-0 -- raftctl members --check")
-					return err == nil
-				})
+				r.awaitGoodVerdict()
 			}
 		})
+	})
+}
+
+func (r *release) awaitGoodVerdict() {
+	r.await("the verdict is good", func() bool {
+		_, err := r.try("kubectl exec queue-0 -- raftctl members --check")
+		return err == nil
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -24,13 +25,17 @@ const (
 	maxPending = 200
 )
 
-// load is a client of the Service. It enqueues jobs with keys, in turn over a kept connection and a
+// load is a client of the Service. It writes with idempotency keys, in turn over a kept connection and a
 // new one. A write whose first attempt fails counts as failed, and is repeated until it succeeds.
 type load struct {
 	*testing.T
 	url     string
 	queues  []string // their paths
 	clients [2]http.Client
+	// write sends the nth write of a step. By default, it enqueues a job.
+	write func(client, n int)
+	// check fails the test if an acknowledged write is lost. The default is checkJobIDs.
+	check func()
 
 	mu           sync.Mutex
 	ids          map[string][]int // that were acknowledged, by queue
@@ -40,6 +45,8 @@ type load struct {
 
 func newLoad(t *testing.T, url string, config *tls.Config, queues []string) *load {
 	l := &load{T: t, url: url, queues: queues, ids: map[string][]int{}}
+	l.write = func(client, n int) { l.enqueue(client, queues[n*7%len(queues)]) }
+	l.check = l.checkJobIDs
 	for i := range l.clients {
 		l.clients[i] = http.Client{Timeout: 12 * time.Second, Transport: &http.Transport{
 			DisableKeepAlives: i == 1, TLSClientConfig: config,
@@ -48,14 +55,14 @@ func newLoad(t *testing.T, url string, config *tls.Config, queues []string) *loa
 	return l
 }
 
-func (l *load) try(client int, method, path, key string) ([]byte, error) {
+func (l *load) try(client int, method, path, content, key string) ([]byte, error) {
 	connection := "no connection"
 	ctx := httptrace.WithClientTrace(l.Context(), &httptrace.ClientTrace{
 		GotConn: func(c httptrace.GotConnInfo) {
 			connection = fmt.Sprintf("from %v, idle for %v", c.Conn.LocalAddr(), c.IdleTime)
 		},
 	})
-	r, err := http.NewRequestWithContext(ctx, method, l.url+path, nil)
+	r, err := http.NewRequestWithContext(ctx, method, l.url+path, strings.NewReader(content))
 	if err != nil {
 		return nil, err
 	}
@@ -72,10 +79,13 @@ func (l *load) try(client int, method, path, key string) ([]byte, error) {
 	return body, err
 }
 
-// do repeats a request until it succeeds. It returns nil if that takes five minutes.
-func (l *load) do(client int, method, path string) []byte {
+// do is send for a request without a body.
+func (l *load) do(client int, method, path string) []byte { return l.send(client, method, path, "") }
+
+// send repeats a request until it succeeds. It returns nil if that takes five minutes.
+func (l *load) send(client int, method, path, content string) []byte {
 	key, began := rand.Text(), time.Now()
-	body, err := l.try(client, method, path, key)
+	body, err := l.try(client, method, path, content, key)
 	l.mu.Lock()
 	l.sent++
 	l.slowest = max(l.slowest, time.Since(began))
@@ -92,14 +102,14 @@ func (l *load) do(client int, method, path string) []byte {
 			return nil
 		}
 		time.Sleep(2 * time.Second)
-		body, err = l.try(client, method, path, key)
+		body, err = l.try(client, method, path, content, key)
 	}
 	return body
 }
 
 func (l *load) enqueue(client int, queue string) {
 	var job struct{ ID int }
-	_ = json.Unmarshal(l.do(client, http.MethodPost, queue+"/jobs?payload=x"), &job) // see check
+	_ = json.Unmarshal(l.do(client, http.MethodPost, queue+"/jobs?payload=x"), &job) // see checkJobIDs
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.ids[queue] = append(l.ids[queue], job.ID)
@@ -130,7 +140,7 @@ func (l *load) during(f func()) {
 			select {
 			case pending <- struct{}{}:
 				writes.Go(func() {
-					l.enqueue(i%2, l.queues[i*7%len(l.queues)])
+					l.write(i%2, i)
 					<-pending
 				})
 			default:
@@ -145,9 +155,9 @@ func (l *load) during(f func()) {
 	f()
 }
 
-// check fails unless every acknowledged write was applied once, and is still there. A queue numbers
+// checkJobIDs fails unless every acknowledged write was applied once, and is still there. A queue numbers
 // its jobs from 1, so a write that was lost would give its number to the next one.
-func (l *load) check() {
+func (l *load) checkJobIDs() {
 	l.forAll(func(queue string) { l.enqueue(0, queue) })
 	for queue, ids := range l.ids {
 		slices.Sort(ids)

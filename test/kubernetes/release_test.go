@@ -52,7 +52,7 @@ func newRelease(t *testing.T, name string) *release {
 	}
 	require.Equal(t, os.Getenv("K")+"/kubeconfig", os.Getenv("KUBECONFIG"), "kube.sh sets these")
 	var manual []byte
-	for _, page := range []string{"docs/HELM.md", "docs/BACKUPS.md"} {
+	for _, page := range []string{"docs/HELM.md", "docs/BACKUPS.md", "docs/UNDO.md"} {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
 		manual = append(manual, text...)
@@ -134,6 +134,27 @@ func (r *release) follow(command string) {
 	r.Helper()
 	require.True(r, strings.Contains(r.manual, command), "the manual lacks: %s", command)
 	r.run(command)
+}
+
+// block returns the only shell block of the manual that contains the text.
+func (r *release) block(text string) string {
+	r.Helper()
+	var found []string
+	for _, match := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(r.manual, -1) {
+		if strings.Contains(match[1], text) {
+			found = append(found, match[1])
+		}
+	}
+	require.Len(r, found, 1, "the blocks of the manual with: %s", text)
+	return found[0]
+}
+
+// runScript runs a script with bash, and fails at the first command that fails. The further arguments are pairs of an
+// example in the script and its replacement.
+func (r *release) runScript(script string, replacements ...string) string {
+	r.Helper()
+	script = strings.NewReplacer(replacements...).Replace(script)
+	return r.run("bash -ec '" + strings.ReplaceAll(script, "'", `'\''`) + "'")
 }
 
 func (r *release) run(command string) string {

@@ -12,10 +12,16 @@ for example in queue tenants/server; do
 	$kube image "$name:2" "$out/service" "$out/raftctl"
 	$kube image "$name:crash" "$out/raftctl" # it does not know the flags
 done
-# This program is in the module that has pebble. The Dockerfile's second build would edit that module's go.mod.
-out=$K/out/diskqueue
-sed -n "s|/out/|$out/|; s/^RUN \(.* go build .*MAIN\)/\1/p" deploy/Dockerfile | (cd contrib/pebblestate && MAIN=./internal/diskqueue sh -e)
-for tag in 1 2; do $kube image "diskqueue:$tag" "$out/service" "$K/out/queue/raftctl"; done
+# These programs are in the module that has pebble. The Dockerfile's second build would edit that module's go.mod.
+for main in internal/diskqueue examples/keyspace; do
+	name=${main#*/} && out=$K/out/$name
+	sed -n "s|/out/|$out/|; s/^RUN \(.* go build .*MAIN\)/\1/p" deploy/Dockerfile | (cd contrib/pebblestate && MAIN=./$main sh -e)
+	for tag in 1 2; do $kube image "$name:$tag" "$out/service" "$K/out/queue/raftctl"; done
+done
+# To undo a mistake in all groups, the manual copies the volumes with busybox, and runs the program outside the pods.
+ln -sf "$K/out/keyspace/service" "$K/bin/keyspace"
+for applet in sleep tar; do ln -sf "$(find "$K/deb" -path '*/bin/busybox')" "$K/out/$applet"; done
+$kube image busybox:1 "$K/out/sleep" "$K/out/tar"
 $kube image rclone:1 "$K/conda/bin/rclone"
 go -C test test -c -vet=off -o "$K/out/test" ./kubernetes
 $kube in "$K/out/test" -inside -test.v -test.parallel 2 -test.timeout 100m "$@"
