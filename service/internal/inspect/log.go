@@ -23,8 +23,8 @@ type line struct {
 	Index raft.Index `json:"index"`
 	Term  raft.Term  `json:"term"`
 	Time  string     `json:"time,omitempty"`
-	// Commit is "proven" if the data directory shows that the entry was committed, and otherwise "unproven". A directory
-	// lags behind its group's commit index, so an unproven entry may be committed too.
+	// Commit is "proven" if the data directory shows that the entry was committed, and otherwise "unproven". The group
+	// may have committed more than the directory shows, so an unproven entry may be committed too.
 	Commit string `json:"commit"`
 	Kind   string `json:"kind"`
 
