@@ -322,9 +322,10 @@ func (c *Core) awaitJoiners(ch *change) (done bool, err error) {
 }
 
 // caughtUp reports whether a peer is ready to be a voter: it keeps up with the log, has the current configuration, and
-// is not missing entries that it acknowledged.
+// is not missing entries that it acknowledged. It must have answered a heartbeat, because only that reply tells whether
+// it runs as a witness.
 func (c *Core) caughtUp(p *follower) bool {
-	return !p.LostLog() && p.State == replicator.Replicate && c.runsAsIntended(p) &&
+	return !p.LostLog() && p.State == replicator.Replicate && p.AnsweredRound != 0 && c.runsAsIntended(p) &&
 		p.Match >= c.configuration().Index && c.keepsPace(&p.catchUp)
 }
 

@@ -262,3 +262,27 @@ func TestWitnessDoesNotHoldBackTheVersion(t *testing.T) {
 	c.join("w2")
 	c.leader().must(addByID("w2"), edit(message.EditRemove, "w"))
 }
+
+// After a failed attempt to add it, a witness has the whole log, and acknowledges it just as a full member would.
+func TestMemberGetsNoVoteBeforeItHasToldItsKind(t *testing.T) {
+	c, a := withWitness(t, "a", "b")
+	c.join("w")
+	c.lose = func(m *raft.Message) bool {
+		_, beat := m.Body.(*message.HeartbeatReply)
+		return beat && m.From == "w"
+	}
+	attempt := a.change(addByID("w"))
+	for done := false; !done; _, done = a.outcome(attempt) {
+		c.pass(testHeartbeat)
+	}
+
+	id := a.change(edit(message.EditAdd, "w"))
+	c.pass(3 * testHeartbeat)
+	require.Equal(t, a.index(), a.peer("w").Match)
+	require.False(t, a.configuration().IsVoter("w"))
+
+	c.lose = nil
+	c.pass(2 * testHeartbeat)
+	r, _ := a.outcome(id)
+	require.ErrorContains(t, r.Err, "it runs as a witness")
+}
