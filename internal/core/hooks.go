@@ -207,6 +207,7 @@ func (c *Core) afterTick() {
 	c.settleHandovers()
 	c.shortenLease()
 	c.tickSurvey()
+	c.tickTrials()
 }
 
 // otherDeadline returns when the next timer is due, other than those for elections and heartbeats.

@@ -32,6 +32,13 @@ func (t *trials) readClock(now time.Duration) time.Duration {
 	return t.clock.elapsed
 }
 
+// tickTrials lets the chunks of a backup proceed that were queued behind expired commands.
+func (c *Core) tickTrials() {
+	if c.leading != nil {
+		c.leading.trials.expiredSinceTick = false
+	}
+}
+
 // expireUntried refuses the queued commands that have waited too long, except those of the running trial.
 //
 // Between two trials it spares quick commands, up to a heartbeat interval of running time. They add little to the
@@ -66,7 +73,7 @@ func (c *Core) expireUntried() {
 	}
 	if len(kept) < len(t.queue) {
 		clear(t.queue[len(kept):])
-		t.queue = kept
+		t.queue, t.expiredSinceTick = kept, true
 		c.takeWaiting()
 	}
 }

@@ -50,6 +50,8 @@ const (
 type trials struct {
 	queue []untried
 	clock queueClock
+	// expiredSinceTick is set if a command has expired since the last Tick.
+	expiredSinceTick bool
 	// running is set from the output of a trial until its verdicts return. Only one trial runs at a time.
 	running bool
 	// executing is set once the running trial no longer waits for other work of the state machine.
@@ -243,8 +245,11 @@ func (c *Core) readmit(u *untried, data []byte) error {
 
 // appendRestoreChunks appends the chunks of a backup that have reached the front of the queue. They need no trial, and
 // are queued only to keep the order of proposals.
+//
+// Commands may expire at any input, but a message of an earlier term must not change the log. So the chunks behind
+// expired commands wait for the next Tick.
 func (c *Core) appendRestoreChunks() {
-	if c.leading == nil {
+	if c.leading == nil || c.leading.trials.expiredSinceTick {
 		return
 	}
 	t, settled := &c.leading.trials, 0
