@@ -10,6 +10,8 @@ import (
 
 // WitnessStore wraps a snapshot store for a witness, which keeps no state. Installing a snapshot downloads nothing, and
 // writes a metadata-only snapshot with the same last entry and configuration.
+//
+// An installation thus needs the store's only writer, and must take turns with the witness's own snapshots.
 func WitnessStore(s snapshot.Store) snapshot.Store { return witnessStore{s} }
 
 type witnessStore struct{ snapshot.Store }

@@ -141,7 +141,7 @@ func (r *Replica) boot() error {
 	a := r.newApplier(0)
 	r.ledger, a.ExistingData = a.Ledger(), r.opts.existingData()
 	if r.opts.Witness {
-		r.snapshots = member.WitnessStore(r.snapshots)
+		r.snapshots = snapshotter.WitnessStore(r.snapshots)
 	} else {
 		a.Version, a.Compare, a.Pausing = r.opts.Version, r.beginDigest, r.watchPause
 		a.Loading = r.watchLoad

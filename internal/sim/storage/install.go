@@ -125,16 +125,23 @@ func (i *install) onHandled(err error) {
 }
 
 func (i *install) publish() (err error) {
-	if i.current() {
+	if i.current() && !i.awaitsWriter() {
 		i.published, err = i.onDisk.Commit()
 	}
 	return err
 }
 
+// awaitsWriter reports whether a witness's own snapshot has the store's writer. In production, the installation blocks.
+func (i *install) awaitsWriter() bool { return i.s.env.Witness && i.s.save != nil && i.s.save.w != nil }
+
 // onPublished reports to the core that the snapshot is durable.
 func (i *install) onPublished(err error) {
 	s, env := i.s, i.s.env
 	if !i.current() {
+		return
+	}
+	if i.awaitsWriter() {
+		s.run(i.publish, i.onPublished)
 		return
 	}
 	i.machine.Published(s.scheduleClock(), err)
