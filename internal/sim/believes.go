@@ -24,6 +24,9 @@ type assurance struct {
 // noteAssurance records the current time if an incoming message shows that the member's group has a leader, or that one
 // of its voters is reachable.
 func (m *member) noteAssurance(msg *raft.Message) {
+	if msg.To != m.ID {
+		return // the sender has a wrong address, and the member drops the message
+	}
 	switch b := msg.Body.(type) {
 	case *message.Heartbeat:
 		if msg.From == m.Status.Leader && msg.Term == m.Status.Term {

@@ -210,12 +210,14 @@ func TestScenarioSeedsWithRareRefusals(t *testing.T) {
 	}
 }
 
-// In the first seed, a message of an earlier term arrives as a command expires in front of a backup's chunk. In the
-// second, a witness with the whole log is added as a full member, and its replies to heartbeats are late.
-// In the last two, a witness installs a snapshot while it takes one.
 func TestScenarioSeedsWithRareTimings(t *testing.T) {
 	slow.Test(t)
-	for _, seed := range []uint64{1798813335, 1798811397, 1798905206, 1798909437} {
+	for _, seed := range []uint64{
+		1798813335,             // a message of an earlier term arrives as a command expires in front of a backup's chunk
+		1798811397,             // a witness with the whole log is added as a full member
+		1798905206, 1798909437, // a witness installs a snapshot while it takes one
+		1799000087, // a member that is cut off gets an answer that was meant for another
+	} {
 		config := Config{Seed: seed, FollowerCommit: true, Trials: seed%3 == 0, OneGroup: true, RememberCommit: seed%5 == 0}
 		if f := Run(config).Failure; f != nil {
 			t.Error(f)
