@@ -337,7 +337,7 @@ step_fresh() {
 
 step_histories() {
     JRAFT_LONG=1 go -C test test -count=1 -vet=off ./internal/history -run 'TestHistories|TestLongCrashes' \
-        -histories 1000 -fresh -all-crashes -timeout 0
+        -histories "${HISTORIES:-1000}" -fresh -all-crashes -timeout 0
 }
 
 step_scale() { JRAFT_LONG=1 go test -count=1 -vet=off ./cluster -run TestLongCostsGrow -large -timeout 0 -v; }
