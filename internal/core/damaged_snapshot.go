@@ -105,6 +105,7 @@ func (c *Core) offerSnapshot(to raft.PeerID, base raft.LogID) {
 	committed.Term, _ = c.tail.TermAt(committed.Index)
 	switch {
 	case c.skipWithholds(to):
+	case c.isOutgoingWitness(to):
 	case c.o.Witness:
 	case serves(c.snapshot.Last):
 		c.send(to, &message.InstallSnapshot{Meta: c.snapshot})

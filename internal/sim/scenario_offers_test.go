@@ -217,6 +217,7 @@ func TestScenarioSeedsWithRareTimings(t *testing.T) {
 		1798811397,             // a witness with the whole log is added as a full member
 		1798905206, 1798909437, // a witness installs a snapshot while it takes one
 		1799000087, // a member that is cut off gets an answer that was meant for another
+		1799100413, // a replaced witness needs a snapshot before the change is committed
 	} {
 		config := Config{Seed: seed, FollowerCommit: true, Trials: seed%3 == 0, OneGroup: true, RememberCommit: seed%5 == 0}
 		if f := Run(config).Failure; f != nil {
