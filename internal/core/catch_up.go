@@ -82,10 +82,11 @@ type largeEntry struct {
 	since time.Duration
 }
 
-// Saving tells the core whether a snapshot of this member's state is being written.
-func (c *Core) Saving(now time.Duration, saving bool) {
+// Saving tells the core whether a snapshot of this member's state is being written, and whether it still waits for the state
+// machine to finish a batch.
+func (c *Core) Saving(now time.Duration, saving, waits bool) {
 	c.advance(now)
-	c.saving = saving
+	c.saving, c.saveWaits = saving, waits
 }
 
 // trackCatchUp updates each peer's catchUp record from its replication progress.

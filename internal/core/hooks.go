@@ -72,7 +72,7 @@ type extensions struct {
 	// unsavedFrom is the applied index at which an unfinished or failed snapshot was begun, or 0; see [Core.Unsaved].
 	unsavedFrom raft.Index
 
-	saving bool
+	saving, saveWaits bool
 	// saveAgainAt is the earliest time at which this leader takes another snapshot because a follower needs one.
 	saveAgainAt time.Duration
 	// baseLost is set if the membership at the start of the log is unknown, because no readable snapshot has it; see

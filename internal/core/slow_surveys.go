@@ -258,12 +258,13 @@ func (c *Core) sendSurvey(to raft.PeerID, request message.Survey) {
 	c.send(to, &request)
 }
 
-// hasExtraWork reports whether this member saves, receives or sends a snapshot, or replays its log after a start.
+// hasExtraWork reports whether this member saves, receives or sends a snapshot, or replays its log after a start. A snapshot
+// that waits for a slow state machine is no work yet.
 func (c *Core) hasExtraWork() bool {
 	installs := func(p *follower) bool {
 		return p.State == replicator.Snapshot && c.now-p.LastReply < c.o.ElectionTimeout
 	}
-	return c.saving || c.installing.From != "" || !c.hasArrived() || slices.ContainsFunc(c.peers(), installs)
+	return (c.saving && !c.saveWaits) || c.installing.From != "" || !c.hasArrived() || slices.ContainsFunc(c.peers(), installs)
 }
 
 // onSurvey records a member's figures, and answers its request.

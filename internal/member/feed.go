@@ -33,7 +33,7 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 		c.Progressed(now)
 	}
 	c.AppliedTime(now, l.AppliedTime)
-	c.Saving(now, l.Saving)
+	c.Saving(now, l.Saving, l.SaveWaits)
 	c.Unsaved(now, l.Unsaved)
 	c.WithholdVersions(now, l.WithheldVersions)
 	c.VerifyAfter(now, l.Verifying.After)

@@ -53,14 +53,16 @@ func TestOverloadHidesNoSlowLeader(t *testing.T) {
 // Each snapshot waits for the slow state machine, so the leader is taking one most of the time.
 func TestFrequentSnapshotsHideNoSlowLeader(t *testing.T) {
 	slow.Test(t)
-	bubble.Test(t, func(t *testing.T) {
-		sick, others := start(t)
-		defer sick.recover()
-		load(t, time.Second, others)
-		repeat(t, 3*time.Second, func(ctx context.Context) { _, _ = sick.node.Snapshot(ctx) })
+	for _, pause := range []time.Duration{3 * time.Second, 500 * ms} {
+		bubble.Run(t, pause.String(), func(t *testing.T) {
+			sick, others := start(t)
+			defer sick.recover()
+			load(t, time.Second, others)
+			repeat(t, pause, func(ctx context.Context) { _, _ = sick.node.Snapshot(ctx) })
 
-		sick.perRun.set(800 * ms)
-		load(t, 12*time.Second, others)
-		require.False(t, sick.leads())
-	})
+			sick.perRun.set(800 * ms)
+			load(t, 12*time.Second, others)
+			require.False(t, sick.leads())
+		})
+	}
 }

@@ -171,7 +171,7 @@ func (l *loop) levels() member.Levels {
 	verifying.Paced = r.host.comparisons.permits != nil
 	seen, _ := raft.DecodeTime(r.appliedTime.Load())
 	return member.Levels{
-		Room: r.room(), AppliedTime: seen, Saving: r.snapshotter.SavingState(),
+		Room: r.room(), AppliedTime: seen, Saving: r.snapshotter.SavingState(), SaveWaits: r.snapshotter.SaveWaits(),
 		WantsTenure: r.tenure.wanted.Load() > 0, Working: r.tenure.working.Load() > 0,
 		Unsaved: r.snapshotter.Unsaved(), Verifying: verifying, WithheldVersions: l.withheldVersions(),
 		Progress: r.progress(), Trials: r.trials.Load(), TrialAbandoned: r.trialWatch.IsAbandoned(),

@@ -118,6 +118,13 @@ func (r *Runner) Pin(withState bool, take func(Cut, error)) {
 	r.wakeUp()
 }
 
+// PinWaits reports whether a request of [Runner.Pin] is waiting for the end of a batch.
+func (r *Runner) PinWaits() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.pin != nil
+}
+
 // PinDuring runs f in another goroutine, and serves snapshot requests ([Runner.Pin]) until f returns. That lets f take
 // a snapshot without deadlocking the applier. Call it only from the applier's goroutine, during the test restore of a
 // backup ([Trial]).
