@@ -424,13 +424,18 @@ step_somemodules() {
 
 step_fuzz() { in_every_module fuzz_module; }
 
+fuzz() { go test "$1" -run '^$' -fuzz "^$2\$" -fuzztime "${FUZZTIME:-60s}" -fuzzminimizetime 100x >"$WORK/fuzzer" 2>&1; }
+
 fuzz_module() {
     local package names name code=0
     for package in $(packages_with Fuzz); do
         names=$(go test -list '^Fuzz' "$package" | grep '^Fuzz') || code=1
         for name in $names; do
             echo "$name"
-            go test "$package" -run '^$' -fuzz "^$name\$" -fuzztime "${FUZZTIME:-60s}" -fuzzminimizetime 100x | grep -v '^fuzz: elapsed' || code=1
+            # Go 1.26 sometimes reports the end of the time as a failure (go.dev/issue/75804). A failing input is saved, so
+            # it would also fail the second run.
+            fuzz "$package" "$name" || { grep -qx ' *context deadline exceeded' "$WORK/fuzzer" && fuzz "$package" "$name"; } || code=1
+            grep -v '^fuzz: elapsed' "$WORK/fuzzer"
         done
     done
     return $code
