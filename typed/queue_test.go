@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"reflect"
 	"slices"
@@ -129,6 +130,9 @@ type stream struct {
 func (s *stream) Read(p []byte) (int, error)   { return s.Buffer.Read(p) }
 func (s *stream) Meta() raft.SnapshotMeta      { return raft.SnapshotMeta{} }
 func (s *stream) AddFile(string, string) error { return errors.ErrUnsupported }
+
+// OpenFile returns an empty file, because the head of a fuzzed snapshot may refer to one.
+func (s *stream) OpenFile(string) (io.ReadCloser, error) { return io.NopCloser(new(bytes.Buffer)), nil }
 
 func streamOf(b []byte) *stream { return &stream{Buffer: *bytes.NewBuffer(b)} }
 
