@@ -3,6 +3,7 @@ package wire
 import (
 	"errors"
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 
@@ -36,6 +37,9 @@ func ParsePeer(s string) (raft.Peer, error) {
 		numbers[i] = n
 	}
 	p := raft.Peer{ID: raft.PeerID(parts[0] + "_" + parts[1]), Addr: parts[0] + ":" + parts[1]}
+	if host, _, err := net.SplitHostPort(p.Addr); err != nil || host == "" {
+		return raft.Peer{}, fmt.Errorf("%w %.100q: %.100q is not a host", ErrPeer, s, parts[0])
+	}
 	if numbers[2] != 0 {
 		p.ID += raft.PeerID("_" + parts[2])
 	}
