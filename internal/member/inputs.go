@@ -64,7 +64,7 @@ type Levels struct {
 	TrialAbandoned bool
 	// Saving is set while the state is being written to a snapshot.
 	Saving bool
-	// SaveWaits is set while that snapshot is still waiting for the state machine to finish a batch.
+	// SaveWaits is set, together with Saving, while the snapshot waits for the state machine to finish a batch.
 	SaveWaits bool
 	// Unsaved is set while a snapshot is being taken, and after a failed attempt.
 	Unsaved bool

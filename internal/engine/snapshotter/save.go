@@ -95,7 +95,7 @@ func (s *Snapshotter) Saving() bool {
 // SavingState reports whether a full snapshot, which other members can install, is being taken.
 func (s *Snapshotter) SavingState() bool { return s.saver.savesState.Load() }
 
-// SaveWaits reports whether that snapshot is still waiting for the state machine to finish a batch.
+// SaveWaits reports whether a full snapshot is waiting for the state machine to finish a batch.
 func (s *Snapshotter) SaveWaits() bool { return s.SavingState() && s.applier.PinWaits() }
 
 // Unsaved reports whether a snapshot of any kind is being taken, or the last attempt has failed.
