@@ -23,6 +23,9 @@ var workloadFiles = []string{
 	"release_main_test.go", "service_test.go", "workload_test.go",
 }
 
+// hastyCallsBehindBurst is a seed whose steady calls have deadlines of 1 s, and meet a burst of 2.7 s with deadlines of 10 s.
+const hastyCallsBehindBurst = 332716966874
+
 func TestLongLastRelease(t *testing.T) {
 	if os.Getenv("JRAFT_LONG") != "1" {
 		t.Skip("builds the last release: set JRAFT_LONG=1")
@@ -37,7 +40,11 @@ func TestLongLastRelease(t *testing.T) {
 	}
 	output(t, unpack(t, commit), "go", build...)
 
-	eachSeed(t, seeds(12), func(t *testing.T, seed uint64) {
+	selected := seeds(12)
+	if *seedsFlag == 0 {
+		selected = append(selected, hastyCallsBehindBurst)
+	}
+	eachSeed(t, selected, func(t *testing.T, seed uint64) {
 		var r report
 		defer r.print(t)
 		file := filepath.Join(t.TempDir(), "outcomes.json")

@@ -44,11 +44,17 @@ func (c Call) reserve(f Facts) time.Duration {
 
 // backlog returns the running time that the call can afford to find before it in the log, if it is proposed at the given time.
 func (c Call) backlog(f Facts, proposed time.Duration) time.Duration {
-	backlog := scale(f.window(), backlogWindows)
+	backlog := f.leastBacklog()
 	if f.Named {
 		return backlog
 	}
 	return max(backlog, min(f.maxReserve(), (c.Deadline-proposed)/2))
+}
+
+// mayPass reports whether the call ends within the first half of an older call's time. However many such calls go first, the older
+// one keeps half of its time. A call without a deadline is never passed, because nothing would end its wait.
+func (c Call) mayPass(older Call) bool {
+	return c.Deadline != 0 && older.Deadline != 0 && c.Deadline <= older.Begun+(older.Deadline-older.Begun)/2
 }
 
 // runs returns how often the leader runs the command.

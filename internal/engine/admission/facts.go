@@ -22,6 +22,9 @@ type Facts struct {
 // window returns the running time for which the member may have slow commands under way.
 func (f Facts) window() time.Duration { return max(minWindowTime, f.ElectionTimeout/2) }
 
+// leastBacklog returns the running time that any call is expected to wait for in the log.
+func (f Facts) leastBacklog() time.Duration { return scale(f.window(), backlogWindows) }
+
 // maxReserve returns the longest time that a proposed command should need. The leader tries or refuses a command after little more
 // than an election timeout.
 func (f Facts) maxReserve() time.Duration { return f.ElectionTimeout * 3 / 2 }

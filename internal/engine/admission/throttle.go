@@ -55,6 +55,9 @@ type throttleQueue struct {
 	// newestFirstUntil is the time until which the newest ticket is granted first. While callers give up, the oldest
 	// of the others is about to do so too, and would leave before its answer.
 	newestFirstUntil time.Duration
+	// hastyUntil is the time until which the queue makes room for hasty calls, because one has given up behind a patient one. The
+	// queue then keeps the backlog in the log short, and grants the newest ticket first if Call.mayPass allows that.
+	hastyUntil time.Duration
 }
 
 // Waiter waits for a [Ticket].
@@ -141,7 +144,11 @@ func (t *Throttle) Applied(k *Ticket, f Facts, e Estimate, ran time.Duration) {
 
 	p := k.entered.passageUntil(f, k.call.Tried)
 	p.expected = time.Duration(p.position) * q.ownCost
-	capacity := p.capacity(k.call.backlog(f, k.entered.at))
+	backlog := k.call.backlog(f, k.entered.at)
+	if a.now < q.hastyUntil {
+		backlog = f.leastBacklog()
+	}
+	capacity := p.capacity(backlog)
 	// The mean is slow to follow a command that turns dear.
 	fitting := p.fitting(t.part(a), max(q.ownCost, ran))
 	q.setCapacity(k, int(max(capacity, fitting)))
@@ -158,9 +165,11 @@ func (t *Throttle) Return(k *Ticket, f Facts, e Estimate) {
 		q.underWay--
 		q.capacity = 0
 	} else {
-		// A caller that leaves before an older one is merely hasty, and says nothing about the others.
-		if k.place == q.waiting.Front() {
+		// A caller that leaves before an older one is merely hasty, and says nothing about the patient ones.
+		if oldest := q.waiting.Front(); k.place == oldest {
 			q.newestFirstUntil = a.now + newestFirstFor
+		} else if k.call.mayPass(callAt(oldest)) {
+			q.hastyUntil = a.now + newestFirstFor
 		}
 		q.waiting.Remove(k.place)
 	}
@@ -251,9 +260,11 @@ func (q *throttleQueue) hasWaiting() bool { return q.waiting.Len() > 0 }
 // work returns the estimated running time of the calls under way.
 func (q *throttleQueue) work() time.Duration { return time.Duration(q.underWay) * q.cost }
 
+func callAt(place *list.Element) Call { return place.Value.(*Ticket).call }
+
 func (q *throttleQueue) grantNext(a allowance) {
 	next := q.waiting.Front()
-	if q.callersGiveUp(a.now) {
+	if q.callersGiveUp(a.now) || (a.now < q.hastyUntil && callAt(q.waiting.Back()).mayPass(callAt(next))) {
 		next = q.waiting.Back()
 	}
 	k := q.waiting.Remove(next).(*Ticket)

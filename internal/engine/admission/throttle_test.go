@@ -156,3 +156,31 @@ func TestOnlyTheOldestCallerReversesTheOrderByGivingUp(t *testing.T) {
 		require.True(t, b.tickets[next].isGranted(), "after caller %d has left", leaves)
 	}
 }
+
+func TestHastyCallsPassPatientOnesOnceOneHasGivenUp(t *testing.T) {
+	const s = time.Second
+	for name, c := range map[string]struct {
+		oldest, newest, now time.Duration
+		givesUp, passes     bool
+	}{
+		"hasty":                           {oldest: 10 * s, newest: 2 * s, givesUp: true, passes: true},
+		"nobody has given up":             {oldest: 10 * s, newest: 2 * s},
+		"that was long ago":               {oldest: 10 * s, newest: 4 * s, now: 3 * s, givesUp: true},
+		"in the oldest one's second half": {oldest: 10 * s, newest: 6 * s, givesUp: true},
+		"the newest has no deadline":      {oldest: 10 * s, givesUp: true},
+		"the oldest has no deadline":      {newest: 2 * s, givesUp: true},
+	} {
+		var th Throttle
+		f, e := Facts{}, Estimate{Mean: s}
+		request := func(deadline time.Duration) *Ticket { return th.Request(Call{Deadline: deadline}, f, e, new(grants)) }
+		running, oldest, hasty := request(c.oldest), request(c.oldest), request(s)
+		if c.givesUp {
+			th.Return(hasty, f, e)
+		}
+		f.Now = c.now
+		newest := request(c.newest)
+		th.Return(running, f, e)
+		require.Equal(t, c.passes, newest.isGranted(), name)
+		require.Equal(t, !c.passes, oldest.isGranted(), name)
+	}
+}
