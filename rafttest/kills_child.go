@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -59,6 +60,10 @@ func (p *killPlan) apply(m fsm.StateMachine, from, to int) error {
 // moment of the next few batches. The goroutine is started with the package, because it needs the real clock.
 var killer = startKiller()
 
+// resumed is set once the child has gone on after its second send. On a busy machine that can take longer than many batches, and
+// a kill meanwhile would interrupt no command.
+var resumed atomic.Bool
+
 func startKiller() chan struct{} {
 	if os.Getenv(planVariable) == "" {
 		return nil
@@ -68,7 +73,11 @@ func startKiller() chan struct{} {
 		<-marks
 		begun := time.Now()
 		<-marks
-		<-time.After(rand.N(3*time.Since(begun) + 1))
+		batch := time.Since(begun)
+		for !resumed.Load() {
+			<-time.After(100 * time.Microsecond)
+		}
+		<-time.After(rand.N(3*batch + 1))
 		// If this fails, the test's timeout ends the process.
 		if self, err := os.FindProcess(os.Getpid()); err == nil {
 			_ = self.Kill()
@@ -109,8 +118,10 @@ func applyIfChild(t testing.TB, open func(dir string) (fsm.StateMachine, error))
 		must(p.apply(m, i, i+p.BatchSize))
 		if i == p.Synced {
 			killer <- struct{}{}
+			resumed.Store(true)
 		}
 	}
+	resumed.Store(true)
 	for {
 		killer <- struct{}{}
 	}
