@@ -3,7 +3,7 @@ module github.com/jraft-go/jraft/examples/tree
 go 1.26.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20270101081830-178ba6d59712
+	github.com/jraft-go/jraft v0.0.0-20270101200927-d6e0ee57b90e
 	github.com/tidwall/btree v1.8.2
 )
 
