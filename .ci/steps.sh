@@ -345,11 +345,13 @@ step_scale() { JRAFT_LONG=1 go test -count=1 -vet=off ./cluster -run TestLongCos
 step_overload() { go -C test test -count=1 -vet=off ./chaos -run 'TestSlowCommands$' -slow-commands -parallel 4 -timeout 20m -v; }
 
 step_slowness() {
-    go test -count=1 -vet=off ./internal/sim -run TestScenarioSlowness -slowness-seeds 150 -timeout 0
-    go -C test test -count=1 -vet=off ./slowness -run Cluster -long-sleep
+    local code=0
+    go test -count=1 -vet=off ./internal/sim -run TestScenarioSlowness -slowness-seeds 150 -timeout 0 || code=1
+    go -C test test -count=1 -vet=off ./slowness -run Cluster -long-sleep || code=1
     command -v nft >/dev/null || install_in_ci nftables iproute2
-    go -C test test -count=1 -vet=off ./slowness -run LosesPackets -loss 10 -v
-    go -C test test -count=1 -vet=off ./chaos -run 'TestBusyMachineMovesNoLeader|TestStarvedLeaderHandsOver' -soak "${SOAK:-30m}" -timeout 0 -v
+    go -C test test -count=1 -vet=off ./slowness -run LosesPackets -loss 10 -v || code=1
+    go -C test test -count=1 -vet=off ./chaos -run 'TestBusyMachineMovesNoLeader|TestStarvedLeaderHandsOver' -soak "${SOAK:-30m}" -timeout 0 -v || code=1
+    return $code
 }
 
 # The step long plays the first few seeds.
