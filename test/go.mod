@@ -8,7 +8,7 @@ tool github.com/jraft-go/jraft/cmd/raftctl
 
 require (
 	github.com/anishathalye/porcupine v1.3.1
-	github.com/jraft-go/jraft v0.0.0-20270101200927-d6e0ee57b90e
+	github.com/jraft-go/jraft v0.0.0-20270101203837-e2837cb175c4
 	github.com/stretchr/testify v1.12.1
 )
 
