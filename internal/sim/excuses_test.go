@@ -14,20 +14,23 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
-// A checker excuses only what docs/ASSUMPTIONS.md tells users, and that page names no limit that
+// A checker excuses only what docs/ASSUMPTIONS.md and docs/LIMITS.md tell users, and those pages name no limit that
 // the simulator does not know.
 func TestExcusesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/ASSUMPTIONS.md")
+	assumptions, err := os.ReadFile("../../docs/ASSUMPTIONS.md")
 	require.NoError(t, err)
-	_, section, _ := strings.Cut(string(page), "\n## Known limits")
+	_, losses, _ := strings.Cut(string(assumptions), "\n## Limits that can lose data\n")
+	losses, _, _ = strings.Cut(losses, "\n## ")
+	others, err := os.ReadFile("../../docs/LIMITS.md")
+	require.NoError(t, err)
 	var titles, names []string
-	for _, limit := range regexp.MustCompile(`(?m)^- \*\*(.+?)\.\*\*`).FindAllStringSubmatch(section, -1) {
+	for _, limit := range regexp.MustCompile(`(?m)^- \*\*(.+?)\.\*\*`).FindAllStringSubmatch(losses+string(others), -1) {
 		titles = append(titles, limit[1])
 	}
 	for e := range checkers.Excuses {
 		names = append(names, e.String())
 	}
-	require.ElementsMatch(t, names, titles, "checkers/excuses.go and the known limits in docs/ASSUMPTIONS.md")
+	require.ElementsMatch(t, names, titles, "checkers/excuses.go and the limits in docs/ASSUMPTIONS.md and docs/LIMITS.md")
 }
 
 // An excuse that no checker needs any longer leaves the list.

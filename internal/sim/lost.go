@@ -60,7 +60,7 @@ func (m *member) emptyAs(witness bool, first raft.Configuration, e *episode) {
 	m.disk.Replace(first)
 }
 
-// emptyRemoved wipes or stops the removed members after a library downgrade, as docs/ASSUMPTIONS.md requires. The next
+// emptyRemoved wipes or stops the removed members after a library downgrade, as docs/LIMITS.md requires. The next
 // upgrade may give the group a new random ID, and those members would then seem to belong to another group.
 func (c *Cluster) emptyRemoved() {
 	l := c.leader()
