@@ -102,7 +102,7 @@ func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuratio
 	if err := n.checkNewPeers(message.Addressed(r.Edits)); err != nil {
 		return raft.Configuration{}, n.wrap("change peers", raft.NotAppended, err)
 	}
-	reply, err := n.replica.Ask(ctx, "change peers", r)
+	reply, err := n.replica.Requests.Ask(ctx, "change peers", r)
 	return reply.Configuration, err
 }
 
@@ -122,6 +122,6 @@ func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuratio
 // still change.
 func (n *Node) TransferLeadership(ctx context.Context, to raft.PeerID) (raft.PeerID, error) {
 	r := member.AdminRequest{Op: member.OpTransfer, To: to}
-	reply, err := n.replica.Ask(ctx, "transfer leadership", r)
+	reply, err := n.replica.Requests.Ask(ctx, "transfer leadership", r)
 	return reply.To, err
 }

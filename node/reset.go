@@ -65,21 +65,21 @@ func (n *Node) ResetPeers(ctx context.Context, voters []raft.Peer, opts ...Reset
 	if err != nil {
 		return n.wrap("reset peers", raft.NotAppended, err)
 	}
-	return n.replica.ResetPeers(ctx, next, o.dryRun)
+	return n.replica.Requests.ResetPeers(ctx, next, o.dryRun)
 }
 
 // checkReset returns an error if the group has a leader, or if a forced recovery may lose writes that a survivor has.
 func (n *Node) checkReset(ctx context.Context, voters []raft.Peer) error {
-	if err := n.replica.AskSurvivors(voters); err != nil {
+	if err := n.replica.Requests.AskSurvivors(voters); err != nil {
 		return err
 	}
-	if err := n.replica.CheckNoLeader(ctx); err != nil {
+	if err := n.replica.Requests.CheckNoLeader(ctx); err != nil {
 		return err
 	}
-	if err := n.replica.CheckWitnessNotAhead(ctx); err != nil {
+	if err := n.replica.Requests.CheckWitnessNotAhead(ctx); err != nil {
 		return err
 	}
-	return n.replica.CheckSurvivorsNotAhead(ctx, voters)
+	return n.replica.Requests.CheckSurvivorsNotAhead(ctx, voters)
 }
 
 // checkNoWitness returns an error if this member or one of the new voters of a forced recovery is a witness.

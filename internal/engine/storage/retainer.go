@@ -27,7 +27,7 @@ type Retainer struct {
 	stores *Stores
 	latest *view.Latest
 	loop   Loop
-	// applied and snapshotter are nil until [Retainer.Attach].
+	// applied and snapshotter are nil until [Retainer.Start].
 	applied     *member.Applied
 	snapshotter *snapshotter.Snapshotter
 
@@ -55,31 +55,32 @@ type Loop interface {
 }
 
 // Init must be called before any other method. hostArchive is nil for a standalone replica.
-func (k *Retainer) Init(s *Stores, latest *view.Latest, loop Loop, hostArchive *logarchive.Archive) {
-	k.env, k.stores, k.latest, k.loop = s.env, s, latest, loop
+func (r *Retainer) Init(s *Stores, latest *view.Latest, loop Loop, hostArchive *logarchive.Archive) {
+	r.env, r.stores, r.latest, r.loop = s.env, s, latest, loop
 	if s.opts.IsRecoverable {
-		k.archive = hostArchive
+		r.archive = hostArchive
 	}
 }
 
-// Attach is called once the member exists, and takes the first reading of the disk.
-func (k *Retainer) Attach(applied *member.Applied, s *snapshotter.Snapshotter) {
-	k.applied, k.snapshotter = applied, s
-	k.CheckDisk(raft.SnapshotMeta{}, 0)
+// Start takes the first reading of the disk. It is separate from Init, because the log needs its archive when it is opened, and
+// the member is created from that log.
+func (r *Retainer) Start(applied *member.Applied, s *snapshotter.Snapshotter) {
+	r.applied, r.snapshotter = applied, s
+	r.CheckDisk(raft.SnapshotMeta{}, 0)
 }
 
-// Watch starts the periodic readings of a standalone replica's disk.
-func (k *Retainer) Watch() {
-	if k.watchesDisk() {
-		k.env.Go(k.watchDisk)
+// WatchDisk starts the periodic readings of a standalone replica's disk.
+func (r *Retainer) WatchDisk() {
+	if r.watchesDisk() {
+		r.env.Go(r.checkDiskPeriodically)
 	}
 }
 
 // HasArchive reports whether the member keeps the entries that have left its log.
-func (k *Retainer) HasArchive() bool { return k.archive != nil }
+func (r *Retainer) HasArchive() bool { return r.archive != nil }
 
 // Segments returns the archive that [Retainer.NewArchive] has returned, or nil.
-func (k *Retainer) Segments() *logarchive.Archive { return k.segments }
+func (r *Retainer) Segments() *logarchive.Archive { return r.segments }
 
 // DiskUse is a reading of the member's disk.
 type DiskUse struct {
@@ -91,61 +92,61 @@ type DiskUse struct {
 }
 
 // DiskUse returns the latest reading.
-func (k *Retainer) DiskUse() *DiskUse {
-	if use := k.use.Load(); use != nil {
+func (r *Retainer) DiskUse() *DiskUse {
+	if use := r.use.Load(); use != nil {
 		return use
 	}
 	return &DiskUse{Disk: retention.Disk{Free: math.MaxInt64}}
 }
 
 // NewArchive returns the archive for a log that the member opens itself, or nil if nothing needs it.
-func (k *Retainer) NewArchive() *logarchive.Archive {
-	if !k.stores.opts.IsRecoverable && k.stores.opts.ArchiveAge == 0 {
+func (r *Retainer) NewArchive() *logarchive.Archive {
+	if !r.stores.opts.IsRecoverable && r.stores.opts.ArchiveAge == 0 {
 		return nil
 	}
 	// The log asks for the limits from one goroutine at a time.
 	var limiter retention.ArchiveLimiter
-	k.segments = logarchive.New(func() logarchive.Limits {
-		facts := retention.ArchiveFacts{Disk: k.DiskUse().Disk, Age: k.stores.opts.ArchiveAge, LogHasOwnDisk: k.ownDisk != nil}
-		if k.stores.opts.State != nil {
-			facts.States = k.EvictableStates
+	r.segments = logarchive.New(func() logarchive.Limits {
+		facts := retention.ArchiveFacts{Disk: r.DiskUse().Disk, Age: r.stores.opts.ArchiveAge, LogHasOwnDisk: r.ownDisk != nil}
+		if r.stores.opts.State != nil {
+			facts.States = r.EvictableStates
 		}
-		return limiter.Limits(time.Now(), facts, k.segments.Files)
-	}, k.archiveAdmission)
-	if k.stores.opts.IsRecoverable {
-		k.archive = k.segments
+		return limiter.Limits(time.Now(), facts, r.segments.Files)
+	}, r.archiveAdmission)
+	if r.stores.opts.IsRecoverable {
+		r.archive = r.segments
 	}
-	if k.stores.opts.State != nil && k.stores.DataDir().LogHasOwnDisk() {
-		k.ownDisk = new(logarchive.Budget)
+	if r.stores.opts.State != nil && r.stores.DataDir().LogHasOwnDisk() {
+		r.ownDisk = new(logarchive.Budget)
 	}
-	return k.segments
+	return r.segments
 }
 
 // ArchiveSettings returns what the member asks of its archive.
-func (k *Retainer) ArchiveSettings() retention.Settings {
+func (r *Retainer) ArchiveSettings() retention.Settings {
 	return retention.Settings{
-		IsRecoverable: k.stores.opts.IsRecoverable, Age: k.stores.opts.ArchiveAge, ArchivesByDefault: k.stores.opts.ArchivesByDefault,
-		Snapshot: k.env.Tuned().Given.Snapshot,
+		IsRecoverable: r.stores.opts.IsRecoverable, Age: r.stores.opts.ArchiveAge, ArchivesByDefault: r.stores.opts.ArchivesByDefault,
+		Snapshot: r.env.Tuned().Given.Snapshot,
 	}
 }
 
-func (k *Retainer) archiveAdmission() logarchive.Admission { return k.ArchiveSettings().Admission() }
+func (r *Retainer) archiveAdmission() logarchive.Admission { return r.ArchiveSettings().Admission() }
 
 // watchesDisk is false in a Host of many groups, where an idle group has no goroutine.
-func (k *Retainer) watchesDisk() bool {
-	return !k.stores.opts.IsHosted && (k.archive != nil || k.stores.State != nil)
+func (r *Retainer) watchesDisk() bool {
+	return !r.stores.opts.IsHosted && (r.archive != nil || r.stores.State != nil)
 }
 
-// watchDisk returns when the member stops.
-func (k *Retainer) watchDisk() {
+// checkDiskPeriodically returns when the member stops.
+func (r *Retainer) checkDiskPeriodically() {
 	tick := time.NewTicker(DiskCheckInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			k.CheckDisk(raft.SnapshotMeta{}, 0)
-			k.evictFromOwnDisk()
-		case <-k.env.Ending():
+			r.CheckDisk(raft.SnapshotMeta{}, 0)
+			r.evictFromOwnDisk()
+		case <-r.env.Ending():
 			return
 		}
 	}
@@ -153,45 +154,45 @@ func (k *Retainer) watchDisk() {
 
 // CheckDisk takes a new reading, and updates the earlier states. Its arguments are zero, or the snapshot that was just
 // taken and the size of the entries from the member's start to that snapshot.
-func (k *Retainer) CheckDisk(taken raft.SnapshotMeta, appliedBytes int64) {
-	if k.stores.State == nil && !k.watchesDisk() {
+func (r *Retainer) CheckDisk(taken raft.SnapshotMeta, appliedBytes int64) {
+	if r.stores.State == nil && !r.watchesDisk() {
 		return
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	use := &DiskUse{Disk: retention.Disk{Free: math.MaxInt64, StateBytes: k.snapshotter.NewestBytes()}}
-	defer k.use.Store(use)
-	if k.stores.State != nil {
-		use.Store = new(k.stores.State.Stats())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	use := &DiskUse{Disk: retention.Disk{Free: math.MaxInt64, StateBytes: r.snapshotter.NewestBytes()}}
+	defer r.use.Store(use)
+	if r.stores.State != nil {
+		use.Store = new(r.stores.State.Stats())
 		use.HasStore, use.StateBytes = true, use.Store.RawBytes
-		use.Free, use.IsFull = k.stores.shared.freeBytesIn(k.stores.DataDir().StatePath()), k.stores.opts.Typed.Durable().IsFull()
+		use.Free, use.IsFull = r.stores.shared.freeBytesIn(r.stores.DataDir().StatePath()), r.stores.opts.Typed.Durable().IsFull()
 	}
-	if k.archive != nil && k.stores.State != nil {
-		use.earlier = k.updateEarlierStates(use.Disk, taken, appliedBytes)
+	if r.archive != nil && r.stores.State != nil {
+		use.earlier = r.updateEarlierStates(use.Disk, taken, appliedBytes)
 	}
 }
 
 // keptSnapshots returns the snapshots, newest first, except for those beyond Keep, which are about to be removed.
-func (k *Retainer) keptSnapshots() []raft.SnapshotMeta {
-	all := k.stores.Snapshots.All()
-	return all[:min(len(all), max(k.stores.DataDir().Keep, 1))]
+func (r *Retainer) keptSnapshots() []raft.SnapshotMeta {
+	all := r.stores.Snapshots.All()
+	return all[:min(len(all), max(r.stores.DataDir().Keep, 1))]
 }
 
 // StoreStats returns a recent description of the state on disk, or nil if the state is in memory.
-func (k *Retainer) StoreStats() *kv.Stats { return k.DiskUse().Store }
+func (r *Retainer) StoreStats() *kv.Stats { return r.DiskUse().Store }
 
 // DiskWarning counts the states of all groups in a Host, because they share the disk, and are backed up together.
-func (k *Retainer) DiskWarning() string {
-	use := *k.DiskUse()
-	if total := k.stores.shared.Total.Load(); total != nil {
+func (r *Retainer) DiskWarning() string {
+	use := *r.DiskUse()
+	if total := r.stores.shared.TotalUse.Load(); total != nil {
 		use.StateBytes = total.StateBytes
 	}
 	return use.Warning()
 }
 
 // StoreBytes returns the size of the state on disk without compression, or 0 if the state is in memory.
-func (k *Retainer) StoreBytes() int64 {
-	if stats := k.StoreStats(); stats != nil {
+func (r *Retainer) StoreBytes() int64 {
+	if stats := r.StoreStats(); stats != nil {
 		return stats.RawBytes
 	}
 	return 0

@@ -1,4 +1,4 @@
-package replica
+package requests
 
 import (
 	"context"
@@ -8,19 +8,19 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
-	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/engine/view"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // ResetPeers forcibly replaces the group's members with the voters of the given configuration. See
 // node.Node.ResetPeers.
-func (r *Replica) ResetPeers(ctx context.Context, next raft.Configuration, dryRun bool) error {
-	s, err := r.viewAfterTurn(ctx)
+func (c *Client) ResetPeers(ctx context.Context, next raft.Configuration, dryRun bool) error {
+	s, err := c.viewAfterTurn(ctx)
 	if err != nil {
-		return r.Wrap("reset peers", raft.NotAppended, err)
+		return c.env.Wrap("reset peers", raft.NotAppended, err)
 	}
 	next.Origin = s.Configuration.Origin
-	log := r.Log.With("from", s.Configuration.String(), "to", next.String(), "last", s.Last.String())
+	log := c.env.Logger.With("from", s.Configuration.String(), "to", next.String(), "last", s.Last.String())
 	if dryRun {
 		log.Info("raft: ResetPeers would succeed; nothing was changed")
 		return nil
@@ -29,33 +29,25 @@ func (r *Replica) ResetPeers(ctx context.Context, next raft.Configuration, dryRu
 		What: "reset peers", Term: s.Term, Last: s.Last, Before: s.Configuration, After: next,
 	}
 	outcome := raft.NotAppended
-	err = r.stores.DataDir().Audit(record, func() (err error) {
-		outcome, err = r.resetNow(ctx, next.Voters)
+	err = c.replica.DataDir().Audit(record, func() (err error) {
+		outcome, err = c.resetNow(ctx, next.Voters)
 		return err
 	})
 	if err != nil {
-		return r.Wrap("reset peers", outcome, err)
+		return c.env.Wrap("reset peers", outcome, err)
 	}
 	log.Warn("raft: ResetPeers has replaced the members of the group")
 	return nil
 }
 
 // resetNow replaces the group's voters without a quorum, and returns when the new configuration is durable.
-func (r *Replica) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcome, error) {
+func (c *Client) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcome, error) {
 	type answer struct {
 		outcome raft.Outcome
 		err     error
 	}
 	done := make(chan answer, 1)
-	reset := member.Reset{Voters: voters, Done: func(o raft.Outcome, err error) {
-		// On success this callback runs in the event loop. Publish the status before replying, so that the caller sees
-		// the new configuration in it.
-		if err == nil {
-			r.loop.publishDuringTurn()
-		}
-		done <- answer{o, err}
-	}}
-	if err := r.inbox.accept(func(w *work) { w.Resets = append(w.Resets, reset) }); err != nil {
+	if err := c.replica.QueueReset(voters, func(o raft.Outcome, err error) { done <- answer{o, err} }); err != nil {
 		return raft.NotAppended, err
 	}
 	select {
@@ -67,32 +59,20 @@ func (r *Replica) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcom
 }
 
 // viewAfterTurn makes the member's event loop run and publish its status, and returns that status or a newer one.
-func (r *Replica) viewAfterTurn(ctx context.Context) (*View, error) {
+func (c *Client) viewAfterTurn(ctx context.Context) (*view.View, error) {
 	published := make(chan struct{})
-	err := r.inbox.accept(func(w *work) { w.viewers = append(w.viewers, published) })
+	err := c.replica.QueueViewer(published)
 	if err == nil {
-		err = r.Receive(ctx, published)
+		err = c.env.Receive(ctx, published)
 	}
-	return r.View(), err
-}
-
-// answerViewers publishes a fresh status if any callers are waiting for one, and wakes them.
-func (l *loop) answerViewers(now time.Duration) {
-	if len(l.work.viewers) == 0 {
-		return
-	}
-	l.publish(now)
-	for _, published := range l.work.viewers {
-		close(published)
-	}
-	l.work.viewers = nil
+	return c.latest.Load(), err
 }
 
 // CheckNoLeader succeeds once this member has known no leader for two election timeouts. It fails if a leader is still
 // known after three. That delay lets the member notice a leader that has just died.
-func (r *Replica) CheckNoLeader(ctx context.Context) error {
-	t := r.ElectionTimeout()
-	leader, err := r.Latest.AwaitNoLeader(ctx, 3*t, 2*t)
+func (c *Client) CheckNoLeader(ctx context.Context) error {
+	t := c.env.ElectionTimeout()
+	leader, err := c.latest.AwaitNoLeader(ctx, 3*t, 2*t)
 	if err == nil && leader.ID != "" {
 		err = fmt.Errorf("%w: the leader is %s", raft.ErrQuorumAvailable, leader.ID)
 	}
@@ -100,29 +80,29 @@ func (r *Replica) CheckNoLeader(ctx context.Context) error {
 }
 
 // AskSurvivors asks the new voters of a forced recovery, and the former members, for their last entries.
-func (r *Replica) AskSurvivors(voters []raft.Peer) error {
-	return r.inbox.accept(func(w *work) { w.Compare = slices.Clone(voters) })
+func (c *Client) AskSurvivors(voters []raft.Peer) error {
+	return c.replica.QueueComparison(slices.Clone(voters))
 }
 
 // CheckSurvivorsNotAhead fails if a new voter or a former member has a newer log than this member's, or if a new voter that
 // had data is silent. It waits for the new voters for two election timeouts. The other members are usually gone, so it
-// waits only half a timeout for them. Call [Replica.AskSurvivors] earlier, so that their connections are open.
-func (r *Replica) CheckSurvivorsNotAhead(ctx context.Context, voters []raft.Peer) error {
+// waits only half a timeout for them. Call [Client.AskSurvivors] earlier, so that their connections are open.
+func (c *Client) CheckSurvivorsNotAhead(ctx context.Context, voters []raft.Peer) error {
 	const polls, pollsForOthers, pollsPerQuestion = 32, 8, 4
 	var silent []core.Survivor
 	answered := map[raft.PeerID]bool{}
 	for n := 0; n == 0 || (n < polls && len(silent) > 0); n++ {
 		if n%pollsPerQuestion == 0 {
-			if err := r.AskSurvivors(voters); err != nil {
+			if err := c.AskSurvivors(voters); err != nil {
 				return err
 			}
 		}
 		select {
-		case <-time.After(2 * r.ElectionTimeout() / polls):
+		case <-time.After(2 * c.env.ElectionTimeout() / polls):
 		case <-ctx.Done():
 			return fmt.Errorf("%w while waiting for the other members to tell how long their logs are; try again", ctx.Err())
 		}
-		s, err := r.viewAfterTurn(ctx)
+		s, err := c.viewAfterTurn(ctx)
 		if err != nil {
 			return err
 		}
@@ -134,7 +114,7 @@ func (r *Replica) CheckSurvivorsNotAhead(ctx context.Context, voters []raft.Peer
 			if v.Ahead {
 				return fmt.Errorf("%w: the log of %s ends with entry %v, and that of %s with %v, so the reset may lose "+
 					"acknowledged commands. Reset the peers on %[2]s instead. To accept the loss, use node.Force",
-					raft.ErrBadConfiguration, v.ID, v.Last, r.opts.ID, s.Last)
+					raft.ErrBadConfiguration, v.ID, v.Last, c.env.ID, s.Last)
 			}
 			answered[v.ID] = answered[v.ID] || v.Answered
 			named := slices.ContainsFunc(voters, func(p raft.Peer) bool { return p.ID == v.ID })
@@ -155,9 +135,9 @@ func (r *Replica) CheckSurvivorsNotAhead(ctx context.Context, voters []raft.Peer
 
 // CheckWitnessNotAhead fails if the group's witness is running, and has a newer log than this member's. A reset would
 // discard those entries, whereas a recovery from both data directories keeps them.
-func (r *Replica) CheckWitnessNotAhead(ctx context.Context) error {
+func (c *Client) CheckWitnessNotAhead(ctx context.Context) error {
 	for {
-		s, err := r.viewAfterTurn(ctx)
+		s, err := c.viewAfterTurn(ctx)
 		switch {
 		case err != nil:
 			return err
@@ -167,7 +147,7 @@ func (r *Replica) CheckWitnessNotAhead(ctx context.Context) error {
 			return fmt.Errorf("%w: the log of the witness ends with entry %v, and that of %s with %v, so the reset "+
 				"may lose acknowledged commands. Stop both members, and run raftctl dir recover with both "+
 				"directories. To accept the loss, use node.Force",
-				raft.ErrBadConfiguration, s.Leaderless.WitnessLast, r.opts.ID, s.Last)
+				raft.ErrBadConfiguration, s.Leaderless.WitnessLast, c.env.ID, s.Last)
 		case !s.AwaitsWitness():
 			return nil
 		}
