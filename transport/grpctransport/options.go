@@ -71,17 +71,21 @@ func WithCluster(id string) Option {
 //
 // A connection is closed when the certificate of either end expires. Peers reconnect when three quarters of the
 // remaining validity have passed, so GetCertificate and GetClientCertificate should return the new certificate by
-// then. To change roots as well, use [WithTLSFunc].
+// then. To change roots as well, use [WithTLSFunc]. To see whether a certificate expires soon, the transport makes a
+// handshake with its own server once a minute, in memory, and every two seconds while it warns of an expiry.
 //
-// With [WithServer] the application's server does TLS, and must require client certificates. The
-// transport then ignores the server configuration, but still checks names and expiry.
+// With [WithServer] the application's server does TLS, and must verify the certificates of peers. The transport then
+// checks names and expiry, and uses only ClientCAs of the server configuration: a peer's certificate must come from an
+// authority in there, or in RootCAs of the client configuration. If none of those authorities has signed this process's
+// own certificate, the transport logs a warning, and accepts every authority that the application's server trusts.
 func WithTLS(server, client *tls.Config) Option {
 	return shared(mesh.WithTLS(server, client))
 }
 
 // WithTLSFunc is [WithTLS] with configurations that may change, roots included. The function is
 // called for each connection, and from time to time to see whether a certificate expires soon. The
-// calls are concurrent, and must return quickly. An error fails the connection.
+// calls are concurrent, and must return quickly. An error fails the connection. With [WithServer], it is also called
+// for each incoming stream and call.
 //
 // To change roots, first trust both the old and the new root, then change the certificates, and finally drop the old
 // root. Finish each step on all members before you begin the next. Existing connections last until one of their
@@ -161,7 +165,7 @@ func WithLogger(l *slog.Logger) Option {
 // To renew the certificates, replace the files. They are read for each new connection and once a minute, and checked
 // as a peer would check them: chain, usages, validity, member ids and host. If the new files fail these checks, the
 // reason is logged, and the earlier files stay in use for as long as they pass. [WithTLSFunc] explains how to change
-// the authorities.
+// the authorities. A server given to [WithServer] follows the files only if it has [ServerCredentials].
 func WithTLSFiles(certificate, key, authorities string) Option {
 	return shared(mesh.WithTLSFiles(certificate, key, authorities))
 }

@@ -11,13 +11,22 @@ import (
 )
 
 // WithServer uses the application's gRPC server, so that one port has its services and raft. Create
-// the server with [ServerOptions], register the application's services, and then call Listen, which
-// adds the raft service and the standard health service, and starts to serve. Don't call Serve
-// yourself. Shut down in this order:
+// the server with [ServerOptions] and [ServerCredentials], register the application's services, and then call Listen,
+// which adds the raft service and the standard health service, and starts to serve. Don't call Serve yourself.
+// examples/grpc is a whole program.
+//
+// Calls can arrive as soon as Listen has been called, which is before node.Start. So the application's handlers must
+// wait for the member, or return Unavailable.
+//
+// The server's stream interceptors also see raft's streams, whose methods begin with "/jraft.Transport/". An
+// interceptor that demands a token must let those pass; the transport authenticates them by certificates.
+//
+// To shut down, first let the application's calls finish, because they need the member. GracefulStop can't do that
+// while raft uses the server. So report NOT_SERVING by the health service, wait until the calls have ended, and then call:
 //
 //	n.Stop(ctx)      // hands leadership over, for which it needs the server
 //	t.Close()        // ends raft's streams and closes the listener
-//	s.GracefulStop() // finishes the application's calls
+//	s.GracefulStop() // sends the last replies, and waits for the clients' streams, such as health watches
 //
 // If GracefulStop comes first, raft's streams stay open for five seconds, so that calls in progress can finish. After
 // that, the member receives no more messages.
@@ -26,9 +35,9 @@ import (
 // log of both sides.
 //
 // The transport protects its own services by certificates, and the server's credentials protect the
-// application's. But it does not limit the connections and streams of an application's server, nor
-// the memory that they take. If clients that you don't trust reach the port, use another port for
-// raft.
+// application's. Credentials of your own must verify the certificates of peers, and load renewed certificates
+// themselves; see [WithTLS]. The transport does not limit the connections and streams of an application's server, nor
+// the memory that they take. If clients that you don't trust reach the port, use another port for raft.
 func WithServer(s *grpc.Server) Option {
 	return func(o *options) {
 		o.shared.Require(s != nil, "WithServer needs a server; leave the option out to have one created")
@@ -95,6 +104,14 @@ type sharedListener struct {
 func (l sharedListener) Close() error {
 	l.onClose()
 	return l.Listener.Close()
+}
+
+// listenShared runs the application's server on both listeners.
+func (t *Transport) listenShared() {
+	// The error of this Serve says only that the listener or the server was closed.
+	go func() { _ = t.server.Serve(t.self) }()
+	t.self.introduce()
+	t.listen()
 }
 
 // leaveServer ends raft's streams after the application has begun to stop its server. GracefulStop waits for all

@@ -21,6 +21,7 @@ type Transport struct {
 	o        options
 	mesh     *mesh.Transport
 	listener net.Listener
+	self     *selfListener // nil unless the server belongs to the application
 	server   *grpc.Server
 	health   *health.Server // nil if the application has its own health service
 }
@@ -35,6 +36,10 @@ var _ transport.Transport = (*Transport)(nil)
 // they take longer to reconnect after this process restarts.
 func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 	t := &Transport{o: newOptions(opts)}
+	if t.o.server != nil {
+		t.self = newSelfListener(t)
+		t.o.shared.SharedServer = t.self.connect
+	}
 	if t.mesh, err = mesh.New(t.o.shared, carrier{&t.o}); err != nil {
 		return nil, err
 	}
@@ -64,7 +69,7 @@ func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 		t.listener = sharedListener{listener, sync.OnceFunc(func() { t.mesh.Spawn(t.leaveServer) })}
 		// Use a plain goroutine, which Transport.Close does not wait for. During GracefulStop, grpc.Server.Serve
 		// returns only after the application's own calls have finished.
-		go t.listen()
+		go t.listenShared()
 	}
 	return t, nil
 }
@@ -102,8 +107,8 @@ func (t *Transport) KeepConnected(group raft.GroupID, peers []raft.Peer) {
 // down.
 func (t *Transport) PeerError(addr string) error { return t.mesh.PeerError(addr) }
 
-// CertificateExpires implements [transport.Diagnoser]. It considers only the certificates in tls.Config.Certificates,
-// not those that GetCertificate would return.
+// CertificateExpires implements [transport.Diagnoser]. It considers the certificates that peers see, also those
+// from callbacks and those of a server given to [WithServer].
 func (t *Transport) CertificateExpires() time.Time { return t.mesh.CertificateExpires() }
 
 // ListenerError returns the error that made the transport stop accepting connections, or nil. Temporary errors are
@@ -118,6 +123,8 @@ func (t *Transport) Close() error {
 	t.mesh.Close(func() error {
 		if t.o.server == nil {
 			t.server.Stop()
+		} else {
+			_ = t.self.Close()
 		}
 		return t.listener.Close()
 	})

@@ -42,7 +42,8 @@ func WithCluster(id string) Option {
 //
 // A connection is closed when the certificate of either end expires. Peers reconnect when three quarters of the
 // remaining validity have passed, so GetCertificate and GetClientCertificate should return the new certificate by
-// then. To change roots as well, use [WithTLSFunc].
+// then. To change roots as well, use [WithTLSFunc]. To see whether a certificate expires soon, the transport makes a
+// handshake with its own server once a minute, in memory, and every two seconds while it warns of an expiry.
 func WithTLS(server, client *tls.Config) Option {
 	return shared(mesh.WithTLS(server, client))
 }

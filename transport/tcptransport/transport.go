@@ -77,8 +77,8 @@ func (t *Transport) KeepConnected(group raft.GroupID, peers []raft.Peer) {
 // down.
 func (t *Transport) PeerError(addr string) error { return t.mesh.PeerError(addr) }
 
-// CertificateExpires implements [transport.Diagnoser]. It considers only the certificates in tls.Config.Certificates,
-// not those that GetCertificate would return.
+// CertificateExpires implements [transport.Diagnoser]. It considers the certificates that peers see, also those
+// from callbacks.
 func (t *Transport) CertificateExpires() time.Time { return t.mesh.CertificateExpires() }
 
 // CheckAddr returns an error if the transport could never dial addr. A member calls it before it stores a new

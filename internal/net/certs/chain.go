@@ -52,6 +52,11 @@ func (c Chain) Verify(roots *x509.CertPool, now time.Time) ([][]*x509.Certificat
 	return paths, nil
 }
 
+// Paths returns the verified paths from the chain to the roots, whatever usages its certificates allow.
+func (c Chain) Paths(roots *x509.CertPool, now time.Time) ([][]*x509.Certificate, error) {
+	return c.paths(roots, now, x509.ExtKeyUsageAny)
+}
+
 func (c Chain) paths(
 	roots *x509.CertPool, now time.Time, usage x509.ExtKeyUsage,
 ) ([][]*x509.Certificate, error) {
@@ -84,7 +89,7 @@ func (c Chain) explain(err error, now time.Time, usage string) error {
 // Limit returns the certificate that determines when the chain expires. It may be one of the roots, and may have
 // expired already.
 func (c Chain) Limit(roots *x509.CertPool, now time.Time) *x509.Certificate {
-	paths, err := c.paths(roots, now, x509.ExtKeyUsageAny)
+	paths, err := c.Paths(roots, now)
 	if err == nil {
 		return Limit(paths)
 	}

@@ -109,7 +109,7 @@ func (t *Transport) Authenticate(g Greeting, conn *Conn) (r *Remote, err error) 
 		return nil, ErrNoCluster
 	}
 	r = &Remote{cluster: cluster, lane: single(g.Header, keyLane), conn: conn, compresses: t.o.compressesWith(g.Header)}
-	if r.identity, err = t.o.identify(g.TLS, cluster); err == nil {
+	if r.identity, err = t.identifyIncoming(g.TLS, cluster); err == nil {
 		err = verifyHello(g.Header, cluster)
 	}
 	if err != nil {
@@ -133,7 +133,7 @@ func (t *Transport) CheckCertificate(state *tls.ConnectionState) error {
 	if !ok {
 		return ErrNoCluster
 	}
-	_, err := t.o.identify(state, cluster)
+	_, err := t.identifyIncoming(state, cluster)
 	if err != nil {
 		t.CountRefusal(err)
 	}

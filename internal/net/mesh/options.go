@@ -38,6 +38,10 @@ type Options struct {
 	Logger          *slog.Logger
 	Times           Times
 	errs            []error // errors about invalid options, which New returns
+
+	// SharedServer passes a connection in memory to the application's server, or closes it when ctx ends. It is nil
+	// if the transport has a server of its own.
+	SharedServer func(ctx context.Context, conn net.Conn)
 }
 
 // Convert wraps an internal option as an Option of a public transport package, which need not export it.
@@ -135,6 +139,7 @@ func WithTLS(server, client *tls.Config) Option {
 		// Clone is safe to call on a nil configuration.
 		forServer, forClient := server.Clone(), client.Clone()
 		o.TLS = func() (*tls.Config, *tls.Config, error) { return forServer, forClient, nil }
+		o.files = nil
 	}
 }
 
@@ -142,7 +147,7 @@ func WithTLS(server, client *tls.Config) Option {
 func WithTLSFunc(current func() (server, client *tls.Config, err error)) Option {
 	return func(o *Options) {
 		o.Require(current != nil, "WithTLSFunc needs a function; leave the option out to go without TLS")
-		o.TLS = current
+		o.TLS, o.files = current, nil
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/net/certs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -21,6 +22,7 @@ type Transport struct {
 	o           *Options
 	carrier     Carrier
 	addr        string
+	listening   net.Addr // the address of the listener
 	connections *connTable
 	registry    transport.Registry
 	firstGroup  atomic.Pointer[raft.GroupID] // the first group that was registered
@@ -52,6 +54,12 @@ type Transport struct {
 	loggedRefusals map[string]bool
 
 	expires atomic.Int64 // the result of CertificateExpires in Unix seconds, or 0 for the zero time
+	// lastClientChain is the chain that the application's GetClientCertificate has returned last, or nil.
+	lastClientChain atomic.Pointer[certs.Chain]
+	// certificateChecked is closed after the first check of this process's certificates.
+	certificateChecked chan struct{}
+	// ownsCredentials is true if a shared server takes its certificates from this transport.
+	ownsCredentials atomic.Bool
 }
 
 // New checks the options and returns a transport. The transport needs no Close until Listen has succeeded.
@@ -59,7 +67,10 @@ func New(o *Options, c Carrier) (*Transport, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	t := &Transport{o: o, carrier: c, loggedRefusals: make(map[string]bool)}
+	t := &Transport{o: o, carrier: c, loggedRefusals: make(map[string]bool), certificateChecked: make(chan struct{})}
+	if o.TLS != nil {
+		o.TLS = t.recordClientChain(o.TLS)
+	}
 	t.connections = newConnTable(o, t.warnClosed)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.serving, t.stopServing = context.WithCancel(t.ctx)
@@ -77,6 +88,7 @@ func (t *Transport) Listen(addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", o.name, err)
 	}
+	t.listening = listener.Addr()
 	switch {
 	case o.advertise != "":
 		t.addr = o.advertise

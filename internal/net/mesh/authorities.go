@@ -1,0 +1,104 @@
+package mesh
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/internal/net/certs"
+)
+
+// A shared server also trusts the authorities of the application's clients. So the transport verifies the certificate
+// of an incoming peer a second time, against its own authorities.
+
+// memberAuthorities returns the authorities that the transport's configurations name. It leaves out a nil pool, which
+// crypto/x509 would take for the system's roots. server may be nil.
+func memberAuthorities(server, client *tls.Config) (pools []*x509.CertPool) {
+	if server != nil && server.ClientCAs != nil {
+		pools = append(pools, server.ClientCAs)
+	}
+	if client.RootCAs != nil && !slices.Contains(pools, client.RootCAs) {
+		pools = append(pools, client.RootCAs)
+	}
+	return pools
+}
+
+// enforces reports whether only the authorities in pools may make members. Programs with credentials of their own may
+// have passed unrelated authorities to the transport, or none. So their authorities are enforced only if one of them
+// has signed own, the chain with which this process dials.
+func (t *Transport) enforces(pools []*x509.CertPool, own certs.Chain) bool {
+	if t.ownsCredentials.Load() {
+		return true
+	}
+	return own != nil && slices.ContainsFunc(pools, func(pool *x509.CertPool) bool {
+		// Ignore all other errors, so that the authorities are still enforced after own has expired.
+		_, err := own.Paths(pool, time.Now())
+		_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
+		return !unknown
+	})
+}
+
+func (t *Transport) warnOfAuthorities() {
+	t.o.Logger.Warn(t.o.name + ": every authority that the server given to WithServer trusts can make members, " +
+		"because the transport's own authorities have not signed the certificate of this process; put the " +
+		"members' authorities into the third file of WithTLSFiles, or into ClientCAs of WithTLS")
+}
+
+// identifyIncoming is [Options.identify] for a peer that has dialed this process.
+func (t *Transport) identifyIncoming(state *tls.ConnectionState, cluster string) (identity, error) {
+	if t.o.SharedServer != nil && t.o.TLS != nil && state != nil && len(state.PeerCertificates) > 0 {
+		var err error
+		if state, err = t.verifyMember(*state); err != nil {
+			return identity{}, fmt.Errorf("%w: %w", ErrIdentity, err)
+		}
+	}
+	return t.o.identify(state, cluster)
+}
+
+// verifyMember returns state with only those verified chains that lead to the transport's authorities.
+func (t *Transport) verifyMember(state tls.ConnectionState) (*tls.ConnectionState, error) {
+	server, client, err := t.o.TLS()
+	if err != nil {
+		return nil, err
+	}
+	if client == nil {
+		return nil, errNoConfig
+	}
+	pools := memberAuthorities(server, client)
+	refusal := certs.ErrUntrusted
+	for _, pool := range pools {
+		var paths [][]*x509.Certificate
+		paths, refusal = certs.Chain(state.PeerCertificates).Paths(pool, time.Now())
+		if refusal != nil {
+			continue
+		}
+		if len(state.VerifiedChains) > 0 {
+			state.VerifiedChains = paths
+		}
+		return &state, nil
+	}
+	// The first check finds out which certificate a callback returns.
+	select {
+	case <-t.certificateChecked:
+	case <-t.ctx.Done():
+		return nil, ErrShutdown
+	}
+	if t.enforces(pools, t.clientChain(client)) {
+		return nil, fmt.Errorf("the members' authorities don't accept it: %w", refusal)
+	}
+	return &state, nil
+}
+
+// ShareFiles returns the source of the TLS configurations for a shared server that presents the certificate of
+// [WithTLSFiles], or nil if the transport does not have that option. From then on, the transport always enforces its
+// authorities.
+func (t *Transport) ShareFiles() TLSSource {
+	if t.o.files == nil {
+		return nil
+	}
+	t.ownsCredentials.Store(true)
+	return t.o.TLS
+}
