@@ -1,11 +1,20 @@
-// Package raft has the basic types and the errors of the library. To write a service, start with
-// packages typed and service, and https://github.com/jraft-go/jraft/blob/main/docs/TUTORIAL.md.
+// Package raft has the errors and the basic types of the Raft library. It does no I/O.
 //
-// A service needs two things from here: [Entry] is what a command gets, and [OutcomeOf] says
-// whether a failed write may be retried. [Peer] and [Configuration] describe a group's members.
+// To run a member, implement fsm.StateMachine, and pass it to node.Start with a directory, a transport
+// and the group's [Peer] list. Then write with Node.Apply, and read with node.Query, on any member.
+// The guides are in https://github.com/jraft-go/jraft/blob/main/docs/README.md#the-raft-library.
 //
-// The other types are for those who write their own log store, snapshot store or transport. The
-// package does no I/O.
+// # Errors
+//
+// A failed call returns an [*Error]. [OutcomeOf] says whether the command may have been applied, and so
+// whether it may be retried. errors.Is finds the cause, such as [ErrNoLeader], [ErrBusy] or [ErrKeyReused].
+// https://github.com/jraft-go/jraft/blob/main/docs/ERRORS.md says what to do about each cause.
+//
+// # Types
+//
+// A state machine gets each committed command as an [Entry]. [Peer] and [Configuration] describe a
+// group's members. The other names, such as [Message] and [FrameHead], are for those who write their own
+// log store, snapshot store or transport.
 //
 // Names are those of the Raft paper, "In Search of an Understandable Consensus Algorithm", which
 // comments cite as §n, and of Diego Ongaro's thesis, cited as thesis §n.

@@ -48,6 +48,14 @@ var (
 	// duplicate. Start a new session.
 	ErrSessionExpired = errors.New("session expired")
 
+	// ErrKeyReused means that another command or request has run with the idempotency key. This call has applied
+	// nothing, and a retry fails again. Take a new key only for a new request: the first use of the key may have been
+	// this same request, in another form. See node.OnceByKey.
+	ErrKeyReused = errors.New("the key was used for another command or argument, which has run")
+	// ErrKeyExpired means that the command has reached the log after its idempotency key expired. This call has applied
+	// nothing, but an earlier one with the key may have, so the outcome is [Unknown]. Read the state instead of retrying.
+	ErrKeyExpired = errors.New("its idempotency key has expired")
+
 	// A limit is reached: too much work is pending, one command is too large, or the disk is full.
 	ErrBusy     = errors.New("too much work is pending")
 	ErrTooLarge = errors.New("too large")
@@ -112,13 +120,20 @@ func (e *Error) Error() string {
 		b.WriteString(" (the leader is " + string(e.Leader.ID) + " at " + e.Leader.Addr + ")")
 	}
 	if e.Op == "apply" {
-		b.WriteString("; ")
-		if e.Outcome == Unknown {
-			b.WriteString("outcome ")
-		}
-		b.WriteString(e.Outcome.String())
+		b.WriteString("; " + e.describeOutcome())
 	}
 	return b.String()
+}
+
+func (e *Error) describeOutcome() string {
+	switch {
+	case e.Outcome == Unknown:
+		return "outcome unknown"
+	case e.Outcome == NotAppended && errors.Is(e.Err, ErrKeyReused):
+		// A retry with a new key is not safe either, because it may apply the request twice.
+		return "not appended, and a retry fails again"
+	}
+	return e.Outcome.String()
 }
 
 // Unwrap returns the cause.

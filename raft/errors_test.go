@@ -64,6 +64,9 @@ func TestErrorTexts(t *testing.T) {
 		"raft: apply: stopped; committed": {
 			Op: "apply", Outcome: raft.Committed, Err: raft.ErrStopped,
 		},
+		"raft: apply: " + raft.ErrKeyReused.Error() + "; not appended, and a retry fails again": {
+			Op: "apply", Outcome: raft.NotAppended, Err: fmt.Errorf("%w", raft.ErrKeyReused),
+		},
 		"raft: read in group g: no leader known": {Op: "read", Group: "g", Err: raft.ErrNoLeader},
 	} {
 		require.EqualError(t, err, want)
@@ -75,7 +78,7 @@ func TestSentinelsDiffer(t *testing.T) {
 		raft.ErrNotLeader, raft.ErrNoLeader, raft.ErrLeadershipLost, raft.ErrTransferring, raft.ErrBusy,
 		raft.ErrTooLarge, raft.ErrTermChanged, raft.ErrStopped, raft.ErrFailed, raft.ErrChangeInProgress,
 		raft.ErrConfigurationStale, raft.ErrCatchUp, raft.ErrCompacted, raft.ErrCorrupt,
-		raft.ErrDiskFull, raft.ErrWrongCluster, raft.ErrRemoved,
+		raft.ErrDiskFull, raft.ErrWrongCluster, raft.ErrRemoved, raft.ErrKeyReused, raft.ErrKeyExpired,
 	}
 	texts := map[string]bool{}
 	for i, a := range all {

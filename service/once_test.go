@@ -24,7 +24,6 @@ import (
 
 	"github.com/jraft-go/jraft/client"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -246,7 +245,7 @@ func playRetries(t *testing.T, seed uint64, durable bool) {
 				require.Negative(t, position, "write %d: %v; %s", i, err, replay)
 				unanswered++
 			default:
-				require.NotContains(t, err.Error(), bridge.ErrKeyReused.Error(), "the retry of write %d; %s", i, replay)
+				require.NotContains(t, err.Error(), raft.ErrKeyReused.Error(), "the retry of write %d; %s", i, replay)
 				unanswered++
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/keytable"
@@ -20,8 +19,8 @@ var (
 	ErrRefused = errors.New("refused by the application")
 	// ErrKeyReused means that the [Key] was already used for a different command or argument. This call has applied
 	// nothing. Don't retry with a new key: the first use may have been this same request, sent in another form by an
-	// older release of the application. See [Replaces].
-	ErrKeyReused = bridge.ErrKeyReused
+	// older release of the application. See [Replaces]. It is the same error as [raft.ErrKeyReused].
+	ErrKeyReused = raft.ErrKeyReused
 )
 
 func (m *method) refusalReply(err error) []byte {
@@ -114,7 +113,7 @@ func decodeReply(op operation, m *method, results wire.Coder, reply []byte, resu
 	case wire.ReplyLost:
 		return op.fail(m, op.done, "it has run, but its result is lost: %s", rest)
 	case wire.ReplyReused:
-		return reusedError{op.fail(m, raft.NotAppended, "%w", ErrKeyReused)}
+		return op.fail(m, raft.NotAppended, "%w", ErrKeyReused)
 	case wire.ReplyFull:
 		full := bridge.KeyUnused(bridge.Delayed{Err: raft.ErrBusy, Wait: keytable.WaitOf(reply)})
 		return op.fail(m, raft.NotAppended, "%w: %s", full, rest)
@@ -128,16 +127,6 @@ func decodeReply(op operation, m *method, results wire.Coder, reply []byte, resu
 		return op.fail(m, raft.NotAppended, "%w: %s", raft.ErrVersion, rest)
 	}
 	return op.fail(m, raft.Unknown, "%w: a reply of kind %d", raft.ErrFormat, reply[0])
-}
-
-// reusedError wraps the [raft.Error] for [ErrKeyReused], and removes "safe to retry" from its text. Retrying with the
-// same idempotency key would fail again, and retrying with a new key may apply the request twice.
-type reusedError struct{ error }
-
-func (e reusedError) Unwrap() error { return e.error }
-
-func (e reusedError) Error() string {
-	return strings.TrimSuffix(e.error.Error(), "; "+raft.NotAppended.String())
 }
 
 // refusal is an error returned by the application's command or query function.

@@ -23,7 +23,7 @@ func (d Delayed) Error() string { return d.Err.Error() }
 // Unwrap is for [errors.Is].
 func (d Delayed) Unwrap() error { return d.Err }
 
-// KeyExpired is the error of a command that has reached the log after its idempotency key expired.
+// KeyExpired is [raft.ErrKeyExpired] with the time at which the group has rejected the key.
 type KeyExpired struct {
 	// Now is the timestamp of the command's log entry.
 	Now time.Time
@@ -31,17 +31,17 @@ type KeyExpired struct {
 
 // Error implements error.
 func (e KeyExpired) Error() string {
-	return "its idempotency key has expired, because the group's time is " + e.Now.Format(time.RFC3339) +
+	return raft.ErrKeyExpired.Error() + ", because the group's time is " + e.Now.Format(time.RFC3339) +
 		"; this attempt has not run, but an earlier one may have"
 }
+
+// Unwrap is for [errors.Is].
+func (e KeyExpired) Unwrap() error { return raft.ErrKeyExpired }
 
 // ErrKeyIgnored means that a client has retried a request (see [IsRetry]), but the handler did not pass the
 // idempotency key to the command. The command is rejected, because it might be applied twice.
 var ErrKeyIgnored = errors.New("the request is the retry of one that may have been applied, and its route ignores the " +
 	"idempotency key, so the retry has not run")
-
-// ErrKeyReused is typed.ErrKeyReused.
-var ErrKeyReused = errors.New("the key was used for another command or argument, which has run")
 
 // ErrNumberUnchecked is like [ErrKeyUnchecked], for the command of a session.
 var ErrNumberUnchecked = errors.New("an earlier call with this number of the session may have been applied")
@@ -49,7 +49,7 @@ var ErrNumberUnchecked = errors.New("an earlier call with this number of the ses
 // Unchecked adds a warning, such as [ErrKeyUnchecked], to err if a command was rejected before the group has looked for an
 // earlier attempt. The outcome stays [raft.NotAppended], which describes only this call.
 func Unchecked(err, warning error) error {
-	if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, ErrKeyReused) || errors.Is(err, ErrKeyUnused) {
+	if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, raft.ErrKeyReused) || errors.Is(err, ErrKeyUnused) {
 		return err
 	}
 	refusal, ok := err.(*raft.Error)

@@ -106,9 +106,8 @@ func (k *keys) take(c *message.Session, limits keytable.Limits, index raft.Index
 
 // IsKeyRefusal reports whether the table of keys has refused a command, so that an immediate retry is useless.
 func IsKeyRefusal(err error) bool {
-	_, expired := errors.AsType[bridge.KeyExpired](err)
 	_, delayed := errors.AsType[bridge.Delayed](err)
-	return expired || (delayed && errors.Is(err, bridge.ErrKeyUnused))
+	return errors.Is(err, raft.ErrKeyExpired) || (delayed && errors.Is(err, bridge.ErrKeyUnused))
 }
 
 // recall returns the stored answer to a command, or zero if there is none.

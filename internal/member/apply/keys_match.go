@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -15,10 +14,10 @@ import (
 // changes only the caller's answer, and never the state.
 
 var (
-	errOtherRequest = fmt.Errorf("%w: the two requests differ", bridge.ErrKeyReused)
+	errOtherRequest = fmt.Errorf("%w: the two requests differ", raft.ErrKeyReused)
 	errOtherBytes   = fmt.Errorf("%w: the bytes of the two commands differ. If they are meant to, give each command its own key or scope. "+
 		"If this is a retry, its command has a new time or ID, or an encoding that varies, as with gob or a map: use service.ByRequest or "+
-		"node.OnceByRequest, which take effect once all members support them", bridge.ErrKeyReused)
+		"node.OnceByRequest, which take effect once all members support them", raft.ErrKeyReused)
 )
 
 // requestOffset is where the hash of the request begins in the hash of a command. The command's checksum and size precede it.

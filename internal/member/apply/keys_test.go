@@ -111,7 +111,7 @@ func TestAKeyBelongsToOneCommand(t *testing.T) {
 	for _, first := range []message.Session{begin(1), {Op: message.SessionBegin, ID: message.KeyID("k")}} {
 		got := newSessionLog(t, &tape{}).apply(first, keyed("k", "a"), keyed("k", "b"))
 		require.NoError(t, got[1].err)
-		require.ErrorIs(t, got[2].err, bridge.ErrKeyReused)
+		require.ErrorIs(t, got[2].err, raft.ErrKeyReused)
 	}
 }
 
