@@ -1,11 +1,13 @@
 // Package fsm has the interfaces between a member and the state machine that the group replicates.
 // Implement them to apply commands as bytes, to a state in memory, in files or in a database;
 // https://github.com/jraft-go/jraft/blob/main/docs/library/PLAIN_STATE_MACHINES.md is the guide. Package typed implements
-// them for any Go
-// type.
+// them for any Go type.
 //
 // Implement [StateMachine] and its [Saver]; for a small state, [Bytes] is all that you need. The
 // other interfaces are either optional, or implemented by the member and passed to your methods.
+//
+// You choose the encoding of the state. With go-msgpack, store a map's structs by pointer, as the example
+// "Msgpack" does: version 2.1.5 corrupts a map[K]SomeStruct without an error when it decodes one.
 //
 // Package rafttest finds the usual mistakes of a state machine.
 package fsm
@@ -83,6 +85,10 @@ type SnapshotWriter interface {
 	// AddFile adds the file at path. It is hard-linked if possible, otherwise copied, so its content
 	// must not change afterwards. It may be removed or replaced. The name is a relative path with
 	// slashes, by which Restore finds the file.
+	//
+	// A database that truncates a file before it deletes that file, as Badger does with its tables, also
+	// empties the link, and so damages the snapshot. Add a copy of such a file, or write the database's
+	// own backup to the stream.
 	AddFile(name, path string) error
 }
 

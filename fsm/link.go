@@ -14,6 +14,7 @@ import (
 //
 // Never change the file's content afterwards, because that would damage the snapshot. The file may be renamed or removed,
 // and it outlasts the snapshot. For a file that your database writes to, copy what [SnapshotReader.OpenFile] returns.
+// Do so too if the database truncates a file before it deletes that file, as Badger does with its tables.
 //
 // The file is copied if path is on another file system, if r is a backup, or if the snapshots are in memory or in a store of
 // your own. In either case LinkFile reads the whole file, which verifies its checksums, and makes the file and its name
