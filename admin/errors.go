@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/operate/directory"
@@ -19,7 +19,7 @@ var advice = []struct {
 	code  int
 	next  string
 }{
-	{bridge.ErrUndelivered, http.StatusConflict,
+	{callerr.ErrUndelivered, http.StatusConflict,
 		"to discard the events, add discard-events=true (raftctl delete-group --discard-events); otherwise remove the cause and repeat the request"},
 	{raft.ErrFailed, http.StatusServiceUnavailable,
 		"use another member; remove the cause that /status names, and restart this member"},

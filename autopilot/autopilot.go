@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/discovery"
 	"github.com/jraft-go/jraft/internal/operate/health"
@@ -113,7 +114,7 @@ func newPilot(ctx context.Context, member node.Options, o Options) (*Pilot, erro
 		err = o.validate(&member)
 	}
 	if err != nil {
-		return nil, bridge.Setting(err)
+		return nil, badsetting.Mark(err)
 	}
 	member.Group = cmp.Or(member.Group, "default")
 	p := &Pilot{

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -64,7 +64,7 @@ func isAdvanceRequest(call *groupCall) bool {
 func (c *Cluster) serveAdvance(ctx context.Context, n *node.Node, call *groupCall) error {
 	past, err := decodeAdvanceRequest(call.body)
 	if err != nil {
-		return call.refuse(bridge.Final(err))
+		return call.refuse(callerr.Final(err))
 	}
 	// The entries that a failed attempt has appended are no-ops, so another replica may repeat the request.
 	if err := c.router.host.PadLog(ctx, n, past); err != nil {

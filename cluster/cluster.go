@@ -16,7 +16,7 @@ import (
 	"github.com/jraft-go/jraft/cluster/internal/repair"
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/operate/notice"
@@ -75,7 +75,7 @@ func Start[S any](
 	ctx context.Context, host node.HostOptions, app *typed.App[S], o Options,
 ) (*Cluster, error) {
 	o = o.withDefaults()
-	err := errors.Join(bridge.Setting(errors.Join(host.Validate(), o.validate())), ctx.Err())
+	err := errors.Join(badsetting.Mark(errors.Join(host.Validate(), o.validate())), ctx.Err())
 	if app == nil {
 		err = errors.Join(err, errors.New("cluster: the application is nil; see typed.New"))
 	}
@@ -85,7 +85,7 @@ func Start[S any](
 	build, _ := debug.ReadBuildInfo()
 	state, err := o.stateOf(build, app.NewMachine, app.Version())
 	if err != nil {
-		return nil, bridge.Setting(err)
+		return nil, badsetting.Mark(err)
 	}
 	c := &Cluster{
 		opts: o, hostOpts: host, timeout: cmp.Or(host.ElectionTimeout, time.Second), run: rand.Uint64(),
@@ -112,7 +112,7 @@ func Start[S any](
 func (c *Cluster) start() error {
 	if c.maxStores > 0 {
 		if err := notice.Unwrap(c.host).Room().KeepStatesOnDisk(c.maxStores); err != nil {
-			return bridge.Setting(fmt.Errorf("cluster: %w", err))
+			return badsetting.Mark(fmt.Errorf("cluster: %w", err))
 		}
 	}
 	c.dir = openCopy(c.directoryPath(), c.log)

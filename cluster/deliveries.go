@@ -11,6 +11,7 @@ import (
 
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -102,7 +103,7 @@ func whyUndelivered(waiting string, failure error, tooOld bool, ended error) err
 	case failure != nil:
 		waiting = fmt.Sprintf("the group does not answer (%v); repair it%s", failure, orDiscard)
 	}
-	err := fmt.Errorf("%w: %s", bridge.ErrUndelivered, waiting)
+	err := fmt.Errorf("%w: %s", callerr.ErrUndelivered, waiting)
 	if ended != nil {
 		err = fmt.Errorf("%w: %w", ended, err)
 	}

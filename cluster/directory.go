@@ -15,6 +15,7 @@ import (
 	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/internal/switches"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -191,8 +192,8 @@ func (c *Cluster) proposeOnce(
 	}
 	begun := c.dir.beginSync()
 	// The directory is not the state machine of the route that may have called.
-	result, err := n.Apply(bridge.WithRequest(ctx, nil), cmd.Encode(), node.NeedsVersion(needs))
-	bridge.RequestOf(ctx).NoteCommand(err)
+	result, err := n.Apply(routecalls.WithRequest(ctx, nil), cmd.Encode(), node.NeedsVersion(needs))
+	routecalls.RequestOf(ctx).NoteCommand(err)
 	refusal, _ = result.Value.(error)
 	if err == nil {
 		c.dir.confirm(begun, nil)

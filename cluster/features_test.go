@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/typed"
@@ -22,7 +22,7 @@ func TestKeysExpireEarlyOnlyOnceNoProcessHoldsTheVersion(t *testing.T) {
 		refusesAnExpiredKey := func() bool {
 			_, err := tallyAdd.Do(r.minute(), r.up["n1"].Group("acme"), 1,
 				typed.ExpiringKey(time.Now().String(), time.Now().Add(-time.Minute)))
-			return errors.As(err, new(bridge.KeyExpired))
+			return errors.As(err, new(callerr.KeyExpired))
 		}
 		time.Sleep(10 * time.Second)
 		require.False(t, refusesAnExpiredKey())

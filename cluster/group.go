@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -64,7 +65,7 @@ func (g *Group) Apply(
 	if len(opts) > 0 {
 		call.command, err = g.route.c.router.host.Command(opts)
 		if call.command.InSession {
-			err = bridge.Final(fmt.Errorf("%w: the groups of a cluster have no sessions; use typed.Key",
+			err = callerr.Final(fmt.Errorf("%w: the groups of a cluster have no sessions; use typed.Key",
 				errors.ErrUnsupported))
 		}
 		if err != nil {

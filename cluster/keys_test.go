@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/autopilot"
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -49,7 +49,7 @@ func TestFullKeyTableAppearsInTheHealthReport(t *testing.T) {
 		for i := 0; err == nil; i++ {
 			_, err = touch.Do(r.minute(), c.Group("acme"), 0, typed.Key(fmt.Sprint(i)))
 		}
-		delayed, _ := errors.AsType[bridge.Delayed](err)
+		delayed, _ := errors.AsType[callerr.Delayed](err)
 		require.Equal(t, time.Hour, delayed.Wait.Round(time.Minute), err)
 
 		warnings := r.verdictAt("n1").Warnings

@@ -16,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -147,7 +148,7 @@ func (r *route) tryReplicas(ctx context.Context, call *groupCall, timed *calltim
 // hintLeader records the group's leader for the client of an HTTP request, if that client has asked for it. A remote
 // server of the call is the leader, or else a replica, which names the leader when it gets the next request.
 func (r *route) hintLeader(ctx context.Context, group raft.GroupID, server raft.PeerID) {
-	request := bridge.RequestOf(ctx)
+	request := routecalls.RequestOf(ctx)
 	if request == nil || request.Hint.Group != r.name {
 		return
 	}

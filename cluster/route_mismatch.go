@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 )
 
 // mismatchMemory is how long the health report names a process after it has found no replica for a query.
@@ -19,7 +19,7 @@ type mismatch struct {
 // noteMismatch records such a failure for the health report, and marks its error for package service.
 func (r *route) noteMismatch(call *groupCall, cause error) error {
 	r.c.router.lastMismatch.Store(&mismatch{call.name, r.name, time.Now()})
-	return bridge.QueryMismatch{Err: cause}
+	return callerr.QueryMismatch{Err: cause}
 }
 
 // RefusedQuery implements [clusterhealth.Cluster].

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -48,7 +48,7 @@ func TestCanaryWithANewFieldAndNoReplica(t *testing.T) {
 
 		_, err = strict.Do(r.minute(), canary.Group("acme"), 0)
 		require.ErrorIs(t, err, raft.ErrVersion)
-		require.ErrorAs(t, err, new(bridge.QueryMismatch))
+		require.ErrorAs(t, err, new(callerr.QueryMismatch))
 		found := refusals()
 		require.Len(t, found, 1)
 		require.Equal(t, canary.hostOpts.ID, found[0].Member)

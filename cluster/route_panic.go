@@ -5,7 +5,7 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 )
 
 // panicLogInterval rate-limits the logging of panics in queries, so that a client can't flood the log.
@@ -28,6 +28,6 @@ func (c *Cluster) recoverQuery(call *groupCall, err *error) {
 		c.log.Error("a query has panicked, and its caller gets an error; correct the program",
 			"group", call.group, "query", call.name, "panic", value, "stack", string(debug.Stack()))
 	})
-	*err = call.refuse(bridge.Final(fmt.Errorf("%q panicked on process %s, which logs the stack: %s",
+	*err = call.refuse(callerr.Final(fmt.Errorf("%q panicked on process %s, which logs the stack: %s",
 		call.name, c.hostOpts.ID, value)))
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -23,7 +23,7 @@ var tallyBelow = typed.Query(tallyApp, "below", func(s *tally, limit int) (int, 
 func requireFinalPanic(t *testing.T, err error) {
 	t.Helper()
 	require.ErrorContains(t, err, "panicked on process")
-	require.ErrorIs(t, err, bridge.ErrFinal)
+	require.ErrorIs(t, err, callerr.ErrFinal)
 	require.NotErrorIs(t, err, raft.ErrNotLeader)
 	require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
 }
@@ -47,9 +47,9 @@ func TestAQueryThatPanicsIsAFinalErrorOnEveryProcess(t *testing.T) {
 			requireFinalPanic(t, last)
 
 			_, err := tallyBelow.Do(r.minute(), g, 100, node.MaxStale(-1))
-			require.ErrorIs(t, err, bridge.ErrFinal)
+			require.ErrorIs(t, err, callerr.ErrFinal)
 			_, err = g.Apply(r.minute(), []byte("no command"))
-			require.ErrorIs(t, err, bridge.ErrFinal)
+			require.ErrorIs(t, err, callerr.ErrFinal)
 		}
 		require.Equal(t, 3, r.sum(r.outsider), "the group goes on")
 	})
@@ -57,5 +57,5 @@ func TestAQueryThatPanicsIsAFinalErrorOnEveryProcess(t *testing.T) {
 
 func TestNoOtherReplicaIsTriedAfterAFinalError(t *testing.T) {
 	require.True(t, mayMoveOn(raft.ErrNotLeader))
-	require.False(t, mayMoveOn(bridge.Final(raft.ErrNotLeader)))
+	require.False(t, mayMoveOn(callerr.Final(raft.ErrNotLeader)))
 }

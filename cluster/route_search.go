@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -227,5 +227,5 @@ var elsewhere = []error{
 // mayMoveOn reports whether another attempt may succeed, after one that has had no effect.
 func mayMoveOn(err error) bool {
 	is := func(cause error) bool { return errors.Is(err, cause) }
-	return !is(bridge.ErrFinal) && !is(raft.ErrBusy) && !is(raft.ErrTooLarge) && slices.ContainsFunc(elsewhere, is)
+	return !is(callerr.ErrFinal) && !is(raft.ErrBusy) && !is(raft.ErrTooLarge) && slices.ContainsFunc(elsewhere, is)
 }

@@ -8,7 +8,9 @@ import (
 
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/calltime"
+	"github.com/jraft-go/jraft/internal/lazytimeout"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -70,7 +72,7 @@ func (c *Cluster) serveCall(ctx context.Context, call *groupCall) (answer groupA
 	machine := bridge.MachineOf(n.StateMachine())
 	switch {
 	case machine == nil:
-		return groupAnswer{}, call.refuse(bridge.Final(errors.New("Options.Configure has replaced the state " +
+		return groupAnswer{}, call.refuse(callerr.Final(errors.New("Options.Configure has replaced the state " +
 			"machine by one that has no method Unwrap")))
 	case isEndRequest(call):
 		return c.serveEnd(ctx, n, call)
@@ -172,7 +174,7 @@ func (c *Cluster) read(
 ) (reply []byte, index raft.Index, err error) {
 	// Time out, so that the caller can try another replica if this one is cut off from its group. That does not limit
 	// the query's method.
-	waiting := bridge.NewTimeout(ctx, call.patience)
+	waiting := lazytimeout.New(ctx, call.patience)
 	defer waiting.Release()
 	o = c.bounded(o)
 	var opts []node.ReadOption

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -137,11 +137,11 @@ func TestCallsNameTheLeaderOfTheClientsGroup(t *testing.T) {
 	withRoutes(t, func(t *testing.T, r *routes) {
 		for group, want := range map[string]raft.PeerID{"acme": r.leader.hostOpts.ID, "other": ""} {
 			for _, c := range []*Cluster{r.leader, r.follower, r.outsider} {
-				var read, write bridge.Request
+				var read, write routecalls.Request
 				read.Hint.Group, write.Hint.Group = group, group
-				_, err := tallySum.Do(bridge.WithRequest(r.minute(), &read), c.Group("acme"), struct{}{})
+				_, err := tallySum.Do(routecalls.WithRequest(r.minute(), &read), c.Group("acme"), struct{}{})
 				require.NoError(t, err)
-				_, err = tallyAdd.Do(bridge.WithRequest(r.minute(), &write), c.Group("acme"), 1)
+				_, err = tallyAdd.Do(routecalls.WithRequest(r.minute(), &write), c.Group("acme"), 1)
 				require.NoError(t, err)
 				require.Equal(t, want, read.Hint.Leader())
 				require.Equal(t, want, write.Hint.Leader())

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -53,7 +54,7 @@ func (c *Cluster) serveWatch(
 		changed := machine.NextChange()
 		reply, index, err := c.read(ctx, n, machine, call, o)
 		switch sum := sha256.Sum256(reply); {
-		case errors.Is(err, bridge.ErrLongQueries) && ctx.Err() == nil:
+		case errors.Is(err, callerr.ErrLongQueries) && ctx.Err() == nil:
 			continue
 		case err != nil || !bytes.Equal(sum[:], call.unless):
 			return groupAnswer{reply: reply}, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jraft-go/jraft/cluster/internal/rpc"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -32,7 +33,7 @@ const (
 
 // routedErrors names the sentinel errors that keep matching errors.Is after being sent to another process. Package rpc
 // defines more. The receiver ignores unknown names.
-var routedErrors = map[string]error{"no-group": ErrNoGroup, "final": bridge.ErrFinal, "key-unused": bridge.ErrKeyUnused}
+var routedErrors = map[string]error{"no-group": ErrNoGroup, "final": callerr.ErrFinal, "key-unused": callerr.ErrKeyUnused}
 
 // groupCall is a command or a query for a replica.
 type groupCall struct {

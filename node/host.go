@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callcount"
 	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -29,7 +30,7 @@ type Host struct {
 	// ownCommands is a semaphore that limits the commands that state machines propose by themselves.
 	ownCommands chan struct{}
 	// calls counts the commands and queries that all members serve through package typed.
-	calls *bridge.Calls
+	calls *callcount.Calls
 }
 
 // adminHandle is embedded in Host so that package admin can record on disk that a process is out of service, or that a
@@ -62,7 +63,7 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 	operation := bridge.NewOperationHandle(o.Logger.With("peer", string(o.ID)))
 	o.Logger = h.Logger()
 	own := make(chan struct{}, maxOwnCommands)
-	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), newBackupHandle(o.Dir), operation, o, h, own, new(bridge.Calls)}, nil
+	return &Host{notice.Wrap(h.Keeper()), newClusterHandle(h), newBackupHandle(o.Dir), operation, o, h, own, new(callcount.Calls)}, nil
 }
 
 // ID returns HostOptions.ID.

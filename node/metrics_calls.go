@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callcount"
 )
 
 // CallMetrics counts the calls of one command or query of package typed.
@@ -23,14 +24,14 @@ type CallMetrics struct {
 
 // countCallsIn makes a state machine of package typed record its commands and queries in the given counters. Call it
 // before the member starts.
-func (n *Node) countCallsIn(calls *bridge.Calls) {
+func (n *Node) countCallsIn(calls *callcount.Calls) {
 	if m := bridge.MachineOf(n.opts.StateMachine); m != nil {
 		m.CountIn(calls)
 	}
 }
 
-func (m *Metrics) addCalls(calls *bridge.Calls) {
-	calls.Each(func(method bridge.Method, c *bridge.CallCounters) {
+func (m *Metrics) addCalls(calls *callcount.Calls) {
+	calls.Each(func(method callcount.Method, c *callcount.CallCounters) {
 		byName := &m.Commands
 		if method.IsQuery {
 			byName = &m.Queries

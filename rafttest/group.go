@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -208,7 +208,7 @@ func (g *Group) Apply(cmd []byte) any {
 		if err == nil {
 			return r.Value
 		}
-		if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, bridge.ErrFinal) || ctx.Err() != nil {
+		if raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, callerr.ErrFinal) || ctx.Err() != nil {
 			g.fail("%s can't apply %s: %v%s", lead, shown(), err, g.describe())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callcount"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -57,7 +58,7 @@ func BenchmarkCountingCommands(b *testing.B) {
 		b.Run(fmt.Sprint("counted=", counted), func(b *testing.B) {
 			m := bank.NewMachine()
 			if counted {
-				m.(bridge.Machine).CountIn(new(bridge.Calls))
+				m.(bridge.Machine).CountIn(new(callcount.Calls))
 			}
 			entries := slices.Repeat([]raft.Entry{{Kind: raft.EntryCommand, Data: deposit.Encode(1)}}, 100)
 			var batch fsm.Batch

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/service/internal/inspect"
 	"github.com/jraft-go/jraft/typed"
@@ -44,7 +44,7 @@ func RunCluster[S any](
 		return c.inspect(ctx, app.NewMachine(), inspect.ReadGroupList)
 	}
 	if err := c.checkCluster(); err != nil {
-		return bridge.Setting(err)
+		return badsetting.Mark(err)
 	}
 	launch := func(ctx context.Context, s *Server) (*running, error) {
 		host, opts := c.adjustedOptions(adjust...)

@@ -16,7 +16,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/address"
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/transport/tcptransport"
 )
@@ -125,7 +125,7 @@ type Config struct {
 // It refuses to listen or dial beyond loopback without TLS, unless PlainRaft is set.
 func (c *Config) ListenRaft(opts ...tcptransport.Option) (*tcptransport.Transport, error) {
 	if err := errors.Join(c.check(), c.checkRaft()); err != nil {
-		return nil, bridge.Setting(err)
+		return nil, badsetting.Mark(err)
 	}
 	own := []tcptransport.Option{
 		tcptransport.WithCluster(c.cluster()), tcptransport.WithLogger(c.log()),

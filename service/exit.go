@@ -3,7 +3,7 @@ package service
 import (
 	"errors"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -17,7 +17,7 @@ func ExitCode(err error) int {
 	switch {
 	case err == nil:
 		return 0
-	case errors.As(err, new(bridge.WrongSetting)), errors.Is(err, raft.ErrWrongCluster),
+	case errors.As(err, new(badsetting.Error)), errors.Is(err, raft.ErrWrongCluster),
 		errors.Is(err, raft.ErrBadConfiguration):
 		return exitConfig
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cluster"
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -41,7 +41,7 @@ func TestReplySaysWhetherTheWriteMayHaveHappened(t *testing.T) {
 		{context.DeadlineExceeded, 504, "maybe"},
 		{failed(raft.ErrSessionExpired, raft.Unknown), 409, "maybe"},
 		{failed(typed.ErrKeyReused, raft.NotAppended), 422, "maybe"},
-		{failed(bridge.ErrArgument, raft.NotAppended), 400, "no"},
+		{failed(callerr.ErrArgument, raft.NotAppended), 400, "no"},
 		{fmt.Errorf("the body: %w", json.Unmarshal([]byte("{]"), new(int))), 400, "no"},
 		{json.Unmarshal([]byte("[]"), new(int)), 400, "no"},
 		{json.NewDecoder(strings.NewReader("[")).Decode(new(int)), 400, ""},

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/net/leaderheader"
+	"github.com/jraft-go/jraft/internal/routecalls"
 )
 
 // Responses are written in 64 KiB pieces. The client must read each piece within six times Config.RequestTimeout, which
@@ -54,7 +54,7 @@ type response struct {
 	// request is nil unless one of the program's routes writes the response.
 	request *http.Request
 	// route records the commands and queries of that route.
-	route bridge.Request
+	route routecalls.Request
 	// ownTag is this process's tag while the response has yet to name a group's leader, and otherwise zero.
 	ownTag leaderheader.Tag
 

@@ -16,6 +16,7 @@ import (
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -86,11 +87,11 @@ func (c *Config) run(
 	routes func(Backend, *http.ServeMux),
 ) error {
 	if err := c.complete(); err != nil {
-		return bridge.Setting(err)
+		return badsetting.Mark(err)
 	}
 	pod, transportOptions, err := c.openPod()
 	if err != nil {
-		return bridge.Setting(err)
+		return badsetting.Mark(err)
 	}
 	ctx, release := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer release()
@@ -277,7 +278,7 @@ func (c *Config) launch(ctx context.Context, s *Server) (*running, error) {
 		c.Node.Peers = []raft.Peer{{ID: c.Node.ID, Addr: c.Node.Transport.Addr()}}
 	}
 	if err := c.Node.Validate(); err != nil {
-		return nil, bridge.Setting(err)
+		return nil, badsetting.Mark(err)
 	}
 	n, err := node.Start(c.Node)
 	if err != nil {

@@ -16,9 +16,12 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/node"
 )
 
@@ -85,7 +88,7 @@ type Server struct {
 // Beyond loopback it refuses to start without a password, or without TLS unless PlainHTTP is set.
 func (c *Config) ListenHTTP() (_ *Server, err error) {
 	if err := errors.Join(c.check(), c.checkHTTP()); err != nil {
-		return nil, bridge.Setting(err)
+		return nil, badsetting.Mark(err)
 	}
 	s := &Server{config: *c, ended: make(chan struct{})}
 	s.streams, s.endStreams = context.WithCancel(context.Background())
@@ -204,7 +207,7 @@ func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
 		s.confirmAttempt(w, r.Header.Get(runningHeader))
 	// Reject a retried write. The admin routes ignore idempotency keys, so they could apply it twice.
 	case isRetry(r):
-		fail(w, bridge.ErrKeyIgnored)
+		fail(w, callerr.ErrKeyIgnored)
 	case h != nil:
 		w.Header().Set(nameHeader, url.PathEscape(s.config.Name))
 		(*h).ServeHTTP(w, r)
@@ -232,7 +235,7 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 	ctx, cancel := s.config.requestContext(context.WithValue(r.Context(), streamKey{}, ends))
 	defer cancel()
 	w.route.Retry = isRetry(r)
-	r = r.WithContext(bridge.WithRequest(ctx, &w.route))
+	r = r.WithContext(routecalls.WithRequest(ctx, &w.route))
 	w.request = r
 	if limit := s.config.bodyLimit(); limit >= 0 && r.ContentLength != 0 {
 		w.body = &requestBody{ReadCloser: r.Body, announced: r.ContentLength, limit: limit,

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -115,7 +115,7 @@ var threeIDs = []raft.PeerID{"n1", "n2", "n3"}
 
 func requireWouldPanic(t *testing.T, err error) {
 	t.Helper()
-	requireFails(t, err, bridge.ErrFinal, raft.NotAppended)
+	requireFails(t, err, callerr.ErrFinal, raft.NotAppended)
 	require.ErrorContains(t, err, `"hold" would panic`)
 	require.ErrorContains(t, err, "nil pointer dereference")
 }
@@ -156,7 +156,7 @@ func TestCommandThatWouldPanicIsNotAppended(t *testing.T) {
 			requireWouldPanic(t, err)
 			_, err = h.hold.Do(ctx, g.Node(id), poison, typed.Key("k"))
 			requireWouldPanic(t, err)
-			require.ErrorIs(t, err, bridge.ErrKeyUnused)
+			require.ErrorIs(t, err, callerr.ErrKeyUnused)
 			_, err = g.Node(id).Apply(ctx, h.hold.Encode(poison))
 			requireWouldPanic(t, err)
 		}
@@ -226,7 +226,7 @@ func TestRetryGetsItsFirstResultAlthoughItWouldPanicNow(t *testing.T) {
 
 		require.Equal(t, inSession.Value, must(n.Apply(ctx, h.hold.Encode(hold), node.Once(session, 1))).Value)
 		_, err := h.hold.Result(must(n.Apply(ctx, h.hold.Encode(hold), node.Once(session, 2))).Value)
-		requireFails(t, err, bridge.ErrFinal, raft.NotAppended)
+		requireFails(t, err, callerr.ErrFinal, raft.NotAppended)
 		require.ErrorContains(t, err, "would panic")
 
 		time.Sleep(time.Hour - time.Second)

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callcount"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/wire"
@@ -15,7 +15,7 @@ import (
 type callMeter struct {
 	// counters has one element for each command and query, indexed by method.number. It is nil if the state machine
 	// runs without a member, as in a simulation.
-	counters []bridge.CallCounters
+	counters []callcount.CallCounters
 	// uses records which command or query occupies the state. It is nil without a member.
 	uses *calltime.History
 	// epoch is the base from which times are measured. time.Since(epoch) is cheaper than time.Now, because it reads
@@ -27,13 +27,13 @@ type callMeter struct {
 }
 
 // CountIn implements bridge.Machine.
-func (m *machine) CountIn(all *bridge.Calls) {
-	methods := make([]bridge.Method, len(m.app.commands)+len(m.app.queries))
+func (m *machine) CountIn(all *callcount.Calls) {
+	methods := make([]callcount.Method, len(m.app.commands)+len(m.app.queries))
 	for name, command := range m.app.commands {
-		methods[command.number] = bridge.Method{Name: name}
+		methods[command.number] = callcount.Method{Name: name}
 	}
 	for name, query := range m.app.queries {
-		methods[query.number] = bridge.Method{Name: name, IsQuery: true}
+		methods[query.number] = callcount.Method{Name: name, IsQuery: true}
 	}
 	m.meter = callMeter{counters: all.CountersOf(methods), epoch: time.Now()}
 	if m.member != nil {

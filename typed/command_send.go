@@ -7,7 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/store"
@@ -20,9 +21,9 @@ import (
 // doCommand is the non-generic implementation of [CommandOf.Do].
 func (m *method) doCommand(ctx context.Context, to Target, arg any, o DoOption, result any) error {
 	err := m.doOrFallBack(ctx, to, arg, o, result)
-	bridge.RequestOf(ctx).NoteCommand(err)
+	routecalls.RequestOf(ctx).NoteCommand(err)
 	if o.key != "" {
-		return bridge.Unchecked(err, bridge.ErrKeyUnchecked)
+		return callerr.Unchecked(err, callerr.ErrKeyUnchecked)
 	}
 	return err
 }
@@ -49,8 +50,8 @@ func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result 
 	if c.Keyed {
 		return m.doOnce(ctx, to, c, o, result)
 	}
-	if bridge.IsRetry(ctx) {
-		return applying.fail(m, raft.Unknown, "%w", bridge.ErrKeyIgnored)
+	if routecalls.IsRetry(ctx) {
+		return applying.fail(m, raft.Unknown, "%w", callerr.ErrKeyIgnored)
 	}
 	return m.attempt(ctx, to, c, o, result)
 }
@@ -195,7 +196,7 @@ func (m *method) envelope(buffer []byte, arg any, key string) (c wire.Envelope, 
 		err = m.args.Check(c.Arg)
 	}
 	if err != nil {
-		return c, fmt.Errorf("%w: %w", bridge.ErrArgument, err)
+		return c, fmt.Errorf("%w: %w", callerr.ErrArgument, err)
 	}
 	return c, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/raft"
@@ -22,7 +23,7 @@ var errNoMaps = errors.New("typed: a state with the option Codec or its own meth
 // CheckOnDisk implements bridge.Machine.
 func (m *machine) CheckOnDisk() error {
 	if m.app.state.SavesItself() || m.app.codec != nil {
-		return bridge.Setting(errNoMaps)
+		return badsetting.Mark(errNoMaps)
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -78,7 +78,7 @@ func TestATableOfKeysThatFillsIsReported(t *testing.T) {
 		g.Restart("n1")
 		require.Equal(t, "keys-full", warnings())
 
-		delayed, _ := errors.AsType[bridge.Delayed](put(4))
+		delayed, _ := errors.AsType[callerr.Delayed](put(4))
 		require.ErrorIs(t, delayed, raft.ErrBusy)
 		time.Sleep(delayed.Wait - 2*time.Millisecond)
 		require.Error(t, put(4))

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/eventlog"
 	"github.com/jraft-go/jraft/typed/internal/wire"
@@ -16,7 +16,7 @@ import (
 // ErrUndelivered means that a group was not deleted, because it has events that [FeedOf.Deliver] has not sent yet, or
 // because that could not be checked. Repair the receiver of the events and delete the group again, or follow the error
 // message to discard them.
-var ErrUndelivered = bridge.ErrUndelivered
+var ErrUndelivered = callerr.ErrUndelivered
 
 // backlog tracks the undelivered events of one feed, so that the leader can reject new commands when there are too
 // many. It does not affect how entries are applied, so it may differ between members.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -113,7 +114,7 @@ func TestLossyEncodingOfAQueryOrResultIsAnError(t *testing.T) {
 		ctx, n := t.Context(), rafttest.New(t, 1, app.NewMachine, quiet).Node("n1")
 		require.Equal(t, "public", must(query.Do(ctx, n, url.URL{Host: "public"})).Host)
 		_, err := query.Do(ctx, n, url.URL{User: url.User("bob")})
-		requireFails(t, err, bridge.ErrArgument, raft.NotAppended)
+		requireFails(t, err, callerr.ErrArgument, raft.NotAppended)
 		_, err = query.Do(ctx, n, url.URL{Host: "private"})
 		require.ErrorContains(t, err, "URL is lost or changed by the codec")
 		_, err = command.Do(ctx, n, url.URL{Host: "private"})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -40,7 +41,7 @@ func TestAKeyLastsUntilItsExpiryAndThenItsCommandIsRefused(t *testing.T) {
 
 		d.pass(life/4 + 8001*time.Millisecond)
 		_, err := q.enqueue.Do(ctx, d, "one", key)
-		requireFails(t, err, bridge.KeyExpired{Now: d.entry.Time.Truncate(time.Millisecond).UTC()}, raft.Unknown)
+		requireFails(t, err, callerr.KeyExpired{Now: d.entry.Time.Truncate(time.Millisecond).UTC()}, raft.Unknown)
 		require.Equal(t, snapshotOf(d.machines[0]), snapshotOf(d.machines[1]))
 	}
 }
@@ -65,7 +66,7 @@ func TestExpiringKeysDoNotUseTheCapacityOfOtherKeys(t *testing.T) {
 	require.True(t, full.After(d.entry.Time))
 	must(q.enqueue.Do(ctx, d, "two", typed.Key("another ordinary one")))
 
-	delayed, _ := errors.AsType[bridge.Delayed](err)
+	delayed, _ := errors.AsType[callerr.Delayed](err)
 	require.LessOrEqual(t, delayed.Wait, time.Second)
 	d.pass(delayed.Wait)
 	must(q.enqueue.Do(ctx, d, "three", d.expiring("later", time.Minute)))
@@ -197,7 +198,7 @@ func TestKeysExpireEarlyOnlyOnceAllMembersUnderstandThat(t *testing.T) {
 				first := must(q.enqueue.Do(ctx, to, "job", key))
 				time.Sleep(2 * time.Minute)
 				again, err := q.enqueue.Do(ctx, to, "job", key)
-				require.True(t, (err == nil && again == first) || errors.As(err, new(bridge.KeyExpired)), err)
+				require.True(t, (err == nil && again == first) || errors.As(err, new(callerr.KeyExpired)), err)
 				return err == nil
 			}
 			g.deploy(program(8), "n1", "n2")
@@ -242,7 +243,7 @@ func TestAPanicOnTrialKnowsWhetherAnExpiringKeyIsUnused(t *testing.T) {
 		time.Sleep(7 * time.Second)
 		require.Equal(t, 1, must(once.Do(ctx, n, none{}, key)), "a retry gets its first result")
 		_, err := once.Do(ctx, n, none{}, typed.ExpiringKey("other", time.Now().Add(time.Minute)))
-		require.ErrorIs(t, err, bridge.ErrKeyUnused)
+		require.ErrorIs(t, err, callerr.ErrKeyUnused)
 		_, err = once.Do(ctx, n, none{}, typed.ExpiringKey("forgotten", time.Now().Add(-time.Minute)))
 		require.ErrorContains(t, err, "its idempotency key has expired")
 		require.Equal(t, raft.Unknown, raft.OutcomeOf(err))

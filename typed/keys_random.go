@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/typed/internal/pack"
 	"github.com/jraft-go/jraft/typed/internal/wire"
@@ -94,7 +94,7 @@ func (m *method) requestHash(arg []byte) (wire.Hash, error) {
 // addRequestHash adds the [method.requestHash] to a command that has an idempotency key.
 func (m *method) addRequestHash(c *wire.Envelope) (err error) {
 	if c.Request, err = m.requestHash(c.Arg); err != nil {
-		return fmt.Errorf("%w: with its random fields set to zero: %w", bridge.ErrArgument, err)
+		return fmt.Errorf("%w: with its random fields set to zero: %w", callerr.ErrArgument, err)
 	}
 	c.HasRequest = true
 	return nil

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/calltime"
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -59,7 +61,7 @@ func (q *QueryOf[A, R]) Do(
 	ctx context.Context, to Target, arg A, opts ...node.ReadOption,
 ) (R, error) {
 	reply, err := q.method.doQuery(ctx, to, &arg, opts)
-	bridge.RequestOf(ctx).NoteRead(err)
+	routecalls.RequestOf(ctx).NoteRead(err)
 	return q.decode(reply, err)
 }
 
@@ -125,7 +127,7 @@ func (m *method) watch(ctx context.Context, to Target, arg any, opts []node.Read
 	for ; err == nil; opts = []node.ReadOption{node.Mode(node.Stale)} {
 		changed := r.machine.NextChange()
 		reply, err = r.read(ctx, opts)
-		for last != nil && errors.Is(err, bridge.ErrLongQueries) && ctx.Err() == nil {
+		for last != nil && errors.Is(err, callerr.ErrLongQueries) && ctx.Err() == nil {
 			reply, err = r.read(ctx, opts)
 		}
 		if err != nil {
@@ -163,7 +165,7 @@ func (m *method) reader(to Target, arg any) (r reader, err error) {
 		return r, querying.fail(m, raft.NotAppended, "%w", err)
 	}
 	if r.arg, err = m.args.AppendWhole(nil, arg); err != nil {
-		return r, querying.fail(m, raft.NotAppended, "%w: %w", bridge.ErrArgument, err)
+		return r, querying.fail(m, raft.NotAppended, "%w: %w", callerr.ErrArgument, err)
 	}
 	return r, nil
 }

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/wire"
@@ -86,10 +86,10 @@ type finalError struct {
 func (e finalError) Error() string { return fmt.Sprintf("%q: %v", e.method, e.cause) }
 func (e finalError) Unwrap() error { return e.cause }
 
-// Is matches [bridge.ErrFinal], which tells callers not to retry. It does not match if the cause is local to one
+// Is matches [callerr.ErrFinal], which tells callers not to retry. It does not match if the cause is local to one
 // member, such as overload, because a retry may then succeed.
 func (e finalError) Is(target error) bool {
-	return target == bridge.ErrFinal &&
+	return target == callerr.ErrFinal &&
 		!slices.ContainsFunc(memberConditions, func(condition error) bool { return errors.Is(e.cause, condition) })
 }
 
@@ -115,14 +115,14 @@ func decodeReply(op operation, m *method, results wire.Coder, reply []byte, resu
 	case wire.ReplyReused:
 		return op.fail(m, raft.NotAppended, "%w", ErrKeyReused)
 	case wire.ReplyFull:
-		full := bridge.KeyUnused(bridge.Delayed{Err: raft.ErrBusy, Wait: keytable.WaitOf(reply)})
+		full := callerr.KeyUnused(callerr.Delayed{Err: raft.ErrBusy, Wait: keytable.WaitOf(reply)})
 		return op.fail(m, raft.NotAppended, "%w: %s", full, rest)
 	case wire.ReplyExpired:
-		return op.fail(m, raft.Unknown, "%w", bridge.KeyExpired{Now: keytable.TimeOf(reply)})
+		return op.fail(m, raft.Unknown, "%w", callerr.KeyExpired{Now: keytable.TimeOf(reply)})
 	case wire.ReplyNeedsExpiry:
 		return op.fail(m, raft.NotAppended, "%w", errNeedsExpiry)
 	case wire.ReplyPanicked:
-		return op.fail(m, raft.NotAppended, "%w", bridge.KeyUnused(fmt.Errorf("it would panic, so it was refused: %s", rest)))
+		return op.fail(m, raft.NotAppended, "%w", callerr.KeyUnused(fmt.Errorf("it would panic, so it was refused: %s", rest)))
 	case wire.ReplyEarly:
 		return op.fail(m, raft.NotAppended, "%w: %s", raft.ErrVersion, rest)
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -77,7 +78,7 @@ func (m *method) routed(r router, arg any, opts []node.ReadOption) (routedQuery,
 		return call, querying.fail(m, raft.NotAppended, "%w", err)
 	}
 	if call.Arg, err = m.args.AppendWhole(nil, arg); err != nil {
-		return call, querying.fail(m, raft.NotAppended, "%w: %w", bridge.ErrArgument, err)
+		return call, querying.fail(m, raft.NotAppended, "%w: %w", callerr.ErrArgument, err)
 	}
 	return call, nil
 }
@@ -111,7 +112,7 @@ func (m describer) Check(cmd []byte) error {
 	}
 	switch c, err := wire.DecodeEnvelope(cmd); {
 	case err != nil:
-		return bridge.Final(fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err))
+		return callerr.Final(fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err))
 	case m.app.commands[string(c.Name)] == nil && !wire.IsControl(c.Name):
 		return fmt.Errorf("%w: the program of the group's leader has no command %q", raft.ErrVersion,
 			c.Name)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -163,7 +164,7 @@ func TestDataThatACodecLosesIsReported(t *testing.T) {
 	})
 	d := newDirect(t, app.NewMachine())
 	_, err := move.Do(t.Context(), d, url.URL{User: url.User("bob")})
-	requireFails(t, err, bridge.ErrArgument, raft.NotAppended)
+	requireFails(t, err, callerr.ErrArgument, raft.NotAppended)
 	must(move.Do(t.Context(), d, url.URL{Host: "a"}))
 	require.Contains(t, d.machines[0].(bridge.Machine).Losses()[0], "site.Home is lost")
 }

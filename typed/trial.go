@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/raft"
@@ -139,7 +140,7 @@ func (t *trial) Try(e raft.Entry, maxBytes int, inSession bool) ([]byte, error) 
 		reply, err = t.runMethod(&e, &c)
 		switch {
 		case err != nil:
-			err = bridge.Final(fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err))
+			err = callerr.Final(fmt.Errorf("%w: the command can't be applied: %w", raft.ErrFormat, err))
 		case c.Atomic && reply[0] == wire.ReplyRefusal:
 			failed, err = withRefusal(given, e.Data, reply, maxBytes)
 		}
@@ -199,17 +200,17 @@ func withRefusal(c wire.Envelope, cmd, reply []byte, maxBytes int) ([]byte, erro
 	if data := proposal(c, cmd, true, append(wire.AppendBytes([]byte{wire.ReplyRefusal}, text), sentinels.Rest()...)); len(data) <= maxBytes {
 		return data, nil
 	}
-	return nil, bridge.Final(fmt.Errorf("%w: %q has failed, and leaves no room in its entry for the error: %s",
+	return nil, callerr.Final(fmt.Errorf("%w: %q has failed, and leaves no room in its entry for the error: %s",
 		raft.ErrTooLarge, c.Name, text))
 }
 
 // refusePanic returns the error for the caller of a command that has panicked on trial.
 func (t *trial) refusePanic(command *method, p *trialPanic, keyed bool) error {
-	err := bridge.Final(fmt.Errorf("%q would panic, so it was refused, and member %s logs the stack: %w",
+	err := callerr.Final(fmt.Errorf("%q would panic, so it was refused, and member %s logs the stack: %w",
 		command.name, cmp.Or(t.options.LoggedBy, t.runner.gate.ID()), p))
 	if keyed {
 		// The method would not have run if the key had been used.
-		return bridge.KeyUnused(err)
+		return callerr.KeyUnused(err)
 	}
 	return err
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -144,7 +145,7 @@ func TestOneBadJobCostsOnlyTheClaimsThatReachIt(t *testing.T) {
 				all.Go(func() {
 					for n := 0; ; n++ {
 						if _, err := w.claim.Do(t.Context(), g.nodes[i%3], none{}, typed.Key(fmt.Sprint(i, "/", n))); err != nil {
-							requireFails(t, err, bridge.ErrFinal, raft.OutcomeOf(err))
+							requireFails(t, err, callerr.ErrFinal, raft.OutcomeOf(err))
 							require.ErrorContains(t, err, "would panic")
 							return
 						}
@@ -268,7 +269,7 @@ func TestFollowerTriesCommandsWhileItsLeaderDoesNot(t *testing.T) {
 		_, err := w.cancel.Do(t.Context(), g.nodes[1], id, typed.Key("k"))
 
 		require.ErrorContains(t, err, `"cancel" would panic, so it was refused, and member n2 logs the stack`)
-		require.ErrorIs(t, err, bridge.ErrKeyUnused)
+		require.ErrorIs(t, err, callerr.ErrKeyUnused)
 		g.requireSound()
 	})
 }
@@ -349,7 +350,7 @@ func TestCommandThatPanicsOnlyOnTheLeaderIsRefusedInTheEnd(t *testing.T) {
 
 		_, err := lenient.cancel.Do(t.Context(), g.nodes[1], 1)
 
-		requireFails(t, err, bridge.ErrFinal, raft.NotAppended)
+		requireFails(t, err, callerr.ErrFinal, raft.NotAppended)
 		require.ErrorContains(t, err, "the leader logs the stack")
 		g.requireSound()
 	})

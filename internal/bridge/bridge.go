@@ -1,19 +1,18 @@
 // Package bridge holds the internal interfaces between the packages cluster, node, typed and service. It lets them call
 // each other without adding to their public APIs.
+//
+// It has only interfaces, the values that cross them, and the handles that public types embed. The errors that several of those
+// packages know are in package callerr.
 package bridge
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/raft"
 )
-
-// ErrNoGroup is cluster.ErrNoGroup.
-var ErrNoGroup = errors.New("no such group")
 
 // Command holds the values of the node.ApplyOption arguments that were passed with one command.
 type Command struct {

@@ -1,7 +1,6 @@
 package bridge
 
 import (
-	"errors"
 	"time"
 )
 
@@ -15,9 +14,6 @@ const (
 // HeldWarning identifies the health warning that a restore has paused the application's background work (raftctl's
 // --hold).
 const HeldWarning = "held"
-
-// ErrUndelivered is typed.ErrUndelivered.
-var ErrUndelivered = errors.New("events may be undelivered")
 
 // DeletionPatience limits how long deleting a group waits for typed.Feed events to reach their consumers.
 const DeletionPatience = time.Minute

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/callcount"
 	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/internal/kv"
 	"github.com/jraft-go/jraft/raft"
@@ -27,7 +28,7 @@ type Machine interface {
 	// addition to its ID.
 	SetGroupName(name func() string)
 	// CountIn makes the state machine count its commands and queries in the given Calls.
-	CountIn(*Calls)
+	CountIn(*callcount.Calls)
 	// CompareAfterChanges makes the members compare their states after a change, with the given delay ±50%.
 	CompareAfterChanges(about time.Duration)
 	// Gate returns a description (schema) of the commands that the machine can decode, and a function that checks a

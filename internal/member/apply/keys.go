@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -95,10 +95,10 @@ func (k *keys) take(c *message.Session, limits keytable.Limits, index raft.Index
 		}
 		return refused(raft.NotAppended, "%w", errOtherBytes)
 	case reply[0] == keytable.ReplyExpired:
-		return refused(raft.Unknown, "%w", bridge.KeyExpired{Now: keytable.TimeOf(reply)})
+		return refused(raft.Unknown, "%w", callerr.KeyExpired{Now: keytable.TimeOf(reply)})
 	case reply[0] == keytable.ReplyFull:
-		full := bridge.Delayed{Err: raft.ErrBusy, Wait: keytable.WaitOf(reply)}
-		return refused(raft.NotAppended, "%w: the group has %d idempotency keys; retry in %v", bridge.KeyUnused(full), limits.Keys, full.Wait)
+		full := callerr.Delayed{Err: raft.ErrBusy, Wait: keytable.WaitOf(reply)}
+		return refused(raft.NotAppended, "%w: the group has %d idempotency keys; retry in %v", callerr.KeyUnused(full), limits.Keys, full.Wait)
 	}
 	first := k.recall(c)
 	return first.again()
@@ -106,8 +106,8 @@ func (k *keys) take(c *message.Session, limits keytable.Limits, index raft.Index
 
 // IsKeyRefusal reports whether the table of keys has refused a command, so that an immediate retry is useless.
 func IsKeyRefusal(err error) bool {
-	_, delayed := errors.AsType[bridge.Delayed](err)
-	return errors.Is(err, raft.ErrKeyExpired) || (delayed && errors.Is(err, bridge.ErrKeyUnused))
+	_, delayed := errors.AsType[callerr.Delayed](err)
+	return errors.Is(err, raft.ErrKeyExpired) || (delayed && errors.Is(err, callerr.ErrKeyUnused))
 }
 
 // recall returns the stored answer to a command, or zero if there is none.

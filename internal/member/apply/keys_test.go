@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/keytable"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -65,7 +65,7 @@ func TestKeysAreAppliedOnceHoweverEntriesAreBatched(t *testing.T) {
 			b.a.sessions.rollBack()
 			for i, got := range b.applyTimed(list...) {
 				require.Equal(t, a.applyTimed(list[i])[0], got, "seed %d", seed)
-				full, expired = full || errors.Is(got.err, raft.ErrBusy), expired || errors.As(got.err, new(bridge.KeyExpired))
+				full, expired = full || errors.Is(got.err, raft.ErrBusy), expired || errors.As(got.err, new(callerr.KeyExpired))
 				require.NotErrorIs(t, got.err, ErrNoResult, "seed %d", seed)
 				if command := string(list[i].Command); got.err == nil && command != "" {
 					if first, repeated := results[command]; repeated {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 )
 
 // result is a command's result, cached to answer retries. It is encoded at once, because the caller may modify the
@@ -137,8 +137,8 @@ func encodeError(err error) (b []byte) {
 	}
 	defer func() { _ = recover() }()
 	b = append([]byte{resultError}, err.Error()...)
-	if own, ok := errors.AsType[*bridge.StatusError](err); ok {
-		return fmt.Append(b, statusMark, bridge.StatusOf(own))
+	if own, ok := errors.AsType[*callerr.StatusError](err); ok {
+		return fmt.Append(b, statusMark, callerr.StatusOf(own))
 	}
 	if bytes.Contains(b, []byte(statusMark)) {
 		// The text may quote a client, who must not be able to choose the status.
@@ -158,7 +158,7 @@ func decodeError(text string) error {
 		case err == nil && status == 0:
 			return errors.New(text[:end])
 		case status >= 400 && status <= 599:
-			return bridge.NewStatusError(status, text[:end])
+			return callerr.NewStatusError(status, text[:end])
 		}
 	}
 	return errors.New(text)

@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 )
 
 func TestARetryGetsTheStatusOfItsError(t *testing.T) {
-	refusal := fmt.Errorf("order 7: %w", bridge.NewStatusError(404, "not found"))
-	want := bridge.NewStatusError(404, "order 7: not found")
+	refusal := fmt.Errorf("order 7: %w", callerr.NewStatusError(404, "not found"))
+	want := callerr.NewStatusError(404, "order 7: not found")
 	require.Equal(t, "\x09order 7: not found; service.Error status 404", string(resultOf(refusal).encoded), "this format never changes")
 
 	l := newSessionLog(t, &tape{result: func(string) any { return refusal }})
@@ -33,7 +33,7 @@ func FuzzStoredError(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		require.Error(t, decodeError(text))
-		for _, err := range []error{errors.New(text), bridge.NewStatusError(410, text)} {
+		for _, err := range []error{errors.New(text), callerr.NewStatusError(410, text)} {
 			require.Equal(t, err, decodeError(string(encodeError(err)[1:])))
 		}
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/message"
@@ -150,7 +151,7 @@ func TestWrongCommandLines(t *testing.T) {
 		{"state"}, {"state", "a", "b"}, {"state", "a", "--before=0"}, {"state", "a", "--from=1"},
 		{"log", "a", "--from=5", "--before=5"}, {"verify", "a", "--before=1"}, {}, {"stat", "."}, {"."},
 	} {
-		require.ErrorAs(t, newShop().inspect(args...).err, new(bridge.WrongSetting), "%v", args)
+		require.ErrorAs(t, newShop().inspect(args...).err, new(badsetting.Error), "%v", args)
 	}
 	require.Equal(t, usage, newShop().inspect("help").stdout)
 }

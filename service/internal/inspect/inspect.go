@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 	"unicode"
 
+	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
 	"github.com/jraft-go/jraft/internal/kv"
@@ -154,10 +155,10 @@ func (r *request) fork() (part *request, end func()) {
 
 func (a *arguments) paths() []string { return append([]string{a.path}, a.morePaths...) }
 
-// Run executes a command line that [IsCommand] accepts. It returns usage errors as a [bridge.WrongSetting].
+// Run executes a command line that [IsCommand] accepts. It returns usage errors as a [badsetting.Error].
 func (p Program) Run(ctx context.Context, args []string) error {
 	if len(args) == 1 {
-		return bridge.Setting(fmt.Errorf(`inspect: %w; see "inspect help"`, errNoVerb))
+		return badsetting.Mark(fmt.Errorf(`inspect: %w; see "inspect help"`, errNoVerb))
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -171,7 +172,7 @@ func (p Program) Run(ctx context.Context, args []string) error {
 		return err
 	}
 	if err != nil {
-		return bridge.Setting(fmt.Errorf(`inspect %s: %w; see "inspect help"`, r.verb, err))
+		return badsetting.Mark(fmt.Errorf(`inspect %s: %w; see "inspect help"`, r.verb, err))
 	}
 	if r.State != nil {
 		defer r.showProgress()()

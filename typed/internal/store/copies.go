@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed/internal/btree"
 	"github.com/jraft-go/jraft/typed/internal/statetype"
@@ -35,7 +35,7 @@ const yieldEvery = 256
 var ErrInterrupted = errors.New("the query was interrupted")
 
 var errTooManyCopies = fmt.Errorf("%w: %d earlier queries of this member have been running for over %v, each on its own "+
-	"copy of the state; retry later, or ask another member", bridge.ErrLongQueries, maxOldCopies, oldCopyAge)
+	"copy of the state; retry later, or ask another member", callerr.ErrLongQueries, maxOldCopies, oldCopyAge)
 
 // sharedCopy is the state between two uses of the write lock. All queries that begin in that time share it.
 type sharedCopy struct {

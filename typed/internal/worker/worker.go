@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -185,7 +185,7 @@ func (w *Worker) Trouble() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	// Warn at once about an error that retries can't fix, such as a command that panics.
-	final := errors.Is(w.lastErr, bridge.ErrFinal)
+	final := errors.Is(w.lastErr, callerr.ErrFinal)
 	if w.ctx.Err() != nil || w.since.IsZero() || (time.Since(w.since) < Tolerated && !final) {
 		return ""
 	}

@@ -1,20 +1,10 @@
-package bridge
+package routecalls
 
 import (
 	"sync"
 
 	"github.com/jraft-go/jraft/raft"
 )
-
-// QueryMismatch is the error of a query that no replica's program defines as the caller's does. A process with another
-// program may be able to serve the request.
-type QueryMismatch struct{ Err error }
-
-// Error implements error.
-func (e QueryMismatch) Error() string { return e.Err.Error() }
-
-// Unwrap is for [errors.Is].
-func (e QueryMismatch) Unwrap() error { return e.Err }
 
 // LeaderHint is the part of a [Request] in which package cluster records who leads the group that the client has named.
 type LeaderHint struct {

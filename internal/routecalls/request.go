@@ -1,4 +1,6 @@
-package bridge
+// Package routecalls records what the commands and queries of one HTTP request have done, so that package service can tell the
+// client whether to retry, and where.
+package routecalls
 
 import (
 	"context"
@@ -16,11 +18,11 @@ type Request struct {
 	Hint LeaderHint
 
 	mu    sync.Mutex
-	calls RouteCalls
+	calls Summary
 }
 
-// RouteCalls sums up the calls of one request.
-type RouteCalls struct {
+// Summary sums up the calls of one request.
+type Summary struct {
 	// Failure is the error of the last call, or nil.
 	Failure error
 	// Own is the last error that a plain state machine's command or query has itself returned, or nil.
@@ -46,7 +48,7 @@ func RequestOf(ctx context.Context) *Request {
 	return r
 }
 
-func (r *Request) update(f func(*RouteCalls)) {
+func (r *Request) update(f func(*Summary)) {
 	if r != nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -55,27 +57,27 @@ func (r *Request) update(f func(*RouteCalls)) {
 }
 
 // Calls returns what has been recorded so far.
-func (r *Request) Calls() (calls RouteCalls) {
-	r.update(func(c *RouteCalls) { calls = *c })
+func (r *Request) Calls() (calls Summary) {
+	r.update(func(c *Summary) { calls = *c })
 	return calls
 }
 
 // NoteRead records the end of a read.
-func (r *Request) NoteRead(err error) { r.update(func(c *RouteCalls) { c.Failure = err }) }
+func (r *Request) NoteRead(err error) { r.update(func(c *Summary) { c.Failure = err }) }
 
 // NoteCommand records the end of a command.
 func (r *Request) NoteCommand(err error) {
-	r.update(func(c *RouteCalls) { c.Failure, c.Applied = err, c.Applied || raft.OutcomeOf(err) == raft.Committed })
+	r.update(func(c *Summary) { c.Failure, c.Applied = err, c.Applied || raft.OutcomeOf(err) == raft.Committed })
 }
 
 // NoteOwn records an error of the program's own code.
-func (r *Request) NoteOwn(err error) { r.update(func(c *RouteCalls) { c.Own = err }) }
+func (r *Request) NoteOwn(err error) { r.update(func(c *Summary) { c.Own = err }) }
 
 // NoteUnprotected records a command that a retry of the request would apply again.
-func (r *Request) NoteUnprotected() { r.update(func(c *RouteCalls) { c.Unprotected = true }) }
+func (r *Request) NoteUnprotected() { r.update(func(c *Summary) { c.Unprotected = true }) }
 
 // DeclareIdempotent records that the route may run more than once.
-func (r *Request) DeclareIdempotent() { r.update(func(c *RouteCalls) { c.Idempotent = true }) }
+func (r *Request) DeclareIdempotent() { r.update(func(c *Summary) { c.Idempotent = true }) }
 
 // IsRetry reports whether ctx belongs to a client's retry, in which a command without a key might be applied twice.
 func IsRetry(ctx context.Context) bool {

@@ -1,4 +1,4 @@
-package bridge
+package callerr
 
 import (
 	"errors"
@@ -8,20 +8,19 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// ErrArgument is wrapped by the error of a typed call whose argument no member would accept.
-var ErrArgument = errors.New("the argument can't be encoded")
+// This file has the errors that say what is known about an idempotency key.
 
-// Delayed wraps a temporary error, and says how long the caller should wait before retrying.
-type Delayed struct {
-	Err  error
-	Wait time.Duration
-}
+// ErrKeyUnused marks a rejected command whose idempotency key is known to be unused, so no earlier attempt was applied
+// either. Only then may the client be told that nothing has changed. errors.Is matches it across processes.
+var ErrKeyUnused = errors.New("no command has run with the key")
 
-// Error implements error.
-func (d Delayed) Error() string { return d.Err.Error() }
+// KeyUnused wraps err so that it also matches [ErrKeyUnused]. The error's text is unchanged. KeyUnused returns nil if
+// err is nil.
+func KeyUnused(err error) error { return withMark(err, ErrKeyUnused) }
 
-// Unwrap is for [errors.Is].
-func (d Delayed) Unwrap() error { return d.Err }
+// ErrKeyUnchecked warns that, although this call was rejected, an earlier call with the same idempotency key may have
+// been applied. Its opposite is [ErrKeyUnused].
+var ErrKeyUnchecked = errors.New("an earlier call with the key may have been applied, so keep the key")
 
 // KeyExpired is [raft.ErrKeyExpired] with the time at which the group has rejected the key.
 type KeyExpired struct {
@@ -38,7 +37,7 @@ func (e KeyExpired) Error() string {
 // Unwrap is for [errors.Is].
 func (e KeyExpired) Unwrap() error { return raft.ErrKeyExpired }
 
-// ErrKeyIgnored means that a client has retried a request (see [IsRetry]), but the handler did not pass the
+// ErrKeyIgnored means that a client has retried a request (see routecalls.IsRetry), but the handler did not pass the
 // idempotency key to the command. The command is rejected, because it might be applied twice.
 var ErrKeyIgnored = errors.New("the request is the retry of one that may have been applied, and its route ignores the " +
 	"idempotency key, so the retry has not run")

@@ -1,4 +1,4 @@
-package bridge
+package callerr
 
 import "errors"
 
@@ -9,18 +9,6 @@ var ErrFinal = errors.New("a retry would fail in the same way")
 // Final wraps err so that it also matches [ErrFinal], which means that retrying is useless. The error's text is
 // unchanged. Final returns nil if err is nil.
 func Final(err error) error { return withMark(err, ErrFinal) }
-
-// ErrKeyUnused marks a rejected command whose idempotency key is known to be unused, so no earlier attempt was applied
-// either. Only then may the client be told that nothing has changed. errors.Is matches it across processes.
-var ErrKeyUnused = errors.New("no command has run with the key")
-
-// KeyUnused wraps err so that it also matches [ErrKeyUnused]. The error's text is unchanged. KeyUnused returns nil if
-// err is nil.
-func KeyUnused(err error) error { return withMark(err, ErrKeyUnused) }
-
-// ErrKeyUnchecked warns that, although this call was rejected, an earlier call with the same idempotency key may have
-// been applied. Its opposite is [ErrKeyUnused].
-var ErrKeyUnchecked = errors.New("an earlier call with the key may have been applied, so keep the key")
 
 func withMark(err, mark error) error {
 	if err == nil {

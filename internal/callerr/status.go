@@ -1,4 +1,4 @@
-package bridge
+package callerr
 
 // StatusError is the error that service.Error returns. The applier stores its status with a command's result.
 type StatusError struct {

@@ -1,4 +1,4 @@
-package bridge
+package lazytimeout
 
 import (
 	"context"
@@ -13,18 +13,18 @@ import (
 
 func TestTimeoutEndsAsAnOrdinaryContextDoes(t *testing.T) {
 	for name, c := range map[string]struct {
-		end  func(*Timeout, context.CancelFunc)
+		end  func(*Context, context.CancelFunc)
 		want error
 	}{
-		"time":    {func(*Timeout, context.CancelFunc) { time.Sleep(time.Second) }, context.DeadlineExceeded},
-		"parent":  {func(_ *Timeout, cancel context.CancelFunc) { cancel() }, context.Canceled},
-		"release": {func(ctx *Timeout, _ context.CancelFunc) { ctx.Release() }, context.Canceled},
+		"time":    {func(*Context, context.CancelFunc) { time.Sleep(time.Second) }, context.DeadlineExceeded},
+		"parent":  {func(_ *Context, cancel context.CancelFunc) { cancel() }, context.Canceled},
+		"release": {func(ctx *Context, _ context.CancelFunc) { ctx.Release() }, context.Canceled},
 	} {
 		for _, started := range []bool{false, true} {
 			bubble.Test(t, func(t *testing.T) {
 				parent, cancel := context.WithTimeout(t.Context(), time.Hour)
 				defer cancel()
-				ctx := NewTimeout(parent, time.Second)
+				ctx := New(parent, time.Second)
 				defer ctx.Release()
 				if started {
 					ctx.Done()

@@ -1,4 +1,5 @@
-package bridge
+// Package callcount counts the calls of each command and query of package typed, for the metrics of package node.
+package callcount
 
 import (
 	"fmt"
