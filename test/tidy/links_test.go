@@ -45,6 +45,7 @@ var released = []string{
 	"docs/BACKUPS.md#a-restore-into-a-shorter-log", "docs/KEY_SPACE.md", "docs/UNDO.md",
 	"docs/RUNBOOK.md#raftfewvoters", "docs/RUNBOOK.md#raftleaderchanges", "docs/RUNBOOK.md#raftnowayback",
 	"docs/RUNBOOK.md#raftpanics", "docs/RUNBOOK.md#raftrestarts", "docs/RUNBOOK.md#raftslowmember",
+	"docs/SIZING.md", "docs/internals/RUNTIME.md",
 }
 
 // pages returns the Markdown files.
