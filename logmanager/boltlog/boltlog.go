@@ -1,9 +1,3 @@
-// Package boltlog keeps logs in a bbolt file, as a [logmanager.Store]. Use it if you want the log
-// in a widely used format. It is slower than the default store, because each write copies and syncs
-// whole pages. Damage anywhere in the file is found when it is opened and loaded.
-//
-// In the file, bucket "meta" has the format version and the owner, bucket "groups" has a [record]
-// for each group, and bucket "log/"+group has the group's entries: big-endian index to frame.
 package boltlog
 
 //lint:file-ignore SA1019 Importers that pin bbolt 1.3, which has no bbolt/errors, could not tidy.
@@ -32,6 +26,9 @@ const (
 	// deleteAtOnce limits how many compacted entries one write deletes, unless disk space is low.
 	deleteAtOnce = 10_000
 
+	// fillPercent packs pages more tightly than by default, because keys are inserted in increasing order.
+	fillPercent = 0.9
+
 	// newFile is the transaction ID that bbolt stores in a newly created file. A higher ID means that the file has been
 	// written to.
 	newFile = 1
@@ -56,6 +53,11 @@ type Options struct {
 type Store struct {
 	file
 	files vfs.FS // the file system, used for operations on the file's directory
+	// dir is the directory that has the file, which differs from that of its path if that is a symbolic link.
+	dir    string
+	logger *slog.Logger
+	// wrapCut is nil, except in tests that inject faults into a cut.
+	wrapCut func(pageFile) pageFile
 	// largest is the size of the largest encoded entry loaded or written so far.
 	largest atomic.Int64
 
@@ -66,6 +68,8 @@ type Store struct {
 	// used is the file offset at which bbolt's last page ends. The rest of the file is preallocated space.
 	used     int64
 	reserved int64 // the offset up to which the file's disk space is known to be allocated
+
+	shrinking shrinking
 }
 
 var (
@@ -73,16 +77,17 @@ var (
 	_ logmanager.CheckedStore = (*Store)(nil)
 )
 
-// Check implements [logmanager.CheckedStore].
+// Check implements [logmanager.CheckedStore]. A member calls it every second, so it also does a step of shrinking the
+// file, if the store has been written to.
 func (s *Store) Check() error {
-	there, err := os.Stat(s.f.Name())
+	there, err := os.Stat(s.path)
 	held, failed := s.f.Stat()
 	if errors.Is(err, fs.ErrNotExist) ||
 		(err == nil && failed == nil && !os.SameFile(there, held)) {
 		return fmt.Errorf("bolt log: %w: %s was removed, moved or replaced while it was in use",
-			raft.ErrLostLog, s.f.Name())
+			raft.ErrLostLog, s.path)
 	}
-	return nil
+	return s.shrinkUnasked()
 }
 
 func logBucket(g raft.GroupID) []byte { return []byte("log/" + g) }
@@ -91,7 +96,7 @@ func key(i raft.Index) []byte { return binary.BigEndian.AppendUint64(nil, uint64
 
 // view runs a read-only transaction. The string what names the operation in errors.
 func (s *Store) view(what string, read func(*bbolt.Tx) error) error {
-	return failure(what, s.guard(func() error { return s.db.View(read) }))
+	return failure(what, s.read(read))
 }
 
 // Load reads the whole log of the group once, to find its terms and configurations, and to verify
@@ -192,7 +197,10 @@ func (s *Store) Write(batch []logmanager.Write) error {
 	if errors.Is(err, logmanager.ErrAgain) {
 		s.compactWithin(batch)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return s.shrink()
 }
 
 // commit executes batch in one transaction. Any error but [logmanager.ErrAgain] fails the store permanently.
@@ -200,34 +208,33 @@ func (s *Store) commit(batch []logmanager.Write) error {
 	if s.failed != nil {
 		return s.failed
 	}
-	err := failure("write", s.guard(func() error {
-		return s.db.Update(func(tx *bbolt.Tx) error {
-			changed := map[raft.GroupID]*record{}
-			for i := range batch {
-				w := &batch[i]
-				if err := w.Group.Validate(); err != nil {
-					return err
-				}
-				r := changed[w.Group]
-				if r == nil {
-					var err error
-					if r, err = readRecord(tx, w.Group); err != nil {
-						return err
-					}
-					changed[w.Group] = r
-				}
-				if err := s.write(tx, w, r); err != nil {
-					return err
-				}
+	err := failure("write", s.update(func(tx *bbolt.Tx) error {
+		changed := map[raft.GroupID]*record{}
+		for i := range batch {
+			w := &batch[i]
+			if err := w.Group.Validate(); err != nil {
+				return err
 			}
-			return writeRecords(tx, changed)
-		})
+			r := changed[w.Group]
+			if r == nil {
+				var err error
+				if r, err = readRecord(tx, w.Group); err != nil {
+					return err
+				}
+				changed[w.Group] = r
+			}
+			if err := s.write(tx, w, r); err != nil {
+				return err
+			}
+		}
+		return writeRecords(tx, changed)
 	}))
 	s.full = repeatable(err)
 	if s.full {
 		return fmt.Errorf("%w: %w", logmanager.ErrAgain, err)
 	}
 	if err == nil {
+		s.shrinking.written = true
 		err = s.refill()
 	}
 	s.failed = err
@@ -246,8 +253,7 @@ func (s *Store) write(tx *bbolt.Tx, w *logmanager.Write, r *record) error {
 	if err != nil {
 		return err
 	}
-	// Keys are inserted in increasing order, so pages can be packed more tightly than by default.
-	b.FillPercent = 0.9
+	b.FillPercent = fillPercent
 	if w.Truncate != 0 && w.Truncate <= r.base.Index {
 		return fmt.Errorf("group %s: can't truncate from entry %d: the log begins after %v", w.Group,
 			w.Truncate, r.base)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"hash/fnv"
 	"io"
 
 	"github.com/jraft-go/jraft/internal/format"
@@ -65,7 +64,7 @@ func checkFile(file io.ReaderAt, size int64) (transaction uint64, err error) {
 	if err := c.take(0, 2); err != nil {
 		return 0, err
 	}
-	if err := c.freelist(order.Uint64(newest[32:])); err != nil {
+	if _, _, err := c.freelist(order.Uint64(newest[32:])); err != nil {
 		return 0, err
 	}
 	if err := c.tree(order.Uint64(newest[16:]), nil, nil, c.bucket); err != nil {
@@ -93,11 +92,9 @@ func (c *checker) newestMeta(size int64) ([]byte, error) {
 			return nil, truncated(err)
 		}
 		m := page[pageHead:]
-		sum := fnv.New64a()
-		_, _ = sum.Write(m[:metaBytes-8]) // a hash never fails
 		if order.Uint64(page) != uint64(i) || order.Uint16(page[8:]) != metaPage ||
 			order.Uint32(m) != metaMagic ||
-			order.Uint64(m[56:]) != sum.Sum64() || order.Uint64(m[48:])%2 != uint64(i) {
+			order.Uint64(m[56:]) != metaSum(m) || order.Uint64(m[48:])%2 != uint64(i) {
 			return nil, damage("meta page %d has the wrong checksum", i)
 		}
 		if v := order.Uint32(m[4:]); v != metaVersion {
@@ -161,25 +158,27 @@ func (c *checker) read(id uint64) ([]byte, error) {
 	return page, nil
 }
 
-// freelist checks that free pages are not in use.
-func (c *checker) freelist(id uint64) error {
+// freelist checks that free pages are not in use. It returns their IDs, and how many pages the list itself takes.
+func (c *checker) freelist(id uint64) (free []uint64, listPages uint64, err error) {
 	page, err := c.read(id)
 	if err != nil {
-		return err
+		return nil, 0, err
 	}
 	ids, n := page[pageHead:], uint64(order.Uint16(page[10:]))
 	if n == manyFree {
 		n, ids = order.Uint64(ids), ids[8:]
 	}
 	if order.Uint16(page[8:]) != freelistPage || n > uint64(len(ids)/8) {
-		return damage("page %d is not a list of %d free pages", id, n)
+		return nil, 0, damage("page %d is not a list of %d free pages", id, n)
 	}
-	for i := range n {
-		if err := c.take(order.Uint64(ids[8*i:]), 1); err != nil {
-			return err
+	free = make([]uint64, n)
+	for i := range free {
+		free[i] = order.Uint64(ids[8*i:])
+		if err := c.take(free[i], 1); err != nil {
+			return nil, 0, err
 		}
 	}
-	return nil
+	return free, uint64(int64(len(page)) / c.pageSize), nil
 }
 
 // visit is called with each element of a leaf.

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,11 @@ import (
 
 // file wraps an open bbolt file, and survives the panics that corruption can cause in bbolt.
 type file struct {
+	// path is the name by which the file was opened.
+	path string
+	// reading is held for reading during a read transaction, and for writing while db and f are replaced. Only the
+	// goroutine that writes replaces them, so it uses them without the lock.
+	reading  sync.RWMutex
 	db       *bbolt.DB
 	f        *os.File
 	panicked atomic.Bool // bbolt has panicked, and may never release its own locks
@@ -27,17 +33,48 @@ type file struct {
 
 // open opens the file and locks it.
 func (s *file) open(path string, readOnly bool) error {
-	err := s.guard(func() (err error) {
-		s.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second, ReadOnly: readOnly,
-			OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
-				if s.f, err = os.OpenFile(name, flag, mode); err == nil && !readOnly {
-					vfs.OverwriteInPlace(s.f)
-				}
-				return s.f, err
-			}})
+	s.path = path
+	return s.openWith(readOnly, func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
+		if s.f, err = os.OpenFile(name, flag, mode); err == nil && !readOnly {
+			vfs.OverwriteInPlace(s.f)
+		}
+		return s.f, err
+	})
+}
+
+// reopen makes bbolt read the file anew, through next, which is a [duplicate] of s.f. It fails unless the given
+// transaction is still the last one. The caller holds s.reading.
+func (s *file) reopen(next *os.File, transaction uint64) error {
+	closeForReopen(s.db, s.f)
+	s.f = next
+	err := s.openWith(false, func(string, int, os.FileMode) (*os.File, error) { return next, nil })
+	if err != nil {
+		return err
+	}
+	return s.guard(func() error {
+		return s.db.View(func(tx *bbolt.Tx) error {
+			if uint64(tx.ID()) != transaction {
+				return errors.New("another process has written to it")
+			}
+			return nil
+		})
+	})
+}
+
+// openWith lets bbolt lock and map the file that openFile returns. After an error, s.db is unchanged.
+func (s *file) openWith(readOnly bool, openFile func(string, int, os.FileMode) (*os.File, error)) error {
+	err := s.guard(func() error {
+		// Shrinking relies on this type of list, which allocates the lowest free pages first.
+		db, err := bbolt.Open(s.path, 0o600, &bbolt.Options{
+			Timeout: time.Second, ReadOnly: readOnly, OpenFile: openFile, FreelistType: bbolt.FreelistArrayType,
+		})
+		if err == nil {
+			s.db = db
+		}
 		return err
 	})
 	if s.panicked.Load() && s.f != nil {
+		s.released = true
 		return errors.Join(err, release(s.f))
 	}
 	switch {
@@ -48,6 +85,18 @@ func (s *file) open(path string, readOnly bool) error {
 		return fmt.Errorf("%w: %w", raft.ErrCorrupt, err)
 	}
 	return err
+}
+
+// read runs a read-only transaction.
+func (s *file) read(do func(*bbolt.Tx) error) error {
+	s.reading.RLock()
+	defer s.reading.RUnlock()
+	return s.guard(func() error { return s.db.View(do) })
+}
+
+// update runs a transaction that writes.
+func (s *file) update(do func(*bbolt.Tx) error) error {
+	return s.guard(func() error { return s.db.Update(do) })
 }
 
 // guard turns a panic, or an access to unmapped memory, into an error. Both can happen because

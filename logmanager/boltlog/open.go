@@ -16,8 +16,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Open opens or creates the file, and locks it. A file of format version 1 is migrated, after which the release that
-// wrote it can no longer read it.
+// Open opens or creates the file, and locks it. It creates the file's directory if that is missing. A file of format
+// version 1 is migrated, after which the release that wrote it can no longer read it.
 //
 // If another process keeps the lock for more than a second, the error says so. Other errors wrap
 // [raft.ErrWrongCluster], [raft.ErrFormat], [raft.ErrCorrupt] or [raft.ErrDiskFull].
@@ -27,11 +27,14 @@ func openOn(files vfs.FS, path string, o Options) (*Store, error) {
 	if err := errors.Join(o.Peer.Validate(), raft.ValidateCluster(o.Cluster)); err != nil {
 		return nil, fmt.Errorf("bolt log: %w", err)
 	}
+	if err := files.MkdirAll(filepath.Dir(path)); err != nil {
+		return nil, failure("open "+path, err)
+	}
 	transaction, err := check(path)
 	if err != nil {
 		return nil, failure("open "+path, err)
 	}
-	s := &Store{files: files}
+	s := &Store{files: files, logger: cmp.Or(o.Logger, logs.Default())}
 	if err := s.open(path, false); err != nil {
 		// If the disk filled up while bbolt was initializing a new file, empty the file. The next Open would otherwise
 		// report it as corrupt.
@@ -40,21 +43,26 @@ func openOn(files vfs.FS, path string, o Options) (*Store, error) {
 		}
 		return nil, failure("open "+path, err)
 	}
+	s.dir = realDir(path)
 	// The transaction and the directory sync are needed even if nothing changes. They make durable any data that the
 	// previous process left only in the page cache, because it was killed or its sync failed.
-	err = s.guard(func() error {
-		return s.db.Update(func(tx *bbolt.Tx) error {
-			return claim(tx, path, o, transaction <= newFile)
-		})
-	})
+	err = s.update(func(tx *bbolt.Tx) error { return claim(tx, path, o, transaction <= newFile) })
 	if err == nil {
-		err = files.SyncDir(filepath.Dir(path))
+		err = files.SyncDir(s.dir)
 	}
 	if err != nil {
 		return nil, errors.Join(failure("open", err), s.close())
 	}
-	vfs.WarnIfCopied(cmp.Or(o.Logger, logs.Default()), path, vfs.WhyCopied(s.f))
+	vfs.WarnIfCopied(s.logger, path, vfs.WhyCopied(s.f))
 	return s, nil
+}
+
+// realDir returns the directory that has the file at path, after following symbolic links where that is possible.
+func realDir(path string) string {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	return filepath.Dir(path)
 }
 
 // claim writes the format version, cluster name and peer ID to a new file. In an existing file it verifies them, and

@@ -35,6 +35,12 @@ func TestOpenSyncsTheDirectory(t *testing.T) {
 	}
 }
 
+func TestOpenCreatesTheDirectory(t *testing.T) {
+	s, err := Open(filepath.Join(t.TempDir(), "data", "n1", "log.db"), owner)
+	require.NoError(t, err)
+	require.NoError(t, s.Close())
+}
+
 func TestOnlyAWriteWithoutSpaceIsRepeated(t *testing.T) {
 	require.True(t, repeatable(&fs.PathError{Op: "write", Err: syscall.ENOSPC}))
 	require.False(t, repeatable(&fs.PathError{Op: "write", Err: syscall.EIO}))

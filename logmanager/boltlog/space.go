@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"math"
-	"path/filepath"
 
 	"go.etcd.io/bbolt"
 
@@ -14,8 +13,8 @@ import (
 )
 
 // bbolt copies every page that it changes, so even storing a vote or deleting entries needs free space. To keep such
-// writes working on a full disk, the store preallocates space by writing zeros at the end of its file. The file never
-// shrinks, but its free pages count as available space.
+// writes working on a full disk, the store preallocates space by writing zeros at the end of its file. The file's
+// free pages count as available space too.
 const (
 	// reserveStep is the minimum disk space that the store preallocates at the end of its file, and the unit in which
 	// it preallocates more.
@@ -49,7 +48,7 @@ func (s *Store) Room() int64 {
 
 // diskFree returns the free disk space, or math.MaxInt64 if it is unknown.
 func (s *Store) diskFree() int64 {
-	free, err := s.files.Free(filepath.Dir(s.f.Name()))
+	free, err := s.files.Free(s.dir)
 	if err != nil {
 		return math.MaxInt64
 	}
