@@ -2,6 +2,7 @@ package tidy
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"strings"
 	"testing"
@@ -15,7 +16,8 @@ import (
 // stands one ```go block, which equals what the file has between its lines "// readme:begin" and
 // "// readme:end" (without an end: all the rest; several such parts are joined by an empty line,
 // each without its common indentation). So that readers can run it, a test's clause "package
-// x_test" reads as "package main", and "func Example...() {" as "func main() {".
+// x_test" reads as "package main", and "func Example...() {" as "func main() {". With path:Func in
+// the first line, only the parts inside that function count.
 const (
 	partBegin = "// readme:begin"
 	partEnd   = "// readme:end"
@@ -58,14 +60,20 @@ func readme(t *tree) []string {
 	return out
 }
 
-// part returns what the README has to show of the file, or "".
-func part(t *tree, p string) string {
+// part returns what a page has to show of the file or of path:Func, or "".
+func part(t *tree, reference string) string {
+	p, function, _ := strings.Cut(reference, ":")
 	var parts []string
 	for _, f := range t.sources {
 		if f.path != p {
 			continue
 		}
-		_, rest, more := strings.Cut(f.src, partBegin+"\n")
+		src := f.src
+		if function != "" {
+			_, src, _ = strings.Cut(src, "\nfunc "+function+"(")
+			src, _, _ = strings.Cut(src, "\n}\n")
+		}
+		_, rest, more := strings.Cut(src, partBegin+"\n")
 		for more {
 			var one string
 			one, rest, _ = strings.Cut(rest, partEnd)
@@ -133,4 +141,12 @@ func TestReadme(t *testing.T) {
 		files{"README.md": "<!-- example:" + hello + " -->\nno code\n"},
 	)
 	testRule(t, readme, inner, files{})
+
+	function := func(name, shown string) files {
+		f := maps.Clone(inner)
+		f["x/a.go"] = inner[hello] + "func g() {\n\t" + partBegin + "\n\tc()\n\t" + partEnd + "\n}\n"
+		f["docs/A.md"] = block("x/a.go:"+name, shown)["README.md"]
+		return f
+	}
+	testRule(t, readme, function("g", "c()\n"), function("f", "c()\n"), function("h", "c()\n"))
 }
