@@ -1,6 +1,6 @@
 // Package admin serves a member's operations over HTTP: liveness and readiness probes, a status
 // page for the browser, and the API that raftctl uses for membership changes, backups and restores.
-// Package service mounts it for you, at /raft/. https://github.com/jraft-go/jraft/blob/main/docs/RAFTCTL.md lists the
+// Package service mounts it for you, at /raft/. https://github.com/jraft-go/jraft/blob/main/docs/ADMIN_API.md lists the
 // routes.
 //
 // A program with its own server mounts [Handler] for a member, [PilotHandler] for one with an
@@ -74,7 +74,8 @@ func WithReady(f func() error) Option {
 //	POST /snapshot  takes a snapshot
 //	POST /verify    compares the states of all members; 200 also if they differ
 //	POST /backup    the response is a backup with everything that was acknowledged before. With
-//	                stale=true it has what this member has applied, and needs no leader
+//	                stale=true it has what this member has applied, and needs no leader.
+//	                With diverged=true, a member whose state has diverged takes it too
 //	POST /backup/done
 //	                records in this member's [node.Metrics] that a good backup has just been stored
 //	POST /restore   replaces the state of the whole group with the backup in the body, which

@@ -30,7 +30,8 @@ type Cluster interface{ clusterhealth.Holder }
 //	GET  /cluster/groups   the groups by name, with the filters and pages of a Host's /groups
 //	GET  /cluster/group    the id of the group with name=NAME, and the processes that have it
 //	POST /cluster/create   creates the group with name=NAME, unless it exists
-//	POST /cluster/delete   deletes the group with name=NAME, for good
+//	POST /cluster/delete   deletes the group with name=NAME, for good. With discard-events=true, it
+//	                       does not wait for undelivered events
 //	POST /cluster/stage    bootstraps a group for the backup of name=NAME that ends at index=N. It
 //	                       replaces the group of that name when its /restore succeeds. The header
 //	                       Raft-Backup-Bytes keeps it off disks without room for the backup
@@ -39,7 +40,8 @@ type Cluster interface{ clusterhealth.Holder }
 //	POST /cluster/drain    moves all replicas off the process id=ID; with retire=true for good,
 //	                       and with leaders=true only its leaders
 //	POST /cluster/undrain  lets the process id=ID take replicas and leaders again
-//	POST /cluster/pause    pauses repair and balancing, until POST /cluster/resume
+//	POST /cluster/pause    pauses repair and balancing
+//	POST /cluster/resume   ends that pause
 //
 // GET requests need no quorum, and wake no quiescent group. A drain returns when the directory group has stored it.
 //
