@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/cluster"
 	raftprom "github.com/jraft-go/jraft/contrib/prometheus"
 	"github.com/jraft-go/jraft/node"
@@ -62,7 +63,8 @@ func TestTablesOfTheManual(t *testing.T) {
 		tables["member"] = tableRows(t, raftprom.NewCollector(start(t, prometheus.NewRegistry(), "g", "n1")[0]))
 		o := node.HostOptions{ID: "n1", Dir: t.TempDir(), Transport: transport.NewNetwork(1).Transport("n1:1"),
 			Logger: slog.New(slog.DiscardHandler)}
-		c, err := cluster.Start(t.Context(), o, typed.New[struct{ Count int }](), cluster.Options{Seeds: []string{"n1:1"}})
+		c, err := cluster.Start(t.Context(), o, typed.New[struct{ Count int }](),
+			cluster.Options{Seeds: []string{"n1:1"}, Admit: autopilot.AdmitAll})
 		require.NoError(t, err)
 		t.Cleanup(func() { c.Stop(context.Background()); o.Transport.Close() })
 		tables["host"] = tableRows(t, raftprom.NewHostCollector(c.Host()))

@@ -50,14 +50,17 @@ func cell(text string) string {
 func TestTableOfFlags(t *testing.T) {
 	var set flag.FlagSet
 	service.Flags(&set, service.Config{Name: "queue"})
-	table := "| flag | default | meaning |\n|---|---|---|\n"
+	table := "| flag | meaning |\n|---|---|\n"
 	set.VisitAll(func(f *flag.Flag) {
 		value, usage := flag.UnquoteUsage(f)
 		usage, _, _ = strings.Cut(usage, " [$") // the page explains the variables once
 		if !strings.Contains(f.Usage, "`") {
 			value = "" // a switch
 		}
-		table += fmt.Sprintf("| `%s` | %s | %s |\n", strings.TrimSpace("--"+f.Name+" "+strings.ToUpper(value)), f.DefValue, cell(usage))
+		if f.DefValue != "" {
+			usage += " (default " + f.DefValue + ")"
+		}
+		table += fmt.Sprintf("| `%s` | %s |\n", strings.TrimSpace("--"+f.Name+" "+strings.ToUpper(value)), cell(usage))
 	})
 	requireTable(t, "FLAGS.md", "flags", table)
 }
