@@ -88,7 +88,7 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	}
 	f, ok := v.(*mesh.Outgoing)
 	if !ok {
-		return encoding.GetCodecV2(proto.Name).Marshal(v)
+		return marshalProto(v)
 	}
 	return mem.BufferSlice{encodeFrame(f)}, nil
 }
@@ -117,7 +117,25 @@ func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	}
 	f, ok := v.(*mesh.Incoming)
 	if !ok {
-		return encoding.GetCodecV2(proto.Name).Unmarshal(data, v)
+		return unmarshalProto(data, v)
 	}
 	return (&assembly{frame: f}).decode(data)
+}
+
+// marshalProto encodes v with the process's protobuf codec. An application may have replaced that codec through either
+// of gRPC's two interfaces, and the getter of the other interface then returns nil.
+func marshalProto(v any) (mem.BufferSlice, error) {
+	if c := encoding.GetCodec(proto.Name); c != nil {
+		b, err := c.Marshal(v)
+		return mem.BufferSlice{mem.SliceBuffer(b)}, err
+	}
+	return encoding.GetCodecV2(proto.Name).Marshal(v)
+}
+
+// unmarshalProto is the reverse of marshalProto.
+func unmarshalProto(data mem.BufferSlice, v any) error {
+	if c := encoding.GetCodec(proto.Name); c != nil {
+		return c.Unmarshal(data.Materialize(), v)
+	}
+	return encoding.GetCodecV2(proto.Name).Unmarshal(data, v)
 }

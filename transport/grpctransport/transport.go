@@ -3,6 +3,7 @@ package grpctransport
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"sync"
 	"time"
@@ -51,6 +52,11 @@ func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 	if _, ok := services[serviceName]; ok {
 		return nil,
 			errors.New("grpctransport: the server already has a transport; use one server for each")
+	}
+	if t.o.server != nil {
+		if err := describeService(); err != nil {
+			return nil, fmt.Errorf("grpctransport: describe the raft service for reflection: %w", err)
+		}
 	}
 	listener, err := t.mesh.Listen(addr)
 	if err != nil {
