@@ -98,6 +98,12 @@ func (s *outStream) Receive(f *mesh.Incoming) error {
 	return nil
 }
 
+// AwaitRetirement implements [mesh.RetiringStream]. A GOAWAY frame takes the connection out of the state Ready.
+func (s *outStream) AwaitRetirement(ctx context.Context) bool {
+	// gRPC may open a stream just before it reports that the connection is ready.
+	return s.cc.WaitForStateChange(ctx, connectivity.Connecting) && s.cc.WaitForStateChange(ctx, connectivity.Ready)
+}
+
 func (s *outStream) Close() { _ = s.cc.Close() }
 
 // callReadBytes is the read buffer size of the connection for calls. It is large so that large replies need few

@@ -20,7 +20,8 @@
 // direction only. Voters stay connected to each other; other connections close when they are idle.
 //
 // A stream that moves no bytes for three seconds is replaced. When a peer's stream ends, members
-// suspect that peer only if it does not answer a new connection.
+// suspect that peer only if it does not answer a new connection. When a server or a proxy asks for a new connection
+// (GOAWAY), as with a MaxConnectionAge, the stream moves to one without losing a message.
 //
 // Before a stream carries any message, its two ends check certificates, wire version and cluster. The connections,
 // memory and time that a client can consume are limited, both before and after this handshake.

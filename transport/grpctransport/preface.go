@@ -39,13 +39,15 @@ type sniffedConn struct {
 	t    *Transport
 	in   *mesh.Conn
 	seen int // how many bytes of the preface have been checked; used only by Read
+	// frames follows the bytes after the preface. Only Read uses it.
+	frames frameCounter
 }
 
 // Read implements [net.Conn]. It fails at the first wrong byte, where gRPC would wait for more.
 func (c *sniffedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if c.seen == len(mesh.HTTP2Preface) {
-		if err := c.in.Received(n); err != nil {
+		if err := c.in.Received(c.frames.count(b[:n])); err != nil {
 			c.t.mesh.CountBadConnection(c.Conn, err)
 			return 0, err
 		}
@@ -54,6 +56,7 @@ func (c *sniffedConn) Read(b []byte) (int, error) {
 	got := string(b[:min(n, len(mesh.HTTP2Preface)-c.seen)])
 	if got == mesh.HTTP2Preface[c.seen:c.seen+len(got)] {
 		c.seen += len(got)
+		c.frames.count(b[len(got):n])
 		return n, err
 	}
 	problem := mesh.WrongPreface(mesh.HTTP2Preface[:c.seen] + got)

@@ -51,7 +51,8 @@ func WithServer(s *grpc.Server) Option {
 //
 // The options also apply to the application's services, and limit headers to 16 KiB. Connections without a stream are
 // closed after two minutes, and dead connections after 15 seconds. To override an option, pass your own after these.
-// You may register other codecs, but don't force a codec on the whole server.
+// You may register other codecs, but don't force a codec on the whole server. If you set a MaxConnectionAge, allow a
+// few seconds of MaxConnectionAgeGrace, in which peers move their streams to new connections.
 func ServerOptions(maxMessageBytes int) []grpc.ServerOption {
 	return append(streamOptions(maxMessageBytes), grpc.ChainStreamInterceptor(markPrepared))
 }

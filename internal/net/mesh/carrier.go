@@ -47,6 +47,14 @@ type EagerStream interface {
 	TrySend(f *Outgoing) bool
 }
 
+// RetiringStream is an OutStream whose server can ask for a new connection while the stream goes on, as with the GOAWAY
+// frame of HTTP/2.
+type RetiringStream interface {
+	// AwaitRetirement returns true when the server has asked for a new connection, and false when ctx ends first. It
+	// may also return true for a connection that has broken.
+	AwaitRetirement(ctx context.Context) bool
+}
+
 // InStream is the accepting end of a stream. One goroutine uses it.
 type InStream interface {
 	// Receive reads the next frame into f. While a large frame is still arriving, it returns partial=true after each

@@ -62,8 +62,9 @@ func (l *lane) sendNow() bool {
 	return !s.unfinished
 }
 
-// sendLoop sends the queued messages, as many per frame as fit. When a certificate is about to expire, it returns a
-// new connection to switch to. It returns nil and no error when the stream has been idle for Times.Idle.
+// sendLoop sends the queued messages, as many per frame as fit. When a certificate is about to expire, or the server
+// asks for a new connection, it returns a new connection to switch to. It returns nil and no error when the stream has
+// been idle for Times.Idle.
 func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 	tick := time.NewTicker(l.t.o.Times.Ping)
 	defer tick.Stop()
@@ -75,7 +76,7 @@ func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 	defer l.setCurrent(nil)
 	more := make(chan struct{})
 	close(more)
-	ping := byte(flagPing)
+	ping, retired := byte(flagPing), s.retired
 	for last := time.Now(); ; {
 		wake := l.queue.wake
 		if err := l.sendFrame(s, ping); err != nil {
@@ -99,6 +100,9 @@ func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 				return nil, nil
 			}
 			ping = flagPing
+		case <-retired:
+			retired = nil
+			renewal.hurry()
 		case <-renewal.due.C:
 			renewal.start(ctx)
 		case next := <-renewal.made:

@@ -18,7 +18,9 @@ type outbound struct {
 	cancel   context.CancelCauseFunc
 	revision envelope.Revision // the newest protocol revision that both ends understand
 	watchdog watchdog
-	// wg tracks the goroutines that run outbound.receive and outbound.watch.
+	// retired is closed when the peer's server has asked for a new connection.
+	retired chan struct{}
+	// wg tracks the goroutines that run outbound.receive, outbound.watch and outbound.awaitRetirement.
 	wg sync.WaitGroup
 
 	// The following fields are guarded by the mutex l.writing.
@@ -39,12 +41,24 @@ func (l *lane) connect(ctx context.Context) (*outbound, error) {
 	s.watchdog.heard = time.Now()
 	s.wg.Go(s.receive)
 	s.wg.Go(s.watch)
+	if stream, ok := s.stream.(RetiringStream); ok {
+		s.wg.Go(func() { s.awaitRetirement(stream) })
+	}
 	return s, nil
+}
+
+// awaitRetirement closes s.retired when the server asks for a new connection. It ignores a server that asks at once,
+// such as a proxy that allows one stream for each connection, because a new connection would fare no better.
+func (s *outbound) awaitRetirement(stream RetiringStream) {
+	opened := time.Now()
+	if stream.AwaitRetirement(s.ctx) && time.Since(opened) >= renewPause {
+		close(s.retired)
+	}
 }
 
 // dial makes a connection and completes the handshake of its stream.
 func (l *lane) dial(ctx context.Context) (*outbound, error) {
-	s := &outbound{l: l}
+	s := &outbound{l: l, retired: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	timeout := time.AfterFunc(l.t.o.Times.Connect, func() { s.cancel(ErrConnectTime) })
 	defer timeout.Stop()
@@ -136,11 +150,11 @@ func (s *outbound) open() error {
 	return err
 }
 
-// renewal dials a replacement for a connection whose certificate is about to expire. Messages keep using the old
-// connection meanwhile.
+// renewal dials a replacement for a connection whose certificate is about to expire, or whose server has asked for a new
+// connection. Messages keep using the old connection meanwhile.
 type renewal struct {
 	l *lane
-	// expires is when a certificate of the connection that is being replaced expires.
+	// expires is when the connection that is being replaced may end.
 	expires time.Time
 	// due fires when it is time to dial a new connection, before the old one's certificate expires.
 	due *time.Timer
@@ -153,6 +167,15 @@ func (l *lane) newRenewal(expires time.Time) *renewal {
 	return &renewal{l: l, expires: expires, due: time.NewTimer(renewalDelay(expires))}
 }
 
+// hurry makes the replacement due at once, and after each failure as soon as renewPause allows. A server that has asked
+// for a new connection does not say when it will close the old one.
+func (r *renewal) hurry() {
+	r.expires = time.Now()
+	if r.made == nil {
+		r.due.Reset(0)
+	}
+}
+
 // start dials the replacement connection in the background, and delivers the result on the channel r.made. The
 // connection lasts until ctx ends.
 func (r *renewal) start(ctx context.Context) {
@@ -160,7 +183,7 @@ func (r *renewal) start(ctx context.Context) {
 	made := make(chan *outbound, 1)
 	if r.l.t.Spawn(func() {
 		s, err := r.l.connect(ctx)
-		if err != nil {
+		if err != nil && ctx.Err() == nil {
 			r.l.peer.counters.fail(err)
 		}
 		made <- s
@@ -169,8 +192,8 @@ func (r *renewal) start(ctx context.Context) {
 	}
 }
 
-// failed handles a failure to dial the replacement connection. It schedules a retry before the current connection's
-// certificate expires.
+// failed handles a failure to dial the replacement connection. It schedules a retry before the current connection
+// ends.
 func (r *renewal) failed() {
 	r.cancel()
 	r.made = nil
