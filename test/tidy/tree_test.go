@@ -131,6 +131,10 @@ func newTree(fs files, paths map[string]bool) *tree {
 			t.bad = append(t.bad, err.Error())
 			continue
 		}
+		if strings.HasSuffix(p, ".pb.go") && ast.IsGenerated(a) { // protoc decides on its names and comments
+			t.texts[p] = fs[p]
+			continue
+		}
 		f := &goFile{tree: t, path: p, dir: path.Dir(p), src: fs[p], ast: a, core: true}
 		f.test = strings.HasSuffix(p, "_test.go")
 		for d := f.dir; d != "."; d = path.Dir(d) {

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/reflection"
+
+	"github.com/jraft-go/jraft/admin/grpchealth"
+	"github.com/jraft-go/jraft/examples/grpc/internal/counterpb"
+	"github.com/jraft-go/jraft/logmanager/boltlog"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport/grpctransport"
+)
+
+// cluster is the cluster ID, which the members' certificates must name.
+const cluster = "counter"
+
+// serve runs a member until ctx ends or the member fails.
+func serve(ctx context.Context, peers []raft.Peer) error {
+	i := slices.IndexFunc(peers, func(p raft.Peer) bool { return p.ID == raft.PeerID(*id) })
+	if i < 0 || *dir == "" {
+		return errors.New("a member needs --dir, and an --id that is in --peers")
+	}
+	self, mode := peers[i], node.BootstrapNever
+	if *bootstrap {
+		mode = node.BootstrapIfEmpty
+	}
+	if err := os.MkdirAll(*dir, 0o700); err != nil {
+		return err
+	}
+
+	// readme:begin
+	creds, err := grpctransport.ServerCredentials(*trust) // the clients' authority
+	if err != nil {
+		return err
+	}
+	server := grpc.NewServer(append(grpctransport.ServerOptions(grpctransport.DefaultMaxMessageBytes),
+		grpc.Creds(creds),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second}))...) // allow the clients' pings
+	defer func() {
+		time.AfterFunc(5*time.Second, server.Stop) // a client may keep a stream open for ever
+		server.GracefulStop()
+	}()
+	s, probes := new(service), health.NewServer()
+	s.gate.Lock() // the server starts before the member
+	counterpb.RegisterCounterServer(server, s)
+	healthpb.RegisterHealthServer(server, probes)
+	reflection.Register(server)
+
+	transport, err := grpctransport.Listen(self.Addr, grpctransport.WithServer(server), grpctransport.WithTLSFiles(
+		filepath.Join(*tlsDir, "tls.crt"), filepath.Join(*tlsDir, "tls.key"), filepath.Join(*tlsDir, "ca.crt")))
+	if err != nil {
+		return err
+	}
+	defer transport.Close()
+	store, err := boltlog.Open(filepath.Join(*dir, "log.db"), boltlog.Options{Cluster: cluster, Peer: self.ID})
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	s.node, err = node.Start(node.Options{
+		ID: self.ID, Cluster: cluster, Dir: *dir, Peers: peers, Bootstrap: mode,
+		StateMachine: &s.counter, Store: store, Transport: transport,
+	})
+	if err != nil {
+		return err
+	}
+	defer s.node.Stop(context.Background())
+	s.gate.Unlock()
+	go grpchealth.PublishLeader(context.Background(), s.node, probes)
+	defer drain(s, probes)
+	// readme:end
+
+	log.Printf("%s serves on %s", self.ID, self.Addr)
+	select {
+	case <-ctx.Done():
+		return nil
+	case err := <-serveAdmin(s.node):
+		return err
+	case <-s.node.Done():
+		return s.node.Err()
+	}
+}
