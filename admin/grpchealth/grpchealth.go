@@ -25,9 +25,11 @@ import (
 //	{"loadBalancingConfig": [{"round_robin": {}}],
 //	 "healthCheckConfig": {"serviceName": "raft.leader/default"}}
 //
-// Calls with grpc.WaitForReady(true) wait while there is no leader. Two members may be serving for
-// a moment when leadership changes. That does no harm, because every member takes commands and
-// reads: those that reach the leader only save a hop.
+// Calls with grpc.WaitForReady(true) wait while there is no leader. Two members may be serving when
+// leadership changes. No answer is wrong because of that, since every member takes commands and reads.
+//
+// But a leader that is frozen, or cut off from a client, can't tell the client that it no longer leads, and calls to it
+// hang. So give clients grpc.WithKeepaliveParams, and a deadline for each attempt, as examples/grpc does.
 func PublishLeader(ctx context.Context, n *node.Node, h *health.Server) {
 	service := "raft.leader/" + string(n.Status().Group)
 	defer h.SetServingStatus(service, healthpb.HealthCheckResponse_NOT_SERVING)

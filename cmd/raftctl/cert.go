@@ -28,6 +28,9 @@ const certHelp = `With mutual TLS, members talk only to peers whose certificate 
 signed by an authority that they trust. Make one authority for a cluster, and a certificate for
 each member. If you have an authority already, use that: docs/SECURITY.md has what certificates need.
 
+If a gRPC service shares its port with Raft, make a second authority for its clients. Create their
+certificates with "cert member" too, under any names: that authority never makes a member.
+
 Keep the file of the authority away from the members: whoever has it can pass for any of them.`
 
 func (t *tool) certCommand() *cobra.Command {
