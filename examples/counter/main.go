@@ -6,8 +6,8 @@
 // compares what the clients were told with what the members have.
 //
 // The example embeds a member by hand: read machine.go and member.go in the folder service. This file has the commands
-// that run and use the service, and package demo has only the demonstration. For a first service of your own, begin
-// with examples/queue instead.
+// that run and use the service, and package demo has only the demonstration. For a first program of your own, begin
+// with examples/plain or examples/settings, or for a typed service with examples/hello.
 package main
 
 import (

@@ -44,25 +44,23 @@ func (c *Counter) decodeJSON(b []byte) (delta int64, err error) {
 	return command.Delta, nil
 }
 
-// appendJSON appends the legacy deduplication state, if any, to a snapshot. The JSON comes after the counter's value,
+// snapshotWithJSON returns a snapshot that has the legacy deduplication state. The JSON comes after the counter's value,
 // so that programs which read only the value ignore it.
-func (c *Counter) appendJSON(snapshot []byte) []byte {
-	if c.earlier == nil {
-		return snapshot
-	}
+func (c *Counter) snapshotWithJSON() []byte {
+	total := c.machine.total.Load()
 	// Marshal can't fail for these types.
-	b, _ := json.Marshal(jsonState{c.total.Load(), c.earlier.Sessions})
-	return fmt.Appendf(snapshot, "\n%s", b)
+	b, _ := json.Marshal(jsonState{total, c.earlier.Sessions})
+	return fmt.Appendf(nil, "%d\n%s", total, b)
 }
 
-// decodeSnapshot decodes a snapshot in any of its formats: the counter as a decimal number, the legacy JSON state, or
-// the number followed by the JSON.
-func decodeSnapshot(b []byte) (total int64, earlier *jsonState, err error) {
-	if at := bytes.IndexByte(b, '{'); at >= 0 {
-		earlier = &jsonState{}
-		err = json.Unmarshal(b[at:], earlier)
-		return earlier.Total, earlier, err
+// splitSnapshot returns the counter as a decimal number, and the legacy state if there is one. A snapshot may have the
+// number, the legacy JSON state, or the number followed by the JSON.
+func splitSnapshot(b []byte) (number []byte, earlier *jsonState, err error) {
+	at := bytes.IndexByte(b, '{')
+	if at < 0 {
+		return b, nil, nil
 	}
-	_, err = fmt.Sscan(string(b), &total)
-	return total, nil, err
+	earlier = &jsonState{}
+	err = json.Unmarshal(b[at:], earlier)
+	return fmt.Append(nil, earlier.Total), earlier, err
 }

@@ -7,10 +7,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/raft"
 )
 
-func apply(c *Counter, command string) any { return c.Apply(raft.Entry{Data: []byte(command)}) }
+func apply(c fsm.StateMachine, command string) any { return c.Apply(raft.Entry{Data: []byte(command)}) }
 
 // snapshotReader reads a snapshot without files.
 type snapshotReader struct{ io.Reader }
@@ -41,6 +42,20 @@ func TestCounter(t *testing.T) {
 	total, err := restored.Read()
 	require.NoError(t, err)
 	require.Equal(t, int64(3), total, "a failed Restore changes nothing")
+}
+
+// Without old data, the wrapper stores what the state machine of the lesson stores.
+func TestWrapperAndMachineShareSnapshots(t *testing.T) {
+	for _, pair := range [][2]fsm.StateMachine{{&counter{}, &Counter{}}, {&Counter{}, &counter{}}} {
+		apply(pair[0], "-7")
+		saver, err := pair[0].Snapshot()
+		require.NoError(t, err)
+		var saved snapshotWriter
+		require.NoError(t, saver.Save(t.Context(), &saved))
+		require.Equal(t, "-7", saved.String())
+		require.NoError(t, pair[1].Restore(snapshotReader{&saved}))
+		require.Equal(t, int64(-6), apply(pair[1], "1"))
+	}
 }
 
 func TestDataOfTheFirstVersion(t *testing.T) {

@@ -78,13 +78,13 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	defer transport.Close()
 
-	counter := &Counter{}
+	machine := &Counter{} // the state machine of machine.go, in a wrapper that also reads old data
 	n, err := node.Start(node.Options{
 		ID:           raft.PeerID(o.ID),
 		Cluster:      Cluster,
 		Dir:          o.Dir,
 		Peers:        o.Peers,
-		StateMachine: counter,
+		StateMachine: machine,
 		Transport:    transport,
 		Logger:       o.Log,
 
@@ -107,7 +107,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	m := &member{node: n, counter: counter, options: o}
+	m := &member{node: n, counter: machine, options: o}
 	server := &http.Server{Handler: m.handler(), ReadHeaderTimeout: RequestTimeout}
 	defer server.Close()
 	failed := make(chan error, 1)
