@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -13,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/raft"
@@ -82,7 +84,16 @@ func undelete(ctx context.Context, c *cluster.Cluster, lost io.Reader) (stored i
 	return stored, err
 }
 
+// parseLost accepts a line as an editor may have saved it: empty, or with a byte order mark.
 func parseLost(line []byte) (r record, isLost bool, err error) {
+	line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff")))
+	if len(line) == 0 {
+		return r, false, nil
+	}
+	// encoding/json would silently replace the letters of another encoding. Most text in UTF-16 has zero bytes.
+	if !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
+		return r, false, errors.New("it is in another encoding, so save the file as UTF-8")
+	}
 	var kind struct{ Field, Other string }
 	if err := json.Unmarshal(line, &kind); err != nil {
 		return r, false, err
