@@ -21,7 +21,7 @@ type Dialer struct {
 	// Timeout limits the wait for each address of a host.
 	Timeout time.Duration
 
-	// resolver is nil, which means the default, except in tests.
+	// resolver is nil, which means net.DefaultResolver, except in tests.
 	resolver *net.Resolver
 }
 
@@ -43,7 +43,7 @@ func (d Dialer) resolve(ctx context.Context, addr string) (addrs []string, err e
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
-	ips, err := d.resolver.LookupIPAddr(ctx, host)
+	ips, err := cmp.Or(d.resolver, net.DefaultResolver).LookupIPAddr(ctx, host)
 	if err == nil && len(ips) == 0 {
 		err = &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 	}

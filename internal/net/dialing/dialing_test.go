@@ -78,3 +78,16 @@ func TestADeadAddressDelaysTheNextOnlyBriefly(t *testing.T) {
 		require.ErrorIs(t, err, io.EOF)
 	})
 }
+
+func TestTheProgramsResolverIsAsked(t *testing.T) {
+	usual := net.DefaultResolver
+	defer func() { net.DefaultResolver = usual }()
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go answerLate(far, 0)
+		return near, nil
+	}}
+	addrs, err := Dialer{}.resolve(t.Context(), "n1.test.:7000")
+	require.NoError(t, err)
+	require.Equal(t, []string{"127.0.0.1:7000"}, addrs)
+}
