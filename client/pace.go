@@ -105,18 +105,14 @@ func (m *members) notePace(member *member, status int, took time.Duration) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	member.statuses.add(status)
+	member.statuses.add(status, took)
 	if !isSuccess(status) && m.blame(member, status) {
 		took = never
 	}
 	member.pace.noteOwn(took, now)
 	for _, other := range m.all {
-		switch {
-		case other == member:
-		case member.statuses.canOutpace(&other.statuses):
-			other.pace.noteOther(took, len(m.all)-1, now, m.chance)
-		default:
-			other.pace.noteOther(never, len(m.all)-1, now, m.chance)
+		if other != member {
+			other.pace.noteOther(member.statuses.timeBeside(&other.statuses, took), len(m.all)-1, now, m.chance)
 		}
 	}
 }

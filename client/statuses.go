@@ -3,6 +3,7 @@ package client
 import (
 	"math/bits"
 	"net/http"
+	"time"
 )
 
 // This file tells a member's own failures from those that every member would answer, such as a 404 for a missing
@@ -32,15 +33,16 @@ type statuses struct {
 	failures, faults uint64
 	count            int
 	latest           int
-	// successLeft is the number of further answers for which the latest success is remembered.
+	// successLeft is the number of further answers for which the latest success is remembered, and successTook is its time.
 	successLeft int
+	successTook time.Duration
 }
 
-func (s *statuses) add(status int) {
+func (s *statuses) add(status int, took time.Duration) {
 	s.failures, s.faults = s.failures<<1, s.faults<<1
 	s.count, s.latest = min(s.count+1, statusWindow), status
 	if isSuccess(status) {
-		s.successLeft = successMemory
+		s.successLeft, s.successTook = successMemory, took
 		return
 	}
 	s.failures |= 1
@@ -53,13 +55,26 @@ func (s *statuses) add(status int) {
 // failsMoreThan reports whether the member has lately failed clearly more often than another member.
 func (s *statuses) failsMoreThan(other *statuses) bool {
 	common := ^uint64(0) >> (statusWindow - min(s.count, other.count))
-	exceeds := func(a, b uint64) bool { return bits.OnesCount64(a&common) > 2*bits.OnesCount64(b&common)+2 }
-	// The last comparison matters if most requests rightly fail.
-	return exceeds(s.faults, other.faults) || exceeds(s.failures, other.failures) || exceeds(^other.failures, ^s.failures)
+	count := func(answers uint64) int { return bits.OnesCount64(answers & common) }
+	exceeds := func(a, b int) bool { return a > 2*b+2 }
+	if exceeds(count(s.faults), count(other.faults)) || exceeds(count(s.failures), count(other.failures)) {
+		return true
+	}
+	// The successes matter if most requests rightly fail. They are few then, so a member that has some must lack more of them than
+	// chance explains, which is three standard deviations.
+	own, theirs := count(^s.failures), count(^other.failures)
+	return exceeds(theirs, own) && (s.successLeft == 0 || (theirs-own)*(theirs-own) > 9*(theirs+own))
 }
 
-// canOutpace reports whether the member's latest answer, if it was quick, shows that another member is slow. A failure
-// may skip the work that a success takes. So it shows that only if neither member succeeds, and both fail in the same way.
-func (s *statuses) canOutpace(other *statuses) bool {
-	return isSuccess(s.latest) || (s.latest == other.latest && s.successLeft == 0 && other.successLeft == 0)
+// timeBeside returns the time with which the member's latest answer counts against another member, or never. A failure may skip
+// the work that a success takes, so it counts as no quicker than the member's latest success. Without such a success, it counts
+// only if the other member has none either, and fails in the same way.
+func (s *statuses) timeBeside(other *statuses, took time.Duration) time.Duration {
+	switch {
+	case s.successLeft > 0:
+		return max(took, s.successTook)
+	case s.latest == other.latest && other.successLeft == 0:
+		return took
+	}
+	return never
 }

@@ -56,6 +56,41 @@ func TestTheClientLeavesASlowMemberIfAllRightlyRefuse(t *testing.T) {
 	})
 }
 
+func TestChoiceOfMembersUnderManyMisses(t *testing.T) {
+	slow.Test(t)
+	for _, oneIn := range []int{2, 10, 20, 50, 200} {
+		bubble.Test(t, func(t *testing.T) {
+			p, chance := newPaced(t, 3), rand.New(rand.NewPCG(1, 2))
+			p.answer = func(string) (int, time.Duration) {
+				if chance.IntN(oneIn) == 0 {
+					return 200, 2 * ms
+				}
+				return 404, 2 * ms
+			}
+			p.delays["n3"] = 400 * ms
+			require.Less(t, p.read(1500)["n3"], 150, "one read in %d finds its record", oneIn)
+		})
+	}
+}
+
+// The last member fails some reads at once, which does not stand out from the misses. The others search for 30 ms.
+func TestChoiceOfMembersUnderFailuresThatSkipTheWork(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		p, chance := newPaced(t, 3), rand.New(rand.NewPCG(1, 2))
+		p.answer = func(host string) (int, time.Duration) {
+			switch {
+			case host == "n3" && chance.IntN(100) < 30:
+				return 404, ms
+			case chance.IntN(100) < 80:
+				return 404, 30 * ms
+			}
+			return 200, 30 * ms
+		}
+		require.Less(t, p.read(3000)["n3"], 1100)
+	})
+}
+
 func TestAQuickFaultDoesNotBringASlowMemberBack(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p := newPaced(t, 3)
@@ -113,7 +148,7 @@ func TestChoiceOfMembersUnderFailures(t *testing.T) {
 				if failing > 0 {
 					require.Less(t, got[last], share*11/10, replay)
 				}
-				if delay > 0 && missing < 80 && failing != 30 {
+				if delay > 0 && failing != 30 {
 					require.Less(t, got[first], share/2, replay)
 				}
 				for _, host := range p.hosts[1 : members-1] {

@@ -24,6 +24,9 @@ var clientMutants = []mutant{
 	{"the client never returns to a member", "client/probe.go", [][2]string{{"if len(m.all) == 1 {", "if true {"}}},
 	{"the client learns no member", "client/learn.go", [][2]string{{"m.all = all", ""}}},
 	{"the client stays with a slow member", "client/pace.go", [][2]string{{"p.slow = true", ""}}},
+	{"the client stays with a slow member if most reads miss", "client/statuses.go", [][2]string{
+		{"case s.successLeft > 0:", "case isSuccess(s.latest):"}}},
+	{"the client prefers a member whose failures skip the work", "client/statuses.go", [][2]string{{"max(took, s.successTook)", "took"}}},
 	{"the client never tries a slow member again", "client/pace.go", [][2]string{{"p.trialAfter == 0", "false"}}},
 	{"the client blames a member for a slow route", "client/pace.go", [][2]string{{"m.readTurn == 0 && vary", "false"}}},
 	{"the client keeps a group's first leader", "client/groups.go", [][2]string{{"if old == leader {", "if old != 0 {"}}},
