@@ -75,3 +75,15 @@ func (b *requestBody) Read(p []byte) (n int, err error) {
 	b.cancel()
 	return 0, &http.MaxBytesError{Limit: b.limit}
 }
+
+// serveCopy passes a copy of a request to h, and then removes the temporary files of a form that h has parsed. An http.Server
+// removes such files only if it finds the form in its own request.
+func serveCopy(h http.Handler, w http.ResponseWriter, copied *http.Request) {
+	inherited := copied.MultipartForm
+	defer func() {
+		if form := copied.MultipartForm; form != nil && form != inherited {
+			_ = form.RemoveAll() // net/http ignores this error too
+		}
+	}()
+	h.ServeHTTP(w, copied)
+}

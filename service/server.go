@@ -231,7 +231,8 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		fail(w, errStarting)
 		return
 	}
-	ends := &streamEnds{request: r.Context(), server: s.streams, readiness: &s.readiness, response: w}
+	ends := &streamEnds{request: r.Context(), server: s.streams, readiness: &s.readiness, response: w,
+		wasEncoded: r.Header.Get("Content-Encoding") != ""}
 	ctx, cancel := s.config.requestContext(context.WithValue(r.Context(), streamKey{}, ends))
 	defer cancel()
 	w.route.Retry = isRetry(r)
@@ -245,7 +246,7 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 		// can't be matched. w.body enforces the real limit.
 		r.Body = http.MaxBytesReader(nil, w.body, math.MaxInt64)
 	}
-	(*h).ServeHTTP(w, r)
+	serveCopy(*h, w, r)
 	s.warnIfKeyIgnored(w)
 }
 

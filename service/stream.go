@@ -47,4 +47,6 @@ type streamEnds struct {
 	body            *requestBody // nil if the request's body has no limit
 	response        *response
 	readiness       *readiness
+	// wasEncoded is true if the request has arrived with the header Content-Encoding.
+	wasEncoded bool
 }
