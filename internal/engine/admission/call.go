@@ -13,6 +13,9 @@ const (
 	// also pass beside an import, which keeps a backlog of one window. With a plain state machine, a short backlog lets no
 	// quick command pass, so the backlog may be up to half of a call's remaining time.
 	backlogWindows = 1.25
+	// hastyShare is the part of another call's time up to which a call is hasty. The other call may wait for that part at least, so
+	// a call with more time is served in the order of arrival too.
+	hastyShare = 0.75
 )
 
 // Call describes one attempt of a call of Apply.
@@ -51,10 +54,9 @@ func (c Call) backlog(f Facts, proposed time.Duration) time.Duration {
 	return max(backlog, min(f.maxReserve(), (c.Deadline-proposed)/2))
 }
 
-// mayPass reports whether the call ends within the first half of an older call's time. However many such calls go first, the older
-// one keeps half of its time. A call without a deadline is never passed, because nothing would end its wait.
+// mayPass reports whether the call has clearly less time than an older call. Such a call is called hasty, and the older one patient.
 func (c Call) mayPass(older Call) bool {
-	return c.Deadline != 0 && older.Deadline != 0 && c.Deadline <= older.Begun+(older.Deadline-older.Begun)/2
+	return c.Deadline != 0 && (older.Deadline == 0 || c.Deadline-c.Begun <= scale(older.Deadline-older.Begun, hastyShare))
 }
 
 // runs returns how often the leader runs the command.

@@ -10,6 +10,9 @@ import (
 const (
 	// newestFirstFor is how long a queue serves its newest caller first after its oldest caller has given up.
 	newestFirstFor = 2 * time.Second
+	// maxHastyLead is by how much hasty calls may run longer than the patient ones that they pass. So the patient calls keep half of
+	// their queue's running time in any flood, and a short rush of hasty calls is not held up.
+	maxHastyLead = 2 * time.Second
 
 	// The windows of all members add up, and may exceed the patience of the callers or of the leader. A member that notices
 	// this uses only narrowShare of its window, which suits five flooded members. It returns to the whole window
@@ -56,8 +59,12 @@ type throttleQueue struct {
 	// of the others is about to do so too, and would leave before its answer.
 	newestFirstUntil time.Duration
 	// hastyUntil is the time until which the queue makes room for hasty calls, because one has given up behind a patient one. The
-	// queue then keeps the backlog in the log short, and grants the newest ticket first if Call.mayPass allows that.
+	// queue then keeps the backlog in the log short, and grants the newest hasty ticket first.
 	hastyUntil time.Duration
+	// hasty holds those tickets of waiting that could pass the oldest one when they arrived, the oldest first.
+	hasty list.List
+	// hastyLead is by how much the calls that have passed others have lately run longer than the rest; see maxHastyLead.
+	hastyLead time.Duration
 }
 
 // Waiter waits for a [Ticket].
@@ -72,8 +79,10 @@ type Ticket struct {
 	waiter  Waiter
 	entered entrance
 	queue   *throttleQueue
-	// place is the ticket's element in its queue, or nil once it is granted.
-	place *list.Element
+	// place is the ticket's element in queue.waiting, or nil once it is granted. hastyPlace is its element in queue.hasty, or nil.
+	place, hastyPlace *list.Element
+	// hasPassed is set if the ticket was granted before a patient one.
+	hasPassed bool
 }
 
 // Command returns the name of the ticket's command.
@@ -122,11 +131,7 @@ func (t *Throttle) Request(c Call, f Facts, e Estimate, w Waiter) *Ticket {
 	q := t.queues[i]
 	k.queue = q
 	q.setCost(a)
-	if c.WaitedBefore {
-		k.place = q.waiting.PushFront(k)
-	} else {
-		k.place = q.waiting.PushBack(k)
-	}
+	q.add(k)
 	t.grant(a)
 	return k
 }
@@ -141,6 +146,11 @@ func (t *Throttle) Applied(k *Ticket, f Facts, e Estimate, ran time.Duration) {
 	q.applied = min(q.applied+1, ownSample)
 	ran *= k.call.runs()
 	q.ownCost += (ran - q.ownCost) / time.Duration(q.applied)
+	if k.hasPassed {
+		q.hastyLead += ran
+	} else {
+		q.hastyLead = max(q.hastyLead-ran, 0)
+	}
 
 	p := k.entered.passageUntil(f, k.call.Tried)
 	p.expected = time.Duration(p.position) * q.ownCost
@@ -171,7 +181,7 @@ func (t *Throttle) Return(k *Ticket, f Facts, e Estimate) {
 		} else if k.call.mayPass(callAt(oldest)) {
 			q.hastyUntil = a.now + newestFirstFor
 		}
-		q.waiting.Remove(k.place)
+		q.remove(k)
 	}
 	t.grant(a)
 }
@@ -262,13 +272,40 @@ func (q *throttleQueue) work() time.Duration { return time.Duration(q.underWay) 
 
 func callAt(place *list.Element) Call { return place.Value.(*Ticket).call }
 
-func (q *throttleQueue) grantNext(a allowance) {
-	next := q.waiting.Front()
-	if q.callersGiveUp(a.now) || (a.now < q.hastyUntil && callAt(q.waiting.Back()).mayPass(callAt(next))) {
-		next = q.waiting.Back()
+func (q *throttleQueue) add(k *Ticket) {
+	if k.call.WaitedBefore {
+		k.place = q.waiting.PushFront(k)
+		return
 	}
-	k := q.waiting.Remove(next).(*Ticket)
+	k.place = q.waiting.PushBack(k)
+	if k.call.mayPass(callAt(q.waiting.Front())) {
+		k.hastyPlace = q.hasty.PushBack(k)
+	}
+}
+
+func (q *throttleQueue) remove(k *Ticket) {
+	q.waiting.Remove(k.place)
+	if k.hastyPlace != nil {
+		q.hasty.Remove(k.hastyPlace)
+	}
+	k.place, k.hastyPlace = nil, nil
+}
+
+// servesHasty reports whether the newest hasty ticket goes before the oldest ticket.
+func (q *throttleQueue) servesHasty(now time.Duration) bool {
+	return now < q.hastyUntil && q.hastyLead < maxHastyLead && q.hasty.Len() > 0 && callAt(q.hasty.Back()).mayPass(callAt(q.waiting.Front()))
+}
+
+func (q *throttleQueue) grantNext(a allowance) {
+	next, passes := q.waiting.Front(), false
+	if q.callersGiveUp(a.now) {
+		next = q.waiting.Back()
+	} else if q.servesHasty(a.now) {
+		next, passes = q.hasty.Back(), true
+	}
+	k := next.Value.(*Ticket)
+	q.remove(k)
 	q.underWay++
-	k.place, k.entered = nil, entrance{position: int64(q.underWay), at: a.now, busy: a.busy}
+	k.hasPassed, k.entered = passes, entrance{position: int64(q.underWay), at: a.now, busy: a.busy}
 	k.waiter.Grant()
 }

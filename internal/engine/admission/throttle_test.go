@@ -35,7 +35,9 @@ func TestThrottleNeitherStrandsNorLeaksTickets(t *testing.T) {
 		for step := 0; step < 30 || len(open) > 0; step++ {
 			a.cost = time.Duration(rapid.IntRange(0, 20).Draw(t, "cost")) * a.window / 10
 			if step < 30 && (len(open) == 0 || rapid.Bool().Draw(t, "request")) {
-				open = append(open, th.request(fmt.Sprint(rapid.IntRange(0, 3).Draw(t, "name")), a))
+				c := Call{Command: fmt.Sprint(rapid.IntRange(0, 3).Draw(t, "name")), WaitedBefore: rapid.Bool().Draw(t, "waited"),
+					Deadline: time.Duration(rapid.IntRange(0, 3).Draw(t, "deadline")) * time.Second}
+				open = append(open, th.Request(c, a.facts(), Estimate{Mean: a.cost}, new(grants)))
 			} else {
 				i := rapid.IntRange(0, len(open)-1).Draw(t, "ticket")
 				if open[i].isGranted() && rapid.Bool().Draw(t, "applied") {
@@ -166,9 +168,10 @@ func TestHastyCallsPassPatientOnesOnceOneHasGivenUp(t *testing.T) {
 		"hasty":                           {oldest: 10 * s, newest: 2 * s, givesUp: true, passes: true},
 		"nobody has given up":             {oldest: 10 * s, newest: 2 * s},
 		"that was long ago":               {oldest: 10 * s, newest: 4 * s, now: 3 * s, givesUp: true},
-		"in the oldest one's second half": {oldest: 10 * s, newest: 6 * s, givesUp: true},
+		"in the oldest one's second half": {oldest: 10 * s, newest: 6 * s, givesUp: true, passes: true},
+		"nearly as patient":               {oldest: 10 * s, newest: 8 * s, givesUp: true},
 		"the newest has no deadline":      {oldest: 10 * s, givesUp: true},
-		"the oldest has no deadline":      {newest: 2 * s, givesUp: true},
+		"the oldest has no deadline":      {newest: 2 * s, givesUp: true, passes: true},
 	} {
 		var th Throttle
 		f, e := Facts{}, Estimate{Mean: s}
@@ -179,8 +182,35 @@ func TestHastyCallsPassPatientOnesOnceOneHasGivenUp(t *testing.T) {
 		}
 		f.Now = c.now
 		newest := request(c.newest)
+		request(c.oldest)
 		th.Return(running, f, e)
 		require.Equal(t, c.passes, newest.isGranted(), name)
 		require.Equal(t, !c.passes, oldest.isGranted(), name)
 	}
+}
+
+func TestPatientCallsKeepHalfOfTheTimeInAFloodOfHastyOnes(t *testing.T) {
+	var th Throttle
+	f, e := Facts{}, Estimate{Mean: time.Second}
+	var open []*Ticket
+	request := func(c Call) { open = append(open, th.Request(c, f, e, new(grants))) }
+	for range 1000 {
+		request(Call{})
+	}
+	var patientTime time.Duration
+	for f.Now < time.Minute {
+		hasty := Call{Begun: f.Now, Deadline: f.Now + time.Second}
+		request(hasty)
+		th.Return(th.Request(hasty, f, e, new(grants)), f, e)
+
+		i, ran := slices.IndexFunc(open, (*Ticket).isGranted), 400*ms
+		if open[i].call.Deadline == 0 {
+			ran = 100 * ms
+			patientTime += ran
+		}
+		f.Now, f.Busy = f.Now+ran, f.Busy+ran
+		th.Applied(open[i], f, e, ran)
+		open = slices.Delete(open, i, i+1)
+	}
+	require.InDelta(t, 30, patientTime.Seconds(), 3)
 }
