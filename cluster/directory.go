@@ -54,7 +54,7 @@ func (c *Cluster) launchDirectory() error {
 		Transport: h.Transport, Logger: cmp.Or(h.Logger, logs.Default()), StateMachine: c.dir,
 		Version: directory.Version, Labels: labels, Bootstrap: c.bootstrapMode(),
 		ElectionTimeout: h.ElectionTimeout, HeartbeatInterval: h.HeartbeatInterval,
-		SuspicionTimeout: h.SuspicionTimeout, KeepSlowLeader: o.KeepSlowLeader,
+		SuspicionTimeout: h.SuspicionTimeout, KeepSlowLeader: o.KeepSlowLeader, AllowOverload: o.AllowOverload,
 	}
 	// No command or read waits for the directory group, and the other groups name a machine that holds up their callers.
 	switches.Of(&options).SlowWarning = true

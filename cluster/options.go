@@ -59,6 +59,8 @@ type Options struct {
 	HoldVersion bool
 	// KeepSlowLeader sets [node.Options].KeepSlowLeader for all groups, including the directory group.
 	KeepSlowLeader bool
+	// AllowOverload sets [node.Options].AllowOverload for all groups, including the directory group.
+	AllowOverload bool
 
 	// Configure, if set, is called before each replica starts, to adjust options such as o.Snapshot and
 	// o.VerifyInterval. It may also lower o.Version, and wrap o.StateMachine as described at [typed.App.NewMachine].

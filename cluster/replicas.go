@@ -155,7 +155,7 @@ func (c *Cluster) replicaOptions(o node.Options) (node.Options, error) {
 	}
 	all := node.Options{
 		Group: o.Group, Peers: slices.Clone(o.Peers), Bootstrap: o.Bootstrap,
-		StateMachine: c.newMachine(), Version: c.version, KeepSlowLeader: c.opts.KeepSlowLeader,
+		StateMachine: c.newMachine(), Version: c.version, KeepSlowLeader: c.opts.KeepSlowLeader, AllowOverload: c.opts.AllowOverload,
 	}
 	bridge.MachineOf(all.StateMachine).SetGroupName(name)
 	if o.FirstIndex > 1 {

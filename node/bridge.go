@@ -59,3 +59,9 @@ func (inside) PadLog(ctx context.Context, n *Node, last raft.Index) error {
 func newClusterHandle(h *replica.Host) clusterHandle {
 	return bridge.NewHostHandle[*Node, ApplyOption, ReadOption](inside{h})
 }
+
+func (o *Options) protectionsOff() switches.Off {
+	off := *switches.Of(o)
+	off.Throttle = o.AllowOverload
+	return off
+}

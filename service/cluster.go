@@ -115,14 +115,15 @@ func (c *Config) clusterOptions() (node.HostOptions, cluster.Options) {
 		Seeds: a.Seeds, SeedName: a.SeedName, LookupHost: a.LookupHost, Admit: a.Admit,
 		Bootstrap: n.Bootstrap, Replicas: a.Voters, DeadAfter: cmp.Or(a.DeadAfter, never),
 		Zone: n.Labels[autopilot.ZoneLabel], Labels: n.Labels, HoldVersion: c.holdVersion != nil,
-		KeepSlowLeader: n.KeepSlowLeader,
+		KeepSlowLeader: n.KeepSlowLeader, AllowOverload: n.AllowOverload,
 		Configure: func(_ string, o *node.Options) {
 			own := *n
 			own.ID, own.Cluster, own.Dir, own.Transport, own.Logger = "", "", "", nil, nil
 			own.ElectionTimeout, own.HeartbeatInterval, own.SuspicionTimeout = 0, 0, 0
 			// Labels describe the whole process, so don't copy them into each group's options.
 			own.Labels = nil
-			own.Group, own.StateMachine, own.KeepSlowLeader = o.Group, o.StateMachine, o.KeepSlowLeader
+			own.Group, own.StateMachine = o.Group, o.StateMachine
+			own.KeepSlowLeader, own.AllowOverload = o.KeepSlowLeader, o.AllowOverload
 			*o = own
 		},
 	}

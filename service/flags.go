@@ -42,6 +42,7 @@ import (
 //	--election-timeout    default 1s
 //	--follower-commit     among three voters, a write on a follower takes one round trip
 //	--keep-slow-leader    a leader on a slow machine is reported, but does not hand over
+//	--allow-overload      turns the throttle off, so an overload may outlast its callers
 //	--typed-hang-timeout  when an atomic command counts as one that never returns; default 1m
 //	--verify              the time between comparisons of the states; 0 is never. Default: about
 //	                      an hour after a change, if that holds up nothing; never for a plain state machine
@@ -157,6 +158,8 @@ func (c *Config) defineGroup(f *flag.FlagSet) {
 		"among three voters, a write on a follower takes one round trip, but reads may wait for a disk")
 	f.BoolVar(&n.KeepSlowLeader, "keep-slow-leader", n.KeepSlowLeader,
 		"keep the leadership even if this machine is much slower than another voter's")
+	f.BoolVar(&n.AllowOverload, "allow-overload", n.AllowOverload,
+		"turn off the throttle that holds back slow commands; an overload may then outlast its callers")
 	f.DurationVar(&n.HangTimeout, "typed-hang-timeout", n.HangTimeout,
 		"`time` after which an atomic command that has not returned from its trial fails the liveness probe "+
 			"(default 1m; for an alarm, in a cluster, and while the caller waits, the probe fails only if this is set)")

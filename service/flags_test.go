@@ -194,6 +194,13 @@ func TestFollowerCommitFlag(t *testing.T) {
 	require.True(t, group.FollowerCommit)
 }
 
+func TestAllowOverloadFlag(t *testing.T) {
+	require.False(t, parse(t).Node.AllowOverload)
+	require.True(t, parse(t, "--allow-overload").Node.AllowOverload)
+	_, opts := parse(t, "--allow-overload", "--seeds", "n1:1").clusterOptions()
+	require.True(t, opts.AllowOverload)
+}
+
 func TestKeepSlowLeaderFlag(t *testing.T) {
 	require.False(t, parse(t).Node.KeepSlowLeader)
 	require.True(t, parse(t, "--keep-slow-leader").Node.KeepSlowLeader)

@@ -1,10 +1,12 @@
 // Package switches turns single protections off, for one member or one client. Above all, test/protections does so to
-// compare what callers get with and without them. The handover has a public switch, node.Options.KeepSlowLeader.
+// compare what callers get with and without them. The handover and the throttle have public switches,
+// KeepSlowLeader and AllowOverload in node.Options.
 package switches
 
 // Off lists the protections that are turned off.
 type Off struct {
 	// Throttle makes every call of Apply enter the log, or the leader's queue of trials, at once and stay there.
+	// Package node copies it from Options.AllowOverload.
 	Throttle bool
 	// SubmitWindow makes SubmitWait block only at the limits on pending commands.
 	SubmitWindow bool

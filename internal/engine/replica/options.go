@@ -65,7 +65,7 @@ type Options struct {
 	StrictMembership bool
 	KeepSlowLeader   bool
 	RememberCommit   bool
-	// Off lists the protections that a test has turned off.
+	// Off lists the protections that an option or a test has turned off.
 	Off switches.Off
 	// HangTimeout is 0 unless the user has set it; see hangTimeout.
 	HangTimeout time.Duration
