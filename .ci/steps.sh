@@ -358,6 +358,7 @@ step_slowness() {
 step_protections() {
     local code=0
     go -C test test -count=1 -vet=off ./protections -run 'TestGroups|TestClients' -seeds "${SEEDS:-1000}" -fresh -timeout 0 || code=1
+    go -C test test -count=1 -vet=off ./protections -run TestOverloads -seeds 200 -fresh -timeout 0 || code=1
     go -C test test -count=1 -vet=off ./protections -run TestSlowLeaders -seeds 120 -fresh -timeout 0 || code=1
     JRAFT_LONG=1 go -C test test -count=1 -vet=off ./protections -run TestLongLastRelease -seeds 200 -fresh -timeout 0 || code=1
     return $code

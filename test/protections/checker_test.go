@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -40,12 +41,15 @@ const (
 	// slowerFactor is well above the difference between two runs of a seed, and below the cost of one more round trip for a
 	// call that needs one.
 	slowerFactor = 1.5
+	// Now and then a protection guesses wrong, and so one seed in slowerSeedsOneIn may be clearly slower. None may be slower
+	// by farSlowerFactor.
+	slowerSeedsOneIn, farSlowerFactor = 200, 3
 	// callMargin is the least delay that the user of a call could notice, and workMargin that for an import or a job.
 	callMargin, workMargin = 10 * ms, time.Second
 )
 
-func isClearlySlower(took, baseline, margin time.Duration) bool {
-	return took > times(baseline, slowerFactor)+margin
+func isSlower(took, baseline time.Duration, factor float64, margin time.Duration) bool {
+	return took > times(baseline, factor)+margin
 }
 
 // failures returns the calls, rows and jobs that have failed in o although they had ample time in the baseline.
@@ -63,6 +67,9 @@ func (w *workload) failures(o, baseline *outcome) (found []string) {
 	}
 	if o.Disorder != "" && baseline.Disorder == "" {
 		found = append(found, "rows are out of order: "+o.Disorder)
+	}
+	if o.Stop.failed() && !baseline.Stop.failed() {
+		found = append(found, "the stop fails: "+o.Stop.Err)
 	}
 	// Any transfer ends the context of WhileLeading, also one that helps. The successor then repeats the job, so the job
 	// has failed only if it is interrupted again.
@@ -82,42 +89,66 @@ func lostCalls(results []result, wasAmple func(i int) bool) (lost []int) {
 	return lost
 }
 
-// delays returns the callers that are clearly slower in o than in the baseline.
-func (w *workload) delays(o, baseline *outcome) (found []string) {
+// delays returns the callers that are slower in o than in the baseline, by more than the factor.
+func (w *workload) delays(o, baseline *outcome, factor float64) (found []string) {
+	if isSlower(o.Stop.Took, baseline.Stop.Took, factor, workMargin) {
+		found = append(found, fmt.Sprintf("the stop is slower: %v instead of %v", rounded(o.Stop.Took), rounded(baseline.Stop.Took)))
+	}
 	if countFailed(baseline.Rows) > countFailed(o.Rows) || countFailed(baseline.Jobs) > countFailed(o.Jobs) {
 		// The baseline has dropped work, which left more time for its other callers.
-		return nil
+		return found
 	}
-	if len(baseline.Leaders) > 0 {
-		// A baseline never hands over. So it has lost its leader by an election, which a better placed member may have won.
-		return nil
+	if len(baseline.Leaders) > 0 && !slices.Equal(leaderNames(o), leaderNames(baseline)) {
+		// The baseline has changed its leader in another way, and chance may have picked a better placed member.
+		return found
 	}
 	for _, s := range []source{steadyCalls, burstCalls} {
-		var took, usual []result
-		for i, c := range w.calls {
-			if c.source == s {
-				took, usual = append(took, charged(o.Calls[i], c.deadline)), append(usual, charged(baseline.Calls[i], c.deadline))
-			}
-		}
+		took, usual := w.chargedResultsOf(s, o), w.chargedResultsOf(s, baseline)
 		if s == burstCalls {
 			// The calls of a burst begin together, so the scheduler decides which of them comes first.
 			byTime := func(a, b result) int { return cmp.Compare(a.Took, b.Took) }
 			slices.SortFunc(took, byTime)
 			slices.SortFunc(usual, byTime)
 		}
-		found = append(found, slowerCalls(string(s), took, usual)...)
+		found = append(found, slowerCalls(string(s), took, usual, factor)...)
 	}
 	// The purpose of the window is to let other work pass an import, so the time of that work does not count.
 	took, usual := longest(o.Rows), longest(baseline.Rows)
 	// A baseline that has failed other calls has given their time to its import.
 	isFair := countFailed(baseline.Rows) == 0 && countFailed(baseline.Calls) <= countFailed(o.Calls)
-	if isFair && isClearlySlower(took-w.eventTime(), usual, workMargin) {
+	if isFair && isSlower(took-w.eventTime(), usual, factor, workMargin) {
 		found = append(found, fmt.Sprintf("the import is slower: %v instead of %v", rounded(took), rounded(usual)))
 	}
-	if took, usual := mean(o.Jobs), mean(baseline.Jobs); usual > 0 && isClearlySlower(took, usual, workMargin) {
+	if took, usual := mean(o.Jobs), mean(baseline.Jobs); usual > 0 && isSlower(took, usual, factor, workMargin) {
 		found = append(found, fmt.Sprintf("jobs are slower: %v instead of %v", rounded(took), rounded(usual)))
 	}
 	return found
+}
+
+// leaderNames returns o.Leaders without the times.
+func leaderNames(o *outcome) (names []string) {
+	for _, change := range o.Leaders {
+		names = append(names, strings.Fields(change)[0])
+	}
+	return names
+}
+
+func (w *workload) resultsOf(s source, o *outcome) (results []result) {
+	for i, c := range w.calls {
+		if c.source == s {
+			results = append(results, o.Calls[i])
+		}
+	}
+	return results
+}
+
+func (w *workload) chargedResultsOf(s source, o *outcome) (results []result) {
+	for i, c := range w.calls {
+		if c.source == s {
+			results = append(results, charged(o.Calls[i], c.deadline))
+		}
+	}
+	return results
 }
 
 // charged counts a failure as a success that took all of its time. Otherwise a run would gain by failing its slow calls.
@@ -130,14 +161,14 @@ func charged(r result, deadline time.Duration) result {
 
 // slowerCalls compares the same calls in two runs. It also compares them one by one, because a stall in both runs would
 // hide any other difference from the means.
-func slowerCalls(name string, results, baseline []result) []string {
+func slowerCalls(name string, results, baseline []result, factor float64) []string {
 	var slower int
 	for i, r := range results {
-		if isClearlySlower(r.Took, baseline[i].Took, callMargin) {
+		if isSlower(r.Took, baseline[i].Took, factor, callMargin) {
 			slower++
 		}
 	}
-	if slower <= len(results)/2 && !isClearlySlower(mean(results), mean(baseline), callMargin) {
+	if slower <= len(results)/2 && !isSlower(mean(results), mean(baseline), factor, callMargin) {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s are slower: %d of %d clearly; the mean is %v instead of %v",
@@ -187,22 +218,38 @@ func (o *outcome) String() string {
 	if len(o.Jobs) > 0 {
 		text += fmt.Sprintf("; %d of %d jobs failed, mean %v", countFailed(o.Jobs), len(o.Jobs), rounded(mean(o.Jobs)))
 	}
+	if o.Stop.Took > 0 {
+		text += fmt.Sprintf("; the stop took %v", rounded(o.Stop.Took))
+	}
 	if len(o.Leaders) > 0 {
 		text += fmt.Sprintf("; new leaders: %v", o.Leaders)
 	}
 	return text
 }
 
+// checker compares an outcome with a baseline.
+type checker interface {
+	failures(o, baseline *outcome) []string
+	delays(o, baseline *outcome, factor float64) []string
+}
+
 // baselineRuns is how many runs of a baseline a finding must hold against.
 const baselineRuns = 5
 
-// beyondChance returns the findings of compare, which plays a baseline anew at each call. The scheduler decides where batches end, so
-// two runs of one baseline can differ clearly. A protection is not to blame for a result that also occurs without it.
-func beyondChance(compare func() []string) (findings []string) {
+// beyondChance compares o with baselines, each of which play makes anew. The scheduler decides where batches end, so two runs of one
+// baseline can differ clearly. A protection is not to blame for a result that also occurs without it.
+//
+// The findings are grave if, against every baseline, calls have failed or were far slower.
+func beyondChance(c checker, o *outcome, play func() *outcome) (findings []string, isGrave bool) {
+	isGrave = true
 	for range baselineRuns {
-		if findings = compare(); len(findings) == 0 {
-			break
+		baseline := play()
+		failures := c.failures(o, baseline)
+		findings = slices.Concat(failures, c.delays(o, baseline, slowerFactor))
+		if len(findings) == 0 {
+			return nil, false
 		}
+		isGrave = isGrave && (len(failures) > 0 || len(c.delays(o, baseline, farSlowerFactor)) > 0)
 	}
-	return findings
+	return findings, isGrave
 }

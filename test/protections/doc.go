@@ -4,9 +4,11 @@
 //   - TestGroups compares a group with one that lacks the handover, the throttle, or the window of SubmitWait.
 //   - TestClients compares package client with one that ignores the pace of the members.
 //   - TestSlowLeaders makes the leader's machine slow, and compares the handover with a transfer by hand.
-//   - TestLongLastRelease compares this checkout with the last release.
+//   - TestOverloads runs a long job beside the users of its command, and demands that both are served.
+//   - TestLongLastRelease compares this checkout with the last release, also in such overloads, and in a graceful stop.
 //
-// The checkers see only what callers see. checker_test.go defines "ample time" and "clearly slower".
+// The checkers see only what callers see. checker_test.go defines "ample time" and "clearly slower". A call that fails
+// because of a protection fails its seed. One seed in 200 may be clearly slower, but none three times as slow.
 //
 //	go -C test test ./protections -run TestGroups -seeds 200        # the seeds 1 to 200
 //	go -C test test ./protections -run TestGroups -from 17 -seeds 1 -v
@@ -24,7 +26,7 @@
 //
 // A seed fixes the deployment and the calls, but not the order in which goroutines run. So replay a failure with -count 5.
 //
-// These classes of workloads are left out:
+// TestGroups leaves out these classes of workloads:
 //
 //   - Overloads. The throttle then chooses which calls fail, and test/internal/history checks that choice.
 //   - Elections that happen without any protection, because chance decides who wins and which calls are lost. No crash or

@@ -22,6 +22,9 @@ const (
 	forStall
 	forClient
 	forSlowness
+	forOverload
+	forStop
+	forLookups
 	// Each member and each caller adds its number to one of these.
 	forLosses, forCallers = 100, 200
 )

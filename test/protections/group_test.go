@@ -2,6 +2,7 @@ package protections
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -32,6 +33,9 @@ type member struct {
 	hardware
 	node    *node.Node
 	program program
+	// stop stops the node and closes its transport, as the end of a process does. Only the first call has an effect.
+	stop       func(context.Context) error
+	isStopping atomic.Bool
 	// lock guards a plain state. It is a channel, because virtual time stands still while a goroutine waits for a mutex.
 	lock chan struct{}
 
@@ -154,9 +158,14 @@ func (g *group) startMember(t *testing.T, i int, losses dice, configure func(*no
 	configure(&o)
 	m.node, err = node.Start(o)
 	require.NoError(t, err)
+	m.stop = func(ctx context.Context) error {
+		if m.isStopping.Swap(true) {
+			return nil
+		}
+		return errors.Join(m.node.Stop(ctx), o.Transport.Close())
+	}
 	t.Cleanup(func() {
-		assert.NoError(t, m.node.Stop(context.Background()))
-		assert.NoError(t, o.Transport.Close())
+		assert.NoError(t, m.stop(context.Background()))
 		assert.NoError(t, log.Close())
 		assert.NoError(t, snapshots.Close())
 	})
@@ -175,12 +184,15 @@ func (g *group) member(i int) *member {
 	return g.running[i]
 }
 
-// awaitApplied waits until all state machines have applied the index.
+// awaitApplied waits until all running state machines have applied the index.
 func (g *group) awaitApplied(t *testing.T, index raft.Index) {
 	ctx, cancel := callContext(patience)
 	defer cancel()
 	for _, i := range g.serving() {
-		assert.NoError(t, g.running[i].node.WaitApplied(ctx, index))
+		m := g.running[i]
+		if err := m.node.WaitApplied(ctx, index); !m.isStopping.Load() {
+			assert.NoError(t, err)
+		}
 	}
 }
 
@@ -196,6 +208,9 @@ func (g *group) watchLeaders() (stop func() []string) {
 				result <- changes
 				return
 			case <-time.After(200 * ms):
+			}
+			if g.running[0].isStopping.Load() {
+				observer = g.running[1].node
 			}
 			if s := observer.Status(); s.Term != term && s.Leader.ID != "" {
 				term = s.Term

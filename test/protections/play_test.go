@@ -42,6 +42,8 @@ type outcome struct {
 	Disorder string
 	// Jobs has the attempts at the leader's job that have ended before the traffic did.
 	Jobs []result
+	// Stop is the result of the graceful stop, if there was one.
+	Stop result
 	// Leaders lists the changes of the leader.
 	Leaders []string
 }
@@ -75,6 +77,9 @@ func (w *workload) play(t *testing.T, configure func(*node.Options)) *outcome {
 	}
 	if w.stall != nil {
 		callers.Go(func() { w.stall.play(g.running[w.stall.member]) })
+	}
+	if w.stop != nil {
+		callers.Go(func() { o.Stop = w.stop.play(g.running[0]) })
 	}
 	for i, c := range w.calls {
 		time.Sleep(c.at - time.Since(began))

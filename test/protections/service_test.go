@@ -23,6 +23,8 @@ type service struct {
 	routes   []time.Duration
 	deadline time.Duration
 	requests []request
+	// missShare is the share of the reads that ask for a record which does not exist.
+	missShare float64
 	// failure is nil if all servers work.
 	failure *quickFailure
 }
@@ -37,6 +39,8 @@ type server struct {
 type request struct {
 	at, cost time.Duration
 	isWrite  bool
+	// misses is true if the right answer is 404.
+	misses bool
 }
 
 // quickFailure makes one server answer all routes at once with a status, for instance because it has lost its database.
@@ -83,6 +87,26 @@ func drawService(seed uint64) *service {
 	return s
 }
 
+// drawLookups draws a service with quick reads, many of which miss, as those of a cache do. One server is often far slower.
+func drawLookups(seed uint64) *service {
+	s, d := drawService(seed), newDice(seed, forLookups)
+	s.missShare = oneOf(d, 0.5, 0.8, 0.9, 0.95, 0.98, 1)
+	const speedup = 10
+	for i := range s.routes {
+		s.routes[i] /= speedup
+	}
+	for i, r := range s.requests {
+		s.requests[i].cost, s.requests[i].misses = r.cost/speedup, !r.isWrite && d.chance(s.missShare)
+	}
+	if d.chance(0.7) {
+		s.servers[d.IntN(len(s.servers))].roundTrip = d.duration(100*ms, 400*ms)
+	}
+	if d.chance(0.5) {
+		s.failure = nil
+	}
+	return s
+}
+
 // play sends the requests. The caller must be in a bubble of testing/synctest.
 func (s *service) play(configure func(*client.Transport)) *outcome {
 	running := &runningService{service: s, began: time.Now()}
@@ -106,14 +130,19 @@ func (s *service) play(configure func(*client.Transport)) *outcome {
 	return o
 }
 
+const workPath, missingPath = "/work", "/missing"
+
 func (r request) send(members http.RoundTripper, deadline time.Duration) error {
 	ctx, cancel := callContext(deadline)
 	defer cancel()
-	method := http.MethodGet
+	method, path, want := http.MethodGet, workPath, http.StatusOK
 	if r.isWrite {
 		method = http.MethodPost
 	}
-	q, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("/work?%d", r.cost), nil)
+	if r.misses {
+		path, want = missingPath, http.StatusNotFound
+	}
+	q, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("%s?%d", path, r.cost), nil)
 	if err != nil {
 		return err
 	}
@@ -122,7 +151,7 @@ func (r request) send(members http.RoundTripper, deadline time.Duration) error {
 		return err
 	}
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
+	if response.StatusCode != want {
 		return fmt.Errorf("status %d", response.StatusCode)
 	}
 	return nil
@@ -153,7 +182,7 @@ func (s *runningService) RoundTrip(q *http.Request) (*http.Response, error) {
 
 func (s *runningService) serve(q *http.Request) (status int) {
 	i := int(q.URL.Host[1] - '1')
-	isProbe := q.URL.Path != "/work"
+	isProbe := q.URL.Path != workPath && q.URL.Path != missingPath
 	time.Sleep(s.servers[i].roundTrip)
 	now := time.Since(s.began)
 	if f := s.failure; f != nil && f.server == i && f.from <= now && now < f.until && (!isProbe || f.status == 0) {
@@ -164,6 +193,9 @@ func (s *runningService) serve(q *http.Request) (status int) {
 		s.busy[i] <- struct{}{}
 		time.Sleep(times(time.Duration(cost), s.servers[i].costFactor))
 		<-s.busy[i]
+	}
+	if q.URL.Path == missingPath {
+		return http.StatusNotFound
 	}
 	return http.StatusOK
 }
@@ -178,12 +210,12 @@ func (s *service) failures(o, baseline *outcome) []string {
 	return nil
 }
 
-func (s *service) delays(o, baseline *outcome) []string {
+func (s *service) delays(o, baseline *outcome, factor float64) []string {
 	if failsMoreOften(countFailed(baseline.Calls), countFailed(o.Calls)) {
 		// The baseline has dropped work, which left more time for its other requests.
 		return nil
 	}
-	if took, usual := mean(o.Calls), mean(baseline.Calls); isClearlySlower(took, usual, callMargin) {
+	if took, usual := mean(o.Calls), mean(baseline.Calls); isSlower(took, usual, factor, callMargin) {
 		return []string{fmt.Sprintf("requests are slower: the mean is %v instead of %v", rounded(took), rounded(usual))}
 	}
 	return nil
@@ -191,8 +223,8 @@ func (s *service) delays(o, baseline *outcome) []string {
 
 func (s *service) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d requests in %v to routes that take %v, deadline %v",
-		len(s.requests), rounded(s.requests[len(s.requests)-1].at), s.routes, s.deadline)
+	fmt.Fprintf(&b, "%d requests in %v to routes that take %v, deadline %v; %.0f%% of the reads miss",
+		len(s.requests), rounded(s.requests[len(s.requests)-1].at), s.routes, s.deadline, 100*s.missShare)
 	for i, v := range s.servers {
 		fmt.Fprintf(&b, "\n  %s: round trip %v, %.2f of each cost, %d workers", nameOf(i), v.roundTrip, v.costFactor, v.workers)
 	}

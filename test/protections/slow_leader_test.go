@@ -175,9 +175,7 @@ func TestSlowLeaders(t *testing.T) {
 			}
 		}
 	})
-	eachSeed(t, seeds(uint64(len(slowParts))), func(t *testing.T, seed uint64) {
-		var r report
-		defer r.print(t)
+	eachSeed(t, seeds(uint64(len(slowParts))), func(t *testing.T, seed uint64, r *report) {
 		s := drawSlowness(seed)
 		var leaders []string
 		automatic := inBubble(t, func(t *testing.T) (all answers) {
@@ -195,7 +193,7 @@ func TestSlowLeaders(t *testing.T) {
 		if rate < minRateShare*usualRate {
 			r.find(comparison, fmt.Sprintf("callers have %.2f of the rate", rate/usualRate))
 		}
-		if isClearlySlower(took, usual, callMargin) {
+		if isSlower(took, usual, slowerFactor, callMargin) {
 			r.find(comparison, fmt.Sprintf("calls are slower: the mean is %v instead of %v", rounded(took), rounded(usual)))
 		}
 		if failed := countFailed(automatic.during(measuredTime, recoveryTime)); failed > countFailed(byHand.during(measuredTime, byHandTime)) {

@@ -11,7 +11,7 @@ import (
 )
 
 func withoutHandover(o *node.Options) { o.KeepSlowLeader = true }
-func withoutThrottle(o *node.Options) { switches.Of(o).Throttle = true }
+func withoutThrottle(o *node.Options) { o.AllowOverload = true }
 func withoutWindow(o *node.Options)   { switches.Of(o).SubmitWindow = true }
 
 // run plays the workload in a bubble of its own, with the given protections turned off.
@@ -25,47 +25,53 @@ func (w *workload) run(t *testing.T, off ...func(*node.Options)) *outcome {
 	})
 }
 
-// skipIfElecting skips a seed whose leader is replaced also without any protection. That happens if an import through a
-// newer machine leaves the leader many seconds behind. Chance then decides which calls are lost.
+// electsAnyway reports whether a workload with findings loses its leader also without any protection. That happens if an import
+// through a newer machine leaves the leader many seconds behind. Chance then decides which calls are lost.
+func (w *workload) electsAnyway(t *testing.T, protected *outcome, r *report) bool {
+	return len(r.findings)+len(r.delays) > 0 && len(protected.Leaders) > 0 && len(w.run(t, withoutHandover).Leaders) > 0 &&
+		len(w.run(t, withoutHandover, withoutThrottle, withoutWindow).Leaders) > 0
+}
+
 func (w *workload) skipIfElecting(t *testing.T, protected *outcome, r *report) {
-	if len(r.findings) > 0 && len(protected.Leaders) > 0 && len(w.run(t, withoutHandover).Leaders) > 0 &&
-		len(w.run(t, withoutHandover, withoutThrottle, withoutWindow).Leaders) > 0 {
-		r.findings = nil
+	if w.electsAnyway(t, protected, r) {
+		r.findings, r.delays = nil, nil
 		t.Skip("this workload causes an election, whatever the protections do")
 	}
 }
 
+// onlyFailures ignores delays.
+type onlyFailures struct{ checker }
+
+func (onlyFailures) delays(_, _ *outcome, _ float64) []string { return nil }
+
 func TestGroups(t *testing.T) {
 	slow.Test(t)
-	eachSeed(t, seeds(16), func(t *testing.T, seed uint64) {
-		var r report
-		defer r.print(t)
+	eachSeed(t, seeds(16), func(t *testing.T, seed uint64, r *report) {
 		w := drawWorkload(seed)
 		protected := w.run(t)
 		r.note("%v\nprotected: %v", w, protected)
 		compare := func(o *outcome, name string, off ...func(*node.Options)) (baseline *outcome) {
-			r.find(name, beyondChance(func() []string {
+			var c checker = w
+			if len(o.Leaders) > 0 && w.importOverloads(0) && !*strictFlag {
+				c = onlyFailures{w}
+			}
+			r.compare(name, c, o, func() *outcome {
 				baseline = w.run(t, off...)
-				r.note("%s: %v", name, baseline)
-				allowed := baseline
 				// The limits are those of the throttle and the window, so they excuse no handover.
 				if name != "without the handover" && !*strictFlag {
-					allowed = w.withLimits(o, baseline)
+					return w.withLimits(o, baseline)
 				} else if w.hidesItsLock() && !*strictFlag {
-					allowed = w.withJobsOnOldestMachine(baseline)
+					return w.withJobsOnOldestMachine(baseline)
 				}
-				if len(o.Leaders) > 0 && w.importOverloads(0) && !*strictFlag {
-					return w.failures(o, allowed)
-				}
-				return append(w.failures(o, allowed), w.delays(o, allowed)...)
-			})...)
+				return baseline
+			})
 			return baseline
 		}
 
 		if w.hidesItsLock() && !*strictFlag {
 			// How much the throttle refuses depends on which member leads, so it is off in both runs.
 			compare(w.run(t, withoutThrottle, withoutWindow), "without the handover", withoutHandover, withoutThrottle, withoutWindow)
-			w.skipIfElecting(t, protected, &r)
+			w.skipIfElecting(t, protected, r)
 			return
 		}
 		// The moment of a handover differs between runs, so the other protections are compared with a leader that stays.
@@ -75,7 +81,7 @@ func TestGroups(t *testing.T) {
 		}
 		if (w.importMeetsBacklog(staying) || slices.ContainsFunc(w.serving(), w.importOverloads)) && !*strictFlag {
 			r.note("the import causes an overload")
-			w.skipIfElecting(t, protected, &r)
+			w.skipIfElecting(t, protected, r)
 			return
 		}
 		compare(staying, "without the throttle", withoutHandover, withoutThrottle)
@@ -86,22 +92,20 @@ func TestGroups(t *testing.T) {
 		if protected.hasFailures() && (w.bulk != nil || staying != protected) {
 			compare(protected, "without any protection", withoutHandover, withoutThrottle, withoutWindow)
 		}
-		w.skipIfElecting(t, protected, &r)
+		w.skipIfElecting(t, protected, r)
 	})
 }
 
 func TestClients(t *testing.T) {
 	slow.Test(t)
-	eachSeed(t, seeds(40), func(t *testing.T, seed uint64) {
-		var r report
-		defer r.print(t)
-		s := drawService(seed)
-		protected := inBubble(t, func(*testing.T) *outcome { return s.play(func(*client.Transport) {}) })
-		baseline := inBubble(t, func(*testing.T) *outcome {
-			return s.play(func(c *client.Transport) { switches.Of(c).Pace = true })
-		})
-		r.note("%v\nprotected: %v\nwithout the pace: %v", s, protected, baseline)
-		r.find("without the pace", s.failures(protected, baseline)...)
-		r.find("without the pace", s.delays(protected, baseline)...)
+	eachSeed(t, seeds(40), func(t *testing.T, seed uint64, r *report) {
+		for _, s := range []*service{drawService(seed), drawLookups(seed)} {
+			protected := inBubble(t, func(*testing.T) *outcome { return s.play(func(*client.Transport) {}) })
+			baseline := inBubble(t, func(*testing.T) *outcome {
+				return s.play(func(c *client.Transport) { switches.Of(c).Pace = true })
+			})
+			r.note("%v\nprotected: %v", s, protected)
+			r.compare("without the pace", s, protected, func() *outcome { return baseline })
+		}
 	})
 }

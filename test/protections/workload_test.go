@@ -21,6 +21,7 @@ type workload struct {
 	bulk  *bulkImport
 	job   *job
 	stall *stall
+	stop  *gracefulStop
 }
 
 // call is one call of Apply, Do or Read. It begins at its time whether or not earlier calls have ended.
@@ -294,6 +295,9 @@ func (w *workload) String() string {
 	}
 	if e := w.stall; e != nil {
 		fmt.Fprintf(&b, "\n  at %v, a stall of %v: %s of %s", e.at, e.lasts, e.part, nameOf(e.member))
+	}
+	if w.stop != nil {
+		fmt.Fprintf(&b, "\n  at %v, %s stops gracefully", w.stop.at, nameOf(0))
 	}
 	return b.String()
 }
