@@ -58,6 +58,7 @@ func (c *Cluster) Group(name string) *Group {
 
 // Apply implements [typed.Target]. It is [node.Node.Apply] on the group's leader, for a command from
 // [typed.CommandOf.Encode]. It rejects [node.Once] (use [typed.Key] instead), and ignores [node.NoForward].
+// A call that was routed to another process has an unknown outcome if it is canceled while it waits there.
 func (g *Group) Apply(
 	ctx context.Context, cmd []byte, opts ...node.ApplyOption,
 ) (result node.Result, err error) {
