@@ -28,18 +28,18 @@ func isFault(status int) bool {
 
 // statuses summarizes the statuses of one member's latest answers to reads. members.mu guards it.
 type statuses struct {
-	// failures has a bit for each answer that was no success, and faults for each fault. Bit 0 is the latest answer, and
-	// count bits are valid.
-	failures, faults uint64
-	count            int
-	latest           int
+	// failures has a bit for each answer that was no success, refusals for each of those but a 404, and faults for each
+	// fault. So frequent failures of one kind hide no graver ones. Bit 0 is the latest answer, and count bits are valid.
+	failures, refusals, faults uint64
+	count                      int
+	latest                     int
 	// successLeft is the number of further answers for which the latest success is remembered, and successTook is its time.
 	successLeft int
 	successTook time.Duration
 }
 
 func (s *statuses) add(status int, took time.Duration) {
-	s.failures, s.faults = s.failures<<1, s.faults<<1
+	s.failures, s.refusals, s.faults = s.failures<<1, s.refusals<<1, s.faults<<1
 	s.count, s.latest = min(s.count+1, statusWindow), status
 	if isSuccess(status) {
 		s.successLeft, s.successTook = successMemory, took
@@ -47,6 +47,9 @@ func (s *statuses) add(status int, took time.Duration) {
 	}
 	s.failures |= 1
 	s.successLeft = max(s.successLeft-1, 0)
+	if status != http.StatusNotFound {
+		s.refusals |= 1
+	}
 	if isFault(status) {
 		s.faults |= 1
 	}
@@ -56,14 +59,14 @@ func (s *statuses) add(status int, took time.Duration) {
 func (s *statuses) failsMoreThan(other *statuses) bool {
 	common := ^uint64(0) >> (statusWindow - min(s.count, other.count))
 	count := func(answers uint64) int { return bits.OnesCount64(answers & common) }
-	exceeds := func(a, b int) bool { return a > 2*b+2 }
-	if exceeds(count(s.faults), count(other.faults)) || exceeds(count(s.failures), count(other.failures)) {
+	exceeds := func(a, b uint64) bool { return count(a) > 2*count(b)+2 }
+	if exceeds(s.faults, other.faults) || exceeds(s.refusals, other.refusals) || exceeds(s.failures, other.failures) {
 		return true
 	}
 	// The successes matter if most requests rightly fail. They are few then, so a member that has some must lack more of them than
 	// chance explains, which is three standard deviations.
 	own, theirs := count(^s.failures), count(^other.failures)
-	return exceeds(theirs, own) && (s.successLeft == 0 || (theirs-own)*(theirs-own) > 9*(theirs+own))
+	return exceeds(^other.failures, ^s.failures) && (s.successLeft == 0 || (theirs-own)*(theirs-own) > 9*(theirs+own))
 }
 
 // timeBeside returns the time with which the member's latest answer counts against another member, or never. A failure may skip

@@ -91,6 +91,20 @@ func TestChoiceOfMembersUnderFailuresThatSkipTheWork(t *testing.T) {
 	})
 }
 
+func TestMissesHideNoMemberThatRefusesEverything(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPaced(t, 3)
+		p.answer = func(host string) (int, time.Duration) {
+			if host == "n3" {
+				return 403, ms
+			}
+			return 404, ms
+		}
+		p.delays["n1"] = 400 * ms
+		require.Less(t, p.read(900)["n3"], 330, "it must not get the turns of the slow member")
+	})
+}
+
 func TestAQuickFaultDoesNotBringASlowMemberBack(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p := newPaced(t, 3)
