@@ -1,14 +1,26 @@
 package protections
 
 import (
+	"context"
+	"errors"
+	"log/slog"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/autopilot"
+	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
 )
 
 func TestOverloads(t *testing.T) {
@@ -31,5 +43,39 @@ func TestAllowOverloadRefusesNoCall(t *testing.T) {
 
 		require.True(t, slices.ContainsFunc(w.run(t).Calls, isRefused), k)
 		require.False(t, slices.ContainsFunc(w.run(t, withoutThrottle).Calls, isRefused), k)
+	}
+}
+
+func TestAllowOverloadReachesTheGroupsOfACluster(t *testing.T) {
+	slow.Test(t)
+	for _, allow := range []bool{false, true} {
+		bubble.Test(t, func(t *testing.T) {
+			link := transport.NewNetwork(1).Transport("n1:1")
+			defer link.Close()
+			app := typed.New[typedState]()
+			write := typed.Command(app, "write", func(*typedState, raft.Entry, int) (int, error) { time.Sleep(100 * ms); return 0, nil })
+			host := node.HostOptions{ID: "n1", Dir: t.TempDir(), Transport: link, Logger: slog.New(slog.DiscardHandler)}
+			c, err := cluster.Start(t.Context(), host, app,
+				cluster.Options{Seeds: []string{"n1:1"}, Replicas: 1, Admit: autopilot.AdmitAll, AllowOverload: allow})
+			require.NoError(t, err)
+			defer c.Stop(context.Background())
+			time.Sleep(10 * second)
+			require.NoError(t, c.Create(t.Context(), "g"))
+
+			var refused atomic.Bool
+			var callers sync.WaitGroup
+			for range 150 {
+				callers.Go(func() {
+					ctx, cancel := callContext(3 * second)
+					defer cancel()
+					if _, err := write.Do(ctx, c.Group("g"), 0); errors.Is(err, raft.ErrBusy) {
+						refused.Store(true)
+					}
+				})
+				time.Sleep(30 * ms)
+			}
+			callers.Wait()
+			require.Equal(t, !allow, refused.Load())
+		})
 	}
 }
