@@ -32,7 +32,13 @@ import (
 //
 // If another process stops answering while it runs a query, the query fails with [raft.ErrNoLeader]. It is not retried,
 // because it might crash one process after another. A query that panics fails with an error, even if its replica is in
-// the caller's process.
+// the caller's process. No other replica is tried, and the process that ran the query logs the stack, at most once in 10
+// seconds. A watch fails like a query, unless it was only waiting. A query gets one more attempt if the other process was
+// already silent before the query reached it.
+//
+// After this process has started, calls wait until it hears from the directory group, for ten election timeouts at most.
+// A watch that another process serves costs two small requests for each batch of commands, at most 100 times per election
+// timeout.
 type Group struct {
 	routeHandle
 	route route

@@ -171,10 +171,10 @@ func whyNotDeleted(g directory.Group) string {
 // come back. Deleting a group that does not exist is not an error.
 //
 // If the group sends the events of a [typed.Feed] to receivers, Delete first waits until every receiver has them all,
-// even a receiver that this program does not define. The group rejects some commands meanwhile. If events remain after
+// even a receiver that this program does not define. Some commands fail with [raft.ErrBusy] meanwhile. If events remain after
 // a minute or when ctx ends, the error wraps [typed.ErrUndelivered], and the group keeps running. If any process
-// defines a delivery, a group that can't be asked counts as having events left. [Cluster.Discard] deletes such a group
-// anyway.
+// defines a delivery, a group that does not answer within a few election timeouts counts as having events left.
+// [Cluster.Discard] deletes such a group anyway. The error says how many events are for a receiver that this program lacks.
 //
 // Delete needs the cluster's directory and a majority of the group, and waits for them until ctx ends. If the group has
 // no majority or hangs, Delete instead waits until every process that may have a replica has learned of the deletion.
