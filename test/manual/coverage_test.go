@@ -1,0 +1,39 @@
+package manual
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/node"
+)
+
+func TestEveryOptionIsListed(t *testing.T) {
+	page, err := os.ReadFile("../../docs/library/OPTIONS.md")
+	require.NoError(t, err)
+	for field := range reflect.TypeFor[node.Options]().Fields() {
+		listed := regexp.MustCompile("`" + field.Name + "`").Match(page)
+		assert.True(t, listed || !field.IsExported(), "docs/library/OPTIONS.md lacks the option %s", field.Name)
+	}
+}
+
+func TestEveryOrdinaryCallIsNamed(t *testing.T) {
+	leftToGoDoc := map[string]bool{"BackupDiverged": true, "StateMachine": true, "Tuning": true}
+	pages, err := filepath.Glob("../../docs/library/*.md")
+	require.NoError(t, err)
+	var text []byte
+	for _, page := range pages {
+		b, err := os.ReadFile(page)
+		require.NoError(t, err)
+		text = append(text, b...)
+	}
+	for method := range reflect.TypeFor[*node.Node]().Methods() {
+		named := regexp.MustCompile(`\b(Node|n)\.` + method.Name + `\b`).Match(text)
+		assert.True(t, named || leftToGoDoc[method.Name], "no page in docs/library names Node.%s", method.Name)
+	}
+}
