@@ -1,6 +1,6 @@
 // Package requests carries out the requests of operators: membership changes, leadership transfers, and the forced recovery from
 // a lost quorum. A [Client] owns no state between two requests. Its methods run in the goroutines of their callers, and reach the
-// event loop only through a [Replica]. Each request to another member has a goroutine of its own, which ends with the member.
+// event loop only through a [Replica]. Each request to another member has a goroutine of its own, which ends with that request.
 package requests
 
 import (
