@@ -70,8 +70,8 @@ func openHost(o HostOptions, files vfs.FS, sizes logmanager.SegmentOptions) (*Ho
 func (h *Host) ID() raft.PeerID { return h.opts.ID }
 
 // Stop stops all members as [Node.Stop] does, and closes the data directory. Members that lead first transfer their
-// leadership, in parallel, which takes at most one election timeout. Stop leaves HostOptions.Transport open, and may be
-// called more than once.
+// leadership and answer their followers, in parallel, which takes at most one election timeout. Stop leaves
+// HostOptions.Transport open, and may be called more than once.
 //
 // If ctx ends before all state machines have returned, Stop returns an error, and the shutdown continues in the
 // background. The data directory stays locked until the shutdown is complete.

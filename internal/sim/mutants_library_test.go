@@ -11,6 +11,8 @@ import (
 var nodeMutants = []mutant{
 	{"a first learner begins without the existing data", "internal/engine/replica/start_log.go", [][2]string{
 		{"waits := r.opts", "waits := false && r.opts"}}},
+	{"a stopping leader ignores its followers' commands", "internal/engine/replica/stop_handover.go", [][2]string{
+		{"ok && b.Seq != 0 {", "ok && b.Seq != 0 && false {"}}},
 	{"a contradicted survivor installs the leader's snapshot", "internal/core/surviving_writes.go", [][2]string{
 		{"c.conflict.recovery = recovery", "_ = recovery"}}},
 	{"a gap is appended before a quorum can append it", "internal/core/index_skip.go", [][2]string{

@@ -15,7 +15,7 @@ import (
 // ResetPeers forcibly replaces the group's members with the voters of the given configuration. See
 // node.Node.ResetPeers.
 func (c *Client) ResetPeers(ctx context.Context, next raft.Configuration, dryRun bool) error {
-	s, err := c.viewAfterTurn(ctx)
+	s, err := c.ViewAfterTurn(ctx)
 	if err != nil {
 		return c.env.Wrap("reset peers", raft.NotAppended, err)
 	}
@@ -58,8 +58,8 @@ func (c *Client) resetNow(ctx context.Context, voters []raft.Peer) (raft.Outcome
 	}
 }
 
-// viewAfterTurn makes the member's event loop run and publish its status, and returns that status or a newer one.
-func (c *Client) viewAfterTurn(ctx context.Context) (*view.View, error) {
+// ViewAfterTurn makes the member's event loop run and publish its status, and returns that status or a newer one.
+func (c *Client) ViewAfterTurn(ctx context.Context) (*view.View, error) {
 	published := make(chan struct{})
 	err := c.replica.QueueViewer(published)
 	if err == nil {
@@ -102,7 +102,7 @@ func (c *Client) CheckSurvivorsNotAhead(ctx context.Context, voters []raft.Peer)
 		case <-ctx.Done():
 			return fmt.Errorf("%w while waiting for the other members to tell how long their logs are; try again", ctx.Err())
 		}
-		s, err := c.viewAfterTurn(ctx)
+		s, err := c.ViewAfterTurn(ctx)
 		if err != nil {
 			return err
 		}
@@ -137,7 +137,7 @@ func (c *Client) CheckSurvivorsNotAhead(ctx context.Context, voters []raft.Peer)
 // discard those entries, whereas a recovery from both data directories keeps them.
 func (c *Client) CheckWitnessNotAhead(ctx context.Context) error {
 	for {
-		s, err := c.viewAfterTurn(ctx)
+		s, err := c.ViewAfterTurn(ctx)
 		switch {
 		case err != nil:
 			return err
