@@ -21,10 +21,10 @@ func (r *Replica) initCalls() {
 		Shared: &r.host.calls, Replica: forCalls{r},
 	}
 	r.tracer.Init(parts, o.Typed)
-	r.Reader.Init(parts, &r.tracer, calls.ReaderOptions{
+	r.Reader.Init(parts, r.tracer, calls.ReaderOptions{
 		Snapshotter: r.snapshotter, ExistingData: o.existingData(), Recalled: r.remembered.recalledIndex(),
 	})
-	r.Proposer.Init(parts, &r.tracer, &r.Reader, calls.ProposerOptions{
+	r.Proposer.Init(parts, r.tracer, &r.Reader, calls.ProposerOptions{
 		Typed: o.Typed, MaxCommandBytes: o.MaxCommandBytes, MaxPendingBytes: o.MaxPendingBytes, Version: o.Version, Off: o.Off,
 	})
 }
