@@ -10,6 +10,7 @@ require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/jraft-go/jraft v0.0.0-20270101203837-e2837cb175c4
 	github.com/stretchr/testify v1.12.1
+	google.golang.org/grpc v1.84.1
 )
 
 require (
@@ -24,7 +25,6 @@ require (
 	golang.org/x/text v0.42.0 // indirect
 	golang.org/x/time v0.16.0 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260817212433-ac3dfec99bb1 // indirect
-	google.golang.org/grpc v1.84.1 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
 

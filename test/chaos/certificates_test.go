@@ -19,7 +19,7 @@ import (
 )
 
 // writeCertificates writes ca.crt, and a .crt and a .key file for each peer.
-func writeCertificates(t *testing.T, dir string, peers []raft.Peer) {
+func writeCertificates(t *testing.T, dir string, peers []raft.Peer, setup Setup) {
 	write := func(name, kind string, der []byte) {
 		text := pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), text, 0o600))
@@ -42,10 +42,14 @@ func writeCertificates(t *testing.T, dir string, peers []raft.Peer) {
 		write(name+".key", "PRIVATE KEY", der)
 	}
 	issue("ca", ca)
+	scheme := "raft"
+	if setup.TLS == tlsSPIFFE {
+		scheme = "spiffe"
+	}
 	for _, p := range peers {
 		id := string(p.ID)
 		issue(id, &x509.Certificate{DNSNames: []string{id + ".test"},
-			URIs:        []*url.URL{{Scheme: "raft", Host: cluster, Path: "/" + id}},
+			URIs:        []*url.URL{{Scheme: scheme, Host: cluster, Path: "/" + id}},
 			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}})
 	}
 }

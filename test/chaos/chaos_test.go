@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -23,7 +24,7 @@ import (
 var (
 	duration = flag.Duration("duration", 14*time.Second,
 		"how long faults go on; each occurs at least once")
-	seed     = flag.Uint64("seed", rand.Uint64N(1e9), "decides the faults and their order")
+	seed     = flag.Uint64("seed", rand.Uint64N(1e9), "decides the setup, the faults and their order")
 	isMember = flag.Bool("member", false, "run as a member; the test starts its processes with this")
 )
 
@@ -59,28 +60,47 @@ func TestLongChaos(t *testing.T) {
 	for i, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			t.Parallel()
-			runChaos(t, size, *seed%2 == uint64(i), *seed/2%2 == uint64(i))
+			setup := drawSetup(rand.New(rand.NewPCG(uint64(size), *seed)), *seed/2%2 == uint64(i))
+			runChaos(t, size, Settings{Setup: setup, Leases: *seed%2 == uint64(i)}, *duration)
 		})
 	}
 }
 
-func runChaos(t *testing.T, size int, leases, tcp bool) {
-	followerCommit := *seed/4%2 == 0
-	t.Logf("seed %d, leases: %v, tcptransport: %v, FollowerCommit: %v", *seed, leases, tcp, followerCommit)
+func runChaos(t *testing.T, size int, settings Settings, atLeast time.Duration) {
+	settings.FollowerCommit = *seed/4%2 == 0
+	setup := settings.Setup
+	t.Logf("seed %d, leases: %v, FollowerCommit: %v, setup:%s\n%s",
+		*seed, settings.Leases, settings.FollowerCommit, setup.flags(), replayCommand(t))
 	modes := []node.ReadMode{node.ReadIndex}
-	if leases {
+	if settings.Leases {
 		modes = append(modes, node.Lease)
 	}
-	g := startProcesses(t, size, Settings{Leases: leases, TCP: tcp, FollowerCommit: followerCommit})
+	g := startProcesses(t, size, settings)
 	c := startClients(g, modes...)
 	g.awaitRecovery()
 	before := g.hosts[0].usage()
 
-	network, member := deck{faults: networkFaults}, deck{faults: memberFaults}
-	rounds, fewest := 0, max(len(networkFaults), len(memberFaults))
-	for start := time.Now(); rounds < fewest || time.Since(start) < *duration; rounds++ {
+	network, member := deck{faults: networkFaults}, deck{faults: slices.Concat(memberFaults, []fault{tuning})}
+	if setup.Log == logBolt {
+		member.faults = append(member.faults, largeCommands)
+	}
+	rounds, fewest := 0, max(len(network.faults), len(member.faults))
+	for start := time.Now(); rounds < fewest || time.Since(start) < atLeast; rounds++ {
 		g.round(network.deal(g.rand), member.deal(g.rand))
 		g.awaitRecovery()
+		if setup.Server == serverShared {
+			g.await(g.checkPublishedLeader)
+		}
+		if setup.Hooks == hooksOn {
+			g.await(g.checkAdmin)
+		}
+	}
+	if setup.Hooks == hooksOn {
+		g.await(g.checkAuthorize)
+		require.Equal(t, setup.Server != serverTCP, g.countLogged(intercepted) > 0, "whether the interceptors have run")
+	}
+	if setup.Log == logBolt {
+		t.Logf("the members' bbolt logs have shrunk %d times", g.countLogged("bolt log: the file shrinks"))
 	}
 	c.finish()
 

@@ -12,7 +12,20 @@
 //   - a member exits unexpectedly, or serves too few calls after a round;
 //   - memory, goroutines or descriptors grow on the member that is never killed.
 //
-// TestHosts does the same to processes that each run several groups in a node.Host. Before each fault, traffic pauses
+// The seed also draws how each group's members are put together. A flag forces a choice on both groups:
+//
+//	-log        default, bbolt, segments (opened by the program), own (a store of the test's), link (Dir/log is a symbolic link)
+//	-snapshots  dir, elsewhere (Options.Snapshots), link (Dir/snapshot is a symbolic link)
+//	-dir        given, none; a member can lack a Dir only if its log and its snapshots are elsewhere
+//	-server     grpc, shared (the program's gRPC server, with PublishLeader), tcp
+//	-tls        files, callbacks (WithTLS), spiffe (WithTLSFunc and WithIdentity)
+//	-hooks      off, on (WithListener, gRPC interceptors, Options.Authorize, and WithReady and WithHosts of package admin)
+//
+// TestLongEverySetup runs each choice, whatever the seed is. This is a long run with a bbolt log and a shared server:
+//
+//	JRAFT_LONG=1 go -C test test ./chaos -v -timeout 0 -run Chaos -duration 10m -log bbolt -server shared
+//
+// TestHosts injects the faults into processes that each run several groups in a node.Host. Before each fault, traffic pauses
 // until the idle groups stop their heartbeats. Requests wake some groups during the fault, and the others have to elect
 // a leader without any request. TestLongHosts injects every kind of fault, for any length of time:
 //

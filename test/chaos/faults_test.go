@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/netproxy"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -86,6 +87,17 @@ var memberFaults = []fault{
 		return g.request(h, "Transfer", g.next(h).settings.Self.ID)
 	}},
 }
+
+// tuning gives a member other timeouts and another snapshot policy for a while.
+var tuning = fault{"tuning", func(g *group, h *host) func() {
+	var former node.Tuning
+	other := node.Tuning{ElectionTimeout: 2 * electionTimeout, Snapshot: node.SnapshotPolicy{Entries: 5, TrailingEntries: 1}}
+	require.NoError(g.t, h.call("Tune", other, &former))
+	return func() { require.NoError(g.t, h.call("Tune", former, nil)) }
+}}
+
+// largeCommands leaves a bbolt log mostly free, so that it shrinks during later faults.
+var largeCommands = fault{"burst of 12 MiB", func(g *group, h *host) func() { return g.request(h, "Burst", 48) }}
 
 // partition cuts some hosts off from the others.
 func (g *group) partition(side ...*host) (heal func()) {

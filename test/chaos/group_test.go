@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -68,7 +69,7 @@ func startProcesses(t *testing.T, size int, s Settings) *group {
 		id := fmt.Sprint("n", i+1)
 		g.peers = append(g.peers, raft.Peer{ID: raft.PeerID(id), Addr: id + ".test:7000"})
 	}
-	writeCertificates(t, dir, g.peers)
+	writeCertificates(t, dir, g.peers, s.Setup)
 	for _, p := range g.peers {
 		base := filepath.Join(dir, string(p.ID))
 		s.Self, s.Peers, s.Proxies, s.Dir = p, g.peers, make(map[string]string), base
@@ -94,9 +95,13 @@ func (g *group) close() {
 		require.NoError(g.t, os.RemoveAll(g.dir))
 		return
 	}
-	g.t.Logf("logs and directories are in %s; repeat the faults with:\n"+
-		"JRAFT_LONG=1 go -C test test ./chaos -v -timeout 0 -run '%s' -seed %d -duration %v -groups %d",
-		g.dir, g.t.Name(), *seed, *duration, *hostedGroups)
+	g.t.Logf("logs and directories are in %s; repeat the faults with:\n%s", g.dir, replayCommand(g.t))
+}
+
+// replayCommand returns the command that gives a test the same setup and the same faults again.
+func replayCommand(t *testing.T) string {
+	return fmt.Sprintf("JRAFT_LONG=1 go -C test test ./chaos -v -timeout 0 -run '%s' -seed %d -duration %v -groups %d%s",
+		t.Name(), *seed, *duration, *hostedGroups, forced.flags())
 }
 
 // await waits until check has no objection.
@@ -115,6 +120,16 @@ func (g *group) await(check func() error) {
 			g.t.Fatalf("after %v: %v%s", patience, err, statuses)
 		}
 	}
+}
+
+// countLogged returns how often the members have logged the text, in all their processes.
+func (g *group) countLogged(text string) (count int) {
+	for _, h := range g.hosts {
+		log, err := os.ReadFile(h.settings.Dir + ".log")
+		require.NoError(g.t, err)
+		count += bytes.Count(log, []byte(text))
+	}
+	return count
 }
 
 func (h *host) start() {

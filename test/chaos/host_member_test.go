@@ -31,7 +31,7 @@ func hasLeases(group int) bool { return group%3 == 1 }
 
 func (m *Members) Start(s Settings, listening *string) error {
 	logger := slog.New(slog.NewTextHandler(os.Stderr, nil))
-	t, err := listen(s, logger)
+	t, err := listen(s, logger, nil)
 	if err != nil {
 		return err
 	}

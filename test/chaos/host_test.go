@@ -54,7 +54,11 @@ func runHosts(t *testing.T, fewest int, atLeast time.Duration) {
 	require.GreaterOrEqual(t, *hostedGroups, 3, "-groups")
 	tcp := *seed%2 == 0
 	t.Logf("seed %d, tcptransport: %v", *seed, tcp)
-	g := startProcesses(t, 3, Settings{Groups: *hostedGroups, TCP: tcp})
+	settings := Settings{Groups: *hostedGroups}
+	if tcp {
+		settings.Setup.Server = serverTCP
+	}
+	g := startProcesses(t, 3, settings)
 	for _, h := range g.hosts {
 		h.settings.Founded = true
 	}

@@ -10,7 +10,6 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"net"
 	"net/rpc"
 	"os"
 	"runtime"
@@ -18,12 +17,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc/health"
+
+	"github.com/jraft-go/jraft/admin/grpchealth"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
-	"github.com/jraft-go/jraft/transport"
-	"github.com/jraft-go/jraft/transport/grpctransport"
-	"github.com/jraft-go/jraft/transport/tcptransport"
 )
 
 const (
@@ -65,43 +64,57 @@ type Settings struct {
 	Cert, Key, CA  string
 	Leases         bool
 	FollowerCommit bool
-	TCP            bool // tcptransport, in place of grpctransport
+	Setup          Setup
 	Defaults       bool // of timeouts and snapshots, in place of ones that make much happen
 	Groups         int  // how many a node.Host runs; 0: one, with node.Start
 	Founded        bool // the Host may not found them
 }
 
-func listen(s Settings, logger *slog.Logger) (transport.Transport, error) {
-	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", s.Proxies[addr])
-	}
-	if s.TCP {
-		return tcptransport.Listen("127.0.0.1:0", tcptransport.WithCluster(cluster),
-			tcptransport.WithLogger(logger), tcptransport.WithTLSFiles(s.Cert, s.Key, s.CA),
-			tcptransport.WithDialer(dial))
-	}
-	return grpctransport.Listen("127.0.0.1:0", grpctransport.WithCluster(cluster),
-		grpctransport.WithLogger(logger), grpctransport.WithTLSFiles(s.Cert, s.Key, s.CA),
-		grpctransport.WithDialer(dial))
-}
-
 func (m *Member) Start(s Settings, listening *string) error {
 	logger := slog.New(slog.NewTextHandler(os.Stderr, nil))
-	t, err := listen(s, logger)
+	ownHealth := health.NewServer()
+	t, err := listen(s, logger, ownHealth)
 	if err != nil {
 		return err
 	}
 	*listening = t.Addr()
 	m.state.values = make(map[int]int64)
-	o := node.Options{ID: s.Self.ID, Cluster: cluster, Dir: s.Dir, Peers: s.Peers,
+	o := node.Options{ID: s.Self.ID, Cluster: cluster, Peers: s.Peers,
 		StateMachine: &m.state, Transport: t, Logger: logger, ElectionTimeout: electionTimeout,
 		FollowerCommit: s.FollowerCommit,
 		LeaseReads:     s.Leases, Snapshot: node.SnapshotPolicy{Entries: 50, TrailingEntries: 10}}
 	if s.Defaults {
 		o.ElectionTimeout, o.Snapshot = 0, node.SnapshotPolicy{}
 	}
+	if s.Setup.Hooks == hooksOn {
+		o.Authorize = authorize
+	}
+	if err := openStores(s, &o); err != nil {
+		return err
+	}
 	m.node, err = node.Start(o)
+	if err == nil && s.Setup.Server == serverShared {
+		go grpchealth.PublishLeader(context.Background(), m.node, ownHealth)
+	}
 	return err
+}
+
+// Tune replaces the member's tuning, and returns the former one.
+func (m *Member) Tune(next node.Tuning, former *node.Tuning) error {
+	*former = m.node.Tuning()
+	return m.node.Tune(next)
+}
+
+// Burst applies large commands, which write to a register that no client uses. It ignores their errors.
+func (m *Member) Burst(commands int, _ *None) error {
+	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	defer cancel()
+	var running sync.WaitGroup
+	for range commands {
+		running.Go(func() { _, _ = m.write(ctx, Call{Key: -1, Write: 1, Padding: make([]byte, 256<<10)}) })
+	}
+	running.Wait()
+	return nil
 }
 
 // Call is a write or read of one register.
