@@ -70,19 +70,40 @@ func TestLongKeysStored(t *testing.T) {
 	})
 }
 
+// TestLongRequestsStored continues from each release's hashes of requests, remembered commit indexes and bbolt log. Then
+// the release takes them back. testdata/requests says what is stored.
+func TestLongRequestsStored(t *testing.T) {
+	long(t)
+	continueRounds(t, withRequests, "requests.tar.gz", func(t *testing.T, s source) stored {
+		return stored(s.buildTestdata(t, ".", "requests"))
+	})
+}
+
 // Each version forwards keys to the other, and reads the keys in the other's snapshots.
 func TestLongUpgradeWithKeys(t *testing.T) {
 	long(t)
 	recentReleases(t, withOnce, func(t *testing.T, r release) {
-		u := startPlainGroupBeside(t, r.source(t).plainVersion(t, "old", "once.go"), "once.go")
-		a, c := u.members[0], u.members[2]
-		sendAll := u.keySender(u.old, u.new)
-		u.under(c, func() { sendAll("old-leader") })
-		u.catchUpBySnapshot(a, c)
-		u.under(a, func() { sendAll("new-leader") })
-		u.catchUpBySnapshot(c, a)
-		sendAll("restored")
+		exchangeKeys(t, r, "once.go")
 	})
+}
+
+// TestLongUpgradeWithRequests is TestLongUpgradeWithKeys for keys that have the hash of a request.
+func TestLongUpgradeWithRequests(t *testing.T) {
+	long(t)
+	recentReleases(t, withRequests, func(t *testing.T, r release) {
+		exchangeKeys(t, r, "once_by_request.go")
+	})
+}
+
+func exchangeKeys(t *testing.T, r release, once string) {
+	u := startPlainGroupBeside(t, r.source(t).plainVersion(t, "old", once), once)
+	a, c := u.members[0], u.members[2]
+	sendAll := u.keySender(u.old, u.new)
+	u.under(c, func() { sendAll("old-leader") })
+	u.catchUpBySnapshot(a, c)
+	u.under(a, func() { sendAll("new-leader") })
+	u.catchUpBySnapshot(c, a)
+	sendAll("restored")
 }
 
 // Release 11 can't read the hash of a request, so no entry has one until its last member is upgraded.
