@@ -86,3 +86,23 @@ func TestUnmeasurableSettingsAreRefused(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+func TestBothBoltLogsAreMeasured(t *testing.T) {
+	var out bytes.Buffer
+	require.NoError(t, run([]string{
+		"-systems", "jraft-bolt,hashicorp-bolt", "-cells", "128x4", "-rounds", "1", "-time", "200ms", "-warm", "50ms",
+		"-dir", t.TempDir(), "-json", "-",
+	}, strings.NewReader(""), &out, io.Discard))
+
+	cells := 0
+	for line := range strings.Lines(out.String()) {
+		var m measurement
+		require.NoError(t, json.Unmarshal([]byte(line), &m))
+		if m.Type != typeLimits {
+			cells++
+			require.Positive(t, m.OpsPerSecond, line)
+			require.Positive(t, m.SyncsPerOp, line)
+		}
+	}
+	require.Equal(t, 2, cells)
+}

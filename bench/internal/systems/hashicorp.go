@@ -2,6 +2,7 @@ package systems
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -9,14 +10,16 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	hraft "github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	wal "github.com/hashicorp/raft-wal"
 
 	"github.com/jraft-go/jraft/bench/internal/control"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
 )
 
-// hashicorp is github.com/hashicorp/raft with raft-wal and its own TCP transport.
+// hashicorp is github.com/hashicorp/raft with its own TCP transport, and with raft-wal or raft-boltdb.
 type hashicorp struct {
+	bolt      bool
 	id, dir   string
 	transport *hraft.NetworkTransport
 	log       hashicorpLog
@@ -24,16 +27,28 @@ type hashicorp struct {
 	machine
 }
 
-// hashicorpLog counts the calls of StoreLogs, each of which syncs one file.
+type hashicorpStore interface {
+	hraft.LogStore
+	hraft.StableStore
+	io.Closer
+}
+
+// hashicorpLog counts the calls of StoreLogs.
 type hashicorpLog struct {
-	*wal.WAL
+	hashicorpStore
 	stored atomic.Uint64
 }
 
 // StoreLogs implements hraft.LogStore.
 func (l *hashicorpLog) StoreLogs(logs []*hraft.Log) error {
 	l.stored.Add(1)
-	return l.WAL.StoreLogs(logs)
+	return l.hashicorpStore.StoreLogs(logs)
+}
+
+// IsMonotonic implements hraft.MonotonicLogStore, as raft-wal does.
+func (l *hashicorpLog) IsMonotonic() bool {
+	store, ok := l.hashicorpStore.(hraft.MonotonicLogStore)
+	return ok && store.IsMonotonic()
 }
 
 var hashicorpLogger = hclog.New(&hclog.LoggerOptions{Level: hclog.Error, Output: os.Stderr})
@@ -53,7 +68,12 @@ func (s *hashicorp) start(peers []control.Peer) (err error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
-	if s.log.WAL, err = wal.Open(dir, wal.WithLogger(hashicorpLogger)); err != nil {
+	if s.bolt {
+		s.log.hashicorpStore, err = raftboltdb.NewBoltStore(filepath.Join(dir, "raft.db"))
+	} else {
+		s.log.hashicorpStore, err = wal.Open(dir, wal.WithLogger(hashicorpLogger))
+	}
+	if err != nil {
 		return err
 	}
 	cached, err := hraft.NewLogCache(hashicorpCache, &s.log)
@@ -70,13 +90,13 @@ func (s *hashicorp) start(peers []control.Peer) (err error) {
 			servers = append(servers,
 				hraft.Server{ID: hraft.ServerID(p.ID), Address: hraft.ServerAddress(p.Addr)})
 		}
-		err := hraft.BootstrapCluster(config, cached, s.log.WAL, hraft.NewInmemSnapshotStore(),
+		err := hraft.BootstrapCluster(config, cached, &s.log, hraft.NewInmemSnapshotStore(),
 			s.transport, hraft.Configuration{Servers: servers})
 		if err != nil {
 			return err
 		}
 	}
-	s.raft, err = hraft.NewRaft(config, hashicorpMachine{machine: &s.machine}, cached, s.log.WAL,
+	s.raft, err = hraft.NewRaft(config, hashicorpMachine{machine: &s.machine}, cached, &s.log,
 		hraft.NewInmemSnapshotStore(), s.transport)
 	return err
 }
@@ -89,7 +109,7 @@ const (
 func (s *hashicorp) leads() bool            { return s.raft.State() == hraft.Leader }
 func (s *hashicorp) apply(cmd []byte) error { return s.raft.Apply(cmd, 0).Error() }
 func (s *hashicorp) read() error            { return s.raft.VerifyLeader().Error() }
-func (s *hashicorp) syncs() uint64          { return s.log.stored.Load() }
+func (s *hashicorp) syncs() uint64          { return s.log.stored.Load() * syncsPerWrite(s.bolt) }
 
 func (s *hashicorp) stop() error {
 	if s.raft == nil {

@@ -3,12 +3,15 @@ package systems
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"path/filepath"
 	"reflect"
 	"time"
 
 	"github.com/jraft-go/jraft/bench/internal/control"
 	"github.com/jraft-go/jraft/bench/internal/testbed"
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -24,6 +27,10 @@ type jraft struct {
 	transport      transport.Transport
 	node           *node.Node
 	machine
+
+	// bolt selects a bbolt log, which store then is.
+	bolt  bool
+	store *boltlog.Store
 }
 
 const benchCluster = testbed.Cluster
@@ -49,6 +56,13 @@ func (s *jraft) start(peers []control.Peer) (err error) {
 		// This file is also built with releases that lack the field.
 		reflect.ValueOf(&o).Elem().FieldByName("FollowerCommit").SetBool(true)
 	}
+	if s.bolt {
+		s.store, err = boltlog.Open(filepath.Join(s.dir, "log.db"), boltlog.Options{Cluster: benchCluster, Peer: s.id})
+		if err != nil {
+			return err
+		}
+		o.Store = s.store
+	}
 	s.node, err = node.Start(o)
 	return err
 }
@@ -61,7 +75,7 @@ func voters(peers []control.Peer) (all []raft.Peer) {
 }
 
 func (s *jraft) leads() bool   { return s.node.Status().Role == node.Leader }
-func (s *jraft) syncs() uint64 { return s.node.Metrics().Sync.Count }
+func (s *jraft) syncs() uint64 { return s.node.Metrics().Sync.Count * syncsPerWrite(s.bolt) }
 
 func (s *jraft) apply(cmd []byte) error {
 	_, err := s.node.Apply(context.Background(), cmd)
@@ -85,6 +99,9 @@ func (s *jraft) stop() error {
 		if err := s.node.Stop(ctx); err != nil {
 			return err
 		}
+	}
+	if s.store != nil {
+		return errors.Join(s.store.Close(), s.transport.Close())
 	}
 	return s.transport.Close()
 }

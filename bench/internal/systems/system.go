@@ -44,6 +44,10 @@ const (
 	NameEtcd        = "etcd"
 	NameDragonboat  = "dragonboat"
 
+	// NameBolt is jraft with its log in a bbolt file, and NameHashicorpBolt is hashicorp/raft with raft-boltdb.
+	NameBolt          = "jraft-bolt"
+	NameHashicorpBolt = "hashicorp-bolt"
+
 	// NameService is the key-value service, called through HTTP/1.1.
 	NameService = "service"
 	// NameServiceH2 is the key-value service, called through the HTTP/2 of net/http.
@@ -66,6 +70,14 @@ const (
 	// transfers.
 	NameBulk = "bulk"
 )
+
+// syncsPerWrite returns how often a log syncs for one write. bbolt syncs its pages, and then its meta page.
+func syncsPerWrite(bolt bool) uint64 {
+	if bolt {
+		return 2
+	}
+	return 1
+}
 
 // Ideals names the reference implementations: minimal replicated logs without Raft, which show the best performance
 // that the machine allows.
@@ -90,7 +102,7 @@ func Supports(name string, c workload.Cell) bool {
 	switch name {
 	case NameIdeal, NameIdealAppend:
 		return c.Kind == workload.KindWrite
-	case NameHashicorp:
+	case NameHashicorp, NameHashicorpBolt:
 		return c.Kind != workload.KindLease && workload.Forwarded[c.Kind] == ""
 	case NameEtcd, NameDragonboat:
 		return c.Kind != workload.KindLease
@@ -132,8 +144,10 @@ func newSystem(name string, fatal func(error)) (system, error) {
 		return &ideal{disk: &grown{}}, nil
 	case NameJraft, NameTCP, NameTLS, NameTCPTLS, NameJraft + SuffixDeflate, NameTCP + SuffixDeflate:
 		return &jraft{wire: wires[name]}, nil
-	case NameHashicorp:
-		return &hashicorp{}, nil
+	case NameBolt:
+		return &jraft{wire: wires[name], bolt: true}, nil
+	case NameHashicorp, NameHashicorpBolt:
+		return &hashicorp{bolt: name == NameHashicorpBolt}, nil
 	case NameEtcd:
 		return &etcd{fatal: fatal}, nil
 	case NameDragonboat:

@@ -15,7 +15,7 @@ type wire struct{ tcp, tls, deflate bool }
 const SuffixDeflate = "-deflate"
 
 var wires = map[string]wire{
-	NameJraft: {}, NameTCP: {tcp: true}, NameTLS: {tls: true}, NameTCPTLS: {tcp: true, tls: true},
+	NameJraft: {}, NameBolt: {}, NameTCP: {tcp: true}, NameTLS: {tls: true}, NameTCPTLS: {tcp: true, tls: true},
 	NameJraft + SuffixDeflate: {deflate: true}, NameTCP + SuffixDeflate: {tcp: true, deflate: true},
 }
 
