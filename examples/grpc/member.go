@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -35,9 +34,6 @@ func serve(ctx context.Context, peers []raft.Peer) error {
 	self, mode := peers[i], node.BootstrapNever
 	if *bootstrap {
 		mode = node.BootstrapIfEmpty
-	}
-	if err := os.MkdirAll(*dir, 0o700); err != nil {
-		return err
 	}
 
 	// readme:begin
