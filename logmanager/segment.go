@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/jraft-go/jraft/internal/disk/location"
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -73,7 +74,10 @@ func (o *SegmentOptions) complete() error {
 type Segments struct {
 	// all implements the store. It uses log format 1, which does not support Shared.Remove and Shared.Reclaim.
 	all Shared
+	locationHandle
 }
+
+type locationHandle = location.Handle
 
 var (
 	_ BoundedStore = (*Segments)(nil)
@@ -96,6 +100,9 @@ func OpenSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 	if err := s.all.load(files, dir, o, &memberDialect); err != nil {
 		return nil, err
 	}
+	groups := func() ([]raft.GroupID, error) { return s.Groups(), nil }
+	d := location.Description{Place: location.OfDirectory(files, dir), Cluster: o.Cluster, Groups: groups}
+	s.locationHandle = location.NewHandle(func() location.Description { return d })
 	return s, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/disk/location"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -30,6 +31,7 @@ type Options struct {
 
 // Files is the default [Store]. It keeps one group's snapshots, each in its own subdirectory.
 type Files struct {
+	locationHandle
 	files vfs.FS
 	// sources is the file system from which a state machine adds files to a snapshot.
 	sources  vfs.FS
@@ -95,6 +97,7 @@ func Open(files FS, dir string, o Options) (*Files, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	f := &Files{files: files, sources: files, dir: dir, o: o}
+	f.locationHandle = location.NewHandle(f.describe)
 	if err := files.MkdirAll(dir); err != nil {
 		return nil, failed("create "+dir, err)
 	}

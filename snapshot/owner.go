@@ -6,9 +6,16 @@ import (
 	"io"
 	"path"
 
+	"github.com/jraft-go/jraft/internal/disk/location"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
+
+type locationHandle = location.Handle
+
+func (f *Files) describe() location.Description {
+	return location.Description{Place: location.OfDirectory(f.files, f.dir), Cluster: f.o.Cluster, Group: f.o.Group}
+}
 
 // OwnerOf returns the cluster and the group whose snapshots are in dir, according to the first readable manifest. It
 // takes no lock and changes nothing. If no manifest is readable, the error wraps [ErrGone].

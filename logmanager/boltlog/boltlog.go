@@ -51,6 +51,8 @@ type Options struct {
 
 // Store is a [logmanager.Store] in a bbolt file.
 type Store struct {
+	openerHandle //lint:ignore U1000 package boltopen reaches it through its method
+	locationHandle
 	file
 	files vfs.FS // the file system, used for operations on the file's directory
 	// dir is the directory that has the file, which differs from that of its path if that is a symbolic link.

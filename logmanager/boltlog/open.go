@@ -35,6 +35,7 @@ func openOn(files vfs.FS, path string, o Options) (*Store, error) {
 		return nil, failure("open "+path, err)
 	}
 	s := &Store{files: files, logger: cmp.Or(o.Logger, logs.Default())}
+	s.setLocation(path, o.Cluster)
 	if err := s.open(path, false); err != nil {
 		// If the disk filled up while bbolt was initializing a new file, empty the file. The next Open would otherwise
 		// report it as corrupt.
