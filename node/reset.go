@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/disk/datadir"
@@ -92,9 +94,15 @@ func (n *Node) checkNoWitness(voters []raft.Peer) error {
 	return message.CheckNoWitness(&n.replica.View().Configuration, voters)
 }
 
+// recoverElsewhere is the advice for a member whose stores [Recover] can't open.
+const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raftctl dir recover"`
+
 // Recover does what [Node.ResetPeers] does, with the same risks, for a member that is not running.
 // Dir is its data directory. Start the member afterwards as usual. Recover reads no other directory. If a witness has
 // survived, use "raftctl dir recover", which also keeps the entries of the witness.
+//
+// Recover works only on the default stores. For a member with Options.Store or Options.Snapshots, use [Node.ResetPeers], or
+// "raftctl dir recover", which also opens a bbolt log.
 //
 // Recover first copies the log to a directory recover-<time> in dir, and describes what it did in
 // the file audit.log there. It returns the new configuration. With [DryRun] it changes nothing;
@@ -107,7 +115,12 @@ func Recover(dir string, voters []raft.Peer, opts ...ResetOption) (raft.Configur
 	if err != nil {
 		return raft.Configuration{}, fmt.Errorf("raft: recover: %w", err)
 	}
-	next, err := datadir.Recover(dir, slices.Clone(voters), o.dryRun)
+	next, err := datadir.Dir{Path: dir}.Recover(nil, slices.Clone(voters), o.dryRun)
+	if datadir.CantOpenLog(err) {
+		err = fmt.Errorf("%w; %s", err, recoverElsewhere)
+	} else if errors.Is(err, fs.ErrNotExist) || errors.Is(err, raft.ErrCorrupt) {
+		err = fmt.Errorf("%w. If the member has Options.Store or Options.Snapshots, its data may be intact; %s", err, recoverElsewhere)
+	}
 	if err != nil {
 		return raft.Configuration{}, fmt.Errorf("raft: recover: %w", err)
 	}

@@ -394,7 +394,7 @@ func recoverAcrossAGap(t *testing.T, isRepeated bool) {
 			time.Sleep(time.Second)
 		}
 
-		_, err := datadir.RecoverWithWitness(g.dirs["n2"], g.dirs["w1"], []raft.Peer{peerNamed("n2")}, false)
+		_, err := datadir.Dir{Path: g.dirs["n2"]}.Recover(&datadir.Dir{Path: g.dirs["w1"]}, []raft.Peer{peerNamed("n2")}, false)
 
 		require.NoError(t, err)
 		g.start("n2")

@@ -13,7 +13,8 @@ import (
 // the newest snapshot, but does not wait for a leader, see [Node.WaitLeader].
 //
 // Invalid options cause the error of [Options.Validate]. The error wraps [raft.ErrWrongCluster] if Dir belongs to
-// another cluster, group or peer. It wraps [raft.ErrCorrupt] or [raft.ErrLostLog] if data in Dir is damaged or missing.
+// another cluster, group or peer. It wraps [raft.ErrCorrupt] or [raft.ErrLostLog] if data in Dir is damaged or missing,
+// and the latter also if the log is outdated because Options.Store has changed.
 // It also wraps any error of the state machine's Restore. If another process uses Dir, the error names that process.
 func Start(o Options) (*Node, error) {
 	if err := o.Validate(); err != nil {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jraft-go/jraft/internal/disk/boltopen"
+	"github.com/jraft-go/jraft/internal/disk/location"
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
@@ -47,6 +49,12 @@ type Dir struct {
 	// Synced makes OpenSnapshots skip the fsync of the snapshot directory. Set it only if [Dir.SyncGroups] has synced
 	// that directory, and no snapshot has been added since.
 	Synced bool
+
+	// Places is set only for the tools that work on a stopped member. They look for each place that is not given.
+	Places Places
+	// Bolt, if set, lets those tools open bbolt logs, and look into the directory's files for logs that no record names. Only
+	// a separate program may set it: closing a file drops the POSIX locks that the process has on it, such as SQLite's.
+	Bolt boltopen.Opener
 }
 
 // StatePath returns the directory in which a member keeps the Maps of package typed, if it keeps them on disk. It
@@ -113,7 +121,7 @@ func (d Dir) OpenLog() (*logmanager.Segments, error) {
 			return logmanager.OpenSegments(d.files(), dir, o)
 		}
 	}
-	s, err := open(filepath.Join(d.Path, logDir), logmanager.SegmentOptions{
+	s, err := open(d.logPath(), logmanager.SegmentOptions{
 		Cluster: d.Member.Cluster, Peer: d.Member.ID, Logger: d.Logger, Covered: d.Covered, Archive: d.Archive,
 		Holder: fmt.Sprintf("member %s of group %s", d.Member.ID, d.Member.Group),
 	})
@@ -131,7 +139,13 @@ func (d Dir) OpenLog() (*logmanager.Segments, error) {
 
 // OpenSnapshots opens the snapshots, and creates their directory if it does not exist.
 func (d Dir) OpenSnapshots() (*snapshot.Files, error) {
-	files, dir := d.files(), filepath.Join(d.Path, snapshotDir)
+	files, dir := d.files(), d.snapshotPath()
+	if d.Places != (Places{}) {
+		// A program that opens a store itself may have left out the cluster.
+		if cluster, _, err := snapshot.OwnerOf(dir); err == nil && (cluster == "" || d.Member.Cluster == "") {
+			d.Member.Cluster = cluster
+		}
+	}
 	if d.Hosted {
 		files = vfs.Lazy(files, dir)
 	}
@@ -150,21 +164,32 @@ func (d Dir) OpenSnapshots() (*snapshot.Files, error) {
 	return s, nil
 }
 
-// Export writes the newest undamaged snapshot that has a state to w.
-func (d Dir) Export(w io.Writer) (meta raft.SnapshotMeta, err error) {
+// Export writes the newest undamaged snapshot that has a state to w. It reads the given store, or, if that is nil, the
+// snapshots of the directory.
+func (d Dir) Export(given snapshot.Store, w io.Writer) (meta raft.SnapshotMeta, err error) {
+	if given != nil {
+		return d.export(given, location.Of(given).Place.String(), w)
+	}
 	if _, err := os.Stat(d.Path); err != nil {
 		return meta, err
 	}
-	gone := fmt.Errorf("%w in %s", snapshot.ErrGone, d.Path)
 	d.ReadOnly = true
-	if _, err := os.Stat(filepath.Join(d.Path, snapshotDir)); err != nil {
-		return meta, errors.Join(gone, err)
+	if record, _ := d.loadStores(); !d.locateSnapshots(record) {
+		return meta, &UnlocatedError{Dir: d.Path, Snapshots: record.Snapshots}
+	}
+	if _, err := os.Stat(d.snapshotPath()); err != nil {
+		return meta, errors.Join(fmt.Errorf("%w in %s", snapshot.ErrGone, d.Path), err)
 	}
 	s, err := d.OpenSnapshots()
 	if err != nil {
 		return meta, err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
+	return d.export(s, d.Path, w)
+}
+
+func (d Dir) export(s snapshot.Store, where string, w io.Writer) (meta raft.SnapshotMeta, err error) {
+	gone := fmt.Errorf("%w in %s", snapshot.ErrGone, where)
 	for _, newest := range s.All() {
 		if newest.Mark && newest.Configuration.IsWitness(d.Member.ID) {
 			return meta, fmt.Errorf("%w: %s is a witness, which has no state; export from a full member",

@@ -30,12 +30,12 @@ type HostReport struct {
 	Groups        []*Report // sorted by id
 }
 
-// InspectHost is like [Inspect], for the data directory of a Host. If only is not empty, the report covers just that
+// InspectHost is like [Dir.Inspect], for the data directory of a Host. If only is not empty, the report covers just that
 // group.
 func InspectHost(
 	dir string, only raft.GroupID, all bool, logger *slog.Logger,
 ) (_ *HostReport, err error) {
-	d := inspected(dir, all, logger)
+	d := Dir{Path: dir, Logger: logger}.inspected(all)
 	store, err := d.openShared()
 	h := &HostReport{Cluster: d.Member.Cluster, ID: d.Member.ID, LogError: err}
 	_, h.NoticesError = d.LoadNotices()

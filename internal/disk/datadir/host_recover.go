@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// RecoverHost is like [Recover], for groups in the data directory of a Host. voters has the new voters of each group.
+// RecoverHost is like [Dir.Recover], for groups in the data directory of a Host. voters has the new voters of each group.
 // RecoverHost checks all groups before it changes any, and copies the log once. After a crash, each group is either
 // recovered or has its former members.
 func RecoverHost(

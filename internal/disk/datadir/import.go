@@ -55,7 +55,7 @@ func (d Dir) Import(own Stores, first raft.Configuration, r io.Reader) (raft.Sna
 		undo = append(undo, d.undoer(snapshotDir))
 	}
 	_, missing := d.files().List(d.Path)
-	meta, err := d.importInto(own, first, r)
+	meta, err := d.importInto(own, d.TrackStores(own), first, r)
 	if err == nil {
 		return meta, nil
 	}
@@ -82,7 +82,7 @@ func (d Dir) checkNoState() error {
 }
 
 func (d Dir) importInto(
-	s Stores, first raft.Configuration, r io.Reader,
+	s Stores, tracker *StoreTracker, first raft.Configuration, r io.Reader,
 ) (meta raft.SnapshotMeta, err error) {
 	logName, snapshotsName := "the store of the log", "the store of snapshots"
 	if s.Log == nil {
@@ -134,7 +134,11 @@ func (d Dir) importInto(
 	}
 	// Report the backup's original configuration to the caller, not the one that the import has substituted.
 	meta.Configuration = old
-	return meta, d.importLog(s.Log, first, meta)
+	if err := d.importLog(s.Log, first, meta); err != nil {
+		return meta, err
+	}
+	tracker.Settle(meta.Last, &first)
+	return meta, nil
 }
 
 // peekHeld reports whether the backup in r has the flag format.TypedHeld, which suspends background work after a

@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/core"
@@ -21,8 +19,13 @@ import (
 // Report describes the data directory of a stopped member.
 type Report struct {
 	Member transport.Member // the fields that can't be read are empty
-	// LogError, if not nil, is why the member can't start with this log. HardState, First, Last and Configuration are
-	// then zero.
+	// Places says where the log and the snapshots were read.
+	Places Places
+	// IsRecorded is set if the directory has a record of those places. Otherwise, data that seems missing may be in a store
+	// of the program's own.
+	IsRecorded bool
+	// LogError, if not nil, is why the member can't start with this log, or, with [CantOpenLog], why the log was not read.
+	// HardState, First, Last and Configuration are then zero.
 	LogError error
 	// CoveredError describes log corruption that does not prevent a start, because an intact snapshot covers the
 	// corrupt entries.
@@ -59,17 +62,15 @@ func (r *Report) setFolder(d Dir) {
 
 // Inspect reads the data directory of a member, and changes nothing. It verifies the whole log. It verifies the
 // snapshots until it finds an intact one, or every snapshot and the archive of the log if the parameter all is true.
-// The logger gets the lines that a member would log at startup.
+// The logger of d gets the lines that a member would log at startup.
 //
 // Corruption is described in the Report, and is not an error. Inspect returns an error if it can't produce a report,
 // for instance because the directory is in use or has no member's data.
-func Inspect(dir string, all bool, logger *slog.Logger) (*Report, error) {
-	return inspected(dir, all, logger).inspect(all)
-}
+func (d Dir) Inspect(all bool) (*Report, error) { return d.inspected(all).inspect(all) }
 
 // inspected returns a read-only Dir, which includes the archive of the log if withArchive is set.
-func inspected(dir string, withArchive bool, logger *slog.Logger) Dir {
-	d := Dir{Path: dir, Logger: logger, ReadOnly: true}
+func (d Dir) inspected(withArchive bool) Dir {
+	d.ReadOnly, d.Archive = true, nil
 	if withArchive {
 		d.Archive = logarchive.ForReading()
 	}
@@ -77,22 +78,29 @@ func inspected(dir string, withArchive bool, logger *slog.Logger) Dir {
 }
 
 func (d Dir) inspect(allSnapshots bool) (*Report, error) {
-	r, dir := &Report{}, d.Path
+	r := &Report{}
 	r.setFolder(d)
-	err := d.identify()
-	if errors.Is(err, fs.ErrNotExist) {
-		if _, none := os.Stat(filepath.Join(dir, snapshotDir)); none != nil {
-			return nil, fmt.Errorf("%w: %s is not the data directory of a member: it has no log",
-				fs.ErrNotExist, dir)
-		}
+	_, err := d.loadStores()
+	r.IsRecorded = err == nil
+	switch unlocated := d.locate(); {
+	case unlocated == nil:
+		r.LogError = d.identify()
+	case unlocated.Snapshots.Kind == "":
+		r.LogError = unlocated
+	default:
+		return nil, unlocated
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, raft.ErrCorrupt) {
+	r.Places = d.Places
+	if err := r.LogError; isMissing(err) {
+		if _, none := os.Stat(d.snapshotPath()); none != nil {
+			return nil, fmt.Errorf("%w: %s is not the data directory of a member: it has no log", fs.ErrNotExist, d.Path)
+		}
+	} else if err != nil && !errors.Is(err, raft.ErrCorrupt) && !CantOpenLog(err) {
 		return nil, err
 	}
-	r.LogError = err
 	// If the group's ID could not be read from the log, try to read it from a snapshot.
 	if d.Member.Group == "" {
-		cluster, group, err := snapshot.OwnerOf(filepath.Join(dir, snapshotDir))
+		cluster, group, err := snapshot.OwnerOf(d.snapshotPath())
 		if err == nil {
 			d.Member.Cluster, d.Member.Group = cluster, group
 		}
@@ -103,7 +111,8 @@ func (d Dir) inspect(allSnapshots bool) (*Report, error) {
 			return nil, err
 		}
 	}
-	if r.Member.ID == "" {
+	// Only the default log can skip damage that a snapshot covers.
+	if r.Member.ID == "" || (r.LogError != nil && d.hasBoltLog()) {
 		return r, nil
 	}
 	return r, r.readLog(d)
@@ -111,11 +120,10 @@ func (d Dir) inspect(allSnapshots bool) (*Report, error) {
 
 // identify sets d.Member to the owner of the directory, and returns the first damage that it finds in the log.
 func (d *Dir) identify() (err error) {
-	dir := filepath.Join(d.Path, logDir)
-	if d.Member.Cluster, d.Member.ID, err = logmanager.OwnerOf(dir); err != nil {
+	if d.Member.Cluster, d.Member.ID, err = d.logOwner(); err != nil {
 		return err
 	}
-	return logmanager.Scan(dir, func(r *logmanager.Record) error {
+	return d.scanLog(func(r *logmanager.Record) error {
 		if d.Member.Group == "" {
 			d.Member.Group = r.Group
 		}
@@ -172,7 +180,7 @@ func (r *Report) readLog(d Dir) (err error) {
 		}
 		return r.newest().Last.Index
 	}
-	store, err := d.OpenLog()
+	store, err := d.openStoredLog()
 	if errors.Is(err, raft.ErrCorrupt) {
 		r.LogError = err
 		return nil
@@ -182,10 +190,14 @@ func (r *Report) readLog(d Dir) (err error) {
 	}
 	r.CoveredError, r.LogError = r.LogError, nil
 	defer func() { err = errors.Join(err, store.Close()) }()
-	if groups := store.Groups(); len(groups) != 1 {
-		return fmt.Errorf("the log in %s has %d groups, expected one", d.Path, len(groups))
+	d.Member.Group, err = d.onlyGroup(store)
+	if isMissing(err) && len(r.Snapshots) > 0 {
+		r.LogError = err
+		return nil
 	}
-	d.Member.Group = store.Groups()[0]
+	if err != nil {
+		return err
+	}
 	r.Member, r.ArchiveErrors = d.Member, d.Archive.Verify()
 	return r.load(store)
 }

@@ -25,25 +25,22 @@ import (
 // Recover performs a forced recovery in the data directory of a stopped member: it replaces the members of a group that
 // has permanently lost its quorum. It first copies the log to another directory. It then appends the new configuration
 // to the log, as a leader of a later term would have, and returns it. With dryRun it only returns the configuration.
-func Recover(dir string, voters []raft.Peer, dryRun bool) (raft.Configuration, error) {
-	return RecoverWithWitness(dir, "", voters, dryRun)
-}
-
-// RecoverWithWitness is like [Recover], but first copies the member's missing entries from a witness's log. An empty
-// witnessDir skips that step. The error wraps [ErrNotContinued] if the witness's log does not continue the member's.
-func RecoverWithWitness(dir, witnessDir string, voters []raft.Peer, dryRun bool) (next raft.Configuration, err error) {
-	if IsHost(dir) {
+//
+// If witness is not nil, Recover first copies the member's missing entries from the log of that witness. The error then
+// wraps [ErrNotContinued] if the witness's log does not continue the member's.
+func (d Dir) Recover(witness *Dir, voters []raft.Peer, dryRun bool) (next raft.Configuration, err error) {
+	if IsHost(d.Path) {
 		return next, fmt.Errorf("%w: %s is the directory of a Host: use raftctl dir recover",
-			raft.ErrFormat, dir)
+			raft.ErrFormat, d.Path)
 	}
-	d, store, err := openForRecovery(dir, dryRun)
+	d, store, err := d.openForRecovery(dryRun)
 	if err != nil {
 		return next, err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
 	var plan recovery
-	if witnessDir != "" {
-		if plan.witness, err = openWitnessLog(witnessDir); err != nil {
+	if witness != nil {
+		if plan.witness, err = openWitnessLog(*witness); err != nil {
 			return next, err
 		}
 		defer func() { err = errors.Join(err, plan.witness.store.Close()) }()
@@ -54,24 +51,22 @@ func RecoverWithWitness(dir, witnessDir string, voters []raft.Peer, dryRun bool)
 	return next, plan.carryOut(d, store)
 }
 
-// openForRecovery opens the log in the data directory of a stopped member of one group.
-func openForRecovery(dir string, readOnly bool) (d Dir, store *logmanager.Segments, err error) {
-	cluster, id, err := logmanager.OwnerOf(filepath.Join(dir, logDir))
-	if err != nil {
+// openForRecovery opens the log of a stopped member of one group. It also returns d with that member and its places.
+func (d Dir) openForRecovery(readOnly bool) (_ Dir, store logmanager.Store, err error) {
+	d.Member, d.Logger, d.ReadOnly = transport.Member{}, slog.New(slog.DiscardHandler), readOnly
+	if unlocated := d.locate(); unlocated != nil {
+		return d, nil, unlocated
+	}
+	if d.Member.Cluster, d.Member.ID, err = d.logOwner(); err != nil {
 		return d, nil, err
 	}
-	d = Dir{Path: dir, Member: transport.Member{Cluster: cluster, ID: id},
-		Logger: slog.New(slog.DiscardHandler), ReadOnly: readOnly}
 	d.Covered = d.covered
-	if store, err = d.OpenLog(); err != nil {
+	if store, err = d.openStoredLog(); err != nil {
 		return d, nil, err
 	}
-	groups := store.Groups()
-	if len(groups) != 1 {
-		err := fmt.Errorf("the log in %s has %d groups, expected one", dir, len(groups))
+	if d.Member.Group, err = d.onlyGroup(store); err != nil {
 		return d, nil, errors.Join(err, store.Close())
 	}
-	d.Member.Group = groups[0]
 	return d, store, nil
 }
 
@@ -127,13 +122,16 @@ func (r *recovery) add(
 	return next, err
 }
 
+// recoveryPrefix begins the name of the directory to which a recovery copies the log.
+const recoveryPrefix = "recover-"
+
 func (r *recovery) carryOut(d Dir, store logmanager.Store) error {
-	name := "recover-" + time.Now().UTC().Format("20060102T150405.000000000")
+	name := recoveryPrefix + time.Now().UTC().Format("20060102T150405.000000000")
 	for i := range r.records {
 		r.records[i].Copy = name
 	}
 	return d.audit(r.records, func() error {
-		if err := copyLog(filepath.Join(d.Path, logDir), filepath.Join(d.Path, name)); err != nil {
+		if err := d.copyStoredLog(filepath.Join(d.Path, name)); err != nil {
 			return fmt.Errorf("copy the log: %w", err)
 		}
 		if r.witness != nil {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/disk/location"
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
@@ -38,21 +39,28 @@ type Stopped struct {
 }
 
 // OpenStopped opens one group in a data directory, read-only, and verifies all of its snapshots. The callback choose
-// selects the group. Corruption is not returned as an error, but is described in the result's Report; see [Inspect].
+// selects the group. Corruption is not returned as an error, but is described in the result's Report; see [Dir.Inspect].
 func OpenStopped(
 	dir string, choose func([]raft.GroupID) (raft.GroupID, error), logger *slog.Logger,
 ) (*Stopped, error) {
+	return Dir{Path: dir, Logger: logger}.OpenStopped(choose)
+}
+
+// OpenStopped is like the function [OpenStopped], for a member whose stores may have been given.
+func (d Dir) OpenStopped(choose func([]raft.GroupID) (raft.GroupID, error)) (*Stopped, error) {
 	s := &Stopped{}
 	open := s.openMember
-	if IsHost(dir) {
+	if IsHost(d.Path) {
 		open = s.openHosted
 	}
-	archive := logarchive.ForReading()
-	if err := open(Dir{Path: dir, Logger: logger, ReadOnly: true, Archive: archive}, choose); err != nil {
+	d = d.inspected(true)
+	if err := open(d, choose); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	if s.LogError == nil {
-		s.readHistory(archive)
+	if s.LogError == nil && s.Places.Log.Kind == location.Bolt {
+		s.addHistory(logarchive.NoHistory(s.Base))
+	} else if s.LogError == nil {
+		s.readHistory(d.Archive)
 	}
 	return s, nil
 }
@@ -77,7 +85,7 @@ func (s *Stopped) PartAfter(state *raft.SnapshotMeta) (_ logarchive.Part, ok boo
 
 func (s *Stopped) openMember(d Dir, choose func([]raft.GroupID) (raft.GroupID, error)) (err error) {
 	// The history reads the archive later, and finds its damage.
-	if s.Report, err = inspected(d.Path, false, d.Logger).inspect(true); err != nil {
+	if s.Report, err = d.inspected(false).inspect(true); err != nil {
 		return err
 	}
 	if s.Member.Group == "" {
@@ -86,12 +94,12 @@ func (s *Stopped) openMember(d Dir, choose func([]raft.GroupID) (raft.GroupID, e
 	if _, err := choose([]raft.GroupID{s.Member.Group}); err != nil {
 		return err
 	}
-	d.Member, d.Logger = s.Member, nil // Inspect has already logged any problems
+	d.Member, d.Places, d.Logger = s.Member, s.Places, nil // Inspect has already logged any problems
 	if err := s.openSnapshots(d); err != nil || s.LogError != nil {
 		return err
 	}
 	d.Covered = func(raft.GroupID) raft.Index { return s.newest().Last.Index }
-	log, err := d.OpenLog()
+	log, err := d.openStoredLog()
 	if err != nil {
 		return err
 	}
@@ -151,9 +159,6 @@ func (s *Stopped) OpenSnapshot(last raft.LogID) (snapshot.Reader, error) {
 	return s.snapshots.Open(last)
 }
 
-// readBytes is how much of the log is in memory at a time.
-const readBytes = 1 << 20
-
 // Entries calls visit for the entries from first to last, inclusive, and returns visit's first error. It skips holes, and
 // all but the last no-op of a gap. The log must not end before last.
 func (s *Stopped) Entries(first, last raft.Index, visit func(*raft.Entry) error) error {
@@ -169,20 +174,7 @@ func (s *Stopped) Entries(first, last raft.Index, visit func(*raft.Entry) error)
 	if err := s.history.Entries(first, last, visit); err != nil {
 		return err
 	}
-	first = max(first, s.firstLive)
-	var entries []raft.Entry
-	for ; first <= last; first += raft.Index(len(entries)) {
-		var err error
-		if entries, err = s.log.Read(s.Member.Group, first, last, readBytes, entries[:0]); err != nil {
-			return err
-		}
-		for i := range entries {
-			if err := visit(&entries[i]); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return visitEntries(s.log, s.Member.Group, max(first, s.firstLive), last, visit)
 }
 
 // Count returns how many entries [Stopped.Entries] visits.

@@ -28,14 +28,14 @@ const copyBytes = 4 << 20
 // witnessLog is the open log of a stopped witness.
 type witnessLog struct {
 	dir   Dir
-	store *logmanager.Segments
+	store logmanager.Store
 	tail  *logmanager.Tail
 }
 
 // openWitnessLog opens the log in a witness's data directory for reading.
-func openWitnessLog(path string) (_ *witnessLog, err error) {
+func openWitnessLog(d Dir) (_ *witnessLog, err error) {
 	w := &witnessLog{}
-	if w.dir, w.store, err = openForRecovery(path, true); err != nil {
+	if w.dir, w.store, err = d.openForRecovery(true); err != nil {
 		return nil, err
 	}
 	if w.tail, err = w.dir.tail(w.store); err != nil {
@@ -143,14 +143,14 @@ func (w *witnessLog) extend(d Dir, store logmanager.Store, write func(logmanager
 	return tail, w.appendTo(tail, shared, write)
 }
 
-// CheckWitnessLog returns nil if [RecoverWithWitness] can append the entries in witnessDir to the log in dir.
-func CheckWitnessLog(dir, witnessDir string) (err error) {
-	w, err := openWitnessLog(witnessDir)
+// CheckWitnessLog returns nil if [Dir.Recover] can append the entries of the witness to the member's log.
+func (d Dir) CheckWitnessLog(witness Dir) (err error) {
+	w, err := openWitnessLog(witness)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, w.store.Close()) }()
-	d, store, err := openForRecovery(dir, true)
+	d, store, err := d.openForRecovery(true)
 	if err != nil {
 		return err
 	}
@@ -160,13 +160,13 @@ func CheckWitnessLog(dir, witnessDir string) (err error) {
 
 func discard(logmanager.Write) error { return nil }
 
-// UnpackForRecovery turns a backup into a data directory that [RecoverWithWitness] can recover. The directory has the
+// UnpackForRecovery turns a backup into a data directory that [Dir.Recover] can recover. The directory has the
 // backup as its snapshot and an empty log, and belongs to the group from which the backup was taken. Its member can't
 // vote until it is recovered.
 //
-// The witness's log in witnessDir must have the entries that directly follow the backup. Otherwise UnpackForRecovery
-// fails, and creates nothing. If d is read-only, it only performs the checks.
-func (d Dir) UnpackForRecovery(backup io.Reader, witnessDir string) (meta raft.SnapshotMeta, err error) {
+// The witness's log must have the entries that directly follow the backup. Otherwise UnpackForRecovery
+// fails, and creates nothing. If d is read-only, it only performs the checks. The argument own is as for [Dir.Import].
+func (d Dir) UnpackForRecovery(own Stores, backup io.Reader, witness Dir) (meta raft.SnapshotMeta, err error) {
 	backup, err = snapshot.ReconfigureExport(backup, func(m raft.SnapshotMeta) raft.Configuration {
 		// This callback changes nothing. It only captures the backup's metadata.
 		meta = m
@@ -175,12 +175,18 @@ func (d Dir) UnpackForRecovery(backup io.Reader, witnessDir string) (meta raft.S
 	if err != nil {
 		return meta, err
 	}
-	if err := checkContinues(witnessDir, meta); err != nil {
+	if err := checkContinues(witness, meta); err != nil {
 		return meta, err
 	}
 	// Use a Dir without ReadOnly for this check, because the read-only file system pretends that every directory
 	// exists.
-	if (Dir{Path: d.Path}).HasLog() {
+	isOccupied := (Dir{Path: d.Path}).HasLog()
+	if own.Log != nil {
+		isOccupied = hasEntries(own.Log, d.Member.Group)
+	} else if d.Places.Log.Kind != "" {
+		isOccupied = d.mayHaveEntries(d.Places.Log)
+	}
+	if isOccupied {
 		return meta, fmt.Errorf("%s %w", d.Path, errOccupied)
 	}
 	if err := d.checkNoState(); err != nil {
@@ -190,15 +196,15 @@ func (d Dir) UnpackForRecovery(backup io.Reader, witnessDir string) (meta raft.S
 		return meta, nil
 	}
 	undoLog, undoSnapshots := d.undoer(logDir), d.undoer(snapshotDir)
-	if err := d.unpack(backup, meta); err != nil {
+	if err := d.unpack(own, backup, meta); err != nil {
 		return meta, errors.Join(err, undoLog(), undoSnapshots())
 	}
 	return meta, nil
 }
 
-// checkContinues returns an error unless the log in witnessDir has the entries that directly follow the given snapshot.
-func checkContinues(witnessDir string, meta raft.SnapshotMeta) error {
-	w, err := openWitnessLog(witnessDir)
+// checkContinues returns an error unless the witness's log has the entries that directly follow the given snapshot.
+func checkContinues(witness Dir, meta raft.SnapshotMeta) error {
+	w, err := openWitnessLog(witness)
 	if err != nil {
 		return err
 	}
@@ -211,23 +217,30 @@ func checkContinues(witnessDir string, meta raft.SnapshotMeta) error {
 }
 
 // unpack stores a backup as the member's snapshot, and creates an empty log that continues after it.
-func (d Dir) unpack(backup io.Reader, meta raft.SnapshotMeta) (err error) {
-	snapshots, err := d.OpenSnapshots()
-	if err != nil {
-		return d.explainOpen(err)
+func (d Dir) unpack(s Stores, backup io.Reader, meta raft.SnapshotMeta) (err error) {
+	tracker := d.TrackStores(s)
+	if s.Snapshots == nil {
+		if s.Snapshots, err = d.OpenSnapshots(); err != nil {
+			return d.explainOpen(err)
+		}
+		defer func() { err = errors.Join(err, s.Snapshots.Close()) }()
 	}
-	defer func() { err = errors.Join(err, snapshots.Close()) }()
-	if _, found := snapshots.Newest(); found {
+	if _, found := s.Snapshots.Newest(); found {
 		return fmt.Errorf("%s %w", d.Path, errOccupied)
 	}
-	if _, err := snapshots.Import(backup); err != nil {
+	if _, err := s.Snapshots.(importer).Import(backup); err != nil {
 		return err
 	}
-	store, err := d.OpenLog()
-	if err != nil {
-		return d.explainOpen(err)
+	if s.Log == nil {
+		if s.Log, err = d.OpenLog(); err != nil {
+			return d.explainOpen(err)
+		}
+		defer func() { err = errors.Join(err, s.Log.Close()) }()
 	}
 	hard := raft.HardState{Term: meta.Last.Term, Incarnation: max(message.ForeignIncarnation+1, rand.Uint64())}
-	write := logmanager.Write{Seq: 1, Group: d.Member.Group, HardState: &hard, Reset: meta.Last}
-	return errors.Join(store.Write([]logmanager.Write{write}), store.Close())
+	if err := s.Log.Write([]logmanager.Write{{Seq: 1, Group: d.Member.Group, HardState: &hard, Reset: meta.Last}}); err != nil {
+		return err
+	}
+	tracker.Settle(meta.Last, &meta.Configuration)
+	return nil
 }

@@ -101,6 +101,13 @@ func (a *Archive) History(group raft.GroupID, base raft.LogID) *History {
 	return h
 }
 
+// NoHistory returns the history of a log that has no archive, and begins after base.
+func NoHistory(base raft.LogID) *History {
+	h := &History{}
+	h.ContinueAfter(base)
+	return h
+}
+
 // FormerHistory is like [Archive.History], but has all entries of the group's [FormerReplica] values, and no others.
 func (a *Archive) FormerHistory(group raft.GroupID) *History {
 	h, _ := a.replayFormerReplicas(group)

@@ -21,25 +21,33 @@ import (
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	store "github.com/jraft-go/jraft/snapshot"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // dirTool has what the commands below "raftctl dir" share.
 type dirTool struct {
 	output *cli.Output
 	// group is the --group flag.
-	group string
+	group      string
+	storeFlags []*storeFlag
+	// places has the stores that those flags name for each directory among the arguments.
+	places map[string]datadir.Places
 }
 
 // Command returns "raftctl dir" with its subcommands.
 func Command(o *cli.Output) *cobra.Command {
-	t := &dirTool{output: o}
+	t := &dirTool{output: o, storeFlags: newStoreFlags()}
 	c := &cobra.Command{Use: "dir",
 		Short: "Inspect, verify, export or recover the data directory of a stopped member",
 		Long: `DIR is Options.Dir of a member that does not run. Only import, and recover with --yes,
 change anything there. Run these commands as the user that runs the member.
 
 DIR may also be HostOptions.Dir of a process that runs many groups. Then status, verify, log and
-recover work on all groups, or on that of --group; export needs --group.`}
+recover work on all groups, or on that of --group; export needs --group.
+
+If the program sets Options.Store or Options.Snapshots, these commands find a bbolt log inside DIR by
+themselves. Name a store outside DIR with --bolt-log, --log-dir or --snapshot-dir, and also the right
+one of two logs. They can't open a store that the program implements itself.`}
 	c.AddCommand(
 		t.inspectCommand("status DIR...", "Show which member owns the directory, and the range of its log", false),
 		t.inspectCommand("verify DIR...", "Verify all data in the directory, and explain any damage", true),
@@ -48,6 +56,9 @@ recover work on all groups, or on that of --group; export needs --group.`}
 		sub.Flags().StringVarP(&t.group, "group", "g", "", "the `id` of one group, if DIR has many")
 	}
 	c.AddCommand(t.importCommand())
+	for _, sub := range c.Commands() {
+		t.addStoreFlags(sub, strings.HasSuffix(sub.Use, "DIR..."))
+	}
 	return c
 }
 
@@ -67,10 +78,18 @@ type directory struct {
 	Damage    []damage       `json:"damage"`
 	// StateDir is the directory of the member's state on disk, which raftctl can't verify.
 	StateDir string `json:"state_dir,omitempty"`
+	// LogPath and SnapshotPath are set for a store that is not the default one.
+	LogPath      string `json:"log_path,omitempty"`
+	SnapshotPath string `json:"snapshot_path,omitempty"`
 	// Notes are the warnings that the member will log when it starts on this directory.
 	Notes []string `json:"notes,omitempty"`
 
 	report *datadir.Report
+}
+
+// source returns the directory with the stores that the report is about.
+func (d *directory) source() datadir.Dir {
+	return datadir.Dir{Path: d.Dir, Places: d.report.Places, Bolt: boltOpener()}
 }
 
 type position struct {
@@ -96,9 +115,14 @@ type damage struct {
 }
 
 // inspect reads a member's data directory. If all is true, it verifies every snapshot, and the archive of the log.
-func inspect(dir string, all bool) (*directory, error) {
+func (t *dirTool) inspect(dir string, all bool) (*directory, error) {
+	if err := t.checkStoresExist(dir); err != nil {
+		return nil, err
+	}
 	var logged []string
-	r, err := datadir.Inspect(dir, all, slog.New(&notes{list: &logged}))
+	source := t.dataDir(dir)
+	source.Logger = slog.New(&notes{list: &logged})
+	r, err := source.Inspect(all)
 	if err != nil {
 		return nil, dirFailure(dir, err)
 	}
@@ -112,7 +136,7 @@ func newDirectory(dir string, r *datadir.Report) *directory {
 	d.report, d.Cluster, d.Group, d.ID = r, r.Member.Cluster, r.Member.Group, r.Member.ID
 	d.Term, d.Vote, d.First = r.HardState.Term, r.HardState.Vote, r.First
 	d.Last, d.Members, d.Witness = position(r.Last), r.Configuration.String(), r.Witness()
-	d.StateDir = r.StateDir
+	d.StateDir, d.LogPath, d.SnapshotPath = r.StateDir, r.Places.Log.Path, r.Places.Snapshots.Path
 	for _, s := range r.Snapshots {
 		// Don't list a witness's snapshots, because they contain only metadata.
 		if !d.Witness {
@@ -125,12 +149,18 @@ func newDirectory(dir string, r *datadir.Report) *directory {
 
 // dirFailure explains why a directory can't be used.
 func dirFailure(dir string, err error) error {
+	_, isExplained := errors.AsType[*cli.Failure](err)
 	switch {
+	case isExplained:
+		return err
+	case datadir.CantOpenLog(err):
+		return unopenedFailure(err)
 	case errors.Is(err, vfs.ErrLocked):
 		return cli.Failed(err, "a running member has "+dir+": stop it first, or use the commands for "+
 			"running members")
 	case errors.Is(err, fs.ErrNotExist):
-		return cli.Failed(err, "DIR is the directory in Options.Dir of a member, with log and snapshot in it")
+		return cli.Failed(err, "DIR is the directory in Options.Dir of a member, with log and snapshot in it; "+
+			adviceForUnrecordedLog)
 	case errors.Is(err, fs.ErrPermission):
 		return cli.Failed(err, "run raftctl as the user that runs the member")
 	}
@@ -150,7 +180,14 @@ func (d *directory) explainDamage(r *datadir.Report) {
 		}
 		// Strip the advice from the end of the error message, because raftctl prints its own advice.
 		what, _, _ := strings.Cut(err.Error(), ". Keep the directory")
-		d.Damage = append(d.Damage, damage{what, costs, startEmpty})
+		found := damage{what, costs, startEmpty}
+		if r.Places.Log.Kind != "" || r.Places.Snapshots.Kind != "" {
+			found.Next += ". An empty member also has empty stores in Options.Store and Options.Snapshots"
+		}
+		if advice := d.adviceIfUnrecorded(); advice != "" {
+			found = damage{"there is no log in the directory; " + advice, "otherwise, " + costs, "otherwise, " + startEmpty}
+		}
+		d.Damage = append(d.Damage, found)
 	}
 	if err := r.CoveredError; err != nil {
 		what, _, _ := strings.Cut(err.Error(), ". Keep the directory")
@@ -166,12 +203,29 @@ func (d *directory) explainDamage(r *datadir.Report) {
 		d.Damage = append(d.Damage, found)
 	}
 	if r.LacksState && len(r.SnapshotErrors) == 0 {
-		d.Damage = append(d.Damage, damage{
+		found := damage{
 			fmt.Sprintf("the log begins with entry %d, and the snapshot that covers the earlier entries is missing",
 				r.First), "this member can't lead or serve reads before it has the leader's snapshot",
-			"copy the directory snapshot back, or start the member: it gets the leader's snapshot"})
+			"copy the directory snapshot back, or start the member: it gets the leader's snapshot"}
+		if advice := d.adviceIfUnrecorded(); advice != "" {
+			found.Next = advice + ". Otherwise " + found.Next
+		}
+		d.Damage = append(d.Damage, found)
 	}
 	d.Damage = append(d.Damage, explainArchive(r.ArchiveErrors)...)
+}
+
+// adviceIfUnrecorded returns the advice for data that is not in the directory, if no record says that it should be. Otherwise
+// it returns "".
+func (d *directory) adviceIfUnrecorded() string {
+	switch r := d.report; {
+	case r.IsRecorded || r.Folder != d.Dir:
+	case errors.Is(r.LogError, fs.ErrNotExist) && r.Places.Log.Kind == "":
+		return adviceForUnrecordedLog
+	case r.LacksState && len(r.SnapshotErrors) == 0 && r.Places.Snapshots.Kind == "":
+		return adviceForUnrecordedSnapshots
+	}
+	return ""
 }
 
 // explainArchive describes damaged files in the archive of a log.
@@ -192,6 +246,12 @@ func (d *directory) String() string {
 	fmt.Fprintf(&b, "%s\n", d.Dir)
 	line("member", "%s of group %s%s", or(d.ID, "unknown"), or(d.Group, "unknown"),
 		cli.OfCluster(d.Cluster))
+	if d.LogPath != "" {
+		line("store", "the log is in %s", d.LogPath)
+	}
+	if d.SnapshotPath != "" {
+		line("store", "the snapshots are in %s", d.SnapshotPath)
+	}
 	if d.Witness {
 		line("witness", "it keeps the log, and has no state")
 	}
@@ -282,7 +342,7 @@ use raftctl backup. - as FILE is the standard output.
 
 If the member keeps its state on disk, use its own program: PROGRAM inspect state DIR --backup FILE.`,
 		RunE: cli.Action(func(_ context.Context, args []string) error {
-			d, err := t.inspectGroup(args[0], false)
+			d, err := t.inspectSnapshots(args[0], false)
 			if err != nil {
 				return err
 			}
@@ -297,19 +357,17 @@ If the member keeps its state on disk, use its own program: PROGRAM inspect stat
 			}
 			if len(d.Snapshots) == 0 {
 				return &cli.Failure{Text: args[0] + " has no intact snapshot", Changed: "no", Code: cli.ExitDamage,
-					Next: "start the member and use raftctl backup, or export from another member"}
+					Next: strings.TrimSuffix("start the member and use raftctl backup, or export from another member; "+
+						d.adviceIfUnrecorded(), "; ")}
 			}
 			if d.diverged() && !diverged {
 				return cli.Failed(fmt.Errorf("%s: %w", args[0], raft.ErrDiverged),
 					"export from another member, or add --diverged")
 			}
-			from := args[0]
-			if datadir.IsHost(from) {
-				from = datadir.GroupPath(from, d.Group)
-			}
+			from := d.source()
+			from.Path, from.Member = d.report.Folder, transport.Member{Cluster: d.Cluster, Group: d.Group, ID: or(d.ID, "unknown")}
 			err = backup.Write(t.output, args[1], func(w io.Writer) error {
-				_, err := node.Export(node.Options{Dir: from, ID: or(d.ID, "unknown"), Group: d.Group,
-					Cluster: d.Cluster}, w)
+				_, err := from.Export(nil, w)
 				if err != nil {
 					return dirFailure(args[0], err)
 				}
@@ -339,6 +397,9 @@ func (t *dirTool) importCommand() *cobra.Command {
 new group: with the same backup and the same --voter, --learner and --hold everywhere, and its own --id.
 FILE may be compressed with gzip. - is the standard input. Add a witness afterwards, with
 raftctl add --witness.
+
+If the program sets Options.Store or Options.Snapshots, name the same stores with --bolt-log,
+--log-dir and --snapshot-dir. They are created.
 
 To try a backup, add --hold: otherwise the new group rings the backup's alarms, and delivers its
 events. You need not stop the old group, if the new one has other addresses: members find each
@@ -382,7 +443,14 @@ other by those in --voter and --learner. If the two groups meet, they refuse eac
 				renamed = fmt.Sprintf(" of cluster %q, group %q, renamed to cluster %q, group %q",
 					ofCluster, ofGroup, o.Cluster, o.Group)
 			}
-			meta, err := node.Import(o, export)
+			var meta raft.SnapshotMeta
+			target := t.dataDir(args[0])
+			target.Member = transport.Member{Cluster: o.Cluster, Group: o.Group, ID: o.ID}
+			err = withNewStores(target, func(s datadir.Stores) (err error) {
+				o.Store, o.Snapshots = s.Log, s.Snapshots
+				meta, err = node.Import(o, export)
+				return err
+			})
 			if err != nil {
 				return dirFailure(args[0], err)
 			}

@@ -15,7 +15,7 @@ func (t *dirTool) reportLeftOut(d *directory, saved raft.Index) {
 		defer fmt.Fprintf(t.output.Messages, "the member keeps its state on disk; %s gets the latest state\n",
 			cli.Printable(d.inspectCommand()))
 	}
-	commands, restores, err := countAfter(d.Dir, d.Group, saved)
+	commands, restores, err := countAfter(d.source(), d.Group, saved)
 	switch {
 	case err != nil:
 		fmt.Fprintf(t.output.Messages, "warning: the backup lacks the commands after entry %d. They can't be counted: %s\n", saved,
@@ -33,8 +33,8 @@ func (t *dirTool) reportLeftOut(d *directory, saved raft.Index) {
 }
 
 // countAfter counts the commands and the completed backup restores in a group's log after the given index.
-func countAfter(dir string, group raft.GroupID, index raft.Index) (commands, restores int, err error) {
-	d, err := datadir.OpenStopped(dir, func([]raft.GroupID) (raft.GroupID, error) { return group, nil }, nil)
+func countAfter(dir datadir.Dir, group raft.GroupID, index raft.Index) (commands, restores int, err error) {
+	d, err := dir.OpenStopped(func([]raft.GroupID) (raft.GroupID, error) { return group, nil })
 	if err != nil {
 		return 0, 0, err
 	}

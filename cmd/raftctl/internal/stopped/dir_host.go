@@ -87,8 +87,17 @@ func (h *hostDirectory) countOnDisk() (n int) {
 
 // inspectGroup reads the data directory of a member. If dir belongs to a Host, it reads the group that --group names.
 func (t *dirTool) inspectGroup(dir string, all bool) (*directory, error) {
+	d, err := t.inspectSnapshots(dir, all)
+	if err == nil && datadir.CantOpenLog(d.report.LogError) {
+		return nil, unopenedFailure(d.report.LogError)
+	}
+	return d, err
+}
+
+// inspectSnapshots is like inspectGroup, but also succeeds if raftctl can't find or open the member's log.
+func (t *dirTool) inspectSnapshots(dir string, all bool) (*directory, error) {
 	if !datadir.IsHost(dir) {
-		d, err := inspect(dir, all)
+		d, err := t.inspect(dir, all)
 		if err == nil && t.group != "" && d.Group != "" && string(d.Group) != t.group {
 			return nil, t.noSuchGroup(dir)
 		}

@@ -39,10 +39,15 @@ func (t *dirTool) logCommand() *cobra.Command {
 		Short: "Explain every record of the log",
 		Long: `Records are shown in the order in which they were written, also those of entries that were
 removed later. Each line begins with the file and the offset of the write. With --json there is one
-object a line, with the data of entries in base64.`,
+object a line, with the data of entries in base64.
+
+A bbolt log has only the current term and entries, and no offsets.`,
 		RunE: cli.Action(func(_ context.Context, args []string) error {
 			shared, found := datadir.IsHost(args[0]), t.group == ""
-			err := logmanager.Scan(filepath.Join(args[0], "log"), func(r *logmanager.Record) error {
+			if err := t.checkStoresExist(args[0]); err != nil {
+				return err
+			}
+			err := t.dataDir(args[0]).ScanLog(func(r *logmanager.Record) error {
 				if t.group != "" && string(r.Group) != t.group {
 					return nil
 				}

@@ -177,6 +177,12 @@ func (r *recovery) decide(voters []raft.Peer) error {
 		if i := slices.IndexFunc(r.Directories, func(d *directory) bool { return d.StateDir != "" }); i >= 0 {
 			next = "make a new group from a state on disk: " + r.Directories[i].inspectCommand() + ", then raftctl dir import"
 		}
+		for _, d := range r.Directories {
+			if advice := d.adviceIfUnrecorded(); advice != "" {
+				next = advice + ". Otherwise " + next
+				break
+			}
+		}
 		return &cli.Failure{Text: "no directory has a sound log with all of the state", Changed: "no", Next: next, Code: cli.ExitDamage}
 	}
 	r.Survivor, r.Dir = r.survivor.ID, r.survivor.Dir
@@ -380,7 +386,7 @@ func (r *recovery) comparison() string {
 		case d.Witness:
 			state += ", but it is a witness, and has no state"
 		case d.report.LacksState:
-			state += ", but its snapshots are damaged or missing"
+			state += strings.TrimSuffix(", but its snapshots are damaged or missing; "+d.adviceIfUnrecorded(), "; ")
 		case d.diverged():
 			state += ", but its state has diverged: if it is chosen, the others may get that state"
 		case d.givenUp():

@@ -16,7 +16,6 @@ import (
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
 	verdicts "github.com/jraft-go/jraft/internal/operate/health"
-	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -28,11 +27,9 @@ func (r *recovery) apply(dryRun bool) (raft.Configuration, error) {
 		next, err := datadir.RecoverHost(r.Dir, map[raft.GroupID][]raft.Peer{g: r.voters}, dryRun)
 		return next[g], err
 	case r.witness != nil:
-		return datadir.RecoverWithWitness(r.Dir, r.witness.Dir, r.voters, dryRun)
-	case dryRun:
-		return node.Recover(r.Dir, r.voters, node.DryRun())
+		return r.survivor.source().Recover(new(r.witness.source()), r.voters, dryRun)
 	}
-	return node.Recover(r.Dir, r.voters)
+	return r.survivor.source().Recover(nil, r.voters, dryRun)
 }
 
 // hostRecovery is a forced recovery of processes that each run many groups. It has a [recovery] for every group that

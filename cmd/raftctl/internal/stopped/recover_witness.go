@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
@@ -38,7 +37,7 @@ func (r *recovery) chooseWitness() {
 		if !r.aheadOfSurvivor(d) || (r.witness != nil && !raft.LogID(r.witness.Last).Less(raft.LogID(d.Last))) {
 			continue
 		}
-		if err := datadir.CheckWitnessLog(r.Dir, d.Dir); err != nil {
+		if err := r.survivor.source().CheckWitnessLog(d.source()); err != nil {
 			r.unusedLogs = append(r.unusedLogs, fmt.Sprintf("The log of the witness %s is longer, up to entry %v, "+
 				"but %v.\nWith a backup of entry %d or later, --backup keeps its entries. Otherwise keep a copy: "+
 				"raftctl dir log %s shows them.", d.ID, raft.LogID(d.Last), err, d.First-1, d.Dir))
@@ -81,9 +80,18 @@ func (t *dirTool) recoverFromBackup(ctx context.Context, file string, dirs []str
 			"name a backup of the witness's group")
 	}
 	id := voters[0].ID
-	target := datadir.Dir{Path: dirs[0], Member: transport.Member{Cluster: w.Cluster, Group: w.Group, ID: id},
-		Logger: slog.New(slog.DiscardHandler), ReadOnly: !yes}
-	meta, err := target.UnpackForRecovery(b, w.Dir)
+	target := t.dataDir(dirs[0])
+	target.Member, target.ReadOnly = transport.Member{Cluster: w.Cluster, Group: w.Group, ID: id}, !yes
+	var meta raft.SnapshotMeta
+	unpack := func(s datadir.Stores) (err error) {
+		meta, err = target.UnpackForRecovery(s, b, w.source())
+		return err
+	}
+	if yes {
+		err = withNewStores(target, unpack)
+	} else {
+		err = unpack(datadir.Stores{})
+	}
 	if errors.Is(err, datadir.ErrNotContinued) {
 		if raft.LogID(w.Last).Less(meta.Last) {
 			return cli.Failed(err, "make a new group from this backup with raftctl dir import")
@@ -94,7 +102,7 @@ func (t *dirTool) recoverFromBackup(ctx context.Context, file string, dirs []str
 		return dirFailure(target.Path, err)
 	}
 	unpacked := &directory{Dir: target.Path, Cluster: w.Cluster, Group: w.Group, ID: id, Last: position(meta.Last),
-		report: &datadir.Report{Configuration: meta.Configuration, LastLed: meta.Last}}
+		report: &datadir.Report{Places: target.Places, Configuration: meta.Configuration, LastLed: meta.Last}}
 	r := &recovery{Changed: yes, Survivor: id, Dir: target.Path, Directories: []*directory{unpacked, w}, Witness: w.ID,
 		survivor: unpacked, voters: voters, witness: w}
 	r.listLost()

@@ -1,0 +1,114 @@
+package storage
+
+import (
+	"fmt"
+
+	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/disk/datadir"
+	"github.com/jraft-go/jraft/internal/disk/location"
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
+	"github.com/jraft-go/jraft/internal/engine/retention"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// This file checks the stores that the options of a standalone member give it, or have stopped giving it. The rules for a
+// changed log are those of [datadir.StoreTracker].
+
+// tracking is the state of those checks.
+type tracking struct {
+	*datadir.StoreTracker
+	// loadedLast is the last entry that the log had at the start.
+	loadedLast raft.Index
+}
+
+// CheckGiven warns of given stores that don't fit the options. A standalone member calls it before it opens any store.
+func (s *Stores) CheckGiven() {
+	s.tracking = &tracking{StoreTracker: s.DataDir().TrackStores(datadir.Stores{Log: s.Log, Snapshots: s.Snapshots})}
+	if s.Snapshots != nil {
+		d := location.Of(s.Snapshots)
+		if d.Place.Kind != location.Custom && (d.Cluster != s.opts.Cluster || d.Group != s.env.Group) {
+			s.env.Logger.Warn("raft: Options.Snapshots was opened for another cluster or group, so it accepts their backups, and "+
+				"members with other stores can't install its snapshots. Give snapshot.Options this member's Cluster and Group. "+
+				"That needs an empty store: take a backup, and make a new group from it with snapshot.RenameExport and Import",
+				"cluster", s.opts.Cluster, "store_cluster", d.Cluster, "store_group", d.Group)
+		}
+	}
+	wanted := retention.Settings{
+		IsRecoverable: s.opts.Typed != nil && !s.opts.Witness, ArchivesByDefault: s.opts.ArchivesByDefault,
+		Snapshot: s.env.Tuned().Given.Snapshot,
+	}
+	if (s.Log != nil || s.Snapshots != nil) && wanted.Admission() != logarchive.AdmitNone {
+		s.env.Logger.Warn("raft: this member keeps no archive of its log, because Options.Store or Options.Snapshots is set, so " +
+			"a mistake can only be undone from a backup. To use another disk and keep the archive, leave out those options, and " +
+			"make the directories log and snapshot in Options.Dir symbolic links or mount points")
+	}
+}
+
+// CheckLog compares the loaded log with the log that the member had before. If the loaded log is empty, it may return an
+// earlier log, and the member must then not found a group. It does nothing in a Host of many groups.
+func (s *Stores) CheckLog(stored *logmanager.Stored) (*datadir.EarlierLog, error) {
+	t := s.tracking
+	if t == nil {
+		return nil, nil
+	}
+	t.loadedLast = stored.Last.Index
+	if stored.Last.Term == 0 {
+		return t.FindEarlierLog(s.Log), nil
+	}
+	if err := t.CheckResumed(s.Log, stored.Last, lastConfiguration(stored, s.Snapshots)); err != nil {
+		return nil, fmt.Errorf("raft: %w", err)
+	}
+	return nil, nil
+}
+
+// lastConfiguration returns the last configuration in the log, or else that of the newest snapshot.
+func lastConfiguration(stored *logmanager.Stored, snapshots snapshot.Store) *raft.Configuration {
+	if n := len(stored.Configurations); n > 0 {
+		e := &stored.Configurations[n-1]
+		// The core reports a configuration that can't be decoded.
+		if c, err := raft.DecodeConfiguration(e.Index, e.Data); err == nil {
+			return &c
+		}
+	}
+	newest, _ := snapshots.Newest()
+	return &newest.Configuration
+}
+
+// RecordPlaces records in the member's directory which stores the start has accepted.
+func (s *Stores) RecordPlaces() {
+	if s.tracking != nil {
+		s.tracking.Save()
+	}
+}
+
+// NoteStatus records that a new log has superseded all others, once the group may depend on entries that only the new log
+// has. Only the event loop calls it. It does not wait for the disk.
+func (s *Stores) NoteStatus(status *core.Status) {
+	t, c := s.tracking, &status.Configuration
+	if t == nil {
+		return
+	}
+	if !t.IsNew() {
+		s.tracking = nil
+		return
+	}
+	counts := c.Founded() && (!c.IsVoter(s.env.ID) || c.Counts(s.env.ID, status.Incarnation))
+	if status.WasCurrent && counts && status.Last.Index > t.loadedLast {
+		s.tracking = nil
+		s.env.Go(func() { t.Settle(status.Last, c) })
+	}
+}
+
+// SnapshotsHint returns the end of an instruction to empty the member's directory. It is empty unless the snapshots are
+// elsewhere.
+func (s *Stores) SnapshotsHint() string {
+	if s.tracking == nil {
+		return ""
+	}
+	if place, isOutside := s.tracking.SnapshotsOutside(); isOutside {
+		return fmt.Sprintf(", delete the snapshots in %v (Options.Snapshots),", place)
+	}
+	return ""
+}

@@ -1,0 +1,371 @@
+package node_test
+
+import (
+	"bytes"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+)
+
+// withYoungGroup runs a test on a stopped group that has acknowledged a command, and has no snapshot.
+func withYoungGroup(t *testing.T, p program, test func(*testing.T, *deployment)) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		d := newDeployment(t)
+		d.startAll(p)
+		d.write()
+		d.stopAll()
+		test(t, d)
+	})
+}
+
+func TestChangedStoreFoundsNoGroup(t *testing.T) {
+	slow.Test(t)
+	for name, c := range map[string]struct {
+		before, after program
+		// removal is the path that the advice names, after that of the directory.
+		removal string
+	}{
+		"to bbolt":            {program{log: defaultLog}, program{log: boltLog}, string(defaultLog)},
+		"from bbolt":          {program{log: boltLog}, program{log: defaultLog}, string(boltLog)},
+		"from another folder": {program{log: outsideLog}, program{log: defaultLog}, string(outsideLog)},
+		"to a wrapper":        {program{log: defaultLog}, program{log: wrappedLog}, string(defaultLog)},
+		"from a wrapper":      {program{log: wrappedLog}, program{log: defaultLog}, "/stores"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withYoungGroup(t, c.before, func(t *testing.T, d *deployment) {
+				for range 2 {
+					d.startAll(c.after)
+					require.Contains(t, d.whyNoLeader(), filepath.Clean(d.dir("n1")+c.removal))
+					d.stopAll()
+				}
+				require.Equal(t, 6, d.lines.count("this member founds no group"))
+
+				d.startAll(c.before)
+				d.write()
+				d.stopAll()
+
+				// The advice for a new start works.
+				d.startAll(c.after)
+				d.stopAll()
+				for _, id := range deployedIDs {
+					d.remove(d.dir(id) + c.removal)
+				}
+				d.acknowledged = nil
+				d.startAll(c.after)
+				d.write()
+			})
+		})
+	}
+}
+
+func TestChangedGroupNameFoundsNoGroup(t *testing.T) {
+	slow.Test(t)
+	for _, kind := range []logKind{outsideLog, boltLog, wrappedLog} {
+		t.Run(string(kind[1:]), func(t *testing.T) {
+			withYoungGroup(t, program{log: kind}, func(t *testing.T, d *deployment) {
+				if kind != wrappedLog {
+					d.remove(d.dir("n1") + "/stores") // the store itself shows its groups
+				}
+				d.startAll(program{log: kind, group: "orders"})
+				require.Contains(t, d.whyNoLeader(), `its earlier log of the group "default"`)
+				d.stopAll()
+
+				d.startAll(program{log: kind})
+				d.write()
+			})
+		})
+	}
+}
+
+// Releases before the record leave a directory without one.
+func TestChangedStoreWithoutARecord(t *testing.T) {
+	slow.Test(t)
+	for _, c := range [][2]logKind{{defaultLog, boltLog}, {boltLog, defaultLog}} {
+		t.Run(string(c[0][1:]), func(t *testing.T) {
+			withYoungGroup(t, program{log: c[0]}, func(t *testing.T, d *deployment) {
+				for _, id := range deployedIDs {
+					d.remove(d.dir(id) + "/stores")
+				}
+				d.startAll(program{log: c[1]})
+				require.Contains(t, d.whyNoLeader(), "founds no group")
+				d.stopAll()
+
+				d.startAll(program{log: c[0]})
+				d.write()
+			})
+		})
+	}
+}
+
+func TestDeliberateNewStart(t *testing.T) {
+	slow.Test(t)
+	for _, kind := range logKinds {
+		t.Run(string(kind[1:]), func(t *testing.T) {
+			withYoungGroup(t, program{log: kind}, func(t *testing.T, d *deployment) {
+				for _, id := range deployedIDs {
+					d.remove(d.logPath(id, kind))
+				}
+				d.acknowledged = nil
+
+				d.startAll(program{log: kind})
+
+				d.write()
+				require.Zero(t, d.lines.count("founds no group"))
+			})
+		})
+	}
+}
+
+func TestSupersededLogIsRefused(t *testing.T) {
+	withYoungGroup(t, program{log: defaultLog}, func(t *testing.T, d *deployment) {
+		d.startAll(program{log: defaultLog})
+		record, err := os.ReadFile(d.dir("n1") + "/stores")
+		require.NoError(t, err)
+		d.stop("n1")
+		require.NoError(t, d.start("n1", program{log: boltLog}))
+		d.write()
+		d.stop("n1")
+
+		err = d.start("n1", program{log: defaultLog})
+
+		require.ErrorIs(t, err, raft.ErrLostLog)
+		require.ErrorContains(t, err, "is outdated: this member has since kept its log in "+d.logPath("n1", boltLog))
+
+		// A release that ignores the record would have left it as it was before the change.
+		require.NoError(t, os.WriteFile(d.dir("n1")+"/stores", record, 0o600))
+		require.NoError(t, d.start("n1", program{log: boltLog}))
+		d.write()
+	})
+}
+
+func TestImportSupersedesTheEarlierLog(t *testing.T) {
+	slow.Test(t)
+	withYoungGroup(t, program{log: boltLog}, func(t *testing.T, d *deployment) {
+		d.startAll(program{log: boltLog})
+		d.write()
+		var backup bytes.Buffer
+		_, err := d.members["n2"].Backup(within(t, time.Minute), &backup)
+		require.NoError(t, err)
+		d.write()
+		d.stopAll()
+		o, _ := d.options("n1", program{log: defaultLog})
+		_, err = node.Import(o, &backup)
+		require.NoError(t, err)
+
+		require.ErrorContains(t, d.start("n1", program{log: boltLog}), "is outdated")
+		require.NoError(t, d.start("n1", program{log: defaultLog}))
+	})
+}
+
+func TestDamagedRecordIsWrittenAgain(t *testing.T) {
+	slow.Test(t)
+	withYoungGroup(t, program{log: boltLog}, func(t *testing.T, d *deployment) {
+		require.NoError(t, os.Truncate(d.dir("n1")+"/stores", 20))
+		for range 2 {
+			d.startAll(program{log: boltLog})
+			d.write()
+			d.stopAll()
+		}
+		require.Equal(t, 1, d.lines.count("can't be read, and is written again"))
+	})
+}
+
+// Members that have both stores of their own lock nothing in Dir, so several groups may name the same one.
+func TestGroupsShareADirectory(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		d := newDeployment(t)
+		for _, group := range []raft.GroupID{"a", "b"} {
+			log, err := logmanager.OpenDir(filepath.Join(d.root, string(group)), logmanager.SegmentOptions{Peer: "n1"})
+			require.NoError(t, err)
+			snapshots, err := snapshot.OpenMemory(snapshot.Options{Group: group, Peer: "n1"})
+			require.NoError(t, err)
+			link := d.net.Transport("n1:1")
+			n, err := node.Start(node.Options{ID: "n1", Group: group, Dir: d.dir("n1"), Peers: []raft.Peer{peerNamed("n1")},
+				Store: log, Snapshots: snapshots, StateMachine: &journal{}, Transport: link})
+			require.NoError(t, err)
+			_, err = n.Apply(within(t, time.Minute), []byte("a"))
+			require.NoError(t, n.Stop(within(t, time.Minute)))
+			d.closeAll([]io.Closer{log, snapshots, link})
+			require.NoError(t, err)
+		}
+	})
+}
+
+func TestChangedStoreBesideASnapshotNamesTheEarlierLog(t *testing.T) {
+	slow.Test(t)
+	withYoungGroup(t, program{log: defaultLog}, func(t *testing.T, d *deployment) {
+		d.startAll(program{log: defaultLog})
+		d.write()
+		d.snapshotAll()
+		d.stop("n1")
+
+		err := d.start("n1", program{log: boltLog})
+
+		require.ErrorIs(t, err, raft.ErrLostLog)
+		require.ErrorContains(t, err, "this member's log is the one in "+d.logPath("n1", defaultLog))
+		d.remove(d.dir("n1"))
+		require.NoError(t, d.start("n1", program{log: boltLog}))
+		d.write()
+	})
+}
+
+func TestOwnSnapshots(t *testing.T) {
+	slow.Test(t)
+	own := program{log: boltLog, hasOwnSnapshots: true}
+	withYoungGroup(t, program{log: boltLog}, func(t *testing.T, d *deployment) {
+		d.startAll(program{log: boltLog})
+		d.write()
+		d.snapshotAll()
+		d.write()
+		d.stopAll()
+
+		// All at once, the members lose their state, and say so.
+		d.startAll(own)
+		require.Contains(t, d.whyNoLeader(), "set Options.Snapshots as it was")
+		d.stopAll()
+
+		d.startAll(program{log: boltLog})
+		d.stop("n1")
+		require.NoError(t, d.start("n1", own))
+		d.write()
+		newest, err := d.members["n1"].Snapshot(within(t, time.Minute))
+		require.NoError(t, err)
+		d.stop("n1")
+
+		o, closers := d.options("n1", own)
+		exported, err := node.Export(o, io.Discard)
+		d.closeAll(closers)
+		require.NoError(t, err)
+		require.Equal(t, newest.Last, exported.Last)
+
+		o.Snapshots = nil
+		_, err = node.Export(o, io.Discard)
+		require.ErrorContains(t, err, "pass that store in Options.Snapshots", "the snapshot in Dir is stale")
+		_, err = node.Recover(o.Dir, o.Peers[:1])
+		require.ErrorContains(t, err, "Node.ResetPeers")
+		require.NotErrorIs(t, err, raft.ErrCorrupt)
+
+		d.remove(o.Dir)
+		require.ErrorContains(t, d.start("n1", own), "delete the snapshots in "+o.Dir+"-snapshots")
+	})
+}
+
+func TestSnapshotStoreOfAnotherClusterIsReported(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		d := newDeployment(t)
+		for i, cluster := range []string{"test", ""} {
+			o, _ := d.options("n1", program{log: defaultLog})
+			snapshots, err := snapshot.OpenMemory(snapshot.Options{Cluster: cluster, Group: "default", Peer: o.ID})
+			require.NoError(t, err)
+			o.Snapshots, o.Transport = snapshots, d.net.Transport("n1:1")
+
+			n, err := node.Start(o)
+
+			require.NoError(t, err)
+			require.NoError(t, n.Stop(within(t, time.Minute)))
+			d.closeAll([]io.Closer{snapshots, o.Transport})
+			require.Equal(t, i, d.lines.count("Options.Snapshots was opened for another cluster"))
+		}
+	})
+}
+
+func TestRecoverWithAnotherLog(t *testing.T) {
+	slow.Test(t)
+	for _, kind := range []logKind{boltLog, outsideLog, wrappedLog} {
+		t.Run(string(kind[1:]), func(t *testing.T) {
+			withYoungGroup(t, program{log: kind}, func(t *testing.T, d *deployment) {
+				_, err := node.Recover(d.dir("n1"), []raft.Peer{peerNamed("n1")})
+
+				require.ErrorContains(t, err, "Node.ResetPeers")
+				require.NoError(t, d.start("n1", program{log: kind}))
+				require.NoError(t, d.members["n1"].ResetPeers(within(t, time.Minute), []raft.Peer{peerNamed("n1")}, node.Force()))
+				d.write()
+			})
+		})
+	}
+}
+
+// An operator changes the stores in the right way and in wrong ways, and leaves old logs behind. No member may ever serve
+// without an acknowledged command, and the group must come back once the options are right again.
+func TestChangedStoresUnderFaults(t *testing.T) {
+	slow.Test(t)
+	forSeeds(t, 6, playStoreChanges)
+}
+
+// sameFormat maps each kind of log to the other kind that can use a copy of it.
+var sameFormat = map[logKind]logKind{defaultLog: outsideLog, outsideLog: defaultLog, boltLog: wrappedLog, wrappedLog: boltLog}
+
+func playStoreChanges(t *testing.T, rng *rand.Rand) {
+	d, first := newDeployment(t), logKinds[rng.IntN(len(logKinds))]
+	current := map[raft.PeerID]logKind{"n1": first, "n2": first, "n3": first}
+	previous := map[raft.PeerID]logKind{}
+	other := func(id raft.PeerID) logKind {
+		for {
+			if kind := logKinds[rng.IntN(len(logKinds))]; kind != current[id] {
+				return kind
+			}
+		}
+	}
+	d.startAll(program{log: first})
+	d.write()
+	for range 4 {
+		for _, id := range deployedIDs[:rng.IntN(2)*len(deployedIDs)] {
+			previous[id] = current[id]
+			current[id] = d.changeStore(rng, id, current[id], other(id))
+			d.write()
+		}
+		d.stopAll()
+		for range rng.IntN(3) {
+			mistake := rng.IntN(3)
+			for _, id := range deployedIDs {
+				p := program{log: other(id)}
+				if mistake == 0 {
+					p = program{log: logKinds[rng.IntN(len(logKinds))], group: "renamed"}
+				} else if mistake == 1 && previous[id] != "" {
+					p.log = previous[id]
+				}
+				t.Logf("%s starts with %+v by mistake: %v", id, p, d.start(id, p))
+			}
+			require.False(t, d.serves(10*electionTimeout), "the group serves from other logs")
+			d.stopAll()
+		}
+		for _, id := range deployedIDs {
+			require.NoError(t, d.start(id, program{log: current[id]}))
+		}
+		d.write()
+	}
+}
+
+// changeStore gives a running member another log, in one of the ways that work, and returns the kind of that log.
+func (d *deployment) changeStore(rng *rand.Rand, id raft.PeerID, from, to logKind) logKind {
+	d.stop(id)
+	way := []string{"copies the log", "keeps the old log", "deletes the old log", "empties Dir"}[rng.IntN(4)]
+	if way == "copies the log" {
+		to = sameFormat[from]
+		d.copyLog(id, from, to)
+	} else {
+		d.remove(d.logPath(id, to))
+	}
+	if way == "deletes the old log" {
+		d.remove(d.logPath(id, from))
+	} else if way == "empties Dir" {
+		d.remove(d.dir(id))
+	}
+	d.t.Logf("%s changes from %s to %s, and %s", id, from, to, way)
+	require.NoError(d.t, d.start(id, program{log: to}))
+	return to
+}
