@@ -121,3 +121,30 @@ func TestMembersRecoverFromSnapshots(t *testing.T) {
 		require.Equal(t, l.calls.Load(), reply.Value)
 	}
 }
+
+// The commands are those of the runbook's procedure for a lost quorum.
+func TestSurvivorIsRecoveredAfterTwoDisksAreLost(t *testing.T) {
+	slow.Test(t)
+	g := startGroup(t, 3)
+	survivor := counterpb.NewCounterClient(g.connect(0, g.creds))
+	add := func() int64 {
+		reply, err := increment(t.Context(), survivor, 1)
+		require.NoError(t, err)
+		return reply.Value
+	}
+	add()
+	g.raftctl("snapshot")
+	stored := add() // the survivor has applied this write, which is only in its log
+	for _, m := range g.members {
+		m.Kill()
+	}
+	require.NoError(t, os.RemoveAll(filepath.Join(g.dir, "data/n2")))
+	require.NoError(t, os.RemoveAll(filepath.Join(g.dir, "data/n3")))
+
+	require.Contains(t, g.raftctl("dir verify data/n1"), "none found")
+	require.Contains(t, g.raftctl("dir recover data/n1"), "Nothing was changed")
+	g.raftctl("dir recover data/n1 --yes")
+	g.start(0)
+
+	require.Equal(t, stored+1, add())
+}
