@@ -141,6 +141,9 @@ func (c *call) run() (*http.Response, error) {
 			if !c.write && c.attempts == 1 && c.request.Response == nil && !switches.Of(c.t).Pace {
 				members.notePace(member, o.response.StatusCode, time.Since(begun))
 			}
+			if c.write {
+				members.noteWrite(member, o.response.StatusCode)
+			}
 			return c.finish(o)
 		}
 		if o.silent || ctx.Err() == nil {

@@ -14,8 +14,12 @@ const preferredHeader = "Raft-Preferred"
 const leaderPatience = 500 * time.Millisecond
 
 // maxLeaderRefusals is the number of refusals in a row, such as 401 or 404, after which writes are spread again. Such a
-// refusal is usually right, but a leader with a wrong setting must not get every write.
+// refusal is usually right, but a member with a wrong setting must not get every write, neither as the leader nor as the quickest.
 const maxLeaderRefusals = 4
+
+func isRefusal(status int) bool {
+	return status >= http.StatusBadRequest && status != http.StatusConflict
+}
 
 // leaderHint remembers which member leads, because a write through a follower takes an extra round trip. A wrong hint
 // only costs that round trip, since every member accepts writes.
@@ -50,7 +54,7 @@ func (h *leaderHint) observe(member *member, response *http.Response) {
 		return
 	}
 	// A 409 is the answer of a command, and so the same on every member.
-	refused := preferred && response.StatusCode >= http.StatusBadRequest && response.StatusCode != http.StatusConflict
+	refused := preferred && isRefusal(response.StatusCode)
 	if !refused || member != h.member {
 		h.refusals = 0
 	}

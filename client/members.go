@@ -58,7 +58,9 @@ type member struct {
 	occupant
 	pace     pace
 	statuses statuses
-	process  process
+	// refusedWrites counts the latest writes in a row that the member has refused, up to maxLeaderRefusals.
+	refusedWrites int
+	process       process
 }
 
 // health has the recent failures of one member. After a failed attempt, requests avoid the member until it passes a

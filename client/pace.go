@@ -117,6 +117,17 @@ func (m *members) notePace(member *member, status int, took time.Duration) {
 	}
 }
 
+// noteWrite records the status with which a member has answered a write.
+func (m *members) noteWrite(member *member, status int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if isRefusal(status) {
+		member.refusedWrites = min(member.refusedWrites+1, maxLeaderRefusals)
+	} else {
+		member.refusedWrites = 0
+	}
+}
+
 // blame reports whether a member is to blame for a failure. Members that fail less often regain their turns, however
 // slow they are, because the failing member would otherwise get a part of those turns. The caller holds m.mu.
 func (m *members) blame(member *member, status int) bool {
@@ -138,7 +149,7 @@ func (m *members) first(write bool) *member {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var anyWorks, anyQuick, anySuspect bool
+	var anyWorks, anyQuick, anySuspect, anyQuickRefuses bool
 	for _, member := range m.all {
 		if member.hasFailed() {
 			continue
@@ -150,11 +161,14 @@ func (m *members) first(write bool) *member {
 		}
 		anyWorks, anyQuick = true, anyQuick || !p.isAvoided(write, now)
 		anySuspect = anySuspect || (!p.slow && p.answers >= suspectAnswers)
+		anyQuickRefuses = anyQuickRefuses || (!p.slow && member.refusedWrites == maxLeaderRefusals)
 	}
+	// Where nearly all reads rightly fail, only the writes show that a quick member is broken.
+	avoidsSlow := anyQuick && (!write || !anyQuickRefuses)
 	// A whole round visits every member, so the loop ends within two rounds.
 	for {
 		next := m.advance(write, anySuspect)
-		if skip := (anyWorks && next.hasFailed()) || (anyQuick && next.pace.isAvoided(write, now)); !skip {
+		if skip := (anyWorks && next.hasFailed()) || (avoidsSlow && next.pace.isAvoided(write, now)); !skip {
 			return next
 		}
 	}

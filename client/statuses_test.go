@@ -105,6 +105,16 @@ func TestMissesHideNoMemberThatRefusesEverything(t *testing.T) {
 	})
 }
 
+func TestWritesReturnToASlowMemberIfTheQuickOneRefusesThem(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPaced(t, 2)
+		p.answer, p.delays["n1"] = func(string) (int, time.Duration) { return 404, ms }, 400*ms
+		p.read(100)
+		require.Zero(t, p.send("POST", 1, 4, 0, quickWork)["n1"])
+		require.Equal(t, 5, p.send("POST", 1, 10, 0, quickWork)["n1"])
+	})
+}
+
 func TestAQuickFaultDoesNotBringASlowMemberBack(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p := newPaced(t, 3)
