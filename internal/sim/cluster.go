@@ -112,6 +112,9 @@ func newCluster(cfg Config, t *timeline) *Cluster {
 	}
 }
 
+// afterRun, if not nil, receives the report of each run. Only the tests behind .ci/traces set it.
+var afterRun func(*record.Report)
+
 // Run runs one seed to its end, or to the first violation.
 func Run(cfg Config) (r record.Report) {
 	c := newCluster(cfg, &timeline{})
@@ -133,6 +136,9 @@ func Run(cfg Config) (r record.Report) {
 		}
 		c.finish(&c.report)
 		r = c.report
+		if afterRun != nil {
+			afterRun(&r)
+		}
 	}()
 	c.build()
 	if cfg.Script != nil {
