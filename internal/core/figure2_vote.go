@@ -96,7 +96,8 @@ func (v *voteFacts) objections(r *voteRequest) objections {
 	return v.byThePaper(r) | v.byExtensions(r)
 }
 
-// byThePaper returns the objections of Figure 2.
+// byThePaper returns the objections of Figure 2's RequestVote RPC. Step 1 refuses an earlier term. Step 2 grants the vote
+// if this member has voted for nobody else in the term, and the candidate's log is at least as up to date as its own.
 func (v *voteFacts) byThePaper(r *voteRequest) objections {
 	switch {
 	case r.term < v.term, r.term == v.term && r.pre: // a pre-vote is for a term that has not begun

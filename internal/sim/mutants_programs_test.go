@@ -13,7 +13,7 @@ var programScripted = []mutant{
 		{"if runs >= conf.Version {", "if true {"}}},
 	{"the leader takes forwarded commands of any schema", "internal/core/forwarding.go", [][2]string{
 		{"err = forFollower(c.admitSchemas(cmd.Kind, cmd.Data))", "err = nil"}}},
-	{"a new group takes commands before it knows the schemas", "internal/core/figure2_state.go",
+	{"a new group takes commands before it knows the schemas", "internal/core/exceptions.go",
 		[][2]string{
 			{"c.leading.awaitsSchemas = ", "c.leading.awaitsSchemas = false && "}}},
 	{"the schema of a member that is down does not count", "internal/core/member_metadata.go",
