@@ -45,6 +45,8 @@ type Config struct {
 	Release10 uint64
 	// SlowAfter, if not 0, makes the members survey each other. It is the number of election timeouts after which one counts as slow.
 	SlowAfter int
+	// TrueClocks makes all clocks run at the true rate. Otherwise each is up to 10% fast or slow.
+	TrueClocks bool
 	// FollowerCommit gives the members that option, except at one start in eight.
 	FollowerCommit bool
 	// Trials makes the leaders try each command before they append it. It can't be combined with User or Protocol.

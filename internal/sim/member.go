@@ -99,6 +99,9 @@ func newMember(c *Cluster, watched *checkers.Member) *member {
 	m := &member{Member: watched, c: c, timer: -1, addr: fmt.Sprintf("m%d:1", watched.Index)}
 	m.draw = swarm.NewStream(c.Seed, 3000+uint64(m.Index))
 	m.rate = [...]float64{0.9, 1, 1.1, 0.9 + 0.2*m.draw.Unit()}[m.draw.Pick(4)]
+	if c.TrueClocks {
+		m.rate = 1
+	}
 	m.leaseDraw = swarm.NewStream(c.Seed, 3500+uint64(m.Index))
 	m.ahead = wrongBy(m.leaseDraw.Unit())
 	m.HoldsLease = m.holdsLease

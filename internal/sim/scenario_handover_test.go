@@ -17,14 +17,26 @@ import (
 
 const callersGain = "I112 a handover serves the callers"
 
-// handoverSeeds runs a script in groups whose batches are not limited to a few entries.
+// handoverConfig describes a group whose batches are not limited to a few entries.
+func handoverConfig(seed uint64, script func(*slowRun)) Config {
+	cfg := slowConfig(seed, script)
+	cfg.Swarm.Keys = 200 // the check of linearizability would take long for a backlog of writes to one key
+	cfg.Swarm.Limits = calm(1).Limits
+	cfg.Swarm.Limits.ElectionTimeout, cfg.Swarm.Limits.HeartbeatInterval = cfg.Swarm.Election, cfg.Swarm.Heartbeat
+	cfg.Swarm.Limits.Replication.BatchBytes, cfg.Swarm.Limits.Replication.WindowMessages = 1<<20, 256
+	return cfg
+}
+
 func handoverSeeds(t *testing.T, n int, script func(*slowRun)) {
+	slownessSeeds(t, max(sample(n), 2), func(seed uint64) Config { return handoverConfig(seed, script) })
+}
+
+// trueClockSeeds is handoverSeeds for a script that demands a handover, or a return, within a time. Members compare
+// durations that different clocks have measured, so docs/ASSUMPTIONS.md promises those times only for true clocks.
+func trueClockSeeds(t *testing.T, n int, script func(*slowRun)) {
 	slownessSeeds(t, max(sample(n), 2), func(seed uint64) Config {
-		cfg := slowConfig(seed, script)
-		cfg.Swarm.Keys = 200 // the check of linearizability would take long for a backlog of writes to one key
-		cfg.Swarm.Limits = calm(1).Limits
-		cfg.Swarm.Limits.ElectionTimeout, cfg.Swarm.Limits.HeartbeatInterval = cfg.Swarm.Election, cfg.Swarm.Heartbeat
-		cfg.Swarm.Limits.Replication.BatchBytes, cfg.Swarm.Limits.Replication.WindowMessages = 1<<20, 256
+		cfg := handoverConfig(seed, script)
+		cfg.TrueClocks = true
 		return cfg
 	})
 }
@@ -88,7 +100,7 @@ func (r *slowRun) moveApart(oneWay time.Duration) {
 // All callers are at the leader, whose state machine is much slower than those of the far voters.
 func TestScenarioSlownessIsWeighedAgainstDistance(t *testing.T) {
 	slow.Test(t)
-	handoverSeeds(t, 5, func(r *slowRun) {
+	trueClockSeeds(t, 5, func(r *slowRun) {
 		r.moveApart(r.draw.Between(15*time.Millisecond, 40*time.Millisecond))
 		r.first.entryTime = r.draw.Between(6*time.Millisecond, 12*time.Millisecond)
 		if r.favored { // only the callers' longer way outweighs this
@@ -126,7 +138,7 @@ func TestScenarioSlownessOfTheCallersOwnMember(t *testing.T) {
 // After each pause, a job slows the leader until it is done, or until the leadership ends. Later the leader really declines.
 func TestScenarioSlownessOfALeadersJob(t *testing.T) {
 	slow.Test(t)
-	handoverSeeds(t, 2, func(r *slowRun) {
+	trueClockSeeds(t, 2, func(r *slowRun) {
 		delay := r.draw.Between(25*time.Millisecond, 80*time.Millisecond)
 		slowLeader := func(d time.Duration) (stayed bool) {
 			leader := r.elect()

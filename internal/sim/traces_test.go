@@ -156,8 +156,8 @@ func (v verbatim) Receive(packet []byte) {
 func TestEverySettingIsTraced(t *testing.T) {
 	played := map[string]bool{}
 	for _, names := range []string{
-		// These settings control a run, and don't reach the core.
-		"Only Log Script Budget User Finish ExistingData",
+		// These settings describe a run or its machines, and are no options of the core.
+		"Only Log Script Budget User Finish ExistingData TrueClocks",
 		// A member gets these options from its disk, or from the phases with hosts and with an operator's mistakes.
 		"Kept Damaged Checkpoint Links Peers Origin Version VerifyInterval Schema",
 		// These options are drawn rarely, or while a member runs.
