@@ -205,6 +205,7 @@ func (c *Cluster) breakOthers(healthy []*member, draw *swarm.Stream) {
 	for _, m := range c.members {
 		disk, machine := draw.Chance(w.Rate[swarm.DeadDisk]), draw.Chance(w.Rate[swarm.DeadMachine])
 		when, off := draw.Wait(5*w.Election), draw.Chance(w.Rate[swarm.DeadMember])
+		m.noteOutage()
 		if slices.Contains(healthy, m) {
 			continue
 		}

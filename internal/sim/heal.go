@@ -181,13 +181,15 @@ var errStateWithheld = errors.New("no member can save the state that a voter nee
 
 // endIfStateWithheld ends the run without a failure if ok is false because of a known deadlock with on-disk state
 // machines. In that deadlock, restoring a backup needs a lagging voter to commit. The voter needs a snapshot, but no
-// member can take one during the restore.
+// member can take one during the restore. The leader's last snapshot is of no use, because it has no state or was damaged.
 func (c *Cluster) endIfStateWithheld(ok bool) {
 	l := c.leader()
 	if ok || l == nil {
 		return
 	}
-	needsState := func(p core.PeerStatus) bool { return p.State == "snapshot" && p.Snapshot.Mark }
+	needsState := func(p core.PeerStatus) bool {
+		return p.State == "snapshot" && (p.Snapshot.Mark || l.snapshots.LostToDamage(p.Snapshot.Last))
+	}
 	var restoring *apply.RestoringError
 	_, err := l.snapshots.Applier.Pin(true)
 	if !errors.As(err, &restoring) || !slices.ContainsFunc(l.Status.Peers, needsState) {

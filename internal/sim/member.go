@@ -84,6 +84,11 @@ type member struct {
 	hung bool
 	slowness
 
+	// confirmed holds, for each peer, the highest index that the peer has reported as stored since this member's start.
+	confirmed map[raft.PeerID]raft.Index
+	// committedAtOutage is the commit index that the member knew when a minority began to fail for good.
+	committedAtOutage raft.Index
+
 	// readers holds the local reads that began while the member's process was paused. They run when it resumes.
 	readers []func()
 	tenure  decide.Tenure
@@ -252,6 +257,7 @@ func (m *member) boot() {
 		m.translator = m.c.Protocol(m.wire())
 	}
 	m.admin = admin{m: m}
+	m.confirmed = map[raft.PeerID]raft.Index{}
 	m.assurance = assurance{m.c.now, map[raft.PeerID]time.Duration{}}
 	m.turn = turn{levels: decide.Levels{Room: decide.UnlimitedRoom}}
 	m.findWork()

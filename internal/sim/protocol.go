@@ -55,6 +55,7 @@ func (m *member) deliver(msg raft.Message) {
 	m.note("recv "+what, nums...)
 	m.c.history.Hears(m.Member, &msg)
 	m.noteAssurance(&msg)
+	m.noteConfirmation(&msg)
 	m.heardAt = m.c.now
 	m.in.Messages, m.received = append(m.in.Messages, msg), append(m.received, &msg)
 	if from.hostile != nil {

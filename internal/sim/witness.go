@@ -192,7 +192,7 @@ func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 	keeps := !checkers.InEveryMajority(conf.Voters, full) ||
 		(conf.Joint() && !checkers.InEveryMajority(conf.Outgoing, full))
 	atLimit := func(m *member) bool {
-		return m.Witness && conf.IsVoter(m.ID) && int64(m.mustKeep()) >= limit
+		return m.Witness && conf.IsVoter(m.ID) && int64(max(m.mustKeep(), m.unconfirmed(healthy))) >= limit
 	}
 	return c.history.Excuse(checkers.WitnessAtLimit,
 		limit > 0 && keeps && slices.ContainsFunc(c.members, atLimit))
@@ -219,6 +219,53 @@ func (m *member) mustKeep() int {
 		known = min(known, m.committedAtElection)
 	}
 	return h.BytesAfter(m.Member, known)
+}
+
+// noteOutage records the commit index that m knows, at the time when other members begin to fail for good.
+func (m *member) noteOutage() {
+	m.committedAtOutage = max(m.Status.Committed, m.checkpoint.Committed.Index)
+}
+
+// unconfirmed returns the size of the entries that a witness must keep, even if enough full voters have stored them. The
+// witness did not know them as committed when the outage began, and no healthy member can know that they are stored.
+func (m *member) unconfirmed(healthy []*member) int {
+	known := m.committedAtOutage
+	for _, knower := range healthy {
+		known = max(known, knower.confirmedInEveryMajority())
+	}
+	return m.c.history.BytesAfter(m.Member, known)
+}
+
+// confirmedInEveryMajority returns the highest committed index that, by the replies that m has received since its start,
+// a full voter of every majority has stored on the disk that the configuration lists.
+func (m *member) confirmedInEveryMajority() raft.Index {
+	k, i := m.c.history.Members(), m.c.history.Commit()
+	has := func(id raft.PeerID) bool {
+		listed := checkers.Same(m.c.member(id).Durable.Hard.Incarnation, checkers.Listed(k, id))
+		return listed && !k.IsWitness(id) && (id == m.ID || m.confirmed[id] >= i)
+	}
+	for i > 0 && !(checkers.InEveryMajority(k.Voters, has) && (!k.Joint() || checkers.InEveryMajority(k.Outgoing, has))) {
+		i--
+	}
+	return i
+}
+
+// noteConfirmation records up to which index the sender of a reply says that it has stored the log.
+func (m *member) noteConfirmation(msg *raft.Message) {
+	var stored raft.Index
+	switch b := msg.Body.(type) {
+	case *message.AppendEntriesReply:
+		stored = b.Match
+	case *message.HeartbeatReply:
+		stored = b.Match
+	case *message.InstallSnapshotReply:
+		stored = b.Match
+	case *message.RelayReply:
+		stored = b.Stored
+	}
+	if m.c.history.Witnesses && stored > m.confirmed[msg.From] {
+		m.confirmed[msg.From] = stored
+	}
 }
 
 // countWitnesses updates the run's witness statistics, such as elections and compactions, from the member's output o.

@@ -379,6 +379,12 @@ func (s *Snapshots) EverDamaged() bool { return len(s.flips) > 0 || s.lostDataba
 // newer snapshot repairs both.
 func (s *Snapshots) Damaged() bool { return s.EverDamaged() && s.newest <= s.damagedUpTo }
 
+// LostToDamage reports whether the member has discarded the given snapshot after injected damage, and has not replaced it.
+func (s *Snapshots) LostToDamage(last raft.LogID) bool {
+	newest, _ := s.Files.Newest()
+	return s.Damaged() && newest.Last.Index < last.Index
+}
+
 // notePublished notes that a snapshot is durable, whether it was taken here or installed.
 func (s *Snapshots) notePublished(meta raft.SnapshotMeta) {
 	s.newest = max(s.newest, meta.Last.Index)
