@@ -64,3 +64,16 @@ func TestScenarioWitnessLagsWhenAVoterDies(t *testing.T) {
 		})
 	}
 }
+
+// The leader's only snapshot is damaged, and the leader can't store another. It keeps offering the damaged one to a
+// follower, which must pause between its tries.
+func TestScenarioInstallKeepsFailing(t *testing.T) {
+	play(t, 3, func(c *Cluster) {
+		l, _ := c.behind()
+		l.damageSnapshot()
+		l.disk.FS.SetSpace(0)
+		c.mend()
+		c.elapse(10 * c.swarm.Election)
+		c.check(c.report.Snapshots.Gone >= 10, "I35 not vacuous", "%d installs have failed%s", c.report.Snapshots.Gone, c.summary())
+	})
+}

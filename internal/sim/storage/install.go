@@ -21,6 +21,8 @@ type install struct {
 	// onDisk is the store's handle for the partly downloaded snapshot. It is nil until that has been opened.
 	onDisk    snapshot.Installation
 	published raft.SnapshotMeta
+	// began is when the download began, as measured by [Snapshots.scheduleClock].
+	began time.Duration
 	// wakeAt is when the snapshot download's timer fires, as measured by [Snapshots.scheduleClock].
 	wakeAt time.Duration
 	// gone is set once the source has replied that it does not have the snapshot.
@@ -41,7 +43,7 @@ func (s *Snapshots) Install(next core.Install) {
 	}
 	s.env.Note("installs", uint64(next.Meta.Last.Term), uint64(next.Meta.Last.Index))
 	s.lastInstall = member.NewInstall(next.Meta, s.lastInstall)
-	s.install = &install{Install: next, s: s, machine: s.lastInstall}
+	s.install = &install{Install: next, s: s, machine: s.lastInstall, began: s.scheduleClock()}
 	s.env.After(0, s.install.run)
 }
 
@@ -71,6 +73,7 @@ func (i *install) run() {
 		case member.InstallPublish:
 			s.run(i.publish, i.onPublished)
 		case member.InstallGone:
+			i.checkPause()
 			s.install = nil
 			env.Note("gone", uint64(i.Meta.Last.Index))
 			env.Report.Snapshots.Gone++
@@ -83,6 +86,17 @@ func (i *install) run() {
 			return
 		}
 	}
+}
+
+// checkPause checks that an install has paused before it reports that its snapshot is gone, because the leader offers the
+// same snapshot again at once. The pause doubles with each failure in a row, up to a second. The trace shows much shorter
+// pauses, because [Snapshots.scheduleClock] is accelerated.
+func (i *install) checkPause() {
+	s := i.s
+	least, took := min(20*time.Millisecond<<min(s.goneInARow, 10), time.Second), s.scheduleClock()-i.began
+	s.goneInARow++
+	s.env.check(took >= least, "I31 bounds", "m%d fails to install a snapshot %d times in a row, and tries again after %v",
+		s.env.Index, s.goneInARow, took)
 }
 
 var errNoReply = errors.New("no reply in time")
@@ -150,7 +164,7 @@ func (i *install) onPublished(err error) {
 		i.run()
 		return
 	}
-	s.install = nil
+	s.install, s.goneInARow = nil, 0
 	s.schedule.Covered(s.scheduleClock(), i.published, 0)
 	env.Note("installed", uint64(i.published.Last.Index))
 	env.Report.Snapshots.Installs++

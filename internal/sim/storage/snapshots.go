@@ -62,6 +62,8 @@ type Snapshots struct {
 	install *install
 	// lastInstall tracks the progress of the current or most recent snapshot install.
 	lastInstall *member.Install
+	// goneInARow counts the installs whose source lacked the snapshot, since the member's start or its last success.
+	goneInARow int
 
 	// steps holds the pending snapshot I/O operations.
 	steps  []*step
@@ -197,6 +199,7 @@ func (s *Snapshots) crash() {
 	}
 	s.Files, s.Trap, s.schedule, s.save, s.saved = nil, nil, nil, nil, raft.SnapshotMeta{}
 	s.install, s.lastInstall, s.unreported, s.skipTo = nil, nil, nil, raft.LogID{}
+	s.goneInARow = 0
 	s.steps, s.parked, s.reply = nil, nil, nil
 }
 
