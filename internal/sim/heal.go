@@ -179,8 +179,8 @@ func (c *Cluster) await(what string, cond func() bool, deadline time.Duration) {
 // See endIfStateWithheld.
 var errStateWithheld = errors.New("no member can save the state that a voter needs")
 
-// endIfStateWithheld ends the run without a failure if ok is false because of a known deadlock with on-disk state
-// machines. In that deadlock, restoring a backup needs a lagging voter to commit. The voter needs a snapshot, but no
+// endIfStateWithheld ends the run without a failure if ok is false because of a known deadlock.
+// In that deadlock, restoring a backup needs a lagging voter to commit. The voter needs a snapshot, but no
 // member can take one during the restore. The leader's last snapshot is of no use, because it has no state or was damaged.
 func (c *Cluster) endIfStateWithheld(ok bool) {
 	l := c.leader()
