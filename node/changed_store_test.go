@@ -33,22 +33,18 @@ func withYoungGroup(t *testing.T, p program, test func(*testing.T, *deployment))
 
 func TestChangedStoreFoundsNoGroup(t *testing.T) {
 	slow.Test(t)
-	for name, c := range map[string]struct {
-		before, after program
-		// removal is the path that the advice names, after that of the directory.
-		removal string
-	}{
-		"to bbolt":            {program{log: defaultLog}, program{log: boltLog}, string(defaultLog)},
-		"from bbolt":          {program{log: boltLog}, program{log: defaultLog}, string(boltLog)},
-		"from another folder": {program{log: outsideLog}, program{log: defaultLog}, string(outsideLog)},
-		"to a wrapper":        {program{log: defaultLog}, program{log: wrappedLog}, string(defaultLog)},
-		"from a wrapper":      {program{log: wrappedLog}, program{log: defaultLog}, "/stores"},
+	for name, c := range map[string]struct{ before, after program }{
+		"to bbolt":            {program{log: defaultLog}, program{log: boltLog}},
+		"from bbolt":          {program{log: boltLog}, program{log: defaultLog}},
+		"from another folder": {program{log: outsideLog}, program{log: defaultLog}},
+		"to a wrapper":        {program{log: defaultLog}, program{log: wrappedLog}},
+		"from a wrapper":      {program{log: wrappedLog}, program{log: boltLog}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withYoungGroup(t, c.before, func(t *testing.T, d *deployment) {
 				for range 2 {
 					d.startAll(c.after)
-					require.Contains(t, d.whyNoLeader(), filepath.Clean(d.dir("n1")+c.removal))
+					require.Contains(t, d.whyNoLeader(), "move the contents of "+d.dir("n1")+" away")
 					d.stopAll()
 				}
 				require.Equal(t, 6, d.lines.count("this member founds no group"))
@@ -61,7 +57,7 @@ func TestChangedStoreFoundsNoGroup(t *testing.T) {
 				d.startAll(c.after)
 				d.stopAll()
 				for _, id := range deployedIDs {
-					d.remove(d.dir(id) + c.removal)
+					d.remove(d.dir(id))
 				}
 				d.acknowledged = nil
 				d.startAll(c.after)
@@ -77,7 +73,7 @@ func TestChangedGroupNameFoundsNoGroup(t *testing.T) {
 		t.Run(string(kind[1:]), func(t *testing.T) {
 			withYoungGroup(t, program{log: kind}, func(t *testing.T, d *deployment) {
 				if kind != wrappedLog {
-					d.remove(d.dir("n1") + "/stores") // the store itself shows its groups
+					d.remove(d.dir("n1") + "/raft-stores") // the store itself shows its groups
 				}
 				d.startAll(program{log: kind, group: "orders"})
 				require.Contains(t, d.whyNoLeader(), `its earlier log of the group "default"`)
@@ -93,11 +89,11 @@ func TestChangedGroupNameFoundsNoGroup(t *testing.T) {
 // Releases before the record leave a directory without one.
 func TestChangedStoreWithoutARecord(t *testing.T) {
 	slow.Test(t)
-	for _, c := range [][2]logKind{{defaultLog, boltLog}, {boltLog, defaultLog}} {
+	for _, c := range [][2]logKind{{defaultLog, boltLog}, {boltLog, defaultLog}, {wrappedLog, boltLog}} {
 		t.Run(string(c[0][1:]), func(t *testing.T) {
 			withYoungGroup(t, program{log: c[0]}, func(t *testing.T, d *deployment) {
 				for _, id := range deployedIDs {
-					d.remove(d.dir(id) + "/stores")
+					d.remove(d.dir(id) + "/raft-stores")
 				}
 				d.startAll(program{log: c[1]})
 				require.Contains(t, d.whyNoLeader(), "founds no group")
@@ -124,6 +120,7 @@ func TestDeliberateNewStart(t *testing.T) {
 
 				d.write()
 				require.Zero(t, d.lines.count("founds no group"))
+				require.Equal(t, 3, d.lines.count("this member has had a log"), "an unmounted volume looks the same")
 			})
 		})
 	}
@@ -132,7 +129,7 @@ func TestDeliberateNewStart(t *testing.T) {
 func TestSupersededLogIsRefused(t *testing.T) {
 	withYoungGroup(t, program{log: defaultLog}, func(t *testing.T, d *deployment) {
 		d.startAll(program{log: defaultLog})
-		record, err := os.ReadFile(d.dir("n1") + "/stores")
+		record, err := os.ReadFile(d.dir("n1") + "/raft-stores")
 		require.NoError(t, err)
 		d.stop("n1")
 		require.NoError(t, d.start("n1", program{log: boltLog}))
@@ -145,7 +142,7 @@ func TestSupersededLogIsRefused(t *testing.T) {
 		require.ErrorContains(t, err, "is outdated: this member has since kept its log in "+d.logPath("n1", boltLog))
 
 		// A release that ignores the record would have left it as it was before the change.
-		require.NoError(t, os.WriteFile(d.dir("n1")+"/stores", record, 0o600))
+		require.NoError(t, os.WriteFile(d.dir("n1")+"/raft-stores", record, 0o600))
 		require.NoError(t, d.start("n1", program{log: boltLog}))
 		d.write()
 	})
@@ -165,15 +162,69 @@ func TestImportSupersedesTheEarlierLog(t *testing.T) {
 		_, err = node.Import(o, &backup)
 		require.NoError(t, err)
 
-		require.ErrorContains(t, d.start("n1", program{log: boltLog}), "is outdated")
+		require.ErrorContains(t, d.start("n1", program{log: boltLog}), "two logs, of different groups")
 		require.NoError(t, d.start("n1", program{log: defaultLog}))
+	})
+}
+
+// A release that ignores the record has founded a new group in the same file.
+func TestRecordFollowsANewGroupInTheSameStore(t *testing.T) {
+	slow.Test(t)
+	withYoungGroup(t, program{log: wrappedLog}, func(t *testing.T, d *deployment) {
+		record, err := os.ReadFile(d.dir("n1") + "/raft-stores")
+		require.NoError(t, err)
+		for _, id := range deployedIDs {
+			d.remove(d.logPath(id, wrappedLog))
+		}
+		d.acknowledged = nil
+		d.startAll(program{log: wrappedLog})
+		d.write()
+		d.stop("n1")
+		require.NoError(t, os.WriteFile(d.dir("n1")+"/raft-stores", record, 0o600))
+		require.NoError(t, d.start("n1", program{log: wrappedLog}))
+		d.stop("n1")
+		d.copyLog("n1", wrappedLog, boltLog)
+
+		require.NoError(t, d.start("n1", program{log: boltLog}))
+		d.write()
+	})
+}
+
+// A new directory must not pass for that of a release without the record, whatever has opened its snapshots.
+func TestOpenedSnapshotsPreventNoFounding(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		d := newDeployment(t)
+		for i, kind := range []logKind{boltLog, defaultLog} {
+			o, closers := d.options(deployedIDs[i], program{log: kind})
+			o.Transport = d.net.Transport("other:1")
+			if kind == boltLog {
+				o.StateMachine, o.FirstIndex = &journal{pinning: func() error { return io.ErrClosedPipe }}, 5
+			} else {
+				snapshots, err := snapshot.OpenDir(o.Dir+"/snapshot", snapshot.Options{Cluster: o.Cluster, Group: "default", Peer: o.ID})
+				require.NoError(t, err)
+				o.Snapshots, closers = snapshots, append(closers, snapshots)
+			}
+			n, err := node.Start(o)
+			if kind == boltLog {
+				require.ErrorIs(t, err, io.ErrClosedPipe)
+			} else {
+				require.NoError(t, err)
+				require.NoError(t, n.Stop(within(t, time.Minute)))
+			}
+			d.closeAll(append(closers, o.Transport))
+		}
+
+		require.NoError(t, d.start("n1", program{log: boltLog}))
+
+		require.Zero(t, d.lines.count("founds no group"))
 	})
 }
 
 func TestDamagedRecordIsWrittenAgain(t *testing.T) {
 	slow.Test(t)
 	withYoungGroup(t, program{log: boltLog}, func(t *testing.T, d *deployment) {
-		require.NoError(t, os.Truncate(d.dir("n1")+"/stores", 20))
+		require.NoError(t, os.Truncate(d.dir("n1")+"/raft-stores", 20))
 		for range 2 {
 			d.startAll(program{log: boltLog})
 			d.write()
@@ -217,6 +268,7 @@ func TestChangedStoreBesideASnapshotNamesTheEarlierLog(t *testing.T) {
 
 		require.ErrorIs(t, err, raft.ErrLostLog)
 		require.ErrorContains(t, err, "this member's log is the one in "+d.logPath("n1", defaultLog))
+		require.ErrorContains(t, err, "Empty no member while the group has no leader")
 		d.remove(d.dir("n1"))
 		require.NoError(t, d.start("n1", program{log: boltLog}))
 		d.write()

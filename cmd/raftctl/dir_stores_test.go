@@ -4,12 +4,15 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
+	"github.com/jraft-go/jraft/internal/test/launch"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
@@ -84,7 +87,9 @@ func (g *ownStores) stopAfterWrites(t *testing.T) *ownStores {
 }
 
 // forget removes the record of n1's stores, which earlier releases don't write.
-func (g *ownStores) forget() { require.NoError(g, os.Remove(filepath.Join(g.dir("n1"), "stores"))) }
+func (g *ownStores) forget() {
+	require.NoError(g, os.Remove(filepath.Join(g.dir("n1"), "raft-stores")))
+}
 
 func (g *ownStores) requireSurvivorHas(state string) {
 	g.start("n1")
@@ -204,8 +209,12 @@ func TestOperatorChoosesOneOfTwoLogs(t *testing.T) {
 	g.boltLog = "/log.db"
 	g.start("n1")
 	g.apply("n1", "b")
-	g.stop("n1", "n2", "n3")
 	dir := g.dir("n1")
+	require.Eventually(t, func() bool {
+		record, _ := os.ReadFile(filepath.Join(dir, "raft-stores"))
+		return strings.Contains(string(record), "log.db") && !strings.Contains(string(record), `"new"`)
+	}, launch.Patience, 10*time.Millisecond, "the new log supersedes the old one")
+	g.stop("n1", "n2", "n3")
 
 	out := ctl(t, cli.ExitFailed, "dir", "recover", dir, "--yes")
 
@@ -214,6 +223,36 @@ func TestOperatorChoosesOneOfTwoLogs(t *testing.T) {
 	g.forget()
 	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "recover", dir, "--yes"), "has several logs")
 	ctl(t, 0, "dir", "recover", dir, "--bolt-log", filepath.Join(dir, "log.db"), "--yes")
+	g.requireSurvivorHas("ab")
+}
+
+func TestMistakenStartHidesNoLog(t *testing.T) {
+	slow.Test(t)
+	g := (&ownStores{boltLog: "-outside"}).startGroup(t, "n1", "n2", "n3")
+	g.apply("n1", "a")
+	g.stop("n1", "n2", "n3")
+	g.boltLog = ""
+	g.start("n1")
+	g.stop("n1")
+
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "verify", g.dir("n1")), "--bolt-log "+g.dir("n1")+"-outside")
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "recover", g.dir("n1"), "--bolt-log", g.dir("n2")+"-outside", "--yes"),
+		"is the log of n2")
+}
+
+// A copy of the directory would have the same link, and must not change the original's log.
+func TestLinkOutOfTheDirectoryNeedsAFlag(t *testing.T) {
+	slow.Test(t)
+	g := (&ownStores{boltLog: "/log.db"}).stopAfterWrites(t)
+	link, target := filepath.Join(g.dir("n1"), "log.db"), g.dir("n1")+"-outside"
+	require.NoError(t, os.Rename(link, target))
+	if err := os.Symlink(target, link); err != nil {
+		t.Skip("this system allows no symbolic link: ", err)
+	}
+
+	require.Regexp(t, `--bolt-log \S+n1-outside`, ctl(t, cli.ExitFailed, "dir", "recover", g.dir("n1"), "--yes"))
+
+	ctl(t, 0, "dir", "recover", g.dir("n1"), "--bolt-log", link, "--yes")
 	g.requireSurvivorHas("ab")
 }
 

@@ -12,7 +12,7 @@ var nodeMutants = []mutant{
 	{"a member founds a group beside its earlier log", "internal/engine/replica/bootstrap.go", [][2]string{
 		{"r.opts.NeverFounds = true", ""}}},
 	{"a member resumes a superseded log", "internal/disk/datadir/stores_change.go", [][2]string{
-		{"return own.last().Less(reached.last())", "return false"}}},
+		{"case own.last().Less(reached.last()):", "case false:"}}},
 	{"a new log never supersedes the earlier one", "internal/engine/storage/given_stores.go", [][2]string{
 		{"if status.WasCurrent && counts &&", "if false && counts &&"}}},
 	{"a first learner begins without the existing data", "internal/engine/replica/start_log.go", [][2]string{

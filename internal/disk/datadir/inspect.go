@@ -120,7 +120,7 @@ func (d Dir) inspect(allSnapshots bool) (*Report, error) {
 
 // identify sets d.Member to the owner of the directory, and returns the first damage that it finds in the log.
 func (d *Dir) identify() (err error) {
-	if d.Member.Cluster, d.Member.ID, err = d.logOwner(); err != nil {
+	if d.Member.Cluster, d.Member.ID, err = d.ownLogOwner(); err != nil {
 		return err
 	}
 	return d.scanLog(func(r *logmanager.Record) error {

@@ -68,9 +68,13 @@ func (d *Dir) locate() *UnlocatedError {
 	record, _ := d.loadStores()
 	e := &UnlocatedError{Dir: d.Path}
 	if d.Places.Log.Kind == "" {
-		logs := d.findLogs(record.Log.Place)
+		recorded := []location.Place{record.Log.Place}
+		if record.IsNew {
+			recorded = append(recorded, record.Earlier.Place)
+		}
+		logs := d.findLogs(recorded)
 		if len(logs) > 1 || (len(logs) == 1 && !d.canUse(logs[0])) {
-			e.Logs, e.IsRecorded = logs, logs[0] == record.Log.Place
+			e.Logs, e.IsRecorded = logs, !record.IsNew && logs[0].Is(record.Log.Place)
 		} else if len(logs) == 1 && logs[0] != d.defaultPlace(logDir) {
 			d.Places.Log = logs[0]
 		}
@@ -103,19 +107,23 @@ func (d Dir) canUse(p location.Place) bool {
 	return isInside && (p.Kind == location.Directory || (p.Kind == location.Bolt && d.Bolt != nil))
 }
 
-// findLogs returns the recorded log, even if it is missing, and the other logs in the directory. It leaves out those that
-// are empty, unless all are.
-func (d Dir) findLogs(recorded location.Place) (logs []location.Place) {
+// findLogs returns the recorded logs, even if they are missing, and the other logs in the directory. It leaves out those
+// that are empty, unless all are.
+func (d Dir) findLogs(recorded []location.Place) (logs []location.Place) {
+	byDefault := d.defaultPlace(logDir)
 	add := func(p location.Place) {
+		if p.Is(byDefault) {
+			p = byDefault
+		} else {
+			p.Path = d.targetIfOutside(p.Path)
+		}
 		if p.Kind != "" && !slices.ContainsFunc(logs, p.Is) {
 			logs = append(logs, p)
 		}
 	}
-	byDefault := d.defaultPlace(logDir)
-	if recorded.Is(byDefault) {
-		recorded = byDefault
+	for _, p := range recorded {
+		add(p)
 	}
-	add(recorded)
 	if hasSegments(byDefault.Path) {
 		add(byDefault)
 	}
@@ -137,6 +145,16 @@ func (d Dir) findLogs(recorded location.Place) (logs []location.Place) {
 		return logs[:1]
 	}
 	return used
+}
+
+// targetIfOutside returns the target of a path that symbolic links lead out of the directory, and otherwise the path.
+func (d Dir) targetIfOutside(path string) string {
+	target, err := filepath.EvalSymlinks(path)
+	root, rootErr := filepath.EvalSymlinks(location.Absolute(d.Path))
+	if _, isInside := (Dir{Path: root}).relative(target); path == "" || isInside || err != nil || rootErr != nil {
+		return path
+	}
+	return target
 }
 
 // boltFiles returns the bbolt files in the directory and in its subdirectories, but not further down.

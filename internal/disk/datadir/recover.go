@@ -57,7 +57,7 @@ func (d Dir) openForRecovery(readOnly bool) (_ Dir, store logmanager.Store, err 
 	if unlocated := d.locate(); unlocated != nil {
 		return d, nil, unlocated
 	}
-	if d.Member.Cluster, d.Member.ID, err = d.logOwner(); err != nil {
+	if d.Member.Cluster, d.Member.ID, err = d.ownLogOwner(); err != nil {
 		return d, nil, err
 	}
 	d.Covered = d.covered

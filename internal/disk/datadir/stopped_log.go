@@ -19,6 +19,19 @@ import (
 
 func (d Dir) hasBoltLog() bool { return d.Places.Log.Kind == location.Bolt }
 
+// ownLogOwner is like logOwner, but fails if a log in another place than the default belongs to another member than the
+// directory does.
+func (d Dir) ownLogOwner() (cluster string, id raft.PeerID, err error) {
+	if cluster, id, err = d.logOwner(); err != nil || d.Places.Log.Kind == "" {
+		return cluster, id, err
+	}
+	if record, _ := d.loadStores(); record.Peer != "" && record.Peer != id {
+		return "", "", fmt.Errorf("%w: %s is the log of %s, but %s is the directory of %s", raft.ErrWrongCluster, d.logPath(), id,
+			d.Path, record.Peer)
+	}
+	return cluster, id, nil
+}
+
 // logOwner returns the cluster and the peer that the log names.
 func (d Dir) logOwner() (cluster string, id raft.PeerID, err error) {
 	if !d.hasBoltLog() {

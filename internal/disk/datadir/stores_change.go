@@ -33,6 +33,8 @@ type StoreTracker struct {
 	now   storesRecord
 	// isBeforeRecorded is set if before comes from the file.
 	isBeforeRecorded bool
+	// isUnrecorded is set if the directory has neither a record nor a log, and the member keeps its snapshots there.
+	isUnrecorded bool
 }
 
 // TrackStores must be called before the member opens the stores in its directory, because that creates them. The argument
@@ -52,10 +54,27 @@ func (d Dir) TrackStores(given Stores) *StoreTracker {
 		!stored.Log.Is(t.now.Log.Place)
 	if err == nil && stored.Peer == d.Member.ID && !isOfOtherGroup {
 		t.before, t.saved, t.isBeforeRecorded = stored, stored, true
-	} else if given.Log == nil && errors.Is(err, fs.ErrNotExist) && d.hasRunWithoutLog() {
-		t.before.Log = groupLog{location.Place{Kind: location.Custom}, d.Member.Group}
 	}
+	t.isUnrecorded = errors.Is(err, fs.ErrNotExist) && given.Snapshots == nil && !d.HasLog()
 	return t
+}
+
+// BeforeOpening must be called before a starting member opens its snapshots.
+//
+// A directory whose snapshots have been opened, but which has neither a log nor a record, is from a release that writes no
+// record, and had Options.Store. That store may have been another one than now. So that no new directory looks the same
+// after a failed start, such a directory gets its record first.
+func (t *StoreTracker) BeforeOpening() {
+	// A log without a path may be a volatile one, which is empty at each start.
+	if !t.isUnrecorded || t.now.Log.Path == "" {
+		return
+	}
+	if _, err := os.Stat(filepath.Join(t.now.Snapshots.Path, lockFile)); err == nil {
+		t.before.Log = groupLog{location.Place{Kind: location.Custom}, t.now.Log.Group}
+	} else if !t.now.Log.Is(t.dir.defaultPlace(logDir)) {
+		t.now.IsNew = true
+		t.Save()
+	}
 }
 
 // recordOf returns the record for a member with the given stores.
@@ -94,27 +113,19 @@ func unwrapped(own, byDefault location.Place) location.Place {
 	return own
 }
 
-// hasRunWithoutLog reports whether a member has opened the directory's snapshots, but never its log. Releases that write no
-// record leave such a directory if Options.Store is set.
-func (d Dir) hasRunWithoutLog() bool {
-	_, err := os.Stat(filepath.Join(d.Path, snapshotDir, lockFile))
-	return err == nil && !d.HasLog()
-}
-
 // CheckResumed returns an error if the member's log has been superseded. It is for a log that has entries from a leader.
 // The arguments are that log's store, its last entry, and its configuration.
 func (t *StoreTracker) CheckResumed(store logmanager.Store, last raft.LogID, c *raft.Configuration) error {
 	before, own := &t.before, t.positionOf(last, c)
 	if before.Log.is(t.now.Log) {
 		t.now.Earlier, t.now.IsNew, t.now.Reached = before.Earlier, before.IsNew, before.Reached
+		if own.isOfOtherGroup(before.Reached) {
+			t.now.Reached = own
+		}
 		return nil
 	}
-	if t.isSuperseded(store, own) {
-		return fmt.Errorf("%w: the log in %v is outdated: this member has since kept its log in %v, which has reached entry "+
-			"%v. Set Options.Store as it was. To change the store, delete the outdated log and this member's snapshots, "+
-			"on one member at a time: the others bring it up to date. To use the outdated log all the same, and lose the "+
-			"later writes, delete %s", raft.ErrLostLog, t.now.Log.Place, t.lastUsedLog().Place, before.Reached.last(),
-			t.dir.storesPath())
+	if err := t.checkNotSuperseded(store, own); err != nil {
+		return err
 	}
 	t.now.Reached, t.now.IsNew = own, t.isBeforeRecorded
 	if last := t.lastUsedLog(); t.isBeforeRecorded && !last.is(t.now.Log) {
@@ -123,17 +134,35 @@ func (t *StoreTracker) CheckResumed(store logmanager.Store, last raft.LogID, c *
 	return nil
 }
 
-// isSuperseded reports whether a log that ends at own is older than the recorded log.
-func (t *StoreTracker) isSuperseded(store logmanager.Store, own logPosition) bool {
+// checkNotSuperseded returns an error if a log that ends at own is older than the recorded log.
+func (t *StoreTracker) checkNotSuperseded(store logmanager.Store, own logPosition) error {
 	reached, last := t.before.Reached, t.lastUsedLog()
-	if reached.Group != own.Group {
-		return false
+	isOtherLog := !last.is(t.now.Log)
+	switch {
+	case reached.Group != own.Group:
+	case own.isOfOtherGroup(reached):
+		if isOtherLog && t.exists(last, store) {
+			return fmt.Errorf("%w: this member has two logs, of different groups with one name: it has last used the log in %v, "+
+				"and is now given the log in %v. To go on with the former, set Options.Store as it was. If that group was created "+
+				"by mistake, stop all members, and move its log and snapshots and the file %s away",
+				raft.ErrLostLog, last.Place, t.now.Log.Place, t.dir.storesPath())
+		}
+	case own.last().Less(reached.last()):
+		newer := "another store"
+		if isOtherLog {
+			newer = last.String()
+		}
+		return fmt.Errorf("%w: the log in %v is outdated: this member has since kept its log in %s, which has reached entry %v. "+
+			"Set Options.Store as it was, on all members. %s. To use the outdated log all the same, and lose the later writes, "+
+			"delete %s", raft.ErrLostLog, t.now.Log.Place, newer, reached.last(), AdviceForChangingStores, t.dir.storesPath())
 	}
-	if own.isOfOtherGroup(reached) {
-		return !last.is(t.now.Log) && t.exists(last, store)
-	}
-	return own.last().Less(reached.last())
+	return nil
 }
+
+// AdviceForChangingStores is a sentence for the errors of a member whose store has changed. All members may report such an
+// error at once, so it must not tell the operator to empty them.
+const AdviceForChangingStores = "Empty no member while the group has no leader; to change the store afterwards, see " +
+	"https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md#the-stores-have-changed"
 
 // lastUsedLog returns the recorded log, or its predecessor if the group does not depend on the recorded log yet.
 func (t *StoreTracker) lastUsedLog() groupLog {
@@ -151,7 +180,8 @@ func (t *StoreTracker) positionOf(last raft.LogID, c *raft.Configuration) logPos
 type EarlierLog struct {
 	// Where names the log in a sentence.
 	Where string
-	// Removal says how to give the log up.
+	// Removal says how to give the log up. It names no log outside the directory, because the directory may be a copy, and
+	// that log may belong to the original.
 	Removal string
 }
 
@@ -164,13 +194,9 @@ func (t *StoreTracker) FindEarlierLog(store logmanager.Store) *EarlierLog {
 			continue
 		}
 		t.now.Earlier = l
-		found := &EarlierLog{Where: "in " + l.String(), Removal: "delete " + l.Path}
-		switch {
-		case l.Is(t.now.Log.Place):
-			found.Where = fmt.Sprintf("of the group %q in %v", l.Group, l.Place)
-			found.Removal = "give it an empty store"
-		case l.Kind == location.Custom:
-			found.Removal = "delete that log and " + t.dir.storesPath()
+		found := &EarlierLog{Where: "in " + l.String(), Removal: "move the contents of " + t.dir.Path + " away"}
+		if l.Is(t.now.Log.Place) {
+			found.Where, found.Removal = fmt.Sprintf("of the group %q in %v", l.Group, l.Place), "give it an empty store"
 		}
 		return found
 	}
@@ -178,20 +204,19 @@ func (t *StoreTracker) FindEarlierLog(store logmanager.Store) *EarlierLog {
 }
 
 // possibleLogs lists the logs that the member may have used before. The list may have zero values.
-func (t *StoreTracker) possibleLogs(store logmanager.Store) []groupLog {
-	logs := []groupLog{t.lastUsedLog(), t.before.Log}
-	// Nothing shows when a custom store is deleted, so such a log counts only until its successor has the data.
-	if t.before.Earlier.Kind != location.Custom {
-		logs = append(logs, t.before.Earlier)
-	}
-	logs = append(logs, groupLog{t.dir.defaultPlace(logDir), t.now.Log.Group})
+func (t *StoreTracker) possibleLogs(store logmanager.Store) (logs []groupLog) {
 	if list := location.Of(store).Groups; list != nil {
 		groups, _ := list() // the member's own Load has just verified the store
 		for _, g := range groups {
 			logs = append(logs, groupLog{t.now.Log.Place, g})
 		}
 	}
-	return logs
+	logs = append(logs, t.lastUsedLog(), t.before.Log)
+	// Nothing shows when a custom store is deleted, so such a log counts only until its successor has the data.
+	if t.before.Earlier.Kind != location.Custom {
+		logs = append(logs, t.before.Earlier)
+	}
+	return append(logs, groupLog{t.dir.defaultPlace(logDir), t.now.Log.Group})
 }
 
 // exists reports whether a log has entries from a leader, or may have.
@@ -222,6 +247,11 @@ func (t *StoreTracker) Save() {
 		return
 	}
 	t.saved = t.now
+}
+
+// HasHadEntries reports whether the record shows that the member has had entries in a log that outlasts the process.
+func (t *StoreTracker) HasHadEntries() bool {
+	return t.before.Reached.Index > 0 && t.before.Log.Kind != location.Memory
 }
 
 // IsNew reports whether the member's log is empty, or another one than before, so that [StoreTracker.Settle] is due.

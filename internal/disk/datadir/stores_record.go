@@ -14,7 +14,7 @@ import (
 
 // A standalone member records in this file where its log and its snapshots are. See docs/internals/FORMAT.md.
 const (
-	storesFile     = "stores"
+	storesFile     = "raft-stores"
 	storesMagic    = "JRW1 "
 	maxStoresBytes = 64 << 10
 )

@@ -30,7 +30,7 @@ func TestStoresRecordOfVersion1(t *testing.T) {
 	require.NoError(t, d.saveStores(goldenStores(d.Path)))
 	written, err := os.ReadFile(d.storesPath())
 	require.NoError(t, err)
-	golden, err := os.ReadFile("testdata/v1/stores")
+	golden, err := os.ReadFile("testdata/v1/raft-stores")
 	require.NoError(t, err)
 	require.Equal(t, string(golden), string(written), "the paths inside the directory are relative")
 }

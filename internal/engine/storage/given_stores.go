@@ -26,6 +26,7 @@ type tracking struct {
 // CheckGiven warns of given stores that don't fit the options. A standalone member calls it before it opens any store.
 func (s *Stores) CheckGiven() {
 	s.tracking = &tracking{StoreTracker: s.DataDir().TrackStores(datadir.Stores{Log: s.Log, Snapshots: s.Snapshots})}
+	s.tracking.BeforeOpening()
 	if s.Snapshots != nil {
 		d := location.Of(s.Snapshots)
 		if d.Place.Kind != location.Custom && (d.Cluster != s.opts.Cluster || d.Group != s.env.Group) {
@@ -75,6 +76,9 @@ func lastConfiguration(stored *logmanager.Stored, snapshots snapshot.Store) *raf
 	newest, _ := snapshots.Newest()
 	return &newest.Configuration
 }
+
+// HasHadEntries reports whether a standalone member's directory shows that the member has had entries before this start.
+func (s *Stores) HasHadEntries() bool { return s.tracking != nil && s.tracking.HasHadEntries() }
 
 // RecordPlaces records in the member's directory which stores the start has accepted.
 func (s *Stores) RecordPlaces() {

@@ -184,7 +184,7 @@ func (d *directory) explainDamage(r *datadir.Report) {
 		if r.Places.Log.Kind != "" || r.Places.Snapshots.Kind != "" {
 			found.Next += ". An empty member also has empty stores in Options.Store and Options.Snapshots"
 		}
-		if advice := d.adviceIfUnrecorded(); advice != "" {
+		if advice := d.adviceIfElsewhere(); advice != "" {
 			found = damage{"there is no log in the directory; " + advice, "otherwise, " + costs, "otherwise, " + startEmpty}
 		}
 		d.Damage = append(d.Damage, found)
@@ -207,7 +207,7 @@ func (d *directory) explainDamage(r *datadir.Report) {
 			fmt.Sprintf("the log begins with entry %d, and the snapshot that covers the earlier entries is missing",
 				r.First), "this member can't lead or serve reads before it has the leader's snapshot",
 			"copy the directory snapshot back, or start the member: it gets the leader's snapshot"}
-		if advice := d.adviceIfUnrecorded(); advice != "" {
+		if advice := d.adviceIfElsewhere(); advice != "" {
 			found.Next = advice + ". Otherwise " + found.Next
 		}
 		d.Damage = append(d.Damage, found)
@@ -215,12 +215,12 @@ func (d *directory) explainDamage(r *datadir.Report) {
 	d.Damage = append(d.Damage, explainArchive(r.ArchiveErrors)...)
 }
 
-// adviceIfUnrecorded returns the advice for data that is not in the directory, if no record says that it should be. Otherwise
-// it returns "".
-func (d *directory) adviceIfUnrecorded() string {
+// adviceIfElsewhere returns the advice for missing data that may be in a store of the program's own. Otherwise it returns "".
+// A record of the snapshots' place proves nothing, because a start with the wrong options overwrites it.
+func (d *directory) adviceIfElsewhere() string {
 	switch r := d.report; {
-	case r.IsRecorded || r.Folder != d.Dir:
-	case errors.Is(r.LogError, fs.ErrNotExist) && r.Places.Log.Kind == "":
+	case r.Folder != d.Dir:
+	case errors.Is(r.LogError, fs.ErrNotExist) && r.Places.Log.Kind == "" && !r.IsRecorded:
 		return adviceForUnrecordedLog
 	case r.LacksState && len(r.SnapshotErrors) == 0 && r.Places.Snapshots.Kind == "":
 		return adviceForUnrecordedSnapshots
@@ -358,7 +358,7 @@ If the member keeps its state on disk, use its own program: PROGRAM inspect stat
 			if len(d.Snapshots) == 0 {
 				return &cli.Failure{Text: args[0] + " has no intact snapshot", Changed: "no", Code: cli.ExitDamage,
 					Next: strings.TrimSuffix("start the member and use raftctl backup, or export from another member; "+
-						d.adviceIfUnrecorded(), "; ")}
+						d.adviceIfElsewhere(), "; ")}
 			}
 			if d.diverged() && !diverged {
 				return cli.Failed(fmt.Errorf("%s: %w", args[0], raft.ErrDiverged),

@@ -178,7 +178,7 @@ func (r *recovery) decide(voters []raft.Peer) error {
 			next = "make a new group from a state on disk: " + r.Directories[i].inspectCommand() + ", then raftctl dir import"
 		}
 		for _, d := range r.Directories {
-			if advice := d.adviceIfUnrecorded(); advice != "" {
+			if advice := d.adviceIfElsewhere(); advice != "" {
 				next = advice + ". Otherwise " + next
 				break
 			}
@@ -386,7 +386,7 @@ func (r *recovery) comparison() string {
 		case d.Witness:
 			state += ", but it is a witness, and has no state"
 		case d.report.LacksState:
-			state += strings.TrimSuffix(", but its snapshots are damaged or missing; "+d.adviceIfUnrecorded(), "; ")
+			state += strings.TrimSuffix(", but its snapshots are damaged or missing; "+d.adviceIfElsewhere(), "; ")
 		case d.diverged():
 			state += ", but its state has diverged: if it is chosen, the others may get that state"
 		case d.givenUp():
