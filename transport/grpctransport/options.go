@@ -188,6 +188,9 @@ func WithOpenHealth() Option {
 
 // WithServerOptions adds options for the transport's gRPC server, such as interceptors or a
 // stats.Handler.
+//
+// To add credentials to every call, use grpc.WithPerRPCCredentials, or both a stream and a unary interceptor. Snapshots
+// are fetched by unary calls, although the server's stream interceptor sees them.
 func WithServerOptions(opts ...grpc.ServerOption) Option {
 	return func(o *options) {
 		o.shared.Require(!slices.Contains(opts, nil), "WithServerOptions got a nil option")
