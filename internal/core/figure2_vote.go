@@ -106,9 +106,9 @@ func (v *voteFacts) byThePaper(r *voteRequest) objections {
 		return 0
 	case r.term == v.term && (v.votedFor != "" || v.leader != ""):
 		return votedAlready
+	case r.last.Less(v.last) && !v.beforeRecovery.Less(r.last):
 		// Refuse a candidate whose log is less up to date (§5.4.1). The second condition discounts an entry that a
 		// forced recovery has just appended to this member's log.
-	case r.last.Less(v.last) && !v.beforeRecovery.Less(r.last):
 		return logBehind
 	}
 	return 0
