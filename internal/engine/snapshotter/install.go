@@ -20,8 +20,9 @@ type installer struct {
 	limit *limiter        // limits the received bytes per second
 	last  *member.Install // the current or the previous install, if any
 
-	mu     sync.Mutex
-	next   source
+	mu sync.Mutex
+	// next is the pending request, or nil. It is a pointer because it is large, and most replicas of a Host have none.
+	next   *source
 	cancel context.CancelFunc // cancels the current install, if any
 }
 
@@ -36,7 +37,7 @@ type source struct {
 func (s *Snapshotter) Install(from raft.Peer, meta raft.SnapshotMeta) {
 	i := &s.installer
 	i.mu.Lock()
-	i.next = source{from, meta}
+	i.next = &source{from, meta}
 	if i.cancel != nil {
 		i.cancel()
 	}
@@ -46,22 +47,22 @@ func (s *Snapshotter) Install(from raft.Peer, meta raft.SnapshotMeta) {
 
 // take removes and returns the pending request to install a snapshot, with a new context for that install. It cancels
 // the previous install's context.
-func (i *installer) take(life context.Context) (source, context.Context) {
+func (i *installer) take(life context.Context) (*source, context.Context) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.cancel != nil {
 		i.cancel()
 	}
 	next := i.next
-	i.next = source{}
+	i.next = nil
 	var ctx context.Context
 	ctx, i.cancel = context.WithCancel(life)
 	return next, ctx
 }
 
 func (s *Snapshotter) runInstaller() {
-	if next, ctx := s.installer.take(s.life); next.peer.ID != "" {
-		s.install(ctx, next)
+	if next, ctx := s.installer.take(s.life); next != nil && next.peer.ID != "" {
+		s.install(ctx, *next)
 	}
 }
 
