@@ -71,7 +71,8 @@ type Store struct {
 	used     int64
 	reserved int64 // the offset up to which the file's disk space is known to be allocated
 
-	shrinking shrinking
+	// shrinking is a pointer, so that a Store stays comparable.
+	shrinking *shrinking
 }
 
 var (

@@ -62,7 +62,7 @@ func (s *Store) shrink() error {
 	err := s.shrinkStep()
 	if repeatable(err) {
 		// A copy-on-write file system needs space even to overwrite a free page. Nothing has changed, so try again later.
-		s.shrinking = shrinking{written: true}
+		*s.shrinking = shrinking{written: true}
 		return nil
 	}
 	s.failed = failure("shrink "+s.path, err)
@@ -70,7 +70,7 @@ func (s *Store) shrink() error {
 }
 
 func (s *Store) shrinkStep() error {
-	p := &s.shrinking
+	p := s.shrinking
 	free := int64(s.db.Stats().FreeAlloc)
 	switch {
 	case !p.trimmed:

@@ -83,7 +83,7 @@ func (opener) Open(path string, readOnly bool) (logmanager.Store, error) {
 	if err == nil && transaction <= newFile {
 		err = fmt.Errorf("%w: the file has no log yet", os.ErrNotExist)
 	}
-	s := &Store{files: vfs.OS(), dir: realDir(path), logger: logs.Default()}
+	s := &Store{files: vfs.OS(), dir: realDir(path), logger: logs.Default(), shrinking: new(shrinking)}
 	if err == nil {
 		err = s.open(path, readOnly)
 	}

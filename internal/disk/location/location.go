@@ -76,11 +76,11 @@ type Description struct {
 	Groups func() ([]raft.GroupID, error)
 }
 
-// Handle is embedded in each store of this module.
-type Handle struct{ describe func() Description }
+// Handle is embedded in each store of this module. It has a pointer, so that a store that was comparable stays so.
+type Handle struct{ describe *func() Description }
 
 // NewHandle returns the Handle of the store that describe describes.
-func NewHandle(describe func() Description) Handle { return Handle{describe} }
+func NewHandle(describe func() Description) Handle { return Handle{&describe} }
 
 func (h *Handle) handle() *Handle { return h }
 
@@ -88,7 +88,7 @@ func (h *Handle) handle() *Handle { return h }
 // module's, or embeds one.
 func Of[Store any](store Store) Description {
 	if s, ok := any(store).(interface{ handle() *Handle }); ok && s.handle().describe != nil {
-		d := s.handle().describe()
+		d := (*s.handle().describe)()
 		d.Place.Path = Absolute(d.Place.Path)
 		return d
 	}
