@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"go.etcd.io/bbolt"
@@ -62,6 +63,9 @@ type Store struct {
 	wrapCut func(pageFile) pageFile
 	// largest is the size of the largest encoded entry loaded or written so far.
 	largest atomic.Int64
+	// checking keeps Close from running during the step that Check does. Only a Write in progress forbids Close, so a
+	// program may close the store of an idle member.
+	checking sync.Mutex
 
 	// The fields below belong to the goroutine that writes.
 
@@ -90,6 +94,8 @@ func (s *Store) Check() error {
 		return fmt.Errorf("bolt log: %w: %s was removed, moved or replaced while it was in use",
 			raft.ErrLostLog, s.path)
 	}
+	s.checking.Lock()
+	defer s.checking.Unlock()
 	return s.shrinkUnasked()
 }
 
@@ -393,6 +399,8 @@ func (s *Store) Read(
 
 // Close releases the file.
 func (s *Store) Close() error {
+	s.checking.Lock()
+	defer s.checking.Unlock()
 	if s.failed == nil {
 		s.failed = fmt.Errorf("bolt log: %w", raft.ErrStopped)
 	}
