@@ -59,8 +59,8 @@ type Store struct {
 	// dir is the directory that has the file, which differs from that of its path if that is a symbolic link.
 	dir    string
 	logger *slog.Logger
-	// wrapCut is nil, except in tests that inject faults into a cut.
-	wrapCut func(pageFile) pageFile
+	// wrapCut is nil, except in tests that inject faults into a cut. It is a pointer, so that a Store stays comparable.
+	wrapCut *func(pageFile) pageFile
 	// largest is the size of the largest encoded entry loaded or written so far.
 	largest atomic.Int64
 	// checking keeps Close from running during the step that Check does. Only a Write in progress forbids Close, so a

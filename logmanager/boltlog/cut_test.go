@@ -81,10 +81,10 @@ func (f *faultyFile) image(survives func(i int) bool) []byte {
 // failCut makes a call of the next cut fail.
 func (m *modelled) failCut(call int, cause error) *faultyFile {
 	f := &faultyFile{failAt: call, cause: cause, durable: contentOf(m.t, m.path)}
-	m.wrapCut = func(file pageFile) pageFile {
+	m.wrapCut = new(func(file pageFile) pageFile {
 		f.pageFile, m.wrapCut = file, nil
 		return f
-	}
+	})
 	return f
 }
 

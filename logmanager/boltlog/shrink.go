@@ -194,7 +194,7 @@ func (s *Store) cutAndReopen(next *os.File) error {
 	stats := s.db.Stats()
 	var pages pageFile = s.f
 	if s.wrapCut != nil {
-		pages = s.wrapCut(pages)
+		pages = (*s.wrapCut)(pages)
 	}
 	transaction, err := cutFile(pages, s.used, stats.FreePageN+stats.PendingPageN)
 	if err != nil {
