@@ -375,19 +375,21 @@ func playStoreChanges(t *testing.T, rng *rand.Rand) {
 	d.startAll(program{log: first})
 	d.write()
 	for range 4 {
+		// Copies are the most dangerous, because a copied log keeps its incarnation, so the votes of both logs count.
+		way := []string{"copies the log", "copies the log", "keeps the old log", "deletes the old log", "empties Dir"}[rng.IntN(5)]
 		for _, id := range deployedIDs[:rng.IntN(2)*len(deployedIDs)] {
 			previous[id] = current[id]
-			current[id] = d.changeStore(rng, id, current[id], other(id))
+			current[id] = d.changeStore(way, id, current[id], other(id))
 			d.write()
 		}
 		d.stopAll()
 		for range rng.IntN(3) {
-			mistake := rng.IntN(3)
+			mistake := rng.IntN(4)
 			for _, id := range deployedIDs {
 				p := program{log: other(id)}
 				if mistake == 0 {
 					p = program{log: logKinds[rng.IntN(len(logKinds))], group: "renamed"}
-				} else if mistake == 1 && previous[id] != "" {
+				} else if mistake >= 2 && previous[id] != "" {
 					p.log = previous[id]
 				}
 				t.Logf("%s starts with %+v by mistake: %v", id, p, d.start(id, p))
@@ -403,9 +405,8 @@ func playStoreChanges(t *testing.T, rng *rand.Rand) {
 }
 
 // changeStore gives a running member another log, in one of the ways that work, and returns the kind of that log.
-func (d *deployment) changeStore(rng *rand.Rand, id raft.PeerID, from, to logKind) logKind {
+func (d *deployment) changeStore(way string, id raft.PeerID, from, to logKind) logKind {
 	d.stop(id)
-	way := []string{"copies the log", "keeps the old log", "deletes the old log", "empties Dir"}[rng.IntN(4)]
 	if way == "copies the log" {
 		to = sameFormat[from]
 		d.copyLog(id, from, to)
