@@ -49,7 +49,8 @@ func (c carrier) dial(to mesh.Route, more ...grpc.DialOption) (*grpc.ClientConn,
 
 func (c carrier) OpenStream(ctx context.Context, to mesh.Route, hello mesh.Header) (
 	mesh.OutStream, mesh.Greeting, error) {
-	cc, err := c.dial(to)
+	// The reporter is no call option, because that would replace one in the application's default call options.
+	cc, err := c.dial(to, grpc.WithPerRPCCredentials(certificateReporter{}))
 	if err != nil {
 		return nil, mesh.Greeting{}, err
 	}

@@ -47,3 +47,21 @@ func (c clientCredentials) ClientHandshake(ctx context.Context, authority string
 func (c clientCredentials) Clone() credentials.TransportCredentials {
 	return clientCredentials{c.TransportCredentials.Clone(), c.source}
 }
+
+// certificateReporter adds the field of [mesh.ReportCertificate] to the headers of a stream. Credentials are gRPC's only
+// way to compute a header after the TLS handshake.
+type certificateReporter struct{}
+
+// GetRequestMetadata implements credentials.PerRPCCredentials.
+func (certificateReporter) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
+	request, _ := credentials.RequestInfoFromContext(ctx)
+	info, ok := request.AuthInfo.(credentials.TLSInfo)
+	if !ok {
+		return nil, nil
+	}
+	key, value := mesh.ReportCertificate(&info.State)
+	return map[string]string{key: value}, nil
+}
+
+// RequireTransportSecurity implements credentials.PerRPCCredentials.
+func (certificateReporter) RequireTransportSecurity() bool { return false }

@@ -71,8 +71,9 @@ func WithCluster(id string) Option {
 //
 // A connection is closed when the certificate of either end expires. Peers reconnect when three quarters of the
 // remaining validity have passed, so GetCertificate and GetClientCertificate should return the new certificate by
-// then. To change roots as well, use [WithTLSFunc]. To see whether a certificate expires soon, the transport makes a
-// handshake with its own server once a minute, in memory, and every two seconds while it warns of an expiry.
+// then. To change roots as well, use [WithTLSFunc]. The warning of an expiry follows the certificates that
+// callbacks return for peers. For its sake, peers also reconnect when the last quarter of such a certificate's validity
+// begins, and then every ten minutes until it is renewed.
 //
 // With [WithServer] the application's server does TLS, and must verify the certificates of peers. The transport then
 // checks names and expiry, and uses only ClientCAs of the server configuration: a peer's certificate must come from an

@@ -5,55 +5,54 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 )
 
-// selfListener is a second listener of an application's server, for connections in memory from the transport itself.
-// A grpc.Server does not reveal its credentials, so these connections are the only way to reach them.
-type selfListener struct {
-	t      *Transport
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
+// A grpc.Server does not reveal its credentials. The only way to reach them is a connection, so a transport introduces
+// itself to [ServerCredentials] by a connection in memory.
+
+// hasServerCredentials is set once the process has called [ServerCredentials]. Other processes are spared the
+// introduction, because their credentials may rely on getting only the connections of their listener.
+var hasServerCredentials atomic.Bool
+
+// introduce shows the transport to the server's credentials, and returns when they have seen it. [ServerCredentials]
+// need that before the first client connects.
+func (t *Transport) introduce() {
+	ctx, cancel := context.WithTimeout(t.mesh.Context(), t.o.shared.Times.Connect)
+	defer cancel()
+	client, server := net.Pipe()
+	context.AfterFunc(ctx, func() { _ = client.Close() })
+	l := &selfListener{addr: t.listener.Addr(), conns: make(chan net.Conn, 1), closed: make(chan struct{})}
+	defer l.Close()
+	l.conns <- selfConn{server, t}
+	// The error of this Serve says only that the listener or the server was closed.
+	go func() { _ = t.server.Serve(l) }()
+	_, _ = io.Copy(io.Discard, client)
 }
 
-// selfConn is the server's end of a connection from the transport t.
+// selfConn is the server's end of the connection from the transport t, which has nothing to send. Both of its addresses
+// are the listener's, because the application's credentials may expect addresses of that type.
 type selfConn struct {
 	net.Conn
 	t *Transport
 }
 
-func newSelfListener(t *Transport) *selfListener {
-	return &selfListener{t: t, conns: make(chan net.Conn), closed: make(chan struct{})}
-}
-
-// connect passes conn to the server. It closes conn if the server does not accept it before ctx ends.
-func (l *selfListener) connect(ctx context.Context, conn net.Conn) {
-	select {
-	case l.conns <- selfConn{conn, l.t}:
-	case <-l.closed:
-		_ = conn.Close()
-	case <-ctx.Done():
-		_ = conn.Close()
-	}
-}
-
-// introduce shows the transport to the server's credentials, and returns when they have seen it. [ServerCredentials]
-// need that before the first client connects. To other credentials, it looks like a client that closes its connection
-// without sending anything.
-func (l *selfListener) introduce() {
-	ctx, cancel := context.WithTimeout(l.t.mesh.Context(), l.t.o.shared.Times.Connect)
-	defer cancel()
-	client, server := l.t.mesh.Pipe()
-	context.AfterFunc(ctx, func() { _ = client.Close() })
-	l.connect(ctx, silentConn{server})
-	_, _ = io.Copy(io.Discard, client)
-}
-
-// silentConn is a connection whose client has nothing to send.
-type silentConn struct{ net.Conn }
-
 // Read implements [net.Conn].
-func (silentConn) Read([]byte) (int, error) { return 0, io.EOF }
+func (selfConn) Read([]byte) (int, error) { return 0, io.EOF }
+
+// LocalAddr implements [net.Conn].
+func (c selfConn) LocalAddr() net.Addr { return c.t.listener.Addr() }
+
+// RemoteAddr implements [net.Conn].
+func (c selfConn) RemoteAddr() net.Addr { return c.t.listener.Addr() }
+
+// selfListener passes a selfConn to the application's server.
+type selfListener struct {
+	addr   net.Addr
+	conns  chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+}
 
 // Accept implements [net.Listener].
 func (l *selfListener) Accept() (net.Conn, error) {
@@ -72,4 +71,4 @@ func (l *selfListener) Close() error {
 }
 
 // Addr implements [net.Listener].
-func (l *selfListener) Addr() net.Addr { return l.t.listener.Addr() }
+func (l *selfListener) Addr() net.Addr { return l.addr }

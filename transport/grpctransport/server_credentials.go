@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"sync"
@@ -25,6 +26,9 @@ import (
 // The files are read again for each connection. If one has become unreadable, the transport logs the reason, and the
 // earlier authorities stay in use. If the transport lacks WithTLSFiles, the server refuses all connections, and
 // [Transport.ListenerError] says so.
+//
+// Once a process has called ServerCredentials, each Listen with WithServer looks for them by one connection in memory. To
+// other credentials, that is a client which sends nothing.
 func ServerCredentials(clientAuthorities ...string) (credentials.TransportCredentials, error) {
 	c := &serverCredentials{paths: slices.Clone(clientAuthorities)}
 	var err error
@@ -32,6 +36,7 @@ func ServerCredentials(clientAuthorities ...string) (credentials.TransportCreden
 		return nil, fmt.Errorf("grpctransport: read the authorities of the clients: %w", err)
 	}
 	c.TransportCredentials = credentials.NewTLS(mesh.TLSSource(c.current).Server())
+	hasServerCredentials.Store(true)
 	return c, nil
 }
 
@@ -63,7 +68,7 @@ func (c *serverCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials
 			}
 			return nil, nil, err
 		}
-		return c.TransportCredentials.ServerHandshake(raw)
+		return nil, nil, io.EOF // gRPC takes this for a client that has left, and logs nothing
 	}
 	conn, info, err := c.TransportCredentials.ServerHandshake(raw)
 	if err != nil {

@@ -107,11 +107,11 @@ func (l sharedListener) Close() error {
 	return l.Listener.Close()
 }
 
-// listenShared runs the application's server on both listeners.
+// listenShared runs the application's server.
 func (t *Transport) listenShared() {
-	// The error of this Serve says only that the listener or the server was closed.
-	go func() { _ = t.server.Serve(t.self) }()
-	t.self.introduce()
+	if hasServerCredentials.Load() {
+		t.introduce()
+	}
 	t.listen()
 }
 

@@ -3,12 +3,14 @@ package grpctransport
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"net"
 	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -158,7 +160,12 @@ func TestUnrelatedAuthoritiesAreNotEnforced(t *testing.T) {
 	asServer := configOf(t, certstest.Member(t, ofServers, "B"), ofMembers)
 	asClient := configOf(t, certstest.Member(t, ofMembers, "B"), ofServers)
 	systemRoots := &tls.Config{Certificates: asClient.Certificates}
+	callback := &tls.Config{RootCAs: asClient.RootCAs,
+		GetClientCertificate: func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &asClient.Certificates[0], request.Context().Err()
+		}}
 	for name, option := range map[string]Option{
+		"callback":  WithTLS(callback, callback),
 		"unrelated": WithTLS(asClient, asClient),
 		"none":      WithTLS(systemRoots, systemRoots),
 	} {
@@ -237,11 +244,37 @@ func TestWarningFollowsTheCertificateOfASharedServer(t *testing.T) {
 
 	b := openWith(t, checksOften, withEchoServer(t, credentials.NewTLS(config)), newTLSDir(t, renewed, members).option(),
 		WithLogger(logs.Logger()))
+	ofA := configOf(t, certstest.Member(t, members, "A"), members)
+
+	meshtest.Arrives(t, open(t, local, WithCluster("c"), WithTLS(ofA, ofA)), b.Addr(), meshtest.Member(t, b, "c", "B"))
 
 	meshtest.Until(t, func() bool { return b.CertificateExpires().Equal(old.NotAfter) }, "the transport warns")
 	require.Equal(t, 1, logs.Count("the certificate of the server given to WithServer expires soon"))
 	presented.Store(keyPair(t, renewed))
 	meshtest.Until(t, func() bool { return b.CertificateExpires().IsZero() }, "the warning ends")
+}
+
+// socketCredentials need the connections of a TCP listener, as those that read a socket's options do.
+type socketCredentials struct {
+	credentials.TransportCredentials
+	t *testing.T
+}
+
+func (c socketCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	assert.IsType(c.t, new(net.TCPConn), raw)
+	return c.TransportCredentials.ServerHandshake(raw)
+}
+
+func TestOwnCredentialsSeeOnlyRealConnections(t *testing.T) {
+	if hasServerCredentials.Swap(false) {
+		defer hasServerCredentials.Store(true)
+	}
+	members := certstest.Authority(t, nil, year)
+	ofA, ofB := configOf(t, certstest.Member(t, members, "A"), members), configOf(t, certstest.Member(t, members, "B"), members)
+
+	b := openWith(t, checksOften, withEchoServer(t, socketCredentials{credentials.NewTLS(ofB), t}), WithTLS(ofB, ofB))
+
+	meshtest.Arrives(t, open(t, local, WithCluster("c"), WithTLS(ofA, ofA)), b.Addr(), meshtest.Member(t, b, "c", "B"))
 }
 
 func TestMisusedServerCredentials(t *testing.T) {

@@ -22,7 +22,6 @@ type Transport struct {
 	o        options
 	mesh     *mesh.Transport
 	listener net.Listener
-	self     *selfListener // nil unless the server belongs to the application
 	server   *grpc.Server
 	health   *health.Server // nil if the application has its own health service
 }
@@ -37,10 +36,7 @@ var _ transport.Transport = (*Transport)(nil)
 // they take longer to reconnect after this process restarts.
 func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 	t := &Transport{o: newOptions(opts)}
-	if t.o.server != nil {
-		t.self = newSelfListener(t)
-		t.o.shared.SharedServer = t.self.connect
-	}
+	t.o.shared.SharesServer = t.o.server != nil
 	if t.mesh, err = mesh.New(t.o.shared, carrier{&t.o}); err != nil {
 		return nil, err
 	}
@@ -129,8 +125,6 @@ func (t *Transport) Close() error {
 	t.mesh.Close(func() error {
 		if t.o.server == nil {
 			t.server.Stop()
-		} else {
-			_ = t.self.Close()
 		}
 		return t.listener.Close()
 	})

@@ -58,6 +58,10 @@ func (d *dialed) handshake(source mesh.TLSSource, addr string, hello mesh.Header
 		if conn, err = d.startTLS(source, addr); err != nil {
 			return err
 		}
+		if hello.IsForStream() {
+			key, value := mesh.ReportCertificate(d.greeting.TLS)
+			hello[key] = []string{value}
+		}
 	}
 	d.w, d.r = conn, newReader(conn, helloBufferBytes)
 	// Read even if the write fails: a peer that has already closed the connection may have sent the reason.

@@ -42,8 +42,9 @@ func WithCluster(id string) Option {
 //
 // A connection is closed when the certificate of either end expires. Peers reconnect when three quarters of the
 // remaining validity have passed, so GetCertificate and GetClientCertificate should return the new certificate by
-// then. To change roots as well, use [WithTLSFunc]. To see whether a certificate expires soon, the transport makes a
-// handshake with its own server once a minute, in memory, and every two seconds while it warns of an expiry.
+// then. To change roots as well, use [WithTLSFunc]. The warning of an expiry follows the certificates that
+// callbacks return for peers. For its sake, peers also reconnect when the last quarter of such a certificate's validity
+// begins, and then every ten minutes until it is renewed.
 func WithTLS(server, client *tls.Config) Option {
 	return shared(mesh.WithTLS(server, client))
 }

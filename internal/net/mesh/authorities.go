@@ -41,15 +41,28 @@ func (t *Transport) enforces(pools []*x509.CertPool, own certs.Chain) bool {
 	})
 }
 
+// checkAuthorities warns if the transport does not enforce its authorities, before any peer has shown that. It leaves out
+// the files of [WithTLSFiles], which have a warning of their own, and may yet be taken over by the server's credentials.
+func (t *Transport) checkAuthorities(server, client *tls.Config) {
+	if !t.o.SharesServer || t.o.files != nil {
+		return
+	}
+	if own := t.clientChain(client); own != nil && !t.enforces(memberAuthorities(server, client), own) {
+		t.warnOfAuthorities()
+	}
+}
+
 func (t *Transport) warnOfAuthorities() {
-	t.o.Logger.Warn(t.o.name + ": every authority that the server given to WithServer trusts can make members, " +
-		"because the transport's own authorities have not signed the certificate of this process; put the " +
-		"members' authorities into the third file of WithTLSFiles, or into ClientCAs of WithTLS")
+	t.warnedAuthorities.Do(func() {
+		t.o.Logger.Warn(t.o.name + ": every authority that the server given to WithServer trusts can make members, " +
+			"because the transport's own authorities have not signed the certificate of this process; put the " +
+			"members' authorities into the third file of WithTLSFiles, or into ClientCAs of WithTLS")
+	})
 }
 
 // identifyIncoming is [Options.identify] for a peer that has dialed this process.
 func (t *Transport) identifyIncoming(state *tls.ConnectionState, cluster string) (identity, error) {
-	if t.o.SharedServer != nil && t.o.TLS != nil && state != nil && len(state.PeerCertificates) > 0 {
+	if t.o.SharesServer && t.o.TLS != nil && state != nil && len(state.PeerCertificates) > 0 {
 		var err error
 		if state, err = t.verifyMember(*state); err != nil {
 			return identity{}, fmt.Errorf("%w: %w", ErrIdentity, err)
@@ -80,15 +93,16 @@ func (t *Transport) verifyMember(state tls.ConnectionState) (*tls.ConnectionStat
 		}
 		return &state, nil
 	}
-	// The first check finds out which certificate a callback returns.
-	select {
-	case <-t.certificateChecked:
-	case <-t.ctx.Done():
-		return nil, ErrShutdown
+	// The decision depends on this process's own certificate, which a callback has not shown before the first dial.
+	if len(pools) > 0 && client.GetClientCertificate != nil && t.chosen.Load() == nil {
+		if err := t.askForClientChain(client); err != nil {
+			return nil, err
+		}
 	}
 	if t.enforces(pools, t.clientChain(client)) {
 		return nil, fmt.Errorf("the members' authorities don't accept it: %w", refusal)
 	}
+	t.warnOfAuthorities()
 	return &state, nil
 }
 

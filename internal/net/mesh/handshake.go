@@ -36,6 +36,11 @@ const (
 	keyRevision = "jraft-revision" // the newest protocol revision that the receiving side of a stream understands
 	keyLane     = "jraft-lane"
 
+	// keyCertificate has the opener's report of the server's certificate; see [ReportCertificate].
+	keyCertificate = "jraft-certificate"
+	// keyRecheck has the milliseconds after which the server wants a new stream, with a new report.
+	keyRecheck = "jraft-recheck"
+
 	// keyCompression lists the methods of compression that the sender of the handshake uses.
 	keyCompression     = "jraft-compression"
 	compressionDeflate = "deflate"
@@ -99,6 +104,8 @@ type Remote struct {
 	peer *peer
 	// compresses is true if both processes use compression.
 	compresses bool
+	// reported is the validity of this process's certificate as the peer has seen it, or zero.
+	reported validity
 }
 
 // Authenticate checks the peer's certificate, and then the wire version and cluster in its handshake header. conn is
@@ -116,6 +123,7 @@ func (t *Transport) Authenticate(g Greeting, conn *Conn) (r *Remote, err error) 
 		t.CountRefusal(err)
 		return nil, err
 	}
+	r.reported = t.recordReport(g.Header)
 	conn.setMember(t.o.maxPendingBytes())
 	if addr := single(g.Header, keyAddr); addr != "" && len(addr) <= maxAddrBytes {
 		r.peer = t.peer(addr)
@@ -151,6 +159,7 @@ func (t *Transport) Welcome(r *Remote) Header {
 	if r.ids != nil {
 		h.set(keyExpires, strconv.FormatInt(r.remaining().Milliseconds(), 10))
 	}
+	t.askForRecheck(h, r.reported)
 	if r.lane != "" {
 		h.set(keyRevision, strconv.Itoa(int(t.o.revision)))
 	}

@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"strconv"
@@ -45,7 +46,7 @@ func (o *Options) identify(state *tls.ConnectionState, cluster string) (identity
 	if state == nil || len(state.PeerCertificates) == 0 {
 		return identity{}, fmt.Errorf("%w: the peer sent none", ErrIdentity)
 	}
-	i := identity{ids: make(map[raft.PeerID]bool), expires: expiry(state)}
+	i := identity{ids: make(map[raft.PeerID]bool), expires: limitOf(state).NotAfter}
 	if left := i.remaining(); left <= 0 {
 		return identity{}, fmt.Errorf("%w: it expired %v ago", ErrIdentity, -left.Round(time.Second))
 	}
@@ -104,23 +105,28 @@ func uriNames(s *tls.ConnectionState, cluster string) (ids []raft.PeerID, err er
 	return ids, nil
 }
 
-// expiry returns when the peer's certificate expires. If the certificate has several verified chains, the chain that
-// stays valid longest counts.
-func expiry(s *tls.ConnectionState) time.Time {
+// limitOf returns the certificate that determines when the peer's certificate expires. If the certificate has several
+// verified chains, the chain that stays valid longest counts.
+func limitOf(s *tls.ConnectionState) *x509.Certificate {
 	if len(s.VerifiedChains) == 0 {
-		return s.PeerCertificates[0].NotAfter
+		return s.PeerCertificates[0]
 	}
-	return certs.Limit(s.VerifiedChains).NotAfter
+	return certs.Limit(s.VerifiedChains)
 }
 
 // firstExpiry returns when the first of a connection's two certificates expires. The peer's handshake header says how
 // long this process's certificate remains valid.
 func firstExpiry(header Header, peer *identity) time.Time {
-	left := peer.remaining()
-	if ms, err := strconv.ParseInt(single(header, keyExpires), 10, 64); err == nil && ms >= 0 {
-		left = min(left, time.Duration(min(ms, forever.Milliseconds()))*time.Millisecond)
+	return time.Now().Add(min(peer.remaining(), millisecondsIn(header, keyExpires)))
+}
+
+// millisecondsIn returns the duration in a field of the header, or forever if the field is missing or malformed.
+func millisecondsIn(header Header, key string) time.Duration {
+	ms, err := strconv.ParseInt(single(header, key), 10, 64)
+	if err != nil || ms < 0 {
+		return forever
 	}
-	return time.Now().Add(left)
+	return time.Duration(min(ms, forever.Milliseconds())) * time.Millisecond
 }
 
 // renewalDelay returns how long to wait before replacing a connection whose certificate expires. It is three quarters

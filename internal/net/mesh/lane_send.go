@@ -68,7 +68,7 @@ func (l *lane) sendNow() bool {
 func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 	tick := time.NewTicker(l.t.o.Times.Ping)
 	defer tick.Stop()
-	renewal := l.newRenewal(s.expires)
+	renewal := l.newRenewal(s)
 	defer renewal.stop()
 	expired := time.NewTimer(s.peer.remaining())
 	defer expired.Stop()

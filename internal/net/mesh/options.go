@@ -39,9 +39,8 @@ type Options struct {
 	Times           Times
 	errs            []error // errors about invalid options, which New returns
 
-	// SharedServer passes a connection in memory to the application's server, or closes it when ctx ends. It is nil
-	// if the transport has a server of its own.
-	SharedServer func(ctx context.Context, conn net.Conn)
+	// SharesServer is true if the server, and with it the server's side of TLS, belongs to the application.
+	SharesServer bool
 }
 
 // Convert wraps an internal option as an Option of a public transport package, which need not export it.

@@ -18,6 +18,8 @@ type outbound struct {
 	cancel   context.CancelCauseFunc
 	revision envelope.Revision // the newest protocol revision that both ends understand
 	watchdog watchdog
+	// recheck is when to replace the connection, so that a handshake shows which certificates callbacks choose by then.
+	recheck time.Time
 	// retired is closed when the peer's server has asked for a new connection.
 	retired chan struct{}
 	// wg tracks the goroutines that run outbound.receive, outbound.watch and outbound.awaitRetirement.
@@ -143,7 +145,7 @@ func (s *outbound) open() error {
 	}
 	s.peer, err = t.o.identify(g.TLS, cluster)
 	s.revision = min(revisionOf(g.Header), t.o.revision)
-	s.expires = firstExpiry(g.Header, &s.peer)
+	s.expires, s.recheck = firstExpiry(g.Header, &s.peer), t.nextRecheck(g.Header)
 	if s.l.name == laneBulk && t.o.compressesWith(g.Header) {
 		s.compressor = newFrameCompressor()
 	}
@@ -158,13 +160,16 @@ type renewal struct {
 	expires time.Time
 	// due fires when it is time to dial a new connection, before the old one's certificate expires.
 	due *time.Timer
+	// longestDelay is the first delay of due. No later attempt waits longer.
+	longestDelay time.Duration
 	// made receives the new connection, or nil if dialing failed. The channel itself is nil except while dialing.
 	made   chan *outbound
 	cancel context.CancelFunc
 }
 
-func (l *lane) newRenewal(expires time.Time) *renewal {
-	return &renewal{l: l, expires: expires, due: time.NewTimer(renewalDelay(expires))}
+func (l *lane) newRenewal(s *outbound) *renewal {
+	delay := min(renewalDelay(s.expires), max(time.Until(s.recheck), renewPause))
+	return &renewal{l: l, expires: s.expires, due: time.NewTimer(delay), longestDelay: delay}
 }
 
 // hurry makes the replacement due at once, and after each failure as soon as renewPause allows. A server that has asked
@@ -197,7 +202,7 @@ func (r *renewal) start(ctx context.Context) {
 func (r *renewal) failed() {
 	r.cancel()
 	r.made = nil
-	r.due.Reset(renewalDelay(r.expires))
+	r.due.Reset(min(renewalDelay(r.expires), r.longestDelay))
 }
 
 func (r *renewal) stop() {

@@ -1,35 +1,95 @@
 package mesh
 
 import (
-	"cmp"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"io"
-	"net"
+	"fmt"
 	"slices"
-	"sync"
+	"strconv"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/net/certs"
 )
 
-// A TLS configuration does not say which certificates peers see: callbacks may choose them, and the configuration of a
-// shared server is unknown. So a transport finds out as a peer would, by a TLS handshake with its own server. The
-// connection for that handshake is in memory.
+// A TLS configuration does not always say which certificates peers see: callbacks may choose them, and the configuration
+// of a shared server is unknown. The transport must not call such a callback just to find out, because the callback may
+// need a real connection, may not be ready yet, or may order a certificate. So the transport learns from the handshakes
+// with its peers. It records the result of GetClientCertificate, and each peer that opens a stream reports the server's
+// certificate.
+//
+// A callback may have a newer certificate than the last handshake has shown. So only a handshake in the last quarter of a
+// certificate's validity leads to a warning. Streams are replaced when that quarter begins, and regularly from then on, so
+// that the warning begins on time, and ends soon after a renewal.
 
-// recordClientChain returns source, changed so that t.lastClientChain is the last result of GetClientCertificate.
+// recheckFactor times Times.Certificate is how long a stream lasts that was opened in such a last quarter.
+const recheckFactor = 10
+
+// validity describes the certificate of a chain that expires first. It is zero for an unknown chain.
+type validity struct {
+	notBefore, notAfter time.Time
+	subject             string
+	// isAuthority is false if that certificate is the chain's leaf.
+	isAuthority bool
+}
+
+func newValidity(leaf, limit *x509.Certificate) validity {
+	return validity{limit.NotBefore, limit.NotAfter, limit.Subject.String(), !limit.Equal(leaf)}
+}
+
+// validityOf returns the validity of a chain, which may be nil.
+func validityOf(chain certs.Chain, roots *x509.CertPool) validity {
+	if chain == nil {
+		return validity{}
+	}
+	return newValidity(chain[0], chain.Limit(roots, time.Now()))
+}
+
+// lastQuarter returns when the last quarter of the validity begins.
+func (v validity) lastQuarter() time.Time { return v.notAfter.Add(-v.notAfter.Sub(v.notBefore) / 4) }
+
+// ifExpiring returns v if its last quarter has begun, and otherwise zero.
+func (v validity) ifExpiring() validity {
+	if time.Now().Before(v.lastQuarter()) {
+		return validity{}
+	}
+	return v
+}
+
+// recheckDelay returns when to replace a stream whose handshake has just shown a certificate with the validity v.
+func (t *Transport) recheckDelay(v validity) time.Duration {
+	if v.notAfter.IsZero() {
+		return forever
+	}
+	return min(max(time.Until(v.lastQuarter()), recheckFactor*t.o.Times.Certificate), forever)
+}
+
+// chosenChain is a result of the application's GetClientCertificate.
+type chosenChain struct {
+	chain    certs.Chain
+	validity validity
+	// expiring is zero, unless the chain was chosen in the last quarter of its validity.
+	expiring validity
+}
+
+// recordClientChain returns source, changed so that t.chosen is the last result of GetClientCertificate.
 func (t *Transport) recordClientChain(source TLSSource) TLSSource {
 	return func() (server, client *tls.Config, err error) {
 		server, client, err = source()
-		if err != nil || client == nil || client.GetClientCertificate == nil {
+		if err != nil || client == nil {
 			return server, client, err
 		}
 		get := client.GetClientCertificate
+		if get == nil {
+			t.chosen.Store(nil)
+			return server, client, nil
+		}
 		client = client.Clone()
 		client.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			c, err := get(request)
 			if err == nil && c != nil && len(c.Certificate) > 0 {
-				t.lastClientChain.Store(new(parseChain(c)))
+				chain := parseChain(c)
+				v := validityOf(chain, client.RootCAs)
+				t.chosen.Store(&chosenChain{chain, v, v.ifExpiring()})
 			}
 			return c, err
 		}
@@ -39,10 +99,10 @@ func (t *Transport) recordClientChain(source TLSSource) TLSSource {
 
 // clientChain returns the certificates with which this process dials its peers, or nil if they are not known.
 func (t *Transport) clientChain(client *tls.Config) certs.Chain {
-	if last := t.lastClientChain.Load(); last != nil && client.GetClientCertificate != nil {
-		return *last
+	if chosen := t.chosen.Load(); chosen != nil {
+		return chosen.chain
 	}
-	if len(client.Certificates) == 0 {
+	if client.GetClientCertificate != nil || len(client.Certificates) == 0 {
 		return nil
 	}
 	return parseChain(&client.Certificates[0])
@@ -57,74 +117,84 @@ func parseChain(c *tls.Certificate) certs.Chain {
 	return chain
 }
 
-// serverChain returns the certificates that a peer would get from this process's server now, or nil if the handshake
-// fails before the server has sent them. As a side effect, it updates t.lastClientChain.
-func (t *Transport) serverChain(client *tls.Config) (chain certs.Chain) {
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	ctx, cancel := context.WithTimeout(t.ctx, t.o.Times.Connect)
-	defer cancel()
-	near, far := t.Pipe()
-	defer near.Close()
-	context.AfterFunc(ctx, func() { _ = near.Close() })
-
-	host, _, _ := net.SplitHostPort(t.Addr())
-	config := &tls.Config{
-		ServerName:   cmp.Or(client.ServerName, host),
-		Certificates: client.Certificates, GetClientCertificate: client.GetClientCertificate,
-		MinVersion: client.MinVersion, MaxVersion: client.MaxVersion,
-		CipherSuites: client.CipherSuites, CurvePreferences: client.CurvePreferences,
-		// The server is this process, and its certificate is of interest even if it is invalid.
-		InsecureSkipVerify: true,
-		VerifyConnection: func(s tls.ConnectionState) error {
-			chain = s.PeerCertificates
-			return nil
-		},
+// expiringAsClient returns the validity of the chain with which this process dials, or zero unless it expires soon.
+func (t *Transport) expiringAsClient(client *tls.Config) validity {
+	if chosen := t.chosen.Load(); chosen != nil {
+		return chosen.expiring
 	}
-	if t.o.SharedServer == nil {
-		wg.Go(func() { t.answerSelf(ctx, far) })
-	} else {
-		config.NextProtos = []string{"h2"}
-		t.o.SharedServer(ctx, far)
+	// A configuration with a callback may have a certificate too. Until the first handshake, that is the best guess.
+	if len(client.Certificates) == 0 {
+		return validity{}
 	}
-	conn := tls.Client(near, config)
-	if conn.HandshakeContext(ctx) == nil {
-		// End the connection in an orderly way, so that a shared server has no failure to report. The pipe has no buffer,
-		// so both sides must be able to write at once.
-		wg.Go(func() { _ = conn.CloseWrite() })
-		_, _ = io.Copy(io.Discard, conn)
+	return validityOf(parseChain(&client.Certificates[0]), client.RootCAs).ifExpiring()
+}
+
+// expiringAsServer is like expiringAsClient, for the chain that this process's server presents. server may be nil.
+func (t *Transport) expiringAsServer(server *tls.Config, roots *x509.CertPool) validity {
+	isFixed := server != nil && len(server.Certificates) == 1 && server.GetCertificate == nil && server.GetConfigForClient == nil
+	t.hasFixedCertificate.Store(isFixed)
+	if isFixed && !t.needsReports() {
+		return validityOf(parseChain(&server.Certificates[0]), roots).ifExpiring()
 	}
-	return chain
+	if reported := t.reportedExpiring.Load(); reported != nil {
+		return *reported
+	}
+	return validity{}
 }
 
-// answerSelf is the server's side of the handshake in serverChain. It verifies nothing, so that the application's
-// verification functions see only real peers.
-func (t *Transport) answerSelf(ctx context.Context, conn net.Conn) {
-	defer conn.Close()
-	forPeers := t.o.TLS.Server().GetConfigForClient
-	_ = tls.Server(conn, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		c, err := forPeers(hello)
-		if err == nil {
-			c.ClientAuth, c.VerifyPeerCertificate, c.VerifyConnection = tls.RequestClientCert, nil, nil
-		}
-		return c, err
-	}}).HandshakeContext(ctx)
+// needsReports reports whether only the peers know which certificate this process's server presents.
+func (t *Transport) needsReports() bool {
+	if t.o.SharesServer {
+		return !t.ownsCredentials.Load()
+	}
+	return !t.hasFixedCertificate.Load()
 }
 
-// Pipe returns both ends of a connection in memory. The server's end has the listener's address as its local and its
-// remote address, because the application's callbacks may expect addresses of that type.
-func (t *Transport) Pipe() (client, server net.Conn) {
-	client, server = net.Pipe()
-	return client, addressedConn{server, t.listening}
+// ReportCertificate returns the field that the opener of a stream adds to its handshake header, after the TLS handshake.
+// It tells the server which certificate it has presented. The value is empty if the server has presented none.
+func ReportCertificate(state *tls.ConnectionState) (key, value string) {
+	if len(state.PeerCertificates) == 0 {
+		return keyCertificate, ""
+	}
+	v := newValidity(state.PeerCertificates[0], limitOf(state))
+	return keyCertificate, fmt.Sprintf("%d %d %t %+.100q", v.notBefore.Unix(), v.notAfter.Unix(), v.isAuthority, v.subject)
 }
 
-type addressedConn struct {
-	net.Conn
-	addr net.Addr
+// parseReport returns zero if the value is not one of [ReportCertificate]. Earlier releases send none.
+func parseReport(value string) (v validity) {
+	var notBefore, notAfter int64
+	if _, err := fmt.Sscanf(value, "%d %d %t %q", &notBefore, &notAfter, &v.isAuthority, &v.subject); err != nil {
+		return validity{}
+	}
+	v.notBefore, v.notAfter = time.Unix(notBefore, 0).UTC(), time.Unix(notAfter, 0).UTC()
+	return v
 }
 
-// LocalAddr implements [net.Conn].
-func (c addressedConn) LocalAddr() net.Addr { return c.addr }
+// recordReport stores what an authenticated peer has reported in its handshake header, and returns it.
+func (t *Transport) recordReport(h Header) validity {
+	if t.o.TLS == nil {
+		return validity{}
+	}
+	v := parseReport(single(h, keyCertificate))
+	if !v.notAfter.IsZero() {
+		t.reportedExpiring.Store(new(v.ifExpiring()))
+	}
+	return v
+}
 
-// RemoteAddr implements [net.Conn].
-func (c addressedConn) RemoteAddr() net.Addr { return c.addr }
+// askForRecheck adds to the answer to a peer's handshake when that peer should report the certificate again.
+func (t *Transport) askForRecheck(answer Header, reported validity) {
+	if !reported.notAfter.IsZero() && t.needsReports() {
+		// Round up, so that the next handshake is not just before the last quarter.
+		answer.set(keyRecheck, strconv.FormatInt(t.recheckDelay(reported).Milliseconds()+1, 10))
+	}
+}
+
+// nextRecheck returns when to replace the stream that has just been opened, for the sake of either end's warning.
+func (t *Transport) nextRecheck(answer Header) time.Time {
+	delay := millisecondsIn(answer, keyRecheck)
+	if chosen := t.chosen.Load(); chosen != nil {
+		delay = min(delay, t.recheckDelay(chosen.validity))
+	}
+	return time.Now().Add(delay)
+}

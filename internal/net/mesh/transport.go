@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/address"
-	"github.com/jraft-go/jraft/internal/net/certs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -22,7 +21,6 @@ type Transport struct {
 	o           *Options
 	carrier     Carrier
 	addr        string
-	listening   net.Addr // the address of the listener
 	connections *connTable
 	registry    transport.Registry
 	firstGroup  atomic.Pointer[raft.GroupID] // the first group that was registered
@@ -36,6 +34,7 @@ type Transport struct {
 	badConnections    atomic.Uint64
 	warnedConnection  sync.Once
 	warnedConnections sync.Once
+	warnedAuthorities sync.Once
 	// retries counts the recent calls of retrySoon, so that a burst of calls can share one reset of the reconnect
 	// backoff.
 	retries     atomic.Int64
@@ -54,10 +53,13 @@ type Transport struct {
 	loggedRefusals map[string]bool
 
 	expires atomic.Int64 // the result of CertificateExpires in Unix seconds, or 0 for the zero time
-	// lastClientChain is the chain that the application's GetClientCertificate has returned last, or nil.
-	lastClientChain atomic.Pointer[certs.Chain]
-	// certificateChecked is closed after the first check of this process's certificates.
-	certificateChecked chan struct{}
+	// chosen is the last result of the application's GetClientCertificate, or nil.
+	chosen atomic.Pointer[chosenChain]
+	// reportedExpiring is nil until a peer has reported the server's certificate. It then points to the last report if that
+	// came in the certificate's last quarter, and otherwise to zero.
+	reportedExpiring atomic.Pointer[validity]
+	// hasFixedCertificate is true if the server configuration had one certificate and no callbacks at the last check.
+	hasFixedCertificate atomic.Bool
 	// ownsCredentials is true if a shared server takes its certificates from this transport.
 	ownsCredentials atomic.Bool
 }
@@ -67,7 +69,7 @@ func New(o *Options, c Carrier) (*Transport, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	t := &Transport{o: o, carrier: c, loggedRefusals: make(map[string]bool), certificateChecked: make(chan struct{})}
+	t := &Transport{o: o, carrier: c, loggedRefusals: make(map[string]bool)}
 	if o.TLS != nil {
 		o.TLS = t.recordClientChain(o.TLS)
 	}
@@ -88,7 +90,6 @@ func (t *Transport) Listen(addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", o.name, err)
 	}
-	t.listening = listener.Addr()
 	switch {
 	case o.advertise != "":
 		t.addr = o.advertise
