@@ -69,7 +69,12 @@ func (c *cluster) start(member int, o options) error {
 // relaunch restarts a member whose process has exited. The new process listens at the same address.
 func (c *cluster) relaunch(member int, o options) error {
 	old := c.members[member]
-	p, err := startMember(c.system, old.id, o, "-addr", old.addr)
+	return c.launchInPlaceOf(member, old.id, old.addr, o)
+}
+
+// launchInPlaceOf starts a member with the given id and address, in place of one whose process has exited.
+func (c *cluster) launchInPlaceOf(member int, id, addr string, o options) error {
+	p, err := startMember(c.system, id, o, "-addr", addr)
 	if err != nil {
 		return err
 	}

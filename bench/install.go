@@ -55,16 +55,22 @@ func parseInstall(args []string, usage io.Writer) (*installer, error) {
 	limit := f.String("limit", "", "of the transfer in a second; 0MiB: none; default: the library's")
 	err := f.Parse(args)
 	if err == nil {
-		g.o.limit, err = parseSize(cmp.Or(*limit, "0MiB"))
+		g.o.limit, err = parseLimit(*limit)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if *limit != "" && g.o.limit == 0 {
-		g.o.limit = -1
-	}
 	g.size, err = parseSize(*size)
 	return g, errors.Join(err, g.o.dirs.Check())
+}
+
+// parseLimit converts the flag -limit to a value of Snapshot.BytesPerSecond.
+func parseLimit(text string) (int64, error) {
+	if text == "" {
+		return 0, nil
+	}
+	limit, err := parseSize(text)
+	return cmp.Or(limit, -1), err
 }
 
 func parseSize(text string) (int64, error) {

@@ -73,6 +73,9 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 	if o.refill {
 		return runRefill(o, out, progress)
 	}
+	if o.recovery.selected {
+		return runRecovery(o, out, progress)
+	}
 	if o.slow != nil {
 		return runSlow(o, out, progress)
 	}
@@ -85,7 +88,8 @@ func parseMember(args []string) (o systems.MemberOptions, err error) {
 	f.StringVar(&o.ID, "id", "", "of this member")
 	f.StringVar(&o.Dir, "dir", "", "its data")
 	f.IntVar(&o.Groups, "groups", 0, "how many to host; 0: one, without a host")
-	f.StringVar(&o.Addr, "addr", systems.AnyPort, "of a host or a server")
+	f.StringVar(&o.Addr, "addr", systems.AnyPort, "to listen at")
+	f.BoolVar(&o.Recovery, "recovery", false, "take snapshots only on request, and accept changes of the members")
 	f.StringVar(&o.Etcd, "etcd", "", "the program")
 	f.StringVar(&o.CPUProfile, "cpuprofile", "", "file")
 	f.StringVar(&o.MemProfile, "memprofile", "", "file")

@@ -53,6 +53,8 @@ type options struct {
 
 	// bandwidth limits the messages of all members together, in bytes per second. Zero means no limit.
 	bandwidth int
+	// recovery has the flags of -recovery.
+	recovery recoveryOptions
 	// slow names the slowdowns that -slow measures.
 	slow []string
 	// separateLinks sends all messages through proxies that can delay the links of one member.
@@ -86,6 +88,7 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 		", or with -servers the service, in this `program`, which is bench as built with another version")
 	f.IntVar(&o.keys, "keys", 10000, "with -servers and -refill: how many keys the service has")
 	o.defineReports(f)
+	o.recovery.defineFlags(f)
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
@@ -97,10 +100,11 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 	}
 	reports := len(slices.DeleteFunc([]bool{
 		o.peers, o.timeline, o.regions, o.groups != nil, o.servers, o.sustain, o.compress, o.refill, o.slow != nil, o.forwarding,
+		o.recovery.selected,
 	}, func(asked bool) bool { return !asked }))
 	if reports > 1 || (o.write != "" && reports == 0) {
 		return o, errors.New("ask for at most one of -peers, -timeline, -regions, -groups, -servers, " +
-			"-sustain, -compression, -refill, -forwarding and -slow; -write needs one")
+			"-sustain, -compression, -refill, -recovery, -forwarding and -slow; -write needs one")
 	}
 	if o.cells, err = parseCells(*cells); err != nil {
 		return o, err
@@ -111,6 +115,9 @@ func parseOptions(args []string, usage io.Writer) (o options, err error) {
 			", and -delay can't be negative")
 	}
 	o.systems, err = parseSystems(*names, o.servers)
+	if err == nil && o.recovery.selected {
+		return o, o.completeRecovery()
+	}
 	if o.baseline != "" && o.servers {
 		o.systems = append(o.systems, systems.NameServiceBaseline)
 	} else if o.baseline != "" {
@@ -174,7 +181,7 @@ func (o *options) complete(f *flag.FlagSet) error {
 			o.command += " -slow " + strings.Join(o.slow, ",")
 		case "groups":
 			o.command += " -groups " + strings.ReplaceAll(strings.Trim(fmt.Sprint(o.groups), "[]"), " ", ",")
-		case "peers", "timeline", "regions", "follower", "servers", "sustain", "compression", "refill", "forwarding":
+		case "peers", "timeline", "regions", "follower", "servers", "sustain", "compression", "refill", "recovery", "forwarding":
 			o.command += " -" + one.Name
 		default:
 			o.command += " -" + one.Name + " " + one.Value.String()
@@ -207,6 +214,8 @@ func (o *options) complete(f *flag.FlagSet) error {
 		defaults = map[string]string{"systems": systems.NameTCP, "cells": "0x64", "time": "3s"}
 	case o.refill:
 		defaults = map[string]string{"keys": "1000000", "cells": "128x8", "time": "3s"}
+	case o.recovery.selected:
+		defaults = map[string]string{"systems": strings.Join(recoverySystems, ","), "cells": "128x500"}
 	case o.slow != nil:
 		defaults = map[string]string{"systems": strings.Join(slowSystems, ","), "cells": "2048x64", "time": "30s", "warm": "5s"}
 	case o.forwarding:

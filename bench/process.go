@@ -40,6 +40,12 @@ func startMember(system, id string, o options, more ...string) (*process, error)
 		return nil, err
 	}
 	args := append([]string{memberCommand, "-id", id, "-dir", dir}, more...)
+	if o.recovery.selected {
+		args = append(args, "-recovery")
+	}
+	if system == systems.NameBaselineTCP {
+		return startProgram(o.baseline, id, append(args, "-system", systems.NameTCP)...)
+	}
 	if system == systems.NameBaseline {
 		return startProgram(o.baseline, id, append(args, "-system", systems.NameJraft)...)
 	}

@@ -33,6 +33,7 @@ func names(t *tree) []string {
 			}
 			ours := f.dir != "contrib/hashicorp" && f.dir != "examples/frameworks" // those have the names of other libraries
 			ours = ours && id.Name != "GetRequestMetadata"                         // gRPC's credentials need this method
+			ours = ours && id.Name != "GetLog"                                     // the LogStore of hashicorp/raft needs this method
 			if _, fn := n.(*ast.FuncDecl); (fn || isField(n)) && ours && getter.MatchString(id.Name) {
 				out = append(out, f.at(id)+": "+id.Name+": drop the Get")
 			}

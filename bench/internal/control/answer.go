@@ -42,7 +42,7 @@ type Answer struct {
 type Replica struct {
 	Last, Applied uint64
 	Snapshot      uint64 // the last index of the newest snapshot
-	// Bytes is the size of the newest snapshot.
+	// Bytes is the size of the newest snapshot. For OpSum in -recovery, it is the size of the state.
 	Bytes int64
 	// Arrived is how many bytes of an incoming snapshot have been received so far.
 	Arrived  int64

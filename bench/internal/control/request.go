@@ -12,7 +12,7 @@ import (
 // input ends the process ends, so that no member is left when the benchmark dies.
 type Request struct {
 	Op string `json:"op"`
-	// Peers are the members for OpStart, the new voter for OpAdd, and the servers for OpLoad.
+	// Peers are the members for OpStart, the voter for OpAdd, OpAddVoter and OpRemoveVoter, and the servers for OpLoad.
 	Peers []Peer `json:"peers,omitempty"`
 	// Cell describes the load for OpLoad, OpFlood, OpAlone and the other requests that write.
 	Cell workload.Cell `json:"cell"`
@@ -35,6 +35,8 @@ type Request struct {
 	Leases bool `json:"leases,omitempty"`
 	// Pause, in OpLoad, is how long each client waits between two requests.
 	Pause time.Duration `json:"pause,omitempty"`
+	// Every, in OpLoad, makes each client send its requests at this fixed interval.
+	Every time.Duration `json:"every,omitempty"`
 	// Count is the number of commands or keys that OpFill writes. For OpLoad on a key-value server, it is the number of
 	// distinct keys that the clients use.
 	Count int `json:"count,omitempty"`
@@ -75,9 +77,14 @@ const (
 	OpStatus   = "status" // answers with answer.Replica
 	OpSnapshot = "snapshot"
 	OpFill     = "fill"
-	// OpGrow creates a large state: a file of random bytes on every member.
+	// OpGrow creates a large state of random bytes. System "bulk" writes a file on every member. A library
+	// keeps the bytes in the memory of the member that gets the request.
 	OpGrow = "grow"
 	OpSum  = "sum"
+
+	// OpAddVoter and OpRemoveVoter ask the leader to change the members.
+	OpAddVoter    = "add-voter"
+	OpRemoveVoter = "remove-voter"
 
 	// OpTune sets the rate limit of snapshot transfers to request.Bytes. It also sets Snapshot.TrailingEntries so that
 	// compaction keeps no extra log entries behind a snapshot.

@@ -18,13 +18,12 @@ import (
 // behind a snapshot.
 type bulkMember struct {
 	jraft
-	addr string
-	// limit is the member's node.SnapshotPolicy.BytesPerSecond.
-	limit int64
 	state bulk
 }
 
-func newBulkMember(o MemberOptions) (system, error) { return &bulkMember{addr: o.Addr}, nil }
+func newBulkMember(o MemberOptions) (system, error) {
+	return &bulkMember{jraft: jraft{addr: o.Addr}}, nil
+}
 
 func (m *bulkMember) listen(id, dir string) (addr string, err error) {
 	m.id, m.state.dir = raft.PeerID(id), dir
@@ -34,12 +33,6 @@ func (m *bulkMember) listen(id, dir string) (addr string, err error) {
 		return "", err
 	}
 	return m.transport.Addr(), nil
-}
-
-func (m *bulkMember) prepare(r control.Request) {
-	if r.Op == control.OpStart {
-		m.limit = r.Bytes
-	}
 }
 
 func (m *bulkMember) start(peers []control.Peer) (err error) {

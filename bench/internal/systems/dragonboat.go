@@ -1,6 +1,7 @@
 package systems
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -22,11 +23,13 @@ import (
 // dragonboats is a Raft member that runs github.com/lni/dragonboat. It uses that library's TCP transport and its faster
 // log store, "tan".
 type dragonboats struct {
-	config  config.NodeHostConfig
-	host    *dragonboat.NodeHost
-	session *dclient.Session
-	replica uint64
-	log     tanCounter
+	recovery bool
+	addr     string
+	config   config.NodeHostConfig
+	host     *dragonboat.NodeHost
+	session  *dclient.Session
+	replica  uint64
+	log      tanCounter
 	machine
 }
 
@@ -43,21 +46,23 @@ func (s *dragonboats) listen(id, dir string) (string, error) {
 
 func (s *dragonboats) configure(id, dir string, expert config.ExpertConfig) (string, error) {
 	for _, name := range []string{
-		"config", "dragonboat", "logdb", "raft", "rsm", "settings", "tan",
+		"config", "dragonboat", "logdb", "raft", "raftpb", "rsm", "settings", "tan",
 	} {
 		logger.GetLogger(name).SetLevel(logger.ERROR)
 	}
 	// Silence the transport, which would log errors when the other members stop first.
 	logger.GetLogger("transport").SetLevel(logger.CRITICAL)
 	// Find a free port first, because dragonboat needs its address before it listens.
-	free, err := net.Listen("tcp", "127.0.0.1:0")
+	free, err := net.Listen("tcp", cmp.Or(s.addr, AnyPort))
 	if err != nil {
 		return "", err
 	}
-	s.replica = uint64(control.MemberNumber(id) + 1)
+	s.replica = dragonboatID(id)
 	s.config = config.NodeHostConfig{NodeHostDir: dir, ListenAddress: free.Addr().String(), RTTMillisecond: 20, Expert: expert}
 	return s.config.ListenAddress, free.Close()
 }
+
+func dragonboatID(id string) uint64 { return uint64(control.MemberNumber(id) + 1) }
 
 // open starts the host. The address at which its peers reach it may be that of a proxy.
 func (s *dragonboats) open(addr string) (err error) {
@@ -67,6 +72,9 @@ func (s *dragonboats) open(addr string) (err error) {
 }
 
 func (s *dragonboats) start(peers []control.Peer) error {
+	if s.recovery {
+		return s.startRecoverable(peers)
+	}
 	if err := s.open(peers[s.replica-1].Addr); err != nil {
 		return err
 	}
@@ -75,16 +83,22 @@ func (s *dragonboats) start(peers []control.Peer) error {
 }
 
 func (s *dragonboats) startShard(shard uint64, peers []control.Peer, m *machine, quiesce bool) error {
+	c := s.shardConfig(shard)
+	c.Quiesce = quiesce
+	return s.host.StartReplica(dragonboatTargets(peers), false,
+		func(_, _ uint64) statemachine.IStateMachine { return dragonboatMachine{machine: m} }, c)
+}
+
+func (s *dragonboats) shardConfig(shard uint64) config.Config {
+	return config.Config{ReplicaID: s.replica, ShardID: shard, CheckQuorum: true, ElectionRTT: 50, HeartbeatRTT: 5}
+}
+
+func dragonboatTargets(peers []control.Peer) map[uint64]dragonboat.Target {
 	all := map[uint64]dragonboat.Target{}
-	for i, p := range peers {
-		all[uint64(i+1)] = p.Addr
+	for _, p := range peers {
+		all[dragonboatID(p.ID)] = p.Addr
 	}
-	return s.host.StartReplica(all, false,
-		func(_, _ uint64) statemachine.IStateMachine {
-			return dragonboatMachine{machine: m}
-		},
-		config.Config{ReplicaID: s.replica, ShardID: shard, CheckQuorum: true, Quiesce: quiesce,
-			ElectionRTT: 50, HeartbeatRTT: 5})
+	return all
 }
 
 func (s *dragonboats) leads() bool {
@@ -123,7 +137,7 @@ func (s *dragonboats) stop() error {
 
 // dragonboatMachine adapts machine to dragonboat's interface.
 type dragonboatMachine struct {
-	// The embedded interface is nil. It only supplies the methods that the benchmark never needs, such as those for
+	// The embedded interface is nil. It only supplies the methods that this adapter never needs, such as those for
 	// snapshots.
 	statemachine.IStateMachine
 	*machine

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/server/v3/storage/wal"
-	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	eraft "go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
@@ -29,30 +28,36 @@ import (
 // connection in each direction between two members.
 type etcd struct {
 	fatal    func(error)
+	recovery bool
+	addr     string
 	dir      string
 	listener net.Listener
 	id       uint64
 	raft     *eraft.RawNode
 	memory   *eraft.MemoryStorage
 	log      *wal.WAL
-	conns    map[uint64]*etcdConn
+	peers    map[uint64]*etcdPeer
 	machine
 
 	mu       sync.Mutex
 	incoming etcdInbox
-	accepted []net.Conn
+	// conns has the accepted and the dialed connections, for stop to close.
+	conns []net.Conn
 	// wake signals the run loop that incoming has new input.
 	wake   chan struct{}
 	quit   chan struct{}
 	ending sync.WaitGroup
 
 	// waiting has a result channel for each uncommitted proposal. Proposals commit in this order, because only one
-	// member has clients. Only the run goroutine may access this field and the next three.
+	// member has clients. Only the run goroutine may access this field and the next five.
 	waiting []chan error
 	// term is the term in which the uncommitted proposals were made.
-	term  uint64
-	kept  uint64 // the index at which the in-memory log was last compacted
-	reads etcdReads
+	term   uint64
+	kept   uint64 // the index at which the in-memory log was last compacted
+	reads  etcdReads
+	voters *raftpb.ConfState
+	// changeApplied is closed when the next change of the members is applied. It is nil unless a caller waits for that.
+	changeApplied chan struct{}
 
 	leading atomic.Bool
 	saved   atomic.Uint64
@@ -62,6 +67,7 @@ type etcdInbox struct {
 	messages  []*raftpb.Message
 	proposals []etcdProposal
 	readers   []chan error
+	calls     []func()
 }
 
 type etcdProposal struct {
@@ -69,26 +75,33 @@ type etcdProposal struct {
 	done    chan error
 }
 
-type etcdConn struct {
-	net.Conn
+// etcdPeer is the sending side of the link to another member.
+type etcdPeer struct {
+	addr string
+	// out is nil while there is no connection.
 	out *bufio.Writer
+	// nextDial is the earliest time for another attempt to connect.
+	nextDial time.Time
 }
 
-// These are the settings of etcd's server, which keeps 5000 entries in memory for slow followers. This benchmark
-// installs no snapshots, so a leader also keeps all entries that a follower still needs.
+// These are the settings of etcd's server, which keeps 5000 entries in memory for slow followers. Only -recovery
+// installs snapshots, so a leader also keeps all entries that a follower still needs.
 const (
 	etcdTick      = 100 * time.Millisecond
 	etcdElection  = 10
 	etcdMessage   = 1 << 20
 	etcdInFlight  = 512
 	etcdKeep      = 5000
+	etcdRedial    = 100 * time.Millisecond
 	etcdBootstrap = 1 // index and term that all members start from
 )
 
+func etcdID(id string) uint64 { return uint64(control.MemberNumber(id) + 1) }
+
 func (s *etcd) listen(id, dir string) (addr string, err error) {
-	s.id, s.dir = uint64(control.MemberNumber(id)+1), dir
+	s.id, s.dir = etcdID(id), dir
 	s.wake, s.quit = make(chan struct{}, 1), make(chan struct{})
-	if s.listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+	if s.listener, err = net.Listen("tcp", s.addr); err != nil {
 		return "", err
 	}
 	s.ending.Go(s.accept)
@@ -96,28 +109,22 @@ func (s *etcd) listen(id, dir string) (addr string, err error) {
 }
 
 func (s *etcd) start(peers []control.Peer) (err error) {
-	s.conns = map[uint64]*etcdConn{}
+	s.peers, s.voters = map[uint64]*etcdPeer{}, &raftpb.ConfState{}
+	for _, p := range peers {
+		s.peers[etcdID(p.ID)] = &etcdPeer{addr: p.Addr}
+		s.voters.Voters = append(s.voters.Voters, etcdID(p.ID))
+	}
 	first := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
-		Index: new(uint64(etcdBootstrap)), Term: new(uint64(etcdBootstrap)),
-		ConfState: &raftpb.ConfState{}}}
-	for i, p := range peers {
-		id := uint64(i + 1)
-		first.Metadata.ConfState.Voters = append(first.Metadata.ConfState.Voters, id)
-		if id == s.id {
-			continue
-		}
-		conn, err := net.Dial("tcp", p.Addr)
-		if err != nil {
-			return err
-		}
-		s.conns[id] = &etcdConn{conn, bufio.NewWriterSize(conn, 64<<10)}
-	}
-	if s.log, err = wal.Create(zap.NewNop(), filepath.Join(s.dir, "log"), nil); err != nil {
-		return err
-	}
+		Index: new(uint64(etcdBootstrap)), Term: new(uint64(etcdBootstrap)), ConfState: s.voters,
+	}}
 	s.memory, s.kept = eraft.NewMemoryStorage(), etcdBootstrap
-	err = errors.Join(s.memory.ApplySnapshot(first), s.log.SaveSnapshot(&walpb.Snapshot{
-		Index: first.Metadata.Index, Term: first.Metadata.Term, ConfState: first.Metadata.ConfState}))
+	dir := filepath.Join(s.dir, "log")
+	restarts := wal.Exist(dir)
+	if restarts {
+		err = s.reopenLog(dir, first)
+	} else {
+		err = s.createLog(dir, first)
+	}
 	if err != nil {
 		return err
 	}
@@ -126,13 +133,32 @@ func (s *etcd) start(peers []control.Peer) (err error) {
 		MaxSizePerMsg: etcdMessage, MaxInflightMsgs: etcdInFlight, CheckQuorum: true, PreVote: true,
 		Logger: &eraft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	})
-	if err == nil && s.id == 1 {
+	if err != nil {
+		return err
+	}
+	if restarts {
+		// etcd's server also shortens its first election timeout.
+		for range etcdElection - 2 {
+			s.raft.Tick()
+		}
+	} else if s.id == 1 {
 		err = s.raft.Campaign()
 	}
 	if err == nil {
 		s.ending.Go(s.run)
 	}
 	return err
+}
+
+// createLog creates an empty log. The log of an initial member begins with the snapshot first.
+func (s *etcd) createLog(dir string, first *raftpb.Snapshot) (err error) {
+	if s.log, err = wal.Create(zap.NewNop(), dir, nil); err != nil {
+		return err
+	}
+	if !slices.Contains(s.voters.Voters, s.id) {
+		return nil
+	}
+	return errors.Join(s.memory.ApplySnapshot(first), s.log.SaveSnapshot(walRecord(first)))
 }
 
 func (s *etcd) leads() bool   { return s.leading.Load() }
@@ -167,11 +193,15 @@ func (s *etcd) accept() {
 		if err != nil {
 			return
 		}
-		s.mu.Lock()
-		s.accepted = append(s.accepted, conn)
-		s.mu.Unlock()
+		s.closeAtStop(conn)
 		s.ending.Go(func() { s.receive(conn) })
 	}
+}
+
+func (s *etcd) closeAtStop(conn net.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conns = append(s.conns, conn)
 }
 
 func (s *etcd) receive(conn net.Conn) {
@@ -180,6 +210,11 @@ func (s *etcd) receive(conn net.Conn) {
 		m := &raftpb.Message{}
 		if err := (protodelim.UnmarshalOptions{MaxSize: -1}).UnmarshalFrom(in, m); err != nil {
 			return
+		}
+		if m.GetType() == raftpb.MsgSnap {
+			if err := s.receiveSnapshot(m, in, conn); err != nil {
+				s.fatal(fmt.Errorf("etcd: receive a snapshot: %w", err))
+			}
 		}
 		s.enqueue(func(in *etcdInbox) { in.messages = append(in.messages, m) })
 	}
@@ -220,6 +255,9 @@ func (s *etcd) step() {
 		}
 		s.waiting = append(s.waiting, p.done)
 	}
+	for _, call := range in.calls {
+		call()
+	}
 	s.reads.next = append(s.reads.next, in.readers...)
 	s.reads.advance(s.raft, nil)
 }
@@ -236,8 +274,15 @@ func (s *etcd) drain() error {
 		if leads {
 			s.send(ready.Messages)
 		}
+		if !eraft.IsEmptySnap(ready.Snapshot) {
+			if err := s.installSnapshot(ready.Snapshot); err != nil {
+				return err
+			}
+		}
 		for _, e := range ready.CommittedEntries {
-			s.commit(e)
+			if err := s.commit(e); err != nil {
+				return err
+			}
 		}
 		if ready.MustSync {
 			s.saved.Add(1)
@@ -272,32 +317,61 @@ func (s *etcd) follow() {
 	}
 }
 
-func (s *etcd) commit(e *raftpb.Entry) {
+func (s *etcd) commit(e *raftpb.Entry) error {
+	if e.GetType() == raftpb.EntryConfChange {
+		return s.applyChange(e)
+	}
 	if len(e.Data) == 0 {
 		// Skip the no-op entry that a new leader appends.
-		return
+		return nil
 	}
 	s.add(e.Data)
 	if e.GetTerm() == s.term && len(s.waiting) > 0 {
 		s.waiting[0] <- nil
 		s.waiting = s.waiting[1:]
 	}
+	return nil
 }
 
 func (s *etcd) send(messages []*raftpb.Message) {
 	for _, m := range messages {
-		// Ignore errors: a broken connection looks like lost messages to the peer.
-		_, _ = protodelim.MarshalTo(s.conns[m.GetTo()].out, m)
+		p := s.peers[m.GetTo()]
+		if m.GetType() == raftpb.MsgSnap {
+			s.sendSnapshot(m)
+		} else if s.connect(p) {
+			_, _ = protodelim.MarshalTo(p.out, m) // Flush reports the error
+		} else {
+			s.raft.ReportUnreachable(m.GetTo())
+		}
 	}
-	for _, c := range s.conns {
-		_ = c.out.Flush()
+	for id, p := range s.peers {
+		if p.out != nil && p.out.Flush() != nil {
+			p.out = nil
+			s.raft.ReportUnreachable(id)
+		}
 	}
 }
 
-// compact frees the memory of entries that every member has.
+// connect dials the peer if necessary, and reports whether there is a connection.
+func (s *etcd) connect(p *etcdPeer) bool {
+	if p.out != nil || time.Now().Before(p.nextDial) {
+		return p.out != nil
+	}
+	p.nextDial = time.Now().Add(etcdRedial)
+	conn, err := net.Dial("tcp", p.addr)
+	if err != nil {
+		return false
+	}
+	s.closeAtStop(conn)
+	p.out = bufio.NewWriterSize(conn, 64<<10)
+	return true
+}
+
+// compact frees the memory of entries that every member has. With -recovery, only a snapshot does that, because a
+// new member needs all entries after the snapshot.
 func (s *etcd) compact() error {
 	applied := s.raft.BasicStatus().Applied
-	if applied < s.kept+2*etcdKeep {
+	if s.recovery || applied < s.kept+2*etcdKeep {
 		return nil
 	}
 	to := applied - etcdKeep
@@ -317,11 +391,8 @@ func (s *etcd) stop() error {
 	close(s.quit)
 	err := s.listener.Close()
 	s.mu.Lock()
-	conns := slices.Clone(s.accepted)
+	conns := slices.Clone(s.conns)
 	s.mu.Unlock()
-	for _, c := range s.conns {
-		conns = append(conns, c.Conn)
-	}
 	for _, c := range conns {
 		err = errors.Join(err, c.Close())
 	}

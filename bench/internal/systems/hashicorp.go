@@ -19,11 +19,12 @@ import (
 
 // hashicorp is github.com/hashicorp/raft with its own TCP transport, and with raft-wal or raft-boltdb.
 type hashicorp struct {
-	bolt      bool
-	id, dir   string
-	transport *hraft.NetworkTransport
-	log       hashicorpLog
-	raft      *hraft.Raft
+	bolt          bool
+	recovery      bool
+	id, addr, dir string
+	transport     *hraft.NetworkTransport
+	log           hashicorpLog
+	raft          *hraft.Raft
 	machine
 }
 
@@ -33,16 +34,37 @@ type hashicorpStore interface {
 	io.Closer
 }
 
-// hashicorpLog counts the calls of StoreLogs.
+// hashicorpLog counts the calls of StoreLogs, and hides compacted entries.
 type hashicorpLog struct {
 	hashicorpStore
 	stored atomic.Uint64
+	// first is the first index of the log after the latest DeleteRange.
+	first atomic.Uint64
 }
 
 // StoreLogs implements hraft.LogStore.
 func (l *hashicorpLog) StoreLogs(logs []*hraft.Log) error {
 	l.stored.Add(1)
 	return l.hashicorpStore.StoreLogs(logs)
+}
+
+// DeleteRange implements hraft.LogStore.
+func (l *hashicorpLog) DeleteRange(from, to uint64) error {
+	if err := l.hashicorpStore.DeleteRange(from, to); err != nil {
+		return err
+	}
+	first, err := l.FirstIndex()
+	l.first.Store(first)
+	return err
+}
+
+// GetLog implements hraft.LogStore. raft-wal still returns the deleted entries of the segment that it appends to. With
+// a short log, the leader would then send a new member those entries instead of the snapshot.
+func (l *hashicorpLog) GetLog(index uint64, log *hraft.Log) error {
+	if index < l.first.Load() {
+		return hraft.ErrLogNotFound
+	}
+	return l.hashicorpStore.GetLog(index, log)
 }
 
 // IsMonotonic implements hraft.MonotonicLogStore, as raft-wal does.
@@ -55,7 +77,11 @@ var hashicorpLogger = hclog.New(&hclog.LoggerOptions{Level: hclog.Error, Output:
 
 func (s *hashicorp) listen(id, dir string) (addr string, err error) {
 	s.id, s.dir = id, dir
-	s.transport, err = hraft.NewTCPTransportWithLogger("127.0.0.1:0", nil, testbed.Members, 10*time.Second,
+	if s.recovery {
+		// The library logs an error for each message to a member that was killed on purpose.
+		hashicorpLogger.SetLevel(hclog.Off)
+	}
+	s.transport, err = hraft.NewTCPTransportWithLogger(s.addr, nil, testbed.Members, 10*time.Second,
 		hashicorpLogger)
 	if err != nil {
 		return "", err
@@ -65,7 +91,7 @@ func (s *hashicorp) listen(id, dir string) (addr string, err error) {
 
 func (s *hashicorp) start(peers []control.Peer) (err error) {
 	dir := filepath.Join(s.dir, "log")
-	if err := os.Mkdir(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
 	if s.bolt {
@@ -84,20 +110,26 @@ func (s *hashicorp) start(peers []control.Peer) (err error) {
 	config.LocalID, config.Logger = hraft.ServerID(s.id), hashicorpLogger
 	config.BatchApplyCh, config.MaxAppendEntries = true, hashicorpBatch
 	config.SnapshotThreshold = 1 << 62
+	var snapshots hraft.SnapshotStore = hraft.NewInmemSnapshotStore()
+	if s.recovery {
+		config.TrailingLogs = TrailingEntries
+		if snapshots, err = hraft.NewFileSnapshotStoreWithLogger(s.dir, 1, hashicorpLogger); err != nil {
+			return err
+		}
+	}
 	if peers[0].ID == s.id {
 		var servers []hraft.Server
 		for _, p := range peers {
 			servers = append(servers,
 				hraft.Server{ID: hraft.ServerID(p.ID), Address: hraft.ServerAddress(p.Addr)})
 		}
-		err := hraft.BootstrapCluster(config, cached, &s.log, hraft.NewInmemSnapshotStore(),
-			s.transport, hraft.Configuration{Servers: servers})
-		if err != nil {
+		err := hraft.BootstrapCluster(config, cached, &s.log, snapshots, s.transport, hraft.Configuration{Servers: servers})
+		// ErrCantBootstrap means that the member restarts.
+		if err != nil && !errors.Is(err, hraft.ErrCantBootstrap) {
 			return err
 		}
 	}
-	s.raft, err = hraft.NewRaft(config, hashicorpMachine{machine: &s.machine}, cached, &s.log,
-		hraft.NewInmemSnapshotStore(), s.transport)
+	s.raft, err = hraft.NewRaft(config, hashicorpMachine{&s.machine}, cached, &s.log, snapshots, s.transport)
 	return err
 }
 
@@ -111,6 +143,16 @@ func (s *hashicorp) apply(cmd []byte) error { return s.raft.Apply(cmd, 0).Error(
 func (s *hashicorp) read() error            { return s.raft.VerifyLeader().Error() }
 func (s *hashicorp) syncs() uint64          { return s.log.stored.Load() * syncsPerWrite(s.bolt) }
 
+func (s *hashicorp) snapshot() error { return s.raft.Snapshot().Error() }
+
+func (s *hashicorp) addVoter(p control.Peer) error {
+	return s.raft.AddVoter(hraft.ServerID(p.ID), hraft.ServerAddress(p.Addr), 0, recoveryTimeout).Error()
+}
+
+func (s *hashicorp) removeVoter(id string) error {
+	return s.raft.RemoveServer(hraft.ServerID(id), 0, recoveryTimeout).Error()
+}
+
 func (s *hashicorp) stop() error {
 	if s.raft == nil {
 		return s.transport.Close()
@@ -119,14 +161,32 @@ func (s *hashicorp) stop() error {
 }
 
 // hashicorpMachine adapts machine to hashicorp/raft's interface.
-type hashicorpMachine struct {
-	// The embedded interface is nil. It only supplies Snapshot and Restore, which are never called in this benchmark.
-	hraft.FSM
-	*machine
-}
+type hashicorpMachine struct{ *machine }
 
 // Apply implements hraft.FSM.
 func (m hashicorpMachine) Apply(l *hraft.Log) any {
 	m.add(l.Data)
 	return nil
 }
+
+// Snapshot implements hraft.FSM.
+func (m hashicorpMachine) Snapshot() (hraft.FSMSnapshot, error) {
+	return hashicorpSnapshot{m.capture()}, nil
+}
+
+// Restore implements hraft.FSM. The library closes r.
+func (m hashicorpMachine) Restore(r io.ReadCloser) error { return m.restore(r) }
+
+// hashicorpSnapshot adapts machineState to hraft.FSMSnapshot.
+type hashicorpSnapshot struct{ machineState }
+
+// Persist implements hraft.FSMSnapshot.
+func (s hashicorpSnapshot) Persist(sink hraft.SnapshotSink) error {
+	if err := s.save(sink); err != nil {
+		return errors.Join(err, sink.Cancel())
+	}
+	return sink.Close()
+}
+
+// Release implements hraft.FSMSnapshot.
+func (hashicorpSnapshot) Release() {}

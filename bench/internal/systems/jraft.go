@@ -2,8 +2,8 @@ package systems
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
+	"log/slog"
 	"path/filepath"
 	"reflect"
 	"time"
@@ -21,13 +21,16 @@ import (
 type jraft struct {
 	wire           wire
 	id             raft.PeerID
-	dir            string
+	addr, dir      string
+	recovery       bool
 	leases         bool
 	followerCommit bool
 	transport      transport.Transport
 	node           *node.Node
 	machine
 
+	// limit is the member's node.SnapshotPolicy.BytesPerSecond.
+	limit int64
 	// bolt selects a bbolt log, which store then is.
 	bolt  bool
 	store *boltlog.Store
@@ -37,7 +40,11 @@ const benchCluster = testbed.Cluster
 
 func (s *jraft) listen(id, dir string) (addr string, err error) {
 	s.id, s.dir = raft.PeerID(id), dir
-	if s.transport, err = s.wire.listen(AnyPort, id); err != nil {
+	if s.recovery {
+		// Log only errors. Members are killed on purpose, so warnings are expected.
+		slog.SetLogLoggerLevel(slog.LevelError)
+	}
+	if s.transport, err = s.wire.listen(s.addr, id); err != nil {
 		return "", err
 	}
 	return s.transport.Addr(), nil
@@ -45,12 +52,18 @@ func (s *jraft) listen(id, dir string) (addr string, err error) {
 
 func (s *jraft) prepare(r control.Request) {
 	s.leases, s.followerCommit = s.leases || r.Leases, s.followerCommit || r.FollowerCommit
+	if r.Op == control.OpStart {
+		s.limit = r.Bytes
+	}
 }
 
 func (s *jraft) start(peers []control.Peer) (err error) {
 	o := node.Options{
 		ID: s.id, Cluster: benchCluster, Dir: s.dir, Peers: voters(peers),
 		StateMachine: jraftMachine{&s.machine}, Transport: s.transport, LeaseReads: s.leases,
+	}
+	if s.recovery {
+		o.Snapshot = node.SnapshotPolicy{Bytes: -1, Keep: 1, TrailingEntries: TrailingEntries, BytesPerSecond: s.limit}
 	}
 	if s.followerCommit {
 		// This file is also built with releases that lack the field.
@@ -92,6 +105,26 @@ func (s *jraft) readByLease() error {
 	return err
 }
 
+func (s *jraft) snapshot() error {
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	defer cancel()
+	_, err := s.node.Snapshot(ctx)
+	return err
+}
+
+func (s *jraft) addVoter(p control.Peer) error {
+	return s.changePeers(node.Add(raft.Peer{ID: raft.PeerID(p.ID), Addr: p.Addr}))
+}
+
+func (s *jraft) removeVoter(id string) error { return s.changePeers(node.Remove(raft.PeerID(id))) }
+
+func (s *jraft) changePeers(change node.Change) error {
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	defer cancel()
+	_, err := s.node.ChangePeers(ctx, change)
+	return err
+}
+
 func (s *jraft) stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -116,14 +149,16 @@ func (m jraftMachine) Apply(e raft.Entry) any {
 }
 
 // Snapshot implements fsm.StateMachine.
-func (m jraftMachine) Snapshot() (fsm.Saver, error) {
-	state, err := json.Marshal(m.digest())
-	return fsm.Bytes(state), err
-}
+func (m jraftMachine) Snapshot() (fsm.Saver, error) { return jraftSaver{m.capture()}, nil }
 
 // Restore implements fsm.StateMachine.
-func (m jraftMachine) Restore(r fsm.SnapshotReader) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return json.NewDecoder(r).Decode(&m.now)
-}
+func (m jraftMachine) Restore(r fsm.SnapshotReader) error { return m.restore(r) }
+
+// jraftSaver adapts machineState to fsm.Saver.
+type jraftSaver struct{ machineState }
+
+// Save implements fsm.Saver.
+func (s jraftSaver) Save(_ context.Context, w fsm.SnapshotWriter) error { return s.save(w) }
+
+// Release implements fsm.Saver.
+func (jraftSaver) Release() {}

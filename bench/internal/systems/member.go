@@ -22,6 +22,8 @@ type MemberOptions struct {
 	Groups                 int
 	Addr                   string
 	Etcd                   string // the path of etcd's server program
+	// Recovery configures a library for the -recovery benchmark; see recoverable.
+	Recovery bool
 	// Fatal ends the process after an error that occurs outside any request.
 	Fatal func(error)
 }
@@ -135,16 +137,25 @@ func (m *member) do(r control.Request) (a control.Answer, err error) {
 	case control.OpStop:
 		err = errors.Join(m.endProfiles(), m.system.stop())
 	default:
-		s, ok := m.system.(interface {
-			do(control.Request) (control.Answer, error)
-		})
-		if !ok {
-			return a, unknown(r)
-		}
-		a, err = s.do(r)
+		a, err = m.doSpecial(r)
 		m.written += a.Written
 	}
 	return a, err
+}
+
+// doSpecial handles the requests that only some systems know.
+func (m *member) doSpecial(r control.Request) (control.Answer, error) {
+	switch s := m.system.(type) {
+	case interface {
+		do(control.Request) (control.Answer, error)
+	}:
+		return s.do(r)
+	case recoverable:
+		if m.options.Recovery {
+			return doRecovery(s, r)
+		}
+	}
+	return control.Answer{}, unknown(r)
 }
 
 // note adds the counts of the finished load to the member's totals, and discards the load.
@@ -166,7 +177,7 @@ func (m *member) begin(r control.Request) error {
 	}
 	m.load = workload.Start(workload.Options{
 		Cell: r.Cell, Apply: m.system.apply, Read: read,
-		Spread: r.Spread, Pause: r.Pause, CountFailures: r.CountFailures, Timeline: r.Timeline,
+		Spread: r.Spread, Pause: r.Pause, Every: r.Every, CountFailures: r.CountFailures, Timeline: r.Timeline,
 	})
 	m.load.Await(r.For)
 	return nil

@@ -1,6 +1,7 @@
 package systems
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,7 +11,7 @@ import (
 )
 
 // system is the benchmark's interface to one member of a replicated system. Each member runs in its own process. To
-// measure another library, implement this interface and add it to newSystem.
+// measure another library, implement this interface and add it to newLibrary.
 //
 // The methods are called in the order below. Calls of apply and read are concurrent, and are made only for workloads
 // that the library can run; see [Supports].
@@ -37,7 +38,9 @@ const (
 	NameTLS    = "jraft-tls"
 	NameTCPTLS = "jraft-tcp-tls"
 	// NameBaseline is another version of jraft. It runs in the executable that the -baseline flag names.
-	NameBaseline    = "baseline"
+	NameBaseline = "baseline"
+	// NameBaselineTCP is that version on tcptransport. Only -recovery measures it.
+	NameBaselineTCP = "baseline-tcp"
 	NameIdeal       = "ideal"
 	NameIdealAppend = "ideal-append"
 	NameHashicorp   = "hashicorp"
@@ -126,32 +129,33 @@ func (o MemberOptions) newSystem() (system, error) {
 	case o.System == NameBulk:
 		return newBulkMember(o)
 	}
-	return newSystem(o.System, o.Fatal)
+	return o.newLibrary()
 }
 
 // CheckLibrary returns an error unless the name is that of a library.
 func CheckLibrary(name string) error {
-	_, err := newSystem(name, nil)
+	_, err := MemberOptions{System: name}.newLibrary()
 	return err
 }
 
-// newSystem returns a member of the named library. Its clients run in the same process.
-func newSystem(name string, fatal func(error)) (system, error) {
+// newLibrary returns a member of the library that the options name. Its clients run in the same process.
+func (o MemberOptions) newLibrary() (system, error) {
+	name, addr := o.System, cmp.Or(o.Addr, AnyPort)
 	switch name {
 	case NameIdeal:
 		return &ideal{disk: &ring{}}, nil
 	case NameIdealAppend:
 		return &ideal{disk: &grown{}}, nil
 	case NameJraft, NameTCP, NameTLS, NameTCPTLS, NameJraft + SuffixDeflate, NameTCP + SuffixDeflate:
-		return &jraft{wire: wires[name]}, nil
+		return &jraft{wire: wires[name], addr: addr, recovery: o.Recovery}, nil
 	case NameBolt:
-		return &jraft{wire: wires[name], bolt: true}, nil
+		return &jraft{wire: wires[name], addr: addr, recovery: o.Recovery, bolt: true}, nil
 	case NameHashicorp, NameHashicorpBolt:
-		return &hashicorp{bolt: name == NameHashicorpBolt}, nil
+		return &hashicorp{addr: addr, recovery: o.Recovery, bolt: name == NameHashicorpBolt}, nil
 	case NameEtcd:
-		return &etcd{fatal: fatal}, nil
+		return &etcd{addr: addr, recovery: o.Recovery, fatal: o.Fatal}, nil
 	case NameDragonboat:
-		return &dragonboats{}, nil
+		return &dragonboats{addr: addr, recovery: o.Recovery}, nil
 	}
 	return nil, fmt.Errorf("unknown system %q", name)
 }

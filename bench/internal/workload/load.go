@@ -18,6 +18,9 @@ type Options struct {
 	Spread time.Duration
 	// Pause is how long each client waits between two requests.
 	Pause time.Duration
+	// Every, if positive, makes each client send its requests at this interval, and spreads the clients evenly over the
+	// interval. A slow answer does not lower the rate: a request that it delays is timed from when it was due.
+	Every time.Duration
 	// CountFailures lets a client go on after any error.
 	CountFailures bool
 	// Timeline also records the latencies over time.
@@ -30,6 +33,7 @@ type Load struct {
 	phase   atomic.Int32
 	clients []*client
 	running sync.WaitGroup
+	ending  chan struct{} // closed when phaseOver begins
 	over    chan struct{} // closed when every client has ended
 
 	timeline *timeline // nil unless a timeline was requested
@@ -64,7 +68,7 @@ const failurePause = 100 * time.Millisecond
 
 // Start starts the clients. They run until [Load.Measure] or [Load.End] stops them.
 func Start(o Options) *Load {
-	l := &Load{options: o, over: make(chan struct{})}
+	l := &Load{options: o, ending: make(chan struct{}), over: make(chan struct{})}
 	if o.Timeline {
 		l.timeline = &timeline{}
 	}
@@ -90,7 +94,13 @@ func (l *Load) run(c *client, seed uint64) {
 	}
 	pool := commandPools[l.options.Cell.Kind]
 	l.Await(time.Duration(chance.Float64() * float64(l.options.Spread)))
+	due := time.Now().Add(l.options.Every * time.Duration(seed) / time.Duration(l.options.Cell.Clients))
 	for ; ; l.Await(l.options.Pause) {
+		var late time.Duration
+		if l.options.Every > 0 {
+			late = l.awaitDue(due)
+			due = due.Add(l.options.Every)
+		}
 		phase := l.phase.Load()
 		if phase == phaseOver {
 			return
@@ -105,7 +115,7 @@ func (l *Load) run(c *client, seed uint64) {
 		} else {
 			c.err = l.options.Apply(command)
 		}
-		took := time.Since(begin)
+		took := late + time.Since(begin)
 		if c.err != nil && l.options.CountFailures {
 			c.err = ErrCounted
 			l.Await(failurePause)
@@ -130,6 +140,19 @@ func (l *Load) run(c *client, seed uint64) {
 			l.timeline.note(took)
 		}
 	}
+}
+
+// awaitDue waits until a request is due, or the load ends. If the request is overdue, it returns by how much.
+func (l *Load) awaitDue(due time.Time) (late time.Duration) {
+	wait := time.Until(due)
+	if wait <= 0 {
+		return -wait
+	}
+	select {
+	case <-time.After(wait):
+	case <-l.ending:
+	}
+	return 0
 }
 
 // Await returns after d, or when all clients have failed.
@@ -191,7 +214,10 @@ func (l *Load) Measure(d time.Duration) (Sample, error) {
 	l.timeline.limit(d)
 	l.Record()
 	l.Await(d)
-	l.awaitSample(l.before, max(d, time.Millisecond))
+	if l.options.Every == 0 {
+		// At a fixed rate, requests begin even during a stall, and End waits for them.
+		l.awaitSample(l.before, max(d, time.Millisecond))
+	}
 	ops, took := l.Ops()-l.before, time.Since(l.began)
 	if err := l.End(); err != nil {
 		return Sample{}, err
@@ -228,7 +254,9 @@ func (l *Load) awaitSample(before uint64, step time.Duration) {
 
 // End waits for the clients, and returns the first error.
 func (l *Load) End() error {
-	l.phase.Store(phaseOver)
+	if l.phase.Swap(phaseOver) != phaseOver {
+		close(l.ending)
+	}
 	<-l.over
 	var errs []error
 	for _, c := range l.clients {

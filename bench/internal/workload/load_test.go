@@ -23,3 +23,21 @@ func TestMeasurementOutlastsAPause(t *testing.T) {
 		require.InEpsilon(t, 300_000, s.P50, 0.05)
 	})
 }
+
+func TestAFixedRateCountsTheRequestsThatAStallDelays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		resume := time.Now().Add(time.Second)
+		stalled := func([]byte) error {
+			time.Sleep(time.Until(resume))
+			return nil
+		}
+		l := Start(Options{Apply: stalled, Cell: Writes(8, 2), Every: 20 * time.Millisecond})
+
+		s, err := l.Measure(1500 * time.Millisecond)
+
+		require.NoError(t, err)
+		require.InEpsilon(t, 100, s.OpsPerSecond, 0.02)
+		// The stall has delayed 100 of the 150 requests, by up to a second.
+		require.InEpsilon(t, 250_000, s.P50, 0.1)
+	})
+}
