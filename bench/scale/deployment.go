@@ -22,7 +22,9 @@ import (
 // deployment is the processes of one cluster, or of separate groups with three processes each.
 type deployment struct {
 	// groups is the number of the cluster's groups, or 0 for separate groups.
-	groups    int
+	groups int
+	// leases makes the servers keep leases, and use them for all gets.
+	leases    bool
 	urls      []string
 	processes []*exec.Cmd
 	// direct has a client for each process, which talks to no other.
@@ -50,6 +52,9 @@ func (d *deployment) start(o *options, program, dir string, processes int) error
 		p := exec.Command("nice", "-n", strconv.Itoa(o.nice), program, serveCommand, "--groups", strconv.Itoa(d.groups), "--id", id,
 			"--dir", filepath.Join(dir, id), "--addr", addrs[i], "--http", web,
 			"--seeds", strings.Join(addrs[firstSeed:][:testbed.Members], ","))
+		if d.leases {
+			p.Args = append(p.Args, "--leases")
+		}
 		// A server must not outlive the benchmark, and must not get the terminal's SIGINT.
 		p.Stderr, p.SysProcAttr = log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 		err = p.Start()

@@ -93,21 +93,25 @@ func runIn(ctx context.Context, o *options, dir string, out, progress io.Writer)
 	if err != nil {
 		return err
 	}
+	clusterName := fmt.Sprintf("a cluster of %d groups on %d", o.groups, o.processes)
 	var rows []*row
 	var deployments []*deployment
 	for i, plan := range []struct {
 		name, program     string
 		processes, groups int
+		leases            bool
 	}{
-		{"one group on 3 processes", self, testbed.Members, 0},
-		{fmt.Sprintf("the control: %d separate groups on %d", o.processes/testbed.Members, o.processes), self, o.processes, 0},
-		{fmt.Sprintf("a cluster of %d groups on %d", o.groups, o.processes), self, o.processes, o.groups},
-		{"the baseline's cluster", o.baseline, o.processes, o.groups},
+		{"one group on 3 processes", self, testbed.Members, 0, false},
+		{fmt.Sprintf("the control: %d separate groups on %d", o.processes/testbed.Members, o.processes), self, o.processes, 0, false},
+		{clusterName, self, o.processes, o.groups, false},
+		{"the baseline's cluster", o.baseline, o.processes, o.groups, false},
+		{"lease reads: one group on 3 processes", self, testbed.Members, 0, true},
+		{"lease reads: " + clusterName, self, o.processes, o.groups, true},
 	} {
 		if plan.program == "" {
 			continue
 		}
-		d := &deployment{groups: plan.groups}
+		d := &deployment{groups: plan.groups, leases: plan.leases}
 		defer d.stop()
 		if err := d.start(o, plan.program, filepath.Join(dir, fmt.Sprint(i+1)), plan.processes); err != nil {
 			return err

@@ -52,10 +52,12 @@ func (d *deployment) rows(name string) []*row {
 	}
 	straight := client.New(d.urls...)
 	straight.GroupOf = func(r *http.Request) string { return groupName(groupOf(path.Base(r.URL.Path), d.groups)) }
-	return []*row{
-		{name: name, deployment: d, clients: []*http.Client{{Transport: client.New(d.urls...)}}},
-		{name: name + ", with `GroupOf`", deployment: d, clients: []*http.Client{{Transport: straight}}},
+	toLeaders := &row{name: name + ", with `GroupOf`", deployment: d, clients: []*http.Client{{Transport: straight}}}
+	if d.leases {
+		// A lease saves all messages only on the leader.
+		return []*row{toLeaders}
 	}
+	return []*row{{name: name, deployment: d, clients: []*http.Client{{Transport: client.New(d.urls...)}}}, toLeaders}
 }
 
 // load sends requests for the given time, and returns their number. Each client sends at least one.
@@ -145,13 +147,14 @@ func median(rounds []sample) sample {
 	return sample{testbed.Median(micros), testbed.Median(allocations), testbed.Median(capacity)}
 }
 
-// table compares all rows with the first.
+// table compares each row with the first row that reads in the same way.
 func table(rows []*row) string {
 	text := testbed.TableHeader("deployment", "CPU time of all servers: put; get", "allocations: put; get",
 		"estimated capacity: puts; gets", "to one group")
 	rounded := func(s sample) string { return testbed.Thousands(int64(s.capacity+50) / 100 * 100) }
-	basePuts, baseGets := median(rows[0].samples[0]), median(rows[0].samples[1])
 	for _, r := range rows {
+		base := rows[slices.IndexFunc(rows, func(other *row) bool { return other.deployment.leases == r.deployment.leases })]
+		basePuts, baseGets := median(base.samples[0]), median(base.samples[1])
 		puts, gets := median(r.samples[0]), median(r.samples[1])
 		text += testbed.TableRow(r.name, fmt.Sprintf("%.0f; %.0f µs", puts.micros, gets.micros),
 			fmt.Sprintf("%.0f; %.0f", puts.allocations, gets.allocations), rounded(puts)+"; "+rounded(gets),

@@ -49,7 +49,7 @@ type usage struct {
 	Allocations uint64
 }
 
-func routes(mux *http.ServeMux, target func(key string) typed.Target) {
+func routes(mux *http.ServeMux, mode node.ReadMode, target func(key string) typed.Target) {
 	mux.HandleFunc("PUT /keys/{key}", func(w http.ResponseWriter, r *http.Request) {
 		in := record{Key: r.PathValue("key")}
 		err := service.Decode(r, &in.Value)
@@ -59,7 +59,7 @@ func routes(mux *http.ServeMux, target func(key string) typed.Target) {
 		service.Reply(w, "", err)
 	})
 	mux.HandleFunc("GET /keys/{key}", func(w http.ResponseWriter, r *http.Request) {
-		value, err := get.Do(r.Context(), target(r.PathValue("key")), r.PathValue("key"))
+		value, err := get.Do(r.Context(), target(r.PathValue("key")), r.PathValue("key"), node.Mode(mode))
 		service.Reply(w, value, err)
 	})
 	mux.HandleFunc("GET /usage", func(w http.ResponseWriter, _ *http.Request) {
@@ -76,19 +76,24 @@ func routes(mux *http.ServeMux, target func(key string) typed.Target) {
 func serve(args []string) error {
 	flags := flag.NewFlagSet(serveCommand, flag.ContinueOnError)
 	groups := flags.Int("groups", 0, "number of the cluster's groups, or 0 for a single group")
+	leases := flags.Bool("leases", false, "serve gets by the leader's lease")
 	config := service.Flags(flags, service.Config{Name: "scale", Node: node.Options{Bootstrap: node.BootstrapIfEmpty}})
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	// The processes compete for the same cores, so one may seem slow at any time.
 	config.Node.KeepSlowLeader = true
+	mode := node.ReadIndex
+	if *leases {
+		config.Node.LeaseReads, mode = true, node.Lease
+	}
 	if *groups == 0 {
 		return service.Run(context.Background(), config, app, func(n *node.Node, mux *http.ServeMux) {
-			routes(mux, func(string) typed.Target { return n })
+			routes(mux, mode, func(string) typed.Target { return n })
 		})
 	}
 	return service.RunCluster(context.Background(), config, app, func(c *cluster.Cluster, mux *http.ServeMux) {
-		routes(mux, func(key string) typed.Target { return c.Group(groupName(groupOf(key, *groups))) })
+		routes(mux, mode, func(key string) typed.Target { return c.Group(groupName(groupOf(key, *groups))) })
 		mux.HandleFunc("PUT /groups/{name}", func(w http.ResponseWriter, r *http.Request) {
 			service.Reply(w, "", c.Create(r.Context(), r.PathValue("name")))
 		})
