@@ -61,7 +61,10 @@ func startCluster(system string, o options) (*cluster, error) {
 
 // start asks an already launched child process to start its Raft member.
 func (c *cluster) start(member int, o options) error {
-	r := control.Request{Op: control.OpStart, Peers: c.peers, Leases: o.leases, FollowerCommit: o.followerCommit, Bytes: o.limit}
+	r := control.Request{
+		Op: control.OpStart, Peers: c.peers, Leases: o.leases, FollowerCommit: o.followerCommit, Bytes: o.limit,
+		ElectionTimeout: o.electionTimeout,
+	}
 	_, err := c.members[member].ask(r)
 	return err
 }

@@ -53,6 +53,8 @@ type options struct {
 
 	// bandwidth limits the messages of all members together, in bytes per second. Zero means no limit.
 	bandwidth int
+	// electionTimeout is the value of control.Request.ElectionTimeout.
+	electionTimeout time.Duration
 	// recovery has the flags of -recovery.
 	recovery recoveryOptions
 	// slow names the slowdowns that -slow measures.

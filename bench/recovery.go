@@ -33,8 +33,10 @@ type recoveryRun struct {
 	o        options
 	progress io.Writer
 	results  []recoveryResult
-	// repeated describes each stage that has failed and was measured again.
-	repeated []string
+	// failures describes each attempt that has failed.
+	failures []string
+	// leftOut counts the measurements of which every attempt has failed.
+	leftOut int
 }
 
 // runRecovery measures how fast each library restarts, catches up, saves a snapshot and replaces a member.
@@ -66,30 +68,43 @@ func runRecovery(o options, out, progress io.Writer) (err error) {
 			}
 		}
 	}
-	if o.json == "-" {
-		return nil
+	if o.json != "-" {
+		where.idle = min(where.idle, idleShare())
+		err = section{name: "recovery", text: where.String() + "\n" + r.table() + r.notes(), details: r.ratios()}.show(o, out)
 	}
-	where.idle = min(where.idle, idleShare())
-	return section{name: "recovery", text: where.String() + "\n" + r.table() + r.notes(), details: r.ratios()}.show(o, out)
+	if r.leftOut > 0 {
+		err = errors.Join(err, fmt.Errorf("%d measurements have failed %d times each, and are left out", r.leftOut, tries))
+	}
+	return err
 }
 
-// measureWithRetries repeats a stage that fails, as it does when the leader changes. A wrong state ends the run.
-func (r *recoveryRun) measureWithRetries(system string, stage []recoveryStep) ([]recoveryResult, error) {
-	for try := 1; ; try++ {
+// measureWithRetries measures a stage. If a step fails, as it does when the leader changes, the stage goes on from that
+// step in a new group. A step that keeps failing is left out, so that the other measurements are not lost. A wrong
+// state ends the run.
+func (r *recoveryRun) measureWithRetries(system string, stage []recoveryStep) (all []recoveryResult, err error) {
+	failures := map[recoveryStep]int{}
+	for len(stage) > 0 {
 		results, err := r.measureStage(system, stage)
+		all, stage = append(all, results...), stage[len(results):]
 		if err == nil {
-			return results, nil
+			break
 		}
 		err = fmt.Errorf("%s: %w", system, err)
-		if try == tries || errors.Is(err, errWrongState) {
+		if len(stage) == 0 || errors.Is(err, errWrongState) {
 			return nil, err
 		}
-		fmt.Fprintln(r.progress, "  repeating after a failure of", err)
-		r.repeated = append(r.repeated, err.Error())
+		fmt.Fprintln(r.progress, " ", err)
+		r.failures = append(r.failures, err.Error())
+		failures[stage[0]]++
+		if failures[stage[0]] == tries {
+			r.leftOut, stage = r.leftOut+1, stage[1:]
+		}
 	}
+	return all, nil
 }
 
-// measureStage measures the steps in a new group, and removes the group's data.
+// measureStage measures the steps in a new group, and removes the group's data. After an error, it returns the results
+// of the steps before the one that failed.
 func (r *recoveryRun) measureStage(system string, stage []recoveryStep) (results []recoveryResult, err error) {
 	g := &recoveryGroup{o: r.o}
 	if g.o.dirs, err = g.o.dirs.MkdirTemp("jraft-bench-"); err != nil {
@@ -109,7 +124,7 @@ func (r *recoveryRun) measureStage(system string, stage []recoveryStep) (results
 		result, err := g.measure(step)
 		if err != nil {
 			fmt.Fprintln(r.progress, "failed")
-			return nil, fmt.Errorf("%s, %s: %w", step.Operation, step.Load, err)
+			return results, fmt.Errorf("%s, %s: %w", step.Operation, step.Load, err)
 		}
 		fmt.Fprintln(r.progress, r.cell([]recoveryResult{result}))
 		results = append(results, result)

@@ -81,6 +81,10 @@ func (g *recoveryGroup) withWriters(run func() error) (before, during workload.S
 
 // verify checks that every member has applied each acknowledged write once, and has the whole payload.
 func (g *recoveryGroup) verify() error {
+	// Another leader has no snapshot, and so may have sent a new member the log without the payload.
+	if state, err := g.leader.ask(control.Request{Op: control.OpState}); err != nil || !state.Leads {
+		return errors.Join(systems.ErrNotLeader, err)
+	}
 	if err := g.agree(); err != nil {
 		return fmt.Errorf("%w: %w", errWrongState, err)
 	}
@@ -140,6 +144,8 @@ func (g *recoveryGroup) restartAll() (t recoveryTimes, err error) {
 	if err := testbed.Together(members, func(i int) error { return g.members[i].kill() }); err != nil {
 		return t, err
 	}
+	// The time includes an election, so all libraries get their usual timeout of one second.
+	g.o.electionTimeout = 0
 	began := time.Now()
 	if err := testbed.Together(members, func(i int) error { return g.relaunch(i, g.o) }); err != nil {
 		return t, err

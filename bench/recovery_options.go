@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jraft-go/jraft/bench/internal/systems"
 	"github.com/jraft-go/jraft/bench/internal/workload"
@@ -33,6 +34,10 @@ var (
 		systems.NameJraft, systems.NameTCP, systems.NameEtcd, systems.NameHashicorp, systems.NameDragonboat,
 	}
 )
+
+// longElectionTimeout is for etcd's raft and dragonboat, which send no heartbeats while they sync their logs. The sync of
+// a snapshot can delay a log's sync for seconds, and an election would end the measurement.
+const longElectionTimeout = 5 * time.Second
 
 // baselines maps a system to its counterpart in the program of -baseline.
 var baselines = map[string]string{systems.NameJraft: systems.NameBaseline, systems.NameTCP: systems.NameBaselineTCP}
@@ -94,7 +99,7 @@ func (o *options) completeRecovery() error {
 	if o.baseline != "" && len(all) == len(o.systems) {
 		return fmt.Errorf("-baseline needs %s or %s in -systems", systems.NameJraft, systems.NameTCP)
 	}
-	o.systems = all
+	o.systems, o.electionTimeout = all, longElectionTimeout
 	return nil
 }
 

@@ -94,6 +94,10 @@ func (r *recoveryRun) table() string {
 		row, partRow := []string{r.label(step)}, []string{partLabel}
 		for _, system := range r.o.systems {
 			rounds := r.rounds(step, system)
+			if len(rounds) == 0 {
+				row, partRow = append(row, "failed"), append(partRow, "")
+				continue
+			}
 			row = append(row, r.cell(rounds))
 			if hasPart {
 				partRow = append(partRow, r.duration(step.Operation, medianOfRounds(rounds, firstSeconds)))
@@ -107,7 +111,7 @@ func (r *recoveryRun) table() string {
 	return text
 }
 
-// notes explains the table, and lists the measurements that were repeated.
+// notes explains the table, and lists the attempts that have failed.
 func (r *recoveryRun) notes() string {
 	var b strings.Builder
 	if slices.Contains(r.o.recovery.loads, loadBusy) {
@@ -119,9 +123,9 @@ func (r *recoveryRun) notes() string {
 		b.WriteString("\netcd's raft has no storage or transport for snapshots. Our adapter writes a plain file, " +
 			"sends it with `sendfile`, and computes no checksum.\n")
 	}
-	if len(r.repeated) > 0 {
-		b.WriteString("\nThese measurements failed, and were repeated in a new group:\n\n")
-		for _, failure := range r.repeated {
+	if len(r.failures) > 0 {
+		fmt.Fprintf(&b, "\nThese attempts have failed. A measurement gets up to %d attempts, each in a new group.\n\n", tries)
+		for _, failure := range r.failures {
 			fmt.Fprintf(&b, "- %s\n", strings.ReplaceAll(failure, "\n", "; "))
 		}
 	}
@@ -139,8 +143,11 @@ func (r *recoveryRun) ratios() string {
 	for _, step := range r.steps() {
 		row := []string{r.label(step)}
 		for _, other := range others {
-			ratio := medianOfRounds(r.rounds(step, other), wholeSeconds) / medianOfRounds(r.rounds(step, ours), wholeSeconds)
-			row = append(row, fmt.Sprintf("%.2f", ratio))
+			cell := ""
+			if a, b := r.rounds(step, other), r.rounds(step, ours); len(a) > 0 && len(b) > 0 {
+				cell = fmt.Sprintf("%.2f", medianOfRounds(a, wholeSeconds)/medianOfRounds(b, wholeSeconds))
+			}
+			row = append(row, cell)
 		}
 		text += testbed.TableRow(row...)
 	}

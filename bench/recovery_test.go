@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -49,12 +50,12 @@ func TestRecoveryNoticesAMemberWithoutThePayload(t *testing.T) {
 	require.ErrorIs(t, g.verify(), errWrongState)
 }
 
-func TestRecoveryTableHasMediansAndNamesRepetitions(t *testing.T) {
+func TestRecoveryTableHasMediansAndNamesFailures(t *testing.T) {
 	o, err := parseOptions([]string{
 		"-recovery", "-operations", "replace", "-loads", "busy", "-systems", "jraft-tcp", "-baseline", "older", "-state", "100MiB",
 	}, io.Discard)
 	require.NoError(t, err)
-	r := &recoveryRun{o: o, repeated: []string{"jraft-tcp: the leader has changed"}}
+	r := &recoveryRun{o: o, failures: []string{"jraft-tcp: the leader has changed"}}
 	for system, rounds := range map[string][]float64{systems.NameTCP: {9, 1, 2}, systems.NameBaselineTCP: {4, 4, 5}} {
 		for _, seconds := range rounds {
 			r.results = append(r.results, recoveryResult{
@@ -71,6 +72,18 @@ func TestRecoveryTableHasMediansAndNamesRepetitions(t *testing.T) {
 `, r.table())
 	require.Contains(t, r.ratios(), "| replace a member with 100 MiB, busy | 2.00 |\n")
 	require.Contains(t, r.notes(), "- jraft-tcp: the leader has changed\n")
+}
+
+func TestRecoveryKeepsOtherResultsWhenOneSystemFails(t *testing.T) {
+	var out strings.Builder
+	missing := filepath.Join(t.TempDir(), "missing")
+	args := append(quickRecovery, "-operations", "save", "-loads", "idle", "-systems", "jraft", "-baseline", missing, "-dir", t.TempDir())
+
+	err := run(args, nil, &out, io.Discard)
+
+	require.ErrorContains(t, err, "failed 3 times")
+	require.Regexp(t, `save 2 MiB, idle \| [\d.]+ s [^|]*\| failed \|\n`, out.String())
+	require.Equal(t, tries, strings.Count(out.String(), "\n- baseline: "))
 }
 
 func TestRecoveryRefusesUnmeasurableSettings(t *testing.T) {

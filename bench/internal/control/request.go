@@ -33,6 +33,8 @@ type Request struct {
 	FollowerCommit bool `json:"follower_commit,omitempty"`
 	// Leases, in OpStart, runs jraft with LeaseReads.
 	Leases bool `json:"leases,omitempty"`
+	// ElectionTimeout, in OpStart, replaces the election timeout of etcd's raft, and that of dragonboat in -recovery.
+	ElectionTimeout time.Duration `json:"election_timeout,omitempty"`
 	// Pause, in OpLoad, is how long each client waits between two requests.
 	Pause time.Duration `json:"pause,omitempty"`
 	// Every, in OpLoad, makes each client send its requests at this fixed interval.

@@ -30,6 +30,8 @@ type dragonboats struct {
 	session  *dclient.Session
 	replica  uint64
 	log      tanCounter
+	// electionTimeout is zero for the usual timeout.
+	electionTimeout time.Duration
 	machine
 }
 

@@ -1,6 +1,7 @@
 package systems
 
 import (
+	"cmp"
 	"context"
 	"io"
 
@@ -9,6 +10,12 @@ import (
 
 	"github.com/jraft-go/jraft/bench/internal/control"
 )
+
+func (s *dragonboats) prepare(r control.Request) {
+	if r.Op == control.OpStart {
+		s.electionTimeout = r.ElectionTimeout
+	}
+}
 
 // startRecoverable starts, restarts or joins the group, each with the arguments that dragonboat documents for it.
 func (s *dragonboats) startRecoverable(peers []control.Peer) error {
@@ -22,6 +29,7 @@ func (s *dragonboats) startRecoverable(peers []control.Peer) error {
 		initial = nil
 	}
 	c := s.shardConfig(dragonboatShard)
+	c.ElectionRTT = cmp.Or(uint64(s.electionTimeout.Milliseconds())/s.config.RTTMillisecond, c.ElectionRTT)
 	// PreVote keeps a member that returns from deposing the leader. The other libraries have it too.
 	c.PreVote, c.CompactionOverhead = true, TrailingEntries
 	return s.host.StartConcurrentReplica(initial, !isInitial,

@@ -2,6 +2,7 @@ package systems
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -29,14 +30,16 @@ import (
 type etcd struct {
 	fatal    func(error)
 	recovery bool
-	addr     string
-	dir      string
-	listener net.Listener
-	id       uint64
-	raft     *eraft.RawNode
-	memory   *eraft.MemoryStorage
-	log      *wal.WAL
-	peers    map[uint64]*etcdPeer
+	// electionTicks is the election timeout.
+	electionTicks int
+	addr          string
+	dir           string
+	listener      net.Listener
+	id            uint64
+	raft          *eraft.RawNode
+	memory        *eraft.MemoryStorage
+	log           *wal.WAL
+	peers         map[uint64]*etcdPeer
 	machine
 
 	mu       sync.Mutex
@@ -108,6 +111,12 @@ func (s *etcd) listen(id, dir string) (addr string, err error) {
 	return s.listener.Addr().String(), nil
 }
 
+func (s *etcd) prepare(r control.Request) {
+	if r.Op == control.OpStart {
+		s.electionTicks = cmp.Or(int(r.ElectionTimeout/etcdTick), etcdElection)
+	}
+}
+
 func (s *etcd) start(peers []control.Peer) (err error) {
 	s.peers, s.voters = map[uint64]*etcdPeer{}, &raftpb.ConfState{}
 	for _, p := range peers {
@@ -129,7 +138,7 @@ func (s *etcd) start(peers []control.Peer) (err error) {
 		return err
 	}
 	s.raft, err = eraft.NewRawNode(&eraft.Config{
-		ID: s.id, ElectionTick: etcdElection, HeartbeatTick: 1, Storage: s.memory,
+		ID: s.id, ElectionTick: s.electionTicks, HeartbeatTick: 1, Storage: s.memory,
 		MaxSizePerMsg: etcdMessage, MaxInflightMsgs: etcdInFlight, CheckQuorum: true, PreVote: true,
 		Logger: &eraft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	})
@@ -138,7 +147,7 @@ func (s *etcd) start(peers []control.Peer) (err error) {
 	}
 	if restarts {
 		// etcd's server also shortens its first election timeout.
-		for range etcdElection - 2 {
+		for range s.electionTicks - 2 {
 			s.raft.Tick()
 		}
 	} else if s.id == 1 {
