@@ -25,6 +25,7 @@ const (
 	forOverload
 	forStop
 	forLookups
+	forCancels
 	// Each member and each caller adds its number to one of these.
 	forLosses, forCallers = 100, 200
 )

@@ -13,6 +13,8 @@ type overload struct {
 	*workload
 	// isFlood is true if the users alone would overload the group.
 	isFlood bool
+	// usersCancel is true if the users' contexts have no deadline, and are canceled instead.
+	usersCancel bool
 	// jobTime is the time within which each of the job's calls should end.
 	jobTime time.Duration
 }
@@ -41,6 +43,11 @@ func drawOverload(seed uint64) *overload {
 	users.lasts, users.cost = w.burst.at+v.jobTime, w.burst.cost
 	w.traffic = users
 	w.drawArrivals(d)
+	// A plain state machine does not throttle calls without a deadline.
+	v.usersCancel = w.kind.isTyped() && newDice(seed, forCancels).chance(0.3)
+	for i := range w.calls {
+		w.calls[i].hidesDeadline = v.usersCancel
+	}
 	// A pool of workers makes a further call whenever one has ended.
 	atOnce := oneOf(d, w.burst.size, w.burst.size, w.burst.size/2)
 	for i := range w.burst.size {
@@ -49,6 +56,10 @@ func drawOverload(seed uint64) *overload {
 	}
 	slices.SortStableFunc(w.calls, func(a, b call) int { return cmp.Compare(a.at, b.at) })
 	return v
+}
+
+func (v *overload) String() string {
+	return fmt.Sprintf("%v\n  the users cancel instead of setting a deadline: %t", v.workload, v.usersCancel)
 }
 
 // shutOutMargin is by how much the users may go without a success for longer than their deadline. They pass the job only once
@@ -68,8 +79,13 @@ func (v *overload) unfairness(o *outcome) (found []string) {
 		}
 	}
 	slices.Sort(successes)
+	longestGap := v.traffic.deadline + shutOutMargin
+	if v.usersCancel {
+		// Only a call that arrives after the cancellation passes.
+		longestGap += shutOutMargin
+	}
 	for i, at := range successes[1:] {
-		if at-successes[i] > v.traffic.deadline+shutOutMargin {
+		if at-successes[i] > longestGap {
 			return append(found, fmt.Sprintf("the users are shut out from %v to %v", rounded(successes[i]), rounded(at)))
 		}
 	}

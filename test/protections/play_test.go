@@ -53,8 +53,12 @@ func callContext(deadline time.Duration) (context.Context, context.CancelFunc) {
 	if deadline > 0 {
 		return context.WithTimeout(context.Background(), deadline)
 	}
+	return canceledAfter(patience)
+}
+
+func canceledAfter(d time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.Background())
-	giveUp := time.AfterFunc(patience, cancel)
+	giveUp := time.AfterFunc(d, cancel)
 	return ctx, func() { giveUp.Stop(); cancel() }
 }
 
@@ -92,7 +96,11 @@ func (w *workload) play(t *testing.T, configure func(*node.Options)) *outcome {
 
 func (c call) play(g *group) result {
 	m := g.member(c.via)
-	ctx, cancel := callContext(c.deadline)
+	newContext := callContext
+	if c.hidesDeadline {
+		newContext = canceledAfter
+	}
+	ctx, cancel := newContext(c.deadline)
 	defer cancel()
 	began := time.Now()
 	if c.isRead {

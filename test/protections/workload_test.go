@@ -33,6 +33,8 @@ type call struct {
 	command
 	// deadline is 0 if the call's context has none.
 	deadline time.Duration
+	// hidesDeadline makes the caller cancel a context without a deadline instead, as an HTTP server does when its client leaves.
+	hidesDeadline bool
 }
 
 // source names calls whose times are compared together.

@@ -61,6 +61,9 @@ type throttleQueue struct {
 	// hastyUntil is the time until which the queue makes room for hasty calls, because one has given up behind a patient one. The
 	// queue then keeps the backlog in the log short, and grants the newest hasty ticket first.
 	hastyUntil time.Duration
+	// cancelsUntil is the time until which a new call without a deadline counts as hasty, because such a call has been canceled
+	// behind an older one. The context of an HTTP request has no deadline, however soon its client leaves.
+	cancelsUntil time.Duration
 	// hasty holds those tickets of waiting that could pass the oldest one when they arrived, the oldest first.
 	hasty list.List
 	// hastyLead is by how much the calls that have passed others have lately run longer than the rest; see maxHastyLead.
@@ -131,7 +134,7 @@ func (t *Throttle) Request(c Call, f Facts, e Estimate, w Waiter) *Ticket {
 	q := t.queues[i]
 	k.queue = q
 	q.setCost(a)
-	q.add(k)
+	q.add(k, a.now)
 	t.grant(a)
 	return k
 }
@@ -156,7 +159,8 @@ func (t *Throttle) Applied(k *Ticket, f Facts, e Estimate, ran time.Duration) {
 	p.expected = time.Duration(p.position) * q.ownCost
 	backlog := k.call.backlog(f, k.entered.at)
 	if a.now < q.hastyUntil {
-		backlog = f.leastBacklog()
+		// The backlog narrows with the window, because it may be what makes the hasty calls late.
+		backlog = scale(f.leastBacklog(), t.openShare(a.now))
 	}
 	capacity := p.capacity(backlog)
 	// The mean is slow to follow a command that turns dear.
@@ -180,6 +184,8 @@ func (t *Throttle) Return(k *Ticket, f Facts, e Estimate) {
 			q.newestFirstUntil = a.now + newestFirstFor
 		} else if k.call.mayPass(callAt(oldest)) {
 			q.hastyUntil = a.now + newestFirstFor
+		} else if k.call.Deadline == 0 {
+			q.hastyUntil, q.cancelsUntil = a.now+newestFirstFor, a.now+newestFirstFor
 		}
 		q.remove(k)
 	}
@@ -272,13 +278,13 @@ func (q *throttleQueue) work() time.Duration { return time.Duration(q.underWay) 
 
 func callAt(place *list.Element) Call { return place.Value.(*Ticket).call }
 
-func (q *throttleQueue) add(k *Ticket) {
+func (q *throttleQueue) add(k *Ticket, now time.Duration) {
 	if k.call.WaitedBefore {
 		k.place = q.waiting.PushFront(k)
 		return
 	}
 	k.place = q.waiting.PushBack(k)
-	if k.call.mayPass(callAt(q.waiting.Front())) {
+	if q.isHasty(k.call, now) {
 		k.hastyPlace = q.hasty.PushBack(k)
 	}
 }
@@ -291,9 +297,14 @@ func (q *throttleQueue) remove(k *Ticket) {
 	k.place, k.hastyPlace = nil, nil
 }
 
+// isHasty reports whether a call may pass the oldest one that waits.
+func (q *throttleQueue) isHasty(c Call, now time.Duration) bool {
+	return c.mayPass(callAt(q.waiting.Front())) || (c.Deadline == 0 && now < q.cancelsUntil)
+}
+
 // servesHasty reports whether the newest hasty ticket goes before the oldest ticket.
 func (q *throttleQueue) servesHasty(now time.Duration) bool {
-	return now < q.hastyUntil && q.hastyLead < maxHastyLead && q.hasty.Len() > 0 && callAt(q.hasty.Back()).mayPass(callAt(q.waiting.Front()))
+	return now < q.hastyUntil && q.hastyLead < maxHastyLead && q.hasty.Len() > 0 && q.isHasty(callAt(q.hasty.Back()), now)
 }
 
 func (q *throttleQueue) grantNext(a allowance) {

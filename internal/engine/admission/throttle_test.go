@@ -189,6 +189,26 @@ func TestHastyCallsPassPatientOnesOnceOneHasGivenUp(t *testing.T) {
 	}
 }
 
+func TestNewCallsWithoutADeadlinePassOnceOneWasCanceled(t *testing.T) {
+	for after, passes := range map[time.Duration]bool{time.Second: true, 3 * time.Second: false} {
+		b := newBacklog(3, time.Second)
+		b.Return(b.tickets[2], b.facts, b.estimate)
+		b.facts.Now += after
+		newest := b.Request(Call{}, b.facts, b.estimate, new(grants))
+		b.Return(b.tickets[0], b.facts, b.estimate)
+		require.Equal(t, passes, newest.isGranted(), "%v after the cancellation", after)
+	}
+}
+
+func TestLateHastyCallsShortenTheBacklog(t *testing.T) {
+	b := newBacklog(1000, 20*ms)
+	hasty := Call{Begun: b.facts.Now, Deadline: b.facts.Now + time.Second}
+	b.Return(b.Request(hasty, b.facts, b.estimate, new(grants)), b.facts, b.estimate)
+	b.NoteLate(b.facts.Now)
+
+	require.Less(t, b.round(0, 0, 20*ms), 10, "that is a fifth of a second of work")
+}
+
 func TestPatientCallsKeepHalfOfTheTimeInAFloodOfHastyOnes(t *testing.T) {
 	var th Throttle
 	f, e := Facts{}, Estimate{Mean: time.Second}
