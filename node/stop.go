@@ -8,7 +8,7 @@ import "context"
 //
 // A leader first hands leadership to another voter. It then answers the commands that are still on their way to it, and for that
 // waits a few round trips to the members that have lately forwarded commands. A member that has just given up its leadership
-// waits in the same way. All this takes at most one election timeout. If a restore or a
+// waits in the same way. All this takes at most one election timeout, and the wait leaves half of the time of ctx. If a restore or a
 // membership change has put this member into every quorum, Stop waits for that before, for at most 20 election timeouts
 // and half of the time that ctx has left.
 // Pending calls then fail with [raft.ErrStopped]; use [raft.OutcomeOf] to see what is known about a

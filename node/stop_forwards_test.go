@@ -98,10 +98,7 @@ func TestStopWaitsOnlyForMembersThatForward(t *testing.T) {
 			r.stop(r.far)
 			require.NoError(r.t, r.transports[r.far].Close())
 		}, 0, transfer + 60*time.Millisecond},
-		{"the far member forwards and falls silent", func(r farFollower) {
-			r.applyOn(r.far)
-			r.net.SetLink(string(r.far)+":1", string(r.old)+":1", transport.Link{Drop: 1})
-		}, time.Second, time.Second},
+		{"the far member forwards and falls silent", farFollower.silenceFar, time.Second, time.Second},
 	} {
 		bubble.Run(t, c.name, func(t *testing.T) {
 			r := startFarFollower(t, overseas)
@@ -116,15 +113,35 @@ func TestStopWaitsOnlyForMembersThatForward(t *testing.T) {
 	}
 }
 
-func TestContextEndsTheWaitForForwarders(t *testing.T) {
+// silenceFar lets the far member forward a command, and then drops all that it sends to the old leader.
+func (r farFollower) silenceFar() {
+	r.applyOn(r.far)
+	r.net.SetLink(string(r.far)+":1", string(r.old)+":1", transport.Link{Drop: 1})
+}
+
+func TestSilentForwarderDoesNotMakeStopFail(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := startFarFollower(t, overseas)
-		r.applyOn(r.far)
-		begun := time.Now()
+		r.silenceFar()
 
-		_ = r.nodes[r.old].Stop(within(t, 20*time.Millisecond)) // it may report that the rest continues in the background
-		<-r.nodes[r.old].Done()
+		require.NoError(t, r.nodes[r.old].Stop(within(t, time.Second)))
+	})
+}
 
-		require.Equal(t, 20*time.Millisecond, time.Since(begun))
+func TestLeadershipThatReturnsDuringAStopIsHandedOverAgain(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := startFarFollower(t, overseas)
+		r.silenceFar()
+		near, old := r.nodes[r.near], r.nodes[r.old]
+		returned := make(chan error)
+		time.AfterFunc(200*time.Millisecond, func() {
+			_, err := near.TransferLeadership(within(t, time.Second), r.old)
+			returned <- err
+		})
+
+		require.NoError(t, old.Stop(within(t, time.Minute)))
+
+		require.NoError(t, <-returned)
+		require.Equal(t, node.Leader, near.Status().Role)
 	})
 }

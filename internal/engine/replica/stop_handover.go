@@ -16,6 +16,10 @@ import (
 // This file prepares a graceful stop. The leader transfers its leadership, and then answers the commands that followers have
 // forwarded to it. Without an answer, a follower can't tell whether those commands are in the log, and its import gets a hole.
 
+// maxStopTransfers allows for a leadership that returns during the stop, for instance by a cluster's balancing. It is small, because
+// two members that both stop would pass the leadership back and forth.
+const maxStopTransfers = 2
+
 // handOver returns when the member can end without failing the calls of other members. That takes at most one election timeout,
 // after the wait for a skip. All replicas that stop together must pass the same trips.
 func (r *Replica) handOver(ctx context.Context, trips *roundTrips) {
@@ -23,13 +27,24 @@ func (r *Replica) handOver(ctx context.Context, trips *roundTrips) {
 	if r.Ended() != nil || ctx.Err() != nil {
 		return
 	}
+	stopBy, isLimited := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, r.ElectionTimeout())
 	defer cancel()
 	lately := r.lately()
-	r.transferLeadership(ctx)
-	// A member that still leads would never stop getting commands.
-	if r.View().Role != core.Leader {
-		r.answerForwarders(ctx, lately, trips)
+	for range maxStopTransfers {
+		r.transferLeadership(ctx)
+		// A member that still leads would never stop getting commands.
+		if r.View().Role == core.Leader {
+			return
+		}
+		limit := r.ElectionTimeout()
+		if isLimited {
+			// A silent member must not make Stop fail, so leave half of the caller's time for the rest of the stop.
+			limit = time.Until(stopBy) / 2
+		}
+		if leadsAgain := r.answerForwarders(ctx, limit, lately, trips); !leadsAgain {
+			return
+		}
 	}
 }
 
@@ -57,21 +72,45 @@ func (r *Replica) transferLeadership(ctx context.Context) {
 
 // answerForwarders keeps a former leader running until each member that has forwarded commands after the given time has been
 // silent for a round trip. In that time the member has heard of the successor, and has received this member's last answer.
-func (r *Replica) answerForwarders(ctx context.Context, since time.Duration, trips *roundTrips) {
-	for ctx.Err() == nil {
+// The wait ends early at the limit, or if this member leads again.
+func (r *Replica) answerForwarders(ctx context.Context, limit, since time.Duration, trips *roundTrips) (leadsAgain bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	pings, endPings := context.WithCancel(ctx)
+	defer endPings()
+	r.Go(func() {
+		r.awaitLeadership(pings)
+		endPings()
+	})
+	for pings.Err() == nil {
 		ids := r.forwarders.after(since)
 		if len(ids) == 0 {
-			return
+			break
 		}
 		since = r.Now()
 		var running sync.WaitGroup
 		for _, id := range ids {
-			running.Go(func() { trips.await(ctx, id, since, r.Now, func() bool { return r.ping(ctx, id) }) })
+			running.Go(func() { trips.await(pings, id, since, r.Now, func() bool { return r.ping(pings, id) }) })
 		}
 		running.Wait()
 		// Let the event loop answer the commands that are still in the inbox.
 		if _, err := r.Requests.ViewAfterTurn(ctx); err != nil {
+			return false
+		}
+	}
+	return r.View().Role == core.Leader
+}
+
+// awaitLeadership returns when this member leads, or when ctx ends.
+func (r *Replica) awaitLeadership(ctx context.Context) {
+	for ctx.Err() == nil {
+		leader, changed := r.Leader.Watch()
+		if leader.ID == r.ID {
 			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
 		}
 	}
 }
