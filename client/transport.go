@@ -37,7 +37,8 @@ const (
 //
 // A silent member counts as failed only when an attempt times out before its response begins, or when the caller cancels
 // the attempt after about a second or more. The Transport does not notice a member that is slow on only some routes, or
-// one to which it only writes. Writes are also spread if the leader keeps refusing them, or if the service has many groups.
+// one to which it only writes. Nor does it notice one whose failures, such as a 404, are not much slower than the others'
+// successes. Writes are also spread if the leader keeps refusing them, or if the service has many groups.
 //
 // With several URLs, the Transport stays with the group that it has found there, even if another server takes over one
 // of the addresses. A write fails if a redirect to a new address, such as a 301, would turn it into a GET.

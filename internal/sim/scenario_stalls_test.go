@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// These scenarios stall a group within the limits that docs/ASSUMPTIONS.md states.
+// These scenarios stall a group within the limits that docs/LIMITS.md states.
 
 func TestScenarioSeedsThatMeetALimit(t *testing.T) {
 	slow.Test(t)
