@@ -27,6 +27,7 @@ type file struct {
 	reading  sync.RWMutex
 	db       *bbolt.DB
 	f        *os.File
+	pageSize int
 	panicked atomic.Bool // bbolt has panicked, and may never release its own locks
 	released bool        // close has released the file after a panic
 }
@@ -69,7 +70,7 @@ func (s *file) openWith(readOnly bool, openFile func(string, int, os.FileMode) (
 			Timeout: time.Second, ReadOnly: readOnly, OpenFile: openFile, FreelistType: bbolt.FreelistArrayType,
 		})
 		if err == nil {
-			s.db = db
+			s.db, s.pageSize = db, db.Info().PageSize
 		}
 		return err
 	})
@@ -86,6 +87,15 @@ func (s *file) openWith(readOnly bool, openFile func(string, int, os.FileMode) (
 	}
 	return err
 }
+
+// freePages returns the number of free pages, including those that a read transaction may still use.
+func (s *file) freePages() int {
+	stats := s.db.Stats()
+	return stats.FreePageN + stats.PendingPageN
+}
+
+// freeBytes returns the size of the free pages. bbolt's own FreeAlloc is zero from a reopening until the next write.
+func (s *file) freeBytes() int64 { return int64(s.freePages()) * int64(s.pageSize) }
 
 // read runs a read-only transaction.
 func (s *file) read(do func(*bbolt.Tx) error) error {

@@ -71,7 +71,7 @@ func (s *Store) shrink() error {
 
 func (s *Store) shrinkStep() error {
 	p := s.shrinking
-	free := int64(s.db.Stats().FreeAlloc)
+	free := s.freeBytes()
 	switch {
 	case !p.trimmed:
 		p.trimmed = s.trim()
@@ -191,12 +191,11 @@ func (s *Store) cutAndReopen(next *os.File) error {
 	// The cut may overwrite a page that is free, but that an earlier read transaction still uses.
 	s.reading.Lock()
 	defer s.reading.Unlock()
-	stats := s.db.Stats()
 	var pages pageFile = s.f
 	if s.wrapCut != nil {
 		pages = (*s.wrapCut)(pages)
 	}
-	transaction, err := cutFile(pages, s.used, stats.FreePageN+stats.PendingPageN)
+	transaction, err := cutFile(pages, s.used, s.freePages())
 	if err != nil {
 		return errors.Join(err, next.Close())
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -287,4 +288,24 @@ func TestCheckOfAnUnwrittenStoreChangesNothing(t *testing.T) {
 	before := contentOf(t, m.path)
 	m.idle(2 * shrinkAfter)
 	require.True(t, bytes.Equal(before, contentOf(t, m.path)))
+}
+
+// fullDisk is a file system that reports no free space.
+type fullDisk struct{ vfs.FS }
+
+func (fullDisk) Free(string) (int64, error) { return 0, nil }
+
+// A member without room accepts no command, so no write would correct the estimate.
+func TestFreePagesCountAsRoomAfterACut(t *testing.T) {
+	m := afterBurst(t, tempLog(t))
+	if vfs.WhyCopied(m.f) != "" {
+		t.Skip("free pages are no room on a copy-on-write file system")
+	}
+	m.files = fullDisk{m.files}
+	before := m.Room()
+
+	// Without a move, entries at the end of the file keep the free pages in it.
+	require.NoError(t, m.cut())
+
+	require.Greater(t, m.Room(), before/2)
 }

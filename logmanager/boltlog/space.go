@@ -39,7 +39,7 @@ func (s *Store) Room() int64 {
 	if free == math.MaxInt64 {
 		return free
 	}
-	inFile := int64(s.db.Stats().FreeAlloc) + s.reserved - s.used - s.wantedReserve()
+	inFile := s.freeBytes() + s.reserved - s.used - s.wantedReserve()
 	if inFile > 0 && free/2 < lowRoom && vfs.WhyCopied(s.f) != "" {
 		inFile = 0 // on a copy-on-write file system, overwriting free pages needs new space too
 	}
