@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -89,7 +90,7 @@ func TestChangedGroupNameFoundsNoGroup(t *testing.T) {
 // Releases before the record leave a directory without one.
 func TestChangedStoreWithoutARecord(t *testing.T) {
 	slow.Test(t)
-	for _, c := range [][2]logKind{{defaultLog, boltLog}, {boltLog, defaultLog}, {wrappedLog, boltLog}} {
+	for _, c := range [][2]logKind{{defaultLog, boltLog}, {boltLog, defaultLog}} {
 		t.Run(string(c[0][1:]), func(t *testing.T) {
 			withYoungGroup(t, program{log: c[0]}, func(t *testing.T, d *deployment) {
 				for _, id := range deployedIDs {
@@ -108,11 +109,23 @@ func TestChangedStoreWithoutARecord(t *testing.T) {
 
 func TestDeliberateNewStart(t *testing.T) {
 	slow.Test(t)
+	type start struct {
+		kind      logKind
+		isUpgrade bool
+	}
+	starts := []start{{boltLog, true}, {outsideLog, true}}
 	for _, kind := range logKinds {
-		t.Run(string(kind[1:]), func(t *testing.T) {
+		starts = append(starts, start{kind, false})
+	}
+	for _, s := range starts {
+		kind := s.kind
+		t.Run(fmt.Sprint(kind[1:], ", upgrade ", s.isUpgrade), func(t *testing.T) {
 			withYoungGroup(t, program{log: kind}, func(t *testing.T, d *deployment) {
 				for _, id := range deployedIDs {
 					d.remove(d.logPath(id, kind))
+					if s.isUpgrade {
+						d.remove(d.dir(id) + "/raft-stores")
+					}
 				}
 				d.acknowledged = nil
 
@@ -190,6 +203,31 @@ func TestRecordFollowsANewGroupInTheSameStore(t *testing.T) {
 	})
 }
 
+// After a rollback, a release that ignores the record has founded a new group in another store.
+func TestRecordFollowsANewGroupInAnotherStore(t *testing.T) {
+	slow.Test(t)
+	withYoungGroup(t, program{log: outsideLog}, func(t *testing.T, d *deployment) {
+		record, err := os.ReadFile(d.dir("n1") + "/raft-stores")
+		require.NoError(t, err)
+		for _, id := range deployedIDs {
+			d.remove(d.dir(id))
+		}
+		d.acknowledged = nil
+		d.startAll(program{log: boltLog})
+		d.write()
+		d.stop("n1")
+		require.NoError(t, os.WriteFile(d.dir("n1")+"/raft-stores", record, 0o600))
+		require.ErrorContains(t, d.start("n1", program{log: boltLog}), "two logs", "nothing shows that the record is outdated")
+		require.NoError(t, os.WriteFile(d.dir("n1")+"/snapshot/LOCK", []byte("pid 1 peer n1"), 0o600))
+
+		require.NoError(t, d.start("n1", program{log: boltLog}))
+
+		d.write()
+		d.stop("n1")
+		require.ErrorContains(t, d.start("n1", program{log: outsideLog}), "two logs")
+	})
+}
+
 // A new directory must not pass for that of a release without the record, whatever has opened its snapshots.
 func TestOpenedSnapshotsPreventNoFounding(t *testing.T) {
 	slow.Test(t)
@@ -218,6 +256,7 @@ func TestOpenedSnapshotsPreventNoFounding(t *testing.T) {
 		require.NoError(t, d.start("n1", program{log: boltLog}))
 
 		require.Zero(t, d.lines.count("founds no group"))
+		require.Zero(t, d.lines.count("this member has had a log"))
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"syscall"
 )
 
@@ -116,7 +117,7 @@ func (osFS) Lock(name, holder string) (Lock, error) {
 	if isLink(name) {
 		return nil, errors.Join(pathError("lock", name, errLink), f.Close())
 	}
-	text := []byte(fmt.Sprintf("pid %d %s", os.Getpid(), holder))
+	text := []byte(fmt.Sprintf("pid %d %s\n%s", os.Getpid(), holder, lockVersion))
 	err = f.Truncate(0)
 	if err == nil {
 		_, err = f.WriteAt(text, 0)
@@ -127,6 +128,16 @@ func (osFS) Lock(name, holder string) (Lock, error) {
 		return nil, errors.Join(wrapShortage(err), unlockFile(f))
 	}
 	return osLock{f}, nil
+}
+
+// lockVersion is the second line of a lock file. Version 1 has only the first line, which names the holder.
+const lockVersion = "version 2"
+
+// HasLockVersion1 reports whether a release that writes version 1 was the last to take a lock. The result is false if the
+// file is missing, empty or unreadable.
+func HasLockVersion1(name string) bool {
+	text, err := os.ReadFile(name)
+	return err == nil && len(text) > 0 && !slices.Contains(text, '\n')
 }
 
 type osLock struct{ f *os.File }

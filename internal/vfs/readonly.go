@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 )
 
 // ReadOnly returns the operating system's file system, for inspecting a store without modifying it. Changes appear to
@@ -65,8 +66,9 @@ func lockedBy(name string) error {
 		_ = unlockFile(f)
 		return fmt.Errorf("%w by a program that reads the directory", ErrLocked)
 	}
-	by, _ := os.ReadFile(name)
-	return fmt.Errorf("%w by %s", ErrLocked, cmp.Or(string(by), "another process"))
+	text, _ := os.ReadFile(name)
+	holder, _, _ := strings.Cut(string(text), "\n")
+	return fmt.Errorf("%w by %s", ErrLocked, cmp.Or(holder, "another process"))
 }
 
 // discardingFile is a file that discards all writes. If file is nil, it reads as an empty file.

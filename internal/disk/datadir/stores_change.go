@@ -35,6 +35,10 @@ type StoreTracker struct {
 	isBeforeRecorded bool
 	// isUnrecorded is set if the directory has neither a record nor a log, and the member keeps its snapshots there.
 	isUnrecorded bool
+	// hadUnrecordedLog is set if a release that writes no record has run the member, probably with the same store.
+	hadUnrecordedLog bool
+	// isOutdated is set if such a release has used the directory since the record was written.
+	isOutdated bool
 }
 
 // TrackStores must be called before the member opens the stores in its directory, because that creates them. The argument
@@ -54,6 +58,7 @@ func (d Dir) TrackStores(given Stores) *StoreTracker {
 		!stored.Log.Is(t.now.Log.Place)
 	if err == nil && stored.Peer == d.Member.ID && !isOfOtherGroup {
 		t.before, t.saved, t.isBeforeRecorded = stored, stored, true
+		t.isOutdated = given.Snapshots == nil && vfs.HasLockVersion1(filepath.Join(d.Path, snapshotDir, lockFile))
 	}
 	t.isUnrecorded = errors.Is(err, fs.ErrNotExist) && given.Snapshots == nil && !d.HasLog()
 	return t
@@ -62,16 +67,21 @@ func (d Dir) TrackStores(given Stores) *StoreTracker {
 // BeforeOpening must be called before a starting member opens its snapshots.
 //
 // A directory whose snapshots have been opened, but which has neither a log nor a record, is from a release that writes no
-// record, and had Options.Store. That store may have been another one than now. So that no new directory looks the same
-// after a failed start, such a directory gets its record first.
+// record, and had Options.Store. A member that still has that option is assumed to have the same store, so that a new start
+// at the upgrade works. So that no new directory looks the same after a failed start, such a directory gets its record first.
 func (t *StoreTracker) BeforeOpening() {
 	// A log without a path may be a volatile one, which is empty at each start.
 	if !t.isUnrecorded || t.now.Log.Path == "" {
 		return
 	}
-	if _, err := os.Stat(filepath.Join(t.now.Snapshots.Path, lockFile)); err == nil {
+	_, err := os.Stat(filepath.Join(t.now.Snapshots.Path, lockFile))
+	wasUsed, hasDefaultLog := err == nil, t.now.Log.Is(t.dir.defaultPlace(logDir))
+	switch {
+	case wasUsed && hasDefaultLog:
 		t.before.Log = groupLog{location.Place{Kind: location.Custom}, t.now.Log.Group}
-	} else if !t.now.Log.Is(t.dir.defaultPlace(logDir)) {
+	case wasUsed:
+		t.hadUnrecordedLog = true
+	case !hasDefaultLog:
 		t.now.IsNew = true
 		t.Save()
 	}
@@ -131,6 +141,10 @@ func (t *StoreTracker) CheckResumed(store logmanager.Store, last raft.LogID, c *
 	if last := t.lastUsedLog(); t.isBeforeRecorded && !last.is(t.now.Log) {
 		t.now.Earlier = last
 	}
+	if t.isOutdated {
+		// This start has erased the sign of the earlier release, so the record must not wait for the start to succeed.
+		t.Save()
+	}
 	return nil
 }
 
@@ -141,7 +155,9 @@ func (t *StoreTracker) checkNotSuperseded(store logmanager.Store, own logPositio
 	switch {
 	case reached.Group != own.Group:
 	case own.isOfOtherGroup(reached):
-		if isOtherLog && t.exists(last, store) {
+		// An outdated record does not say which group is the later one, unless it names this log as the earlier.
+		mayBeLater := t.isOutdated && !t.before.Earlier.is(t.now.Log)
+		if isOtherLog && !mayBeLater && t.exists(last, store) {
 			return fmt.Errorf("%w: this member has two logs, of different groups with one name: it has last used the log in %v, "+
 				"and is now given the log in %v. To go on with the former, set Options.Store as it was. If that group was created "+
 				"by mistake, stop all members, and move its log and snapshots and the file %s away",
@@ -249,9 +265,9 @@ func (t *StoreTracker) Save() {
 	t.saved = t.now
 }
 
-// HasHadEntries reports whether the record shows that the member has had entries in a log that outlasts the process.
+// HasHadEntries reports whether the directory shows that the member has had entries in a log that outlasts the process.
 func (t *StoreTracker) HasHadEntries() bool {
-	return t.before.Reached.Index > 0 && t.before.Log.Kind != location.Memory
+	return t.hadUnrecordedLog || (t.before.Reached.Index > 0 && t.before.Log.Kind != location.Memory)
 }
 
 // IsNew reports whether the member's log is empty, or another one than before, so that [StoreTracker.Settle] is due.
