@@ -75,6 +75,10 @@ func run() error {
 func routes(n *node.Node, s *store) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /settings", func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("set") == "" {
+			http.Error(w, "send set=NAME=VALUE in a form of at most 10 MiB", http.StatusBadRequest)
+			return
+		}
 		result, err := n.Apply(r.Context(), []byte(r.FormValue("set")))
 		reply(w, result.Value, err)
 	})
@@ -97,7 +101,9 @@ func routes(n *node.Node, s *store) http.Handler {
 		fmt.Fprintln(w, n.Status())
 	})
 	// Without a deadline, a call would wait for as long as there is no leader.
-	return http.TimeoutHandler(mux, 10*time.Second, "timed out, but a change may still happen; see /status\n")
+	timed := http.TimeoutHandler(mux, 10*time.Second, "timed out, but a change may still happen; see /status\n")
+	// Without a limit, a large upload would leave a temporary file behind.
+	return http.MaxBytesHandler(timed, 10<<20)
 }
 
 func reply(w http.ResponseWriter, value any, err error) {
