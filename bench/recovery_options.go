@@ -30,9 +30,7 @@ const (
 var (
 	recoveryOperations = []string{opRestart, opRestartAll, opCatchUp, opSave, opReplace}
 	recoveryLoads      = []string{loadIdle, loadBusy}
-	recoverySystems    = []string{
-		systems.NameJraft, systems.NameTCP, systems.NameEtcd, systems.NameHashicorp, systems.NameDragonboat,
-	}
+	recoverySystems    = []string{systems.NameTCP, systems.NameEtcd, systems.NameHashicorp, systems.NameDragonboat}
 )
 
 // longElectionTimeout is for etcd's raft and dragonboat, which send no heartbeats while they sync their logs. The sync of
