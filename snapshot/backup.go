@@ -133,7 +133,7 @@ func readExportHead(r io.Reader) (*manifest, error) {
 func (w *writer) importFile(r io.Reader, i int) error {
 	info := &w.m.files[i]
 	name := path.Join(w.dir, contentName(i))
-	out, err := newChunkWriter(w.store.files, name)
+	out, err := w.newChunkWriter(name)
 	if err != nil {
 		return failed("create "+name, err)
 	}

@@ -57,28 +57,30 @@ func (d *digest) matches(f *fileInfo) bool {
 }
 
 type chunkWriter struct {
-	file vfs.File
-	sum  *digest
+	file    vfs.File
+	sum     *digest
+	overlap overlap
 }
 
-func newChunkWriter(files vfs.FS, name string) (*chunkWriter, error) {
-	file, err := files.Create(name)
+// newChunkWriter creates a file of the snapshot.
+func (w *writer) newChunkWriter(name string) (*chunkWriter, error) {
+	file, err := w.store.files.Create(name)
 	if err != nil {
 		return nil, err
 	}
-	return &chunkWriter{file: file, sum: newDigest()}, nil
+	return &chunkWriter{file: file, sum: w.overlap.newDigest(), overlap: w.overlap}, nil
 }
 
 // add appends data to the file, and updates the checksums. Except at the end of the file, the length of the data must
 // be chunkBytes or pieceBytes.
 func (o *chunkWriter) add(chunk []byte) error {
-	return writeChunk(o.file, chunk, o.sum.size, o.sum)
+	return o.overlap.writeChunk(o.file, chunk, o.sum.size, o.sum)
 }
 
 // writeChunk writes a chunk at offset at, and adds it to sum unless sum is nil. It starts the writeback of each piece
 // before computing the piece's checksums, so that the two overlap. Leaving all writeback to the final sync would
 // stall the log's syncs for a long time.
-func writeChunk(file vfs.File, chunk []byte, at int64, sum *digest) error {
+func (o overlap) writeChunk(file vfs.File, chunk []byte, at int64, sum *digest) error {
 	for piece := range slices.Chunk(chunk, pieceBytes) {
 		if _, err := file.WriteAt(piece, at); err != nil {
 			return err
@@ -90,6 +92,9 @@ func writeChunk(file vfs.File, chunk []byte, at int64, sum *digest) error {
 			sum.add(piece)
 		}
 		at += int64(len(piece))
+		if err := o.syncIfDue(file, at); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -21,6 +21,7 @@ type installation struct {
 	store     *Files
 	meta      raft.SnapshotMeta
 	published bool
+	overlap   overlap
 
 	manifestBytes []byte // the part of the encoded manifest received so far
 	manifestSize  int64  // 0 until the first reply arrives

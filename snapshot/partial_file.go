@@ -18,12 +18,14 @@ type partialFile struct {
 	have    []bool // have[i] is true if chunk i is on disk and intact
 	missing int
 	sum     *digest
+	overlap overlap
 	file    vfs.File // nil while the file is closed
 }
 
-func newPartialFile(files vfs.FS, dir string, i int, info *fileInfo) *partialFile {
-	return &partialFile{fileInfo: info, files: files, path: path.Join(dir, contentName(i)),
-		have: make([]bool, info.chunks()), missing: info.chunks(), sum: newDigest()}
+func (in *installation) newPartialFile(i int) *partialFile {
+	info := &in.manifest.files[i]
+	return &partialFile{fileInfo: info, files: in.store.files, path: path.Join(in.dir, contentName(i)),
+		have: make([]bool, info.chunks()), missing: info.chunks(), sum: in.overlap.newDigest(), overlap: in.overlap}
 }
 
 // write writes chunk i, which the caller has verified. After the last missing chunk, it verifies the whole file and
@@ -41,7 +43,7 @@ func (p *partialFile) write(i int, chunk []byte) error {
 		// The chunk is out of order, so extendSum will add it to the file's checksum later.
 		sum = nil
 	}
-	if err := writeChunk(p.file, chunk, int64(i)*chunkBytes, sum); err != nil {
+	if err := p.overlap.writeChunk(p.file, chunk, int64(i)*chunkBytes, sum); err != nil {
 		return failed("write "+p.path, err)
 	}
 	p.have[i] = true
@@ -207,7 +209,7 @@ func (p *partialFile) scan(
 		}
 		buf = b
 		if out != nil {
-			if err := writeChunk(out, b, at, nil); err != nil {
+			if err := p.overlap.writeChunk(out, b, at, nil); err != nil {
 				return err
 			}
 		}
@@ -229,5 +231,5 @@ func (p *partialFile) reset(count func(bytes int)) {
 		}
 	}
 	clear(p.have)
-	p.missing, p.sum = len(p.have), newDigest()
+	p.missing, p.sum = len(p.have), p.overlap.newDigest()
 }

@@ -41,7 +41,7 @@ func (in *installation) prepare(m *manifest) error {
 	}
 	sources := sourcesOf(donors)
 	for i := range m.files {
-		p := newPartialFile(s.files, in.dir, i, &m.files[i])
+		p := in.newPartialFile(i)
 		in.files = append(in.files, p)
 		from := in.findSource(sources, p)
 		if err := p.reuse(from, in.addBytes); err != nil {

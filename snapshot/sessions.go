@@ -26,7 +26,7 @@ func (w *writer) AddSessions(b []byte) error {
 	if len(b) > maxSessions {
 		return w.fail(fmt.Errorf("snapshot: %w: sessions of %d bytes", raft.ErrTooLarge, len(b)))
 	}
-	out, err := newChunkWriter(w.store.files, path.Join(w.dir, contentName(len(w.m.files))))
+	out, err := w.newChunkWriter(path.Join(w.dir, contentName(len(w.m.files))))
 	if err != nil {
 		return w.fail(failed("create the file of the sessions", err))
 	}

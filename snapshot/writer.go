@@ -23,9 +23,10 @@ type writer struct {
 	buf   []byte
 	names map[string]bool
 	// wrote, if not nil, is called after each write to the disk, and may block to limit the rate. See writer.Pace.
-	wrote  func(bytes int) error
-	err    error
-	closed bool
+	wrote   func(bytes int) error
+	overlap overlap
+	err     error
+	closed  bool
 }
 
 // Create begins a snapshot.
@@ -44,7 +45,7 @@ func (f *Files) Create(meta raft.SnapshotMeta) (Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w.stream, err = newChunkWriter(f.files, path.Join(w.dir, contentName(0)))
+	w.stream, err = w.newChunkWriter(path.Join(w.dir, contentName(0)))
 	if err != nil {
 		err = failed("create the stream", err)
 		w.fail(err)
@@ -175,7 +176,7 @@ func (w *writer) addCopy(name, from, to string) (info fileInfo, err error) {
 	if err != nil {
 		return fileInfo{}, err
 	}
-	out, err := newChunkWriter(w.store.files, to)
+	out, err := w.newChunkWriter(to)
 	if err != nil {
 		return fileInfo{}, err
 	}
@@ -201,7 +202,7 @@ func (w *writer) addLinked(name, _, to string) (info fileInfo, err error) {
 	if err != nil {
 		return fileInfo{}, err
 	}
-	sum := newDigest()
+	sum := w.overlap.newDigest()
 	var notSynced error
 	err = readPieces(file, size, pieceBytes, func(piece []byte) error {
 		notSynced = writeBack(file, piece, sum.size)

@@ -171,7 +171,7 @@ func (i *install) advance(ctx context.Context) (over bool) {
 		case member.InstallOpen:
 			in, err := s.o.Store.Install(i.meta)
 			if err == nil {
-				i.onDisk.Store(&in)
+				i.opened(in)
 			}
 			i.machine.Opened(s.o.Now(), in, err)
 			i.warn(err)
@@ -192,6 +192,14 @@ func (i *install) advance(ctx context.Context) (over bool) {
 		}
 	}
 	return true
+}
+
+// opened prepares the store's handle for use, and lets [install.report] read its progress.
+func (i *install) opened(in snapshot.Installation) {
+	if store, ok := in.(overlappable); ok {
+		store.Overlap(newBackgroundSHA256, i.snapshotter.o.Shared.logIsIdle)
+	}
+	i.onDisk.Store(&in)
 }
 
 // publish commits the installed snapshot to the store, and passes it to the member's loop.

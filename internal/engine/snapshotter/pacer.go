@@ -121,6 +121,9 @@ func (p *pacer) limit(now time.Time) rate.Limit {
 	return rate.Limit(p.rate)
 }
 
+// idle reports whether the last write is so long ago that snapshots need not spare the log.
+func (p *pacer) idle(now time.Time) bool { return p.limit(now) == rate.Inf }
+
 // transferred records that a snapshot chunk was sent or received, and whether it was throttled.
 func (p *pacer) transferred(paused bool) {
 	p.mu.Lock()

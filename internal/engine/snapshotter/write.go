@@ -101,6 +101,9 @@ func (s *Snapshotter) fill(w snapshot.Writer, cut *apply.Cut, p *pace) error {
 		paced.Pace(p.wrote)
 		defer paced.Pace(nil)
 	}
+	if store, ok := w.(overlappable); ok {
+		store.Overlap(newBackgroundSHA256, s.o.Shared.logIsIdle)
+	}
 	if sessions := cut.Sessions(); len(sessions) > 0 {
 		if err := w.AddSessions(sessions); err != nil {
 			return err
