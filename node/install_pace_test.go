@@ -60,3 +60,21 @@ func TestInstallAdaptsToTheLatencyOfWrites(t *testing.T) {
 		})
 	}
 }
+
+func TestAddingAMemberDoesNotSlowItsOwnInstall(t *testing.T) {
+	slow.Test(t)
+	const mebibytes = 24
+	bubble.Test(t, func(t *testing.T) {
+		c, lead, _ := withCutLog(t, func(o *node.Options) {
+			o.StateMachine, o.Store = &journal{ballast: mebibytes << 20}, &slowDisk{}
+		})
+		time.Sleep(2 * time.Second)
+
+		begun := time.Now()
+		_, err := lead.ChangePeers(within(t, time.Minute), node.Add(c.join(2)...))
+
+		require.NoError(t, err)
+		require.EqualValues(t, 1, c.machine["n2"].restores.Load())
+		require.Greater(t, mebibytes/time.Since(begun).Seconds(), 100.0, "a paced install begins at 64 MiB a second")
+	})
+}

@@ -25,8 +25,8 @@ type Options struct {
 	Epoch  time.Time
 	Logger *slog.Logger
 
-	// Synced is called with the duration of each write to the log.
-	Synced func(took time.Duration)
+	// Synced is called with the duration of each write to the log, and whether that write has appended entries.
+	Synced func(took time.Duration, appended bool)
 	// RoomChanged is called when the log is low on free space, each time [Engine.Room] changes.
 	RoomChanged func()
 	// Shed is called with the groups that must compact their logs so that a [SharedStore] can free space, largest

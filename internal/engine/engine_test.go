@@ -76,7 +76,7 @@ func play(e *Engine, g raft.GroupID, first func(*Slot)) *puppet {
 func started(t *testing.T, shards int, failed func(error)) *Engine {
 	e := Start(Options{
 		Store: slowStore{}, Shards: shards, Readers: 1, Epoch: time.Now(), Logger: slog.Default(),
-		Synced: func(time.Duration) {}, RoomChanged: func() {}, Failed: failed,
+		Synced: func(time.Duration, bool) {}, RoomChanged: func() {}, Failed: failed,
 	})
 	t.Cleanup(e.Stop)
 	return e

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -195,7 +196,7 @@ func (w *writer) commit(b *shard.Batch[shardMember]) error {
 		return err
 	}
 	took := w.engine.now() - begun
-	w.engine.o.Synced(took)
+	w.engine.o.Synced(took, slices.ContainsFunc(b.Writes, func(w logmanager.Write) bool { return len(w.Entries) > 0 }))
 	w.busy.Add(int64(took))
 	w.bytes.Add(b.Bytes)
 	w.syncs.Add(1)
