@@ -49,7 +49,7 @@ func Alarm[S any](
 		}
 		return struct{}{}, nil
 	}, opts...)
-	app.addAlarm(command, func(s any) time.Time { return next(s.(*S)) })
+	app.registry.addAlarm(command, func(s any) time.Time { return next(s.(*S)) })
 	return command
 }
 

@@ -20,7 +20,10 @@ import (
 
 // App is an application with the state S: its commands and queries. It holds no state itself, so
 // one App serves any number of members and groups.
-type App[S any] struct{ registry }
+type App[S any] struct {
+	// registry is not embedded, because the compiler would copy all its methods for each S.
+	registry registry
+}
 
 // registry is the non-generic part of an [App].
 type registry struct {
@@ -96,12 +99,13 @@ type method struct {
 // invalid.
 func New[S any](opts ...Option) *App[S] {
 	a := &App[S]{}
-	a.commands, a.queries = map[string]*method{}, map[string]*method{}
-	a.limits = defaultLimits
-	err := a.options.set(forNew, opts)
+	r := &a.registry
+	r.commands, r.queries = map[string]*method{}, map[string]*method{}
+	r.limits = defaultLimits
+	err := r.options.set(forNew, opts)
 	if err == nil {
-		a.version = a.since
-		a.state, err = newStateType[S](&a.options)
+		r.version = r.since
+		r.state, err = newStateType[S](&r.options)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("typed.New[%v]: %v", reflect.TypeFor[S](), err))
@@ -124,7 +128,7 @@ func newStateType[S any](o *options) (*statetype.Type, error) {
 //
 // If you wrap the result in your own state machine, the wrapper needs a method Unwrap() fsm.StateMachine. The trials of
 // [Atomic] bypass the wrapper, so it must pass on every command of this package unchanged, and apply no others to the result.
-func (a *App[S]) NewMachine() fsm.StateMachine { return a.newMachine() }
+func (a *App[S]) NewMachine() fsm.StateMachine { return a.registry.newMachine() }
 
 func (r *registry) newMachine() fsm.StateMachine {
 	r.mu.Lock()
@@ -154,7 +158,7 @@ func (r *registry) program() schema.Program {
 
 // Version returns the application's version, which is the highest number in any of its [Since] options. Use it for
 // node.Options.Version.
-func (a *App[S]) Version() uint32 { return a.highestVersion() }
+func (a *App[S]) Version() uint32 { return a.registry.highestVersion() }
 
 func (r *registry) highestVersion() uint32 {
 	r.mu.Lock()
@@ -237,7 +241,7 @@ func newMethod[S, A, R any](app *App[S], kind usage, name string, f func(*S, raf
 		}
 		return wire.EncodeResult(m.results, &call.result), nil
 	}
-	app.addMethod(kind, m, reflect.TypeFor[A](), reflect.TypeFor[R](), opts)
+	app.registry.addMethod(kind, m, reflect.TypeFor[A](), reflect.TypeFor[R](), opts)
 	return m
 }
 

@@ -20,7 +20,7 @@ import (
 // An operator can import or restore a backup "on hold", and f does not run while the group is on hold. The context is
 // canceled before such a backup is loaded, and f is called again after [Release].
 func Background[S any](app *App[S], f func(ctx context.Context, group string, n *node.Node)) {
-	if err := app.add(func() { app.background = append(app.background, f) }); err != nil {
+	if err := app.registry.add(func() { app.registry.background = append(app.registry.background, f) }); err != nil {
 		panic(fmt.Sprintf("typed.Background: %v", err))
 	}
 }

@@ -13,18 +13,18 @@ import (
 // Unlike a plain call of the method, it fails with [ErrDuplicate] if the method leaves a duplicate in a [Unique] index.
 // In an [Atomic] application, it also rolls the state back after an error or a panic. Never use it inside a command.
 func Call[S, A, R any](app *App[S], state *S, command func(*S, raft.Entry, A) (R, error), e raft.Entry, arg A) (R, error) {
-	app.state.MakeMaps(state)
+	app.registry.state.MakeMaps(state)
 	// Duplicates that the test has stored by itself are not the command's.
-	_ = app.state.SettleIndexes(state)
-	if !app.atomic {
+	_ = app.registry.state.SettleIndexes(state)
+	if !app.registry.atomic {
 		return command(state, e, arg)
 	}
 	var savepoint statetype.Savepoint
 	end := savepoint.RollBack
 	defer func() { end() }()
-	savepoint.Begin(app.state, state)
+	savepoint.Begin(app.registry.state, state)
 	result, err := command(state, e, arg)
-	if duplicate := app.state.SettleIndexes(state); duplicate != nil && err == nil {
+	if duplicate := app.registry.state.SettleIndexes(state); duplicate != nil && err == nil {
 		err = &refusal{op: applying, text: duplicateError(duplicate).Error(), sentinels: []error{ErrDuplicate}}
 	}
 	if err != nil {

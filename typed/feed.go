@@ -76,13 +76,13 @@ type feed struct {
 // Feed panics if T would not survive encoding, if the name or the Log is taken, or if the
 // application has a [Codec].
 func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Option) *FeedOf[T] {
-	state := app.state.Empty().(*S)
+	state := app.registry.state.Empty().(*S)
 	values, err := eventType[T]()
-	if app.codec != nil {
+	if app.registry.codec != nil {
 		err = errors.New("it needs the default codec")
 	} else if field := log(state); field == nil || log(state) != field {
 		err = errors.New("the function must return the address of a field of the state")
-	} else if slices.ContainsFunc(app.feeds, func(f *feed) bool {
+	} else if slices.ContainsFunc(app.registry.feeds, func(f *feed) bool {
 		return f.name != name && f.log(state) == &log(state).events
 	}) {
 		// Two feeds can't share a Log. The Log stores each consumer's progress, and each feed would delete the progress
@@ -107,9 +107,9 @@ func Feed[S, T any](app *App[S], name string, log func(*S) *Log[T], opts ...Opti
 	f.answers, _ = wire.NewCoder(reflect.TypeFor[pollAnswer](), nil)
 	// Ignore the error. app.add fails only if registration is closed, and in that case the calls above have already
 	// panicked.
-	_ = app.add(func() {
-		query.method.feed = len(app.feeds) + 1
-		app.feeds = append(app.feeds, f)
+	_ = app.registry.add(func() {
+		query.method.feed = len(app.registry.feeds) + 1
+		app.registry.feeds = append(app.registry.feeds, f)
 	})
 	return &FeedOf[T]{f, query}
 }

@@ -49,12 +49,12 @@ type IndexOf[I, S any, K mapKey, V any] struct {
 func Index[I, S any, K mapKey, V any](
 	app *App[S], name string, m func(*S) *Map[K, V], fields string, opts ...Option,
 ) *IndexOf[I, S, K, V] {
-	state := app.state.Zero()
+	state := app.registry.state.Zero()
 	spec := pack.IndexSpec{Name: name, Key: reflect.TypeFor[I](), Value: reflect.TypeFor[V]()}
 	for field := range strings.SplitSeq(fields, ",") {
 		spec.Fields = append(spec.Fields, strings.TrimSpace(field))
 	}
-	index, at, err := app.addIndex(spec, state, reflect.ValueOf(m(state.(*S))), opts)
+	index, at, err := app.registry.addIndex(spec, state, reflect.ValueOf(m(state.(*S))), opts)
 	if err != nil {
 		panic(fmt.Sprintf("typed.Index %q: %v", name, err))
 	}
