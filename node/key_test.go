@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
 
 func TestReusedAndExpiredKeysHaveTheirOwnErrors(t *testing.T) {
+	slow.Test(t)
 	bubble.Parallel(t)
 	bubble.Test(t, func(t *testing.T) {
 		n := newMemoryCluster(t, 1, nil).leader()

@@ -159,6 +159,7 @@ func TestOneMessageMayTakeMinutes(t *testing.T) {
 
 // As on a path that drops large packets: each new connection works until it has to carry one.
 func TestLostLargeFramesReportNoProgress(t *testing.T) {
+	slow.Test(t)
 	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
 		a, _ := w.link(newest, peer)
 		for range 2 {
