@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// overlappable is a [snapshot.Writer] or a [snapshot.Installation] that can hash a snapshot while it writes that snapshot,
-// and that syncs in steps while the log is idle.
+// overlappable is a [snapshot.Writer] or a [snapshot.Installation] that can hash, write and sync a snapshot at the same
+// time while the log is idle.
 type overlappable interface {
 	Overlap(newSHA256 func() hash.Hash, logIsIdle func() bool)
 }
@@ -32,6 +32,9 @@ var hashPieces = sync.Pool{New: func() any { return new([hashPieceBytes]byte) }}
 type backgroundHash struct {
 	// Hash belongs to the other goroutine while the queue is not empty.
 	hash.Hash
+	// logIsIdle reports whether the other goroutine may be used. Beside a busy log, a snapshot is paced anyway, and would
+	// only take a second processor from the writes.
+	logIsIdle func() bool
 
 	mu sync.Mutex
 	// queue holds copies of the data that is not hashed yet. A piece stays in it while it is being hashed.
@@ -39,22 +42,22 @@ type backgroundHash struct {
 	dequeued sync.Cond
 }
 
-func newBackgroundSHA256() hash.Hash { return newBackgroundHash(sha256.New()) }
+func (s *Shared) newSHA256() hash.Hash { return newBackgroundHash(sha256.New(), s.logIsIdle) }
 
-func newBackgroundHash(inner hash.Hash) *backgroundHash {
-	h := &backgroundHash{Hash: inner}
+func newBackgroundHash(inner hash.Hash, logIsIdle func() bool) *backgroundHash {
+	h := &backgroundHash{Hash: inner, logIsIdle: logIsIdle}
 	h.dequeued.L = &h.mu
 	return h
 }
 
-// Write queues a copy of p, and blocks while the queue is full. It hashes a small file by itself.
+// Write queues a copy of p, and blocks while the queue is full. It hashes p by itself if the log is busy, or if p is small.
 func (h *backgroundHash) Write(p []byte) (int, error) {
+	if len(p) < hashPieceBytes || !h.logIsIdle() {
+		h.awaitAtMost(0)
+		return h.Hash.Write(p)
+	}
 	for piece := range slices.Chunk(p, hashPieceBytes) {
-		waiting := h.awaitAtMost(maxHashPieces - 1)
-		if waiting == 0 && len(piece) < hashPieceBytes {
-			h.Hash.Write(piece) // a hash never fails
-			continue
-		}
+		h.awaitAtMost(maxHashPieces - 1)
 		h.enqueue(append(hashPieces.Get().(*[hashPieceBytes]byte)[:0], piece...))
 	}
 	return len(p), nil
@@ -72,14 +75,13 @@ func (h *backgroundHash) Reset() {
 	h.Hash.Reset()
 }
 
-// awaitAtMost blocks until the queue has no more than the given number of pieces, and returns how many it has.
-func (h *backgroundHash) awaitAtMost(pieces int) int {
+// awaitAtMost blocks until the queue has no more than the given number of pieces.
+func (h *backgroundHash) awaitAtMost(pieces int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for len(h.queue) > pieces {
 		h.dequeued.Wait()
 	}
-	return len(h.queue)
 }
 
 func (h *backgroundHash) enqueue(piece []byte) {

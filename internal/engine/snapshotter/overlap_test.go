@@ -23,7 +23,8 @@ import (
 func TestBackgroundHashEqualsThePlainOne(t *testing.T) {
 	for seed := range uint64(4) {
 		r, noise := rand.New(rand.NewPCG(seed, 0)), rand.NewChaCha8([32]byte{byte(seed)})
-		got, want, buffer := newBackgroundSHA256(), sha256.New(), make([]byte, 3*hashPieceBytes)
+		mostlyIdle := func() bool { return r.IntN(4) > 0 }
+		got, want, buffer := newBackgroundHash(sha256.New(), mostlyIdle), sha256.New(), make([]byte, 3*hashPieceBytes)
 		for range 30 {
 			p := buffer[:[]int{0, 1, hashPieceBytes, r.IntN(len(buffer))}[r.IntN(4)]]
 			noise.Read(p) // overwrites what the last Write was given
@@ -51,7 +52,9 @@ func (slowHash) Write(p []byte) (int, error) {
 
 func TestBackgroundHashHasABoundedQueue(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		h, piece, begun := newBackgroundHash(slowHash{sha256.New()}), make([]byte, hashPieceBytes), time.Now()
+		idle := true
+		h := newBackgroundHash(slowHash{sha256.New()}, func() bool { return idle })
+		piece, begun := make([]byte, hashPieceBytes), time.Now()
 		var written atomic.Int64
 		go func() {
 			for range maxHashPieces + 5 {
@@ -65,6 +68,10 @@ func TestBackgroundHashHasABoundedQueue(t *testing.T) {
 		require.EqualValues(t, maxHashPieces+5, written.Load())
 		h.Sum(nil)
 		require.Equal(t, (maxHashPieces+5)*time.Second, time.Since(begun))
+
+		idle = false
+		h.Write(piece)
+		require.Equal(t, (maxHashPieces+6)*time.Second, time.Since(begun), "nothing is queued beside a busy log")
 	})
 }
 
