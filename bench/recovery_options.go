@@ -44,7 +44,7 @@ type recoveryOptions struct {
 	selected        bool
 	entries, behind int
 
-	// text has the flags from which completeRecovery derives the following fields, and options.limit.
+	// text holds four flags as they were typed. completeRecovery parses them into the fields below, and into options.limit.
 	text              struct{ operations, loads, state, limit string }
 	operations, loads []string
 	stateBytes        int64

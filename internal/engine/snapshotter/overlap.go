@@ -14,7 +14,7 @@ type overlappable interface {
 	Overlap(newSHA256 func() hash.Hash, logIsIdle func() bool)
 }
 
-// logIsIdle reports whether no group of the Host has lately written to the log.
+// logIsIdle reports whether no group of the Host has lately appended entries to the log.
 func (s *Shared) logIsIdle() bool { return s.savePacer.idle(time.Now()) }
 
 const (
@@ -30,9 +30,9 @@ var hashPieces = sync.Pool{New: func() any { return new([hashPieceBytes]byte) }}
 // as long as all the rest of a save. The goroutine exists only while pieces wait, so the hash need not be closed. Like
 // any hash, it is used by one goroutine at a time.
 type backgroundHash struct {
-	// Hash belongs to the other goroutine while the queue is not empty.
+	// Hash does the computing. While the queue is not empty, only [backgroundHash.drain] may use it.
 	hash.Hash
-	// logIsIdle reports whether the other goroutine may be used. Beside a busy log, a snapshot is paced anyway, and would
+	// logIsIdle reports whether Write may hash in the background. Beside a busy log, a snapshot is paced anyway, and would
 	// only take a second processor from the writes.
 	logIsIdle func() bool
 

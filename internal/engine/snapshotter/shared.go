@@ -47,8 +47,8 @@ func NewShared(bytesPerSecond int64) *Shared {
 // Copied returns how many bytes of snapshots all members have received.
 func (s *Shared) Copied() int64 { return s.copied.Load() }
 
-// LogSynced records how long a log write took, including its sync. The rates for saving and receiving snapshots adapt
-// to this latency.
+// LogSynced records how long the log took to append entries, including its sync. The rates for saving and receiving
+// snapshots adapt to this latency.
 func (s *Shared) LogSynced(took time.Duration) {
 	now := time.Now()
 	s.savePacer.observe(now, took)
