@@ -85,8 +85,7 @@ func WithTLS(server, client *tls.Config) Option {
 
 // WithTLSFunc is [WithTLS] with configurations that may change, roots included. The function is
 // called for each connection, and from time to time to see whether a certificate expires soon. The
-// calls are concurrent, and must return quickly. An error fails the connection. With [WithServer], it is also called
-// for each incoming stream and call.
+// calls are concurrent, and must return quickly. An error fails the connection.
 //
 // To change roots, first trust both the old and the new root, then change the certificates, and finally drop the old
 // root. Finish each step on all members before you begin the next. Existing connections last until one of their

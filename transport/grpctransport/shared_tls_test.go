@@ -181,6 +181,28 @@ func TestUnrelatedAuthoritiesAreNotEnforced(t *testing.T) {
 	}
 }
 
+func TestConnectionToASharedServerOutlastsItsAuthority(t *testing.T) {
+	old, later := certstest.Authority(t, nil, year), certstest.Authority(t, nil, year)
+	own := certstest.Member(t, later, "B")
+	var current atomic.Pointer[tls.Config]
+	current.Store(configOf(t, own, old, later))
+	b := open(t, local, withEchoServer(t, credentials.NewTLS(current.Load())),
+		WithTLSFunc(func() (_, _ *tls.Config, _ error) { return current.Load(), current.Load(), nil }))
+	meshtest.Member(t, b, "c", "B")
+	meshtest.Serving(t, b, meshtest.ChunkOf(1))
+	ofA := configOf(t, certstest.Member(t, old, "A"), old, later)
+	a := open(t, local, WithCluster("c"), WithTLS(ofA, ofA))
+	_, err := meshtest.Fetch(a, b.Addr())
+	require.NoError(t, err)
+
+	current.Store(configOf(t, own, later))
+
+	_, err = meshtest.Fetch(a, b.Addr())
+	require.NoError(t, err, "an existing connection is not verified again")
+	_, err = meshtest.Fetch(open(t, local, WithCluster("c"), WithTLS(ofA, ofA)), b.Addr())
+	require.ErrorContains(t, err, "the members' authorities", "a new connection with the same certificate")
+}
+
 func TestServerCredentialsAlwaysEnforceTheAuthorities(t *testing.T) {
 	members, clients := certstest.Authority(t, nil, year), certstest.Authority(t, nil, year)
 	dir := newTLSDir(t, certstest.Member(t, clients, "B"), members)

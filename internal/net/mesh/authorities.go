@@ -63,16 +63,23 @@ func (t *Transport) warnOfAuthorities() {
 // identifyIncoming is [Options.identify] for a peer that has dialed this process.
 func (t *Transport) identifyIncoming(state *tls.ConnectionState, cluster string) (identity, error) {
 	if t.o.SharesServer && t.o.TLS != nil && state != nil && len(state.PeerCertificates) > 0 {
-		var err error
-		if state, err = t.verifyMember(*state); err != nil {
-			return identity{}, fmt.Errorf("%w: %w", ErrIdentity, err)
+		chains, ok := t.verified.lookUp(state)
+		if !ok {
+			var err error
+			if chains, err = t.verifyMember(state); err != nil {
+				return identity{}, fmt.Errorf("%w: %w", ErrIdentity, err)
+			}
+			t.verified.add(state, chains)
 		}
+		narrowed := *state
+		narrowed.VerifiedChains = chains
+		state = &narrowed
 	}
 	return t.o.identify(state, cluster)
 }
 
-// verifyMember returns state with only those verified chains that lead to the transport's authorities.
-func (t *Transport) verifyMember(state tls.ConnectionState) (*tls.ConnectionState, error) {
+// verifyMember returns what replaces state.VerifiedChains: the chains that lead to the transport's authorities.
+func (t *Transport) verifyMember(state *tls.ConnectionState) ([][]*x509.Certificate, error) {
 	server, client, err := t.o.TLS()
 	if err != nil {
 		return nil, err
@@ -88,10 +95,10 @@ func (t *Transport) verifyMember(state tls.ConnectionState) (*tls.ConnectionStat
 		if refusal != nil {
 			continue
 		}
-		if len(state.VerifiedChains) > 0 {
-			state.VerifiedChains = paths
+		if len(state.VerifiedChains) == 0 {
+			return nil, nil // WithIdentity promises no chains if crypto/tls has verified none
 		}
-		return &state, nil
+		return paths, nil
 	}
 	// The decision depends on this process's own certificate, which a callback has not shown before the first dial.
 	if len(pools) > 0 && client.GetClientCertificate != nil && t.chosen.Load() == nil {
@@ -103,7 +110,7 @@ func (t *Transport) verifyMember(state tls.ConnectionState) (*tls.ConnectionStat
 		return nil, fmt.Errorf("the members' authorities don't accept it: %w", refusal)
 	}
 	t.warnOfAuthorities()
-	return &state, nil
+	return state.VerifiedChains, nil
 }
 
 // ShareFiles returns the source of the TLS configurations for a shared server that presents the certificate of

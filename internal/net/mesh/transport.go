@@ -35,6 +35,7 @@ type Transport struct {
 	warnedConnection  sync.Once
 	warnedConnections sync.Once
 	warnedAuthorities sync.Once
+	verified          verifiedConnections
 	// retries counts the recent calls of retrySoon, so that a burst of calls can share one reset of the reconnect
 	// backoff.
 	retries     atomic.Int64
