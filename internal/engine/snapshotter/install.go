@@ -197,7 +197,7 @@ func (i *install) advance(ctx context.Context) (over bool) {
 // opened prepares the store's handle for use, and lets [install.report] read its progress.
 func (i *install) opened(in snapshot.Installation) {
 	if store, ok := in.(overlappable); ok {
-		store.Overlap(i.snapshotter.o.Shared.newSHA256, i.snapshotter.o.Shared.logIsIdle)
+		store.Overlap(i.snapshotter.newSHA256, i.snapshotter.o.Shared.logIsIdle)
 	}
 	i.onDisk.Store(&in)
 }

@@ -35,6 +35,8 @@ type backgroundHash struct {
 	// logIsIdle reports whether Write may hash in the background. Beside a busy log, a snapshot is paced anyway, and would
 	// only take a second processor from the writes.
 	logIsIdle func() bool
+	// hashers starts the goroutine, which may outlast a canceled save or install.
+	hashers *sync.WaitGroup
 
 	mu sync.Mutex
 	// queue holds copies of the data that is not hashed yet. A piece stays in it while it is being hashed.
@@ -42,10 +44,12 @@ type backgroundHash struct {
 	dequeued sync.Cond
 }
 
-func (s *Shared) newSHA256() hash.Hash { return newBackgroundHash(sha256.New(), s.logIsIdle) }
+func (s *Snapshotter) newSHA256() hash.Hash {
+	return newBackgroundHash(sha256.New(), s.o.Shared.logIsIdle, &s.hashers)
+}
 
-func newBackgroundHash(inner hash.Hash, logIsIdle func() bool) *backgroundHash {
-	h := &backgroundHash{Hash: inner, logIsIdle: logIsIdle}
+func newBackgroundHash(inner hash.Hash, logIsIdle func() bool, hashers *sync.WaitGroup) *backgroundHash {
+	h := &backgroundHash{Hash: inner, logIsIdle: logIsIdle, hashers: hashers}
 	h.dequeued.L = &h.mu
 	return h
 }
@@ -89,7 +93,7 @@ func (h *backgroundHash) enqueue(piece []byte) {
 	defer h.mu.Unlock()
 	h.queue = append(h.queue, piece)
 	if len(h.queue) == 1 {
-		go h.drain(piece)
+		h.hashers.Go(func() { h.drain(piece) })
 	}
 }
 

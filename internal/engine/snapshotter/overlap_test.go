@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"hash"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -24,7 +25,7 @@ func TestBackgroundHashEqualsThePlainOne(t *testing.T) {
 	for seed := range uint64(4) {
 		r, noise := rand.New(rand.NewPCG(seed, 0)), rand.NewChaCha8([32]byte{byte(seed)})
 		mostlyIdle := func() bool { return r.IntN(4) > 0 }
-		got, want, buffer := newBackgroundHash(sha256.New(), mostlyIdle), sha256.New(), make([]byte, 3*hashPieceBytes)
+		got, want, buffer := newBackgroundHash(sha256.New(), mostlyIdle, new(sync.WaitGroup)), sha256.New(), make([]byte, 3*hashPieceBytes)
 		for range 30 {
 			p := buffer[:[]int{0, 1, hashPieceBytes, r.IntN(len(buffer))}[r.IntN(4)]]
 			noise.Read(p) // overwrites what the last Write was given
@@ -53,7 +54,7 @@ func (slowHash) Write(p []byte) (int, error) {
 func TestBackgroundHashHasABoundedQueue(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		idle := true
-		h := newBackgroundHash(slowHash{sha256.New()}, func() bool { return idle })
+		h := newBackgroundHash(slowHash{sha256.New()}, func() bool { return idle }, new(sync.WaitGroup))
 		piece, begun := make([]byte, hashPieceBytes), time.Now()
 		var written atomic.Int64
 		go func() {
@@ -73,6 +74,113 @@ func TestBackgroundHashHasABoundedQueue(t *testing.T) {
 		h.Write(piece)
 		require.Equal(t, (maxHashPieces+6)*time.Second, time.Since(begun), "nothing is queued beside a busy log")
 	})
+}
+
+// lateHash waits for a second before it hashes data that begins with lateMark.
+type lateHash struct{ hash.Hash }
+
+const lateMark = 1
+
+func (h lateHash) Write(p []byte) (int, error) {
+	if p[0] == lateMark {
+		<-time.After(time.Second)
+	}
+	return h.Hash.Write(p)
+}
+
+func TestNothingOvertakesTheQueueOfABackgroundHash(t *testing.T) {
+	for name, next := range map[string]struct {
+		bytes int
+		idle  bool
+	}{
+		"the sum":                   {0, true},
+		"a small write":             {1, true},
+		"another piece":             {hashPieceBytes, true},
+		"a piece beside a busy log": {hashPieceBytes, false},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			var hashers sync.WaitGroup
+			defer hashers.Wait()
+			idle, buffer := true, bytes.Repeat([]byte{lateMark}, hashPieceBytes)
+			got, want := newBackgroundHash(lateHash{sha256.New()}, func() bool { return idle }, &hashers), sha256.New()
+			got.Write(buffer)
+			want.Write(buffer)
+			synctest.Wait()
+			clear(buffer)
+			idle = next.idle
+			if next.bytes > 0 {
+				got.Write(buffer[:next.bytes])
+				want.Write(buffer[:next.bytes])
+			}
+			require.Equal(t, want.Sum(nil), got.Sum(nil))
+		})
+	}
+}
+
+// overlapSpy is a store whose writers and installations only record the arguments of Overlap.
+type overlapSpy struct {
+	snapshot.Store
+	*overlapCall
+}
+
+type overlapCall struct {
+	newSHA256 func() hash.Hash
+	logIsIdle func() bool
+}
+
+func (c *overlapCall) Overlap(newSHA256 func() hash.Hash, logIsIdle func() bool) {
+	*c = overlapCall{newSHA256, logIsIdle}
+}
+
+func (s overlapSpy) Create(meta raft.SnapshotMeta) (snapshot.Writer, error) {
+	w, err := s.Store.Create(meta)
+	return struct {
+		snapshot.Writer
+		*overlapCall
+	}{w, s.overlapCall}, err
+}
+
+func (s overlapSpy) Install(meta raft.SnapshotMeta) (snapshot.Installation, error) {
+	in, err := s.Store.Install(meta)
+	return struct {
+		snapshot.Installation
+		*overlapCall
+	}{in, s.overlapCall}, err
+}
+
+func TestHashOfAMemberFollowsItsLogAndEndsWithTheMember(t *testing.T) {
+	for name, begin := range map[string]func(*testing.T, *replica){
+		"save": func(t *testing.T, r *replica) { r.timeSave(t) },
+		"install": func(_ *testing.T, r *replica) {
+			r.Install(raft.Peer{ID: "q"}, raft.SnapshotMeta{Last: raft.LogID{Term: 1, Index: 2}})
+		},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			h, given, begun := newHost(t, 0), &overlapCall{}, time.Now()
+			// This cleanup runs after the one that waits for the member.
+			t.Cleanup(func() {
+				require.Equal(t, 3*time.Second, time.Since(begun), "the member waits for the pieces of an abandoned hash")
+			})
+			r := h.start(stateOf(0), snapshot.Policy{})
+			synctest.Wait()
+			r.o.Store = overlapSpy{r.o.Store, given}
+			begin(t, r)
+			synctest.Wait()
+			require.NotNil(t, given.newSHA256)
+			sum, piece := given.newSHA256().(*backgroundHash), make([]byte, hashPieceBytes)
+			sum.Hash = slowHash{sum.Hash}
+
+			h.LogSynced(time.Millisecond)
+			require.False(t, given.logIsIdle())
+			sum.Write(piece)
+			require.Equal(t, time.Second, time.Since(begun), "nothing is queued beside a busy log")
+
+			require.True(t, given.logIsIdle())
+			sum.Write(piece)
+			sum.Write(piece)
+			require.Equal(t, time.Second, time.Since(begun), "both pieces are queued")
+		})
+	}
 }
 
 func TestLogIsIdleUntilAnyGroupWrites(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -85,6 +86,8 @@ type Snapshotter struct {
 	server    server
 	trials    trials
 	verifier  task
+	// hashers counts the goroutines of each [backgroundHash] that the saver and the installer use.
+	hashers sync.WaitGroup
 }
 
 // New returns a member's snapshotter. The last argument describes the snapshot that the member started from, and is
@@ -122,6 +125,7 @@ func (s *Snapshotter) Wait() {
 		t.stop()
 		s.o.Shared.alarms.set(t, never)
 	}
+	s.hashers.Wait()
 }
 
 // errGoexit stops the member if user code calls runtime.Goexit on a snapshot goroutine.

@@ -102,7 +102,7 @@ func (s *Snapshotter) fill(w snapshot.Writer, cut *apply.Cut, p *pace) error {
 		defer paced.Pace(nil)
 	}
 	if store, ok := w.(overlappable); ok {
-		store.Overlap(s.o.Shared.newSHA256, s.o.Shared.logIsIdle)
+		store.Overlap(s.newSHA256, s.o.Shared.logIsIdle)
 	}
 	if sessions := cut.Sessions(); len(sessions) > 0 {
 		if err := w.AddSessions(sessions); err != nil {
