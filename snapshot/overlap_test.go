@@ -59,6 +59,38 @@ func TestLargeFileIsSyncedInStepsOnlyWhileTheLogIsIdle(t *testing.T) {
 	require.Empty(t, s.All())
 }
 
+func TestFailedSyncInStepsDiscardsTheInstall(t *testing.T) {
+	slow.Test(t)
+	source := mem(1)
+	from := open(t, source, "s")
+	meta := mustSave(t, source, from, at(1), state{"": noise(1, 21*chunk)})
+	for name, resumes := range map[string]bool{"new": false, "resumed": true} {
+		t.Run(name, func(t *testing.T) {
+			files := mem(2)
+			to := open(t, files, "s")
+			if resumes {
+				in, err := to.Install(meta)
+				require.NoError(t, err)
+				transfer(t, from, in, func(c fileChunk) bool { return c == fileChunk{0, 20} })
+				require.NoError(t, in.Close())
+			}
+			in, err := to.Install(meta)
+			require.NoError(t, err)
+			in.(overlappable).Overlap(sha256.New, func() bool { return true })
+			files.Fail(vfs.OpSyncData, 16*4+1, syscall.EIO)
+			for request, ok := in.NextRequest(); ok; request, ok = in.NextRequest() {
+				reply, _ := from.Serve(0, request, nil)
+				err = in.HandleReply(request, reply)
+			}
+			require.ErrorIs(t, err, syscall.EIO)
+			_, err = in.Commit()
+			require.ErrorIs(t, err, syscall.EIO)
+			require.NoError(t, in.Close())
+			require.Empty(t, list(t, files, "s"), "a later sync could succeed without the lost pages")
+		})
+	}
+}
+
 // contraryHash has another sum than SHA-256.
 type contraryHash struct{ hash.Hash }
 

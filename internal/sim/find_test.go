@@ -34,7 +34,7 @@ const (
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
-		nodeMutants, clientMutants, retryMutants, filterMutants, poolMutants, roomMutants, protectionMutants())
+		nodeMutants, clientMutants, retryMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants())
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -76,6 +76,10 @@ func TestMutants(t *testing.T) {
 	t.Run("pool", func(t *testing.T) {
 		failSeeded(t, list, poolMutants, "../../typed/internal/checkpoint", "ChangesOfAllGroups")
 	})
+	t.Run("hash", func(t *testing.T) {
+		failSeeded(t, list, hashMutants, "../engine/snapshotter", "NothingOvertakesTheQueue")
+	})
+	t.Run("steps", func(t *testing.T) { failSeeded(t, list, stepMutants, "../../snapshot", "FailedSyncInSteps/new") })
 	t.Run("filter", func(t *testing.T) {
 		failSeeded(t, list, filterMutants, "../../typed/internal/btree", "FilterHidesNoDuplicate")
 	})
