@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -26,6 +27,24 @@ func TestLongUpgrade(t *testing.T) {
 	})
 }
 
+// TestLongLargeSnapshotOfAnIdleGroup sends a snapshot from a release to this checkout, and back. Only a member whose log
+// has been idle for a second hashes in the background, and syncs a file after each 16 MiB.
+func TestLongLargeSnapshotOfAnIdleGroup(t *testing.T) {
+	long(t)
+	recentReleases(t, withRequests, func(t *testing.T, r release) {
+		old, current := buildVersions(t, r, "member")
+		members := membersOf("", newProcesses(t, 3, "--noise", "17")...)
+		u := &upgrade{t: t, old: old, new: current, members: members, idleBeforeSnapshot: 1200 * time.Millisecond}
+		a, b, c := members[0], members[1], members[2]
+		a.start(current)
+		b.start(old)
+		c.start(old)
+		u.begin()
+		u.catchUpBySnapshot(a, b)
+		u.catchUpBySnapshot(b, a)
+	})
+}
+
 // upgrade is one group, and the clients that know its state.
 type upgrade struct {
 	t        *testing.T
@@ -34,6 +53,8 @@ type upgrade struct {
 	digests  sync.Map
 	plain    *client
 	once     *client // its session lasts through all versions, snapshots and backups
+	// idleBeforeSnapshot is how long restartBehindTheLog sends no command before it asks for a snapshot.
+	idleBeforeSnapshot time.Duration
 }
 
 func (u *upgrade) run() {
@@ -201,6 +222,7 @@ func (u *upgrade) restartBehindTheLog(m, leader *member) {
 		needed := leader.status().Log.Last + 1
 		eventually(u.t, "the leader compacts its log", func() error {
 			u.verify()
+			time.Sleep(u.idleBeforeSnapshot)
 			leader.operate(u.other(leader), "snapshot")
 			if leader.status().Log.First <= needed {
 				return errors.New("it still has the entries that the follower needs")

@@ -12,6 +12,7 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"strconv"
@@ -51,7 +52,9 @@ func (c *counters) describe(name string) string {
 // Snapshot pads the state, so that it is sent in several chunks.
 func (c *counters) Snapshot() (fsm.Saver, error) {
 	state, err := json.Marshal(c)
-	return fsm.Bytes(append(state, make([]byte, 3<<19)...)), err
+	padding := make([]byte, 3<<19+*noise<<20)
+	rand.NewChaCha8([32]byte{}).Read(padding[3<<19:])
+	return fsm.Bytes(append(state, padding...)), err
 }
 
 func (c *counters) Restore(r fsm.SnapshotReader) error {
@@ -67,6 +70,7 @@ var (
 	addr    = flag.String("addr", "", "address for members")
 	clients = flag.String("http", "", "address for clients")
 	peers   = flag.String("peers", "", "the first voters")
+	noise   = flag.Int("noise", 0, "MiB of random bytes to add to each snapshot")
 
 	logger    = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	everybody = admin.WithAuthorize(func(*http.Request) error { return nil })
