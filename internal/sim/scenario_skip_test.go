@@ -216,6 +216,13 @@ func TestScenarioSkipIsAbandoned(t *testing.T) {
 	})
 }
 
+// In this seed, a message of an old term is the leader's first input after the time for its skip has run out.
+func TestScenarioOnlyATickAbandonsASkip(t *testing.T) {
+	if r := Run(Config{Seed: 1798875420, FollowerCommit: true, Trials: true, RememberCommit: true}); r.Failure != nil {
+		t.Error(r.Failure)
+	}
+}
+
 // A voter of release 9 is down during a skip with a gap, and catches up from a snapshot.
 func TestScenarioOldVoterMissesAGap(t *testing.T) {
 	play(t, 3, func(c *Cluster) {
