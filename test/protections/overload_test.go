@@ -85,11 +85,21 @@ func (v *overload) unfairness(o *outcome) (found []string) {
 		longestGap += shutOutMargin
 	}
 	for i, at := range successes[1:] {
-		if at-successes[i] > longestGap {
-			return append(found, fmt.Sprintf("the users are shut out from %v to %v", rounded(successes[i]), rounded(at)))
+		if from := v.userWaitsFrom(successes[i], o); at-from > longestGap {
+			return append(found, fmt.Sprintf("the users are shut out from %v to %v", rounded(from), rounded(at)))
 		}
 	}
 	return found
+}
+
+// userWaitsFrom returns the first moment since the given one at which a user is waiting for a call. Nobody is shut out before that.
+func (v *overload) userWaitsFrom(since time.Duration, o *outcome) time.Duration {
+	for i, c := range v.calls {
+		if c.source == steadyCalls && c.at+o.Calls[i].Took > since {
+			return max(c.at, since)
+		}
+	}
+	return v.traffic.lasts
 }
 
 // failures compares counts, because chance decides which calls an overload fails. In a flood, what the job gets is taken from the
