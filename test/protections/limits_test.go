@@ -77,6 +77,30 @@ func (w *workload) isBesideImport(c call, o *outcome) bool {
 	return w.bulk != nil && c.at >= w.bulk.at && c.at <= o.ImportEnded
 }
 
+// takesTurnsWithImport reports whether the limit "An import takes turns" applies to a call.
+func (w *workload) takesTurnsWithImport(c call, o *outcome) bool {
+	var known checkers.History
+	isHasty := c.deadline > 0 && c.deadline < leastDeadlineBesideImport
+	return known.Excuse(checkers.ImportTakesTurns, w.isBesideImport(c, o) && isHasty)
+}
+
+// withLimitOfRelease returns the outcome of a release with the delay that "An import takes turns" allows, if the release itself fails
+// calls by that limit. Chance then decides which of them fail.
+func (w *workload) withLimitOfRelease(released *outcome) *outcome {
+	allowed, failsAny := *released, false
+	allowed.Calls = slices.Clone(released.Calls)
+	for i, c := range w.calls {
+		if w.takesTurnsWithImport(c, released) {
+			allowed.Calls[i].Took += window
+			failsAny = failsAny || released.Calls[i].failed()
+		}
+	}
+	if !failsAny {
+		return released
+	}
+	return &allowed
+}
+
 // withLimits returns the baseline with the delays that the two limits allow in o.
 func (w *workload) withLimits(o, baseline *outcome) *outcome {
 	var known checkers.History
@@ -87,8 +111,7 @@ func (w *workload) withLimits(o, baseline *outcome) *outcome {
 		if known.Excuse(checkers.CheapBurst, c.source == burstCalls && w.burstLooksLikeOverload()) {
 			r.Took += min(extraRoundTrips*max(r.Took, window/4), 2*second)
 		}
-		isHasty := c.deadline > 0 && c.deadline < leastDeadlineBesideImport
-		if known.Excuse(checkers.ImportTakesTurns, w.isBesideImport(c, o) && isHasty) {
+		if w.takesTurnsWithImport(c, o) {
 			// The call may wait for one more window of rows.
 			r.Took += window
 		}

@@ -55,7 +55,13 @@ func TestLongLastRelease(t *testing.T) {
 			now := inBubble(t, s.playByDefault)
 			r.note("%v\nnow: %v", s, now)
 			var own report
-			own.compare("release "+commit, s, now, func() *outcome { return playReleased(t, program, seed, i) })
+			own.compare("release "+commit, s, now, func() *outcome {
+				released := playReleased(t, program, seed, i)
+				if w, ok := s.(*workload); ok && !*strictFlag {
+					return w.withLimitOfRelease(released)
+				}
+				return released
+			})
 			r.lines = append(r.lines, own.lines...)
 			if w, ok := s.(*workload); ok && w.stop == nil && w.electsAnyway(t, now, &own) {
 				r.note("this workload causes an election, whatever the protections do")
