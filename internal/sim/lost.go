@@ -79,6 +79,8 @@ func (c *Cluster) emptyRemoved() {
 			m.loseDisk(raft.Configuration{}, &episode{})
 		case c.worksWithout(m):
 			m.stopForGood()
+		default:
+			m.MissedDowngrade = true // the group may still need its vote
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// These scenarios stall a group within the limits that docs/LIMITS.md states.
+// These scenarios meet the limits that docs/LIMITS.md states.
 
 func TestScenarioSeedsThatMeetALimit(t *testing.T) {
 	slow.Test(t)
@@ -24,6 +24,8 @@ func TestScenarioSeedsThatMeetALimit(t *testing.T) {
 		{Config{Seed: 1799005110, FollowerCommit: true, Trials: true, RememberCommit: true}, checkers.WitnessAtLimit},
 		// During a restore, one voter is gone, another needs a snapshot, and the leader's snapshot is damaged.
 		{Config{Seed: 1798804258, FollowerCommit: true}, checkers.StateWithheld},
+		// A removed member keeps its data through a downgrade, and the group then gets another ID.
+		{Config{Seed: 1756716180135080}, checkers.SecondLife},
 	} {
 		t.Run(fmt.Sprint(x.config.Seed), func(t *testing.T) {
 			x.config.OneGroup = true

@@ -31,6 +31,8 @@ type Member struct {
 	Hostile bool
 	// OtherPeers is set if the member was ever started with initial peers that differ from the group's.
 	OtherPeers bool
+	// MissedDowngrade is set if the member ever kept its data while it was removed and a downgrade dropped the group's ID.
+	MissedDowngrade bool
 	// startedAs is the incarnation (data directory ID) that the member had when it last started.
 	startedAs uint64
 	// proposed is the size of the commands that were proposed in this step.
