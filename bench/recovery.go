@@ -70,7 +70,7 @@ func runRecovery(o options, out, progress io.Writer) (err error) {
 	}
 	if o.json != "-" {
 		where.idle = min(where.idle, idleShare())
-		err = section{name: "recovery", text: where.String() + "\n" + r.table() + r.notes(), details: r.ratios()}.show(o, out)
+		err = r.section(where).show(o, out)
 	}
 	if r.leftOut > 0 {
 		err = errors.Join(err, fmt.Errorf("%d measurements have failed %d times each, and are left out", r.leftOut, tries))

@@ -80,9 +80,29 @@ func (r *recoveryRun) cell(rounds []recoveryResult) string {
 	return text + fmt.Sprintf("; p99 %.1f → %.1f ms", before/1000, during/1000)
 }
 
-func (r *recoveryRun) table() string {
-	header := []string{"operation"}
+// section returns the report. The manual has one table for the local disk and one for volumes, both without the baseline.
+func (r *recoveryRun) section(where circumstances) section {
+	var current, older []string
 	for _, system := range r.o.systems {
+		if system == systems.NameBaseline || system == systems.NameBaselineTCP {
+			older = append(older, system)
+		} else {
+			current = append(current, system)
+		}
+	}
+	s := section{name: "recovery", text: where.String() + "\n" + r.table(current) + r.notes(), details: r.ratios()}
+	if len(r.o.dirs) == members {
+		s.name = "recovery-volumes"
+	}
+	if len(older) > 0 {
+		s.details = "\n" + r.table(older) + s.details
+	}
+	return s
+}
+
+func (r *recoveryRun) table(names []string) string {
+	header := []string{"operation"}
+	for _, system := range names {
 		if system == systems.NameEtcd {
 			system += ", with our adapter"
 		}
@@ -92,7 +112,7 @@ func (r *recoveryRun) table() string {
 	for _, step := range r.steps() {
 		partLabel, hasPart := firstLabels[step.Operation]
 		row, partRow := []string{r.label(step)}, []string{partLabel}
-		for _, system := range r.o.systems {
+		for _, system := range names {
 			rounds := r.rounds(step, system)
 			if len(rounds) == 0 {
 				row, partRow = append(row, "failed"), append(partRow, "")

@@ -69,7 +69,10 @@ func TestRecoveryTableHasMediansAndNamesFailures(t *testing.T) {
 |---|---|---|
 | replace a member with 100 MiB, busy | 2.00 s (52 MB/s); p99 1.5 → 2.0 ms | 4.00 s (26 MB/s); p99 1.5 → 4.0 ms |
 | of that, until the state is restored | 1.00 s (105 MB/s) | 2.00 s (52 MB/s) |
-`, r.table())
+`, r.table(r.o.systems))
+	s := r.section(circumstances{})
+	require.NotContains(t, s.text, systems.NameBaselineTCP)
+	require.Contains(t, s.details, r.table([]string{systems.NameBaselineTCP}))
 	require.Contains(t, r.ratios(), "| replace a member with 100 MiB, busy | 2.00 |\n")
 	require.Contains(t, r.notes(), "- jraft-tcp: the leader has changed\n")
 }

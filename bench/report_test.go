@@ -17,7 +17,10 @@ func TestTheManualHasAPlaceForEachSection(t *testing.T) {
 	text, err := os.ReadFile("../docs/PERFORMANCE.md")
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(page, text, 0o644))
-	for _, name := range []string{"peers", "volumes", "slow", "servers", "sustain", "groups", "regions", "forwarding", "latency", "refill", "compression"} {
+	for _, name := range []string{
+		"peers", "volumes", "slow", "servers", "sustain", "groups", "regions", "forwarding", "latency", "refill", "compression",
+		"recovery", "recovery-volumes",
+	} {
 		require.NoError(t, section{name: name, text: "new\n"}.write(docs))
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
