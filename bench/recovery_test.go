@@ -85,7 +85,8 @@ func TestRecoveryKeepsOtherResultsWhenOneSystemFails(t *testing.T) {
 	err := run(args, nil, &out, io.Discard)
 
 	require.ErrorContains(t, err, "failed 3 times")
-	require.Regexp(t, `save 2 MiB, idle \| [\d.]+ s [^|]*\| failed \|\n`, out.String())
+	require.Regexp(t, `save 2 MiB, idle \| [\d.]+ s [^|]*\|\n`, out.String())
+	require.Contains(t, out.String(), "save 2 MiB, idle | failed |\n")
 	require.Equal(t, tries, strings.Count(out.String(), "\n- baseline: "))
 }
 
