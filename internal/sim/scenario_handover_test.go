@@ -151,7 +151,14 @@ func TestScenarioSlownessOfALeadersJob(t *testing.T) {
 		}
 		pause := r.draw.Between(8*time.Second, 25*time.Second)
 		for job := range 4 {
-			r.check(slowLeader(15*time.Second) || job == 0, callersGain, "job %d is canceled, although the first handover has not helped", job)
+			began := r.now
+			stayed := slowLeader(15 * time.Second)
+			// A priority may take the leadership back before a whole measurement has covered the job. That is no handover, and
+			// the job must then finish on that member.
+			if !stayed && r.now-began < 2*time.Second && r.favored && r.elect() == r.first {
+				stayed = slowLeader(15 * time.Second)
+			}
+			r.check(stayed || job == 0, callersGain, "job %d is canceled, although the first handover has not helped", job)
 			r.load(pause, nil)
 		}
 		r.check(!slowLeader(75*time.Second), recoversPace, "a leader that stays slow has not handed over")
