@@ -80,7 +80,7 @@ func (c *Cluster) emptyRemoved() {
 		case c.worksWithout(m):
 			m.stopForGood()
 		default:
-			m.MissedDowngrade = true // the group may still need its vote
+			m.MissedDowngrade = true // without m, the group might lack a quorum
 		}
 	}
 }

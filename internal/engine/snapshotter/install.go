@@ -269,8 +269,8 @@ func (i *install) onReply(r reply) {
 		i.throttled = wait > 0
 	}
 	i.buffers = append(i.buffers, r.buffer[:0])
-	// A failed request is common, but a reply that the store rejects means damage, or a full or failing disk. The next
-	// attempt begins with requests that succeed, so that install would never count as stuck.
+	// A failed request is common, but a reply that the store rejects means damage, or a full or failing disk. Warn of
+	// that at once: each new attempt begins with requests that succeed, so the install would never count as stuck.
 	err := i.machine.Err()
 	rejected := r.err == nil && !errors.Is(err, snapshot.ErrGone)
 	if rejected || (i.machine.Stuck() && !i.throttled) {

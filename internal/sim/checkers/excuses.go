@@ -17,8 +17,8 @@ const (
 	// they would bootstrap a second group.
 	SecondFounding
 	// SecondLife makes the simulator wipe removed members after a library downgrade. The downgrade can change the
-	// group's unique ID, so they would appear to be from another group. One that can't be wiped may be reported as such
-	// (invariant I40).
+	// group's unique ID, so they would appear to be from another group. If the simulator can't wipe a removed member,
+	// a status may report that member as belonging to another group (invariant I40).
 	SecondLife
 	// UnnoticedRollback restricts a simulated member that restarts from an old copy of its data: it may talk only to a
 	// leader that can detect the lost entries.

@@ -31,7 +31,7 @@ type Member struct {
 	Hostile bool
 	// OtherPeers is set if the member was ever started with initial peers that differ from the group's.
 	OtherPeers bool
-	// MissedDowngrade is set if the member ever kept its data while it was removed and a downgrade dropped the group's ID.
+	// MissedDowngrade is set if a downgrade dropped the group's ID while this member was removed, and still had its data.
 	MissedDowngrade bool
 	// startedAs is the incarnation (data directory ID) that the member had when it last started.
 	startedAs uint64
