@@ -19,7 +19,7 @@ type Work struct {
 
 	// Blocked is the part of Busy in which the state machine may have waited for a query.
 	Blocked time.Duration
-	// Batches is the number of batches that have begun, and Batched is the number of their entries.
+	// Batches is the number of batches that are applied at least in part, and Batched is the number of their entries.
 	Batches, Batched uint64
 	// InOneCall is set if the state machine gets each batch in one call of ApplyBatch.
 	InOneCall bool
@@ -96,7 +96,7 @@ func (w *Work) totals() totals {
 type window struct {
 	totals
 	at time.Duration
-	// batch is the mean number of entries in the latest batches that have begun.
+	// batch is the mean number of entries in the latest batches.
 	batch float64
 	// earlier is the index at which the previous measurement began.
 	earlier raft.Index

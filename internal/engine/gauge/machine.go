@@ -30,13 +30,15 @@ type Machine struct {
 	mu sync.Mutex
 	// busy is the duration of the finished batches.
 	busy time.Duration
-	// batches counts the batches that have begun, and batched counts their entries.
+	// batches counts the finished batches, and batched counts their entries.
 	batches, batched uint64
 	// applying is set during a batch, which has begun at begunAt, after the entry with the index after. Queries read it without mu.
 	applying atomic.Bool
 	begunAt  time.Duration
 	after    raft.Index
-	stalls   stallFilter
+	// size is the number of entries in that batch.
+	size   uint64
+	stalls stallFilter
 	// fixed is nil unless the state machine applies each batch in one call.
 	fixed *regression
 }
@@ -56,9 +58,7 @@ func (m *Machine) BeginBatch(at time.Duration, applied raft.Index, entries int) 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.applying.Store(true)
-	m.begunAt, m.after = at, applied
-	m.batches++
-	m.batched += uint64(entries)
+	m.begunAt, m.after, m.size = at, applied, uint64(entries)
 	m.queries.beginStep(at)
 }
 
@@ -69,6 +69,8 @@ func (m *Machine) EndBatch(took time.Duration, applied raft.Index) {
 	m.applying.Store(false)
 	m.queries.endStep(m.begunAt + took)
 	m.busy += took
+	m.batches++
+	m.batched += m.size
 	if applied <= m.after {
 		return
 	}
@@ -84,12 +86,17 @@ func (m *Machine) EndBatch(took time.Duration, applied raft.Index) {
 func (m *Machine) Totals(now time.Duration, applied raft.Index) speed.Work {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	w := speed.Work{Count: uint64(applied), Batches: m.batches, Batched: m.batched}
 	var present time.Duration
 	if m.applying.Load() {
 		present = max(now-m.begunAt, 0)
+		// The size of a batch counts no sooner than its entries. Otherwise it would be taken for that of the previous batch.
+		if applied > m.after {
+			w.Batches++
+			w.Batched += m.size
+		}
 	}
-	w := speed.Work{Busy: m.busy + present, Count: uint64(applied), Batches: m.batches, Batched: m.batched}
-	w.Blocked = m.queries.waitedUntil(now)
+	w.Busy, w.Blocked = m.busy+present, m.queries.waitedUntil(now)
 	if m.kind == Typed {
 		w.Busy, w.Count = m.uses.CommandTotals()
 		return w

@@ -100,6 +100,24 @@ func TestUnfinishedBatchCounts(t *testing.T) {
 	require.Equal(t, speed.Work{Busy: time.Second, Count: 1, Batches: 1, Batched: 100, InOneCall: true}, a.work())
 }
 
+// Callers that wait for a slow commit form two crowds, so that small and large batches take turns.
+func TestDelayOfBatchesThatDifferInSize(t *testing.T) {
+	const commit = 300 * ms
+	a, own := newApplier(), new(speed.Own)
+	for i := range 10 {
+		entries := []int{1, 15}[i%2]
+		a.begin(entries)
+		a.clock += commit / 2
+		own.Measure(a.clock, time.Second, speed.Reading{Machine: a.work(), Applied: a.applied}, nil)
+		if i > 0 {
+			require.Equal(t, commit, own.Speed[speed.Machine].Delay, "batch %d", i)
+		}
+		a.clock += commit / 2
+		a.applied += raft.Index(entries)
+		a.end()
+	}
+}
+
 func TestSingleLongBatchIsAStall(t *testing.T) {
 	a := newApplier()
 	for range 50 {
