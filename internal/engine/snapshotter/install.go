@@ -72,7 +72,7 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 	ctx, cancel := context.WithCancel(ctx)
 	i := &install{snapshotter: s, source: from,
 		machine: member.NewInstall(from.meta, s.installer.last),
-		replies: make(chan reply), log: s.log.With("last", from.meta.Last.String(),
+		replies: make(chan reply, 1), log: s.log.With("last", from.meta.Last.String(),
 			"from", string(from.peer.ID))}
 	s.installer.last = i.machine
 	i.log.Info("raft: installing a snapshot", "bytes", from.meta.Bytes)
@@ -131,7 +131,8 @@ type install struct {
 	onDisk atomic.Pointer[snapshot.Installation]
 	// work is set while the install is busy or blocked on this machine. It is nil while the install waits for a reply
 	// from the snapshot's sender.
-	work     atomic.Pointer[work]
+	work atomic.Pointer[work]
+	// replies has room for one reply, so that [install.newSHA256] can see whether one is waiting.
 	replies  chan reply
 	inFlight int // the number of unanswered requests
 	buffers  [][]byte
@@ -197,7 +198,7 @@ func (i *install) advance(ctx context.Context) (over bool) {
 // opened prepares the store's handle for use, and lets [install.report] read its progress.
 func (i *install) opened(in snapshot.Installation) {
 	if store, ok := in.(overlappable); ok {
-		store.Overlap(i.snapshotter.newSHA256, i.snapshotter.o.Shared.logIsIdle)
+		store.Overlap(i.newSHA256, i.snapshotter.o.Shared.logIsIdle)
 	}
 	i.onDisk.Store(&in)
 }

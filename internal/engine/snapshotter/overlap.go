@@ -32,9 +32,9 @@ var hashPieces = sync.Pool{New: func() any { return new([hashPieceBytes]byte) }}
 type backgroundHash struct {
 	// Hash does the computing. While the queue is not empty, only [backgroundHash.drain] may use it.
 	hash.Hash
-	// logIsIdle reports whether Write may hash in the background. Beside a busy log, a snapshot is paced anyway, and would
-	// only take a second processor from the writes.
-	logIsIdle func() bool
+	// isUnpaced reports whether Write may hash in the background. A snapshot that is paced would gain nothing, and only take
+	// a second processor from the writes.
+	isUnpaced func() bool
 	// hashers starts the goroutine, which may outlast a canceled save or install.
 	hashers *sync.WaitGroup
 
@@ -48,15 +48,22 @@ func (s *Snapshotter) newSHA256() hash.Hash {
 	return newBackgroundHash(sha256.New(), s.o.Shared.logIsIdle, &s.hashers)
 }
 
-func newBackgroundHash(inner hash.Hash, logIsIdle func() bool, hashers *sync.WaitGroup) *backgroundHash {
-	h := &backgroundHash{Hash: inner, logIsIdle: logIsIdle, hashers: hashers}
+// newSHA256 returns a hash that computes in the background only while the next chunk is waiting. The log of a member that
+// installs a snapshot is idle even in a busy group, whose leader paces the transfer.
+func (i *install) newSHA256() hash.Hash {
+	s := i.snapshotter
+	return newBackgroundHash(sha256.New(), func() bool { return len(i.replies) > 0 && s.o.Shared.logIsIdle() }, &s.hashers)
+}
+
+func newBackgroundHash(inner hash.Hash, isUnpaced func() bool, hashers *sync.WaitGroup) *backgroundHash {
+	h := &backgroundHash{Hash: inner, isUnpaced: isUnpaced, hashers: hashers}
 	h.dequeued.L = &h.mu
 	return h
 }
 
-// Write queues a copy of p, and blocks while the queue is full. It hashes p by itself if the log is busy, or if p is small.
+// Write queues a copy of p, and blocks while the queue is full. It hashes p by itself if the snapshot is paced, or if p is small.
 func (h *backgroundHash) Write(p []byte) (int, error) {
-	if len(p) < hashPieceBytes || !h.logIsIdle() {
+	if len(p) < hashPieceBytes || !h.isUnpaced() {
 		h.awaitAtMost(0)
 		return h.Hash.Write(p)
 	}

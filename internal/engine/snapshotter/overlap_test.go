@@ -151,8 +151,13 @@ func (s overlapSpy) Install(meta raft.SnapshotMeta) (snapshot.Installation, erro
 func TestHashOfAMemberFollowsItsLogAndEndsWithTheMember(t *testing.T) {
 	for name, begin := range map[string]func(*testing.T, *replica){
 		"save": func(t *testing.T, r *replica) { r.timeSave(t) },
-		"install": func(_ *testing.T, r *replica) {
-			r.Install(raft.Peer{ID: "q"}, raft.SnapshotMeta{Last: raft.LogID{Term: 1, Index: 2}})
+		"install whose next chunk is waiting": func(t *testing.T, r *replica) {
+			in, err := r.o.Store.Install(raft.SnapshotMeta{Last: raft.LogID{Term: 1, Index: 2}})
+			require.NoError(t, err)
+			i := &install{snapshotter: r.Snapshotter, replies: make(chan reply, 1)}
+			i.replies <- reply{}
+			i.opened(in)
+			require.NoError(t, in.Close())
 		},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
@@ -179,6 +184,64 @@ func TestHashOfAMemberFollowsItsLogAndEndsWithTheMember(t *testing.T) {
 			sum.Write(piece)
 			sum.Write(piece)
 			require.Equal(t, time.Second, time.Since(begun), "both pieces are queued")
+		})
+	}
+}
+
+// countingStore counts the pieces that its installations hash in the background. Each piece takes a millisecond.
+type countingStore struct {
+	snapshot.Store
+	inBackground *atomic.Int64
+}
+
+func (s countingStore) Install(meta raft.SnapshotMeta) (snapshot.Installation, error) {
+	in, err := s.Store.Install(meta)
+	return countingInstallation{in, s.inBackground}, err
+}
+
+type countingInstallation struct {
+	snapshot.Installation
+	inBackground *atomic.Int64
+}
+
+func (in countingInstallation) Overlap(newSHA256 func() hash.Hash, logIsIdle func() bool) {
+	in.Installation.(overlappable).Overlap(func() hash.Hash {
+		outer := newSHA256().(*backgroundHash)
+		outer.Hash = countingHash{outer.Hash, outer, in.inBackground}
+		return outer
+	}, logIsIdle)
+}
+
+type countingHash struct {
+	hash.Hash
+	outer        *backgroundHash
+	inBackground *atomic.Int64
+}
+
+func (h countingHash) Write(p []byte) (int, error) {
+	<-time.After(time.Millisecond)
+	h.outer.mu.Lock()
+	defer h.outer.mu.Unlock()
+	if len(h.outer.queue) > 0 {
+		h.inBackground.Add(1)
+	}
+	return h.Hash.Write(p)
+}
+
+// If the members share processors, a second busy goroutine delays the leader's commits, and the leader lowers the rate.
+func TestInstallHashesInTheBackgroundOnlyIfTheSenderIsAhead(t *testing.T) {
+	for sendersLimit, inBackground := range map[int64]bool{-1: true, minTransferRate: false} {
+		bubble.Test(t, func(t *testing.T) {
+			var pieces atomic.Int64
+			r := newHost(t, 0).start(stateOf(0), snapshot.Policy{})
+			r.source = newHost(t, sendersLimit).start(stateOf(6<<20), snapshot.Policy{})
+			r.source.timeSave(t)
+			synctest.Wait()
+			r.o.Store = countingStore{r.o.Store, &pieces}
+			r.Install(raft.Peer{ID: "q"}, r.source.o.Store.All()[0])
+			pass(time.Second)
+			require.True(t, r.hasSnapshot())
+			require.Equal(t, inBackground, pieces.Load() > 0, "at a limit of %d", sendersLimit)
 		})
 	}
 }
