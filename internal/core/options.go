@@ -175,6 +175,9 @@ func (c *Core) SetTimeouts(now time.Duration, t Timeouts) {
 			l.checkAt = now + t.Election
 		}
 	}
+	if t.Election < c.o.ElectionTimeout {
+		c.shortenPauses(float64(t.Election) / float64(c.o.ElectionTimeout))
+	}
 	c.o.ElectionTimeout, c.o.HeartbeatInterval = t.Election, t.Heartbeat
 	c.o.SuspicionTimeout = t.Suspicion
 	c.wall.Retime(t.Election)
@@ -182,6 +185,15 @@ func (c *Core) SetTimeouts(now time.Duration, t Timeouts) {
 	c.detector.retime(now, &c.o, &c.times, c.drawTimeout())
 	if c.candidacy.reason == noLeader {
 		c.askWithin(c.drawTimeout())
+	}
+}
+
+// shortenPauses scales what remains of the pauses between attempts, which last many election timeouts.
+func (c *Core) shortenPauses(by float64) {
+	for _, until := range []*time.Duration{&c.autoTransfer.notUntil, &c.skipPausedUntil, &c.saveAgainAt} {
+		if *until > c.now {
+			*until = c.now + time.Duration(float64(*until-c.now)*by)
+		}
 	}
 }
 

@@ -250,6 +250,26 @@ func TestAutomaticTransferBacksOffAfterACancellation(t *testing.T) {
 	require.Equal(t, Leader, c.member("b").role)
 }
 
+// An operator has raised the election timeout during an incident, and lowers it afterwards.
+func TestPauseOfAutomaticTransfersShrinksWithTheElectionTimeout(t *testing.T) {
+	c := prioritized(t, 0, 10, 0)
+	c.lose = only[*message.TimeoutNow]
+	a := c.elect("a")
+	for a.leading.transfer.to == "" {
+		c.pass(testHeartbeat)
+	}
+	usual, raised := a.Timeouts(), a.Timeouts()
+	raised.Election *= 30
+	a.SetTimeouts(c.now, raised)
+	require.Equal(t, raft.PeerID("a"), a.hand("a").To)
+	c.lose = nil
+	a.SetTimeouts(c.now, usual)
+	c.pass(a.times.autoTransferPause - testElection)
+	require.Equal(t, Leader, a.role)
+	c.pass(2 * testElection)
+	require.Equal(t, Leader, c.member("b").role)
+}
+
 func TestWithoutPrioritiesNothingChanges(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")
