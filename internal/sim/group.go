@@ -160,12 +160,12 @@ func (c *Cluster) oneMoreChange(conf *raft.Configuration, which, who float64) (e
 	return edits
 }
 
-// bestLeads reports whether no voter has a higher priority than the leader.
-func (c *Cluster) bestLeads() bool {
+// bestLeads reports whether no voter has a higher priority than the leader, apart from the given ones.
+func (c *Cluster) bestLeads(except ...raft.PeerID) bool {
 	l := c.leader()
 	self, _ := l.Status.Configuration.Peer(l.ID)
 	for _, p := range l.Status.Configuration.Voters {
-		if p.Priority > self.Priority {
+		if p.Priority > self.Priority && !slices.Contains(except, p.ID) {
 			return false
 		}
 	}

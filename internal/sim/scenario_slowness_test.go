@@ -253,3 +253,11 @@ func TestScenarioSlownessKeepsNoGroupAwake(t *testing.T) {
 	slow.Test(t)
 	slownessSeeds(t, sample(5), func(uint64) Config { return Config{SlowAfter: 5, Script: (*Cluster).hosts} })
 }
+
+// In this seed, a group falls asleep while its voter with the highest priority counts as slow.
+func TestScenarioSleepingLeaderDoesNotWaitForASlowVoter(t *testing.T) {
+	slow.Test(t)
+	if f := Run(Config{Seed: 605286318, SlowAfter: 5, Script: (*Cluster).hosts}).Failure; f != nil {
+		t.Error(f)
+	}
+}
