@@ -238,7 +238,7 @@ func (s *site) staysAwake(g *Cluster) string {
 			return fmt.Sprintf("m%d sleeps, and awaits the answer to a probe", m.Index)
 		}
 		// A quiescent member must have no timer set, unless it is a leader waiting to hand over to a higher-priority
-		// voter. A voter that it remembers as slow is measured again only at the group's next use.
+		// voter. The leader does not wait for a voter that was slow, because a sleeping group measures no speeds.
 		yields := m == g.leader() && !g.bestLeads(m.machine.Facts().Seen.WasSlow...)
 		if at := m.machine.Deadline(); len(s.out) == 0 && (at != core.Never) != yields {
 			return fmt.Sprintf("the next turn of m%d is due in %v", m.Index, at-m.clock())

@@ -90,7 +90,8 @@ func (m *Machine) Totals(now time.Duration, applied raft.Index) speed.Work {
 	var present time.Duration
 	if m.applying.Load() {
 		present = max(now-m.begunAt, 0)
-		// The size of a batch counts no sooner than its entries. Otherwise it would be taken for that of the previous batch.
+		// Count the present batch only once one of its entries is applied. Otherwise package speed would multiply the previous
+		// batch's time for an entry by the size of this batch.
 		if applied > m.after {
 			w.Batches++
 			w.Batched += m.size
