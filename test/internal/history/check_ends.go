@@ -106,13 +106,16 @@ func (r *run) flaw(g *group) string {
 	return ""
 }
 
-// endFaults restarts and reconnects all machines, and waits for running commands. It removes machines whose replicas
-// were moved away, and adds new ones as needed.
+// endFaults restarts and reconnects all machines, makes room on their disks, and waits for running commands. It removes
+// machines whose replicas were moved away, and adds new ones as needed.
 func (r *run) endFaults() {
 	r.noteUndecided()
 	r.logf("the faults end")
 	r.restore(filter(r.machines, (*machine).exists))
 	r.healLinks()
+	for _, m := range r.machines {
+		r.makeRoom(m)
+	}
 	if r.Directed {
 		r.resume()
 	}

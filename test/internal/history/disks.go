@@ -236,11 +236,19 @@ func (r *run) fillDisk(d dice) bool {
 	pick(d, []func(dice) bool{restart, r.drain, r.drain, r.loseMachine, r.reuseName, r.restoreBackup})(d)
 	r.pause(d.upTo(DeadAfter + verdictDelay))
 	r.checkMembersRun(m)
+	r.makeRoom(m)
+	return true
+}
+
+// makeRoom ends the fault of fillDisk, if the machine has it.
+func (r *run) makeRoom(m *machine) {
+	if m.fullSince.IsZero() {
+		return
+	}
 	r.logf("the disk of %s has room", m.ID)
 	m.Volume.setFree(ampleSpace)
 	m.fullSince = time.Time{}
 	r.markChanged(m)
-	return true
 }
 
 // switchStorage restarts a machine with its states in the other place, and sometimes takes that back at once.
