@@ -76,7 +76,8 @@ func viewOf(n *node.Node) balance.Group {
 	c := &s.Configuration
 	g := balance.Group{ID: s.Group, Leader: s.Leader.ID, Term: s.Term, Life: c.Life, Index: c.Index,
 		Changing: c.Joint() || c.Index > s.Commit || s.PendingChange != nil,
-		Recovery: balance.RecoveryOf(c), Version: c.Version}
+		Recovery: balance.RecoveryOf(c), Version: c.Version,
+		Origin: c.Origin, Tentative: bridge.OperationOf(n).IsTentative(c.Life)}
 	for _, p := range c.Members() {
 		g.Members = append(g.Members,
 			balance.Member{ID: p.ID, Addr: p.Addr, Priority: p.Priority, Learner: !c.IsVoter(p.ID)})

@@ -12,6 +12,7 @@ import (
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/placement"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // Nobody tells such a replica that the members of its former group have been upgraded.
@@ -50,6 +51,61 @@ func TestLeftoverReplicaDoesNotBlockAnUpgrade(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The first leader's life ID was never committed, and nobody tells it of the one that its successor has drawn.
+func TestReplacedFirstLeaderIsALeftover(t *testing.T) {
+	slow.Test(t)
+	for name, cleanUp := range map[string]func(*testing.T, *fleet){
+		"rebalance": func(t *testing.T, f *fleet) {
+			f.run(f.Rebalance(t.Context()))
+			f.requireWhole()
+		},
+		"delete": func(t *testing.T, f *fleet) {
+			delete(f.written, "g0")
+			f.run(f.DeleteGroup(t.Context(), "g0"))
+			f.requireGone("g0")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withEmptyFleet(t, func(t *testing.T, f *fleet) {
+				f.boot("a", "b", "c", "d")
+				first := f.loseFirstLeader("g0", "a", "b", "c")
+				settle()
+				f.write("g0")
+				f.run(f.Move(t.Context(), "g0", first, "d"))
+				time.Sleep(time.Minute) // the leader stops trying to tell the removed member
+				f.Boot(first)
+				settle()
+				life := f.Member(first, "g0").Status().Configuration.Life
+				require.NotContains(t, []uint64{0, f.Leader("g0").Status().Configuration.Life}, life)
+				cleanUp(t, f)
+			})
+		})
+	}
+}
+
+// loseFirstLeader founds a group, and kills its first leader when only that member has the life ID.
+func (f *fleet) loseFirstLeader(g raft.GroupID, voters ...raft.PeerID) raft.PeerID {
+	setLinks := func(l transport.Link) {
+		for _, from := range f.Peers(voters...) {
+			for _, to := range f.Peers(voters...) {
+				f.Net.SetLink(from.Addr, to.Addr, l)
+			}
+		}
+	}
+	const delay = 20 * time.Millisecond
+	setLinks(transport.Link{DelayMin: delay, DelayMax: delay})
+	f.Found(g, voters...)
+	for f.Leader(g) == nil {
+		time.Sleep(time.Millisecond)
+	}
+	first := f.Leader(g).Status().ID
+	setLinks(transport.Link{Cut: true})
+	time.Sleep(2 * delay)
+	f.Kill(first)
+	setLinks(transport.Link{})
+	return first
 }
 
 // The deletion would be done in name only, and end the group at some later rebalance.

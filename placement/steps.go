@@ -222,6 +222,7 @@ func (j *job) delete(ctx context.Context, g *balance.Group, id raft.PeerID) erro
 	}
 	j.phase("deleting the data on " + string(id))
 	q := basis(g, id)
+	q.Set("life", fmt.Sprint(j.processes.LifeOn(g, id)))
 	if recovery := j.processes.Recovery(g, id); recovery != "" {
 		q.Set("recovery", recovery)
 	}

@@ -31,6 +31,8 @@ type Status struct {
 	// Superseded is set if this member bootstrapped a group, and abandoned it on learning that the group already
 	// existed.
 	Superseded bool
+	// Tentative is set while another leader may still replace the life ID in Configuration; see group_identity.go.
+	Tentative bool
 	// Relocated lists the members that answer at addresses other than the configured ones.
 	Relocated []raft.Peer
 	// RolledBack is set if, at any time since the start, the log lacked entries that this member had acknowledged.
@@ -166,8 +168,8 @@ func (c *Core) Status() Status {
 	s := Status{
 		Situation: c.situation(), Vote: c.tail.HardState().Vote, Incarnation: c.incarnation(),
 		WasCurrent: c.wasCurrent, ChecksUnknownPeer: c.peerCheck.asked,
-		AcceptedUnknown: c.acceptedUnknown,
-		RolledBack:      c.rolledBack, Superseded: c.superseded(),
+		AcceptedUnknown: c.acceptedUnknown, Tentative: c.tentativeFrom() != 0,
+		RolledBack: c.rolledBack, Superseded: c.superseded(),
 		Relocated: c.addresses.RelocatedIn(c.configuration()),
 		First:     c.tail.First(), Last: c.tail.Last(), Durable: c.tail.Durable(),
 		Committed: c.box.Commit(), Applied: c.applied, Configuration: *c.configuration(),

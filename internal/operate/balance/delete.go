@@ -22,8 +22,9 @@ func (c Cluster) DeleteGroup(id raft.GroupID) (Plan, error) {
 	p.purge("")
 	lives, holders := c.lives(id, notices)
 	g := p.find(id)
+	stands := func(life uint64) bool { return g == nil || !g.hasReplaced(life) }
 	switch {
-	case len(lives) > 1 && len(holders) > 0, g != nil && g.forked:
+	case len(filter(lives, stands)) > 1 && len(holders) > 0, g != nil && g.forked:
 		return Plan{}, errForked
 	case len(lives) == 0 && !notices.Names(id):
 		return Plan{}, ErrNoGroup

@@ -61,6 +61,10 @@ type Group struct {
 	Life    uint64       `json:"life,omitempty,string"`
 	Index   raft.Index   `json:"configuration_index,omitempty"`
 	Members []Member     `json:"members,omitempty"`
+	// Origin is the checksum of the group's initial peers. Tentative is true until the replica knows that Life is committed.
+	// Earlier releases omit both.
+	Origin    uint32 `json:"origin,omitempty"`
+	Tentative bool   `json:"tentative,omitempty"`
 	// Version is the application version that the group's configuration records. Earlier releases of this library don't
 	// report it.
 	Version uint32 `json:"version,omitempty"`

@@ -17,7 +17,7 @@ type views map[raft.PeerID]*Group
 func (v views) split() bool {
 	for id, own := range v {
 		for otherID, other := range v {
-			if own.Life != 0 && other.Life != 0 && own.Life != other.Life {
+			if own.Life != 0 && other.Life != 0 && own.Life != other.Life && !own.yields(other) && !other.yields(own) {
 				return true
 			}
 			if _, known := other.Member(id); !known && v.viable(id) && v.viable(otherID) {
@@ -26,6 +26,26 @@ func (v views) split() bool {
 		}
 	}
 	return false
+}
+
+// yields reports whether the replica would give up its life ID for that of the other's group, as the Raft core does. A
+// first leader that fails before its ID is committed keeps that ID until it hears from its successor. If it is replaced
+// meanwhile, it never does. Such a replica has no command, so it is a leftover like any other.
+func (g *Group) yields(other *Group) bool { return g.Tentative && g.Origin == other.Origin }
+
+// hasReplaced reports whether a replica keeps a life ID that g has replaced.
+func (g *group) hasReplaced(life uint64) bool {
+	return life != g.Life && slices.ContainsFunc(g.holders, func(id raft.PeerID) bool {
+		return g.views[id].Life == life && g.views[id].yields(&g.Group)
+	})
+}
+
+// LifeOn returns the life ID that g's replica on the given process must have, as a precondition for deleting it.
+func (c Cluster) LifeOn(g *Group, on raft.PeerID) uint64 {
+	if view := c[on].view(g.ID); view != nil && view.yields(g) {
+		return view.Life
+	}
+	return g.Life
 }
 
 // viable reports whether the replica on process id could be part of a working group: it leads, or a majority of its

@@ -20,6 +20,7 @@ func TestSplit(t *testing.T) {
 	joint.Changing = true
 	for name, v := range map[string]views{
 		"two lives":          {"a": {Life: 1}, "b": {Life: 2}},
+		"another origin":     {"a": {Life: 1, Origin: 1}, "b": {Life: 2, Origin: 2, Tentative: true}},
 		"two leaders":        {"a": led, "b": view(1, "b", "abc")},
 		"before an election": {"a": led, "b": old, "c": old},
 	} {
@@ -29,6 +30,7 @@ func TestSplit(t *testing.T) {
 		"leftovers":       {"a": led, "b": old, "c": view(5, "a", "acd")},
 		"removed at once": {"a": view(3, "a", "a"), "b": joint, "c": joint},
 		"a former leader": {"a": led, "d": view(9, "d", "ade")},
+		"a first leader":  {"a": {Life: 1, Origin: 1}, "b": {Life: 2, Origin: 1, Tentative: true}},
 		"an empty one":    {"a": led, "b": {}},
 	} {
 		require.False(t, v.split(), name)
