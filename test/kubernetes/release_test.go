@@ -203,7 +203,7 @@ func (r *release) report() {
 	if r.Failed() {
 		out, _ := r.try("kubectl get pods; kubectl exec queue-0 -- raftctl members; " +
 			"kubectl logs --prefix --tail=20 " + pods)
-		r.Log(out)
+		fmt.Fprintln(&r.table, out) // .ci/run drops the other lines of a long output
 	}
 	for line := range strings.Lines(r.table.String()) {
 		fmt.Printf("=== %-18s %s", r.namespace, line)
