@@ -52,7 +52,7 @@ type Meter struct {
 
 	// Only the applier's goroutine uses the remaining fields.
 
-	previous, current sample
+	previous, current tally
 	// currentAge is the running time that the current sample covers, including the overhead.
 	currentAge time.Duration
 	// lastCost is the cost of one command in the latest run that was no stall.
@@ -74,6 +74,21 @@ type sample struct {
 func (s sample) plus(t sample) sample { return sample{s.commands + t.commands, s.took + t.took} }
 
 func (s sample) mean() time.Duration { return s.took / time.Duration(s.commands) }
+
+// tally is the sample of a number of runs.
+type tally struct {
+	sample
+	runs int64
+}
+
+// without returns t as if each run had been shorter by the overhead. Runs that have taken no more than that are forgotten.
+func (t tally) without(overhead time.Duration) tally {
+	t.took -= time.Duration(t.runs) * overhead
+	if t.took <= 0 {
+		return tally{}
+	}
+	return t
+}
 
 // Stride returns how many calls of the state machine's Apply method may be recorded as one run.
 func (m *Meter) Stride() int {
@@ -165,18 +180,18 @@ func (m *Meter) add(run sample, overhead time.Duration) {
 	least := min(run.took, m.lastCost/2*time.Duration(run.commands))
 	run.took = max(run.took-overhead, least)
 	m.lastCost = run.mean()
-	m.current = m.current.plus(run)
-	mean := unlessQuick(m.previous.plus(m.current).mean())
+	m.current = tally{m.current.plus(run), m.current.runs + 1}
+	mean := unlessQuick(m.previous.plus(m.current.sample).mean())
 	m.mean.Store(int64(mean))
 	m.latest.Store(int64(unlessQuick(max(m.lastCost, m.stalls.suspicion()))))
 	if mean == 0 {
 		// Forget the quick commands, so that their number does not hide the next slow one.
-		m.previous, m.current, m.currentAge = sample{}, sample{}, 0
+		m.previous, m.current, m.currentAge = tally{}, tally{}, 0
 		return
 	}
 	m.busy.Add(int64(run.took))
 	if m.currentAge >= meterPeriod {
-		m.previous, m.current, m.currentAge = m.current, sample{}, 0
+		m.previous, m.current, m.currentAge = m.current, tally{}, 0
 	}
 }
 
@@ -207,7 +222,8 @@ func (m *Meter) learnOverhead(batch sample) time.Duration {
 	// But slow commands don't explain a time that every batch so far has taken, even a small one. The earlier samples have counted it by mistake.
 	if certain := min(m.apparentOverhead, m.shortest.took); certain > overhead && m.shortest.commands < maxProbeCalls {
 		overhead = certain
-		m.previous, m.current, m.lastCost, m.stalls = sample{}, sample{}, 0, stallDetector{}
+		m.previous, m.current = m.previous.without(certain), m.current.without(certain)
+		m.lastCost, m.stalls = max(m.lastCost-certain, 0), stallDetector{}
 	}
 	// A comparison fails if the commands of its batches differ. But for a far larger batch, the time of the shortest one is
 	// either overhead, or a small error.

@@ -66,6 +66,19 @@ func TestMeterKeepsTheOverheadIfCommandsDiffer(t *testing.T) {
 	require.InDelta(t, 12*ms, m.Cost(m.now), float64(ms))
 }
 
+// An estimate of 0 would let all waiting calls into the log.
+func TestMeterRemembersSlowCommandsWhenItLearnsTheOverhead(t *testing.T) {
+	for _, overhead := range []time.Duration{ms, 20 * ms, 100 * ms} {
+		m := newClockedMeter()
+		for range 10 {
+			m.batch(7, overhead, 90*ms)
+		}
+		m.batch(1, overhead, 0)
+		m.batch(2, overhead, 0)
+		require.Greater(t, m.Cost(m.now), 45*ms, "overhead %v", overhead)
+	}
+}
+
 func TestMeterTakesNoLargeBatchForOverhead(t *testing.T) {
 	m := newClockedMeter()
 	m.batch(500, 0, ms)
