@@ -95,12 +95,22 @@ func complaints(log string) []string {
 	return lines[:min(len(lines), 3)]
 }
 
+// lateSurvey matches the warning that UPGRADING names under "Rolling back". The sender has not heard of the rollback yet.
+var lateSurvey = regexp.MustCompile(`.*refused a message.*unknown kind of message: 23".*`)
+
 func (p *process) start(v version) {
+	rollsBack := p.version.name == "new" && v.name == "old"
 	p.version = v
 	name := p.String()
 	run := launch.Start(p.t, name, exec.Command(v.service, p.args...))
 	p.running = run
-	p.t.Cleanup(func() { assert.Empty(p.t, complaints(run.Log()), "in the log of %s", name) })
+	p.t.Cleanup(func() {
+		log := run.Log()
+		if rollsBack {
+			log = lateSurvey.ReplaceAllString(log, "")
+		}
+		assert.Empty(p.t, complaints(log), "in the log of %s", name)
+	})
 }
 
 func (p *process) shutDown() {
