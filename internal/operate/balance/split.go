@@ -28,7 +28,7 @@ func (v views) split() bool {
 	return false
 }
 
-// yields reports whether the replica would give up its life ID for that of the other's group, as the Raft core does. A
+// yields reports whether the replica g would give up its life ID for that of the replica other, as the Raft core does. A
 // first leader that fails before its ID is committed keeps that ID until it hears from its successor. If it is replaced
 // meanwhile, it never does. Such a replica has no command, so it is a leftover like any other.
 func (g *Group) yields(other *Group) bool { return g.Tentative && g.Origin == other.Origin }
