@@ -89,9 +89,6 @@ type Agent struct {
 	waiting    string
 	// keptOut is set if the leader's last reply said that this removed member may not rejoin.
 	keptOut bool
-	// added tracks new members that may not know yet that this leader has added them. The key is the member's data
-	// directory ID, and the value is the configuration's log index.
-	added map[uint64]raft.Index
 
 	missedLeader string // the address of a leader that this machine can't reach; see handover.go
 	// missedFrom is the discovery round in which the leader was first found unreachable.
@@ -179,10 +176,7 @@ func (a *Agent) Observe(m Member) error {
 		r.Copy != a.record.Copy {
 		err = cmp.Or(err, a.save(r))
 	}
-	if i := a.ownListing(); i > a.record.Joined {
-		err = cmp.Or(err, a.saveMembership(nil, i))
-	}
-	return err
+	return cmp.Or(err, a.saveMembership(Record{Joined: a.ownListing(), Added: a.additions()}))
 }
 
 // recordWithIdentity returns the agent's record, updated with the group's IDs from the member's configuration. The
@@ -349,7 +343,9 @@ func (a *Agent) processReply(c *Card) error {
 	if err := a.learn(&c.Record); err != nil || !a.record.Exists {
 		return err
 	}
-	return a.saveMembership(a.departuresOf(c), c.Lists)
+	told := a.membershipOf(c)
+	told.Joined = c.Lists
+	return a.saveMembership(told)
 }
 
 func (a *Agent) callNextRound(addr string) {
@@ -381,7 +377,7 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 		a.callNextRound(c.Addr)
 		a.attempt = attempt{wait: bootstrapWaitRounds}
 	}
-	c.Joined = max(c.Joined, a.added[c.Dir])
+	c.Joined = max(c.Joined, a.record.Added[c.Dir])
 	at := slices.IndexFunc(a.callers, func(k caller) bool { return k.ID == c.ID })
 	if at >= 0 {
 		a.callers[at] = caller{c, a.round, applies}
@@ -391,12 +387,12 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	a.noteLeaving(&c)
 	err := a.vote(&c)
 	if a.leads() {
-		// Save the member removals that the sender reports. Ignore errors, so that it gets a reply even if the disk is
-		// full.
-		_ = a.saveMembership(a.departuresOf(&c), 0)
+		// Save the additions and removals that the sender reports. Ignore errors, so that it gets a reply even if the
+		// disk is full.
+		_ = a.saveMembership(a.membershipOf(&c))
 	}
 	reply := a.card()
-	reply.Lists, reply.StaysOut = max(a.listing(c.ID), a.added[c.Dir]), a.staysOut(&c)
+	reply.Lists, reply.StaysOut = max(a.listing(c.ID), a.record.Added[c.Dir]), a.staysOut(&c)
 	reply.Omits = a.omission(&c)
 	for i := range a.callers {
 		if other := &a.callers[i].Card; a.shouldMeet(&c, other) {
@@ -432,14 +428,6 @@ func (a *Agent) Applicants() (list []raft.Peer) {
 // Dismiss removes peers from the queue of machines that ask to join. After a membership change, call [Agent.Observe]
 // and then Dismiss. A machine that asks again goes to the back of the queue.
 func (a *Agent) Dismiss(peers []raft.Peer) {
-	for i := range a.callers {
-		if c := &a.callers[i]; slices.Contains(peers, c.Peer()) && a.listed(c.Peer()) {
-			if a.added == nil || len(a.added) == maxCallers {
-				a.added = map[uint64]raft.Index{}
-			}
-			a.added[c.Dir] = a.listing(c.ID)
-		}
-	}
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool {
 		return slices.Contains(peers, c.Peer())
 	})

@@ -152,7 +152,10 @@ func TestLargestCardFitsIntoARequest(t *testing.T) {
 	for i := range raft.Index(2 * maxDepartures) {
 		id := raft.PeerID(fmt.Sprintf("%0*d", raft.MaxIDBytes, i))
 		require.NoError(t, a.NoteDead([]raft.Peer{{ID: id}}, 1<<62+i))
+		require.NoError(t, a.saveMembership(Record{Added: map[uint64]raft.Index{1<<63 + uint64(i): 1<<62 + i}}))
 	}
+	require.Len(t, a.record.Added, maxAdditions)
+	require.Contains(t, a.record.Added, uint64(1<<63+2*maxDepartures-1), "the newest addition")
 	require.Len(t, a.record.Dead, maxDepartures)
 	require.Equal(t, raft.Index(1<<62+maxDepartures), a.record.Dead[maxDepartures-1].Index)
 	require.Less(t, len(Encode(a.card())), 32<<10, "half of transport.MaxRequestBytes")
@@ -177,6 +180,47 @@ func TestMemberThatIsRemovedAtOnceStaysOut(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, reply.StaysOut)
 	require.Empty(t, leader.Applicants())
+}
+
+// The new member stops before it hears that it was added. Another leader removes it at an operator's request.
+func TestMemberThatMissedItsAdditionStaysOut(t *testing.T) {
+	first, next, late := raft.Peer{ID: "b", Addr: "b:1"}, raft.Peer{ID: "c", Addr: "c:1"}, raft.Peer{ID: "a", Addr: "a:1"}
+	start := func(self raft.Peer, r Record) *Agent {
+		a, err := New(Options{Self: self, Save: func(Record) error { return nil }}, r)
+		require.NoError(t, err)
+		return a
+	}
+	observe := func(a *Agent, leader raft.Peer, index, commit raft.Index, learners ...raft.Peer) {
+		require.NoError(t, a.Observe(Member{Leader: leader, Commit: commit, Configuration: raft.Configuration{
+			Index: index, Voters: []raft.Peer{first, next}, Learners: learners,
+		}}))
+	}
+	applies := func(leader *Agent, dir uint64) bool {
+		reply, err := leader.Answer(Card{Record: Record{ID: late.ID, Dir: dir}, Addr: late.Addr, Running: true}, true)
+		require.NoError(t, err)
+		require.Equal(t, reply.StaysOut, len(leader.Applicants()) == 0)
+		return !reply.StaysOut
+	}
+	for name, committed := range map[string]raft.Index{"committed": 5, "lost": 4} {
+		leader, follower := start(first, Record{ID: "b", Exists: true}), start(next, Record{ID: "c", Exists: true})
+		observe(leader, first, 4, 4)
+		require.True(t, applies(leader, 7))
+		observe(leader, first, 5, committed, late)
+		observe(follower, first, 5, committed, late)
+		request, to := follower.Begin(nil)
+		require.Equal(t, []string{first.Addr}, to)
+		reply, err := leader.Answer(request, false)
+		require.NoError(t, err)
+		_, err = follower.End(map[string]Card{first.Addr: reply})
+		require.NoError(t, err)
+
+		saved, err := Decode[Record](Encode(follower.record))
+		require.NoError(t, err)
+		successor := start(next, saved)
+		observe(successor, next, 9, 9)
+		require.Equal(t, name == "lost", applies(successor, 7), "the addition was %s", name)
+		require.True(t, applies(successor, 8), "a machine with an empty directory is new")
+	}
 }
 
 // Earlier releases refuse version 2, and would ignore the key.

@@ -73,6 +73,9 @@ type Record struct {
 	// Dead lists the members that were removed automatically, newest first. Unlike members that an operator has
 	// removed, they may rejoin.
 	Dead []Departure `json:"dead,omitempty"`
+	// Added has the value of Joined for the newest members, by the ID of their data directory. A machine that stops just
+	// after a leader has added it does not know that it was a member.
+	Added map[uint64]raft.Index `json:"added,omitempty"`
 }
 
 func (r *Record) settled() bool { return r.Exists || len(r.Chosen) > 0 }
@@ -192,7 +195,7 @@ func Decode[T encodable](b []byte) (v T, err error) {
 
 func (r Record) check() error {
 	return errors.Join(r.ID.Validate(), r.Promised.check(), checkFounders(r.Value),
-		checkFounders(r.Chosen), checkDepartures(r.Dead))
+		checkFounders(r.Chosen), checkDepartures(r.Dead), checkAdditions(r.Added))
 }
 
 func (c Card) check() error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/jraft-go/jraft/raft"
@@ -12,8 +13,8 @@ import (
 // A removed member may rejoin only if there is a [Departure] record for it. The leader saves that record before the
 // autopilot removes a dead member. A removal by an operator leaves no record, so it is permanent.
 //
-// After each membership change, every follower merges its departure records with the leader's. Losing the records is
-// safe: at worst, a machine that could have rejoined stays out.
+// After each membership change, every follower merges its records of departures and additions with the leader's. Losing
+// the departures is safe: at worst, a machine that could have rejoined stays out.
 
 // A member can ask the leader to remove it. The leader then saves a [Departure] record, which lets the machine rejoin
 // after a restart.
@@ -74,15 +75,47 @@ func (a *Agent) NoteDead(dead []raft.Peer, index raft.Index) error {
 	for _, p := range dead {
 		list = append(list, Departure{p.ID, index})
 	}
-	return a.saveMembership(list, 0)
+	return a.saveMembership(Record{Dead: list})
 }
 
-// saveMembership merges its arguments into Record.Dead and Record.Joined, keeping the highest indexes. It writes any
-// change to disk.
-func (a *Agent) saveMembership(dead []Departure, joined raft.Index) error {
+// maxAdditions limits how many new members a machine remembers in Record.Added. The oldest are dropped.
+const maxAdditions = 64
+
+// additions returns the entries of Record.Added for the applicants that this leader has just added.
+func (a *Agent) additions() map[uint64]raft.Index {
+	added := map[uint64]raft.Index{}
+	for i := range a.callers {
+		if c := &a.callers[i]; a.listed(c.Peer()) && a.listing(c.ID) != 0 {
+			added[c.Dir] = a.listing(c.ID)
+		}
+	}
+	return added
+}
+
+// mergeAdditions returns the newest entries of two values of Record.Added. It changes neither, because cards share them.
+func mergeAdditions(own, told map[uint64]raft.Index) map[uint64]raft.Index {
+	if len(told) == 0 {
+		return own
+	}
+	all := maps.Clone(told)
+	for dir, index := range own {
+		all[dir] = max(all[dir], index)
+	}
+	dirs := slices.SortedFunc(maps.Keys(all), func(x, y uint64) int {
+		return cmp.Or(cmp.Compare(all[y], all[x]), cmp.Compare(x, y))
+	})
+	for _, dir := range dirs[min(len(dirs), maxAdditions):] {
+		delete(all, dir)
+	}
+	return all
+}
+
+// saveMembership merges the fields Joined, Dead and Added of told into the agent's record, keeping the highest indexes.
+// It writes any change to disk.
+func (a *Agent) saveMembership(told Record) error {
 	r := a.record
-	r.Joined, r.Dead = max(r.Joined, joined), nil
-	all := slices.Concat(a.record.Dead, dead)
+	r.Joined, r.Added, r.Dead = max(r.Joined, told.Joined), mergeAdditions(r.Added, told.Added), nil
+	all := slices.Concat(a.record.Dead, told.Dead)
 	slices.SortFunc(all, func(x, y Departure) int {
 		return cmp.Or(cmp.Compare(y.Index, x.Index), cmp.Compare(x.ID, y.ID))
 	})
@@ -92,19 +125,19 @@ func (a *Agent) saveMembership(dead []Departure, joined raft.Index) error {
 			r.Dead = append(r.Dead, d)
 		}
 	}
-	if r.Joined == a.record.Joined && slices.Equal(r.Dead, a.record.Dead) {
+	if r.Joined == a.record.Joined && slices.Equal(r.Dead, a.record.Dead) && maps.Equal(r.Added, a.record.Added) {
 		return nil
 	}
 	return a.save(r)
 }
 
-// departuresOf returns the member removals that a peer reports in c. It returns nil if the peer may belong to another
-// group, whose log indexes mean nothing here.
-func (a *Agent) departuresOf(c *Card) []Departure {
+// membershipOf returns the additions and removals that a peer reports in c. It returns none if the peer may belong to
+// another group, whose log indexes mean nothing here.
+func (a *Agent) membershipOf(c *Card) Record {
 	if c.Life != a.record.Life {
-		return nil
+		return Record{}
 	}
-	return c.Dead
+	return Record{Dead: c.Dead, Added: c.Added}
 }
 
 // listing returns the index of the current configuration if id is a member of it, and otherwise 0. It also returns 0 on
@@ -148,4 +181,11 @@ func checkDepartures(list []Departure) (err error) {
 		err = errors.Join(err, d.ID.Validate())
 	}
 	return err
+}
+
+func checkAdditions(added map[uint64]raft.Index) error {
+	if len(added) > maxAdditions {
+		return fmt.Errorf("%d additions, the limit is %d", len(added), maxAdditions)
+	}
+	return nil
 }
