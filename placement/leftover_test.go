@@ -66,6 +66,26 @@ func TestReplacedFirstLeaderIsALeftover(t *testing.T) {
 			f.run(f.DeleteGroup(t.Context(), "g0"))
 			f.requireGone("g0")
 		},
+		"delete without its former peers": func(t *testing.T, f *fleet) {
+			f.boot("e", "f")
+			targets := []raft.PeerID{"e", "f"}
+			for _, p := range f.Leader("g0").Status().Configuration.Voters {
+				if p.ID != "d" {
+					f.run(f.Move(t.Context(), "g0", p.ID, targets[0]))
+					f.Kill(p.ID)
+					targets = targets[1:]
+				}
+			}
+			life := f.Leader("g0").Status().Configuration.Life
+			delete(f.written, "g0")
+			plan, err := f.DeleteGroup(t.Context(), "g0")
+			require.NoError(t, err)
+			for _, s := range plan.Steps {
+				require.Equal(t, life, s.Life, "%v", s)
+			}
+			f.run(plan, nil)
+			f.requireGone("g0")
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withEmptyFleet(t, func(t *testing.T, f *fleet) {

@@ -244,7 +244,7 @@ func (j *job) purge(ctx context.Context, id raft.PeerID, life uint64) error {
 		return nil
 	}
 	j.phase("deleting the data on " + string(id))
-	end := &balance.Group{Life: life, Term: math.MaxInt64, Index: math.MaxInt64}
+	end := &balance.Group{Life: j.processes.LifeToPurge(j.group, life, id), Term: math.MaxInt64, Index: math.MaxInt64}
 	return j.post(ctx, id, "placement/delete", basis(end, id), &struct{}{})
 }
 

@@ -33,6 +33,10 @@ func (c Cluster) DeleteGroup(id raft.GroupID) (Plan, error) {
 			return Plan{}, err
 		}
 	}
+	if g != nil && !g.Tentative {
+		// A replaced ID can no longer win an election, so it needs no record of its deletion. Purging its replica is enough.
+		lives = filter(lives, stands)
+	}
 	for _, life := range lives {
 		if err := c.CheckDeletion(id, life, c.TakesDeletions); err != nil {
 			return Plan{}, err

@@ -3,6 +3,7 @@ package balance
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/jraft-go/jraft/raft"
@@ -46,6 +47,16 @@ func (c Cluster) LifeOn(g *Group, on raft.PeerID) uint64 {
 		return view.Life
 	}
 	return g.Life
+}
+
+// LifeToPurge is [Cluster.LifeOn] for the deleted group with the given name and life ID.
+func (c Cluster) LifeToPurge(id raft.GroupID, life uint64, on raft.PeerID) uint64 {
+	for _, p := range slices.Sorted(maps.Keys(c)) {
+		if view := c[p].view(id); view != nil && view.Life == life {
+			return c.LifeOn(view, on)
+		}
+	}
+	return life
 }
 
 // viable reports whether the replica on process id could be part of a working group: it leads, or a majority of its
