@@ -416,7 +416,7 @@ func (a *Agent) shouldMeet(c, other *Card) bool {
 
 // Applicants returns the machines that ask to be added to the group, oldest first.
 func (a *Agent) Applicants() (list []raft.Peer) {
-	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool { return a.listed(c.Peer()) })
+	a.dismiss(a.listed)
 	for i := range a.callers {
 		if c := &a.callers[i]; c.applies && c.Running && !a.staysOut(&c.Card) {
 			list = append(list, c.Peer())
@@ -428,7 +428,18 @@ func (a *Agent) Applicants() (list []raft.Peer) {
 // Dismiss removes peers from the queue of machines that ask to join. After a membership change, call [Agent.Observe]
 // and then Dismiss. A machine that asks again goes to the back of the queue.
 func (a *Agent) Dismiss(peers []raft.Peer) {
+	a.dismiss(func(p raft.Peer) bool { return slices.Contains(peers, p) })
+}
+
+// dismiss ends the applications of the matching callers, and forgets those callers. But a leader remembers a new member
+// until it has recorded the addition, because the commit may come late, and a save may fail.
+func (a *Agent) dismiss(matches func(raft.Peer) bool) {
+	for i := range a.callers {
+		c := &a.callers[i]
+		c.applies = c.applies && !matches(c.Peer())
+	}
 	a.callers = slices.DeleteFunc(a.callers, func(c caller) bool {
-		return slices.Contains(peers, c.Peer())
+		unrecorded := a.leads() && a.listed(c.Peer()) && a.record.Added[c.Dir] < a.member.Configuration.Index
+		return matches(c.Peer()) && !unrecorded
 	})
 }

@@ -223,6 +223,39 @@ func TestMemberThatMissedItsAdditionStaysOut(t *testing.T) {
 	}
 }
 
+func TestLeaderRecordsAnAdditionAsSoonAsItCan(t *testing.T) {
+	boss, late := raft.Peer{ID: "b", Addr: "b:1"}, raft.Peer{ID: "a", Addr: "a:1"}
+	card := Card{Record: Record{ID: late.ID, Dir: 7}, Addr: late.Addr, Running: true}
+	for name, first := range map[string]struct {
+		commit raft.Index
+		save   error
+	}{"a late commit": {4, nil}, "a failed save": {5, errors.New("the disk is full")}} {
+		var failure error
+		leader, err := New(Options{Self: boss, Save: func(Record) error { return failure }}, Record{ID: "b", Exists: true})
+		require.NoError(t, err)
+		observe := func(index, commit raft.Index, learners ...raft.Peer) {
+			conf := raft.Configuration{Index: index, Voters: []raft.Peer{boss}, Learners: learners}
+			require.ErrorIs(t, leader.Observe(Member{Leader: boss, Commit: commit, Configuration: conf}), failure)
+		}
+		observe(4, 4)
+		_, err = leader.Answer(card, true)
+		require.NoError(t, err)
+		failure = first.save
+		observe(5, first.commit, late)
+		leader.Dismiss([]raft.Peer{late})
+		require.Empty(t, leader.Applicants(), name)
+
+		failure = nil
+		observe(5, 5, late)
+		require.Empty(t, leader.Applicants(), name)
+		require.Empty(t, leader.callers, name)
+		observe(9, 9)
+		reply, err := leader.Answer(card, true)
+		require.NoError(t, err)
+		require.True(t, reply.StaysOut, name)
+	}
+}
+
 // Earlier releases refuse version 2, and would ignore the key.
 func TestEncodingsWithAWitnessHaveVersion2(t *testing.T) {
 	founders := []Founder{{"a", "a:1", 1, false}, {"b", "b:1", 1, false}, {"w", "w:1", 1, true}}
