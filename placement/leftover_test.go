@@ -73,6 +73,7 @@ func TestReplacedFirstLeaderIsALeftover(t *testing.T) {
 				if p.ID != "d" {
 					f.run(f.Move(t.Context(), "g0", p.ID, targets[0]))
 					f.Kill(p.ID)
+					settle()
 					targets = targets[1:]
 				}
 			}
