@@ -16,7 +16,7 @@ type Operation struct {
 	// RecentlySlow returns the members that a Node has found slow in the last minutes, and has not seen recover. Unlike the warning,
 	// the list outlasts the beginning of the group's sleep. It must not be modified.
 	RecentlySlow func() []raft.PeerID
-	// IsTentative reports whether the given life ID is that of a Node, and another leader may still replace that ID.
+	// IsTentative reports whether a Node has the given life ID, and does not know yet that the ID is committed.
 	IsTentative func(life uint64) bool
 }
 

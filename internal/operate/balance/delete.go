@@ -34,7 +34,8 @@ func (c Cluster) DeleteGroup(id raft.GroupID) (Plan, error) {
 		}
 	}
 	if g != nil && !g.Tentative {
-		// A replaced ID can no longer win an election, so it needs no record of its deletion. Purging its replica is enough.
+		// The group's life ID is committed, so no leader can bring back the life ID of a replaced first leader. That ID
+		// needs no deletion notice: purging its replica is enough.
 		lives = filter(lives, stands)
 	}
 	for _, life := range lives {

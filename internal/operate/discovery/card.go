@@ -73,8 +73,8 @@ type Record struct {
 	// Dead lists the members that were removed automatically, newest first. Unlike members that an operator has
 	// removed, they may rejoin.
 	Dead []Departure `json:"dead,omitempty"`
-	// Added has the value of Joined for the newest members, by the ID of their data directory. A machine that stops just
-	// after a leader has added it does not know that it was a member.
+	// Added maps the data directory IDs of the newest members to the index of a committed configuration that lists them.
+	// A machine that stops just after its addition has not saved Joined, so the other members remember that index for it.
 	Added map[uint64]raft.Index `json:"added,omitempty"`
 }
 
