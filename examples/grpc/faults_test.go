@@ -134,7 +134,8 @@ func TestSurvivorIsRecoveredAfterTwoDisksAreLost(t *testing.T) {
 	}
 	add()
 	g.raftctl("snapshot")
-	stored := add() // the survivor has applied this write, which is only in its log
+	stored := add() // no snapshot has this write
+	g.awaitSync(0)
 	for _, m := range g.members {
 		m.Kill()
 	}

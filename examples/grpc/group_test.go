@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -137,6 +139,27 @@ func (g *group) leader() (leader int) {
 		return errors.New("none does")
 	})
 	return leader
+}
+
+// awaitSync waits until a member has its whole log on its disk. A member can apply an entry and
+// acknowledge it earlier, because the disks of any majority commit it.
+func (g *group) awaitSync(i int) {
+	launch.Await(g.t, "the member syncs its log", func() error {
+		response, err := http.Get("http://" + g.admins[i] + "/raft/status")
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		require.Equal(g.t, http.StatusOK, response.StatusCode)
+		var status struct {
+			Log struct{ Durable, Last raft.Index }
+		}
+		require.NoError(g.t, json.NewDecoder(response.Body).Decode(&status))
+		if status.Log.Durable < status.Log.Last {
+			return fmt.Errorf("it has synced %d of %d entries", status.Log.Durable, status.Log.Last)
+		}
+		return nil
+	})
 }
 
 // load is a number of callers that each add 1, again and again.
