@@ -78,6 +78,9 @@ func startHealthy(d *drill) *processes {
 	g.start("n1", "n2", "n3")
 	g.put("n1", "color", "red")
 	g.isHealthy("red", "n1", "n2", "n3")
+	for _, id := range []string{"n1", "n2", "n3"} {
+		g.awaitCopy(id)
+	}
 	g.flags = []string{"--bootstrap=false"}
 	return g
 }
@@ -190,7 +193,8 @@ func returnedMajority(d *drill) {
 	g.start("n2", "n3")
 	g.put("n2", "color", "astray")
 	g.start("n1")
-	g.says("n2", "without this member")
+	g.says("n2", "this member has stopped serving")
+	g.says("n3", "this member has stopped serving")
 	g.put("n1", "color", "green")
 	g.kill("n2", "n3")
 	d.shell("raftctl dir log n2", nil)

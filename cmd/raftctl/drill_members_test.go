@@ -61,8 +61,10 @@ func corruptLog(d *drill) {
 	g := newProcesses(d)
 	g.start("n1", "n2", "n3")
 	g.put("n3", "damaged", "red")
+	g.awaitCopy("n3") // damage in the log's last write would look like an interrupted write
 	g.put("n3", "color", "green")
 	g.has("n3", "color", "green")
+	g.awaitCopy("n3")
 	g.kill("n3")
 	flip(d.T, filepath.Join(g.data("n3"), "log", "*.seg"), `"damaged"`)
 	g.spawn("n3")
@@ -101,6 +103,7 @@ func lostQuorum(d *drill) {
 	g := newProcesses(d)
 	g.start("n1", "n2", "n3")
 	g.put("n1", "color", "red")
+	g.awaitCopy("n1")
 	g.kill("n2", "n3")
 	g.lose("n2", "n3")
 
