@@ -178,7 +178,7 @@ func (o *options) complete(f *flag.FlagSet) error {
 		switch one.Name {
 		case "dir", "json", "before", "etcd": // local paths mean nothing to the report's readers
 		case "baseline":
-			o.command += " -baseline " + filepath.Base(o.baseline)
+			o.command += " -baseline ./" + filepath.Base(o.baseline) // a bare name would be looked up in PATH
 		case "slow":
 			o.command += " -slow " + strings.Join(o.slow, ",")
 		case "groups":

@@ -50,6 +50,12 @@ func TestRecoveryNoticesAMemberWithoutThePayload(t *testing.T) {
 	require.ErrorIs(t, g.verify(), errWrongState)
 }
 
+func TestReportedCommandNamesTheBaselineByARelativePath(t *testing.T) {
+	o, err := parseOptions([]string{"-recovery", "-baseline", filepath.Join(t.TempDir(), "bench-75656df")}, io.Discard)
+	require.NoError(t, err)
+	require.Equal(t, "go run . -baseline ./bench-75656df -recovery", o.command)
+}
+
 func TestRecoveryTableHasMediansAndNamesFailures(t *testing.T) {
 	o, err := parseOptions([]string{
 		"-recovery", "-operations", "replace", "-loads", "busy", "-systems", "jraft-tcp", "-baseline", "older", "-state", "100MiB",
