@@ -8,7 +8,7 @@ tool github.com/jraft-go/jraft/cmd/raftctl
 
 require (
 	github.com/anishathalye/porcupine v1.3.1
-	github.com/jraft-go/jraft v0.0.0-20270101203837-e2837cb175c4
+	github.com/jraft-go/jraft v0.0.0-20270103004806-3ccfdd452799
 	github.com/stretchr/testify v1.12.1
 	google.golang.org/grpc v1.84.1
 )

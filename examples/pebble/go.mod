@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/cockroachdb/pebble/v2 v2.1.7
-	github.com/jraft-go/jraft v0.0.0-20270101203837-e2837cb175c4
+	github.com/jraft-go/jraft v0.0.0-20270103004806-3ccfdd452799
 )
 
 require (
