@@ -133,12 +133,16 @@ func (m *members) noteWrite(member *member, status int) {
 func (m *members) blame(member *member, status int) bool {
 	blamed := isFault(status)
 	for _, other := range m.all {
-		if member.statuses.failsMoreThan(&other.statuses) {
-			blamed = true
-			if !member.pace.slow {
-				other.pace = pace{}
-			}
+		likely, clearly := member.statuses.failsMoreThan(&other.statuses)
+		if !likely {
+			continue
 		}
+		if !member.pace.slow {
+			other.pace = pace{}
+		}
+		// Blame needs more evidence, because a member that has left the rotation gets too few reads to refute it.
+		aloneRefusesWrites := member.refusedWrites == maxLeaderRefusals && other.refusedWrites == 0
+		blamed = blamed || clearly || aloneRefusesWrites
 	}
 	return blamed
 }

@@ -36,17 +36,19 @@ type statuses struct {
 	// successLeft is the number of further answers for which the latest success is remembered, and successTook is its time.
 	successLeft int
 	successTook time.Duration
+	// failedInRow counts the answers since the latest success, up to successMemory.
+	failedInRow int
 }
 
 func (s *statuses) add(status int, took time.Duration) {
 	s.failures, s.refusals, s.faults = s.failures<<1, s.refusals<<1, s.faults<<1
 	s.count, s.latest = min(s.count+1, statusWindow), status
 	if isSuccess(status) {
-		s.successLeft, s.successTook = successMemory, took
+		s.successLeft, s.successTook, s.failedInRow = successMemory, took, 0
 		return
 	}
 	s.failures |= 1
-	s.successLeft = max(s.successLeft-1, 0)
+	s.successLeft, s.failedInRow = max(s.successLeft-1, 0), min(s.failedInRow+1, successMemory)
 	if status != http.StatusNotFound {
 		s.refusals |= 1
 	}
@@ -55,18 +57,28 @@ func (s *statuses) add(status int, took time.Duration) {
 	}
 }
 
-// failsMoreThan reports whether the member has lately failed clearly more often than another member.
-func (s *statuses) failsMoreThan(other *statuses) bool {
-	common := ^uint64(0) >> (statusWindow - min(s.count, other.count))
+// failsMoreThan compares the member's latest failures with those of another member. A difference is likely if it is large, and
+// clear if chance can't explain it either.
+func (s *statuses) failsMoreThan(other *statuses) (likely, clearly bool) {
+	compared := min(s.count, other.count)
+	common := ^uint64(0) >> (statusWindow - compared)
 	count := func(answers uint64) int { return bits.OnesCount64(answers & common) }
 	exceeds := func(a, b uint64) bool { return count(a) > 2*count(b)+2 }
 	if exceeds(s.faults, other.faults) || exceeds(s.refusals, other.refusals) || exceeds(s.failures, other.failures) {
-		return true
+		return true, true
 	}
-	// The successes matter if most requests rightly fail. They are few then, so a member that has some must lack more of them than
-	// chance explains, which is three standard deviations.
+	if !exceeds(^other.failures, ^s.failures) {
+		return false, false
+	}
+	// The successes matter if most requests rightly fail. They are few then, so the member must lack more of them than chance
+	// explains, which is three standard deviations.
 	own, theirs := count(^s.failures), count(^other.failures)
-	return exceeds(^other.failures, ^s.failures) && (s.successLeft == 0 || (theirs-own)*(theirs-own) > 9*(theirs+own))
+	if s.successLeft == 0 {
+		// The window may be too short to show that, so estimate the other member's successes during all of this one's failures.
+		theirs = theirs * s.failedInRow / compared
+	}
+	clearly = (theirs-own)*(theirs-own) > 9*(theirs+own)
+	return clearly || s.successLeft == 0, clearly
 }
 
 // timeBeside returns the time with which the member's latest answer counts against another member, or never. A failure may skip

@@ -73,6 +73,55 @@ func TestChoiceOfMembersUnderManyMisses(t *testing.T) {
 	}
 }
 
+// One read in 12 finds its record, but by chance the first six of those reads all go to the slow member.
+func TestChoiceOfMembersUnderUnluckyMisses(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPaced(t, 2)
+		p.delays["n2"] = 400 * ms
+		p.answer = func(host string) (int, time.Duration) {
+			if n := p.got[host]; n%12 == 0 && (host == "n2" || n > 72) {
+				return 200, ms
+			}
+			return 404, ms
+		}
+		require.Less(t, p.read(600)["n2"], 150)
+	})
+}
+
+// The first member has lost its records, but only one read in 20 would have found one.
+func TestChoiceOfMembersUnderRareWrongMisses(t *testing.T) {
+	for _, delay := range []time.Duration{0, 400 * ms} {
+		bubble.Test(t, func(t *testing.T) {
+			p := newPaced(t, 2)
+			p.delays["n2"] = delay
+			p.answer = func(host string) (int, time.Duration) {
+				if p.got[host]%20 == 1 && host == "n2" {
+					return 200, ms
+				}
+				return 404, ms
+			}
+			p.read(500)
+			require.Less(t, p.read(500)["n1"], 50, "the sound member takes %v", delay)
+		})
+	}
+}
+
+func TestRefusedWritesConfirmThatAMemberFindsNoRecords(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPaced(t, 2)
+		p.answer = failing("n1", 404, ms)
+		p.send("POST", 1, 8, 0, quickWork)
+		p.answer = func(host string) (int, time.Duration) {
+			if host == "n2" && p.got[host]%20 == 1 {
+				return 200, ms
+			}
+			return 404, ms
+		}
+		p.read(200)
+		require.Zero(t, p.send("POST", 1, 4, 0, quickWork)["n1"])
+	})
+}
+
 // The last member fails some reads at once, which does not stand out from the misses. The others search for 30 ms.
 func TestChoiceOfMembersUnderFailuresThatSkipTheWork(t *testing.T) {
 	slow.Test(t)
