@@ -129,6 +129,7 @@ type Transport struct {
 	GroupOf func(*http.Request) string
 
 	testSwitches //lint:ignore U1000 package switches reaches it through its method
+	testChance
 
 	members *members
 	leader  leaderHint
@@ -147,11 +148,15 @@ type Transport struct {
 //lint:ignore U1000 see the field
 type testSwitches = switches.Handle
 
+// testChance lets tests seed the choice of members.
+type testChance = switches.Chance
+
 // New returns a Transport for the members with those URLs, such as "https://n1:8080". The URL of a load balancer will
 // do, too. If there is no URL, or one is invalid, every request fails with an error that says so.
 func New(urls ...string) *Transport {
 	t := &Transport{dial: dial}
 	t.members, t.invalid = newMembers(urls)
+	t.testChance = switches.NewChance(t.members.seed)
 	return t
 }
 

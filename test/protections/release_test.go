@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/switches"
 )
 
 var releaseFlag = flag.String("release", "", "the `commit` that TestLongLastRelease compares with; by default the newest release")
@@ -52,7 +54,7 @@ func TestLongLastRelease(t *testing.T) {
 			t.Skip("that release had happened to move to the fastest machine before a job that hides its lock")
 		}
 		for i, s := range drawScenarios(seed) {
-			now := inBubble(t, s.playByDefault)
+			now := playCurrent(t, s, seed)
 			r.note("%v\nnow: %v", s, now)
 			var own report
 			own.compare("release "+commit, s, now, func() *outcome {
@@ -70,6 +72,14 @@ func TestLongLastRelease(t *testing.T) {
 			r.findings, r.delays = append(r.findings, own.findings...), append(r.delays, own.delays...)
 		}
 	})
+}
+
+// playCurrent plays a scenario with this checkout, whose client, unlike that of a release, can be seeded.
+func playCurrent(t *testing.T, s scenario, seed uint64) *outcome {
+	if requests, ok := s.(*service); ok {
+		return requests.run(t, seed, switches.Off{})
+	}
+	return inBubble(t, s.playByDefault)
 }
 
 // playReleased lets the program of a release play one scenario of a seed.

@@ -96,14 +96,21 @@ func TestGroups(t *testing.T) {
 	})
 }
 
+// run plays the requests in a bubble of its own. The seed determines the client's choice of members, so that a failure can be replayed.
+func (s *service) run(t *testing.T, seed uint64, off switches.Off) *outcome {
+	return inBubble(t, func(*testing.T) *outcome {
+		return s.play(func(c *client.Transport) {
+			*switches.Of(c) = off
+			switches.Seed(c, seed)
+		})
+	})
+}
+
 func TestClients(t *testing.T) {
 	slow.Test(t)
 	eachSeed(t, seeds(40), func(t *testing.T, seed uint64, r *report) {
 		for _, s := range []*service{drawService(seed), drawLookups(seed)} {
-			protected := inBubble(t, func(*testing.T) *outcome { return s.play(func(*client.Transport) {}) })
-			baseline := inBubble(t, func(*testing.T) *outcome {
-				return s.play(func(c *client.Transport) { switches.Of(c).Pace = true })
-			})
+			protected, baseline := s.run(t, seed, switches.Off{}), s.run(t, seed, switches.Off{Pace: true})
 			r.note("%v\nprotected: %v", s, protected)
 			r.compare("without the pace", s, protected, func() *outcome { return baseline })
 		}
