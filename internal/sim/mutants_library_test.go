@@ -35,7 +35,8 @@ var clientMutants = []mutant{
 	{"the client stays with a slow member if most reads miss", "client/statuses.go", [][2]string{
 		{"case s.successLeft > 0:", "case isSuccess(s.latest):"}}},
 	{"the client prefers a member whose failures skip the work", "client/statuses.go", [][2]string{{"max(took, s.successTook)", "took"}}},
-	{"the client blames a member for a few misses", "client/pace.go", [][2]string{{"blamed || clearly", "blamed || likely || clearly"}}},
+	{"the client blames a member for a few misses", "client/statuses.go", [][2]string{
+		{"s.successLeft == 0, clearly", "s.successLeft == 0, clearly || s.successLeft == 0"}}},
 	{"the client keeps a member that finds none of few records", "client/statuses.go", [][2]string{
 		{"theirs = theirs * s.failedInRow / compared", ""}}},
 	{"the client never tries a slow member again", "client/pace.go", [][2]string{{"p.trialAfter == 0", "false"}}},
