@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	connectrpc.com/connect v1.21.1
 	github.com/danielgtaylor/huma/v2 v2.40.0
-	github.com/jraft-go/jraft v0.0.0-20270103004806-3ccfdd452799
+	github.com/jraft-go/jraft v0.0.0-20270103034308-a5e7e6312193
 	google.golang.org/protobuf v1.36.12
 )
 

@@ -3,7 +3,7 @@ module github.com/jraft-go/jraft/examples/tree
 go 1.26.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20270103004806-3ccfdd452799
+	github.com/jraft-go/jraft v0.0.0-20270103034308-a5e7e6312193
 	github.com/tidwall/btree v1.8.2
 )
 

@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/chromedp/cdproto v0.160.1
 	github.com/chromedp/chromedp v0.24.0
-	github.com/jraft-go/jraft v0.0.0-20270103004806-3ccfdd452799
+	github.com/jraft-go/jraft v0.0.0-20270103034308-a5e7e6312193
 )
 
 require (
