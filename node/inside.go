@@ -3,7 +3,9 @@ package node
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/calltime"
@@ -11,6 +13,7 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/internal/switches"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -118,4 +121,72 @@ func (o *Options) protectionsOff() switches.Off {
 	off := handle.Open(&o.optionsHandle).Off
 	off.Throttle = o.AllowOverload
 	return off
+}
+
+// started notifies the state machine that the member is running, if the state machine has background work.
+func (n *Node) started() {
+	if n.typed != nil {
+		n.typed.Started()
+	}
+}
+
+// Leads implements replica.Owner.
+func (o owner) Leads(term raft.Term) {
+	if a := o.node.typed; a != nil {
+		a.Lead(term)
+	}
+}
+
+// actorsMember implements bridge.Member.
+type actorsMember struct{ node *Node }
+
+func (m actorsMember) Node() any                      { return m.node }
+func (m actorsMember) Group() raft.GroupID            { return m.node.opts.Group }
+func (m actorsMember) Logger() *slog.Logger           { return m.node.replica.Logger }
+func (m actorsMember) ElectionTimeout() time.Duration { return m.node.replica.ElectionTimeout() }
+func (m actorsMember) Now() time.Time                 { return m.node.replica.EntryTime() }
+func (m actorsMember) Life() context.Context          { return m.node.replica.Life() }
+func (m actorsMember) Go(f func())                    { m.node.replica.Go(f) }
+func (m actorsMember) BetweenBatches(f func())        { m.node.replica.BetweenBatches(f) }
+
+func (m actorsMember) StateUses() (*calltime.History, time.Time) { return m.node.replica.StateUses() }
+
+// maxOwnCommands limits a Host's in-flight background commands, such as those that timers (typed.Alarm) propose. It
+// keeps client commands from queuing behind thousands of timers that fire at once.
+const maxOwnCommands = 128
+
+func (m actorsMember) Pace(ctx context.Context) (done func(), err error) {
+	h := m.node.host
+	if h == nil {
+		return func() {}, nil
+	}
+	select {
+	case h.ownCommands <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	// Release the semaphore when the command completes, or after a short timeout. All groups share the semaphore, so a
+	// stuck group must not hold it.
+	free := sync.OnceFunc(func() { <-h.ownCommands })
+	late := time.AfterFunc(m.ElectionTimeout()/10, free)
+	return func() {
+		late.Stop()
+		free()
+	}, nil
+}
+
+// noteCommand reports the end of a command to the HTTP request that ctx may belong to. once says whether a retry of that
+// request would be recognized. Package typed keeps its keys inside the commands, and makes that check itself.
+func (n *Node) noteCommand(ctx context.Context, once bool, result Result, err error) {
+	request := routecalls.RequestOf(ctx)
+	request.NoteCommand(err)
+	if request == nil || n.typed != nil {
+		return
+	}
+	if !once && raft.OutcomeOf(err) != raft.NotAppended {
+		request.NoteUnprotected()
+	}
+	if refusal, ok := result.Value.(error); ok {
+		request.NoteOwn(refusal)
+	}
 }

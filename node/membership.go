@@ -2,8 +2,14 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/callerr"
+	"github.com/jraft-go/jraft/internal/engine/calls"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -124,4 +130,95 @@ func (n *Node) TransferLeadership(ctx context.Context, to raft.PeerID) (raft.Pee
 	r := member.AdminRequest{Op: member.OpTransfer, To: to}
 	reply, err := n.replica.Requests.Ask(ctx, "transfer leadership", r)
 	return reply.To, err
+}
+
+// checkAddr asks the transport whether it can dial an address. If the transport has no CheckAddr method, only obviously
+// invalid addresses are rejected.
+func (o *Options) checkAddr(addr string) error {
+	if t, ok := o.Transport.(interface{ CheckAddr(string) error }); ok {
+		return t.CheckAddr(addr)
+	}
+	return address.Check(addr)
+}
+
+// checkFirstPeers validates the addresses of the initial peers at bootstrap. [Options.Validate] must not do so, because
+// a member that restarts with data ignores Options.Peers.
+func (o *Options) checkFirstPeers() error {
+	peers := slices.Concat(o.Peers, o.Learners)
+	if len(peers) == 1 && address.Check(peers[0].Addr) == nil {
+		return nil // nobody dials the only member, so a placeholder such as localhost:0 works
+	}
+	if err := message.CheckNewPeers(&raft.Configuration{}, peers, o.checkAddr); err != nil {
+		return fmt.Errorf("raft: Options.Peers: %w", err)
+	}
+	return nil
+}
+
+// namesWitness reports whether this member or one of the initial peers is a witness.
+func (o *Options) namesWitness() bool {
+	isWitness := func(p raft.Peer) bool { return p.Priority == raft.Witness }
+	return o.Witness || slices.ContainsFunc(slices.Concat(o.Peers, o.Learners), isWitness)
+}
+
+// checkNewPeers refuses to give members addresses that can't work.
+func (n *Node) checkNewPeers(peers []raft.Peer) error {
+	stored := n.replica.View().Configuration
+	return message.CheckNewPeers(&stored, peers, n.opts.checkAddr)
+}
+
+// Locate gives this member hints about the current addresses of all members, itself included. They may come from a
+// service registry or from package autopilot, and replace the previous hints. If a peer is unreachable, this member
+// tries the hinted address, and switches to it once the peer answers there. So a group recovers even after a majority
+// has changed its addresses.
+//
+// Locate does not block. It returns the members that have already answered at a new address, with that address. Write
+// these addresses to the configuration soon, with [SetAddr]. Until then, a process that runs at the old address, on a
+// copy of the moved member's data directory, can still vote.
+func (n *Node) Locate(hints []raft.Peer) (moved []raft.Peer) { return n.replica.Locate(hints) }
+
+// DeleteGroup deletes this member's group for good, with the logs and snapshots of all its
+// replicas. It may be called on any voter in a [Host], and needs a leader. Data that a state
+// machine keeps itself is yours to delete, in admin.Replicas.Deleted.
+//
+// DeleteGroup returns nil when this replica is gone, and too few voters are left for a majority. A replica that has
+// missed the deletion deletes itself when it reaches one of the voters again. The name may be used again at once: the
+// new group is empty, and never mixes with replicas of the old one. Only the members learn of the deletion. So a Host
+// from which a replica has moved away still refuses to bootstrap a group of that name (see [Host.Remove]), until
+// package placement has sent it the deletion record.
+//
+// If the group delivers events with package typed, DeleteGroup first waits up to a minute until the events from before
+// the call are delivered, so stop the writers first. If events are still undelivered after that, the error wraps
+// typed.ErrUndelivered.
+//
+// After an error, see [raft.OutcomeOf]. Committed means that the deletion has begun, and that
+// nothing can stop it. The call may be repeated, also after this member has ended, and never
+// affects a later group of the same name. The error wraps [errors.ErrUnsupported] outside a Host,
+// and [raft.ErrNotAllowed] on a learner.
+func (n *Node) DeleteGroup(ctx context.Context) error {
+	if n.host == nil {
+		return n.wrap("delete group", raft.NotAppended, fmt.Errorf("%w: only the groups of "+
+			"Hosts can be deleted; stop the members, and delete their directories", errors.ErrUnsupported))
+	}
+	if err := n.awaitDeliveries(ctx); err != nil && !n.replica.Deleted() {
+		return n.wrap("delete group", raft.NotAppended, err)
+	}
+	return n.replica.DeleteGroup(ctx)
+}
+
+// awaitDeliveries waits until the state machine's pending outgoing events (see typed.Feed) have been delivered, so that
+// deleting the group does not lose them. It times out after bridge.DeletionPatience.
+func (n *Node) awaitDeliveries(ctx context.Context) error {
+	m := bridge.MachineOf(n.opts.StateMachine)
+	if m == nil || !m.MayDeliver() || n.replica.Deleted() {
+		return nil
+	}
+	if _, err := n.replica.Reader.Read(ctx, calls.ReadOptions{}); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, bridge.DeletionPatience)
+	defer cancel()
+	if waiting := m.AwaitDeliveries(ctx, "package placement or raftctl delete-group --discard-events"); waiting != "" {
+		return fmt.Errorf("%w: %s", callerr.ErrUndelivered, waiting)
+	}
+	return nil
 }
