@@ -24,7 +24,7 @@ type files map[string]string
 type tree struct {
 	fset    *token.FileSet
 	sources []*goFile       // all Go files, sorted by path
-	texts   files           // Markdown, go.mod, golden files and their list
+	texts   files           // Markdown, go.mod, the alerts, golden files and their list
 	paths   map[string]bool // every file and directory
 	bad     []string        // Go files that do not parse
 }
@@ -110,7 +110,7 @@ var golden = regexp.MustCompile(`(^|/)testdata/v[0-9][^/]*/`)
 func read(p string) bool {
 	base := path.Base(p)
 	return strings.HasSuffix(p, ".go") || strings.HasSuffix(p, ".md") || base == "go.mod" ||
-		base == "golden.sum" || golden.MatchString(p)
+		base == "golden.sum" || golden.MatchString(p) || p == alertRules
 }
 
 // newTree makes a tree of files.

@@ -221,7 +221,7 @@ func (r *hostRecovery) String() string {
 	add("2. Check your data. If all replicas of a group were lost, restore it from a backup.")
 	if _, err := os.Stat(filepath.Join(r.hosts[0].Dir, "directory")); err == nil {
 		add("3. Start new processes, with empty directories, and run raftctl drain ID --retire for each")
-		add("   lost one. If the cluster's directory has no quorum, recover it too: see docs/RUNBOOK.md.")
+		add("   lost one. If the cluster's directory has no quorum, recover it too: see docs/CLUSTER_RUNBOOK.md.")
 		add("   %s.", clusterdir.RetireDanger)
 	} else {
 		add("3. Start new processes, with empty directories and new ids. Run raftctl replicate with the")
