@@ -158,7 +158,7 @@ func (o *options) defineReports(f *flag.FlagSet) {
 	f.StringVar(&o.before, "before", "", "with -timeline: show it below that of an earlier run, "+
 		"from the `file` that its -json has written")
 	f.StringVar(&o.write, "write", "", "with a flag that asks for a report: write the "+
-		"report into PERFORMANCE.md of this `directory`, such as ../docs, and its picture into images there")
+		"report into PERFORMANCE.md of this `directory`, such as ../docs, or into ../bench/RESULTS.md from there")
 	f.Func("groups", "instead, start, load, idle, kill and restart three processes with so many "+
 		"groups: a `list` like 1000,10000", func(list string) (err error) {
 		o.groups, err = parseNumbers(list)

@@ -18,15 +18,19 @@ import (
 	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
-// documents makes a directory like docs.
+// documents makes directories like docs and bench, and returns the former.
 func documents(t *testing.T) string {
-	dir := t.TempDir()
-	require.NoError(t, os.Mkdir(filepath.Join(dir, "images"), 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "PERFORMANCE.md"), []byte(
-		"above\n<!-- peers -->\nold\n<!-- /peers -->\nbetween\n"+
-			"<!-- latency -->\n<!-- /latency -->\nbelow\n",
-	), 0o644))
-	return dir
+	root := t.TempDir()
+	for page, text := range map[string]string{
+		"docs/PERFORMANCE.md": "above\n<!-- peers -->\nold\n<!-- /peers -->\nbetween\n" +
+			"<!-- regions -->\n<!-- /regions -->\nbelow\n",
+		"bench/RESULTS.md": "<!-- latency -->\n<!-- /latency -->\n",
+	} {
+		file := filepath.Join(root, page)
+		require.NoError(t, os.Mkdir(filepath.Dir(file), 0o755))
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
+	}
+	return filepath.Join(root, "docs")
 }
 
 func requirePicture(t *testing.T, file string, texts ...string) {
@@ -83,7 +87,7 @@ func TestLatenciesAreShownBeforeAndAfter(t *testing.T) {
 		require.Positive(t, s.P50)
 		require.GreaterOrEqual(t, s.Max, s.P50)
 	}
-	requirePicture(t, filepath.Join(docs, "images", "latency.svg"), "before: jraft", "after: jraft")
+	requirePicture(t, filepath.Join(docs, "../bench/images/latency.svg"), "before: jraft", "after: jraft")
 }
 
 func TestATimelineWithAnElectionIsNotRepeated(t *testing.T) {

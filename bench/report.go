@@ -73,7 +73,7 @@ func report(o options, out io.Writer, all []measurement, c circumstances) (err e
 	return s.show(o, out)
 }
 
-// section is a generated part of docs/PERFORMANCE.md, and its picture if it has one.
+// section is a generated part of one of the resultPages, and its picture if it has one.
 type section struct {
 	name, text, picture string
 	// details is printed after the text, but is not written into the manual.
@@ -88,27 +88,41 @@ func (s section) show(o options, out io.Writer) error {
 	return s.write(o.write)
 }
 
-// write replaces the text between the markers <!-- name --> and <!-- /name --> in PERFORMANCE.md of the directory docs.
-// The section's chart goes into the subdirectory images.
+// resultPages are the pages that have generated sections, as paths from the directory docs.
+var resultPages = []string{"PERFORMANCE.md", "../bench/RESULTS.md"}
+
+// write replaces the text between the markers <!-- name --> and <!-- /name --> in the first of the resultPages that has
+// them. The section's chart goes into the directory images beside that page.
 func (s section) write(docs string) error {
 	begin, end := "<!-- "+s.name+" -->\n", "<!-- /"+s.name+" -->"
-	file := filepath.Join(docs, "PERFORMANCE.md")
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	before, rest, ok := strings.Cut(string(text), begin)
-	_, after, closed := strings.Cut(rest, end)
-	if !ok || !closed {
-		return fmt.Errorf("%s has no lines %q and %q to write between", file, begin, end)
-	}
-	if s.picture != "" {
-		picture := filepath.Join(docs, "images", s.name+".svg")
-		if err := os.WriteFile(picture, []byte(s.picture), 0o644); err != nil {
+	for _, page := range resultPages {
+		file := filepath.Join(docs, page)
+		text, err := os.ReadFile(file)
+		if err != nil {
 			return err
 		}
+		before, rest, opened := strings.Cut(string(text), begin)
+		_, after, closed := strings.Cut(rest, end)
+		if !opened || !closed {
+			continue
+		}
+		if err := s.writePicture(filepath.Join(filepath.Dir(file), "images")); err != nil {
+			return err
+		}
+		return os.WriteFile(file, []byte(before+begin+s.text+end+after), 0o644)
 	}
-	return os.WriteFile(file, []byte(before+begin+s.text+end+after), 0o644)
+	return fmt.Errorf("none of %q in %s has the lines %q and %q to write between", resultPages, docs, begin, end)
+}
+
+// writePicture writes the section's chart, if it has one, into dir.
+func (s section) writePicture(dir string) error {
+	if s.picture == "" {
+		return nil
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, s.name+".svg"), []byte(s.picture), 0o644)
 }
 
 // comparison has the measurements for the -peers report, which compares this library with other Raft libraries.

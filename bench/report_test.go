@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,21 +12,28 @@ import (
 	"github.com/jraft-go/jraft/bench/internal/workload"
 )
 
-func TestTheManualHasAPlaceForEachSection(t *testing.T) {
-	docs := t.TempDir()
-	page := filepath.Join(docs, "PERFORMANCE.md")
-	text, err := os.ReadFile("../docs/PERFORMANCE.md")
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(page, text, 0o644))
+func TestEachSectionIsWrittenToOnePage(t *testing.T) {
+	docs := documents(t)
+	for _, page := range resultPages {
+		text, err := os.ReadFile(filepath.Join("../docs", page))
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(filepath.Join(docs, page), text, 0o644))
+	}
 	for _, name := range []string{
 		"peers", "volumes", "slow", "servers", "sustain", "groups", "regions", "forwarding", "latency", "refill", "compression",
 		"recovery", "recovery-volumes",
 	} {
 		require.NoError(t, section{name: name, text: "new\n"}.write(docs))
-		text, err := os.ReadFile(page)
-		require.NoError(t, err)
-		require.Contains(t, string(text), "<!-- "+name+" -->\nnew\n<!-- /"+name+" -->")
+		var all string
+		for _, page := range resultPages {
+			text, err := os.ReadFile(filepath.Join(docs, page))
+			require.NoError(t, err)
+			all += string(text)
+		}
+		require.Contains(t, all, "<!-- "+name+" -->\nnew\n<!-- /"+name+" -->")
+		require.Equal(t, 1, strings.Count(all, "<!-- "+name+" -->"), name)
 	}
+	require.ErrorContains(t, section{name: "unknown"}.write(docs), "<!-- /unknown -->")
 }
 
 func TestTheComparisonCountsContextSwitches(t *testing.T) {
