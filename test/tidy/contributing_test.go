@@ -15,7 +15,7 @@ var (
 	consoleBlock = regexp.MustCompile("(?s)```console\n(.*?)```")
 	// consoleStep is "$ COMMAND" or "# EDIT", and the lines that the output must contain.
 	consoleStep = regexp.MustCompile(`(?m)^([$#]) (.*)\n((?:[^$#\n].*\n)*)`)
-	editByHand  = regexp.MustCompile(`^In (\S+), replace "(.*)" with "(.*)"\.$`)
+	editByHand  = regexp.MustCompile("^In (\\S+), replace `(.*)` with `(.*)`\\.$")
 )
 
 // TestLongFirstChange follows the console blocks of CONTRIBUTING.md in a copy of the checkout. A
@@ -46,9 +46,9 @@ func TestLongFirstChange(t *testing.T) {
 			require.Contains(t, out, strings.TrimSpace(line), "$ %s", text)
 		}
 	}
-	changed, err := shell(t, dir, "git show --format= --name-only")
+	changed, err := shell(t, dir, "git log -2 --reverse --format= --name-only")
 	require.NoError(t, err, changed)
-	require.Regexp(t, `^internal/core/\S+\ninternal/sim/\S+\n$`, changed)
+	require.Regexp(t, `^raft/\S+\nraft/\S+_test.go\ninternal/core/\S+\ninternal/sim/\S+\n$`, changed)
 }
 
 // cloneCheckout returns a new repository with the checkout's files, committed or not.
