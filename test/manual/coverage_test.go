@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -35,5 +36,19 @@ func TestEveryOrdinaryCallIsNamed(t *testing.T) {
 	for method := range reflect.TypeFor[*node.Node]().Methods() {
 		named := regexp.MustCompile(`\b(Node|n)\.` + method.Name + `\b`).Match(text)
 		assert.True(t, named || leftToGoDoc[method.Name], "no page in docs/library names Node.%s", method.Name)
+	}
+}
+
+// A program whose admin.WithAuthorize lists routes takes them from this page, and package placement ignores some refusals.
+func TestEveryRouteOfPlacementIsListed(t *testing.T) {
+	page, err := os.ReadFile("../../docs/library/HOSTS.md")
+	require.NoError(t, err)
+	source, err := os.ReadFile("../../admin/placement.go")
+	require.NoError(t, err)
+	routes := regexp.MustCompile(`"((?:GET|POST) /[^"]*)"`).FindAllStringSubmatch(string(source), -1)
+	require.NotEmpty(t, routes)
+	for _, route := range routes {
+		listed := strings.Contains(string(page), "`"+route[1]+"`")
+		assert.True(t, listed, "docs/library/HOSTS.md lacks the route %s", route[1])
 	}
 }
