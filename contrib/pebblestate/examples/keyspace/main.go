@@ -21,7 +21,6 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// readme:begin
 const pageSize = 100
 
 var (
@@ -72,6 +71,8 @@ var list = typed.Query(app, "list", func(s *shard, in span) ([]string, error) {
 	return page.Keys, err
 })
 
+// readme:begin
+
 // These two functions say where each key is stored, so they must never change.
 func groupName(i uint) string   { return fmt.Sprintf("%d-of-%d", i, *groups) }
 func groupOf(key string) string { return groupName(uint(crc32.ChecksumIEEE([]byte(key))) % *groups) }
@@ -99,6 +100,8 @@ func routes(c *cluster.Cluster, mux *http.ServeMux) {
 	importRoute(c, mux)
 	undeleteRoute(c, mux)
 }
+
+// readme:end
 
 func handle[T any](mux *http.ServeMux, pattern string, f func(r *http.Request, key string) (T, error)) {
 	mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
