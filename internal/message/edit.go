@@ -116,15 +116,24 @@ func applyToPeer(c *raft.Configuration, kind EditKind, p raft.Peer) error {
 		if member && (old.Priority == raft.Witness) != (p.Priority == raft.Witness) {
 			return errChangesKind(p.ID)
 		}
+		// A member that asks to be added at each start does not know the priority that an operator has given it since.
+		// The target of a move is an exception, because package placement may still remove that learner.
+		keepsRole := member && voter == (kind == EditAdd)
+		if keepsRole && p.Priority == 0 && old.Priority != IncomingPriority {
+			p.Priority = old.Priority
+		}
 		if member && old != p && p.Priority == raft.Witness {
 			return fmt.Errorf("%s is already a witness, at %s: use SetAddr", p.ID, old.Addr)
+		}
+		if kind == EditAddLearner && voter {
+			return fmt.Errorf("%s is already a voter: use Demote", p.ID)
+		}
+		if member && old != p && !keepsRole && old.Addr == p.Addr {
+			return fmt.Errorf("%s is already a member, a learner with priority %d: use Promote", p.ID, old.Priority)
 		}
 		if member && old != p {
 			return fmt.Errorf("%s is already a member, at %s with priority %d: use SetAddr or SetPriority",
 				p.ID, old.Addr, old.Priority)
-		}
-		if kind == EditAddLearner && voter {
-			return fmt.Errorf("%s is already a voter: use Demote", p.ID)
 		}
 		if kind == EditAdd {
 			p = asVoter(c, p)

@@ -102,6 +102,36 @@ func TestApplyEdits(t *testing.T) {
 	}
 }
 
+func TestAddingAMemberAgainNeverChangesItsPriority(t *testing.T) {
+	for name, tc := range map[string]struct {
+		kind       message.EditKind
+		id         raft.PeerID
+		has, given int
+		refusal    string
+	}{
+		"a voter":                       {message.EditAdd, "a", 5, 0, ""},
+		"a voter that never leads":      {message.EditAdd, "a", raft.NeverLeader, 0, ""},
+		"a voter with the same":         {message.EditAdd, "a", 5, 5, ""},
+		"a learner":                     {message.EditAddLearner, "l", 5, 0, ""},
+		"a voter with another":          {message.EditAdd, "a", 5, 4, "use SetAddr or SetPriority"},
+		"a witness as a full member":    {message.EditAdd, "a", raft.Witness, 0, "between a witness and a full member"},
+		"a learner that would now vote": {message.EditAdd, "l", 5, 0, "use Promote"},
+		"the target of a move":          {message.EditAddLearner, "l", message.IncomingPriority, 0, "already a member"},
+	} {
+		c := before()
+		c.Voters[0].Priority, c.Learners[0].Priority = tc.has, max(tc.has, 0)
+		p := peer(tc.id)
+		p.Priority = tc.given
+		got, err := message.ApplyEdits(&c, []message.Edit{{Kind: tc.kind, Peers: []raft.Peer{p}}})
+		if tc.refusal != "" {
+			require.ErrorContains(t, err, tc.refusal, name)
+			continue
+		}
+		require.NoError(t, err, name)
+		require.True(t, got.SameMembers(&c), "%s: %v", name, &got)
+	}
+}
+
 func TestEditsThatContradict(t *testing.T) {
 	abc := peersOf("a", "b", "c")
 	for name, edits := range map[string][]message.Edit{
