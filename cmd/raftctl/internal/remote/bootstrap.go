@@ -63,7 +63,9 @@ func (c *Client) Bootstrap(ctx context.Context) (_ *Status, existed bool, _ erro
 	for _, s := range v.Answers() {
 		if !s.Seeking {
 			return nil, false, cli.Failed(fmt.Errorf("%s does not wait for a group to be bootstrapped: it is starting, "+
-				"has heard of a group, or has no autopilot with seeds", s.ID), "look at raftctl members")
+				"has heard of a group, or has no autopilot with seeds", s.ID), "look at raftctl members. A program without "+
+				"the autopilot needs no raftctl bootstrap: start one voter once with Options.Bootstrap set to "+
+				"BootstrapIfEmpty, or make the members from a backup with raftctl dir import")
 		}
 	}
 	if silent := slices.Sorted(maps.Keys(v.Silent)); len(silent) > 0 {
