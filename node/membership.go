@@ -33,11 +33,14 @@ func editIDs(kind message.EditKind, ids []raft.PeerID) Change {
 }
 
 // Add makes peers voters, after they have caught up with the log. A peer may be new or a learner.
-// Adding an existing voter changes nothing; use [SetAddr] or [SetPriority] to change its address or
-// priority.
+//
+// Adding an existing voter changes nothing, so a member may ask to be added at each start. If the peer has no priority,
+// the voter keeps its own. Add fails with [raft.ErrBadConfiguration] if it would change a member's address or priority;
+// use [SetAddr] or [SetPriority] for that.
 func Add(p ...raft.Peer) Change { return edit(message.EditAdd, p, nil) }
 
-// AddLearner adds peers as learners: they receive the log and can serve reads, but have no vote.
+// AddLearner adds peers as learners: they receive the log and can serve reads, but have no vote. Adding an existing
+// learner changes nothing, as with [Add].
 func AddLearner(p ...raft.Peer) Change { return edit(message.EditAddLearner, p, nil) }
 
 // Remove removes members. Removing a non-member changes nothing.
@@ -78,9 +81,12 @@ func IfIndex(i raft.Index) Change {
 //
 //	conf, err := n.ChangePeers(ctx, node.Add(newPeer), node.Remove("n1"))
 //
-// All changes take effect together or not at all; their order does not matter. It may be called on
-// any member, which asks the leader. It returns the new configuration once that is committed.
-// Changes are idempotent: if a call fails, it can be repeated.
+// All changes take effect together or not at all; their order does not matter. ChangePeers returns the new configuration
+// once that is committed. Changes are idempotent: if a call fails, it can be repeated.
+//
+// Call ChangePeers on any voter, which asks the leader. A voter may remove itself. A learner gets [raft.ErrNotAllowed],
+// unless the leader's [Options].Authorize allows the call. A new peer can't add itself, because it knows no leader: let
+// it ask your program on a voter, as https://github.com/jraft-go/jraft/blob/main/docs/library/MEMBERSHIP.md shows.
 //
 // Start a new peer before you add it, with an empty directory and the same [Options].Peers as the
 // others, or none. New voters first receive the log, without any effect on the others. If one of
@@ -91,8 +97,8 @@ func IfIndex(i raft.Index) Change {
 //
 // Other errors are [raft.ErrChangeInProgress] (wait for the other change),
 // [raft.ErrConfigurationStale] (see [IfIndex]; also if another change was made after the leader
-// failed), [raft.ErrBadConfiguration], [raft.ErrNoLeader], [raft.ErrBusy], and on a member that was
-// removed [raft.ErrRemoved]. Use [raft.OutcomeOf] to see whether anything may have changed.
+// failed), [raft.ErrBadConfiguration], [raft.ErrNotAllowed], [raft.ErrNoLeader], [raft.ErrBusy], and on a
+// member that was removed [raft.ErrRemoved]. Use [raft.OutcomeOf] to see whether anything may have changed.
 func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuration, error) {
 	r := member.AdminRequest{Op: member.OpChangePeers}
 	for i, c := range ch {
@@ -112,9 +118,12 @@ func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuratio
 	return reply.Configuration, err
 }
 
-// TransferLeadership makes another voter the leader (thesis §3.10), and returns that voter once it leads. It may be
-// called on any member, which asks the leader. If to is empty, the leader chooses among the voters that respond: the
-// one with the highest priority, then the one with the longest log.
+// TransferLeadership makes another voter the leader (thesis §3.10), and returns that voter once it leads. If to is
+// empty, the leader chooses among the voters that respond: the one with the highest priority, then the one with the
+// longest log.
+//
+// Call TransferLeadership on any voter, which asks the leader. A learner gets [raft.ErrNotAllowed], unless the leader's
+// [Options].Authorize allows the call.
 //
 // During the transfer no commands are accepted: [Node.Apply] and [Node.SubmitWait] wait, and [Node.Submit] fails with
 // [raft.ErrTransferring]. If the target does not take over within an election timeout, the transfer ends with
@@ -124,8 +133,8 @@ func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuratio
 //
 // Other errors are [raft.ErrNotElectable] (the target is not a voter or must not lead, or no voter
 // responds), [raft.ErrChangeInProgress], [raft.ErrTransferring] (another transfer is in progress),
-// [raft.ErrNoLeader] and [raft.ErrRemoved]. Use [raft.OutcomeOf] to see whether leadership may
-// still change.
+// [raft.ErrNotAllowed], [raft.ErrNoLeader] and [raft.ErrRemoved]. Use [raft.OutcomeOf] to see whether
+// leadership may still change.
 func (n *Node) TransferLeadership(ctx context.Context, to raft.PeerID) (raft.PeerID, error) {
 	r := member.AdminRequest{Op: member.OpTransfer, To: to}
 	reply, err := n.replica.Requests.Ask(ctx, "transfer leadership", r)

@@ -112,7 +112,7 @@ func (c *AdminClient) Next(
 	c.leader = leader.ID
 	if c.inFlight && c.target != c.self &&
 		(now >= c.wait || c.cause != nil || (leader.ID != "" && leader.ID != c.target)) {
-		c.noReply(now, fmt.Errorf("%w: no reply from %s", raft.ErrNoLeader, c.target))
+		c.noReply(now, c.whyNoReply(now))
 	}
 	switch {
 	case c.over:
@@ -122,6 +122,8 @@ func (c *AdminClient) Next(
 		return AdminWithdraw, AdminAttempt{Number: c.attempts, Request: c.request}
 	case c.inFlight:
 		return AdminWait, AdminAttempt{}
+	case c.cause != nil && c.attempts == 0 && leader.ID != "":
+		return c.end(AdminReply{Err: c.cause})
 	case c.cause != nil:
 		return c.end(AdminReply{Err: fmt.Errorf("%w: %w", c.last, c.cause)})
 	case removed && c.attempts == 0:
@@ -196,6 +198,15 @@ func (c *AdminClient) Replied(now time.Duration, attempt uint64, reply []byte, e
 			r.Err.Error())
 	}
 	c.Decided(now, attempt, r)
+}
+
+// whyNoReply explains why the attempt in flight ends without a reply. A caller that stops waiting before the reply is
+// due has learned nothing about the leader, unless an earlier attempt got no reply either.
+func (c *AdminClient) whyNoReply(now time.Duration) error {
+	if c.leader == c.target && now < c.wait && c.lost == 0 {
+		return fmt.Errorf("the leader %s has not answered yet", c.target)
+	}
+	return fmt.Errorf("%w: no reply from %s", raft.ErrNoLeader, c.target)
 }
 
 // noReply ends an attempt that got no reply. The request may have arrived, or may still arrive.

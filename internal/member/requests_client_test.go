@@ -233,6 +233,36 @@ func TestClientWaitsForAReply(t *testing.T) {
 	require.Equal(t, AdminDone, step)
 }
 
+func TestCanceledClientBlamesOnlyALeaderThatIsSilent(t *testing.T) {
+	cancel := func(s *sender, leader raft.PeerID) AdminReply {
+		s.client.Cancel(context.Canceled)
+		step, _ := s.next(leader)
+		require.Equal(t, AdminDone, step)
+		require.ErrorIs(t, s.client.Reply().Err, context.Canceled)
+		return s.client.Reply()
+	}
+	require.Equal(t, AdminReply{Err: context.Canceled}, cancel(newSender(t, AdminRequest{Op: OpChangePeers}), "a"))
+	require.ErrorIs(t, cancel(newSender(t, AdminRequest{Op: OpChangePeers}), "").Err, raft.ErrNoLeader)
+
+	s := newSender(t, AdminRequest{Op: OpChangePeers})
+	s.next("a")
+	got := cancel(s, "a")
+	require.EqualError(t, got.Err, "the leader a has not answered yet: context canceled")
+	require.True(t, got.Unknown)
+
+	s = newSender(t, AdminRequest{Op: OpChangePeers})
+	s.next("a")
+	require.ErrorIs(t, cancel(s, "").Err, raft.ErrNoLeader, "the leader is gone")
+
+	s = newSender(t, AdminRequest{Op: OpChangePeers})
+	_, a := s.next("a")
+	s.answer(a, AdminReply{}, errUnreachable)
+	s.now, _ = s.client.Deadline()
+	step, _ := s.next("a")
+	require.Equal(t, AdminSend, step)
+	require.ErrorIs(t, cancel(s, "a").Err, raft.ErrNoLeader, "an earlier attempt got no reply")
+}
+
 func TestRequestSaysHowLongItsClientWaits(t *testing.T) {
 	c := NewAdminClient("self", time.Second, AdminRequest{Op: OpTransfer}, time.Minute)
 	_, a := c.Next(50*time.Second, raft.Peer{ID: "a"}, 0, false)

@@ -123,7 +123,7 @@ func (c *Client) runClient(ctx context.Context, req member.AdminRequest) member.
 		case <-changed:
 		case <-timer.C:
 		case <-ctxDone:
-			client.Cancel(ctx.Err())
+			client.Cancel(c.latest.Explain(ctx.Err()))
 			ctxDone = nil
 		case <-ending:
 			client.Cancel(c.env.Ended())

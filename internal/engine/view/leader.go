@@ -38,7 +38,7 @@ func (l *Latest) awaitLeader(ctx context.Context, orRemoved bool) (raft.Peer, er
 		case <-changed:
 		case <-l.env.Ending():
 		case <-ctx.Done():
-			return raft.Peer{}, l.explain(ctx.Err())
+			return raft.Peer{}, l.Explain(ctx.Err())
 		}
 	}
 }
