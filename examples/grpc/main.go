@@ -18,10 +18,11 @@ import (
 )
 
 var (
-	peerList  = flag.String("peers", "", "the members, as ID=HOST:PORT,...")
+	peerList  = flag.String("peers", "", "for a member the group's first members, and for a client its present ones, as ID=HOST:PORT,...")
 	tlsDir    = flag.String("tls", "", "the directory with tls.crt and tls.key, and for a member with ca.crt")
 	trust     = flag.String("trust", "", "the other side's authority: the clients' for a member, the members' for a client")
-	id        = flag.String("id", "", "this member's ID in --peers")
+	id        = flag.String("id", "", "this member's ID")
+	addr      = flag.String("addr", "", "this member's address, if it joins later and so is not in --peers")
 	dir       = flag.String("dir", "", "this member's data directory")
 	bootstrap = flag.Bool("bootstrap", false, "create the group; give this to one member, at its first start")
 	adminAddr = flag.String("admin", "", "an optional address on loopback for raftctl, whose changes need $COUNTER_PASSWORD")

@@ -27,11 +27,14 @@ const cluster = "counter"
 
 // serve runs a member until ctx ends or the member fails.
 func serve(ctx context.Context, peers []raft.Peer) error {
-	i := slices.IndexFunc(peers, func(p raft.Peer) bool { return p.ID == raft.PeerID(*id) })
-	if i < 0 || *dir == "" {
-		return errors.New("a member needs --dir, and an --id that is in --peers")
+	self := raft.Peer{ID: raft.PeerID(*id), Addr: *addr}
+	if i := slices.IndexFunc(peers, func(p raft.Peer) bool { return p.ID == self.ID }); i >= 0 && self.Addr == "" {
+		self.Addr = peers[i].Addr
 	}
-	self, mode := peers[i], node.BootstrapNever
+	if self.ID == "" || self.Addr == "" || *dir == "" {
+		return errors.New("a member needs --id and --dir, and --addr unless it is in --peers")
+	}
+	mode := node.BootstrapNever
 	if *bootstrap {
 		mode = node.BootstrapIfEmpty
 	}
