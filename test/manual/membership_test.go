@@ -78,6 +78,34 @@ func TestReplaceADeadMember(t *testing.T) {
 	})
 }
 
+func TestNewIDTakesAnOldAddress(t *testing.T) {
+	onGroup(t, 3, func(g *group) {
+		g.increment()
+		g.stop(g.nodes["n3"])
+		n4 := raft.Peer{ID: "n4", Addr: peer(3).Addr}
+		g.start(g.options(n4))
+		_, err := g.nodes["n2"].ChangePeers(g.ctx, node.Add(n4), node.Remove("n3"))
+		require.NoError(g, err)
+		require.EqualValues(g, 1, g.count("n4"))
+	})
+}
+
+func TestLearnerSurvivesAllVoters(t *testing.T) {
+	onGroup(t, 1, func(g *group) {
+		learner := g.start(g.options(peer(2)))
+		_, err := g.nodes["n1"].ChangePeers(g.ctx, node.AddLearner(peer(2)))
+		require.NoError(g, err)
+		g.increment()
+		require.EqualValues(g, 1, g.count("n2"))
+		g.stop(g.nodes["n1"])
+		g.await(func() bool { return learner.Status().Leader.ID == "" })
+
+		require.NoError(g, learner.ResetPeers(g.ctx, []raft.Peer{peer(2)}))
+		g.increment()
+		require.EqualValues(g, 2, g.count("n2"))
+	})
+}
+
 func addAndPromote(ctx context.Context, n *node.Node, n4 raft.Peer) error {
 	// readme:begin
 	if _, err := n.ChangePeers(ctx, node.AddLearner(n4)); err != nil {
