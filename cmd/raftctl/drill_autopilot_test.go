@@ -24,11 +24,26 @@ func TestLongDrillsWithAutopilot(t *testing.T) {
 	} {
 		try(title, drills[title])
 	}
-	try("Bootstrap the group", func(d *drill) {
+	for title, run := range autopilotDrills {
+		try(title, run)
+	}
+}
+
+// autopilotDrills follow the sections that only a group with the autopilot has.
+var autopilotDrills = map[string]func(*drill){
+	"Bootstrap the group": func(d *drill) {
 		g := newProcesses(d)
 		g.flags = []string{"--bootstrap=false"}
 		g.start("n1", "n2", "n3")
 		d.follow()
 		g.put("n2", "color", "red")
-	})
+	},
+	"Bootstrap again after the loss of all disks": func(d *drill) {
+		g := loseAllDisks(d)
+		d.steps = map[string]func(){
+			"Keep the clients away, and start the members with empty directories.": func() { g.start("n1", "n2", "n3") },
+		}
+		d.follow()
+		g.isHealthy("red", "n1", "n2", "n3")
+	},
 }

@@ -79,7 +79,7 @@ func newAddresses(d *drill) {
 	n1.raft, n2.raft, n3.raft = n2.raft, n1.raft, g.members["n4"].raft
 
 	d.steps = map[string]func(){
-		"Start all members on their directories, with the new addresses as seeds or peers.": func() {
+		"Start all members on their directories, with the new addresses in Options.Peers.": func() {
 			g.peers = fmt.Sprintf(",n1=%s,n2=%s,n3=%s", n1.raft, n2.raft, n3.raft)
 			g.start("n1", "n2", "n3")
 			g.has("n3", "color", "red")

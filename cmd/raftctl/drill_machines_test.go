@@ -22,33 +22,43 @@ import (
 
 var eachMachine = flag.Bool("each-machine", false, "follow the runbook with a plain and a durable state machine")
 
-// TestLongDrillsWithEachMachine follows the procedures that have no console block with a plain and a durable state machine. It
-// follows the others with a durable one, because TestLongDrills has a plain one.
+// rareDrills follow the procedures that only TestLongDrillsWithEachMachine has time for.
+var rareDrills = map[string]func(*drill){
+	"Collect a bug report": bugReport, "The witness fills up": fullWitness, "A command crashes every member": crashingCommand,
+	"A state has diverged": divergedState, "The stores have changed": changedStores,
+}
+
+// TestLongDrillsWithEachMachine follows the rare procedures on the plain library. It also follows the runbook on package service,
+// with a state machine in memory and a durable one.
 func TestLongDrillsWithEachMachine(t *testing.T) {
 	if !*eachMachine {
-		t.Skip("runs two dozen groups of processes: pass -each-machine")
+		t.Skip("runs three dozen groups of processes: pass -each-machine")
 	}
 	bin, guide := programs(t), sections(t)
 	buildWithMachines(t, filepath.Join(bin, "kv"))
-	plain := map[string]func(*drill){
-		"Collect a bug report": bugReport, "The witness fills up": fullWitness, "A command crashes every member": crashingCommand,
-		"A state has diverged": divergedState, "A lost majority has started again": returnedMajority, "Backups": restoredBackups,
+	inMemory := maps.Clone(rareDrills)
+	delete(inMemory, "The stores have changed") // examples/kv has no choice of stores
+	for _, title := range []string{
+		"A lost majority has started again", "Restore after the loss of all disks", "Restore as a new group",
+	} {
+		inMemory[title] = drills[title]
 	}
 	durable := map[string]func(*drill){
 		"The disks are full": fullDatabases, "All databases are full": allDatabasesFull, "Only a database is left": lastDatabase,
+		"Routine tasks": routineTasks,
 	}
-	maps.Copy(durable, plain)
+	maps.Copy(durable, inMemory)
 	for _, title := range []string{
 		"Replace a machine", "A volume is lost", "A log is corrupt", "The certificates have expired", "All addresses have changed",
 		"The quorum is lost", "A member belongs to another group", "The first member has bootstrapped a second group",
 	} {
 		durable[title] = drills[title]
 	}
-	for machine, procedures := range map[string]map[string]func(*drill){"plain": plain, "durable": durable} {
+	for machine, procedures := range map[string]map[string]func(*drill){"plain": rareDrills, "memory": inMemory, "durable": durable} {
 		for title, run := range procedures {
 			t.Run(machine+"/"+title, func(t *testing.T) {
 				t.Parallel()
-				run(&drill{T: t, bin: bin, script: guide[title], env: append(os.Environ(), "KV_MACHINE="+machine)})
+				run(&drill{T: t, bin: bin, script: guide[title], env: append(os.Environ(), "KV_MACHINE="+machine), onService: machine != "plain"})
 			})
 		}
 	}
@@ -93,7 +103,7 @@ func (g *processes) isHealthy(color string, ids ...string) {
 	g.shell("raftctl members", []string{"no problems found"})
 }
 
-// inject gives members a fault of testdata/machines, until end is called.
+// inject gives members a fault of testdata/plain or testdata/machines, until end is called.
 func (g *processes) inject(fault string, ids ...string) (end func()) {
 	for _, id := range ids {
 		require.NoError(g, os.WriteFile(g.data(id)+"."+fault, nil, 0o600))
@@ -122,13 +132,13 @@ func (g *processes) addOthers() {
 
 func bugReport(d *drill) {
 	g := startHealthy(d)
-	d.shell("raftctl debug report.zip", nil)
+	d.follow()
 	report, err := zip.OpenReader(filepath.Join(g.dir, "report.zip"))
 	require.NoError(d, err)
 	defer report.Close()
 	stacks, err := fs.ReadFile(report, "n1/goroutines.txt")
 	require.NoError(d, err)
-	require.Contains(d, string(stacks), "RunMachine")
+	require.Contains(d, string(stacks), "net/http.(*Server).Serve")
 }
 
 func fullWitness(d *drill) {
@@ -142,7 +152,8 @@ func fullWitness(d *drill) {
 	g.kill("n2")
 	g.writeUntilRefused("n1")
 	g.lose("n2")
-	g.start("n2")
+	d.steps = map[string]func(){"Start n2, empty if need be.": func() { g.start("n2") }}
+	d.follow()
 	g.put("n1", "color", "green")
 	g.isHealthy("green", "n2")
 
@@ -165,12 +176,18 @@ func crashingCommand(d *drill) {
 		logs := g.members["n1"].Log() + g.members["n2"].Log() + g.members["n3"].Log()
 		return strings.Contains(logs, "panic in the state machine at index")
 	}, patience, 10*time.Millisecond)
-	for _, id := range []string{"n1", "n2", "n3"} {
-		g.members[id].Kill()
+	d.steps = map[string]func(){
+		"Stop the members that still run.": func() {
+			for _, id := range []string{"n1", "n2", "n3"} {
+				g.members[id].Kill()
+			}
+		},
+		"Find the command at the logged index. Correct the program, and start every member with it.": func() {
+			correct()
+			g.start("n1", "n2", "n3")
+		},
 	}
-	d.shell("raftctl dir log n1", nil)
-	correct()
-	g.start("n1", "n2", "n3")
+	d.follow()
 	g.isHealthy("green", "n1", "n2", "n3")
 }
 
@@ -179,44 +196,32 @@ func divergedState(d *drill) {
 	correct := g.inject("skips", "n3")
 	g.put("n3", "color", "green")
 	correct()
-	d.shell("raftctl verify", []string{"diverged:...n3"})
-	d.shell("raftctl backup --diverged n3.backup --addr "+d.asked()[2], nil)
-	g.rebuild("n3")
-	g.isHealthy("green", "n3")
-	d.shell("raftctl verify", nil)
-}
-
-func returnedMajority(d *drill) {
-	g := startHealthy(d)
-	g.kill("n1", "n2", "n3")
-	d.shell("raftctl dir recover n1 --yes", nil)
-	g.start("n2", "n3")
-	g.put("n2", "color", "astray")
-	g.start("n1")
-	g.says("n2", "this member has stopped serving")
-	g.says("n3", "this member has stopped serving")
-	g.put("n1", "color", "green")
-	g.kill("n2", "n3")
-	d.shell("raftctl dir log n2", nil)
-	g.addOthers()
-	g.isHealthy("green", "n1", "n2", "n3")
-}
-
-func restoredBackups(d *drill) {
-	g := startHealthy(d)
-	d.shell("raftctl backup red.backup", nil)
-	g.put("n1", "color", "green")
-	d.shell("raftctl restore red.backup --yes", nil)
-	g.isHealthy("red", "n1", "n2", "n3")
-
-	g.put("n1", "color", "blue")
-	g.kill("n1", "n2", "n3")
-	for _, id := range []string{"n1", "n2", "n3"} {
-		g.lose(id)
-		d.shell(fmt.Sprintf("raftctl dir import %s red.backup --id %[1]s%s", id, strings.ReplaceAll(g.peers, ",", " --voter ")), nil)
+	d.steps = map[string]func(){
+		"Stop n3, move the contents of its directory away, and start it.": func() { g.rebuild("n3") },
 	}
-	g.start("n1", "n2", "n3")
-	g.isHealthy("red", "n1", "n2", "n3")
+	d.follow()
+	g.has("n3", "color", "green")
+}
+
+func changedStores(d *drill) {
+	g := startHealthy(d)
+	change := func(id string) {
+		g.kill(id)
+		g.lose(id)
+		g.flags = []string{"--bootstrap=false", "--log", g.data(id) + ".log"}
+		g.start(id)
+		g.isHealthy("red", id)
+		require.DirExists(d, g.data(id)+".log")
+	}
+	d.steps = map[string]func(){
+		"Stop n1, empty it, and start it with the new options.": func() { change("n1") },
+		"Do the same with n2, and then with n3.": func() {
+			change("n2")
+			change("n3")
+		},
+	}
+	d.follow()
+	g.put("n1", "color", "green")
 }
 
 func fullDatabases(d *drill) {

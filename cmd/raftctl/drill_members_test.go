@@ -30,6 +30,10 @@ var drills = map[string]func(*drill){
 	"The disks are full":            fullDisks,
 	"The certificates have expired": expiredCertificates,
 
+	"Restore after the loss of all disks": lostDisks,
+	"Restore as a new group":              importedGroup,
+	"A lost majority has started again":   returnedMajority,
+
 	"A command has deleted too much": deletedTooMuch,
 	"Copy lost records back":         copiedBack,
 

@@ -23,7 +23,7 @@ import (
 // production are the sections of the manual that take a service into production, in their order.
 var production = []string{
 	"Certificates", "Start the members", "Bootstrap the group", "Rotate and revoke",
-	"Rolling restart", "Back up", "Try a backup",
+	"Rolling restart", "Back up", "Pause side effects (held groups)",
 }
 
 // TestLongProduction follows those sections with one group of examples/queue. See [TestLongDrills].

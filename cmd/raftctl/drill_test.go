@@ -32,11 +32,14 @@ import (
 //	# STEP       is something that people do: a function of the drill with that name
 //	TEXT         stands in the output of the command before; ... is any text in a line
 //
-// Addresses 10.0.0.N:7000 and directories /data/nN are those of member nN.
+// Addresses 10.0.0.N:7000 and directories /data/nN are those of member nN. The procedures of the shared pages run on
+// testdata/plain, a program without the upper layers.
 func TestLongDrills(t *testing.T) {
 	bin := programs(t)
 	guide := sections(t)
-	for title, run := range drills {
+	all := maps.Clone(drills)
+	all["Routine tasks"] = routineTasks
+	for title, run := range all {
 		t.Run(title, func(t *testing.T) {
 			t.Parallel()
 			run(&drill{T: t, bin: bin, script: guide[title], env: os.Environ()})
@@ -46,8 +49,19 @@ func TestLongDrills(t *testing.T) {
 
 // Every procedure that the manual shows as commands has a test that follows it, and the reverse.
 func TestEveryProcedureHasADrill(t *testing.T) {
-	followed := slices.AppendSeq(slices.Clone(production), maps.Keys(drills))
-	require.ElementsMatch(t, followed, slices.Collect(maps.Keys(sections(t))))
+	followed := slices.Concat(production, routine)
+	for _, table := range []map[string]func(*drill){drills, rareDrills, autopilotDrills} {
+		followed = slices.AppendSeq(followed, maps.Keys(table))
+	}
+	slices.Sort(followed)
+	require.ElementsMatch(t, slices.Compact(followed), slices.Collect(maps.Keys(sections(t))))
+}
+
+// The drills show that a procedure needs no upper layer only if their program has none.
+func TestPlainProgramHasNoUpperLayer(t *testing.T) {
+	source, err := os.ReadFile("testdata/plain/main.go")
+	require.NoError(t, err)
+	require.NotRegexp(t, `"github.com/jraft-go/jraft/(service|typed|autopilot|cluster|placement|internal)`, string(source))
 }
 
 // programs builds raftctl and the examples, and returns where they are.
@@ -57,7 +71,7 @@ func programs(t *testing.T) (dir string) {
 		t.Skip("builds programs, and runs groups of processes: set JRAFT_LONG=1")
 	}
 	dir = t.TempDir()
-	build := exec.Command("go", "install", "./examples/kv", "./examples/queue", "./cmd/raftctl")
+	build := exec.Command("go", "install", "./examples/kv", "./examples/queue", "./cmd/raftctl", "./cmd/raftctl/testdata/plain")
 	build.Dir, build.Env = "../..", append(os.Environ(), "GOBIN="+dir)
 	out, err := build.CombinedOutput()
 	require.NoError(t, err, string(out))
@@ -69,7 +83,8 @@ func sections(t *testing.T) map[string][]string {
 	t.Helper()
 	found := map[string][]string{}
 	for _, page := range []string{
-		"PRODUCTION", "SECURITY", "OPERATIONS", "BACKUPS", "UNDO", "RUNBOOK", "library/EMBEDDING", "library/HOSTS",
+		"PRODUCTION", "SECURITY", "OPERATIONS", "BACKUPS", "UNDO", "RUNBOOK", "AUTOPILOT", "TYPED",
+		"library/EMBEDDING", "library/HOSTS",
 	} {
 		text, err := os.ReadFile("../../docs/" + page + ".md")
 		require.NoError(t, err)
@@ -105,6 +120,8 @@ type drill struct {
 
 	background func(command string)
 	autopilot  bool // the first peers are seeds
+	// onService makes the members run examples/kv, and not testdata/plain. The autopilot implies that.
+	onService bool
 }
 
 // patience is how long a command may take to show what the guide says.
@@ -186,10 +203,11 @@ func (d *drill) shell(command string, want []string) {
 			require.Failf(d, "not what the guide says", "$ %s\n%s%v\nit lacks: %s", command, out, err,
 				missing)
 		}
+		time.Sleep(20 * time.Millisecond) // leave the processors to the members
 	}
 }
 
-// processes is a group of members of examples/kv.
+// processes is a group of members of a key-value store: testdata/plain or examples/kv.
 type processes struct {
 	*drill
 	secure  bool // with the certificates in tls/ID
@@ -267,7 +285,7 @@ func (g *processes) await(probe string, ids ...string) {
 func (g *processes) spawn(id string) {
 	g.Helper()
 	m := g.members[id]
-	args := []string{"member", "--id", id, "--peers", g.peers[1:], "--addr", m.raft, "--http", m.http,
+	args := []string{"--id", id, "--peers", g.peers[1:], "--addr", m.raft, "--http", m.http,
 		"--dir", g.data(id)}
 	if g.autopilot {
 		seeds := regexp.MustCompile(`n\d=`).ReplaceAllString(g.peers[1:], "")
@@ -277,7 +295,11 @@ func (g *processes) spawn(id string) {
 	if g.secure {
 		args = append(args, "--tls", filepath.Join(g.dir, "tls", id))
 	}
-	g.run(id, exec.Command(filepath.Join(g.bin, "kv"), args...))
+	program := "plain"
+	if g.autopilot || g.onService {
+		program, args = "kv", slices.Insert(args, 0, "member")
+	}
+	g.run(id, exec.Command(filepath.Join(g.bin, program), args...))
 }
 
 // run starts the process of a member.
