@@ -27,7 +27,7 @@ func Atomic() Option {
 	}}
 }
 
-// These are the health warnings about [Atomic]. See docs/FINDINGS.md.
+// These are the health warnings about [Atomic]. See docs/TYPED.md.
 const (
 	warnNotAtomic = "not-atomic"
 	warnNotSmall  = "not-small"

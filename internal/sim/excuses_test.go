@@ -14,23 +14,28 @@ import (
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 )
 
-// A checker excuses only what docs/ASSUMPTIONS.md and docs/LIMITS.md tell users, and those pages name no limit that
+// A checker excuses only what the manual's lists of limits tell users, and those lists name no limit that
 // the simulator does not know.
 func TestExcusesAreDocumented(t *testing.T) {
-	assumptions, err := os.ReadFile("../../docs/ASSUMPTIONS.md")
-	require.NoError(t, err)
-	_, losses, _ := strings.Cut(string(assumptions), "\n## Limits that can lose data\n")
-	losses, _, _ = strings.Cut(losses, "\n## ")
-	others, err := os.ReadFile("../../docs/LIMITS.md")
-	require.NoError(t, err)
+	read := func(page string) string {
+		text, err := os.ReadFile("../../docs/" + page)
+		require.NoError(t, err)
+		return string(text)
+	}
+	section := func(page, title string) string {
+		_, text, _ := strings.Cut(read(page), "\n## "+title+"\n")
+		text, _, _ = strings.Cut(text, "\n## ")
+		return text
+	}
+	limits := section("ASSUMPTIONS.md", "Limits that can lose data") + read("LIMITS.md") + section("CLUSTER_REFERENCE.md", "Limits")
 	var titles, names []string
-	for _, limit := range regexp.MustCompile(`(?m)^- \*\*(.+?)\.\*\*`).FindAllStringSubmatch(losses+string(others), -1) {
+	for _, limit := range regexp.MustCompile(`(?m)^- \*\*(.+?)\.\*\*`).FindAllStringSubmatch(limits, -1) {
 		titles = append(titles, limit[1])
 	}
 	for e := range checkers.Excuses {
 		names = append(names, e.String())
 	}
-	require.ElementsMatch(t, names, titles, "checkers/excuses.go and the limits in docs/ASSUMPTIONS.md and docs/LIMITS.md")
+	require.ElementsMatch(t, names, titles, "checkers/excuses.go and the limits in docs/ASSUMPTIONS.md, docs/LIMITS.md and docs/CLUSTER_REFERENCE.md")
 }
 
 // An excuse that no checker needs any longer leaves the list.
