@@ -132,6 +132,8 @@ func (e *Error) describeOutcome() string {
 	case e.Outcome == NotAppended && errors.Is(e.Err, ErrKeyReused):
 		// A retry with a new key is not safe either, because it may apply the request twice.
 		return "not appended, and a retry fails again"
+	case e.Outcome == NotAppended && errors.Is(e.Err, ErrTooLarge):
+		return "not appended, and a retry fails again"
 	}
 	return e.Outcome.String()
 }
