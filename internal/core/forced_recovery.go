@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/core/metadata"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
@@ -54,6 +55,10 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	if err := next.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
 	}
+	if err := message.CheckSize(next, message.MaxFullSize); err != nil {
+		return err
+	}
+	metadata.Trim(&next, metadata.MaxBytes(0))
 	if p, voter := peerOf(next.Voters, c.o.ID); !voter || p.Priority == raft.NeverLeader {
 		return fmt.Errorf("%w: %s, on which the peers are reset, must be one of them and may not have "+
 			"priority NeverLeader", raft.ErrBadConfiguration, c.o.ID)

@@ -129,6 +129,9 @@ func (c *Core) beginChange(ch *Change) error {
 	case conf.Joint() && !leadsTo(conf, &target):
 		return fmt.Errorf("%w: from %s", raft.ErrChangeInProgress, conf.String())
 	}
+	if err := c.checkSize(conf, target); err != nil {
+		return err
+	}
 	l.change = &change{ids: []uint64{ch.ID}, target: target, since: c.now, appended: conf.Joint()}
 	for _, p := range target.Voters {
 		if !conf.IsVoter(p.ID) {
@@ -138,6 +141,28 @@ func (c *Core) beginChange(ch *Change) error {
 	}
 	c.syncFollowers()
 	return nil
+}
+
+// checkSize refuses a change whose first configuration, which is its largest, could not be stored or sent. A group that
+// is above the limit already may still shrink.
+func (c *Core) checkSize(conf *raft.Configuration, next raft.Configuration) error {
+	if conf.Joint() {
+		return nil // that configuration is in the log already
+	}
+	if !message.SameVoters(conf, &next) {
+		next.Outgoing = conf.Voters
+	}
+	next.Moved = nil
+	for _, p := range next.Members() {
+		if old, stays := conf.Peer(p.ID); (stays && old.Addr != p.Addr) || slices.Contains(conf.Moved, p.ID) {
+			next.Moved = append(next.Moved, p.ID)
+		}
+	}
+	limit := message.MaxFullSize
+	if c.o.MaxEntryBytes > 0 {
+		limit = min(limit, c.o.MaxEntryBytes-raft.FrameHead)
+	}
+	return message.CheckSize(next, max(limit, message.FullSize(*conf)))
 }
 
 // leadsTo reports whether conf has the same members as target, ignoring the outgoing voters of a joint configuration.

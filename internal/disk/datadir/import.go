@@ -44,6 +44,9 @@ func (d Dir) Import(own Stores, first raft.Configuration, r io.Reader) (raft.Sna
 			"Import like that of snapshot.Files; start a new group, and call Restore",
 			errors.ErrUnsupported, own.Snapshots)
 	}
+	if err := message.CheckSize(first, message.MaxDecodedSize); err != nil {
+		return raft.SnapshotMeta{}, err
+	}
 	if err := d.checkNoState(); err != nil {
 		return raft.SnapshotMeta{}, err
 	}

@@ -107,6 +107,9 @@ func (r *recovery) add(
 	if err := next.Validate(); err != nil {
 		return next, fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
 	}
+	if err := message.CheckSize(next, message.MaxFullSize); err != nil {
+		return next, err
+	}
 	if err := message.CheckNewPeers(&before, voters, address.Check); err != nil {
 		return next, err
 	}
