@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/operate/policy"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -98,7 +99,7 @@ func (o Options) withDefaults(member *node.Options) Options {
 }
 
 func electionTimeout(o *node.Options) time.Duration {
-	return cmp.Or(o.ElectionTimeout, time.Second)
+	return min(cmp.Or(o.ElectionTimeout, time.Second), health.MaxTimeout)
 }
 
 func (o *Options) validate(member *node.Options) error {

@@ -44,7 +44,8 @@ type Transport interface {
 	Call(ctx context.Context, addr string, r *Request) (reply []byte, err error)
 
 	// MaxMessageBytes returns the size of the largest encoded message, and of the largest reply, that
-	// the transport carries. It drops larger messages and refuses larger replies.
+	// the transport carries. It drops larger messages and refuses larger replies. The install of a snapshot needs
+	// snapshot.MaxReplyBytes, which is a little more than 1 MiB.
 	MaxMessageBytes() int
 
 	// Addr returns the address under which peers reach this process.

@@ -15,9 +15,9 @@ func CheckPolicy(p snapshot.Policy, bad func(field string, value any, need strin
 	if p.Keep < 1 {
 		bad("Snapshot.Keep", p.Keep, "at least 1")
 	}
-	if p.BytesPerSecond != 0 && p.BytesPerSecond < minBytesPerSecond {
+	if p.BytesPerSecond != 0 && p.BytesPerSecond < MinBytesPerSecond {
 		bad("Snapshot.BytesPerSecond", p.BytesPerSecond,
-			fmt.Sprintf("at least %d, or negative for no limit", minBytesPerSecond))
+			fmt.Sprintf("at least %d, or negative for no limit", MinBytesPerSecond))
 	}
 }
 

@@ -30,7 +30,7 @@ func TestPolicyIsChecked(t *testing.T) {
 func TestExhaustedRateLimitRejectsRequestEarly(t *testing.T) {
 	s := newLimiter(newTransferPacer(), 0)
 	require.False(t, s.exhausted())
-	s.set(minBytesPerSecond)
+	s.set(MinBytesPerSecond)
 	require.False(t, s.exhausted(), "the first piece is free")
 	require.NoError(t, throttle(t.Context(), snapshot.MaxReplyBytes, s, NewShared(-1).sent))
 	require.True(t, s.exhausted())

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// minBytesPerSecond is the lowest allowed rate limit for snapshot transfers: about one chunk per half minute. If
+	// MinBytesPerSecond is the lowest allowed rate limit for snapshot transfers: about one chunk per half minute. If
 	// chunks were requested less often, older releases would delete the snapshot as unused.
-	minBytesPerSecond = 32 << 10
+	MinBytesPerSecond = 32 << 10
 	maxServing        = 8 // the limit of concurrent requests
 	// maxThrottled is how long the rate limit may delay a reply. A request that would wait longer is rejected instead
 	// of timing out, and the other member retries it.

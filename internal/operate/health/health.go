@@ -19,6 +19,10 @@ import (
 // Patience is how long, in election timeouts, a member may lag or stall before that is reported as a problem.
 const Patience = 5
 
+// MaxTimeout caps a member's timeouts against overflow. Some waits last an election timeout for each voter, so a thousand
+// times this value must fit into a Duration.
+const MaxTimeout = 90 * 24 * time.Hour
+
 // Facts is the input for a health verdict.
 type Facts struct {
 	ID              raft.PeerID

@@ -64,7 +64,7 @@ func (j *judge) judgeSelf() {
 		"without a vote until the leader has brought them up to date, because they have lost their "+
 			"log: %s", s.NoVote)
 	add(len(s.MismatchedPeers) > 0, Mismatched, "in another group of the same name, because one side "+
-		"was bootstrapped again, imported, or started with other first peers, or the two differ in their backup or in --hold: %s", s.MismatchedPeers)
+		"was bootstrapped again, imported, or started with other first peers, Options.FirstIndex or Options.Origin, or the two differ in their backup or in --hold: %s", s.MismatchedPeers)
 	add(j.ListenerError != nil, NoListener,
 		"its transport accepts no more connections (%v): restart the process", j.ListenerError)
 	add(s.DiskFull && !s.Backlogged, DiskFull, "the disk is full: make room")
