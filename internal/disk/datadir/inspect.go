@@ -24,8 +24,8 @@ type Report struct {
 	// IsRecorded is set if the directory has a record of those places. Otherwise, data that seems missing may be in a store
 	// of the program's own.
 	IsRecorded bool
-	// LogError, if not nil, is why the member can't start with this log, or, with [CantOpenLog], why the log was not read.
-	// HardState, First, Last and Configuration are then zero.
+	// LogError is why the member can't start with this log, or nil. If [CantOpenLog] is true for the error, the log may be
+	// intact, and only this program has failed to read it. With any error, HardState, First, Last and Configuration are zero.
 	LogError error
 	// CoveredError describes log corruption that does not prevent a start, because an intact snapshot covers the
 	// corrupt entries.

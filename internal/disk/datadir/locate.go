@@ -107,8 +107,8 @@ func (d Dir) canUse(p location.Place) bool {
 	return isInside && (p.Kind == location.Directory || (p.Kind == location.Bolt && d.Bolt != nil))
 }
 
-// findLogs returns the recorded logs, even if they are missing, and the other logs in the directory. It leaves out those
-// that are empty, unless all are.
+// findLogs returns the logs that the directory's record names, even if their files are missing, and the other logs in the
+// directory. Empty logs are left out. If all logs are empty, findLogs returns the first.
 func (d Dir) findLogs(recorded []location.Place) (logs []location.Place) {
 	byDefault := d.defaultPlace(logDir)
 	add := func(p location.Place) {

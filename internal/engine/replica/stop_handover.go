@@ -144,8 +144,8 @@ type peerTrips struct {
 	begunAt time.Duration
 }
 
-// await returns once a ping to a process has been completed that began no earlier than since. It calls ping unless another
-// caller's ping will do.
+// await waits for a round trip to the given process that began no earlier than since. Callers share round trips: await
+// calls ping only if no other caller has completed such a round trip. It also returns if ping fails, or if ctx ends.
 func (t *roundTrips) await(ctx context.Context, id raft.PeerID, since time.Duration, now func() time.Duration, ping func() bool) {
 	p := t.to(id)
 	select {
