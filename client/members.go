@@ -42,6 +42,8 @@ type members struct {
 	readTurn, writeTurn int
 	// readShift is the index of the member with which the current round of reads has begun.
 	readShift int
+	// acceptedWrites counts the writes that the members have not refused.
+	acceptedWrites uint64
 	// chance draws the turns and the times of trials.
 	chance *rand.Rand
 	// leaders has the tag of the process that last led each group of a cluster.
@@ -60,7 +62,9 @@ type member struct {
 	statuses statuses
 	// refusedWrites counts the latest writes in a row that the member has refused, up to maxLeaderRefusals.
 	refusedWrites int
-	process       process
+	// lastAcceptedWrite is the value of members.acceptedWrites after the last write that this member has accepted.
+	lastAcceptedWrite uint64
+	process           process
 }
 
 // health has the recent failures of one member. After a failed attempt, requests avoid the member until it passes a

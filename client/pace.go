@@ -2,6 +2,7 @@ package client
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -55,6 +56,8 @@ type pace struct {
 	trialPause time.Duration
 	// othersFloor is the others' quickest answer since the last trial began, and earlierFloor that in the pause before.
 	othersFloor, earlierFloor time.Duration
+	// hasRefusedWrite is true if the member has refused a write since its last trial began.
+	hasRefusedWrite bool
 }
 
 // isAvoided reports whether a request avoids the member as slow. Only reads show that a member has recovered, so writes
@@ -98,6 +101,7 @@ func (p *pace) scheduleTrial(now time.Time, chance *rand.Rand) {
 	p.trialAt = now.Add(p.trialPause + time.Duration(chance.Int64N(int64(p.trialPause/4))))
 	p.trialAfter = trialSpacing + chance.IntN(trialSpacing)
 	p.earlierFloor, p.othersFloor = p.othersFloor, never
+	p.hasRefusedWrite = false
 }
 
 // notePace records how long a member took to answer a read, and with which status.
@@ -123,9 +127,21 @@ func (m *members) noteWrite(member *member, status int) {
 	defer m.mu.Unlock()
 	if isRefusal(status) {
 		member.refusedWrites = min(member.refusedWrites+1, maxLeaderRefusals)
+		member.pace.hasRefusedWrite = true
 	} else {
-		member.refusedWrites = 0
+		m.acceptedWrites++
+		member.refusedWrites, member.lastAcceptedWrite = 0, m.acceptedWrites
 	}
+}
+
+// mayAcceptRefusedWrites reports whether a slow member may accept the writes that a quick member keeps refusing. Such
+// refusals usually come from the application, and the slow member then refuses too. So it gets writes only until its
+// first refusal after each trial, unless it has accepted a write since the quick member last did. The caller holds m.mu.
+func (m *members) mayAcceptRefusedWrites(slow *member) bool {
+	return slices.ContainsFunc(m.all, func(quick *member) bool {
+		keepsRefusing := !quick.hasFailed() && !quick.pace.slow && quick.refusedWrites == maxLeaderRefusals
+		return keepsRefusing && (!slow.pace.hasRefusedWrite || slow.lastAcceptedWrite > quick.lastAcceptedWrite)
+	})
 }
 
 // blame reports whether a member is to blame for a failure. Members that fail less often regain their turns, however
@@ -153,7 +169,7 @@ func (m *members) first(write bool) *member {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var anyWorks, anyQuick, anySuspect, anyQuickRefuses bool
+	var anyWorks, anyQuick, anySuspect bool
 	for _, member := range m.all {
 		if member.hasFailed() {
 			continue
@@ -165,14 +181,14 @@ func (m *members) first(write bool) *member {
 		}
 		anyWorks, anyQuick = true, anyQuick || !p.isAvoided(write, now)
 		anySuspect = anySuspect || (!p.slow && p.answers >= suspectAnswers)
-		anyQuickRefuses = anyQuickRefuses || (!p.slow && member.refusedWrites == maxLeaderRefusals)
 	}
-	// Where nearly all reads rightly fail, only the writes show that a quick member is broken.
-	avoidsSlow := anyQuick && (!write || !anyQuickRefuses)
 	// A whole round visits every member, so the loop ends within two rounds.
 	for {
 		next := m.advance(write, anySuspect)
-		if skip := (anyWorks && next.hasFailed()) || (avoidsSlow && next.pace.isAvoided(write, now)); !skip {
+		// If nearly all reads ask for missing records, then a broken quick member answers them like a sound one. Its
+		// refused writes are the only sign of the fault, so those may bring a slow member back.
+		isTooSlow := anyQuick && next.pace.isAvoided(write, now) && (!write || !m.mayAcceptRefusedWrites(next))
+		if skip := (anyWorks && next.hasFailed()) || isTooSlow; !skip {
 			return next
 		}
 	}

@@ -159,9 +159,51 @@ func TestWritesReturnToASlowMemberIfTheQuickOneRefusesThem(t *testing.T) {
 		p := newPaced(t, 2)
 		p.answer, p.delays["n1"] = func(string) (int, time.Duration) { return 404, ms }, 400*ms
 		p.read(100)
+		p.answer = failing("n2", 404, ms)
 		require.Zero(t, p.send("POST", 1, 4, 0, quickWork)["n1"])
 		require.Equal(t, 5, p.send("POST", 1, 10, 0, quickWork)["n1"])
 	})
+}
+
+// The quick member refuses every write, and the slow member only every third.
+func TestChoiceOfMembersUnderWrongRefusals(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p, atSlow := newPaced(t, 2), 0
+		p.delays["n1"] = 100 * ms
+		p.read(200)
+		p.answer = func(host string) (int, time.Duration) {
+			if host == "n2" {
+				return 403, ms
+			}
+			atSlow++
+			return []int{412, 200, 200}[atSlow%3], ms
+		}
+		require.Equal(t, 10, p.send("POST", 1, 24, 0, quickWork)["n1"])
+	})
+}
+
+// The application refuses that share of the writes on every member, as it does with conditional puts.
+func TestChoiceOfMembersUnderRightRefusals(t *testing.T) {
+	for _, percent := range []int{50, 70, 90, 100} {
+		bubble.Test(t, func(t *testing.T) {
+			p, chance := newPaced(t, 3), rand.New(rand.NewPCG(uint64(percent), 0))
+			p.delays["n3"] = 400 * ms
+			p.read(100)
+			toSlow := 0
+			for range 100 {
+				p.answer = nil
+				p.send("GET", 1, 10, 20*ms, quickWork)
+				p.answer = func(string) (int, time.Duration) {
+					if chance.IntN(100) < percent {
+						return 412, ms
+					}
+					return 200, ms
+				}
+				toSlow += p.send("PUT", 1, 10, 20*ms, quickWork)["n3"]
+			}
+			require.LessOrEqual(t, toSlow, 30, "of 1,000 writes, if %d percent are refused", percent)
+		})
+	}
 }
 
 func TestAQuickFaultDoesNotBringASlowMemberBack(t *testing.T) {

@@ -30,6 +30,10 @@ var clientMutants = []mutant{
 	{"the client stays with a member that is behind", "client/members.go", [][2]string{
 		{`response.Header.Get(behindHeader) != ""`, "false"}}},
 	{"the client never returns to a member", "client/probe.go", [][2]string{{"if len(m.all) == 1 {", "if true {"}}},
+	{"the client sends writes to a slow member that refuses them too", "client/pace.go", [][2]string{
+		{"!slow.pace.hasRefusedWrite", "true"}}},
+	{"the client leaves a slow member that alone accepts writes", "client/pace.go", [][2]string{
+		{"slow.lastAcceptedWrite > quick.lastAcceptedWrite", "false"}}},
 	{"the client learns no member", "client/learn.go", [][2]string{{"m.all = all", ""}}},
 	{"the client stays with a slow member", "client/pace.go", [][2]string{{"p.slow = true", ""}}},
 	{"the client stays with a slow member if most reads miss", "client/statuses.go", [][2]string{
