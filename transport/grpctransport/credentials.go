@@ -29,16 +29,24 @@ func newClientCredentials(source mesh.TLSSource) credentials.TransportCredential
 func (c clientCredentials) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (
 	net.Conn, credentials.AuthInfo, error) {
 	current := c.TransportCredentials
+	var names *nameVerifier
 	if c.source != nil {
 		config, err := c.source.Client()
 		if err != nil {
 			return nil, nil, err
+		}
+		if names = newNameVerifier(config, authority); names != nil {
+			config = names.handshakeConfig()
 		}
 		current = credentials.NewTLS(config)
 	}
 	conn, info, err := current.ClientHandshake(ctx, authority, raw)
 	if err != nil {
 		return nil, nil, mesh.ExplainTLS(err)
+	}
+	if verified, ok := info.(credentials.TLSInfo); ok && names != nil {
+		verified.State.VerifiedChains = names.chains
+		info = verified
 	}
 	return &dialedConn{Conn: conn}, info, nil
 }

@@ -67,7 +67,10 @@ func WithCluster(id string) Option {
 // server and client use. It must have a URI name "raft://<cluster>/<peer id>" for each member of the process. To use
 // other names, see [WithIdentity]. The transport refuses peers without such a certificate, also for the health service
 // (but see [WithOpenHealth]). It drops messages from members that the certificate does not name. Both configurations
-// are copied. The server configuration always requires and verifies client certificates.
+// are copied. The server configuration always requires and verifies client certificates. Sessions are never resumed.
+//
+// The certificate of a dialed peer must be valid for the host of its address, or for ServerName of the client
+// configuration. In both cases, the handshake names the host of the address.
 //
 // A connection is closed when the certificate of either end expires. Peers reconnect when three quarters of the
 // remaining validity have passed, so GetCertificate and GetClientCertificate should return the new certificate by
@@ -77,8 +80,9 @@ func WithCluster(id string) Option {
 //
 // With [WithServer] the application's server does TLS, and must verify the certificates of peers. The transport then
 // checks names and expiry, and uses only ClientCAs of the server configuration: a peer's certificate must come from an
-// authority in there, or in RootCAs of the client configuration. If none of those authorities has signed this process's
-// own certificate, the transport logs a warning, and accepts every authority that the application's server trusts.
+// authority in there, or in RootCAs of the client configuration. A client configuration with InsecureSkipVerify may also
+// accept it by its own verification functions. If none of those authorities has signed this process's own certificate,
+// the transport logs a warning, and accepts every authority that the application's server trusts.
 func WithTLS(server, client *tls.Config) Option {
 	return shared(mesh.WithTLS(server, client))
 }
@@ -188,9 +192,6 @@ func WithOpenHealth() Option {
 
 // WithServerOptions adds options for the transport's gRPC server, such as interceptors or a
 // stats.Handler.
-//
-// To add credentials to every call, use grpc.WithPerRPCCredentials, or both a stream and a unary interceptor. Snapshots
-// are fetched by unary calls, although the server's stream interceptor sees them.
 func WithServerOptions(opts ...grpc.ServerOption) Option {
 	return func(o *options) {
 		o.shared.Require(!slices.Contains(opts, nil), "WithServerOptions got a nil option")
@@ -200,6 +201,9 @@ func WithServerOptions(opts ...grpc.ServerOption) Option {
 
 // WithDialOptions adds options for the connections to peers, such as interceptors or a
 // stats.Handler.
+//
+// To add credentials to every call, use grpc.WithPerRPCCredentials, or both a stream and a unary interceptor. Snapshots
+// are fetched by unary calls, although the server's stream interceptor sees them.
 func WithDialOptions(opts ...grpc.DialOption) Option {
 	return func(o *options) {
 		o.shared.Require(!slices.Contains(opts, nil), "WithDialOptions got a nil option")

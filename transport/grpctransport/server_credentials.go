@@ -22,6 +22,7 @@ import (
 //
 // Every client needs a certificate, from an authority of the members or from one in the PEM files clientAuthorities.
 // The latter open only the application's services: they never make a member, whatever names their certificates have.
+// Clients must support TLS 1.3.
 //
 // The files are read again for each connection. If one has become unreadable, the transport logs the reason, and the
 // earlier authorities stay in use. If the transport lacks WithTLSFiles, the server refuses all connections, and

@@ -23,6 +23,7 @@ import (
 	"github.com/jraft-go/jraft/internal/net/certs/certstest"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/raft"
 )
 
 const year = 365 * certstest.Day
@@ -178,6 +179,76 @@ func TestUnrelatedAuthoritiesAreNotEnforced(t *testing.T) {
 
 			require.Equal(t, 1, logs.Count("can make members"))
 		})
+	}
+}
+
+// The members change their authority. The pools that the transport was given still have only the old one.
+func TestAuthorityThatOnlyCallbacksKnow(t *testing.T) {
+	old, next, clients := certstest.Authority(t, nil, year), certstest.Authority(t, nil, year), certstest.Authority(t, nil, year)
+	own := certstest.Member(t, old, "B")
+	server := configOf(t, own, old)
+	server.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return configOf(t, own, old, next, clients), nil }
+	verify := func(leaf *x509.Certificate, host string) error {
+		_, err := leaf.Verify(x509.VerifyOptions{Roots: poolOf(old, next), DNSName: host})
+		return err
+	}
+	byURI := WithIdentity(func(s tls.ConnectionState) ([]raft.PeerID, error) {
+		return []raft.PeerID{raft.PeerID(s.PeerCertificates[0].URIs[0].Path[1:])}, nil
+	})
+	for name, c := range map[string]struct {
+		change    func(*tls.Config)
+		knowsNext bool
+	}{
+		"VerifyConnection": {func(c *tls.Config) {
+			c.VerifyConnection = func(s tls.ConnectionState) error { return verify(s.PeerCertificates[0], s.ServerName) }
+		}, true},
+		"VerifyPeerCertificate": {func(c *tls.Config) {
+			c.VerifyPeerCertificate = func(raw [][]byte, _ [][]*x509.Certificate) error {
+				leaf, _ := x509.ParseCertificate(raw[0])
+				return verify(leaf, "")
+			}
+		}, true},
+		"no function": {func(*tls.Config) {}, false},
+		"a function that only adds a check": {func(c *tls.Config) {
+			c.InsecureSkipVerify, c.VerifyConnection = false, func(tls.ConnectionState) error { return nil }
+		}, false},
+		"a function that panics": {func(c *tls.Config) { c.VerifyConnection = func(tls.ConnectionState) error { panic("odd") } }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			client := configOf(t, own, old)
+			client.InsecureSkipVerify = true
+			c.change(client)
+			b := open(t, local, withEchoServer(t, credentials.NewTLS(server)), WithTLS(server, client), byURI)
+			meshtest.Member(t, b, "c", "B")
+			meshtest.Serving(t, b, meshtest.ChunkOf(1))
+			fetchAs := func(authority *certstest.Cert) error {
+				config := configOf(t, certstest.Member(t, authority, "A", forHost("*.raft.internal")), old)
+				_, err := meshtest.Fetch(open(t, local, WithCluster("c"), WithTLS(config, config)), b.Addr())
+				return err
+			}
+
+			require.Equal(t, c.knowsNext, fetchAs(next) == nil)
+			require.ErrorContains(t, fetchAs(clients), "the members' authorities")
+		})
+	}
+}
+
+// A resumed session would keep the first certificates, and the server's own credentials may allow resumption.
+func TestSessionsAreNotResumed(t *testing.T) {
+	members := certstest.Authority(t, nil, year)
+	ofA, ofB := configOf(t, certstest.Member(t, members, "A"), members), configOf(t, certstest.Member(t, members, "B"), members)
+	ofA.ClientSessionCache = tls.NewLRUClientSessionCache(0)
+	ofB.VerifyConnection = func(s tls.ConnectionState) error {
+		assert.False(t, s.DidResume)
+		return nil
+	}
+	b := open(t, local, withEchoServer(t, credentials.NewTLS(ofB)), WithTLS(ofB, ofB))
+	meshtest.Member(t, b, "c", "B")
+	meshtest.Serving(t, b, meshtest.ChunkOf(1))
+
+	for range 2 {
+		_, err := meshtest.Fetch(open(t, local, WithCluster("c"), WithTLS(ofA, ofA)), b.Addr())
+		require.NoError(t, err)
 	}
 }
 

@@ -106,11 +106,30 @@ func (t *Transport) verifyMember(state *tls.ConnectionState) ([][]*x509.Certific
 			return nil, err
 		}
 	}
-	if t.enforces(pools, t.clientChain(client)) {
+	switch {
+	case !t.enforces(pools, t.clientChain(client)):
+		t.warnOfAuthorities()
+	case !isTrustedAsServer(client, *state):
 		return nil, fmt.Errorf("the members' authorities don't accept it: %w", refusal)
 	}
-	t.warnOfAuthorities()
 	return state.VerifiedChains, nil
+}
+
+// isTrustedAsServer reports whether the application verifies the members that it dials by functions of its own, and
+// those accept the certificate of an incoming peer. Such functions may know a new authority that no pool has yet. The
+// functions of a shared server can't stand in for them, because they also accept the application's clients.
+func isTrustedAsServer(client *tls.Config, state tls.ConnectionState) (trusted bool) {
+	if !client.InsecureSkipVerify || (client.VerifyPeerCertificate == nil && client.VerifyConnection == nil) {
+		return false
+	}
+	// Pass the state that dialing the peer would give. As there, a dialed IP address leaves the name empty.
+	state.VerifiedChains, state.ServerName = nil, ""
+	if names := state.PeerCertificates[0].DNSNames; len(names) > 0 {
+		state.ServerName = names[0]
+	}
+	// The functions may not expect the certificate of a client, which must not crash the process.
+	defer func() { _ = recover() }()
+	return CallVerifiers(client, state) == nil
 }
 
 // ShareFiles returns the source of the TLS configurations for a shared server that presents the certificate of

@@ -21,7 +21,8 @@ import (
 // certificate's validity leads to a warning. Streams are replaced when that quarter begins, and regularly from then on, so
 // that the warning begins on time, and ends soon after a renewal.
 
-// recheckFactor times Times.Certificate is how long a stream lasts that was opened in such a last quarter.
+// recheckFactor sets how often streams are replaced during the last quarter of a certificate's validity. The interval is
+// this multiple of Times.Certificate.
 const recheckFactor = 10
 
 // validity describes the certificate of a chain that expires first. It is zero for an unknown chain.
@@ -67,7 +68,7 @@ func (t *Transport) recheckDelay(v validity) time.Duration {
 type chosenChain struct {
 	chain    certs.Chain
 	validity validity
-	// expiring is zero, unless the chain was chosen in the last quarter of its validity.
+	// expiring equals validity if the callback returned the chain during the last quarter of that validity. Otherwise it is zero.
 	expiring validity
 }
 

@@ -24,7 +24,29 @@ func (f TLSSource) Client() (*tls.Config, error) {
 	if c == nil && err == nil {
 		err = errNoConfig
 	}
+	// A resumed session keeps the certificates of its first handshake, so neither end would see a renewal.
+	if c != nil && c.ClientSessionCache != nil {
+		c = c.Clone()
+		c.ClientSessionCache = nil
+	}
 	return c, err
+}
+
+// CallVerifiers calls the verification functions of c as crypto/tls does at the end of a handshake.
+func CallVerifiers(c *tls.Config, state tls.ConnectionState) error {
+	if c.VerifyPeerCertificate != nil {
+		var raw [][]byte
+		for _, certificate := range state.PeerCertificates {
+			raw = append(raw, certificate.Raw)
+		}
+		if err := c.VerifyPeerCertificate(raw, state.VerifiedChains); err != nil {
+			return err
+		}
+	}
+	if c.VerifyConnection != nil {
+		return c.VerifyConnection(state)
+	}
+	return nil
 }
 
 // Server returns a configuration that requires a certificate of each client. It offers the given protocols, if any, by

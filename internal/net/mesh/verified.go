@@ -31,7 +31,8 @@ func (v *verifiedConnections) lookUp(state *tls.ConnectionState) (chains [][]*x5
 }
 
 func (v *verifiedConnections) add(state *tls.ConnectionState, chains [][]*x509.Certificate) {
-	// Store copies, because custom credentials may use the slice of certificates as a chain, which would keep it alive.
+	// Custom credentials may use the connection's slice of certificates as a chain. Storing that slice would keep it from
+	// being collected, and so keep the entry for ever. Therefore the map stores copies of the chains.
 	var copies [][]*x509.Certificate
 	for _, chain := range chains {
 		copies = append(copies, slices.Clone(chain))
