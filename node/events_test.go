@@ -174,3 +174,28 @@ func TestEventsEndWithTheContext(t *testing.T) {
 		}
 	})
 }
+
+func TestPeerEventsPairUpAcrossTune(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, calm)
+		lead := c.leader()
+		far, first := c.follower().Status().ID, lead.Tuning()
+		events := watch(t.Context(), lead)
+		<-events
+		patient := first
+		patient.ElectionTimeout = time.Hour
+		patient.HeartbeatInterval = 100 * time.Millisecond
+
+		c.net.Partition([]string{string(far) + ":1"})
+		awaitEvent(t, events, node.EventPeerLost)
+		require.NoError(t, lead.Tune(patient))
+		time.Sleep(5 * time.Second)
+		select {
+		case e := <-events:
+			require.FailNow(t, "an event while the peer is still silent", "%v", e.Kind)
+		default:
+		}
+		c.net.Heal()
+		require.Equal(t, far, awaitEvent(t, events, node.EventPeerFound).Peer)
+	})
+}

@@ -20,7 +20,7 @@ func TestChanges(t *testing.T) {
 			Peers: []core.PeerStatus{{ID: "n2", LastHeard: time.Millisecond}},
 		}
 		change(s)
-		return &View{Status: s, Leader: raft.Peer{ID: "n1"}}
+		return &View{Status: s, Leader: raft.Peer{ID: "n1"}, ElectionTimeout: time.Second}
 	}
 	calm := leads(func(*core.Status) {})
 	silent := func(id raft.PeerID) *View {
@@ -49,6 +49,10 @@ func TestChanges(t *testing.T) {
 		"snapshot":              {calm, snapshot, []Event{{Kind: EventSnapshot}}},
 		"several":               {full, snapshot, []Event{{Kind: EventSnapshot}, {Kind: EventDiskFree}}},
 	} {
-		require.Equal(t, test.want, changes(test.before, test.after, false, time.Second), name)
+		var lost lostPeers
+		before, after := *test.before, *test.after
+		after.At = time.Minute
+		lost.update(&before)
+		require.Equal(t, test.want, changes(&before, &after, false, &lost), name)
 	}
 }
