@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/jraft-go/jraft/internal/calltime"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -43,7 +44,12 @@ func Handler(next http.Handler) http.Handler {
 // Each call gets a span such as "command enqueue", with one child for each phase, such as "commit" or "method". The
 // phases are those that this process can see, because no trace context is sent to other members. Arguments, results and
 // the texts of errors are not recorded.
-func WithSpans(ctx context.Context) context.Context { return node.WithTrace(ctx, record) }
+//
+// With a plain state machine, [node.Node.Apply] gets the span "command", and [node.Query] the span "query". Node.Read
+// and Node.Submit get none.
+func WithSpans(ctx context.Context) context.Context {
+	return calltime.WithPlainQueries(node.WithTrace(ctx, record))
+}
 
 // record creates the spans of a call that has already ended.
 func record(ctx context.Context, c node.Call) {

@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	raftotel "github.com/jraft-go/jraft/contrib/otel"
+	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -84,6 +85,44 @@ func TestSpansArriveBelowTheRequest(t *testing.T) {
 		require.Equal(t, []string{"confirm", "queue", "method", "reply"}, names)
 		require.Equal(t, codes.Unset, calls[0].Status().Code)
 		require.Equal(t, codes.Error, calls[2].Status().Code)
+	})
+}
+
+type plain struct{}
+
+func (plain) Apply(raft.Entry) any             { return nil }
+func (plain) Snapshot() (fsm.Saver, error)     { return fsm.Bytes(nil), nil }
+func (plain) Restore(fsm.SnapshotReader) error { return nil }
+
+func TestQueryOfAPlainStateMachineHasASpan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := rafttest.New(t, 3, func() fsm.StateMachine { return plain{} },
+			rafttest.WithOptions(func(o *node.Options) { o.Logger = slog.New(slog.DiscardHandler) }))
+		n := g.Node(g.Leader())
+		recorder := tracetest.NewSpanRecorder()
+		ctx, request := sdk.NewTracerProvider(sdk.WithSpanProcessor(recorder)).Tracer("test").Start(t.Context(), "request")
+		ctx = raftotel.WithSpans(ctx)
+		read := func() (int, error) {
+			time.Sleep(3 * time.Millisecond)
+			return 7, nil
+		}
+
+		_, err := n.Apply(ctx, []byte("x"))
+		require.NoError(t, err)
+		value, err := node.Query(ctx, n, read)
+		require.NoError(t, err)
+		require.Equal(t, 7, value)
+		ownTrace := node.WithTrace(ctx, func(context.Context, node.Call) { t.Error("WithTrace does not cover Query") })
+		_, err = node.Query(ownTrace, n, read)
+		require.NoError(t, err)
+		request.End()
+
+		all := recorder.Ended()
+		calls, names := childrenOf(t, all, all[len(all)-1])
+		require.Equal(t, []string{"command", "query"}, names)
+		phases, names := childrenOf(t, all, calls[1])
+		require.Equal(t, []string{"confirm", "queue", "method"}, names)
+		require.Equal(t, 3*time.Millisecond, phases[2].EndTime().Sub(phases[2].StartTime()))
 	})
 }
 

@@ -80,6 +80,10 @@ func (r *Reporter) Report(ctx context.Context, c *Call, m Member, err error) {
 	if trace := traceOf(ctx); trace != nil {
 		trace(ctx, Traced{Call: *c, Group: m.Group, HeldBy: e.heldBy, Err: err, At: time.Now()})
 	}
+	// The query of a plain state machine has no name, and is timed only for its trace.
+	if c.IsQuery && c.Name == "" {
+		return
+	}
 	expected := c.Starting && err == nil
 	if c.Length() < max(minSlow, m.ElectionTimeout/4) || expected || !m.Log.Enabled(ctx, slog.LevelWarn) {
 		return

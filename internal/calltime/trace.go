@@ -23,6 +23,13 @@ type Trace func(context.Context, Traced)
 
 type traceKey struct{}
 
+// tracing is the value of a traceKey.
+type tracing struct {
+	trace Trace
+	// hasPlainQueries is set by [WithPlainQueries].
+	hasPlainQueries bool
+}
+
 // everTraced spares the calls of a program that never traces the search of their contexts.
 var everTraced atomic.Bool
 
@@ -35,13 +42,25 @@ func WithTrace(ctx context.Context, trace Trace) context.Context {
 	if !everTraced.Load() {
 		everTraced.Store(true)
 	}
-	return context.WithValue(ctx, traceKey{}, trace)
+	return context.WithValue(ctx, traceKey{}, tracing{trace: trace})
 }
 
-func traceOf(ctx context.Context) Trace {
+// WithPlainQueries returns a context whose trace also gets the calls of node.Query on a plain state machine. That is not
+// the default, because programs rely on the calls that node.WithTrace lists.
+func WithPlainQueries(ctx context.Context) context.Context {
+	trace := traceOf(ctx)
+	return context.WithValue(ctx, traceKey{}, tracing{trace, trace != nil})
+}
+
+// TracesPlainQueries reports whether the trace of ctx comes from [WithPlainQueries].
+func TracesPlainQueries(ctx context.Context) bool { return tracingOf(ctx).hasPlainQueries }
+
+func traceOf(ctx context.Context) Trace { return tracingOf(ctx).trace }
+
+func tracingOf(ctx context.Context) tracing {
 	if !everTraced.Load() {
-		return nil
+		return tracing{}
 	}
-	trace, _ := ctx.Value(traceKey{}).(Trace)
-	return trace
+	t, _ := ctx.Value(traceKey{}).(tracing)
+	return t
 }
