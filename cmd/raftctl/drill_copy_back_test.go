@@ -7,18 +7,22 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/launch"
+	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
 var lostRecords = flag.Int("lost-records", 100, "how many records to copy back; a multiple of 10")
@@ -33,6 +37,31 @@ func (d *drill) saveCopyBackScript() {
 	script := regexp.MustCompile("(?s)```python\n(.*?)```").FindSubmatch(page)
 	require.NotNil(d, script)
 	fileWith(d.T, d.dir, "copy-back.py", string(script[1]))
+}
+
+func TestCopyBackScriptReadsAnEditedFile(t *testing.T) {
+	slow.Test(t)
+	d := &drill{T: t, dir: t.TempDir()}
+	d.saveCopyBackScript()
+	var posted atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { posted.Add(1) }))
+	defer server.Close()
+	const record = `{"field":"Jobs","key":"1","other":"absent","value":{"payload":"a"}}`
+	run := func(file string) (string, error) {
+		python := exec.Command("python3", filepath.Join(d.dir, "copy-back.py"), server.URL+"/jobs", "undo")
+		python.Stdin = strings.NewReader(file)
+		out, err := python.CombinedOutput()
+		return string(out), err
+	}
+
+	out, err := run("\uFEFF" + record + "\r\n\r\n \n" + record + "\n\n")
+	require.NoError(t, err, out)
+	require.EqualValues(t, 2, posted.Load())
+
+	out, err = run(record + "\n\n" + record[:20] + "\n" + record)
+	require.Error(t, err)
+	require.Contains(t, out, "line 3 is not JSON")
+	require.EqualValues(t, 3, posted.Load())
 }
 
 // payloads returns the jobs of testdata/largequeue, oldest first.
