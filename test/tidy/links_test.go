@@ -46,6 +46,7 @@ var released = []string{
 	"docs/RUNBOOK.md#raftfewvoters", "docs/RUNBOOK.md#raftleaderchanges", "docs/RUNBOOK.md#raftnowayback",
 	"docs/RUNBOOK.md#raftpanics", "docs/RUNBOOK.md#raftrestarts", "docs/RUNBOOK.md#raftslowmember",
 	"docs/SIZING.md", "docs/internals/RUNTIME.md",
+	"docs/ADMIN_API.md", "docs/INSPECT.md", "docs/LIMITS.md", "docs/RETENTION.md", "docs/RUNBOOK.md#the-stores-have-changed",
 }
 
 // pages returns the Markdown files.
