@@ -33,3 +33,12 @@ func TestLongShrunkBoltLog(t *testing.T) {
 		}
 	})
 }
+
+// TestLongStoresStored: this checkout obeys the record of the stores that each release has written, and continues its
+// shrunk bbolt log. Then the release takes both back. testdata/stores says what is stored.
+func TestLongStoresStored(t *testing.T) {
+	long(t)
+	continueRounds(t, withStores, "stores.tar.gz", func(t *testing.T, s source) stored {
+		return stored(s.buildTestdata(t, ".", "stores"))
+	})
+}

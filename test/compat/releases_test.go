@@ -26,10 +26,11 @@ const (
 	withArchive      release = "v0-cb961794" // and gaps in the log, groups that begin with existing data, and typed.Isolated
 	withOnce         release = "v0-cbd12538" // and surveys, the results of sessions, and clusters on disk
 	withRequests     release = "v0-75656df9" // and the file commit-index, and followers that commit
+	withStores       release = "v0-aea304da" // and bbolt logs that shrink
 )
 
 // releases are the directories in testdata, oldest first.
-var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk, withArchive, withOnce, withRequests}
+var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk, withArchive, withOnce, withRequests, withStores}
 
 var allReleases = flag.Bool("all-releases", false, "build and run every release, not only the last one")
 
