@@ -25,7 +25,7 @@ var eachMachine = flag.Bool("each-machine", false, "follow the runbook with a pl
 // rareDrills follow the procedures that only TestLongDrillsWithEachMachine has time for.
 var rareDrills = map[string]func(*drill){
 	"Collect a bug report": bugReport, "The witness fills up": fullWitness, "A command crashes every member": crashingCommand,
-	"A state has diverged": divergedState, "The stores have changed": changedStores,
+	"A state has diverged": divergedState, "The stores have changed": changedStores, "Start a witness": newWitness,
 }
 
 // TestLongDrillsWithEachMachine follows the rare procedures on the plain library. It also follows the runbook on package service,
@@ -139,6 +139,20 @@ func bugReport(d *drill) {
 	stacks, err := fs.ReadFile(report, "n1/goroutines.txt")
 	require.NoError(d, err)
 	require.Contains(d, string(stacks), "net/http.(*Server).Serve")
+}
+
+func newWitness(d *drill) {
+	g := startHealthy(d)
+	d.steps = map[string]func(){
+		"Start n4 as a witness, with an empty directory.": func() {
+			g.flags = append(g.flags, "--witness")
+			g.start("n4")
+		},
+		"In RAFTCTL_ADDR, replace n3 with n4.": func() { g.ask("n1", "n2", "n4") },
+	}
+	d.follow()
+	g.kill("n2", "n3")
+	g.put("n1", "color", "green")
 }
 
 func fullWitness(d *drill) {

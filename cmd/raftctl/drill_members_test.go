@@ -23,6 +23,7 @@ import (
 
 // drills are the faults, by the sections of the guide that end them.
 var drills = map[string]func(*drill){
+	"The first start":               firstStart,
 	"Replace a machine":             lostMachine,
 	"A log is corrupt":              corruptLog,
 	"A volume is lost":              lostVolume,
@@ -44,6 +45,25 @@ var drills = map[string]func(*drill){
 	"Replace Hosts":                replacedHosts,
 	"Change the address of a Host": readdressedHost,
 	"Deleting a group":             deletedGroup,
+}
+
+func firstStart(d *drill) {
+	g := newProcesses(d)
+	d.steps = map[string]func(){
+		"Start n1 with BootstrapIfEmpty, and n2 and n3 with BootstrapNever.": func() {
+			g.flags = []string{"--bootstrap=true"}
+			g.start("n1")
+			g.flags = []string{"--bootstrap=false"}
+			g.start("n2", "n3")
+		},
+		"Restart n1 with BootstrapNever.": func() {
+			g.put("n2", "color", "red")
+			g.members["n1"].Stop()
+			g.start("n1")
+		},
+	}
+	d.follow()
+	g.has("n1", "color", "red")
 }
 
 func lostMachine(d *drill) {

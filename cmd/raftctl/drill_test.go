@@ -84,7 +84,7 @@ func sections(t *testing.T) map[string][]string {
 	found := map[string][]string{}
 	for _, page := range []string{
 		"PRODUCTION", "SECURITY", "OPERATIONS", "BACKUPS", "UNDO", "RUNBOOK", "AUTOPILOT", "TYPED",
-		"library/EMBEDDING", "library/HOSTS",
+		"SERVICE", "WITNESSES", "library/EMBEDDING", "library/HOSTS",
 	} {
 		text, err := os.ReadFile("../../docs/" + page + ".md")
 		require.NoError(t, err)

@@ -21,7 +21,8 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-// These tests read the formulas of docs/SIZING.md, and compare them with the thresholds that a member uses.
+// These tests read the formulas of docs/SIZING.md and of the upper layers' pages, and compare them with the thresholds
+// that a member uses.
 
 const (
 	oneInMemory  = "one group, in memory"
@@ -72,7 +73,7 @@ func TestSizingOfAShortDisk(t *testing.T) {
 		use.Free--
 		require.NotEmpty(t, use.Warning())
 
-		disk := room.Disk{States: page.state, Free: page.bytes("Balancing", column)}
+		disk := room.Disk{States: page.state, Free: page.bytes("balancing", "the disk needs")}
 		require.True(t, disk.IsAmple(room.Need{}))
 		require.Greater(t, disk.Free, use.Free, "balancing would cause the warning")
 		disk.Free--
@@ -114,30 +115,32 @@ func TestSizingOfTheMemoryWarning(t *testing.T) {
 
 func TestSizingExamples(t *testing.T) {
 	page := readSizing(t)
-	for _, text := range []string{page.text, repositoryFile(t, "docs/PRODUCTION.md")} {
-		examples := regexp.MustCompile(`(\d+ GiB) for a state of (\d+ .iB)`).FindAllStringSubmatch(text, -1)
-		require.NotEmpty(t, examples)
-		for _, example := range examples {
-			page.state = page.evaluate(example[2])
-			needed := max(page.bytes(oneInMemory, "disk"), page.bytes(oneOnDisk, "disk"))
-			require.GreaterOrEqual(t, page.evaluate(example[1]), needed, example[0])
-		}
+	examples := regexp.MustCompile(`(\d+ GiB) for a state of (\d+ .iB)`).FindAllStringSubmatch(page.text, -1)
+	require.NotEmpty(t, examples)
+	for _, example := range examples {
+		page.state = page.evaluate(example[2])
+		needed := max(page.bytes(oneInMemory, "disk"), page.bytes(oneOnDisk, "disk"))
+		require.GreaterOrEqual(t, page.evaluate(example[1]), needed, example[0])
 	}
 	volume := submatch(t, repositoryFile(t, "deploy/chart/values.yaml"), `(?m)^  size: (\d+)Gi`)
 	require.Equal(t, volume, submatch(t, page.text, `Helm chart has (\d+) GiB`))
 }
 
-// sizingPage evaluates the formulas of docs/SIZING.md for one size of the state.
+// sizingPage evaluates the formulas of the manual for one size of the state.
 type sizingPage struct {
 	t *testing.T
-	// text is the page, with each link reduced to its text.
+	// text is the pages with formulas, with each link reduced to its text.
 	text  string
 	state int64
 }
 
 func readSizing(t *testing.T) sizingPage {
 	link := regexp.MustCompile(`\[([^]]*)\]\([^)]*\)`)
-	return sizingPage{t: t, text: link.ReplaceAllString(repositoryFile(t, "docs/SIZING.md"), "$1")}
+	var text string
+	for _, page := range []string{"SIZING", "TYPED", "CLUSTER_REFERENCE", "CLUSTER_DISK"} {
+		text += repositoryFile(t, "docs/"+page+".md") + "\n"
+	}
+	return sizingPage{t: t, text: link.ReplaceAllString(text, "$1")}
 }
 
 func forStateSizes(t *testing.T, test func(*testing.T, sizingPage)) {
@@ -161,7 +164,7 @@ func (p sizingPage) cell(row, column string) string {
 			}
 		}
 	}
-	p.t.Fatalf("docs/SIZING.md has no table with the row %q and the column %q", row, column)
+	p.t.Fatalf("the manual has no table with the row %q and the column %q", row, column)
 	return ""
 }
 
@@ -178,7 +181,7 @@ func (p sizingPage) bytes(row, column string) int64 { return p.formulas(row, col
 
 // evaluate computes a sum of products, such as "352 MiB + 2.5 S".
 func (p sizingPage) evaluate(formula string) (sum int64) {
-	names := map[string]float64{"MiB": 1 << 20, "GiB": 1 << 30, "S": float64(p.state), "L": 2.5 * float64(p.state)}
+	names := map[string]float64{"MiB": 1 << 20, "GiB": 1 << 30, "S": float64(p.state), "L": 2.5 * float64(p.state), "N": 0}
 	for term := range strings.SplitSeq(formula, "+") {
 		product := 1.0
 		for word := range strings.FieldsSeq(term) {

@@ -67,9 +67,9 @@ func TestWayBackOnRealFileSystems(t *testing.T) {
 }
 
 func mountRecommendedVolume(t *testing.T, kind string) string {
-	manual, err := os.ReadFile("../../../../docs/PRODUCTION.md")
+	manual, err := os.ReadFile("../../../../docs/SIZING.md")
 	require.NoError(t, err)
-	size := regexp.MustCompile(`\| disk \| (\d+) GiB`).FindSubmatch(manual)
+	size := regexp.MustCompile(`a disk of (\d+) GiB`).FindSubmatch(manual)
 	require.NotNil(t, size, "the manual recommends no size")
 	dir, image := t.TempDir(), filepath.Join(t.TempDir(), "image")
 	for _, words := range [][]string{
