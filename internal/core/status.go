@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/core/observe"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
@@ -377,7 +378,7 @@ func (c *Core) observeMessage(m *raft.Message) {
 		self := c.observer.In(c.term())
 		self.Follow(c.now, c.applied, max(b.Commit, c.box.Commit()))
 		if !c.detector.hostLive && c.understands(c.leader, envelope.Revision1) &&
-			self.TakePing(c.now, c.o.ElectionTimeout) {
+			self.TakePing(c.now, liveness.PingInterval(c.o.ElectionTimeout, c.detector.pace.Interval)) {
 			c.send(c.leader, &message.Propose{})
 		}
 	}

@@ -243,8 +243,19 @@ func (t *Table) sendHeartbeat(p *peer, wall time.Time, out *Output) {
 		// Ping only once per election timeout, unless the link is new. A new link is pinged with every heartbeat,
 		// because each side forgets earlier pings when it sees the link come up.
 		if t.now-p.link.Since >= t.o.ElectionTimeout {
-			p.pingAt = t.now + t.o.ElectionTimeout
+			p.pingAt = t.now + PingInterval(t.o.ElectionTimeout, p.last.Interval)
 		}
 		send(&message.Propose{})
 	}
+}
+
+// PingInterval returns how often to ping a peer that has announced its heartbeat interval, or 0 if it has not. That is once
+// per election timeout, unless the peer's timeouts are much shorter. The peer reports a problem after five of its own
+// election timeouts without a ping, which are at least 15 of its heartbeat intervals.
+func PingInterval(election, peersHeartbeat time.Duration) time.Duration {
+	const heartbeats = 12
+	if peersHeartbeat <= 0 || peersHeartbeat > election/heartbeats {
+		return election
+	}
+	return heartbeats * peersHeartbeat
 }

@@ -59,6 +59,7 @@ func (s *Self) Progressed(now time.Duration) { s.apply.movedAt, s.apply.Stalled 
 
 // TakePing reports whether a ping to the leader is due, and if so schedules the next one.
 func (s *Self) TakePing(now, interval time.Duration) bool {
+	s.pingAt = min(s.pingAt, now+interval) // the interval may have been lowered
 	if now < s.pingAt {
 		return false
 	}
@@ -124,6 +125,7 @@ func (f *Follower) Measure(now time.Duration, p *replicator.Progress, log Log) {
 // TakePing reports whether a ping to the follower is due, and if so schedules the next one. Call it only for a follower
 // that has the whole log.
 func (f *Follower) TakePing(now, interval time.Duration) bool {
+	f.pingAt = min(f.pingAt, now+interval) // the interval may have been lowered
 	if now < f.pingAt || (f.entries.worked && now-f.entries.at < interval) {
 		return false
 	}
