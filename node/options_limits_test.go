@@ -186,6 +186,27 @@ func TestFirstPeersAboveTheLimit(t *testing.T) {
 	})
 }
 
+// The log since the older snapshot may have four times TrailingBytes, which must not overflow.
+func TestLargestTrailingBytesKeepsTheLogOfAnOlderSnapshot(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		leader := limitedGroup(t, func(o *node.Options) {
+			o.Snapshot = node.SnapshotPolicy{TrailingEntries: -1, TrailingBytes: math.MaxInt64}
+		})[0]
+		var written [2]raft.Index
+
+		for i := range written {
+			result, err := leader.Apply(within(t, time.Minute), make([]byte, 1<<20))
+			require.NoError(t, err)
+			_, err = leader.Snapshot(within(t, time.Minute))
+			require.NoError(t, err)
+			written[i] = result.Index
+		}
+
+		time.Sleep(time.Second) // for the next status
+		require.Equal(t, written[0]+1, leader.Status().First)
+	})
+}
+
 func TestPingsFollowALoweredTimeout(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		all := limitedGroup(t, func(*node.Options) {})

@@ -134,7 +134,8 @@ func WithAdvertise(addr string) Option {
 }
 
 // WithMaxMessageBytes limits the size of a message, sent or received. Larger messages are dropped and counted. The
-// limit must leave room for the largest command, node.Options.MaxCommandBytes. Use the same value on all members.
+// limit must leave room for the largest command, node.Options.MaxCommandBytes, and for a part of a snapshot,
+// snapshot.MaxReplyBytes, which is a little more than 1 MiB. Use the same value on all members.
 // Default: [DefaultMaxMessageBytes].
 func WithMaxMessageBytes(n int) Option {
 	return shared(mesh.WithMaxMessageBytes(n))
