@@ -32,7 +32,7 @@ func serve(ctx context.Context, peers []raft.Peer) error {
 		self.Addr = peers[i].Addr
 	}
 	if self.ID == "" || self.Addr == "" || *dir == "" {
-		return errors.New("a member needs --id and --dir, and --addr unless it is in --peers")
+		return errors.New("a member needs --dir, --id, and --addr unless it is in --peers")
 	}
 	mode := node.BootstrapNever
 	if *bootstrap {
