@@ -21,7 +21,7 @@
 //	for e := range n.Events(ctx) { ... }                  // what happens
 //
 // All calls work on any member. Members that are not the leader forward commands to the leader and
-// ask it for confirmation of reads.
+// ask it for confirmation of reads. Only calls that change the group itself, such as [Node.ChangePeers], need a voter.
 //
 // # Errors
 //

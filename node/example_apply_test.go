@@ -90,7 +90,7 @@ func ExampleNode_Submit() {
 	// command 2 returns 3 <nil>
 }
 
-// Any member may ask for a transfer. If the target is slow to take over, the transfer fails, and can be repeated.
+// Any voter may ask for a transfer. If the target is slow to take over, the transfer fails, and can be repeated.
 func ExampleNode_TransferLeadership() {
 	members, stop := startCounters("n1=n1:7000,n2=n2:7000,n3=n3:7000")
 	defer stop()
