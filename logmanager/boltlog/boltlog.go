@@ -56,18 +56,18 @@ type Store struct {
 	locationHandle
 	file
 	files vfs.FS // the file system, used for operations on the file's directory
-	// dir is the directory that has the file, which differs from that of its path if that is a symbolic link.
+	// dir is the directory that contains the bbolt file. If the path of the file is a symbolic link, dir is the directory
+	// of the link's target.
 	dir    string
 	logger *slog.Logger
 	// wrapCut is nil, except in tests that inject faults into a cut. It is a pointer, so that a Store stays comparable.
 	wrapCut *func(pageFile) pageFile
 	// largest is the size of the largest encoded entry loaded or written so far.
 	largest atomic.Int64
-	// checking keeps Close from running during the step that Check does. Only a Write in progress forbids Close, so a
-	// program may close the store of an idle member.
-	checking sync.Mutex
 
-	// The fields below belong to the goroutine that writes.
+	// writing guards the fields below, and the replacement of the file. The interfaces reserve Check, Room and Compact for the
+	// goroutine that writes, but programs also call them from their probes, and close the store of an idle member.
+	writing sync.Mutex
 
 	failed error
 	full   bool // the last transaction failed for lack of space
@@ -85,8 +85,10 @@ var (
 )
 
 // Check implements [logmanager.CheckedStore]. A member calls it every second, so it also does a step of shrinking the
-// file, if the store has been written to.
+// file, if the store has been written to. Any goroutine may call it, and it waits for a Write in progress.
 func (s *Store) Check() error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	there, err := os.Stat(s.path)
 	held, failed := s.f.Stat()
 	if errors.Is(err, fs.ErrNotExist) ||
@@ -94,8 +96,6 @@ func (s *Store) Check() error {
 		return fmt.Errorf("bolt log: %w: %s was removed, moved or replaced while it was in use",
 			raft.ErrLostLog, s.path)
 	}
-	s.checking.Lock()
-	defer s.checking.Unlock()
 	return s.shrinkUnasked()
 }
 
@@ -202,6 +202,8 @@ func frameSum(frame []byte) uint64 { return uint64(binary.LittleEndian.Uint32(fr
 
 // Write executes the writes in one transaction. See [logmanager.Store].
 func (s *Store) Write(batch []logmanager.Write) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	err := s.commit(batch)
 	if errors.Is(err, logmanager.ErrAgain) {
 		s.compactWithin(batch)
@@ -399,8 +401,8 @@ func (s *Store) Read(
 
 // Close releases the file.
 func (s *Store) Close() error {
-	s.checking.Lock()
-	defer s.checking.Unlock()
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	if s.failed == nil {
 		s.failed = fmt.Errorf("bolt log: %w", raft.ErrStopped)
 	}

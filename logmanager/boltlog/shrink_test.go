@@ -309,3 +309,28 @@ func TestFreePagesCountAsRoomAfterACut(t *testing.T) {
 
 	require.Greater(t, m.Room(), before/2)
 }
+
+// The interfaces reserve these methods for the goroutine that writes, but a program's health probe may call them too.
+func TestProbeRunsBesideWrites(t *testing.T) {
+	slow.Test(t)
+	m := afterBurst(t, filepath.Join(t.TempDir(), "log.db"))
+	before, compacted := m.used, m.log("g").base
+	var isOver atomic.Bool
+	var probe sync.WaitGroup
+	probe.Go(func() {
+		for !isOver.Load() && assert.NoError(t, m.Check()) {
+			assert.Positive(t, m.Room())
+			m.Compact("g", compacted)
+		}
+	})
+	stopProbe := func() { isOver.Store(true); probe.Wait() }
+	defer stopProbe()
+
+	for range shrinkAfter + 50 {
+		m.append("late", 1, 100)
+	}
+
+	stopProbe()
+	require.Less(t, m.used, before/2, "the file has shrunk")
+	m.verify(m.Store)
+}

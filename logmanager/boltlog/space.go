@@ -35,6 +35,12 @@ const (
 // Room implements [logmanager.BoundedStore]. It reports only half of the available space, because bbolt's overhead for
 // keys and partly filled pages can be as large as the entries themselves.
 func (s *Store) Room() int64 {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	return s.room()
+}
+
+func (s *Store) room() int64 {
 	free := s.diskFree()
 	if free == math.MaxInt64 {
 		return free
@@ -90,7 +96,7 @@ func (s *Store) refill() error {
 // deletions returns how many compacted entries one write may delete. On a nearly full disk it allows all, because later
 // writes might fail.
 func (s *Store) deletions() int {
-	if s.full || s.Room() < lowRoom {
+	if s.full || s.room() < lowRoom {
 		return math.MaxInt
 	}
 	return deleteAtOnce
@@ -98,6 +104,12 @@ func (s *Store) deletions() int {
 
 // Compact implements [logmanager.BoundedStore]. If it fails permanently, the next Write returns the error.
 func (s *Store) Compact(group raft.GroupID, to raft.Index) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	s.compactNow(group, to)
+}
+
+func (s *Store) compactNow(group raft.GroupID, to raft.Index) {
 	due := false
 	err := s.view("compact", func(tx *bbolt.Tx) error {
 		r, err := readRecord(tx, group)
@@ -117,7 +129,7 @@ func (s *Store) compactWithin(batch []logmanager.Write) {
 		if w.Reset != (raft.LogID{}) || w.Truncate != 0 {
 			return
 		}
-		s.Compact(w.Group, w.Compact)
+		s.compactNow(w.Group, w.Compact)
 	}
 }
 
