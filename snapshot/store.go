@@ -68,7 +68,7 @@ type Writer interface {
 	// content must not change afterwards, but the file may be replaced or removed. Don't add a file
 	// whose own sync has failed, because what can be read from it may not be on the disk.
 	//
-	// The name is a relative path with slashes, of at most 255 bytes, without empty parts, "." and
+	// The name is a relative path with slashes, of at most 255 bytes of valid UTF-8, without empty parts, "." and
 	// "..", parts that end with a dot or space, backslashes, colons and control characters.
 	AddFile(name, path string) error
 	// AddSessions adds the group's encoded client sessions, up to 64 MiB. It is called at most once. The state
@@ -124,7 +124,7 @@ type Installation interface {
 	// installation.
 	Commit() (raft.SnapshotMeta, error)
 	// Close ends the installation. A later installation resumes with the chunks received so far, unless a write or
-	// sync has failed.
+	// sync has failed. Close is also called after Commit, and must then leave the snapshot as it is.
 	Close() error
 }
 
