@@ -197,7 +197,8 @@ type SnapshotMeta struct {
 	Time  time.Time
 	Bytes int64 // the snapshot's size, including its files
 	Files int   // how many files the state machine has added
-	// State is the index of the last entry that was passed to the state machine. It is at most Last.Index.
+	// State is the index of the last entry that was passed to the state machine, or the last index of the snapshot that the
+	// state machine has restored since. It is at most Last.Index, and no command lies between the two.
 	State Index
 	// Mark is set for a metadata-only snapshot. It does not contain the state, because the state machine stores that
 	// itself (see fsm.Durable), or because the member is a [Witness].

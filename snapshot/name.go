@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -20,6 +21,8 @@ func validName(name string) error {
 	case len(name) > maxNameBytes:
 		return fmt.Errorf("snapshot: file name %.80q... has %d bytes, the limit is %d", name,
 			len(name), maxNameBytes)
+	case !utf8.ValidString(name):
+		return fmt.Errorf("snapshot: file name %q is not valid UTF-8", name)
 	case !fs.ValidPath(name) || name == ".":
 		return fmt.Errorf("snapshot: file name %q is not a clean relative path", name)
 	case strings.ContainsAny(name, `\:`) || strings.ContainsFunc(name, unicode.IsControl):

@@ -6,8 +6,9 @@ import "time"
 // thresholds Bytes, Entries and Every is reached. Each threshold is varied at random by up to a quarter, so that the
 // members don't take their snapshots at the same time.
 //
-// To take snapshots only on request, with Node.Snapshot of package node, set Bytes to -1. A member whose disk is full
-// still takes a snapshot, because that frees space in the log. Installing the leader's snapshot is not affected.
+// To choose the moments yourself, with Node.Snapshot of package node, set Bytes to -1. A member then still takes a snapshot
+// when it needs one: to free space on a full disk or in a Host's shared log, to let deleted data expire with
+// Options.ArchiveAge, and to serve a backup, a restore or another member. Installing the leader's snapshot is not affected.
 type Policy struct {
 	// Bytes makes a snapshot due when the entries applied since the last snapshot reach this size. The default is the
 	// size of the last snapshot, but at least 64 MiB, so that snapshots write about as much as the log does, however

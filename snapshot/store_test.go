@@ -295,6 +295,10 @@ func TestWriterRefuses(t *testing.T) {
 	mustSave(t, files, s, at(1), state{})
 	_, err = s.Create(metaAt(at(1)))
 	require.ErrorIs(t, err, fs.ErrExist)
+	w, err = s.Create(metaAt(at(2)))
+	require.NoError(t, err)
+	require.ErrorContains(t, w.AddFile("a\xff", "x"), "not valid UTF-8")
+	w.Abort()
 }
 
 var badNames = []string{"", ".", "..", "../x", "a/../../x", "/etc/passwd", "a/", "a//b", "./a",

@@ -24,7 +24,8 @@ type PeerStats struct {
 	// Sent and SentBytes count the messages that were passed to a connection. Some may have been lost with a broken
 	// connection.
 	Sent, SentBytes uint64
-	// Received and ReceivedBytes count the messages from the peer that were delivered to a local member.
+	// Received and ReceivedBytes count the messages from the peer. Received counts only those that were delivered to a local
+	// member, and ReceivedBytes also those that were refused.
 	Received, ReceivedBytes uint64
 	// Dropped counts the messages that were not sent, because the queue was full, the peer was unreachable, or the
 	// message was too large.
