@@ -2,16 +2,19 @@ package node_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/logmanager"
@@ -159,6 +162,133 @@ func TestSupersededLogIsRefused(t *testing.T) {
 		require.NoError(t, d.start("n1", program{log: boltLog}))
 		d.write()
 	})
+}
+
+// The operator copies the log to a new disk, puts off the move, and later deploys the new path.
+func TestOutdatedCopyIsRefused(t *testing.T) {
+	slow.Test(t)
+	for _, kind := range []logKind{defaultLog, boltLog} {
+		for _, isKilled := range []bool{false, true} {
+			t.Run(fmt.Sprint(kind[1:], ", killed ", isKilled), func(t *testing.T) {
+				withYoungGroup(t, program{log: kind}, func(t *testing.T, d *deployment) {
+					copied, path := sameFormat[kind], d.dir("n1")+"/raft-stores"
+					d.copyLog("n1", kind, copied)
+					d.startAll(program{log: kind})
+					atStart, err := os.ReadFile(path)
+					require.NoError(t, err)
+					d.write()
+					d.stop("n1")
+					if isKilled {
+						// Without a stop, the next start records the position.
+						require.NoError(t, os.WriteFile(path, atStart, 0o600))
+						require.NoError(t, d.start("n1", program{log: kind}))
+						atStart, err = os.ReadFile(path)
+						require.NoError(t, err)
+						d.stop("n1")
+						require.NoError(t, os.WriteFile(path, atStart, 0o600))
+					}
+
+					err = d.start("n1", program{log: copied})
+
+					require.ErrorIs(t, err, raft.ErrLostLog)
+					require.ErrorContains(t, err, "is outdated")
+					d.copyLog("n1", kind, copied)
+					require.NoError(t, d.start("n1", program{log: copied}), "a fresh copy works")
+					d.write()
+				})
+			})
+		}
+	}
+}
+
+func TestShorterLogAtItsPlaceStartsAndCanMove(t *testing.T) {
+	slow.Test(t)
+	withYoungGroup(t, program{log: defaultLog}, func(t *testing.T, d *deployment) {
+		d.copyLog("n1", defaultLog, outsideLog)
+		d.startAll(program{log: defaultLog})
+		d.write()
+		d.stopAll()
+		d.copyLog("n1", outsideLog, defaultLog)
+
+		require.NoError(t, d.start("n1", program{log: defaultLog}))
+
+		d.stop("n1")
+		d.copyLog("n1", defaultLog, outsideLog)
+		require.NoError(t, d.start("n1", program{log: outsideLog}))
+	})
+}
+
+// A program may remove the directory without waiting for the stop.
+func TestStopCreatesNoRecord(t *testing.T) {
+	slow.Test(t)
+	withYoungGroup(t, program{log: outsideLog}, func(t *testing.T, d *deployment) {
+		d.startAll(program{log: outsideLog})
+		d.write()
+		d.remove(d.dir("n1") + "/raft-stores")
+
+		d.stop("n1")
+
+		require.NoFileExists(t, d.dir("n1")+"/raft-stores")
+		require.Zero(t, d.lines.count("can't record"))
+	})
+}
+
+func TestDirIsCreatedBesideStoresInMemory(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		dir := filepath.Join(t.TempDir(), "new", "n1")
+
+		newCluster(t, 1, func(o *node.Options) {
+			log, err := logmanager.OpenMemory(logmanager.SegmentOptions{Cluster: o.Cluster, Peer: o.ID})
+			require.NoError(t, err)
+			t.Cleanup(func() { require.NoError(t, log.Close()) })
+			snapshots, err := snapshot.OpenMemory(snapshot.Options{Cluster: o.Cluster, Group: "default", Peer: o.ID})
+			require.NoError(t, err)
+			o.Dir, o.Store, o.Snapshots = dir, log, snapshots
+		})
+
+		require.DirExists(t, dir)
+	})
+}
+
+func TestArchiveExpiresBesideOwnStores(t *testing.T) {
+	slow.Test(t)
+	const day = 24 * time.Hour
+	for name, c := range map[string]struct {
+		program
+		archiveIn logKind
+	}{
+		"own snapshots":  {program{log: defaultLog, hasOwnSnapshots: true}, defaultLog},
+		"a moved log":    {program{log: outsideLog}, outsideLog},
+		"an earlier log": {program{log: boltLog}, defaultLog},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			d := newDeployment(t)
+			dir := d.logPath("n1", c.archiveIn)
+			log, err := logmanager.OpenDir(dir, logmanager.SegmentOptions{Cluster: "test", Peer: "n1"})
+			require.NoError(t, err)
+			require.NoError(t, log.Close())
+			var paths []string
+			for i, age := range []time.Duration{40 * day, 35*day - time.Minute, day} {
+				f := logarchive.File{Segment: uint64(i + 1), Bytes: 1, To: time.Now().Add(-age)}
+				paths = append(paths, filepath.Join(dir, f.Name()))
+				require.NoError(t, os.WriteFile(paths[i], []byte{0}, 0o600))
+			}
+			o, closers := d.options("n1", c.program)
+			o.Transport, o.ElectionTimeout = d.net.Transport("n1:1"), time.Minute
+			defer d.closeAll(append(closers, o.Transport))
+
+			n, err := node.Start(o)
+
+			require.NoError(t, err)
+			defer n.Stop(context.Background())
+			synctest.Wait()
+			require.NoFileExists(t, paths[0])
+			require.FileExists(t, paths[1])
+			time.Sleep(time.Hour + time.Minute)
+			require.NoFileExists(t, paths[1])
+			require.FileExists(t, paths[2])
+		})
+	}
 }
 
 func TestImportSupersedesTheEarlierLog(t *testing.T) {
@@ -374,6 +504,29 @@ func TestSnapshotStoreOfAnotherClusterIsReported(t *testing.T) {
 	})
 }
 
+func TestRecoverNeedsNoSnapshotsWhileTheLogIsWhole(t *testing.T) {
+	slow.Test(t)
+	own := program{log: defaultLog, hasOwnSnapshots: true}
+	withYoungGroup(t, own, func(t *testing.T, d *deployment) {
+		d.startAll(own)
+		d.stop("n2")
+		d.write()
+		d.snapshotAll()
+		require.NoError(t, d.start("n2", own))
+		d.write()
+		d.stopAll()
+		_, err := node.Recover(d.dir("n2"), []raft.Peer{peerNamed("n2")})
+		require.ErrorContains(t, err, "keeps its snapshots in "+d.dir("n2")+"-snapshots", "n2 has installed a snapshot")
+
+		_, err = node.Recover(d.dir("n1"), []raft.Peer{peerNamed("n1")})
+
+		require.NoError(t, err)
+		require.NoDirExists(t, d.dir("n1")+"/snapshot")
+		require.NoError(t, d.start("n1", own))
+		d.write()
+	})
+}
+
 func TestRecoverWithAnotherLog(t *testing.T) {
 	slow.Test(t)
 	for _, kind := range []logKind{boltLog, outsideLog, wrappedLog} {
@@ -419,6 +572,16 @@ func playStoreChanges(t *testing.T, rng *rand.Rand) {
 		for _, id := range deployedIDs[:rng.IntN(2)*len(deployedIDs)] {
 			previous[id] = current[id]
 			current[id] = d.changeStore(way, id, current[id], other(id))
+			d.write()
+		}
+		if rng.IntN(2) == 0 {
+			// The operator prepares a move, and puts it off.
+			for _, id := range deployedIDs {
+				d.stop(id)
+				previous[id] = sameFormat[current[id]]
+				d.copyLog(id, current[id], previous[id])
+				require.NoError(t, d.start(id, program{log: current[id]}))
+			}
 			d.write()
 		}
 		d.stopAll()

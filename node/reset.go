@@ -102,7 +102,7 @@ const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raf
 // survived, use "raftctl dir recover", which also keeps the entries of the witness.
 //
 // Recover works only on the default stores. For a member with Options.Store or Options.Snapshots, use [Node.ResetPeers], or
-// "raftctl dir recover", which also opens a bbolt log.
+// "raftctl dir recover", which also opens a bbolt log. Options.Snapshots is no obstacle while the log begins with entry 1.
 //
 // Recover first copies the log to a directory recover-<time> in dir, and describes what it did in
 // the file audit.log there. It returns the new configuration. With [DryRun] it changes nothing;

@@ -55,6 +55,9 @@ type Dir struct {
 	// Bolt, if set, lets those tools open bbolt logs, and look into the directory's files for logs that no record names. Only
 	// a separate program may set it: closing a file drops the POSIX locks that the process has on it, such as SQLite's.
 	Bolt boltopen.Opener
+
+	// hasSnapshotsElsewhere makes a forced recovery use the log alone. Any snapshots in the directory are then outdated.
+	hasSnapshotsElsewhere bool
 }
 
 // StatePath returns the directory in which a member keeps the Maps of package typed, if it keeps them on disk. It

@@ -54,18 +54,28 @@ func (d Dir) Recover(witness *Dir, voters []raft.Peer, dryRun bool) (next raft.C
 // openForRecovery opens the log of a stopped member of one group. It also returns d with that member and its places.
 func (d Dir) openForRecovery(readOnly bool) (_ Dir, store logmanager.Store, err error) {
 	d.Member, d.Logger, d.ReadOnly = transport.Member{}, slog.New(slog.DiscardHandler), readOnly
-	if unlocated := d.locate(); unlocated != nil {
+	unlocated := d.locate()
+	if unlocated != nil && len(unlocated.Logs) > 0 {
 		return d, nil, unlocated
 	}
+	d.hasSnapshotsElsewhere = unlocated != nil
 	if d.Member.Cluster, d.Member.ID, err = d.ownLogOwner(); err != nil {
 		return d, nil, err
 	}
-	d.Covered = d.covered
+	if !d.hasSnapshotsElsewhere {
+		d.Covered = d.covered
+	}
 	if store, err = d.openStoredLog(); err != nil {
 		return d, nil, err
 	}
 	if d.Member.Group, err = d.onlyGroup(store); err != nil {
 		return d, nil, errors.Join(err, store.Close())
+	}
+	// A log that still begins with entry 1 needs no snapshot.
+	if d.hasSnapshotsElsewhere {
+		if stored, err := store.Load(d.Member.Group); err != nil || stored.Base.Index > 0 {
+			return d, nil, errors.Join(unlocated, err, store.Close())
+		}
 	}
 	return d, store, nil
 }
@@ -175,6 +185,9 @@ func (d Dir) tail(store logmanager.Store) (tail *logmanager.Tail, err error) {
 	stored, err := store.Load(d.Member.Group)
 	if err != nil {
 		return nil, err
+	}
+	if d.hasSnapshotsElsewhere {
+		return logmanager.NewTail(stored, raft.SnapshotMeta{}, 0)
 	}
 	snapshots, err := d.OpenSnapshots()
 	if err != nil {

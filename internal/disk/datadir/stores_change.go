@@ -18,7 +18,7 @@ import (
 //
 //   - A member with an empty log founds no group while its earlier log exists. It may still get the data from a leader.
 //   - A member refuses a log that ends before a position that its other log has reached. It would have forgotten votes and
-//     entries, and a majority of such members would silently return to an old state.
+//     entries, and a majority of such members would silently return to an old state. Each start and stop records that position.
 
 // lockFile is the name of the lock in the directories of a log and of snapshots.
 const lockFile = "LOCK"
@@ -110,17 +110,19 @@ func (d Dir) defaultPlace(store string) location.Place {
 // unwrapped returns the default place for a custom store that wraps the default one, and otherwise the store's own place.
 // The member has not opened the default store itself, so if that is locked, the program has opened it.
 func unwrapped(own, byDefault location.Place) location.Place {
-	if own.Kind != location.Custom || byDefault.Path == "" {
-		return own
-	}
-	lock, err := vfs.ReadOnly().Lock(filepath.Join(byDefault.Path, lockFile), "")
-	if errors.Is(err, vfs.ErrLocked) {
+	if own.Kind == location.Custom && byDefault.Path != "" && isLocked(byDefault.Path) {
 		return byDefault
 	}
+	return own
+}
+
+// isLocked reports whether the store in a directory is open.
+func isLocked(dir string) bool {
+	lock, err := vfs.ReadOnly().Lock(filepath.Join(dir, lockFile), "")
 	if err == nil {
 		_ = lock.Close() // nothing was written
 	}
-	return own
+	return errors.Is(err, vfs.ErrLocked)
 }
 
 // CheckResumed returns an error if the member's log has been superseded. It is for a log that has entries from a leader.
@@ -129,7 +131,8 @@ func (t *StoreTracker) CheckResumed(store logmanager.Store, last raft.LogID, c *
 	before, own := &t.before, t.positionOf(last, c)
 	if before.Log.is(t.now.Log) {
 		t.now.Earlier, t.now.IsNew, t.now.Reached = before.Earlier, before.IsNew, before.Reached
-		if own.isOfOtherGroup(before.Reached) {
+		// The position may also fall. An operator who has put back an older log must be able to move that log later.
+		if !before.IsNew || own.isOfOtherGroup(before.Reached) {
 			t.now.Reached = own
 		}
 		return nil
@@ -250,19 +253,37 @@ func (t *StoreTracker) Save() {
 	if t.dir.Path == "" || t.now == t.saved || (isVolatile && !t.isBeforeRecorded) {
 		return
 	}
-	var err error
-	if t.saved == (storesRecord{}) {
-		err = t.dir.files().MkdirAll(t.dir.Path) // a member with stores of its own may lack the directory
-	}
-	if err == nil {
-		err = t.dir.saveStores(t.now)
-	}
-	if err != nil {
+	if err := t.write(); err != nil {
 		t.dir.Logger.Warn("raft: this member can't record where it keeps its log, so it may not notice a later change of "+
 			"Options.Store; check the disk, and the permissions of Options.Dir", "error", err)
 		return
 	}
 	t.saved = t.now
+}
+
+func (t *StoreTracker) write() error {
+	if t.saved == (storesRecord{}) {
+		// An import into stores of the program's own may lack the directory.
+		if err := t.dir.files().MkdirAll(t.dir.Path); err != nil {
+			return err
+		}
+	}
+	advanced := t.saved
+	advanced.Reached = t.now.Reached
+	if advanced == t.now {
+		return t.dir.overwriteStores(t.saved, t.now)
+	}
+	return t.dir.saveStores(t.now)
+}
+
+// SavePosition records the last durable entry of a member that stops, so that all shorter copies of its log are refused. It
+// does nothing while the member may return to its earlier log.
+func (t *StoreTracker) SavePosition(last raft.LogID, c *raft.Configuration) {
+	if t.now.IsNew || t.now != t.saved {
+		return
+	}
+	t.now.Reached = t.positionOf(last, c)
+	t.Save()
 }
 
 // HasHadEntries reports whether the directory shows that the member has had entries in a log that outlasts the process.
@@ -278,6 +299,9 @@ func (t *StoreTracker) Settle(last raft.LogID, c *raft.Configuration) {
 	t.now.IsNew, t.now.Reached = false, t.positionOf(last, c)
 	t.Save()
 }
+
+// LogPlace returns the place of the member's log.
+func (t *StoreTracker) LogPlace() location.Place { return t.now.Log.Place }
 
 // SnapshotsOutside returns the place of the snapshots, unless emptying the member's directory removes them.
 func (t *StoreTracker) SnapshotsOutside() (_ location.Place, ok bool) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/jraft-go/jraft/internal/disk/location"
@@ -31,7 +32,8 @@ type storesRecord struct {
 	Earlier groupLog `json:"earlier,omitzero"`
 	// IsNew is set from the first start with Log until the group depends on Log. Until then, the member may return to Earlier.
 	IsNew bool `json:"new,omitempty"`
-	// Reached is a position that the member's log has reached. Another log that ends before it is superseded.
+	// Reached is the end of the member's log at its last start or stop. Another log that ends before it is superseded. While
+	// IsNew is set, Reached stays where Log has taken over.
 	Reached logPosition `json:"reached,omitzero"`
 }
 
@@ -84,15 +86,39 @@ func (d Dir) loadStores() (r storesRecord, err error) {
 	return r, nil
 }
 
-// saveStores atomically replaces the record. It stores the paths inside the directory in a relative form, so that the
-// directory can be moved or copied.
-func (d Dir) saveStores(r storesRecord) error {
+// saveStores atomically replaces the record.
+func (d Dir) saveStores(r storesRecord) error { return d.replaceFile(storesFile, d.storedForm(r)) }
+
+// overwriteStores changes the record in place, and does nothing if the file is gone or no longer has the record old.
+//
+// It is for a new position, which each stop records. A new file would need room on a full disk, and would make the removal of
+// the directory fail if a program does not wait for the stop. A torn record only has to be written again.
+func (d Dir) overwriteStores(old, next storesRecord) error {
+	if stored, err := d.loadStores(); err != nil || stored != old {
+		return nil
+	}
+	f, err := d.files().Open(d.storesPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	data := d.storedForm(next)
+	if _, err = f.WriteAt(data, 0); err == nil {
+		err = errors.Join(f.Truncate(int64(len(data))), f.Sync())
+	}
+	return errors.Join(err, f.Close())
+}
+
+// storedForm encodes a record. The paths inside the directory become relative, so that the directory can be moved or copied.
+func (d Dir) storedForm(r storesRecord) []byte {
 	for _, path := range r.paths() {
 		if relative, isInside := d.relative(*path); isInside {
 			*path = filepath.ToSlash(relative)
 		}
 	}
-	return d.replaceFile(storesFile, encodeStores(r))
+	return encodeStores(r)
 }
 
 func (r *storesRecord) paths() []*string {

@@ -8,6 +8,7 @@ import (
 	"github.com/jraft-go/jraft/internal/disk/location"
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/engine/retention"
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -19,13 +20,30 @@ import (
 // tracking is the state of those checks.
 type tracking struct {
 	*datadir.StoreTracker
+	// log is the place of the member's log.
+	log location.Place
 	// loadedLast is the last entry that the log had at the start.
 	loadedLast raft.Index
+	// isUnsettled is set while [datadir.StoreTracker.Settle] is due.
+	isUnsettled bool
+
+	// termBegun is the first end of the log that a status has shown in the term of the last entry. All later entries have that
+	// term, which a status does not give for its durable index.
+	termBegun raft.LogID
+	// durable is the last entry that is known to be on disk, or zero. configuration is the one of that moment.
+	durable       raft.LogID
+	configuration *raft.Configuration
 }
 
-// CheckGiven warns of given stores that don't fit the options. A standalone member calls it before it opens any store.
+// CheckGiven warns of given stores that don't fit the options, and creates the directory if no store will. A standalone member
+// calls it before it opens any store.
 func (s *Stores) CheckGiven() {
+	if s.Log != nil && s.Snapshots != nil && s.opts.Dir != "" {
+		// The member can run without the directory, and whatever fails to write there logs a warning.
+		_ = vfs.OS().MkdirAll(s.opts.Dir)
+	}
 	s.tracking = &tracking{StoreTracker: s.DataDir().TrackStores(datadir.Stores{Log: s.Log, Snapshots: s.Snapshots})}
+	s.tracking.log = s.tracking.LogPlace()
 	s.tracking.BeforeOpening()
 	if s.Snapshots != nil {
 		d := location.Of(s.Snapshots)
@@ -84,24 +102,38 @@ func (s *Stores) HasHadEntries() bool { return s.tracking != nil && s.tracking.H
 func (s *Stores) RecordPlaces() {
 	if s.tracking != nil {
 		s.tracking.Save()
+		s.tracking.isUnsettled = s.tracking.IsNew()
 	}
 }
 
 // NoteStatus records that a new log has superseded all others, once the group may depend on entries that only the new log
-// has. Only the event loop calls it. It does not wait for the disk.
+// has. It also keeps the position for [Stores.RecordStop]. Only the event loop calls it. It does not wait for the disk.
 func (s *Stores) NoteStatus(status *core.Status) {
 	t, c := s.tracking, &status.Configuration
 	if t == nil {
 		return
 	}
-	if !t.IsNew() {
-		s.tracking = nil
+	if status.Last.Term != t.termBegun.Term {
+		t.termBegun = status.Last
+	}
+	if status.Durable >= t.termBegun.Index {
+		t.durable, t.configuration = raft.LogID{Term: t.termBegun.Term, Index: status.Durable}, c
+	}
+	if !t.isUnsettled {
 		return
 	}
 	counts := c.Founded() && (!c.IsVoter(s.env.ID) || c.Counts(s.env.ID, status.Incarnation))
 	if status.WasCurrent && counts && status.Last.Index > t.loadedLast {
-		s.tracking = nil
+		t.isUnsettled = false
 		s.env.Go(func() { t.Settle(status.Last, c) })
+	}
+}
+
+// RecordStop records how far the log of a standalone member has got. Call it after the member's goroutines have ended. An
+// entry that is not durable does not count, because an exact copy of the log may lack it, as after a full disk.
+func (s *Stores) RecordStop() {
+	if t := s.tracking; t != nil && t.durable.Term != 0 {
+		t.SavePosition(t.durable, t.configuration)
 	}
 }
 
@@ -116,3 +148,6 @@ func (s *Stores) SnapshotsHint() string {
 	}
 	return ""
 }
+
+// IsCustom reports whether the program has implemented or wrapped a snapshot store.
+func IsCustom(store snapshot.Store) bool { return location.Of(store).Place.Kind == location.Custom }

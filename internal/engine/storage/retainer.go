@@ -69,10 +69,33 @@ func (r *Retainer) Start(applied *member.Applied, s *snapshotter.Snapshotter) {
 	r.CheckDisk(raft.SnapshotMeta{}, 0)
 }
 
-// WatchDisk starts the periodic readings of a standalone replica's disk.
+// WatchDisk starts the periodic readings of a standalone replica's disk, and the expiry of an archive that the replica no
+// longer continues.
 func (r *Retainer) WatchDisk() {
 	if r.watchesDisk() {
 		r.env.Go(r.checkDiskPeriodically)
+	}
+	if t := r.stores.tracking; t != nil && r.segments == nil {
+		for _, dir := range r.stores.DataDir().LeftArchives(t.log) {
+			r.env.Go(func() { r.expireLeftArchive(dir) })
+		}
+	}
+}
+
+// expireLeftArchive returns once the archive in dir is empty, or the member stops.
+func (r *Retainer) expireLeftArchive(dir string) {
+	for {
+		since := retention.Disk{}.Limits(time.Now(), 0).Since
+		hasMore, err := r.stores.DataDir().ExpireArchive(dir, since)
+		r.warnOfExpiry(err)
+		if !hasMore {
+			return
+		}
+		select {
+		case <-time.After(time.Hour):
+		case <-r.env.Ending():
+			return
+		}
 	}
 }
 
