@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/jraft-go/jraft/internal/disk/backupfile"
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -196,6 +197,11 @@ func (h *handler) restore(
 	if err != nil {
 		if errors.Is(err, raft.ErrCorrupt) && strings.Contains(r.Header.Get("Content-Type"), "form") {
 			err = fmt.Errorf("%w. With curl, use --data-binary @FILE or -T FILE: -d and -F change it", err)
+		}
+		if errors.Is(err, raft.ErrCorrupt) && handle.Open(h.node).HasCustomSnapshots() {
+			// The cause is not wrapped, because its advice would be to use another backup.
+			err = fmt.Errorf("this route reads only backups in the format of package snapshot. If the store in Options.Snapshots has "+
+				"a format of its own, the backup may be intact: pass it to Node.Restore. Read in the default format: %s", err.Error())
 		}
 		return nil, badRequest(err)
 	}

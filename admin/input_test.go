@@ -11,9 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
+	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
+	"github.com/jraft-go/jraft/snapshot"
 )
 
 func TestMistypedChangesAreRefused(t *testing.T) {
@@ -90,5 +92,20 @@ func TestProgressOfAnAdditionIsReported(t *testing.T) {
 		go n.ChangePeers(t.Context(), node.Add(raft.Peer{ID: "n4", Addr: "silent:1"}))
 		time.Sleep(time.Second)
 		require.Equal(t, map[string]any{"n4": 0.0}, send(t, n, "GET /status", nil).body["caught_up_to"])
+	})
+}
+
+// ownFormat is a snapshot store whose backups may have another format.
+type ownFormat struct{ snapshot.Store }
+
+func TestBackupOfAnotherFormatIsNotCalledUnusable(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := rafttest.New(t, 1, newText, rafttest.WithOptions(func(o *node.Options) { o.Snapshots = ownFormat{o.Snapshots} }))
+
+		r := send(t, g.Node(g.Leader()), "POST /restore", strings.NewReader(strings.Repeat("shelf", 100)), anybody)
+
+		require.Equal(t, 400, r.Code)
+		require.Contains(t, r.body["error"], "pass it to Node.Restore")
+		require.NotContains(t, r.Body.String(), "use another backup")
 	})
 }

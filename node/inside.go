@@ -57,6 +57,9 @@ func (i *nodeInside) Settled() bool { return i.replica.Settled() }
 // HasData reports whether the member stores a command, committed or not, or a snapshot.
 func (i *nodeInside) HasData() (bool, error) { return i.replica.HasData() }
 
+// HasCustomSnapshots is [replica.Replica.HasCustomSnapshots].
+func (i *nodeInside) HasCustomSnapshots() bool { return i.replica.HasCustomSnapshots() }
+
 // PadLog extends the group's log with no-ops, from the applied index until the entry at index last is committed.
 func (i *nodeInside) PadLog(ctx context.Context, applied, last raft.Index) error {
 	return i.replica.Snapshotter().PadLog(ctx, applied, last)
