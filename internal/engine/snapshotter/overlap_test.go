@@ -204,6 +204,12 @@ type countingInstallation struct {
 	inBackground *atomic.Int64
 }
 
+// HandleReply takes virtual time, so that each reply that is due has arrived, however the goroutines are scheduled.
+func (in countingInstallation) HandleReply(request, reply []byte) error {
+	time.Sleep(time.Microsecond)
+	return in.Installation.HandleReply(request, reply)
+}
+
 func (in countingInstallation) Overlap(newSHA256 func() hash.Hash, logIsIdle func() bool) {
 	in.Installation.(overlappable).Overlap(func() hash.Hash {
 		outer := newSHA256().(*backgroundHash)
