@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"sync/atomic"
 
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
@@ -23,7 +24,9 @@ type writer struct {
 	buf   []byte
 	names map[string]bool
 	// wrote, if not nil, is called after each write to the disk, and may block to limit the rate. See writer.Pace.
-	wrote   func(bytes int) error
+	wrote func(bytes int) error
+	// counted, if not nil, grows with each Write. See writer.Count.
+	counted *atomic.Int64
 	overlap overlap
 	err     error
 	closed  bool
@@ -93,6 +96,9 @@ func (w *writer) Write(p []byte) (n int, err error) {
 	if err := w.check(); err != nil {
 		return 0, err
 	}
+	if w.counted != nil {
+		w.counted.Add(int64(len(p)))
+	}
 	for len(p) > 0 {
 		k := min(len(p), chunkBytes-len(w.buf))
 		w.buf = append(w.buf, p[:k]...)
@@ -119,6 +125,9 @@ func (w *writer) flush() error {
 // Pace sets a function that is called after each piece is written to the disk. The function may block to limit the
 // rate, and its error fails the snapshot.
 func (w *writer) Pace(wrote func(bytes int) error) { w.wrote = wrote }
+
+// Count makes each Write add its size to a counter. That shows the progress of a Saver that needs long to fill a chunk.
+func (w *writer) Count(bytes *atomic.Int64) { w.counted = bytes }
 
 func (w *writer) pace(bytes int) error {
 	if w.wrote == nil {

@@ -38,6 +38,9 @@ type claim struct {
 	granted chan struct{}
 	// expiry releases the semaphore when the holder's time is up. It is nil if there is no time limit.
 	expiry *time.Timer
+
+	// watch, if not nil, is told while the claim waits. It belongs to the goroutine that acquires the semaphore.
+	watch *Watch
 }
 
 // untilReleased makes claim.hold keep the semaphore until it is released. Disk-bound work uses it, because the next
@@ -48,6 +51,8 @@ const untilReleased = 0
 // must still call c.release eventually, even after an error.
 func (c *claim) hold(ctx context.Context, d time.Duration) error {
 	if granted := c.request(); granted != nil {
+		c.watch.setQueued(true)
+		defer c.watch.setQueued(false)
 		select {
 		case <-granted:
 		case <-ctx.Done():

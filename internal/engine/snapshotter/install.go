@@ -76,9 +76,11 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 			"from", string(from.peer.ID))}
 	s.installer.last = i.machine
 	i.log.Info("raft: installing a snapshot", "bytes", from.meta.Bytes)
+	i.watch = s.o.Watchdog.Watch("installing a snapshot", nil)
+	defer i.watch.End()
 	var helpers sync.WaitGroup
 	helpers.Go(func() { i.report(ctx) })
-	slot := claim{budget: &s.o.Shared.installs}
+	slot := claim{budget: &s.o.Shared.installs, watch: i.watch}
 	defer slot.release()
 	defer func() {
 		cancel()
@@ -127,6 +129,7 @@ type install struct {
 	snapshotter *Snapshotter
 	machine     *member.Install
 	log         *slog.Logger
+	watch       *Watch
 	// onDisk is the store's handle for the partly received snapshot. It is nil until the store has opened one.
 	onDisk atomic.Pointer[snapshot.Installation]
 	// work is set while the install is busy or blocked on this machine. It is nil while the install waits for a reply
@@ -264,10 +267,16 @@ func (i *install) onReply(r reply) {
 	now := i.snapshotter.o.Now()
 	i.machine.Replied(now, r.request, r.body, r.err)
 	i.throttled = isThrottled(r.err)
+	if i.throttled {
+		i.watch.excuse(0)
+	}
 	if limit := i.snapshotter.installer.limit; len(r.body) > 0 {
 		wait := limit.reserve(time.Now(), len(r.body)).Delay()
 		i.machine.Delay(now + wait)
 		i.throttled = wait > 0
+		if i.throttled {
+			i.watch.excuse(wait)
+		}
 	}
 	i.buffers = append(i.buffers, r.buffer[:0])
 	// A failed request is common, but a reply that the store rejects means damage, or a full or failing disk. Warn of
@@ -290,6 +299,9 @@ func (i *install) charge(ctx context.Context, slot *claim, bytes int) error {
 		return err
 	}
 	reserved := i.snapshotter.o.Shared.received.reserve(time.Now(), bytes)
+	if wait := reserved.Delay(); wait > 0 {
+		i.watch.excuse(wait)
+	}
 	if err := sleep(ctx, reserved.Delay()); err != nil {
 		reserved.Cancel()
 		return err
@@ -332,6 +344,7 @@ func (i *install) report(ctx context.Context) {
 		if in := i.onDisk.Load(); in != nil {
 			bytes = (*in).Bytes()
 		}
+		i.watch.moved.Store(bytes)
 		if bytes != reported || i.workedFor(progressInterval) {
 			reported = bytes
 			i.snapshotter.o.Listener.InstallProgress(i.meta.Last, bytes)

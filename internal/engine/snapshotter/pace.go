@@ -43,6 +43,7 @@ func (s *Snapshotter) newPace(cut *apply.Cut) *pace {
 
 // wrote is called after each piece of the snapshot is written. It sleeps as long as the rate limit requires.
 func (p *pace) wrote(bytes int) error {
+	p.saver.slot.watch.moved.Add(int64(bytes))
 	if err := p.saver.slot.hold(p.life, machinePatience); err != nil {
 		return err
 	}

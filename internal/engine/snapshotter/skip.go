@@ -16,6 +16,7 @@ func (s *Snapshotter) Skip(to raft.LogID) {
 // skip takes the snapshot that [Snapshotter.Skip] has scheduled.
 func (s *Snapshotter) skip(to raft.LogID) {
 	defer s.saver.slot.release()
+	defer s.watchSave()()
 	cut, err := s.pin(true)
 	from, commits := cut.Last.Index, false
 	var meta raft.SnapshotMeta

@@ -62,6 +62,8 @@ type Options struct {
 	Saved func(_ raft.SnapshotMeta, appliedBytes int64)
 	// Loaded counts the bytes that the snapshotter reads or writes while the state machine waits for it.
 	Loaded *atomic.Int64
+	// Watchdog reports the saves and installs that make no progress. If it is nil, the snapshotter gets its own.
+	Watchdog *Watchdog
 	// Go is the function [apply.Applier].Go. It may do nothing once the member has stopped.
 	Go func(func())
 	// Fail stops the member with an error. Only the first call counts.
@@ -98,6 +100,9 @@ func New(life context.Context, o Options, from raft.SnapshotMeta) *Snapshotter {
 	}
 	if o.Loaded == nil {
 		o.Loaded = new(atomic.Int64)
+	}
+	if o.Watchdog == nil {
+		o.Watchdog = NewWatchdog(life, o.Logger)
 	}
 	o.VerifyEvery = cmp.Or(o.VerifyEvery, defaultVerifyEvery)
 	s := &Snapshotter{o: o, log: o.Logger, life: life, saver: newSaver(&o, from)}

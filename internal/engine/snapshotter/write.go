@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/member/apply"
@@ -24,6 +25,7 @@ const (
 func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
 	s.saver.savesState.Store(withState)
 	defer s.saver.savesState.Store(false)
+	defer s.watchSave()()
 	slot := &s.saver.slot
 	defer slot.release()
 	if s.Uncovered() >= busyBytes {
@@ -54,6 +56,22 @@ func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
 	}
 	s.collect(p.freed)
 	return meta, nil
+}
+
+// watchSave makes the watchdog follow a save, until end is called. The save waits for a state machine that is restoring, so the
+// bytes of a restore count too.
+func (s *Snapshotter) watchSave() (end func()) {
+	watch := s.o.Watchdog.Watch("saving a snapshot", s.o.Loaded.Load)
+	s.saver.slot.watch = watch
+	return func() {
+		watch.End()
+		s.saver.slot.watch = nil
+	}
+}
+
+// countable is a [snapshot.Writer] that adds the size of each Write to a counter, even while it only fills its buffer.
+type countable interface {
+	Count(bytes *atomic.Int64)
 }
 
 // write stores a point-in-time view of the state as a snapshot, and releases the view. commits is true if it has
@@ -100,6 +118,14 @@ func (s *Snapshotter) fill(w snapshot.Writer, cut *apply.Cut, p *pace) error {
 	if paced, ok := w.(paceable); ok {
 		paced.Pace(p.wrote)
 		defer paced.Pace(nil)
+	}
+	// The writer must not be wrapped, because a Saver may expect the type of its own store's writer.
+	watch := s.saver.slot.watch
+	if counted, ok := w.(countable); ok {
+		counted.Count(&watch.moved)
+	} else {
+		watch.SetUncounted(true)
+		defer watch.SetUncounted(false)
 	}
 	if store, ok := w.(overlappable); ok {
 		store.Overlap(s.newSHA256, s.o.Shared.logIsIdle)

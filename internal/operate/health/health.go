@@ -46,7 +46,9 @@ type Facts struct {
 	Hung          error // says which command does not return from its trial
 	SaveError     error // the error of the last attempt to take a snapshot
 	// UnsavedFor is the time between the first and the latest of the consecutive failed snapshots.
-	UnsavedFor         time.Duration
+	UnsavedFor time.Duration
+	// SnapshotStalls describes each save, restore or install that has made no progress for minutes.
+	SnapshotStalls     []string
 	CertificateExpires time.Time // zero unless the certificate expires soon
 	Now                time.Time
 }
@@ -128,6 +130,7 @@ func Judge(f *Facts) Verdict {
 	default:
 		j.Leads = f.Status.Role == core.Leader
 		j.judgeSelf()
+		j.judgeSnapshotStalls()
 		j.judgeCommands()
 		j.judgeSpeeds()
 		j.judgeStates()
@@ -147,6 +150,13 @@ func (j *judge) problem(id raft.PeerID, kind, format string, args ...any) {
 
 func (j *judge) warn(id raft.PeerID, kind, format string, args ...any) {
 	j.Warnings = append(j.Warnings, Finding{id, kind, fmt.Sprintf(format, args...)})
+}
+
+// judgeSnapshotStalls only warns, because work that moves no byte may still be sound, as when a Saver builds a checkpoint.
+func (j *judge) judgeSnapshotStalls() {
+	for _, stall := range j.SnapshotStalls {
+		j.warn(j.ID, NoSnapshot, "%s", stall)
+	}
 }
 
 // judgeStates reports a problem if the last comparison of the members' state machines found that they differ.
