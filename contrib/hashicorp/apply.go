@@ -12,6 +12,7 @@ import (
 
 // Apply replicates a command. Only the leader accepts it. While too many commands are pending, it
 // blocks for up to timeout, or without a limit if that is 0; the error is then [ErrEnqueueTimeout].
+// The same timeout bounds the command's wait for the end of a [Raft.Restore].
 //
 // After [ErrLeadershipLost] and [ErrRaftShutdown] the command may still be applied. After
 // [ErrNotLeader], [ErrLeadershipTransferInProgress] and [ErrEnqueueTimeout] it will not.
@@ -31,15 +32,38 @@ func (r *Raft) Barrier(timeout time.Duration) Future {
 }
 
 func (r *Raft) submit(l *Log, timeout time.Duration) *future {
-	ctx, cancel := enqueueContext(timeout)
-	defer cancel()
 	if l.Type == LogBarrier {
 		metrics.count("barrier")
 	} else {
 		metrics.count("apply")
 	}
-	f := newFuture()
-	r.Node().SubmitWait(ctx, packCommand(l), func(result node.Result, err error) {
+	c := newCommand(l, timeout)
+	if !r.held.add(c) {
+		r.send(c)
+	}
+	return c.result
+}
+
+// command is a call of Apply, ApplyLog or Barrier that the node has yet to accept.
+type command struct {
+	data      []byte
+	isBarrier bool
+	// ctx ends with the call's timeout.
+	ctx    context.Context
+	cancel context.CancelFunc
+	result *future
+}
+
+func newCommand(l *Log, timeout time.Duration) command {
+	ctx, cancel := enqueueContext(timeout)
+	return command{data: packCommand(l), isBarrier: l.Type == LogBarrier, ctx: ctx, cancel: cancel, result: newFuture()}
+}
+
+// send passes a command to the node, even during a restore. It blocks while too many commands are pending.
+func (r *Raft) send(c command) *future {
+	defer c.cancel()
+	f := c.result
+	r.Node().SubmitWait(c.ctx, c.data, func(result node.Result, err error) {
 		f.index, f.response = uint64(result.Index), result.Value
 		if errors.Is(err, context.DeadlineExceeded) {
 			f.finish(ErrEnqueueTimeout)

@@ -25,6 +25,9 @@ const maxIndexGap = 10_000_000
 // the wait before the restore begins. Restore is aborted if the member loses leadership; after [ErrLeadershipLost] the
 // state may have been replaced.
 //
+// Commands that are passed to [Raft.Apply] meanwhile wait, and are applied to the restored state. Commands that are
+// passed to [Raft.Node] don't wait, and may be lost with the old state.
+//
 // Later entries must get higher indexes than meta.Index, so Restore pads the log up to that index with no-op (barrier)
 // entries. It fails if more than ten million are needed.
 //
@@ -37,7 +40,9 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	if meta.Version < SnapshotVersionMin || meta.Version > SnapshotVersionMax {
 		return fmt.Errorf("raft: restore: %w: snapshot version %d", jraft.ErrFormat, meta.Version)
 	}
-	if err := r.Barrier(timeout).Error(); err != nil {
+	release := r.held.hold(r.send)
+	defer release()
+	if err := r.ownBarrier(timeout).Error(); err != nil {
 		return err
 	}
 	s, err := r.leading()
@@ -46,6 +51,8 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	}
 	ctx, cancel := r.leadershipContext(s, 0)
 	defer cancel()
+	// The reader may block for long after a loss of leadership or a shutdown, and the commands must not wait for it.
+	context.AfterFunc(ctx, release)
 	gap := meta.Index - min(meta.Index, uint64(s.Last))
 	if gap > maxIndexGap {
 		return fmt.Errorf("raft: restore: the snapshot is %d entries ahead of the log, the limit is %d; "+
@@ -71,6 +78,7 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	err = r.Node().Restore(ctx, backup)
 	// Close the pipe, and wait for the goroutine that writes to it. Neither call can fail.
 	_, _ = backup.Close(), exported.Error()
+	release()
 	if err == nil {
 		r.awaitFollowers(ctx, r.Node().Status().Applied)
 	}
@@ -102,11 +110,16 @@ func (r *Raft) awaitFollowers(ctx context.Context, index jraft.Index) {
 func (r *Raft) fillLog(index uint64) (err error) {
 	for last := r.LastIndex(); last < index && err == nil; last = r.LastIndex() {
 		for range min(index-last, 10_000) - 1 {
-			r.Barrier(0)
+			r.ownBarrier(0)
 		}
-		err = r.Barrier(0).Error()
+		err = r.ownBarrier(0).Error()
 	}
 	return err
+}
+
+// ownBarrier is a [Raft.Barrier] that overtakes the commands which wait for the restore.
+func (r *Raft) ownBarrier(timeout time.Duration) Future {
+	return r.send(newCommand(&Log{Type: LogBarrier}, timeout))
 }
 
 // RecoverCluster forces a configuration on a stopped member of a group that has lost its quorum. It calls the function

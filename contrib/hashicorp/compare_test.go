@@ -286,11 +286,7 @@ func TestSameRecovery(t *testing.T) {
 // Each library replays what the other has written. Neither may show an entry that opens a term, a
 // barrier, or the second half of a joint change.
 func TestSameEntriesThereAndBack(t *testing.T) {
-	for _, wrap := range []func(*list) FSM{
-		func(l *list) FSM { return l },
-		func(l *list) FSM { return batchList{l} },
-		func(l *list) FSM { return configurationList{l} },
-	} {
+	for _, wrap := range kindsOfFSM {
 		compare(t, func(g *testGroup) {
 			g.wrap = wrap
 			a := g.found(3)
@@ -305,6 +301,34 @@ func TestSameEntriesThereAndBack(t *testing.T) {
 				a = g.moveTo(next)
 				g.allHave(before...)
 			}
+		})
+	}
+}
+
+func TestSameLastContactOfAnIdleFollower(t *testing.T) {
+	compare(t, func(g *testGroup) {
+		g.prepare = func(m *testMember) { m.setTimeouts(5 * time.Second) }
+		g.found(2)
+		for range 100 {
+			time.Sleep(137 * time.Millisecond)
+			require.Less(g, time.Since(g.members[1].LastContact()), 150*time.Millisecond)
+		}
+	})
+}
+
+// The round trip takes several heartbeat intervals.
+func TestSameTransferOverASlowLink(t *testing.T) {
+	for phase := range 8 {
+		compare(t, func(g *testGroup) {
+			g.prepare = func(m *testMember) {
+				m.setTimeouts(10 * time.Second)
+				m.delay = 800 * time.Millisecond
+			}
+			a := g.found(2)
+			settle()
+			time.Sleep(time.Duration(phase) * 100 * time.Millisecond)
+			g.must(a.LeadershipTransfer())
+			require.Same(g, g.members[1], g.leader())
 		})
 	}
 }

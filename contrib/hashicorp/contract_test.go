@@ -14,7 +14,6 @@ import (
 	hraft "github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	jraft "github.com/jraft-go/jraft/raft"
 )
@@ -522,9 +521,4 @@ func TestPausesDoNotOverrideTunedTimeouts(t *testing.T) {
 
 func TestSealedWALIsReportedWithTheRemedy(t *testing.T) {
 	require.ErrorContains(t, explainSealed(errors.New("segment is sealed")), "remove this member")
-}
-
-func TestConstantsAreThoseOfTheCore(t *testing.T) {
-	require.Equal(t, message.PortableLife, portableLife)
-	require.Equal(t, message.ForeignIncarnation, foreignIncarnation)
 }

@@ -235,8 +235,8 @@ func TestDatabaseRestartsBetweenThePartsOfARestore(t *testing.T) {
 			return a.Restore(&SnapshotMeta{Size: int64(len(backup))}, strings.NewReader(backup), 0)
 		})
 		<-parts
-		between := a.Apply([]byte("between"), 0)
-		for b.api.(*Raft).AppliedIndex() < between.Index() {
+		between := must(a.node().Apply(g.Context(), []byte("between")))
+		for b.AppliedIndex() < uint64(between.Index) {
 			time.Sleep(time.Millisecond)
 		}
 		g.restart(b)

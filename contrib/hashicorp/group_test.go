@@ -37,6 +37,7 @@ type api interface {
 	LeaderWithID() (ServerAddress, ServerID)
 	LeaderCh() <-chan bool
 	LastContact() time.Time
+	AppliedIndex() uint64
 	CommitIndex() uint64
 	LastIndex() uint64
 	Stats() map[string]string
@@ -64,10 +65,24 @@ type list struct {
 	mu       sync.Mutex
 	items    []string
 	restores int
+	hook     func(*Log)
 	gate     chan struct{} // the command "wait" waits for it
 }
 
+// setHook makes Apply call a function before it applies an entry.
+func (s *list) setHook(hook func(*Log)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hook = hook
+}
+
 func (s *list) Apply(l *Log) any {
+	s.mu.Lock()
+	hook := s.hook
+	s.mu.Unlock()
+	if hook != nil {
+		hook(l)
+	}
 	item := string(l.Data)
 	switch {
 	case l.Type == LogConfiguration:
@@ -141,6 +156,7 @@ type testMember struct {
 	trans  *InmemTransport
 	fsm    FSM                 // nil: a new list at each start
 	logs   func(stores) stores // wraps the store
+	delay  time.Duration       // of each AppendEntries that the member sends
 }
 
 // run plays a scenario, and returns what it has seen.
@@ -195,9 +211,27 @@ func (g *testGroup) restart(m *testMember) {
 	if m.logs != nil {
 		s = m.logs(s)
 	}
-	r, err := g.library.start(m.config, machine, s, m.snaps, m.trans)
+	trans := Transport(m.trans)
+	if m.delay > 0 {
+		trans = slowLink{m.trans, m.delay}
+	}
+	r, err := g.library.start(m.config, machine, s, m.snaps, trans)
 	require.NoError(g, err)
 	m.api = r
+}
+
+type slowLink struct {
+	*InmemTransport
+	delay time.Duration
+}
+
+func (l slowLink) AppendEntries(id ServerID, to ServerAddress, call *AppendEntriesRequest, response *AppendEntriesResponse) error {
+	time.Sleep(l.delay)
+	return l.InmemTransport.AppendEntries(id, to, call, response)
+}
+
+func (m *testMember) setTimeouts(d time.Duration) {
+	m.config.HeartbeatTimeout, m.config.ElectionTimeout, m.config.LeaderLeaseTimeout = d, d, d
 }
 
 func (g *testGroup) stop() {

@@ -23,6 +23,9 @@ import (
 //     member's applied index, and entries that it already has are skipped.
 //   - A server that was removed applies nothing more, although the leader still sends it entries
 //     for a moment.
+//
+// The library exempts this state machine from its throttle. It recognizes the names machine, batchMachine, logs and
+// logStore, so don't rename them.
 type machine struct {
 	fsm       FSM
 	maxBatch  int
@@ -41,6 +44,7 @@ type machine struct {
 	current atomic.Uint64 // the last index that the FSM has been given, or is about to be given
 	leads   atomic.Uint64 // the term in which this member leads, or 0 if it is not the leader
 	led     atomic.Uint64 // the last term in which this member led
+	batches atomic.Uint64 // counts the calls of BatchingFSM.ApplyBatch with commands that have returned
 
 	mu      sync.Mutex // held during calls of the FSM; also guards the next three fields
 	applied jraft.Index
@@ -215,6 +219,7 @@ func (m batchMachine) ApplyBatch(b *fsm.Batch) error {
 	}
 	for batch := range slices.Chunk(logs, m.maxBatch) {
 		results := applyBatch(m.batcher, batch)
+		m.batches.Add(1)
 		if len(results) != len(batch) {
 			return fmt.Errorf("ApplyBatch returned %d results for %d entries", len(results), len(batch))
 		}

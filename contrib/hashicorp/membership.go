@@ -18,12 +18,21 @@ func (r *Raft) GetConfiguration() ConfigurationFuture {
 }
 
 // AddVoter adds a voter, promotes a nonvoter, or changes the address of a voter. A server becomes a voter only after it
-// has caught up, and the call waits for that. If the server makes no progress for a second or three heartbeat
-// intervals, whichever is longer, it is added as [Staging] instead, and promoted later. A repeated call
-// does not wait again, unless the server has become reachable or made progress since, or has another address.
+// has caught up, and the call waits for that. If the server makes no progress for a second or 0.3 times HeartbeatTimeout,
+// whichever is longer, it is added as [Staging] instead, and promoted later. The wait for the server's FSM.Restore also
+// ends after five times HeartbeatTimeout. A repeated call does not wait again, unless the server has become reachable or
+// made progress since, or has another address.
+//
+// AddVoter fails if the server belongs to another group in the same or a later term, because it would never follow
+// this leader. That happens if both have called BootstrapCluster with only themselves.
 //
 // Like all membership changes, AddVoter must be called on the leader. It fails if prevIndex is not 0 and the servers
 // have changed since that index. It blocks for up to timeout while another change is in progress.
+//
+// The future of a change completes once the leader's FSM has the change, and all entries before it. There are two
+// exceptions, because the FSM may be waiting for the caller. A change that is made from within the FSM completes when it
+// is committed. Any other stops waiting for an FSM that makes no progress for a second or four times HeartbeatTimeout,
+// whichever is longer.
 func (r *Raft) AddVoter(
 	id ServerID, address ServerAddress, prevIndex uint64, timeout time.Duration,
 ) IndexFuture {
@@ -37,6 +46,7 @@ func (r *Raft) AddVoter(
 }
 
 // AddNonvoter adds a server without a vote. If the server already exists, only its address changes.
+// Like [Raft.AddVoter], it refuses a new server that has the leader of another group, if that server answers within 100 ms.
 func (r *Raft) AddNonvoter(
 	id ServerID, address ServerAddress, prevIndex uint64, timeout time.Duration,
 ) IndexFuture {
@@ -45,6 +55,11 @@ func (r *Raft) AddNonvoter(
 		if _, known := c.members.Peer(p.ID); known {
 			return c.make(node.SetAddr(p.ID, p.Addr))
 		}
+		ctx, cancel := context.WithTimeout(c.ctx, probeTimeout)
+		defer cancel()
+		if answer := r.checkJoin(ctx, p); answer.hasRival(new(r.Node().Status())) {
+			return answer.refusal(p.ID)
+		}
 		return c.make(node.AddLearner(p))
 	})
 }
@@ -52,6 +67,7 @@ func (r *Raft) AddNonvoter(
 // RemoveServer removes a server, if it exists. That needs a majority of the current voters, and a majority of the
 // remaining voters. A leader that removes itself shuts down if Config.ShutdownOnRemove is set.
 func (r *Raft) RemoveServer(id ServerID, prevIndex uint64, timeout time.Duration) IndexFuture {
+	r.awaitPromotion()
 	return r.change(prevIndex, timeout, func(c *changer) error {
 		return c.make(node.Remove(jraft.PeerID(id)))
 	})
@@ -59,6 +75,7 @@ func (r *Raft) RemoveServer(id ServerID, prevIndex uint64, timeout time.Duration
 
 // DemoteVoter takes the vote from a server, if it has one, under the rules of [Raft.RemoveServer].
 func (r *Raft) DemoteVoter(id ServerID, prevIndex uint64, timeout time.Duration) IndexFuture {
+	r.awaitPromotion()
 	return r.change(prevIndex, timeout, func(c *changer) error {
 		switch id := jraft.PeerID(id); {
 		case c.members.IsVoter(id):
@@ -116,23 +133,35 @@ func (r *Raft) change(prevIndex uint64, timeout time.Duration, e edit) IndexFutu
 	case <-ctx.Done():
 		return finished(ErrEnqueueTimeout)
 	}
-	f := newFuture()
+	f, isFromFSM := newFuture(), isCalledByFSM()
 	go func() {
-		index, err := r.changeNow(jraft.Index(prevIndex), e)
+		c, err := r.changeNow(jraft.Index(prevIndex), e)
 		<-r.changing
-		f.index = uint64(index)
-		f.finish(err)
+		if err != nil {
+			f.finish(err)
+			return
+		}
+		if !isFromFSM {
+			// A call that changes nothing appends no entry, and its configuration may be old.
+			r.awaitFSM(max(c.Index, r.Node().Status().Commit))
+		}
+		if conf := r.config.Load(); conf.ShutdownOnRemove && !c.IsVoter(jraft.PeerID(conf.LocalID)) {
+			r.Shutdown()
+		}
+		f.index = uint64(c.Index)
+		f.finish(nil)
 	}()
 	return f
 }
 
-func (r *Raft) changeNow(prevIndex jraft.Index, e edit) (jraft.Index, error) {
+// changeNow performs an edit, and returns the committed configuration. The caller holds the token in r.changing.
+func (r *Raft) changeNow(prevIndex jraft.Index, e edit) (jraft.Configuration, error) {
 	s, err := r.leading()
 	if err != nil {
-		return 0, err
+		return jraft.Configuration{}, err
 	}
 	if s.TransferTarget != "" {
-		return 0, ErrLeadershipTransferInProgress
+		return jraft.Configuration{}, ErrLeadershipTransferInProgress
 	}
 	n, conf := r.Node(), r.config.Load()
 	// A leader that removes or demotes itself steps down. Allow a grace period after that, to still get the result.
@@ -140,7 +169,7 @@ func (r *Raft) changeNow(prevIndex jraft.Index, e edit) (jraft.Index, error) {
 	defer cancel()
 	changes := &changer{r, ctx, s.Configuration, prevIndex}
 	if err := e(changes); err != nil {
-		return 0, r.theirError(err)
+		return jraft.Configuration{}, r.theirError(err)
 	}
 	c := changes.members
 	// Node.Status lags slightly. Wait until it shows the new configuration, so that the caller can read its own change.
@@ -150,10 +179,7 @@ func (r *Raft) changeNow(prevIndex jraft.Index, e edit) (jraft.Index, error) {
 			break
 		}
 	}
-	if !c.IsVoter(s.ID) && conf.ShutdownOnRemove {
-		r.Shutdown()
-	}
-	return c.Index, nil
+	return c, nil
 }
 
 // LeadershipTransfer hands leadership to the voter that is most up to date.
@@ -168,6 +194,7 @@ func (r *Raft) LeadershipTransferToServer(id ServerID, _ ServerAddress) Future {
 }
 
 func (r *Raft) transfer(to jraft.PeerID) Future {
+	r.awaitPromotion()
 	s, err := r.leading()
 	if err != nil {
 		return finished(err)

@@ -35,6 +35,7 @@ type NetworkTransport struct {
 	received chan RPC
 	closing  chan struct{}
 	ids      sync.Map // address to ServerID, for the ServerAddressProvider
+	provided sync.Map // ServerID to the ServerAddress that the ServerAddressProvider has returned last
 	conns    sync.Map // the set of open *trackedConn
 
 	mu   sync.Mutex
@@ -165,6 +166,11 @@ func (t namingTransport) Send(addr string, msgs []jraft.Message) {
 	t.Transport.Send(addr, msgs)
 }
 
+func (t namingTransport) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
+	t.note(addr, r.To)
+	return t.Transport.Call(ctx, addr, r)
+}
+
 func (t namingTransport) KeepConnected(group jraft.GroupID, peers []jraft.Peer) {
 	for _, p := range peers {
 		t.note(p.Addr, p.ID)
@@ -177,8 +183,10 @@ func (t namingTransport) KeepConnected(group jraft.GroupID, peers []jraft.Peer) 
 func (t *NetworkTransport) resolve(addr string) ServerAddress {
 	if id, ok := t.ids.Load(addr); ok {
 		if provided, err := t.config.ServerAddressProvider.ServerAddr(id.(ServerID)); err == nil {
+			t.provided.Store(id, provided)
 			return provided
 		}
+		t.provided.Delete(id)
 	}
 	return serverAddress(addr)
 }

@@ -1,11 +1,13 @@
 package raft
 
 import (
+	"io"
 	"net"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	hraft "github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 )
 
@@ -84,4 +86,65 @@ func TestWrappedTransportWithAddressProvider(t *testing.T) {
 		}, patience, time.Millisecond)
 		spies["a"].CloseStreams()
 	}
+}
+
+// The configuration has former addresses, and the provider knows the present ones.
+func TestSameLeaderAddressWithAProvider(t *testing.T) {
+	for name, c := range map[string]struct {
+		library   library
+		isWrapped bool
+	}{"hashicorp": {theirs, false}, "jraft": {ours, false}, "jraft in a wrapper": {ours, true}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			book, transports, members := addressBook{}, map[ServerID]Transport{}, map[ServerID]api{}
+			for _, id := range []ServerID{"a", "b"} {
+				l := must(net.Listen("tcp", "127.0.0.1:0"))
+				book[id] = ServerAddress(l.Addr().String())
+				config := &NetworkTransportConfig{
+					Stream: routed{&TCPStreamLayer{l, l.Addr()}, book}, ServerAddressProvider: book, Timeout: patience,
+				}
+				switch {
+				case c.library == theirs:
+					transports[id] = hraft.NewNetworkTransportWithConfig(config)
+				case c.isWrapped:
+					transports[id] = counting{NewNetworkTransportWithConfig(config), new(atomic.Int64)}
+				default:
+					transports[id] = NewNetworkTransportWithConfig(config)
+				}
+			}
+			for id, trans := range transports {
+				config := DefaultConfig()
+				config.LocalID, config.LogOutput = id, io.Discard
+				r := must(c.library.start(config, &list{}, NewInmemStore(), NewInmemSnapshotStore(), trans))
+				defer func() { require.NoError(t, r.Shutdown().Error()) }()
+				members[id] = r
+			}
+			require.NoError(t, members["a"].BootstrapCluster(Configuration{Servers: []Server{
+				{ID: "a", Address: "former-a:1"}, {ID: "b", Address: "former-b:1", Suffrage: Nonvoter},
+			}}).Error())
+			for id, m := range members {
+				require.Eventually(t, func() bool {
+					addr, leader := m.LeaderWithID()
+					return leader == "a" && addr == book["a"]
+				}, patience, time.Millisecond, id)
+			}
+		})
+	}
+}
+
+func TestServerThatLeadsItselfIsRefusedOverTCP(t *testing.T) {
+	t.Parallel()
+	members := map[ServerID]*Raft{}
+	for _, id := range []ServerID{"a", "b"} {
+		c, store, trans := DefaultConfig(), NewInmemStore(), ours.listen()
+		c.LocalID, c.LogOutput, c.HeartbeatTimeout, c.ElectionTimeout = id, io.Discard, 10*time.Second, 10*time.Second
+		r := must(NewRaft(c, &list{}, store, store, NewInmemSnapshotStore(), trans))
+		defer func() { require.NoError(t, r.Shutdown().Error()) }()
+		require.NoError(t, r.BootstrapCluster(Configuration{Servers: []Server{{ID: id, Address: trans.LocalAddr()}}}).Error())
+		members[id] = r
+	}
+	for _, r := range members {
+		<-r.LeaderCh()
+	}
+	require.ErrorIs(t, members["a"].AddVoter("b", members["b"].carrier.LocalAddr(), 0, 0).Error(), errOtherGroup)
 }

@@ -50,6 +50,8 @@ type Raft struct {
 	snapshots *snapshotStore
 	carrier   Transport // the transport that the program passed to NewRaft
 	transport transport.Transport
+	// network is the NetworkTransport that carrier is, embeds or wraps. It is nil for other transports.
+	network *NetworkTransport
 	// tunnel packs jraft's messages into AppendEntries calls of the program's own Transport. It is nil if the program
 	// uses a NetworkTransport directly.
 	tunnel *tunnel
@@ -68,6 +70,10 @@ type Raft struct {
 	// stalled has the progress at which AddVoter gave up on each server that is Staging. Only the holder of the token in
 	// changing may use it.
 	stalled map[jraft.PeerID]joinProgress
+	// promotionDue is the time until which awaitPromotion waits. It is nil until AddVoter leaves a server in FSM.Restore.
+	promotionDue atomic.Pointer[time.Time]
+
+	held heldCommands
 
 	changing  chan struct{} // holds a token during a membership change
 	reloaded  chan struct{}
@@ -134,6 +140,7 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 	r.workers.Go(r.runObservers)
 	r.workers.Go(r.runSnapshots)
 	r.workers.Go(r.runStaging)
+	r.workers.Go(r.answerJoinChecks)
 	r.workers.Go(r.runMetrics)
 	r.workers.Go(r.watchPauses)
 	return r, nil
@@ -167,7 +174,7 @@ func (r *Raft) connect() error {
 	if err != nil {
 		return err
 	}
-	r.transport = direct
+	r.transport, r.network = direct, network
 	if wrapped {
 		r.tunnel = newTunnel(r.carrier, maxBytes)
 		r.transport = throughWrapper{direct, r.tunnel}

@@ -2,8 +2,10 @@ package raft
 
 import (
 	"io"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -51,5 +53,78 @@ func TestRestoreWarnsAgainstSwitchingBack(t *testing.T) {
 		g.stop()
 		require.Regexp(g, "(?s)don't go back.*can go back", log.String())
 		require.Equal(g, strings.Count(log.String(), "don't go"), strings.Count(log.String(), "can go"))
+	})
+}
+
+// restoreSlowly begins a restore of the state ["old"], whose reader blocks for d.
+func restoreSlowly(m *testMember, size int64, d time.Duration) Future {
+	content := io.MultiReader(strings.NewReader(`["old"]`), interlude(func() { time.Sleep(d) }))
+	restore := async(func() error { return m.Restore(&SnapshotMeta{Version: 1, Size: size}, content, 0) })
+	synctest.Wait()
+	return restore
+}
+
+func TestSameWritesWaitForARestore(t *testing.T) {
+	for size, before := range map[int64]string{7: "old", 8: "x"} { // a wrong size makes the restore fail
+		compare(t, func(g *testGroup) {
+			a := g.found(3)
+			g.write(a, "x")
+			restore := restoreSlowly(a, size, 400*time.Millisecond)
+			g.fails(ErrEnqueueTimeout, a.Apply([]byte("impatient"), 100*time.Millisecond))
+			for _, item := range numbered(30) {
+				a.Apply([]byte(item), 0)
+			}
+			g.must(a.Barrier(0))
+			want := append([]string{before}, numbered(30)...)
+			require.Equal(g, want, a.state.all())
+			require.Equal(g, size == 7, restore.Error() == nil)
+			g.allHave(want...)
+		})
+	}
+}
+
+func TestWritesThatWaitForARestoreAreBounded(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a := g.found(1)
+		restore := restoreSlowly(a, 7, time.Second)
+		g.must(a.Barrier(time.Millisecond))
+		buffer, begun := []byte("y"), time.Now()
+		a.Apply(buffer, 0)
+		buffer[0] = '?'
+		large := a.Apply(make([]byte, maxHeldBytes), time.Millisecond)
+		require.Zero(g, time.Since(begun))
+		g.fails(ErrEnqueueTimeout, large, a.Apply(nil, time.Millisecond))
+		last := a.Apply([]byte("z"), 0)
+		require.GreaterOrEqual(g, time.Since(begun), time.Second, "the caller blocks while the queue is full")
+		g.fails(nil, last, restore)
+		g.allHave("old", "y", "z")
+	})
+}
+
+func TestWritesDoNotWaitForTheReaderOfAnAbortedRestore(t *testing.T) {
+	for want, abort := range map[error]func(*testGroup, *testMember){
+		ErrNotLeader:    (*testGroup).isolate,
+		ErrRaftShutdown: func(_ *testGroup, m *testMember) { m.Shutdown() },
+	} {
+		run(t, ours, func(g *testGroup) {
+			a := g.found(3)
+			restore, begun := restoreSlowly(a, 7, time.Minute), time.Now()
+			write := a.Apply([]byte("y"), 0)
+			abort(g, a)
+			g.fails(want, write)
+			require.Less(g, time.Since(begun), time.Minute)
+			require.Error(g, restore.Error())
+		})
+	}
+}
+
+func TestRestoreEndsAlthoughTheStateMachineSubmitsCommands(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a := foundWithReceipts(g, func(l *list) FSM { return l })
+		for range 10 {
+			a.Apply([]byte("order"), 0)
+		}
+		g.must(restoreSlowly(a, 7, 0))
+		g.allHave(append([]string{"old"}, slices.Repeat([]string{"receipt"}, 10)...)...)
 	})
 }

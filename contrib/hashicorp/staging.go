@@ -27,6 +27,9 @@ const stagingPriority = math.MaxInt32
 // AddVoter then adds the server without a vote, as [Staging].
 const joinStallTimeout = time.Second
 
+// probeTimeout bounds a single attempt to contact a server, in a call that otherwise does not wait for that server.
+const probeTimeout = 100 * time.Millisecond
+
 var errStalled = errors.New("the new voter does not catch up")
 
 func isStaging(c *jraft.Configuration, id jraft.PeerID) bool {
@@ -70,17 +73,10 @@ func (c *changer) isStillStalled(p jraft.Peer) bool {
 // isReachable makes one brief attempt to contact a server. It does not use the member's own connection, which pauses
 // between its attempts to reconnect.
 func (r *Raft) isReachable(ctx context.Context, p jraft.Peer) bool {
-	ctx, cancel := context.WithTimeout(ctx, joinStallTimeout/10)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	var network *NetworkTransport
-	switch t := r.transport.(type) {
-	case namingTransport:
-		network = t.network
-	case throughWrapper:
-		network = t.network
-	}
-	if network != nil {
-		conn, err := network.dial(ctx, p.Addr)
+	if r.network != nil {
+		conn, err := r.network.dial(ctx, p.Addr)
 		if err == nil {
 			_ = conn.Close()
 		}
@@ -130,15 +126,22 @@ func (c *changer) addVoter(p jraft.Peer) error {
 			cancel(errStalled)
 		}
 	})
+	var answer joinAnswer
+	watcher.Go(func() { answer = c.raft.checkJoin(ctx, p) })
 	err := c.makeUntil(ctx, vote...)
 	cancel(nil)
 	watcher.Wait()
-	if err != nil && c.ctx.Err() == nil && jraft.OutcomeOf(err) == jraft.NotAppended &&
-		(context.Cause(ctx) == errStalled || errors.Is(err, jraft.ErrCatchUp)) {
-		c.noteStalled(p.ID, progress)
-		return c.make(wish)
+	hasStalled := err != nil && c.ctx.Err() == nil && jraft.OutcomeOf(err) == jraft.NotAppended &&
+		(context.Cause(ctx) == errStalled || errors.Is(err, jraft.ErrCatchUp))
+	if !hasStalled {
+		return err
 	}
-	return err
+	// A server in a later term that could answer would have raised this member's term by now.
+	if s := c.raft.Node().Status(); answer.hasRival(&s) || answer.term > s.Term {
+		return answer.refusal(p.ID)
+	}
+	c.noteStalled(p.ID, progress)
+	return c.make(wish)
 }
 
 // awaitStall watches a server that AddVoter is catching up. It returns true once the server stops making progress, or
@@ -155,12 +158,31 @@ func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID, progress *joinPr
 		if i < 0 || s.Configuration.IsVoter(id) {
 			continue
 		}
-		if progress.advance(s.Peers[i]) {
+		p, timeout := s.Peers[i], r.heartbeatTimeout()
+		if progress.advance(p) {
 			advanced = time.Now()
 		}
-		if time.Since(advanced) > max(joinStallTimeout, r.heartbeats(3)) {
-			progress.isSilent = s.Peers[i].LastHeard > r.heartbeats(2)
+		progress.isSilent = p.LastHeard > timeout/5
+		isRestoring := p.State == node.StateSnapshot && p.InstallingBytes >= p.Installing.Bytes
+		switch idle := time.Since(advanced); {
+		case idle > max(joinStallTimeout, 3*timeout/10):
 			return true
+		// A server that restores only after its join was answered gives up after some timeouts of its own.
+		case isRestoring && idle > 5*timeout:
+			r.promotionDue.Store(new(time.Now().Add(joinStallTimeout)))
+			return true
+		}
+	}
+}
+
+// awaitPromotion waits for the promotion of a server that AddVoter has just left in FSM.Restore, for up to
+// joinStallTimeout. That server may merely be slow, and a call that removes a voter or transfers leadership may need its vote.
+func (r *Raft) awaitPromotion() {
+	for due := r.promotionDue.Load(); due != nil && time.Now().Before(*due); pause(r.life) {
+		s, err := r.leading()
+		isWaiting := func(p jraft.Peer) bool { return isStaging(&s.Configuration, p.ID) }
+		if err != nil || (s.PendingChange == nil && !slices.ContainsFunc(s.Configuration.Learners, isWaiting)) {
+			return
 		}
 	}
 }
@@ -177,13 +199,15 @@ func (r *Raft) promoteStaging() {
 	s := r.Node().Status()
 	for _, p := range s.Peers {
 		if !isStaging(&s.Configuration, p.ID) || p.Match < s.Configuration.Index ||
-			p.LastHeard > r.heartbeats(3) {
+			p.LastHeard > 3*r.heartbeatTimeout()/10 {
 			continue
 		}
+		r.changing <- struct{}{}
 		// Ignore a failed promotion, because this function runs periodically and will try again.
-		_ = r.change(uint64(s.Configuration.Index), 0, func(c *changer) error {
+		_, _ = r.changeNow(s.Configuration.Index, func(c *changer) error {
 			return c.make(promotion(&c.members, p.ID)...)
-		}).Error()
+		})
+		<-r.changing
 		return
 	}
 }
@@ -197,8 +221,4 @@ func (r *Raft) runStaging() {
 			return
 		}
 	}
-}
-
-func (r *Raft) heartbeats(n int) time.Duration {
-	return time.Duration(n) * tuning(r.config.Load()).HeartbeatInterval
 }

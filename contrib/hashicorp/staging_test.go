@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"io"
 	"sync"
 	"testing"
 	"time"
@@ -55,7 +56,7 @@ func TestSameRepeatedAddVoterGivesAVoteToAServerThatHasStarted(t *testing.T) {
 func TestReachabilityOverTCP(t *testing.T) {
 	trans, err := NewTCPTransport("127.0.0.1:0", nil, 1, patience, nil)
 	require.NoError(t, err)
-	r, p := &Raft{transport: namingTransport{network: trans}}, jraft.Peer{ID: "a", Addr: peerAddr(trans.LocalAddr())}
+	r, p := &Raft{network: trans}, jraft.Peer{ID: "a", Addr: peerAddr(trans.LocalAddr())}
 	require.Eventually(t, func() bool { return r.isReachable(t.Context(), p) }, patience, time.Millisecond)
 	require.NoError(t, trans.Close())
 	require.False(t, r.isReachable(t.Context(), p))
@@ -67,5 +68,162 @@ func TestAddVoterWaitsAgainAtAnotherAddress(t *testing.T) {
 		g.must(a.AddVoter(late.ID, "mistyped:1", 0, 0))
 		g.must(a.AddVoter(late.ID, late.Address, 0, 0))
 		require.Equal(g, only(g.members...), a.GetConfiguration().Configuration())
+	})
+}
+
+// foundWithSnapshot starts n voters with short timeouts. A server that joins them needs a snapshot.
+func foundWithSnapshot(g *testGroup, n int) *testMember {
+	g.prepare = func(m *testMember) {
+		m.setTimeouts(100 * time.Millisecond)
+		m.config.TrailingLogs = 0
+	}
+	a := g.found(n)
+	g.write(a, "x", "y", "z")
+	g.must(a.Snapshot())
+	return a
+}
+
+func TestSameJoinOfAServerThatWaitsInRestore(t *testing.T) {
+	compare(t, func(g *testGroup) {
+		a := foundWithSnapshot(g, 2)
+		g.wrap = func(l *list) FSM { return gatedList{l} }
+		late, begun := g.add(), time.Now()
+		err, took := a.AddVoter(late.ID, late.Address, 0, 0).Error(), time.Since(begun)
+		close(late.state.gate)
+		require.NoError(g, err)
+		require.Less(g, took, 10*a.config.HeartbeatTimeout)
+		g.allHave("x", "y", "z")
+		require.Equal(g, only(g.members...), a.GetConfiguration().Configuration())
+	})
+}
+
+// slowRestorer needs most of a second to restore a snapshot.
+type slowRestorer struct{ *list }
+
+func (s slowRestorer) Restore(r io.ReadCloser) error {
+	time.Sleep(950 * time.Millisecond)
+	return s.list.Restore(r)
+}
+
+func TestServerThatRestoresSlowlyCanTakeOverRightAfterItsJoin(t *testing.T) {
+	for _, handOver := range []func(from, to *testMember) Future{
+		func(from, to *testMember) Future { return from.LeadershipTransferToServer(to.ID, to.Address) },
+		func(from, _ *testMember) Future { return from.RemoveServer(from.ID, 0, 0) },
+		func(from, _ *testMember) Future { return from.DemoteVoter(from.ID, 0, 0) },
+	} {
+		run(t, ours, func(g *testGroup) {
+			a := foundWithSnapshot(g, 1)
+			g.wrap = func(l *list) FSM { return slowRestorer{l} }
+			b := g.add()
+			g.must(a.AddVoter(b.ID, b.Address, 0, 0))
+			g.must(handOver(a, b))
+			require.Same(g, b, g.leader())
+		})
+	}
+}
+
+func TestServerThatStartsWithinASecondIsAVoterAfterItsJoin(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a := foundWithSnapshot(g, 2)
+		late := g.add()
+		g.isolate(late)
+		join := a.AddVoter(late.ID, late.Address, 0, 0)
+		time.Sleep(900 * time.Millisecond)
+		g.connect(late)
+		g.must(join)
+		require.Equal(g, only(g.members...), a.GetConfiguration().Configuration())
+	})
+}
+
+// twoFounders starts two servers that each bootstrap a group, and lead it in the same term.
+func twoFounders(g *testGroup) (a, b *testMember) {
+	a, b = g.add(), g.add()
+	g.fails(nil, a.BootstrapCluster(only(a)), b.BootstrapCluster(only(b)))
+	settle()
+	return a, b
+}
+
+func TestServerThatLeadsItselfIsRefused(t *testing.T) {
+	for _, isInLaterTerm := range []bool{false, true} {
+		run(t, ours, func(g *testGroup) {
+			a, b := twoFounders(g)
+			if isInLaterTerm {
+				g.restart(b)
+				settle()
+			}
+			require.ErrorIs(g, a.AddVoter(b.ID, b.Address, 0, 0).Error(), errOtherGroup)
+			require.ErrorIs(g, a.AddNonvoter(b.ID, b.Address, 0, 0).Error(), errOtherGroup)
+			require.Equal(g, only(a), a.GetConfiguration().Configuration())
+
+			g.isolate(b)
+			g.must(a.AddVoter(b.ID, b.Address, 0, 0))
+			g.connect(b)
+			require.ErrorIs(g, a.AddVoter(b.ID, b.Address, 0, 0).Error(), errOtherGroup, "a server that is Staging")
+
+			b.store = NewInmemStore()
+			g.restart(b)
+			g.must(a.AddVoter(b.ID, b.Address, 0, 0))
+			g.write(a, "x")
+			g.allHave("x")
+		})
+	}
+}
+
+func TestServerInALaterTermJoinsOnlyIfItCanAnswer(t *testing.T) {
+	for _, wasMember := range []bool{false, true} {
+		run(t, ours, func(g *testGroup) {
+			a, b := g.found(1), g.add()
+			if wasMember { // it then knows the leader's address
+				g.must(a.AddVoter(b.ID, b.Address, 0, 0))
+				g.must(a.RemoveServer(b.ID, 0, 0))
+			}
+			g.must(b.Shutdown())
+			require.NoError(g, b.store.SetUint64([]byte(keyTerm), 50))
+			g.restart(b)
+			settle()
+			err := a.AddVoter(b.ID, b.Address, 0, 0).Error()
+			if !wasMember {
+				require.ErrorIs(g, err, errOtherGroup)
+				return
+			}
+			require.NotErrorIs(g, err, errOtherGroup) // the leader steps down, which may fail the call
+			g.must(g.leader().AddVoter(b.ID, b.Address, 0, 0))
+			g.write(g.leader(), "x")
+			g.allHave("x")
+		})
+	}
+}
+
+func FuzzJoinAnswer(f *testing.F) {
+	f.Add(joinAnswer{2, "a"}.encode())
+	f.Add([]byte{1})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		answer := decodeJoinAnswer(b)
+		require.Equal(t, answer, decodeJoinAnswer(answer.encode()))
+	})
+}
+
+func TestSameJoinOfAServerThatLeadsItselfInALowerTerm(t *testing.T) {
+	compare(t, func(g *testGroup) {
+		a, b := twoFounders(g)
+		g.restart(a)
+		settle()
+		g.must(a.AddVoter(b.ID, b.Address, 0, 0))
+		g.see(a.GetConfiguration().Configuration())
+		g.write(a, "x")
+		g.allHave("x")
+	})
+}
+
+func TestServerWithoutTheJoinCheckIsAdded(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a, b, c := g.found(1), g.add(), g.add()
+		settle()
+		for _, m := range g.members {
+			m.api.(*Raft).transport.Unregister(joinCheckGroup)
+		}
+		g.fails(nil, a.AddVoter(b.ID, b.Address, 0, 0), a.AddNonvoter(c.ID, c.Address, 0, 0))
+		g.write(a, "x")
+		g.allHave("x")
 	})
 }

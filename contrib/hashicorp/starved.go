@@ -47,7 +47,7 @@ func (p *pauses) note(now time.Time, late, timeout time.Duration) int {
 // watchPauses measures the scheduling pauses of this process, and adapts the election timeout to them.
 func (r *Raft) watchPauses() {
 	for {
-		interval := r.heartbeats(1)
+		interval := r.heartbeatTimeout() / 10
 		due := time.Now().Add(interval)
 		select {
 		case <-time.After(interval):

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/message"
 	jraft "github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 )
@@ -55,7 +54,7 @@ func TestVoteSurvivesACrashAfterEachKeyWrite(t *testing.T) {
 		states = append(states, h)
 	}
 	state := func(term jraft.Term, vote jraft.PeerID) jraft.HardState {
-		return jraft.HardState{Term: term, Vote: vote, Incarnation: message.ForeignIncarnation}
+		return jraft.HardState{Term: term, Vote: vote, Incarnation: foreignIncarnation}
 	}
 	load("")
 	require.NoError(t, saveHardState(watchedStores{s, load}, states[0], state(5, "c")))

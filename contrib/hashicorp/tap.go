@@ -52,7 +52,7 @@ func (r *Raft) feedTap(entries []*Log) {
 		Term: uint64(s.Term), LeaderCommitIndex: uint64(max(s.LeaderCommit, s.Commit)),
 	}
 	call.ProtocolVersion = ProtocolVersionMax
-	call.ID, call.Addr = []byte(s.Leader.ID), []byte(serverAddress(s.Leader.Addr))
+	call.ID, call.Addr = []byte(s.Leader.ID), []byte(r.leaderAddress(&s))
 	for _, l := range entries {
 		call.Entries = append(call.Entries, new(*l))
 	}

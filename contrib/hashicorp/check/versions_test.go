@@ -11,9 +11,7 @@ import (
 
 // The parent requires the oldest version that it supports, so that a move upgrades nothing.
 func TestLongParentPassesWithTheNewestVersion(t *testing.T) {
-	if os.Getenv("JRAFT_LONG") == "" {
-		t.Skip("a long test: set JRAFT_LONG=1")
-	}
+	needLong(t)
 	dir := t.TempDir()
 	for _, name := range []string{"go.mod", "go.sum"} {
 		content := must(os.ReadFile(filepath.Join("..", name)))
