@@ -31,6 +31,7 @@ var mayPanic = allowance{
 	"test/compat/testdata/metrics/main.go:broken.Apply": "a failed group has metrics of its own",
 
 	"cmd/raftctl/testdata/machines/machines.go:faulty.Apply": "a drill asks for it",
+	"cmd/raftctl/testdata/plain/main.go:store.Apply":         "a drill asks for it",
 
 	"service/reply.go:Error":            "a mistake in the program, found when it starts",
 	"typed/app.go:New":                  "a mistake in the program, found when it starts",
