@@ -139,7 +139,7 @@ func (c *caller) Call(ctx context.Context, wire, buffer []byte) ([]byte, mesh.Gr
 				decoded = fmt.Errorf("%w: %w", decoded, io.ErrUnexpectedEOF)
 			}
 		}
-		return nil, mesh.Greeting{}, decoded
+		return nil, mesh.Greeting{Header: mesh.Header(header)}, decoded
 	}
 	return in.reply, greeting(grpcpeer.NewContext(ctx, &p), header), nil
 }

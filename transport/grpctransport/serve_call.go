@@ -28,6 +28,8 @@ func (t *Transport) serveCall(stream grpc.ServerStream) error {
 		return t.sendReply(ctx, stream, r, &replyOut{reply, release, make(chan struct{})})
 	}
 	if err := t.mesh.ServeCall(ctx, r, in.wire, send); err != nil {
+		// The header tells the caller which process has refused. An error only means that a header was sent already.
+		_ = stream.SetHeader(metadata.MD(t.mesh.Welcome(r)))
 		return refuse(ctx, err)
 	}
 	return nil

@@ -65,6 +65,8 @@ type callConn struct {
 	// broken connection only later.
 	unreachable atomic.Bool
 	renewAt     atomic.Int64 // the Unix nanoseconds after which calls need a new connection, or 0 if unknown
+	// answerer is nil until a process that sends keyProcess has answered a call.
+	answerer atomic.Pointer[answerer]
 
 	// turn is a lock that allows only one large request at a time on a new connection. It is no longer used after the
 	// peer's first reply. See awaitTurn for the reason.
@@ -129,13 +131,16 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	if p == nil {
 		return nil, fmt.Errorf("%w: too many peers", raft.ErrBusy)
 	}
+	if err := p.wrongProcess(); err != nil && p.control.withholds.Load() {
+		return nil, fmt.Errorf("%w: %w", transport.ErrUnreachable, err)
+	}
 	began := time.Now()
 	done, err := p.calls.await(ctx, r.Kind)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	conn, err := p.calls.acquire(cluster)
+	conn, err := p.calls.acquire(cluster, r.To)
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +192,7 @@ func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Reque
 	}
 	defer done()
 	reply, g, err := cc.Call(ctx, wire, r.ReplyBuffer)
-	if err != nil {
+	if err = cc.noteAnswerer(g.Header, r.To, err); err != nil {
 		return nil, err
 	}
 	cc.answer()
@@ -210,13 +215,13 @@ func (cc *callConn) invoke(ctx context.Context, t *Transport, r *transport.Reque
 	return reply, nil
 }
 
-// acquire returns the connection for a call, and creates one if necessary. The caller must release it.
-func (c *calls) acquire(cluster string) (*callConn, error) {
+// acquire returns the connection for a call to a member, and creates one if necessary. The caller must release it.
+func (c *calls) acquire(cluster string, to raft.PeerID) (*callConn, error) {
 	var unused *callConn
 	defer func() { unused.close(nil) }() // close outside the lock
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.conn != nil && (c.conn.isExpiring() || c.conn.State() == Ended) {
+	if c.conn != nil && (c.conn.isExpiring() || c.conn.State() == Ended || c.conn.hasWrongProcess(c.peer, to)) {
 		if c.conn.inProgress == 0 {
 			unused = c.conn
 		}

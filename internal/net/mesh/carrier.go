@@ -67,7 +67,7 @@ type InStream interface {
 // Caller is a connection for up to [MaxCalls] concurrent calls.
 type Caller interface {
 	// Call sends an encoded request, and returns the reply. It stores the reply in the given buffer if it fits. If the
-	// connection fails, the error wraps [transport.ErrUnreachable].
+	// connection fails, the error wraps [transport.ErrUnreachable]. A refusal comes with the peer's header, if it has sent one.
 	Call(ctx context.Context, request, buffer []byte) ([]byte, Greeting, error)
 	// State returns the state of the connection, without blocking.
 	State() CallerState

@@ -29,7 +29,7 @@ func TestCallOverAClosedConnectionReturnsTheReason(t *testing.T) {
 	require.NoError(t, a.registry.Pin("c"))
 	for range 50 {
 		calls := a.peer("b").calls
-		conn, err := calls.acquire("c")
+		conn, err := calls.acquire("c", "B")
 		require.NoError(t, err)
 		conn.close(errSilent)
 		_, err = a.Call(t.Context(), "b", meshtest.RequestTo("s"))

@@ -30,6 +30,9 @@ const (
 	// flagCompressed means that the frame's messages are compressed as one unit; see deflate.go. It is ignored unless
 	// both ends of the stream have agreed on compression. The values 8 and 16 are taken by grpctransport.
 	flagCompressed = 32
+	// flagIntroductions marks a ping or a pong that has introductions in place of messages. It is ignored unless both
+	// ends of the stream have sent keyProcess.
+	flagIntroductions = 64
 )
 
 // LargeBytes is the size above which the receiver reports progress while a frame arrives, at least once per LargeBytes.
@@ -47,6 +50,13 @@ type Outgoing struct {
 
 	// compressed, if it is not nil, is sent in place of Msgs. Bytes is then its length.
 	compressed *[]byte
+	// introductions is the content of a frame with flagIntroductions.
+	introductions string
+}
+
+// introducing returns a ping or a pong with encoded introductions.
+func introducing(flags byte, introductions string) Outgoing {
+	return Outgoing{Flags: flags | flagIntroductions, Bytes: len(introductions), introductions: introductions}
 }
 
 // Append appends the frame's encoding to b. It adds at most FrameHeadBytes + f.Bytes bytes.
@@ -54,7 +64,7 @@ func (f *Outgoing) Append(b []byte) []byte {
 	if f.compressed != nil {
 		return append(append(b, FrameVersion, f.Flags|flagCompressed), *f.compressed...)
 	}
-	return f.appendMessages(append(b, FrameVersion, f.Flags))
+	return f.appendMessages(append(append(b, FrameVersion, f.Flags), f.introductions...))
 }
 
 func (f *Outgoing) appendMessages(b []byte) []byte {
@@ -79,9 +89,13 @@ type Incoming struct {
 	registry *transport.Registry
 	// inflater is nil unless the ends of the stream have agreed on compression.
 	inflater *inflater
+	// mayIntroduce is true if the ends of the stream have agreed on introductions.
+	mayIntroduce bool
 
 	Msgs  []raft.Message
 	Bytes int
+	// introductions is the content of a frame with flagIntroductions.
+	introductions []introduction
 	// unknown counts the messages that were left out of Msgs because only a later release knows their kind.
 	unknown      int
 	malformed    int   // counts messages that did not decode, which are left out of Msgs
@@ -101,10 +115,27 @@ func (f *Incoming) Decode(r io.Reader, size int) error {
 			f.head[0], FrameVersion)
 	}
 	f.Flags, f.Bytes = f.head[1], size
+	if f.hasIntroductions() {
+		return f.decodeIntroductions(r, size-FrameHeadBytes)
+	}
 	if f.inflater != nil && f.Flags&flagCompressed != 0 {
 		return f.decodeCompressed(r)
 	}
 	return f.decodeMessages(r, size)
+}
+
+func (f *Incoming) hasIntroductions() bool { return f.mayIntroduce && f.Flags&flagIntroductions != 0 }
+
+func (f *Incoming) decodeIntroductions(r io.Reader, size int) error {
+	if size > maxIntroductionsBytes {
+		return fmt.Errorf("%w: introductions of %d bytes", raft.ErrCorrupt, size)
+	}
+	text := make([]byte, size)
+	if _, err := io.ReadFull(r, text); err != nil {
+		return fmt.Errorf("%w: introductions of %d bytes: %v", raft.ErrCorrupt, size, err)
+	}
+	f.introductions = parseIntroductions(string(text))
+	return nil
 }
 
 // decodeMessages reads the messages of an uncompressed frame of size bytes, whose header has been read.

@@ -41,6 +41,13 @@ const (
 	// keyRecheck has the milliseconds after which the server wants a new stream, with a new report.
 	keyRecheck = "jraft-recheck"
 
+	// keyProcess has a random ID that a transport draws when it starts. A side that sends it understands introductions.
+	keyProcess = "jraft-process"
+	// keyMembers has the introductions of a stream's opener, or the receiver's answer.
+	keyMembers = "jraft-members"
+	// keyIDs lists the IDs of the receiver's members.
+	keyIDs = "jraft-ids"
+
 	// keyCompression lists the methods of compression that the sender of the handshake uses.
 	keyCompression     = "jraft-compression"
 	compressionDeflate = "deflate"
@@ -48,11 +55,12 @@ const (
 	laneControl = "control"
 	laneBulk    = "bulk"
 
-	maxAddrBytes = 256
+	maxAddrBytes    = 256
+	maxProcessBytes = 64
 )
 
 func (t *Transport) newHello(cluster string) Header {
-	h := Header{keyVersion: {strconv.Itoa(transport.WireVersion)}, keyCluster: {cluster}}
+	h := Header{keyVersion: {strconv.Itoa(transport.WireVersion)}, keyCluster: {cluster}, keyProcess: {t.process}}
 	if addr := t.Addr(); addr != "" {
 		h.set(keyAddr, addr)
 	}
@@ -84,6 +92,14 @@ func revisionOf(header Header) envelope.Revision {
 	return min(envelope.Revision(r), envelope.Newest)
 }
 
+// processIn returns the process ID in a handshake header, or "" if there is no valid one.
+func processIn(h Header) string {
+	if process := single(h, keyProcess); len(process) <= maxProcessBytes {
+		return process
+	}
+	return ""
+}
+
 // single returns the value of key in h, or "" unless the key has exactly one value.
 func single(h Header, key string) string {
 	if v := h[key]; len(v) == 1 {
@@ -106,6 +122,10 @@ type Remote struct {
 	compresses bool
 	// reported is the validity of this process's certificate as the peer has seen it, or zero.
 	reported validity
+	// process is the random ID of the peer's transport. It is empty for an older release.
+	process string
+	// introduced lists the members that the peer has introduced in its handshake.
+	introduced []introduction
 }
 
 // Authenticate checks the peer's certificate, and then the wire version and cluster in its handshake header. conn is
@@ -124,6 +144,7 @@ func (t *Transport) Authenticate(g Greeting, conn *Conn) (r *Remote, err error) 
 		return nil, err
 	}
 	r.reported = t.recordReport(g.Header)
+	r.process, r.introduced = processIn(g.Header), parseIntroductions(single(g.Header, keyMembers))
 	conn.setMember(t.o.maxPendingBytes())
 	if addr := single(g.Header, keyAddr); addr != "" && len(addr) <= maxAddrBytes {
 		r.peer = t.peer(addr)
@@ -155,6 +176,14 @@ func (t *Transport) Welcome(r *Remote) Header {
 		// Advertise compression only if the peer's header did. A proxy may have stripped that field, and both sides
 		// must agree on whether to compress.
 		delete(h, keyCompression)
+	}
+	if r.process == "" {
+		delete(h, keyProcess) // as for compression, both sides must agree
+	} else {
+		h.set(keyIDs, t.members.formatIDs())
+	}
+	if len(r.introduced) > 0 {
+		h.set(keyMembers, t.members.answer(r.introduced))
 	}
 	if r.ids != nil {
 		h.set(keyExpires, strconv.FormatInt(r.remaining().Milliseconds(), 10))

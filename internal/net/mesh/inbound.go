@@ -24,6 +24,9 @@ type inbound struct {
 	pongedAt time.Time
 	warned   bool
 	senders  map[raft.PeerID]raft.GroupID // the members that have sent on this stream; used only by the receiving goroutine
+	// speaksFor is the peer for whose address the remote process has last introduced a member, or nil. Only the
+	// receiving goroutine uses it.
+	speaksFor *peer
 }
 
 // ServeStream receives messages until the stream ends or times out, or the transport is closed. The caller must then
@@ -57,12 +60,17 @@ func (t *Transport) ServeStream(r *Remote, stream InStream) error {
 }
 
 func (in *inbound) receive() error {
-	f := Incoming{MaxMessageBytes: in.t.o.MaxMessageBytes, registry: &in.t.registry}
+	f := Incoming{MaxMessageBytes: in.t.o.MaxMessageBytes, registry: &in.t.registry, mayIntroduce: in.process != ""}
 	if in.compresses && in.lane == laneBulk {
 		f.inflater = new(inflater)
 	}
 	finished := false
-	defer func() { in.onEnd(finished) }()
+	defer func() {
+		if in.speaksFor != nil && !finished {
+			in.speaksFor.expected.forgetSpeaker(in.process)
+		}
+		in.onEnd(finished)
+	}()
 	for {
 		clear(f.Msgs)
 		f.Msgs, f.unknown, f.malformed, f.Flags = f.Msgs[:0], 0, 0, 0
@@ -96,6 +104,10 @@ func (in *inbound) sendPongIfDue(f *Incoming, partial bool) error {
 	in.pongedAt = time.Now()
 	in.pingTime.Reset(o.Times.Orphan)
 	pong := Outgoing{Flags: flagPong}
+	if f.hasIntroductions() {
+		in.noteIntroductions(f.introductions)
+		pong = introducing(flagPong, in.t.members.answer(f.introductions))
+	}
 	if partial {
 		pong.Flags |= flagPartial
 	}

@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/jraft-go/jraft/raft"
@@ -27,12 +28,15 @@ func (t *Transport) KeepConnected(group raft.GroupID, peers []raft.Peer) {
 		if p := t.peer(member.Addr); p != nil {
 			kept = append(kept, keptPeer{member.ID, p})
 			p.keepers.Add(1)
-			p.control.start()
-			p.bulk.start()
 		}
 	}
 	for _, p := range t.kept.swap(group, kept) {
 		p.keepers.Add(-1)
+	}
+	// Connect only now, so that the handshakes ask for these members.
+	for _, p := range kept {
+		p.control.start()
+		p.bulk.start()
 	}
 }
 
@@ -51,6 +55,22 @@ func (k *keptPeers) swap(group raft.GroupID, peers []keptPeer) []keptPeer {
 		delete(k.groups, group)
 	}
 	return old
+}
+
+// appendSample appends members that are kept connected at the peer's address, until the list has limit elements. The
+// order of the map varies the sample.
+func (k *keptPeers) appendSample(list []remoteMember, at *peer, limit int) []remoteMember {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for group, peers := range k.groups {
+		if len(list) >= limit {
+			break
+		}
+		if i := slices.IndexFunc(peers, func(p keptPeer) bool { return p.peer == at }); i >= 0 {
+			list = append(list, remoteMember{group, peers[i].id})
+		}
+	}
+	return list
 }
 
 func (k *keptPeers) find(group raft.GroupID, id raft.PeerID) *peer {

@@ -35,6 +35,10 @@ type lane struct {
 	// lateAt is when an acknowledgment was last overdue while sending large frames, or nil. Timeouts are extended for a
 	// while afterwards, because the link may just be slow.
 	lateAt atomic.Pointer[time.Time]
+	// wrongProcess says whom the current stream has reached. It is nil unless that is the wrong process.
+	wrongProcess atomic.Pointer[error]
+	// withholds is true while messages and calls are dropped, because the stream has reached another deployment.
+	withholds atomic.Bool
 
 	mu      sync.Mutex
 	running bool
@@ -43,9 +47,11 @@ type lane struct {
 	// abort closes the current connection, or cancels the attempt to connect. It is nil if there is neither.
 	abort context.CancelCauseFunc
 
-	// backoff is the delay before reconnecting. Only lane.run's goroutine uses l.backoff and l.problem.
+	// backoff is the delay before reconnecting. Only lane.run's goroutine uses it, and the two fields below.
 	backoff time.Duration
 	problem string // the category of the last logged error; empty once connected
+	// doubtedSince is when checkProcess began to miss or doubt the expected members. It is zero while it finds one.
+	doubtedSince time.Time
 
 	// The writing mutex must be held to take messages from the queue and send them. It guards the two fields below.
 	writing sync.Mutex
@@ -146,11 +152,7 @@ func (l *lane) session() (connected bool, err error) {
 		return false, err
 	}
 	l.setFailure(nil)
-	if l.problem != "" {
-		l.t.o.Logger.Info(l.t.o.name+": connected to peer", "addr", l.peer.addr, "stream",
-			l.name)
-		l.problem = ""
-	}
+	defer l.forgetProcess()
 	for {
 		next, err := l.sendLoop(ctx, s)
 		switch {
@@ -194,7 +196,7 @@ func (l *lane) end(cause error) {
 // report logs a connection error, unless the previous attempt failed with the same category of error.
 func (l *lane) report(err error) {
 	about := "connection"
-	for _, known := range []error{raft.ErrWrongCluster, transport.ErrWireVersion, ErrIdentity} {
+	for _, known := range []error{raft.ErrWrongCluster, transport.ErrWireVersion, ErrIdentity, errWrongProcess} {
 		if errors.Is(err, known) {
 			about = known.Error()
 		}
@@ -205,6 +207,14 @@ func (l *lane) report(err error) {
 	l.problem = about
 	l.t.o.Logger.Warn(l.t.o.name+": peer unreachable, retrying", "addr", l.peer.addr, "stream",
 		l.name, "error", err)
+}
+
+// reportConnected logs that the last reported error has ended.
+func (l *lane) reportConnected() {
+	if l.problem != "" {
+		l.t.o.Logger.Info(l.t.o.name+": connected to peer", "addr", l.peer.addr, "stream", l.name)
+		l.problem = ""
+	}
 }
 
 // stopCause returns why ctx was canceled, if it was, and otherwise err.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -62,9 +63,9 @@ func (l *lane) sendNow() bool {
 	return !s.unfinished
 }
 
-// sendLoop sends the queued messages, as many per frame as fit. When a certificate is about to expire, or the server
-// asks for a new connection, it returns a new connection to switch to. It returns nil and no error when the stream has
-// been idle for Times.Idle.
+// sendLoop sends the queued messages, as many per frame as fit. When a certificate is about to expire, the server
+// asks for a new connection, or the stream has reached the wrong process, it returns a new connection to switch to. It
+// returns nil and no error when the stream has been idle for Times.Idle, or if only the wrong process can be reached.
 func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 	tick := time.NewTicker(l.t.o.Times.Ping)
 	defer tick.Stop()
@@ -72,6 +73,7 @@ func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 	defer renewal.stop()
 	expired := time.NewTimer(s.peer.remaining())
 	defer expired.Stop()
+	l.checkProcess(s)
 	l.setCurrent(s)
 	defer l.setCurrent(nil)
 	more := make(chan struct{})
@@ -99,6 +101,9 @@ func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 			if time.Since(last) > l.t.o.Times.Idle && !l.peer.isKept() && !s.watchdog.isBusy() {
 				return nil, nil
 			}
+			if l.checkProcess(s) {
+				renewal.hurry()
+			}
 			ping = flagPing
 		case <-retired:
 			retired = nil
@@ -111,6 +116,9 @@ func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 				return next, nil
 			}
 			renewal.failed()
+			if l.wrongProcess.Load() != nil {
+				return nil, nil // the address no longer leads to that process, so report the new failure instead
+			}
 		case <-expired.C:
 			return nil, fmt.Errorf("%w: the peer's certificate has expired", ErrIdentity)
 		case <-s.ctx.Done():
@@ -123,6 +131,15 @@ func (l *lane) sendLoop(ctx context.Context, s *outbound) (*outbound, error) {
 func (l *lane) sendFrame(s *outbound, flags byte) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
+	if flags&flagPing != 0 {
+		sent, err := l.sendIntroductions(s)
+		if err != nil {
+			return err
+		}
+		if sent {
+			flags &^= flagPing
+		}
+	}
 	if !l.fill(s, flags, frameBytes) && !s.unfinished {
 		return nil
 	}
@@ -136,6 +153,23 @@ func (l *lane) sendFrame(s *outbound, flags byte) error {
 	return err
 }
 
+// sendIntroductions chooses the members that the next check expects, and sends a ping that asks for them. It sends
+// nothing if no member is expected, or if the receiver would not understand the ping.
+func (l *lane) sendIntroductions(s *outbound) (sent bool, err error) {
+	var introductions string
+	s.expected, introductions = l.peer.expectedMembers()
+	if len(s.expected) == 0 || s.reached.process == "" || s.revision == envelope.Revision0 {
+		return false, nil
+	}
+	ping := introducing(flagPing, introductions)
+	err = s.stream.Send(&ping)
+	s.unfinished = err != nil
+	if err == nil {
+		l.peer.counters.sentBytes.Add(uint64(FrameHeadBytes + ping.Bytes))
+	}
+	return true, err
+}
+
 // fill moves up to limit bytes of queued messages into l.frame. It reports whether the frame has any messages or
 // flags to send.
 func (l *lane) fill(s *outbound, flags byte, limit int) bool {
@@ -144,7 +178,8 @@ func (l *lane) fill(s *outbound, flags byte, limit int) bool {
 	f.Msgs, f.Bytes = l.queue.take(f.Msgs[:0], limit)
 	if taken := len(f.Msgs); taken > 0 {
 		s.used = true
-		f.Msgs = slices.DeleteFunc(f.Msgs, func(m raft.Message) bool { return !s.peer.allows(m.To) })
+		withholds := l.withholds.Load()
+		f.Msgs = slices.DeleteFunc(f.Msgs, func(m raft.Message) bool { return withholds || !s.peer.allows(m.To) })
 		l.peer.counters.dropped.Add(uint64(taken - len(f.Msgs)))
 	}
 	s.prepare(f)

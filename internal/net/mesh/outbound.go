@@ -2,7 +2,9 @@ package mesh
 
 import (
 	"context"
+	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/envelope"
@@ -18,6 +20,12 @@ type outbound struct {
 	cancel   context.CancelCauseFunc
 	revision envelope.Revision // the newest protocol revision that both ends understand
 	watchdog watchdog
+	reached  reached
+	// expected lists the members for which the handshake or the last ping has asked. Only lane.run's goroutine uses it
+	// once the stream is open.
+	expected []remoteMember
+	// answers points to the latest introductions from the receiver.
+	answers atomic.Pointer[[]introduction]
 	// recheck is when to replace the connection, so that a handshake shows which certificates callbacks choose by then.
 	recheck time.Time
 	// retired is closed when the peer's server has asked for a new connection.
@@ -98,10 +106,13 @@ func (s *outbound) prepare(f *Outgoing) {
 // receive reads pongs until the stream ends.
 func (s *outbound) receive() {
 	for {
-		f := Incoming{MaxMessageBytes: s.l.t.o.MaxMessageBytes}
+		f := Incoming{MaxMessageBytes: s.l.t.o.MaxMessageBytes, mayIntroduce: s.reached.process != ""}
 		if err := s.stream.Receive(&f); err != nil {
 			s.cancel(err)
 			return
+		}
+		if f.hasIntroductions() {
+			s.answers.Store(new(f.introductions))
 		}
 		s.onPong(f.Flags&flagPartial != 0)
 	}
@@ -132,11 +143,19 @@ func (s *outbound) open() error {
 	}
 	hello := t.newHello(cluster)
 	hello.set(keyLane, s.l.name)
-	stream, g, err := t.carrier.OpenStream(s.ctx, s.l.peer.route(), hello)
+	var introductions string
+	s.expected, introductions = s.l.peer.expectedMembers()
+	hello.set(keyMembers, introductions)
+	var socket atomic.Pointer[net.TCPAddr]
+	stream, g, err := t.carrier.OpenStream(s.ctx, s.l.peer.routeNoting(&socket), hello)
 	if err != nil {
 		return err
 	}
-	s.stream = stream
+	s.stream, s.reached = stream, reachedBy(g.Header)
+	if addr := socket.Load(); addr != nil {
+		s.reached.socket = addr.String()
+	}
+	s.answers.Store(new(parseIntroductions(single(g.Header, keyMembers))))
 	if err := verifyHello(g.Header, cluster); err != nil {
 		return err
 	}
@@ -152,8 +171,8 @@ func (s *outbound) open() error {
 	return err
 }
 
-// renewal dials a replacement for a connection whose certificate is about to expire, or whose server has asked for a new
-// connection. Messages keep using the old connection meanwhile.
+// renewal dials a replacement for a connection whose certificate is about to expire, whose server has asked for a new
+// connection, or that has reached the wrong process. Messages keep using the old connection meanwhile.
 type renewal struct {
 	l *lane
 	// expires is when the connection that is being replaced may end.

@@ -20,6 +20,7 @@ type peer struct {
 	resolver resolver
 	source   source
 	suspects suspects
+	expected expected
 	keepers  atomic.Int32 // the number of groups that keep this peer connected; see Transport.KeepConnected
 	counters counters
 	// warned ensures that only the first oversized message to this peer is logged.
@@ -39,6 +40,18 @@ func newPeer(t *Transport, addr string) *peer {
 
 func (p *peer) route() Route { return Route{p.addr, p.dial} }
 
+// routeNoting returns a route that stores the remote address of its connection in socket, if that is a TCP address.
+func (p *peer) routeNoting(socket *atomic.Pointer[net.TCPAddr]) Route {
+	return Route{p.addr, func(ctx context.Context) (net.Conn, error) {
+		conn, err := p.dial(ctx)
+		if err == nil {
+			addr, _ := conn.RemoteAddr().(*net.TCPAddr)
+			socket.Store(addr)
+		}
+		return conn, err
+	}}
+}
+
 func (p *peer) dial(ctx context.Context) (net.Conn, error) {
 	if p.t.o.dialer == nil {
 		return p.dialTCP(ctx)
@@ -53,6 +66,7 @@ func (p *peer) dial(ctx context.Context) (net.Conn, error) {
 }
 
 func (p *peer) send(msgs []raft.Message) {
+	p.expected.noteReceivers(msgs)
 	p.control.send(msgs, false)
 	p.bulk.send(msgs, true)
 }

@@ -19,6 +19,9 @@ func (t *Transport) ServeCall(ctx context.Context, r *Remote, wire []byte,
 	if !r.allows(req.From) {
 		return fmt.Errorf("%w: it does not name %s", ErrIdentity, req.From)
 	}
+	if p := r.peerOf(t, remoteMember{req.Group, req.From}); p != nil && r.process != "" {
+		p.expected.noteSpeaker(r.process, req.From)
+	}
 	if !t.enter() {
 		return fmt.Errorf("%w: the peer is shutting down", transport.ErrNoMember)
 	}

@@ -52,7 +52,7 @@ func (c *counters) copy() PeerStats {
 }
 
 // PeerError implements [transport.Diagnoser]. Log entries and heartbeats use separate streams, and a failure of either
-// is an error.
+// is an error. So is a stream that has reached the wrong process.
 func (t *Transport) PeerError(addr string) error {
 	p, ok := t.peers.Load(addr)
 	if !ok {
@@ -60,6 +60,9 @@ func (t *Transport) PeerError(addr string) error {
 	}
 	if s := p.(*peer).counters.copy(); !s.Connected {
 		return s.LastError
+	}
+	if err := p.(*peer).wrongProcess(); err != nil {
+		return err
 	}
 	if err := p.(*peer).bulk.lastFailure(); err != nil {
 		return fmt.Errorf("the stream for entries is down: %w", err)

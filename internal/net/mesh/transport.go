@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
@@ -23,6 +24,8 @@ type Transport struct {
 	addr        string
 	connections *connTable
 	registry    transport.Registry
+	members     localMembers
+	process     string                       // the value of keyProcess
 	firstGroup  atomic.Pointer[raft.GroupID] // the first group that was registered
 	// severalGroups is set for good once a second group is registered.
 	severalGroups atomic.Bool
@@ -70,7 +73,7 @@ func New(o *Options, c Carrier) (*Transport, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	t := &Transport{o: o, carrier: c, loggedRefusals: make(map[string]bool)}
+	t := &Transport{o: o, carrier: c, process: rand.Text(), loggedRefusals: make(map[string]bool)}
 	if o.TLS != nil {
 		o.TLS = t.recordClientChain(o.TLS)
 	}
@@ -191,6 +194,7 @@ func (t *Transport) Addr() string { return t.addr }
 func (t *Transport) Register(m transport.Member, h transport.Handler) error {
 	err := t.registry.Register(m, t.wrapHandler(m.Group, h))
 	if err == nil {
+		t.members.add(m, h)
 		t.o.files.register(m, t.Addr())
 	}
 	t.retrySoon()
@@ -200,6 +204,7 @@ func (t *Transport) Register(m transport.Member, h transport.Handler) error {
 // Unregister implements [transport.Transport].
 func (t *Transport) Unregister(group raft.GroupID) {
 	t.o.files.unregister(group)
+	t.members.remove(group)
 	t.registry.Unregister(group)
 	t.KeepConnected(group, nil)
 	t.retrySoon()
@@ -273,4 +278,5 @@ func (t *Transport) Close(stop func() error) {
 		return true
 	})
 	t.registry.Close()
+	t.members.removeAll()
 }

@@ -63,7 +63,7 @@ func (j *judge) judgeSelf() {
 	add(slices.Contains(s.NoVote, j.ID) || (len(s.NoVote) > 0 && s.Leader == ""), NoVote,
 		"without a vote until the leader has brought them up to date, because they have lost their "+
 			"log: %s", s.NoVote)
-	add(len(s.MismatchedPeers) > 0, Mismatched, "in another group of the same name, because one side "+
+	add(len(s.MismatchedPeers) > 0, Mismatched, "in another group of the same name, because an address leads to another deployment, one side "+
 		"was bootstrapped again, imported, or started with other first peers, Options.FirstIndex or Options.Origin, or the two differ in their backup or in --hold: %s", s.MismatchedPeers)
 	add(j.ListenerError != nil, NoListener,
 		"its transport accepts no more connections (%v): restart the process", j.ListenerError)
