@@ -17,6 +17,11 @@ const childVariable = "JRAFT_OWN_MOUNTS"
 
 // isolated runs test as a subtest for each case, in a process whose mounts nobody else sees.
 func isolated(t *testing.T, cases []string, test func(t *testing.T, name string)) {
+	inNamespaces(t, syscall.CLONE_NEWNS, cases, test)
+}
+
+// inNamespaces runs test as a subtest for each case, in a process with the new namespaces that the flags name.
+func inNamespaces(t *testing.T, flags uintptr, cases []string, test func(t *testing.T, name string)) {
 	if os.Getenv("JRAFT_LONG") != "1" {
 		t.Skip("it mounts file systems: set JRAFT_LONG=1")
 	}
@@ -31,10 +36,10 @@ func isolated(t *testing.T, cases []string, test func(t *testing.T, name string)
 			c := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=5m",
 				"-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 			c.Env = append(os.Environ(), childVariable+"="+t.Name(), "TMPDIR="+t.TempDir())
-			c.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+			c.SysProcAttr = &syscall.SysProcAttr{Unshareflags: flags}
 			out, err := c.CombinedOutput()
 			if c.ProcessState == nil {
-				t.Skip("a mount namespace needs root:", err)
+				t.Skip("a namespace needs root:", err)
 			}
 			require.NoError(t, err, "%s", out)
 			if _, reason, skipped := strings.Cut(string(out), cannot); skipped {

@@ -34,26 +34,29 @@ func nameServer(t *testing.T, answer func(name string, ipv4 bool) byte) {
 		Dial: func(context.Context, string, string) (net.Conn, error) {
 			return net.Dial("udp", server.LocalAddr().String())
 		}}
-	go func() {
-		for b := make([]byte, 1500); ; {
-			_, from, err := server.ReadFrom(b)
-			if err != nil {
-				return
-			}
-			name, at := "", 12
-			for ; b[at] != 0; at += 1 + int(b[at]) {
-				name += string(b[at+1:][:b[at]]) + "."
-			}
-			ipv4, reply := b[at+2] == 1, b[:at+5]
-			code := answer(name, ipv4)
-			copy(reply[2:], []byte{0x81, 0x80 | code, 0, 1, 0, 0, 0, 0, 0, 0})
-			if code == found && ipv4 {
-				reply[7] = 1
-				reply = append(reply, 0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1)
-			}
-			_, _ = server.WriteTo(reply, from)
+	go serveNames(server, func(name string, ipv4 bool) (byte, [4]byte) { return answer(name, ipv4), [4]byte{127, 0, 0, 1} })
+}
+
+// serveNames answers DNS questions until the server is closed.
+func serveNames(server net.PacketConn, answer func(name string, ipv4 bool) (code byte, ip [4]byte)) {
+	for b := make([]byte, 1500); ; {
+		_, from, err := server.ReadFrom(b)
+		if err != nil {
+			return
 		}
-	}()
+		name, at := "", 12
+		for ; b[at] != 0; at += 1 + int(b[at]) {
+			name += string(b[at+1:][:b[at]]) + "."
+		}
+		ipv4, reply := b[at+2] == 1, b[:at+5]
+		code, ip := answer(name, ipv4)
+		copy(reply[2:], []byte{0x81, 0x80 | code, 0, 1, 0, 0, 0, 0, 0, 0})
+		if code == found && ipv4 {
+			reply[7] = 1
+			reply = append(append(reply, 0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4), ip[:]...)
+		}
+		_, _ = server.WriteTo(reply, from)
+	}
 }
 
 // breakable is a listener whose connections can be closed, as a firewall or a proxy does.
