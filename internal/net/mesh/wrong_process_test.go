@@ -320,7 +320,7 @@ func TestLearnerOutlastsWrongNames(t *testing.T) {
 				require.NoError(t, writeEverywhere(all, recoveryTime))
 				s.setNames(func(from, to *process) *process {
 					if misdirect(from, to) {
-						return others[(to.ID[1]-'1')%3]
+						return others[(int(to.ID[1]-'1')+i)%3] // the same ID, or another one
 					}
 					return to
 				})
