@@ -102,7 +102,7 @@ func OpenSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 	}
 	groups := func() ([]raft.GroupID, error) { return s.Groups(), nil }
 	d := location.Description{Place: location.OfDirectory(files, dir), Cluster: o.Cluster, Groups: groups}
-	s.locationHandle = location.NewHandle(func() location.Description { return d })
+	location.Set(&s.locationHandle, func() location.Description { return d })
 	return s, nil
 }
 

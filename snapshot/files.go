@@ -97,7 +97,7 @@ func Open(files FS, dir string, o Options) (*Files, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	f := &Files{files: files, sources: files, dir: dir, o: o}
-	f.locationHandle = location.NewHandle(f.describe)
+	location.Set(&f.locationHandle, f.describe)
 	if err := files.MkdirAll(dir); err != nil {
 		return nil, failed("create "+dir, err)
 	}

@@ -20,11 +20,10 @@ import (
 
 // This file lets a starting member record where its log is, and lets raftctl open the log of a stopped member.
 
-// These handles are embedded in a Store, and add nothing to its API.
-type (
-	locationHandle = location.Handle
-	openerHandle   = boltopen.Handle[opener]
-)
+// locationHandle is embedded in a Store, and adds nothing to its API.
+type locationHandle = location.Handle
+
+func init() { boltopen.Bolt = opener{} }
 
 // opener implements [boltopen.Opener].
 type opener struct{}
@@ -32,7 +31,7 @@ type opener struct{}
 // setLocation makes the store's file and cluster known to package location.
 func (s *Store) setLocation(path, cluster string) {
 	d := location.Description{Place: location.Place{Kind: location.Bolt, Path: path}, Cluster: cluster, Groups: s.groups}
-	s.locationHandle = location.NewHandle(func() location.Description { return d })
+	location.Set(&s.locationHandle, func() location.Description { return d })
 }
 
 // groups returns the groups in the store, sorted.

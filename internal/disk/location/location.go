@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -76,19 +77,21 @@ type Description struct {
 	Groups func() ([]raft.GroupID, error)
 }
 
-// Handle is embedded in each store of this module. It has a pointer, so that a store that was comparable stays so.
-type Handle struct{ describe *func() Description }
+// Handle is the private side of each store of this module. It holds a pointer, so that a store that was comparable stays so.
+type Handle = handle.To[*describer]
 
-// NewHandle returns the Handle of the store that describe describes.
-func NewHandle(describe func() Description) Handle { return Handle{&describe} }
+type describer func() Description
 
-func (h *Handle) handle() *Handle { return h }
+// Set makes [Of] call describe for a store.
+func Set(store handle.Owner[*describer], describe func() Description) {
+	*handle.Open(store) = new(describer(describe))
+}
 
 // Of describes a store. The place has the kind [Custom], and the other fields are empty, unless the store is one of this
 // module's, or embeds one.
 func Of[Store any](store Store) Description {
-	if s, ok := any(store).(interface{ handle() *Handle }); ok && s.handle().describe != nil {
-		d := (*s.handle().describe)()
+	if s, ok := any(store).(handle.Owner[*describer]); ok && *handle.Open(s) != nil {
+		d := (**handle.Open(s))()
 		d.Place.Path = Absolute(d.Place.Path)
 		return d
 	}

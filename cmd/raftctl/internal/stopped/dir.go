@@ -15,6 +15,7 @@ import (
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/internal/disk/boltopen"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -89,7 +90,7 @@ type directory struct {
 
 // source returns the directory with the stores that the report is about.
 func (d *directory) source() datadir.Dir {
-	return datadir.Dir{Path: d.Dir, Places: d.report.Places, Bolt: boltOpener()}
+	return datadir.Dir{Path: d.Dir, Places: d.report.Places, Bolt: boltopen.Bolt}
 }
 
 type position struct {
