@@ -52,7 +52,7 @@ func newRelease(t *testing.T, name string) *release {
 	}
 	require.Equal(t, os.Getenv("K")+"/kubeconfig", os.Getenv("KUBECONFIG"), "kube.sh sets these")
 	var manual []byte
-	for _, page := range []string{"HELM", "HELM_TROUBLESHOOTING", "HELM_UNDO", "BACKUPS", "CLUSTER_BACKUPS", "UNDO", "CLUSTER_UNDO", "INSPECT"} {
+	for _, page := range []string{"HELM", "HELM_TROUBLESHOOTING", "HELM_UNDO", "BACKUPS", "CLUSTER_BACKUPS", "UNDO", "INSPECT"} {
 		text, err := os.ReadFile("docs/" + page + ".md")
 		require.NoError(t, err)
 		manual = append(manual, text...)

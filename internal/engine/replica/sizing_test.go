@@ -137,7 +137,7 @@ type sizingPage struct {
 func readSizing(t *testing.T) sizingPage {
 	link := regexp.MustCompile(`\[([^]]*)\]\([^)]*\)`)
 	var text string
-	for _, page := range []string{"SIZING", "TYPED", "CLUSTER_REFERENCE", "CLUSTER_DISK"} {
+	for _, page := range []string{"SIZING", "TYPED", "CLUSTER_REFERENCE", "DISK"} {
 		text += repositoryFile(t, "docs/"+page+".md") + "\n"
 	}
 	return sizingPage{t: t, text: link.ReplaceAllString(text, "$1")}
