@@ -64,7 +64,7 @@ func TestMutants(t *testing.T) {
 	t.Run("archive", func(t *testing.T) { failArchive(t, list) })
 	t.Run("room", func(t *testing.T) { failRoom(t, list) })
 	t.Run("node", func(t *testing.T) {
-		failSeeded(t, list, nodeMutants, "../../node", "(Survivors|ExistingData|ChangedStores)UnderFaults|FollowersCantSave|StopOfTheLeaderFailsNoCall")
+		failSeeded(t, list, nodeMutants, "../../node", "(Survivors|ExistingData|ChangedStores|NoProgress)UnderFaults|FollowersCantSave|StopOfTheLeaderFailsNoCall")
 	})
 	t.Run("client", func(t *testing.T) { failSeeded(t, list, clientMutants, "../../client", "ChoiceOfMembersUnder") })
 	for _, machine := range []string{"plain", "durable"} {

@@ -15,6 +15,13 @@ var nodeMutants = []mutant{
 		{"case own.last().Less(reached.last()):", "case false:"}}},
 	{"a new log never supersedes the earlier one", "internal/engine/storage/given_stores.go", [][2]string{
 		{"if status.WasCurrent && counts &&", "if false && counts &&"}}},
+	{"a stop does not record the log's position", "internal/engine/replica/stop.go", [][2]string{{"r.stores.RecordStop()", ""}}},
+	{"the watchdog misses a restore", "internal/engine/replica/restore_progress.go", [][2]string{
+		{"return int64(r.progress())", "return int64(r.Now())"}}},
+	{"the watchdog ignores progress", "internal/engine/snapshotter/watchdog.go", [][2]string{
+		{"if count != w.sampled || w.isQueued {", "if w.isQueued {"}}},
+	{"the watchdog overlooks a Saver's small writes", "internal/engine/snapshotter/write.go", [][2]string{
+		{"counted.Count(&watch.moved)", "counted.Count(nil)"}}},
 	{"a first learner begins without the existing data", "internal/engine/replica/start_log.go", [][2]string{
 		{"waits := r.opts", "waits := false && r.opts"}}},
 	{"a stopping leader ignores its followers' commands", "internal/engine/replica/stop_handover.go", [][2]string{
