@@ -2,9 +2,10 @@ package rafttest
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/node"
@@ -45,7 +46,7 @@ func (g *Group) Chaos(seed uint64, d time.Duration) {
 	}
 	g.Heal()
 	g.Restart()
-	c.pending.Wait()
+	c.awaitPending()
 	g.SameState()
 }
 
@@ -56,7 +57,19 @@ type chaos struct {
 	// a generator with WithCommands.
 	repeated [][]byte
 	// pending counts the commands and admin requests that are in flight.
-	pending sync.WaitGroup
+	pending atomic.Int64
+}
+
+// awaitPending waits until all commands and admin requests have ended. It fails the test if nothing is applied, and no
+// request ends, for waitLimit.
+func (c *chaos) awaitPending() {
+	c.t.Helper()
+	for c.pending.Load() > 0 {
+		pending, applied := c.pending.Load(), c.journal.applications.Load()
+		c.wait(fmt.Sprintf("%d requests of Chaos don't end, although all faults are healed", pending), func() bool {
+			return c.pending.Load() != pending || c.pending.Load() == 0 || c.journal.applications.Load() != applied
+		})
+	}
 }
 
 // load submits up to three commands to random members.
@@ -72,7 +85,7 @@ func (c *chaos) load() {
 // submit passes a command to a member without waiting for the result.
 func (c *chaos) submit(m *member, cmd []byte) {
 	c.pending.Add(1)
-	m.node.Submit(cmd, func(node.Result, error) { c.pending.Done() })
+	m.node.Submit(cmd, func(node.Result, error) { c.pending.Add(-1) })
 }
 
 func (c *chaos) next() []byte {
@@ -117,7 +130,9 @@ func (c *chaos) ask(m *member, snapshot bool) {
 	if n == nil {
 		return
 	}
-	c.pending.Go(func() {
+	c.pending.Add(1)
+	go func() {
+		defer c.pending.Add(-1)
 		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		if snapshot {
@@ -126,5 +141,5 @@ func (c *chaos) ask(m *member, snapshot bool) {
 		} else {
 			_, _ = n.TransferLeadership(ctx, "")
 		}
-	})
+	}()
 }

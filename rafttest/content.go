@@ -2,6 +2,7 @@ package rafttest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,24 +15,28 @@ import (
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
 )
 
 // content is what a state machine has saved in a snapshot.
 type content struct {
 	stream []byte
 	files  map[string][]byte
+	// err is the first error of AddFile. A member discards the snapshot then, even if Save ignores the error.
+	err error
 }
 
 // save takes a snapshot of m, and immediately writes it to memory.
 func save(m fsm.StateMachine) (*content, error) {
-	s, err := pin(m)
+	p, err := pin(m)
 	if err != nil {
 		return nil, err
 	}
-	return write(s)
+	return p.write()
 }
 
-func pin(m fsm.StateMachine) (fsm.Saver, error) {
+// pin takes a snapshot of m, and does not write it yet.
+func pin(m fsm.StateMachine) (*pinned, error) {
 	s, err := m.Snapshot()
 	if err == nil && s == nil {
 		err = errors.New("neither a Saver nor an error")
@@ -39,16 +44,36 @@ func pin(m fsm.StateMachine) (fsm.Saver, error) {
 	if err != nil {
 		return nil, fmt.Errorf("method Snapshot returns %w", err)
 	}
-	return s, nil
+	return &pinned{saver: s, writer: write}, nil
 }
 
+// write writes the Saver of a snapshot to memory, and releases the Saver.
 func write(s fsm.Saver) (*content, error) {
 	defer s.Release()
 	c := &content{files: map[string][]byte{}}
 	if err := s.Save(context.Background(), c); err != nil {
 		return nil, fmt.Errorf("method Save returns %w", err)
 	}
+	if c.err != nil {
+		return nil, fmt.Errorf("method Save ignores an error of AddFile: %w", c.err)
+	}
 	return c, nil
+}
+
+// writeDigest is like [write], for the Saver of a digest.
+func writeDigest(s fsm.Saver) (*content, error) {
+	defer s.Release()
+	c := &content{files: map[string][]byte{}}
+	return c, s.Save(context.Background(), digestContent{c})
+}
+
+// digestContent accepts every name for a file, as a member does for a digest.
+type digestContent struct{ *content }
+
+// AddFile implements fsm.SnapshotWriter.
+func (d digestContent) AddFile(name, path string) (err error) {
+	d.files[name], err = os.ReadFile(path)
+	return err
 }
 
 // Write implements fsm.SnapshotWriter.
@@ -57,9 +82,17 @@ func (c *content) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// AddFile implements fsm.SnapshotWriter.
-func (c *content) AddFile(name, path string) (err error) {
-	c.files[name], err = os.ReadFile(path)
+// AddFile implements fsm.SnapshotWriter. It refuses the names that a member's snapshot store refuses.
+func (c *content) AddFile(name, path string) error {
+	//lint:ignore SA1019 This writer has no store that could check the name.
+	err := snapshot.ValidName(name)
+	if _, added := c.files[name]; added {
+		err = fmt.Errorf("file %q was added twice: %w", name, fs.ErrExist)
+	}
+	if err == nil {
+		c.files[name], err = os.ReadFile(path)
+	}
+	c.err = cmp.Or(c.err, err)
 	return err
 }
 

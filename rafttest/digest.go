@@ -21,12 +21,13 @@ func (c *checker) digestsDiffer(first *replayRun) string {
 		if err := c.restore(restored.machine, cut, c.saved[cut]); err != nil {
 			return fmt.Sprintf("Restore of the snapshot at %s fails: %v", c.event(cut-1), err)
 		}
-		want := pinDigest(early.machine)()
-		twin, afterRestore := pinDigest(late.machine)(), pinDigest(restored.machine)()
-		pinned := pinDigest(late.machine)
+		want := digestOf(pinDigest(early.machine))
+		twin, afterRestore := digestOf(pinDigest(late.machine)), digestOf(pinDigest(restored.machine))
+		held := pinDigest(late.machine)
 		done = append(snapshotPoints, len(c.log))[i+1]
+		c.applyDuring(held, late, cut, done, len(c.log))
+		later := digestOf(held)
 		c.apply(early, cut, done, 1)
-		c.apply(late, cut, done, len(c.log))
 		for _, other := range []struct {
 			digest       *content
 			what, advice string
@@ -35,7 +36,7 @@ func (c *checker) digestsDiffer(first *replayRun) string {
 				"Write maps in the order of their keys, and leave out all that is not replicated"},
 			{afterRestore, "is another one after a snapshot was restored",
 				"Write only what survives Snapshot and Restore, and let Restore drop none of that"},
-			{pinned(), "changes when later entries are applied",
+			{later, "changes when later entries are applied",
 				"Its Saver writes while Apply continues: let Digest copy or encode all that Apply changes"},
 		} {
 			if want != nil && other.digest != nil && want.String() != other.digest.String() {
@@ -47,16 +48,24 @@ func (c *checker) digestsDiffer(first *replayRun) string {
 	return ""
 }
 
-// pinDigest captures the current state of m, and returns a function that later computes the digest of that state. The
-// function returns nil if the state machine reports an error. That does not fail the test, because Node.Verify
-// tolerates such errors too, by skipping the member.
-func pinDigest(m fsm.StateMachine) func() *content {
+// pinDigest captures the current state of m for a digest. It returns nil if the state machine reports an error. That does
+// not fail the test, because Node.Verify tolerates such errors too, by skipping the member.
+func pinDigest(m fsm.StateMachine) *pinned {
 	s, err := m.(fsm.Digester).Digest()
-	return func() *content {
-		if err != nil || s == nil {
-			return nil
-		}
-		c, _ := write(s)
-		return c
+	if err != nil || s == nil {
+		return nil
 	}
+	return &pinned{saver: s, writer: writeDigest}
+}
+
+// digestOf writes a digest that pinDigest has captured. It returns nil if the state machine reports an error.
+func digestOf(p *pinned) *content {
+	if p == nil {
+		return nil
+	}
+	digest, err := p.write()
+	if err != nil {
+		return nil
+	}
+	return digest
 }

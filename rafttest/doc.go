@@ -36,7 +36,7 @@
 //
 // Only the goroutine of the test may call the methods of a [Group]. As always in a bubble of
 // [testing/synctest], don't hold a mutex while you wait for something: time stands still as long as
-// a goroutine waits for a mutex. So a test hangs if a state machine forgets to unlock one. Run it
-// with go test -timeout 30s: among the goroutines that this prints, one is in the state
-// sync.Mutex.Lock, and its stack names the line.
+// a goroutine waits for a mutex. If a state machine waits like that for five seconds of real time,
+// for instance because it has forgotten to unlock the mutex, the test binary panics, and names the line.
+// A Saver may hold a lock or a read transaction until its Release, but must not sleep meanwhile.
 package rafttest

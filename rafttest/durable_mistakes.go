@@ -52,6 +52,35 @@ func (c *checker) dependsOnConnection(first *replayRun) string {
 	return ""
 }
 
+// losesRestoredState checks that a database still has a restored state, and its index, after it is reopened.
+func (c *checker) losesRestoredState(*replayRun) string {
+	if c.databases == nil || c.numApplied == 0 {
+		return ""
+	}
+	dir, meta := c.databases.newDir(), c.metaAt(c.numApplied)
+	m := c.databases.mustOpen(dir)
+	defer func() { discard(m) }()
+	if restoreAs(m, meta, c.saved[c.numApplied]) != nil {
+		return ""
+	}
+	want := c.stateOf(m)
+	_, syncErr := m.(fsm.Durable).Applied()
+	discard(m)
+	m = nil // mustOpen may end the goroutine
+	m = c.databases.mustOpen(dir)
+	const advice = "\nRestore must store the new state in the database, together with the index of Meta().Last"
+	got, err := m.(fsm.Durable).Applied()
+	if err = cmp.Or(syncErr, err); err != nil || got != meta.Last.Index {
+		return fmt.Sprintf("Applied returns %d, %v when the database is reopened after Restore of the snapshot at %s%s", got, err,
+			c.event(c.numApplied-1), advice)
+	}
+	configure(m, meta.Configuration)
+	if state := c.stateOf(m); state != want {
+		return "a restored state is another one when the database is reopened: " + difference(want, state) + advice
+	}
+	return ""
+}
+
 var (
 	// realStart is read outside any bubble.
 	realStart = time.Now()

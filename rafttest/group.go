@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,6 +38,8 @@ type Group struct {
 	// test, at a much later fake time.
 	delayed    *delayedReplay
 	canSetZone bool
+	// isRepeatable is true if crypto/rand is seeded, and only one goroutine runs at a time.
+	isRepeatable bool
 	// applied are the commands that the test has passed to Apply.
 	applied [][]byte
 	// replay is appended to failure messages, and says how to repeat the last call of Chaos.
@@ -90,7 +91,7 @@ func WithCommands(f func(r *rand.Rand) []byte) Option { return func(s *settings)
 //
 // Values are compared as [reflect.DeepEqual] does, but nil and empty maps and slices are equal, and
 // functions, channels and locks don't matter. With this option, the answers of typed queries may
-// change at a restart.
+// change at a restart. Two snapshots are compared by restoring them.
 func WithState(f func(machine fsm.StateMachine) any) Option {
 	return func(s *settings) { s.state = f }
 }
@@ -112,9 +113,9 @@ func WithModel(f func() Model) Option { return func(s *settings) { s.model = f }
 // returns the same numbers in each run, so that failures can be repeated. Neither applies in a parallel test.
 //
 // The function machine returns an empty state machine; for package typed, pass App.NewMachine. Each member gets a new
-// state machine whenever it starts, and [Group.SameState] creates more. If a state machine has a Close method, it is
-// called when the machine is no longer used. Members use all optional interfaces of a state machine except
-// [fsm.Durable], which needs [NewDurable].
+// state machine whenever it starts, and [Group.SameState] creates more. If a state machine has the method
+// Close() error, it is called when the machine is no longer used. A Close without a result is left to the test. Members use
+// all optional interfaces of a state machine except [fsm.Durable], which needs [NewDurable].
 func New(t testing.TB, members int, machine func() fsm.StateMachine, opts ...Option) *Group {
 	t.Helper()
 	if !inBubble(t) {
@@ -122,9 +123,10 @@ func New(t testing.TB, members int, machine func() fsm.StateMachine, opts ...Opt
 			"inner function:\n\n\tsynctest.Test(t, func(t *testing.T) {\n" +
 			"\t\tg := rafttest.New(t, 3, ...)\n\t\t...\n\t})\n")
 	}
-	repeatable(t, 1)
 	g := &Group{t: t, settings: settings{machine: machine}, network: transport.NewNetwork(1)}
-	g.canSetZone = canSetTimeZone(t)
+	g.isRepeatable, g.canSetZone = makeRepeatable(t), canSetTimeZone(t)
+	watchdog.tests.Add(1)
+	t.Cleanup(func() { watchdog.tests.Add(-1) })
 	g.journal.sessions = map[raft.LogID]bool{}
 	for _, o := range opts {
 		o(&g.settings)
@@ -307,31 +309,9 @@ func (g *Group) stop() {
 		// If none does, synctest fails the test, and this log line explains why.
 		g.t.Log("rafttest: all members have stopped, but other goroutines are still there. If this " +
 			"test ends with \"deadlock: main bubble goroutine has exited\", it is because of them. Stop " +
-			"those of a state machine in its method Close, and others before the test returns:" + left)
+			"those of a state machine in its method Close() error, and others before the test returns. A Close without " +
+			"that result is not called:" + left)
 	}
-}
-
-// leftBehind lists where the other goroutines in the test's bubble were created. It returns "" if there are none.
-func leftBehind() string {
-	synctest.Wait() // let goroutines that are about to exit do so
-	var stacks []byte
-	for size := 1 << 16; len(stacks) == cap(stacks); size *= 4 {
-		stacks = make([]byte, size)
-		stacks = stacks[:runtime.Stack(stacks, true)]
-	}
-	all := strings.Split(string(stacks), "\n\n")
-	_, bubble, _ := strings.Cut(all[0], "synctest bubble ")
-	bubble, _, _ = strings.Cut(bubble, "]")
-	places := ""
-	for _, stack := range all[1:] {
-		if strings.Contains(stack, "synctest bubble "+bubble+"]") &&
-			// Skip the goroutines of synctest itself, which run the test.
-			!strings.Contains(stack, "\ntesting/synctest.") {
-			_, place, _ := strings.Cut(stack, "\ncreated by ")
-			places += "\n  created by " + strings.ReplaceAll(place, "\n", "\n  ")
-		}
-	}
-	return places
 }
 
 // short returns a command as it is shown in messages.

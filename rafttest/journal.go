@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/logmanager"
@@ -27,6 +28,9 @@ type journal struct {
 	// upgraded is true once members have run different releases of a typed application. release is the latest one.
 	upgraded bool
 	release  any
+	restores restores
+	// applications counts how often any member has applied a command.
+	applications atomic.Int64
 }
 
 // event is a committed command or configuration entry.
@@ -52,6 +56,7 @@ type event struct {
 func (j *journal) applied(id raft.PeerID, m fsm.StateMachine, e raft.Entry, result any) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	j.applications.Add(1)
 	t, typed := m.(typedMachine)
 	if typed {
 		j.upgraded = j.upgraded || (j.release != nil && j.release != t.TypedRelease())
@@ -119,11 +124,12 @@ func (j *journal) commands() (all [][]byte) {
 	return all
 }
 
-// replaced records that a backup was restored.
-func (j *journal) replaced() {
+// restored records that a member has restored a snapshot or a backup.
+func (j *journal) restored(meta raft.SnapshotMeta, isBackup bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.backup = true
+	j.restores.add(meta.Last.Index, meta.Time)
+	j.backup = j.backup || isBackup
 }
 
 func (j *journal) configured(c raft.Configuration) {

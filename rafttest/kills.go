@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -72,7 +71,7 @@ func (c *checker) breaksWhenKilled() string {
 
 // runChild runs a child process, and opens the database that it leaves.
 func (c *checker) runChild(plan *killPlan) (left remains, err error) {
-	c.calls.Add(1)
+	c.progress()
 	scratch := c.databases.newDir()
 	plan.Dir = c.databases.newDir()
 	defer os.RemoveAll(plan.Dir)
@@ -85,7 +84,7 @@ func (c *checker) runChild(plan *killPlan) (left remains, err error) {
 	if err = cmp.Or(err, os.WriteFile(file, data, 0o600)); err != nil {
 		return left, err
 	}
-	child := exec.Command(program, "-test.timeout=2m", "-test.run=^"+strings.ReplaceAll(regexp.QuoteMeta(plan.Test), "/", "$/^")+"$")
+	child := exec.Command(program, "-test.timeout=2m", "-test.run="+runPattern(plan.Test))
 	// The child can't remove its temporary files.
 	child.Env = append(os.Environ(), planVariable+"="+file, "TMPDIR="+scratch, "TMP="+scratch, "GOTMPDIR="+scratch)
 	if output, err := child.CombinedOutput(); !strings.Contains(string(output), lastWords) {
@@ -115,7 +114,7 @@ func (c *checker) compareRemains(plan *killPlan, all []remains) error {
 	configure(m, plan.Members)
 	for _, left := range all {
 		for ; plan.entry(done).Index <= left.applied && done < maxChildCommands; done++ {
-			c.calls.Add(1)
+			c.progress()
 			if err := plan.apply(m, done, done+1); err != nil {
 				return err
 			}

@@ -13,6 +13,8 @@ type delayedReplay struct {
 	*checker
 	// These two state machines replay the same log: the first at once, and the second after decades of virtual time.
 	soon, late *replayRun
+	// lateAgain replays the log only if late differs from soon, to tell the clock from chance.
+	lateAgain *replayRun
 }
 
 // prepareDelayedReplay sets up a final check, which replays the log after decades of virtual time. Call it once all
@@ -25,7 +27,7 @@ func (c *checker) prepareDelayedReplay() *delayedReplay {
 	// Create the state machines for the replay now, before the test releases resources that their constructor may need.
 	own := newChecker(c.settings, c.log)
 	own.numApplied, own.reference = c.numApplied, c.reference
-	return &delayedReplay{own, own.begin(), own.begin()}
+	return &delayedReplay{own, own.begin(), own.begin(), own.begin()}
 }
 
 func (l *delayedReplay) close() {
@@ -66,9 +68,12 @@ func (l *delayedReplay) finish() string {
 	}
 	passDecades()
 	if l.databases != nil {
-		l.late = l.begin()
+		l.late, l.lateAgain = l.begin(), l.begin()
 	}
 	if d := differ(l.soon, l.late); d != "" {
+		if l.found >= 0 && differ(l.late, l.lateAgain) != "" {
+			return blameChance(d)
+		}
 		return "the same log gives different results when it is replayed much later, as after a " +
 			"restart: " + d + "\nThe state must not depend on the clock: use the entry's Time instead of " +
 			"time.Now, time.Since and time.Until"

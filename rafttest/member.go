@@ -40,6 +40,7 @@ type member struct {
 
 	// The following fields are replaced at each start.
 	node      *node.Node // nil while the member is down
+	isWitness bool
 	observer  *observer
 	transport transport.Transport
 	log       *slowLog
@@ -123,6 +124,7 @@ func (m *member) start() error {
 			return err
 		}
 	}
+	m.isWitness = o.Witness
 	if m.node, err = node.Start(o); err != nil {
 		m.node = nil
 		m.close()
@@ -179,7 +181,8 @@ func (m *member) close() {
 	discard(m.observer.machine)
 }
 
-// discard closes a state machine that is no longer used.
+// discard closes a state machine that is no longer used. It does not call a Close without a result: tests call that
+// method themselves, and a second call may panic.
 func discard(machine fsm.StateMachine) {
 	if c, ok := machine.(io.Closer); ok {
 		_ = c.Close()

@@ -22,17 +22,28 @@ func (c *checker) firstMistake() string {
 	}
 	first := c.firstReplay()
 	c.reference = first
-	for i, check := range []func(*replayRun) string{
-		c.changesEntries, c.changesResults, c.sharesState, c.savesDifferently, c.dependsOnChance,
+	type check = func(*replayRun) string
+	basics := []check{c.changesEntries, c.changesResults, c.savesDifferently, c.sharesState, c.dependsOnChance}
+	// These checks compare two runs, so a rare effect of chance can make each of them fail.
+	comparisons := []check{
 		c.dependsOnClock, c.dependsOnZone, c.beginsWithState, c.dependsOnBatches, c.changesWhileSaving,
 		c.queryWrites, c.losesState, c.keepsState, c.losesAnswers, c.losesIndex,
-		c.readsRealClock, c.dependsOnConnection, c.dependsOnPast,
-		c.contradictsModel, c.digestsDiffer, c.losesResults, c.commandsSlip, c.raceIsolatedMethods,
-	} {
-		if mistake := check(first); mistake != "" {
-			c.found = i
-			return mistake
+		c.readsRealClock, c.dependsOnConnection, c.losesRestoredState, c.differsFromMembers,
+	}
+	others := []check{c.contradictsModel, c.digestsDiffer, c.losesResults, c.commandsSlip, c.raceIsolatedMethods}
+	for i, check := range slices.Concat(basics, comparisons, others) {
+		mistake := check(first)
+		if mistake == "" {
+			continue
 		}
+		c.found = i
+		if isComparison := i >= len(basics) && i < len(basics)+len(comparisons); isComparison && !c.isShrinking {
+			if chance := c.rarelyDependsOnChance(); chance != "" {
+				c.found = len(basics) - 1 // the index of dependsOnChance
+				return chance
+			}
+		}
+		return mistake
 	}
 	return ""
 }
@@ -98,22 +109,40 @@ func (c *checker) savesDifferently(first *replayRun) string {
 	return ""
 }
 
-func (c *checker) dependsOnChance(first *replayRun) string {
-	// Replay the log three times without advancing the virtual clock. If the results differ, the cause must be
-	// randomness, because the time is the same.
-	for range 3 {
+func (c *checker) dependsOnChance(first *replayRun) string { return c.differsInReplays(first, 3) }
+
+// rarelyDependsOnChance is like [checker.dependsOnChance], with more replays than a test that passes can afford.
+func (c *checker) rarelyDependsOnChance() string {
+	// A Go map with two keys iterates in the same order seven times out of eight. A long log has more occasions to
+	// show such a mistake, so it needs fewer replays.
+	const mostReplays, enoughEntries = 64, 2000
+	return c.differsInReplays(c.replay(1), min(mostReplays, 3+enoughEntries/(len(c.log)+1)))
+}
+
+// differsInReplays replays the log without advancing the virtual clock. If the results differ, the cause can't be the
+// clock, because the time is the same.
+func (c *checker) differsInReplays(first *replayRun, replays int) string {
+	for range replays {
 		if d := c.differ(first, c.replay(1), 0); d != "" {
-			return "the same log gives different results: " + d + "\nApply must depend only on the state " +
-				"and the entry: not on the order of a map (sort the keys), and not on random numbers (put " +
-				"them into the command)"
+			return blameChance(d)
 		}
 	}
 	return ""
 }
 
+func blameChance(difference string) string {
+	return "the same log gives different results: " + difference + "\nApply must depend only on the state and the entry: " +
+		"not on the order of a map (sort the keys), not on random numbers (put them into the command), and not on a " +
+		"variable that state machines share"
+}
+
 func (c *checker) dependsOnClock(first *replayRun) string {
 	<-time.After(1234567 * time.Microsecond)
 	if d := c.differ(first, c.replay(1), 0); d != "" {
+		// If the first state machine's snapshot has changed too, Snapshot reads the clock, and not Apply.
+		if mistake := c.savesDifferently(first); mistake != "" {
+			return mistake
+		}
 		return "the same log gives different results a second later: " + d + "\nThe state must not " +
 			"depend on the clock, because every member applies the entry at another time: use the entry's " +
 			"Time instead of time.Now"
@@ -165,21 +194,21 @@ func (c *checker) changesWhileSaving(first *replayRun) string {
 			return fmt.Sprintf("no snapshot can be taken at %s: %v", c.event(cut-1), err)
 		}
 		c.saved[cut] = now
-		saver, err := pin(late.machine)
+		held, err := pin(late.machine)
 		if err != nil {
 			return fmt.Sprintf("no snapshot can be taken at %s: %v", c.event(cut-1), err)
 		}
+		c.applyDuring(held, late, cut, done, 1)
+		later, err := held.write()
 		c.apply(early, cut, done, 1)
-		c.apply(late, cut, done, 1)
-		later, err := write(saver)
 		if err != nil {
 			return fmt.Sprintf("the snapshot at %s can't be saved while later entries are applied: %v",
 				c.event(cut-1), err)
 		}
-		if c.state == nil && now.String() != later.String() {
+		if d := c.snapshotsDiffer(cut, now, later); d != "" {
 			return fmt.Sprintf("the snapshot at %s changes when later entries are applied: %s\n"+
 				"The Saver writes while Apply continues: let Snapshot copy or encode all that Apply changes",
-				c.event(cut-1), difference(now.String(), later.String()))
+				c.event(cut-1), d)
 		}
 	}
 	early.state = c.stateOf(early.machine)
@@ -190,8 +219,66 @@ func (c *checker) changesWhileSaving(first *replayRun) string {
 	return ""
 }
 
+// snapshotsDiffer describes how the states in two snapshots of c.log[:cut] differ, or returns "".
+func (c *checker) snapshotsDiffer(cut int, a, b *content) string {
+	inA, inB := a.String(), b.String()
+	if inA != inB && c.state != nil {
+		inA, inB = c.stateIn(cut, a), c.stateIn(cut, b)
+	}
+	if inA == inB {
+		return ""
+	}
+	return difference(inA, inB)
+}
+
+// stateIn restores a snapshot of c.log[:cut], and returns its state as a string for comparisons.
+func (c *checker) stateIn(cut int, s *content) string {
+	m := c.begin().machine
+	if c.restore(m, cut, s) != nil {
+		// Leave out the error, which may differ between equal states. losesState reports it.
+		return "Restore fails"
+	}
+	return c.stateOf(m)
+}
+
+// losesState checks that a snapshot plus the remaining entries gives the same outcome as the whole log.
 func (c *checker) losesState(first *replayRun) string {
-	return c.restoresBadly(first, false, c.lossAdvice)
+	for _, cut := range c.snapshotPoints() {
+		t := c.begin()
+		if err := c.restore(t.machine, cut, c.saved[cut]); err != nil {
+			return fmt.Sprintf("Restore of the snapshot at %s fails: %v", c.event(cut-1), err)
+		}
+		c.apply(t, cut, c.numApplied, 1)
+		before := c.differsBeforeRepeats(t)
+		c.apply(t, c.numApplied, len(c.log), 1)
+		t.state = c.stateOf(t.machine)
+		if t.state != first.state && c.isWholeWithoutExpiry(first, cut) {
+			t.state = first.state
+		}
+		if d := cmp.Or(c.differ(first, t, cut), before); d != "" {
+			// Mark the entry, so that a restore is still tested here when the failing log is shrunk to a minimal
+			// example.
+			c.log[cut-1].restored = true
+			return fmt.Sprintf("restored from the snapshot at %s, the rest of the log gives different "+
+				"results: %s\n%s%s", c.event(cut-1), d, c.lossAdvice(cut), c.wrongFieldHint(cut))
+		}
+	}
+	return ""
+}
+
+// isWholeWithoutExpiry reports whether the snapshot of c.log[:cut] leads to the state of first if Restore is told a time
+// at which nothing has expired. Any other state then lacks only expired data, which Restore may leave out.
+func (c *checker) isWholeWithoutExpiry(first *replayRun, cut int) bool {
+	t, meta := c.begin(), c.metaAt(cut)
+	if i := slices.IndexFunc(c.log, func(e event) bool { return e.Kind == raft.EntryCommand }); i >= 0 {
+		// Commands may name times in their own past, so go back further than the first command.
+		meta.Time = c.log[i].Time.AddDate(-20, 0, 0)
+	}
+	if restoreAs(t.machine, meta, c.saved[cut]) != nil {
+		return false
+	}
+	c.apply(t, cut, len(c.log), 1)
+	return c.stateOf(t.machine) == first.state
 }
 
 // lossAdvice tells the user how to fix a snapshot that lacks part of the state. The faulty snapshot was taken after
@@ -211,38 +298,60 @@ func (c *checker) lossAdvice(cut int) string {
 		"use, or derive it with typed.Rebuild. If it may be lost, say what matters with WithState"
 }
 
-func (c *checker) keepsState(first *replayRun) string {
-	return c.restoresBadly(first, true, func(int) string {
-		return "This happens only if the state machine was used before. Restore must replace the whole " +
-			"state: make new maps and slices, and set every field"
-	})
-}
-
-// restoresBadly checks that a snapshot plus the remaining entries gives the same outcome as the whole log. It returns a
-// failure message, or "". With used=true it restores into a non-empty state machine, to catch a Restore that keeps old
-// data.
-func (c *checker) restoresBadly(first *replayRun, used bool, advice func(cut int) string) string {
-	for _, cut := range c.snapshotPoints() {
+// keepsState detects a Restore that keeps old data. It restores each snapshot as a backup, on a state machine that has
+// applied the whole log and on a new one, and compares the two. As in a group, the backup gets an index and a time after
+// all that was applied, and the commands go on from there.
+func (c *checker) keepsState(*replayRun) string {
+	cuts := c.snapshotPoints()
+	if len(cuts) > 0 && cuts[0] > 1 {
+		// A later snapshot may overwrite every key, so begin with the emptiest one. A state machine may refuse to take it.
 		t := c.begin()
-		if used {
-			c.apply(t, 0, len(c.log), 1)
+		c.apply(t, 0, 1, 1)
+		if s, err := save(t.machine); err == nil {
+			c.saved[1], cuts = s, slices.Insert(cuts, 0, 1)
 		}
-		if err := c.restore(t.machine, cut, c.saved[cut]); err != nil {
-			return fmt.Sprintf("Restore of the snapshot at %s fails: %v", c.event(cut-1), err)
+	}
+	for _, cut := range cuts {
+		meta := c.metaAt(len(c.log))
+		meta.Last.Index++
+		meta.State++
+		var rest []event
+		for _, e := range c.log[cut:] {
+			if e.Kind == raft.EntryCommand {
+				e.Index, e.Term, e.Time = meta.Last.Index+1+raft.Index(len(rest)), meta.Last.Term, meta.Time
+				rest = append(rest, e)
+			}
 		}
-		c.apply(t, cut, c.numApplied, 1)
-		before := c.differsBeforeRepeats(t)
-		c.apply(t, c.numApplied, len(c.log), 1)
-		t.state = c.stateOf(t.machine)
-		if d := cmp.Or(c.differ(first, t, cut), before); d != "" {
-			// Mark the entry, so that a restore is still tested here when the failing log is shrunk to a minimal
-			// example.
+
+		fresh, used := c.begin(), c.begin()
+		c.apply(used, 0, len(c.log), 1)
+		if restoreAs(fresh.machine, meta, c.saved[cut]) != nil {
+			continue // a state machine may refuse backups
+		}
+		if err := restoreAs(used.machine, meta, c.saved[cut]); err != nil {
+			return fmt.Sprintf("Restore of the snapshot at %s fails on a state machine that was used before: %v", c.event(cut-1), err)
+		}
+		if d := c.withLog(rest).goOnDifferently(fresh, used); d != "" {
 			c.log[cut-1].restored = true
-			return fmt.Sprintf("restored from the snapshot at %s, the rest of the log gives different "+
-				"results: %s\n%s%s", c.event(cut-1), d, advice(cut), c.wrongFieldHint(cut, used))
+			return fmt.Sprintf("restored from the snapshot at %s, a new state machine and a used one differ: %s\n"+
+				"Restore must replace the whole state: make new maps and slices, and set every field", c.event(cut-1), d)
 		}
 	}
 	return ""
+}
+
+// goOnDifferently describes how two state machines differ, now or after they have applied c.log. It returns "" if
+// they don't.
+func (c *checker) goOnDifferently(a, b *replayRun) string {
+	a.state, b.state = c.stateOf(a.machine), c.stateOf(b.machine)
+	if a.state != b.state {
+		return stateDifference(a, b)
+	}
+	for _, t := range []*replayRun{a, b} {
+		c.apply(t, 0, len(c.log), 1)
+		t.state = c.stateOf(t.machine)
+	}
+	return c.differ(a, b, 0)
 }
 
 // differsBeforeRepeats describes how the restored state machine t differs from a replay of the log, or returns "". Call
@@ -289,70 +398,14 @@ func pointerType(result any) string {
 	return fmt.Sprintf(" (%T)", result)
 }
 
-// dependsOnPast detects a state machine that depends on how much time passes between entries. It compares the results
-// and states of the real members, which applied the log over time, with a replay that applied it in one instant.
-func (c *checker) dependsOnPast(first *replayRun) string {
-	if len(c.members) == 0 {
-		// Skip the comparison with the real members, because none has applied this log. That happens while a failing
-		// log is being shortened to a minimal example.
-		return ""
-	}
-	differ := c.mismatch
-	for i, e := range c.log[:c.numApplied] {
-		if e.Kind == raft.EntryCommand && e.result != first.results[i] && differ == "" &&
-			!e.agreesAcrossReleases(first.machine, first.values[i]) {
-			differ = fmt.Sprintf("%s has returned %s on %s, and returns %s if the whole log is applied at "+
-				"once", c.event(i), brief(e.result), e.by, brief(first.results[i]))
-		}
-	}
-	if differ == "" {
-		differ = c.compare(first, "that of a new state machine to which the whole log is applied")
-	}
-	if differ == "" {
-		return ""
-	}
-	return differ + "\nUsually that is because of the clock: use the entry's Time instead of " +
-		"time.Now and time.Since. It may also be the environment of a member, or the test has changed " +
-		"the state"
-}
-
-// sameMembers checks that all members have the same state. It is the only check that runs once the group has restored a
-// backup, because replaying the log then no longer reproduces the state.
-func (c *checker) sameMembers() string {
-	if c.mismatch != "" {
-		return c.mismatch
-	}
-	t := c.begin()
-	if err := c.resume(t, c.numApplied, c.members[0].content); err != nil {
-		return fmt.Sprintf("Restore of the snapshot of %s fails: %v", c.members[0].id, err)
-	}
-	return c.compare(t, "that of "+string(c.members[0].id))
-}
-
-// compare describes the first member whose state differs from the expected one, or returns "". It first applies a few
-// extra commands to a copy of each state, because a state machine may delete expired data lazily.
-func (c *checker) compare(want *replayRun, whose string) string {
-	for _, m := range c.members {
-		t := c.begin()
-		if err := c.resume(t, c.numApplied, m.content); err != nil {
-			return fmt.Sprintf("Restore of the snapshot of %s fails: %v", m.id, err)
-		}
-		// The results that are stored for idempotency keys may differ between releases.
-		if t.state != want.state && (!c.upgraded || c.state != nil || storedState(t) != storedState(want)) {
-			return fmt.Sprintf("%s's state differs from %s: %s", m.id, whose, stateDifference(t, want))
-		}
-	}
-	return ""
-}
-
 // wrongFieldHint looks for a field of the state that has a different value after a snapshot and a restore. The snapshot
 // covers the entries c.log[:cut]. The result is a sentence about that field for the failure message, or "".
-func (c *checker) wrongFieldHint(cut int, used bool) string {
+func (c *checker) wrongFieldHint(cut int) string {
 	want, got := c.begin(), c.begin()
-	c.apply(want, 0, cut, 1)
-	if used {
-		c.apply(got, 0, len(c.log), 1)
+	if isDatabase(want.machine) {
+		return ""
 	}
+	c.apply(want, 0, cut, 1)
 	if err := c.restore(got.machine, cut, c.saved[cut]); err != nil {
 		return ""
 	}

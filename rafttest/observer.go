@@ -126,6 +126,7 @@ func (c checkObserver) CheckBackup(r fsm.SnapshotReader) error {
 // the returned function after the method to unlock it.
 func (o *observer) enter(format string, args ...any) (leave func()) {
 	o.semaphore <- struct{}{}
+	watchdog.calls.Add(1)
 	o.call.Store(&call{fmt.Sprintf(format, args...), time.Now()})
 	return func() {
 		o.call.Store(nil)
@@ -144,16 +145,18 @@ func (o *observer) Apply(e raft.Entry) any {
 
 func (o *observer) Snapshot() (fsm.Saver, error) {
 	defer o.enter("Snapshot")()
-	return o.machine.Snapshot()
+	s, err := o.machine.Snapshot()
+	if _, isEncoded := s.(fsm.Bytes); isEncoded || s == nil {
+		return s, err
+	}
+	return unpaced{s}, err
 }
 
 func (o *observer) Restore(r fsm.SnapshotReader) error {
 	at := r.Meta().Last.Index
 	defer o.enter("Restore of the snapshot at entry %d", at)()
 	entries, _ := o.log.Read(group, at, at, 1, nil) // fails if the entry was compacted
-	if len(entries) == 1 && entries[0].Kind == raft.EntryRestore {
-		o.journal.replaced()
-	}
+	o.journal.restored(r.Meta(), len(entries) == 1 && entries[0].Kind == raft.EntryRestore)
 	return o.machine.Restore(r)
 }
 

@@ -45,7 +45,7 @@ func (c *checker) ask(t *replayRun, q query) (answer string) {
 			answer = "a panic"
 		}
 	}()
-	c.calls.Add(1)
+	c.progress()
 	return text(t.machine.(typedMachine).TypedAnswer(q.name, []byte(q.arg)))
 }
 
@@ -123,7 +123,7 @@ func (c *checker) losesAnswers(first *replayRun) string {
 		}
 		if d != "" {
 			return fmt.Sprintf("restored from the snapshot at %s, %s\n%s%s", c.event(cut-1), d,
-				c.lossAdvice(cut), c.wrongFieldHint(cut, false))
+				c.lossAdvice(cut), c.wrongFieldHint(cut))
 		}
 	}
 	return ""

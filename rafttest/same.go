@@ -3,6 +3,8 @@ package rafttest
 import (
 	"context"
 	"math"
+	"slices"
+	"testing/synctest"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -54,6 +56,8 @@ func (g *Group) SameState() {
 func (g *Group) checkerOfMembers() *checker {
 	g.t.Helper()
 	members := g.settled()
+	// Let the members finish the snapshots that they have begun, because a member never takes two at once.
+	synctest.Wait()
 	applied := raft.Index(math.MaxUint64)
 	var states []saved
 	for _, m := range members {
@@ -75,8 +79,8 @@ func (g *Group) checkerOfMembers() *checker {
 	return c
 }
 
-// settled waits until the members have applied all committed entries, and returns the members. It leaves out any that
-// are down or were removed from the group.
+// settled waits until the members have applied all committed entries, and returns the members. It leaves out a
+// witness, which has no state, and members that are down or were removed from the group.
 func (g *Group) settled() (members []*member) {
 	g.t.Helper()
 	lead := g.Node(g.Leader())
@@ -90,7 +94,7 @@ func (g *Group) settled() (members []*member) {
 		members = nil
 		for _, m := range g.running() {
 			s := m.node.Status()
-			if s.Removed {
+			if s.Removed || m.isWitness {
 				continue
 			}
 			if s.Applied < last {
@@ -110,6 +114,7 @@ func (g *Group) checker() *checker {
 	c := newChecker(&g.settings, g.journal.log())
 	c.empty, c.mismatch, c.backup = g.empty, g.journal.mismatch, g.journal.backup
 	c.upgraded = g.journal.upgraded
+	c.restores = restores{slices.Clone(g.journal.restores.indexes), g.journal.restores.latest}
 	c.queries, c.canSetZone = g.queries.list(), g.canSetZone
 	c.repeat()
 	return c
@@ -122,7 +127,7 @@ func (c *checker) repeat() {
 	for i := 0; i < c.numApplied; i += c.numApplied/again + 1 {
 		if e := c.log[i]; e.Kind == raft.EntryCommand {
 			last := c.log[len(c.log)-1]
-			e.Index, e.Term, e.Time = last.Index+1, last.Term, last.Time
+			e.Index, e.Term, e.Time = last.Index+1, last.Term, laterOf(last.Time, c.restores.latest)
 			c.log = append(c.log, e)
 		}
 	}

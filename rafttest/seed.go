@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/cryptotest"
 )
@@ -27,25 +29,40 @@ func envNumber(name string) uint64 {
 
 // replay returns the "go test" command that reproduces a failure, prefixed with the given environment variables.
 func replay(t testing.TB, seed uint64, variables string) string {
-	return fmt.Sprintf("\nseed %d; replay: %sgo test -run '^%s$'", seed, variables,
-		strings.ReplaceAll(t.Name(), "/", "$/^"))
+	return fmt.Sprintf("\nseed %d; replay: %sgo test -run '%s'", seed, variables,
+		strings.ReplaceAll(runPattern(t.Name()), "'", `'\''`))
 }
 
-// repeatable makes a seed give the same run each time: it seeds crypto/rand, and lets only one goroutine run at a
+// runPattern returns the value of go test's flag -run that selects only the given test.
+func runPattern(test string) string {
+	return "^" + strings.ReplaceAll(regexp.QuoteMeta(test), "/", "$/^") + "$"
+}
+
+// seededTest is the running test for which crypto/rand is seeded, or nil.
+var seededTest atomic.Pointer[testing.T]
+
+// makeRepeatable makes a seed give the same run each time: it seeds crypto/rand, and lets only one goroutine run at a
 // time. Both settings affect the whole process, so it returns false, and changes nothing, in a parallel test.
-func repeatable(tb testing.TB, seed uint64) (ok bool) {
+//
+// It seeds only once in a test. Otherwise a restarted member could draw the random ID of its earlier run, and the leader
+// would take its commands for duplicates.
+func makeRepeatable(tb testing.TB) (ok bool) {
 	t, ok := tb.(*testing.T)
-	if !ok {
-		return false
+	if !ok || seededTest.Load() == t {
+		return ok
 	}
 	defer func() { ok = recover() == nil }() // SetGlobalRandom panics in a parallel test
-	cryptotest.SetGlobalRandom(t, seed)
+	cryptotest.SetGlobalRandom(t, 1)
+	seededTest.Store(t)
 	before := runtime.GOMAXPROCS(1)
-	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
+	t.Cleanup(func() {
+		runtime.GOMAXPROCS(before)
+		seededTest.Store(nil)
+	})
 	return true
 }
 
-// begin seeds all randomness of a Chaos run, and sets g.replay for failure messages. If seed is 0, it takes the seed
+// begin seeds the faults and commands of a Chaos run, and sets g.replay for failure messages. If seed is 0, it takes the seed
 // from the environment, or picks a random one.
 func (g *Group) begin(seed uint64) *rand.Rand {
 	variables := ""
@@ -57,8 +74,8 @@ func (g *Group) begin(seed uint64) *rand.Rand {
 		variables = fmt.Sprintf("%s=%d ", seedVariable, seed)
 	}
 	g.replay = replay(g.t, seed, variables)
-	if !repeatable(g.t, seed) {
-		g.replay += " (not exactly the same, because the test is parallel)"
+	if !g.isRepeatable {
+		g.replay += "\nThat run is not exactly the same, because the test is parallel, or wraps its testing.T"
 	}
 	for i, m := range g.members {
 		m.crashRand.Seed(seed, uint64(i)+1)

@@ -17,7 +17,7 @@ func (c *checker) shrink(mistake string, late func() bool) string {
 	log := c.log
 	try := func(part []event) bool {
 		p := newChecker(c.settings, part)
-		p.empty = c.empty
+		p.empty, p.isShrinking = c.empty, true
 		defer p.close()
 		again := p.find()
 		if again == "" || p.found != c.found {

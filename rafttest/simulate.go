@@ -51,6 +51,8 @@ func simulate(t *testing.T, log func(...any), seeds int, machine func() fsm.Stat
 	if inBubble(t) {
 		return "Simulate has its own virtual time: call it outside of synctest.Test"
 	}
+	watchdog.tests.Add(1)
+	defer watchdog.tests.Add(-1)
 	sample := machine()
 	s.command = withAlarms(sample, s.command)
 	discard(sample)

@@ -20,8 +20,8 @@ type simulated struct {
 	at      *historyNode
 	// from is the log position of the last restored snapshot, or else the start of the log.
 	from *historyNode
-	// pinned is the Saver of a snapshot that has been neither saved nor released yet, or nil.
-	pinned fsm.Saver
+	// pinned is the snapshot that the simulator has not asked to save yet, or nil.
+	pinned *pinned
 }
 
 // start returns a new state machine for a member.
@@ -45,10 +45,8 @@ func (m *simulated) close() {
 }
 
 func (m *simulated) release() {
-	if m.pinned != nil {
-		m.pinned.Release()
-		m.pinned = nil
-	}
+	m.pinned.release()
+	m.pinned = nil
 }
 
 // do advances the virtual time by a second, and runs f, a call to the user's state machine. An error or panic fails the
@@ -68,7 +66,9 @@ func (m *simulated) do(what string, f func() error) {
 			m.fail("%s has ended the goroutine, as t.Fatal does", what)
 		}
 	}()
-	err := f()
+	watchdog.calls.Add(1)
+	var err error
+	m.pinned.during(func() { err = f() })
 	returned = true
 	if err != nil {
 		m.fail("%s: %v", what, err)
@@ -106,7 +106,7 @@ func (m *simulated) Apply(e raft.Entry) any {
 			// snapshots were restored, so that the later diagnosis tests a restore at each.
 			if m.mismatch != "" {
 				m.mismatched = next
-				for _, at := range m.restores {
+				for _, at := range m.restoredNodes {
 					at.restored = true
 				}
 			}
@@ -177,10 +177,11 @@ type savedMoment struct {
 // Save implements fsm.Saver.
 func (s *saver) Save(_ context.Context, w fsm.SnapshotWriter) error {
 	saved := savedMoment{Moment: s.at.number}
+	held := s.m.pinned
+	s.m.pinned = nil
+	defer held.release() // after a failure, the Saver is not written
 	s.m.do("Save", func() error {
-		pinned := s.m.pinned
-		s.m.pinned = nil
-		c, err := write(pinned)
+		c, err := held.write()
 		if err == nil {
 			saved.Stream, saved.Files = c.stream, c.files
 		}
@@ -203,7 +204,8 @@ func (m *simulated) Restore(r fsm.SnapshotReader) error {
 		return err
 	}
 	m.at = m.history[saved.Moment]
-	m.from, m.restores = m.at, append(m.restores, m.at)
+	m.from, m.restoredNodes = m.at, append(m.restoredNodes, m.at)
+	m.restores.add(m.at.Index, r.Meta().Time)
 	c := &content{stream: saved.Stream, files: saved.Files}
 	m.do(fmt.Sprintf("Restore of the snapshot at entry %d", m.at.Index), func() error {
 		return m.machine.Restore(c.reader(r.Meta()))

@@ -21,8 +21,9 @@ type simulation struct {
 	// members has the newest state machine of each member, by the member's number.
 	members map[int]*simulated
 	history []*historyNode
-	// restores lists the log positions of all snapshots that members have restored.
-	restores []*historyNode
+	// restoredNodes lists the log positions of all snapshots that members have restored.
+	restoredNodes []*historyNode
+	restores      restores
 	// empty is the state of a new state machine, captured before the run.
 	empty  string
 	report record.Report
@@ -184,7 +185,7 @@ func (r *simulation) checker() *checker {
 	}
 	slices.Reverse(log)
 	c := newChecker(r.settings, log)
-	c.empty, c.mismatch, c.notes = r.empty, r.mismatch, r.notes
+	c.empty, c.mismatch, c.notes, c.restores = r.empty, r.mismatch, r.notes, r.restores
 	c.repeat()
 	for _, i := range slices.Sorted(maps.Keys(r.members)) {
 		m := r.members[i]
@@ -195,6 +196,7 @@ func (r *simulation) checker() *checker {
 			}
 			continue
 		}
+		m.release()
 		m.do("Snapshot", func() error {
 			s, err := save(m.machine)
 			if err == nil {

@@ -93,6 +93,10 @@ func (w *textWriter) element(path string, v reflect.Value) {
 // maxLines limits the number of lines when a value is formatted. The rest of the value is omitted.
 const maxLines = 100_000
 
+// maxArrayBytes is the size above which an array is left out. Such an array is no value, but the type through which a
+// database such as bbolt points to its memory map.
+const maxArrayBytes = 1 << 27
+
 func (w *textWriter) value(path string, v reflect.Value) {
 	// Turn a memory fault into a recoverable panic. A field may point into a database's memory-mapped file, and reading
 	// beyond the end of that file would otherwise crash the test.
@@ -129,6 +133,9 @@ func (w *textWriter) value(path string, v reflect.Value) {
 	case reflect.Map:
 		w.entries(path, v)
 	case reflect.Slice, reflect.Array:
+		if v.Kind() == reflect.Array && v.Type().Size() > maxArrayBytes {
+			return
+		}
 		if v.Type().Elem().Kind() == reflect.Uint8 && v.Len() > 0 {
 			w.add(path, fmt.Sprintf("%q", bytesOf(v)))
 			return

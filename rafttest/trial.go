@@ -30,6 +30,8 @@ type checker struct {
 	saved map[int]*content
 	// members has a snapshot of the current state of each member.
 	members []saved
+	// restores describes the snapshots that the members have restored.
+	restores restores
 	// mismatch describes the first difference between members. It is empty if there is none.
 	mismatch string
 	// backup is true if the group has restored a backup. Replaying the log then does not reproduce the members' state.
@@ -43,6 +45,8 @@ type checker struct {
 	notes notes
 	// queries are the typed queries that the test has run.
 	queries []query
+	// isShrinking is true if the log is a part of one whose mistake is known.
+	isShrinking bool
 	// canSetZone is true if the checker may change time.Local.
 	canSetZone bool
 	// reference is the outcome of the first replay of the log. All later replays must match it.
@@ -57,14 +61,23 @@ type checker struct {
 	first atomic.Pointer[fsm.StateMachine]
 	// These fields track progress: the position in c.log being applied, and the number of state machine calls. The
 	// checker reports a hang if that number stops growing.
-	at, calls atomic.Int64
+	at    atomic.Int64
+	calls *atomic.Int64
 }
 
 // checker.found has one of these values if the user's state machine has panicked or hung.
 const panics, hangs = -1, -2
 
 func newChecker(s *settings, log []event) *checker {
-	return &checker{settings: s, log: log, numApplied: len(log), saved: map[int]*content{}}
+	return &checker{settings: s, log: log, numApplied: len(log), saved: map[int]*content{}, calls: new(atomic.Int64)}
+}
+
+// withLog returns a checker for another log, whose calls count as progress of c.
+func (c *checker) withLog(log []event) *checker {
+	other := newChecker(c.settings, log)
+	other.calls = c.calls
+	other.first.Store(c.first.Load())
+	return other
 }
 
 // saved is a member's snapshot, taken after the member has applied the whole log.
@@ -93,6 +106,12 @@ type replayRun struct {
 
 func (c *checker) recordResult(t *replayRun, i int, value any) {
 	t.results[i], t.values[i] = resultText(t.machine, c.log[i].Data, value), value
+}
+
+// progress records a sign of life, so that the check is not taken for a hang.
+func (c *checker) progress() {
+	c.calls.Add(1)
+	watchdog.calls.Add(1)
 }
 
 // find runs all checks of the user's state machine. It returns a description of the first bug and how to fix it, or "".
@@ -184,7 +203,7 @@ func (c *checker) apply(t *replayRun, from, to, size int) {
 	batcher, batches := t.machine.(fsm.BatchApplier)
 	for i := from; i < to; i++ {
 		c.at.Store(int64(i))
-		c.calls.Add(1)
+		c.progress()
 		switch e := c.log[i]; {
 		case e.Kind == raft.EntryConfiguration:
 			configure(t.machine, e.configuration)
@@ -235,7 +254,8 @@ func (c *checker) stateOf(m fsm.StateMachine) string {
 	}
 	s, err := save(m)
 	if err != nil {
-		return err.Error()
+		// Leave out the error, which may differ between equal states. changesWhileSaving reports it.
+		return "no snapshot can be taken"
 	}
 	return s.String()
 }
@@ -250,17 +270,32 @@ func (c *checker) resume(t *replayRun, covered int, s *content) error {
 	return nil
 }
 
+// restore restores a snapshot that covers c.log[:covered].
 func (c *checker) restore(m fsm.StateMachine, covered int, s *content) error {
-	var meta raft.SnapshotMeta
+	return restoreAs(m, c.metaAt(covered), s)
+}
+
+// metaAt describes a snapshot that covers c.log[:covered].
+func (c *checker) metaAt(covered int) (meta raft.SnapshotMeta) {
 	for _, e := range c.log[:covered] {
-		meta.Last, meta.Time = e.ID(), e.Time
+		meta.Last, meta.State, meta.Time = e.ID(), e.Index, e.Time
 		if e.Kind == raft.EntryConfiguration {
-			meta.Configuration = e.configuration.Clone()
+			meta.Configuration = e.configuration
 		}
 	}
-	err := m.Restore(s.reader(meta))
+	if covered >= c.numApplied {
+		meta.Time = laterOf(meta.Time, c.restores.latest)
+	}
+	meta.Configuration = meta.Configuration.Clone()
+	return meta
+}
+
+func restoreAs(m fsm.StateMachine, meta raft.SnapshotMeta, s *content) error {
+	if err := m.Restore(s.reader(meta)); err != nil {
+		return err
+	}
 	configure(m, meta.Configuration)
-	return err
+	return nil
 }
 
 // differ describes the first difference between two replays of the log, or returns "". It compares the results of the
@@ -269,7 +304,7 @@ func (c *checker) differ(a, b *replayRun, from int) string {
 	for i := from; i < len(c.log); i++ {
 		if a.results[i] != b.results[i] {
 			d := fmt.Sprintf("%s returns %s or %s", c.event(i), brief(a.results[i]), brief(b.results[i]))
-			if c.databases != nil {
+			if isDatabase(a.machine) {
 				return d
 			}
 			if field := fieldDifference(a.machine, b.machine); field != "" && a.state != b.state {
@@ -277,10 +312,6 @@ func (c *checker) differ(a, b *replayRun, from int) string {
 			}
 			return d
 		}
-	}
-	// The fields of a database's state machine are only its handles.
-	if a.state != b.state && c.databases != nil {
-		return "the states at the end differ: " + difference(a.state, b.state)
 	}
 	if a.state != b.state {
 		return "the states at the end differ: " + stateDifference(a, b)
@@ -291,6 +322,9 @@ func (c *checker) differ(a, b *replayRun, from int) string {
 // stateDifference describes how the final states of two replays differ. It names a differing field if it can, because
 // snapshots are often binary, and their bytes mean little to the user.
 func stateDifference(a, b *replayRun) string {
+	if isDatabase(a.machine) {
+		return difference(a.state, b.state)
+	}
 	field, bytes := fieldDifference(a.machine, b.machine), difference(a.state, b.state)
 	switch _, typed := a.machine.(typedMachine); {
 	case field == "":
@@ -299,4 +333,10 @@ func stateDifference(a, b *replayRun) string {
 		return field
 	}
 	return bytes + "; " + field
+}
+
+// isDatabase reports whether m keeps its state in a database. Its fields are then only handles, which no message should name.
+func isDatabase(m fsm.StateMachine) bool {
+	_, durable := m.(fsm.Durable)
+	return durable
 }
