@@ -89,7 +89,7 @@ need_race_detector() {
 }
 
 # These packages gain nothing from the race detector: they have no goroutines, or only in long tests that it does not run.
-unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|compat|deploy|kubernetes|systems|tenants|protections))'
+unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|catalogue|compat|deploy|kubernetes|systems|tenants|protections))'
 
 # The tests named TestLong... that run under the race detector. The others would take too long there.
 raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate
@@ -390,6 +390,12 @@ step_wayback() {
 step_canaries() {
     go test -count=1 -vet=off ./typed -run TestEditsCostAtMostTheCanary -edit-seeds 300 -timeout 0 &&
         cd test && JRAFT_LONG=1 gotest -timeout 0 ./canary -all-edits
+}
+
+# Package rafttest with every style of state machine and every bug. The step long runs a sample.
+step_catalogue() {
+    go test -count=1 -vet=off ./rafttest -run TestChaosEnds -chaos-seeds 200 -timeout 0 &&
+        cd test && gotest -timeout 0 ./catalogue -run TestCatalogue -all-cases
 }
 
 step_explore() { go -C test test -count=1 -vet=off ./explore -run TestExploreLarge -large -timeout 0 -v; }
