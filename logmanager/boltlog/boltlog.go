@@ -52,6 +52,7 @@ type Options struct {
 
 // Store is a [logmanager.Store] in a bbolt file.
 type Store struct {
+	openerHandle //lint:ignore U1000 package boltopen reaches it through its method
 	locationHandle
 	file
 	files vfs.FS // the file system, used for operations on the file's directory

@@ -20,10 +20,12 @@ import (
 
 // This file lets a starting member record where its log is, and lets raftctl open the log of a stopped member.
 
-// locationHandle is embedded in a Store, and adds nothing to its API.
-type locationHandle = location.Handle
-
-func init() { boltopen.Bolt = opener{} }
+// These handles are embedded in a Store, and add nothing to its API.
+type (
+	locationHandle = location.Handle
+	// openerHandle has no data, and belongs to the package rather than to one Store.
+	openerHandle = boltopen.Handle[opener]
+)
 
 // opener implements [boltopen.Opener].
 type opener struct{}

@@ -15,5 +15,10 @@ type Opener interface {
 	Open(path string, readOnly bool) (logmanager.Store, error)
 }
 
-// Bolt is the Opener of package boltlog, which sets it at initialization. It is nil in a program without that package.
-var Bolt Opener
+// Handle is embedded in boltlog.Store. O is that package's Opener, whose zero value is ready for use.
+type Handle[O Opener] struct{}
+
+func (Handle[O]) opener() Opener { return *new(O) }
+
+// Of returns the Opener of package boltlog. The argument is any *boltlog.Store, even a zero one.
+func Of(store interface{ opener() Opener }) Opener { return store.opener() }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
-	"github.com/jraft-go/jraft/internal/disk/boltopen"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -90,7 +89,7 @@ type directory struct {
 
 // source returns the directory with the stores that the report is about.
 func (d *directory) source() datadir.Dir {
-	return datadir.Dir{Path: d.Dir, Places: d.report.Places, Bolt: boltopen.Bolt}
+	return datadir.Dir{Path: d.Dir, Places: d.report.Places, Bolt: boltOpener()}
 }
 
 type position struct {

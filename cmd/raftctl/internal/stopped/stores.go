@@ -99,8 +99,10 @@ func splitStoreFlag(value string, dirs []string) (dir, path string) {
 
 // dataDir returns a member's directory, with the stores that the flags name for it.
 func (t *dirTool) dataDir(dir string) datadir.Dir {
-	return datadir.Dir{Path: dir, Places: t.places[dir], Bolt: boltopen.Bolt, Logger: slog.New(slog.DiscardHandler)}
+	return datadir.Dir{Path: dir, Places: t.places[dir], Bolt: boltOpener(), Logger: slog.New(slog.DiscardHandler)}
 }
+
+func boltOpener() boltopen.Opener { return boltopen.Of(new(boltlog.Store)) }
 
 // checkStoresExist returns an error if a flag names a path that does not exist, or has the wrong type. Such a slip must not
 // pass for lost data.
