@@ -29,5 +29,5 @@
 // [RunMachine] runs a plain [fsm.StateMachine]. A program with its own main, or with a [node.Host],
 // can use each part without the others: [Flags], [Config.ListenRaft] for the transport,
 // [Config.ListenHTTP] for probes, admin routes and graceful shutdown, and [Reply] for errors.
-// See https://github.com/jraft-go/jraft/blob/main/docs/library/EMBEDDING.md.
+// See https://github.com/jraft-go/jraft/blob/main/docs/library/SERVER_AND_CLIENT.md.
 package service

@@ -95,7 +95,7 @@ func complaints(log string) []string {
 	return lines[:min(len(lines), 3)]
 }
 
-// lateSurvey matches the warning that UPGRADING names under "Rolling back". The sender has not heard of the rollback yet.
+// lateSurvey matches the warning that docs/LIMITS.md names for a rollback. The sender has not heard of the rollback yet.
 var lateSurvey = regexp.MustCompile(`.*refused a message.*unknown kind of message: 23".*`)
 
 func (p *process) start(v version) {
