@@ -34,7 +34,7 @@ const (
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
-		nodeMutants, clientMutants, retryMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants())
+		nodeMutants, nameMutants, clientMutants, retryMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants())
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -66,6 +66,7 @@ func TestMutants(t *testing.T) {
 	t.Run("node", func(t *testing.T) {
 		failSeeded(t, list, nodeMutants, "../../node", "(Survivors|ExistingData|ChangedStores|NoProgress)UnderFaults|FollowersCantSave|StopOfTheLeaderFailsNoCall")
 	})
+	t.Run("nodes with wrong names", func(t *testing.T) { failSeeded(t, list, nameMutants, "../net/mesh", "NamesUnderFaults") })
 	t.Run("client", func(t *testing.T) { failSeeded(t, list, clientMutants, "../../client", "ChoiceOfMembersUnder") })
 	for _, machine := range []string{"plain", "durable"} {
 		t.Run("histories of retries, "+machine, func(t *testing.T) {
