@@ -200,7 +200,7 @@ func TestSaverMayHoldALock(t *testing.T) {
 	})
 }
 
-// A member limits the rate of a snapshot after its first MiB.
+// A member whose log takes time limits the rate of a snapshot after its first MiB.
 func TestLargeSaverMayHoldALock(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
@@ -208,6 +208,7 @@ func TestLargeSaverMayHoldALock(t *testing.T) {
 			_, err := w.Write([]byte(strings.Repeat(" ", 16<<20)))
 			return err
 		}))
+		g.SlowDisk(time.Millisecond)
 		apply(g, strings.Repeat("ann ", 60))
 	})
 }

@@ -70,6 +70,17 @@ func leftBehind() (places string) {
 	return places
 }
 
+// waitingMethod returns the stack of a typed command or query that is blocked, down to its function. It returns "" if there
+// is none.
+func waitingMethod() string {
+	for _, g := range othersInBubble() {
+		if stack, _, isMethod := strings.Cut(g.stack, "\n"+typedPackage+".newMethod"); isMethod && !g.mayGoOn() {
+			return stack
+		}
+	}
+	return ""
+}
+
 // frozenSeconds is for how many seconds of real time a bubble must stand still before the watchdog ends the process.
 // That leaves time for a goroutine outside the bubble to unlock the mutex.
 const frozenSeconds = 5

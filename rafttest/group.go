@@ -251,6 +251,7 @@ func (g *Group) wait(problem string, ok func() bool) {
 // describe returns a status line for each member, which also names any state machine call that is stuck.
 func (g *Group) describe() string {
 	var b strings.Builder
+	isExplained := false
 	for _, m := range g.members {
 		fmt.Fprintf(&b, "\n  %s ", m.id)
 		if m.node == nil {
@@ -267,7 +268,13 @@ func (g *Group) describe() string {
 		if c := m.observer.call.Load(); c != nil && time.Since(c.begun) > time.Second {
 			fmt.Fprintf(&b, "; its state machine has not returned from %s for %v: it must not wait for "+
 				"the node, for other members or for clients", c.what, time.Since(c.begun).Round(time.Second))
+			isExplained = true
 		}
+	}
+	// A member also runs a typed command before it proposes that command, and the observer does not see that call.
+	if stack := waitingMethod(); stack != "" && !isExplained {
+		b.WriteString("\nA command or a query has not returned: it must not wait for the node, for other members or for " +
+			"clients\n" + stack)
 	}
 	return b.String()
 }

@@ -294,3 +294,23 @@ func optionsOf(p program, c check) []rafttest.Option {
 	}
 	return opts
 }
+
+// A snapshot's time can be later than that of the last command, so one member may lack data that the others still have.
+func TestDataExpiresAfterTheLastCommand(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := rafttest.New(t, 3, func() fsm.StateMachine { return &expiring{items: map[string]item{}} })
+		for key := range 30 { // more keys than rafttest repeats
+			g.Apply(fmt.Append(nil, "add ", key))
+		}
+		time.Sleep(time.Second)
+		g.Restart(g.Leader()) // the next leader appends an entry with the present time
+		leader := g.Leader()
+		_, err := g.Node(leader).Snapshot(t.Context())
+		require.NoError(t, err)
+		g.Restart(leader)
+
+		g.SameState()
+
+		require.Empty(t, g.Machine(leader).(*expiring).clone())
+	})
+}

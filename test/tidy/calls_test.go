@@ -54,6 +54,7 @@ var mayPanic = allowance{
 	"typed/internal/pack/range.go:Range.leading":   "typed.Leading says so",
 
 	"typed/internal/pack/table.go:Table.checkWrite":           "a query's mistake, which reaches its caller",
+	"rafttest/goroutines.go:watch":                            "nothing else ends a test whose virtual time stands still",
 	"rafttest/text.go:textWriter.value":                       "passes on what is no fault of memory",
 	"typed/command_send.go:method.mustEncode":                 "it says so; Do returns the error",
 	"typed/internal/statetype/rollback_copy.go:copier.detach": "it counts as a panic of the command, which a trial finds",
