@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -49,6 +50,7 @@ func TestSameFollowUpCommandsDuringABacklog(t *testing.T) {
 func TestSameChangeIsABarrier(t *testing.T) {
 	for _, wrap := range kindsOfFSM {
 		compare(t, func(g *testGroup) {
+			g.prepare = func(m *testMember) { m.config.MaxAppendEntries = 16 } // no single batch looks stuck
 			a := foundWithReceipts(g, wrap)
 			b := g.add()
 			for _, change := range []func() IndexFuture{
@@ -101,16 +103,26 @@ func TestChangeFromWithinTheStateMachineDoesNotWait(t *testing.T) {
 }
 
 // Under hashicorp/raft, such a program deadlocks.
-func TestChangeEndsAlthoughItsCallerBlocksTheStateMachine(t *testing.T) {
-	run(t, ours, func(g *testGroup) {
-		a, release := g.found(3), make(chan struct{})
-		a.state.setHook(func(*Log) { <-release })
-		write, term := a.Apply(nil, 0), a.Stats()["term"]
-		time.Sleep(time.Millisecond)
-		err := a.RemoveServer(g.members[1].ID, 0, 0).Error()
-		close(release)
-		require.NoError(g, err)
-		g.must(write)
-		require.Equal(g, term, g.leader().Stats()["term"])
-	})
+func TestChangesEndAlthoughTheirCallerBlocksTheStateMachine(t *testing.T) {
+	for _, timeout := range []time.Duration{100 * time.Millisecond, time.Second} {
+		run(t, ours, func(g *testGroup) {
+			g.prepare = func(m *testMember) { m.setTimeouts(timeout) }
+			a, release := g.found(3), make(chan struct{})
+			b := g.members[1]
+			a.state.setHook(func(*Log) { <-release })
+			write, term := a.Apply(nil, 0), a.Stats()["term"]
+			time.Sleep(time.Millisecond)
+			err := errors.Join(a.DemoteVoter(b.ID, 0, 0).Error(), a.AddVoter(b.ID, b.Address, 0, 0).Error(),
+				a.RemoveServer(b.ID, 0, 0).Error())
+			close(release)
+			require.NoError(g, err)
+			g.must(write)
+			require.Equal(g, term, g.leader().Stats()["term"])
+
+			a.state.setHook(func(*Log) { time.Sleep(timeout) })
+			a.Apply([]byte("slow"), 0)
+			g.must(a.AddNonvoter(b.ID, b.Address, 0, 0))
+			require.Contains(g, a.state.all(), "slow", "a change is a barrier again")
+		})
+	}
 }

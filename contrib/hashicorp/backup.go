@@ -26,7 +26,8 @@ const maxIndexGap = 10_000_000
 // state may have been replaced.
 //
 // Commands that are passed to [Raft.Apply] meanwhile wait, and are applied to the restored state. Commands that are
-// passed to [Raft.Node] don't wait, and may be lost with the old state.
+// passed to [Raft.Node] don't wait, and may be lost with the old state. A [Raft.Barrier] waits for the commands before it.
+// So, as under hashicorp/raft, the reader must not wait for the future of Apply or Barrier.
 //
 // Later entries must get higher indexes than meta.Index, so Restore pads the log up to that index with no-op (barrier)
 // entries. It fails if more than ten million are needed.
@@ -40,19 +41,25 @@ func (r *Raft) Restore(meta *SnapshotMeta, reader io.Reader, timeout time.Durati
 	if meta.Version < SnapshotVersionMin || meta.Version > SnapshotVersionMax {
 		return fmt.Errorf("raft: restore: %w: snapshot version %d", jraft.ErrFormat, meta.Version)
 	}
-	release := r.held.hold(r.send)
-	defer release()
-	if err := r.ownBarrier(timeout).Error(); err != nil {
-		return err
-	}
 	s, err := r.leading()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := r.leadershipContext(s, 0)
 	defer cancel()
-	// The reader may block for long after a loss of leadership or a shutdown, and the commands must not wait for it.
+	release := r.held.hold(r.send)
+	defer release()
+	// The FSM or the reader may block for long after a loss of leadership or a shutdown. The commands must not wait for them.
 	context.AfterFunc(ctx, release)
+	if err := r.ownBarrier(timeout).Error(); err != nil {
+		return err
+	}
+	term := s.Term
+	if s, err = r.leading(); err != nil {
+		return err
+	} else if s.Term != term {
+		return ErrNotLeader
+	}
 	gap := meta.Index - min(meta.Index, uint64(s.Last))
 	if gap > maxIndexGap {
 		return fmt.Errorf("raft: restore: the snapshot is %d entries ahead of the log, the limit is %d; "+

@@ -11,7 +11,7 @@ import (
 
 const (
 	// maxHeldBytes bounds the commands that wait for a restore. Further callers block, as they do when the node has too
-	// many pending commands.
+	// many pending commands. The FSM may exceed the bound, because the restore could not end while the FSM is blocked.
 	maxHeldBytes = 64 << 20
 	// heldOverhead is roughly the memory that a waiting command needs besides its data.
 	heldOverhead = 256
@@ -82,7 +82,7 @@ func (h *heldCommands) tryAdd(c command) (isHeld bool, room <-chan struct{}) {
 	// A barrier writes nothing, so it waits only to stay behind earlier commands.
 	case !h.isActive.Load(), c.isBarrier && len(h.queue) == 0 && !h.isDraining:
 		return false, nil
-	case h.bytes >= maxHeldBytes:
+	case h.bytes >= maxHeldBytes && !isCalledByFSM():
 		if h.room == nil {
 			h.room = make(chan struct{})
 		}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jraft-go/jraft/node"
 	jraft "github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -16,6 +15,9 @@ import (
 // A member ignores a second leader of its current term (§5.2). It can't answer a leader of an earlier term either, unless it
 // knows that leader's address. So a server that has bootstrapped a group of its own looks to a leader exactly like a server
 // that is down. The join check tells the two apart: the leader asks the server for its term and its leader.
+//
+// A leader of a later term does depose such a server, but the server refuses entries that conflict with those it has
+// committed. As a voter it could cost the group its quorum. So the leader also asks for the last committed entry.
 
 // joinCheckGroup is the name under which the transport delivers join checks. No Raft group has this name, so a server
 // whose release lacks the check answers with transport.ErrNoMember.
@@ -25,24 +27,63 @@ var errOtherGroup = errors.New("it belongs to another group")
 
 // joinAnswer is a server's answer to a join check. The zero value stands for no answer.
 type joinAnswer struct {
-	term   jraft.Term
-	leader jraft.PeerID
+	term jraft.Term
+	// committed is the server's last committed entry. It is zero if that entry is not in the server's log.
+	committed jraft.LogID
+	leader    jraft.PeerID
 }
 
 func (a joinAnswer) encode() []byte {
-	return append(binary.LittleEndian.AppendUint64(nil, uint64(a.term)), a.leader...)
+	var b []byte
+	for _, n := range []uint64{uint64(a.term), uint64(a.committed.Term), uint64(a.committed.Index)} {
+		b = binary.LittleEndian.AppendUint64(b, n)
+	}
+	return append(b, a.leader...)
 }
 
 func decodeJoinAnswer(b []byte) joinAnswer {
-	if len(b) < 8 {
+	if len(b) < 24 {
 		return joinAnswer{}
 	}
-	return joinAnswer{jraft.Term(binary.LittleEndian.Uint64(b)), jraft.PeerID(b[8:])}
+	read := binary.LittleEndian.Uint64
+	committed := jraft.LogID{Term: jraft.Term(read(b[8:])), Index: jraft.Index(read(b[16:]))}
+	return joinAnswer{jraft.Term(read(b)), committed, jraft.PeerID(b[24:])}
 }
 
-// hasRival reports whether the server follows a leader, possibly itself, that the leader with status s can't depose.
-func (a joinAnswer) hasRival(s *node.Status) bool {
-	return a.term >= s.Term && a.leader != "" && a.leader != s.ID
+// isForeign reports whether the server that gave the answer would never follow this leader.
+func (r *Raft) isForeign(a joinAnswer) bool {
+	s := r.Node().Status()
+	switch {
+	case a.term >= s.Term && a.leader != "" && a.leader != s.ID:
+		return true
+	// The server has committed nothing, or a snapshot will replace its entries.
+	case a.committed.Index < max(s.First, 1):
+		return false
+	// This leader's further entries will have its own term.
+	case a.committed.Index > s.Last:
+		return a.committed.Term < s.Term
+	}
+	own := r.storedID(a.committed.Index)
+	return own.Index != 0 && own != a.committed
+}
+
+// storedID returns the ID of an entry in the LogStore, or the zero value if the entry can't be read.
+func (r *Raft) storedID(i jraft.Index) jraft.LogID {
+	e, err := r.logs.entry(i)
+	if err != nil {
+		return jraft.LogID{}
+	}
+	return e.ID()
+}
+
+// screen returns an error if server p answers within probeTimeout, and belongs to another group.
+func (c *changer) screen(p jraft.Peer) error {
+	ctx, cancel := context.WithTimeout(c.ctx, probeTimeout)
+	defer cancel()
+	if answer := c.raft.checkJoin(ctx, p); c.raft.isForeign(answer) {
+		return answer.refusal(p.ID)
+	}
+	return nil
 }
 
 // refusal returns the error for an attempt to add the server.
@@ -51,7 +92,7 @@ func (a joinAnswer) refusal(id jraft.PeerID) error {
 		"only on the first server", id, errOtherGroup, a.term)
 }
 
-// checkJoin asks server p for its term and its leader.
+// checkJoin asks server p for its term, its last committed entry and its leader.
 func (r *Raft) checkJoin(ctx context.Context, p jraft.Peer) joinAnswer {
 	reply, err := r.transport.Call(ctx, p.Addr, &transport.Request{
 		Cluster: r.options.Cluster, Group: joinCheckGroup, From: jraft.PeerID(r.config.Load().LocalID), To: p.ID,
@@ -79,6 +120,10 @@ type joinChecker struct{ raft *Raft }
 func (joinChecker) Receive([]jraft.Message) {}
 
 func (c joinChecker) Serve(context.Context, *transport.Request) (reply []byte, release func(), err error) {
-	s := c.raft.Node().Status()
-	return joinAnswer{s.Term, s.Leader.ID}.encode(), nil, nil
+	s := c.raft.storedStatus()
+	answer := joinAnswer{term: s.Term, leader: s.Leader.ID}
+	if s.Commit > 0 {
+		answer.committed = c.raft.storedID(s.Commit)
+	}
+	return answer.encode(), nil, nil
 }

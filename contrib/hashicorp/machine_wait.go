@@ -15,33 +15,43 @@ import (
 
 // awaitFSM waits until the FSM has applied the committed entry at index, or the member shuts down.
 //
-// It gives up on an FSM that makes no progress, because that FSM may need a lock that the caller holds. The limit is just
-// below the five election timeouts after which a leader with a stuck FSM is replaced. It is at least a second, so that
-// short timeouts don't make an ordinary pause look like a deadlock.
+// It gives up on an FSM that makes no progress, because that FSM may need a lock that the caller holds. The limit must
+// stay well below the five election timeouts after which a leader with a stuck FSM is replaced. For the same reason,
+// further calls don't wait until the FSM has made progress again: the caller may make several changes under its lock.
 func (r *Raft) awaitFSM(index jraft.Index) {
-	limit := max(time.Second, 4*r.heartbeatTimeout())
-	var progress uint64
-	for advanced := time.Now(); r.life.Err() == nil && time.Since(advanced) < limit; pause(r.life) {
-		if r.Node().Status().Applied >= index {
+	var last fsmProgress
+	for advanced := time.Now(); r.life.Err() == nil; pause(r.life) {
+		applied := r.Node().Status().Applied
+		now := fsmProgress{applied, r.machine.current.Load(), r.machine.batches.Load()}
+		if stuck := r.stuckAt.Load(); applied >= index || (stuck != nil && *stuck == now) {
 			return
 		}
-		if now := r.machine.current.Load() + r.machine.batches.Load(); now != progress {
-			progress, advanced = now, time.Now()
+		if now != last {
+			last, advanced = now, time.Now()
+		} else if time.Since(advanced) >= 3*r.heartbeatTimeout() {
+			r.stuckAt.Store(&now)
+			return
 		}
 	}
 }
 
-// fsmCallers has the names of the functions that pass entries to the FSM.
+// fsmProgress changes whenever the FSM begins a command or finishes a batch.
+type fsmProgress struct {
+	applied          jraft.Index
+	current, batches uint64
+}
+
+// fsmCallers has the names of the functions that call the FSM.
 var fsmCallers = map[string]bool{
 	functionName((*machine).Apply): true, functionName((*machine).OnConfiguration): true,
-	functionName(batchMachine.ApplyBatch): true,
+	functionName(batchMachine.ApplyBatch): true, functionName((*machine).Snapshot): true,
+	functionName((*machine).restoreContent): true,
 }
 
 func functionName(f any) string { return runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name() }
 
-// isCalledByFSM reports whether the current goroutine is inside the FSM's Apply, ApplyBatch or StoreConfiguration. Only
-// the stack can tell, because those methods have no context. An FSM that calls from deeper than the frames examined here
-// waits for the limit of awaitFSM.
+// isCalledByFSM reports whether the current goroutine is inside a method of the FSM. Only the stack can tell, because
+// those methods have no context. A call from deeper than the frames examined here is treated like any other caller's.
 func isCalledByFSM() bool {
 	var stack [256]uintptr
 	frames := runtime.CallersFrames(stack[:runtime.Callers(1, stack[:])])

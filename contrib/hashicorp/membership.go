@@ -24,15 +24,15 @@ func (r *Raft) GetConfiguration() ConfigurationFuture {
 // made progress since, or has another address.
 //
 // AddVoter fails if the server belongs to another group in the same or a later term, because it would never follow
-// this leader. That happens if both have called BootstrapCluster with only themselves.
+// this leader. That happens if both have called BootstrapCluster with only themselves. In an earlier term, such a server
+// is refused if it has committed entries that conflict with this leader's log, and answers within 100 ms.
 //
 // Like all membership changes, AddVoter must be called on the leader. It fails if prevIndex is not 0 and the servers
 // have changed since that index. It blocks for up to timeout while another change is in progress.
 //
 // The future of a change completes once the leader's FSM has the change, and all entries before it. There are two
 // exceptions, because the FSM may be waiting for the caller. A change that is made from within the FSM completes when it
-// is committed. Any other stops waiting for an FSM that makes no progress for a second or four times HeartbeatTimeout,
-// whichever is longer.
+// is committed. Any other stops waiting for an FSM that makes no progress for three times HeartbeatTimeout.
 func (r *Raft) AddVoter(
 	id ServerID, address ServerAddress, prevIndex uint64, timeout time.Duration,
 ) IndexFuture {
@@ -46,7 +46,7 @@ func (r *Raft) AddVoter(
 }
 
 // AddNonvoter adds a server without a vote. If the server already exists, only its address changes.
-// Like [Raft.AddVoter], it refuses a new server that has the leader of another group, if that server answers within 100 ms.
+// Like [Raft.AddVoter], it refuses a new server that belongs to another group, if that server answers within 100 ms.
 func (r *Raft) AddNonvoter(
 	id ServerID, address ServerAddress, prevIndex uint64, timeout time.Duration,
 ) IndexFuture {
@@ -55,10 +55,8 @@ func (r *Raft) AddNonvoter(
 		if _, known := c.members.Peer(p.ID); known {
 			return c.make(node.SetAddr(p.ID, p.Addr))
 		}
-		ctx, cancel := context.WithTimeout(c.ctx, probeTimeout)
-		defer cancel()
-		if answer := r.checkJoin(ctx, p); answer.hasRival(new(r.Node().Status())) {
-			return answer.refusal(p.ID)
+		if err := c.screen(p); err != nil {
+			return err
 		}
 		return c.make(node.AddLearner(p))
 	})

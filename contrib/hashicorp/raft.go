@@ -72,6 +72,8 @@ type Raft struct {
 	stalled map[jraft.PeerID]joinProgress
 	// promotionDue is the time until which awaitPromotion waits. It is nil until AddVoter leaves a server in FSM.Restore.
 	promotionDue atomic.Pointer[time.Time]
+	// stuckAt is where the FSM was when awaitFSM last gave up on it. It is nil if that has never happened.
+	stuckAt atomic.Pointer[fsmProgress]
 
 	held heldCommands
 
@@ -289,7 +291,11 @@ func (r *Raft) bootstrap(c Configuration) error {
 
 // Shutdown stops the member, without handing leadership over. The Error method of the future waits
 // until stores and state machine are no longer used, and closes the transport.
+//
+// If [Raft.AddVoter] has just stopped waiting for a server's FSM.Restore, Shutdown first waits up to a second for the
+// promotion of that server.
 func (r *Raft) Shutdown() Future {
+	r.awaitPromotion()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.stopped != nil {

@@ -128,3 +128,44 @@ func TestRestoreEndsAlthoughTheStateMachineSubmitsCommands(t *testing.T) {
 		g.allHave(append([]string{"old"}, slices.Repeat([]string{"receipt"}, 10)...)...)
 	})
 }
+
+// hookedRestorer calls a function before each restore.
+type hookedRestorer struct {
+	*list
+	hook func()
+}
+
+func (s hookedRestorer) Restore(r io.ReadCloser) error {
+	s.hook()
+	return s.list.Restore(r)
+}
+
+func TestStateMachineDoesNotWaitForItsOwnRestore(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		g.wrap = func(l *list) FSM {
+			return hookedRestorer{l, func() {
+				g.members[0].Apply([]byte("restored"), time.Minute)
+				_ = g.members[0].AddNonvoter("other", "elsewhere", 0, 0).Error() // the test checks the result below
+			}}
+		}
+		a := g.found(1)
+		restore, begun := restoreSlowly(a, 7, time.Second), time.Now()
+		g.fails(ErrEnqueueTimeout, a.Apply(make([]byte, maxHeldBytes), time.Millisecond)) // fills the queue
+		g.must(restore)
+		require.Less(g, time.Since(begun), 3*time.Second)
+		g.must(a.Barrier(0))
+		require.Contains(g, a.state.all(), "restored")
+		require.Len(g, a.GetConfiguration().Configuration().Servers, 2)
+	})
+}
+
+func TestWritesDoNotWaitForTheHungStateMachineOfAFormerLeader(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a := g.found(3)
+		defer close(a.state.gate)
+		a.state.setHook(func(*Log) { <-a.state.gate })
+		a.Apply(nil, 0)
+		restoreSlowly(a, 7, 0)
+		g.fails(ErrNotLeader, a.Apply(nil, time.Minute))
+	})
+}

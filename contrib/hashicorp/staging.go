@@ -118,6 +118,9 @@ func (c *changer) addVoter(p jraft.Peer) error {
 		}
 		vote, wish = promotion(&c.members, p.ID), node.SetPriority(p.ID, stagingPriority)
 	}
+	if err := c.screen(p); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancelCause(c.ctx)
 	progress := joinProgress{addr: p.Addr}
 	var watcher sync.WaitGroup
@@ -136,8 +139,9 @@ func (c *changer) addVoter(p jraft.Peer) error {
 	if !hasStalled {
 		return err
 	}
-	// A server in a later term that could answer would have raised this member's term by now.
-	if s := c.raft.Node().Status(); answer.hasRival(&s) || answer.term > s.Term {
+	// The answer may have come too late for screen. Also, a server in a later term that could answer heartbeats would have
+	// raised this member's term by now.
+	if c.raft.isForeign(answer) || answer.term > c.raft.Node().Status().Term {
 		return answer.refusal(p.ID)
 	}
 	c.noteStalled(p.ID, progress)
@@ -176,7 +180,8 @@ func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID, progress *joinPr
 }
 
 // awaitPromotion waits for the promotion of a server that AddVoter has just left in FSM.Restore, for up to
-// joinStallTimeout. That server may merely be slow, and a call that removes a voter or transfers leadership may need its vote.
+// joinStallTimeout. That server may merely be slow, and the group may need its vote once a voter is removed or stopped, or
+// hands over its leadership.
 func (r *Raft) awaitPromotion() {
 	for due := r.promotionDue.Load(); due != nil && time.Now().Before(*due); pause(r.life) {
 		s, err := r.leading()
@@ -205,6 +210,11 @@ func (r *Raft) promoteStaging() {
 		r.changing <- struct{}{}
 		// Ignore a failed promotion, because this function runs periodically and will try again.
 		_, _ = r.changeNow(s.Configuration.Index, func(c *changer) error {
+			// The server may have been down when it was added.
+			server, _ := c.members.Peer(p.ID)
+			if err := c.screen(server); err != nil {
+				return err
+			}
 			return c.make(promotion(&c.members, p.ID)...)
 		})
 		<-r.changing

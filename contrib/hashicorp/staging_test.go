@@ -122,6 +122,18 @@ func TestServerThatRestoresSlowlyCanTakeOverRightAfterItsJoin(t *testing.T) {
 	}
 }
 
+func TestServersThatRestoreSlowlyOutliveTheFounder(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a := foundWithSnapshot(g, 1)
+		g.wrap = func(l *list) FSM { return slowRestorer{l} }
+		for _, m := range []*testMember{g.add(), g.add()} {
+			g.must(a.AddVoter(m.ID, m.Address, 0, 0))
+		}
+		g.must(a.Shutdown())
+		g.write(g.leader(), "w")
+	})
+}
+
 func TestServerThatStartsWithinASecondIsAVoterAfterItsJoin(t *testing.T) {
 	run(t, ours, func(g *testGroup) {
 		a := foundWithSnapshot(g, 2)
@@ -195,7 +207,7 @@ func TestServerInALaterTermJoinsOnlyIfItCanAnswer(t *testing.T) {
 }
 
 func FuzzJoinAnswer(f *testing.F) {
-	f.Add(joinAnswer{2, "a"}.encode())
+	f.Add(joinAnswer{2, jraft.LogID{Term: 2, Index: 3}, "a"}.encode())
 	f.Add([]byte{1})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		answer := decodeJoinAnswer(b)
@@ -212,6 +224,70 @@ func TestSameJoinOfAServerThatLeadsItselfInALowerTerm(t *testing.T) {
 		g.see(a.GetConfiguration().Configuration())
 		g.write(a, "x")
 		g.allHave("x")
+	})
+}
+
+// rivalInALowerTerm starts two groups of one server. Server b has committed three commands that a lacks.
+func rivalInALowerTerm(g *testGroup) (a, b *testMember) {
+	a, b = twoFounders(g)
+	g.write(b, "b", "b", "b")
+	g.restart(a)
+	settle()
+	return a, b
+}
+
+func TestServerWithConflictingEntriesIsRefused(t *testing.T) {
+	for _, commands := range []int{0, 10} { // the leader's log is shorter, or longer
+		run(t, ours, func(g *testGroup) {
+			a, b := rivalInALowerTerm(g)
+			g.write(a, numbered(commands)...)
+			if commands > 0 {
+				g.must(a.Snapshot()) // the log keeps its entries
+			}
+			require.ErrorIs(g, a.AddVoter(b.ID, b.Address, 0, 0).Error(), errOtherGroup)
+			require.ErrorIs(g, a.AddNonvoter(b.ID, b.Address, 0, 0).Error(), errOtherGroup)
+			require.Equal(g, only(a), a.GetConfiguration().Configuration())
+		})
+	}
+}
+
+func TestStagingServerWithConflictingEntriesGetsNoVote(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a, b := rivalInALowerTerm(g)
+		g.isolate(b)
+		g.must(a.AddVoter(b.ID, b.Address, 0, 0))
+		g.connect(b)
+		for _, item := range numbered(5) {
+			settle()
+			g.write(a, item)
+		}
+		require.Equal(g, Staging, a.GetConfiguration().Configuration().Servers[1].Suffrage)
+		require.Nil(g, a.api.(*Raft).Node().Status().PendingChange)
+	})
+}
+
+func TestSameSnapshotReplacesConflictingEntries(t *testing.T) {
+	compare(t, func(g *testGroup) {
+		g.prepare = func(m *testMember) { m.config.TrailingLogs = 0 }
+		a, b := rivalInALowerTerm(g)
+		g.write(a, numbered(10)...)
+		g.must(a.Snapshot())
+		g.must(a.AddVoter(b.ID, b.Address, 0, 0))
+		g.allHave(numbered(10)...)
+	})
+}
+
+// Entries with the same index and term count as equal.
+func TestSameServerKeepsCommandsWhoseConflictIsInvisible(t *testing.T) {
+	compare(t, func(g *testGroup) {
+		a, b := twoFounders(g)
+		g.write(a, "a")
+		g.write(b, "b")
+		g.restart(a)
+		g.must(g.leader().AddVoter(b.ID, b.Address, 0, 0))
+		g.write(a, "x")
+		settle()
+		require.Equal(g, []string{"b", "x"}, b.state.all())
 	})
 }
 
