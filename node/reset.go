@@ -29,11 +29,14 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 // missing from this member's log are lost. If the other members can still form a quorum, the group
 // splits in two until they reach this member; then they stop.
 //
-// Call it on one surviving member only: the one with the longest log. The argument voters must contain that member,
-// with a priority that lets it lead. The next election waits for all new voters, for up to four election timeouts if
-// one is silent, so name only members that are running and add the others later. If the new voters include a majority
-// of the old voters, a voter with a longer log may be elected instead, which undoes the reset. A witness can be neither
-// this member nor one of the voters. Read https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md first.
+// Call it on one surviving member only: the one with the longest log. If it is forced on several, any of them may win, and
+// overwrite a longer log.
+//
+// The argument voters must contain this member, with a priority that lets it lead. The next election waits for all new
+// voters, for up to four election timeouts if one is silent, so name only members that are running and add the others
+// later. If the new voters include a majority of the old voters, a voter with a longer log may be elected instead, which
+// undoes the reset. A witness can be neither this member nor one of the voters.
+// Read https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md first.
 //
 // ResetPeers first waits for two election timeouts, unless [Force] is given. If this member then knows a leader, the
 // error is [raft.ErrQuorumAvailable]: use [Node.ChangePeers]. Unusable voters cause [raft.ErrBadConfiguration]. So
@@ -100,6 +103,11 @@ const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raf
 // Recover does what [Node.ResetPeers] does, with the same risks, for a member that is not running.
 // Dir is its data directory. Start the member afterwards as usual. Recover reads no other directory. If a witness has
 // survived, use "raftctl dir recover", which also keeps the entries of the witness.
+//
+// Recover only one directory, the one with the longest log, and start the other survivors unchanged. Compare the last
+// entries that "raftctl dir status" shows, first by term and then by index.
+// If you recover a shorter log, or each survivor as with the peers.json of hashicorp/raft, a longer log may be overwritten,
+// with its acknowledged commands. Its member then logs a warning.
 //
 // Recover works only on the default stores. For a member with Options.Store or Options.Snapshots, use [Node.ResetPeers], or
 // "raftctl dir recover", which also opens a bbolt log. Options.Snapshots is no obstacle while the log begins with entry 1.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -119,6 +120,46 @@ func TestSurvivorKeepsWritesThatARecoveryHasDropped(t *testing.T) {
 					require.NotContains(t, problems, "lost its log")
 				}
 				require.Zero(t, log.count("the disk has lost writes"))
+			})
+		})
+	}
+}
+
+// After a restart, a member does not know which of its entries are committed, so it can't refuse the recovered group.
+func TestRestartedSurvivorWarnsOfTheEntriesThatItDrops(t *testing.T) {
+	slow.Test(t)
+	for how, recovered := range map[string][]raft.PeerID{
+		"shorter log": {"n2"}, "shorter log, compacted": {"n2"}, "both logs": {"n4", "n2"}, "longest log": {"n4"},
+	} {
+		t.Run(how, func(t *testing.T) {
+			withSurvivors(t, func(t *testing.T, c *cluster, all []raft.Peer, log *logBuffer) {
+				short, long := c.nodes["n2"].Status().Last, c.nodes["n4"].Status().Last
+				lastWrite := c.machine["n4"].all()[9]
+				for _, p := range all {
+					c.stop(p.ID)
+				}
+				for _, id := range recovered {
+					_, err := node.Recover(c.dirs[id], all)
+					require.NoError(t, err)
+				}
+				c.start("n2")
+				c.start("n3")
+				if how == "shorter log, compacted" {
+					c.write(c.leader(), 100, 120)
+					c.snapshot(c.leader())
+				}
+				c.start("n4")
+				c.write(c.leader(), 200, 201)
+				kept := c.converge()
+				time.Sleep(electionTimeout)
+
+				// If both were recovered, their random terms decide whose log stays.
+				warnings := 1
+				if slices.Contains(kept, lastWrite) {
+					warnings = 0
+				}
+				require.Equal(t, warnings, log.count("has dropped entries"))
+				require.Equal(t, warnings, log.count(fmt.Sprintf("first=%d last=%d", short+1, long)))
 			})
 		})
 	}

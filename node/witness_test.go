@@ -457,6 +457,7 @@ func TestAdviceAfterTheLossOfADisk(t *testing.T) {
 			g.startEmpty("n1")
 			g.startEmpty("n2")
 			logs("restore a backup as a new group")
+			logs("first try raftctl dir recover with --backup")
 			require.Zero(t, g.log.count("ResetPeers"))
 		})
 }
