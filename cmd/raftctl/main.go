@@ -48,7 +48,7 @@ Exit codes:
   1  failed, and nothing was changed
   2  wrong usage
   3  failed, and something may have been changed
-  4  data is damaged or missing`
+  4  data is damaged or missing; but restore exits with 1 if the backup is damaged`
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -127,4 +128,60 @@ func TestRecoveryWithTheMajorityThatWasGivenUp(t *testing.T) {
 	require.Contains(t, out, "it was given up in an earlier recovery")
 	g.start("n2")
 	require.Equal(t, "ab", g.state("n2"))
+}
+
+func TestRecoverSaysWhichLogsItHasNotCompared(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	g := newGroup(t, "n1", "n2", "n3", "n4")
+	g.apply("n1", "a")
+	g.state("n2")
+	for id := range g.nodes {
+		g.stop(id)
+	}
+	command := []string{"dir", "recover", g.dir("n1"), "--voter", "n1=" + peerOf("n1").Addr, "--voter", "n2=" + peerOf("n2").Addr}
+
+	require.NotContains(t, ctl(t, 0, append(command, g.dir("n2"))...), "NOT compared")
+	require.Contains(t, ctl(t, 0, command...), "NOT compared with the log of n2.")
+	require.Contains(t, ctl(t, 0, append(command, "--yes")...), "Recover only ONE directory")
+}
+
+func TestRecoverSaysThatTheSurvivorWasRemoved(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	g := newGroup(t, "n1", "n2", "n3")
+	g.apply("n3", "a")
+	_, err := g.nodes["n1"].ChangePeers(t.Context(), node.Remove("n3"))
+	require.NoError(t, err)
+	require.Eventually(t, func() bool {
+		s := g.nodes["n3"].Status()
+		_, member := s.Configuration.Peer("n3")
+		return !member && s.Durable >= s.Configuration.Index
+	}, time.Minute, 10*time.Millisecond)
+	for id := range g.nodes {
+		g.stop(id)
+	}
+
+	out := ctl(t, cli.ExitFailed, "dir", "recover", g.dir("n3"), "--yes")
+
+	require.Contains(t, out, "n3 was removed from the group")
+	require.Contains(t, out, "--voter n3=HOST:PORT")
+	ctl(t, 0, "dir", "recover", g.dir("n3"), "--yes", "--voter", "n3="+peerOf("n3").Addr)
+}
+
+func TestMembersSaysThatVotersHaveLostTheirLogs(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	g := newGroup(t, "n1", "n2", "n3")
+	g.apply("n1", "a")
+	g.stop("n2")
+	g.stop("n3")
+	require.NoError(t, os.RemoveAll(g.dir("n2")))
+	g.start("n2", peerOf("n1"), peerOf("n2"), peerOf("n3"))
+	two := g.urls["n1"] + "," + g.urls["n2"]
+	ctlUntil(t, 0, "have lost their logs, and have no vote: n2. Start n3", "members", "-a", two)
+
+	require.NoError(t, os.RemoveAll(g.dir("n3")))
+	g.start("n3")
+	ctlUntil(t, 0, "have no vote: n2, n3. Start them on their old data", "members", "-a", two+","+g.urls["n3"])
 }

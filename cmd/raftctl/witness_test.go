@@ -85,6 +85,7 @@ func TestMembersSaysThatAWitnessHasNoState(t *testing.T) {
 			g.urls["n2"]}, &out, &out)
 		return strings.Contains(out.String(), "n1, n2 are empty, and the witness has no state")
 	}, 10*time.Second, 10*time.Millisecond, "%s", &out)
+	require.Contains(t, out.String(), "raftctl dir recover NEW-DIR WITNESS-DIR --backup FILE")
 }
 
 func TestDirectoryOfAWitnessIsRefusedAsASourceOfState(t *testing.T) {

@@ -101,7 +101,7 @@ func (v *View) absent(id raft.PeerID) Finding {
 // whyNoLeader explains why the group has no leader, based on which voters have answered. g.status must not be nil.
 func (g *HostedGroup) whyNoLeader() string {
 	var count health.Headcount
-	var silent, mayLead, empty []raft.PeerID
+	var silent, mayLead, empty, lostLog []raft.PeerID
 	for _, m := range g.status.Members {
 		if m.Role != "voter" {
 			continue
@@ -116,6 +116,9 @@ func (g *HostedGroup) whyNoLeader() string {
 		} else if !m.Witness && r.status != nil && r.status.Log.Last == 0 {
 			empty = append(empty, m.ID)
 		}
+		if r != nil && r.seemsEmptied() {
+			lostLog = append(lostLog, m.ID)
+		}
 		if m.Priority > raft.NeverLeader {
 			mayLead = append(mayLead, m.ID)
 		}
@@ -128,13 +131,39 @@ func (g *HostedGroup) whyNoLeader() string {
 			"--addr", count.Up, count.Voters, count.Needed(), cli.Join(silent, ", "))
 	case len(empty) == count.Voters-1 && g.witnessHasLog():
 		return fmt.Sprintf(": %s are empty, and the witness has no state. Start one of them on its "+
-			"old data, or restore a backup as a new group", cli.Join(empty, ", "))
+			"old data, or restore a backup as a new group. That loses the writes since the backup, so first stop all members, "+
+			"and try raftctl dir recover NEW-DIR WITNESS-DIR --backup FILE --voter ID=HOST:PORT, which keeps them",
+			cli.Join(empty, ", "))
 	case count.MayLead == 0:
 		return fmt.Sprintf(": every voter that answers has the priority NeverLeader. Start %s, or ask "+
 			"with --addr", cli.Join(mayLead, " or "))
 	}
-	return fmt.Sprintf(", although %d of %d voters answer: they may be electing a leader, or not "+
+	why := fmt.Sprintf(", although %d of %d voters answer: they may be electing a leader, or not "+
 		"reach each other", count.Up, count.Voters)
+	if count.Up-len(lostLog) >= count.Needed() || !g.reportsLostLog() {
+		return why
+	}
+	why += fmt.Sprintf(". But no election can succeed, because these voters have lost their logs, and have no vote: %s. ",
+		cli.Join(lostLog, ", "))
+	if count.Voters-len(lostLog) >= count.Needed() {
+		return why + fmt.Sprintf("Start %s, or ask with --addr", cli.Join(silent, ", "))
+	}
+	return why + "Start them on their old data. If that is gone, the quorum is lost: see raftctl dir recover --help"
+}
+
+// seemsEmptied reports whether a voter has at most the entry with the initial peers. It is also true for a voter that has
+// received entries again, but still acts as a learner.
+func (r *Replica) seemsEmptied() bool {
+	s := r.status
+	return s != nil && (s.Log.Last <= 1 || (s.Role == "learner" && s.MemberWith(s.ID).Role == "voter"))
+}
+
+// reportsLostLog reports whether a member says that voters have lost their logs. The voters of a new group are empty
+// too, but nobody says that of them.
+func (g *HostedGroup) reportsLostLog() bool {
+	return slices.ContainsFunc(g.own, func(r *Replica) bool {
+		return slices.ContainsFunc(r.Problems, func(f Finding) bool { return f.Kind == health.NoVote })
+	})
 }
 
 // witnessHasLog reports whether the group's voting witness has answered, and has a non-empty log.

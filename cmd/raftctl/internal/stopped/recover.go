@@ -20,6 +20,9 @@ import (
 const recoverHelp = `For a group in which a majority of the voters has lost its data for good. Every acknowledged
 command that is not in the log of the chosen survivor is lost.
 
+Recover only ONE directory, the one with the longest log, and start the other survivors unchanged.
+Don't run the command on each survivor: any of them may then win, and overwrite a longer log.
+
 1. Make sure that the lost members are stopped, and stay stopped: if they can still form a majority,
    there are two groups from then on. If one of their disks can be saved, save it instead.
 2. Stop the survivors, and copy their directories to one machine. If they are too large for that,
@@ -98,6 +101,10 @@ func (t *dirTool) recoverCommand() *cobra.Command {
 // result.
 func (t *dirTool) finishRecovery(r *recovery) error {
 	next, err := r.apply(true)
+	if errors.Is(err, raft.ErrBadConfiguration) && r.removed {
+		return cli.Failed(fmt.Errorf("%w: %s was removed from the group, and lacks all writes since then", err, r.Survivor),
+			fmt.Sprintf("correct --voter: to recover from it all the same, name it with --voter %s=HOST:PORT", r.Survivor))
+	}
 	if errors.Is(err, raft.ErrBadConfiguration) {
 		return cli.Failed(err, "correct --voter")
 	}
@@ -149,7 +156,9 @@ type recovery struct {
 	survivor *directory
 	voters   []raft.Peer
 	// intact is set if a majority of the voters still have their data, so that no recovery is needed.
-	intact  bool
+	intact bool
+	// removed is set if the survivor is no member, and so is not among the default voters.
+	removed bool
 	witness *directory
 	// unusedLogs has a message for each witness whose newer entries can't be used in the recovery, with the reason.
 	unusedLogs []string
@@ -210,6 +219,8 @@ func (r *recovery) decide(voters []raft.Peer) error {
 			}
 		}
 	}
+	_, member := before.Peer(r.Survivor)
+	r.removed = !member && len(voters) == 0
 	for _, d := range r.Directories {
 		if d != r.survivor && d.givenUp() && (&raft.Configuration{Voters: voters}).IsVoter(d.ID) {
 			return cli.Failed(fmt.Errorf("%s was given up in an earlier recovery, and would never vote", d.ID),
@@ -371,6 +382,17 @@ func (r *recovery) strangersToSurvivor() string {
 	return strings.Join(ids, ", ")
 }
 
+// uncompared lists the new voters whose directories were not given.
+func (r *recovery) uncompared() string {
+	var ids []string
+	for _, p := range r.voters {
+		if !slices.ContainsFunc(r.Directories, func(d *directory) bool { return d.ID == p.ID }) {
+			ids = append(ids, string(p.ID))
+		}
+	}
+	return strings.Join(ids, ", ")
+}
+
 // comparison formats one line per data directory, with its last entry. An asterisk marks the directory from which the
 // group is recovered.
 func (r *recovery) comparison() string {
@@ -405,6 +427,10 @@ func (r *recovery) String() string {
 		add("The longest log of a full member (*) is that of %s.", r.Survivor)
 	} else {
 		add("The longest log (*) is that of %s.", r.Survivor)
+	}
+	if ids := r.uncompared(); ids != "" {
+		add("It was NOT compared with the log of %s. A longer log there is overwritten, with its acknowledged commands.\n"+
+			"Recover only ONE directory, the one whose last entry in raftctl dir status is the newest, and leave the others unchanged.", ids)
 	}
 	lines = append(lines, r.unusedLogs...)
 	if note := r.survivor.stateNote(); note != "" {
