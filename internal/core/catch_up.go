@@ -247,7 +247,7 @@ func (c *Core) describeCatchUp(peer raft.Peer) string {
 		advice := "check that it runs at that address, with that ID"
 		if slices.Contains(c.mismatchedPeers(), peer.ID) {
 			advice = "it belongs to another group of the same name; a new member must start with " +
-				"an empty directory, and must not bootstrap a group"
+				"an empty directory, must not bootstrap a group, and must not have another group's Options.Origin"
 		}
 		return fmt.Sprintf("%s at %s has never answered (%s)", peer.ID, peer.Addr, advice)
 	}
