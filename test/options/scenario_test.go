@@ -70,6 +70,7 @@ func (g *group) switchTo(hasSettings bool) {
 		// The members now differ. That must work for any length of time, unless this follower's timeout is too short for
 		// the leader's heartbeats.
 		if c := g.configOf(m); m == followers[0] && hasSettings && (c.ElectionTimeout == 0 || c.ElectionTimeout >= time.Second) {
+			time.Sleep(min(c.ElectionTimeout, time.Minute)) // a Host pings more often during its first election timeout
 			g.idle()
 		}
 	}
@@ -101,14 +102,16 @@ func (g *group) fill() {
 func (g *group) idle() {
 	g.awaitHealth()
 	term := g.leader().Status().Term
-	time.Sleep(7 * time.Second)
+	for range 12 {
+		time.Sleep(time.Second)
+		for _, m := range g.running() {
+			if problems := m.Health().Problems; len(problems) > 0 {
+				g.fail("in an idle group, %s reports %v", m, problems)
+			}
+		}
+	}
 	if now := g.leader().Status().Term; now != term {
 		g.fail("an idle group went from term %d to %d", term, now)
-	}
-	for _, m := range g.running() {
-		if problems := m.Health().Problems; len(problems) > 0 {
-			g.fail("in an idle group, %s reports %v", m, problems)
-		}
 	}
 	g.awaitHealth()
 }

@@ -51,7 +51,7 @@ type values struct {
 var on = values{good: []int64{1}}
 
 var table = map[string]values{
-	"ElectionTimeout":   {good: []int64{10 * ms, 30 * sec, hour}, bad: []int64{-1, 5, 1000, ms, 500 * ms * ms, most}},
+	"ElectionTimeout":   {good: []int64{10 * ms, 10 * sec, 30 * sec, hour}, bad: []int64{-1, 5, 1000, ms, 500 * ms * ms, most}},
 	"HeartbeatInterval": {good: []int64{ms, 333 * ms, 5 * sec}, bad: []int64{-1, 100, 5000, 100 * ms * ms, most}},
 	"SuspicionTimeout":  {good: []int64{3 * ms, 30 * sec, hour}, bad: []int64{-1, 300, 300 * ms * ms, most}},
 	"VerifyInterval":    {good: []int64{ms, hour, most}, bad: []int64{-1, 60}},
