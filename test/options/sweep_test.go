@@ -1,11 +1,13 @@
 package options
 
 import (
+	"cmp"
 	"maps"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -49,13 +51,21 @@ func (w way) takes(s setting) bool {
 	return part != "Host"
 }
 
+// hostsClash reports whether a Host with the settings and one with the defaults must warn of each other, because the
+// heartbeats of one are too rare for the other's election timeout.
+func (g *group) hostsClash() bool {
+	c := g.configOf(&member{hasSettings: true})
+	election := cmp.Or(c.ElectionTimeout, time.Second)
+	return g.inHost && (cmp.Or(c.HeartbeatInterval, election/10) > time.Second || election < time.Second/10)
+}
+
 // check runs the scenario with one value of an option, and judges the result.
 func check(t *testing.T, w way, s setting) {
 	bubble.Run(t, s.String()+"/"+w.name, func(t *testing.T) {
 		isGood := slices.Contains(table[s.field].good, s.value)
-		mustWork := isGood && !(w.restarts && slices.Contains(permanent, s.field))
-
 		g := newGroup(t, w, fitted(s))
+		mustWork := isGood && !(w.restarts && (slices.Contains(permanent, s.field) || g.hostsClash()))
+
 		g.run()
 
 		// A warning about a fitted setting is as good as one about s, because the user has set both.
@@ -102,6 +112,7 @@ func TestExtremeValues(t *testing.T) {
 		{atRestart, setting{"ElectionTimeout", most}},
 		{atRestart, setting{"ElectionTimeout", 10 * sec}},
 		{inHostRestart, setting{"ElectionTimeout", 10 * sec}},
+		{inHostRestart, setting{"HeartbeatInterval", 5 * sec}},
 		{atStart, setting{"ElectionTimeout", 500 * ms * ms}},
 		{inHost, setting{"SuspicionTimeout", most}},
 		{byTune, setting{"HeartbeatInterval", 5000}},
