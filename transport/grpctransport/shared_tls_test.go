@@ -212,6 +212,9 @@ func TestAuthorityThatOnlyCallbacksKnow(t *testing.T) {
 		"a function that only adds a check": {func(c *tls.Config) {
 			c.InsecureSkipVerify, c.VerifyConnection = false, func(tls.ConnectionState) error { return nil }
 		}, false},
+		"a function that verifies no authority": {func(c *tls.Config) {
+			c.VerifyConnection = func(s tls.ConnectionState) error { return s.PeerCertificates[0].VerifyHostname(s.ServerName) }
+		}, false},
 		"a function that panics": {func(c *tls.Config) { c.VerifyConnection = func(tls.ConnectionState) error { panic("odd") } }, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -119,7 +119,7 @@ func (t *Transport) verifyMember(state *tls.ConnectionState) ([][]*x509.Certific
 // those accept the certificate of an incoming peer. Such functions may know a new authority that no pool has yet. The
 // functions of a shared server can't stand in for them, because they also accept the application's clients.
 func isTrustedAsServer(client *tls.Config, state tls.ConnectionState) (trusted bool) {
-	if !client.InsecureSkipVerify || (client.VerifyPeerCertificate == nil && client.VerifyConnection == nil) {
+	if !client.InsecureSkipVerify {
 		return false
 	}
 	// Pass the state that dialing the peer would give. As there, a dialed IP address leaves the name empty.
@@ -129,7 +129,15 @@ func isTrustedAsServer(client *tls.Config, state tls.ConnectionState) (trusted b
 	}
 	// The functions may not expect the certificate of a client, which must not crash the process.
 	defer func() { _ = recover() }()
-	return CallVerifiers(client, state) == nil
+	if CallVerifiers(client, state) != nil {
+		return false
+	}
+	// Functions that only log, or check names or revocations, know no authority. They also accept a damaged signature.
+	damaged := slices.Clone(state.PeerCertificates[0].Raw)
+	damaged[len(damaged)-1] ^= 1
+	forged, err := x509.ParseCertificate(damaged)
+	state.PeerCertificates = append([]*x509.Certificate{forged}, state.PeerCertificates[1:]...)
+	return err == nil && CallVerifiers(client, state) != nil
 }
 
 // ShareFiles returns the source of the TLS configurations for a shared server that presents the certificate of
