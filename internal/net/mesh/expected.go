@@ -116,6 +116,13 @@ func (e *expected) hasRival(process string, id raft.PeerID, since time.Time) boo
 	})
 }
 
+// isSpeaker reports whether the process is one of the last two that have acted as a member.
+func (e *expected) isSpeaker(process string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.speakers[0].process == process || e.speakers[1].process == process
+}
+
 // expectedMembers returns a sample of the members that should be at the peer's address, and the encoded introductions of
 // their peers in this process.
 func (p *peer) expectedMembers() (members []remoteMember, introductions string) {
@@ -145,17 +152,19 @@ func (p *peer) expectedMembers() (members []remoteMember, introductions string) 
 }
 
 // noteIntroductions records that the process at the other end of an incoming stream acts as these members. It skips
-// members that are not known to be in the group of their local peer, unless that peer has no life ID to compare.
+// members that are known to be in another group than their local peer. An empty member counts, because an empty member
+// of another deployment may have joined the group in its place.
 func (in *inbound) noteIntroductions(theirs []introduction) {
 	for _, m := range theirs {
 		own, _ := in.t.members.introduce(m.group)
-		if own.id == "" || m.id == "" || !in.allows(m.id) || (own.life != 0 && own.life != m.life) {
+		bothKnowLife := own.life != 0 && m.life != 0
+		if own.id == "" || m.id == "" || !in.allows(m.id) || (bothKnowLife && own.life != m.life) {
 			continue
 		}
 		if p := in.peerOf(in.t, remoteMember{m.group, m.id}); p != nil {
 			in.speaksFor = p
 			p.expected.noteSpeaker(in.process, m.id)
-			if own.life != 0 {
+			if bothKnowLife {
 				p.expected.confirm(remoteMember{m.group, m.id})
 			}
 		}

@@ -3,6 +3,7 @@ package mesh
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -19,8 +20,8 @@ func (t *Transport) ServeCall(ctx context.Context, r *Remote, wire []byte,
 	if !r.allows(req.From) {
 		return fmt.Errorf("%w: it does not name %s", ErrIdentity, req.From)
 	}
-	if p := r.peerOf(t, remoteMember{req.Group, req.From}); p != nil && r.process != "" {
-		p.expected.noteSpeaker(r.process, req.From)
+	if err := t.checkCaller(r, &req); err != nil {
+		return err
 	}
 	if !t.enter() {
 		return fmt.Errorf("%w: the peer is shutting down", transport.ErrNoMember)
@@ -43,4 +44,25 @@ func (t *Transport) ServeCall(ctx context.Context, r *Remote, wire []byte,
 		}
 		return send(ctx, reply, release)
 	})
+}
+
+// checkCaller records that the remote process acts as the request's sender, or refuses the request.
+//
+// An admin request has no life ID, so a leader would also make a change for a member of another deployment. Therefore
+// the request is refused if its process is unknown, while another process acts as the sender. The sender retries, and a
+// restarted member is known as soon as it has a stream.
+func (t *Transport) checkCaller(r *Remote, req *transport.Request) error {
+	p := r.peerOf(t, remoteMember{req.Group, req.From})
+	if p == nil || r.process == "" {
+		return nil
+	}
+	if req.Kind == transport.AdminRequest && !p.expected.isSpeaker(r.process) {
+		own, _ := t.members.introduce(req.Group)
+		if own.life != 0 && p.expected.hasRival(r.process, req.From, time.Now().Add(-t.o.Times.Silence)) {
+			return fmt.Errorf("%w: the request has reached a group whose %s is another process; check that the address "+
+				"does not lead to another deployment", transport.ErrNoMember, req.From)
+		}
+	}
+	p.expected.noteSpeaker(r.process, req.From)
+	return nil
 }

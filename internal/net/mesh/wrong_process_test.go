@@ -285,6 +285,44 @@ func TestFaultsOfOtherGroupsLeaveTheConnectionsAlone(t *testing.T) {
 	}
 }
 
+// Two Hosts share only groups with a learner. n1 writes to a group that has stopped on n2, while their other groups sleep.
+func TestMissingLearnerIsNoProblemOfSleepingGroups(t *testing.T) {
+	slow.Test(t)
+	bubble.Run(t, carriers[0].name, func(t *testing.T) {
+		s := newSite(t, siteOptions{via: carriers[0], advertise: "configured", hosts: true})
+		all := s.deploy("own")
+		start := func(group raft.GroupID, voter, learner *process) {
+			for _, p := range []*process{voter, learner} {
+				n, err := p.host.Start(node.Options{Group: group, Peers: []raft.Peer{voter.Peer}, Learners: []raft.Peer{learner.Peer},
+					StateMachine: stateless{}, Bootstrap: node.BootstrapIfEmpty})
+				require.NoError(t, err)
+				p.nodes = append(p.nodes, n)
+			}
+			time.Sleep(20 * time.Second)
+		}
+		start("busy", all[0], all[1])
+		start("follows", all[1], all[0])
+		start("leads", all[0], all[1])
+		write := func() {
+			for range 10 {
+				_, err := all[0].nodes[0].Apply(t.Context(), []byte("x"))
+				require.NoError(t, err)
+				time.Sleep(time.Second)
+			}
+		}
+		write()
+
+		require.NoError(t, all[1].nodes[0].Stop(t.Context()))
+		write()
+
+		require.ErrorContains(t, all[0].transport.PeerError(all[1].Addr), "does not run n2 of group busy")
+		for _, n := range all[0].nodes[1:] {
+			require.True(t, n.Status().Sleeping)
+			require.Empty(t, n.Health().Problems)
+		}
+	})
+}
+
 // A deployment starts for the first time while all its names lead to an older one.
 func TestNewGroupOutlastsWrongNames(t *testing.T) {
 	slow.Test(t)
@@ -358,6 +396,61 @@ func TestSecondGroupAtTheRightAddressIsStoppedAtOnce(t *testing.T) {
 			time.Sleep(time.Second)
 			require.NotEmpty(t, p.nodes[0].Status().MismatchedPeers)
 			require.NotEqual(t, node.Leader, p.nodes[0].Status().Role)
+		})
+	}
+}
+
+// The streams lead to the right leader, but a new connection for a forwarded change leads to the other deployment's leader.
+func TestChangeDoesNotTakeEffectInAnotherDeployment(t *testing.T) {
+	slow.Test(t)
+	for i, via := range carriers {
+		bubble.Run(t, via.name, func(t *testing.T) {
+			s := newSite(t, siteOptions{via: via, advertise: "private", hosts: i == 0})
+			own, other := s.deploy("own", "a"), s.deploy("other", "a")
+			for _, all := range [][]*process{own, other} {
+				_, err := all[0].nodes[0].TransferLeadership(t.Context(), "n1")
+				require.NoError(t, err)
+			}
+			require.NoError(t, writeEverywhere(append(own, other...), recoveryTime))
+			time.Sleep(2 * time.Second)
+			s.setNames(func(_, to *process) *process { return other[to.ID[1]-'1'] })
+			time.AfterFunc(5*time.Second, func() { s.setNames(nil) })
+
+			require.NoError(t, retry(t.Context(), func() error {
+				_, err := own[1].nodes[0].ChangePeers(t.Context(), node.Remove("n3"))
+				return err
+			}))
+
+			require.Len(t, other[0].nodes[0].Status().Configuration.Voters, 3)
+			require.Len(t, own[0].nodes[0].Status().Configuration.Voters, 2)
+		})
+	}
+}
+
+// A member gets an empty disk while its name leads to an empty member of another deployment, which joins in its place.
+func TestEmptyMemberDisplacesAnAdoptedStranger(t *testing.T) {
+	slow.Test(t)
+	for i, via := range carriers {
+		bubble.Run(t, via.name, func(t *testing.T) {
+			s := newSite(t, siteOptions{via: via, advertise: "private", hosts: i == 0})
+			r := nameRun{site: s, own: s.deploy("own", "a")}
+			_, p := r.roles()
+			stranger := s.newProcess(raft.Peer{ID: p.ID, Addr: "other.raft.test:7000"}, p.peers, p.groups)
+			stranger.start()
+			s.setNames(func(_, to *process) *process {
+				if to == p {
+					return stranger
+				}
+				return to
+			})
+			p.stop()
+			require.NoError(t, writeEverywhere([]*process{stranger}, recoveryTime))
+			p.dir = t.TempDir()
+			p.start()
+
+			s.setNames(nil)
+
+			require.NoError(t, writeEverywhere(r.own, recoveryTime))
 		})
 	}
 }
