@@ -275,6 +275,20 @@ func TestLeaderThatWasGivenUpKeepsItsLog(t *testing.T) {
 	require.Equal(t, []string{"x", "old"}, b.commands())
 }
 
+func TestAddingAMemberThatWasGivenUpNamesTheRecovery(t *testing.T) {
+	c := recovered(t, 1, "a", "b", "c")
+	c.startAll("b", "c")
+	c.pass(10 * testElection)
+	a := c.member("a")
+
+	id := a.change(edit(message.EditAdd, "b"))
+	c.pass(12 * testElection)
+
+	r, _ := a.outcome(id)
+	require.ErrorIs(t, r.Err, raft.ErrCatchUp)
+	require.ErrorContains(t, r.Err, "because the group was recovered without it")
+}
+
 func TestMinorityThatWasGivenUpCanBeAddedAgain(t *testing.T) {
 	c := recovered(t, 1, "a", "b", "c")
 	c.startAll("b")
