@@ -1,10 +1,12 @@
 package rafttest_test
 
 import (
+	"bufio"
 	"context"
 	cryptorand "crypto/rand"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -232,6 +234,143 @@ func TestFrozenTimeEndsTheTest(t *testing.T) {
 
 	require.Error(t, err)
 	require.Regexp(t, `(?s)^panic: rafttest: a state machine has waited for a mutex.*\(\*locking\)\.Apply`, string(out))
+}
+
+func TestMutexMayBeHeldOutsideTheTest(t *testing.T) {
+	slow.Test(t)
+	if os.Getenv(childVariable) != "" {
+		var fixture sync.Mutex
+		fixture.Lock()
+		go func() {
+			defer fixture.Unlock()
+			_, _ = io.Copy(io.Discard, os.Stdin)
+		}()
+		bubble.Test(t, func(t *testing.T) {
+			rafttest.New(t, 1, func() fsm.StateMachine {
+				fixture.Lock()
+				defer fixture.Unlock()
+				return newTally()
+			})
+		})
+		return
+	}
+	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=2m")
+	child.Env = append(os.Environ(), childVariable+"=1")
+	unlock, err := child.StdinPipe()
+	require.NoError(t, err)
+	stderr, err := child.StderrPipe()
+	require.NoError(t, err)
+	require.NoError(t, child.Start())
+
+	report, _ := bufio.NewReader(stderr).ReadString('\n')
+	require.NoError(t, unlock.Close())
+	rest, _ := io.ReadAll(stderr)
+
+	require.NoError(t, child.Wait(), "%s%s", report, rest)
+	require.Contains(t, report, "a state machine has waited for a mutex")
+}
+
+// sleepy sleeps before each command.
+type sleepy struct{ *locking }
+
+func (s sleepy) Apply(e raft.Entry) any {
+	time.Sleep(time.Millisecond)
+	return s.locking.Apply(e)
+}
+
+// unlocked releases the lock before its Saver has read the state.
+type unlocked struct{ sleepy }
+
+func (u unlocked) Snapshot() (fsm.Saver, error) { return u, nil }
+func (unlocked) Release()                       {}
+
+func TestSaverWaitsForAnApplyThatSleeps(t *testing.T) {
+	correct := func() fsm.StateMachine {
+		return sleepy{newLocking(func(fsm.SnapshotWriter) error { return nil })().(*locking)}
+	}
+	test := func(g *rafttest.Group) {
+		apply(g, "ann bob")
+		g.SameState()
+	}
+
+	_, message := testGroup(t, 1, correct, test)
+	require.Empty(t, message)
+
+	_, message = testGroup(t, 1, func() fsm.StateMachine { return unlocked{correct().(sleepy)} }, test)
+	require.Contains(t, message, "The Saver writes while Apply continues")
+}
+
+// ballot names a candidate by the index of the entry that has nominated it, and panics at a vote for another index.
+type ballot struct{ tally }
+
+func (b *ballot) Apply(e raft.Entry) any {
+	if string(e.Data) == "nominate" {
+		e.Data = fmt.Append(nil, e.Index)
+	} else if b.votes[string(e.Data)] == 0 {
+		panic("no such candidate")
+	}
+	b.tally.Apply(e)
+	return string(e.Data)
+}
+
+func TestCommandMayNameAnEntryByItsIndex(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := rafttest.New(t, 1, func() fsm.StateMachine { return &ballot{*newTally().(*tally)} })
+		apply(g, g.Apply([]byte("nominate")).(string))
+		g.SameState()
+	})
+}
+
+// nilWhenEmpty has no map after it has restored an empty state.
+type nilWhenEmpty struct{ tally }
+
+func (n *nilWhenEmpty) Restore(r fsm.SnapshotReader) error {
+	err := n.tally.Restore(r)
+	if len(n.votes) == 0 {
+		n.votes = nil
+	}
+	return err
+}
+
+func TestPanicAfterAnEmptySnapshotIsFound(t *testing.T) {
+	_, message := testGroup(t, 1, func() fsm.StateMachine { return &nilWhenEmpty{*newTally().(*tally)} }, func(g *rafttest.Group) {
+		apply(g, strings.Repeat("ann ", 30))
+		g.SameState()
+	})
+	require.Contains(t, message, "assignment to entry in nil map")
+}
+
+// reformatted begins its snapshot with a version, and ignores a snapshot that has none.
+type reformatted struct{ tally }
+
+func (f *reformatted) Snapshot() (fsm.Saver, error) {
+	s, err := f.tally.Snapshot()
+	return append(fsm.Bytes("2"), s.(fsm.Bytes)...), err
+}
+
+func (f *reformatted) Restore(r fsm.SnapshotReader) error {
+	var format [1]byte
+	if _, err := r.Read(format[:]); err != nil || format[0] != '2' {
+		return err
+	}
+	return f.tally.Restore(r)
+}
+
+func TestAnotherReleaseIsNamedAsACause(t *testing.T) {
+	release := newTally
+	_, message := testGroup(t, 1, func() fsm.StateMachine { return release() }, func(g *rafttest.Group) {
+		apply(g, "ann")
+		_, _ = g.Node(g.Leader()).Snapshot(context.Background())
+		release = func() fsm.StateMachine { return &reformatted{*newTally().(*tally)} }
+		g.Restart("n1")
+		g.SameState()
+	}, rafttest.WithState(func(m fsm.StateMachine) any {
+		if f, isLater := m.(*reformatted); isLater {
+			return f.votes
+		}
+		return m.(*tally).votes
+	}))
+	require.Contains(t, message, "each restores the other's snapshot")
 }
 
 func TestFilesThatAMemberRefusesAreFound(t *testing.T) {

@@ -23,11 +23,11 @@ func (c *checker) digestsDiffer(first *replayRun) string {
 		}
 		want := digestOf(pinDigest(early.machine))
 		twin, afterRestore := digestOf(pinDigest(late.machine)), digestOf(pinDigest(restored.machine))
-		held := pinDigest(late.machine)
 		done = append(snapshotPoints, len(c.log))[i+1]
-		c.applyDuring(held, late, cut, done, len(c.log))
-		later := digestOf(held)
 		c.apply(early, cut, done, 1)
+		held := pinDigest(late.machine)
+		c.applyDuring(held, late, early, cut, done, len(c.log))
+		later := digestOf(held)
 		for _, other := range []struct {
 			digest       *content
 			what, advice string

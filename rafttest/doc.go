@@ -37,6 +37,7 @@
 // Only the goroutine of the test may call the methods of a [Group]. As always in a bubble of
 // [testing/synctest], don't hold a mutex while you wait for something: time stands still as long as
 // a goroutine waits for a mutex. If a state machine waits like that for five seconds of real time,
-// for instance because it has forgotten to unlock the mutex, the test binary panics, and names the line.
+// for instance because it has forgotten to unlock the mutex, rafttest prints the line. It also ends the
+// test binary with a panic, unless a goroutine outside the test could still unlock the mutex.
 // A Saver may hold a lock or a read transaction until its Release, but must not sleep meanwhile.
 package rafttest

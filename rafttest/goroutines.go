@@ -2,6 +2,7 @@ package rafttest
 
 import (
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -81,12 +82,12 @@ func waitingMethod() string {
 	return ""
 }
 
-// frozenSeconds is for how many seconds of real time a bubble must stand still before the watchdog ends the process.
-// That leaves time for a goroutine outside the bubble to unlock the mutex.
+// frozenSeconds is for how many seconds of real time a bubble must stand still before the watchdog reports it.
 const frozenSeconds = 5
 
 // watchdog ends the process if a state machine waits for a mutex that is never unlocked, or only at a later virtual time.
-// Nothing can interrupt that wait, so the test can't fail in the usual way.
+// Nothing can interrupt that wait, so the test can't fail in the usual way. While a goroutine outside the bubble may still
+// unlock the mutex, as a parallel test that runs a shared sync.Once does, the watchdog only prints its report.
 //
 // The watchdog needs the real clock, so its timer is started with the package. It keeps no goroutine, which a test for
 // leaks would report.
@@ -103,34 +104,48 @@ var _ = time.AfterFunc(time.Second, func() { watch(0, 0) })
 // watch is one round of the watchdog. The arguments are watchdog.calls at the previous round, and the number of rounds in
 // a row that have found a frozen bubble.
 func watch(callsBefore int64, frozenFor int) {
-	calls, stack := watchdog.calls.Load(), ""
+	calls := watchdog.calls.Load()
+	var others []goroutine
 	if watchdog.tests.Load() > 0 && calls == callsBefore {
-		stack = frozenCall(goroutines())
+		others = goroutines()[1:]
 	}
+	stacks := frozenCalls(others)
 	frozenFor++
-	if stack == "" {
+	if stacks == "" {
 		frozenFor = 0
 	}
-	if frozenFor == frozenSeconds {
-		panic(fmt.Sprintf("rafttest: a state machine has waited for a mutex for %d seconds, and virtual time stands still "+
-			"meanwhile. Either the mutex is never unlocked, or its holder waits for time to pass. Don't sleep, or wait for a "+
-			"timer or the node, while holding a mutex. A Saver holds its locks and its read transaction until Release\n\n%s",
-			frozenSeconds, stack))
+	report := fmt.Sprintf("rafttest: a state machine has waited for a mutex for %d seconds, and virtual time stands still "+
+		"meanwhile. The mutex is never unlocked, or its holder locks it again, or waits for time to pass. Don't sleep, or "+
+		"wait for a timer or the node, while holding a mutex. A Saver holds its locks and its read transaction until Release",
+		frozenFor)
+	switch {
+	case frozenFor >= frozenSeconds && !slices.ContainsFunc(others, goroutine.mayUnlock):
+		panic(report + stacks)
+	case frozenFor == frozenSeconds:
+		fmt.Fprintln(os.Stderr, report+"\nThe test goes on waiting, because a goroutine outside it may hold the mutex"+stacks)
 	}
 	time.AfterFunc(time.Second, func() { watch(calls, frozenFor) })
 }
 
-// frozenCall looks for a call from this package that waits for a mutex, in a bubble where no goroutine can go on. It
-// returns the stack of that call, or "".
-func frozenCall(all []goroutine) string {
+// mayUnlock reports whether the goroutine may unlock a mutex while all others stand still. One that waits in package sync
+// or for another test can't.
+func (g goroutine) mayUnlock() bool {
+	_, calls, _ := strings.Cut(g.stack, "\n")
+	waitsForTest := strings.HasPrefix(g.state, "chan receive") && strings.HasPrefix(calls, "testing.")
+	return g.mayGoOn() && !strings.HasPrefix(g.state, "sync.") && !waitsForTest
+}
+
+// frozenCalls returns the stacks of the calls from this package that wait for a mutex, in a bubble where no goroutine can
+// go on. It returns "" if there are none.
+func frozenCalls(all []goroutine) (stacks string) {
 	alive := map[string]bool{"": true}
 	for _, g := range all {
 		alive[g.bubble] = alive[g.bubble] || g.mayGoOn()
 	}
 	for _, g := range all {
-		if !alive[g.bubble] && g.waitsForMutex() && strings.Contains(g.stack, "/rafttest.(*") {
-			return g.stack
+		if !alive[g.bubble] && g.waitsForMutex() && strings.Contains(g.stack, "/rafttest.") {
+			stacks += "\n\n" + g.stack
 		}
 	}
-	return ""
+	return stacks
 }

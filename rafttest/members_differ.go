@@ -55,7 +55,8 @@ func (c *checker) causeOfDifference(first *replayRun) string {
 		}
 	}
 	return "No replay of the log shows that, so look for what only a member has: a change of the state in OnLeaderStart, " +
-		"in a query or by the test, a value such as the member's ID, or a variable that members share"
+		"in a query or by the test, a value such as the member's ID, or a variable that members share. If the test runs " +
+		"two releases of the state machine, check that both apply a command alike, and that each restores the other's snapshot"
 }
 
 // dependsOnPauses reports whether the state machine reads the clock. It moves the log's times into the present, and

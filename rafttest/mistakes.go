@@ -194,13 +194,13 @@ func (c *checker) changesWhileSaving(first *replayRun) string {
 			return fmt.Sprintf("no snapshot can be taken at %s: %v", c.event(cut-1), err)
 		}
 		c.saved[cut] = now
+		c.apply(early, cut, done, 1)
 		held, err := pin(late.machine)
 		if err != nil {
 			return fmt.Sprintf("no snapshot can be taken at %s: %v", c.event(cut-1), err)
 		}
-		c.applyDuring(held, late, cut, done, 1)
+		c.applyDuring(held, late, early, cut, done, 1)
 		later, err := held.write()
-		c.apply(early, cut, done, 1)
 		if err != nil {
 			return fmt.Sprintf("the snapshot at %s can't be saved while later entries are applied: %v",
 				c.event(cut-1), err)
@@ -309,6 +309,10 @@ func (c *checker) keepsState(*replayRun) string {
 		c.apply(t, 0, 1, 1)
 		if s, err := save(t.machine); err == nil {
 			c.saved[1], cuts = s, slices.Insert(cuts, 0, 1)
+			// Restore may leave a map of an empty state nil. Let the log show that panic, because goOnDifferently ignores it.
+			if t = c.begin(); c.restore(t.machine, 1, s) == nil {
+				c.apply(t, 1, len(c.log), 1)
+			}
 		}
 	}
 	for _, cut := range cuts {
@@ -342,16 +346,32 @@ func (c *checker) keepsState(*replayRun) string {
 
 // goOnDifferently describes how two state machines differ, now or after they have applied c.log. It returns "" if
 // they don't.
-func (c *checker) goOnDifferently(a, b *replayRun) string {
-	a.state, b.state = c.stateOf(a.machine), c.stateOf(b.machine)
-	if a.state != b.state {
-		return stateDifference(a, b)
+func (c *checker) goOnDifferently(fresh, used *replayRun) string {
+	fresh.state, used.state = c.stateOf(fresh.machine), c.stateOf(used.machine)
+	if fresh.state != used.state {
+		return stateDifference(fresh, used)
 	}
-	for _, t := range []*replayRun{a, b} {
-		c.apply(t, 0, len(c.log), 1)
-		t.state = c.stateOf(t.machine)
+	// The commands have other indexes and times than in the test. One that names an earlier entry by its index then
+	// names something that never existed, and a state machine may panic for that.
+	if c.panicOfReplay(fresh) != "" {
+		return ""
 	}
-	return c.differ(a, b, 0)
+	if p := c.panicOfReplay(used); p != "" {
+		return "only the used one panics at " + p
+	}
+	return c.differ(fresh, used, 0)
+}
+
+// panicOfReplay applies c.log to t, and records the state. It describes a panic of the state machine, or returns "".
+func (c *checker) panicOfReplay(t *replayRun) (description string) {
+	defer func() {
+		if r := recover(); r != nil {
+			description = fmt.Sprintf("%s: %v", c.event(int(c.at.Load())), r)
+		}
+	}()
+	c.apply(t, 0, len(c.log), 1)
+	t.state = c.stateOf(t.machine)
+	return ""
 }
 
 // differsBeforeRepeats describes how the restored state machine t differs from a replay of the log, or returns "". Call

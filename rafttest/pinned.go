@@ -33,9 +33,9 @@ var realTicks = time.NewTicker(time.Millisecond)
 // in C waits for its locks in a way that looks like work.
 const maxTicks = 1000
 
-// during runs call, which calls the state machine. If that call can't go on, during writes the Saver meanwhile. The
-// receiver may be nil.
-func (p *pinned) during(call func()) {
+// during runs call, which calls the state machine. If that call can't go on, during writes the Saver meanwhile. sleep
+// is how much virtual time the call is known to take by itself. The receiver may be nil.
+func (p *pinned) during(sleep time.Duration, call func()) {
 	if p == nil || p.released {
 		call()
 		return
@@ -48,7 +48,7 @@ func (p *pinned) during(call func()) {
 				p.err = fmt.Errorf("the Saver panics: %v\n%s", r, debug.Stack())
 			}
 		}()
-		if stalls(returned) {
+		if stalls(returned, sleep) {
 			_, _ = p.write() // a later call returns the outcome
 		}
 	})
@@ -58,8 +58,9 @@ func (p *pinned) during(call func()) {
 }
 
 // stalls waits until returned is closed, and then returns false. It returns true as soon as all other goroutines of the
-// bubble are blocked. Virtual time stands still meanwhile, so a call that sleeps counts as blocked too.
-func stalls(returned <-chan struct{}) bool {
+// bubble are blocked. Virtual time stands still meanwhile, except for the given sleep of the call. Sleeping any longer
+// would never end if the call then waited for a mutex that the Saver holds.
+func stalls(returned <-chan struct{}, sleep time.Duration) bool {
 	for ticks, nextLook := 1, 2; ticks < maxTicks; ticks++ {
 		select {
 		case <-returned:
@@ -67,11 +68,22 @@ func stalls(returned <-chan struct{}) bool {
 		case <-realTicks.C:
 		}
 		// A stack dump takes about a millisecond, so look less and less often.
-		if ticks == nextLook {
-			nextLook *= 2
-			if !slices.ContainsFunc(othersInBubble(), goroutine.mayGoOn) {
-				break
-			}
+		if ticks < nextLook {
+			continue
+		}
+		nextLook *= 2
+		others := othersInBubble()
+		if slices.ContainsFunc(others, goroutine.mayGoOn) {
+			continue
+		}
+		if sleep == 0 || slices.ContainsFunc(others, goroutine.waitsForMutex) {
+			break
+		}
+		select {
+		case <-returned:
+			return false
+		case <-time.After(sleep):
+			return stalls(returned, 0)
 		}
 	}
 	select {
@@ -99,8 +111,14 @@ func (p *pinned) release() {
 	}
 }
 
-// applyDuring is like [checker.apply], for a state machine that has a Saver which is not written yet.
-func (c *checker) applyDuring(p *pinned, t *replayRun, from, to, size int) {
+// applyDuring is like [checker.apply], for a state machine that has a Saver which is not written yet. twin must
+// have applied these entries one by one.
+func (c *checker) applyDuring(p *pinned, t, twin *replayRun, from, to, size int) {
+	if _, batches := t.machine.(fsm.BatchApplier); !batches {
+		size = 1
+	}
+	// Each call that sleeps costs a stack dump, so the Saver waits only for the first ones.
+	sleepsLeft := 32
 	isApplied := false
 	defer func() {
 		if !isApplied {
@@ -108,7 +126,12 @@ func (c *checker) applyDuring(p *pinned, t *replayRun, from, to, size int) {
 		}
 	}()
 	for i := from; i < to; i += size {
-		p.during(func() { c.apply(t, i, min(i+size, to), size) })
+		var sleep time.Duration
+		if size == 1 && twin.slept[i] > 0 && twin.slept[i] == c.reference.slept[i] && sleepsLeft > 0 {
+			sleep = twin.slept[i]
+			sleepsLeft--
+		}
+		p.during(sleep, func() { c.apply(t, i, min(i+size, to), size) })
 	}
 	isApplied = true
 }

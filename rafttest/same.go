@@ -21,6 +21,9 @@ import (
 // must change nothing, and must return the same answers after a restore. [WithSessions] describes further checks of
 // results, and [WithStrictChecks] the warnings that SameState logs.
 //
+// Once the group has restored a backup, the log no longer gives its state, and SameState only compares the members. So
+// call it before the restore too.
+//
 // After the test has ended, the virtual clock is advanced by decades, and the log is replayed once more. That is
 // skipped if other goroutines remain in the synctest bubble.
 func (g *Group) SameState() {

@@ -68,7 +68,7 @@ func (m *simulated) do(what string, f func() error) {
 	}()
 	watchdog.calls.Add(1)
 	var err error
-	m.pinned.during(func() { err = f() })
+	m.pinned.during(0, func() { err = f() })
 	returned = true
 	if err != nil {
 		m.fail("%s: %v", what, err)

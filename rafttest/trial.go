@@ -100,6 +100,8 @@ type replayRun struct {
 	results []string
 	// values contains the result of each log entry, exactly as the state machine returned it.
 	values []any
+	// slept contains the virtual time that the call for each log entry has taken.
+	slept []time.Duration
 	// state is the final state of the state machine, as a string for comparisons.
 	state string
 }
@@ -180,7 +182,7 @@ func (c *checker) begin() *replayRun {
 
 func (c *checker) newRun(m fsm.StateMachine) *replayRun {
 	return &replayRun{machine: m, begun: c.stateOf(m),
-		results: make([]string, len(c.log)), values: make([]any, len(c.log))}
+		results: make([]string, len(c.log)), values: make([]any, len(c.log)), slept: make([]time.Duration, len(c.log))}
 }
 
 // replay applies the whole log to a new state machine. An [fsm.BatchApplier] gets batches of up to size commands.
@@ -204,6 +206,7 @@ func (c *checker) apply(t *replayRun, from, to, size int) {
 	for i := from; i < to; i++ {
 		c.at.Store(int64(i))
 		c.progress()
+		begun := time.Now()
 		switch e := c.log[i]; {
 		case e.Kind == raft.EntryConfiguration:
 			configure(t.machine, e.configuration)
@@ -219,6 +222,7 @@ func (c *checker) apply(t *replayRun, from, to, size int) {
 			t.given = append(t.given, e.Entry)
 			c.recordResult(t, i, t.machine.Apply(e.Entry))
 		}
+		t.slept[i] = time.Since(begun)
 	}
 }
 
