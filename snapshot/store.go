@@ -68,7 +68,7 @@ type Writer interface {
 	// content must not change afterwards, but the file may be replaced or removed. Don't add a file
 	// whose own sync has failed, because what can be read from it may not be on the disk.
 	//
-	// The name is a relative path with slashes, of at most 255 bytes of valid UTF-8, without empty parts, "." and
+	// The name is a relative path with slashes, of at most 255 bytes, without empty parts, "." and
 	// "..", parts that end with a dot or space, backslashes, colons and control characters.
 	AddFile(name, path string) error
 	// AddSessions adds the group's encoded client sessions, up to 64 MiB. It is called at most once. The state
@@ -120,11 +120,11 @@ type Installation interface {
 	Bytes() int64
 	// Done reports whether all content is stored locally.
 	Done() bool
-	// Commit publishes the snapshot once it is Done. It is then durable. An error fails the
-	// installation.
+	// Commit publishes the snapshot once it is Done. It is then durable. An error fails the installation. Success should
+	// end the installation, because a member calls Close afterwards only if the next Install fails with raft.ErrBusy.
 	Commit() (raft.SnapshotMeta, error)
 	// Close ends the installation. A later installation resumes with the chunks received so far, unless a write or
-	// sync has failed. Close is also called after Commit, and must then leave the snapshot as it is.
+	// sync has failed.
 	Close() error
 }
 

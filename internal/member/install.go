@@ -155,14 +155,14 @@ func (i *Install) Replied(now time.Duration, r InstallRequest, reply []byte, err
 	}
 }
 
-// Published reports the outcome of [InstallPublish]. Success ends the install, and the host must then call [Install.Close].
+// Published reports the outcome of [InstallPublish]. Success ends the install.
 func (i *Install) Published(now time.Duration, err error) {
 	i.busy = false
 	if err != nil {
 		i.fail(now, err)
 		return
 	}
-	i.over, i.gonePause = true, 0
+	i.installation, i.over, i.gonePause = nil, true, 0
 }
 
 // fail closes the installation and backs off. The next installation resumes from the chunks that are on disk.
@@ -197,8 +197,7 @@ func (i *Install) Err() error { return i.err }
 // Stuck reports whether requests have failed for so long that Err should be logged.
 func (i *Install) Stuck() bool { return i.requestPause >= lastInstallPause }
 
-// Close closes the installation, even a published one, because a store may refuse the next until then. The chunks of an
-// unfinished install are kept on disk for the next install.
+// Close aborts the install. The chunks on disk are kept for the next install.
 func (i *Install) Close() error {
 	i.over = true
 	if i.installation == nil {

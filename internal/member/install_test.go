@@ -138,14 +138,3 @@ func TestInstallPausesLongerEachTimeASnapshotIsGone(t *testing.T) {
 	i.Published(0, nil)
 	require.Zero(t, NewInstall(raft.SnapshotMeta{}, i).gonePause, "a success resets it")
 }
-
-func TestPublishedInstallationIsClosed(t *testing.T) {
-	r := newChunks(0)
-	i := openInstall(t, r)
-	requireStep(t, i, 0, InstallPublish)
-	i.Published(0, nil)
-
-	require.NoError(t, i.Close())
-
-	require.True(t, r.closed)
-}

@@ -19,6 +19,8 @@ type installer struct {
 	task
 	limit *limiter        // limits the received bytes per second
 	last  *member.Install // the current or the previous install, if any
+	// committed is a custom store's last successful installation, until that store opens the next one.
+	committed snapshot.Installation
 
 	mu sync.Mutex
 	// next is the pending request, or nil. It is a pointer because it is large, and most replicas of a Host have none.
@@ -173,7 +175,7 @@ func (i *install) advance(ctx context.Context) (over bool) {
 		step, request := i.machine.Next(s.o.Now())
 		switch step {
 		case member.InstallOpen:
-			in, err := s.o.Store.Install(i.meta)
+			in, err := s.openInstallation(i.meta)
 			if err == nil {
 				i.opened(in)
 			}
@@ -186,6 +188,10 @@ func (i *install) advance(ctx context.Context) (over bool) {
 			i.machine.Published(s.o.Now(), err)
 			i.warn(err)
 			if err == nil {
+				// An installation of package snapshot has ended, and would only keep this install's buffers in memory.
+				if in := *i.onDisk.Load(); isCustom(in) {
+					s.installer.committed = in
+				}
 				return true
 			}
 		case member.InstallGone:
@@ -196,6 +202,29 @@ func (i *install) advance(ctx context.Context) (over bool) {
 		}
 	}
 	return true
+}
+
+// openInstallation calls the store's Install. If the store is still busy with a committed installation, openInstallation closes
+// that one and tries again. No other store gets Close after Commit, because a store may release its lock in both methods.
+func (s *Snapshotter) openInstallation(meta raft.SnapshotMeta) (snapshot.Installation, error) {
+	in, err := s.o.Store.Install(meta)
+	if committed := s.installer.committed; committed != nil && errors.Is(err, raft.ErrBusy) {
+		s.installer.committed = nil
+		if err := committed.Close(); err != nil {
+			return nil, err
+		}
+		return s.o.Store.Install(meta)
+	}
+	if err == nil {
+		s.installer.committed = nil
+	}
+	return in, err
+}
+
+// isCustom reports whether the program has implemented or wrapped an installation.
+func isCustom(in snapshot.Installation) bool {
+	_, isBuiltIn := in.(overlappable)
+	return !isBuiltIn
 }
 
 // opened prepares the store's handle for use, and lets [install.report] read its progress.
@@ -209,7 +238,11 @@ func (i *install) opened(in snapshot.Installation) {
 // publish commits the installed snapshot to the store, and passes it to the member's loop.
 func (i *install) publish() error {
 	s := i.snapshotter
-	meta, err := (*i.onDisk.Load()).Commit()
+	in := *i.onDisk.Load()
+	// A custom Commit may upload the snapshot, and that of contrib/hashicorp restores the state.
+	i.watch.SetUncounted(isCustom(in))
+	defer i.watch.SetUncounted(false)
+	meta, err := in.Commit()
 	if err != nil {
 		return err
 	}

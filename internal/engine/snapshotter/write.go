@@ -124,8 +124,7 @@ func (s *Snapshotter) fill(w snapshot.Writer, cut *apply.Cut, p *pace) error {
 	if counted, ok := w.(countable); ok {
 		counted.Count(&watch.moved)
 	} else {
-		watch.SetUncounted(true)
-		defer watch.SetUncounted(false)
+		watch.SetUncounted(true) // for the rest of the save, because Commit may do most of the work
 	}
 	if store, ok := w.(overlappable); ok {
 		store.Overlap(s.newSHA256, s.o.Shared.logIsIdle)
