@@ -133,7 +133,8 @@ func (e *Error) describeOutcome() string {
 		// A retry with a new key is not safe either, because it may apply the request twice.
 		return "not appended, and a retry fails again"
 	case e.Outcome == NotAppended && errors.Is(e.Err, ErrTooLarge):
-		return "not appended, and a retry fails again"
+		// A retry would be safe, but could not succeed.
+		return "not appended"
 	}
 	return e.Outcome.String()
 }

@@ -67,7 +67,7 @@ func TestErrorTexts(t *testing.T) {
 		"raft: apply: " + raft.ErrKeyReused.Error() + "; not appended, and a retry fails again": {
 			Op: "apply", Outcome: raft.NotAppended, Err: fmt.Errorf("%w", raft.ErrKeyReused),
 		},
-		"raft: apply: too large; not appended, and a retry fails again": {
+		"raft: apply: too large; not appended": {
 			Op: "apply", Outcome: raft.NotAppended, Err: raft.ErrTooLarge,
 		},
 		"raft: read in group g: no leader known": {Op: "read", Group: "g", Err: raft.ErrNoLeader},
