@@ -89,7 +89,7 @@ need_race_detector() {
 }
 
 # These packages gain nothing from the race detector: they have no goroutines, or only in long tests that it does not run.
-unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|catalogue|compat|deploy|kubernetes|systems|tenants|protections))'
+unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|catalogue|compat|deploy|kubernetes|systems|tenants|options|protections))'
 
 # The tests named TestLong... that run under the race detector. The others would take too long there.
 raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate
@@ -138,6 +138,7 @@ longest=(
     './test/tidy TestLongFirstChange'                                    # TestSeeds and TestMutants, without the page
     './test/internal/history TestLongCrashes'                            # TestLongMoveOutlivesTheLeaderOfTheDirectory
     './test/internal/history TestLongHistories'                          # TestHistories
+    './test/options TestLongEachValue'                                   # TestExtremeValues
     './test/tenants TestLongEveryProcessIsEmptiedInTurn'                 # TestLongCluster
     './contrib/sofajraft TestChaos'                                      # TestCrashOfEitherLeader
     './contrib/hashicorp/check TestLongParentPassesWithTheNewestVersion' # the same tests with the oldest version

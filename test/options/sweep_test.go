@@ -131,7 +131,7 @@ func TestExtremeValues(t *testing.T) {
 }
 
 // The scenario must reach the install of a snapshot, or it would prove little about the options for that.
-func TestScenarioInstallsASnapshot(t *testing.T) {
+func TestEachWayInstallsASnapshot(t *testing.T) {
 	slow.Test(t)
 	for _, w := range []way{atStart, inHost} {
 		bubble.Run(t, w.name, func(t *testing.T) {
