@@ -274,7 +274,13 @@ func TestShrinkingBesideWritesAndReads(t *testing.T) {
 				m.append(group, 1+r.IntN(5), r.IntN(20_000))
 			}
 		}
-		require.Less(t, m.used, before, "seed %d", seed)
+		// While a read transaction lasts, bbolt does not reuse the pages that were freed since it began. A reader that the
+		// scheduler delays can so push the moved entries to the end of the file. The store then tries again after a write.
+		for attempt := 0; m.used >= before; attempt++ {
+			require.Less(t, attempt, 10, "the file does not shrink with seed %d", seed)
+			m.append("g", 1, 100)
+			m.idle(shrinkAfter + 30)
+		}
 		m.verify(m.Store)
 		m.verifyImage(contentOf(t, m.path))
 	}
