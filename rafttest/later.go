@@ -13,8 +13,6 @@ type delayedReplay struct {
 	*checker
 	// These two state machines replay the same log: the first at once, and the second after decades of virtual time.
 	soon, late *replayRun
-	// lateAgain replays the log only if late differs from soon, to tell the clock from chance.
-	lateAgain *replayRun
 }
 
 // prepareDelayedReplay sets up a final check, which replays the log after decades of virtual time. Call it once all
@@ -27,7 +25,7 @@ func (c *checker) prepareDelayedReplay() *delayedReplay {
 	// Create the state machines for the replay now, before the test releases resources that their constructor may need.
 	own := newChecker(c.settings, c.log)
 	own.numApplied, own.reference = c.numApplied, c.reference
-	return &delayedReplay{own, own.begin(), own.begin(), own.begin()}
+	return &delayedReplay{own, own.begin(), own.begin()}
 }
 
 func (l *delayedReplay) close() {
@@ -68,10 +66,11 @@ func (l *delayedReplay) finish() string {
 	}
 	passDecades()
 	if l.databases != nil {
-		l.late, l.lateAgain = l.begin(), l.begin()
+		l.late = l.begin()
 	}
 	if d := differ(l.soon, l.late); d != "" {
-		if l.found >= 0 && differ(l.late, l.lateAgain) != "" {
+		// The test has ended, so it may no longer be able to create state machines. Then l.found is negative afterwards.
+		if l.found >= 0 && l.guard(l.rarelyDependsOnChance) != "" && l.found >= 0 {
 			return blameChance(d)
 		}
 		return "the same log gives different results when it is replayed much later, as after a " +

@@ -115,7 +115,7 @@ func (c *checker) dependsOnChance(first *replayRun) string { return c.differsInR
 func (c *checker) rarelyDependsOnChance() string {
 	// A Go map with two keys iterates in the same order seven times out of eight. A long log has more occasions to
 	// show such a mistake, so it needs fewer replays.
-	const mostReplays, enoughEntries = 64, 2000
+	const mostReplays, enoughEntries = 256, 2000
 	return c.differsInReplays(c.replay(1), min(mostReplays, 3+enoughEntries/(len(c.log)+1)))
 }
 
