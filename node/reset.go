@@ -29,8 +29,7 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 // missing from this member's log are lost. If the other members can still form a quorum, the group
 // splits in two until they reach this member; then they stop.
 //
-// Call it on one surviving member only: the one with the longest log. If it is forced on several, any of them may win, and
-// overwrite a longer log.
+// Call it on one surviving member only: the one with the longest log.
 //
 // The argument voters must contain this member, with a priority that lets it lead. The next election waits for all new
 // voters, for up to four election timeouts if one is silent, so name only members that are running and add the others
@@ -106,8 +105,8 @@ const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raf
 //
 // Recover only one directory, the one with the longest log, and start the other survivors unchanged. Compare the last
 // entries that "raftctl dir status" shows, first by term and then by index.
-// If you recover a shorter log, or each survivor as with the peers.json of hashicorp/raft, a longer log may be overwritten,
-// with its acknowledged commands. Its member then logs a warning.
+// If you recover only a shorter log, a longer one is overwritten, with its acknowledged commands. Its member then logs a warning.
+// If you recover each survivor with the same voters, as with the peers.json of hashicorp/raft, the longest log of those that run wins.
 //
 // Recover works only on the default stores. For a member with Options.Store or Options.Snapshots, use [Node.ResetPeers], or
 // "raftctl dir recover", which also opens a bbolt log. Options.Snapshots is no obstacle while the log begins with entry 1.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -129,7 +128,7 @@ func TestSurvivorKeepsWritesThatARecoveryHasDropped(t *testing.T) {
 func TestRestartedSurvivorWarnsOfTheEntriesThatItDrops(t *testing.T) {
 	slow.Test(t)
 	for how, recovered := range map[string][]raft.PeerID{
-		"shorter log": {"n2"}, "shorter log, compacted": {"n2"}, "both logs": {"n4", "n2"}, "longest log": {"n4"},
+		"shorter log": {"n2"}, "shorter log, compacted": {"n2"}, "longest log": {"n4"},
 	} {
 		t.Run(how, func(t *testing.T) {
 			withSurvivors(t, func(t *testing.T, c *cluster, all []raft.Peer, log *logBuffer) {
@@ -153,13 +152,54 @@ func TestRestartedSurvivorWarnsOfTheEntriesThatItDrops(t *testing.T) {
 				kept := c.converge()
 				time.Sleep(electionTimeout)
 
-				// If both were recovered, their random terms decide whose log stays.
 				warnings := 1
-				if slices.Contains(kept, lastWrite) {
+				if how == "longest log" {
+					require.Contains(t, kept, lastWrite)
 					warnings = 0
 				}
 				require.Equal(t, warnings, log.count("has dropped entries"))
 				require.Equal(t, warnings, log.count(fmt.Sprintf("first=%d last=%d", short+1, long)))
+			})
+		})
+	}
+}
+
+// Each recovery draws a random term, which must not decide whose log stays. The logs of n2 and n3 are equal.
+func TestRecoveryOfSeveralSurvivorsKeepsTheLongestLog(t *testing.T) {
+	slow.Test(t)
+	for seed := range uint64(16) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			withSurvivors(t, func(t *testing.T, c *cluster, all []raft.Peer, log *logBuffer) {
+				for _, p := range all {
+					c.stop(p.ID)
+				}
+				voters, recovered, writes := all, all, 10
+				switch seed % 4 {
+				case 1:
+					recovered = all[1:]
+				case 2:
+					voters, recovered = all[1:], all[1:]
+				case 3:
+					voters, recovered, writes = all[:2], all[:2], 5
+				}
+				for _, p := range recovered {
+					_, err := node.Recover(c.dirs[p.ID], voters)
+					require.NoError(t, err)
+				}
+				random := rand.New(rand.NewPCG(seed, 0))
+				for _, i := range random.Perm(len(voters)) {
+					time.Sleep(time.Duration(random.Int64N(int64(electionTimeout))))
+					c.start(voters[i].ID)
+				}
+				began := time.Now()
+
+				c.leader()
+
+				if len(recovered) == len(voters) { // a former learner takes longer to accept a peer as a voter
+					require.Less(t, time.Since(began), 8*electionTimeout, "the patience for longer logs is not used up")
+				}
+				require.Len(t, c.converge(), writes)
+				require.Zero(t, log.count("has dropped entries"))
 			})
 		})
 	}

@@ -31,6 +31,8 @@ type voteFacts struct {
 	// beforeRecovery is the last log entry, not counting one that a forced recovery (ResetPeers) has just appended.
 	// That extra entry must not cost a candidate with a longer log this member's vote.
 	beforeRecovery raft.LogID
+	// countsRecovery is set if both members were just recovered, and the request names the entry of that recovery.
+	countsRecovery bool
 
 	// unknownPeer is set if this member does not accept the candidate as a voter.
 	unknownPeer bool
@@ -87,6 +89,9 @@ const (
 	// goesFirst means that this member is about to campaign itself, and ranks higher than the candidate. To avoid a
 	// split vote, it withholds its pre-vote, but only once per candidate; see fast_failover.go.
 	goesFirst
+	// logUnknown means that the entry of the candidate's forced recovery hides how long its log was. The refusal makes
+	// the candidate ask again without that entry; see forced_recovery.go.
+	logUnknown
 )
 
 func (o objections) has(one objections) bool { return o&one != 0 }
@@ -136,6 +141,9 @@ func (v *voteFacts) byExtensions(r *voteRequest) (no objections) {
 	}
 	if v.better {
 		no |= goesFirst
+	}
+	if v.countsRecovery {
+		no |= logUnknown
 	}
 	return no
 }

@@ -3,6 +3,7 @@ package core
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/ballotbox"
@@ -101,6 +102,9 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 // overwrite the entry. This is safe: the entry's term had no leader, so it can be committed only together with a later
 // entry (§5.4.2).
 //
+// The same holds if several survivors were recovered, as users of other libraries are used to doing. Otherwise their
+// random terms would decide whose log stays. Each refuses the others' pre-votes until they ignore their entries too.
+//
 // Possibly nobody wins, for instance because voters have lost their disks. So the first refused pre-vote starts a timer
 // (resetPatience). When it expires, the entry counts again.
 
@@ -109,9 +113,9 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 const resetPatience = 10
 
 // lastBeforeRecovery returns the last log entry for the purpose of elections. Shortly after ResetPeers it skips the
-// forced configuration entry, if a quorum of the old voters remains. That lets a voter with a longer log win, so no
-// entries are lost.
-func (c *Core) lastBeforeRecovery() raft.LogID {
+// forced configuration entry, if a quorum of the old voters remains, or if one of the given peers has a recovery of its
+// own. That lets a voter with a longer log win, so no entries are lost.
+func (c *Core) lastBeforeRecovery(peers ...raft.PeerID) raft.LogID {
 	last, refusedAt := c.tail.Last(), c.founding.refusedAt
 	if c.founded() || (refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout) {
 		return last
@@ -125,10 +129,26 @@ func (c *Core) lastBeforeRecovery() raft.LogID {
 	// The configuration comes either from an imported backup or from a forced recovery. An import raises the term by
 	// exactly 1, whereas a recovery raises it by a large random amount.
 	imported := last.Term == term+1
-	if !ok || imported || !former.Founded() || !ballotbox.Agreed(former, c.configuration().IsVoter) {
+	if !ok || imported || !former.Founded() {
+		return last
+	}
+	if !ballotbox.Agreed(former, c.configuration().IsVoter) && !slices.ContainsFunc(peers, c.recoveredApart) {
 		return last
 	}
 	return raft.LogID{Term: term, Index: i}
+}
+
+// recoveredApart reports whether a peer has had a forced recovery of its own since the last leader in this member's log.
+func (c *Core) recoveredApart(id raft.PeerID) bool {
+	s := c.peerRevision(id)
+	return s != nil && s.recovered > LastLed(c.tail).Term && s.recovered != c.configuration().Recovery.Term
+}
+
+// discountRecoveries makes a pre-vote between two recovered members depend on their logs before the recoveries.
+func (c *Core) discountRecoveries(v *voteFacts, r *voteRequest) {
+	if r.pre && v.beforeRecovery != v.last && c.recoveredApart(r.from) {
+		v.last, v.countsRecovery = v.beforeRecovery, r.last.Term == c.peerRevision(r.from).recovered
+	}
 }
 
 // The voters that a forced recovery excluded may return, and form a majority of the old configuration. There would then

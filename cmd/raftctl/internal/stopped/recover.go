@@ -21,7 +21,7 @@ const recoverHelp = `For a group in which a majority of the voters has lost its 
 command that is not in the log of the chosen survivor is lost.
 
 Recover only ONE directory, the one with the longest log, and start the other survivors unchanged.
-Don't run the command on each survivor: any of them may then win, and overwrite a longer log.
+If you recover only a shorter log, it overwrites the longer one.
 
 1. Make sure that the lost members are stopped, and stay stopped: if they can still form a majority,
    there are two groups from then on. If one of their disks can be saved, save it instead.
