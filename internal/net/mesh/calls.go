@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,8 @@ type calls struct {
 	// These semaphores limit the concurrent calls to the peer: one is for snapshot requests, and one for all other
 	// requests. Calls beyond a limit wait in order.
 	snapshots, others chan struct{}
+	// unproven is the remote address of the last connection, until the expected member has answered a call.
+	unproven atomic.Pointer[net.TCPAddr]
 
 	mu   sync.Mutex
 	conn *callConn // nil while there is no connection
@@ -31,6 +34,16 @@ type calls struct {
 func newCalls(p *peer) *calls {
 	return &calls{peer: p, snapshots: make(chan struct{}, MaxCalls/2),
 		others: make(chan struct{}, MaxCalls/2)}
+}
+
+// route returns a route that avoids the address of the previous connection, if no call got through there. A carrier may
+// dial again by itself, so a new dial can be the only sign of that failure.
+func (c *calls) route() Route {
+	noting := c.peer.routeNoting(&c.unproven)
+	return Route{noting.Addr, func(ctx context.Context) (net.Conn, error) {
+		c.peer.avoid(c.unproven.Swap(nil))
+		return noting.Dial(ctx)
+	}}
 }
 
 // await blocks until the limit on concurrent calls admits another call. Snapshot requests have a separate limit.
@@ -164,6 +177,9 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	defer context.AfterFunc(t.ctx, func() { cancel(raft.ErrStopped) })()
 	reply, err := conn.invoke(callCtx, t, r, wire)
 	conn.unreachable.Store(errors.Is(err, transport.ErrUnreachable))
+	if err == nil || errors.Is(err, transport.ErrServe) || errors.Is(err, raft.ErrBusy) {
+		p.calls.unproven.Store(nil)
+	}
 	if errors.Is(err, ErrIdentity) {
 		// The peer's certificate was rejected. Expire the connection, so that the next call reconnects and may see a
 		// new certificate.
@@ -230,7 +246,7 @@ func (c *calls) acquire(cluster string, to raft.PeerID) (*callConn, error) {
 	}
 	if c.conn == nil {
 		t := c.peer.t
-		cc, err := t.carrier.NewCaller(c.peer.route(), t.newHello(cluster))
+		cc, err := t.carrier.NewCaller(c.route(), t.newHello(cluster))
 		if err != nil {
 			return nil, err
 		}

@@ -21,6 +21,8 @@ type outbound struct {
 	revision envelope.Revision // the newest protocol revision that both ends understand
 	watchdog watchdog
 	reached  reached
+	// socket is the remote address of the connection. It is nil unless that is a TCP address.
+	socket atomic.Pointer[net.TCPAddr]
 	// expected lists the members for which the handshake or the last ping has asked. Only lane.run's goroutine uses it
 	// once the stream is open.
 	expected []remoteMember
@@ -77,6 +79,9 @@ func (l *lane) dial(ctx context.Context) (*outbound, error) {
 		err = ErrConnectTime
 	}
 	if err != nil {
+		if ctx.Err() == nil {
+			l.peer.avoid(s.socket.Load())
+		}
 		err = stopCause(s.ctx, err)
 		s.cancel(nil)
 		if s.stream != nil {
@@ -146,20 +151,19 @@ func (s *outbound) open() error {
 	var introductions string
 	s.expected, introductions = s.l.peer.expectedMembers()
 	hello.set(keyMembers, introductions)
-	var socket atomic.Pointer[net.TCPAddr]
-	stream, g, err := t.carrier.OpenStream(s.ctx, s.l.peer.routeNoting(&socket), hello)
+	stream, g, err := t.carrier.OpenStream(s.ctx, s.l.peer.routeNoting(&s.socket), hello)
 	if err != nil {
 		return err
 	}
 	s.stream, s.reached = stream, reachedBy(g.Header)
-	if addr := socket.Load(); addr != nil {
+	if addr := s.socket.Load(); addr != nil {
 		s.reached.socket = addr.String()
 	}
 	s.answers.Store(new(parseIntroductions(single(g.Header, keyMembers))))
 	if err := verifyHello(g.Header, cluster); err != nil {
 		return err
 	}
-	if err := s.l.peer.source.check(g.Header, s.l.peer.addr); err != nil {
+	if err := s.l.peer.source.check(g.Header, s.l.peer.addr, s.socket.Load()); err != nil {
 		return err
 	}
 	s.peer, err = t.o.identify(g.TLS, cluster)

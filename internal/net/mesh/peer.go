@@ -19,6 +19,7 @@ type peer struct {
 	calls    *calls
 	resolver resolver
 	source   source
+	avoided  avoided
 	suspects suspects
 	expected expected
 	keepers  atomic.Int32 // the number of groups that keep this peer connected; see Transport.KeepConnected
@@ -37,8 +38,6 @@ func newPeer(t *Transport, addr string) *peer {
 	p.calls = newCalls(p)
 	return p
 }
-
-func (p *peer) route() Route { return Route{p.addr, p.dial} }
 
 // routeNoting returns a route that stores the remote address of its connection in socket, if that is a TCP address.
 func (p *peer) routeNoting(socket *atomic.Pointer[net.TCPAddr]) Route {

@@ -44,7 +44,14 @@ func (p *peer) dialTCP(ctx context.Context) (net.Conn, error) {
 	if len(addrs) == 0 {
 		return nil, err
 	}
-	return dialFirst(ctx, addrs, port, min(headStart, p.t.o.Times.Connect/time.Duration(2*len(addrs))))
+	conn, err := dialFirst(ctx, p.avoided.order(addrs), port, min(headStart, p.t.o.Times.Connect/time.Duration(2*len(addrs))))
+	if err != nil {
+		return nil, err
+	}
+	if winner, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
+		p.avoided.noteWinner(winner.IP, addrs)
+	}
+	return conn, nil
 }
 
 // resolve starts a lookup unless one is in progress, and waits for it for a limited time. It returns the newest

@@ -47,13 +47,13 @@ func (s *source) appendTo(addrs []net.IPAddr) []net.IPAddr {
 	return append(slices.Clip(addrs), net.IPAddr{IP: ip})
 }
 
-// check verifies that a dial with a fallback IP address has reached the right process, which must advertise addr in its
-// handshake. Older releases advertise nothing, and are accepted.
-func (s *source) check(welcome Header, addr string) error {
+// check verifies that a connection to the fallback IP address has reached the right process, which must advertise addr in
+// its handshake. Older releases advertise nothing, and are accepted. socket is the connection's remote address, or nil.
+func (s *source) check(welcome Header, addr string, socket *net.TCPAddr) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own := single(welcome, keyAddr)
-	if s.offered == nil || own == "" || own == addr {
+	if socket == nil || !socket.IP.Equal(s.offered) || own == "" || own == addr {
 		return nil
 	}
 	s.wrong = s.offered

@@ -1,0 +1,97 @@
+package mesh_test
+
+import (
+	"context"
+	"net"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/net/mesh"
+	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
+	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+)
+
+// A decoy accepts the connections of l, but is not the member B.
+type decoy func(t *testing.T, via carrier, l net.Listener)
+
+func proxyWithoutBackend(t *testing.T, _ carrier, l net.Listener) {
+	t.Cleanup(func() { _ = l.Close() })
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			_ = conn.Close()
+		}
+	}()
+}
+
+func anotherMember(t *testing.T, via carrier, l net.Listener) {
+	c := via.open(t, "", mesh.WithListener(l), mesh.WithLogger(nil))
+	meshtest.Member(t, c, "c", "C")
+}
+
+// listenTwice listens on the same port of 127.0.0.1 and of 127.0.0.2.
+func listenTwice(t *testing.T) (first, second net.Listener, port string) {
+	for attempt := 0; ; attempt++ {
+		first, err := net.Listen("tcp", local)
+		require.NoError(t, err)
+		_, port, _ = net.SplitHostPort(first.Addr().String())
+		second, err := net.Listen("tcp", "127.0.0.2:"+port)
+		if err == nil {
+			return first, second, port
+		}
+		require.NoError(t, first.Close())
+		require.Less(t, attempt, 10, err)
+	}
+}
+
+// The first address of B's name accepts connections, but B is at another one.
+func TestPeerIsReachedBehindAnAddressThatOnlyAccepts(t *testing.T) {
+	slow.Test(t)
+	if runtime.GOOS != "linux" && runtime.GOOS != "windows" {
+		t.Skip("needs 127.0.0.2")
+	}
+	right, wrong := net.IPAddr{IP: net.IPv4(127, 0, 0, 1)}, net.IPAddr{IP: net.IPv4(127, 0, 0, 2)}
+	for name, c := range map[string]struct {
+		decoy   decoy
+		records []net.IPAddr
+		calls   bool
+	}{
+		"a proxy, and a second record":              {proxyWithoutBackend, []net.IPAddr{wrong, right}, false},
+		"a proxy, and the peer's connection":        {proxyWithoutBackend, []net.IPAddr{wrong}, false},
+		"a proxy, and only calls":                   {proxyWithoutBackend, []net.IPAddr{wrong, right}, true},
+		"another member, and a second record":       {anotherMember, []net.IPAddr{wrong, right}, false},
+		"another member, and the peer's connection": {anotherMember, []net.IPAddr{wrong}, false},
+		"another member, and only calls":            {anotherMember, []net.IPAddr{wrong, right}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBoth(t, func(t *testing.T, via carrier) {
+				atRight, atWrong, port := listenTwice(t)
+				c.decoy(t, via, atWrong)
+				addr := "b.test:" + port
+				a := via.open(t, local, mesh.WithLogger(nil),
+					func(o *mesh.Options) { o.Times.Ping = 50 * time.Millisecond },
+					mesh.WithLookup(func(context.Context, string) ([]net.IPAddr, error) { return c.records, nil }))
+				b := via.open(t, "", mesh.WithLogger(nil), mesh.WithListener(atRight), mesh.WithAdvertise(addr))
+				meshtest.Member(t, a, "c", "A")
+				in := meshtest.Member(t, b, "c", "B")
+				meshtest.Serving(t, b, func(context.Context, *transport.Request) ([]byte, error) { return nil, nil })
+				if len(c.records) == 1 {
+					b.KeepConnected("g", []raft.Peer{{ID: "A", Addr: a.Addr()}})
+					meshtest.Until(t, func() bool { return b.Stats().Peers[a.Addr()].Connected }, "B connects to A")
+				}
+				meshtest.Until(t, func() bool {
+					if c.calls {
+						_, err := meshtest.Fetch(a, addr)
+						return err == nil
+					}
+					a.Send(addr, meshtest.Heartbeat(1))
+					return len(in.Messages()) > 0
+				}, "A reaches B")
+			})
+		})
+	}
+}
