@@ -78,6 +78,8 @@ type callConn struct {
 	// broken connection only later.
 	unreachable atomic.Bool
 	renewAt     atomic.Int64 // the Unix nanoseconds after which calls need a new connection, or 0 if unknown
+	// abandonedAt is when a caller first gave up since the last reply, or nil if none has.
+	abandonedAt atomic.Pointer[time.Time]
 	// answerer is nil until a process that sends keyProcess has answered a call.
 	answerer atomic.Pointer[answerer]
 
@@ -111,6 +113,13 @@ func (cc *callConn) awaitTurn(ctx context.Context, bytes int) (done func(), err 
 func (cc *callConn) isExpiring() bool {
 	at := cc.renewAt.Load()
 	return at != 0 && time.Now().UnixNano() > at
+}
+
+// mayBeHalfOpen reports whether a caller has given up at least the given time ago, and no call has been answered since.
+// The connection has no pings, and callers that retry with short deadlines never reach Times.Call.
+func (cc *callConn) mayBeHalfOpen(silence time.Duration) bool {
+	at := cc.abandonedAt.Load()
+	return at != nil && time.Since(*at) >= silence
 }
 
 // Call implements [transport.Transport]. Calls in progress fail if the peer stops answering pings on the separate
@@ -177,6 +186,11 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	defer context.AfterFunc(t.ctx, func() { cancel(raft.ErrStopped) })()
 	reply, err := conn.invoke(callCtx, t, r, wire)
 	conn.unreachable.Store(errors.Is(err, transport.ErrUnreachable))
+	if err != nil && ctx.Err() != nil {
+		conn.abandonedAt.CompareAndSwap(nil, new(time.Now()))
+	} else {
+		conn.abandonedAt.Store(nil)
+	}
 	if err == nil || errors.Is(err, transport.ErrServe) || errors.Is(err, raft.ErrBusy) {
 		p.calls.unproven.Store(nil)
 	}
@@ -237,7 +251,8 @@ func (c *calls) acquire(cluster string, to raft.PeerID) (*callConn, error) {
 	defer func() { unused.close(nil) }() // close outside the lock
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.conn != nil && (c.conn.isExpiring() || c.conn.State() == Ended || c.conn.hasWrongProcess(c.peer, to)) {
+	if c.conn != nil && (c.conn.isExpiring() || c.conn.State() == Ended || c.conn.hasWrongProcess(c.peer, to) ||
+		c.conn.mayBeHalfOpen(c.peer.t.o.Times.Silence)) {
 		if c.conn.inProgress == 0 {
 			unused = c.conn
 		}
