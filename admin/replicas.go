@@ -29,6 +29,9 @@ type Replicas struct {
 	// Deleted, if set, is called after a replica has moved away, or its group was deleted. It frees
 	// the state machine. A crash can prevent the call: if state machines have files, delete those of
 	// groups that are not in [node.Host.Stored] when the process starts.
+	//
+	// The call is not repeated after an error, so retry in the function. The error fails a move, but the deletion of a
+	// group succeeds, and the Host only logs the error.
 	Deleted func(raft.GroupID) error
 	// Zone names the failure domain of this process, such as a rack. A rebalance spreads the voters of each group over
 	// the zones, and a working voter is never moved to a zone with more of its group's voters. By default, each process

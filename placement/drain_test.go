@@ -3,6 +3,7 @@ package placement_test
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	rig "github.com/jraft-go/jraft/internal/hosttest/fleet"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/placement"
@@ -215,6 +217,39 @@ func TestDrainedProcessRejectsMoveByOlderOperator(t *testing.T) {
 		f.Cluster = f.withoutNotices(f.Running()...)
 		err := f.Run(t.Context(), f.must(f.Move(t.Context(), "g0", "a", "d")), nil)
 		require.ErrorContains(t, err, "d is drained")
+		f.requireWhole()
+	})
+}
+
+// A configuration can't list an address twice, so a process that has inherited a dead member's address can't replace it.
+func TestDrainPassesOverTheProcessAtTheAddressOfTheDeadOne(t *testing.T) {
+	slow.Test(t)
+	withEmptyFleet(t, func(t *testing.T, f *fleet) {
+		f.boot("a", "b", "c")
+		f.found(2, "a", "b", "c")
+		f.Kill("c")
+		f.Fleet.Addrs["heir"] = f.Peers("c")[0].Addr
+		f.boot("heir")
+		settle()
+		settle()
+		plan := f.must(f.Drain(t.Context(), "c"))
+		require.Len(t, plan.Skipped, 2)
+		require.Contains(t, plan.Skipped[0].Reason, "start the target at another address")
+
+		// The heir sorts before the other targets, so it would be the first choice, and the substitute for the one that refuses.
+		f.BeforeReplica = func(id raft.PeerID, _ *node.Options, _ *rig.State) error {
+			if id == "refuses" {
+				return errors.New("refused")
+			}
+			return nil
+		}
+		f.boot("refuses", "spare")
+		f.run(f.Drain(t.Context(), "c"))
+		require.Len(t, f.stored("spare"), 2)
+		f.requireWhole()
+
+		f.run(f.Drain(t.Context(), "spare"))
+		require.Len(t, f.stored("heir"), 2)
 		f.requireWhole()
 	})
 }

@@ -60,7 +60,24 @@ func (p *planner) evict(g *group, from raft.PeerID) bool {
 // objection returns an error if the target process can't take a replica of g. The source, from, is empty if the replica
 // is added instead of moved.
 func (p *planner) objection(g *group, from, to raft.PeerID) error {
-	return cmp.Or(p.check(&g.Group, from, to), p.checkRoom(g, to))
+	err := p.check(&g.Group, from, to)
+	// A cluster's repair removes the member at the target's address first. An operator's plan can't, because after an
+	// interruption no later plan would know that the group lacks a voter.
+	if err == nil && !p.inCluster && from != "" && p.Leaves(from) && p.isAddrTaken(&g.Group, to) {
+		return errAddrTaken
+	}
+	return cmp.Or(err, p.checkRoom(g, to))
+}
+
+var errAddrTaken = errors.New("the group has the target's address stored for another member: " +
+	"start the target at another address")
+
+// isAddrTaken reports whether g lists the address of a process for another member, which keeps that process from joining.
+// The destination of an unfinished move does not count, because a new move cancels the unfinished one first.
+func (c Cluster) isAddrTaken(g *Group, of raft.PeerID) bool {
+	return slices.ContainsFunc(g.Members, func(m Member) bool {
+		return m.Addr != "" && m.Addr == c[of].Addr && m.ID != of && !m.Incoming()
+	})
 }
 
 func (p *planner) targets(g *group, from raft.PeerID) []raft.PeerID {
@@ -130,7 +147,7 @@ func (c Cluster) Substitute(
 ) (raft.PeerID, bool) {
 	return c.best(g, from, filter(slices.Sorted(maps.Keys(c)), func(to raft.PeerID) bool {
 		return !slices.Contains(except, to) && c.check(g, from, to) == nil && c.hadRoom(g, from, to) &&
-			(c.Leaves(from) || replicas[from] > replicas[to] || c.spreads(g, from, to))
+			!c.isAddrTaken(g, to) && (c.Leaves(from) || replicas[from] > replicas[to] || c.spreads(g, from, to))
 	}), replicas)
 }
 
