@@ -180,11 +180,12 @@ func (m actorsMember) Pace(ctx context.Context) (done func(), err error) {
 
 // noteCommand reports the end of a command to the HTTP request that ctx may belong to. once says whether a retry of that
 // request would be recognized. Package typed keeps its keys inside the commands, and makes that check itself.
-func (n *Node) noteCommand(ctx context.Context, once bool, result Result, err error) {
+// noteCommand returns the error for the command's caller.
+func (n *Node) noteCommand(ctx context.Context, once bool, result Result, err error) error {
 	request := routecalls.RequestOf(ctx)
 	request.NoteCommand(err)
 	if request == nil || n.typed != nil {
-		return
+		return err
 	}
 	if !once && raft.OutcomeOf(err) != raft.NotAppended {
 		request.NoteUnprotected()
@@ -192,4 +193,5 @@ func (n *Node) noteCommand(ctx context.Context, once bool, result Result, err er
 	if refusal, ok := result.Value.(error); ok {
 		request.NoteOwn(refusal)
 	}
+	return request.NoteOutcome(err)
 }

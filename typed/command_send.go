@@ -21,7 +21,9 @@ import (
 // doCommand is the non-generic implementation of [CommandOf.Do].
 func (m *method) doCommand(ctx context.Context, to Target, arg any, o DoOption, result any) error {
 	err := m.doOrFallBack(ctx, to, arg, o, result)
-	routecalls.RequestOf(ctx).NoteCommand(err)
+	request := routecalls.RequestOf(ctx)
+	request.NoteCommand(err)
+	err = request.NoteOutcome(err)
 	if o.key != "" {
 		return callerr.Unchecked(err, callerr.ErrKeyUnchecked)
 	}

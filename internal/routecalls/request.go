@@ -4,6 +4,8 @@ package routecalls
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 
 	"github.com/jraft-go/jraft/raft"
@@ -29,6 +31,9 @@ type Summary struct {
 	Own error
 	// Applied is true if a command has been applied.
 	Applied bool
+	// MayHaveChanged is true if a command of the program has been applied, or may have been. Applied also counts the
+	// log entries that package typed rejects, and the commands of a cluster's directory.
+	MayHaveChanged bool
 	// Unprotected is true if a plain state machine may have applied a command that a retry would apply again.
 	Unprotected bool
 	// Idempotent is true if the route has declared that it may run more than once.
@@ -62,8 +67,35 @@ func (r *Request) Calls() (calls Summary) {
 	return calls
 }
 
+// ErrAfterCommand marks the error of a call that has changed nothing, in a request that may have changed the state.
+var ErrAfterCommand = errors.New("another command of the request may have been applied")
+
+// Mark adds [ErrAfterCommand] to the error of a call, if that is true of it. The error carries this fact because
+// service.Status never sees the request, and neither does service.Reply behind some middleware.
+func (r *Request) Mark(err error) error {
+	if raft.OutcomeOf(err) != raft.NotAppended || !r.Calls().MayHaveChanged || errors.Is(err, ErrAfterCommand) {
+		return err
+	}
+	refusal, ok := err.(*raft.Error)
+	if !ok {
+		return fmt.Errorf("%w; %w", err, ErrAfterCommand)
+	}
+	// Modify a copy of the error, because concurrent calls may share the original.
+	marked := *refusal
+	marked.Err = fmt.Errorf("%w; %w", refusal.Err, ErrAfterCommand)
+	return &marked
+}
+
 // NoteRead records the end of a read.
 func (r *Request) NoteRead(err error) { r.update(func(c *Summary) { c.Failure = err }) }
+
+// NoteOutcome records the final error of one of the program's commands, and returns it as [Request.Mark] does.
+func (r *Request) NoteOutcome(err error) error {
+	if raft.OutcomeOf(err) != raft.NotAppended {
+		r.update(func(c *Summary) { c.MayHaveChanged = true })
+	}
+	return r.Mark(err)
+}
 
 // NoteCommand records the end of a command.
 func (r *Request) NoteCommand(err error) {

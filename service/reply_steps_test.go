@@ -1,0 +1,179 @@
+package service
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/client"
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/rafttest"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// step is one call of a route.
+type step func(context.Context) error
+
+// opaqueWriter is what middleware without the method Unwrap passes on.
+type opaqueWriter struct{ http.ResponseWriter }
+
+// replies has the ways in which a route reports an error.
+var replies = map[string]func(http.ResponseWriter, error){
+	"Reply":                   func(w http.ResponseWriter, err error) { Reply(w, 0, err) },
+	"Reply behind middleware": func(w http.ResponseWriter, err error) { Reply(opaqueWriter{w}, 0, err) },
+	"Status": func(w http.ResponseWriter, err error) {
+		status, _, body := Status(err)
+		_ = write(w, status, body)
+	},
+}
+
+func failureOf(t *testing.T, w *httptest.ResponseRecorder) (f Failure) {
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &f), w.Body)
+	return f
+}
+
+// counterSteps starts a typed group, and returns a command that adds one, and a query that stores the total.
+func counterSteps(t *testing.T, total *int) (add func(context.Context, ...typed.DoOption) error, get step) {
+	app := typed.New[int]()
+	command := typed.Command(app, "add", func(n *int, _ raft.Entry, _ int) (int, error) { *n++; return *n, nil })
+	query := typed.Query(app, "get", func(n *int, _ int) (int, error) { return *n, nil })
+	g := rafttest.New(t, 3, app.NewMachine)
+	n := g.Node(g.Leader())
+	add = func(ctx context.Context, opts ...typed.DoOption) error {
+		_, err := command.Do(ctx, n, 0, opts...)
+		return err
+	}
+	return add, func(ctx context.Context) (err error) {
+		*total, err = query.Do(ctx, n, 0)
+		return err
+	}
+}
+
+// tooLate runs a step as if the request's time had run out.
+func tooLate(ctx context.Context, s step) error {
+	ctx, cancel := context.WithTimeout(ctx, 0)
+	defer cancel()
+	return s(ctx)
+}
+
+func TestAFailureAfterACommandDoesNotSayThatNothingHasChanged(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		add, get := counterSteps(t, new(int))
+		g := rafttest.New(t, 3, func() fsm.StateMachine { return rowless{} })
+		n := g.Node(g.Leader())
+		commands := map[string]step{
+			"Do": func(ctx context.Context) error { return add(ctx) },
+			"Apply": func(ctx context.Context) error {
+				_, err := n.Apply(ctx, []byte("row"))
+				return err
+			},
+			"SubmitWait": func(ctx context.Context) error {
+				done := make(chan error, 1)
+				n.SubmitWait(ctx, []byte("row"), func(_ node.Result, err error) { done <- err })
+				return <-done
+			},
+		}
+		failing := map[string]step{
+			"command": commands["Do"], "Apply": commands["Apply"], "query": get,
+			"Read": func(ctx context.Context) error {
+				_, err := n.Read(ctx)
+				return err
+			},
+			"Query": func(ctx context.Context) error {
+				_, err := node.Query(ctx, n, func() (int, error) { return 0, nil })
+				return err
+			},
+		}
+		for how, reply := range replies {
+			for last, fail := range failing {
+				run := func(first step) *httptest.ResponseRecorder {
+					return throughServer(t, httptest.NewRequest("POST", "/", nil), func(w http.ResponseWriter, r *http.Request) {
+						require.NoError(t, first(r.Context()))
+						reply(w, tooLate(r.Context(), fail))
+					})
+				}
+				w := run(get)
+				require.Equal(t, 503, w.Code, "%s: %s after a query", how, last)
+				require.Equal(t, "no", failureOf(t, w).Changed)
+
+				for first, command := range commands {
+					w := run(command)
+					require.Equal(t, 504, w.Code, "%s: %s after %s", how, last, first)
+					require.Equal(t, "maybe", failureOf(t, w).Changed)
+					require.NotContains(t, w.Body.String(), "safe to retry")
+				}
+			}
+		}
+	})
+}
+
+func TestOnlyTheServerKnowsOfACommandBesideTheFailure(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		add, get := counterSteps(t, new(int))
+		w := throughServer(t, httptest.NewRequest("POST", "/", nil), func(w http.ResponseWriter, r *http.Request) {
+			err := tooLate(r.Context(), get)
+			require.NoError(t, add(r.Context()))
+			Reply(w, 0, err)
+		})
+		require.Equal(t, 504, w.Code)
+
+		r := httptest.NewRequest("POST", "/", strings.NewReader("1"))
+		r.ContentLength = leastBodyLimit + 1
+		w = throughServer(t, r, func(w http.ResponseWriter, r *http.Request) {
+			require.NoError(t, add(r.Context()))
+			_, err := io.ReadAll(r.Body)
+			Reply(w, 0, err)
+		})
+		require.Equal(t, 413, w.Code)
+		require.NotEqual(t, "no", failureOf(t, w).Changed)
+	})
+}
+
+func TestTheClientAppliesACommandOnceIfALaterCallFails(t *testing.T) {
+	for name, c := range map[string]struct{ sendsKey, usesKey bool }{
+		"no key": {false, true}, "a key": {true, true}, "an ignored key": {true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				var total int
+				add, get := counterSteps(t, &total)
+				members := client.New("http://n1")
+				members.RetryFor = 5 * time.Second
+				members.Base = routeTransport{t, func(w http.ResponseWriter, r *http.Request) {
+					if r.Method != "POST" {
+						return // a probe
+					}
+					var opts []typed.DoOption
+					if c.sendsKey && c.usesKey {
+						opts = append(opts, Key(r, ""))
+					}
+					err := add(r.Context(), opts...)
+					if err == nil {
+						err = tooLate(r.Context(), get)
+					}
+					Reply(w, 0, err)
+				}}
+				r, err := http.NewRequestWithContext(t.Context(), "POST", "/", http.NoBody)
+				require.NoError(t, err)
+				if !c.sendsKey {
+					r.Header.Set("Idempotency-Key", "")
+				}
+				response, err := members.RoundTrip(r)
+				require.NotErrorIs(t, err, client.ErrNotApplied)
+				require.NotEqual(t, 503, statusOf(response, err))
+				require.NoError(t, get(t.Context()))
+				require.Equal(t, 1, total)
+			})
+		})
+	}
+}
