@@ -2,7 +2,9 @@ package service
 
 import (
 	"context"
+	"errors"
 	"io"
+	"math"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -15,9 +17,12 @@ const (
 	bodyPerCommand = 8
 )
 
-// bodyLimit returns the maximum size of a request's body, or a negative number if there is no limit.
+// bodyLimit returns the maximum size of a request's body.
 func (c *Config) bodyLimit() int64 {
-	if c.RequestBodyLimit != 0 {
+	switch {
+	case c.RequestBodyLimit < 0:
+		return math.MaxInt64
+	case c.RequestBodyLimit > 0:
 		return c.RequestBodyLimit
 	}
 	return max(leastBodyLimit, bodyPerCommand*int64(c.Node.MaxCommandBytes))
@@ -28,12 +33,13 @@ func (c *Config) bodyLimit() int64 {
 type requestBody struct {
 	io.ReadCloser
 	announced, limit int64
-	// cancel cancels the request's context when the body exceeds the limit. Request.FormValue hides read errors and
-	// returns "", so the handler could otherwise submit a command with an empty argument.
+	// cancel cancels the request's context when the body exceeds the limit, or can't be read. Request.FormValue hides
+	// read errors and returns "", so the handler could otherwise submit a command with an empty argument.
 	cancel context.CancelFunc
 
 	read             atomic.Int64
 	lifted, exceeded atomic.Bool
+	closed           atomic.Bool
 
 	// head has the first bytes that were read, at most maxHead.
 	headMu sync.Mutex
@@ -67,6 +73,10 @@ func (b *requestBody) Read(p []byte) (n int, err error) {
 	if b.announced <= b.limit && !b.exceeded.Load() {
 		n, err = b.ReadCloser.Read(p)
 		b.keepHead(p[:n])
+		// A body that was closed, for instance by middleware that has consumed it, is not a failure of the request.
+		if err != nil && err != io.EOF && !b.closed.Load() && !errors.Is(err, http.ErrBodyReadAfterClose) {
+			b.cancel()
+		}
 		if b.read.Add(int64(n)) <= b.limit {
 			return n, err
 		}
@@ -74,6 +84,12 @@ func (b *requestBody) Read(p []byte) (n int, err error) {
 	b.exceeded.Store(true)
 	b.cancel()
 	return 0, &http.MaxBytesError{Limit: b.limit}
+}
+
+// Close implements io.Closer.
+func (b *requestBody) Close() error {
+	b.closed.Store(true)
+	return b.ReadCloser.Close()
 }
 
 // serveCopy passes a copy of a request to h, and then removes the temporary files of a form that h has parsed. An http.Server

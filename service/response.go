@@ -45,7 +45,7 @@ type response struct {
 	unpaced atomic.Bool
 	length  int64 // bytes that the handler has written
 
-	body     *requestBody // nil if the request's body has no limit
+	body     *requestBody // nil if the request has no body
 	replaced bool         // a 413 was sent, so the handler's output is discarded
 
 	// keyed is true if the request is a write with an idempotency key. An earlier attempt of such a write may already

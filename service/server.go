@@ -238,8 +238,8 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 	w.route.Retry = isRetry(r)
 	r = r.WithContext(routecalls.WithRequest(ctx, &w.route))
 	w.request = r
-	if limit := s.config.bodyLimit(); limit >= 0 && r.ContentLength != 0 {
-		w.body = &requestBody{ReadCloser: r.Body, announced: r.ContentLength, limit: limit,
+	if r.ContentLength != 0 {
+		w.body = &requestBody{ReadCloser: r.Body, announced: r.ContentLength, limit: s.config.bodyLimit(),
 			cancel: cancel}
 		ends.body = w.body
 		// Wrapping the body in a MaxBytesReader disables the built-in size limit of Request.ParseForm, whose error

@@ -44,7 +44,7 @@ type streamKey struct{}
 // server context that is canceled at shutdown. Neither is subject to Config.RequestTimeout.
 type streamEnds struct {
 	request, server context.Context
-	body            *requestBody // nil if the request's body has no limit
+	body            *requestBody // nil if the request has no body
 	response        *response
 	readiness       *readiness
 	// wasEncoded is true if the request has arrived with the header Content-Encoding.

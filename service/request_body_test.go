@@ -1,0 +1,59 @@
+package service
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/stretchr/testify/require"
+)
+
+// postForm passes a form to a route behind a Server.
+func postForm(t *testing.T, limit int64, body io.Reader, route http.HandlerFunc) {
+	r := httptest.NewRequest("POST", "/", body)
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	behindServer(t, Config{RequestBodyLimit: limit}, route).ServeHTTP(httptest.NewRecorder(), r)
+}
+
+// In HTTP/2, net/http does not end the context of a request whose body has timed out.
+func TestNoCommandCanFollowAFormThatWasNotRead(t *testing.T) {
+	for _, limit := range []int64{0, -1} {
+		for _, end := range []error{io.EOF, os.ErrDeadlineExceeded, io.ErrUnexpectedEOF} {
+			var value string
+			var ended error
+			postForm(t, limit, io.MultiReader(strings.NewReader("a=1"), iotest.ErrReader(end)), func(_ http.ResponseWriter, r *http.Request) {
+				value, ended = r.FormValue("a"), r.Context().Err()
+			})
+			if end == io.EOF {
+				require.Equal(t, "1", value)
+				require.NoError(t, ended)
+			} else {
+				require.Error(t, ended, "the limit is %d, and the body ends with: %v", limit, end)
+			}
+		}
+	}
+}
+
+func TestALongFormIsReadIfBodiesHaveNoLimit(t *testing.T) {
+	const size = 10 << 20 // the limit of Request.ParseForm
+	var got int
+	postForm(t, -1, strings.NewReader("a="+strings.Repeat("x", size)), func(_ http.ResponseWriter, r *http.Request) {
+		got = len(r.FormValue("a"))
+	})
+	require.Equal(t, size, got)
+}
+
+func TestReadingAClosedBodyDoesNotEndTheRequest(t *testing.T) {
+	overPipes(t, func(t *testing.T, serve func(Config, http.HandlerFunc) *http.Client) {
+		c := serve(Config{}, func(w http.ResponseWriter, r *http.Request) {
+			_ = r.Body.Close()
+			_ = r.FormValue("a")
+			Reply(w, 0, r.Context().Err())
+		})
+		require.Equal(t, 200, statusOf(c.PostForm("http://n1/", map[string][]string{"a": {"1"}})))
+	})
+}
