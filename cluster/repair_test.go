@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -152,6 +153,36 @@ func TestAnAddressIsStoredOnceItsDeadOwnerIsReplaced(t *testing.T) {
 		moved, _ := conf.Peer("n2")
 		require.Equal(t, rigAddr("n3"), moved.Addr)
 	})
+}
+
+// Processes restart at each other's addresses, n3 stays dead, and n6 has to take its place.
+func TestADeadProcessIsReplacedAfterAddressesHaveShifted(t *testing.T) {
+	slow.Test(t)
+	// Each map gives a process the former address of another one.
+	for name, shifts := range map[string]map[raft.PeerID]raft.PeerID{
+		"two voters":                      {"n1": "n3", "n2": "n1"},
+		"two voters, one to a free place": {"n1": "n3", "n2": "n9"},
+		"a voter and the new process":     {"n1": "n3", "n6": "n1"},
+		"all":                             {"n1": "n3", "n2": "n1", "n6": "n2"},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			w := newWard(t, 3, 2)
+			w.write()
+			w.kill("n1", "n2", "n3")
+			addr := func(id raft.PeerID) string { return rigAddr(cmp.Or(shifts[id], id)) }
+			w.adjust = append(w.adjust,
+				func(h *node.HostOptions, _ *Options) { h.Transport = w.net.Transport(addr(h.ID)) })
+			for _, id := range []raft.PeerID{"n1", "n2", "n6"} {
+				w.start(id)
+			}
+			w.awaitOrder(w.ids()...)
+			w.eventually("the group has stored the new addresses", func() bool {
+				return !slices.ContainsFunc(w.replica("g0").Status().Configuration.Members(),
+					func(p raft.Peer) bool { return p.Addr != addr(p.ID) })
+			})
+			w.write()
+		})
+	}
 }
 
 type slowRestore struct{ fsm.StateMachine }

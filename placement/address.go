@@ -38,8 +38,9 @@ func (j *job) storeAddresses(
 ) (bool, error) {
 	edits := url.Values{}
 	for _, m := range g.Members {
-		if p := j.processes[m.ID]; p != nil && p.Addr != m.Addr &&
-			(moved(m.ID) || slices.Contains(g.Moved, m.ID)) {
+		// Include other members that have moved, unless their new address is still taken, which would fail the change.
+		also := (slices.Contains(g.Moved, m.ID) || m.Incoming()) && j.processes.Predecessor(g, m.ID) == ""
+		if p := j.processes[m.ID]; p != nil && p.Addr != m.Addr && (moved(m.ID) || also) {
 			edits.Add("addr", string(m.ID)+"="+p.Addr)
 		}
 	}

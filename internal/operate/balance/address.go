@@ -29,18 +29,27 @@ func (p *planner) findStaleAddresses() {
 	}
 }
 
-func (p *planner) advertisesOtherAddr(m Member) bool {
-	own := p.Cluster[m.ID]
+func (c Cluster) advertisesOtherAddr(m Member) bool {
+	own := c[m.ID]
 	return own != nil && own.Addr != "" && own.Addr != m.Addr
 }
 
-// predecessor returns another member of g that has the same address as the given process, or "". The two conflict,
-// because a configuration can't list an address twice. Members that now advertise a different address are ignored.
-func (p *planner) predecessor(g *Group, of raft.PeerID) raft.PeerID {
-	for _, m := range g.Members {
-		if own := p.Cluster[of]; own != nil && own.Addr != "" && own.Addr == m.Addr && m.ID != of &&
-			!p.advertisesOtherAddr(m) {
-			return m.ID
+// Predecessor returns the member of g that keeps the address of the given process from being stored, or "". A
+// configuration can't list an address twice. A member that has moved away from the address is no obstacle, unless its own
+// new address has a predecessor.
+func (c Cluster) Predecessor(g *Group, of raft.PeerID) raft.PeerID {
+	// Members may have swapped addresses, so limit the search to one step for each member.
+	for range g.Members {
+		own := c[of]
+		i := slices.IndexFunc(g.Members, func(m Member) bool {
+			return own != nil && own.Addr != "" && own.Addr == m.Addr && m.ID != of
+		})
+		if i < 0 {
+			break
+		}
+		of = g.Members[i].ID
+		if !c.advertisesOtherAddr(g.Members[i]) {
+			return of
 		}
 	}
 	return ""
@@ -67,7 +76,7 @@ func (p *planner) readdress(g *group) {
 	for _, id := range filter(p.moved(g), g.Has) {
 		// Skip the update if another member still has the new address. It would fail, and block the planned replacement
 		// of that member.
-		if !p.inCluster || p.predecessor(g.views[g.originalLeader], id) == "" {
+		if !p.inCluster || p.Predecessor(g.views[g.originalLeader], id) == "" {
 			steps, g.skipped = append(steps, Step{Kind: StepAddress, Group: g.ID, To: id}), nil
 		}
 	}

@@ -174,14 +174,14 @@ func (p *planner) nextToRemove(g *group, goal Goal) (next raft.PeerID) {
 }
 
 // replace plans to replace g's replica on the given process. It normally adds the new replica first. It removes first
-// if both would have the same address, or if a failed replica must be rebuilt in place.
+// if the old replica's address keeps the new one out, or if a failed replica must be rebuilt in place.
 func (p *planner) replace(g *group, from raft.PeerID, overdue bool) {
 	removable := func(id raft.PeerID) bool {
 		m, _ := g.Member(id)
 		return !m.Learner && g.CheckRemove(id) == nil
 	}
 	to, ok := p.choose(g, from)
-	switch own, before := p.Cluster[from], p.predecessor(&g.Group, to); {
+	switch own, before := p.Cluster[from], p.Predecessor(&g.Group, to); {
 	case before != "" && removable(from) && removable(before):
 		from = before
 	case ok:
@@ -199,6 +199,12 @@ func (p *planner) replace(g *group, from raft.PeerID, overdue bool) {
 	}
 	voters := len(g.Voters())
 	g.add(StepRemove, from, "")
+	for _, m := range g.Members {
+		// The removal frees an address for members that have moved, and they may in turn free that of the new replica.
+		if p.advertisesOtherAddr(m) && p.Predecessor(&g.Group, m.ID) == from {
+			g.add(StepAddress, "", m.ID)
+		}
+	}
 	g.drop(from)
 	p.replicas[from]--
 	p.join(g, Member{ID: to, Addr: p.Cluster[to].Addr})
