@@ -63,6 +63,36 @@ func TestMembersServeAtNewAddresses(t *testing.T) {
 	}
 }
 
+// Machine 0 stays dead, and the new machine 3 gets the former address of a member that has moved.
+func TestDeadVoterIsReplacedAfterAddressesHaveShifted(t *testing.T) {
+	slow.Test(t)
+	for name, c := range map[string]struct {
+		witnesses string
+		moved     map[rune]string
+	}{
+		"the leader":               {"", map[rune]string{'1': "m0:1", '3': "m1:1"}},
+		"the leader, by a witness": {"2", map[rune]string{'1': "m0:1", '3': "m1:1"}},
+		"the witness":              {"2", map[rune]string{'2': "m0:1", '3': "m2:1"}},
+		"the leader and witness":   {"2", map[rune]string{'1': "m0:1", '2': "m1:1", '3': "m2:1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(s *site) {
+				s.witnesses = c.witnesses
+				s.start("012")
+				s.await("012", "")
+				s.stop("012")
+				s.moved = c.moved
+				s.start("12")
+				s.lead('1')
+				s.start("3")
+				s.await("123", "")
+				s.awaitAddrs('1')
+				s.write('3')
+			})
+		})
+	}
+}
+
 func TestVotersFindEachOtherThroughANonVotingSeed(t *testing.T) {
 	slow.Test(t)
 	inSite(t, func(s *site) {

@@ -221,6 +221,8 @@ func (p *planner) admit() (steps []Step) {
 		case len(tenant) > 0:
 			if t := tenant[0]; t.ID != a.ID && p.dead(t) {
 				steps = append(steps, p.evict(t, a)...)
+			} else if len(namesake) == 0 {
+				steps = append(steps, p.evictBehindMovers(a)...)
 			}
 		case len(namesake) == 0 && !p.delaysWitness(a):
 			steps = append(steps, Step{Add: []raft.Peer{a}, Why: "it asks to join from " + a.Addr})
@@ -284,7 +286,13 @@ func (p *planner) swap() (steps []Step) {
 // changes only when the reason does.
 func (p *planner) waiting() string {
 	for _, m := range p.voters {
+		successors := filter(p.Applicants, func(a raft.Peer) bool {
+			return a.Addr == m.Addr && !slices.ContainsFunc(p.Members, func(m Member) bool { return m.ID == a.ID })
+		})
 		switch {
+		case p.unfit(m) && m.SilentFor > 0 && !p.dead(m) && len(successors) > 0:
+			return fmt.Sprintf("%s can't join while the silent voter %s has its address, and does not count as dead: "+
+				"give %[1]s another address, or remove %[2]s yourself", successors[0].ID, m.ID)
 		case p.gone(m) && !isWitness(m) && len(filter(p.candidates, isWitness)) > 0:
 			return fmt.Sprintf("voter %s needs a full member to replace it, not a witness: start one, or "+
 				"accept one fewer copy of the state, and remove %s yourself", m.ID, m.ID)

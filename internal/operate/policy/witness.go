@@ -49,6 +49,35 @@ func (p *planner) evict(dead Member, a raft.Peer) []Step {
 	return []Step{s}
 }
 
+// evictBehindMovers is like evict, for a joining machine that has the former address of a member that has moved. That
+// member's new address can't be stored while a dead member has it, or has the new address of another such member. The
+// step also stores those addresses, because the joining machine may have to vote in the same change.
+func (p *planner) evictBehindMovers(a raft.Peer) []Step {
+	var moves []raft.Peer
+	addr := a.Addr
+	for range p.Members {
+		tenant := filter(p.Members, func(m Member) bool { return m.Addr == addr })
+		if len(tenant) == 0 {
+			break
+		}
+		t := tenant[0]
+		if p.dead(t) {
+			steps := p.evict(t, a)
+			for i := range steps {
+				steps[i].Move = moves
+				steps[i].Why = describeSilence(t) + ", and another member runs at its address"
+			}
+			return steps
+		}
+		if t.SilentFor > 0 {
+			break
+		}
+		addr = t.FoundAt
+		moves = append(moves, raft.Peer{ID: t.ID, Addr: addr})
+	}
+	return nil
+}
+
 // delaysWitness reports whether the group's first witness must wait to join because a member is unresponsive. Every
 // member must first confirm that its release supports witnesses.
 func (p *planner) delaysWitness(a raft.Peer) bool {
