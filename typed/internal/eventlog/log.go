@@ -108,7 +108,27 @@ func (l *Log) Append(index raft.Index, at time.Time, key, value string) {
 
 func (l *Log) push(e storedEvent) {
 	e.total = l.bytesUpTo(l.count()) + uint64(EventOverhead+len(e.key)+len(e.value))
+	if l.IsOvertaken() {
+		l.Detach()
+	}
 	l.events = append(l.events, e)
+}
+
+// IsOvertaken reports whether a copy of the log has appended to the array that both share. The log must then not append
+// in place, which would overwrite that copy's events.
+func (l *Log) IsOvertaken() bool {
+	spare := l.spare()
+	return len(spare) > 0 && spare[0].total != 0
+}
+
+func (l *Log) spare() []storedEvent { return l.events[len(l.events):cap(l.events)] }
+
+// DiscardAppended erases the events that copies of the log have appended to the array that they share with it. Those
+// copies must not be used again.
+func (l *Log) DiscardAppended() {
+	for spare := l.spare(); len(spare) > 0 && spare[0].total != 0; spare = spare[1:] {
+		spare[0] = storedEvent{}
+	}
 }
 
 // surplus returns the sequence number of the last event to drop so that the log shrinks to the given size. Undelivered

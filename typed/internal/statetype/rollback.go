@@ -25,6 +25,8 @@ type Savepoint struct {
 	// command.
 	before  reflect.Value
 	journal btree.Journal
+	// overtaken says for each of plan.logs whether a copy had appended to the Log's array before the command.
+	overtaken []bool
 
 	// grown is a field that is tagged "small", but whose last copy was larger than MaxSmallBytes. It is nil if there is
 	// none.
@@ -61,6 +63,10 @@ func (s *Savepoint) Enclose(t *Type, state any) {
 		s.before = reflect.New(s.state.Type()).Elem()
 	}
 	s.before.Set(s.state)
+	s.overtaken = s.overtaken[:0]
+	for _, at := range s.plan.logs {
+		s.overtaken = append(s.overtaken, logIn(at.in(s.state)).IsOvertaken())
+	}
 }
 
 // CommitInto keeps the command's changes until the enclosing savepoint is rolled back.
@@ -78,8 +84,13 @@ func (s *Savepoint) Commit() {
 // RollBack discards the command's changes.
 func (s *Savepoint) RollBack() {
 	s.journal.Undo()
-	for _, at := range s.plan.logs {
-		logIn(at.in(s.before)).ReserveFor(logIn(at.in(s.state)))
+	for i, at := range s.plan.logs {
+		l := logIn(at.in(s.before))
+		if !s.overtaken[i] {
+			// Otherwise the next command would mistake the undone events for those of a copy, and copy the whole Log.
+			l.DiscardAppended()
+		}
+		l.ReserveFor(logIn(at.in(s.state)))
 	}
 	s.state.Set(s.before)
 	s.end()
