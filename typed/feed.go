@@ -234,7 +234,8 @@ func (f *FeedOf[T]) Deliver(
 // them in one transaction. A command that is too large for the receiver then blocks the delivery, until the receiver
 // or the program is changed.
 //
-// A consumer may change between Deliver and DeliverWhole, and keeps its position.
+// A new consumer starts at the oldest command of which the [Log] still has all events. A consumer may change between
+// Deliver and DeliverWhole, and keeps its position.
 func (f *FeedOf[T]) DeliverWhole(
 	name string, send func(ctx context.Context, group string, events []Event[T]) error,
 ) {

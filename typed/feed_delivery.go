@@ -59,10 +59,15 @@ type receipt struct {
 	Ended []string
 }
 
-func (f *feed) newReceipt() receipt {
+// newReceipt returns a receipt that registers the new consumers of l. The member must have applied the receipts of
+// earlier leaders, or it could mistake a consumer for a new one.
+func (f *feed) newReceipt(l *eventlog.Log) receipt {
 	r := receipt{Deliveries: map[string]Cursor{}}
 	for _, d := range f.deliveries {
 		r.Deliveries[d.name] = ""
+		if start, skips := l.WholeStart(d.name); skips && d.whole {
+			r.Deliveries[d.name] = cursorOf(start)
+		}
 	}
 	return r
 }
@@ -185,6 +190,7 @@ func (d *delivery) attempt(ctx context.Context, split bool) (time.Duration, erro
 		events     []eventlog.Event
 		from, upTo eventlog.Position
 		history    string
+		owed       receipt
 	)
 	err := d.actor.viewFor(ctx, func(v store.View) {
 		if d.actor.Held() {
@@ -195,6 +201,9 @@ func (d *delivery) attempt(ctx context.Context, split bool) (time.Duration, erro
 		history = d.actor.history(v.Restored)
 		backlog := l.Backlog(d.name)
 		from = backlog.From
+		if start, skips := l.WholeStart(d.name); skips && d.whole {
+			from = start
+		}
 		split = split && from == d.failedAt // a restore may have replaced the command
 		switch {
 		case split:
@@ -204,6 +213,9 @@ func (d *delivery) attempt(ctx context.Context, split bool) (time.Duration, erro
 			events, upTo = l.ReadPart(from, d.most)
 		default:
 			events, upTo = l.Read(from, "", d.most)
+		}
+		if len(events) > 0 {
+			owed = d.feed.newReceipt(l)
 		}
 		d.report(backlog)
 	})
@@ -231,7 +243,7 @@ func (d *delivery) attempt(ctx context.Context, split bool) (time.Duration, erro
 	}
 	size := sizeOfCall(events)
 	d.accepted = callSize{max(d.accepted.events, size.events), max(d.accepted.bytes, size.bytes)}
-	d.most, d.failures, d.owed = more, 0, new(d.feed.newReceipt())
+	d.most, d.failures, d.owed = more, 0, &owed
 	d.owed.Deliveries[d.name] = cursorOf(upTo)
 	return 0, nil
 }
@@ -301,15 +313,27 @@ func (f *feed) cleaning() duty {
 		registered = append(registered, d.name)
 	}
 	begin := func(a *actor, w *task) worker.Step {
+		// current is true once this leader has done a linearizable read, and so knows all registered consumers.
+		current := false
 		return func(ctx context.Context) (time.Duration, error) {
+			var r receipt
 			var ended []string
 			var due bool
-			err := a.store.View(func(v store.View) { ended, due = f.log(v.State).NeedsCleaning(registered) })
+			err := a.store.View(func(v store.View) {
+				l := f.log(v.State)
+				if ended, due = l.NeedsCleaning(registered); due {
+					r = f.newReceipt(l)
+				}
+			})
 			if err != nil || !due {
 				w.CaughtUp()
 				return worker.UntilChange, err
 			}
-			r := f.newReceipt()
+			if !current {
+				_, err = w.member.Node().Read(ctx)
+				current = err == nil
+				return 0, err
+			}
 			r.Ended = ended
 			if err = apply(ctx, w, f.receipt, r); err != nil {
 				return 0, err

@@ -2,6 +2,7 @@ package eventlog
 
 import (
 	"slices"
+	"sort"
 	"strings"
 	"time"
 )
@@ -25,6 +26,16 @@ func (l *Log) Backlog(name string) Backlog {
 		b.Oldest = time.Unix(0, l.after(p.count)[0].time).UTC()
 	}
 	return b
+}
+
+// WholeStart returns the position at which a new consumer of whole commands begins, if the log has dropped the first
+// events of its oldest command. It returns false if the log knows the consumer, or if that command is complete.
+func (l *Log) WholeStart(name string) (Position, bool) {
+	if _, begun := l.findDelivery(name); begun || !l.IsInsideCommand(l.dropped) {
+		return Position{}, false
+	}
+	rest := sort.Search(len(l.events), func(i int) bool { return l.events[i].stamp() != l.dropped.stamp })
+	return l.at(l.dropped.count + uint64(rest)), true
 }
 
 // Consumers yields the name of each consumer that the log knows, and the number of events that wait for it.
