@@ -25,18 +25,26 @@ import (
 type depot struct {
 	dir    string
 	member transport.Member
-	store  *snapshot.Files
 	epoch  time.Time
 
 	// moving is held while a snapshot is copied into this staging store.
 	moving sync.Mutex
 
 	mu sync.Mutex
+	// store is nil if it could not be opened again after it was emptied. Get it with depot.use.
+	store *snapshot.Files
+	// expiry calls depot.expire when the store has not been used for keepUnusedFor.
+	expiry *time.Timer
+	closed bool
 	// offered contains the snapshots that Java followers may download now. The key is the ID at the end of the
 	// snapshot's download URI.
 	offered map[int64]*offer
 	last    int64 // the last reader id that was assigned
 }
+
+// keepUnusedFor is how long staged snapshots are kept after their last use, so that a repeated transfer needs no new
+// copy. They must not stay forever, because they contain data that the program may have deleted since.
+const keepUnusedFor = time.Minute
 
 func openDepot(dir string, m transport.Member) (*depot, error) {
 	d := &depot{dir: filepath.Join(dir, string(m.Group)), member: m, epoch: time.Now(),
@@ -46,12 +54,66 @@ func openDepot(dir string, m transport.Member) (*depot, error) {
 	for _, name := range left {
 		err = errors.Join(err, os.Remove(filepath.Join(d.dir, name)))
 	}
-	if err == nil {
-		d.store, err = snapshot.OpenDir(filepath.Join(d.dir, "snapshots"), snapshot.Options{
-			Cluster: m.Cluster, Group: m.Group, Peer: m.ID, Keep: 1,
-		})
+	if err != nil {
+		return nil, err
 	}
-	return d, err
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.openStore(); err != nil {
+		return nil, err
+	}
+	d.expiry = time.AfterFunc(keepUnusedFor, d.expire)
+	return d, nil
+}
+
+func (d *depot) storeDir() string { return filepath.Join(d.dir, "snapshots") }
+
+// openStore opens the store, unless it is open. The caller holds d.mu.
+func (d *depot) openStore() (err error) {
+	if d.store == nil {
+		m := d.member
+		d.store, err = snapshot.OpenDir(d.storeDir(), snapshot.Options{Cluster: m.Cluster, Group: m.Group, Peer: m.ID, Keep: 1})
+	}
+	return err
+}
+
+// deleteStore closes the store, and deletes its snapshots. The caller holds d.mu.
+func (d *depot) deleteStore() error {
+	store := d.store
+	if store == nil {
+		return nil
+	}
+	d.store = nil
+	return errors.Join(store.Close(), os.RemoveAll(d.storeDir()))
+}
+
+// use returns the store, and postpones the deletion of its snapshots.
+func (d *depot) use() (*snapshot.Files, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed {
+		return nil, raft.ErrStopped
+	}
+	d.expiry.Reset(keepUnusedFor)
+	err := d.openStore()
+	return d.store, err
+}
+
+// expire empties the store. It tries again later if a transfer is in progress, or if the disk fails.
+func (d *depot) expire() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed {
+		return
+	}
+	if len(d.offered) > 0 || !d.moving.TryLock() {
+		d.expiry.Reset(keepUnusedFor)
+		return
+	}
+	defer d.moving.Unlock()
+	if errors.Join(d.deleteStore(), d.openStore()) != nil {
+		d.expiry.Reset(keepUnusedFor)
+	}
 }
 
 func (d *depot) close() error {
@@ -60,18 +122,38 @@ func (d *depot) close() error {
 	for _, o := range d.offered {
 		o.close()
 	}
-	return d.store.Close()
+	d.closed = true
+	d.expiry.Stop()
+	return d.deleteStore()
 }
 
 func (d *depot) now() time.Duration { return time.Since(d.epoch) }
 
 func (d *depot) has(last raft.LogID) (raft.SnapshotMeta, bool) {
-	all := d.store.All()
+	store, err := d.use()
+	if err != nil {
+		return raft.SnapshotMeta{}, false
+	}
+	all := store.All()
 	i := slices.IndexFunc(all, func(m raft.SnapshotMeta) bool { return m.Last == last })
 	if i < 0 {
 		return raft.SnapshotMeta{}, false
 	}
 	return all[i], true
+}
+
+// collect deletes surplus snapshots after the given snapshot has been staged. The store keeps only its newest snapshot and
+// those that are open. So collect opens the given snapshot, which may be older than one from a previous leader.
+func (d *depot) collect(staged raft.LogID) error {
+	store, err := d.use()
+	if err != nil {
+		return err
+	}
+	snap, err := store.Open(staged)
+	if err != nil {
+		return err
+	}
+	return errors.Join(store.Collect(d.now()), snap.Close())
 }
 
 // source reads part of a file in a Java member's snapshot. eof is true at the end of the file.
@@ -128,7 +210,11 @@ func (d *depot) fetch(meta raft.SnapshotMeta, read source) (raft.SnapshotMeta, e
 	if err := wire.Decode(encoded.b, &table); err != nil {
 		return meta, err
 	}
-	w, err := d.store.Create(meta)
+	store, err := d.use()
+	if err != nil {
+		return meta, err
+	}
+	w, err := store.Create(meta)
 	if err != nil {
 		return meta, err
 	}
@@ -139,7 +225,10 @@ func (d *depot) fetch(meta raft.SnapshotMeta, read source) (raft.SnapshotMeta, e
 		}
 	}
 	done, err := w.Commit()
-	return done, errors.Join(err, d.store.Collect(d.now()))
+	if err != nil {
+		return meta, err
+	}
+	return done, d.collect(meta.Last)
 }
 
 // fetchedPrefix begins the name of a file that is being fetched.
@@ -167,7 +256,11 @@ func (d *depot) copyFromMember(ctx context.Context, t *transport.Registry, meta 
 	if _, ok := d.has(meta.Last); ok {
 		return nil
 	}
-	in, err := d.store.Install(meta)
+	store, err := d.use()
+	if err != nil {
+		return err
+	}
+	in, err := store.Install(meta)
 	if err != nil {
 		return err
 	}
@@ -187,7 +280,10 @@ func (d *depot) copyFromMember(ctx context.Context, t *transport.Registry, meta 
 	if err == nil {
 		_, err = in.Commit()
 	}
-	return errors.Join(err, in.Close(), d.store.Collect(d.now()))
+	if err := errors.Join(err, in.Close()); err != nil {
+		return errors.Join(err, store.Collect(d.now()))
+	}
+	return d.collect(meta.Last)
 }
 
 // offer is an open snapshot that a Java follower reads sequentially, file by file.
@@ -207,7 +303,11 @@ type offer struct {
 // offer makes a staged snapshot available for download by a Java follower. It returns the ID that the follower must
 // send with its requests. The ID is valid until it is passed to depot.withdraw.
 func (d *depot) offer(last raft.LogID) (reader int64, err error) {
-	snap, err := d.store.Open(last)
+	store, err := d.use()
+	if err != nil {
+		return 0, err
+	}
+	snap, err := store.Open(last)
 	if err != nil {
 		return 0, err
 	}

@@ -2,9 +2,11 @@ package sofajraft
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -96,4 +98,72 @@ func TestFilesThatACrashLeftAreRemoved(t *testing.T) {
 	require.NoError(t, err)
 	require.NoFileExists(t, left.Name())
 	require.NoError(t, d.close())
+}
+
+// fetchInto stages a snapshot with one file, as if a Java leader had sent it.
+func fetchInto(t *testing.T, d *depot, last raft.LogID) raft.SnapshotMeta {
+	t.Helper()
+	meta := raft.SnapshotMeta{Last: last}
+	meta.Configuration.Voters = []raft.Peer{{ID: "a_1", Addr: "a:1"}}
+	meta, err := d.fetch(meta, func(name string, _, _ int64) ([]byte, bool, error) {
+		if name == wire.TableName {
+			return wire.Encode(&wire.SnapshotTable{Files: []wire.File{{Name: "file"}}}), true, nil
+		}
+		return []byte("secret"), true, nil
+	})
+	require.NoError(t, err)
+	return meta
+}
+
+// Each Java member takes snapshots at its own times, so the next leader's snapshot may be the older one.
+func TestOlderSnapshotCanBeStaged(t *testing.T) {
+	d, err := openDepot(t.TempDir(), transport.Member{Group: "g", ID: "a_1"})
+	require.NoError(t, err)
+	defer d.close()
+	for _, index := range []raft.Index{20, 10, 5} {
+		last := raft.LogID{Term: 2, Index: index}
+		fetchInto(t, d, last)
+		_, ok := d.has(last)
+		require.True(t, ok, last)
+	}
+	require.Len(t, d.store.All(), 2)
+}
+
+// hasSecret reports whether a file below dir contains the data that fetchInto has staged.
+func hasSecret(t *testing.T, dir string) (found bool) {
+	t.Helper()
+	require.NoError(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		b, _ := os.ReadFile(path) // Windows refuses to read the lock file
+		found = found || string(b) == "secret"
+		return nil
+	}))
+	return found
+}
+
+// A staged snapshot contains data that the program may delete later.
+func TestStagedSnapshotIsDeletedAfterItsUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, last := t.TempDir(), raft.LogID{Term: 2, Index: 9}
+		d, err := openDepot(dir, transport.Member{Group: "g", ID: "a_1"})
+		require.NoError(t, err)
+		fetchInto(t, d, last)
+		reader, err := d.offer(last)
+		require.NoError(t, err)
+		time.Sleep(5*time.Minute + time.Second)
+		b, _, err := d.offerOf(reader).read("file", 0, fetchBytes)
+		require.NoError(t, err, "a download may take longer than an unused snapshot is kept")
+		require.Equal(t, "secret", string(b))
+
+		d.withdraw(reader)
+		time.Sleep(2 * time.Minute)
+		require.False(t, hasSecret(t, dir))
+
+		fetchInto(t, d, last)
+		require.True(t, hasSecret(t, dir))
+		require.NoError(t, d.close())
+		require.False(t, hasSecret(t, dir))
+	})
 }

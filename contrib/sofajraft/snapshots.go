@@ -128,7 +128,11 @@ func (t *Transport) Call(ctx context.Context, addr string, r *transport.Request)
 		return nil, fmt.Errorf("sofajraft: group %s: %w", r.Group, raft.ErrStopped)
 	}
 	if r.Kind == transport.SnapshotRequest {
-		b, err := g.depot.store.Serve(g.depot.now(), r.Body, r.ReplyBuffer)
+		store, err := g.depot.use()
+		if err != nil {
+			return nil, fmt.Errorf("%w: %v", transport.ErrServe, err)
+		}
+		b, err := store.Serve(g.depot.now(), r.Body, r.ReplyBuffer)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %v", transport.ErrServe, err)
 		}

@@ -24,7 +24,8 @@ const maxMessageBytes = 4<<20 - 4096
 // Options configure [Listen].
 type Options struct {
 	// Dir is where snapshots are staged on their way from and to members of sofa-jraft. It needs space for two
-	// snapshots, and must not be the data directory of a member. Required.
+	// snapshots, and must not be the data directory of a member. The snapshots are deleted about a minute after the last
+	// transfer, and when their member stops. Required.
 	Dir string
 	// ElectionTimeout is the election timeout of the members in this process. It must not be shorter than
 	// electionTimeoutMs of the Java members, whose lease reads rely on it. Set the same value in node.Options. The
