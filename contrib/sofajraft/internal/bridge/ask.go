@@ -28,6 +28,10 @@ type peer struct {
 	failed       raft.LogID // the last snapshot that the follower failed to install
 	// fetched is how many bytes the follower has downloaded of the snapshot that it is installing.
 	fetched int64
+	// installBegan is when the InstallSnapshot call in progress was made.
+	installBegan time.Duration
+	// answeredAt is when the follower last responded to a call.
+	answeredAt time.Duration
 }
 
 func (p *peer) acknowledge(id raft.LogID) {
@@ -94,6 +98,9 @@ func (b *Bridge) Returned(now time.Duration, id uint64, response wire.Message) {
 	b.now = now
 	if c := b.calls[id]; c != nil {
 		delete(b.calls, id)
+		if p := b.peers[c.to]; p != nil && response != nil {
+			p.answeredAt = now
+		}
 		c.returned(response)
 	}
 }

@@ -194,3 +194,22 @@ func TestOneCallCannotExhaustTheTermRange(t *testing.T) {
 	s.hears("stranger:1", 1<<62-1, 0, nil)
 	require.NotEmpty(t, s.hears("java1:1", 3, 0, nil).Messages, "its leader still leads")
 }
+
+// The leader abandons the addition of a member that makes no progress for ten election timeouts.
+func TestLongInstallIsProgressWhileTheFollowerAnswers(t *testing.T) {
+	s := newSide(t)
+	install := &message.InstallSnapshot{Meta: raft.SnapshotMeta{Last: raft.LogID{Term: 1, Index: 9}}}
+	isWorkingAt := func(now time.Duration, heartbeatReply wire.Message) bool {
+		s.now = now
+		s.Returned(s.now, s.says("java_1", 2, &message.Heartbeat{Round: 1}).Calls[0].ID, heartbeatReply)
+		s.Take()
+		return bodies(s.says("java_1", 2, install))[0].(*message.InstallSnapshotReply).Working
+	}
+	alive := &wire.AppendEntriesResponse{Term: 2, Success: true}
+	s.now = time.Minute
+	require.Len(t, s.says("java_1", 2, install).Calls, 1)
+	require.False(t, isWorkingAt(time.Minute+3*time.Second, alive), "an attempt that fails soon is no progress")
+	require.True(t, isWorkingAt(time.Minute+9*time.Second, alive))
+	require.True(t, isWorkingAt(5*time.Minute, alive))
+	require.False(t, isWorkingAt(5*time.Minute+2*time.Second, nil), "the follower is down")
+}

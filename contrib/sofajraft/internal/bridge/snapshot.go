@@ -81,7 +81,7 @@ func (b *Bridge) askInstall(c *call, m *message.InstallSnapshot) {
 	p, last := b.peer(c.to, c.term), m.Meta.Last
 	if p.installing == last {
 		b.deliver(c.to, c.term, &message.InstallSnapshotReply{
-			Last: last, Bytes: p.fetched, Incarnation: message.ForeignIncarnation,
+			Last: last, Bytes: p.fetched, Working: b.isWorking(p), Incarnation: message.ForeignIncarnation,
 		})
 		return
 	}
@@ -99,12 +99,24 @@ func (b *Bridge) askInstall(c *call, m *message.InstallSnapshot) {
 		b.problem("snapshot %v is not sent to %s: %w", last, c.to, err)
 		return
 	}
-	p.installing, p.fetched = last, 0
+	p.installing, p.fetched, p.installBegan = last, 0, b.now
 	c.returned = func(r wire.Message) { b.installReturned(c, last, r) }
 	b.call(c, Call{Method: wire.InstallSnapshot, Timeout: 5 * time.Minute, Snapshot: &m.Meta,
 		Request: &wire.InstallSnapshotRequest{
 			Group: string(b.o.Member.Group), Server: b.self, Peer: c.peer, Term: int64(c.term), Meta: meta,
 		}})
+}
+
+// quickInstallTimeouts is how many election timeouts an InstallSnapshot call must last before it counts as progress. So a
+// follower whose attempts keep failing quickly makes no progress. The value is half of the time after which a leader
+// abandons the addition of a member.
+const quickInstallTimeouts = 5
+
+// isWorking reports whether the InstallSnapshot call in progress counts as progress of the follower. No bytes are
+// downloaded while the snapshot is staged or loaded, and a Java follower reports nothing until it is done. So the bridge
+// only requires that the follower still answers heartbeats.
+func (b *Bridge) isWorking(p *peer) bool {
+	return b.now-p.installBegan >= quickInstallTimeouts*b.o.ElectionTimeout && b.now-p.answeredAt <= b.o.ElectionTimeout
 }
 
 func (b *Bridge) installReturned(c *call, last raft.LogID, response wire.Message) {

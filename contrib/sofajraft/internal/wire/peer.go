@@ -58,6 +58,9 @@ func ParsePeer(s string) (raft.Peer, error) {
 
 // FormatPeer is the inverse of [ParsePeer]. It fails unless the id is derived from the address.
 func FormatPeer(p raft.Peer) (string, error) {
+	if p.Priority == raft.Witness {
+		return "", fmt.Errorf("%w: %s is a witness, which sofa-jraft does not support", ErrPeer, p.ID)
+	}
 	made := strings.ReplaceAll(p.Addr, ":", "_")
 	idx, ok := strings.CutPrefix(string(p.ID), made)
 	if ok && idx != "" {

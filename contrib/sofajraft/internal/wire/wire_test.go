@@ -164,6 +164,8 @@ func TestPeers(t *testing.T) {
 		_, err := FormatPeer(raft.Peer{ID: id, Addr: "a:1"})
 		require.ErrorIs(t, err, ErrPeer, id)
 	}
+	_, err := FormatPeer(raft.Peer{ID: "a_1", Addr: "a:1", Priority: raft.Witness})
+	require.ErrorContains(t, err, "a_1 is a witness")
 }
 
 func TestNobodyMayLeadCountsAsNoPriorities(t *testing.T) {
