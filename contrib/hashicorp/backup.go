@@ -295,6 +295,14 @@ func (s staged) Verify() error {
 	return err
 }
 
+// Pace passes the function on to the backup of package snapshot. The node repeats a failed restore only if the backup has
+// this method, which shows that Verify rewinds the backup.
+func (s staged) Pace(read func(bytes int) error) {
+	if p, ok := s.Staged.(interface{ Pace(func(int) error) }); ok {
+		p.Pace(read)
+	}
+}
+
 func (s staged) Close() error {
 	defer s.dir.remove()
 	return s.Staged.Close()

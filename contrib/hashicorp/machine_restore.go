@@ -143,7 +143,9 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 		err = w.close()
 	}
 	if err != nil {
-		return fmt.Errorf("write the backup to the SnapshotStore: %w", err)
+		// The node calls Restore again after ErrDiskFull, whereas any other error would end the process. A store's errors
+		// have no common type, and hashicorp/raft retries after all of them, so each counts as a full disk.
+		return fmt.Errorf("write the backup to the SnapshotStore: %w (treated as: %w)", err, jraft.ErrDiskFull)
 	}
 	// The error can be ignored here: restoreStored remembers a failed restore, and lockRestored retries it.
 	_ = m.restoreStored(storedSnapshot{w.sink.ID(), meta.Last.Index})

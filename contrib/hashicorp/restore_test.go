@@ -1,9 +1,11 @@
 package raft
 
 import (
+	"errors"
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -167,5 +169,63 @@ func TestWritesDoNotWaitForTheHungStateMachineOfAFormerLeader(t *testing.T) {
 		a.Apply(nil, 0)
 		restoreSlowly(a, 7, 0)
 		g.fails(ErrNotLeader, a.Apply(nil, time.Minute))
+	})
+}
+
+// fullStore is a SnapshotStore whose sinks fail, after they have consumed some data, while isFull is set.
+type fullStore struct {
+	SnapshotStore
+	isFull *atomic.Bool
+}
+
+func (s fullStore) Create(v SnapshotVersion, index, term uint64, c Configuration, at uint64, t Transport) (SnapshotSink, error) {
+	if s.isFull.Load() {
+		return fullSink{&DiscardSnapshotSink{}}, nil
+	}
+	return s.SnapshotStore.Create(v, index, term, c, at, t)
+}
+
+type fullSink struct{ SnapshotSink }
+
+func (fullSink) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
+
+func TestSameFollowerSurvivesAFullSnapshotStoreDuringARestore(t *testing.T) {
+	compare(t, func(g *testGroup) {
+		isFull := &atomic.Bool{}
+		g.prepare = func(m *testMember) {
+			if len(g.members) == 2 {
+				m.snaps, m.config.LogOutput = fullStore{m.snaps, isFull}, io.Discard
+			}
+		}
+		a := g.found(3)
+		isFull.Store(true)
+		g.must(restoreSlowly(a, 7, 0))
+		g.write(a, "new")
+		settle()
+		require.Empty(g, g.members[2].state.all())
+
+		isFull.Store(false)
+		settle()
+		g.allHave("old", "new")
+	})
+}
+
+func TestShutdownEndsTheWaitForTheSnapshotStore(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		isFull := &atomic.Bool{}
+		g.prepare = func(m *testMember) {
+			if len(g.members) == 2 {
+				m.snaps = fullStore{m.snaps, isFull}
+			}
+		}
+		a := g.found(3)
+		isFull.Store(true)
+		g.must(restoreSlowly(a, 7, 0))
+		settle()
+		g.must(g.members[2].Shutdown())
+
+		isFull.Store(false)
+		g.restart(g.members[2])
+		g.allHave("old")
 	})
 }
