@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -101,6 +102,35 @@ func (c *Client) Directories() *Client {
 	for _, addr := range c.addrs {
 		addr, user := addr+"/directory", c.users[addr]
 		all.addrs, all.users[addr] = append(all.addrs, addr), user
+	}
+	return all
+}
+
+// Processes returns a client with an address for each running process. The address of a cluster stands for all of the
+// cluster's processes, and any other address is kept.
+func (c *Client) Processes(ctx context.Context) *Client {
+	reports := make([]adminjson.Cluster, len(c.addrs))
+	var asked sync.WaitGroup
+	for i, addr := range c.addrs {
+		asked.Go(func() {
+			if cluster := c.At(addr).FindCluster(ctx); cluster != nil {
+				reports[i], _ = cluster.Verdict(ctx) // without a report, the address is kept
+			}
+		})
+	}
+	asked.Wait()
+	all, listed := c.forPaths(""), map[[2]string]bool{}
+	for i, addr := range c.addrs {
+		if len(reports[i].Processes) == 0 {
+			all.addrs, all.users[addr] = append(all.addrs, addr), c.users[addr]
+		}
+		for _, p := range reports[i].Processes {
+			key, one := [2]string{reports[i].Cluster, string(p.ID)}, addr+"/~"+string(p.ID)
+			if p.State == adminjson.Up && !listed[key] {
+				listed[key] = true
+				all.addrs, all.users[one] = append(all.addrs, one), c.users[addr]
+			}
+		}
 	}
 	return all
 }

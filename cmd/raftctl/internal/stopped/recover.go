@@ -14,6 +14,7 @@ import (
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/adminjson"
+	clusterdir "github.com/jraft-go/jraft/internal/operate/directory"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -131,8 +132,7 @@ func refuseIfLed(ctx context.Context, d *directory) error {
 	}
 	conf := &d.report.Configuration
 	own := remote.Identity{Name: d.Group, Life: adminjson.Hex(conf.Life), Origin: adminjson.Hex(uint64(conf.Origin))}
-	v, _ := c.ForGroup(d.Group, c.Addrs()).Look(ctx)
-	for _, s := range v.Answers() {
+	for _, s := range runningMembers(ctx, c, d) {
 		if s.Leader != "" && !own.Differs(remote.Identity{Name: s.Group, Life: s.Life, Origin: s.Origin}) {
 			return cli.Failed(fmt.Errorf("there is no need to recover: %s says that %s leads the group",
 				s.ID, s.Leader), "start "+string(d.ID)+" as it is, or with an empty directory. To recover "+
@@ -452,6 +452,10 @@ func (r *recovery) String() string {
 		return strings.Join(lines, "\n")
 	}
 	add("\ndone. What to do next:")
+	if r.survivor.Group == clusterdir.GroupID {
+		add("%s", afterDirectoryRecovery)
+		return strings.Join(lines, "\n")
+	}
 	add("1. Start %s with %s.", r.Survivor, r.Dir)
 	if len(r.voters) > 1 {
 		add("   Start the other members from now on, too, with their own directories.")

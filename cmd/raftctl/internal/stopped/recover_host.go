@@ -154,7 +154,7 @@ func refuseIfRunning(ctx context.Context, r *hostRecovery) error {
 	if err != nil {
 		return nil
 	}
-	v, _ := c.LookAtHosts(ctx) // it is fine if no process answers
+	v, _ := c.Processes(ctx).LookAtHosts(ctx) // it is fine if no process answers
 	for _, h := range v.Hosts {
 		for _, g := range h.Rows() {
 			if h.Cluster == r.hosts[0].Cluster && r.Recovered[g.Group] != nil && len(g.Voters) > 0 {
@@ -165,6 +165,24 @@ func refuseIfRunning(ctx context.Context, r *hostRecovery) error {
 	}
 	return nil
 }
+
+// runningMembers returns the status of each member of d's group that answers through c's addresses.
+func runningMembers(ctx context.Context, c *remote.Client, d *directory) []*remote.Status {
+	if datadir.IsHost(d.Dir) {
+		c = c.Processes(ctx)
+	}
+	v, _ := c.ForGroup(d.Group, c.Addrs()).Look(ctx) // it is fine if no member answers
+	if len(v.Hosts) == 0 && d.Group == clusterdir.GroupID {
+		v, _ = c.Directories().Look(ctx)
+	}
+	return v.Answers()
+}
+
+// afterDirectoryRecovery replaces the steps for a single group, because a cluster manages the directory group's members.
+const afterDirectoryRecovery = `1. If a survivor is no longer a member, move its folder DIR/directory away.
+2. Start the survivors with their data directories, and new processes with empty ones.
+3. Run raftctl drain ID --retire for each lost process, and go on as docs/CLUSTER_RUNBOOK.md says.
+4. Never start a lost process with its old data directory.`
 
 func (r *hostRecovery) apply(dryRun bool) error {
 	for _, h := range r.hosts {
@@ -222,6 +240,8 @@ func (r *hostRecovery) String() string {
 	if _, err := os.Stat(filepath.Join(r.hosts[0].Dir, "directory")); err == nil {
 		add("3. Start new processes, with empty directories, and run raftctl drain ID --retire for each")
 		add("   lost one. If the cluster's directory has no quorum, recover it too: see docs/CLUSTER_RUNBOOK.md.")
+		add("   A drain waits for any group that has lost all replicas: interrupt it, retire the other lost")
+		add("   processes, and then restore that group.")
 		add("   %s.", clusterdir.RetireDanger)
 	} else {
 		add("3. Start new processes, with empty directories and new ids. Run raftctl replicate with the")
