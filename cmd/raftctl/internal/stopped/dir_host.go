@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"strings"
 	"text/tabwriter"
 
@@ -76,6 +77,28 @@ func inspectHost(dir string, only raft.GroupID, all bool) (*hostDirectory, error
 	return h, nil
 }
 
+// inspectDirectoryGroup adds the damage to a cluster process's copy of the directory group, which has a log of its own.
+func (h *hostDirectory) inspectDirectoryGroup(all bool) {
+	folder := filepath.Join(h.Dir, "directory")
+	if !(datadir.Dir{Path: folder}).HasLog() {
+		return
+	}
+	d, err := new(dirTool).inspect(folder, all) // the flags for stores don't apply to this folder
+	if err != nil {
+		h.Notes = append(h.Notes, err.Error())
+		return
+	}
+	for i, f := range d.Damage {
+		if i == 0 && d.report.LogError != nil {
+			f.Costs = "this process can't rejoin the cluster, and counts as dead"
+			f.Next = "move " + folder + " away, and start the process. If the directory group has no quorum without it, " +
+				"see docs/CLUSTER_RUNBOOK.md"
+		}
+		f.What = "the directory group: " + f.What
+		h.Damage = append(h.Damage, f)
+	}
+}
+
 func (h *hostDirectory) countOnDisk() (n int) {
 	for _, d := range h.Groups {
 		if d.StateDir != "" {
@@ -132,6 +155,7 @@ func (t *dirTool) inspectAny(dir string, all bool) (fmt.Stringer, []damage, erro
 		if err != nil {
 			return nil, nil, err
 		}
+		h.inspectDirectoryGroup(all)
 		return h, h.Damage, nil
 	}
 	d, err := t.inspectGroup(dir, all)
