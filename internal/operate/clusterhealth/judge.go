@@ -225,6 +225,13 @@ func (j *viewBuilder) judgeProcesses() {
 		case p.State == adminjson.Up && p.Retired && !needed:
 			j.warn(p.ID, kindRetired, "is retired, and still runs: stop it. To use it again, start it "+
 				"with an empty directory")
+		case p.State == adminjson.Up && j.leftOutOfDirectory(p.ID):
+			report := j.warn
+			if needed {
+				report = j.problem
+			}
+			report(p.ID, kindDirectory, "the directory was recovered without this process, so it can't rejoin the "+
+				"cluster: stop it, move its folder DIR/directory away, and start it")
 		case p.State == adminjson.Up:
 		case p.State == adminjson.Failed:
 			j.problem(p.ID, health.Failed, "the process has failed: %s", j.reports[p.ID].Fault)
@@ -240,6 +247,15 @@ func (j *viewBuilder) judgeProcesses() {
 				"good. The error is: %v", j.silent[p.ID])
 		}
 	}
+}
+
+// leftOutOfDirectory reports whether a forced recovery has excluded a running process's replica of the directory group.
+// judgeDirectory ignores such a replica, because the replica is no longer a member.
+func (j *viewBuilder) leftOutOfDirectory(id raft.PeerID) bool {
+	own := j.reports[id].Directory
+	return own != nil && slices.ContainsFunc(own.Problems, func(f adminjson.Finding) bool {
+		return f.Member == id && f.Kind == health.Mismatched && strings.Contains(f.Text, "was recovered without")
+	})
 }
 
 func (j *viewBuilder) judgeRepair() {
