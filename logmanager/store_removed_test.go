@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/raft"
@@ -32,5 +33,33 @@ func TestStoreNoticesRemoval(t *testing.T) {
 		require.NoError(t, os.RemoveAll(path))
 		require.ErrorIs(t, s.Check(), raft.ErrLostLog)
 		require.NoError(t, s.Close())
+	}
+}
+
+// Appends to a segment that was deleted, or replaced by a copy, would succeed and be missing after a restart.
+func TestStoreNoticesTheLossOfItsLastSegment(t *testing.T) {
+	for name, open := range map[string]func(dir string) (logmanager.CheckedStore, error){
+		"member": func(dir string) (logmanager.CheckedStore, error) { return logmanager.OpenDir(dir, options()) },
+		"host": func(dir string) (logmanager.CheckedStore, error) {
+			return logmanager.OpenShared(vfs.OS(), dir, options())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			s, err := open(dir)
+			require.NoError(t, err)
+			defer s.Close()
+			segment := filepath.Join(dir, "log-00000001.seg")
+			content, err := os.ReadFile(segment)
+			require.NoError(t, err)
+			require.NoError(t, s.Check())
+
+			require.NoError(t, os.Rename(segment, segment+".moved"))
+			require.ErrorIs(t, s.Check(), raft.ErrLostLog)
+			require.NoError(t, os.WriteFile(segment, content, 0o600))
+			require.ErrorIs(t, s.Check(), raft.ErrLostLog)
+			require.NoError(t, os.Rename(segment+".moved", segment))
+			require.NoError(t, s.Check())
+		})
 	}
 }

@@ -151,6 +151,11 @@ func (s *stream) check() error {
 		return fmt.Errorf("log store: %w: %s was removed, moved or replaced while it was in use: %w",
 			raft.ErrLostLog, s.dir, err)
 	}
+	// Only the last segment is checked, because only it takes new writes. If an older one is lost, a member that goes on
+	// can still take the snapshot that makes that segment unnecessary.
+	if seg := s.last(); vfs.IsDisplaced(seg.file, seg.name) {
+		return fmt.Errorf("log store: %w: %s was removed, moved or replaced while it was in use", raft.ErrLostLog, seg.name)
+	}
 	return nil
 }
 

@@ -36,11 +36,16 @@ func (osFS) MkdirAll(dir string) error {
 	if err := os.Mkdir(dir, dirMode); err != nil && !errors.Is(err, fs.ErrExist) {
 		return wrapShortage(err)
 	}
-	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+	if info, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && isLink(dir) {
+		return pathError("mkdir", dir, errDanglingLink)
+	} else if err != nil || !info.IsDir() {
 		return pathError("mkdir", dir, fs.ErrExist)
 	}
 	return wrapShortage(syncDir(parent))
 }
+
+var errDanglingLink = fmt.Errorf("%w as a symbolic link whose target is missing: mount the target's disk, or create the "+
+	"target if it has never had data", fs.ErrExist)
 
 func (osFS) Create(name string) (File, error) {
 	return open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
@@ -188,6 +193,21 @@ func (o osFile) Size() (int64, error) {
 		return 0, wrapFileError(err)
 	}
 	return info.Size(), nil
+}
+
+// IsDisplaced reports whether it is certain that name no longer leads to the open file. It is false for a file that is
+// not the operating system's.
+func IsDisplaced(file File, name string) bool {
+	o, ok := file.(osFile)
+	if !ok {
+		return false
+	}
+	there, err := os.Stat(name)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	open, err := o.f.Stat()
+	return err == nil && !os.SameFile(there, open)
 }
 
 func (o osFile) Truncate(size int64) error { return wrapFileError(o.f.Truncate(size)) }

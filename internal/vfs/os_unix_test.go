@@ -22,3 +22,10 @@ func TestLockEndsAlthoughAChildProcessSharesTheFile(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, l.Close())
 }
+
+func TestMkdirAllNamesALinkWithoutTarget(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, syscall.Symlink(dir+"/unmounted/log", dir+"/log"))
+
+	require.ErrorContains(t, osFS{}.MkdirAll(dir+"/log"), "symbolic link whose target is missing")
+}
