@@ -56,6 +56,9 @@ func Recover(
 		return r, err
 	}
 	if err == nil {
+		err = core.CheckSnapshotIsOwn(r.Snapshot, store.All(), log)
+	}
+	if err == nil {
 		err = a.Restore(reader)
 	}
 	return r, errors.Join(err, reader.Close())

@@ -113,3 +113,63 @@ func TestRecoverRejectsStateMachineAheadOfTheLog(t *testing.T) {
 		})
 	}
 }
+
+func TestRecoverRefusesTheSnapshotOfAnotherGroup(t *testing.T) {
+	t.Parallel()
+	// The two lowest bits of a life ID say whether a bootstrap has drawn it.
+	const own, other, adopted = 0x12, 0x22, 0x31
+	configuration := func(life uint64) raft.Configuration {
+		return raft.Configuration{Index: 1, Voters: []raft.Peer{{ID: "a", Addr: "a:1"}}, Life: life}
+	}
+	// logOf returns a log of term 1. Its entries 2 and 3 are configurations, unless they are compacted.
+	logOf := func(life uint64, base, last raft.Index) *logmanager.Stored {
+		log := &logmanager.Stored{Last: raft.LogID{Term: 1, Index: last}, Runs: []logmanager.Run{{First: base + 1, Term: 1}}}
+		log.Base = raft.LogID{Term: 1, Index: base}
+		for i := base + 1; i <= 3; i++ {
+			data := raft.EncodeConfiguration(configuration(life))
+			log.Configurations = append(log.Configurations, raft.Entry{Term: 1, Index: i, Kind: raft.EntryConfiguration, Data: data})
+		}
+		return log
+	}
+	for name, c := range map[string]struct {
+		log *logmanager.Stored
+		// lives has the life ID of each snapshot, by its last index.
+		lives     map[raft.Index]uint64
+		isRefused bool
+	}{
+		"within the log":            {logOf(own, 1, 8), map[raft.Index]uint64{5: other}, true},
+		"beyond the log":            {logOf(own, 1, 8), map[raft.Index]uint64{9: other}, true},
+		"beyond a compacted log":    {logOf(own, 5, 8), map[raft.Index]uint64{5: own, 9: other}, true},
+		"own, beyond the log":       {logOf(own, 5, 8), map[raft.Index]uint64{5: own, 9: own}, false},
+		"older than the own one":    {logOf(own, 5, 8), map[raft.Index]uint64{6: other, 7: own}, false},
+		"a tentative ID in the log": {logOf(own, 1, 3), map[raft.Index]uint64{9: other}, false},
+		"an adopted ID":             {logOf(own, 1, 8), map[raft.Index]uint64{9: adopted}, false},
+		"no ID":                     {logOf(0, 1, 8), map[raft.Index]uint64{9: other}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, err := snapshot.OpenMemory(snapshot.Options{Group: "g", Peer: "a"})
+			require.NoError(t, err)
+			defer s.Close()
+			for i, life := range c.lives {
+				w, err := s.Create(raft.SnapshotMeta{Last: raft.LogID{Term: 1, Index: i}, Configuration: configuration(life)})
+				require.NoError(t, err)
+				_, err = io.WriteString(w, "restored")
+				require.NoError(t, err)
+				_, err = w.Commit()
+				require.NoError(t, err)
+			}
+			m := &text{}
+
+			_, err = Recover(apply.New(m, 0), s, c.log, func(raft.SnapshotMeta, error) {})
+
+			if c.isRefused {
+				require.ErrorIs(t, err, raft.ErrWrongCluster)
+				require.Empty(t, m.state)
+			} else {
+				require.NoError(t, err)
+				require.Equal(t, "restored", m.state)
+			}
+		})
+	}
+}

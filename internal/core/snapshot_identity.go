@@ -1,0 +1,56 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// CheckSnapshotIsOwn returns an error if the snapshot with which a member starts is certainly from another group of the
+// same name than its log. The member would otherwise replace its log by that snapshot, or apply the log to the other
+// group's state. The argument all lists the member's snapshots, newest first.
+//
+// Only life IDs that a bootstrap has drawn are compared, because an adopted one may change; see group_identity.go.
+func CheckSnapshotIsOwn(snapshot raft.SnapshotMeta, all []raft.SnapshotMeta, log *logmanager.Stored) error {
+	own, theirs := committedLife(log, all), snapshot.Configuration.Life
+	if own == theirs || own&theirs&lifeFounded == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: the snapshot up to %v is from another group of the same name than this member's log. Nothing was "+
+		"changed. Mount this member's own snapshots, or move the other group's away. To give this group another group's "+
+		"data, restore a backup", raft.ErrWrongCluster, snapshot.Last)
+}
+
+// committedLife returns the life ID to which a stored log is known to belong, or 0.
+func committedLife(log *logmanager.Stored, snapshots []raft.SnapshotMeta) uint64 {
+	// Any entry other than a configuration proves that the life ID before it is committed.
+	next := log.Last.Index + 1
+	for _, e := range slices.Backward(log.Configurations) {
+		if c, err := raft.DecodeConfiguration(e.Index, e.Data); err == nil && e.Index+1 < next {
+			return c.Life
+		}
+		next = e.Index
+	}
+	// The log has no such configuration, so ask the newest snapshot that the log continues.
+	for _, s := range snapshots {
+		if containsEntry(log, s.Last) {
+			return s.Configuration.Life
+		}
+	}
+	return 0
+}
+
+// containsEntry reports whether a stored log has the entry, or begins right after it.
+func containsEntry(log *logmanager.Stored, id raft.LogID) bool {
+	if id.Index <= log.Base.Index || id.Index > log.Last.Index {
+		return id == log.Base
+	}
+	for _, run := range slices.Backward(log.Runs) {
+		if run.First <= id.Index {
+			return run.Term == id.Term
+		}
+	}
+	return false
+}
