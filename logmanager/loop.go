@@ -50,6 +50,7 @@ func (o *SegmentOptions) drawSalt() {
 }
 
 func (s *stream) startPreparer() {
+	vfs.FillHoles(s.last().file, s.last().size)
 	vfs.WarnIfCopied(s.log, s.last().name, vfs.WhyCopiedIn(s.files, s.last().name))
 	p := &s.preparer
 	p.wake, p.stop = make(chan struct{}, 1), make(chan struct{})

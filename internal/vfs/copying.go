@@ -19,6 +19,14 @@ func CreateInPlace(files FS, name string) (File, error) {
 	return f, err
 }
 
+// FillHoles allocates the space of a preallocated file again, because a sparse copy, as by rsync -S, lacks that space. It
+// changes no content. A failure is ignored, because a member must start on a full disk, where a write to a hole only waits.
+func FillHoles(file File, size int64) {
+	if o, ok := file.(osFile); ok {
+		_ = allocate(o.f, size)
+	}
+}
+
 // WhyCopiedIn is like [WhyCopied], but takes a file name. It returns "" unless files is the operating system's [FS].
 func WhyCopiedIn(files FS, name string) string {
 	if _, ok := files.(osFS); !ok {
