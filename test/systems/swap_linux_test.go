@@ -27,7 +27,7 @@ import (
 // memberVariable makes the test binary a member. It has the member's kind, ID and directory.
 const memberVariable = "JRAFT_SWAPPED_MEMBER"
 
-// Two followers restart with each other's IP addresses, and DNS lags for five seconds. Each member is a process in a network
+// Two followers restart with each other's IP addresses, and DNS lags behind. Each member is a process in a network
 // namespace of its own. They meet at a bridge in the test's namespace, which has no route out.
 func TestLongFollowersSwapTheirAddresses(t *testing.T) {
 	if settings := strings.SplitN(os.Getenv(memberVariable), " ", 3); len(settings) == 3 {
@@ -63,13 +63,18 @@ func TestLongFollowersSwapTheirAddresses(t *testing.T) {
 		a.host, b.host = b.host, a.host
 		s.start(a)
 		s.start(b)
-		namesAreRightAt := time.Now().Add(5 * time.Second)
-		eventually(t, "the report says whom the addresses have reached", func() bool {
-			report, _ := leader.ask("GET", "/problems")
-			return strings.Contains(report, fmt.Sprintf("the address has reached %s (at %s:7000", a.id, a.ip())) &&
-				strings.Contains(report, fmt.Sprintf("the address has reached %s (at %s:7000", b.id, b.ip()))
-		})
-		time.Sleep(time.Until(namesAreRightAt))
+		if kind == "tcp" {
+			namesAreRightAt := time.Now().Add(5 * time.Second)
+			eventually(t, "the report says whom the addresses have reached", func() bool {
+				report, _ := leader.ask("GET", "/problems")
+				return strings.Contains(report, fmt.Sprintf("the address has reached %s (at %s:7000", a.id, a.ip())) &&
+					strings.Contains(report, fmt.Sprintf("the address has reached %s (at %s:7000", b.id, b.ip()))
+			})
+			time.Sleep(time.Until(namesAreRightAt))
+		} else {
+			// Members that advertise their names are found where they connect from, so the quorum need not wait for DNS.
+			eventually(t, leader.id+" writes while DNS lags", func() bool { _, ok := leader.ask("POST", "/write"); return ok })
+		}
 		s.updateNames()
 
 		began := time.Now()
