@@ -13,6 +13,8 @@ type delayedReplay struct {
 	*checker
 	// These two state machines replay the same log: the first at once, and the second after decades of virtual time.
 	soon, late *replayRun
+	// These two state machines restore the last snapshot at the same two times, and apply the repeated commands.
+	restoredSoon, restoredLate *replayRun
 }
 
 // prepareDelayedReplay sets up a final check, which replays the log after decades of virtual time. Call it once all
@@ -25,7 +27,8 @@ func (c *checker) prepareDelayedReplay() *delayedReplay {
 	// Create the state machines for the replay now, before the test releases resources that their constructor may need.
 	own := newChecker(c.settings, c.log)
 	own.numApplied, own.reference = c.numApplied, c.reference
-	return &delayedReplay{own, own.begin(), own.begin()}
+	own.saved[c.numApplied], own.restores = c.saved[c.numApplied], c.restores
+	return &delayedReplay{own, own.begin(), own.begin(), own.begin(), own.begin()}
 }
 
 func (l *delayedReplay) close() {
@@ -43,17 +46,14 @@ func (l *delayedReplay) finish() string {
 		return ""
 	}
 	differ := func(want, t *replayRun) string {
-		return l.guard(func() string {
-			l.apply(t, 0, len(l.log), 1)
-			t.state = l.stateOf(t.machine)
-			return l.differ(want, t, 0)
-		})
+		return l.guard(func() string { return l.differ(want, l.trace(t), 0) })
 	}
 	// Replay once before advancing the clock. If the results are already wrong, skip the check: the cause is not the
 	// clock, but a resource that the test has closed or changed.
 	if differ(l.reference, l.soon) != "" {
 		return ""
 	}
+	canRestore := l.differsAfterRestore(l.restoredSoon) == ""
 	if l.databases != nil {
 		// An open database has goroutines.
 		l.close()
@@ -66,9 +66,13 @@ func (l *delayedReplay) finish() string {
 	}
 	passDecades()
 	if l.databases != nil {
-		l.late = l.begin()
+		l.late, l.restoredLate = l.begin(), l.begin()
 	}
-	if d := differ(l.soon, l.late); d != "" {
+	d := differ(l.soon, l.late)
+	if d == "" {
+		d, _ = l.differEarlier(l.soon, l.late)
+	}
+	if d != "" {
 		// The test has ended, so it may no longer be able to create state machines. Then l.found is negative afterwards.
 		if l.found >= 0 && l.guard(l.rarelyDependsOnChance) != "" && l.found >= 0 {
 			return blameChance(d)
@@ -77,7 +81,26 @@ func (l *delayedReplay) finish() string {
 			"restart: " + d + "\nThe state must not depend on the clock: use the entry's Time instead of " +
 			"time.Now, time.Since and time.Until"
 	}
+	if !canRestore {
+		return ""
+	}
+	if d := l.differsAfterRestore(l.restoredLate); d != "" {
+		return "a snapshot gives different results when it is restored much later: " + d + "\nNeither Restore nor the " +
+			"function of typed.Rebuild may depend on the clock. In Restore, use Meta().Time instead of time.Now"
+	}
 	return ""
+}
+
+// differsAfterRestore restores the last snapshot into t, and describes how the repeated commands then differ from the
+// first replay, or returns "". It compares only their results, because Restore may leave out expired data.
+func (l *delayedReplay) differsAfterRestore(t *replayRun) string {
+	return l.guard(func() string {
+		if err := l.resume(t, l.numApplied, l.saved[l.numApplied]); err != nil {
+			return "Restore fails: " + err.Error()
+		}
+		t.state = l.reference.state
+		return l.differ(l.reference, t, l.numApplied)
+	})
 }
 
 // passDecades advances the virtual time by about 70 years. It gives up early if a recurring timer, such as a

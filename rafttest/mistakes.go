@@ -27,7 +27,7 @@ func (c *checker) firstMistake() string {
 	// These checks compare two runs, so a rare effect of chance can make each of them fail.
 	comparisons := []check{
 		c.dependsOnClock, c.dependsOnZone, c.beginsWithState, c.dependsOnBatches, c.changesWhileSaving,
-		c.queryWrites, c.losesState, c.keepsState, c.losesAnswers, c.losesIndex,
+		c.queryWrites, c.losesState, c.partsDependOnZone, c.keepsState, c.losesAnswers, c.losesIndex,
 		c.readsRealClock, c.dependsOnConnection, c.losesRestoredState, c.differsFromMembers,
 	}
 	others := []check{c.contradictsModel, c.digestsDiffer, c.losesResults, c.commandsSlip, c.raceIsolatedMethods}
@@ -137,17 +137,35 @@ func blameChance(difference string) string {
 }
 
 func (c *checker) dependsOnClock(first *replayRun) string {
-	<-time.After(1234567 * time.Microsecond)
-	if d := c.differ(first, c.replay(1), 0); d != "" {
-		// If the first state machine's snapshot has changed too, Snapshot reads the clock, and not Apply.
-		if mistake := c.savesDifferently(first); mistake != "" {
+	const pause = 1234567 * time.Microsecond
+	before := c.trace(c.begin())
+	<-time.After(pause)
+	after := c.trace(c.begin())
+	d := c.differ(before, after, 0)
+	if d == "" {
+		var cut int
+		if d, cut = c.differEarlier(before, after); d == "" {
+			return ""
+		}
+		// Later entries have overwritten the difference, so find its cause and its field in the log up to there.
+		prefix := c.withLog(c.log[:cut])
+		defer prefix.close()
+		before = prefix.replay(1)
+		if mistake := cmp.Or(prefix.savesDifferently(before), prefix.rarelyDependsOnChance()); mistake != "" {
 			return mistake
 		}
-		return "the same log gives different results a second later: " + d + "\nThe state must not " +
-			"depend on the clock, because every member applies the entry at another time: use the entry's " +
-			"Time instead of time.Now"
+		<-time.After(pause)
+		if after = prefix.replay(1); after.state != before.state {
+			d = fmt.Sprintf("the states after %s differ: %s", c.event(cut-1), stateDifference(before, after))
+		}
 	}
-	return ""
+	// If the first state machine's snapshot has changed too, Snapshot reads the clock, and not Apply.
+	if mistake := c.savesDifferently(first); mistake != "" {
+		return mistake
+	}
+	return "the same log gives different results a second later: " + d + "\nThe state must not " +
+		"depend on the clock, because every member applies the entry at another time: use the entry's " +
+		"Time instead of time.Now"
 }
 
 func (c *checker) dependsOnBatches(first *replayRun) string {

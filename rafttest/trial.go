@@ -104,6 +104,8 @@ type replayRun struct {
 	slept []time.Duration
 	// state is the final state of the state machine, as a string for comparisons.
 	state string
+	// earlier contains the states at [checker.snapshotPoints]. Only [checker.trace] fills it.
+	earlier []string
 }
 
 func (c *checker) recordResult(t *replayRun, i int, value any) {
@@ -191,6 +193,30 @@ func (c *checker) replay(size int) *replayRun {
 	c.apply(t, 0, len(c.log), size)
 	t.state = c.stateOf(t.machine)
 	return t
+}
+
+// trace applies the whole log to t, and also records the states on the way, because later commands may overwrite the
+// effect of a mistake.
+func (c *checker) trace(t *replayRun) *replayRun {
+	done := 0
+	for _, cut := range c.snapshotPoints() {
+		c.apply(t, done, cut, 1)
+		t.earlier, done = append(t.earlier, c.stateOf(t.machine)), cut
+	}
+	c.apply(t, done, len(c.log), 1)
+	t.state = c.stateOf(t.machine)
+	return t
+}
+
+// differEarlier describes the first difference between the states that [checker.trace] has recorded, or returns "". It
+// also returns the number of entries that were applied by then.
+func (c *checker) differEarlier(a, b *replayRun) (d string, cut int) {
+	for i, cut := range c.snapshotPoints() {
+		if a.earlier[i] != b.earlier[i] {
+			return fmt.Sprintf("the states after %s differ: %s", c.event(cut-1), difference(a.earlier[i], b.earlier[i])), cut
+		}
+	}
+	return "", 0
 }
 
 func (c *checker) close() {

@@ -1,6 +1,7 @@
 package rafttest
 
 import (
+	"fmt"
 	"os"
 	"testing"
 	"time"
@@ -18,22 +19,63 @@ func canSetTimeZone(t testing.TB) (yes bool) {
 	return !raceDetector
 }
 
-// dependsOnZone checks that the log gives the same results in another time zone. It temporarily changes time.Local,
-// which affects the whole process.
-func (c *checker) dependsOnZone(first *replayRun) string {
-	if !c.canSetZone {
-		return ""
-	}
+// inFarZone calls f with another time.Local, which affects the whole process.
+func inFarZone(f func()) {
 	local := time.Local
 	defer func() { time.Local = local }()
 	time.Local = farZone
-	far := c.replay(1)
-	if far.state != first.state && fieldDifference(first.machine, far.machine) == "" {
+	f()
+}
+
+// dependsOnZone checks that the log gives the same results in another time zone.
+func (c *checker) dependsOnZone(first *replayRun) (mistake string) {
+	if c.canSetZone {
+		inFarZone(func() { mistake = c.blameZone(first, c.replay(1)) })
+	}
+	return mistake
+}
+
+// partsDependOnZone checks each part of the log between two snapshots in another time zone, beginning with a restore.
+// That finds an effect of the zone that later commands overwrite, and a Restore that puts times into the local zone.
+func (c *checker) partsDependOnZone(*replayRun) (mistake string) {
+	if !c.canSetZone {
+		return ""
+	}
+	from := 0
+	for _, to := range append(c.snapshotPoints(), len(c.log)) {
+		part := c.withLog(c.log[:to])
+		part.numApplied, part.restores = min(to, c.numApplied), c.restores
+		replay := func() *replayRun {
+			if from == 0 {
+				return part.replay(1)
+			}
+			t := part.begin()
+			// losesState has restored the same snapshot, so an error here shows as a difference.
+			_ = part.resume(t, from, c.saved[from])
+			return t
+		}
+		near := replay()
+		inFarZone(func() { mistake = part.blameZone(near, replay()) })
+		part.close()
+		if mistake != "" && from > 0 {
+			return fmt.Sprintf("restored from the snapshot at %s and applied up to %s, %s", c.event(from-1), c.event(to-1), mistake)
+		}
+		if mistake != "" {
+			return fmt.Sprintf("applied up to %s, %s", c.event(to-1), mistake)
+		}
+		from = to
+	}
+	return ""
+}
+
+// blameZone returns a failure message if a replay in the local zone differs from one in [farZone], or else "".
+func (c *checker) blameZone(near, far *replayRun) string {
+	if far.state != near.state && fieldDifference(near.machine, far.machine) == "" {
 		// The snapshots differ, but all fields are equal. Presumably the same timestamps were just encoded with another
 		// zone offset, so treat the states as equal.
-		far.state = first.state
+		far.state = near.state
 	}
-	if d := c.differ(first, far, 0); d != "" {
+	if d := c.differ(near, far, 0); d != "" {
 		return "the same log gives different results in another time zone: " + d + "\nThe state must " +
 			"not depend on the zone of the machine: call UTC or In after time.Unix, and don't use " +
 			"time.Local. The entry's Time is in UTC"
