@@ -44,10 +44,12 @@ func limited(t *testing.T) context.Context {
 }
 
 func replies(t *testing.T, open func(*testing.T) transport.Transport) {
-	a, b := servers(t, open, serverFunc(func(_ context.Context, r *transport.Request) ([]byte, error) {
-		return bytes.Repeat(fmt.Appendf(nil, "%s%d%s", r.From, r.Kind, r.Body), 1<<18), nil
-	}))
-	want := bytes.Repeat([]byte("A1abc"), 1<<18)
+	a, b, _ := pair(t, open)
+	repeats := min(1<<18, b.MaxMessageBytes()/len("A1abc"))
+	must(t, b.Register(member("s", "B"), serverFunc(func(_ context.Context, r *transport.Request) ([]byte, error) {
+		return bytes.Repeat(fmt.Appendf(nil, "%s%d%s", r.From, r.Kind, r.Body), repeats), nil
+	})))
+	want := bytes.Repeat([]byte("A1abc"), repeats)
 	for _, buffer := range []int{0, 10, len(want), 2 * len(want)} {
 		r := request([]byte("abc"))
 		r.Kind, r.ReplyBuffer = transport.AdminRequest, make([]byte, buffer)
@@ -60,9 +62,14 @@ func replies(t *testing.T, open func(*testing.T) transport.Transport) {
 			t.Fatal("the transport did not use the ReplyBuffer, which was large enough")
 		}
 	}
-	_, err := a.Call(limited(t), b.Addr(), request(make([]byte, 400)))
+	const body = 400
+	tooLarge := (len("A0") + body) * repeats
+	if tooLarge <= b.MaxMessageBytes() {
+		return // A reply beyond such a limit would need too much memory.
+	}
+	_, err := a.Call(limited(t), b.Addr(), request(make([]byte, body)))
 	if !errors.Is(err, raft.ErrTooLarge) {
-		t.Fatalf("a reply of 100 MiB: want ErrTooLarge, got %v", err)
+		t.Fatalf("a reply of %d MiB: want ErrTooLarge, got %v", tooLarge>>20, err)
 	}
 }
 

@@ -57,6 +57,16 @@ func (in *inbox) messages() []raft.Message {
 	return slices.Clone(in.msgs)
 }
 
+// distinct returns the messages without duplicates, which a transport may deliver.
+func (in *inbox) distinct() []raft.Message {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(in.messages(), func(m raft.Message) bool {
+		duplicate := seen[text(m)]
+		seen[text(m)] = true
+		return duplicate
+	})
+}
+
 // bodies returns one body of each kind, for messages in term 7.
 func bodies() []raft.Body {
 	first, _ := raft.MakeEntry(nil, 6, 42, raft.EntryCommand, []byte("set x 1"))
@@ -153,9 +163,9 @@ func everyKindArrives(t *testing.T, open func(*testing.T) transport.Transport) {
 	a.Send(b.Addr(), msgs)
 	// Overwrite the slice, to check that Send has not retained it.
 	clear(msgs)
-	until(t, "all messages arrive", func() bool { return len(in.messages()) >= len(sent) })
+	until(t, "all messages arrive", func() bool { return len(in.distinct()) >= len(sent) })
 	var got []string
-	for _, m := range in.messages() {
+	for _, m := range in.distinct() {
 		got = append(got, text(m))
 	}
 	slices.Sort(sent)
@@ -171,9 +181,9 @@ func groupsShare(t *testing.T, open func(*testing.T) transport.Transport) {
 	must(t, b.Register(member("h", "B"), other))
 	a.Send(b.Addr(), []raft.Message{readIndex("g", 1), readIndex("h", 2), readIndex("g", 3)})
 	until(t, "the messages of both groups arrive", func() bool {
-		return len(in.messages()) == 2 && len(other.messages()) == 1
+		return len(in.distinct()) == 2 && len(other.distinct()) == 1
 	})
-	if got := other.messages()[0]; got.Group != "h" {
+	if got := other.distinct()[0]; got.Group != "h" {
 		t.Fatalf("group h received %s", text(got))
 	}
 }
@@ -194,8 +204,8 @@ func misaddressed(t *testing.T, open func(*testing.T) transport.Transport) {
 	}
 	valid := readIndex("g", 2)
 	a.Send(b.Addr(), append(msgs, valid))
-	until(t, "the valid message arrives", func() bool { return len(in.messages()) > 0 })
-	if got := in.messages(); len(got) != 1 || text(got[0]) != text(valid) {
+	until(t, "the valid message arrives", func() bool { return len(in.distinct()) > 0 })
+	if got := in.distinct(); len(got) != 1 || text(got[0]) != text(valid) {
 		t.Fatalf("received %d messages, the first is %s", len(got), text(got[0]))
 	}
 }
@@ -223,11 +233,11 @@ func unregistered(t *testing.T, open func(*testing.T) transport.Transport) {
 	other := &inbox{}
 	must(t, b.Register(member("h", "B"), other))
 	a.Send(b.Addr(), []raft.Message{readIndex("g", 1)})
-	until(t, "a message arrives", func() bool { return len(in.messages()) == 1 })
+	until(t, "a message arrives", func() bool { return len(in.distinct()) == 1 })
 	b.Unregister("g")
 	a.Send(b.Addr(), []raft.Message{readIndex("g", 2), readIndex("h", 3)})
-	until(t, "the other group's message arrives", func() bool { return len(other.messages()) == 1 })
-	if got := in.messages(); len(got) != 1 {
+	until(t, "the other group's message arrives", func() bool { return len(other.distinct()) == 1 })
+	if got := in.distinct(); len(got) != 1 {
 		t.Fatalf("a handler was called after Unregister, with %s", text(got[1]))
 	}
 }
@@ -236,7 +246,7 @@ func closing(t *testing.T, open func(*testing.T) transport.Transport) {
 	a, b, in := pair(t, open)
 	a.Send("nobody.invalid:1", []raft.Message{readIndex("g", 1)})
 	a.Send(b.Addr(), []raft.Message{readIndex("g", 1)})
-	until(t, "a message arrives", func() bool { return len(in.messages()) == 1 })
+	until(t, "a message arrives", func() bool { return len(in.distinct()) == 1 })
 	start := time.Now()
 	must(t, a.Close())
 	must(t, a.Close())
@@ -245,7 +255,7 @@ func closing(t *testing.T, open func(*testing.T) transport.Transport) {
 	if took := time.Since(start); took > patience/2 {
 		t.Fatalf("Close took %v", took)
 	}
-	if got := in.messages(); len(got) != 1 {
+	if got := in.distinct(); len(got) != 1 {
 		t.Fatalf("a handler was called after Close, with %s", text(got[1]))
 	}
 }
