@@ -155,7 +155,7 @@ func (h *handler) backup(
 		backup = h.node.BackupDiverged
 	}
 	_, err := backup(ctx, out)
-	return nil, out.end(err)
+	return nil, out.end(r, err)
 }
 
 // body streams a response body, and records whether anything was written.
@@ -172,10 +172,9 @@ func (b *body) Write(p []byte) (int, error) {
 
 // end returns err, for the caller to send to the client. If the response has already begun, an error aborts the
 // connection instead.
-func (b *body) end(err error) error {
+func (b *body) end(r *http.Request, err error) error {
 	if err != nil && b.begun {
-		// Status 200 has already been sent, so the only way to report the error is to break the connection.
-		panic(http.ErrAbortHandler)
+		abort(b.w, r)
 	}
 	return err
 }

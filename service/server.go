@@ -210,7 +210,7 @@ func (s *Server) serveAdmin(w http.ResponseWriter, r *http.Request) {
 		fail(w, callerr.ErrKeyIgnored)
 	case h != nil:
 		w.Header().Set(nameHeader, url.PathEscape(s.config.Name))
-		(*h).ServeHTTP(w, r)
+		serveOrReset(*h, w, r)
 	case r.URL.Path == adminPath+"/healthz":
 		Reply(w, map[string]bool{"ok": true}, nil)
 	default:

@@ -24,8 +24,7 @@ var mayPanic = allowance{
 	"typed/internal/btree/disk.go:Disk.check":                     "a Map has no error result; Disk.Guard recovers it",
 	"internal/kv/kvtest/kvtest.go:store.check":                    "fails the test that misuses a store",
 	"internal/kv/kvtest/kvtest.go:store.Close":                    "fails the test that misuses a store",
-	"admin/cluster.go:clusterHandler.relay":                       "how net/http is told to break a connection",
-	"admin/changes.go:body.end":                                   "how net/http is told to break a connection",
+	"admin/abort.go:abort":                                        "how net/http is told to break a connection",
 	"internal/sim/heal.go:Cluster.endIfStateWithheld":             "ends a simulated run; recovered by it",
 
 	"test/compat/testdata/metrics/main.go:broken.Apply": "a failed group has metrics of its own",
