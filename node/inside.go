@@ -191,7 +191,7 @@ func (n *Node) noteCommand(ctx context.Context, once bool, result Result, err er
 		request.NoteUnprotected()
 	}
 	if refusal, ok := result.Value.(error); ok {
-		request.NoteOwn(refusal)
+		request.NoteRefusal(refusal)
 	}
 	return request.NoteOutcome(err)
 }

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/client"
@@ -136,6 +138,54 @@ func TestOnlyTheServerKnowsOfACommandBesideTheFailure(t *testing.T) {
 		})
 		require.Equal(t, 413, w.Code)
 		require.NotEqual(t, "no", failureOf(t, w).Changed)
+	})
+}
+
+// numbers is a plain state machine that refuses a command with the error of package json, unless it is a number.
+type numbers struct{ rowless }
+
+func (numbers) Apply(e raft.Entry) any { return json.Unmarshal(e.Data, new(int)) }
+
+func TestAStateMachinesRefusalDoesNotHideAnotherCommand(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := rafttest.New(t, 3, func() fsm.StateMachine { return numbers{} })
+		n := g.Node(g.Leader())
+		command := func(text string) step {
+			return func(ctx context.Context) error {
+				result, err := n.Apply(ctx, []byte(text))
+				refusal, _ := result.Value.(error)
+				return errors.Join(err, refusal)
+			}
+		}
+		applied, refused := command("1"), command("one")
+		late := func(ctx context.Context) error { return tooLate(ctx, applied) }
+		query := func(ctx context.Context) error {
+			_, err := node.Query(ctx, n, func() (int, error) { return 0, json.Unmarshal([]byte("one"), new(int)) })
+			return err
+		}
+		for name, c := range map[string]struct {
+			steps   []step
+			status  int
+			changed string
+		}{
+			"refused":                {[]step{refused}, 400, "no"},
+			"query":                  {[]step{query}, 400, "no"},
+			"late, refused":          {[]step{late, refused}, 503, "no"},
+			"applied, refused":       {[]step{applied, refused}, 400, "maybe"},
+			"refused, applied":       {[]step{refused, applied}, 400, "maybe"},
+			"applied, query":         {[]step{applied, query}, 400, "maybe"},
+			"late, applied, refused": {[]step{late, applied, refused}, 504, "maybe"},
+		} {
+			w := throughServer(t, httptest.NewRequest("POST", "/", nil), func(w http.ResponseWriter, r *http.Request) {
+				var err error
+				for _, s := range c.steps {
+					err = errors.Join(err, s(r.Context()))
+				}
+				Reply(w, 0, err)
+			})
+			assert.Equal(t, c.status, w.Code, name)
+			assert.Equal(t, c.changed, failureOf(t, w).Changed, name)
+		}
 	})
 }
 

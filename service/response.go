@@ -129,7 +129,7 @@ func (r *response) WriteHeader(status int) {
 	f := Failure{Next: "make the request smaller",
 		Error: fmt.Sprintf("the request's body is longer than %d bytes", r.body.limit)}
 	// The request surely had no effect only if the handler has read none of its body, and has sent no command.
-	if r.body.read.Load() == 0 && !r.route.Calls().MayHaveChanged {
+	if r.body.read.Load() == 0 && !r.route.Calls().MayHaveChanged() {
 		f.Changed = "no"
 	}
 	if r.keyed {

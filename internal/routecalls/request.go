@@ -29,15 +29,28 @@ type Summary struct {
 	Failure error
 	// Own is the last error that a plain state machine's command or query has itself returned, or nil.
 	Own error
+	// ownIsResult is true if Own is the result of a command, and false if a query has returned it.
+	ownIsResult bool
 	// Applied is true if a command has been applied.
 	Applied bool
-	// MayHaveChanged is true if a command of the program has been applied, or may have been. Applied also counts the
+	// commands counts the program's commands that have been applied, or may have been. Applied also covers the
 	// log entries that package typed rejects, and the commands of a cluster's directory.
-	MayHaveChanged bool
+	commands int
 	// Unprotected is true if a plain state machine may have applied a command that a retry would apply again.
 	Unprotected bool
 	// Idempotent is true if the route has declared that it may run more than once.
 	Idempotent bool
+}
+
+// MayHaveChanged reports whether a command of the program has been applied, or may have been.
+func (s Summary) MayHaveChanged() bool { return s.commands > 0 }
+
+// MayHaveChangedBeside is like MayHaveChanged, but leaves out the command that a plain state machine has refused with err.
+func (s Summary) MayHaveChangedBeside(err error) bool {
+	if s.ownIsResult && errors.Is(err, s.Own) {
+		return s.commands > 1
+	}
+	return s.MayHaveChanged()
 }
 
 type requestKey struct{}
@@ -73,7 +86,7 @@ var ErrAfterCommand = errors.New("another command of the request may have been a
 // Mark adds [ErrAfterCommand] to the error of a call, if that is true of it. The error carries this fact because
 // service.Status never sees the request, and neither does service.Reply behind some middleware.
 func (r *Request) Mark(err error) error {
-	if raft.OutcomeOf(err) != raft.NotAppended || !r.Calls().MayHaveChanged || errors.Is(err, ErrAfterCommand) {
+	if raft.OutcomeOf(err) != raft.NotAppended || !r.Calls().MayHaveChanged() || errors.Is(err, ErrAfterCommand) {
 		return err
 	}
 	refusal, ok := err.(*raft.Error)
@@ -92,7 +105,7 @@ func (r *Request) NoteRead(err error) { r.update(func(c *Summary) { c.Failure = 
 // NoteOutcome records the final error of one of the program's commands, and returns it as [Request.Mark] does.
 func (r *Request) NoteOutcome(err error) error {
 	if raft.OutcomeOf(err) != raft.NotAppended {
-		r.update(func(c *Summary) { c.MayHaveChanged = true })
+		r.update(func(c *Summary) { c.commands++ })
 	}
 	return r.Mark(err)
 }
@@ -102,8 +115,15 @@ func (r *Request) NoteCommand(err error) {
 	r.update(func(c *Summary) { c.Failure, c.Applied = err, c.Applied || raft.OutcomeOf(err) == raft.Committed })
 }
 
-// NoteOwn records an error of the program's own code.
-func (r *Request) NoteOwn(err error) { r.update(func(c *Summary) { c.Own = err }) }
+// NoteOwn records an error that the function of a query has returned.
+func (r *Request) NoteOwn(err error) {
+	r.update(func(c *Summary) { c.Own, c.ownIsResult = err, false })
+}
+
+// NoteRefusal records the error with which a plain state machine has refused a command.
+func (r *Request) NoteRefusal(err error) {
+	r.update(func(c *Summary) { c.Own, c.ownIsResult = err, true })
+}
 
 // NoteUnprotected records a command that a retry of the request would apply again.
 func (r *Request) NoteUnprotected() { r.update(func(c *Summary) { c.Unprotected = true }) }
