@@ -121,7 +121,7 @@ func outOfDate(ofTarget bool, objection error) error {
 // prepare adds a learner on the destination process, or checks how far that learner has caught up. It is called
 // repeatedly, and returns true once the learner can be promoted.
 func (j *job) prepare(ctx context.Context, g *balance.Group, from, to raft.PeerID) (bool, error) {
-	if err := g.CheckHealth(from); err != nil {
+	if err := g.CheckMoveHealth(from); err != nil {
 		return false, err
 	}
 	switch other := g.Incoming(); other {

@@ -11,6 +11,7 @@ import (
 // arrives while the others leave.
 func (c Cluster) Drain(id raft.PeerID, state notice.State) Plan {
 	p := c.newPlanner()
+	p.movesOnRequest = true
 	if now := c.Notices().State(id); now != state && now != notice.Retired && c.KeepsNotices() {
 		p.initialSteps = []Step{{Kind: StepDrain, From: id}}
 		if state == notice.Retired {

@@ -56,6 +56,7 @@ func (p *planner) setLeader(g *group, id raft.PeerID) {
 // spreadLeaders plans leadership transfers, at most one per group, so that the processes lead about equally many
 // groups. The process given as except, if any, gets no leaders, and a slow process gets no more.
 func (p *planner) spreadLeaders(groups []*group, except raft.PeerID) {
+	groups = filter(groups, func(g *group) bool { return !g.rejectsTransfers })
 	h := transferGraph{planner: p, except: except, offers: map[pair][]*group{}}
 	for _, g := range groups {
 		switch ids := p.electable(g, except); {

@@ -125,6 +125,7 @@ func (p *planner) grow(g *group, voters int) {
 // Move plans to move a group's replica to another process, or to finish an interrupted move.
 func (c Cluster) Move(id raft.GroupID, from, to raft.PeerID) (Plan, error) {
 	p := c.newPlanner()
+	p.movesOnRequest = true
 	g := p.find(id)
 	if g == nil {
 		return Plan{}, ErrNoGroup
@@ -165,6 +166,8 @@ type group struct {
 	skipped   error
 	// reserved lists the processes against whose room a new replica of the group is counted already.
 	reserved []raft.PeerID
+	// rejectsTransfers is true if the group is too unhealthy for a step that only balances leaders.
+	rejectsTransfers bool
 }
 
 // membersKnown reports whether the member list is reliable: the leader has reported it, no membership change is in
@@ -193,6 +196,8 @@ type planner struct {
 	// inCluster is true if package cluster requested the plan, and false if an operator did. It mainly affects the
 	// advice in error messages.
 	inCluster bool
+	// movesOnRequest is true if an operator has asked to move replicas off a certain process.
+	movesOnRequest bool
 
 	// noLeaders lists the processes that should not lead any group, by request or because they are being emptied.
 	noLeaders []raft.PeerID
@@ -266,7 +271,7 @@ func (p *planner) changeable(groups []*group, leaving raft.PeerID) []*group {
 	return filter(groups, func(g *group) bool {
 		lost := filter(p.missing(g), func(id raft.PeerID) bool { return id != leaving })
 		moved := filter(p.moved(g), func(id raft.PeerID) bool { return id != leaving && g.Down(id) })
-		switch err := g.CheckHealth(leaving); {
+		switch err := p.checkHealth(g, leaving); {
 		case g.forked:
 			g.skipped = errForked
 		case g.HasWitness():

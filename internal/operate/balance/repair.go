@@ -82,7 +82,8 @@ func (c Cluster) Repair(goal Goal) Plan {
 		case len(p.changeable([]*group{g}, from)) == 0:
 		case goal.mayCauseCrashes(g) && from == "":
 			g.skipped = errCrashesMost
-		case urgency[g] == 0 && p.shouldTransfer(g) && (from == g.Leader || g.CheckHealth(g.Leader) == nil):
+		case urgency[g] == 0 && !g.rejectsTransfers && p.shouldTransfer(g) &&
+			(from == g.Leader || g.CheckHealth(g.Leader) == nil):
 			// Transfer leadership first: unlike moving a replica, it is quick and needs no additional process. Any move
 			// is left to the next plan.
 			urgency[g], even, whole = handsOver, false, append(whole, g)

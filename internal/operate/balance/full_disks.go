@@ -1,0 +1,53 @@
+package balance
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// All voters store the same log, so their disks tend to fill up together. The group then rejects commands, but still commits
+// membership changes. This file lets an operator move such a group to larger disks.
+
+func isDiskFull(p Problem) bool { return p.Kind == health.DiskFull }
+
+func blocksGroup(p Problem) bool { return p.Member == "" && p.Kind == health.Blocked }
+
+// CheckMoveHealth is like [Group.CheckHealth], but ignores full disks. It does so even if the leaving member has room, because
+// the first moves of a drain free space on that member's disk.
+func (g *Group) CheckMoveHealth(leaving raft.PeerID) error {
+	excused := *g
+	if slices.ContainsFunc(g.Problems, func(p Problem) bool { return isDiskFull(p) && !g.isLearner(p.Member) }) {
+		excused.Problems = filter(g.Problems, func(p Problem) bool { return !isDiskFull(p) && !blocksGroup(p) })
+	}
+	return excused.CheckHealth(leaving)
+}
+
+func (g *Group) isLearner(id raft.PeerID) bool {
+	m, _ := g.Member(id)
+	return m.Learner
+}
+
+// checkHealth returns an error if g is too unhealthy for this plan. Full disks are no obstacle to a move that an operator has
+// asked for. They do stop an automatic repair, which could spread the data that has filled them.
+func (p *planner) checkHealth(g *group, leaving raft.PeerID) error {
+	err := g.CheckHealth(leaving)
+	if err == nil || errors.Is(err, ErrUnsettled) || (!p.movesOnRequest && !p.drainsFullGroup(g, leaving)) {
+		return err
+	}
+	g.rejectsTransfers = true
+	return g.CheckMoveHealth(leaving)
+}
+
+// drainsFullGroup reports whether an operator has drained a cluster's process, and either that process is full or g rejects
+// commands. In any other group with a full disk, the cluster replaces the full replica first.
+func (p *planner) drainsFullGroup(g *group, leaving raft.PeerID) bool {
+	if source := p.Cluster[leaving]; !p.inCluster || source == nil || !source.drainedOrRetired() {
+		return false
+	}
+	return slices.ContainsFunc(g.Problems, func(f Problem) bool {
+		return blocksGroup(f) || (isDiskFull(f) && f.Member == leaving)
+	})
+}

@@ -1,0 +1,34 @@
+package balance
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/operate/health"
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/raft"
+)
+
+func TestOnlyAnOperatorMovesAGroupOffFullDisks(t *testing.T) {
+	// The group is on n0, n1 and n2. Its leader n2 still has room.
+	w := newWorld(rand.New(rand.NewPCG(0, 0)), 4, 3, 1)
+	w.groups["g0"].Problems = []Problem{
+		{Kind: health.DiskFull, Member: "n0"}, {Kind: health.DiskFull, Member: "n1"}, {Kind: health.Blocked},
+	}
+	automatic := w.goal(3)
+	automatic.Unusable = map[Voter]bool{{"g0", "n0"}: true, {"g0", "n1"}: true}
+	require.Empty(t, w.cluster().Repair(automatic).Steps)
+	require.Empty(t, w.cluster().Rebalance(true).Steps)
+	require.Empty(t, w.cluster().DrainLeaders("n2").Steps)
+
+	for _, id := range []raft.PeerID{"n0", "n2"} {
+		move := Step{Kind: StepMove, Group: "g0", From: id, To: "n3", AnyTo: true}
+		require.Equal(t, []Step{move, {Kind: StepConfirm, From: id}}, w.cluster().Drain(id, notice.Drained).Steps)
+
+		drained := w.goal(3)
+		drained.States[id] = notice.Drained
+		require.Equal(t, []Step{move}, w.cluster().Repair(drained).Steps)
+	}
+}
