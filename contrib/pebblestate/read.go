@@ -76,6 +76,9 @@ func newIterator(s *store, r pebble.Reader, keys span, descending bool) *iterato
 	if it.err == nil && bytes.Compare(keys.from, keys.before) < 0 {
 		it.iter, it.err = r.NewIter(&pebble.IterOptions{LowerBound: keys.from, UpperBound: keys.before})
 	}
+	if it.iter != nil {
+		s.scans.add(it)
+	}
 	return it
 }
 
@@ -137,6 +140,7 @@ func (it *iterator) Close() error {
 		it.store.rewriter.noteScan(it.visited(), steps, it.returned)
 		it.err = it.store.disk.checkPebble(cmp.Or(it.err, it.iter.Close()))
 		it.iter = nil
+		it.store.scans.remove(it)
 	}
 	return it.err
 }

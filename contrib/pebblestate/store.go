@@ -24,6 +24,7 @@ type store struct {
 	compactor *compactor
 	rewriter  *rewriter
 	lookups   lookups
+	scans     scans
 	lock      io.Closer
 	resources *resources
 	// release gives the resources back.
@@ -140,6 +141,7 @@ func (s *store) commitLocked(b *pebble.Batch) error {
 func (s *store) Close() error {
 	s.disk.beginClose()
 	s.background.Wait()
+	s.scans.closeAll()
 	s.lookups.reset()
 	var err error
 	if s.db != nil {
