@@ -267,6 +267,28 @@ func TestFullDiskWantsASnapshot(t *testing.T) {
 	}
 }
 
+// After a refusal nothing is written, so the store reports no new free space, and a snapshot may not fit on the disk.
+func TestRefusalForLackOfRoomCompactsTheLog(t *testing.T) {
+	for _, id := range []raft.PeerID{"a", "b"} {
+		t.Run(string(id), func(t *testing.T) {
+			c := newCluster(t, "a", "b", "c")
+			a, m := c.elect("a"), c.member(id)
+			m.SetRetention(c.now, Retention{TrailingEntries: 100})
+			a.fill(10)
+			c.pass(testElection)
+			m.save()
+			m.Room(c.now, lowBytes)
+			c.settle()
+			require.EqualValues(t, 1, m.Status().First, "the log keeps its trailing entries while it has room")
+
+			a.propose(strings.Repeat("x", lowBytes))
+			c.settle()
+			require.True(t, m.DiskFull())
+			require.Equal(t, m.Covered()+1, m.Status().First)
+		})
+	}
+}
+
 // Until its next heartbeat is answered, the leader does not know that the follower takes nothing.
 func TestLeaderDoesNotKeepSendingToAMemberAtItsBound(t *testing.T) {
 	c := newClusterOf(t, func(o *Options) {
