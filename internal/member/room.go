@@ -17,8 +17,9 @@ func (m *Member[C]) onDiskFull() {
 	}
 }
 
-// feedShed handles the host's request to free log space. If the newest snapshot lacks applied entries that should go, it first
-// starts a new snapshot. It compacts the log as soon as the snapshot exists.
+// feedShed handles the host's request to free log space. If the newest snapshot lacks applied entries that should go, it
+// starts a new snapshot, and compacts the log again once that snapshot exists. The first compaction must not wait for it,
+// because the snapshot may need the space that the compaction frees.
 func (m *Member[C]) feedShed(now time.Duration, in *Inputs[C], saved bool) {
 	if in.Shed {
 		in.ShedTo = math.MaxUint64
@@ -28,6 +29,7 @@ func (m *Member[C]) feedShed(now time.Duration, in *Inputs[C], saved bool) {
 	in.Shed, in.ShedTo = false, 0
 	switch {
 	case asked && m.core.Covered() < min(m.applied, m.shedTo):
+		m.core.Shed(now, m.shedTo)
 		m.shedding = true
 		m.host.MakeRoom()
 	case asked || (m.shedding && saved):

@@ -58,3 +58,37 @@ func TestScenarioHostsAskAQuietGroupToCompact(t *testing.T) {
 		}
 	})
 }
+
+// A full disk may have no room for another snapshot. The group then still drops the entries that its last snapshot covers,
+// because they can keep the log of all groups from shrinking.
+func TestHostsMakeRoomWithoutANewSnapshot(t *testing.T) {
+	w := calmHosts(2)
+	for i := range w.Groups {
+		g := &w.Groups[i]
+		g.SegmentBytes, g.ValueBytes, g.Limits.TrailingEntries, g.Limits.TrailingBytes = 2048, 2048, 1000, 1<<20
+	}
+	w.Groups[0].SnapshotEvery, w.Groups[0].Limits.TrailingEntries = 3, 0
+	playOnHosts(t, w, func(s *site) {
+		busy, quiet := s.groups[0], s.groups[1]
+		quiet.writeTo(quiet.leader(), commands{n: 6, bytes: 500})
+		s.elapse(s.election)
+		covered := quiet.history.Commit()
+		for _, m := range quiet.members {
+			m.snapshots.Request()
+		}
+		s.elapse(s.election)
+		for _, m := range quiet.members {
+			m.snapshots.Held = true
+		}
+		quiet.writeTo(quiet.leader(), commands{n: 1, bytes: 10})
+		for range 20 {
+			busy.writeTo(busy.leader(), commands{n: 2, bytes: 1500})
+			s.elapse(s.election / 2)
+		}
+		for _, m := range quiet.members {
+			quiet.check(m.Status.First == covered+1, storage.Bounded,
+				"m%d keeps the entries from %d on, and its snapshot ends with %d", m.Index, m.Status.First, covered)
+			m.snapshots.Release()
+		}
+	})
+}
