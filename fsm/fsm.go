@@ -79,7 +79,7 @@ func (b Bytes) Save(_ context.Context, w SnapshotWriter) error {
 // Release implements [Saver].
 func (Bytes) Release() {}
 
-// SnapshotWriter takes the content of a snapshot: a stream of bytes, and any number of files.
+// SnapshotWriter takes the content of a snapshot: a stream of bytes, and files: about 100,000 if their names are short.
 type SnapshotWriter interface {
 	io.Writer
 	// AddFile adds the file at path. It is hard-linked if possible, otherwise copied, so its content
