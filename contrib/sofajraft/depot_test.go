@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/contrib/sofajraft/internal/wire"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -48,6 +50,32 @@ func TestDamagedFileIsNotServed(t *testing.T) {
 				&wire.GetFileRequest{Reader: reader, Name: "file", Count: fetchBytes})
 			require.ErrorContains(t, err, "code 1014", damaged)
 		}
+	}
+}
+
+// A Java leader with a snapshotThrottle refuses reads while other followers use up its bandwidth. If the fetch began
+// again after that, those followers would keep interrupting each other.
+func TestThrottledReadIsNotAFailure(t *testing.T) {
+	slow.Test(t)
+	for name, code := range map[string]wire.Code{"throttled": wire.Again, "failed": wire.IO} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var reads atomic.Int32
+			from := &link{addr: javaLeader(t, func(m *wire.Method, _ wire.Message) wire.Message {
+				if reads.Add(1) <= readAttempts {
+					return m.Refuse(code, name)
+				}
+				return &wire.GetFileResponse{EOF: true, Data: []byte("state")}
+			})}
+			defer from.reset(nil)
+			b, _, err := from.readFile(t.Context(), 1, "file", 0, fetchBytes)
+			if code == wire.IO {
+				require.ErrorContains(t, err, name)
+				return
+			}
+			require.NoError(t, err)
+			require.Equal(t, "state", string(b))
+		})
 	}
 }
 

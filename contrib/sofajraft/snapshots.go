@@ -37,12 +37,17 @@ func (g *group) fetch(ctx context.Context, f bridge.Fetch) {
 	g.run(func(b *bridge.Bridge, now time.Duration) { b.Fetched(now, f.ID, meta, err) })
 }
 
-// readFile reads part of a file in a Java member's snapshot. It tries three times, as members of sofa-jraft do.
+// readAttempts is how often the read of one part of a file may fail, as in sofa-jraft.
+const readAttempts = 3
+
+// readFile reads part of a file in a Java member's snapshot. A refusal by that member's snapshotThrottle does not count
+// as a failure, because other followers may use up the bandwidth for long. The wait still ends when the Java member
+// gives up its InstallSnapshot call, because it then closes the reader.
 func (l *link) readFile(
 	ctx context.Context, reader int64, name string, offset, count int64,
 ) (b []byte, eof bool, err error) {
 	partly := true
-	for range 3 {
+	for failures := 0; failures < readAttempts; {
 		var r wire.Message
 		attempt, cancel := context.WithTimeout(ctx, 10*time.Second)
 		r, err = l.ask(attempt, wire.GetFile, &wire.GetFileRequest{
@@ -52,6 +57,9 @@ func (l *link) readFile(
 		if err == nil {
 			f := r.(*wire.GetFileResponse)
 			return f.Data, f.EOF, nil
+		}
+		if remote, ok := errors.AsType[*remoteError](err); !ok || remote.e.Code != wire.Again {
+			failures++
 		}
 		select {
 		case <-time.After(time.Second):
