@@ -5,6 +5,7 @@ package raft
 import (
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -19,13 +20,17 @@ import (
 
 // A SnapshotStore can only read and write a snapshot sequentially, and two reads of a snapshot need not return the
 // same bytes. So the source keeps one stream open for each transfer, and the follower requests the chunks in order.
-// It may request the most recent chunk again.
+// It may request the most recent chunk again. A slow follower also repeats an earlier request as a keep-alive, and
+// ignores the reply.
 
 const (
 	chunkBytes   = 1 << 20
 	maxTransfers = 32
 	transferIdle = time.Minute
 )
+
+// errPassedChunk means that a request is for a chunk before the most recent one. The transfer continues.
+var errPassedChunk = errors.New("the transfer has passed that chunk")
 
 // chunkRequest is a follower's request for the next chunk of a snapshot. It is encoded field by field, in little
 // endian.
@@ -37,7 +42,8 @@ type chunkRequest struct {
 }
 
 // chunkHead is the header of the reply to a chunkRequest. It is followed by the chunk's data, and by a checksum of
-// both. An empty reply means that the sender does not have the snapshot, or has dropped the transfer.
+// both. An empty reply means that the sender does not have the snapshot, has dropped the transfer, or has passed the
+// chunk.
 //
 // Some SnapshotStores can only provide a newer snapshot than the requested one. The sender signals that with a negative
 // Offset in the first chunk: the first -Offset bytes of the data are then the newer [SnapshotMeta], as JSON. Followers
@@ -128,6 +134,9 @@ func (s *snapshotStore) Serve(_ time.Duration, request, into []byte) ([]byte, er
 		return nil, fmt.Errorf("%w: %d snapshots are being sent", jraft.ErrBusy, maxTransfers)
 	}
 	reply, err := t.serve(s, r)
+	if errors.Is(err, errPassedChunk) {
+		return into[:0], nil
+	}
 	if err != nil {
 		s.owner.Logger.Error("raft: a snapshot can't be sent, so another one is taken",
 			"last", r.Last.String(), "error", err)
@@ -149,6 +158,8 @@ func (t *transfer) serve(s *snapshotStore, r chunkRequest) ([]byte, error) {
 	switch newest := s.current(); {
 	case t.reply != nil && r.Offset == max(t.head.Offset, 0):
 		return t.reply, nil
+	case t.reply != nil && r.Offset < t.head.Offset:
+		return nil, errPassedChunk
 	case t.closed || r.Offset != t.next:
 		return nil, nil
 	case t.content == nil && r.Offset == 0 && r.Last == newest.Last:

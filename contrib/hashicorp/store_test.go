@@ -130,6 +130,26 @@ func TestTransferSurvivesLostReplies(t *testing.T) {
 	}
 }
 
+// A follower with a slow link or disk repeats an earlier request, to keep the source from dropping the transfer.
+func TestTransferSurvivesKeepAlives(t *testing.T) {
+	content := make([]byte, 3*chunkBytes+1)
+	from := storeWith(t, content)
+	in, _ := storeWith(t, nil).Install(from.current())
+	var earlier [][]byte
+	for !in.Done() {
+		request, _ := in.NextRequest()
+		reply, err := from.Serve(0, request, nil)
+		require.NoError(t, err)
+		require.NoError(t, in.HandleReply(request, reply))
+		earlier = append(earlier, request)
+		for _, keepAlive := range earlier {
+			_, err := from.Serve(0, keepAlive, nil)
+			require.NoError(t, err)
+		}
+	}
+	require.EqualValues(t, len(content), in.Bytes())
+}
+
 func TestTransferEndsWhenTheSourceRestarts(t *testing.T) {
 	from := storeWith(t, make([]byte, chunkBytes+1))
 	in, _ := storeWith(t, nil).Install(from.current())
