@@ -127,10 +127,11 @@ func mayFound(s *directory.State, g directory.Group, works map[raft.PeerID]bool)
 func (p *placer) plan(
 	s *directory.State, due []directory.Group, works map[raft.PeerID]bool, disks roomAnswers,
 ) (place directory.Place) {
-	// Use a process that keeps crashing only as a last resort. Otherwise it would get every new group, because it has
-	// the fewest replicas.
-	crashing := p.repairLoop.Status().Crashing
-	steady := directory.NewPlacer(s, func(id raft.PeerID) bool { return works[id] && !slices.Contains(crashing, id) })
+	// Use a process that is full or keeps crashing only as a last resort. Otherwise it would get every new group, because
+	// it has the fewest replicas. The directory group can't tell that a process is full, because it has its own log.
+	status := p.repairLoop.Status()
+	avoided := slices.Concat(status.Crashing, status.Full)
+	steady := directory.NewPlacer(s, func(id raft.PeerID) bool { return works[id] && !slices.Contains(avoided, id) })
 	fallback := directory.NewPlacer(s, func(id raft.PeerID) bool { return works[id] })
 	for _, g := range due {
 		hasRoom := func(id raft.PeerID) bool { return disks.admits(id, g.Name) }

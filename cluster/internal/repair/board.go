@@ -42,6 +42,7 @@ func (m *Loop) publishDecision(d Decision, listed roster) {
 	before := b.Status
 	b.Active, b.Paused, b.Partitioned, b.Waiting = true, listed.paused, d.Partitioned, d.Waiting
 	b.Silent, b.Dead, b.Crashing, b.Restarting = silent, d.Dead, d.Crashing, d.Restarting
+	b.Full = d.Full
 	b.mu.Unlock()
 
 	for _, id := range d.Dead {

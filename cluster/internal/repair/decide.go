@@ -33,6 +33,8 @@ type Decision struct {
 	// Gone lists the dead processes that have not answered once for DeadAfter. Only these may be forgotten: any other
 	// is likely to join again, and would then have no record of its crashes.
 	Gone []raft.PeerID
+	// Full lists the processes that report [Pulse.Full].
+	Full []raft.PeerID
 
 	// Repair is true if the repair loop may change groups, for example to replace lost replicas.
 	Repair bool
@@ -59,6 +61,9 @@ func (p Policy) Decide(processes []Process, paused bool) (d Decision) {
 		}
 		if q.Heard {
 			d.Heard = append(d.Heard, q.ID)
+		}
+		if q.Pulse.Full {
+			d.Full = append(d.Full, q.ID)
 		}
 		switch {
 		case q.loops(p.DeadAfter) && q.Away >= p.DeadAfter:

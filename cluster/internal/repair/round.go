@@ -95,7 +95,7 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 		return balance.Plan{}, nil
 	}
 	goal := balance.Goal{Voters: map[raft.GroupID]int{}, States: r.states,
-		Dead: slices.Concat(r.decision.Dead, r.outsiders()), Unusable: overdue,
+		Dead: slices.Concat(r.decision.Dead, r.outsiders()), Unusable: overdue, Full: r.decision.Full,
 		Crashing: r.decision.Crashing, NoLeaders: r.decision.NoLeaders, Slow: r.slowProcesses(), Even: r.decision.Even}
 	for id := range groups {
 		goal.Voters[id] = r.Voters

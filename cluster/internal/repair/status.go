@@ -21,6 +21,8 @@ type Status struct {
 	Crashing []raft.PeerID `json:"crashing,omitempty"`
 	// Restarting lists the processes that restart often.
 	Restarting []raft.PeerID `json:"restarting,omitempty"`
+	// Full lists the processes that report [Pulse.Full]. Only the leader's own process reads it.
+	Full []raft.PeerID `json:"-"`
 
 	Moves []Move `json:"moves,omitempty"` // steps in progress, sorted by group
 	// Pending counts the planned repair steps that have not finished.

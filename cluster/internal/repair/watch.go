@@ -21,6 +21,8 @@ type Pulse struct {
 	// this library sends neither field. A pointer can't replace the pair, because Pulse values are compared with ==.
 	Version    uint32 `json:"version,omitempty"`
 	HasVersion bool   `json:"has_version,omitempty"`
+	// Full is true if the process's disk has been full, and still has little room; see room.Keeper.IsFull. Earlier releases omit it.
+	Full bool `json:"full,omitempty"`
 }
 
 // Process is a process of the cluster, with the results of polling it.

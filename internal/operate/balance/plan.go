@@ -203,6 +203,8 @@ type planner struct {
 	noLeaders []raft.PeerID
 	// slow holds the processes that any group has found slow. Sleeping groups measure nothing, so it applies to all groups.
 	slow map[raft.PeerID]bool
+	// full is [Goal.Full].
+	full []raft.PeerID
 }
 
 func (c Cluster) newPlanner() *planner {

@@ -29,6 +29,9 @@ type Goal struct {
 	NoLeaders []raft.PeerID
 	// Slow lists processes that get no more leaders, besides those in any Group.Slow.
 	Slow []raft.PeerID
+	// Full lists the processes whose disks have filled up. They get a replica only if its group misses a voter, and no other
+	// process can take it. They would otherwise be the first choice, because they have lost replicas.
+	Full []raft.PeerID
 	// Even allows the moves that are not urgent: those that balance zones, replicas and leaders.
 	Even bool
 }
@@ -64,6 +67,7 @@ func (goal Goal) mayCauseCrashes(g *group) bool {
 func (c Cluster) Repair(goal Goal) Plan {
 	p := c.newPlanner()
 	p.followGoal(goal)
+	p.full = goal.Full
 	p.inCluster, p.noLeaders = true, slices.Concat(goal.NoLeaders, filter(p.ids, p.Leaves))
 	p.groups = filter(p.groups, func(g *group) bool { return goal.Voters[g.ID] > 0 })
 	for _, id := range goal.Slow {

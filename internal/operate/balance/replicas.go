@@ -66,8 +66,15 @@ func (p *planner) objection(g *group, from, to raft.PeerID) error {
 	if err == nil && !p.inCluster && from != "" && p.Leaves(from) && p.isAddrTaken(&g.Group, to) {
 		return errAddrTaken
 	}
-	return cmp.Or(err, p.checkRoom(g, to))
+	err = cmp.Or(err, p.checkRoom(g, to))
+	// A replica that works is never traded for one that may soon be unusable.
+	if err == nil && slices.Contains(p.full, to) && from != "" && !g.unusable(from) {
+		return errFilledUp
+	}
+	return err
 }
+
+var errFilledUp = errors.New("the target's disk has been full, and still has little room: enlarge it")
 
 var errAddrTaken = errors.New("the group has the target's address stored for another member: " +
 	"start the target at another address")
@@ -87,7 +94,11 @@ func (p *planner) targets(g *group, from raft.PeerID) []raft.PeerID {
 // choose returns the best process for a new replica of g. If no process qualifies, it records the reason in g.skipped,
 // and returns false.
 func (p *planner) choose(g *group, from raft.PeerID) (raft.PeerID, bool) {
-	to, ok := p.best(&g.Group, from, p.targets(g, from), p.replicas)
+	targets := p.targets(g, from)
+	if roomy := filter(targets, func(to raft.PeerID) bool { return !slices.Contains(p.full, to) }); len(roomy) > 0 {
+		targets = roomy
+	}
+	to, ok := p.best(&g.Group, from, targets, p.replicas)
 	if !ok {
 		g.skipped = p.whyNoTarget(g, from)
 	}
@@ -141,13 +152,15 @@ func (p *planner) whyNoTarget(g *group, from raft.PeerID) error {
 }
 
 // Substitute picks a new destination for a replica of g, after the planned one has failed. The move must still improve
-// the balance, unless the source process has to be emptied. The map has the planned replica count of each process.
+// the balance, unless the source process has to be emptied, or its replica is unusable. The map has the planned replica
+// count of each process.
 func (c Cluster) Substitute(
 	g *Group, from raft.PeerID, replicas map[raft.PeerID]int, except []raft.PeerID,
 ) (raft.PeerID, bool) {
+	mustMove := c.Leaves(from) || g.Down(from) || g.Broken(from)
 	return c.best(g, from, filter(slices.Sorted(maps.Keys(c)), func(to raft.PeerID) bool {
 		return !slices.Contains(except, to) && c.check(g, from, to) == nil && c.hadRoom(g, from, to) &&
-			!c.isAddrTaken(g, to) && (c.Leaves(from) || replicas[from] > replicas[to] || c.spreads(g, from, to))
+			!c.isAddrTaken(g, to) && (mustMove || replicas[from] > replicas[to] || c.spreads(g, from, to))
 	}), replicas)
 }
 

@@ -109,6 +109,10 @@ type Keeper interface {
 	KeepStatesOnDisk(limit int) error
 	// Disk returns nil unless the Host keeps states on disk, and the system reports the free space.
 	Disk() *Disk
+	// IsFull reports whether the shared log has no room for commands, wherever the Host keeps its states. Once true, the
+	// result stays true until the disk has room for a new replica. The log itself recovers as soon as a few replicas have
+	// left, and would fill up again if they came back.
+	IsFull() bool
 	// StateBytes estimates the size of a running replica's state, whether that state is in memory or on disk.
 	StateBytes(g raft.GroupID) int64
 	// Reserve is [Ledger.Reserve].

@@ -1,0 +1,134 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/operate/notice"
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
+)
+
+// fillingDisk creates no files while it is full. Its process can use only the space that the log has allocated.
+type fillingDisk struct {
+	vfs.FS
+	isFull atomic.Bool
+}
+
+func (d *fillingDisk) Create(name string) (vfs.File, error) {
+	if d.isFull.Load() {
+		return nil, vfs.ErrNoSpace
+	}
+	return d.FS.Create(name)
+}
+
+func (d *fillingDisk) Free(string) (int64, error) {
+	if d.isFull.Load() {
+		return 0, nil
+	}
+	return ampleRoom, nil
+}
+
+func withoutZones(_ *node.HostOptions, o *Options) { o.Zone = "" }
+
+func TestFullProcessesGetNoReplicas(t *testing.T) {
+	slow.Test(t)
+	app := typed.New[tally]()
+	pad := typed.Command(app, "pad", func(*tally, raft.Entry, []byte) (int, error) { return 0, nil })
+	bubble.Test(t, func(t *testing.T) {
+		disk, full := &fillingDisk{FS: vfs.OS()}, []raft.PeerID{"n2", "n4"}
+		w := newWard(t, 5, 0, withoutZones, func(h *node.HostOptions, _ *Options) {
+			if slices.Contains(full, h.ID) {
+				t.Cleanup(vfs.Mount(h.Dir, disk))
+			}
+		})
+		ids := w.ids()
+		w.stop(ids...)
+		w.app, w.groups = app, 5
+		for _, id := range ids {
+			w.start(id)
+		}
+		c := w.up["n1"]
+		for i := range w.groups {
+			require.NoError(t, c.Create(w.minute(), fmt.Sprint("g", i)))
+		}
+		w.awaitOrder(ids...)
+		fullVoters := func(name string) int {
+			g := c.dir.group(name)
+			return len(slices.DeleteFunc(slices.Clone(full), func(id raft.PeerID) bool { return !g.Lists(id) }))
+		}
+		var repairable []string
+		for i := range w.groups {
+			if name := fmt.Sprint("g", i); fullVoters(name) == 1 {
+				repairable = append(repairable, name)
+			}
+		}
+		require.NotEmpty(t, repairable)
+
+		// A leader resends refused entries until its next heartbeat. Without a delay, virtual time would stand still meanwhile.
+		w.slowDown()
+		disk.isFull.Store(true)
+		hasFullReplica := func(name string) bool {
+			return slices.ContainsFunc(full, func(id raft.PeerID) bool {
+				n, runs := w.up[id].host.Group(c.dir.group(name).ID)
+				return runs && n.Status().DiskFull
+			})
+		}
+		for _, name := range repairable {
+			w.eventually("a replica of "+name+" is full", func() bool {
+				// A leader on a full disk may refuse the command.
+				_, _ = pad.Do(w.minute(), c.Group(name), make([]byte, 128<<10))
+				return hasFullReplica(name)
+			})
+		}
+
+		// This is too short for a move to a full process to time out. A replica may stay where the others have made room.
+		time.Sleep(2 * deadAfter)
+		for _, name := range repairable {
+			require.False(t, hasFullReplica(name), "%s is on %v", name, c.dir.group(name).Replicas)
+		}
+		w.requireStill(deadAfter)
+		require.NoError(t, c.Create(w.minute(), "new"))
+		require.Zero(t, fullVoters("new"))
+
+		w.setState("n5", notice.Drained)
+		time.Sleep(deadAfter)
+		require.True(t, w.status().Skipped > 0 && len(w.status().Moves) == 0, "the drain waits: %+v", w.status())
+		require.Zero(t, fullVoters("new"))
+		w.setState("n5", notice.Active)
+
+		disk.isFull.Store(false)
+		w.groups++
+		w.awaitOrder(ids...)
+	})
+}
+
+func TestFailedReplicaIsReplacedPastATargetBehindACutLink(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		var f faults
+		w := newWard(t, 5, 1, f.adjust, withoutZones)
+		s := w.replica("g0").Status()
+		holders := w.holders(s.Group)
+		free := w.others(holders...)
+		victim := w.others(s.Leader.ID, free[0], free[1])[0]
+		// Both free processes are empty, so every plan picks the first one.
+		for _, id := range holders {
+			w.cut(id, free[0], transport.Link{Cut: true})
+		}
+
+		f.fail(w, "g0", victim)
+
+		w.eventually("the failed voter is replaced", func() bool { return w.votes(free[1]) == 1 })
+	})
+}
