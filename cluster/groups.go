@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/operate/directory"
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -30,7 +31,7 @@ func (c *Cluster) Create(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
 	outcome, err := c.create(ctx, name)
-	return callError("create", name, outcome, err)
+	return finishChange(ctx, "create", name, outcome, err)
 }
 
 func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error) {
@@ -42,6 +43,9 @@ func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error)
 	g, err := c.lookUp(ctx, name)
 	if err != nil {
 		return raft.NotAppended, err
+	}
+	if g.Phase == directory.Ready {
+		return raft.NotAppended, nil
 	}
 	for g.Phase == "" || !settled(g) {
 		limit, err := c.awaitRoom(ctx, name)
@@ -187,7 +191,7 @@ func (c *Cluster) Delete(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
 	outcome, err := c.delete(ctx, name, true)
-	return callError("delete", name, outcome, err)
+	return finishChange(ctx, "delete", name, outcome, err)
 }
 
 // Discard is like [Cluster.Delete], but drops the events that the group has not yet sent to their receivers. Use it
@@ -197,7 +201,7 @@ func (c *Cluster) Discard(ctx context.Context, name string) error {
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
 	outcome, err := c.delete(ctx, name, false)
-	return callError("delete", name, outcome, err)
+	return finishChange(ctx, "delete", name, outcome, err)
 }
 
 func (c *Cluster) delete(ctx context.Context, name string, deliver bool) (raft.Outcome, error) {
@@ -210,6 +214,9 @@ func (c *Cluster) delete(ctx context.Context, name string, deliver bool) (raft.O
 		return raft.Unknown, err
 	}
 	g = c.dir.group(name)
+	if g.Phase == "" && !wasStaged {
+		return raft.NotAppended, nil
+	}
 	if g.Phase == "" || g.Phase == directory.Restoring {
 		return raft.Committed, nil
 	}
@@ -243,7 +250,7 @@ func (c *Cluster) Groups(ctx context.Context) ([]string, error) {
 	defer cancel()
 	// Look up an unused name, only to wait until the local list of groups is up to date and complete.
 	if _, err := c.lookUp(ctx, ""); err != nil {
-		return nil, callError("list groups", "", raft.NotAppended, err)
+		return nil, routecalls.RequestOf(ctx).Mark(callError("list groups", "", raft.NotAppended, err))
 	}
 	var names []string
 	c.dir.read(func(s *directory.State) {
@@ -283,6 +290,17 @@ func (c *Cluster) resolve(ctx context.Context, name string) (directory.Group, er
 		return directory.Group{}, ErrNoGroup
 	}
 	return g, nil
+}
+
+// finishChange returns the error of a creation or a deletion. It also counts the change as a command of the HTTP request in
+// ctx, so that a later failure of the route does not claim that nothing has changed. A call that has found nothing to do
+// has the outcome NotAppended and no error.
+func finishChange(ctx context.Context, op, name string, outcome raft.Outcome, err error) error {
+	err = callError(op, name, outcome, err)
+	if outcome == raft.NotAppended {
+		return routecalls.RequestOf(ctx).Mark(err)
+	}
+	return routecalls.RequestOf(ctx).NoteOutcome(err)
 }
 
 func callError(op, name string, outcome raft.Outcome, err error) error {

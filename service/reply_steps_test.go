@@ -14,12 +14,16 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/client"
+	"github.com/jraft-go/jraft/cluster"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
+	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
 )
 
@@ -113,6 +117,56 @@ func TestAFailureAfterACommandDoesNotSayThatNothingHasChanged(t *testing.T) {
 					require.Equal(t, 504, w.Code, "%s: %s after %s", how, last, first)
 					require.Equal(t, "maybe", failureOf(t, w).Changed)
 					require.NotContains(t, w.Body.String(), "safe to retry")
+				}
+			}
+		}
+	})
+}
+
+func TestCreatingOrDeletingAGroupCountsAsACommand(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		host := node.HostOptions{ID: "n1", Dir: t.TempDir(), Transport: transport.NewNetwork(1).Transport("n1:1"), Logger: quiet}
+		c, err := cluster.Start(t.Context(), host, bulletins,
+			cluster.Options{Seeds: []string{"n1:1"}, Replicas: 1, Admit: autopilot.AdmitAll})
+		require.NoError(t, err)
+		t.Cleanup(func() { _, _ = c.Stop(context.Background()), host.Transport.Close() })
+		require.NoError(t, c.Create(t.Context(), "audit"))
+
+		create := func(ctx context.Context) error { return c.Create(ctx, "acme") }
+		remove := func(ctx context.Context) error { return c.Delete(ctx, "acme") }
+		discard := func(ctx context.Context) error { return c.Discard(ctx, "acme") }
+		list := func(ctx context.Context) error {
+			_, err := c.Groups(ctx)
+			return err
+		}
+		pin := func(ctx context.Context) error {
+			_, err := pinNote.Do(ctx, c.Group("audit"), "note")
+			return err
+		}
+		for how, reply := range replies {
+			for _, route := range []struct {
+				name        string
+				first, late step
+				status      int
+				changed     string
+			}{
+				{"create", create, pin, 504, "maybe"},
+				{"create a group that exists", create, pin, 503, "no"},
+				{"delete", remove, pin, 504, "maybe"},
+				{"delete a group that is gone", remove, pin, 503, "no"},
+				{"create, and list", create, list, 504, "maybe"},
+				{"discard", discard, pin, 504, "maybe"},
+				{"create after a command", pin, create, 504, "maybe"},
+				{"delete after a command", pin, remove, 504, "maybe"},
+				{"create after a read", list, create, 503, "no"},
+			} {
+				w := throughServer(t, httptest.NewRequest("POST", "/", nil), func(w http.ResponseWriter, r *http.Request) {
+					require.NoError(t, route.first(r.Context()))
+					reply(w, tooLate(r.Context(), route.late))
+				})
+				if assert.Equal(t, route.status, w.Code, "%s: %s", how, route.name) {
+					assert.Equal(t, route.changed, failureOf(t, w).Changed, "%s: %s", how, route.name)
 				}
 			}
 		}
