@@ -124,8 +124,8 @@ func (c *call) outgoing(ctx context.Context, member *member, w *watchdog) *http.
 	}
 	r.URL, r.Header, r.Body = &target, c.header.Clone(), c.body.take()
 	c.t.members.nameGroups(r.Header, member)
-	if c.t.LearnMembers && c.t.members.wantsList() {
-		r.Header.Set(membersHeader, "?")
+	if c.t.LearnMembers {
+		c.t.members.askForList(r)
 	}
 	if c.group != "" {
 		r.Header.Set(leaderheader.Name, c.group)

@@ -188,7 +188,7 @@ func (f *follower) open(ctx context.Context, timer *time.Timer) (*http.Response,
 	if f.member != nil {
 		ctx = context.WithValue(ctx, followsKey{}, f.member)
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, f.url, nil)
+	r, err := http.NewRequestWithContext(context.WithValue(ctx, feedKey{}, true), http.MethodGet, f.url, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,19 @@ const (
 	maxLearned = 64
 )
 
+// feedKey is a context key that marks the requests of [Follow].
+type feedKey struct{}
+
+// askForList makes a request ask for the list of members, if that is due. A feed always asks, and with a value that makes
+// the service end the stream when the list changes.
+func (m *members) askForList(r *http.Request) {
+	if r.Context().Value(feedKey{}) != nil {
+		r.Header.Set(membersHeader, "follow")
+	} else if m.wantsList() {
+		r.Header.Set(membersHeader, "?")
+	}
+}
+
 func (m *members) wantsList() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

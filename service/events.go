@@ -13,7 +13,8 @@ import (
 )
 
 // Events answers a request with the events of a feed whose keys begin with prefix, as server-sent
-// events. It returns when the client leaves, the member is unready or shuts down, or the feed can't go on.
+// events. It returns when the client leaves, the member is unready or shuts down, or the feed can't go on. It also returns
+// when the members change, if the client is a client.Follow that learns them.
 //
 //	mux.HandleFunc("GET /watch", func(w http.ResponseWriter, r *http.Request) {
 //		service.Events(w, r, changes, n, r.FormValue("prefix"))
@@ -72,6 +73,9 @@ func Events[T any](
 		if _, err := w.Write(eventsText(batch, forScript)); err != nil ||
 			http.NewResponseController(w).Flush() != nil {
 			return // the client has gone
+		}
+		if hasOutdatedMemberList(r) {
+			return
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
@@ -22,6 +23,7 @@ import (
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
 )
 
 // addressed is the members n0, n1 and so on in virtual time, which clients reach by those names. The first three are
@@ -76,7 +78,11 @@ func newAddressed(t *testing.T, members int, listMembers bool) *addressed {
 }
 
 func (a *addressed) clientOfFounders() *http.Client {
-	transport := client.New("http://n0", "http://n1", "http://n2")
+	return a.clientOf("http://n0", "http://n1", "http://n2")
+}
+
+func (a *addressed) clientOf(urls ...string) *http.Client {
+	transport := client.New(urls...)
 	transport.LearnMembers = true
 	transport.Base = &http.Transport{DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
 		listener := a.servers[addr[1]-'0'].listener.(*pipes)
@@ -149,6 +155,64 @@ func TestTheClientOutlivesTheReplacementOfAllMachines(t *testing.T) {
 			}
 		}
 		require.Equal(t, "http://n3,http://n4,http://n5", a.list(3))
+	})
+}
+
+// A stream has only one response, so its client would know only the members from the time when the stream began.
+func TestAFollowerOutlivesTheReplacementOfAllMachines(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		a := newAddressed(t, 6, true)
+		// The followers begin on all founders, including the one that is replaced last.
+		notes := make([]atomic.Int32, 3)
+		for i := range notes {
+			c := a.clientOf(fmt.Sprint("http://n", i))
+			go func() {
+				// The client has just learned the members when the stream begins.
+				assert.Equal(t, 405, statusOf(c.Get("/note")))
+				for _, err := range client.Follow[string](t.Context(), c, "/watch", "") {
+					if err == nil {
+						notes[i].Add(1)
+					}
+				}
+			}()
+		}
+		time.Sleep(time.Second)
+		for i := range 3 {
+			_, err := a.nodes[i+1].ChangePeers(t.Context(), node.Add(peerNumber(i+3)), node.Remove(peerNumber(i).ID))
+			require.NoError(t, err)
+			require.NoError(t, a.nodes[i].Stop(t.Context()))
+			_, err = pinNote.Do(t.Context(), a.nodes[i+3], "note", typed.Key(fmt.Sprint(i)))
+			require.NoError(t, err)
+			time.Sleep(20 * time.Second)
+		}
+		for i := range notes {
+			assert.EqualValues(t, 3, notes[i].Load(), "the follower that began on n%d", i)
+		}
+	})
+}
+
+func TestAFeedEndsOnlyForAFollowerWhoseListIsOutdated(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		a := newAddressed(t, 4, true)
+		var ended [3]atomic.Bool
+		for i, value := range []string{"", "?", "follow"} {
+			r := httptest.NewRequestWithContext(t.Context(), "GET", "/watch", nil)
+			r.Header.Set(membersHeader, value)
+			go func() {
+				a.servers[0].handler().ServeHTTP(httptest.NewRecorder(), r)
+				ended[i].Store(true)
+			}()
+		}
+		endedSoon := func() []bool {
+			time.Sleep(10 * time.Second)
+			return []bool{ended[0].Load(), ended[1].Load(), ended[2].Load()}
+		}
+		require.Equal(t, []bool{false, false, false}, endedSoon())
+		_, err := a.nodes[0].ChangePeers(t.Context(), node.Add(peerNumber(3)))
+		require.NoError(t, err)
+		require.Equal(t, []bool{false, false, true}, endedSoon())
 	})
 }
 

@@ -34,6 +34,8 @@ type readiness struct {
 	failing atomic.Bool
 	// lagging is true if the member has not applied all that was committed at the previous check.
 	lagging atomic.Bool
+	// members is the latest list of members, which each check refreshes. It is nil without Config.ListMembers.
+	members atomic.Pointer[string]
 
 	mu sync.Mutex
 	// feeds is canceled to end the feeds that are open. It is nil until the next feed is opened.
@@ -84,6 +86,9 @@ func (s *Server) watchReadiness(ctx context.Context, b Backend) {
 		s.http.SetKeepAlivesEnabled(!failing)
 		if failing {
 			s.readiness.endFeeds()
+		}
+		if s.config.ListMembers {
+			s.refreshMemberList(b)
 		}
 	}
 }

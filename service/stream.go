@@ -49,4 +49,6 @@ type streamEnds struct {
 	readiness       *readiness
 	// wasEncoded is true if the request has arrived with the header Content-Encoding.
 	wasEncoded bool
+	// sentMembers is the list of members in the response's header. It is empty if the header has none.
+	sentMembers string
 }
