@@ -10,6 +10,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
 )
 
 type digestedText struct{ *text }
@@ -48,6 +49,35 @@ func TestVerifyNamesTheDivergedMember(t *testing.T) {
 
 	ctl(t, 0, "remove", "n3", "--yes", "-a", g.urls["n1"])
 	require.Contains(t, ctl(t, 0, "verify", "-a", g.urls["n1"]), "equal: n1, n2\n")
+}
+
+func TestRecoveryKeepsTheReportOfADivergedSurvivor(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	all := []raft.PeerID{"n1", "n2", "n3", "n4"}
+	g := newGroupWith(t, func(o *node.Options) {
+		state := o.StateMachine.(*text)
+		if o.ID == "n2" {
+			state.WriteString("not from the log")
+		}
+		o.StateMachine = digestedText{state}
+	}, all...)
+	g.apply("n1", "a")
+	for _, id := range all {
+		g.state(id)
+	}
+	require.Contains(t, ctl(t, cli.ExitDamage, "verify", "-a", g.urls["n1"]), "diverged: n2\n")
+	g.stop("n2")
+	g.apply("n1", "b")
+	for _, id := range []raft.PeerID{"n3", "n4", "n1"} {
+		g.stop(id)
+	}
+
+	ctl(t, 0, "dir", "recover", g.dir("n1"), g.dir("n2"), "--yes")
+	g.start("n1")
+	g.start("n2")
+	require.Equal(t, "ab", g.state("n1"))
+	require.Contains(t, ctl(t, 0, "members", "-a", g.urls["n1"]), "n2: its state differs")
 }
 
 func TestVerifyNeedsDigests(t *testing.T) {

@@ -50,9 +50,7 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	voters = message.AsVoters(c.configuration(), voters)
 	next := raft.Configuration{Voters: voters, Origin: c.configuration().Origin, Life: c.life()}
 	message.CopyMetadata(&next, c.configuration())
-	// Clear the record of diverged replicas. The operator chose to recover from this member, so its state counts as
-	// correct.
-	next.Verification = raft.Verification{}
+	next.Verification = message.VerificationAfterRecovery(c.configuration(), voters, c.o.ID)
 	if err := next.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
 	}

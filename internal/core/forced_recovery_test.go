@@ -391,3 +391,43 @@ func TestExcludedVotersAreRefusedWithoutARecoveryRecord(t *testing.T) {
 	require.Empty(t, a.Status().AcceptedUnknown)
 	require.Equal(t, last, a.tail.Last())
 }
+
+func TestResetKeepsDifferencesBetweenTheNewVoters(t *testing.T) {
+	type ids = []raft.PeerID
+	for name, test := range map[string]struct {
+		voters        ids
+		before, after raft.Verification
+	}{
+		"another voter has diverged": {ids{"a", "b"}, raft.Verification{Agreed: ids{"a", "d", "e"}, Diverged: ids{"b", "c"}},
+			raft.Verification{Index: 1, Agreed: ids{"a"}, Diverged: ids{"b"}}},
+		"the recovered member has diverged": {ids{"a", "b"}, raft.Verification{Agreed: ids{"b", "d", "e"}, Diverged: ids{"a"}},
+			raft.Verification{Index: 1, Disputed: ids{"b", "a"}}},
+		"both are disputed": {ids{"a", "b"}, raft.Verification{Disputed: ids{"a", "b", "c"}},
+			raft.Verification{Index: 1, Disputed: ids{"a", "b"}}},
+		"the only voter has diverged": {voters: ids{"a"}, before: raft.Verification{Agreed: ids{"b", "d", "e"}, Diverged: ids{"a"}}},
+		"the only voter is disputed":  {voters: ids{"a"}, before: raft.Verification{Disputed: ids{"a", "b"}}},
+		"a lost voter has diverged":   {voters: ids{"a", "b"}, before: raft.Verification{Agreed: ids{"a", "b", "e"}, Diverged: ids{"c"}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, "a", "b", "c", "d", "e")
+			l := c.elect("e")
+			next := l.configuration().Clone()
+			next.Verification = test.before
+			next.Verification.Index = 1
+			l.appendConfiguration(next)
+			c.settle()
+			for _, id := range (ids{"c", "d", "e"}) {
+				c.member(id).crash()
+			}
+			c.pass(10 * testElection)
+
+			a := c.member("a")
+			require.NoError(t, a.ResetPeers(c.now, peersOf(test.voters...)))
+			c.pass(5 * testElection)
+			require.True(t, a.founded(), "the recovered group has a leader")
+			after := a.configuration().Verification
+			after.Pending = 0 // the members may already have asked for a new comparison
+			require.Equal(t, test.after, after)
+		})
+	}
+}

@@ -162,6 +162,28 @@ func CopyMetadata(next, before *raft.Configuration) {
 	}
 }
 
+// VerificationAfterRecovery returns what remains of the last comparison of the states after a forced recovery on the
+// given member. A recovery changes no state, so the new voters whose states differ must still be reported.
+//
+// The recovered member never stays diverged, because the operator has chosen it to lead and to send snapshots. If it has
+// diverged, the compared voters become disputed, unless it is the only one.
+func VerificationAfterRecovery(before *raft.Configuration, voters []raft.Peer, recovered raft.PeerID) raft.Verification {
+	next := raft.Configuration{Voters: voters}
+	CopyMetadata(&next, before)
+	v := next.Verification
+	if slices.Contains(v.Diverged, recovered) {
+		v = raft.Verification{Index: v.Index, Disputed: slices.Concat(v.Agreed, v.Diverged, v.Disputed)}
+	}
+	if len(v.Disputed) < 2 {
+		v.Disputed = nil
+	}
+	if len(v.Diverged)+len(v.Disputed) == 0 {
+		return raft.Verification{}
+	}
+	v.Pending = 0
+	return v
+}
+
 // Reaches reports whether a log that begins after base continues a snapshot, directly or after a gap of no-op entries
 // (see [raft.Configuration].SkipTo), or the snapshot replaces that log.
 func Reaches(snapshot *raft.SnapshotMeta, base raft.LogID) bool {

@@ -113,6 +113,7 @@ func (r *recovery) add(
 	next = raft.Configuration{
 		Voters: message.AsVoters(&before, voters),
 		Origin: before.Origin, Life: before.Life, Version: before.Version,
+		Verification: message.VerificationAfterRecovery(&before, voters, d.Member.ID),
 	}
 	if err := next.Validate(); err != nil {
 		return next, fmt.Errorf("%w: %w", raft.ErrBadConfiguration, err)
