@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -188,6 +189,9 @@ func noAnswer(err error) error {
 		"has mounted admin.Handler, as in http://HOST:PORT/raft, or https:// with TLS"
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 		next = "set " + caVariable + " to the members' ca.crt, and use a host that the certificate names"
+	}
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		next = "check this machine's clock. If it is right, renew the members' certificates, see raftctl cert renew --help"
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		next = "use http:// instead of https://, because that port has no TLS"
