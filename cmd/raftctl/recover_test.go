@@ -2,6 +2,10 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -32,6 +36,34 @@ func TestRecoverWhileTheGroupHasALeader(t *testing.T) {
 	other.apply("n1", "c")
 	t.Setenv(remote.AddrVariable, other.urls["n1"])
 	ctl(t, 0, command...)
+}
+
+func TestRecoveryWarnsIfItCannotAskTheMembers(t *testing.T) {
+	slow.Test(t)
+	g := newGroup(t, "n1", "n2", "n3")
+	g.apply("n3", "a")
+	g.stop("n3")
+	const warning = "warning: the group may still have a leader"
+	planWith := func(addr string) string {
+		t.Setenv(remote.AddrVariable, addr)
+		return ctl(t, 0, "dir", "recover", g.dir("n3"))
+	}
+	refuse := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })
+	guarded, untrusted := httptest.NewServer(refuse), httptest.NewUnstartedServer(refuse)
+	defer guarded.Close()
+	untrusted.Config.ErrorLog = log.New(io.Discard, "", 0)
+	untrusted.StartTLS()
+	defer untrusted.Close()
+	require.Contains(t, planWith(guarded.URL), warning)
+	require.Contains(t, planWith(untrusted.URL), warning)
+	require.NotContains(t, planWith(""), warning)
+
+	// A server that drops each connection stands for a member that is gone.
+	gone := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer gone.Close()
+	require.NotContains(t, planWith(gone.URL), warning)
+	t.Setenv(remote.HeaderVariable, "no colon")
+	require.Contains(t, planWith(gone.URL), warning)
 }
 
 func TestRecoveryLooksPastAnEarlierAttempt(t *testing.T) {

@@ -2,9 +2,11 @@ package remote
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"sync"
@@ -24,6 +26,8 @@ type View struct {
 	Hosts    []*Host
 	// Silent maps each address that did not answer to its error message.
 	Silent map[string]string
+	// Refusals has the errors of the silent addresses at which a server runs, for instance one that wants a password.
+	Refusals []error
 	// notes are informational messages about addresses that raftctl could not use. They don't count as health problems.
 	notes  []string
 	Groups []*HostedGroup // sorted by ID
@@ -76,12 +80,22 @@ func (c *Client) askAll(
 	for i, err := range errs {
 		if err != nil {
 			v.Silent[c.addrs[i]] = err.Error()
+			if isRefusal(err) {
+				v.Refusals = append(v.Refusals, fmt.Errorf("%s: %w", c.addrs[i], err))
+			}
 		} else if hosts[i] != nil {
 			hosts[i].user = c.users[c.addrs[i]]
 			v.Hosts = append(v.Hosts, hosts[i])
 		}
 	}
 	return v, errors.Join(errs...)
+}
+
+// isRefusal reports whether err proves that a server runs, although raftctl can't get a status from it.
+func isRefusal(err error) bool {
+	_, answered := errors.AsType[*cli.Failure](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return answered || untrusted || errors.Is(err, http.ErrSchemeMismatch)
 }
 
 // Look fetches the status of each member of one group. It queries the addresses that the user gave, and then the admin

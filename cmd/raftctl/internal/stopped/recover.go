@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -45,6 +46,7 @@ If no full member's directory is left, or none connects to the witness's log, a 
 This makes the directory of the only voter from the backup and the witness's later entries.
 
 If RAFTCTL_ADDR is set, the command asks those members, and refuses while the group has a leader.
+If it can't ask them, as with a wrong password, it only warns.
 
 For processes that run many groups, name the directories of ALL that survive: any other counts as
 lost. Each group without a majority gets its own longest log, so every directory may change. Groups
@@ -85,7 +87,7 @@ func (t *dirTool) recoverCommand() *cobra.Command {
 				}
 				return err
 			}
-			if err := refuseIfLed(ctx, r.survivor); err != nil {
+			if err := t.refuseIfLed(ctx, r.survivor); err != nil {
 				return err
 			}
 			return t.finishRecovery(r)
@@ -125,14 +127,16 @@ func (t *dirTool) finishRecovery(r *recovery) error {
 
 // refuseIfLed returns an error if the group stored in data directory d still has a leader, according to any running
 // member. It returns nil if no member answers, because members should be stopped for a recovery.
-func refuseIfLed(ctx context.Context, d *directory) error {
-	c, err := remote.FromEnvironment()
-	if err != nil {
+func (t *dirTool) refuseIfLed(ctx context.Context, d *directory) error {
+	c := t.clientForRecovery()
+	if c == nil {
 		return nil
 	}
+	v := lookAtMembers(ctx, c, d)
+	t.warnOfUnasked(v.Refusals...)
 	conf := &d.report.Configuration
 	own := remote.Identity{Name: d.Group, Life: adminjson.Hex(conf.Life), Origin: adminjson.Hex(uint64(conf.Origin))}
-	for _, s := range runningMembers(ctx, c, d) {
+	for _, s := range v.Answers() {
 		if s.Leader != "" && !own.Differs(remote.Identity{Name: s.Group, Life: s.Life, Origin: s.Origin}) {
 			return cli.Failed(fmt.Errorf("there is no need to recover: %s says that %s leads the group",
 				s.ID, s.Leader), "start "+string(d.ID)+" as it is, or with an empty directory. To recover "+
@@ -140,6 +144,28 @@ func refuseIfLed(ctx context.Context, d *directory) error {
 		}
 	}
 	return nil
+}
+
+// clientForRecovery returns a client for the addresses in the environment, or nil if there are no usable ones.
+func (t *dirTool) clientForRecovery() *remote.Client {
+	if os.Getenv(remote.AddrVariable) == "" {
+		return nil
+	}
+	c, err := remote.FromEnvironment()
+	if err != nil {
+		t.warnOfUnasked(err)
+		return nil
+	}
+	return c
+}
+
+// warnOfUnasked tells the operator that the check for running members has failed. The recovery continues, because it must
+// not depend on a password or a certificate.
+func (t *dirTool) warnOfUnasked(causes ...error) {
+	if err := errors.Join(causes...); err != nil {
+		fmt.Fprintf(t.output.Messages, "warning: the group may still have a leader, because raftctl can't ask all members in %s. "+
+			"Make sure that they are stopped, or there are two groups:\n%s\n", remote.AddrVariable, cli.Printable(err.Error()))
+	}
 }
 
 // recovery is the plan and the result of raftctl dir recover for one group.

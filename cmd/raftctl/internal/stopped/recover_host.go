@@ -56,10 +56,15 @@ func (t *dirTool) recoverHosts(ctx context.Context, dirs, except []string, yes b
 		return err
 	}
 	if len(r.Recovered)+len(r.Stuck) == 0 {
+		next := "start them: the groups continue, and nothing is lost"
+		if r.isCluster() {
+			next = "go on as docs/CLUSTER_RUNBOOK.md says: these groups continue, but the directory group may have " +
+				"lost its quorum, and other groups all their replicas"
+		}
 		return cli.Failed(errors.New("there is no need to recover: these processes are a majority of each "+
-			"of their groups"), "start them: the groups continue, and nothing is lost")
+			"of their groups"), next)
 	}
-	if err := refuseIfRunning(ctx, r); err != nil {
+	if err := t.refuseIfRunning(ctx, r); err != nil {
 		return err
 	}
 	if err := r.apply(true); err != nil {
@@ -81,6 +86,12 @@ func (t *dirTool) recoverHosts(ctx context.Context, dirs, except []string, yes b
 		f.Changed = "yes"
 	}
 	return f
+}
+
+// isCluster reports whether the processes belong to a cluster, and so have a copy of its directory group.
+func (r *hostRecovery) isCluster() bool {
+	_, err := os.Stat(filepath.Join(r.hosts[0].Dir, "directory"))
+	return err == nil
 }
 
 func (r *hostRecovery) read(dir string) error {
@@ -149,12 +160,13 @@ func (r *hostRecovery) decide(except []string) error {
 
 // refuseIfRunning fails if a running process has a replica of one of the groups to recover. A forced recovery assumes
 // that every member is either stopped or gone for good.
-func refuseIfRunning(ctx context.Context, r *hostRecovery) error {
-	c, err := remote.FromEnvironment()
-	if err != nil {
+func (t *dirTool) refuseIfRunning(ctx context.Context, r *hostRecovery) error {
+	c := t.clientForRecovery()
+	if c == nil {
 		return nil
 	}
 	v, _ := c.Processes(ctx).LookAtHosts(ctx) // it is fine if no process answers
+	t.warnOfUnasked(v.Refusals...)
 	for _, h := range v.Hosts {
 		for _, g := range h.Rows() {
 			if h.Cluster == r.hosts[0].Cluster && r.Recovered[g.Group] != nil && len(g.Voters) > 0 {
@@ -166,8 +178,8 @@ func refuseIfRunning(ctx context.Context, r *hostRecovery) error {
 	return nil
 }
 
-// runningMembers returns the status of each member of d's group that answers through c's addresses.
-func runningMembers(ctx context.Context, c *remote.Client, d *directory) []*remote.Status {
+// lookAtMembers asks the members of d's group for their status, through c's addresses.
+func lookAtMembers(ctx context.Context, c *remote.Client, d *directory) *remote.View {
 	if datadir.IsHost(d.Dir) {
 		c = c.Processes(ctx)
 	}
@@ -175,7 +187,7 @@ func runningMembers(ctx context.Context, c *remote.Client, d *directory) []*remo
 	if len(v.Hosts) == 0 && d.Group == clusterdir.GroupID {
 		v, _ = c.Directories().Look(ctx)
 	}
-	return v.Answers()
+	return v
 }
 
 // afterDirectoryRecovery replaces the steps for a single group, because a cluster manages the directory group's members.
@@ -237,7 +249,7 @@ func (r *hostRecovery) String() string {
 	add("\ndone. What to do next:")
 	add("1. Start each of these processes with its directory as it is now.")
 	add("2. Check your data. If all replicas of a group were lost, restore it from a backup.")
-	if _, err := os.Stat(filepath.Join(r.hosts[0].Dir, "directory")); err == nil {
+	if r.isCluster() {
 		add("3. Start new processes, with empty directories, and run raftctl drain ID --retire for each")
 		add("   lost one. If the cluster's directory has no quorum, recover it too: see docs/CLUSTER_RUNBOOK.md.")
 		add("   A drain waits for any group that has lost all replicas: interrupt it, retire the other lost")

@@ -67,7 +67,7 @@ func (t *dirTool) recoverFromBackup(ctx context.Context, file string, dirs []str
 		message.CheckNewPeers(members, voters, address.Check)); err != nil {
 		return cli.Failed(err, "correct --voter")
 	}
-	if err := refuseIfLed(ctx, w); err != nil {
+	if err := t.refuseIfLed(ctx, w); err != nil {
 		return err
 	}
 	b, err := backup.Open(ctx, file)
