@@ -2,7 +2,10 @@ package rafttest
 
 import (
 	"runtime/metrics"
+	"slices"
 	"time"
+
+	"github.com/jraft-go/jraft/raft"
 )
 
 // delayedReplay detects state machines that read the clock, for example to expire data after a month. It replays the
@@ -13,7 +16,8 @@ type delayedReplay struct {
 	*checker
 	// These two state machines replay the same log: the first at once, and the second after decades of virtual time.
 	soon, late *replayRun
-	// These two state machines restore the last snapshot at the same two times, and apply the repeated commands.
+	// These two state machines restore the last snapshot at the same two times, and apply the repeated commands. They
+	// are nil unless [checker.restoreMayReadClock].
 	restoredSoon, restoredLate *replayRun
 }
 
@@ -28,7 +32,47 @@ func (c *checker) prepareDelayedReplay() *delayedReplay {
 	own := newChecker(c.settings, c.log)
 	own.numApplied, own.reference = c.numApplied, c.reference
 	own.saved[c.numApplied], own.restores = c.saved[c.numApplied], c.restores
-	return &delayedReplay{own, own.begin(), own.begin(), own.begin(), own.begin()}
+	l := &delayedReplay{checker: own, soon: own.begin(), late: own.begin()}
+	if c.restoreMayReadClock() {
+		l.restoredSoon, l.restoredLate = own.begin(), own.begin()
+	}
+	return l
+}
+
+// restoreMayReadClock reports whether a restore changes the state or the results if the commands are dated years back.
+// That is no proof, because a state machine need not be able to store such times. The proof is a Restore after the test.
+// That Restore is not tried without a reason, because a correct one may use a goroutine or a mock that ends with the test.
+func (c *checker) restoreMayReadClock() bool {
+	log := slices.Clone(c.log)
+	// The clocks of the simulator are decades ahead of the virtual time.
+	back := 2*365*24*time.Hour + max(0, time.Until(log[len(log)-1].Time))
+	for i := range log {
+		log[i].Index, log[i].Time = c.reserveIndexes(1), log[i].Time.Add(-back)
+	}
+	past := c.withLog(log)
+	defer past.close()
+	d := past.guard(func() string {
+		whole, restored := past.begin(), past.begin()
+		past.apply(whole, 0, c.numApplied, 1)
+		s, err := save(whole.machine)
+		if err != nil {
+			return err.Error()
+		}
+		// Nothing has expired by the time of the first command, so a correct Restore leaves nothing out.
+		meta := past.metaAt(c.numApplied)
+		if i := slices.IndexFunc(log, func(e event) bool { return e.Kind == raft.EntryCommand }); i >= 0 {
+			meta.Time = log[i].Time
+		}
+		if err := restoreAs(restored.machine, meta, s); err != nil {
+			return err.Error()
+		}
+		for _, t := range []*replayRun{whole, restored} {
+			t.state = past.stateOf(t.machine)
+			past.apply(t, c.numApplied, len(log), 1)
+		}
+		return past.differ(whole, restored, c.numApplied)
+	})
+	return d != ""
 }
 
 func (l *delayedReplay) close() {
@@ -53,7 +97,7 @@ func (l *delayedReplay) finish() string {
 	if differ(l.reference, l.soon) != "" {
 		return ""
 	}
-	canRestore := l.differsAfterRestore(l.restoredSoon) == ""
+	canRestore := l.restoredSoon != nil && l.differsAfterRestore(l.restoredSoon) == ""
 	if l.databases != nil {
 		// An open database has goroutines.
 		l.close()

@@ -335,8 +335,8 @@ func (c *checker) keepsState(*replayRun) string {
 	}
 	for _, cut := range cuts {
 		meta := c.metaAt(len(c.log))
-		meta.Last.Index++
-		meta.State++
+		meta.Last.Index = c.reserveIndexes(1 + len(c.log) - cut)
+		meta.State = meta.Last.Index
 		var rest []event
 		for _, e := range c.log[cut:] {
 			if e.Kind == raft.EntryCommand {

@@ -45,6 +45,8 @@ type checker struct {
 	notes notes
 	// queries are the typed queries that the test has run.
 	queries []query
+	// lastReserved is the highest index that reserveIndexes has handed out.
+	lastReserved raft.Index
 	// isShrinking is true if the log is a part of one whose mistake is known.
 	isShrinking bool
 	// canSetZone is true if the checker may change time.Local.
@@ -78,6 +80,14 @@ func (c *checker) withLog(log []event) *checker {
 	other.calls = c.calls
 	other.first.Store(c.first.Load())
 	return other
+}
+
+// reserveIndexes returns the first of n indexes after the log, for entries that a check makes up. No index is handed out
+// twice, because a test may check that all of its state machines get the same entry at an index.
+func (c *checker) reserveIndexes(n int) raft.Index {
+	first := max(c.lastReserved, c.log[len(c.log)-1].Index) + 1
+	c.lastReserved = first + raft.Index(n) - 1
+	return first
 }
 
 // saved is a member's snapshot, taken after the member has applied the whole log.
