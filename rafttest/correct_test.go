@@ -226,6 +226,25 @@ func TestAllStateMachinesGetTheSameEntryAtAnIndex(t *testing.T) {
 	})
 }
 
+func TestReplayThatWaitsForAnEndedGoroutineIsExplained(t *testing.T) {
+	l := &logged{}
+	bubble.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		t.Cleanup(func() { close(release) })
+		l.TB = t
+		g := rafttest.New(l, 1, func() fsm.StateMachine {
+			return &watched{*newTally().(*tally), func(raft.Entry) {
+				if t.Context().Err() != nil {
+					<-release
+				}
+			}}
+		})
+		apply(g, "ann")
+		g.SameState()
+	})
+	require.Contains(t, l.text, "a goroutine that has ended with the test")
+}
+
 func TestATestMayCallAPlainCloseItself(t *testing.T) {
 	l := &logged{}
 	bubble.Test(t, func(t *testing.T) {

@@ -311,6 +311,11 @@ func (g *Group) stop() {
 	} else if mistake := g.delayed.finish(); mistake != "" {
 		g.t.Errorf("rafttest: %s%s", mistake, g.replay)
 	}
+	if g.delayed != nil && g.delayed.found == hangs {
+		g.t.Log("rafttest: the log is replayed once more after the test, and a state machine does not return from that replay. " +
+			"It probably waits for a goroutine that has ended with the test. End that goroutine in the state machine's method " +
+			"Close() error, or in a cleanup function that is registered before the group is created")
+	}
 	if left := leftBehind(); left != "" {
 		// Don't fail the test for leftover goroutines, because a cleanup function that runs later may still stop them.
 		// If none does, synctest fails the test, and this log line explains why.
