@@ -167,36 +167,6 @@ func TestRestoreMayUseWhatEndsWithTheTest(t *testing.T) {
 	})
 }
 
-// unsignedClock stores a time as unsigned seconds since the start of virtual time, so it can't store an earlier time.
-type unsignedClock struct{ last time.Time }
-
-var virtualEpoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
-
-func (s *unsignedClock) Apply(e raft.Entry) any {
-	was := s.last
-	s.last = e.Time.Truncate(time.Second)
-	return was.Unix()
-}
-
-func (s *unsignedClock) Snapshot() (fsm.Saver, error) {
-	return fsm.Bytes(fmt.Append(nil, uint32(s.last.Unix()-virtualEpoch.Unix()))), nil
-}
-
-func (s *unsignedClock) Restore(r fsm.SnapshotReader) error {
-	var seconds uint32
-	_, err := fmt.Fscan(r, &seconds)
-	s.last = virtualEpoch.Add(time.Duration(seconds) * time.Second)
-	return err
-}
-
-func TestStateNeedNotStoreTimesBeforeTheTest(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		g := rafttest.New(t, 1, func() fsm.StateMachine { return &unsignedClock{virtualEpoch} })
-		g.Apply([]byte("stamp"))
-		g.SameState()
-	})
-}
-
 // watched shows each entry to a function of the test.
 type watched struct {
 	tally
@@ -211,8 +181,12 @@ func (w *watched) Apply(e raft.Entry) any {
 func TestAllStateMachinesGetTheSameEntryAtAnIndex(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var seen sync.Map
+		began := time.Now()
 		g := rafttest.New(t, 1, func() fsm.StateMachine {
 			return &watched{*newTally().(*tally), func(e raft.Entry) {
+				if e.Time.Before(began) {
+					t.Errorf("entry %d is dated before the test: %v", e.Index, e.Time)
+				}
 				entry := fmt.Sprint(string(e.Data), e.Time)
 				if first, _ := seen.LoadOrStore(e.Index, entry); first != entry {
 					t.Errorf("entry %d is %s, but was %s", e.Index, entry, first)

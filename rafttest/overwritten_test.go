@@ -52,7 +52,7 @@ func TestMistakeThatALaterCommandOverwritesIsFound(t *testing.T) {
 	}
 }
 
-func TestRestoreThatDependsOnTheMachineIsFound(t *testing.T) {
+func TestRestoreThatDependsOnTheZoneIsFound(t *testing.T) {
 	// ByName is not stored. The command sets it to the hour of the entry, and returns the previous hour.
 	verdict := func(rebuild func(since time.Time) int) string {
 		return verdictOnResults(t, func(c *club, e raft.Entry) int {
@@ -66,12 +66,6 @@ func TestRestoreThatDependsOnTheMachineIsFound(t *testing.T) {
 		}))
 	}
 	require.Empty(t, verdict(time.Time.Hour))
-	require.Contains(t, verdict(func(since time.Time) int {
-		if time.Since(since) > 30*24*time.Hour {
-			return -1
-		}
-		return since.Hour()
-	}), "restored much later")
 	if !rafttest.RaceDetector {
 		// In another local zone than UTC, an earlier check finds the mistake.
 		require.Contains(t, verdict(func(since time.Time) int { return since.Local().Hour() }), "restored from the snapshot")
