@@ -85,6 +85,9 @@ func WithMaxConnections(n int) Option {
 // background, and uses the last good addresses meanwhile. Any deadline that the function leaves on a connection is
 // cleared.
 //
+// The function must return when its context ends. Until it does, the transport does not replace that connection, and
+// [Transport.Close] waits.
+//
 // Latency is lowest if the function returns an unwrapped [*net.TCPConn] or [*net.UnixConn].
 func WithDialer(dial func(ctx context.Context, addr string) (net.Conn, error)) Option {
 	return shared(mesh.WithDialer(dial))
