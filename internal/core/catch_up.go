@@ -194,9 +194,9 @@ const (
 		"the leader's log"
 	hinderedByDivergence Hindrance = "it needs a snapshot, but the leader's state has diverged; " +
 		"start a voter whose state has not"
-	hinderedByFiles Hindrance = "it is still preparing, verifying or syncing the files of a " +
+	hinderedByFiles Hindrance = "it is still receiving, preparing, verifying or syncing the files of a " +
 		"snapshot, or waits for other groups of its Host or for the limit of bytes per second; if " +
-		"that lasts, check its disk and that limit"
+		"that lasts, check its link, its disk and that limit"
 	hinderedByRoom Hindrance = "its disk is full"
 	hinderedByLoad Hindrance = "entries are committed faster than it receives them; check its disk " +
 		"and its link, or raise Options.Replication.WindowBytes, which is sent in one round trip"

@@ -27,7 +27,7 @@ type carrier struct{ o *options }
 func (c carrier) dial(to mesh.Route, more ...grpc.DialOption) (*grpc.ClientConn, error) {
 	o := c.o
 	opts := []grpc.DialOption{
-		grpc.WithTransportCredentials(newClientCredentials(o.shared.TLS)),
+		grpc.WithTransportCredentials(newClientCredentials(o.shared.TLS, to)),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			return to.Dial(ctx)
 		}),

@@ -16,13 +16,14 @@ import (
 type clientCredentials struct {
 	credentials.TransportCredentials
 	source mesh.TLSSource
+	route  mesh.Route
 }
 
-func newClientCredentials(source mesh.TLSSource) credentials.TransportCredentials {
+func newClientCredentials(source mesh.TLSSource, route mesh.Route) credentials.TransportCredentials {
 	if source == nil {
-		return clientCredentials{insecure.NewCredentials(), nil}
+		return clientCredentials{insecure.NewCredentials(), nil, route}
 	}
-	return clientCredentials{credentials.NewTLS(&tls.Config{}), source}
+	return clientCredentials{credentials.NewTLS(&tls.Config{}), source, route}
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
@@ -40,7 +41,7 @@ func (c clientCredentials) ClientHandshake(ctx context.Context, authority string
 		}
 		current = credentials.NewTLS(config)
 	}
-	conn, info, err := current.ClientHandshake(ctx, authority, raw)
+	conn, info, err := current.ClientHandshake(ctx, authority, c.route.Counting(raw))
 	if err != nil {
 		return nil, nil, mesh.ExplainTLS(err)
 	}
@@ -53,7 +54,7 @@ func (c clientCredentials) ClientHandshake(ctx context.Context, authority string
 
 // Clone implements credentials.TransportCredentials.
 func (c clientCredentials) Clone() credentials.TransportCredentials {
-	return clientCredentials{c.TransportCredentials.Clone(), c.source}
+	return clientCredentials{c.TransportCredentials.Clone(), c.source, c.route}
 }
 
 // certificateReporter adds the field of [mesh.ReportCertificate] to the headers of a stream. Credentials are gRPC's only

@@ -39,7 +39,7 @@ func (c carrier) dial(ctx context.Context, to mesh.Route, hello mesh.Header) (*d
 		return nil, err
 	}
 	abort := func() { _ = socket.Close() }
-	d := &dialed{socket: socket, unwatch: context.AfterFunc(ctx, abort)}
+	d := &dialed{socket: to.Counting(socket), unwatch: context.AfterFunc(ctx, abort)}
 	inTime := context.AfterFunc(connecting, abort)
 	err = d.handshake(c.o.TLS, to.Addr, hello)
 	if !inTime() {

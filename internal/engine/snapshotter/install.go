@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/net/arrival"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
 	"github.com/jraft-go/jraft/transport"
@@ -137,6 +138,8 @@ type install struct {
 	// work is set while the install is busy or blocked on this machine. It is nil while the install waits for a reply
 	// from the snapshot's sender.
 	work atomic.Pointer[work]
+	// arriving is set if the transport has received a part of a reply since [install.report] last looked.
+	arriving atomic.Bool
 	// replies has room for one reply, so that [install.newSHA256] can see whether one is waiting.
 	replies  chan reply
 	inFlight int // the number of unanswered requests
@@ -270,6 +273,10 @@ func (i *install) send(ctx context.Context, request member.InstallRequest) {
 	if last := len(i.buffers) - 1; last >= 0 {
 		buffer, i.buffers = i.buffers[last], i.buffers[:last]
 	}
+	// A chunk that is still arriving counts as progress, unless the link is so thin that every request times out.
+	if !i.machine.Stuck() {
+		ctx = arrival.WithReport(ctx, func() { i.arriving.Store(true) })
+	}
 	i.inFlight++
 	go func() {
 		body, err := i.call(ctx, request.Bytes, buffer)
@@ -378,7 +385,8 @@ func (i *install) report(ctx context.Context) {
 			bytes = (*in).Bytes()
 		}
 		i.watch.moved.Store(bytes)
-		if bytes != reported || i.workedFor(progressInterval) {
+		arriving := i.arriving.Swap(false)
+		if bytes != reported || arriving || i.workedFor(progressInterval) {
 			reported = bytes
 			i.snapshotter.o.Listener.InstallProgress(i.meta.Last, bytes)
 		}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/net/arrival"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -25,6 +26,8 @@ type calls struct {
 	snapshots, others chan struct{}
 	// unproven is the remote address of the last connection, until the expected member has answered a call.
 	unproven atomic.Pointer[net.TCPAddr]
+	// received counts the bytes that have been read from the connections for calls.
+	received atomic.Int64
 
 	mu   sync.Mutex
 	conn *callConn // nil while there is no connection
@@ -40,7 +43,7 @@ func newCalls(p *peer) *calls {
 // dial again by itself, so a new dial can be the only sign of that failure.
 func (c *calls) route() Route {
 	noting := c.peer.routeNoting(&c.unproven)
-	return Route{noting.Addr, func(ctx context.Context) (net.Conn, error) {
+	return Route{Addr: noting.Addr, received: &c.received, Dial: func(ctx context.Context) (net.Conn, error) {
 		c.peer.avoid(c.unproven.Swap(nil))
 		return noting.Dial(ctx)
 	}}
@@ -184,6 +187,9 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 	defer context.AfterFunc(ctx, func() { cancel(ctx.Err()) })()
 	defer context.AfterFunc(conn.ctx, func() { cancel(context.Cause(conn.ctx)) })()
 	defer context.AfterFunc(t.ctx, func() { cancel(raft.ErrStopped) })()
+	if report := arrival.Report(ctx); report != nil {
+		t.Spawn(func() { p.calls.reportArrival(callCtx, report) })
+	}
 	reply, err := conn.invoke(callCtx, t, r, wire)
 	conn.unreachable.Store(errors.Is(err, transport.ErrUnreachable))
 	if err != nil && ctx.Err() != nil {

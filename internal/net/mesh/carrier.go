@@ -9,6 +9,7 @@ package mesh
 import (
 	"context"
 	"net"
+	"sync/atomic"
 )
 
 // Carrier makes connections to peers. If a peer rejects a connection, the carrier returns the error from
@@ -25,6 +26,9 @@ type Carrier interface {
 type Route struct {
 	Addr string
 	Dial func(ctx context.Context) (net.Conn, error)
+
+	// received is the counter of [Route.Counting]. It is nil for streams.
+	received *atomic.Int64
 }
 
 // OutStream is the dialing end of a stream. One goroutine at a time sends, and one receives.

@@ -41,7 +41,7 @@ func newPeer(t *Transport, addr string) *peer {
 
 // routeNoting returns a route that stores the remote address of its connection in socket, if that is a TCP address.
 func (p *peer) routeNoting(socket *atomic.Pointer[net.TCPAddr]) Route {
-	return Route{p.addr, func(ctx context.Context) (net.Conn, error) {
+	return Route{Addr: p.addr, Dial: func(ctx context.Context) (net.Conn, error) {
 		conn, err := p.dial(ctx)
 		if err == nil {
 			addr, _ := conn.RemoteAddr().(*net.TCPAddr)
