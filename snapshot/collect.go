@@ -28,7 +28,7 @@ func (f *Files) CollectBefore(now time.Duration, oldest raft.Index) error {
 func (f *Files) collect(now time.Duration, oldest raft.Index, before func(*published)) error {
 	f.changes.Lock()
 	defer f.changes.Unlock()
-	err := f.removeOld()
+	err := errors.Join(f.removeOld(), f.removeLeftovers())
 	for _, snap := range f.unlistSurplus(now, oldest) { // a failed removal must not prevent the others
 		before(snap)
 		err = errors.Join(err, f.discard([]*published{snap}, snap.name))

@@ -43,6 +43,8 @@ type Files struct {
 	// guarded is set if the directory of skip_guard.go may exist. The mutex changes protects it.
 	guarded bool
 
+	leftovers leftovers
+
 	// changes serializes publishing a snapshot, removing one, and starting a download. Lock it before mu.
 	changes   sync.Mutex
 	mu        sync.Mutex   // guards the following fields; never held during I/O

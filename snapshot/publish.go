@@ -43,6 +43,9 @@ func (f *Files) publish(dir string, m *manifest) (raft.SnapshotMeta, error) {
 		return raft.SnapshotMeta{}, failed("publish "+target, err)
 	}
 	if err := f.files.SyncDir(f.dir); err != nil {
+		// The snapshot may not be durable, so it must not be used. List it as damaged, so that Collect removes it in its turn.
+		f.unlist(name)
+		f.list(&published{last: m.last, name: name, manifest: m, damaged: true, servedAt: -1})
 		return raft.SnapshotMeta{}, failed("sync "+f.dir, err)
 	}
 	f.unlist(name)
@@ -75,8 +78,9 @@ func (f *Files) unlist(name string) (unlisted []*published) {
 // makeEmpty makes an empty directory for an unfinished snapshot.
 func (f *Files) makeEmpty(name string) (dir string, err error) {
 	dir = path.Join(f.dir, name)
+	f.leftovers.forget(dir)
 	if _, err := f.files.List(dir); err == nil {
-		if err := f.removeTree(dir); err != nil {
+		if err := f.removeTemporary(dir); err != nil {
 			return "", failed("remove "+dir, err)
 		}
 	}

@@ -6,7 +6,57 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
+	"sync"
 )
+
+// leftovers lists the temporary directories that could not be removed, for instance for lack of file descriptors. Each may
+// contain the whole state, so [Files.Collect] tries again.
+type leftovers struct {
+	// mu is held during those attempts, so that a new snapshot can't reuse a directory that is being removed.
+	mu   sync.Mutex
+	dirs []string
+}
+
+// removeTemporary removes the directory of an unfinished snapshot, or of a copy of a backup. If that fails, a later Collect
+// tries again.
+func (f *Files) removeTemporary(dir string) error {
+	err := f.removeTree(dir)
+	// A later installation may resume in its directory, which Files.collectInstalls removes otherwise.
+	if err == nil || errors.Is(err, fs.ErrNotExist) || !strings.HasPrefix(path.Base(dir), newPrefix) {
+		return err
+	}
+	l := &f.leftovers
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !slices.Contains(l.dirs, dir) {
+		l.dirs = append(l.dirs, dir)
+	}
+	return err
+}
+
+// forget keeps Collect from removing a directory that is about to be used again.
+func (l *leftovers) forget(dir string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.dirs = slices.DeleteFunc(l.dirs, func(left string) bool { return left == dir })
+}
+
+// removeLeftovers retries the removals that have failed in Files.removeTemporary.
+func (f *Files) removeLeftovers() (err error) {
+	l := &f.leftovers
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.dirs = slices.DeleteFunc(l.dirs, func(dir string) bool {
+		refusal := f.removeTree(dir)
+		if refusal == nil || errors.Is(refusal, fs.ErrNotExist) {
+			return true
+		}
+		err = errors.Join(err, failed("remove "+dir, refusal))
+		return false
+	})
+	return err
+}
 
 // removeTree removes one of the store's directories, with the files in it.
 //

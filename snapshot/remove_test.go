@@ -3,7 +3,9 @@ package snapshot_test
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -103,4 +105,77 @@ func TestOpenFileBlocksRemovalOfOnlyItsSnapshot(t *testing.T) {
 	require.NoError(t, table.Close())
 	require.NoError(t, s.Collect(0))
 	require.Len(t, list(t, files, "s"), 2)
+}
+
+// TestCollectRemovesRemainsOfFailedWork: the remains contain the whole state, so they would take its space, and keep deleted
+// data, until the next restart. Each kind of operation fails at each of its calls, once or until the work has ended.
+func TestCollectRemovesRemainsOfFailedWork(t *testing.T) {
+	st := state{"": []byte("secret"), "f": []byte("secret")}
+	senderFiles := mem(2)
+	sender := open(t, senderFiles, "s")
+	meta := mustSave(t, senderFiles, sender, at(1), st)
+	// The errors of the work don't matter here.
+	for name, work := range map[string]func(vfs.FS, *snapshot.Files){
+		"save": func(files vfs.FS, s *snapshot.Files) { _, _ = save(files, s, at(1), st) },
+		"restore": func(_ vfs.FS, s *snapshot.Files) {
+			if backup, err := s.Stage(); err == nil {
+				_ = sender.Export(backup, at(1))
+				_ = backup.Close()
+			}
+		},
+		"install": func(_ vfs.FS, s *snapshot.Files) {
+			in, err := s.Install(meta)
+			if err != nil {
+				return
+			}
+			for request, ok := in.NextRequest(); ok; request, ok = in.NextRequest() {
+				reply, _ := sender.Serve(0, request, nil)
+				_ = in.HandleReply(request, reply)
+			}
+			_, _ = in.Commit()
+			_ = in.Close()
+		},
+	} {
+		for op := range vfs.OpList + 1 {
+			for _, failures := range []int{1, 20} {
+				for first, hasFailed := 1, true; hasFailed; first++ {
+					files := mem(1)
+					s := open(t, files, "s")
+					before := files.Count(op)
+					for i := range failures {
+						files.Fail(op, first+i, syscall.EIO)
+					}
+					work(files, s)
+					hasFailed = files.Count(op) >= before+uint64(first)
+					files.ClearFaults()
+
+					mustSave(t, files, s, at(2), state{"": []byte("x")})
+					require.NoError(t, s.CollectBefore(0, 2))
+
+					// The file COPY only records that the sync of a linked file has failed.
+					left := slices.DeleteFunc(list(t, files, "s"), func(name string) bool { return name == "COPY" })
+					require.Equal(t, []string{directoryOf("snap", 2)}, left,
+						"%s: %v fails %d times from call %d", name, op, failures, first)
+				}
+			}
+		}
+	}
+}
+
+func TestCollectSparesWriterThatReusesNameOfRemains(t *testing.T) {
+	files := mem(1)
+	s := open(t, files, "s")
+	w, err := s.Create(metaAt(at(1)))
+	require.NoError(t, err)
+	files.Fail(vfs.OpList, 1, syscall.EMFILE)
+	w.Abort()
+	require.Equal(t, []string{directoryOf("new", 1)}, list(t, files, "s"))
+
+	w, err = s.Create(metaAt(at(1)))
+	require.NoError(t, err)
+	require.NoError(t, s.Collect(0))
+
+	_, err = w.Commit()
+	require.NoError(t, err)
+	require.NoError(t, s.Verify(at(1)))
 }

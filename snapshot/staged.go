@@ -34,7 +34,7 @@ func (f *Files) Stage() (Staged, error) {
 	}
 	s := &staged{reader: reader{store: f}, dir: dir}
 	if s.file, err = f.files.Create(s.path()); err != nil {
-		return nil, failed("stage", errors.Join(err, f.removeTree(dir)))
+		return nil, failed("stage", errors.Join(err, f.removeTemporary(dir)))
 	}
 	return s, nil
 }
@@ -142,5 +142,5 @@ func (s *staged) Close() error {
 	if s.reader.stream != nil {
 		err = errors.Join(err, s.reader.stream.Close())
 	}
-	return failed("remove a staged backup", errors.Join(err, s.store.removeTree(s.dir)))
+	return failed("remove a staged backup", errors.Join(err, s.store.removeTemporary(s.dir)))
 }

@@ -293,7 +293,7 @@ func (w *writer) complete() (meta raft.SnapshotMeta, err error) {
 	return meta, nil
 }
 
-// Abort discards the snapshot. Files that can't be removed now are removed when the store is next opened.
+// Abort discards the snapshot. Files that can't be removed now are removed by a later [Files.Collect].
 func (w *writer) Abort() {
 	if w.closed {
 		return
@@ -303,7 +303,7 @@ func (w *writer) Abort() {
 			w.store.o.Logger.Debug("snapshot: can't close the state file of an aborted snapshot", "error", err)
 		}
 	}
-	if err := w.store.removeTree(w.dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := w.store.removeTemporary(w.dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		w.store.o.Logger.Debug("snapshot: can't remove the directory of an aborted snapshot", "dir", w.dir, "error", err)
 	}
 	w.end()
