@@ -151,3 +151,38 @@ func TestCommitOfOwnStoreIsReportedLater(t *testing.T) {
 		})
 	}
 }
+
+// brokenServingStore is a snapshot store whose Serve panics.
+type brokenServingStore struct{ snapshot.Store }
+
+func (brokenServingStore) Serve(time.Duration, []byte, []byte) ([]byte, error) { panic("boom") }
+
+// TestPanicInServeFailsOneMember: Serve runs on a goroutine of the transport, where the program can't recover.
+func TestPanicInServeFailsOneMember(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(o *node.Options) {
+			snapshotsOnRequest(o)
+			o.Snapshot.Keep, o.Store = 1, &memoryStore{}
+			o.Peers = []raft.Peer{{ID: "n1", Addr: peerNamed("n1").Addr, Priority: 1}, peerNamed("n2"), peerNamed("n3")}
+			store, err := snapshot.OpenMemory(snapshot.Options{Cluster: o.Cluster, Group: "default", Peer: o.ID})
+			require.NoError(t, err)
+			o.Snapshots = store
+			if o.ID == "n1" {
+				o.Snapshots = brokenServingStore{store}
+			}
+		})
+		broken := c.nodes["n1"]
+		c.eventually(func() bool { return broken.Status().Role == node.Leader })
+		c.net.Partition([]string{peerNamed("n3").Addr})
+		time.Sleep(time.Minute)
+		c.write(broken, 0, 5)
+		c.snapshot(broken)
+
+		c.net.Heal()
+
+		c.failed(broken, "panic in the request of another member: boom")
+		c.write(c.leader(), 5, 6)
+		require.Len(t, c.converge(), 6)
+	})
+}
