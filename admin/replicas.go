@@ -118,9 +118,15 @@ func (k *replicaManager) lock(ctx context.Context, g raft.GroupID) (unlock func(
 		select {
 		case <-other:
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return nil, stillWaits("an earlier start or deletion of the replica", ctx.Err())
 		}
 	}
+}
+
+// stillWaits returns the error for a request that has ended before the named operation on a replica has.
+func stillWaits(operation string, cause error) error {
+	return fmt.Errorf("%s still waits for the state machine or the disk; if that lasts, restart this process: %w",
+		operation, cause)
 }
 
 // replica returns the group's replica, which it starts if necessary.
@@ -251,8 +257,7 @@ func (k *replicaManager) delete(ctx context.Context, _ http.ResponseWriter, r *h
 	case err := <-result:
 		return map[string]bool{"deleted": true}, err
 	case <-ctx.Done():
-		return nil, fmt.Errorf("the deletion still waits for the state machine or the disk: %w",
-			ctx.Err())
+		return nil, stillWaits("the deletion", ctx.Err())
 	}
 }
 

@@ -9,8 +9,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	rig "github.com/jraft-go/jraft/internal/hosttest/fleet"
@@ -250,6 +253,57 @@ func TestDrainPassesOverTheProcessAtTheAddressOfTheDeadOne(t *testing.T) {
 
 		f.run(f.Drain(t.Context(), "spare"))
 		require.Len(t, f.stored("heir"), 2)
+		f.requireWhole()
+	})
+}
+
+// A hung replica leaves its group, but can't be deleted. Each later plan tries those deletions again, and enough of them make a
+// run give up.
+func TestRepeatedDrainGetsPastReplicasThatHang(t *testing.T) {
+	slow.Test(t)
+	const hung, healthy = 22, 2
+	withEmptyFleet(t, func(t *testing.T, f *fleet) {
+		release := make(chan struct{})
+		resume := sync.OnceFunc(func() { close(release) })
+		defer resume()
+		var hangs atomic.Bool
+		f.BeforeReplica = func(id raft.PeerID, _ *node.Options, s *rig.State) error {
+			s.Before = func() {
+				if id == "c" && hangs.Load() {
+					<-release
+				}
+			}
+			return nil
+		}
+		f.boot("a", "b", "c", "d")
+		f.found(hung+healthy, "a", "b", "c")
+		f.run(f.DrainLeaders(t.Context(), "c"))
+		hangs.Store(true)
+		for _, g := range f.stored("c")[:hung] {
+			_, err := f.Leader(g).Apply(t.Context(), []byte("hang"))
+			require.NoError(t, err)
+			f.written[g] = append(f.written[g], "hang")
+		}
+		settle()
+
+		f.Patience = 5 * time.Second
+		var err error
+		for range 2 {
+			err = f.Run(t.Context(), f.must(f.Drain(t.Context(), "c")), nil)
+			require.Error(t, err)
+		}
+		for g := range f.written {
+			assert.False(t, f.Leader(g).Status().Configuration.IsVoter("c"), g)
+		}
+		assert.Len(t, f.stored("c"), hung)
+		assert.ErrorContains(t, err, "delete the leftover replica on c")
+		for line := range strings.Lines(err.Error()) {
+			assert.Contains(t, line, "still waits for the state machine or the disk; if that lasts, restart this process")
+		}
+
+		resume()
+		settle()
+		f.run(f.Drain(t.Context(), "c"))
 		f.requireWhole()
 	})
 }

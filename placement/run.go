@@ -85,13 +85,22 @@ func (c Cluster) Run(ctx context.Context, plan Plan, progress func(Progress)) er
 }
 
 // jobs splits a plan's steps into one job per Raft group.
-func (s *survey) jobs(steps []Step) (jobs []*job) {
+//
+// Jobs that begin with a deletion come last. A replica whose state machine hangs can't be deleted, so every plan has that step
+// again. If such steps came first, each run could reach maxFailures before it moves any other group.
+func (s *survey) jobs(steps []Step) []*job {
+	var jobs, cleanups []*job
 	byGroup := map[raft.GroupID]*job{}
 	for _, step := range steps {
 		j := byGroup[step.Group]
 		if j == nil {
 			j = &job{survey: s, group: step.Group}
-			byGroup[step.Group], jobs = j, append(jobs, j)
+			byGroup[step.Group] = j
+			if step.Kind == balance.StepDelete || step.Kind == balance.StepPurge {
+				cleanups = append(cleanups, j)
+			} else {
+				jobs = append(jobs, j)
+			}
 		}
 		j.steps = append(j.steps, step)
 	}
@@ -104,7 +113,7 @@ func (s *survey) jobs(steps []Step) (jobs []*job) {
 			}
 		}
 	}
-	return jobs
+	return append(jobs, cleanups...)
 }
 
 // tally counts the steps that have succeeded and failed during one call of [Cluster.Run].
