@@ -38,6 +38,10 @@ func (l *Log[T]) Append(e raft.Entry, key string, value T) {
 
 // End returns the cursor after the last event. Return it from a query along with the queried data. The caller can then
 // pass it to [FeedOf.Follow], and misses no event that was appended after the query.
+//
+// There is one exception, because every empty Log has the same cursor. If a command clears the Log by assigning to it,
+// a reader with that cursor misses the discarded events, and gets no [ErrCursor]. So let such a command append an event
+// that tells the readers to read the state again.
 func (l *Log[T]) End() Cursor { return cursorOf(l.events.End()) }
 
 // SetLimit sets how many bytes of events the log keeps; 0 selects the default. Call it from a command, because the
