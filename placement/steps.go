@@ -136,7 +136,9 @@ func (j *job) prepare(ctx context.Context, g *balance.Group, from, to raft.PeerI
 		return false, temporary{fmt.Errorf("another move, to %s, is unfinished", other)}
 	}
 	joined, err := j.start(ctx, g, to)
-	if joined {
+	if joined && j.repair != nil {
+		err = g.CheckRepairTarget(from, to)
+	} else if joined {
 		err = g.CheckTarget(to)
 	}
 	if err != nil {

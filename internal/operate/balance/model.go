@@ -225,6 +225,24 @@ func (g *Group) CheckTarget(id raft.PeerID) error {
 	return nil
 }
 
+// CheckRepairTarget is like [Group.CheckTarget], but accepts a new replica that is only behind, if the group lacks a
+// working voter until that replica has a vote. from is the member that it replaces, or "" if it is added.
+//
+// While commands take all of a group's time, a new replica never draws level with the others. Elections and commits need
+// only its log, and the leader promotes no learner whose log lags.
+func (g *Group) CheckRepairTarget(from, to raft.PeerID) error {
+	// One more voter does not enlarge the quorum of an even number of voters.
+	lacksVoter := len(g.Voters())%2 == 0
+	if from != "" {
+		lacksVoter = !g.isLearner(from) && (g.Down(from) || g.Broken(from))
+	}
+	excused := *g
+	if lacksVoter {
+		excused.Problems = filter(g.Problems, func(p Problem) bool { return p.Kind != health.Behind })
+	}
+	return excused.CheckTarget(to)
+}
+
 // Cluster holds the status report of each process that could be reached.
 type Cluster map[raft.PeerID]*Process
 

@@ -201,3 +201,29 @@ func TestDrainedLeaderHandsOverBesideAnUnusableVoter(t *testing.T) {
 		}
 	}
 }
+
+func TestRepairAcceptsALaggingTargetOnlyIfAVoterIsMissing(t *testing.T) {
+	for _, c := range []struct {
+		voters                   int
+		from                     raft.PeerID
+		sourceProblem, targetHas string
+		accepted                 bool
+	}{
+		{3, "n0", health.Silent, health.Behind, true},
+		{3, "n0", health.Failed, health.Behind, true},
+		{3, "n0", health.Silent, health.Stalled, false},
+		{3, "n0", health.Behind, health.Behind, false},
+		{2, "", "", health.Behind, true},
+		{3, "", "", health.Behind, false},
+	} {
+		g := Group{
+			Members:  []Member{{ID: "n0"}, {ID: "n1"}, {ID: "n2"}}[:c.voters],
+			Problems: []Problem{{Member: "new", Kind: c.targetHas}},
+		}
+		g.Members = append(g.Members, Member{ID: "new", Learner: true, Priority: IncomingPriority})
+		if c.from != "" {
+			g.Problems = append(g.Problems, Problem{Member: c.from, Kind: c.sourceProblem})
+		}
+		require.Equal(t, c.accepted, g.CheckRepairTarget(c.from, "new") == nil, "%+v", c)
+	}
+}
