@@ -289,6 +289,9 @@ func (p *planner) waiting() string {
 		successors := filter(p.Applicants, func(a raft.Peer) bool {
 			return a.Addr == m.Addr && !slices.ContainsFunc(p.Members, func(m Member) bool { return m.ID == a.ID })
 		})
+		unstable := filter(p.Members, func(in Member) bool {
+			return !in.Voter && !in.Ineligible && !in.Leaving && in.SilentFor == 0 && !p.stable(in) && !isWitness(in)
+		})
 		switch {
 		case p.unfit(m) && m.SilentFor > 0 && !p.dead(m) && len(successors) > 0:
 			return fmt.Sprintf("%s can't join while the silent voter %s has its address, and does not count as dead: "+
@@ -296,6 +299,9 @@ func (p *planner) waiting() string {
 		case p.gone(m) && !isWitness(m) && len(filter(p.candidates, isWitness)) > 0:
 			return fmt.Sprintf("voter %s needs a full member to replace it, not a witness: start one, or "+
 				"accept one fewer copy of the state, and remove %s yourself", m.ID, m.ID)
+		case p.dead(m) && len(unstable) > 0:
+			return fmt.Sprintf("voter %s is dead, and the learner %s is not stable yet: see the health report; "+
+				"if %[2]s stays behind, lower the load, or promote it yourself", m.ID, unstable[0].ID)
 		case p.dead(m):
 			return fmt.Sprintf("voter %s is dead, and no learner can replace it: start a member", m.ID)
 		case m.Leaving:

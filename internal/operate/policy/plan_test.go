@@ -94,6 +94,8 @@ func TestPlan(t *testing.T) {
 		{3, "A b,east c,east d,west", "^promote b, promote d:"},
 		{3, "A B C,silent d", "^voter C is silent"},
 		{3, "A B C,dead d,new", "^voter C is dead"},
+		{3, "A B C,dead d,stalled", "^voter C is dead, and the learner d is not stable yet"},
+		{3, "A B C,dead d,silent e,reader w,new", "^voter C is dead, and no learner can replace it"},
 		{3, "A B C,dead d e,west", "^promote e, remove C: C has been silent for 1h"},
 		{3, "A B C,gone d e,west", "^promote e, demote C: C has been silent for 20s"},
 		{3, "A B C,stalled d", "^promote d, demote C: C has been unhealthy for 1h"},
