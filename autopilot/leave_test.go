@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // leave has machines leave at the same time, and stops each as soon as it is out.
@@ -80,5 +81,40 @@ func TestVoterLeavesOnlyOnceItHasAReplacement(t *testing.T) {
 		s.start("3")
 		time.Sleep(5 * time.Second)
 		s.await("012", "3")
+	})
+}
+
+// A member that has no log yet can't tell from its own configuration whether the group counts on it.
+func TestEmptiedVoterLeavesOnlyOnceItHasAReplacement(t *testing.T) {
+	slow.Test(t)
+	inSite(t, func(s *site) {
+		s.DeadAfter = 0
+		s.start("012")
+		s.await("012", "")
+		s.lead('0')
+		s.wipe("2")
+		for _, from := range "01" {
+			s.network.SetLink(s.addr(from), s.addr('2'), transport.Link{DelayMin: 100 * time.Millisecond, DelayMax: 100 * time.Millisecond})
+		}
+		s.start("2")
+		s.network.Partition([]string{s.addr('2')})
+		require.Zero(s, s.pilots[2].Node().Status().Configuration.Index)
+		require.ErrorIs(s, s.leave("2"), context.DeadlineExceeded)
+
+		s.network.Heal()
+		s.start("3")
+		require.NoError(s, s.leave("2"))
+		s.await("013", "")
+	})
+}
+
+func TestMachineThatWasNeverAddedLeavesAtOnce(t *testing.T) {
+	slow.Test(t)
+	inSite(t, func(s *site) {
+		s.start("012")
+		s.await("012", "")
+		s.start("3")
+		s.network.Partition([]string{s.addr('3')})
+		require.NoError(s, s.leave("3"))
 	})
 }

@@ -24,9 +24,17 @@ func (a *Agent) Leave() { a.leaving = true }
 
 // Left reports whether a leader has confirmed that this leaving machine was removed. A member that is unreachable
 // during its removal can't learn that from its log, because the leader stops replicating to it.
+//
+// A machine that no leader has listed or contacted needs no confirmation. An empty log alone is not enough, because a
+// member has none until it has copied the leader's snapshot.
 func (a *Agent) Left() bool {
+	m := a.member
+	if m == nil {
+		return false
+	}
 	// Compare the indexes, because a deposed leader may describe the group as it was before this machine joined.
-	return a.omitted > 0 && a.member != nil && a.omitted >= max(a.member.Configuration.Index, a.record.Joined)
+	listedAt := max(m.Configuration.Index, a.record.Joined)
+	return (listedAt == 0 && m.Leader.ID == "") || (a.omitted > 0 && a.omitted >= listedAt)
 }
 
 // omission returns this leader's commit index if the sender of c is leaving, and its removal is committed. Otherwise it
