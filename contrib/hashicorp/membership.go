@@ -166,6 +166,9 @@ func (r *Raft) changeNow(prevIndex jraft.Index, e edit) (jraft.Configuration, er
 	ctx, cancel := r.leadershipContext(s, conf.HeartbeatTimeout)
 	defer cancel()
 	changes := &changer{r, ctx, s.Configuration, prevIndex}
+	// A new leader may still be finishing its predecessor's change. The edit takes effect after that change, so it must
+	// not count the outgoing voters as voters.
+	changes.members.Outgoing = nil
 	if err := e(changes); err != nil {
 		return jraft.Configuration{}, r.theirError(err)
 	}
