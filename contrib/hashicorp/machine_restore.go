@@ -62,17 +62,50 @@ func (m *machine) restoreStored(s storedSnapshot) error {
 	}
 	m.failed = nil
 	m.ahead.Store(uint64(s.last))
+	// If the key can't be cleared, the next start merely restores a snapshot that the FSM already has.
+	_ = m.snapshots.stable.SetUint64([]byte(keyUnrestored), 0)
 	return nil
 }
 
-// install restores a snapshot received from another member, unless the state has already reached that index.
-func (m *machine) install(s storedSnapshot) error {
+// publish closes the sink of a snapshot that the FSM is about to restore. It first records that in the StableStore.
+// Otherwise, after a crash before the end of FSM.Restore, a start with NoSnapshotRestoreOnStart would assume that the FSM
+// has the snapshot. The caller holds m.mu.
+func (m *machine) publish(w *snapshotWriter) error {
+	if m.failed != nil {
+		return w.close() // the key still names the earlier snapshot whose restore has failed
+	}
+	stable, index := m.snapshots.stable, uint64(w.meta.Last.Index)
+	if err := stable.SetUint64([]byte(keyUnrestored), index); err != nil {
+		return err
+	}
+	closeErr := w.close()
+	// A store that does not list the snapshot now, such as a live store, can't get ahead of the FSM.
+	if listed, err := m.snapshots.hasSaved(index); err == nil && !listed {
+		return errors.Join(closeErr, stable.SetUint64([]byte(keyUnrestored), 0))
+	}
+	return closeErr
+}
+
+// hasSaved reports whether the program's store has saved a snapshot at index or later. The FSM's current state, which a
+// live store lists without a size, does not count.
+func (s *snapshotStore) hasSaved(index uint64) (bool, error) {
+	all, err := s.store.List()
+	return len(all) > 0 && all[0].Index >= index && all[0].Size > 0, err
+}
+
+// install stores a snapshot received from another member. It also restores the snapshot, unless the state has already
+// reached that index.
+func (m *machine) install(w *snapshotWriter) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if s.last <= m.applied || m.has(s.last) {
-		return nil
+	last := w.meta.Last.Index
+	if last <= m.applied || m.has(last) {
+		return w.close()
 	}
-	return m.restoreStored(s)
+	if err := m.publish(w); err != nil {
+		return err
+	}
+	return m.restoreStored(storedSnapshot{w.sink.ID(), last})
 }
 
 // lockRestored locks m.mu. If the last FSM.Restore has failed, the FSM's state is undefined, so lockRestored first
@@ -140,7 +173,9 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 	}
 	w, err := m.snapshots.fill(meta, r)
 	if err == nil {
-		err = w.close()
+		if err = m.publish(w); err != nil {
+			w.Abort()
+		}
 	}
 	if err != nil {
 		// The node calls Restore again after ErrDiskFull, whereas any other error would end the process. A store's errors
@@ -215,18 +250,24 @@ func (m *machine) endTrial(own snapshotReader) error {
 // start restores the FSM from the newest snapshot, unless the FSM persists its own state (keepsState).
 //
 // The result interrupted is true if the previous process died while the FSM had temporarily loaded a backup to validate
-// it. The persisted state is then wrong, so the snapshot is restored even with keepsState.
+// it, or before the FSM had restored a stored snapshot. The persisted state is then wrong, so the snapshot is restored
+// even with keepsState.
 func (m *machine) start(keepsState bool) (interrupted bool, err error) {
 	last, indexErr := m.logs.logs.LastIndex()
 	trying, trialErr := optional(m.snapshots.stable.GetUint64([]byte(keyTrial)))
-	if err := errors.Join(indexErr, trialErr); err != nil {
+	unrestored, unrestoredErr := optional(m.snapshots.stable.GetUint64([]byte(keyUnrestored)))
+	isBehind := false
+	if unrestored != 0 {
+		isBehind, err = m.snapshots.hasSaved(unrestored)
+	}
+	if err := errors.Join(indexErr, trialErr, unrestoredErr, err); err != nil {
 		return false, err
 	}
 	restore := m.restoreByID
-	if keepsState && trying == 0 {
+	if keepsState && trying == 0 && !isBehind {
 		restore = func(string) error { return nil }
 	}
 	err = m.snapshots.load(last, restore)
 	m.ahead.Store(uint64(m.snapshots.current().Last.Index))
-	return trying != 0, err
+	return trying != 0 || unrestored != 0, err
 }

@@ -203,14 +203,14 @@ func (r *Raft) otherAddress(members *jraft.Configuration) []jraft.Peer {
 }
 
 // startNode starts a jraft node on the program's stores. The parameter interrupted is true if a flag in the StableStore
-// shows that the previous process died while validating a backup. startNode clears that flag.
+// shows that the previous process died while validating a backup or restoring a snapshot. startNode clears those flags.
 func (r *Raft) startNode(interrupted bool) error {
 	members, err := r.logs.preload()
 	if err == nil && r.RestoreCommittedLogs {
 		err = r.replayCommitted()
 	}
 	if err == nil && interrupted {
-		err = r.logs.stable.SetUint64([]byte(keyTrial), 0)
+		err = errors.Join(r.logs.stable.SetUint64([]byte(keyTrial), 0), r.logs.stable.SetUint64([]byte(keyUnrestored), 0))
 	}
 	if err != nil {
 		return err

@@ -293,11 +293,7 @@ func (in *installation) switchToLaterState(description []byte) error {
 // acknowledges it and discards its log. The order matters, because some SnapshotStores make a received snapshot durable
 // only in FSM.Restore.
 func (in *installation) Commit() (jraft.SnapshotMeta, error) {
-	err := in.writer.close()
-	if err == nil {
-		err = in.store.state.install(storedSnapshot{in.writer.sink.ID(), in.meta.Last.Index})
-	}
-	if err != nil {
+	if err := in.store.state.install(in.writer); err != nil {
 		return jraft.SnapshotMeta{}, err
 	}
 	metrics.since(in.begun, "rpc", "installSnapshot")

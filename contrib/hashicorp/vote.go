@@ -20,6 +20,8 @@ const (
 	keySnapshots = "jraft/snapshots"
 	keyRestore   = "jraft/restore"
 	keyTrial     = "jraft/trial"
+	// keyUnrestored has the index of the oldest snapshot that the SnapshotStore may have and the FSM may lack, or 0.
+	keyUnrestored = "jraft/unrestored"
 )
 
 // theirCandidate is loaded as the member's vote if hashicorp/raft has stored the vote. hashicorp/raft stores the
