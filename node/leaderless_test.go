@@ -53,6 +53,41 @@ func TestMembersSayWhyThereIsNoLeader(t *testing.T) {
 	})
 }
 
+// TestMembersSayThatALeaseDelaysTheElection restarts a group just after its election timeout was lowered. All voters
+// run, so none of them may be reported as silent.
+func TestMembersSayThatALeaseDelaysTheElection(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		stores := map[raft.PeerID]*memoryStore{"n1": {}, "n2": {}, "n3": {}}
+		c := newCluster(t, 3, func(o *node.Options) {
+			o.ElectionTimeout, o.Store, o.LeaseReads = time.Second, stores[o.ID], true
+		})
+		leader, follower := c.leader(), c.follower().Status().ID
+		time.Sleep(time.Second)
+		require.NoError(t, leader.Tune(node.Tuning{ElectionTimeout: 30 * time.Second, HeartbeatInterval: 100 * time.Millisecond}))
+		time.Sleep(time.Second)
+		require.NoError(t, leader.Tune(node.Tuning{}))
+		c.net.Partition([]string{"n1:1"}, []string{"n2:1"}, []string{"n3:1"})
+		for id := range stores {
+			c.stop(id)
+		}
+		c.net.Heal()
+		for id := range stores {
+			c.start(id)
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		_, err := c.nodes[follower].Apply(ctx, []byte("x"))
+		require.ErrorContains(t, err, "no leader for 10s; this member has promised a lease")
+		require.ErrorContains(t, err, "can't vote for another 20s")
+		require.NotContains(t, err.Error(), "does not answer")
+
+		time.Sleep(20 * time.Second)
+		c.leader()
+		c.stopAll()
+	})
+}
+
 func TestMembersSayThatOnlyVotersWithNeverLeaderAreUp(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {

@@ -46,6 +46,8 @@ type Status struct {
 	LeaderCommit raft.Index
 	// LeaderHeardAt is when this member last heard from a leader other than itself, or 0.
 	LeaderHeardAt time.Duration
+	// PromisedUntil is when the lease that this member has promised to a leader ends. It is 0 while a leader is known.
+	PromisedUntil time.Duration
 	Applied       raft.Index
 	// Configuration is shared, and must not be modified.
 	Configuration raft.Configuration
@@ -193,6 +195,9 @@ func (c *Core) Status() Status {
 		if s.Configuration.IsVoter(p.ID) && c.voteStatus(p.ID).suspended() {
 			s.NoVote = append(s.NoVote, p.ID)
 		}
+	}
+	if c.leader == "" {
+		s.PromisedUntil = c.promise.until
 	}
 	if l := c.leading; l != nil {
 		s.Transferring = l.transfer.to

@@ -20,7 +20,7 @@ func TestSummaryAccountsForAllOfTheStatus(t *testing.T) {
 		"DiskFull Backlogged GivenUp RecoveredWithout ChecksUnknownPeer Refusing ContradictedBy"
 	routine := "Vote Incarnation WasCurrent First Last Durable Committed LeaderCommit " +
 		"LeaderHeardAt Applied PendingBytes PendingReads Refusals CachedBytes Asleep LeaderLive Witness Droppable " +
-		"Checkpoint WitnessRoom Survivors Tentative"
+		"Checkpoint WitnessRoom Survivors Tentative PromisedUntil"
 	known := strings.Fields(shown + " " + zeroWhileCalm + " " + routine)
 	for f := range reflect.TypeFor[Status]().Fields() {
 		require.True(t, slices.Contains(known, f.Name), "is a change of Status.%s worth reporting? "+
