@@ -19,7 +19,7 @@ type delayedReplay struct {
 // other checks have passed. It returns nil if there is nothing to replay. Otherwise the caller must call the result's
 // finish or close method.
 func (c *checker) prepareDelayedReplay() *delayedReplay {
-	if c.backup || c.numApplied == 0 {
+	if c.backup || c.obsolete || c.numApplied == 0 {
 		return nil
 	}
 	// Create the state machines for the replay now, before the test releases resources that their constructor may need.

@@ -21,6 +21,9 @@ func (c *checker) firstMistake() string {
 		return c.sameMembers()
 	}
 	first := c.firstReplay()
+	if c.obsolete {
+		return ""
+	}
 	c.reference = first
 	type check = func(*replayRun) string
 	basics := []check{c.changesEntries, c.changesResults, c.savesDifferently, c.sharesState, c.dependsOnChance}

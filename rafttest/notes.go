@@ -97,7 +97,7 @@ func (g *Group) checkSlips() {
 	mistake := c.guard(func() string { return c.commandsSlip(c.firstReplay()) })
 	// A negative c.found means that the state machine has panicked or hung. Don't report that, because the test may
 	// have provoked it on purpose.
-	if mistake != "" && c.found >= 0 {
+	if mistake != "" && c.found >= 0 && !c.obsolete {
 		g.t.Errorf("rafttest: %s%s", mistake, g.replay)
 	}
 }

@@ -2,9 +2,11 @@ package rafttest
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"testing/synctest"
+	"time"
 
 	"github.com/jraft-go/jraft/raft"
 )
@@ -22,15 +24,17 @@ import (
 // results, and [WithStrictChecks] the warnings that SameState logs.
 //
 // Once the group has restored a backup, the log no longer gives its state, and SameState only compares the members. So
-// call it before the restore too.
+// call it before the restore too. The same goes for an upgrade to a release of a typed application that has dropped a
+// command of the log.
 //
 // After the test has ended, the virtual clock is advanced by decades, and the log is replayed once more. That is
 // skipped if other goroutines remain in the synctest bubble.
 func (g *Group) SameState() {
 	g.t.Helper()
 	var c *checker
+	begun := time.Now()
 	g.wait("commands keep coming, so the members are never at the same entry", func() bool {
-		c = g.checkerOfMembers()
+		c = g.checkerOfMembers(time.Since(begun) < waitLimit/2)
 		return c != nil
 	})
 	defer c.close()
@@ -39,6 +43,10 @@ func (g *Group) SameState() {
 	g.checked = c.numApplied
 	if mistake := c.find(); mistake != "" {
 		g.fail("%s", mistake)
+	}
+	if c.obsolete {
+		g.t.Log("rafttest: this release can't apply a command of an earlier release, so the log is not replayed. " +
+			"Deploy such a release only when every member has a later snapshot")
 	}
 	g.delayed.close()
 	g.delayed = c.prepareDelayedReplay()
@@ -55,8 +63,8 @@ func (g *Group) SameState() {
 
 // checkerOfMembers takes a snapshot of each member, and returns a checker for these snapshots and the applied log. It
 // returns nil if a command, for example one fired by a timer, was applied in the meantime, because the snapshots may
-// then be at different indexes.
-func (g *Group) checkerOfMembers() *checker {
+// then be at different indexes. With mayRetry, it also returns nil if a member refuses to save because of an upgrade.
+func (g *Group) checkerOfMembers(mayRetry bool) *checker {
 	g.t.Helper()
 	members := g.settled()
 	// Let the members finish the snapshots that they have begun, because a member never takes two at once.
@@ -68,6 +76,11 @@ func (g *Group) checkerOfMembers() *checker {
 		leave := m.observer.enter("Snapshot")
 		s, err := save(m.observer.machine)
 		leave()
+		if mayRetry && errors.Is(err, raft.ErrVersion) {
+			// The member may not know yet that the others have just been upgraded too.
+			time.Sleep(time.Second)
+			return nil
+		}
 		if err != nil {
 			g.fail("%s can't take a snapshot: %v", m.id, err)
 		}

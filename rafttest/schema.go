@@ -25,6 +25,7 @@ import (
 // upgrade, a rollback or old snapshots, Schema leaves the file alone and says what to do.
 //
 // Schema compares only types. It can't detect a change in the behavior of a command, or in a type's own MarshalBinary.
+// It compares the events of a typed.Log only if that Log has a typed.Feed.
 func Schema(t testing.TB, app interface{ NewMachine() fsm.StateMachine }, file string) {
 	t.Helper()
 	m, ok := app.NewMachine().(typedMachine)

@@ -85,7 +85,7 @@ func (g *Group) checkSessions() {
 	mistake := c.guard(func() string { return c.losesResults(c.firstReplay()) })
 	// A negative c.found means that the state machine has panicked or hung. Don't report that, because the test may
 	// have provoked it on purpose.
-	if mistake != "" && c.found >= 0 {
+	if mistake != "" && c.found >= 0 && !c.obsolete {
 		g.t.Errorf("rafttest: %s", mistake)
 	} else if mistake == "" && c.hint != "" {
 		g.t.Log("rafttest: " + c.hint)

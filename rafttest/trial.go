@@ -38,6 +38,9 @@ type checker struct {
 	backup bool
 	// upgraded is true if the members have run different releases of a typed application.
 	upgraded bool
+	// obsolete is true once a replay has met a command that an earlier release has applied, and the current release has
+	// dropped. Replaying the log then does not reproduce the members' state either.
+	obsolete bool
 	// hint warns, without failing the test, that a command's result can't be serialized. A client that retries the
 	// command after a member's restart would not get the result.
 	hint string
@@ -130,7 +133,14 @@ func (c *checker) progress() {
 
 // find runs all checks of the user's state machine. It returns a description of the first bug and how to fix it, or "".
 // A panic or a hang also counts as a bug.
-func (c *checker) find() string { return c.guard(c.firstMistake) }
+func (c *checker) find() string {
+	mistake := c.guard(c.firstMistake)
+	if c.obsolete {
+		// Ignore even a panic, because the replay has gone on without the effects of the dropped commands.
+		return c.guard(c.sameMembers)
+	}
+	return mistake
+}
 
 // guard runs check in a goroutine, and returns its result. If a state machine panics, exits the goroutine or hangs,
 // guard returns a message about that instead.
@@ -272,6 +282,7 @@ func (c *checker) applyBatch(t *replayRun, batcher fsm.BatchApplier, from, to in
 	var b fsm.Batch
 	b.Reset(slices.Clone(entries))
 	if err := batcher.ApplyBatch(&b); err != nil {
+		c.obsolete = c.obsolete || c.log[from].isDroppedBy(t.machine, err)
 		c.recordResult(t, from, err)
 		return
 	}

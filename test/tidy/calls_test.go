@@ -80,10 +80,11 @@ var maySleep = allowance{
 	"test/compat/testdata/caller/main.go:serve":              "briefly, and no event says that a status was published",
 	"test/compat/testdata/caller/main.go:call":               "briefly, and no event says that the probes of a client have ended",
 
-	"rafttest/chaos.go:Group.Chaos":      "in virtual time",
-	"rafttest/group.go:Group.wait":       "in virtual time",
-	"rafttest/member.go:slowLog.Write":   "in virtual time",
-	"rafttest/simulated.go:simulated.do": "in virtual time",
+	"rafttest/chaos.go:Group.Chaos":           "in virtual time",
+	"rafttest/group.go:Group.wait":            "in virtual time",
+	"rafttest/member.go:slowLog.Write":        "in virtual time",
+	"rafttest/same.go:Group.checkerOfMembers": "in virtual time",
+	"rafttest/simulated.go:simulated.do":      "in virtual time",
 
 	"test/internal/history/storage_members.go:storeFaults.before": "in virtual time",
 	"test/internal/history/volume_stores.go:openStore.before":     "in virtual time",
