@@ -217,6 +217,29 @@ func TestFailedMemberIsNotHealthy(t *testing.T) {
 	})
 }
 
+func TestBackupAdvisesStaleOnlyWhereThatWorks(t *testing.T) {
+	withGroup(t, func(t *testing.T, g *rafttest.Group) {
+		refusal := func(n *node.Node) any { return send(t, n, "POST /backup", nil, anybody).body["error"] }
+		failed, alone := g.Node(g.Leader()), follower(g)
+		g.Partition([]raft.PeerID{alone})
+		_, err := failed.Apply(t.Context(), []byte("panic"))
+		require.ErrorIs(t, err, raft.ErrFailed)
+		<-failed.Done()
+		require.Equal(t, 503, send(t, failed, "POST /backup?stale=true", nil, anybody).Code)
+		require.Contains(t, refusal(failed), "has failed")
+		require.NotContains(t, refusal(failed), "stale=true")
+
+		n := g.Node(alone)
+		time.Sleep(time.Minute)
+		require.Contains(t, refusal(n), "stale=true")
+		require.NotEmpty(t, backup(t, n, "stale=true"))
+
+		require.NoError(t, n.Stop(t.Context()))
+		require.Equal(t, 503, send(t, n, "POST /backup?stale=true", nil, anybody).Code)
+		require.NotContains(t, refusal(n), "stale=true")
+	})
+}
+
 func TestMembersChangeFromAnyMember(t *testing.T) {
 	withGroup(t, func(t *testing.T, g *rafttest.Group) {
 		n := g.Node(follower(g))

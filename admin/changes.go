@@ -145,6 +145,9 @@ func (h *handler) backup(
 		if err == nil {
 			_, err = h.node.Read(ctx)
 		}
+		if errors.Is(err, raft.ErrFailed) || errors.Is(err, raft.ErrStopped) {
+			return nil, err // a member that no longer runs takes no stale backup either
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%w; with stale=true the backup has what this member has applied", err)
 		}
