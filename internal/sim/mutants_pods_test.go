@@ -17,7 +17,7 @@ var podMutants = []mutant{
 	{"a pod leaves before its replicas have moved", "service/cluster_leave.go", [][2]string{
 		{"if !placed && stored == 0 {", "if placed || true {"}}},
 	{"a pod leaves before its vote has moved", "autopilot/autopilot.go", [][2]string{
-		{"s.Removed || s.Configuration.Index == 0", "s.Removed || true"}}},
+		{"s.Removed || p.joiner.left()", "s.Removed || true"}}},
 	{"a pod stops at the first denial", "service/kubernetes.go", [][2]string{
 		{"time.Since(p.there) < blindTime", "time.Since(p.there) < askPause/2"}}},
 	{"a pod that has left stays drained", "service/cluster_leave.go", [][2]string{
