@@ -118,6 +118,26 @@ func TestFirstCommandOfAGroupMayNeedAVersion(t *testing.T) {
 	})
 }
 
+func TestFirstCallOfAGroupMayRestoreABackupWithAVersion(t *testing.T) {
+	slow.Test(t)
+	onFleet(t, 3, version(2), func(t *testing.T, f *fleet) {
+		_, err := f.nodes["n1"].Apply(t.Context(), []byte("kept"), node.NeedsVersion(2))
+		require.NoError(t, err)
+		backup := f.takeBackup()
+		ids := []raft.PeerID{"n1", "n2", "n3"}
+		for _, through := range ids {
+			for _, id := range ids {
+				f.stop(id)
+			}
+			for _, id := range ids {
+				f.startEmpty(id)
+			}
+
+			require.NoError(t, f.nodes[through].Restore(t.Context(), bytes.NewReader(backup)))
+		}
+	})
+}
+
 func TestMemberWithoutAVersionLags(t *testing.T) {
 	slow.Test(t)
 	onFleet(t, 3, version(0), func(t *testing.T, f *fleet) {

@@ -2,6 +2,7 @@ package calls
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -14,6 +15,21 @@ func (p *Proposer) catchUpOnVersion(ctx context.Context, needs uint32) bool {
 	}
 	p.awaitFirstVersion(ctx, needs)
 	return true
+}
+
+// AwaitVersionOfNewGroup lets a new group record its first application version, without which it refuses a backup that has
+// one. It returns an error only if ctx has ended, and leaves other failures to the caller's next step.
+func (p *Proposer) AwaitVersionOfNewGroup(ctx context.Context) error {
+	if p.opts.Version == 0 || p.latest.Load().Configuration.Version != 0 {
+		return nil
+	}
+	_, err := p.reader.Read(ctx, ReadOptions{})
+	if err == nil {
+		p.awaitFirstVersion(ctx, p.opts.Version)
+	} else if ctx.Err() != nil {
+		return errors.Unwrap(err)
+	}
+	return nil
 }
 
 // awaitFirstVersion waits for a new group to agree on its first application version. The group never agrees if a member
