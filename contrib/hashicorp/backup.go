@@ -27,7 +27,8 @@ const maxIndexGap = 10_000_000
 //
 // Commands that are passed to [Raft.Apply] meanwhile wait, and are applied to the restored state. Commands that are
 // passed to [Raft.Node] don't wait, and may be lost with the old state. A [Raft.Barrier] waits for the commands before it.
-// So, as under hashicorp/raft, the reader must not wait for the future of Apply or Barrier.
+// Calls from within the reader's own methods don't wait, so they act on the old state. As under hashicorp/raft, the reader
+// must not wait for another goroutine's Apply or Barrier.
 //
 // Later entries must get higher indexes than meta.Index, so Restore pads the log up to that index with no-op (barrier)
 // entries. It fails if more than ten million are needed.

@@ -59,7 +59,8 @@ func (h *heldCommands) hold(send func(command) *future) (release func()) {
 
 // add takes over a command that must wait. It returns false if the caller should send the command now.
 func (h *heldCommands) add(c command) bool {
-	for h.isActive.Load() {
+	// The restore can't end before its reader returns, so the reader's own commands are applied to the old state.
+	for h.isActive.Load() && !isCalledByRestore() {
 		isHeld, room := h.tryAdd(c)
 		if room == nil {
 			return isHeld

@@ -50,14 +50,23 @@ var fsmCallers = map[string]bool{
 
 func functionName(f any) string { return runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name() }
 
-// isCalledByFSM reports whether the current goroutine is inside a method of the FSM. Only the stack can tell, because
-// those methods have no context. A call from deeper than the frames examined here is treated like any other caller's.
-func isCalledByFSM() bool {
+// restoreCallers has the name of the function that calls the reader of a restore.
+var restoreCallers = map[string]bool{functionName((*Raft).Restore): true}
+
+// isCalledByFSM reports whether the current goroutine is inside a method of the FSM.
+func isCalledByFSM() bool { return isCalledBy(fsmCallers) }
+
+// isCalledByRestore reports whether the current goroutine is inside the reader that was passed to [Raft.Restore].
+func isCalledByRestore() bool { return isCalledBy(restoreCallers) }
+
+// isCalledBy reports whether the current goroutine is inside one of the named functions. Only the stack can tell, because
+// the program's methods have no context. A call from deeper than the frames examined here is treated like any other caller's.
+func isCalledBy(functions map[string]bool) bool {
 	var stack [256]uintptr
 	frames := runtime.CallersFrames(stack[:runtime.Callers(1, stack[:])])
 	for {
 		frame, more := frames.Next()
-		if fsmCallers[frame.Function] {
+		if functions[frame.Function] {
 			return true
 		}
 		if !more {

@@ -229,3 +229,19 @@ func TestShutdownEndsTheWaitForTheSnapshotStore(t *testing.T) {
 		g.allHave("old")
 	})
 }
+
+// Under hashicorp/raft, such a reader deadlocks.
+func TestReaderDoesNotWaitForItsOwnRestore(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a := g.found(3)
+		var other Future
+		content := io.MultiReader(strings.NewReader(`["old"]`), interlude(func() {
+			other = async(func() error { return a.Apply([]byte("other"), 0).Error() })
+			synctest.Wait()
+			g.fails(nil, a.Barrier(time.Minute), a.Apply([]byte("reader"), time.Minute))
+		}))
+		require.NoError(g, a.Restore(&SnapshotMeta{Version: 1, Size: 7}, content, 0))
+		g.must(other)
+		g.allHave("old", "other")
+	})
+}
