@@ -126,3 +126,29 @@ func TestChangesEndAlthoughTheirCallerBlocksTheStateMachine(t *testing.T) {
 		})
 	}
 }
+
+// The state machine has already been blocked for a while when the change is committed. A full wait after that would get
+// the leader replaced.
+func TestChangeUnderAnOldLockKeepsTheLeader(t *testing.T) {
+	const timeout = 300 * time.Millisecond
+	for _, wrap := range kindsOfFSM {
+		for _, isDown := range []bool{false, true} {
+			run(t, ours, func(g *testGroup) {
+				g.wrap, g.prepare = wrap, func(m *testMember) { m.setTimeouts(timeout) }
+				a, late, release := g.found(3), g.add(), make(chan struct{})
+				a.state.setHook(func(*Log) { <-release })
+				write, term := a.Apply(nil, 0), a.Stats()["term"]
+				if isDown {
+					g.isolate(late) // AddVoter waits a second for the server
+				} else {
+					time.Sleep(time.Second)
+				}
+				err := a.AddVoter(late.ID, late.Address, 0, 0).Error()
+				close(release)
+				require.NoError(g, err)
+				g.must(write)
+				require.Equal(g, term, g.leader().Stats()["term"])
+			})
+		}
+	}
+}

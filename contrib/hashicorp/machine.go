@@ -45,6 +45,7 @@ type machine struct {
 	leads   atomic.Uint64 // the term in which this member leads, or 0 if it is not the leader
 	led     atomic.Uint64 // the last term in which this member led
 	batches atomic.Uint64 // counts the calls of BatchingFSM.ApplyBatch with commands that have returned
+	calls   callTimer
 
 	mu      sync.Mutex // held during calls of the FSM; also guards the next three fields
 	applied jraft.Index
@@ -92,6 +93,8 @@ func (m *machine) Apply(e jraft.Entry) any {
 	defer m.mu.Unlock()
 	if l := m.admit(&e); l != nil {
 		defer metrics.since(time.Now(), "fsm", "apply")
+		m.calls.begin()
+		defer m.calls.end()
 		return m.fsm.Apply(l)
 	}
 	return nil
@@ -133,6 +136,8 @@ func (m *machine) OnConfiguration(c jraft.Configuration) {
 	m.changed.Store(true)
 	m.current.Store(uint64(c.Index))
 	m.applied = c.Index
+	m.calls.begin()
+	defer m.calls.end()
 	switch {
 	case m.has(c.Index):
 	case batches:
@@ -172,6 +177,8 @@ func (m *machine) Snapshot() (fsm.Saver, error) {
 	}
 	begun := time.Now()
 	defer metrics.since(begun, "fsm", "snapshot")
+	m.calls.begin()
+	defer m.calls.end()
 	s, err := m.fsm.Snapshot()
 	return saver{s, begun}, err
 }
@@ -218,7 +225,9 @@ func (m batchMachine) ApplyBatch(b *fsm.Batch) error {
 		}
 	}
 	for batch := range slices.Chunk(logs, m.maxBatch) {
+		m.calls.begin()
 		results := applyBatch(m.batcher, batch)
+		m.calls.end()
 		m.batches.Add(1)
 		if len(results) != len(batch) {
 			return fmt.Errorf("ApplyBatch returned %d results for %d entries", len(results), len(batch))

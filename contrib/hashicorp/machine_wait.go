@@ -5,6 +5,7 @@ package raft
 import (
 	"reflect"
 	"runtime"
+	"sync"
 	"time"
 
 	jraft "github.com/jraft-go/jraft/raft"
@@ -16,8 +17,9 @@ import (
 // awaitFSM waits until the FSM has applied the committed entry at index, or the member shuts down.
 //
 // It gives up on an FSM that makes no progress, because that FSM may need a lock that the caller holds. The limit must
-// stay well below the five election timeouts after which a leader with a stuck FSM is replaced. For the same reason,
-// further calls don't wait until the FSM has made progress again: the caller may make several changes under its lock.
+// stay well below the five election timeouts after which a leader with a stuck FSM is replaced. So it includes the time
+// for which the FSM was already blocked before the call. For the same reason, further calls don't wait until the FSM has
+// made progress again: the caller may make several changes under its lock.
 func (r *Raft) awaitFSM(index jraft.Index) {
 	var last fsmProgress
 	for advanced := time.Now(); r.life.Err() == nil; pause(r.life) {
@@ -28,7 +30,8 @@ func (r *Raft) awaitFSM(index jraft.Index) {
 		}
 		if now != last {
 			last, advanced = now, time.Now()
-		} else if time.Since(advanced) >= 3*r.heartbeatTimeout() {
+		}
+		if max(time.Since(advanced), r.machine.calls.age()) >= 3*r.heartbeatTimeout() {
 			r.stuckAt.Store(&now)
 			return
 		}
@@ -39,6 +42,32 @@ func (r *Raft) awaitFSM(index jraft.Index) {
 type fsmProgress struct {
 	applied          jraft.Index
 	current, batches uint64
+}
+
+// callTimer measures the call of the FSM that is in progress.
+type callTimer struct {
+	mu sync.Mutex
+	// began is zero between calls.
+	began time.Time
+}
+
+func (c *callTimer) begin() { c.set(time.Now()) }
+func (c *callTimer) end()   { c.set(time.Time{}) }
+
+func (c *callTimer) set(began time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.began = began
+}
+
+// age returns how long the call in progress has lasted, or 0 if there is none.
+func (c *callTimer) age() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.began.IsZero() {
+		return 0
+	}
+	return time.Since(c.began)
 }
 
 // fsmCallers has the names of the functions that call the FSM.
