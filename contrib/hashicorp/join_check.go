@@ -30,7 +30,9 @@ type joinAnswer struct {
 	term jraft.Term
 	// committed is the server's last committed entry. It is zero if that entry is not in the server's log.
 	committed jraft.LogID
-	leader    jraft.PeerID
+	// hasMoved is true if the server does not run at its address in its own configuration.
+	hasMoved bool
+	leader   jraft.PeerID
 }
 
 func (a joinAnswer) encode() []byte {
@@ -38,16 +40,20 @@ func (a joinAnswer) encode() []byte {
 	for _, n := range []uint64{uint64(a.term), uint64(a.committed.Term), uint64(a.committed.Index)} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
-	return append(b, a.leader...)
+	var moved byte
+	if a.hasMoved {
+		moved = 1
+	}
+	return append(append(b, moved), a.leader...)
 }
 
 func decodeJoinAnswer(b []byte) joinAnswer {
-	if len(b) < 24 {
+	if len(b) < 25 {
 		return joinAnswer{}
 	}
 	read := binary.LittleEndian.Uint64
 	committed := jraft.LogID{Term: jraft.Term(read(b[8:])), Index: jraft.Index(read(b[16:]))}
-	return joinAnswer{jraft.Term(read(b)), committed, jraft.PeerID(b[24:])}
+	return joinAnswer{jraft.Term(read(b)), committed, b[24] != 0, jraft.PeerID(b[25:])}
 }
 
 // isForeign reports whether the server that gave the answer would never follow this leader.
@@ -94,14 +100,19 @@ func (a joinAnswer) refusal(id jraft.PeerID) error {
 
 // checkJoin asks server p for its term, its last committed entry and its leader.
 func (r *Raft) checkJoin(ctx context.Context, p jraft.Peer) joinAnswer {
+	answer, _ := r.callJoinCheck(ctx, p) // a failed call returns the zero value, which stands for no answer
+	return answer
+}
+
+func (r *Raft) callJoinCheck(ctx context.Context, p jraft.Peer) (joinAnswer, error) {
 	reply, err := r.transport.Call(ctx, p.Addr, &transport.Request{
 		Cluster: r.options.Cluster, Group: joinCheckGroup, From: jraft.PeerID(r.config.Load().LocalID), To: p.ID,
 		Kind: transport.JoinRequest,
 	})
 	if err != nil {
-		return joinAnswer{}
+		return joinAnswer{}, err
 	}
-	return decodeJoinAnswer(reply)
+	return decodeJoinAnswer(reply), nil
 }
 
 // answerJoinChecks serves join checks until the member shuts down.
@@ -122,6 +133,9 @@ func (joinChecker) Receive([]jraft.Message) {}
 func (c joinChecker) Serve(context.Context, *transport.Request) (reply []byte, release func(), err error) {
 	s := c.raft.storedStatus()
 	answer := joinAnswer{term: s.Term, leader: s.Leader.ID}
+	if self, ok := s.Configuration.Peer(s.ID); ok {
+		answer.hasMoved = self.Addr != c.raft.transport.Addr()
+	}
 	if s.Commit > 0 {
 		answer.committed = c.raft.storedID(s.Commit)
 	}

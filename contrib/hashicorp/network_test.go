@@ -132,6 +132,60 @@ func TestSameLeaderAddressWithAProvider(t *testing.T) {
 	}
 }
 
+// proxied reaches server "a" through a proxy, which only the follower knows.
+type proxied struct {
+	StreamLayer
+	target ServerAddress
+}
+
+const proxyAddress = "proxy:1"
+
+func (proxied) ServerAddr(ServerID) (ServerAddress, error) { return proxyAddress, nil }
+
+func (p proxied) Dial(_ ServerAddress, timeout time.Duration) (net.Conn, error) {
+	return p.StreamLayer.Dial(p.target, timeout)
+}
+
+// The configuration is right, so a program finds the leader in it by the address.
+func TestSameLeaderAddressBehindAProxy(t *testing.T) {
+	for _, l := range []library{theirs, ours} {
+		t.Run(string(l), func(t *testing.T) {
+			t.Parallel()
+			listener := must(net.Listen("tcp", "127.0.0.1:0"))
+			transports := map[ServerID]Transport{"a": l.listen()}
+			proxy := proxied{&TCPStreamLayer{listener, listener.Addr()}, transports["a"].LocalAddr()}
+			config := &NetworkTransportConfig{Stream: proxy, ServerAddressProvider: proxy, Timeout: patience}
+			if l == theirs {
+				transports["b"] = hraft.NewNetworkTransportWithConfig(config)
+			} else {
+				transports["b"] = NewNetworkTransportWithConfig(config)
+			}
+			members := map[ServerID]api{}
+			for id, trans := range transports {
+				c := DefaultConfig()
+				c.LocalID, c.LogOutput = id, io.Discard
+				r := must(l.start(c, &list{}, NewInmemStore(), NewInmemSnapshotStore(), trans))
+				defer func() { require.NoError(t, r.Shutdown().Error()) }()
+				members[id] = r
+			}
+			a, b := members["a"], members["b"]
+			require.NoError(t, a.BootstrapCluster(Configuration{Servers: []Server{{ID: "a", Address: proxy.target}}}).Error())
+			<-a.LeaderCh()
+			require.NoError(t, a.AddVoter("b", transports["b"].LocalAddr(), 0, 0).Error())
+			require.NoError(t, a.Barrier(0).Error())
+			require.Eventually(t, func() bool {
+				_, leader := b.LeaderWithID()
+				return leader == "a"
+			}, patience, time.Millisecond)
+			for range 50 {
+				addr, _ := b.LeaderWithID()
+				require.NotEqual(t, ServerAddress(proxyAddress), addr)
+				require.NoError(t, a.Barrier(0).Error())
+			}
+		})
+	}
+}
+
 func TestServerThatLeadsItselfIsRefusedOverTCP(t *testing.T) {
 	t.Parallel()
 	members := map[ServerID]*Raft{}

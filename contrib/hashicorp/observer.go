@@ -195,6 +195,7 @@ func (r *Raft) runObservers() {
 		case <-time.After(r.config.Load().HeartbeatTimeout / 4):
 		case <-r.life.Done():
 		}
+		signal(r.checkLeader)
 		v := r.viewOf(r.Node().Status())
 		r.observe(v)
 		if v.leads != old.leads && old.leads != 0 {

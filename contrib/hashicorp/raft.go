@@ -75,6 +75,11 @@ type Raft struct {
 	// stuckAt is where the FSM was when awaitFSM last gave up on it. It is nil if that has never happened.
 	stuckAt atomic.Pointer[fsmProgress]
 
+	// movedLeader is the leader that was asked last, if that leader does not run at its address in the configuration.
+	movedLeader atomic.Pointer[jraft.PeerID]
+	// checkLeader wakes trackMovedLeader after each event of the node, and periodically.
+	checkLeader chan struct{}
+
 	held heldCommands
 
 	changing  chan struct{} // holds a token during a membership change
@@ -108,7 +113,7 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 	o.MaxCommandBytes = cmp.Or(o.MaxCommandBytes, defaultMaxCommandBytes)
 	r := &Raft{
 		options: o, log: newLogger(conf), carrier: trans, leaderCh: make(chan bool, 1), stretch: 1,
-		changing: make(chan struct{}, 1), reloaded: make(chan struct{}, 1),
+		changing: make(chan struct{}, 1), reloaded: make(chan struct{}, 1), checkLeader: make(chan struct{}, 1),
 		observers: observers{wake: make(chan struct{}, 1)},
 	}
 	r.config.Store(new(*conf))
@@ -145,6 +150,9 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 	r.workers.Go(r.answerJoinChecks)
 	r.workers.Go(r.runMetrics)
 	r.workers.Go(r.watchPauses)
+	if r.hasProvider() {
+		r.workers.Go(r.trackMovedLeader)
+	}
 	return r, nil
 }
 

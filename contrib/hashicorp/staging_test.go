@@ -207,7 +207,7 @@ func TestServerInALaterTermJoinsOnlyIfItCanAnswer(t *testing.T) {
 }
 
 func FuzzJoinAnswer(f *testing.F) {
-	f.Add(joinAnswer{2, jraft.LogID{Term: 2, Index: 3}, "a"}.encode())
+	f.Add(joinAnswer{2, jraft.LogID{Term: 2, Index: 3}, true, "a"}.encode())
 	f.Add([]byte{1})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		answer := decodeJoinAnswer(b)

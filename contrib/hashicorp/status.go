@@ -28,8 +28,9 @@ func (r *Raft) stateOf(s *node.Status) RaftState {
 
 // LeaderWithID returns the address and the id of the leader. Both are empty if no leader is known.
 //
-// The address is that in the configuration, unless the transport has a [ServerAddressProvider]. A follower then returns
-// the address at which it has last dialed the leader, and the leader returns the address of its transport.
+// The address is that in the configuration, unless the transport has a [ServerAddressProvider] and the leader runs at
+// another address. The leader then returns the address of its transport. A follower returns the address at which it has
+// last dialed the leader, from a round trip after it has learned of that leader.
 func (r *Raft) LeaderWithID() (ServerAddress, ServerID) {
 	leader := r.leaderOf(new(r.Node().Status()))
 	return leader.LeaderAddr, leader.LeaderID
@@ -41,22 +42,6 @@ func (r *Raft) leaderOf(s *node.Status) LeaderObservation {
 	}
 	addr := r.leaderAddress(s)
 	return LeaderObservation{Leader: addr, LeaderAddr: addr, LeaderID: ServerID(s.Leader.ID)}
-}
-
-// leaderAddress does not call the ServerAddressProvider, which may be slow, or may itself ask for the leader.
-func (r *Raft) leaderAddress(s *node.Status) ServerAddress {
-	if r.network == nil || r.network.config.ServerAddressProvider == nil {
-		return serverAddress(s.Leader.Addr)
-	}
-	if s.Leader.ID == s.ID {
-		if self := r.otherAddress(&s.Configuration); self != nil {
-			return serverAddress(self[0].Addr)
-		}
-	}
-	if provided, ok := r.network.provided.Load(ServerID(s.Leader.ID)); ok {
-		return provided.(ServerAddress)
-	}
-	return serverAddress(s.Leader.Addr)
 }
 
 // Leader returns the address of the leader, see [Raft.LeaderWithID].
