@@ -28,6 +28,15 @@ func (p *peer) avoid(socket *net.TCPAddr) {
 	}
 }
 
+// avoid is called when the stream has not led to the peer. Unlike a failed call, that lets the next streams try the address
+// from which the peer connects.
+func (s *outbound) avoid() {
+	if socket := s.socket.Load(); socket != nil {
+		s.l.peer.avoid(socket)
+		s.l.peer.source.noteFailedStream()
+	}
+}
+
 func (a *avoided) add(ip net.IP) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

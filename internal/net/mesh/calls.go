@@ -42,7 +42,7 @@ func newCalls(p *peer) *calls {
 // route returns a route that avoids the address of the previous connection, if no call got through there. A carrier may
 // dial again by itself, so a new dial can be the only sign of that failure.
 func (c *calls) route() Route {
-	noting := c.peer.routeNoting(&c.unproven)
+	noting := c.peer.routeNoting(&c.unproven, false)
 	return Route{Addr: noting.Addr, received: &c.received, Dial: func(ctx context.Context) (net.Conn, error) {
 		c.peer.avoid(c.unproven.Swap(nil))
 		return noting.Dial(ctx)

@@ -2,8 +2,10 @@ package mesh_test
 
 import (
 	"context"
+	"io"
 	"net"
 	"runtime"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -91,7 +93,107 @@ func TestPeerIsReachedBehindAnAddressThatOnlyAccepts(t *testing.T) {
 					a.Send(addr, meshtest.Heartbeat(1))
 					return len(in.Messages()) > 0
 				}, "A reaches B")
+				meshtest.Until(t, func() bool {
+					_, err := meshtest.Fetch(a, addr)
+					return err == nil
+				}, "calls reach B too")
 			})
 		})
 	}
+}
+
+// A sidecar stands in front of B, as in a service mesh. It accepts connections even while B is down.
+type sidecar struct {
+	addr    string
+	backend atomic.Pointer[string]
+}
+
+// behindSidecar starts the members A and B, and has B connect to A. The name of B leads to its sidecar, which has no backend
+// yet. The address that B connects from leads to another process, which is returned as the stranger.
+func behindSidecar(t *testing.T, via carrier) (a, b, stranger *Transport, s *sidecar) {
+	if runtime.GOOS != "linux" && runtime.GOOS != "windows" {
+		t.Skip("needs 127.0.0.2")
+	}
+	atSource, atName, port := listenTwice(t)
+	t.Cleanup(func() { _ = atName.Close() })
+	s = &sidecar{addr: "b.test:" + port}
+	go func() {
+		for conn, err := atName.Accept(); err == nil; conn, err = atName.Accept() {
+			go s.forward(conn)
+		}
+	}()
+	stranger = via.open(t, "", mesh.WithLogger(nil), mesh.WithListener(atSource))
+	meshtest.Serving(t, stranger, meshtest.ChunkOf(1))
+	a = via.open(t, local, mesh.WithLogger(nil), mesh.WithLookup(func(context.Context, string) ([]net.IPAddr, error) {
+		return []net.IPAddr{{IP: net.IPv4(127, 0, 0, 2)}}, nil
+	}))
+	meshtest.Member(t, a, "c", "A")
+	atB, err := net.Listen("tcp", local)
+	require.NoError(t, err)
+	b = via.open(t, "", mesh.WithLogger(nil), mesh.WithListener(atB), mesh.WithAdvertise(s.addr))
+	meshtest.Serving(t, b, meshtest.ChunkOf(2))
+	b.KeepConnected("s", []raft.Peer{{ID: "A", Addr: a.Addr()}})
+	meshtest.Until(t, func() bool { return b.Stats().Peers[a.Addr()].Connected }, "B connects to A")
+
+	_, err = meshtest.Fetch(a, s.addr)
+	require.ErrorIs(t, err, transport.ErrUnreachable)
+	s.backend.Store(new(atB.Addr().String()))
+	return a, b, stranger, s
+}
+
+func (s *sidecar) forward(conn net.Conn) {
+	defer conn.Close()
+	addr := s.backend.Load()
+	if addr == nil {
+		return
+	}
+	backend, err := net.Dial("tcp", *addr)
+	if err != nil {
+		return
+	}
+	go func() {
+		_, _ = io.Copy(backend, conn)
+		_ = backend.Close()
+	}()
+	_, _ = io.Copy(conn, backend)
+}
+
+// A call is served before the caller learns who has answered, and a request to join is for any process.
+func TestFailedCallDoesNotPromoteTheSourceAddress(t *testing.T) {
+	slow.Test(t)
+	onBoth(t, func(t *testing.T, via carrier) {
+		a, b, stranger, s := behindSidecar(t, via)
+
+		var reply []byte
+		meshtest.Until(t, func() bool {
+			reply, _ = meshtest.Fetch(a, s.addr)
+			return reply != nil
+		}, "a call is answered")
+		meshtest.Arrives(t, a, s.addr, meshtest.Member(t, b, "c", "B"))
+
+		require.Len(t, reply, 2, "B has answered")
+		require.Empty(t, stranger.Stats().Peers, "neither a call nor a stream has reached the stranger")
+	})
+}
+
+// tunnel is a connection of an application's dialer that has only the methods which tcptransport has always called.
+type tunnel struct {
+	net.Conn
+	t *testing.T
+}
+
+func (c tunnel) RemoteAddr() net.Addr {
+	c.t.Error("the transport has asked for the remote address")
+	return nil
+}
+
+func TestConnectionOfADialerNeedsNoRemoteAddress(t *testing.T) {
+	a := overTCP.open(t, local, mesh.WithDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		return tunnel{conn, t}, err
+	}))
+	b := overTCP.open(t, local)
+	meshtest.Member(t, a, "c", "A")
+
+	meshtest.Arrives(t, a, b.Addr(), meshtest.Member(t, b, "c", "B"))
 }

@@ -21,7 +21,7 @@ type outbound struct {
 	revision envelope.Revision // the newest protocol revision that both ends understand
 	watchdog watchdog
 	reached  reached
-	// socket is the remote address of the connection. It is nil unless that is a TCP address.
+	// socket is the remote address of the connection. It is nil unless that is a TCP connection.
 	socket atomic.Pointer[net.TCPAddr]
 	// expected lists the members for which the handshake or the last ping has asked. Only lane.run's goroutine uses it
 	// once the stream is open.
@@ -80,7 +80,7 @@ func (l *lane) dial(ctx context.Context) (*outbound, error) {
 	}
 	if err != nil {
 		if ctx.Err() == nil {
-			l.peer.avoid(s.socket.Load())
+			s.avoid()
 		}
 		err = stopCause(s.ctx, err)
 		s.cancel(nil)
@@ -151,7 +151,7 @@ func (s *outbound) open() error {
 	var introductions string
 	s.expected, introductions = s.l.peer.expectedMembers()
 	hello.set(keyMembers, introductions)
-	stream, g, err := t.carrier.OpenStream(s.ctx, s.l.peer.routeNoting(&s.socket), hello)
+	stream, g, err := t.carrier.OpenStream(s.ctx, s.l.peer.routeNoting(&s.socket, true), hello)
 	if err != nil {
 		return err
 	}

@@ -39,21 +39,22 @@ func newPeer(t *Transport, addr string) *peer {
 	return p
 }
 
-// routeNoting returns a route that stores the remote address of its connection in socket, if that is a TCP address.
-func (p *peer) routeNoting(socket *atomic.Pointer[net.TCPAddr]) Route {
+// routeNoting returns a route that stores the remote address of its connection in socket, if that is a TCP connection.
+// Any other connection comes from the application's dialer, and may lack a working method RemoteAddr.
+func (p *peer) routeNoting(socket *atomic.Pointer[net.TCPAddr], forStream bool) Route {
 	return Route{Addr: p.addr, Dial: func(ctx context.Context) (net.Conn, error) {
-		conn, err := p.dial(ctx)
-		if err == nil {
-			addr, _ := conn.RemoteAddr().(*net.TCPAddr)
+		conn, err := p.dial(ctx, forStream)
+		if tcp, ok := conn.(*net.TCPConn); ok && err == nil {
+			addr, _ := tcp.RemoteAddr().(*net.TCPAddr)
 			socket.Store(addr)
 		}
 		return conn, err
 	}}
 }
 
-func (p *peer) dial(ctx context.Context) (net.Conn, error) {
+func (p *peer) dial(ctx context.Context, forStream bool) (net.Conn, error) {
 	if p.t.o.dialer == nil {
-		return p.dialTCP(ctx)
+		return p.dialTCP(ctx, forStream)
 	}
 	conn, err := p.t.o.dialer(ctx, p.addr)
 	if err == nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 )
@@ -33,22 +34,29 @@ type resolver struct {
 	done  chan struct{} // closed when the lookup in progress ends; nil if there is none
 }
 
-func (p *peer) dialTCP(ctx context.Context) (net.Conn, error) {
+func (p *peer) dialTCP(ctx context.Context, forStream bool) (net.Conn, error) {
 	// Ignore the error. A malformed address gives an empty host, and the dialer below then reports it.
 	host, port, _ := net.SplitHostPort(p.addr)
 	if _, err := netip.ParseAddr(host); err == nil || host == "" {
 		return new(net.Dialer).DialContext(ctx, "tcp", p.addr)
 	}
-	addrs, err := p.resolver.resolve(ctx, p.t, host)
-	addrs = p.source.appendTo(addrs)
+	resolved, err := p.resolver.resolve(ctx, p.t, host)
+	addrs := p.source.appendTo(resolved)
 	if len(addrs) == 0 {
 		return nil, err
 	}
-	conn, err := dialFirst(ctx, p.avoided.order(addrs), port, min(headStart, p.t.o.Times.Connect/time.Duration(2*len(addrs))))
+	ordered, last := p.avoided.order(addrs), addrs[len(addrs)-1]
+	keepsSourceLast := len(addrs) > len(resolved) && !p.source.mayPrecedeDNS(last.IP, forStream)
+	if keepsSourceLast {
+		isSource := func(a net.IPAddr) bool { return a.IP.Equal(last.IP) }
+		ordered = append(slices.DeleteFunc(slices.Clone(ordered), isSource), last)
+	}
+	conn, err := dialFirst(ctx, ordered, port, min(headStart, p.t.o.Times.Connect/time.Duration(2*len(addrs))))
 	if err != nil {
 		return nil, err
 	}
-	if winner, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
+	// An address that was kept last has not had its turn, so the winner proves nothing about it.
+	if winner, ok := conn.RemoteAddr().(*net.TCPAddr); ok && !keepsSourceLast {
 		p.avoided.noteWinner(winner.IP, addrs)
 	}
 	return conn, nil

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 )
 
 // source tracks the source IP address of a peer's incoming connection. While that connection is open, the address is
@@ -20,6 +21,10 @@ type source struct {
 	offered net.IP
 	// wrong is a fallback IP address that is no longer dialed, because a different process answered there.
 	wrong net.IP
+	// right is the last fallback IP address at which the peer has answered the handshake of a stream, or nil.
+	right net.IP
+	// streamFailedAt is when an address last accepted a stream's connection without leading to the peer.
+	streamFailedAt time.Time
 }
 
 // note remembers an authenticated incoming connection, whose source IP address can be used to dial the peer. It prefers
@@ -47,13 +52,32 @@ func (s *source) appendTo(addrs []net.IPAddr) []net.IPAddr {
 	return append(slices.Clip(addrs), net.IPAddr{IP: ip})
 }
 
+func (s *source) noteFailedStream() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.streamFailedAt = time.Now()
+}
+
+// mayPrecedeDNS reports whether the fallback IP address may be dialed before the avoided addresses from DNS. Behind a sidecar
+// the fallback leads to this process, and calls don't check the advertised address. So only a stream may try the fallback
+// first, after another stream has failed, and calls follow once the peer has answered there.
+func (s *source) mayPrecedeDNS(fallback net.IP, forStream bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return fallback.Equal(s.right) || (forStream && time.Since(s.streamFailedAt) < avoidTime)
+}
+
 // check verifies that a connection to the fallback IP address has reached the right process, which must advertise addr in
 // its handshake. Older releases advertise nothing, and are accepted. socket is the connection's remote address, or nil.
 func (s *source) check(welcome Header, addr string, socket *net.TCPAddr) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own := single(welcome, keyAddr)
-	if socket == nil || !socket.IP.Equal(s.offered) || own == "" || own == addr {
+	if socket == nil || !socket.IP.Equal(s.offered) {
+		return nil
+	}
+	if own == "" || own == addr {
+		s.right = s.offered
 		return nil
 	}
 	s.wrong = s.offered

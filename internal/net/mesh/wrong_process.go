@@ -147,7 +147,7 @@ func (l *lane) checkProcess(s *outbound) (mustReplace bool) {
 	// Messages would make the other deployment's members report their own sound peers as mismatched.
 	l.withholds.Store(best == otherDeployment)
 	if mustReplace && why != nil {
-		l.peer.avoid(s.socket.Load())
+		s.avoid()
 		l.wrongProcess.Store(&why)
 		l.report(why)
 	} else {
