@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/transport"
 )
 
@@ -116,5 +119,49 @@ func TestMachineThatWasNeverAddedLeavesAtOnce(t *testing.T) {
 		s.start("3")
 		s.network.Partition([]string{s.addr('3')})
 		require.NoError(s, s.leave("3"))
+	})
+}
+
+// noSnapshots is the transport of a member that never gets its first snapshot.
+type noSnapshots struct{ transport.Transport }
+
+func (n noSnapshots) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
+	if r.Kind == transport.SnapshotRequest {
+		return nil, transport.ErrUnreachable
+	}
+	return n.Transport.Call(ctx, addr, r)
+}
+
+// A member without a log learns of its removal only from the leader's reply. By then it is a stranger, which Admit may refuse.
+func TestLearnerWithoutLogLeavesAlthoughAdmitRefusesIt(t *testing.T) {
+	slow.Test(t)
+	inSite(t, func(s *site) {
+		var isRevoked atomic.Bool
+		s.DeadAfter, s.template.Snapshot = 0, node.SnapshotPolicy{TrailingEntries: 1}
+		s.Admit = func(autopilot.Applicant) error {
+			if isRevoked.Load() {
+				return errors.New("not wanted")
+			}
+			return nil
+		}
+		s.start("012")
+		leader := s.await("012", "").Node()
+		for range 2 {
+			for range 10 {
+				_, err := leader.Apply(s.Context(), []byte("x"))
+				require.NoError(s, err)
+			}
+			_, err := leader.Snapshot(s.Context())
+			require.NoError(s, err)
+		}
+		s.ports[3] = noSnapshots{s.network.Transport(s.addr('3'))}
+		s.start("3")
+		require.Eventually(s, func() bool { return s.pilots[3].Node().Status().Leader.ID != "" }, time.Minute, time.Second)
+		require.Zero(s, s.pilots[3].Node().Status().Configuration.Index)
+
+		isRevoked.Store(true)
+		require.NoError(s, s.leave("3"))
+
+		require.Empty(s, leader.Status().Configuration.Learners)
 	})
 }

@@ -46,6 +46,18 @@ func (a *Agent) omission(c *Card) raft.Index {
 	return a.member.Commit
 }
 
+// ConfirmRemoval returns the reply to an unauthorized request, or false unless this machine leads and the sender is leaving.
+// A removed machine may no longer be authorized, and without a log it has no other way to learn of its removal. The reply
+// says nothing else about the group, and the agent learns nothing from c.
+func (a *Agent) ConfirmRemoval(c *Card) (Card, bool) {
+	if !c.Leaving || !a.leads() || a.record.otherGroup(&c.Record) {
+		return Card{}, false
+	}
+	// Name the leader, so that the sender asks again if its removal is not committed yet.
+	self := a.o.Self
+	return Card{Record: Record{ID: self.ID}, Addr: self.Addr, Leader: self.Addr, Omits: a.omission(c)}, true
+}
+
 // Leaves reports whether a member has lately asked to be removed.
 func (a *Agent) Leaves(id raft.PeerID) bool {
 	_, asked := a.leaveRequests[id]
