@@ -281,3 +281,23 @@ func TestTheClientAppliesACommandOnceIfALaterCallFails(t *testing.T) {
 		})
 	}
 }
+
+func TestAQuerysOwnErrorKeepsItsTextAfterACommand(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		app := typed.New[int]()
+		touch := typed.Command(app, "touch", func(*int, raft.Entry, int) (int, error) { return 0, nil })
+		find := typed.Query(app, "find", func(*int, int) (int, error) { return 0, errors.New("no such row") })
+		g := rafttest.New(t, 1, app.NewMachine)
+		n := g.Node(g.Leader())
+		for how, reply := range replies {
+			w := throughServer(t, httptest.NewRequest("POST", "/", nil), func(w http.ResponseWriter, r *http.Request) {
+				_, err := touch.Do(r.Context(), n, 0)
+				require.NoError(t, err)
+				_, err = find.Do(r.Context(), n, 0)
+				reply(w, err)
+			})
+			require.Equal(t, 409, w.Code, how)
+			require.Equal(t, Failure{Error: "no such row"}, failureOf(t, w), how)
+		}
+	})
+}
