@@ -83,7 +83,7 @@ type Config struct {
 	// RequestBodyLimit is how many bytes the program's own routes read of a request. Beyond that,
 	// reading fails, the request's context ends, and the status of the failure is 413. The default is
 	// 32 MiB, or eight times Node.MaxCommandBytes if that is more. A negative number is no limit.
-	// [StreamContext] lifts the limit for one route. The request's context also ends if its body breaks off, so a
+	// [StreamContext] lifts the limit for one route. The request's context also ends if a form breaks off, so a
 	// route submits no command for a form that it could not read.
 	RequestBodyLimit int64
 	// Drain is how long a stopping process keeps serving while its readiness probe fails. Make it longer than your load

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"mime"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -33,8 +34,10 @@ func (c *Config) bodyLimit() int64 {
 type requestBody struct {
 	io.ReadCloser
 	announced, limit int64
-	// cancel cancels the request's context when the body exceeds the limit, or can't be read. Request.FormValue hides
-	// read errors and returns "", so the handler could otherwise submit a command with an empty argument.
+	contentType      string
+	// cancel cancels the request's context when the body exceeds the limit, or is a form that can't be read.
+	// Request.FormValue hides read errors and returns "", so the handler could otherwise submit a command with an empty
+	// argument.
 	cancel context.CancelFunc
 
 	read             atomic.Int64
@@ -74,7 +77,7 @@ func (b *requestBody) Read(p []byte) (n int, err error) {
 		n, err = b.ReadCloser.Read(p)
 		b.keepHead(p[:n])
 		// A body that was closed, for instance by middleware that has consumed it, is not a failure of the request.
-		if err != nil && err != io.EOF && !b.closed.Load() && !errors.Is(err, http.ErrBodyReadAfterClose) {
+		if err != nil && err != io.EOF && !b.closed.Load() && !errors.Is(err, http.ErrBodyReadAfterClose) && b.isForm() {
 			b.cancel()
 		}
 		if b.read.Add(int64(n)) <= b.limit {
@@ -84,6 +87,14 @@ func (b *requestBody) Read(p []byte) (n int, err error) {
 	b.exceeded.Store(true)
 	b.cancel()
 	return 0, &http.MaxBytesError{Limit: b.limit}
+}
+
+// isForm reports whether Request.FormValue would read the body. A route reads any other body itself, and may go on after
+// an error, for instance to store what has arrived before its own deadline.
+func (b *requestBody) isForm() bool {
+	// Like package http, use the media type even if a parameter is invalid.
+	mediaType, _, _ := mime.ParseMediaType(b.contentType)
+	return mediaType == "application/x-www-form-urlencoded" || mediaType == "multipart/form-data"
 }
 
 // Close implements io.Closer.

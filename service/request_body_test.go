@@ -57,3 +57,23 @@ func TestReadingAClosedBodyDoesNotEndTheRequest(t *testing.T) {
 		require.Equal(t, 200, statusOf(c.PostForm("http://n1/", map[string][]string{"a": {"1"}})))
 	})
 }
+
+// A route sees the error of any other body itself. It may have set a deadline, to store what has arrived by then.
+func TestOnlyAFormThatBreaksOffEndsTheRequest(t *testing.T) {
+	for contentType, ends := range map[string]bool{
+		"Application/X-WWW-Form-Urlencoded; charset=utf-8": true,
+		"multipart/form-data; boundary=x":                  true,
+		"application/x-ndjson":                             false,
+		"":                                                 false,
+	} {
+		r := httptest.NewRequest("POST", "/", iotest.ErrReader(os.ErrDeadlineExceeded))
+		r.Header.Set("Content-Type", contentType)
+		var ended error
+		route := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			_, _ = io.ReadAll(r.Body)
+			ended = r.Context().Err()
+		})
+		behindServer(t, Config{}, route).ServeHTTP(httptest.NewRecorder(), r)
+		require.Equal(t, ends, ended != nil, contentType)
+	}
+}
