@@ -382,6 +382,51 @@ func TestSaverWaitsForAnApplyThatSleeps(t *testing.T) {
 	require.Contains(t, message, "The Saver writes while Apply continues")
 }
 
+func TestSlowSnapshotsAndRestoresAreNoHang(t *testing.T) {
+	slow.Test(t)
+	for name, machine := range map[string]func() fsm.StateMachine{
+		"Restore": func() fsm.StateMachine {
+			return &announcing{*newTally().(*tally), func() { time.Sleep(55 * time.Second) }}
+		},
+		"Snapshot": func() fsm.StateMachine { return &slowSnapshot{*newTally().(*tally)} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				g := rafttest.New(t, 1, machine)
+				apply(g, "ann bob ann cy")
+				g.SameState()
+			})
+		})
+	}
+}
+
+type slowSnapshot struct{ tally }
+
+func (s *slowSnapshot) Snapshot() (fsm.Saver, error) {
+	time.Sleep(10 * time.Second)
+	return s.tally.Snapshot()
+}
+
+// clocked has a field that each command sets before it reads that field, so Restore need not reset it.
+type clocked struct {
+	tally
+	now time.Time
+}
+
+func (c *clocked) Apply(e raft.Entry) any {
+	c.now = e.Time
+	return c.tally.Apply(e)
+}
+
+func TestRestoreMayKeepWhatEachCommandSets(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := rafttest.New(t, 1, func() fsm.StateMachine { return &clocked{tally: *newTally().(*tally)} },
+			rafttest.WithState(func(m fsm.StateMachine) any { return m }))
+		apply(g, "ann bob ann")
+		g.SameState()
+	})
+}
+
 // ballot names a candidate by the index of the entry that has nominated it, and panics at a vote for another index.
 type ballot struct{ tally }
 

@@ -60,7 +60,7 @@ func (c *checker) losesRestoredState(*replayRun) string {
 	dir, meta := c.databases.newDir(), c.metaAt(c.numApplied)
 	m := c.databases.mustOpen(dir)
 	defer func() { discard(m) }()
-	if restoreAs(m, meta, c.saved[c.numApplied]) != nil {
+	if c.restoreAs(m, meta, c.saved[c.numApplied]) != nil {
 		return ""
 	}
 	want := c.stateOf(m)

@@ -295,7 +295,7 @@ func (c *checker) isWholeWithoutExpiry(first *replayRun, cut int) bool {
 		// Commands may name times in their own past, so go back further than the first command.
 		meta.Time = c.log[i].Time.AddDate(-20, 0, 0)
 	}
-	if restoreAs(t.machine, meta, c.saved[cut]) != nil {
+	if c.restoreAs(t.machine, meta, c.saved[cut]) != nil {
 		return false
 	}
 	c.apply(t, cut, len(c.log), 1)
@@ -350,10 +350,10 @@ func (c *checker) keepsState(*replayRun) string {
 
 		fresh, used := c.begin(), c.begin()
 		c.apply(used, 0, len(c.log), 1)
-		if restoreAs(fresh.machine, meta, c.saved[cut]) != nil {
+		if c.restoreAs(fresh.machine, meta, c.saved[cut]) != nil {
 			continue // a state machine may refuse backups
 		}
-		if err := restoreAs(used.machine, meta, c.saved[cut]); err != nil {
+		if err := c.restoreAs(used.machine, meta, c.saved[cut]); err != nil {
 			return fmt.Sprintf("Restore of the snapshot at %s fails on a state machine that was used before: %v", c.event(cut-1), err)
 		}
 		if d := c.withLog(rest).goOnDifferently(fresh, used); d != "" {
@@ -365,32 +365,38 @@ func (c *checker) keepsState(*replayRun) string {
 	return ""
 }
 
-// goOnDifferently describes how two state machines differ, now or after they have applied c.log. It returns "" if
-// they don't.
+// goOnDifferently describes how two state machines differ after the first command of c.log, or after the last. It returns
+// "" if they don't.
+//
+// They may differ before the first command, because Restore need not reset a field that each command sets, such as the time
+// by which data expires.
 func (c *checker) goOnDifferently(fresh, used *replayRun) string {
-	fresh.state, used.state = c.stateOf(fresh.machine), c.stateOf(used.machine)
-	if fresh.state != used.state {
-		return stateDifference(fresh, used)
-	}
-	// The commands have other indexes and times than in the test. One that names an earlier entry by its index then
-	// names something that never existed, and a state machine may panic for that.
-	if c.panicOfReplay(fresh) != "" {
-		return ""
-	}
-	if p := c.panicOfReplay(used); p != "" {
-		return "only the used one panics at " + p
+	from := 0
+	for _, to := range []int{min(1, len(c.log)), len(c.log)} {
+		// The commands have other indexes and times than in the test. One that names an earlier entry by its index then
+		// names something that never existed, and a state machine may panic for that.
+		if c.panicOfReplay(fresh, from, to) != "" {
+			return ""
+		}
+		if p := c.panicOfReplay(used, from, to); p != "" {
+			return "only the used one panics at " + p
+		}
+		if to < len(c.log) && fresh.state != used.state {
+			return stateDifference(fresh, used)
+		}
+		from = to
 	}
 	return c.differ(fresh, used, 0)
 }
 
-// panicOfReplay applies c.log to t, and records the state. It describes a panic of the state machine, or returns "".
-func (c *checker) panicOfReplay(t *replayRun) (description string) {
+// panicOfReplay applies c.log[from:to] to t, and records the state. It describes a panic of the state machine, or returns "".
+func (c *checker) panicOfReplay(t *replayRun, from, to int) (description string) {
 	defer func() {
 		if r := recover(); r != nil {
 			description = fmt.Sprintf("%s: %v", c.event(int(c.at.Load())), r)
 		}
 	}()
-	c.apply(t, 0, len(c.log), 1)
+	c.apply(t, from, to, 1)
 	t.state = c.stateOf(t.machine)
 	return ""
 }

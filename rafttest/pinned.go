@@ -117,8 +117,9 @@ func (c *checker) applyDuring(p *pinned, t, twin *replayRun, from, to, size int)
 	if _, batches := t.machine.(fsm.BatchApplier); !batches {
 		size = 1
 	}
-	// Each call that sleeps costs a stack dump, so the Saver waits only for the first ones.
-	sleepsLeft := 32
+	// Each call that sleeps costs milliseconds of real time, at each snapshot of each check. So the Saver waits only for
+	// the first such calls.
+	sleepsLeft := 3
 	isApplied := false
 	defer func() {
 		if !isApplied {

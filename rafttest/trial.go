@@ -300,6 +300,7 @@ func configure(m fsm.StateMachine, c raft.Configuration) {
 // stateOf returns the state of m as a string for comparisons. That is the content of its snapshot, unless the test uses
 // WithState.
 func (c *checker) stateOf(m fsm.StateMachine) string {
+	c.progress()
 	if c.state != nil {
 		return text(c.state(m))
 	}
@@ -323,7 +324,7 @@ func (c *checker) resume(t *replayRun, covered int, s *content) error {
 
 // restore restores a snapshot that covers c.log[:covered].
 func (c *checker) restore(m fsm.StateMachine, covered int, s *content) error {
-	return restoreAs(m, c.metaAt(covered), s)
+	return c.restoreAs(m, c.metaAt(covered), s)
 }
 
 // metaAt describes a snapshot that covers c.log[:covered].
@@ -341,7 +342,8 @@ func (c *checker) metaAt(covered int) (meta raft.SnapshotMeta) {
 	return meta
 }
 
-func restoreAs(m fsm.StateMachine, meta raft.SnapshotMeta, s *content) error {
+func (c *checker) restoreAs(m fsm.StateMachine, meta raft.SnapshotMeta, s *content) error {
+	c.progress()
 	if err := m.Restore(s.reader(meta)); err != nil {
 		return err
 	}
