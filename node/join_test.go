@@ -88,6 +88,20 @@ func TestCanceledChangeOnAFollowerDoesNotDenyTheLeader(t *testing.T) {
 	})
 }
 
+// Programs retry on raft.ErrNoLeader, which also stands for a leader that does not reply.
+func TestTimeoutWithoutTheLeadersReplyIsErrNoLeader(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newMemoryCluster(t, 3, nil)
+
+		_, err := c.follower().ChangePeers(within(t, electionTimeout/2), node.Add(peer(4))) // n4 does not run
+
+		refused(t, err, raft.ErrNoLeader, raft.Unknown)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorContains(t, err, "has not answered yet")
+		require.NotContains(t, err.Error(), raft.ErrNoLeader.Error())
+	})
+}
+
 func TestOnlyVotersMayChangeTheGroup(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newMemoryCluster(t, 3, nil)

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -203,11 +204,21 @@ func (c *AdminClient) Replied(now time.Duration, attempt uint64, reply []byte, e
 // whyNoReply explains why the attempt in flight ends without a reply. A caller that stops waiting before the reply is
 // due has learned nothing about the leader, unless an earlier attempt got no reply either.
 func (c *AdminClient) whyNoReply(now time.Duration) error {
-	if c.leader == c.target && now < c.wait && c.lost == 0 {
-		return fmt.Errorf("the leader %s has not answered yet", c.target)
+	if c.leader != c.target || now >= c.wait || c.lost > 0 {
+		return fmt.Errorf("%w: no reply from %s", raft.ErrNoLeader, c.target)
 	}
-	return fmt.Errorf("%w: no reply from %s", raft.ErrNoLeader, c.target)
+	err := fmt.Errorf("the leader %s has not answered yet", c.target)
+	if errors.Is(c.cause, context.DeadlineExceeded) {
+		return lateReplyError{err}
+	}
+	return err
 }
+
+// lateReplyError means that the leader has not replied by the caller's deadline. It wraps [raft.ErrNoLeader], on which
+// programs retry, but omits that error's text, because the leader may be working.
+type lateReplyError struct{ error }
+
+func (lateReplyError) Unwrap() error { return raft.ErrNoLeader }
 
 // noReply ends an attempt that got no reply. The request may have arrived, or may still arrive.
 func (c *AdminClient) noReply(now time.Duration, err error) {
