@@ -138,6 +138,21 @@ func TestFirstCallOfAGroupMayRestoreABackupWithAVersion(t *testing.T) {
 	})
 }
 
+func TestNewGroupVerifiesABackupWithoutAQuorum(t *testing.T) {
+	slow.Test(t)
+	onFleet(t, 3, version(2), func(t *testing.T, f *fleet) {
+		backup := f.takeBackup()
+		for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
+			f.stop(id)
+		}
+		f.startEmpty("n1")
+
+		err := f.nodes["n1"].Restore(within(t, time.Minute), bytes.NewReader(backup[:len(backup)-1]))
+
+		require.ErrorIs(t, err, raft.ErrCorrupt)
+	})
+}
+
 func TestMemberWithoutAVersionLags(t *testing.T) {
 	slow.Test(t)
 	onFleet(t, 3, version(0), func(t *testing.T, f *fleet) {
