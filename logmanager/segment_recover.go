@@ -30,7 +30,7 @@ func (s *stream) recover() error {
 		if err != nil {
 			return err
 		}
-		s.segments = append(s.segments, first)
+		s.push(first)
 		return s.raiseMark()
 	}
 	last, err := s.content.replayAll(numbers)

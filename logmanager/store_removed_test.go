@@ -63,3 +63,31 @@ func TestStoreNoticesTheLossOfItsLastSegment(t *testing.T) {
 		})
 	}
 }
+
+// Programs call Check from their probes, while the member replaces and deletes segments.
+func TestCheckBesideWrites(t *testing.T) {
+	s, err := logmanager.OpenDir(t.TempDir(), options())
+	require.NoError(t, err)
+	defer s.Close()
+	written := make(chan error)
+	go func() {
+		var err error
+		for i := raft.Index(1); i <= 30 && err == nil; i++ {
+			entries := []raft.Entry{entry(1, i, string(make([]byte, 2000)))}
+			err = s.Write([]logmanager.Write{
+				{Seq: uint64(i), Group: "g", HardState: &raft.HardState{Term: 1}, Entries: entries, Compact: i - 1},
+			})
+		}
+		written <- err
+	}()
+
+	for {
+		select {
+		case err := <-written:
+			require.NoError(t, err)
+			return
+		default:
+			require.NoError(t, s.Check())
+		}
+	}
+}

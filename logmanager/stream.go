@@ -34,6 +34,8 @@ type stream struct {
 	spares   spares
 	retired  retired
 	archive  *logarchive.Archive
+	// lastFile is the file of the last segment. It is atomic, because programs call Check from their probes.
+	lastFile atomic.Pointer[namedFile]
 
 	// The fields below belong to the goroutine that writes.
 
@@ -56,6 +58,12 @@ type stream struct {
 	batchStart      int
 	open            batch  // the header of the batch that is being built
 	bufferedBatches uint32 // the number of completed batches in buf
+}
+
+// namedFile is an open file, with its path.
+type namedFile struct {
+	file vfs.File
+	name string
 }
 
 // content encodes and interprets the records in a stream. [Shared] implements it.
@@ -115,6 +123,7 @@ func (s *stream) push(seg *segment) {
 		seg.start = s.last().start + uint64(s.last().size)
 	}
 	s.segments = append(s.segments, seg)
+	s.lastFile.Store(&namedFile{seg.file, seg.name})
 	if n := len(s.segments) - 1 - s.dialect.openSegments; n >= 0 {
 		s.retired.park(s.segments[n])
 	}
@@ -153,8 +162,10 @@ func (s *stream) check() error {
 	}
 	// Only the last segment is checked, because only it takes new writes. If an older one is lost, a member that goes on
 	// can still take the snapshot that makes that segment unnecessary.
-	if seg := s.last(); vfs.IsDisplaced(seg.file, seg.name) {
-		return fmt.Errorf("log store: %w: %s was removed, moved or replaced while it was in use", raft.ErrLostLog, seg.name)
+	last := s.lastFile.Load()
+	// Load the file again, because a concurrent Write may have begun another segment, and deleted this one.
+	if vfs.IsDisplaced(last.file, last.name) && last == s.lastFile.Load() {
+		return fmt.Errorf("log store: %w: %s was removed, moved or replaced while it was in use", raft.ErrLostLog, last.name)
 	}
 	return nil
 }
