@@ -130,7 +130,7 @@ func TestConfigurationAboveTheLimitIsRefused(t *testing.T) {
 		}
 
 		require.ErrorIs(t, err, raft.ErrBadConfiguration)
-		require.ErrorContains(t, err, "the limit is 64512")
+		require.ErrorContains(t, err, "the limit is 65024")
 		require.Equal(t, raft.NotAppended, raft.OutcomeOf(err))
 		_, err = all[0].Snapshot(within(t, time.Minute))
 		require.NoError(t, err, "the largest configuration fits into a snapshot")

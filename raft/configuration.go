@@ -23,7 +23,7 @@ const Witness = -1000
 const maxAddrBytes = 256
 
 // MaxMembers is the limit of voters plus learners of a group. A configuration is one entry, which
-// has to fit into one message. So the IDs and addresses may also take at most 63 KiB; see
+// has to fit into one message. So the IDs and addresses may also take at most 63.5 KiB; see
 // https://github.com/jraft-go/jraft/blob/main/docs/LIMITS.md.
 const MaxMembers = 1000
 

@@ -11,8 +11,9 @@ const (
 	// MaxDecodedSize is the size of the largest configuration that a member decodes.
 	MaxDecodedSize = 64 << 10
 	// MaxFullSize limits the [FullSize] of a new configuration. The rest of MaxDecodedSize is for the numbers that a
-	// leader may add later, for the metadata that it can't drop, and for the message around the configuration.
-	MaxFullSize = MaxDecodedSize - 1<<10
+	// leader may add later, for the metadata that it can't drop, and for the message around the configuration. These
+	// take up to about 480 bytes.
+	MaxFullSize = MaxDecodedSize - 512
 )
 
 // FullSize returns the encoded size that c has once a leader has recorded the group's ID and the data directory ID of each
