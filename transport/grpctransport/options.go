@@ -81,9 +81,10 @@ func WithCluster(id string) Option {
 // With [WithServer] the application's server does TLS, and must verify the certificates of peers. The transport then
 // checks names and expiry, and uses only ClientCAs of the server configuration: a peer's certificate must come from an
 // authority in there, or in RootCAs of the client configuration. A client configuration with InsecureSkipVerify may also
-// accept it by its own verification functions. Those must verify signatures, which the transport tests by passing them a
-// damaged copy of the certificate. If none of the authorities in ClientCAs and RootCAs has signed this process's own
-// certificate, the transport logs a warning, and accepts every authority that the application's server trusts.
+// accept it by its own verification functions. Those must also accept the certificate with which this process dials, and
+// must verify signatures, which the transport tests by passing them damaged copies. If none of the authorities in
+// ClientCAs and RootCAs has signed this process's own certificate, the transport logs a warning, and accepts every
+// authority that the application's server trusts.
 func WithTLS(server, client *tls.Config) Option {
 	return shared(mesh.WithTLS(server, client))
 }

@@ -208,6 +208,12 @@ func TestAuthorityThatOnlyCallbacksKnow(t *testing.T) {
 				return verify(leaf, "")
 			}
 		}, true},
+		"a function that knows only the authority of the servers": {func(c *tls.Config) {
+			c.VerifyConnection = func(s tls.ConnectionState) error {
+				_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: poolOf(next, clients)})
+				return err
+			}
+		}, false},
 		"no function": {func(*tls.Config) {}, false},
 		"a function that only adds a check": {func(c *tls.Config) {
 			c.InsecureSkipVerify, c.VerifyConnection = false, func(tls.ConnectionState) error { return nil }

@@ -106,24 +106,26 @@ func (t *Transport) verifyMember(state *tls.ConnectionState) ([][]*x509.Certific
 			return nil, err
 		}
 	}
-	switch {
-	case !t.enforces(pools, t.clientChain(client)):
+	switch own := t.clientChain(client); {
+	case !t.enforces(pools, own):
 		t.warnOfAuthorities()
-	case !isTrustedAsServer(client, *state):
+	case !isTrustedAsServer(client, *state, state.PeerCertificates) || !isTrustedAsServer(client, *state, own):
+		// Functions that refuse the certificate with which this process dials know the authority of the servers, which
+		// need not be that of the members.
 		return nil, fmt.Errorf("the members' authorities don't accept it: %w", refusal)
 	}
 	return state.VerifiedChains, nil
 }
 
 // isTrustedAsServer reports whether the application verifies the members that it dials by functions of its own, and
-// those accept the certificate of an incoming peer. Such functions may know a new authority that no pool has yet. The
+// those accept a chain with which a member dials. Such functions may know a new authority that no pool has yet. The
 // functions of a shared server can't stand in for them, because they also accept the application's clients.
-func isTrustedAsServer(client *tls.Config, state tls.ConnectionState) (trusted bool) {
-	if !client.InsecureSkipVerify {
+func isTrustedAsServer(client *tls.Config, state tls.ConnectionState, chain certs.Chain) (trusted bool) {
+	if !client.InsecureSkipVerify || len(chain) == 0 {
 		return false
 	}
 	// Pass the state that dialing the peer would give. As there, a dialed IP address leaves the name empty.
-	state.VerifiedChains, state.ServerName = nil, ""
+	state.PeerCertificates, state.VerifiedChains, state.ServerName = chain, nil, ""
 	if names := state.PeerCertificates[0].DNSNames; len(names) > 0 {
 		state.ServerName = names[0]
 	}

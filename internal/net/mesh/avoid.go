@@ -28,12 +28,12 @@ func (p *peer) avoid(socket *net.TCPAddr) {
 	}
 }
 
-// avoid is called when the stream has not led to the peer. Unlike a failed call, that lets the next streams try the address
-// from which the peer connects.
-func (s *outbound) avoid() {
+// avoidWrongProcess is called when the stream has led to another process. Only that lets the next streams try the address
+// from which the peer connects before those from DNS. A proxy that drops connections may mean to, so it is not bypassed.
+func (s *outbound) avoidWrongProcess() {
 	if socket := s.socket.Load(); socket != nil {
 		s.l.peer.avoid(socket)
-		s.l.peer.source.noteFailedStream()
+		s.l.peer.source.noteWrongProcess()
 	}
 }
 

@@ -63,7 +63,6 @@ func TestPeerIsReachedBehindAnAddressThatOnlyAccepts(t *testing.T) {
 		calls   bool
 	}{
 		"a proxy, and a second record":              {proxyWithoutBackend, []net.IPAddr{wrong, right}, false},
-		"a proxy, and the peer's connection":        {proxyWithoutBackend, []net.IPAddr{wrong}, false},
 		"a proxy, and only calls":                   {proxyWithoutBackend, []net.IPAddr{wrong, right}, true},
 		"another member, and a second record":       {anotherMember, []net.IPAddr{wrong, right}, false},
 		"another member, and the peer's connection": {anotherMember, []net.IPAddr{wrong}, false},
@@ -100,6 +99,33 @@ func TestPeerIsReachedBehindAnAddressThatOnlyAccepts(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A firewall, or a test that cuts a link, may accept connections and drop them.
+func TestProxyThatDropsConnectionsIsNotBypassed(t *testing.T) {
+	slow.Test(t)
+	if runtime.GOOS != "linux" && runtime.GOOS != "windows" {
+		t.Skip("needs 127.0.0.2")
+	}
+	onBoth(t, func(t *testing.T, via carrier) {
+		atB, atProxy, port := listenTwice(t)
+		proxyWithoutBackend(t, via, atProxy)
+		addr := "b.test:" + port
+		a := via.open(t, local, mesh.WithLogger(nil), mesh.WithLookup(func(context.Context, string) ([]net.IPAddr, error) {
+			return []net.IPAddr{{IP: net.IPv4(127, 0, 0, 2)}}, nil
+		}))
+		b := via.open(t, "", mesh.WithLogger(nil), mesh.WithListener(atB), mesh.WithAdvertise(addr))
+		meshtest.Member(t, a, "c", "A")
+		in := meshtest.Member(t, b, "c", "B")
+		b.KeepConnected("g", []raft.Peer{{ID: "A", Addr: a.Addr()}})
+		meshtest.Until(t, func() bool { return b.Stats().Peers[a.Addr()].Connected }, "B connects to A")
+
+		meshtest.Until(t, func() bool {
+			a.Send(addr, meshtest.Heartbeat(1))
+			return a.Stats().Peers[addr].Failures >= 4 || len(in.Messages()) > 0
+		}, "A has dialed several times")
+		require.Empty(t, in.Messages())
+	})
 }
 
 // A sidecar stands in front of B, as in a service mesh. It accepts connections even while B is down.

@@ -80,7 +80,7 @@ func (l *lane) dial(ctx context.Context) (*outbound, error) {
 	}
 	if err != nil {
 		if ctx.Err() == nil {
-			s.avoid()
+			l.peer.avoid(s.socket.Load())
 		}
 		err = stopCause(s.ctx, err)
 		s.cancel(nil)

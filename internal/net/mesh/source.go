@@ -23,8 +23,8 @@ type source struct {
 	wrong net.IP
 	// right is the last fallback IP address at which the peer has answered the handshake of a stream, or nil.
 	right net.IP
-	// streamFailedAt is when an address last accepted a stream's connection without leading to the peer.
-	streamFailedAt time.Time
+	// wrongProcessAt is when a stream was last found to lead to another process than the peer.
+	wrongProcessAt time.Time
 }
 
 // note remembers an authenticated incoming connection, whose source IP address can be used to dial the peer. It prefers
@@ -52,19 +52,19 @@ func (s *source) appendTo(addrs []net.IPAddr) []net.IPAddr {
 	return append(slices.Clip(addrs), net.IPAddr{IP: ip})
 }
 
-func (s *source) noteFailedStream() {
+func (s *source) noteWrongProcess() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.streamFailedAt = time.Now()
+	s.wrongProcessAt = time.Now()
 }
 
 // mayPrecedeDNS reports whether the fallback IP address may be dialed before the avoided addresses from DNS. Behind a sidecar
 // the fallback leads to this process, and calls don't check the advertised address. So only a stream may try the fallback
-// first, after another stream has failed, and calls follow once the peer has answered there.
+// first, after another has reached the wrong process, and calls follow once the peer has answered there.
 func (s *source) mayPrecedeDNS(fallback net.IP, forStream bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return fallback.Equal(s.right) || (forStream && time.Since(s.streamFailedAt) < avoidTime)
+	return fallback.Equal(s.right) || (forStream && time.Since(s.wrongProcessAt) < avoidTime)
 }
 
 // check verifies that a connection to the fallback IP address has reached the right process, which must advertise addr in

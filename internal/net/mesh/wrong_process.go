@@ -147,7 +147,7 @@ func (l *lane) checkProcess(s *outbound) (mustReplace bool) {
 	// Messages would make the other deployment's members report their own sound peers as mismatched.
 	l.withholds.Store(best == otherDeployment)
 	if mustReplace && why != nil {
-		s.avoid()
+		s.avoidWrongProcess()
 		l.wrongProcess.Store(&why)
 		l.report(why)
 	} else {
