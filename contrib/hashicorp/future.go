@@ -38,6 +38,14 @@ func (f *future) Error() error  { <-f.done; return f.err }
 func (f *future) Index() uint64 { <-f.done; return f.index }
 func (f *future) Response() any { <-f.done; return f.response }
 
+// joinFuture is the future of AddVoter. Its index is that of the server's promotion, if that follows within a second.
+type joinFuture struct {
+	*future
+	promoted *future
+}
+
+func (f joinFuture) Index() uint64 { return f.promoted.Index() }
+
 type configurationFuture struct{ members jraft.Configuration }
 
 func (configurationFuture) Error() error                   { return nil }

@@ -13,7 +13,11 @@ import (
 )
 
 // GetConfiguration returns the newest configuration, committed or not, sorted by id.
+//
+// If [Raft.AddVoter] has just stopped waiting for a server's FSM.Restore, it first waits up to a second for the promotion
+// of that server. So does the method Index of the future of AddVoter.
 func (r *Raft) GetConfiguration() ConfigurationFuture {
+	r.awaitPromotion()
 	return configurationFuture{r.Node().Status().Configuration}
 }
 
@@ -37,12 +41,27 @@ func (r *Raft) AddVoter(
 	id ServerID, address ServerAddress, prevIndex uint64, timeout time.Duration,
 ) IndexFuture {
 	p := jraft.Peer{ID: jraft.PeerID(id), Addr: peerAddr(address)}
-	return r.change(prevIndex, timeout, func(c *changer) error {
+	var isStaged bool
+	added := r.change(prevIndex, timeout, func(c *changer) error {
 		if c.members.IsVoter(p.ID) {
 			return c.make(node.SetAddr(p.ID, p.Addr))
 		}
-		return c.addVoter(p)
+		err := c.addVoter(p)
+		isStaged = err == nil && isStaging(&c.members, p.ID)
+		return err
 	})
+	promoted := newFuture()
+	go func() {
+		promoted.index = added.Index()
+		if isStaged {
+			r.awaitPromotion()
+			if now := r.Node().Status().Configuration; now.IsVoter(p.ID) {
+				promoted.index = uint64(now.Index)
+			}
+		}
+		promoted.finish(nil)
+	}()
+	return joinFuture{added, promoted}
 }
 
 // AddNonvoter adds a server without a vote. If the server already exists, only its address changes.
@@ -123,7 +142,7 @@ func (c *changer) makeUntil(ctx context.Context, parts ...node.Change) error {
 	}
 }
 
-func (r *Raft) change(prevIndex uint64, timeout time.Duration, e edit) IndexFuture {
+func (r *Raft) change(prevIndex uint64, timeout time.Duration, e edit) *future {
 	ctx, cancel := enqueueContext(timeout)
 	defer cancel()
 	select {

@@ -181,7 +181,7 @@ func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID, progress *joinPr
 
 // awaitPromotion waits for the promotion of a server that AddVoter has just left in FSM.Restore, for up to
 // joinStallTimeout. That server may merely be slow, and the group may need its vote once a voter is removed or stopped, or
-// hands over its leadership.
+// hands over its leadership. A program that looks at the configuration also expects a voter by then.
 func (r *Raft) awaitPromotion() {
 	for due := r.promotionDue.Load(); due != nil && time.Now().Before(*due); pause(r.life) {
 		s, err := r.leading()

@@ -105,6 +105,23 @@ func (s slowRestorer) Restore(r io.ReadCloser) error {
 	return s.list.Restore(r)
 }
 
+func TestSameServerThatRestoresSlowlyIsAVoterAfterItsJoin(t *testing.T) {
+	for _, looks := range []bool{false, true} {
+		compare(t, func(g *testGroup) {
+			a := foundWithSnapshot(g, 2)
+			g.wrap = func(l *list) FSM { return slowRestorer{l} }
+			b := g.add()
+			join := a.AddVoter(b.ID, b.Address, 0, 0)
+			g.must(join)
+			if looks {
+				require.Equal(g, only(g.members...), a.GetConfiguration().Configuration())
+			}
+			settle()
+			g.must(a.DemoteVoter(b.ID, join.Index(), 0))
+		})
+	}
+}
+
 func TestServerThatRestoresSlowlyCanTakeOverRightAfterItsJoin(t *testing.T) {
 	for _, handOver := range []func(from, to *testMember) Future{
 		func(from, to *testMember) Future { return from.LeadershipTransferToServer(to.ID, to.Address) },
