@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -160,6 +161,28 @@ func TestSeedRepeatsARun(t *testing.T) {
 		}
 	}
 	t.Error("the same seed never gives the same run")
+}
+
+func TestSeedRepeatsARunInTheSameBubble(t *testing.T) {
+	slow.Test(t)
+	if rafttest.RaceDetector {
+		t.Skip("the race detector schedules goroutines at random, so no run repeats")
+	}
+	run := func(t *testing.T) (since []time.Duration) {
+		began := time.Now()
+		g := rafttest.New(t, 3, func() fsm.StateMachine { return &diary{} }, rafttest.WithCommands(func(*rand.Rand) []byte { return nil }))
+		g.Chaos(7, 5*time.Second)
+		for _, at := range g.Machine("n1").(*diary).times {
+			since = append(since, at.Sub(began))
+		}
+		return since
+	}
+	// On a busy machine a goroutine may be preempted.
+	var repeats bool
+	for i := 0; i < 20 && !repeats; i++ {
+		bubble.Test(t, func(t *testing.T) { repeats = slices.Equal(run(t), run(t)) })
+	}
+	require.True(t, repeats)
 }
 
 // gobTally is correct, but saves equal states differently.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
@@ -30,6 +31,8 @@ type member struct {
 	id    raft.PeerID
 	// crashRand decides which unsynced data survives a crash.
 	crashRand *rand.PCG
+	// startRand seeds each start. With crypto/rand, the timers would depend on the earlier groups of the test.
+	startRand *rand.PCG
 	disk      disk
 	// delay is the time.Duration by which each write to the log is delayed.
 	delay atomic.Int64
@@ -49,6 +52,7 @@ type member struct {
 
 func newMember(g *Group, id raft.PeerID) *member {
 	m := &member{group: g, id: id, crashRand: rand.NewPCG(1, uint64(len(g.members)))}
+	m.startRand = rand.NewPCG(2, uint64(len(g.members)))
 	m.disk = disk{vfs.NewMem(rand.New(m.crashRand))}
 	return m
 }
@@ -124,6 +128,7 @@ func (m *member) start() error {
 			return err
 		}
 	}
+	handle.Open(&o).StartSeed = m.startRand.Uint64()
 	m.isWitness = o.Witness
 	if m.node, err = node.Start(o); err != nil {
 		m.node = nil

@@ -67,6 +67,8 @@ type Options struct {
 	RememberCommit   bool
 	// Off lists the protections that an option or a test has turned off.
 	Off switches.Off
+	// StartSeed is 0 unless a test has set bridge.Options.StartSeed.
+	StartSeed uint64
 	// HangTimeout is 0 unless the user has set it; see hangTimeout.
 	HangTimeout time.Duration
 
