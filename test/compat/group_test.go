@@ -41,6 +41,7 @@ type process struct {
 	t              *testing.T
 	id, addr, http string
 	args           []string
+	peers          int // the number of other processes
 
 	version version
 	running *launch.Process // nil while it is down
@@ -64,7 +65,7 @@ func newProcesses(t *testing.T, n int, args ...string) (processes []*process) {
 	var peers []string
 	addrs := launch.Addrs(t, 2*n)
 	for i := range n {
-		p := &process{t: t, id: fmt.Sprint("n", i+1), addr: addrs[i], http: addrs[n+i]}
+		p := &process{t: t, id: fmt.Sprint("n", i+1), addr: addrs[i], http: addrs[n+i], peers: n - 1}
 		processes, peers = append(processes, p), append(peers, p.id+"="+p.addr)
 	}
 	for _, p := range processes {
@@ -106,10 +107,31 @@ func (p *process) start(v version) {
 	p.running = run
 	p.t.Cleanup(func() {
 		log := run.Log()
-		if rollsBack {
+		if rollsBack && len(lateSurvey.FindAllString(log, -1)) <= p.peers {
 			log = lateSurvey.ReplaceAllString(log, "")
 		}
 		assert.Empty(p.t, complaints(log), "in the log of %s", name)
+	})
+}
+
+// awaitEndOfLateSurveys demands that the peers of a member stop sending it surveys after its rollback. A release warns at most once for
+// each stream, so this function reads its counter, which only testdata/service/member.go serves.
+func (m *member) awaitEndOfLateSurveys() {
+	const threeSurveys = 3 * time.Second
+	var discarded string
+	var since time.Time
+	eventually(m.t, fmt.Sprint(m, " discards no more messages"), func() error {
+		now, err := m.call("GET", "/discarded")
+		if err != nil {
+			return err
+		}
+		if now != discarded {
+			discarded, since = now, time.Now()
+		}
+		if time.Since(since) < threeSurveys {
+			return fmt.Errorf("it has discarded %s so far", now)
+		}
+		return nil
 	})
 }
 

@@ -83,6 +83,7 @@ func (u *upgrade) run() {
 	u.catchUpBySnapshot(c, b) // for a while only new members run
 
 	u.restart(b, u.old)
+	b.awaitEndOfLateSurveys()
 	a.kill()
 	a.start(u.old)
 	u.lead(a)
