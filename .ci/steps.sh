@@ -356,13 +356,13 @@ step_slowness() {
     return $code
 }
 
-# The step long plays the first few seeds.
+# Each fixed seed must pass, as in the step long. The fresh seeds of all tests are judged together, so one process plays them.
 step_protections() {
-    local code=0
-    go -C test test -count=1 -vet=off ./protections -run 'TestGroups|TestClients' -seeds "${SEEDS:-1000}" -fresh -timeout 0 || code=1
-    go -C test test -count=1 -vet=off ./protections -run TestOverloads -seeds 200 -fresh -timeout 0 || code=1
-    go -C test test -count=1 -vet=off ./protections -run TestSlowLeaders -seeds 120 -fresh -timeout 0 || code=1
-    JRAFT_LONG=1 go -C test test -count=1 -vet=off ./protections -run TestLongLastRelease -seeds 200 -fresh -timeout 0 || code=1
+    local code=0 tests='TestGroups|TestClients|TestOverloads|TestSlowLeaders|TestLongLastRelease'
+    export JRAFT_LONG=1
+    cd test/protections # go test hides the output of a package that passes, unless it runs in that package's directory
+    go test -count=1 -vet=off -run "$tests" -timeout 0 || code=1
+    go test -count=1 -vet=off -run "$tests" -seeds "${SEEDS:-1000}" -fresh -timeout 0 || code=1
     return $code
 }
 

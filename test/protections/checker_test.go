@@ -41,15 +41,12 @@ const (
 	// slowerFactor is well above the difference between two runs of a seed, and below the cost of one more round trip for a
 	// call that needs one.
 	slowerFactor = 1.5
-	// Now and then a protection guesses wrong, and so one seed in slowerSeedsOneIn may be clearly slower. None may be slower
-	// by farSlowerFactor.
-	slowerSeedsOneIn, farSlowerFactor = 200, 3
 	// callMargin is the least delay that the user of a call could notice, and workMargin that for an import or a job.
 	callMargin, workMargin = 10 * ms, time.Second
 )
 
-func isSlower(took, baseline time.Duration, factor float64, margin time.Duration) bool {
-	return took > times(baseline, factor)+margin
+func isSlower(took, baseline time.Duration, margin time.Duration) bool {
+	return took > times(baseline, slowerFactor)+margin
 }
 
 // failures returns the calls, rows and jobs that have failed in o although they had ample time in the baseline.
@@ -89,9 +86,9 @@ func lostCalls(results []result, wasAmple func(i int) bool) (lost []int) {
 	return lost
 }
 
-// delays returns the callers that are slower in o than in the baseline, by more than the factor.
-func (w *workload) delays(o, baseline *outcome, factor float64) (found []string) {
-	if isSlower(o.Stop.Took, baseline.Stop.Took, factor, workMargin) {
+// delays returns the callers that are clearly slower in o than in the baseline.
+func (w *workload) delays(o, baseline *outcome) (found []string) {
+	if isSlower(o.Stop.Took, baseline.Stop.Took, workMargin) {
 		found = append(found, fmt.Sprintf("the stop is slower: %v instead of %v", rounded(o.Stop.Took), rounded(baseline.Stop.Took)))
 	}
 	if countFailed(baseline.Rows) > countFailed(o.Rows) || countFailed(baseline.Jobs) > countFailed(o.Jobs) {
@@ -110,16 +107,16 @@ func (w *workload) delays(o, baseline *outcome, factor float64) (found []string)
 			slices.SortFunc(took, byTime)
 			slices.SortFunc(usual, byTime)
 		}
-		found = append(found, slowerCalls(string(s), took, usual, factor)...)
+		found = append(found, slowerCalls(string(s), took, usual)...)
 	}
 	// The purpose of the window is to let other work pass an import, so the time of that work does not count.
 	took, usual := longest(o.Rows), longest(baseline.Rows)
 	// A baseline that has failed other calls has given their time to its import.
 	isFair := countFailed(baseline.Rows) == 0 && countFailed(baseline.Calls) <= countFailed(o.Calls)
-	if isFair && isSlower(took-w.eventTime(), usual, factor, workMargin) {
+	if isFair && isSlower(took-w.eventTime(), usual, workMargin) {
 		found = append(found, fmt.Sprintf("the import is slower: %v instead of %v", rounded(took), rounded(usual)))
 	}
-	if took, usual := mean(o.Jobs), mean(baseline.Jobs); usual > 0 && isSlower(took, usual, factor, workMargin) {
+	if took, usual := mean(o.Jobs), mean(baseline.Jobs); usual > 0 && isSlower(took, usual, workMargin) {
 		found = append(found, fmt.Sprintf("jobs are slower: %v instead of %v", rounded(took), rounded(usual)))
 	}
 	return found
@@ -161,14 +158,14 @@ func charged(r result, deadline time.Duration) result {
 
 // slowerCalls compares the same calls in two runs. It also compares them one by one, because a stall in both runs would
 // hide any other difference from the means.
-func slowerCalls(name string, results, baseline []result, factor float64) []string {
+func slowerCalls(name string, results, baseline []result) []string {
 	var slower int
 	for i, r := range results {
-		if isSlower(r.Took, baseline[i].Took, factor, callMargin) {
+		if isSlower(r.Took, baseline[i].Took, callMargin) {
 			slower++
 		}
 	}
-	if slower <= len(results)/2 && !isSlower(mean(results), mean(baseline), factor, callMargin) {
+	if slower <= len(results)/2 && !isSlower(mean(results), mean(baseline), callMargin) {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s are slower: %d of %d clearly; the mean is %v instead of %v",
@@ -177,9 +174,10 @@ func slowerCalls(name string, results, baseline []result, factor float64) []stri
 
 // failsMoreOften compares two counts of failures, where chance decides which calls meet a failing member. The margin is
 // four standard deviations of their difference.
-func failsMoreOften(failed, baseline int) bool {
-	return float64(failed-baseline) > 4*math.Sqrt(float64(failed+baseline))
-}
+func failsMoreOften(failed, baseline int) bool { return deviations(failed, baseline) > 4 }
+
+// deviations returns by how many standard deviations of their difference the first count exceeds the second.
+func deviations(a, b int) float64 { return float64(a-b) / math.Sqrt(float64(max(a+b, 1))) }
 
 func countFailed(results []result) (failed int) {
 	for _, r := range results {
@@ -230,7 +228,7 @@ func (o *outcome) String() string {
 // checker compares an outcome with a baseline.
 type checker interface {
 	failures(o, baseline *outcome) []string
-	delays(o, baseline *outcome, factor float64) []string
+	delays(o, baseline *outcome) []string
 }
 
 // baselineRuns is how many runs of a baseline a finding must hold against.
@@ -238,18 +236,23 @@ const baselineRuns = 5
 
 // beyondChance compares o with baselines, each of which play makes anew. The scheduler decides where batches end, so two runs of one
 // baseline can differ clearly. A protection is not to blame for a result that also occurs without it.
-//
-// The findings are grave if, against every baseline, calls have failed or were far slower.
-func beyondChance(c checker, o *outcome, play func() *outcome) (findings []string, isGrave bool) {
-	isGrave = true
+func beyondChance(c checker, o *outcome, play func() *outcome) (findings []string) {
 	for range baselineRuns {
 		baseline := play()
-		failures := c.failures(o, baseline)
-		findings = slices.Concat(failures, c.delays(o, baseline, slowerFactor))
+		findings = slices.Concat(c.failures(o, baseline), c.delays(o, baseline))
 		if len(findings) == 0 {
-			return nil, false
+			return nil
 		}
-		isGrave = isGrave && (len(failures) > 0 || len(c.delays(o, baseline, farSlowerFactor)) > 0)
 	}
-	return findings, isGrave
+	return findings
+}
+
+// failuresFirst ignores the delays of a run in which clearly fewer calls fail: by two standard deviations of the difference.
+type failuresFirst struct{ checker }
+
+func (c failuresFirst) delays(o, baseline *outcome) []string {
+	if failed, usual := countFailed(o.Calls), countFailed(baseline.Calls); deviations(usual, failed) > 2 {
+		return nil
+	}
+	return c.checker.delays(o, baseline)
 }

@@ -7,19 +7,23 @@
 //   - TestOverloads runs a long job beside the users of its command, and demands that both are served.
 //   - TestLongLastRelease compares this checkout with the last release, also in such overloads, and in a graceful stop.
 //
-// The checkers see only what callers see. checker_test.go defines "ample time" and "clearly slower". A call that fails
-// because of a protection fails its seed. One seed in 200 may be clearly slower, but none three times as slow.
+// The checkers see only what callers see. checker_test.go defines "ample time" and "clearly slower". A seed is worse if a
+// call fails because of a protection, or if its callers are clearly slower. That fails the test, except with -fresh.
 //
-//	go -C test test ./protections -run TestGroups -seeds 200        # the seeds 1 to 200
+// With -fresh, a seed is worse only if it is so in five runs, and delays don't count if clearly fewer calls fail. Each such
+// seed is printed, and one in 200 of all that were played is allowed. A hole in an import, or a call that never ends, fails
+// any seed at once.
+//
+//	go -C test test ./protections -run TestGroups -seeds 200 -fresh
 //	go -C test test ./protections -run TestGroups -from 17 -seeds 1 -v
 //	go -C test test ./protections -run TestSlowLeaders -seeds 60 -v # with the time to 0.9 of the rate
 //	JRAFT_LONG=1 go -C test test ./protections -run TestLongLastRelease
 //
 // The flags are:
 //
-//	-seeds N   how many seeds each test plays; by default a few
-//	-from N    the first seed; by default 1
-//	-fresh     begin at a random seed
+//	-seeds N   how many seeds each test plays; by default its fixed seeds
+//	-from N    the first seed; by default 1, or a random one with -fresh
+//	-fresh     judge the seeds of all tests together
 //	-strict    also report the known limits of the throttle and the window, which are named below
 //	-release C the commit that TestLongLastRelease compares with; by default the newest release in test/compat
 //	-v         with -seeds, also print each workload, and a summary of each run
@@ -43,5 +47,6 @@
 //
 // In two more classes, the throttle and the window are known to delay calls, and to fail those with short deadlines: a burst
 // of cheap commands that look like the dear ones before them, and calls with deadlines below 2 s beside an import.
-// limits_test.go says how much delay TestGroups excuses there. TestLongLastRelease excuses none.
+// limits_test.go says how much delay TestGroups excuses there. TestLongLastRelease excuses none, but compares only
+// the numbers of failures beside an import if the release fails such calls too.
 package protections

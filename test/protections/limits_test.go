@@ -2,6 +2,7 @@ package protections
 
 import (
 	"flag"
+	"fmt"
 	"slices"
 	"time"
 
@@ -84,21 +85,29 @@ func (w *workload) takesTurnsWithImport(c call, o *outcome) bool {
 	return known.Excuse(checkers.ImportTakesTurns, w.isBesideImport(c, o) && isHasty)
 }
 
-// withLimitOfRelease returns the outcome of a release with the delay that "An import takes turns" allows, if the release itself fails
-// calls by that limit. Chance then decides which of them fail.
-func (w *workload) withLimitOfRelease(released *outcome) *outcome {
-	allowed, failsAny := *released, false
-	allowed.Calls = slices.Clone(released.Calls)
+// turnsByChance compares a workload with a release. If that release itself fails calls by the limit "An import takes turns", chance
+// decides which of them fail. For the calls to which the limit applies, only the numbers of failures are compared then.
+type turnsByChance struct{ *workload }
+
+func (w turnsByChance) failures(o, released *outcome) []string {
+	others := *o
+	others.Calls = slices.Clone(o.Calls)
+	var now, before []result
 	for i, c := range w.calls {
 		if w.takesTurnsWithImport(c, released) {
-			allowed.Calls[i].Took += window
-			failsAny = failsAny || released.Calls[i].failed()
+			now, before = append(now, o.Calls[i]), append(before, released.Calls[i])
+			others.Calls[i] = released.Calls[i]
 		}
 	}
-	if !failsAny {
-		return released
+	failed, usual := countFailed(now), countFailed(before)
+	if usual == 0 {
+		return w.workload.failures(o, released)
 	}
-	return &allowed
+	found := w.workload.failures(&others, released)
+	if failsMoreOften(failed, usual) {
+		found = append(found, fmt.Sprintf("calls fail beside the import: %d of %d instead of %d", failed, len(now), usual))
+	}
+	return found
 }
 
 // withLimits returns the baseline with the delays that the two limits allow in o.

@@ -116,12 +116,12 @@ func (v *overload) failures(o, baseline *outcome) (found []string) {
 }
 
 // delays compares only means, because chance also decides which calls go first.
-func (v *overload) delays(o, baseline *outcome, factor float64) (found []string) {
+func (v *overload) delays(o, baseline *outcome) (found []string) {
 	if v.isFlood {
 		return nil
 	}
 	for _, s := range []source{steadyCalls, burstCalls} {
-		if took, usual := mean(v.chargedResultsOf(s, o)), mean(v.chargedResultsOf(s, baseline)); isSlower(took, usual, factor, callMargin) {
+		if took, usual := mean(v.chargedResultsOf(s, o)), mean(v.chargedResultsOf(s, baseline)); isSlower(took, usual, callMargin) {
 			found = append(found, fmt.Sprintf("%s are slower in an overload: the mean is %v instead of %v", s, rounded(took), rounded(usual)))
 		}
 	}

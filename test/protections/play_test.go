@@ -3,9 +3,12 @@ package protections
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -29,6 +32,7 @@ func resultOf(began time.Time, err error) result {
 }
 
 func (r result) failed() bool { return r.Err != "" }
+func (r result) isLost() bool { return r.Took >= patience }
 
 // outcome is what the callers have seen in one run of a workload.
 type outcome struct {
@@ -91,6 +95,7 @@ func (w *workload) play(t *testing.T, configure func(*node.Options)) *outcome {
 	}
 	callers.Wait()
 	o.Leaders = leaders()
+	assert.False(t, slices.ContainsFunc(slices.Concat(o.Calls, o.Rows), result.isLost), "a call or a row never got its result")
 	return o
 }
 

@@ -45,31 +45,25 @@ func TestLongLastRelease(t *testing.T) {
 	}
 	output(t, unpack(t, commit), "go", build...)
 
-	selected := seeds(12)
-	if *seedsFlag == 0 {
-		selected = append(selected, hastyCallsBehindBurst)
-	}
-	eachSeed(t, selected, func(t *testing.T, seed uint64, r *report) {
+	eachSeed(t, seeds(12, hastyCallsBehindBurst), func(t *testing.T, seed uint64, r *report) {
 		if commit == "cbd12538" && seed == luckyBeforeHiddenLock {
 			t.Skip("that release had happened to move to the fastest machine before a job that hides its lock")
 		}
 		for i, s := range drawScenarios(seed) {
 			now := playCurrent(t, s, seed)
 			r.note("%v\nnow: %v", s, now)
+			var c checker = s
+			if w, ok := s.(*workload); ok && !*strictFlag {
+				c = turnsByChance{w}
+			}
 			var own report
-			own.compare("release "+commit, s, now, func() *outcome {
-				released := playReleased(t, program, seed, i)
-				if w, ok := s.(*workload); ok && !*strictFlag {
-					return w.withLimitOfRelease(released)
-				}
-				return released
-			})
+			own.compare("release "+commit, c, now, func() *outcome { return playReleased(t, program, seed, i) })
 			r.lines = append(r.lines, own.lines...)
 			if w, ok := s.(*workload); ok && w.stop == nil && w.electsAnyway(t, now, &own) {
 				r.note("this workload causes an election, whatever the protections do")
 				continue
 			}
-			r.findings, r.delays = append(r.findings, own.findings...), append(r.delays, own.delays...)
+			r.findings, r.hasHole = append(r.findings, own.findings...), r.hasHole || own.hasHole
 		}
 	})
 }

@@ -210,12 +210,12 @@ func (s *service) failures(o, baseline *outcome) []string {
 	return nil
 }
 
-func (s *service) delays(o, baseline *outcome, factor float64) []string {
+func (s *service) delays(o, baseline *outcome) []string {
 	if failsMoreOften(countFailed(baseline.Calls), countFailed(o.Calls)) {
 		// The baseline has dropped work, which left more time for its other requests.
 		return nil
 	}
-	if took, usual := mean(o.Calls), mean(baseline.Calls); isSlower(took, usual, factor, callMargin) {
+	if took, usual := mean(o.Calls), mean(baseline.Calls); isSlower(took, usual, callMargin) {
 		return []string{fmt.Sprintf("requests are slower: the mean is %v instead of %v", rounded(took), rounded(usual))}
 	}
 	return nil

@@ -163,6 +163,9 @@ func (a answers) timeToRate(rate float64) time.Duration {
 	return recoveryTime
 }
 
+// leaderLosesPackets is a seed that finds a planted defect, like revealingSeeds.
+const leaderLosesPackets = 7
+
 func TestSlowLeaders(t *testing.T) {
 	slow.Test(t)
 	var mu sync.Mutex
@@ -175,7 +178,7 @@ func TestSlowLeaders(t *testing.T) {
 			}
 		}
 	})
-	eachSeed(t, seeds(uint64(len(slowParts))), func(t *testing.T, seed uint64, r *report) {
+	eachSeed(t, seeds(uint64(len(slowParts)), leaderLosesPackets), func(t *testing.T, seed uint64, r *report) {
 		s := drawSlowness(seed)
 		var leaders []string
 		automatic := inBubble(t, func(t *testing.T) (all answers) {
@@ -193,7 +196,7 @@ func TestSlowLeaders(t *testing.T) {
 		if rate < minRateShare*usualRate {
 			r.find(comparison, fmt.Sprintf("callers have %.2f of the rate", rate/usualRate))
 		}
-		if isSlower(took, usual, slowerFactor, callMargin) {
+		if isSlower(took, usual, callMargin) {
 			r.find(comparison, fmt.Sprintf("calls are slower: the mean is %v instead of %v", rounded(took), rounded(usual)))
 		}
 		if failed := countFailed(automatic.during(measuredTime, recoveryTime)); failed > countFailed(byHand.during(measuredTime, byHandTime)) {
