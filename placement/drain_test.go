@@ -257,6 +257,30 @@ func TestDrainPassesOverTheProcessAtTheAddressOfTheDeadOne(t *testing.T) {
 	})
 }
 
+// A process may need the memory or the disk space of its leftover replicas for the replicas that the same plan moves there.
+func TestRunDeletesLeftoversInTheOrderOfThePlan(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		f.Found("early", "e", "d")
+		settle()
+		_, err := f.Leader("early").ChangePeers(t.Context(), node.Remove("d"))
+		require.NoError(t, err)
+		settle()
+		var isDeleted atomic.Bool
+		f.AfterDeletion = func(id raft.PeerID, g raft.GroupID) { isDeleted.CompareAndSwap(false, id == "d" && g == "early") }
+		f.BeforeReplica = func(id raft.PeerID, _ *node.Options, _ *rig.State) error {
+			assert.True(t, isDeleted.Load(), "%s starts a replica before the leftover is deleted", id)
+			return nil
+		}
+		f.Parallel = 1
+		plan := f.must(f.Rebalance(t.Context()))
+		require.Equal(t, "early: delete the leftover replica on d", plan.Steps[0].String())
+
+		f.run(plan, nil)
+
+		require.Len(t, f.stored("d"), 1)
+	})
+}
+
 // A hung replica leaves its group, but can't be deleted. Each later plan tries those deletions again, and enough of them make a
 // run give up.
 func TestRepeatedDrainGetsPastReplicasThatHang(t *testing.T) {

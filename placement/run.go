@@ -68,7 +68,7 @@ func (c Cluster) Run(ctx context.Context, plan Plan, progress func(Progress)) er
 		j := jobs[i]
 		j.targets, j.patience = targets, cmp.Or(c.Patience, defaultPatience)
 		j.phase = func(phase string) { t.note(Progress{Step: j.steps[0], Phase: phase}) }
-		for ; len(j.steps) > 0 && ctx.Err() == nil && !t.hopeless(); j.steps = j.steps[1:] {
+		for ; len(j.steps) > 0 && ctx.Err() == nil && !t.hopeless(j.steps[0]); j.steps = j.steps[1:] {
 			err := j.run(ctx)
 			t.note(Progress{Step: j.steps[0], Err: err})
 			if err != nil {
@@ -85,22 +85,13 @@ func (c Cluster) Run(ctx context.Context, plan Plan, progress func(Progress)) er
 }
 
 // jobs splits a plan's steps into one job per Raft group.
-//
-// Jobs that begin with a deletion come last. A replica whose state machine hangs can't be deleted, so every plan has that step
-// again. If such steps came first, each run could reach maxFailures before it moves any other group.
-func (s *survey) jobs(steps []Step) []*job {
-	var jobs, cleanups []*job
+func (s *survey) jobs(steps []Step) (jobs []*job) {
 	byGroup := map[raft.GroupID]*job{}
 	for _, step := range steps {
 		j := byGroup[step.Group]
 		if j == nil {
 			j = &job{survey: s, group: step.Group}
-			byGroup[step.Group] = j
-			if step.Kind == balance.StepDelete || step.Kind == balance.StepPurge {
-				cleanups = append(cleanups, j)
-			} else {
-				jobs = append(jobs, j)
-			}
+			byGroup[step.Group], jobs = j, append(jobs, j)
 		}
 		j.steps = append(j.steps, step)
 	}
@@ -113,7 +104,7 @@ func (s *survey) jobs(steps []Step) []*job {
 			}
 		}
 	}
-	return append(jobs, cleanups...)
+	return jobs
 }
 
 // tally counts the steps that have succeeded and failed during one call of [Cluster.Run].
@@ -122,8 +113,14 @@ type tally struct {
 	progress                func(Progress)
 	total, ended, succeeded int
 	failures                []error // the first maxFailures errors
-	streak                  int     // the number of consecutive failures
+	// streak is the number of consecutive failures, except those of deletions.
+	streak int
+	// deletionStreak counts those deletions, and makes Run give up only on further deletions. A replica whose state machine
+	// hangs can't be deleted, so every plan has that step again, and no run would otherwise get to the other groups.
+	deletionStreak int
 }
+
+func isDeletion(s Step) bool { return s.Kind == balance.StepDelete || s.Kind == balance.StepPurge }
 
 func (t *tally) note(p Progress) {
 	t.mu.Lock()
@@ -133,14 +130,17 @@ func (t *tally) note(p Progress) {
 		// Count consecutive failures, so that Run can give up. Don't count a process's immediate refusal of a replica:
 		// it wastes no time, and other processes may still accept replicas.
 		t.ended++
-		if !blamesTarget(p.Err) || isTemporary(p.Err) {
+		if isDeletion(p.Step) {
+			t.deletionStreak++
+		} else if !blamesTarget(p.Err) || isTemporary(p.Err) {
 			t.streak++
 		}
 		if len(t.failures) < maxFailures {
 			t.failures = append(t.failures, fmt.Errorf("%v: %w", p.Step, p.Err))
 		}
 	case p.Phase == "":
-		t.ended, t.succeeded, t.streak = t.ended+1, t.succeeded+1, 0
+		t.ended, t.succeeded = t.ended+1, t.succeeded+1
+		t.streak, t.deletionStreak = 0, 0
 	}
 	p.Ended, p.Total = t.ended, t.total
 	if t.progress != nil {
@@ -168,8 +168,9 @@ func (t *tally) result(ctx context.Context, skipped []Skip) error {
 	return errors.Join(errs...)
 }
 
-func (t *tally) hopeless() bool {
+// hopeless reports whether too many steps have failed for Run to begin the next one.
+func (t *tally) hopeless(next Step) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.streak >= maxFailures
+	return t.streak >= maxFailures || (isDeletion(next) && t.deletionStreak >= maxFailures)
 }
