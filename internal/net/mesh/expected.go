@@ -79,6 +79,15 @@ func (e *expected) recent(maxAge time.Duration) (receivers []remoteMember, confi
 	return receivers, e.confirmed
 }
 
+// hasSentTo reports whether the sample has a message to the member after the time since.
+func (e *expected) hasSentTo(m remoteMember, since time.Time) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.ContainsFunc(e.receivers, func(r receiver) bool {
+		return r.remoteMember == m && (r.sentAt.IsZero() || r.sentAt.After(since))
+	})
+}
+
 func (e *expected) confirm(m remoteMember) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -149,6 +158,14 @@ func (p *peer) expectedMembers() (members []remoteMember, introductions string) 
 		}
 	}
 	return members, formatIntroductions(own)
+}
+
+// stillNeeds reports whether this process stays connected to a member at the peer's address, or has just sent to it. A member
+// that was removed from its group is expected for longer, because [peer.expectedMembers] remembers receivers.
+func (p *peer) stillNeeds(m remoteMember) bool {
+	// The limit is below the time for which checkProcess tolerates an absence, so the last messages to a removed member
+	// don't cause a warning.
+	return p.t.kept.find(m.group, m.id) == p || p.expected.hasSentTo(m, time.Now().Add(-p.t.o.Times.Silence/2))
 }
 
 // noteIntroductions records that the process at the other end of an incoming stream acts as these members. It skips

@@ -92,6 +92,8 @@ func (s *outbound) judge(want remoteMember, answers []introduction) (verdict, er
 	}
 	bothKnowLife := own.life != 0 && theirs.life != 0
 	switch {
+	case theirs.id == "" && !hasRival && p.expected.isSpeaker(r.process) && !p.stillNeeds(want):
+		return nobodyExpected, nil // the right process has deleted a replica that has left its group
 	case theirs.id == "":
 		return memberAbsent, r.explain(", which does not run %s of group %s; start that member, or check where the "+
 			"address leads", want.id, want.group)

@@ -257,6 +257,33 @@ func TestHealthyConnectionsAreNotRedialed(t *testing.T) {
 	}
 }
 
+// A drain removes a Host's last replica from its group, and then deletes that replica.
+func TestDeletionOfARemovedReplicaLeavesTheConnectionsAlone(t *testing.T) {
+	slow.Test(t)
+	for _, via := range carriers {
+		for _, leader := range []raft.PeerID{"n1", "n3"} {
+			bubble.Run(t, via.name+","+string(leader), func(t *testing.T) {
+				s := newSite(t, siteOptions{via: via, advertise: "configured", hosts: true})
+				all := s.deploy("own", "a")
+				_, err := all[0].nodes[0].TransferLeadership(t.Context(), leader)
+				require.NoError(t, err)
+				time.Sleep(2 * time.Second)
+
+				_, err = all[0].nodes[0].ChangePeers(t.Context(), node.Remove("n3"))
+				require.NoError(t, err)
+				require.NoError(t, all[2].host.Remove(t.Context(), "a"))
+
+				for range 20 {
+					time.Sleep(time.Second)
+					for _, p := range all[:2] {
+						require.NoError(t, p.transport.PeerError(all[2].Addr))
+					}
+				}
+			})
+		}
+	}
+}
+
 // One of a Host's groups runs on n3, and one is mismatched there. n3 lacks more groups than a ping can ask for.
 func TestFaultsOfOtherGroupsLeaveTheConnectionsAlone(t *testing.T) {
 	slow.Test(t)
