@@ -15,7 +15,7 @@ import (
 // GetConfiguration returns the newest configuration, committed or not, sorted by id.
 //
 // If [Raft.AddVoter] has just stopped waiting for a server's FSM.Restore, it first waits up to a second for the promotion
-// of that server. So does the method Index of the future of AddVoter.
+// of that server. So does the method Index of the future of AddVoter. A call from within the FSM does not wait.
 func (r *Raft) GetConfiguration() ConfigurationFuture {
 	r.awaitPromotion()
 	return configurationFuture{r.Node().Status().Configuration}

@@ -182,8 +182,14 @@ func (r *Raft) awaitStall(ctx context.Context, id jraft.PeerID, progress *joinPr
 // awaitPromotion waits for the promotion of a server that AddVoter has just left in FSM.Restore, for up to
 // joinStallTimeout. That server may merely be slow, and the group may need its vote once a voter is removed or stopped, or
 // hands over its leadership. A program that looks at the configuration also expects a voter by then.
+//
+// The wait must not block the FSM for so long that the leader is replaced. So the FSM's own calls don't wait, and other calls
+// give up on a blocked FSM as [Raft.awaitFSM] does, because the caller may hold a lock that the FSM needs.
 func (r *Raft) awaitPromotion() {
 	for due := r.promotionDue.Load(); due != nil && time.Now().Before(*due); pause(r.life) {
+		if isCalledByFSM() || r.machine.calls.age() >= 3*r.heartbeatTimeout() {
+			return
+		}
 		s, err := r.leading()
 		isWaiting := func(p jraft.Peer) bool { return isStaging(&s.Configuration, p.ID) }
 		if err != nil || (s.PendingChange == nil && !slices.ContainsFunc(s.Configuration.Learners, isWaiting)) {

@@ -122,6 +122,46 @@ func TestSameServerThatRestoresSlowlyIsAVoterAfterItsJoin(t *testing.T) {
 	}
 }
 
+// A leader whose FSM is blocked for five timeouts is replaced, and the promotion of a slow server takes longer.
+func TestGetConfigurationAfterASlowJoinKeepsTheLeader(t *testing.T) {
+	for _, isInFSM := range []bool{true, false} {
+		run(t, ours, func(g *testGroup) {
+			g.prepare = func(m *testMember) {
+				m.setTimeouts(50 * time.Millisecond)
+				m.config.TrailingLogs = 0
+			}
+			a := g.found(3)
+			g.write(a, "x")
+			settle()
+			for _, m := range g.members {
+				g.must(m.Snapshot())
+			}
+			g.wrap = func(l *list) FSM { return slowRestorer{l} }
+			b, term := g.add(), a.Stats()["term"]
+			g.must(a.AddVoter(b.ID, b.Address, 0, 0))
+
+			if isInFSM {
+				a.state.setHook(func(*Log) { a.GetConfiguration() })
+			} else {
+				unlocked := make(chan struct{})
+				a.state.setHook(func(*Log) { <-unlocked })
+				go func() {
+					a.GetConfiguration()
+					close(unlocked)
+				}()
+			}
+			first := a.Apply([]byte("y"), 0)
+			time.Sleep(10 * time.Millisecond)
+			g.write(a, "z")
+
+			g.must(first)
+			settle()
+			require.Equal(g, term, a.Stats()["term"])
+			require.Equal(g, only(g.members...), a.GetConfiguration().Configuration())
+		})
+	}
+}
+
 func TestServerThatRestoresSlowlyCanTakeOverRightAfterItsJoin(t *testing.T) {
 	for _, handOver := range []func(from, to *testMember) Future{
 		func(from, to *testMember) Future { return from.LeadershipTransferToServer(to.ID, to.Address) },
