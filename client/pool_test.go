@@ -75,7 +75,8 @@ func behindBalancer(t *testing.T, test func(*testing.T, *Transport, *balancer)) 
 						w.(http.Flusher).Flush()
 						delay = time.Hour
 					}
-					sleep(r.Context(), delay)
+					// Go on if the caller leaves. An answer at that moment could still reach the caller.
+					time.Sleep(delay)
 				}
 				server := &httptest.Server{Listener: b, EnableHTTP2: version == 2,
 					Config: &http.Server{Handler: http.HandlerFunc(serve), ErrorLog: log.New(io.Discard, "", 0)}}
