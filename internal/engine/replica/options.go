@@ -49,8 +49,8 @@ type Options struct {
 	// ArchivesByDefault gives the member an archive if ArchiveAge is 0.
 	ArchivesByDefault bool
 
-	Labels  map[string]string
 	Version uint32
+	Labels  map[string]string
 	// HoldsVersion delays an upgrade: while it returns true, the group's application version is not raised. It may be
 	// nil.
 	HoldsVersion   func() bool
