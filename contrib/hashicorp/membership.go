@@ -15,7 +15,7 @@ import (
 // GetConfiguration returns the newest configuration, committed or not, sorted by id.
 //
 // If [Raft.AddVoter] has just stopped waiting for a server's FSM.Restore, it first waits up to a second for the promotion
-// of that server. So does the method Index of the future of AddVoter. A call from within the FSM does not wait.
+// of that server, unless the FSM makes the call. The method Index of the future of AddVoter also waits for that promotion.
 func (r *Raft) GetConfiguration() ConfigurationFuture {
 	r.awaitPromotion()
 	return configurationFuture{r.Node().Status().Configuration}
