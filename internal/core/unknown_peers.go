@@ -256,6 +256,7 @@ func (c *Core) askMembers() {
 	default:
 		d.asked = true
 	}
+	c.endPeerCheck(false) // the only voter needs no answer
 	c.askedAt = max(c.now, 1)
 	c.eachVoter(func(id raft.PeerID) { c.send(id, question) })
 	newest, _ := c.newestKnown()
@@ -311,8 +312,7 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	c.countAnswer(raft.Incarnation{ID: m.From, Number: m.Envelope.Incarnation}, b.Led)
 }
 
-// countAnswer records a voter's answer about an unknown leader or candidate. The check ends, and the unknown peer stays
-// rejected, once a voter reports having a leader or a quorum reports no newer configuration.
+// countAnswer records a voter's answer about an unknown leader or candidate.
 func (c *Core) countAnswer(from raft.Incarnation, led bool) {
 	d := &c.peerCheck
 	newest, _ := c.newestKnown()
@@ -322,6 +322,14 @@ func (c *Core) countAnswer(from raft.Incarnation, led bool) {
 	if !slices.Contains(d.answered, from.ID) {
 		d.answered = append(d.answered, from.ID)
 	}
+	c.endPeerCheck(led)
+}
+
+// endPeerCheck ends the check if a voter has reported a leader, or if a quorum knows no newer configuration. The unknown peer
+// then stays rejected.
+func (c *Core) endPeerCheck(led bool) {
+	d := &c.peerCheck
+	newest, _ := c.newestKnown()
 	nothingNewer := func(id raft.PeerID) bool {
 		if id == c.o.ID {
 			return c.knowsConfiguration() && newest.Counts(id, c.incarnation())

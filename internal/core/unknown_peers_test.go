@@ -494,3 +494,16 @@ func TestNoMessageUsesUpTheTerms(t *testing.T) {
 		require.Less(t, m.term(), raft.Term(enoughTerms+100*maxTermStep))
 	}
 }
+
+// The only voter has nobody to ask. It does not lead, because its disk does not finish the write of its vote.
+func TestOnlyVoterRefusesAnUnknownPeer(t *testing.T) {
+	c := newCluster(t, "a")
+	a := c.elect("a")
+	c.settle()
+	a.hold = true
+	a.restart()
+	a.lie("z")
+	require.NotEqual(t, Leader, a.role)
+	require.Less(t, a.term(), raft.Term(1000))
+	require.Empty(t, a.Status().AcceptedUnknown)
+}
