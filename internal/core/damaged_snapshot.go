@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
@@ -77,6 +78,20 @@ func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 	return fmt.Errorf("%w: %s is damaged or missing, and this is the group's only voter: its state "+
 		"is lost after entry %d, and the log begins with entry %d; put %s, or create a new group from "+
 		"a backup", raft.ErrCorrupt, what, usable, first, repair)
+}
+
+// awaitVoterWithState reports whether a leader that has lost its state may change the voters. Another full voter must be up to
+// date among the new ones, because only a voter can take over and send the state. It fails if the wait takes too long.
+func (c *Core) awaitVoterWithState(ch *change) (ready bool, err error) {
+	takesOver := func(v raft.Peer) bool { return v.ID != c.o.ID && !isWitness(v) && c.caughtUp(c.peer(v.ID)) }
+	switch {
+	case !c.lacksState() || slices.ContainsFunc(ch.target.Voters, takesOver):
+		return true, nil
+	case c.now-ch.since > c.times.catchUp:
+		return false, fmt.Errorf("%w: the leader has lost its state, and none of the new voters can send it; nothing was "+
+			"changed; start a voter that has the state, or promote a learner", raft.ErrCatchUp)
+	}
+	return false, nil
 }
 
 // askForState asks the leader for a snapshot to replace a damaged or false one, on every heartbeat until the transfer begins. A

@@ -306,3 +306,41 @@ func TestStatelessLeaderMakesWayForNeverLeader(t *testing.T) {
 	require.Equal(t, b.id, lagging.install.From)
 	require.Equal(t, b.id, a.install.From)
 }
+
+// The leader has lost its state, the other full voter is down, and a learner has the state.
+func TestStatelessLeaderKeepsAVoterThatCanSupplyTheState(t *testing.T) {
+	voters := peersOf("a", "b", "w")
+	voters[2].Priority = raft.Witness
+	c := newClusterWith(t, func(o *Options) { o.Witness = o.ID == "w" }, raft.Configuration{Voters: voters, Learners: peersOf("l")})
+	a, learner := c.elect("a"), c.member("l")
+	a.fill(100)
+	c.pass(3 * testHeartbeat)
+	c.member("b").crash()
+	a.propose("not on b")
+	c.pass(3 * testHeartbeat)
+	a.save()
+	a.crash()
+	adjust, damaged := a.adjust, a.snap
+	a.snap, a.adjust = raft.SnapshotMeta{}, func(o *Options) { adjust(o); o.Damaged = damaged }
+	a.start()
+	c.lose = func(m *raft.Message) bool { // the witness does not win first
+		_, vote := m.Body.(*message.RequestVote)
+		return vote && m.From == "w"
+	}
+	c.pass(2 * testElection)
+	a.from("b", a.term()+1, &message.RequestVote{Pre: true}) // a refuses the shorter log, and so campaigns
+	c.pass(20 * testElection)
+	require.Equal(t, Leader, a.role)
+
+	id := a.change(edit(message.EditRemove, "b", "w"))
+	c.pass(12 * testElection)
+	r, _ := a.outcome(id)
+	require.ErrorIs(t, r.Err, raft.ErrCatchUp)
+	require.False(t, r.Unknown)
+	require.Len(t, a.configuration().Voters, 3)
+
+	a.must(edit(message.EditPromote, "l"), edit(message.EditRemove, "b"))
+	c.pass(10 * testElection)
+	require.Equal(t, Leader, learner.role)
+	require.Equal(t, learner.id, a.install.From)
+}

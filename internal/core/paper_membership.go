@@ -305,6 +305,10 @@ func (c *Core) prepareVoters(ch *change) (ready bool, err error) {
 	if !ready {
 		return false, err
 	}
+	ready, err = c.awaitVoterWithState(ch)
+	if !ready {
+		return false, err
+	}
 	ready, err = c.awaitAddresses(ch)
 	if !ready {
 		return false, err
