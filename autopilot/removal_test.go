@@ -105,3 +105,22 @@ func TestDeadMemberReturnsAfterAllVotersWereReplaced(t *testing.T) {
 		s.await("034", "5")
 	})
 }
+
+// The leader is lost before any follower has asked it which members it has removed.
+func TestDeadMemberReturnsAfterItsRemoverIsLost(t *testing.T) {
+	slow.Test(t)
+	inSite(t, func(s *site) {
+		s.start("0123")
+		s.await("012", "3")
+		s.lead('0')
+		time.Sleep(time.Second)
+		s.stop("3")
+		for s.members('1') != "012" {
+			time.Sleep(time.Millisecond)
+		}
+		s.network.Partition([]string{"m0:1"}, []string{"m1:1", "m2:1", "m3:1"})
+		s.stop("0")
+		s.start("3")
+		s.await("123", "")
+	})
+}

@@ -386,7 +386,7 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	}
 	a.noteLeaving(&c)
 	err := a.vote(&c)
-	if a.leads() {
+	if a.leads() || (a.Idle() && c.ID == a.member.Leader.ID && a.listed(c.Peer())) {
 		// Save the additions and removals that the sender reports. Ignore errors, so that it gets a reply even if the
 		// disk is full.
 		_ = a.saveMembership(a.membershipOf(&c))

@@ -11,10 +11,11 @@ import (
 )
 
 // A removed member may rejoin only if there is a [Departure] record for it. The leader saves that record before the
-// autopilot removes a dead member. A removal by an operator leaves no record, so it is permanent.
+// autopilot removes a dead member, and sends it to its followers, so that the record outlives the leader. A removal by an
+// operator leaves no record, so it is permanent.
 //
-// After each membership change, every follower merges its records of departures and additions with the leader's. Losing
-// the departures is safe: at worst, a machine that could have rejoined stays out.
+// After each membership change, every follower also merges its records of departures and additions with the leader's.
+// Losing the departures is safe: at worst, a machine that could have rejoined stays out.
 
 // A member can ask the leader to remove it. The leader then saves a [Departure] record, which lets the machine rejoin
 // after a restart.
@@ -96,6 +97,23 @@ func (a *Agent) NoteDead(dead []raft.Peer, index raft.Index) error {
 		list = append(list, Departure{p.ID, index})
 	}
 	return a.saveMembership(Record{Dead: list})
+}
+
+// AnnounceDead returns a request that passes the records of [Agent.NoteDead] on, and the addresses of the followers that should
+// get it before the removal. The replies don't matter.
+func (a *Agent) AnnounceDead(dead []raft.Peer) (c Card, to []string) {
+	if len(dead) == 0 || !a.leads() {
+		return Card{}, nil
+	}
+	for _, p := range a.member.Configuration.Members() {
+		leaves := func(d raft.Peer) bool { return d.ID == p.ID }
+		if p.ID != a.o.Self.ID && a.hears(p.Addr) && !slices.ContainsFunc(dead, leaves) {
+			to = append(to, p.Addr)
+		}
+	}
+	c = a.card()
+	c.Leaving = false // a follower would remember that, and act on it as the next leader
+	return c, to
 }
 
 // maxAdditions limits how many new members a machine remembers in Record.Added. The oldest are dropped.

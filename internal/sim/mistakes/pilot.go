@@ -149,6 +149,11 @@ func (p *pilot) steer() {
 	}, func(e message.Edit) bool { return len(e.Peers) == 0 })
 	p.fleet.checkStep(p.machine, &look.Configuration, s, edits)
 	_ = p.agent.NoteDead(s.Remove, look.Configuration.Index)
+	card, to := p.agent.AnnounceDead(s.Remove)
+	for _, addr := range to {
+		card.To = addr
+		p.carry(addr, card, func(other *pilot, c discovery.Card) { _, _ = other.answer(c) })
+	}
 	var id uint64
 	p.input(func(now time.Duration) { id = p.member.Change(now, look.Configuration.Index, edits...) })
 	if len(s.AddVoter) == 0 {
