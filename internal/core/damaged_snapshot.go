@@ -80,16 +80,23 @@ func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 		"a backup", raft.ErrCorrupt, what, usable, first, repair)
 }
 
-// awaitVoterWithState reports whether a leader that has lost its state may change the voters. Another full voter must be up to
-// date among the new ones, because only a voter can take over and send the state. It fails if the wait takes too long.
+// awaitVoterWithState reports whether one of the new voters has the state, as far as the leader knows. Only a voter can lead, and so
+// send the state to the others. It fails if the wait takes too long.
 func (c *Core) awaitVoterWithState(ch *change) (ready bool, err error) {
-	takesOver := func(v raft.Peer) bool { return v.ID != c.o.ID && !isWitness(v) && c.caughtUp(c.peer(v.ID)) }
+	hasState := func(v raft.Peer) bool {
+		if v.ID == c.o.ID {
+			return !c.lacksState()
+		}
+		p := c.peer(v.ID)
+		// A leader without state can't help a voter that lags. Applied is 0 if the voter does not report it.
+		return !isWitness(v) && (p.Applied == 0 || p.Applied >= p.lostUpTo) && (!c.lacksState() || c.caughtUp(p))
+	}
 	switch {
-	case !c.lacksState() || slices.ContainsFunc(ch.target.Voters, takesOver):
+	case slices.ContainsFunc(ch.target.Voters, hasState):
 		return true, nil
 	case c.now-ch.since > c.times.catchUp:
-		return false, fmt.Errorf("%w: the leader has lost its state, and none of the new voters can send it; nothing was "+
-			"changed; start a voter that has the state, or promote a learner", raft.ErrCatchUp)
+		return false, fmt.Errorf("%w: each new voter has lost its state, or can't get it from this leader; nothing was changed; "+
+			"keep a voter that has the state until the others have installed a snapshot, or promote a learner that has it", raft.ErrCatchUp)
 	}
 	return false, nil
 }

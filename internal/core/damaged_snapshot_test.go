@@ -307,22 +307,47 @@ func TestStatelessLeaderMakesWayForNeverLeader(t *testing.T) {
 	require.Equal(t, b.id, a.install.From)
 }
 
-// The leader has lost its state, the other full voter is down, and a learner has the state.
-func TestStatelessLeaderKeepsAVoterThatCanSupplyTheState(t *testing.T) {
+func TestLeaderDoesNotLeaveOnlyAVoterWithoutState(t *testing.T) {
+	c, a, f := lacking(t)
+	c.pass(3 * testHeartbeat)
+	a.failsForLackOfState(edit(message.EditDemote, "a", "b"))
+	f.snap = f.install.Meta
+	f.Installed(c.now, f.snap, true)
+	a.must(edit(message.EditDemote, "a", "b"))
+	c.pass(5 * testElection)
+	require.Equal(t, Leader, f.role)
+}
+
+func (m *member) failsForLackOfState(edits ...message.Edit) {
+	before := m.configuration().Clone()
+	id := m.change(edits...)
+	m.c.pass(12 * testElection)
+	r, _ := m.outcome(id)
+	require.ErrorIs(m.c.t, r.Err, raft.ErrCatchUp)
+	require.ErrorContains(m.c.t, r.Err, "lost its state")
+	require.False(m.c.t, r.Unknown)
+	require.True(m.c.t, before.SameMembers(m.configuration()))
+}
+
+// statelessLeader returns a cluster with the witness w, the learner l, and the voter b, which is down. The given members have lost
+// their state. One of them must be a, which leads.
+func statelessLeader(t *testing.T, damaged ...raft.PeerID) (*cluster, *member) {
 	voters := peersOf("a", "b", "w")
 	voters[2].Priority = raft.Witness
 	c := newClusterWith(t, func(o *Options) { o.Witness = o.ID == "w" }, raft.Configuration{Voters: voters, Learners: peersOf("l")})
-	a, learner := c.elect("a"), c.member("l")
+	a := c.elect("a")
 	a.fill(100)
 	c.pass(3 * testHeartbeat)
+	for _, id := range damaged {
+		c.member(id).save()
+	}
 	c.member("b").crash()
 	a.propose("not on b")
 	c.pass(3 * testHeartbeat)
-	a.save()
-	a.crash()
-	adjust, damaged := a.adjust, a.snap
-	a.snap, a.adjust = raft.SnapshotMeta{}, func(o *Options) { adjust(o); o.Damaged = damaged }
-	a.start()
+	for _, id := range damaged {
+		c.member(id).crash()
+		c.member(id).loseSnapshot()
+	}
 	c.lose = func(m *raft.Message) bool { // the witness does not win first
 		_, vote := m.Body.(*message.RequestVote)
 		return vote && m.From == "w"
@@ -331,16 +356,48 @@ func TestStatelessLeaderKeepsAVoterThatCanSupplyTheState(t *testing.T) {
 	a.from("b", a.term()+1, &message.RequestVote{Pre: true}) // a refuses the shorter log, and so campaigns
 	c.pass(20 * testElection)
 	require.Equal(t, Leader, a.role)
+	require.True(t, a.lacksState())
+	return c, a
+}
 
-	id := a.change(edit(message.EditRemove, "b", "w"))
-	c.pass(12 * testElection)
-	r, _ := a.outcome(id)
-	require.ErrorIs(t, r.Err, raft.ErrCatchUp)
-	require.False(t, r.Unknown)
-	require.Len(t, a.configuration().Voters, 3)
-
+func TestStatelessLeaderKeepsAVoterThatCanSupplyTheState(t *testing.T) {
+	c, a := statelessLeader(t, "a")
+	a.failsForLackOfState(edit(message.EditRemove, "b", "w"))
 	a.must(edit(message.EditPromote, "l"), edit(message.EditRemove, "b"))
 	c.pass(10 * testElection)
-	require.Equal(t, Leader, learner.role)
-	require.Equal(t, learner.id, a.install.From)
+	require.Equal(t, Leader, c.member("l").role)
+	require.Equal(t, raft.PeerID("l"), a.install.From)
+}
+
+func TestStatelessLeaderDoesNotRelyOnALearnerWithoutState(t *testing.T) {
+	_, a := statelessLeader(t, "a", "l")
+	a.failsForLackOfState(edit(message.EditPromote, "l"), edit(message.EditRemove, "b", "w"))
+}
+
+func TestStatelessLeaderHandsOverWhileAChangeWaits(t *testing.T) {
+	c, a := statelessLeader(t, "a")
+	id := a.change(edit(message.EditRemove, "b", "w"))
+	c.member("b").start()
+	c.pass(2 * testElection)
+	require.Equal(t, Leader, c.member("b").role)
+	r, _ := a.outcome(id)
+	require.Error(t, r.Err)
+	require.False(t, r.Unknown)
+}
+
+// The only voter has lost its state, of which the last leader knew nothing. The operator recovers the group on a learner.
+func TestOnlyVoterWithoutStateFollowsARecovery(t *testing.T) {
+	c, a, f := lacking(t)
+	c.lose = func(m *raft.Message) bool {
+		_, asks := m.Body.(*message.InstallSnapshotReply)
+		return asks
+	}
+	a.must(edit(message.EditDemote, "a", "b"))
+	c.pass(30 * testElection)
+	c.lose = nil
+	require.NoError(t, a.ResetPeers(c.now, peersOf("a", "c")))
+	a.pump()
+	c.pass(30 * testElection)
+	require.Equal(t, Leader, a.role)
+	require.Equal(t, a.id, f.install.From)
 }

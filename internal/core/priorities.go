@@ -251,7 +251,9 @@ func (c *Core) transferToBetterVoter() {
 
 func (c *Core) mayAutoTransfer() bool {
 	l := c.leading
-	return l.transfer.until == 0 && l.change == nil && !c.configuration().Joint() &&
+	// A leader without state accepts no commands, so it does not wait for a change that is not in the log yet.
+	waits := l.change != nil && (l.change.appended || !c.lacksState())
+	return l.transfer.until == 0 && !waits && !c.configuration().Joint() &&
 		c.now >= c.autoTransfer.notUntil && c.now-l.since >= c.o.ElectionTimeout
 }
 

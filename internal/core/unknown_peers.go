@@ -256,7 +256,10 @@ func (c *Core) askMembers() {
 	default:
 		d.asked = true
 	}
-	c.endPeerCheck(false) // the only voter needs no answer
+	// The only voter needs no answer, unless it can't lead: a forced recovery on another member may then be its way out.
+	if !c.lacksState() {
+		c.endPeerCheck(false)
+	}
 	c.askedAt = max(c.now, 1)
 	c.eachVoter(func(id raft.PeerID) { c.send(id, question) })
 	newest, _ := c.newestKnown()
