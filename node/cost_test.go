@@ -113,7 +113,8 @@ func idleCost() cost {
 // weigh returns what the members of further groups add when they are idle, before and after use.
 func (s *scales) weigh(groups int) (fresh, used cost) {
 	const commands, size = 100, 128
-	s.use(s.start(2, nil), commands, size) // for the buffers of the Hosts
+	// The buffers of a Host keep the size of its largest batch, which depends on timing. Larger bursts grow them beforehand.
+	s.use(s.start(8, nil), 10*commands, size)
 	base := idleCost()
 	added := func() cost {
 		c := idleCost()
