@@ -80,8 +80,8 @@ func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 		"a backup", raft.ErrCorrupt, what, usable, first, repair)
 }
 
-// awaitVoterWithState reports whether one of the new voters has the state, as far as the leader knows. Only a voter can lead, and so
-// send the state to the others. It fails if the wait takes too long.
+// awaitVoterWithState reports whether one of the new voters answers and has the state, as far as the leader knows. Only a voter
+// can lead, and so send the state to the others. It fails if the wait takes too long.
 func (c *Core) awaitVoterWithState(ch *change) (ready bool, err error) {
 	hasState := func(v raft.Peer) bool {
 		if v.ID == c.o.ID {
@@ -89,13 +89,14 @@ func (c *Core) awaitVoterWithState(ch *change) (ready bool, err error) {
 		}
 		p := c.peer(v.ID)
 		// A leader without state can't help a voter that lags. Applied is 0 if the voter does not report it.
-		return !isWitness(v) && (p.Applied == 0 || p.Applied >= p.lostUpTo) && (!c.lacksState() || c.caughtUp(p))
+		return !isWitness(v) && c.answersDuring(ch, p) &&
+			(p.Applied == 0 || p.Applied >= p.lostUpTo) && (!c.lacksState() || c.caughtUp(p))
 	}
 	switch {
 	case slices.ContainsFunc(ch.target.Voters, hasState):
 		return true, nil
 	case c.now-ch.since > c.times.catchUp:
-		return false, fmt.Errorf("%w: each new voter has lost its state, or can't get it from this leader; nothing was changed; "+
+		return false, fmt.Errorf("%w: each new voter is down, has lost its state, or can't get it from this leader; nothing was changed; "+
 			"keep a voter that has the state until the others have installed a snapshot, or promote a learner that has it", raft.ErrCatchUp)
 	}
 	return false, nil

@@ -401,3 +401,25 @@ func TestOnlyVoterWithoutStateFollowsARecovery(t *testing.T) {
 	require.Equal(t, Leader, a.role)
 	require.Equal(t, a.id, f.install.From)
 }
+
+// The witness and the damaged voter are a majority of the new voters.
+func TestLeaderDoesNotRelyOnTheStateOfAVoterThatIsDown(t *testing.T) {
+	voters := peersOf("a", "b", "c", "w")
+	voters[3].Priority = raft.Witness
+	c := newClusterWith(t, func(o *Options) { o.Witness = o.ID == "w" }, raft.Configuration{Voters: voters})
+	a, f := c.elect("a"), c.member("c")
+	a.fill(100)
+	c.pass(3 * testHeartbeat)
+	f.save()
+	a.propose("after the snapshot")
+	c.pass(3 * testHeartbeat)
+	f.crash()
+	f.loseSnapshot()
+	c.member("b").crash()
+	c.pass(3 * testElection)
+	require.True(t, f.lacksState())
+	a.failsForLackOfState(edit(message.EditDemote, "a"))
+	c.member("b").start()
+	c.pass(2 * testElection)
+	a.must(edit(message.EditDemote, "a"))
+}

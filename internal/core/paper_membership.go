@@ -378,11 +378,10 @@ func (c *Core) awaitNewVoters(ch *change) (ready bool, err error) {
 		c.broadcast()
 		ch.askedIn = l.round
 	}
-	there, lately := 0, uint64(max(c.now-c.o.ElectionTimeout, 0))
+	there := 0
 	for _, v := range ch.target.Voters {
 		p := c.peer(v.ID)
-		if v.ID == c.o.ID ||
-			(p != nil && p.AnsweredRound >= max(ch.askedIn, lately) && !c.voteStatus(v.ID).suspended()) {
+		if v.ID == c.o.ID || (c.answersDuring(ch, p) && !c.voteStatus(v.ID).suspended()) {
 			there++
 		}
 	}
@@ -397,6 +396,11 @@ func (c *Core) awaitNewVoters(ch *change) (ready bool, err error) {
 			raft.ErrCatchUp, there, len(ch.target.Voters))
 	}
 	return false, nil
+}
+
+// answersDuring reports whether a peer has answered since the change asked for it, and within the last election timeout.
+func (c *Core) answersDuring(ch *change, p *follower) bool {
+	return p != nil && p.AnsweredRound >= max(ch.askedIn, uint64(max(c.now-c.o.ElectionTimeout, 0)))
 }
 
 // appendConfiguration appends the next configuration, which is in force from then on (§6).
