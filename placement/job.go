@@ -34,7 +34,8 @@ type job struct {
 	bytes int64
 
 	// The remaining fields describe the progress of the current step, steps[0].
-	added bool // the step has asked the leader to add a learner
+	added   bool // the step has asked the leader to add a learner
+	removed bool // the step has removed a learner
 	// copying is true if the new replica was still catching up when it was last polled.
 	copying bool
 	// reached is how far the new replica had caught up when it was last polled.
@@ -47,7 +48,7 @@ type job struct {
 // attempt executes one step of the plan. If the step fails after adding a learner to the group, attempt removes that
 // learner again.
 func (j *job) attempt(ctx context.Context, s Step) error {
-	j.added, j.cutOff, j.reached = false, false, balance.CatchUp{}
+	j.added, j.removed, j.cutOff, j.reached = false, false, false, balance.CatchUp{}
 	err := j.pursue(ctx, s)
 	if err != nil && j.copying && j.repair != nil {
 		// Keep the new replica, which is slow but still catching up. Strip the error's type, because a targetError

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -337,5 +339,35 @@ func TestProcessThatRefusesIsSkipped(t *testing.T) {
 		err := f.Run(t.Context(), f.must(f.Replicate(t.Context(), 5)), nil)
 		require.ErrorContains(t, err, "0 of 2 steps are done (failed: 2, not begun: 0)")
 		require.ErrorContains(t, err, "no room for it")
+	})
+}
+
+// Two operators run the same plan, and its target dies. One gives up and removes the learner, which the other adds again at once.
+func TestFailedMoveRemovesItsLearnerOnlyOnce(t *testing.T) {
+	slow.Test(t)
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		plan := f.must(f.Move(t.Context(), "g0", "a", "d"))
+		d := f.Peers("d")[0]
+		d.Priority = 999_999_999
+		removals := 0
+		first := f.through(func(r *http.Request) (*http.Response, error) {
+			if strings.HasSuffix(r.URL.Path, "/placement/start") {
+				return nil, errors.New("d is dead")
+			}
+			response, err := f.RoundTrip(r)
+			if r.URL.Query().Get("remove") == "d" {
+				if removals++; removals < 10 {
+					_, err := f.Leader("g0").ChangePeers(t.Context(), node.AddLearner(d))
+					assert.NoError(t, err)
+				}
+			}
+			return response, err
+		})
+		require.ErrorContains(t, first.Run(t.Context(), plan, nil), "d is dead")
+		require.Equal(t, 1, removals)
+
+		f.run(plan, nil)
+		require.Equal(t, "bcd", f.holders("g0"))
+		f.requireWhole()
 	})
 }

@@ -36,14 +36,7 @@ func (j *job) advance(ctx context.Context, s Step) (done bool, err error) {
 	case balance.StepStart:
 		return j.start(ctx, g, s.To)
 	case balance.StepCancel:
-		if g.Incoming() == s.To {
-			j.phase("removing the learner")
-			return false, j.change(ctx, g, url.Values{"remove": {string(s.To)}})
-		}
-		if m, _ := g.Member(s.To); m.Marked() {
-			return false, j.change(ctx, g, url.Values{"priority": {string(s.To) + "=0"}})
-		}
-		return true, j.delete(ctx, g, s.To)
+		return j.cancel(ctx, g, s.To)
 	case balance.StepRemove:
 		return j.remove(ctx, g, s.From)
 	case balance.StepDelete:
@@ -95,6 +88,26 @@ func (j *job) add(ctx context.Context, g *balance.Group, to raft.PeerID, voters 
 	j.phase("changing the members")
 	return false, j.change(ctx, g,
 		url.Values{"promote": {string(to)}, "priority": {string(to) + "=0"}})
+}
+
+// cancel performs the next action of undoing an unfinished move: it removes the learner, and then deletes its data.
+//
+// It removes the learner only once. If the learner returns, another run has added it, and is responsible for it. Otherwise the two runs
+// could undo each other's changes for ever.
+func (j *job) cancel(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
+	if g.Incoming() == id {
+		if j.removed {
+			return true, nil
+		}
+		j.phase("removing the learner")
+		err := j.change(ctx, g, url.Values{"remove": {string(id)}})
+		j.removed = err == nil
+		return false, err
+	}
+	if m, _ := g.Member(id); m.Marked() {
+		return false, j.change(ctx, g, url.Values{"priority": {string(id) + "=0"}})
+	}
+	return true, j.delete(ctx, g, id)
 }
 
 // remove removes a voter that is down from its group. The voter's data is deleted only after the removal is committed.
