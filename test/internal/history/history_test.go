@@ -52,7 +52,7 @@ type system struct {
 	events   []string
 	history  func(t *testing.T, seed uint64, only []string) history.Result
 	long     uint64 // how many histories TestLongHistories plays
-	complete int    // so many are enough for every operation to take place
+	complete int    // from so many on, every operation must take place
 }
 
 var systems = []system{
@@ -120,23 +120,40 @@ func TestLongHistories(t *testing.T) {
 	}
 }
 
+// playAll plays count histories. If they should cover every operation, but miss one by chance, it goes on with the next seeds.
+// The rarest operation takes place in about one history of twenty.
 func (s system) playAll(t *testing.T, from, count uint64) {
-	t.Run(s.name, func(t *testing.T) {
-		var mu sync.Mutex
-		totals := map[string]int{}
-		t.Cleanup(func() { s.report(t, totals) })
-		for seed := from; seed < from+count; seed++ {
-			bubble.Run(t, fmt.Sprint(seed), func(t *testing.T) {
-				counts := s.play(t, seed)
-				mu.Lock()
-				defer mu.Unlock()
-				totals["histories"]++
-				for name, n := range counts {
-					totals[name] += n
-				}
-			})
+	const patience = 300
+	totals := map[string]int{}
+	for ; ; from += count {
+		before := totals["histories"]
+		t.Run(s.name, func(t *testing.T) { s.playSeeds(t, from, count, totals) })
+		missing := slices.DeleteFunc(slices.Clone(s.events), func(name string) bool { return totals[name] > 0 })
+		switch played := totals["histories"]; {
+		case played < s.complete || *onlyFlag != "" || len(missing) == 0:
+			return
+		case played >= patience || played == before:
+			t.Errorf("on %s, these operations never took place in %d histories: %q", s.name, played, missing)
+			return
 		}
-	})
+	}
+}
+
+// playSeeds adds to totals what its histories have covered.
+func (s system) playSeeds(t *testing.T, from, count uint64, totals map[string]int) {
+	var mu sync.Mutex
+	t.Cleanup(func() { report(t, totals) })
+	for seed := from; seed < from+count; seed++ {
+		bubble.Run(t, fmt.Sprint(seed), func(t *testing.T) {
+			counts := s.play(t, seed)
+			mu.Lock()
+			defer mu.Unlock()
+			totals["histories"]++
+			for name, n := range counts {
+				totals[name] += n
+			}
+		})
+	}
 }
 
 func (s system) play(t *testing.T, seed uint64) map[string]int {
@@ -158,15 +175,10 @@ func (s system) play(t *testing.T, seed uint64) map[string]int {
 }
 
 // report says what the histories have covered.
-func (s system) report(t *testing.T, totals map[string]int) {
+func report(t *testing.T, totals map[string]int) {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(totals)) {
 		parts = append(parts, fmt.Sprintf("%s: %d", name, totals[name]))
 	}
 	t.Log(strings.Join(parts, "; "))
-	for _, name := range s.events {
-		if totals["histories"] >= s.complete && *onlyFlag == "" && totals[name] == 0 {
-			t.Errorf("the operation %q never took place", name)
-		}
-	}
 }
