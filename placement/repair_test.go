@@ -356,7 +356,8 @@ func TestFailedMoveRemovesItsLearnerOnlyOnce(t *testing.T) {
 			}
 			response, err := f.RoundTrip(r)
 			if r.URL.Query().Get("remove") == "d" {
-				if removals++; removals < 10 {
+				removals++
+				if removals < 10 {
 					_, err := f.Leader("g0").ChangePeers(t.Context(), node.AddLearner(d))
 					assert.NoError(t, err)
 				}
