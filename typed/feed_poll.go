@@ -130,7 +130,8 @@ func (a *actor) poll(ctx context.Context, feed int, p poll) (pollAnswer, error) 
 			var news bool
 			at, news = a.await(ctx, readers, waiting)
 			if !news {
-				return pollAnswer{Cursor: cursorOf(at)}, a.checkContact(ctx)
+				// The check may wait until the member has caught up, so read once more.
+				err, p.Wait = a.checkContact(ctx), false
 			}
 		}
 		if err != nil {

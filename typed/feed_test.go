@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -80,6 +81,33 @@ func TestFollowWaitsForAMemberThatIsBehindTheCursor(t *testing.T) {
 		g.Heal()
 		time.Sleep(2 * time.Second)
 		requireSeen(t, f, "b")
+	})
+}
+
+// The member returns while the reader's wait has ended, and it checks whether it is cut off.
+func TestFollowYieldsNoEmptyBatchBeforeEventsThatItsMemberHasJustGot(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a := newLeases()
+		g := rafttest.New(t, 3, a.NewMachine, quiet)
+		behind := map[raft.PeerID]raft.PeerID{"n1": "n2", "n2": "n3", "n3": "n1"}[g.Leader()]
+		next, stop := iter.Pull2(a.changes.Follow(t.Context(), g.Node(behind), "", ""))
+		defer stop()
+		_, err, _ := next()
+		require.NoError(t, err)
+		g.Partition([]raft.PeerID{behind})
+		a.put(g, "a")
+		time.Sleep(time.Second)
+		var healing sync.WaitGroup
+		defer healing.Wait()
+		healing.Go(func() {
+			time.Sleep(6 * time.Second)
+			g.Heal()
+		})
+
+		batch, err, _ := next()
+
+		require.NoError(t, err)
+		require.Len(t, batch.Events, 1)
 	})
 }
 
