@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -159,6 +160,8 @@ func TestStuckStateMachinesKeepToTheBudget(t *testing.T) {
 		for i := 0; i < len(members); i += 3 {
 			for range commands {
 				s.use(members[i:i+1], 1, size)
+				// A Host that fell behind would write and read many entries at once, and its buffers would be weighed too.
+				synctest.Wait()
 			}
 		}
 		require.Less(t, idleCost().heap-before.heap, groups*commands*size/2)
