@@ -3,7 +3,7 @@ module github.com/jraft-go/jraft/examples/tree
 go 1.26.0
 
 require (
-	github.com/jraft-go/jraft v0.0.0-20270104114302-f5315c896039
+	github.com/jraft-go/jraft v0.0.0-20270104120852-9262cd21d431
 	github.com/tidwall/btree v1.8.2
 )
 
