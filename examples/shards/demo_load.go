@@ -65,7 +65,10 @@ func (l *load) writeThrough(p process) {
 
 func (l *load) write(p process, key string) {
 	began := time.Now()
-	answer, err := send(l.ctx, http.MethodPut, "http://"+p.HTTP+"/kv/"+key, []byte(valueOf(key)), nil)
+	// A request to a process that is being killed may never be answered, and must not hold up its client.
+	ctx, cancel := context.WithTimeout(l.ctx, 15*time.Second)
+	defer cancel()
+	answer, err := send(ctx, http.MethodPut, "http://"+p.HTTP+"/kv/"+key, []byte(valueOf(key)), nil)
 	if err == nil && answer.code == http.StatusNoContent {
 		l.mu.Lock()
 		defer l.mu.Unlock()
