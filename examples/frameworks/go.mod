@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	connectrpc.com/connect v1.21.1
 	github.com/danielgtaylor/huma/v2 v2.40.0
-	github.com/jraft-go/jraft v0.0.0-20270104120852-9262cd21d431
+	github.com/jraft-go/jraft v0.0.0-20270104122458-7b4dfd58ea8c
 	google.golang.org/protobuf v1.36.12
 )
 
