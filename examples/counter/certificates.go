@@ -103,7 +103,7 @@ func issue(file string, signer *tls.Certificate, c *x509.Certificate) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
+	defer removeTemporary(f.Name())
 	err = errors.Join(
 		pem.Encode(f, &pem.Block{Type: "CERTIFICATE", Bytes: signed}),
 		pem.Encode(f, &pem.Block{Type: "PRIVATE KEY", Bytes: key}),
@@ -116,4 +116,14 @@ func issue(file string, signer *tls.Certificate, c *x509.Certificate) error {
 		return err
 	}
 	return nil
+}
+
+// removeTemporary removes a file that was linked into place. Windows refuses that while another member reads the link.
+func removeTemporary(file string) {
+	for range 100 {
+		if err := os.Remove(file); err == nil || errors.Is(err, fs.ErrNotExist) {
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
 }
