@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	connectrpc.com/connect v1.21.1
 	github.com/danielgtaylor/huma/v2 v2.40.0
-	github.com/jraft-go/jraft v0.0.0-20270104122458-7b4dfd58ea8c
+	github.com/jraft-go/jraft v0.0.0-20270104123910-bf6e11da205e
 	google.golang.org/protobuf v1.36.12
 )
 
