@@ -7,7 +7,7 @@ import (
 )
 
 // release is the number of the newest release in CHANGELOG.md.
-const release = 14
+const release = 15
 
 var (
 	// tagged matches the version of a release, but not a pseudo-version or pre-release.

@@ -47,6 +47,9 @@ var released = []string{
 	"docs/RUNBOOK.md#raftpanics", "docs/RUNBOOK.md#raftrestarts", "docs/RUNBOOK.md#raftslowmember",
 	"docs/SIZING.md", "docs/internals/RUNTIME.md",
 	"docs/ADMIN_API.md", "docs/INSPECT.md", "docs/LIMITS.md", "docs/RETENTION.md", "docs/RUNBOOK.md#the-stores-have-changed",
+	"docs/CLUSTER_ROUTING.md", "docs/CLUSTER_RUNBOOK.md", "docs/RETENTION.md#how-long-deleted-data-stays", "docs/SERVICE.md",
+	"docs/TYPED.md#a-command-that-never-returns", "docs/WITNESSES.md", "docs/library/MEMBERSHIP.md",
+	"docs/library/SERVER_AND_CLIENT.md",
 }
 
 // pages returns the Markdown files.
