@@ -161,8 +161,25 @@ func (p *planner) trustAddresses() {
 	}
 }
 
-// nextToRemove returns the member that should leave the group next, if any. A member that is down goes first.
-func (p *planner) nextToRemove(g *group, goal Goal) (next raft.PeerID) {
+// nextToRemove returns the member that should leave the group next, if any. It is the most urgent one that can be replaced
+// now. If none can, it is the most urgent one, so that the plan names the obstacle to replacing that member.
+func (p *planner) nextToRemove(g *group, goal Goal) raft.PeerID {
+	leavers := goal.leavers(g)
+	if len(leavers) == 0 {
+		return ""
+	}
+	for _, id := range leavers {
+		if len(leavers) == 1 || p.canReplace(g, id, goal.Unusable[Voter{g.ID, id}]) {
+			return id
+		}
+	}
+	return leavers[0]
+}
+
+// leavers returns the members that should leave the group, the most urgent first: voters that are down, other unusable voters,
+// learners that are down, and members on processes that take no replicas.
+func (goal Goal) leavers(g *group) []raft.PeerID {
+	var downVoters, brokenVoters, downLearners, working []raft.PeerID
 	for _, m := range g.Members {
 		_, closed := goal.States[m.ID]
 		closed = closed || (slices.Contains(goal.Crashing, m.ID) && !goal.mayCauseCrashes(g))
@@ -170,30 +187,49 @@ func (p *planner) nextToRemove(g *group, goal Goal) (next raft.PeerID) {
 		case m.Incoming():
 		case goal.Unusable[Voter{g.ID, m.ID}],
 			g.Down(m.ID) && (closed || slices.Contains(goal.Dead, m.ID)):
-			return m.ID
+			if m.Learner {
+				downLearners = append(downLearners, m.ID)
+			} else if g.Down(m.ID) {
+				downVoters = append(downVoters, m.ID)
+			} else {
+				brokenVoters = append(brokenVoters, m.ID)
+			}
 		case closed:
-			next = cmp.Or(next, m.ID)
+			working = append(working, m.ID)
 		}
 	}
-	return next
+	return slices.Concat(downVoters, brokenVoters, downLearners, working)
 }
+
+// canReplace reports whether the group is healthy enough to replace the member, and some process can take the replica.
+func (p *planner) canReplace(g *group, from raft.PeerID, overdue bool) bool {
+	trial := *g // changeable records its objection in the group
+	if len(p.changeable([]*group{&trial}, from)) == 0 {
+		return false
+	}
+	return len(p.targets(g, from)) > 0 || (overdue && p.mayRebuild(g, from) && p.disks[from].Check(g.need()) == nil)
+}
+
+// mayRebuild reports whether a voter's replica has failed on a process that may get a new one.
+func (p *planner) mayRebuild(g *group, id raft.PeerID) bool {
+	return g.isRemovable(id) && g.views[id] != nil && g.views[id].Broken(id) &&
+		p.Cluster[id].Managed && !p.Cluster[id].drainedOrRetired()
+}
+
+// isRemovable reports whether the member is a voter that may be removed ahead of its replacement.
+func (g *Group) isRemovable(id raft.PeerID) bool { return !g.isLearner(id) && g.CheckRemove(id) == nil }
 
 // replace plans to replace g's replica on the given process. It normally adds the new replica first. It removes first
 // if the old replica's address keeps the new one out, or if a failed replica must be rebuilt in place.
 func (p *planner) replace(g *group, from raft.PeerID, overdue bool) {
-	removable := func(id raft.PeerID) bool {
-		m, _ := g.Member(id)
-		return !m.Learner && g.CheckRemove(id) == nil
-	}
 	to, ok := p.choose(g, from)
-	switch own, before := p.Cluster[from], p.Predecessor(&g.Group, to); {
-	case before != "" && removable(from) && removable(before):
+	switch before := p.Predecessor(&g.Group, to); {
+	case before != "" && g.isRemovable(from) && g.isRemovable(before):
 		from = before
 	case ok:
 		p.move(g, from, to)
 		return
-	case removable(from) && overdue && g.views[from] != nil && g.views[from].Broken(from) &&
-		own.Managed && !own.drainedOrRetired():
+	case overdue && p.mayRebuild(g, from):
 		if err := p.disks[from].Check(g.need()); err != nil {
 			g.skipped = fmt.Errorf("the replica on %s can't be rebuilt there (%w), and %w", from, err, g.skipped)
 			return

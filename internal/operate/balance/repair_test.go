@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -226,4 +227,47 @@ func TestRepairAcceptsALaggingTargetOnlyIfAVoterIsMissing(t *testing.T) {
 		}
 		require.Equal(t, c.accepted, g.CheckRepairTarget(c.from, "new") == nil, "%+v", c)
 	}
+}
+
+func TestRepairReplacesADeadVoterBesideAnUnusableOne(t *testing.T) {
+	for _, kind := range []string{health.Stalled, health.DiskFull} {
+		for dead, other := range map[raft.PeerID]raft.PeerID{"n0": "n1", "n1": "n0"} {
+			w := newWorld(rand.New(rand.NewPCG(1, 0)), 4, 3, 1)
+			w.groups["g0"].Problems = []Problem{{Kind: health.Silent, Member: dead}, {Kind: kind, Member: other}}
+			c, goal := w.cluster(), w.goal(3)
+			delete(c, dead)
+			goal.Dead, goal.Unusable = []raft.PeerID{dead}, map[Voter]bool{{"g0", dead}: true, {"g0", other}: true}
+			require.Equal(t, []Step{{Kind: StepMove, Group: "g0", From: dead, To: "n3", AnyTo: true}}, c.Repair(goal).Steps)
+
+			delete(c, "n3")
+			require.Contains(t, c.Repair(goal).Skipped[0].Reason, "Add a process", "the plan names the true obstacle")
+		}
+	}
+}
+
+func TestRepairTriesTheNextMemberThatShouldLeave(t *testing.T) {
+	t.Run("no process can replace the first of two dead voters", func(t *testing.T) {
+		w := newWorld(rand.New(rand.NewPCG(1, 0)), 5, 3, 1)
+		for _, id := range []raft.PeerID{"n3", "n4"} {
+			w.groups["g0"].Members, w.data[replica{"g0", id}] = append(w.groups["g0"].Members, Member{ID: id}), true
+		}
+		slices.SortFunc(w.groups["g0"].Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+		w.groups["g0"].Problems = []Problem{{Kind: health.Silent, Member: "n0"}, {Kind: health.Silent, Member: "n1"}}
+		c, goal := w.cluster(), w.goal(5)
+		delete(c, "n0")
+		c["n1"].Groups[0].Problems = []Problem{{Kind: health.Failed, Member: "n1"}}
+		goal.Unusable = map[Voter]bool{{"g0", "n0"}: true, {"g0", "n1"}: true}
+		require.Equal(t, []Step{
+			{Kind: StepRemove, Group: "g0", From: "n1"}, {Kind: StepAdd, Group: "g0", To: "n1", Voters: 5, AnyTo: true},
+		}, c.Repair(goal).Steps)
+	})
+	t.Run("only the second of two full voters is drained", func(t *testing.T) {
+		w := newWorld(rand.New(rand.NewPCG(1, 0)), 4, 3, 1)
+		w.groups["g0"].Problems = []Problem{
+			{Kind: health.DiskFull, Member: "n0"}, {Kind: health.DiskFull, Member: "n1"}, {Kind: health.Blocked},
+		}
+		goal := w.goal(3)
+		goal.Unusable, goal.States["n1"] = map[Voter]bool{{"g0", "n0"}: true, {"g0", "n1"}: true}, notice.Drained
+		require.Equal(t, []Step{{Kind: StepMove, Group: "g0", From: "n1", To: "n3", AnyTo: true}}, w.cluster().Repair(goal).Steps)
+	})
 }
