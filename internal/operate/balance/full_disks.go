@@ -41,13 +41,16 @@ func (p *planner) checkHealth(g *group, leaving raft.PeerID) error {
 	return g.CheckMoveHealth(leaving)
 }
 
-// drainsFullGroup reports whether an operator has drained a cluster's process, and either that process is full or g rejects
-// commands. In any other group with a full disk, the cluster replaces the full replica first.
+// drainsFullGroup reports whether an operator's drain of a cluster's process needs this member to leave g. The drain counts if
+// that process is full, or g rejects commands. In any other group with a full disk, the cluster replaces the full replica first.
 func (p *planner) drainsFullGroup(g *group, leaving raft.PeerID) bool {
-	if source := p.Cluster[leaving]; !p.inCluster || source == nil || !source.drainedOrRetired() {
-		return false
-	}
-	return slices.ContainsFunc(g.Problems, func(f Problem) bool {
-		return blocksGroup(f) || (isDiskFull(f) && f.Member == leaving)
+	return slices.ContainsFunc(g.Members, func(m Member) bool {
+		// A voter that is down must leave before any other member can.
+		if _, drained := p.states[m.ID]; !drained || m.Incoming() || (m.ID != leaving && !g.Down(leaving)) {
+			return false
+		}
+		return slices.ContainsFunc(g.Problems, func(f Problem) bool {
+			return blocksGroup(f) || (isDiskFull(f) && f.Member == m.ID)
+		})
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/operate/room"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -205,6 +206,8 @@ type planner struct {
 	slow map[raft.PeerID]bool
 	// full is [Goal.Full].
 	full []raft.PeerID
+	// states is [Goal.States]. Unlike Process.State, it also covers the processes that don't answer.
+	states map[raft.PeerID]notice.State
 }
 
 func (c Cluster) newPlanner() *planner {

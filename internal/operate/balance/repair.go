@@ -67,7 +67,7 @@ func (goal Goal) mayCauseCrashes(g *group) bool {
 func (c Cluster) Repair(goal Goal) Plan {
 	p := c.newPlanner()
 	p.followGoal(goal)
-	p.full = goal.Full
+	p.full, p.states = goal.Full, goal.States
 	p.inCluster, p.noLeaders = true, slices.Concat(goal.NoLeaders, filter(p.ids, p.Leaves))
 	p.groups = filter(p.groups, func(g *group) bool { return goal.Voters[g.ID] > 0 })
 	for _, id := range goal.Slow {
