@@ -23,6 +23,7 @@ type Install struct {
 	busy      bool
 	notBefore time.Duration // Next returns InstallWait until then
 	now       time.Duration // the time of the last call of Next
+	openedAt  time.Duration // when the current attempt began
 
 	requests uint64 // the sequence number of the last request
 	// inFlight holds the sequence numbers of the chunk requests that await a reply. Replies with any other number are
@@ -71,9 +72,10 @@ const (
 	maxInstallRequests = 4
 	firstInstallPause  = 20 * time.Millisecond
 	lastInstallPause   = time.Second
-	// fullDiskPause is the backoff after the disk has filled up. It is long because the partial snapshot had to be
-	// deleted, and every retry transfers it again.
-	fullDiskPause = 30 * time.Second
+	// When the disk fills up, the partial snapshot is deleted, and every retry transfers it again. So the backoff is
+	// fullDiskFactor times as long as the failed attempt, from lastInstallPause up to maxFullDiskPause.
+	fullDiskFactor   = 30
+	maxFullDiskPause = 30 * time.Second
 )
 
 // NewInstall starts downloading the snapshot that meta describes. It inherits the "snapshot not found" backoff from the
@@ -95,7 +97,7 @@ func (i *Install) Next(now time.Duration) (step InstallStep, r InstallRequest) {
 		i.over = true
 		return InstallGone, r
 	case i.installation == nil:
-		i.busy = true
+		i.busy, i.openedAt = true, now
 		return InstallOpen, r
 	case i.installation.Done():
 		i.busy = true
@@ -177,7 +179,7 @@ func (i *Install) fail(now time.Duration, err error) {
 		i.gone, i.gonePause = true, longerPause(i.gonePause)
 		i.notBefore = now + i.gonePause
 	case errors.Is(err, raft.ErrDiskFull):
-		i.notBefore = now + fullDiskPause
+		i.notBefore = now + min(max(fullDiskFactor*(now-i.openedAt), lastInstallPause), maxFullDiskPause)
 	default:
 		i.openPause = longerPause(i.openPause)
 		i.notBefore = now + i.openPause

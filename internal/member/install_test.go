@@ -138,3 +138,18 @@ func TestInstallPausesLongerEachTimeASnapshotIsGone(t *testing.T) {
 	i.Published(0, nil)
 	require.Zero(t, NewInstall(raft.SnapshotMeta{}, i).gonePause, "a success resets it")
 }
+
+func TestInstallPausesInProportionToAnAttemptThatFilledTheDisk(t *testing.T) {
+	const begin = time.Hour
+	for took, want := range map[time.Duration]time.Duration{
+		0: time.Second, 100 * time.Millisecond: 3 * time.Second, time.Minute: 30 * time.Second,
+	} {
+		i := NewInstall(raft.SnapshotMeta{}, nil)
+		requireStep(t, i, begin, InstallOpen)
+		i.Opened(begin, newChunks(0), nil)
+		requireStep(t, i, begin+took, InstallPublish)
+		i.Published(begin+took, raft.ErrDiskFull)
+		at, _ := i.Deadline()
+		require.Equal(t, begin+took+want, at)
+	}
+}
