@@ -78,9 +78,12 @@ type Applier struct {
 	// Compare, if set, is called at each log index where the members compare hashes of their state. The function pin
 	// captures the state for hashing. It is nil if this member can't provide a hash.
 	Compare func(at raft.Index, pin PinDigest)
-	// NoRoom, if set, lets the state machine of a [Runner] wait for room on its disk. It is called with the state machine's
+	// NoRoom, if set, lets a [Runner] wait for room for the state machine's data, or for a backup. It is called with the
 	// error several times a second, and with nil when the wait has ended.
 	NoRoom func(cause error)
+	// SharesDisk is set if other groups use the same disk. A backup whose temporary copy does not fit is then a fatal
+	// error, because waiting with that copy would keep the disk full for all groups.
+	SharesDisk bool
 	// Reread opens a stored snapshot once more, and passes it to read. It must be set if NoRoom is.
 	Reread func(last raft.LogID, read func(Snapshot) error) error
 	// DiskErrorAsResult, if set, is called for the first command whose result is an error of the local disk.

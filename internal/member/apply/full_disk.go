@@ -2,6 +2,7 @@ package apply
 
 import (
 	"errors"
+	"io"
 	"syscall"
 	"time"
 
@@ -9,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file repeats an ApplyBatch or a Restore that has returned raft.ErrDiskFull, until the disk has room. All members
-// store the same state, so if that error were fatal, they would all stop at about the same time.
+// This file repeats an ApplyBatch, a Restore or the write of a staged backup that has returned raft.ErrDiskFull, until the
+// disk has room. All members store the same data, so if that error were fatal, they would all stop at about the same time.
 
 const (
 	roomPause = 250 * time.Millisecond
@@ -18,7 +19,7 @@ const (
 	maxRestorePauses = 128
 )
 
-// lacksRoom reports whether the call of the state machine that has returned err must be repeated.
+// lacksRoom reports whether the call that has returned err must be repeated.
 func (a *Applier) lacksRoom(err error) bool {
 	return err != nil && a.runner != nil && a.NoRoom != nil && errors.Is(err, raft.ErrDiskFull)
 }
@@ -80,17 +81,77 @@ func (a *Applier) restoreStored(s Snapshot) error {
 
 // restoreStaged passes the staged backup, which must be verified, to the state machine.
 func (a *Applier) restoreStaged(meta raft.SnapshotMeta) error {
-	backup := a.staging.backup
-	restore := func() error { return a.readBackup(backup, meta, loadBackup, a.machine.Restore) }
-	if _, rewinds := backup.(interruptible); !rewinds {
-		return restore()
-	}
+	restore := func() error { return a.readBackup(a.staging.backup, meta, loadBackup, a.machine.Restore) }
 	return a.repeatRestore(restore(), func() error {
-		if err := backup.Verify(); err != nil {
+		if err := a.rewindStaged(); err != nil {
 			return err
 		}
 		return restore()
 	})
+}
+
+// rewindStaged lets the staged backup be read from its beginning again. A custom store does not promise that a backup can
+// be read twice, so its copy is replaced by a new one.
+func (a *Applier) rewindStaged() error {
+	s := &a.staging
+	if _, rewinds := s.backup.(interruptible); rewinds {
+		return s.backup.Verify()
+	}
+	fresh, err := a.Stage()
+	if err != nil {
+		return err
+	}
+	if _, err = io.Copy(fresh, io.NewSectionReader(s.backup, 0, int64(s.bytes))); err == nil {
+		err = fresh.Verify()
+	}
+	if err != nil {
+		_ = fresh.Close()
+		return err
+	}
+	_ = s.backup.Close()
+	s.backup = fresh
+	return nil
+}
+
+// errWaitEnded means that the runner has stopped, or the state machine has failed, during a wait for room.
+var errWaitEnded = errors.New("the wait for room has ended")
+
+// beginStaging creates the temporary copy of a backup.
+func (a *Applier) beginStaging() error {
+	return a.repeatStaging(func() error {
+		backup, err := a.Stage()
+		if err == nil {
+			a.staging.backup = backup
+		}
+		return err
+	})
+}
+
+// writeStaged appends a chunk to the temporary copy of a backup. If a store has miscounted the bytes of a failed write,
+// [Applier.replace] finds the copy damaged, and the member fails.
+func (a *Applier) writeStaged(chunk []byte) error {
+	return a.repeatStaging(func() error {
+		n, err := a.staging.backup.Write(chunk)
+		chunk = chunk[min(max(n, 0), len(chunk)):]
+		return err
+	})
+}
+
+// repeatStaging calls step for as long as the temporary copy of a backup finds no room.
+//
+// Unlike postponeBatch, it serves no snapshot request meanwhile. The [RestoringError] would show a restore without
+// progress, and this member would abort a restore that a majority can finish.
+func (a *Applier) repeatStaging(step func() error) error {
+	err := step()
+	for a.lacksRoom(err) && !a.SharesDisk {
+		a.awaitRoom(err)
+		if a.fault != nil || a.halted() {
+			return errWaitEnded
+		}
+		err = step()
+	}
+	a.endWaitForRoom()
+	return err
 }
 
 // checkRefusal reports the first result that is an error of the local disk.

@@ -71,7 +71,8 @@ type staging struct {
 }
 
 // stage stores the backup chunk in e, and restores the backup after its last chunk. result is nil, an error that is the
-// same on every member, or that of [staging.preloadResult]. ok is false after a fatal error.
+// same on every member, or that of [staging.preloadResult]. ok is false after a fatal error, or if the member
+// has stopped while it waited for room.
 //
 // Duplicate chunks are ignored, so that the sender can retry. A chunk after a gap is rejected, so that the sender
 // resends the missing ones.
@@ -94,7 +95,7 @@ func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 		a.discard()
 		if a.Stage == nil {
 			err = errors.New("no store for backups")
-		} else if s.backup, err = a.Stage(); err == nil {
+		} else if err = a.beginStaging(); err == nil {
 			s.RestoringError, s.sum = RestoringError{ID: c.ID, First: e.Index}, raft.NewChecksum()
 			s.term = e.Term
 		}
@@ -109,7 +110,10 @@ func (a *Applier) stage(e *raft.Entry) (result any, ok bool) {
 		s.dropPreload()
 	}
 	if err == nil && s.preload == nil {
-		_, err = s.backup.Write(c.Data)
+		err = a.writeStaged(c.Data)
+	}
+	if err == errWaitEnded {
+		return nil, false
 	}
 	if err != nil {
 		a.fault = fmt.Errorf("apply: stage entry %d of a backup: %w", e.Index, err)
@@ -186,7 +190,8 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 // disk damage from a backup that is corrupt on every member.
 func (s *staging) intact() bool {
 	sum := raft.NewChecksum()
-	n, err := io.Copy(sum, io.NewSectionReader(s.backup, 0, int64(s.bytes)))
+	// Ask for one byte more, because a write that was repeated for lack of room may have left the copy too long.
+	n, err := io.Copy(sum, io.NewSectionReader(s.backup, 0, int64(s.bytes)+1))
 	return err == nil && uint64(n) == s.bytes && sum.Sum32() == s.sum.Sum32()
 }
 
