@@ -103,6 +103,16 @@ func (m *method) doOrFallBack(ctx context.Context, to Target, arg any, o DoOptio
 	return err
 }
 
+// CanFallBack implements bridge.Machine. An empty command is the no-op with which doOrFallBack tests the group's version.
+func (m describer) CanFallBack(cmd []byte) bool {
+	c, err := wire.DecodeEnvelope(cmd)
+	if err != nil {
+		return len(cmd) == 0
+	}
+	command := m.app.commands[string(c.Name)]
+	return command != nil && command.fallback != nil
+}
+
 // isTooEarly reports whether a command was rejected because some member runs too old a program.
 func isTooEarly(err error) bool {
 	return errors.Is(err, raft.ErrVersion) && !errors.Is(err, ErrRefused) && raft.OutcomeOf(err) == raft.NotAppended

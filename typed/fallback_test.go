@@ -3,6 +3,7 @@ package typed_test
 import (
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -32,13 +33,62 @@ func (s *tickets) Sell2(_ raft.Entry, r ticketRequest) (string, error) {
 	return "new " + strconv.Itoa(s.Sold), nil
 }
 
-func TestFallbackServesCallsDuringAnUpgrade(t *testing.T) {
-	old, next := typed.New[tickets](), typed.New[tickets]()
+// newTicketReleases returns a program without a version, its successor, and the successor's command with a Fallback.
+func newTicketReleases() (old, next *typed.App[tickets], sell *typed.CommandOf[ticketRequest, string]) {
+	old, next = typed.New[tickets](), typed.New[tickets]()
 	typed.Command(old, "sell", (*tickets).Sell)
-	sell := typed.Command(next, "sell2", (*tickets).Sell2, typed.Since(2),
+	sell = typed.Command(next, "sell2", (*tickets).Sell2, typed.Since(2),
 		typed.Fallback(typed.Command(next, "sell", (*tickets).Sell),
 			func(r ticketRequest) (int, bool) { return r.Count, !r.Urgent },
 			func(sold int) string { return "old " + strconv.Itoa(sold) }))
+	return old, next, sell
+}
+
+func TestFallbackDoesNotWaitInTheFirstUpgrade(t *testing.T) {
+	old, next, sell := newTicketReleases()
+	bubble.Test(t, func(t *testing.T) {
+		g := newReleases(t, old.NewMachine)
+		g.requireAllRun()
+		for i, id := range []raft.PeerID{"n3", "n1"} {
+			g.lead("n2")
+			g.deploy(next.NewMachine, id)
+			begun := time.Now()
+
+			got := must(sell.Do(t.Context(), g.Node(id), ticketRequest{Count: 1}))
+
+			require.Equal(t, "old "+strconv.Itoa(i+1), got)
+			require.Less(t, time.Since(begun), time.Second)
+		}
+	})
+}
+
+func TestCommandsWaitForAFirstVersionThatIsAboutToCome(t *testing.T) {
+	old, next, sell := newTicketReleases()
+	sellOnly := typed.Command(next, "sell3", (*tickets).Sell2, typed.Since(2))
+	bubble.Run(t, "a new group does not fall back", func(t *testing.T) {
+		g := newReleases(t, next.NewMachine)
+		must(g.Node("n1").Apply(t.Context(), nil))
+		require.Equal(t, "new 1", must(sell.Do(t.Context(), g.Node("n1"), ticketRequest{Count: 1})))
+	})
+	bubble.Run(t, "a command without a Fallback waits for the last member", func(t *testing.T) {
+		g := newReleases(t, old.NewMachine)
+		g.lead("n1")
+		g.deploy(next.NewMachine, "n2", "n3")
+		g.requireAllRun()
+		g.lead("n2")
+		upgraded, done := g.Node("n2"), make(chan error)
+		go func() {
+			_, err := sellOnly.Do(t.Context(), upgraded, ticketRequest{Count: 1})
+			done <- err
+		}()
+		time.Sleep(time.Second / 2)
+		g.deploy(next.NewMachine, "n1")
+		require.NoError(t, <-done)
+	})
+}
+
+func TestFallbackServesCallsDuringAnUpgrade(t *testing.T) {
+	old, next, sell := newTicketReleases()
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		g := newReleases(t, old.NewMachine)

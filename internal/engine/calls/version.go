@@ -9,11 +9,11 @@ import (
 // catchUpOnVersion handles a command that was rejected because it needs a newer application version than the group has.
 // This member may just not have seen the upgrade yet, so it catches up with the leader. It reports whether to retry the
 // command.
-func (p *Proposer) catchUpOnVersion(ctx context.Context, needs uint32) bool {
+func (p *Proposer) catchUpOnVersion(ctx context.Context, cmd []byte, needs uint32) bool {
 	if _, err := p.reader.Read(ctx, ReadOptions{}); err != nil {
 		return false
 	}
-	p.awaitFirstVersion(ctx, needs)
+	p.awaitFirstVersion(ctx, needs, p.opts.Typed != nil && p.opts.Typed.CanFallBack(cmd))
 	return true
 }
 
@@ -25,7 +25,7 @@ func (p *Proposer) AwaitVersionOfNewGroup(ctx context.Context) error {
 	}
 	_, err := p.reader.Read(ctx, ReadOptions{})
 	if err == nil {
-		p.awaitFirstVersion(ctx, p.opts.Version)
+		p.awaitFirstVersion(ctx, p.opts.Version, false)
 	} else if ctx.Err() != nil {
 		return errors.Unwrap(err)
 	}
@@ -34,14 +34,21 @@ func (p *Proposer) AwaitVersionOfNewGroup(ctx context.Context) error {
 
 // awaitFirstVersion waits for a new group to agree on its first application version. The group never agrees if a member
 // has no version configured. To avoid delaying every command in that case, all calls share one deadline.
-func (p *Proposer) awaitFirstVersion(ctx context.Context, needs uint32) {
+//
+// A group in its first upgrade has no version either, but its members report different schemas. A command that can fall back
+// to an older command does not wait in such a group. Other commands do, because all members may just have been restarted.
+func (p *Proposer) awaitFirstVersion(ctx context.Context, needs uint32, canFallBack bool) {
 	p.firstVersionBy.CompareAndSwap(0, int64(p.env.Now()+2*p.env.ElectionTimeout()))
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(p.firstVersionBy.Load())-p.env.Now())
 	defer cancel()
 	for needs <= p.opts.Version && ctx.Err() == nil {
-		if conf := p.latest.Load().Configuration; conf.Version != 0 {
+		conf := p.latest.Load().Configuration
+		if conf.Version != 0 {
 			// Ignore the error. The caller retries the command, which then reports any problem.
 			_ = p.reader.WaitApplied(ctx, conf.Index)
+			return
+		}
+		if canFallBack && len(conf.Schemas) > 1 {
 			return
 		}
 		select {
