@@ -50,7 +50,9 @@ var advice = []struct {
 	{raft.ErrTooLarge, http.StatusBadRequest, "make the request smaller, or raise the limit on all members"},
 	{raft.ErrWrongCluster, http.StatusBadRequest, "use a backup of this cluster and group"},
 	{raft.ErrCorrupt, http.StatusBadRequest, "use another backup"},
-	{raft.ErrFormat, http.StatusBadRequest, "upgrade all members, or use an older backup"},
+	{raft.ErrFormat, http.StatusBadRequest,
+		"run a release that can read this backup on all members, or use a backup of the present release: a newer backup " +
+			"if your program has dropped a field since, and an older backup if it was rolled back"},
 	{raft.ErrVersion, http.StatusBadRequest, "upgrade the members that lag, then repeat the request"},
 	{errors.ErrUnsupported, http.StatusNotImplemented, "run a program that supports it"},
 	{raft.ErrNotAllowed, http.StatusForbidden, "send the request to a voter"},
