@@ -64,6 +64,10 @@ func describeLastBackup(members []*Status) []string {
 
 // reachesBackTo reports whether the member can recover every moment after a backup of the given time.
 func (s *Status) reachesBackTo(backup time.Time) bool {
+	// An empty member has at most the entry with the initial peers. It lacks none of its own entries, but all of the group's.
+	if s.Log.First == 1 && s.Log.Last <= 1 {
+		return false
+	}
 	if !s.ArchiveSince.IsZero() {
 		return s.ArchiveSince.Unix() <= backup.Unix()
 	}

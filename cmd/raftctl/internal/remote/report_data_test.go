@@ -2,6 +2,7 @@ package remote
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -73,4 +74,16 @@ func TestMembersWarnsIfNoArchiveReachesTheLastBackup(t *testing.T) {
 	short.LastBackup, short.ArchiveSince, other.ArchiveSince = backup, backup.Add(time.Hour), backup.Add(time.Millisecond)
 	require.Len(t, describeLastBackup([]*Status{short, other}), 1)
 	require.Contains(t, describeLastBackup([]*Status{short})[1], "warning: no member")
+}
+
+func TestEmptyMemberDoesNotReachBack(t *testing.T) {
+	backup := time.Unix(1e9, 0)
+	var members []*Status
+	for id, last := range []raft.Index{0, 1, 7} {
+		s := &Status{}
+		s.ID, s.Log.First, s.Log.Last = raft.PeerID(fmt.Sprint("n", id)), 1, last
+		s.LastBackup, s.ArchiveSince = backup, time.Unix(1, 0)
+		members = append(members, s)
+	}
+	require.Regexp(t, "reach back to it: n2$", describeLastBackup(members)[0])
 }
