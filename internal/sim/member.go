@@ -346,6 +346,7 @@ func (m *member) send(msg *raft.Message) {
 	what, nums := record.Describe(msg, m.c.member(msg.To).Index)
 	if to == nil {
 		m.note("lose "+what, nums...)
+		m.c.trace.HashMessage(transport.Encode(nil, msg))
 		return
 	}
 	m.note("send "+what, nums...)

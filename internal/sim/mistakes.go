@@ -21,8 +21,9 @@ func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 		Note: func(machine int, what string, nums ...uint64) {
 			c.trace.Note(c.now, machine, what, nums...)
 		},
-		Fail:   func(invariant, what string) { c.check(false, invariant, "%s", what) },
-		Excuse: c.history.Excuse, RememberCommit: c.RememberCommit,
+		HashMessage: c.trace.HashMessage,
+		Fail:        func(invariant, what string) { c.check(false, invariant, "%s", what) },
+		Excuse:      c.history.Excuse, RememberCommit: c.RememberCommit,
 	})
 	c.now += before
 }

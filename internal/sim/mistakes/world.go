@@ -26,8 +26,10 @@ type Env struct {
 	After    func(time.Duration, func())
 	RunUntil func(time.Duration)
 	Note     func(machine int, what string, nums ...uint64)
-	Fail     func(invariant, what string) // does not return
-	Excuse   func(checkers.Excuse, bool) bool
+	// HashMessage adds an encoded message to the hash of the trace.
+	HashMessage func(data []byte)
+	Fail        func(invariant, what string) // does not return
+	Excuse      func(checkers.Excuse, bool) bool
 	// RememberCommit makes the members store their commit indexes, and start with them.
 	RememberCommit bool
 }
@@ -216,6 +218,7 @@ func (w *world) send(from *machine, msg *raft.Message) {
 	w.checkOffered(from, msg)
 	addr, _ := from.member.Destination(msg)
 	data := transport.Encode(nil, msg)
+	w.HashMessage(data)
 	w.travel(func() {
 		if to := w.reach(from, addr); to != nil {
 			decoded, err := transport.Decode(data)

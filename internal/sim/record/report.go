@@ -14,7 +14,7 @@ import (
 type Report struct {
 	Seed    uint64
 	Members int
-	// Hash covers all events. It is the same in every run of the seed.
+	// Hash covers all events, and every byte of the messages. It is the same in every run of the seed.
 	Hash      uint64
 	Events    int
 	Virtual   time.Duration

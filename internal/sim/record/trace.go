@@ -58,6 +58,12 @@ func (t *Trace) NoteIn(
 	}
 }
 
+// HashMessage adds an encoded message to the trace's hash. An event has only the main fields of its message, so the hash
+// would otherwise miss a change of the other fields.
+func (t *Trace) HashMessage(data []byte) {
+	t.Hash = checkers.Mix(t.Hash ^ uint64(len(data))<<32 ^ uint64(raft.Checksum(data)))
+}
+
 // String returns the event as one line.
 func (x *note) String() string {
 	var b strings.Builder
