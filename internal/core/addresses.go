@@ -94,7 +94,7 @@ func (c *Core) knownAddress(id raft.PeerID) (string, bool) {
 	if learned != "" {
 		return learned, true
 	}
-	for was := conf; was.Index > 0; was = c.tail.ConfigurationAt(was.Index - 1) {
+	for was := conf; was.Index > 0; was = c.log.ConfigurationAt(was.Index - 1) {
 		if p, ok := was.Peer(id); ok {
 			return p.Addr, true
 		}
@@ -120,7 +120,7 @@ func (c *Core) adoptAddr(m *raft.Message, addr string) {
 
 // noteCandidateAddr stores the address in a vote request.
 func (c *Core) noteCandidateAddr(m *raft.Message, b *message.RequestVote) {
-	if b.Last.Less(c.tail.Last()) {
+	if b.Last.Less(c.log.Last()) {
 		c.rememberAddr(m.From, b.Addr)
 	} else {
 		c.adoptAddr(m, b.Addr)
@@ -154,7 +154,7 @@ func (c *Core) onLocated(m *raft.Message, b *message.Located) {
 		}
 	}
 	if p := c.peer(m.From); p != nil && p.Incarnation != 0 &&
-		!sameDataDir(m.Envelope.Incarnation, p.Incarnation) {
+		!message.SameDataDir(m.Envelope.Incarnation, p.Incarnation) {
 		// The sender has the member's ID but a different data directory, so ignore it.
 		return
 	}
@@ -170,7 +170,7 @@ func (c *Core) fromWantedDataDir(m *raft.Message) bool {
 	conf, incarnation := c.configuration(), m.Envelope.Incarnation
 	reported := c.addresses.NewerIncarnation(m.From, conf.Index)
 	return c.role == Leader || conf.Counts(m.From, incarnation) ||
-		(reported != 0 && sameDataDir(incarnation, reported))
+		(reported != 0 && message.SameDataDir(incarnation, reported))
 }
 
 // SetHints replaces the alternative addresses to try for unreachable members. The list may include this member.
@@ -193,7 +193,7 @@ func (c *Core) dropStoredRelocations() {
 		conf := c.configuration()
 		listed, _ := conf.Peer(p.ID)
 		known, _ := c.knownAddress(p.ID)
-		return conf.Index <= c.box.Commit() && listed.Addr == p.Addr && known == p.Addr
+		return conf.Index <= c.log.Commit() && listed.Addr == p.Addr && known == p.Addr
 	})
 }
 

@@ -118,8 +118,8 @@ func missReturn(t *testing.T) *cluster {
 	b.addr = "b:1"
 	b.wipe()
 	c.pass(10 * testElection)
-	require.True(t, a.configuration().Counts("b", b.incarnation()))
-	require.False(t, lagging.configuration().Counts("b", b.incarnation()))
+	require.True(t, a.configuration().Counts("b", b.log.Incarnation()))
+	require.False(t, lagging.configuration().Counts("b", b.log.Incarnation()))
 	return c
 }
 
@@ -149,7 +149,7 @@ func TestLeaderIsNotMistakenForAnotherProcessAtItsConfiguredAddress(t *testing.T
 	// The leader gets no replies, and names a:1. A process with its name but another disk answers there.
 	c.lose = func(m *raft.Message) bool {
 		if only[*message.Located](m) {
-			m.Envelope.Incarnation = a.incarnation() + 1
+			m.Envelope.Incarnation = a.log.Incarnation() + 1
 		}
 		return false
 	}

@@ -105,7 +105,7 @@ func (c *Core) admitKind(from raft.PeerID, kind raft.EntryKind, data []byte) err
 	if c.o.Foreign && kind != 0 && kind != raft.EntryCommand {
 		return errForeign
 	}
-	if kind > raft.EntryRestore && c.portable() {
+	if kind > raft.EntryRestore && c.log.Portable() {
 		return errPortable
 	}
 	switch kind {
@@ -150,7 +150,7 @@ func (c *Core) addToBatch(r *entryBatch, data []byte, kind raft.EntryKind, bytes
 	}
 	r.data, r.bytes = append(r.data, data), r.bytes+bytes
 	c.pendingBytes += int64(bytes)
-	return raft.LogID{Term: c.term(), Index: c.tail.Last().Index + raft.Index(len(r.data))}
+	return raft.LogID{Term: c.term(), Index: c.log.Last().Index + raft.Index(len(r.data))}
 }
 
 // appendBatch appends the batch to the log, and empties it.
@@ -168,7 +168,7 @@ func (c *Core) appendBatch(r *entryBatch) {
 	invariant.Check(c.pendingBytes <= c.o.MaxPendingBytes, "pending commands are bounded",
 		uint64(c.pendingBytes))
 	c.appendEntriesAt(at, kind, r.data)
-	c.leading.pending = append(c.leading.pending, span{c.tail.Last().Index, r.bytes})
+	c.leading.pending = append(c.leading.pending, span{c.log.Last().Index, r.bytes})
 	r.data, r.bytes = r.data[:0], 0
 }
 
@@ -179,7 +179,7 @@ func (c *Core) settlePending() {
 	if l == nil {
 		return
 	}
-	settled := min(c.applied, c.tail.Durable())
+	settled := min(c.log.Applied(), c.log.Durable())
 	done := 0
 	for done < len(l.pending) && l.pending[done].last <= settled {
 		c.pendingBytes -= int64(l.pending[done].bytes)

@@ -49,9 +49,9 @@ func (c *Core) blockedBy() error {
 	switch {
 	case c.writeStalled(patience):
 		return errDiskStalled
-	case c.applyStalled(c.machinePatience()), c.trialStalled(c.machinePatience()):
+	case c.log.ApplyStalled(c.now, c.machinePatience()), c.trialStalled(c.machinePatience()):
 		return errApplyStalled
-	case c.box.Commit() == c.tail.Last().Index || c.now-l.waitingSince < patience:
+	case c.log.Commit() == c.log.Last().Index || c.now-l.waitingSince < patience:
 		return nil
 	}
 	for _, p := range l.peers {
@@ -73,7 +73,7 @@ func (c *Core) patience() time.Duration {
 
 // commitAwaits reports whether a peer is a voter that lacks the next entry to commit.
 func (c *Core) commitAwaits(p *follower) bool {
-	return p.Match <= c.box.Commit() && c.configuration().IsVoter(p.ID)
+	return p.Match <= c.log.Commit() && c.configuration().IsVoter(p.ID)
 }
 
 // advances reports whether replication to a peer makes progress. Some transports don't report partial delivery. With
@@ -99,7 +99,7 @@ func (c *Core) blocked() bool { return c.blockedBy() != nil }
 // rememberBlockage is called when this member stops being the leader. It records whether the member was blocked, that
 // is, unable to make progress.
 func (c *Core) rememberBlockage(blocked bool) {
-	c.blockage.lost, c.blockage.commit = blocked, c.box.Commit()
+	c.blockage.lost, c.blockage.commit = blocked, c.log.Commit()
 	c.leaderless.wasBlocked = blocked
 }
 
@@ -118,5 +118,5 @@ func (c *Core) adjustPatience() {
 // likelyBlocked reports whether this member was stuck when it last led, and nothing was committed since. If so, it
 // would probably get stuck again.
 func (c *Core) likelyBlocked() bool {
-	return c.blockage.lost && c.blockage.commit == c.box.Commit()
+	return c.blockage.lost && c.blockage.commit == c.log.Commit()
 }

@@ -91,7 +91,7 @@ func (c *Core) Saving(now time.Duration, saving, waits bool) {
 
 // trackCatchUp updates each peer's catchUp record from its replication progress.
 func (c *Core) trackCatchUp() {
-	commit := c.box.Commit()
+	commit := c.log.Commit()
 	for _, p := range c.peers() {
 		k := &p.catchUp
 		if p.Match > k.match || p.InstalledBytes > k.installed {
@@ -135,7 +135,7 @@ func (c *Core) stuck(p *follower) bool {
 
 // saveFor asks for a snapshot that a peer waits for.
 func (c *Core) saveFor(p *follower) {
-	if k := &p.catchUp; !k.awaitsSave && p.Match < c.applied {
+	if k := &p.catchUp; !k.awaitsSave && p.Match < c.log.Applied() {
 		k.awaitsSave, k.movedAt = true, c.now
 	}
 	c.saveAgain()
@@ -174,10 +174,10 @@ func (c *Core) bypassLarge(p *follower) bool {
 	case p.Next != k.large.index || !c.undeliverable(&k.large):
 		return false
 	case c.stateless():
-	case p.Next <= c.snapshot.Last.Index:
+	case p.Next <= c.log.Covered():
 		c.startInstall(p)
 		return true
-	case p.Next <= c.applied:
+	case p.Next <= c.log.Applied():
 		c.saveFor(p)
 	}
 	return !c.fitsMessage(k.large.bytes)
@@ -255,7 +255,7 @@ func (c *Core) describeCatchUp(peer raft.Peer) string {
 		}
 		return fmt.Sprintf("%s at %s has never answered (%s)", peer.ID, peer.Addr, advice)
 	}
-	how := fmt.Sprintf("has %d of %d entries", p.Match, c.box.Commit())
+	how := fmt.Sprintf("has %d of %d entries", p.Match, c.log.Commit())
 	if p.State == replicator.Snapshot && !p.catchUp.awaitsSave {
 		how = fmt.Sprintf("has %d of %d bytes of a snapshot", p.InstalledBytes, p.Installing.Bytes)
 	}

@@ -19,12 +19,12 @@ func TestLogKeptForAnInstallScalesWithTheSnapshot(t *testing.T) {
 		c.add("b")
 		a.change(edit(message.EditAdd, "b"))
 		c.pass(testElection)
-		first := a.tail.First()
+		first := a.log.First()
 		for range 6 {
 			a.propose(strings.Repeat("x", 500_000))
 		}
 		a.save()
-		require.Equal(t, scales, a.tail.First() == first)
+		require.Equal(t, scales, a.log.First() == first)
 		require.Equal(t, want, a.Status().Peers[0].Hindrance)
 	}
 }

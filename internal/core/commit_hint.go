@@ -2,6 +2,7 @@ package core
 
 import (
 	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -25,17 +26,17 @@ type CommitHint struct {
 // CommitHint returns the hint to store for [Core.RecallCommit]. It returns false if the caller should keep its previous
 // hint, because a restart could not use a new one.
 func (c *Core) CommitHint() (CommitHint, bool) {
-	if !c.termDurable() || !c.incarnationDurable() || !c.replaysLog() {
+	if !c.log.TermDurable() || !c.log.IncarnationDurable() || !c.replaysLog() {
 		return CommitHint{}, false
 	}
 	_, last := c.Settled()
-	term, _ := c.tail.TermAt(last)
+	term, _ := c.log.TermAt(last)
 	// Include the entries of that term that are still being written. A graceful stop completes those writes.
-	if commitTerm, _ := c.tail.TermAt(c.box.Commit()); commitTerm == term {
-		last = c.box.Commit()
+	if commitTerm, _ := c.log.TermAt(c.log.Commit()); commitTerm == term {
+		last = c.log.Commit()
 	}
 	return CommitHint{
-		Incarnation: c.incarnation(), Life: c.tail.ConfigurationAt(last).Life, Term: c.term(),
+		Incarnation: c.log.Incarnation(), Life: c.log.ConfigurationAt(last).Life, Term: c.term(),
 		Entry: raft.LogID{Term: term, Index: last},
 	}, term != 0
 }
@@ -43,23 +44,23 @@ func (c *Core) CommitHint() (CommitHint, bool) {
 // RecallCommit raises the commit index as far as a stored hint proves, and returns the new index. It returns 0 if the
 // hint adds nothing. It must be called before any input.
 func (c *Core) RecallCommit(h CommitHint) raft.Index {
-	invariant.Check(c.leader == "" && c.dispatched == c.applied, "a commit index is recalled only at the start")
-	i := min(h.Entry.Index, c.tail.Last().Index)
-	if i <= c.box.Commit() || c.term() < h.Term || !c.replaysLog() {
+	invariant.Check(c.leader == "" && c.log.Dispatched() == c.log.Applied(), "a commit index is recalled only at the start")
+	i := min(h.Entry.Index, c.log.Last().Index)
+	if i <= c.log.Commit() || c.term() < h.Term || !c.replaysLog() {
 		return 0
 	}
-	if !sameDataDir(c.incarnation(), h.Incarnation) || c.tail.ConfigurationAt(i).Life != h.Life {
+	if !message.SameDataDir(c.log.Incarnation(), h.Incarnation) || c.log.ConfigurationAt(i).Life != h.Life {
 		return 0
 	}
-	if term, _ := c.tail.TermAt(i); term != h.Entry.Term {
+	if term, _ := c.log.TermAt(i); term != h.Entry.Term {
 		return 0
 	}
-	c.box.Learn(i)
-	c.verified = i
+	c.log.Learn(i)
+	c.log.Verify(i)
 	return i
 }
 
 // replaysLog reports whether this member can build its state from its own log.
 func (c *Core) replaysLog() bool {
-	return !c.stateless() && !c.givenUp() && c.programConflict() == nil
+	return !c.stateless() && !c.log.GivenUp() && c.programConflict() == nil
 }

@@ -206,16 +206,14 @@ var errPortable = fmt.Errorf("%w: this group keeps its data in the format of ano
 	"library, which has only plain commands; to give up the way back to it, found a group from a "+
 	"backup with node.Import", raft.ErrNotAllowed)
 
-func (c *Core) portable() bool { return c.configuration().Life == message.PortableLife }
-
 // foundsPortable reports whether the group uses another Raft library's storage format and has never had a leader.
-// [Core.founded] can't tell, because it is always true for that format.
-func (c *Core) foundsPortable() bool { return c.portable() && c.tail.Last().Index == 1 }
+// [raftlog.Log.Founded] can't tell, because it is always true for that format.
+func (c *Core) foundsPortable() bool { return c.log.Portable() && c.log.Last().Index == 1 }
 
 // checkPortable rejects a change of more than one voter if the group is stored in another Raft library's format. That
 // library supports only single-server changes.
 func (c *Core) checkPortable(from, to *raft.Configuration) error {
-	if n := addedVoters(from, to) + addedVoters(to, from); n > 1 && c.portable() {
+	if n := addedVoters(from, to) + addedVoters(to, from); n > 1 && c.log.Portable() {
 		return fmt.Errorf("%w: %d voters would change at once, but this group keeps its data in the "+
 			"format of another library: add or remove one at a time", raft.ErrBadConfiguration, n)
 	}

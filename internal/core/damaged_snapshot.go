@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -25,50 +24,6 @@ import (
 // The entries before the log may also be an uncommitted gap (index_skip.go), which only the lost snapshot could tell.
 // The commit index then stays below the log's start, until a leader confirms the log or its snapshot replaces the log.
 
-// lacksState reports whether the log no longer has the next entry that the state machine needs.
-func (c *Core) lacksState() bool { return c.dispatched+1 < c.tail.First() && !c.inGap(c.dispatched+1) }
-
-// suppliesState reports whether this member has lost its state machine's state, and could rebuild it from a snapshot with
-// the given last entry. Either the log continues that snapshot, or the snapshot proves that the log was overwritten.
-func (c *Core) suppliesState(last raft.LogID) bool {
-	base := c.lastCompacted()
-	return c.lacksState() && (last.Index >= base.Index || (last.Index > c.box.Commit() && message.Overwrites(last, base)))
-}
-
-// needsSnapshot reports whether this member would restore a snapshot with the given last entry.
-func (c *Core) needsSnapshot(last raft.LogID) bool {
-	return last.Index > max(c.box.Commit(), c.tail.Compacted()) || c.suppliesState(last)
-}
-
-func (c *Core) lastCompacted() raft.LogID {
-	i := c.tail.Compacted()
-	term, _ := c.tail.TermAt(i)
-	return raft.LogID{Term: term, Index: i}
-}
-
-// mayHaveLostMarker reports whether the stored log may begin with a gap that no readable snapshot explains. The entry
-// after a gap is always a configuration.
-func (c *Core) mayHaveLostMarker(s *logmanager.Stored) bool {
-	mayFollowGap := s.Last == s.Base || (len(s.Configurations) > 0 && s.Configurations[0].Index == s.Base.Index+1)
-	return mayFollowGap && c.storesGaps() && c.o.losesConfiguration(s, c.snapshot)
-}
-
-// start returns the snapshot metadata from which the log starts. That is normally the newest intact snapshot's. If the
-// log was compacted beyond that snapshot, start returns whatever is known of the newer, damaged one.
-func (o *Options) start(s *logmanager.Stored, usable raft.SnapshotMeta) raft.SnapshotMeta {
-	if message.Reaches(&usable, s.Base) {
-		return usable
-	}
-	if message.Reaches(&o.Damaged, s.Base) {
-		return o.Damaged
-	}
-	newest := usable.Configuration
-	if o.Damaged.Configuration.Index > newest.Index {
-		newest = o.Damaged.Configuration
-	}
-	return raft.SnapshotMeta{Last: s.Base, Configuration: newest}
-}
-
 // errStateLost returns the error for a sole voter whose state is lost. No peer can send it a snapshot.
 func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 	what, repair := "the newest snapshot", "the snapshot back from a copy of the directory"
@@ -85,12 +40,12 @@ func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 func (c *Core) awaitVoterWithState(ch *change) (ready bool, err error) {
 	hasState := func(v raft.Peer) bool {
 		if v.ID == c.o.ID {
-			return !c.lacksState()
+			return !c.log.LacksState()
 		}
 		p := c.peer(v.ID)
 		// A leader without state can't help a voter that lags. Applied is 0 if the voter does not report it.
 		return !isWitness(v) && c.answersDuring(ch, p) &&
-			(p.Applied == 0 || p.Applied >= p.lostUpTo) && (!c.lacksState() || c.caughtUp(p))
+			(p.Applied == 0 || p.Applied >= p.lostUpTo) && (!c.log.LacksState() || c.caughtUp(p))
 	}
 	switch {
 	case slices.ContainsFunc(ch.target.Voters, hasState):
@@ -107,12 +62,12 @@ func (c *Core) awaitVoterWithState(ch *change) (ready bool, err error) {
 func (c *Core) askForState() {
 	switch {
 	case c.installing.From == c.leader || c.leader == "":
-	case c.lacksState():
-		c.send(c.leader, &message.InstallSnapshotReply{Failed: true, Last: c.lastCompacted()})
+	case c.log.LacksState():
+		c.send(c.leader, &message.InstallSnapshotReply{Failed: true, Last: c.log.LastCompacted()})
 	case c.hasFalseStart():
 		// The leader's first snapshot can't replace one with the same ID, so ask for a later one. It must end after this
 		// member's own first entry, so that it resets the log, which then no longer continues the false snapshot.
-		next := raft.LogID{Term: c.snapshot.Last.Term + 1, Index: c.snapshot.Last.Index + 2}
+		next := raft.LogID{Term: c.log.Snapshot().Last.Term + 1, Index: c.log.Covered() + 2}
 		c.send(c.leader, &message.InstallSnapshotReply{Failed: true, Last: next})
 	}
 }
@@ -124,14 +79,14 @@ func (c *Core) offerSnapshot(to raft.PeerID, base raft.LogID) {
 	serves := func(last raft.LogID) bool {
 		return last.Index >= c.firstToOffer() && (last.Index >= base.Index || message.Overwrites(last, base))
 	}
-	committed := raft.LogID{Index: c.box.Commit()}
-	committed.Term, _ = c.tail.TermAt(committed.Index)
+	committed := raft.LogID{Index: c.log.Commit()}
+	committed.Term, _ = c.log.TermAt(committed.Index)
 	switch {
 	case c.skipWithholds(to):
 	case c.isOutgoingWitness(to):
 	case c.o.Witness:
-	case serves(c.snapshot.Last):
-		c.send(to, &message.InstallSnapshot{Meta: c.snapshot})
+	case serves(c.log.Snapshot().Last):
+		c.send(to, &message.InstallSnapshot{Meta: *c.log.Snapshot()})
 	case serves(committed):
 		c.saveAgain()
 	}
@@ -151,21 +106,10 @@ func (c *Core) saveAgain() {
 // voter whose last entry is in this member's log. Voters that are further behind need a snapshot, so this member could
 // not lead them anyway.
 
-// losesConfiguration reports whether a configuration entry may be lost, because no snapshot with readable metadata
-// covers all compacted entries.
-func (o *Options) losesConfiguration(s *logmanager.Stored, usable raft.SnapshotMeta) bool {
-	return !message.Reaches(&usable, s.Base) && !message.Reaches(&o.Damaged, s.Base)
-}
-
-// knowsConfiguration returns false if this member's latest configuration may have been lost with a damaged snapshot.
-func (c *Core) knowsConfiguration() bool {
-	return !c.baseLost || !c.lacksState() || c.configuration().Index >= c.tail.First()
-}
-
 // askForConfiguration asks a candidate for the group's configuration, if this member has lost it with a damaged
 // snapshot.
 func (c *Core) askForConfiguration(candidate raft.PeerID) {
-	if !c.knowsConfiguration() {
+	if !c.log.KnowsConfiguration() {
 		c.send(candidate, &message.AskMembers{Addr: c.o.Addr})
 	}
 }
@@ -174,12 +118,11 @@ func (c *Core) askForConfiguration(candidate raft.PeerID) {
 // whether it did. The peer's last entry must be in this member's log, or directly precede it. By Log Matching (§5.3),
 // the peer's configuration is then the one that was lost.
 func (c *Core) learnConfiguration(from raft.PeerID, b *message.Members) bool {
-	term, ok := c.tail.TermAt(b.Last.Index)
-	if c.knowsConfiguration() || !ok || term != b.Last.Term || !c.acceptsAsVoter(from) ||
-		b.Configuration.Index >= c.tail.First() || b.Configuration.Index < c.configuration().Index {
+	term, ok := c.log.TermAt(b.Last.Index)
+	if c.log.KnowsConfiguration() || !ok || term != b.Last.Term || !c.acceptsAsVoter(from) ||
+		b.Configuration.Index >= c.log.First() || b.Configuration.Index < c.configuration().Index {
 		return false
 	}
-	c.tail.SetConfiguration(b.Configuration)
-	c.baseLost = false
+	c.log.Relearn(b.Configuration)
 	return true
 }

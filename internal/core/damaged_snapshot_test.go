@@ -356,7 +356,7 @@ func statelessLeader(t *testing.T, damaged ...raft.PeerID) (*cluster, *member) {
 	a.from("b", a.term()+1, &message.RequestVote{Pre: true}) // a refuses the shorter log, and so campaigns
 	c.pass(20 * testElection)
 	require.Equal(t, Leader, a.role)
-	require.True(t, a.lacksState())
+	require.True(t, a.log.LacksState())
 	return c, a
 }
 
@@ -417,7 +417,7 @@ func TestLeaderDoesNotRelyOnTheStateOfAVoterThatIsDown(t *testing.T) {
 	f.loseSnapshot()
 	c.member("b").crash()
 	c.pass(3 * testElection)
-	require.True(t, f.lacksState())
+	require.True(t, f.log.LacksState())
 	a.failsForLackOfState(edit(message.EditDemote, "a"))
 	c.member("b").start()
 	c.pass(2 * testElection)

@@ -62,7 +62,7 @@ func (c *Core) voteStatus(id raft.PeerID) voteStatus {
 	case !conf.IsVoter(id):
 		return nonVoter
 	case id == c.o.ID:
-		incarnation = c.incarnation()
+		incarnation = c.log.Incarnation()
 	case p != nil && p.Incarnation != 0:
 		incarnation = p.Incarnation
 	case c.role == PreCandidate:
@@ -83,28 +83,16 @@ func (c *Core) votes() bool { return c.voteStatus(c.o.ID) == counts }
 
 // The functions below manage this member's own incarnation, the random ID of its data directory.
 
-// incarnation returns the random ID of this member's data directory.
-func (c *Core) incarnation() uint64 { return c.tail.HardState().Incarnation }
-
 // self returns this member's ID together with the ID of its data directory.
 func (c *Core) self() raft.Incarnation {
-	return raft.Incarnation{ID: c.o.ID, Number: c.incarnation()}
-}
-
-// lostAcknowledged reports whether this member's log lacks an entry that it acknowledged earlier.
-func (c *Core) lostAcknowledged(acked message.Acked) bool {
-	last := acked.Last
-	term, known := c.tail.TermAt(last.Index)
-	return sameDataDir(c.incarnation(), acked.Incarnation) &&
-		(last.Index > c.tail.Last().Index || (known && last.Term != 0 && last.Term != term))
+	return raft.Incarnation{ID: c.o.ID, Number: c.log.Incarnation()}
 }
 
 // renewIncarnation gives this member's data directory a new random ID. The member's vote then does not count until a
 // leader records that ID. This is required whenever the member may have forgotten votes or entries, for example after
 // its disk was rolled back.
 func (c *Core) renewIncarnation() {
-	c.tail.SetIncarnation(max(message.ForeignIncarnation+1, c.rand.Uint64()))
-	c.renewedSeq = c.tail.Seq()
+	c.log.Renew(max(message.ForeignIncarnation+1, c.rand.Uint64()))
 	c.dropHeldMessages()
 }
 
@@ -113,24 +101,20 @@ func (c *Core) renewIncarnation() {
 func (c *Core) addIncarnation(body raft.Body) (answer bool) {
 	switch b := body.(type) {
 	case *message.RequestVoteReply:
-		b.Incarnation = c.incarnation()
+		b.Incarnation = c.log.Incarnation()
 	case *message.AppendEntriesReply:
-		b.Incarnation = c.incarnation()
+		b.Incarnation = c.log.Incarnation()
 	case *message.HeartbeatReply:
-		b.Incarnation = c.incarnation()
+		b.Incarnation = c.log.Incarnation()
 	case *message.InstallSnapshotReply:
-		b.Incarnation = c.incarnation()
+		b.Incarnation = c.log.Incarnation()
 	case *message.RelayReply:
-		b.Incarnation = c.incarnation()
+		b.Incarnation = c.log.Incarnation()
 	default:
 		return false
 	}
 	return true
 }
-
-// incarnationDurable reports whether the ID of this member's data directory is on disk. Replies must not carry a new ID
-// earlier: a crash would bring back the old ID, under which the member must no longer vote.
-func (c *Core) incarnationDurable() bool { return c.renewedSeq <= c.tail.WrittenSeq() }
 
 // The functions below run on the leader, and record each voter's incarnation (data directory ID) in the configuration.
 
@@ -174,16 +158,16 @@ func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 	listed := conf.Incarnation(id)
 	if id == c.o.ID {
 		switch {
-		case listed != 0 && !sameDataDir(c.incarnation(), listed):
+		case listed != 0 && !message.SameDataDir(c.log.Incarnation(), listed):
 			// The configuration records an outdated data directory ID for this leader. Clear it first, because
 			// replacing an ID takes two configuration changes.
 			return 0
-		case !c.incarnationDurable():
+		case !c.log.IncarnationDurable():
 			return listed
 		}
 		// Return the leader's own data directory ID. A follower must catch up before its ID is recorded, but the leader
 		// already has all committed entries.
-		return c.incarnation()
+		return c.log.Incarnation()
 	}
 	p := c.peer(id)
 	switch {
@@ -210,7 +194,7 @@ func (c *Core) nextIncarnation(id raft.PeerID) uint64 {
 func (c *Core) relistVoters() bool {
 	c.renewAfterMove()
 	conf := c.configuration()
-	due := c.incarnationDurable() && message.Succeeds(c.incarnation(), conf.Incarnation(c.o.ID))
+	due := c.log.IncarnationDurable() && message.Succeeds(c.log.Incarnation(), conf.Incarnation(c.o.ID))
 	for _, p := range c.leading.peers {
 		due = due || (p.Incarnation != conf.Incarnation(p.ID) && conf.IsVoter(p.ID) &&
 			c.nextIncarnation(p.ID) != conf.Incarnation(p.ID))
@@ -226,7 +210,7 @@ func (c *Core) relistVoters() bool {
 func checkRelisted(before, next *raft.Configuration) {
 	for _, n := range next.Incarnations {
 		was := before.Incarnation(n.ID)
-		invariant.Check(was == 0 || sameDataDir(n.Number, was),
+		invariant.Check(was == 0 || message.SameDataDir(n.Number, was),
 			"a voter is taken off the list before it is listed with another directory", was, n.Number)
 	}
 }
@@ -238,7 +222,7 @@ func checkRelisted(before, next *raft.Configuration) {
 // The first case is safe because every quorum still includes a voter that has lost nothing.
 func (c *Core) waiveRenewal(p *follower) {
 	counting := func(id raft.PeerID) bool { return c.voteStatus(id) == counts }
-	fixed := c.o.Foreign || c.portable()
+	fixed := c.o.Foreign || c.log.Portable()
 	if p.LostLog() && (fixed || !ballotbox.Agreed(c.configuration(), counting)) {
 		p.StartOver()
 		c.orphanOffers(p)
@@ -262,7 +246,7 @@ func (c *Core) waiveRenewal(p *follower) {
 // ID, which distinguishes it from a copy that may still run at the old address.
 func (c *Core) noteMoves(before, next *raft.Configuration) {
 	next.Moved = nil
-	if next.Life == 0 || c.portable() || slices.ContainsFunc(next.Members(), c.countsNoSuccessors) {
+	if next.Life == 0 || c.log.Portable() || slices.ContainsFunc(next.Members(), c.countsNoSuccessors) {
 		return
 	}
 	for _, p := range next.Members() {
@@ -288,15 +272,8 @@ func (c *Core) countsNoSuccessors(p raft.Peer) bool {
 // vote.
 func (c *Core) renewAfterMove() {
 	conf := c.configuration()
-	if slices.Contains(conf.Moved, c.o.ID) && conf.Index <= c.box.Commit() &&
-		conf.Incarnation(c.o.ID) == c.incarnation() && c.understands(c.leader, envelope.Revision2) {
-		c.tail.SetIncarnation(message.Successor(c.incarnation(), c.rand.Uint32()))
-		c.renewedSeq = c.tail.Seq()
+	if slices.Contains(conf.Moved, c.o.ID) && conf.Index <= c.log.Commit() &&
+		conf.Incarnation(c.o.ID) == c.log.Incarnation() && c.understands(c.leader, envelope.Revision2) {
+		c.log.Renew(message.Successor(c.log.Incarnation(), c.rand.Uint32()))
 	}
-}
-
-// sameDataDir reports whether two IDs identify the same data directory. They need not be equal, because a member
-// derives a new ID from its old one when its address changes.
-func sameDataDir(now, earlier uint64) bool {
-	return now == earlier || message.Succeeds(now, earlier)
 }

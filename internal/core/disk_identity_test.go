@@ -65,7 +65,7 @@ func TestVoteOfALostLogDoesNotCount(t *testing.T) {
 		c.pass(10 * testElection)
 		require.Equal(t, a, c.leader(), "only a has everything")
 		require.Equal(t, []string{"x", "y"}, b.commands())
-		require.Equal(t, b.incarnation(), a.configuration().Incarnation("b"), "b has its vote back")
+		require.Equal(t, b.log.Incarnation(), a.configuration().Incarnation("b"), "b has its vote back")
 		require.Empty(t, a.Status().NoVote)
 		late.crash()
 		a.propose("z")
@@ -91,13 +91,13 @@ func TestVoteOfAnOlderCopyDoesNotCount(t *testing.T) {
 		b.stored, b.hard = older, hard
 		b.start()
 		if crash { // it loses the new number once
-			for b.incarnation() == hard.Incarnation {
+			for b.log.Incarnation() == hard.Incarnation {
 				b.hold = true
 				c.pass(testHeartbeat)
 			}
 			b.hold = false
 			b.restart()
-			require.Equal(t, hard.Incarnation, b.incarnation())
+			require.Equal(t, hard.Incarnation, b.log.Incarnation())
 		}
 		c.pass(testElection)
 		require.NotEqual(t, hard.Incarnation, b.hard.Incarnation)
@@ -110,7 +110,7 @@ func TestVoteOfAnOlderCopyDoesNotCount(t *testing.T) {
 		c.pass(10 * testElection)
 		require.Equal(t, a, c.leader(), "only a has everything")
 		require.Equal(t, []string{"x", "y"}, late.commands())
-		require.Equal(t, b.incarnation(), a.configuration().Incarnation("b"), "b has its vote back")
+		require.Equal(t, b.log.Incarnation(), a.configuration().Incarnation("b"), "b has its vote back")
 	}
 }
 
@@ -133,7 +133,7 @@ func TestFormerOnlyVoterFollowsANewLeader(t *testing.T) {
 	}
 	a.wipe()
 	c.pass(testElection)
-	require.Equal(t, raft.LogID{Index: 1}, a.tail.Last())
+	require.Equal(t, raft.LogID{Index: 1}, a.log.Last())
 	term := b.term()
 	b.restart()
 	c.elect("b")
@@ -166,7 +166,7 @@ func TestAcknowledgementOfALostLogDoesNotCount(t *testing.T) {
 	a.propose("y")
 	a.Read(c.now, 7)
 	c.settle()
-	require.Equal(t, a.tail.Last().Index, a.peer("b").Match, "b has everything")
+	require.Equal(t, a.log.Last().Index, a.peer("b").Match, "b has everything")
 	require.Equal(t, []string{"x"}, a.commands())
 	require.Empty(t, a.reads)
 
@@ -174,10 +174,10 @@ func TestAcknowledgementOfALostLogDoesNotCount(t *testing.T) {
 	c.pass(3 * testElection)
 	require.Equal(t, []string{"x", "y"}, c.leader().commands())
 	a = c.leader()
-	without := a.tail.ConfigurationAt(a.configuration().Index - 1)
+	without := a.log.ConfigurationAt(a.configuration().Index - 1)
 	require.Zero(t, without.Incarnation("b"), "b is taken off the list before it is listed again")
 	require.NotEqual(t, before.Incarnation("b"), a.configuration().Incarnation("b"))
-	require.Equal(t, b.incarnation(), a.configuration().Incarnation("b"))
+	require.Equal(t, b.log.Incarnation(), a.configuration().Incarnation("b"))
 	require.Empty(t, a.Status().NoVote)
 }
 
@@ -192,7 +192,7 @@ func TestAllDirectoriesAreReplacedInTurn(t *testing.T) {
 		c.pass(10 * testElection)
 		conf := c.leader().configuration()
 		for _, m := range c.members {
-			require.Equal(t, m.incarnation(), conf.Incarnation(m.id), m.id)
+			require.Equal(t, m.log.Incarnation(), conf.Incarnation(m.id), m.id)
 			require.Equal(t, []string{"x"}, m.commands(), m.id)
 		}
 	}
@@ -234,11 +234,11 @@ func TestChangesUpdateTheIncarnations(t *testing.T) {
 	a.must(edit(message.EditAdd, "d"), edit(message.EditAddLearner, "e"),
 		edit(message.EditRemove, "c"))
 	conf := a.configuration()
-	require.Equal(t, c.member("d").incarnation(), conf.Incarnation("d"))
+	require.Equal(t, c.member("d").log.Incarnation(), conf.Incarnation("d"))
 	require.Len(t, conf.Incarnations, 3, "a, b and d")
 	a.must(edit(message.EditPromote, "e"), edit(message.EditDemote, "d"))
 	conf = a.configuration()
-	require.Equal(t, c.member("e").incarnation(), conf.Incarnation("e"))
+	require.Equal(t, c.member("e").log.Incarnation(), conf.Incarnation("e"))
 	require.Zero(t, conf.Incarnation("d"))
 }
 
@@ -291,7 +291,7 @@ func TestReplacedMemberMayNameOtherPeers(t *testing.T) {
 	require.Equal(t, raft.LogID{Index: 1}, b.Status().Last, "a message of term 0 is ignored")
 	c.pass(10 * testElection)
 	require.Equal(t, []string{"x"}, b.commands())
-	require.Equal(t, b.incarnation(), c.leader().configuration().Incarnation("b"))
+	require.Equal(t, b.log.Incarnation(), c.leader().configuration().Incarnation("b"))
 }
 
 // Both disks are replaced, and b has moved. The members get the list with its new address, so for a
@@ -401,7 +401,7 @@ func TestAcknowledgementOfAnOlderCopyDoesNotCount(t *testing.T) {
 	a, b := forgottenVote(t)
 	a.propose("z")
 	a.c.passBy(testElection, testHeartbeat/10)
-	require.Equal(t, a.tail.Last(), b.tail.Last(), "it has received everything")
+	require.Equal(t, a.log.Last(), b.log.Last(), "it has received everything")
 	require.Equal(t, []string{"x"}, a.commands(), "another entry was committed there")
 }
 
@@ -435,7 +435,7 @@ func TestLateAnswersOfAnOlderCopyDontCount(t *testing.T) {
 	a.Read(a.c.now, 1)
 	a.propose("z")
 	var late []raft.Message
-	old := b.incarnation()
+	old := b.log.Incarnation()
 	a.c.lose = func(m *raft.Message) bool {
 		if m.From == b.id && m.To == a.id {
 			late = append(late, *m) // it comes twice
@@ -487,9 +487,9 @@ func TestMemberThatMustRenewReportsThatItForgot(t *testing.T) {
 	a.propose("x")
 	c.pass(testHeartbeat)
 	b.putBack(older)
-	a.peer("b").Forgetful = b.incarnation()
+	a.peer("b").Forgetful = b.log.Incarnation()
 	c.pass(testHeartbeat)
-	require.NotEqual(t, older.hard.Incarnation, b.incarnation())
+	require.NotEqual(t, older.hard.Incarnation, b.log.Incarnation())
 	require.True(t, b.Status().RolledBack)
 }
 
@@ -509,7 +509,7 @@ func replaced(t *testing.T, id raft.PeerID) (a, m *member, late raft.Message) {
 	m.wipe()
 	c.pass(3 * testElection)
 	require.Equal(t, Leader, a.role)
-	require.Equal(t, m.incarnation(), a.configuration().Incarnation(id))
+	require.Equal(t, m.log.Incarnation(), a.configuration().Incarnation(id))
 	return a, m, late
 }
 
@@ -569,7 +569,7 @@ func TestRolledBackJoinerIsNotCounted(t *testing.T) {
 	b.finishWrites(len(b.writes))
 	c.pass(10 * testElection)
 	require.Equal(t, Leader, a.role)
-	require.Equal(t, b.incarnation(), a.configuration().Incarnation("b"))
+	require.Equal(t, b.log.Incarnation(), a.configuration().Incarnation("b"))
 	a.propose("y")
 	c.settle()
 	require.Equal(t, []string{"x", "y"}, a.commands())
@@ -587,7 +587,7 @@ func TestOldIncarnationStopsCountingAfterAMove(t *testing.T) {
 		c := newCluster(t, ids...)
 		a, b := c.elect("a"), c.member("b")
 		for _, addr := range []string{"b:2", "b:1"} {
-			old := b.incarnation()
+			old := b.log.Incarnation()
 			a.must(b.moveTo(addr))
 			c.pass(5 * testHeartbeat)
 			for _, m := range c.members {
@@ -603,7 +603,7 @@ func TestOldIncarnationStopsCountingAfterAMove(t *testing.T) {
 func TestMovedLeaderRecordsItsIncarnationOnceDurable(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")
-	old := a.incarnation()
+	old := a.log.Incarnation()
 	a.change(message.Edit{Kind: message.EditAddr, Peers: []raft.Peer{{ID: "a", Addr: "a:2"}}})
 	c.lose = func(*raft.Message) bool {
 		if len(c.member("b").configuration().Moved) > 0 {
@@ -613,7 +613,7 @@ func TestMovedLeaderRecordsItsIncarnationOnceDurable(t *testing.T) {
 	}
 	c.pass(3 * testHeartbeat)
 	c.lose = nil
-	require.NotEqual(t, old, a.incarnation())
+	require.NotEqual(t, old, a.log.Incarnation())
 	require.Equal(t, old, a.configuration().Incarnation("a"))
 	a.hold = false
 	a.finishWrites(len(a.writes))
@@ -628,7 +628,7 @@ func TestMoveNeverCostsTheVote(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			c := newCluster(t, "a", "b", "c")
 			a, b := c.elect("a"), c.member("b")
-			old := b.incarnation()
+			old := b.log.Incarnation()
 			b.crash()
 			a.must(message.Edit{Kind: message.EditAddr, Peers: []raft.Peer{{ID: "b", Addr: "b:2"}}})
 			b.moveTo("b:2")
@@ -660,10 +660,10 @@ func TestMoveChangesNoIncarnationWithAnOlderRelease(t *testing.T) {
 		return false
 	}
 	a, b := c.elect("a"), c.member("b")
-	old := b.incarnation()
+	old := b.log.Incarnation()
 	a.must(b.moveTo("b:2"))
 	c.pass(3 * testElection)
-	require.Equal(t, old, b.incarnation())
+	require.Equal(t, old, b.log.Incarnation())
 	require.Empty(t, a.configuration().Moved)
 }
 

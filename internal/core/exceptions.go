@@ -18,7 +18,7 @@ import (
 func (c *Core) mustNotLead() bool {
 	switch {
 	// A member that has lost its configuration can't tell whether it has a quorum of votes.
-	case !c.knowsConfiguration():
+	case !c.log.KnowsConfiguration():
 		return true
 	case c.role != Leader && c.awaitsSkipSnapshot():
 		return true
@@ -40,7 +40,7 @@ func (c *Core) qualifiesIn(conf *raft.Configuration) bool {
 		return true
 	}
 	p, _ := conf.Peer(c.o.ID)
-	return conf.Counts(c.o.ID, c.incarnation()) && (c.ranking().priority(p) != raft.NeverLeader || interim)
+	return conf.Counts(c.o.ID, c.log.Incarnation()) && (c.ranking().priority(p) != raft.NeverLeader || interim)
 }
 
 // screenPreVoteReply reports whether a voter's answer to the current request for pre-votes counts. It handles the
@@ -77,7 +77,7 @@ func (c *Core) screenPreVoteReply(from raft.PeerID, b *message.RequestVoteReply)
 // awaitsFounders reports whether a majority is not enough yet, because this is the group's first election. Its pre-vote
 // must be unanimous here; endFoundingRound may accept a majority later.
 func (c *Core) awaitsFounders() bool {
-	if c.founded() || c.ballot.Unanimous(c.configuration()) {
+	if c.log.Founded() || c.ballot.Unanimous(c.configuration()) {
 		return false
 	}
 	return c.role == PreCandidate || !c.majoritySuffices() || !c.foundersAgree(&c.ballot)
@@ -89,14 +89,14 @@ func (c *Core) appendOpeningConfiguration() {
 	first := c.openingConfiguration()
 	c.openSchemas(&first)
 	c.appendEntries(raft.EntryConfiguration, [][]byte{raft.EncodeConfiguration(first)})
-	c.leading.awaitsSchemas = c.ownSchema(&first) != "" && c.tentativeFrom() != 0
+	c.leading.awaitsSchemas = c.ownSchema(&first) != "" && c.log.TentativeFrom() != 0
 }
 
 // The following functions change which entries a follower accepts.
 
 // screenEntries reports whether a correct leader can have sent b. The paper trusts every sender of the current term.
 func (c *Core) screenEntries(from raft.PeerID, b *message.AppendEntries) bool {
-	if !c.wellFormed(b) {
+	if !c.log.WellFormed(b) {
 		return false
 	}
 	if c.contradicts(from, b) {
@@ -106,41 +106,18 @@ func (c *Core) screenEntries(from raft.PeerID, b *message.AppendEntries) bool {
 	return true
 }
 
-// wellFormed reports whether a leader of the current term could have sent b. The indexes must have no gaps, and the
-// terms must never decrease or exceed the current term.
-func (c *Core) wellFormed(b *message.AppendEntries) bool {
-	prev := b.Prev
-	if prev.Index == 0 && prev.Term != 0 {
-		return false
-	}
-	if c.splitsGap(prev) {
-		return false
-	}
-	for i := range b.Entries {
-		e := &b.Entries[i]
-		if e.Index != prev.Index+1 || e.Term < prev.Term || e.Term > c.term() {
-			return false
-		}
-		prev = e.ID()
-		if c.splitsGap(prev) {
-			return false
-		}
-	}
-	return prev.Term <= c.term()
-}
-
 // contradiction is the reason reported for refusing a leader whose log conflicts with committed entries.
 const contradiction = "it claims to lead, but contradicts committed entries"
 
 // contradicts reports whether b conflicts with committed entries (§5.4), or with entries that the same leader sent
 // earlier. If so, the sender is not the leader or has a damaged log. Following it could lose acknowledged entries.
 func (c *Core) contradicts(from raft.PeerID, b *message.AppendEntries) bool {
-	certain := c.box.Commit()
+	certain := c.log.Commit()
 	if c.leader == from {
-		certain = max(certain, c.verified)
+		certain = max(certain, c.log.Verified())
 	}
 	disagrees := func(id raft.LogID) bool {
-		term, ok := c.tail.TermAt(id.Index)
+		term, ok := c.log.TermAt(id.Index)
 		return ok && term != id.Term && id.Index <= certain
 	}
 	if disagrees(b.Prev) {
@@ -165,17 +142,17 @@ func (c *Core) appendByException(from raft.PeerID, b *message.AppendEntries) boo
 		return true // each heartbeat makes this member ask for a snapshot
 	}
 	c.noteGapOffer(b)
-	if b.Prev.Index < c.tail.Compacted() {
+	if b.Prev.Index < c.log.Compacted() {
 		// The entry at b.Prev was compacted, so its term can't be checked. Acknowledge the committed entries instead,
 		// which always match the leader's (§5.4).
 		c.send(from, &message.AppendEntriesReply{
-			Match: min(c.box.Commit(), c.durableInTerm()), Prev: b.Prev.Index,
+			Match: min(c.log.Commit(), c.log.DurableInTerm()), Prev: b.Prev.Index,
 		})
 		return true
 	}
 	// Without space, don't reply, because a rejection would make the leader resend the entries at once. The next
 	// heartbeat reply tells the leader that this member has no space.
-	return c.room.backlogged && b.Prev.Index > c.tail.Last().Index && len(b.Entries) > 0
+	return c.room.backlogged && b.Prev.Index > c.log.Last().Index && len(b.Entries) > 0
 }
 
 // The following functions change what the leader makes of a reply, and what is committed and applied.
@@ -188,7 +165,7 @@ func (c *Core) rejectedByException(p *follower, b *message.AppendEntriesReply, n
 	case c.voteStatus(p.ID) == mustRenew:
 		// Use a heartbeat to tell the follower that it has lost acknowledged entries.
 		c.sendHeartbeat(p)
-	case news && c.inGap(b.Prev):
+	case news && c.log.InGap(b.Prev):
 		c.onGapRejected(p)
 	default:
 		return false
@@ -204,8 +181,8 @@ func (c *Core) countedMatch(id raft.PeerID, match raft.Index) raft.Index {
 		return 0
 	// A gap is committed only with the entry after it. That keeps a member from acknowledging it that has another
 	// leader's gap with the same end, and takes that one for committed because it was rolled back to release 9.
-	case id != c.o.ID && c.inGap(match):
-		return c.tail.Compacted()
+	case id != c.o.ID && c.log.InGap(match):
+		return c.log.Compacted()
 	}
 	return match
 }
@@ -213,10 +190,10 @@ func (c *Core) countedMatch(id raft.PeerID, match raft.Index) raft.Index {
 // dispatchByException reports whether the next committed entries must not be applied one by one. Either the state machine
 // must wait, or the entries are a gap, which this function then outputs.
 func (c *Core) dispatchByException() bool {
-	if c.lacksState() || c.removesGap() || c.programConflict() != nil {
+	if c.log.LacksState() || c.log.RemovesGap() || c.programConflict() != nil {
 		return true
 	}
-	if c.inGap(c.dispatched + 1) {
+	if c.log.InGap(c.log.Dispatched() + 1) {
 		c.dispatchGap()
 		return true
 	}

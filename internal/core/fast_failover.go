@@ -348,7 +348,7 @@ func (c *Core) meetRival(r *voteRequest, no objections) {
 	case c.role == Candidate || !r.pre:
 	case no == 0:
 		c.giveWay(r.from)
-	case no == goesFirst, r.last.Less(c.tail.Last()) && c.leader == "" && c.mayPreempt(r.from):
+	case no == goesFirst, r.last.Less(c.log.Last()) && c.leader == "" && c.mayPreempt(r.from):
 		c.leaderless.preempted = append(c.leaderless.preempted, r.from)
 		c.askWithin(0)
 	}
@@ -368,7 +368,7 @@ func (c *Core) goesFirst(r *voteRequest) bool {
 	why := c.candidacy.reason
 	return (why == noLeader || why == leaderSuspected) && c.role != Candidate &&
 		c.leaderless.gaveWay == 0 &&
-		r.term == c.term()+1 && r.last == c.tail.Last() && !r.transfer && c.mayPreempt(r.from) &&
+		r.term == c.term()+1 && r.last == c.log.Last() && !r.transfer && c.mayPreempt(r.from) &&
 		c.ranking().precedes(c.o.ID, r.from) && c.fitness() == fit && c.priorityDelay() == 0
 }
 

@@ -353,7 +353,7 @@ func (m *member) askedBy(rival *member) bool {
 	m.c.inFlight = nil
 	m.Receive(m.c.now, raft.Message{
 		Cluster: "test", Group: "g", From: rival.id, To: m.id, Term: m.term() + 1,
-		Body: &message.RequestVote{Pre: true, Last: rival.tail.Last()},
+		Body: &message.RequestVote{Pre: true, Last: rival.log.Last()},
 	})
 	m.pump()
 	return len(m.c.inFlight) == 1 && m.c.inFlight[0].Body.(*message.RequestVoteReply).Granted
@@ -472,7 +472,7 @@ func TestBootstrapRefusalCountsWhileTheCandidateIsPaused(t *testing.T) {
 	c.member("c").crash()
 	c.pass(30 * testElection)
 	for _, m := range line {
-		require.False(t, m.founded(), "%s has founded the group again", m.id)
+		require.False(t, m.log.Founded(), "%s has founded the group again", m.id)
 	}
 }
 

@@ -41,18 +41,18 @@ type announcement struct {
 // planAnnouncement schedules a message that tells followers the new commit index, unless one is scheduled already.
 func (c *Core) planAnnouncement() {
 	if l := c.leading; l.announce.commit == 0 {
-		l.announce = announcement{c.box.Commit(), l.committedAt + announceAfter}
+		l.announce = announcement{c.log.Commit(), l.committedAt + announceAfter}
 	}
 }
 
 // announceCommit sends the commit index to the followers that have not received it in an AppendEntries.
 func (c *Core) announceCommit() {
-	l, commit := c.leading, c.box.Commit()
-	if l.announce.commit != 0 && l.deferral.pause >= sparseAfter && commit == c.tail.Last().Index &&
+	l, commit := c.leading, c.log.Commit()
+	if l.announce.commit != 0 && l.deferral.pause >= sparseAfter && commit == c.log.Last().Index &&
 		c.allRelyOnHosts() {
 		c.announceAtOnce()
 	}
-	overdue, forIdle := raft.Index(0), min(c.applied, commit)
+	overdue, forIdle := raft.Index(0), min(c.log.Applied(), commit)
 	if l.announce.commit != 0 && c.now >= l.announce.at {
 		overdue, l.announce = l.announce.commit, announcement{}
 		if overdue < commit {
@@ -79,7 +79,7 @@ func (c *Core) announceCommit() {
 // announceAtOnce sends the commit index to followers without waiting for them to acknowledge the committed entry. The
 // message may overtake the entry, so it goes only to followers that will remember the index until the entry arrives.
 func (c *Core) announceAtOnce() {
-	l, commit := c.leading, c.box.Commit()
+	l, commit := c.leading, c.log.Commit()
 	l.announce = announcement{}
 	for _, p := range l.peers {
 		if p.support.live && p.State == replicator.Replicate && p.Next > commit {
@@ -184,7 +184,7 @@ func (c *Core) TakeWithShortcuts(o *Output) (found bool, shortcuts Shortcuts) {
 	found = c.Take(o)
 	// If more output may follow, the caller must not skip any call. The Take above may itself have made more work due,
 	// by sending heartbeats.
-	if !wasSteady || !c.steady() || c.reviewDue() || c.dispatched < c.box.Commit() {
+	if !wasSteady || !c.steady() || c.reviewDue() || c.log.Dispatched() < c.log.Commit() {
 		return found, Shortcuts{}
 	}
 	return found, Shortcuts{
@@ -196,8 +196,8 @@ func (c *Core) TakeWithShortcuts(o *Output) (found bool, shortcuts Shortcuts) {
 // snapshot install, catch-up or full disk needs attention.
 func (c *Core) steady() bool {
 	conf := c.configuration()
-	if c.leader == "" || conf.Index > c.applied || conf.Joint() || c.installing.From != "" ||
-		len(c.waiting.proposals) > 0 || c.transition != nil || c.room.full() || c.needsReplay() || c.arriving() {
+	if c.leader == "" || conf.Index > c.log.Applied() || conf.Joint() || c.installing.From != "" ||
+		len(c.waiting.proposals) > 0 || c.transition != nil || c.room.full() || c.log.NeedsReplay() || c.arriving() {
 		return false
 	}
 	l := c.leading
@@ -209,15 +209,15 @@ func (c *Core) steady() bool {
 			return false
 		}
 	}
-	return l.forwarded.Idle() && c.box.OwnTermCommitted() && !c.busyLeading()
+	return l.forwarded.Idle() && c.log.OwnTermCommitted() && !c.busyLeading()
 }
 
 // writtenWaits reports whether the call of [Core.Written] can be postponed on a leader. It can if the leader's own
 // write commits nothing until a follower replies, because that reply will wake the leader anyway.
 func (c *Core) writtenWaits() bool {
-	commit := c.box.Commit()
+	commit := c.log.Commit()
 	if c.leading == nil || len(c.configuration().Voters) < 2 || len(c.heldMessages) > 0 ||
-		c.tail.Durable() < commit || commit == c.tail.Last().Index {
+		c.log.Durable() < commit || commit == c.log.Last().Index {
 		return false
 	}
 	for _, p := range c.leading.peers {
@@ -234,14 +234,14 @@ func (c *Core) appliedWaits() bool {
 	if l := c.leading; l != nil && l.announce.commit != 0 {
 		return false
 	}
-	return !c.support.agreed && c.applyingBytes <= maxWaitingBytes
+	return !c.support.agreed && c.log.ApplyingBytes() <= maxWaitingBytes
 }
 
 // Footprint adds the core's most frequently used memory to l, for prefetching into the CPU cache.
 func (c *Core) Footprint(l *prefetch.List) {
 	conf := c.configuration()
 	prefetch.Add(l, c)
-	prefetch.Add(l, c.tail)
+	prefetch.Add(l, c.log.Tail)
 	prefetch.Add(l, conf)
 	prefetch.AddSlice(l, conf.Voters)
 	prefetch.AddSlice(l, conf.Incarnations)
@@ -270,20 +270,20 @@ const entryOverhead = 128
 // EvictUnneeded drops cached entries once the state machine and all responsive followers have received them. It returns
 // the memory used by entries that are still cached or waiting to be applied.
 func (c *Core) EvictUnneeded() (bytes int) {
-	to := c.dispatched
+	to := c.log.Dispatched()
 	for _, p := range c.peers() {
 		if c.responsive(p) {
 			to = min(to, p.Match)
 		}
 	}
-	c.tail.Evict(to)
-	cached := int(c.tail.Last().Index + 1 - c.tail.FirstInMemory())
-	return c.tail.CachedBytes() + entryOverhead*cached + c.applyingBytes
+	c.log.Evict(to)
+	cached := int(c.log.Last().Index + 1 - c.log.FirstInMemory())
+	return c.log.CachedBytes() + entryOverhead*cached + c.log.ApplyingBytes()
 }
 
 // EvictCommitted removes the entries that are both committed and durable from the cache. They are read from the disk
 // again when they are needed.
-func (c *Core) EvictCommitted() { c.tail.Evict(c.box.Commit()) }
+func (c *Core) EvictCommitted() { c.log.Evict(c.log.Commit()) }
 
 // SetMaxApplyBytes changes Options.MaxApplyBytes. An increase takes effect with the next Take.
 func (c *Core) SetMaxApplyBytes(n int) { c.o.MaxApplyBytes = n }
@@ -291,10 +291,9 @@ func (c *Core) SetMaxApplyBytes(n int) { c.o.MaxApplyBytes = n }
 // Shrink frees the entry cache and unused slice capacity. It may be called at any time. A lagging follower is then
 // served from the disk.
 func (c *Core) Shrink() {
-	c.tail.Evict(c.dispatched)
+	c.log.Shrink()
 	trim(&c.heldMessages)
 	trim(&c.writes)
-	trim(&c.applying)
 	trim(&c.waiting.proposals)
 	c.forwards.Shrink()
 	trim(&c.reads.waiting)

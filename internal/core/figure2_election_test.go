@@ -81,7 +81,7 @@ func TestPreVoteChangesNothing(t *testing.T) {
 		Cluster: "test", Group: "g", From: "c", To: "b", Term: 1,
 		Body: &message.RequestVote{Pre: true, Last: raft.LogID{Index: 1}},
 	})
-	require.Equal(t, before.tail.HardState(), b.tail.HardState())
+	require.Equal(t, before.log.HardState(), b.log.HardState())
 	require.Equal(t, before.electionAt(), b.electionAt())
 	require.Equal(t, before.role, b.role)
 	b.pump()

@@ -33,23 +33,23 @@ func (c *Core) appendEntriesAt(at time.Time, kind raft.EntryKind, data [][]byte)
 	invariant.Check(c.role == Leader, "only a leader appends entries of its own", uint64(c.role))
 	invariant.Check(!c.awaitsSkipSnapshot(), "the log stays as it is while the snapshot of a skip is written")
 	if end := c.configuration().SkipTo; end.Term == c.term() {
-		invariant.Check(c.tail.Last() == end, "only its gap follows a marker in the same term", uint64(end.Index))
+		invariant.Check(c.log.Last() == end, "only its gap follows a marker in the same term", uint64(end.Index))
 	}
 	size := 0
 	for _, d := range data {
 		size += raft.FrameHead + len(d)
 	}
-	if c.box.Commit() == c.tail.Last().Index {
+	if c.log.Commit() == c.log.Last().Index {
 		c.leading.waitingSince = c.now
 	}
 	// Encode all entries into one buffer, to allocate only once.
 	slab := make([]byte, 0, size)
 	for _, d := range data {
 		e := raft.Entry{
-			Term: c.term(), Index: c.tail.Last().Index + 1, Kind: kind, Time: at, Data: d,
+			Term: c.term(), Index: c.log.Last().Index + 1, Kind: kind, Time: at, Data: d,
 		}
 		slab = e.Encode(slab)
-		err := c.tail.Append(e)
+		err := c.log.Append(e)
 		invariant.Check(err == nil, "a leader's own entries are well formed")
 		c.afterOwnEntry(&e)
 	}
@@ -67,7 +67,7 @@ func (c *Core) replicate(p *follower) {
 	c.withdrawOffer(p)
 	for p.MaySend() {
 		c.probePastGap(p)
-		last := c.tail.Last().Index
+		last := c.log.Last().Index
 		if p.Next < c.firstToSend() {
 			if !c.stateless() { // a leader without state has no snapshot to offer
 				c.startInstall(p)
@@ -81,7 +81,7 @@ func (c *Core) replicate(p *follower) {
 		if p.Next > last || c.bypassLarge(p) {
 			return
 		}
-		entries := c.tail.Entries(p.Next, last, p.BatchBytes())
+		entries := c.log.Entries(p.Next, last, p.BatchBytes())
 		// The follower's disk is full, so it would reject commands. Send only cached entries that precede the first
 		// command.
 		if p.NoRoom {
@@ -103,7 +103,7 @@ func (c *Core) replicate(p *follower) {
 
 // firstToSend returns the first entry that this leader may send. A follower that needs an earlier
 // one gets a snapshot.
-func (c *Core) firstToSend() raft.Index { return max(c.tail.First(), c.leading.earlierLifeEnd+1) }
+func (c *Core) firstToSend() raft.Index { return max(c.log.First(), c.leading.earlierLifeEnd+1) }
 
 // sendEntries sends a follower one AppendEntries, which begins at its next index.
 func (c *Core) sendEntries(p *follower, entries []raft.Entry) {
@@ -116,7 +116,7 @@ func (c *Core) sendEntries(p *follower, entries []raft.Entry) {
 		entries = nil
 	}
 	prev := raft.LogID{Index: p.Next - 1}
-	term, ok := c.tail.TermAt(prev.Index)
+	term, ok := c.log.TermAt(prev.Index)
 	invariant.Check(ok, "the leader knows the term before what it sends", uint64(prev.Index))
 	prev.Term = term
 	bytes := 0
@@ -133,9 +133,9 @@ func (c *Core) sendEntries(p *follower, entries []raft.Entry) {
 	// Figure 2, AppendEntries RPC: Prev is prevLogIndex and prevLogTerm, and Commit is leaderCommit. Every message carries
 	// its sender's term and ID.
 	c.send(p.ID, &message.AppendEntries{
-		Prev: prev, Commit: c.box.Commit(), Entries: entries, Probe: probe,
+		Prev: prev, Commit: c.log.Commit(), Entries: entries, Probe: probe,
 	})
-	p.Sent(c.now, len(entries), bytes, c.box.Commit())
+	p.Sent(c.now, len(entries), bytes, c.log.Commit())
 }
 
 // The following functions run on a follower, and store the leader's entries.
@@ -151,27 +151,27 @@ func (c *Core) onAppendEntries(from raft.PeerID, b *message.AppendEntries) {
 		return
 	}
 	// Figure 2, step 2: reject the request unless the log has an entry with prevLogIndex and prevLogTerm.
-	if term, ok := c.tail.TermAt(b.Prev.Index); !ok || term != b.Prev.Term {
-		hint := c.tail.NewestWithin(b.Prev.Index-1, b.Prev.Term)
+	if term, ok := c.log.TermAt(b.Prev.Index); !ok || term != b.Prev.Term {
+		hint := c.log.NewestWithin(b.Prev.Index-1, b.Prev.Term)
 		c.send(from, &message.AppendEntriesReply{
 			Reject: true, Prev: b.Prev.Index, Hint: hint, Probe: b.Probe,
 		})
 		return
 	}
 	// Figure 2, steps 3 and 4: remove conflicting entries, and append the new ones.
-	lastBefore := c.tail.Last().Index
+	lastBefore := c.log.Last().Index
 	accepted, err := c.accept(b.Entries)
 	if err != nil {
 		return // a configuration entry can't be decoded, so acknowledge nothing
 	}
 	// Figure 2, step 5: raise commitIndex to leaderCommit, but not beyond the last entry of this request.
 	proven := b.Prev.Index + raft.Index(accepted)
-	c.verified = max(c.verified, proven)
+	c.log.Verify(proven)
 	c.learnCommit(min(max(b.Commit, c.leaderCommit), proven))
 	c.afterAppendEntries(b, lastBefore, proven)
 	// Figure 2, State: the entries are durable before the reply leaves.
 	reply := &message.AppendEntriesReply{Match: proven, Prev: b.Prev.Index}
-	if proven <= c.durableInTerm() {
+	if proven <= c.log.DurableInTerm() {
 		c.send(from, reply)
 	} else {
 		c.sendWhenDurable(from, reply)
@@ -185,37 +185,37 @@ func (c *Core) accept(entries []raft.Entry) (n int, err error) {
 	all := len(entries)
 	for len(entries) > 0 {
 		e := &entries[0]
-		term, ok := c.tail.TermAt(e.Index)
+		term, ok := c.log.TermAt(e.Index)
 		if !ok {
 			break
 		}
 		// Figure 2, AppendEntries step 3: remove an entry that has the same index but another term, and all entries after it.
 		if term != e.Term {
-			invariant.Check(e.Index > c.box.Commit(), "no committed entry is ever removed",
-				uint64(e.Index), uint64(c.box.Commit()))
-			invariant.Check(e.Index > c.verified, "no entry of this term's leader is removed",
-				uint64(e.Index), uint64(c.verified))
-			if c.inGap(e.Index) {
-				c.removeGap()
+			invariant.Check(e.Index > c.log.Commit(), "no committed entry is ever removed",
+				uint64(e.Index), uint64(c.log.Commit()))
+			invariant.Check(e.Index > c.log.Verified(), "no entry of this term's leader is removed",
+				uint64(e.Index), uint64(c.log.Verified()))
+			if c.log.InGap(e.Index) {
+				c.log.RemoveGap()
 				break
 			}
-			c.tail.Truncate(e.Index)
+			c.log.Truncate(e.Index)
 			break
 		}
 		entries = entries[1:]
 	}
 	// Figure 2, AppendEntries step 4: append the entries that the log lacks.
 	fit := c.reserveRoom(entries)
-	return all - len(entries) + len(fit), c.tail.Append(fit...)
+	return all - len(entries) + len(fit), c.log.Append(fit...)
 }
 
 // learnCommit raises a follower's commit index to one that the leader has sent. The caller
 // guarantees that the log up to i is the leader's.
 func (c *Core) learnCommit(i raft.Index) {
-	invariant.Check(i <= c.verified, "a follower commits only entries known to match the leader",
-		uint64(i), uint64(c.verified))
-	c.box.Learn(i)
-	if c.installing.From != "" && !c.needsSnapshot(c.installing.Meta.Last) {
+	invariant.Check(i <= c.log.Verified(), "a follower commits only entries known to match the leader",
+		uint64(i), uint64(c.log.Verified()))
+	c.log.Learn(i)
+	if c.installing.From != "" && !c.log.NeedsSnapshot(c.installing.Meta.Last) {
 		c.abortInstall() // the snapshot is no longer needed, because its entries have arrived through the log
 	}
 }
@@ -228,11 +228,10 @@ func (c *Core) acceptLeader(leader raft.PeerID, entries bool) {
 	if c.role != Follower || c.leader != leader {
 		c.becomeFollower(c.term(), leader, nil)
 	}
-	if c.tail.HardState().Vote == "" {
+	if c.log.HardState().Vote == "" {
 		// Persist a vote for the leader, so that this member can't vote for anyone else in this term. Otherwise it
 		// could elect a second leader together with a member that has lost its disk and votes twice.
-		c.tail.SetHardState(raft.HardState{Term: c.term(), Vote: leader})
-		c.termSeq = c.tail.Seq()
+		c.log.VoteForLeader(leader)
 	}
 	c.peerCheck = peerCheck{}
 	// Figure 2, Followers: a message from the current leader restarts the election timer.
@@ -248,7 +247,7 @@ func (c *Core) onAppendEntriesReply(from raft.PeerID, b *message.AppendEntriesRe
 	case p == nil:
 	case b.Reject:
 		c.onRejection(p, b)
-	case b.Match > c.tail.Last().Index: // an answer to entries that were never sent
+	case b.Match > c.log.Last().Index: // an answer to entries that were never sent
 	// Figure 2, Leaders: on success, update the follower's nextIndex and matchIndex.
 	case p.Accepted(c.now, b.Match):
 		c.countCommit()
@@ -269,7 +268,7 @@ func (c *Core) onRejection(p *follower, b *message.AppendEntriesReply) {
 	if news && b.Hint.Index < b.Prev {
 		// Find the last entry at which the logs could match: neither its index nor its term may exceed those in the
 		// follower's rejection hint. If that entry is compacted, the follower needs a snapshot.
-		agreed := c.tail.NewestWithin(b.Hint.Index, b.Hint.Term).Index
+		agreed := c.log.NewestWithin(b.Hint.Index, b.Hint.Term).Index
 		p.Retreat(min(agreed, b.Hint.Index) + 1)
 		c.afterRetreat(p, b)
 	}
@@ -280,13 +279,13 @@ func (c *Core) onRejection(p *follower, b *message.AppendEntriesReply) {
 // Figure 2, Leaders: commit the highest index that the matchIndex of a majority has reached, if its entry is of the
 // current term (§5.3, §5.4.2). [ballotbox.Box.Count] applies both conditions.
 func (c *Core) countCommit() {
-	before := c.box.Commit()
+	before := c.log.Commit()
 	counted := func(id raft.PeerID) raft.Index { return c.countedMatch(id, c.matchIndex(id)) }
-	if !c.box.Count(c.configuration(), counted) {
+	if !c.log.Count(c.configuration(), counted) {
 		return
 	}
-	commit := c.box.Commit()
-	term, ok := c.tail.TermAt(commit)
+	commit := c.log.Commit()
+	term, ok := c.log.TermAt(commit)
 	invariant.Check(ok && term == c.term(),
 		"only an entry of the current term is committed by counting (§5.4.2)",
 		uint64(term), uint64(c.term()), uint64(commit))
@@ -297,7 +296,7 @@ func (c *Core) countCommit() {
 // once they are durable (thesis §10.2.1).
 func (c *Core) matchIndex(id raft.PeerID) raft.Index {
 	if id == c.o.ID {
-		return c.tail.Durable()
+		return c.log.Durable()
 	}
 	if p := c.peer(id); p != nil {
 		return p.Match
@@ -352,7 +351,7 @@ func (c *Core) beginRound() {
 // sendHeartbeat sends p a heartbeat as part of the latest heartbeat round. The reply can confirm only reads that
 // arrived before that round began.
 func (c *Core) sendHeartbeat(p *follower) {
-	heartbeat := &message.Heartbeat{Round: c.leading.round, Commit: min(c.box.Commit(), p.Match)}
+	heartbeat := &message.Heartbeat{Round: c.leading.round, Commit: min(c.log.Commit(), p.Match)}
 	c.extendHeartbeat(p, heartbeat)
 	c.send(p.ID, heartbeat)
 }
@@ -363,13 +362,13 @@ func (c *Core) onHeartbeat(from raft.PeerID, b *message.Heartbeat) {
 	c.acceptLeader(from, false)
 	// Remember the leader's commit index, because the heartbeat may arrive before the entries that it commits.
 	c.leaderCommit = max(c.leaderCommit, b.Commit)
-	c.learnCommit(min(b.Commit, c.verified))
+	c.learnCommit(min(b.Commit, c.log.Verified()))
 	if b.Round == 0 { // the heartbeat only announces the commit index, or makes an offer
 		c.onAnnouncement(b)
 		return
 	}
 	reply := c.onHeartbeatExtensions(b)
-	reply.Round, reply.Received, reply.Match = b.Round, c.verified, min(c.verified, c.durableInTerm())
+	reply.Round, reply.Received, reply.Match = b.Round, c.log.Verified(), min(c.log.Verified(), c.log.DurableInTerm())
 	c.send(from, reply)
 	c.afterHeartbeat(b)
 }
@@ -385,7 +384,7 @@ func (c *Core) onHeartbeatReply(from raft.PeerID, b *message.HeartbeatReply) {
 	c.beforeHeartbeatReply(p, b)
 	// Ignore an unchanged match index. p.Accepted would take it for the answer to an AppendEntries probe that may still
 	// be waiting to be sent.
-	if b.Match > p.Match && b.Match <= c.tail.Last().Index && p.Accepted(c.now, b.Match) {
+	if b.Match > p.Match && b.Match <= c.log.Last().Index && p.Accepted(c.now, b.Match) {
 		c.countCommit()
 	}
 	p.OnHeartbeatReply(c.now, b.Received)

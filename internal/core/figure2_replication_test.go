@@ -154,7 +154,7 @@ func TestOldEntriesAreFetched(t *testing.T) {
 		a.propose("a command of some length")
 		c.settle()
 	}
-	require.Less(t, a.tail.CachedBytes(), 1000)
+	require.Less(t, a.log.CachedBytes(), 1000)
 	c.member("c").start()
 	c.pass(5 * testHeartbeat)
 	require.Len(t, c.member("c").commands(), 100)
@@ -185,7 +185,7 @@ func TestProbeDoesNotDiscardFetchedEntries(t *testing.T) {
 	p.OnHeartbeatReply(a.now+4*testHeartbeat, at)
 	require.True(t, p.ProbeEmpty())
 	c.inFlight = nil
-	a.Fetched(a.now, "c", a.tail.Entries(at+2, at+2, 1000))
+	a.Fetched(a.now, "c", a.log.Entries(at+2, at+2, 1000))
 	var sent []int
 	for _, m := range a.out.Messages {
 		if b, ok := m.Body.(*message.AppendEntries); ok && m.To == "c" {

@@ -42,7 +42,7 @@ func TestVoteLeavesOnlyOnceDurable(t *testing.T) {
 	require.Zero(t, b.hard.Term)
 	b.finishWrites(len(b.writes))
 	c.settle()
-	require.Equal(t, raft.HardState{Term: 1, Vote: "a", Incarnation: b.incarnation()}, b.hard)
+	require.Equal(t, raft.HardState{Term: 1, Vote: "a", Incarnation: b.log.Incarnation()}, b.hard)
 	require.Equal(t, Leader, a.role)
 }
 
@@ -188,7 +188,7 @@ func TestAnswerToAnOldTermIsNoRejection(t *testing.T) {
 	c.settle()
 	late := raft.Message{
 		Cluster: "test", Group: "g", From: "a", To: "b", Term: a.term(),
-		Body: &message.AppendEntries{Prev: a.tail.Last()},
+		Body: &message.AppendEntries{Prev: a.log.Last()},
 	}
 	a.restart()
 	c.lose = func(m *raft.Message) bool { return m.To == "b" && !only[*message.RequestVote](m) }

@@ -32,17 +32,17 @@ func TestEntriesInAKeptStateStay(t *testing.T) {
 	c.elect("a").propose("x", "y")
 	c.pass(2 * testHeartbeat)
 	b := c.member("b")
-	last := b.tail.Last()
+	last := b.log.Last()
 	b.adjust = func(o *Options) { o.DurableState, o.Kept = true, last.Index }
 	b.restart()
 	b.pump()
 	require.Equal(t, []string{"x", "y"}, b.commands(), "no leader has to say that they are committed")
 
-	first, _ := b.tail.TermAt(1)
+	first, _ := b.log.TermAt(1)
 	other, _ := raft.MakeEntry(nil, 2, 2, raft.EntryCommand, []byte("z"))
 	b.from("c", 2, &message.AppendEntries{Prev: raft.LogID{Term: first, Index: 1},
 		Entries: []raft.Entry{other}})
-	require.Equal(t, last, b.tail.Last())
+	require.Equal(t, last, b.log.Last())
 	conf := *b.configuration()
 	b.from("c", 2, &message.InstallSnapshot{Meta: raft.SnapshotMeta{
 		Last: raft.LogID{Term: 2, Index: last.Index}, Configuration: conf}})

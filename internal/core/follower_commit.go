@@ -68,8 +68,8 @@ func (c *Core) noteRestoreChunk(e *raft.Entry) {
 func (c *Core) offerCommit() {
 	l := c.leading
 	for _, p := range l.peers {
-		i := min(p.awaited, p.Next-1, c.tail.Durable())
-		if i > max(p.offered, c.box.Commit()) && c.mayOfferTo(p) {
+		i := min(p.awaited, p.Next-1, c.log.Durable())
+		if i > max(p.offered, c.log.Commit()) && c.mayOfferTo(p) {
 			p.offered, l.offers.highest = i, max(l.offers.highest, i)
 			c.send(p.ID, &message.Heartbeat{Offer: message.CommitOffer{Index: i, Incarnation: p.Incarnation}})
 		}
@@ -77,7 +77,7 @@ func (c *Core) offerCommit() {
 }
 
 // owesOffer reports whether the leader may send p an offer when its own write ends.
-func (c *Core) owesOffer(p *follower) bool { return p.awaited > max(p.offered, c.box.Commit()) }
+func (c *Core) owesOffer(p *follower) bool { return p.awaited > max(p.offered, c.log.Commit()) }
 
 // mayOfferTo reports whether p's acknowledgement would commit an entry that is on the leader's disk. A follower that can't
 // store entries now gets no offer, which would only delay reads.
@@ -92,26 +92,26 @@ func (c *Core) makesOffers() bool {
 	l, conf := c.leading, c.configuration()
 	isOlder := func(p *follower) bool { return c.peerRevision(p.ID) != nil && !c.understands(p.ID, envelope.Revision7) }
 	switch {
-	case c.o.LeaseReads || c.o.Foreign || c.portable() || slices.ContainsFunc(l.peers, isOlder):
+	case c.o.LeaseReads || c.o.Foreign || c.log.Portable() || slices.ContainsFunc(l.peers, isOlder):
 		return false
 	// A term begins with a configuration, so there is no offer before an entry of the term is committed.
-	case conf.Index > c.box.Commit() || conf.Joint():
+	case conf.Index > c.log.Commit() || conf.Joint():
 		return false
 	}
-	return l.offers.lastChunk <= c.box.Commit() && conf.SkipTo.Index == 0 && !c.busyLeading()
+	return l.offers.lastChunk <= c.log.Commit() && conf.SkipTo.Index == 0 && !c.busyLeading()
 }
 
 // readFloor returns the highest index that any member may have committed in this leader's term.
-func (c *Core) readFloor() raft.Index { return max(c.box.Commit(), c.leading.offers.highest) }
+func (c *Core) readFloor() raft.Index { return max(c.log.Commit(), c.leading.offers.highest) }
 
 // offersOutstanding reports whether a follower may have committed more than this leader.
-func (c *Core) offersOutstanding() bool { return c.readFloor() > c.box.Commit() }
+func (c *Core) offersOutstanding() bool { return c.readFloor() > c.log.Commit() }
 
 // offersUnusedAt reports whether no follower had committed more than the present commit index when a round of heartbeats
 // began. That is known of a follower that has answered the round, and had no more on its disk. So reads go on while no
 // follower can store an offered entry.
 func (c *Core) offersUnusedAt(round uint64) bool {
-	commit := c.box.Commit()
+	commit := c.log.Commit()
 	mayHaveUsed := func(p *follower) bool {
 		// A log that ends before the acknowledged entries may have been rolled back.
 		return p.offered > commit && (p.AnsweredRound < round || p.durable > commit || p.durable < max(p.Match, 1))
@@ -153,17 +153,17 @@ func (c *Core) durableIfAsked(b *message.Heartbeat) raft.Index {
 		return 0
 	}
 	// The log on disk is empty while a snapshot replaces it.
-	return max(c.tail.Durable(), c.box.Commit())
+	return max(c.log.Durable(), c.log.Commit())
 }
 
 // commitOffered commits the offered entries that this follower could acknowledge now.
 func (c *Core) commitOffered() {
-	if c.offer.Index <= c.box.Commit() || c.offer.Incarnation != c.incarnation() {
+	if c.offer.Index <= c.log.Commit() || c.offer.Incarnation != c.log.Incarnation() {
 		return
 	}
-	i := min(c.offer.Index, c.verified, c.durableInTerm())
+	i := min(c.offer.Index, c.log.Verified(), c.log.DurableInTerm())
 	// A newer configuration may have another quorum. An entry of an earlier term is never committed by counting (§5.4.2).
-	if term, _ := c.tail.TermAt(i); term == c.term() && c.configuration().Index <= c.box.Commit() {
+	if term, _ := c.log.TermAt(i); term == c.term() && c.configuration().Index <= c.log.Commit() {
 		c.learnCommit(i)
 	}
 }
@@ -171,7 +171,7 @@ func (c *Core) commitOffered() {
 // settleOfferedReads completes the reads whose read index was not committed when the leader sent it, and now is.
 func (c *Core) settleOfferedReads(q *readRequests) {
 	for at, r := range slices.Backward(q.sent) {
-		if r.uncommitted != 0 && r.uncommitted <= c.box.Commit() {
+		if r.uncommitted != 0 && r.uncommitted <= c.log.Commit() {
 			c.settleReadRequests(q, at, r.uncommitted)
 			return
 		}

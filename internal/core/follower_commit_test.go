@@ -88,7 +88,7 @@ func TestReadsGoOnWhileNobodyStoresAnOfferedEntry(t *testing.T) {
 	b.propose("x")
 	c.settle()
 	require.True(t, a.offersOutstanding())
-	want, began := []ReadReady{{ID: 1, Index: a.box.Commit()}}, c.now
+	want, began := []ReadReady{{ID: 1, Index: a.log.Commit()}}, c.now
 	a.Read(c.now, 1)
 	b.Read(c.now, 1)
 	c.settle()

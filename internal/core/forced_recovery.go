@@ -48,7 +48,7 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 		return err
 	}
 	voters = message.AsVoters(c.configuration(), voters)
-	next := raft.Configuration{Voters: voters, Origin: c.configuration().Origin, Life: c.life()}
+	next := raft.Configuration{Voters: voters, Origin: c.configuration().Origin, Life: c.log.Life()}
 	message.CopyMetadata(&next, c.configuration())
 	next.Verification = message.VerificationAfterRecovery(c.configuration(), voters, c.o.ID)
 	if err := next.Validate(); err != nil {
@@ -66,23 +66,23 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 		return fmt.Errorf("%w: %s is a witness, and has no state; reset the peers on a full member",
 			raft.ErrBadConfiguration, c.o.ID)
 	}
-	if c.lacksState() {
+	if c.log.LacksState() {
 		return fmt.Errorf("%w: the newest snapshot of %s is damaged, and its log begins with entry %d; "+
-			"reset the peers on another survivor", raft.ErrBadConfiguration, c.o.ID, c.tail.First())
+			"reset the peers on another survivor", raft.ErrBadConfiguration, c.o.ID, c.log.First())
 	}
 	c.abortInstall() // installing an old leader's snapshot would overwrite the forced configuration
 	skip := raft.Term(1 + c.rand.Uint64N(ResetSkip))
 	c.beginTerm(raft.HardState{Term: c.termOfSurvivors() + skip, Vote: c.o.ID})
 	c.setRole(Follower, "", nil)
-	if c.givenUp() {
+	if c.log.GivenUp() {
 		c.renewIncarnation()
 	}
 	if c.revision() >= envelope.Revision2 {
-		message.NoteRecovery(&next, raft.LogID{Term: c.term(), Index: c.tail.Last().Index + 1})
+		message.NoteRecovery(&next, raft.LogID{Term: c.term(), Index: c.log.Last().Index + 1})
 	}
 	data := raft.EncodeConfiguration(next)
-	e, _ := raft.MakeEntry(nil, c.term(), c.tail.Last().Index+1, raft.EntryConfiguration, data)
-	err := c.tail.Append(e)
+	e, _ := raft.MakeEntry(nil, c.term(), c.log.Last().Index+1, raft.EntryConfiguration, data)
+	err := c.log.Append(e)
 	invariant.Check(err == nil, "a valid configuration is well formed", uint64(e.Index))
 	c.electAfter(0)
 	// Make the next election wait for all voters, as in a new group. The forced configuration does not record the
@@ -114,16 +114,16 @@ const resetPatience = 10
 // forced configuration entry, if a quorum of the old voters remains, or if one of the given peers has a recovery of its
 // own. That lets a voter with a longer log win, so no entries are lost.
 func (c *Core) lastBeforeRecovery(peers ...raft.PeerID) raft.LogID {
-	last, refusedAt := c.tail.Last(), c.founding.refusedAt
-	if c.founded() || (refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout) {
+	last, refusedAt := c.log.Last(), c.founding.refusedAt
+	if c.log.Founded() || (refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout) {
 		return last
 	}
 	i, former := last.Index, c.configuration()
-	for i > c.box.Commit() && i == former.Index && !former.Founded() {
+	for i > c.log.Commit() && i == former.Index && !former.Founded() {
 		i--
-		former = c.tail.ConfigurationAt(i)
+		former = c.log.ConfigurationAt(i)
 	}
-	term, ok := c.tail.TermAt(i)
+	term, ok := c.log.TermAt(i)
 	// The configuration comes either from an imported backup or from a forced recovery. An import raises the term by
 	// exactly 1, whereas a recovery raises it by a large random amount.
 	imported := last.Term == term+1
@@ -139,7 +139,7 @@ func (c *Core) lastBeforeRecovery(peers ...raft.PeerID) raft.LogID {
 // recoveredApart reports whether a peer has had a forced recovery of its own since the last leader in this member's log.
 func (c *Core) recoveredApart(id raft.PeerID) bool {
 	s := c.peerRevision(id)
-	return s != nil && s.recovered > LastLed(c.tail).Term && s.recovered != c.configuration().Recovery.Term
+	return s != nil && s.recovered > LastLed(c.log.Tail).Term && s.recovered != c.configuration().Recovery.Term
 }
 
 // discountRecoveries makes a pre-vote between two recovered members depend on their logs before the recoveries.
@@ -174,14 +174,11 @@ type recoveryNews struct {
 	heardAt time.Duration
 }
 
-// givenUp reports whether this member has stopped for good, because a forced recovery excluded it.
-func (c *Core) givenUp() bool { return c.incarnation() == message.GivenUpIncarnation }
-
 // predatesRecovery reports whether a peer may have missed the last forced recovery, because its messages lack the
 // recovery's term. Older releases never send that term, so a known voter must confirm that such a peer is a member.
 func (c *Core) predatesRecovery(id raft.PeerID) bool {
 	term, s := c.configuration().Recovery.Term, c.peerRevision(id)
-	return term != 0 && c.founded() && c.revision() >= envelope.Revision2 &&
+	return term != 0 && c.log.Founded() && c.revision() >= envelope.Revision2 &&
 		(s == nil || s.recovered < term)
 }
 
@@ -192,9 +189,9 @@ func (c *Core) leftOutOfOldRecovery(id raft.PeerID) bool {
 		return false
 	}
 	lists := func(k *raft.Configuration) bool { _, member := k.Peer(id); return member }
-	last := c.newestConfiguration(lists)
+	last := c.log.NewestConfiguration(lists)
 	follows := func(k *raft.Configuration) bool { return k.Index > last.Index && !k.Founded() }
-	return last != nil && last.Founded() && c.newestConfiguration(follows) != nil
+	return last != nil && last.Founded() && c.log.NewestConfiguration(follows) != nil
 }
 
 // tellRecovery reports this group's last forced recovery to the sender of m, if the sender is a leader or candidate
@@ -203,7 +200,7 @@ func (c *Core) tellRecovery(m *raft.Message) {
 	switch m.Body.(type) {
 	case *message.Heartbeat, *message.RequestVote:
 		if entry := c.configuration().Recovery; c.predatesRecovery(m.From) &&
-			entry.Index <= c.box.Commit() && c.understands(m.From, envelope.Revision2) {
+			entry.Index <= c.log.Commit() && c.understands(m.From, envelope.Revision2) {
 			c.answerAt(m, &message.Hello{Recovery: entry})
 		}
 	}
@@ -231,10 +228,10 @@ func (c *Core) recoveredWithout() raft.PeerID {
 	if news.from == "" || c.now-news.heardAt >= c.times.recovery {
 		return ""
 	}
-	lacks := news.entry.Index > c.tail.Last().Index
-	if term, ok := c.tail.TermAt(news.entry.Index); ok {
+	lacks := news.entry.Index > c.log.Last().Index
+	if term, ok := c.log.TermAt(news.entry.Index); ok {
 		lacks = term != news.entry.Term
-	} else if base, _ := c.tail.TermAt(c.tail.First() - 1); base < news.entry.Term {
+	} else if base, _ := c.log.TermAt(c.log.First() - 1); base < news.entry.Term {
 		lacks = true
 	}
 	if !lacks {
@@ -268,7 +265,7 @@ func (c *Core) stopIfLeftOutOfRecovery(backs func(raft.PeerID) bool) bool {
 	c.becomeFollower(c.term(), "", errGivenUp)
 	c.abortInstall()
 	c.dropHeldMessages()
-	c.tail.SetIncarnation(message.GivenUpIncarnation)
+	c.log.SetIncarnation(message.GivenUpIncarnation)
 	c.leaderless = leaderless{}
 	return true
 }

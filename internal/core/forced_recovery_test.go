@@ -146,12 +146,12 @@ func TestResetIgnoresEarlierLeaders(t *testing.T) {
 	l.propose("x")
 	c.settle()
 	a := c.member("a")
-	require.Greater(t, a.verified, a.Status().Committed)
+	require.Greater(t, a.log.Verified(), a.Status().Committed)
 	l.crash()
 	c.member("b").crash()
 	c.pass(3 * testElection)
 	require.NoError(t, a.ResetPeers(c.now, peersOf("a")))
-	require.Equal(t, a.Status().Committed, a.verified)
+	require.Equal(t, a.Status().Committed, a.log.Verified())
 }
 
 // The survivors have heard of a commit index that their logs don't reach. A read that goes by it
@@ -170,15 +170,15 @@ func TestFreshnessFollowsTheLogAfterAReset(t *testing.T) {
 	}
 	c.lose = nil
 	a, b := c.member("a"), c.member("b")
-	require.Greater(t, a.fresh.Index, a.tail.Last().Index)
-	require.Greater(t, b.fresh.Index, b.tail.Last().Index)
+	require.Greater(t, a.fresh.Index, a.log.Last().Index)
+	require.Greater(t, b.fresh.Index, b.log.Last().Index)
 	c.pass(2 * testElection)
 	require.NoError(t, a.ResetPeers(c.now, peersOf("a", "b")))
 	require.Zero(t, a.fresh)
 	c.pass(5 * testElection)
 	require.Equal(t, Leader, a.role)
-	require.Equal(t, a.box.Commit(), a.fresh.Index)
-	require.Equal(t, a.box.Commit(), b.fresh.Index)
+	require.Equal(t, a.log.Commit(), a.fresh.Index)
+	require.Equal(t, a.log.Commit(), b.fresh.Index)
 }
 
 func TestResetPrevailsIfTheLongerLogIsNotElected(t *testing.T) {
@@ -321,7 +321,7 @@ func TestNamedSurvivorNeitherLeadsTheOldSideNorStops(t *testing.T) {
 func claimRecovery(from raft.PeerID, to *member, entry raft.LogID) {
 	to.Receive(to.c.now, raft.Message{
 		Cluster: "test", Group: "g", From: from, To: to.id, Body: &message.Hello{Recovery: entry},
-		Envelope: envelope.Envelope{Understands: envelope.Revision2, Life: to.life()},
+		Envelope: envelope.Envelope{Understands: envelope.Revision2, Life: to.log.Life()},
 	})
 }
 
@@ -336,7 +336,7 @@ func TestOnlyAVoterCanSayThatTheGroupWasRecovered(t *testing.T) {
 	for _, from := range []raft.PeerID{"l", "r", "stranger"} {
 		claimRecovery(from, a, entry)
 	}
-	claimRecovery("c", a, a.tail.Last()) // a voter, but the log has that entry
+	claimRecovery("c", a, a.log.Last()) // a voter, but the log has that entry
 	require.Equal(t, Leader, a.role)
 
 	c.cut("b")
@@ -348,7 +348,7 @@ func TestOnlyAVoterCanSayThatTheGroupWasRecovered(t *testing.T) {
 	c.lose = nil
 	c.pass(testElection)
 	require.True(t, b.votes())
-	require.Equal(t, a.tail.Last(), b.tail.Last())
+	require.Equal(t, a.log.Last(), b.log.Last())
 }
 
 // After a restart a takes the old configuration for the committed one, and b does not answer it.
@@ -384,12 +384,12 @@ func TestExcludedVotersAreRefusedWithoutARecoveryRecord(t *testing.T) {
 	c.pass(testElection)
 	c.member("d").crash()
 	c.member("e").crash()
-	last := a.tail.Last()
+	last := a.log.Last()
 
 	c.startAll("a", "b", "c")
 	c.pass(40 * testElection)
 	require.Empty(t, a.Status().AcceptedUnknown)
-	require.Equal(t, last, a.tail.Last())
+	require.Equal(t, last, a.log.Last())
 }
 
 func TestResetKeepsDifferencesBetweenTheNewVoters(t *testing.T) {
@@ -424,7 +424,7 @@ func TestResetKeepsDifferencesBetweenTheNewVoters(t *testing.T) {
 			a := c.member("a")
 			require.NoError(t, a.ResetPeers(c.now, peersOf(test.voters...)))
 			c.pass(5 * testElection)
-			require.True(t, a.founded(), "the recovered group has a leader")
+			require.True(t, a.log.Founded(), "the recovered group has a leader")
 			after := a.configuration().Verification
 			after.Pending = 0 // the members may already have asked for a new comparison
 			require.Equal(t, test.after, after)

@@ -189,16 +189,16 @@ func TestLateCopyOfABatchFromManyRestartsAgo(t *testing.T) {
 	for sender := range uint64(2 * forward.MaxStarts) {
 		a.forwardAs(1 + sender)
 	}
-	last := a.tail.Last()
+	last := a.log.Last()
 	a.forwardAs(1)
-	require.Equal(t, last, a.tail.Last())
+	require.Equal(t, last, a.log.Last())
 }
 
 func TestLeaderThatCanRememberNoMoreSendersEndsItsTerm(t *testing.T) {
 	slow.Test(t)
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")
-	last := a.tail.Last()
+	last := a.log.Last()
 	refused := []message.Command{{ExpectTerm: 99}}
 	for sender := uint64(1); a.role == Leader; sender++ {
 		require.Less(t, sender, uint64(100_000))
@@ -208,7 +208,7 @@ func TestLeaderThatCanRememberNoMoreSendersEndsItsTerm(t *testing.T) {
 		})
 		a.out.Messages = nil
 	}
-	require.Equal(t, last, a.tail.Last())
+	require.Equal(t, last, a.log.Last())
 	c.pass(4 * testElection)
 	require.Zero(t, c.leader().leading.forwarded.Sizes())
 }
@@ -358,7 +358,7 @@ func TestForwardedEntriesThatAreRefused(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	a := c.elect("a")
 	c.settle()
-	last := a.tail.Last()
+	last := a.log.Last()
 	unknown := (&message.RestoreChunk{}).Encode()
 	unknown[12] = 1 << 7
 	a.from("b", a.term(), &message.Propose{Sender: 1, Seq: 1, Commands: []message.Command{
@@ -368,7 +368,7 @@ func TestForwardedEntriesThatAreRefused(t *testing.T) {
 	}})
 	a.Propose(c.now, []Proposal{{ID: 1, Data: unknown, Kind: raft.EntryRestore}})
 	a.pump()
-	require.Equal(t, last, a.tail.Last())
+	require.Equal(t, last, a.log.Last())
 	require.ErrorIs(t, a.placed[0].Err, raft.ErrCorrupt)
 }
 
@@ -392,9 +392,9 @@ func TestLeaderForgetsOldForwardedBatches(t *testing.T) {
 	require.Equal(t, raft.Term(1), a.term())
 	require.LessOrEqual(t, a.leading.forwarded.Sizes().Members, 2*len(c.members))
 	require.Equal(t, forward.MaxStarts, a.leading.forwarded.Sizes().Starts)
-	last := a.tail.Last()
+	last := a.log.Last()
 	a.from("b", a.term(), &message.Propose{
 		Sender: senders[len(senders)-forward.MaxStarts], Seq: 1, Commands: []message.Command{{}},
 	})
-	require.Equal(t, last, a.tail.Last(), "a batch from an earlier start is not taken again")
+	require.Equal(t, last, a.log.Last(), "a batch from an earlier start is not taken again")
 }

@@ -35,12 +35,12 @@ func TestEmptiedMemberDoesNotHelpToBootstrapAgain(t *testing.T) {
 			a := c.elect("a")
 			a.propose("x")
 			c.settle()
-			require.Equal(t, a.tail.Last().Index, a.box.Commit())
+			require.Equal(t, a.log.Last().Index, a.log.Commit())
 			a.crash()
 			c.lose = nil
 			empty(c)
 			c.pass(30 * testElection)
-			require.False(t, c.member("b").founded() || c.member("c").founded())
+			require.False(t, c.member("b").log.Founded() || c.member("c").log.Founded())
 
 			a.start()
 			c.pass(20 * testElection)
@@ -69,7 +69,7 @@ func TestBootstrapWithAnEmptyMemberWaitsForAllVoters(t *testing.T) {
 
 			goOn(t, c)
 			c.pass(20 * testElection)
-			require.True(t, c.member("b").founded())
+			require.True(t, c.member("b").log.Founded())
 		})
 	}
 }

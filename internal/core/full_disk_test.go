@@ -95,7 +95,7 @@ func TestAllDisksFull(t *testing.T) {
 	b := c.elect("b")
 	b.Read(c.now, 7)
 	c.pass(testElection)
-	require.Equal(t, []ReadReady{{ID: 7, Index: b.tail.Last().Index}}, b.reads)
+	require.Equal(t, []ReadReady{{ID: 7, Index: b.log.Last().Index}}, b.reads)
 	b.refused(t, raft.ErrDiskFull)
 }
 
@@ -241,11 +241,11 @@ func TestLogKeptForASlowInstallIsBounded(t *testing.T) {
 	b.start()
 	c.pass(testElection)
 	require.NotNil(t, b.install)
-	first := a.tail.First()
+	first := a.log.First()
 	write(2 << 20)
-	require.Equal(t, first, a.tail.First(), "b needs what follows its snapshot")
+	require.Equal(t, first, a.log.First(), "b needs what follows its snapshot")
 	write(6 << 20)
-	kept := int(a.tail.Last().Index - a.tail.First())
+	kept := int(a.log.Last().Index - a.log.First())
 	require.InDelta(t, bound, kept*100_000, 500_000)
 }
 
@@ -304,7 +304,7 @@ func TestLeaderDoesNotKeepSendingToAMemberAtItsBound(t *testing.T) {
 	require.Less(t, hung.index()+2, a.index())
 
 	hung.stuck = false
-	hung.Applied(c.now, hung.dispatched)
+	hung.Applied(c.now, hung.log.Dispatched())
 	c.pass(2 * testElection)
 	require.Equal(t, a.index(), hung.index())
 }

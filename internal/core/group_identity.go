@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/core/raftlog"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -35,53 +36,7 @@ import (
 // See founding.go for the first election, and unknown_peers.go for the checks on peers of the same group. Docs:
 // docs/internals/decisions/0015-a-group-knows-itself.md.
 
-// The two lowest bits of a group's random ID say how the ID was assigned.
-const (
-	// lifeAdopted marks an ID that was added later, because the group was created by a library release without group
-	// IDs.
-	lifeAdopted      = 1
-	lifeFounded      = 2
-	lifeFoundedAlone = 3
-	lifeBits         = 3
-)
-
 var errSuperseded = errors.New("this member bootstrapped its group a second time, and the original group still exists")
-
-// life returns the group's life ID, a random number that distinguishes it from other groups with the same name. It
-// returns 0 if the group has none.
-func (c *Core) life() uint64 {
-	if c.revision() == envelope.Revision0 {
-		return 0
-	}
-	return c.configuration().Life
-}
-
-// newestConfiguration returns this member's newest configuration that satisfies has, or nil.
-func (c *Core) newestConfiguration(has func(*raft.Configuration) bool) *raft.Configuration {
-	for k := c.configuration(); k.Index > 0; k = c.tail.ConfigurationAt(k.Index - 1) {
-		if has(k) {
-			return k
-		}
-	}
-	return nil
-}
-
-// tentativeFrom returns the index of the entry that assigned a new group its random ID (life ID), or 0 once that entry
-// is known to be committed. Until then, another leader may replace the ID.
-func (c *Core) tentativeFrom() raft.Index {
-	life := c.life()
-	if life&lifeFounded == 0 {
-		return 0
-	}
-	for i := c.tail.Last().Index; ; i-- {
-		switch k := c.tail.ConfigurationAt(i); {
-		case k.Life != life:
-			return i + 1
-		case k.Index != i || i <= c.box.Commit():
-			return 0
-		}
-	}
-}
 
 // adoptLife assigns a unique ID to a group that an older release left without one, and reports whether it did. It waits
 // until all members have the current configuration, so that none still holds an ID proposed by an earlier leader.
@@ -92,13 +47,13 @@ func (c *Core) adoptLife() bool {
 		return false
 	}
 	next := conf.Clone()
-	next.Life = c.formerLife()
+	next.Life = c.log.FormerLife()
 	if next.Life == 0 {
 		// Derive the group's ID from the voters' data directory IDs. They rarely change, so a later leader that repeats
 		// this usually gets the same ID.
 		sum := fnv.New64a()
 		sum.Write(raft.EncodeConfiguration(raft.Configuration{Incarnations: conf.Incarnations}))
-		next.Life = sum.Sum64()&^lifeBits | lifeAdopted
+		next.Life = sum.Sum64()&^raftlog.LifeBits | raftlog.LifeAdopted
 	}
 	c.appendConfiguration(next)
 	return true
@@ -122,11 +77,11 @@ func (c *Core) identify(m *raft.Message) {
 		_, located := m.Body.(*message.Located)
 		_, members := m.Body.(*message.Members)
 		if located || members || originOf(m.Body) != 0 || senderAddr(m.Body) != "" {
-			e.Incarnation = c.incarnation()
+			e.Incarnation = c.log.Incarnation()
 		}
 		_, e.Member = conf.Peer(m.To)
 		e.Recovered = uint64(conf.Recovery.Term)
-		e.Tentative = c.tentativeFrom() != 0
+		e.Tentative = c.log.TentativeFrom() != 0
 		if asks || !e.Tentative {
 			e.Life = conf.Life
 		}
@@ -174,7 +129,7 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 	case c.otherOrigin(m) && !c.dropFirstPeers(m), c.otherLife(m):
 		c.onMismatch(m)
 	default:
-		if len(c.mismatches) > 0 && m.Envelope.Life != 0 && m.Envelope.Life == c.life() {
+		if len(c.mismatches) > 0 && m.Envelope.Life != 0 && m.Envelope.Life == c.log.Life() {
 			c.forgetMismatch(m.From)
 		}
 		return true
@@ -198,7 +153,7 @@ func (c *Core) withholdsLife(m *raft.Message) bool {
 		return false
 	}
 	return m.Envelope.Revision == envelope.Revision0 && c.understands(m.From, envelope.Revision1) &&
-		(c.founded() || c.life() != 0)
+		(c.log.Founded() || c.log.Life() != 0)
 }
 
 // onHello handles a follower's request for a heartbeat. Followers ask in order to check the leader's group ID, or to
@@ -232,40 +187,39 @@ func (c *Core) otherOrigin(m *raft.Message) bool {
 // no such ID. So a missing ID is a mismatch only if the group with the ID was bootstrapped without the member that
 // lacks it.
 func (c *Core) otherLife(m *raft.Message) bool {
-	theirs, own := m.Envelope.Life, c.life()
+	theirs, own := m.Envelope.Life, c.log.Life()
 	switch {
 	case theirs == own:
 		return false
 	case own == 0:
-		return theirs&lifeFounded != 0 && theirs != c.formerLife() && originOf(m.Body) != 0 &&
+		return theirs&raftlog.LifeFounded != 0 && theirs != c.log.FormerLife() && originOf(m.Body) != 0 &&
 			c.isMember() && c.voteStatus(c.o.ID) != unlisted &&
 			!c.configuration().Counts(m.From, m.Envelope.Incarnation)
 	case theirs == 0:
 		return c.loneFounder() && claimsToLead(m) && originOf(m.Body) != 0 &&
-			!c.everVoter(m.From) && !c.predatesRecovery(m.From)
+			!c.log.EverVoter(m.From) && !c.predatesRecovery(m.From)
 	}
-	return c.tentativeFrom() == 0
+	return c.log.TentativeFrom() == 0
 }
 
 // dropTentativeLife truncates the entries of a failed bootstrap. They are recognized by an uncommitted group ID that
 // differs from the leader's ID for the group in m. The AppendEntries consistency check can miss them, because their
 // terms and indexes may match the leader's.
 func (c *Core) dropTentativeLife(m *raft.Message) {
-	if m.Envelope.Life == 0 || m.Envelope.Life == c.life() || !claimsToLead(m) {
+	if m.Envelope.Life == 0 || m.Envelope.Life == c.log.Life() || !claimsToLead(m) {
 		return
 	}
-	if from := c.tentativeFrom(); from != 0 {
+	if from := c.log.TentativeFrom(); from != 0 {
 		c.becomeFollower(c.term(), "", nil)
 		c.dropHeldMessages()
-		c.verified = c.box.Commit()
-		c.tail.Truncate(from)
+		c.log.Discard(from)
 	}
 }
 
 // onMismatch handles a message from another group of the same name. It records the mismatch, and
 // tells the sender.
 func (c *Core) onMismatch(m *raft.Message) {
-	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.founded() {
+	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.log.Founded() {
 		// The sender may be trying to bootstrap a group that already exists. Send a refusal, which blocks the
 		// bootstrap. If the request were just dropped, members without data could form a second group.
 		c.noteRefusedCandidate(m.From)
@@ -338,70 +292,9 @@ func (c *Core) mismatchedPeers() (list []raft.PeerID) {
 // have changed only if it was assigned during a library upgrade, and the previous ID can occur only in earlier terms. A
 // sender with an unexpected data directory ID counts as being from another group.
 func (c *Core) fromEarlierLife(m *raft.Message) bool {
-	if m.Term >= c.term() || c.life()&lifeBits != lifeAdopted || c.otherOrigin(m) || !c.otherLife(m) {
+	if m.Term >= c.term() || c.log.Life()&raftlog.LifeBits != raftlog.LifeAdopted || c.otherOrigin(m) || !c.otherLife(m) {
 		return false
 	}
 	named := m.Envelope.Incarnation
-	return named == 0 || sameDataDir(c.configuration().Incarnation(m.From), named)
-}
-
-// lifeAt pairs the index of a configuration with the random group ID (life ID) that it records, or 0 if it has none.
-type lifeAt struct {
-	index raft.Index
-	life  uint64
-}
-
-// recallLives records, at startup, the random group ID in each configuration entry that the snapshot covers. Those
-// entries are not in memory, but a leader must know their IDs to avoid sending an outdated one.
-func (c *Core) recallLives(stored []raft.Entry) {
-	for _, e := range stored {
-		if e.Index < c.tail.First() || e.Index > c.box.Commit() {
-			continue
-		}
-		if k, err := raft.DecodeConfiguration(e.Index, e.Data); err == nil {
-			c.coveredLives = append(c.coveredLives, lifeAt{e.Index, k.Life})
-		}
-	}
-}
-
-// lives yields the random group ID of each configuration in the log, newest first, including those that the snapshot
-// covers.
-func (c *Core) lives(yield func(lifeAt) bool) {
-	for k := c.configuration(); k.Index > 0; k = c.tail.ConfigurationAt(k.Index - 1) {
-		if !yield(lifeAt{k.Index, k.Life}) {
-			return
-		}
-	}
-	for _, at := range slices.Backward(c.coveredLives) {
-		if !yield(at) {
-			return
-		}
-	}
-}
-
-// formerLife returns the group's random ID from the newest configuration that has one, or 0.
-func (c *Core) formerLife() uint64 {
-	for at := range c.lives {
-		if at.life != 0 {
-			return at.life
-		}
-	}
-	return 0
-}
-
-// earlierLifeEnd returns the index of the configuration that dropped the group's previous random ID, or 0 if the log
-// has no such ID. The result is constant while this member leads, because a leader never adds a second ID to its own
-// log.
-func (c *Core) earlierLifeEnd() (end raft.Index) {
-	if c.revision() == envelope.Revision0 {
-		return 0
-	}
-	newest := c.formerLife()
-	for at := range c.lives {
-		if at.life != 0 && at.life != newest {
-			return end
-		}
-		end = at.index
-	}
-	return 0
+	return named == 0 || message.SameDataDir(c.configuration().Incarnation(m.From), named)
 }

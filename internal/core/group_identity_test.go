@@ -49,9 +49,9 @@ func TestGroupGetsItsLifeWithTheLastUpgrade(t *testing.T) {
 		m.run(nil)
 		c.pass(5 * testElection)
 	}
-	require.NotZero(t, a.life())
+	require.NotZero(t, a.log.Life())
 	for _, m := range c.members {
-		require.Equal(t, a.life(), m.life())
+		require.Equal(t, a.log.Life(), m.log.Life())
 	}
 }
 
@@ -59,16 +59,16 @@ func TestLifeComesBackAfterAnOldLeader(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.foundAnew(nil, "a", "b", "c")
 	a := c.elect("a")
-	life := a.life()
+	life := a.log.Life()
 	a.run(oldRelease)
 	c.elect("a").propose("x")
 	c.pass(testElection)
-	require.Zero(t, c.member("b").life())
+	require.Zero(t, c.member("b").log.Life())
 
 	a.run(nil)
 	c.pass(5 * testElection)
 	for _, m := range c.members {
-		require.Equal(t, life, m.life())
+		require.Equal(t, life, m.log.Life())
 		require.Empty(t, m.Status().MismatchedPeers)
 	}
 }
@@ -77,7 +77,7 @@ func TestLifeComesBackAfterAnOldLeader(t *testing.T) {
 func TestLifeComesBackFromBehindASnapshot(t *testing.T) {
 	c := newCluster(t, "a")
 	a := c.elect("a")
-	life := a.life()
+	life := a.log.Life()
 	require.NotZero(t, life)
 	a.run(func(o *Options) {
 		oldRelease(o)
@@ -90,7 +90,7 @@ func TestLifeComesBackFromBehindASnapshot(t *testing.T) {
 
 	a.run(nil)
 	c.pass(5 * testElection)
-	require.Equal(t, life, a.life())
+	require.Equal(t, life, a.log.Life())
 }
 
 // A log that conflicts with the snapshot is not the group's history, and neither is its life.
@@ -101,12 +101,12 @@ func TestNoLifeIsRecalledFromADiscardedLog(t *testing.T) {
 		c.elect("a").hand("b")
 		c.pass(testElection)
 		m := c.member("c")
-		require.NotZero(t, m.formerLife())
+		require.NotZero(t, m.log.FormerLife())
 		conf := m.configuration().Clone()
 		conf.Index, conf.Life = 1, 0
 		m.snap = raft.SnapshotMeta{Last: raft.LogID{Term: m.term(), Index: index}, Configuration: conf}
 		m.restart()
-		require.Zero(t, m.formerLife(), index)
+		require.Zero(t, m.log.FormerLife(), index)
 	}
 }
 
@@ -245,7 +245,7 @@ func inSecondLife(t *testing.T, inFirstLife func(b *member)) (c *cluster, a, b *
 	c = newCluster(t, "a", "b", "c")
 	c.foundAnew(longLog, "a", "b", "c")
 	a, b = c.elect("a"), c.member("b")
-	first := a.life()
+	first := a.log.Life()
 	a.propose("first")
 	c.pass(testElection)
 	inFirstLife(b)
@@ -258,7 +258,7 @@ func inSecondLife(t *testing.T, inFirstLife func(b *member)) (c *cluster, a, b *
 	a.run(nil)
 	c.elect("a")
 	c.pass(5 * testElection)
-	require.NotContains(t, []uint64{0, first}, b.life())
+	require.NotContains(t, []uint64{0, first}, b.log.Life())
 	return c, a, b
 }
 
@@ -272,7 +272,7 @@ func (c *cluster) requireJoins(m *member) {
 	m.Installed(c.now, m.snap, true)
 	c.leader().propose("last")
 	c.pass(5 * testElection)
-	require.Equal(c.t, c.leader().life(), m.life())
+	require.Equal(c.t, c.leader().log.Life(), m.log.Life())
 	require.Contains(c.t, m.commands(), "last")
 }
 
@@ -319,7 +319,7 @@ func TestOtherGroupIsReportedAfterASecondLife(t *testing.T) {
 	other := c.elect("a")
 	c.pass(testElection)
 	require.Less(t, other.term(), b.term())
-	require.NotEqual(t, other.life(), b.life())
+	require.NotEqual(t, other.log.Life(), b.log.Life())
 
 	// The other group would say so itself, but b must also see it in that leader's heartbeats.
 	c.lose = func(m *raft.Message) bool { return m.To == "b" && only[*message.Hello](m) }

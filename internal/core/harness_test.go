@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/core/raftlog"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
@@ -87,7 +88,7 @@ func newClusterWith(t *testing.T, adjust func(*Options), conf raft.Configuration
 // founded lists incarnations, as in a group that has had a leader: a majority elects the next one.
 func founded(conf raft.Configuration) raft.Configuration {
 	message.SetIncarnations(&conf, func(id raft.PeerID) uint64 { return 1000 + uint64(id[0]) })
-	conf.Life = 1<<10 | lifeAdopted
+	conf.Life = 1<<10 | raftlog.LifeAdopted
 	return conf
 }
 
@@ -178,7 +179,7 @@ func (m *member) index() raft.Index { return m.base.Index + raft.Index(len(m.sto
 // save takes a snapshot of what is applied.
 func (m *member) save() {
 	last := m.applied[len(m.applied)-1].ID()
-	conf := m.tail.ConfigurationAt(last.Index)
+	conf := m.log.ConfigurationAt(last.Index)
 	m.snap = raft.SnapshotMeta{Last: last, Configuration: conf.Clone(), Bytes: m.snapBytes}
 	m.Saved(m.c.now, m.snap)
 	m.pump()

@@ -33,12 +33,12 @@ func (c *Core) neededForSkip() []raft.Peer {
 	self, _ := conf.Peer(c.o.ID)
 	switch {
 	// Other Raft libraries can't read such a joint configuration.
-	case c.o.Foreign, c.portable():
+	case c.o.Foreign, c.log.Portable():
 		return nil
 	case l.change != nil, l.transfer.until != 0, !c.votes(), c.stateless(), self.Priority == raft.NeverLeader,
 		slices.Contains(conf.Verification.Diverged, c.o.ID):
 		return nil
-	case !c.hasVotingWitness():
+	case !c.log.HasVotingWitness():
 		return []raft.Peer{self}
 	}
 	// A witness can't send the snapshot, so every majority needs a full voter that has it (witness.go). A joint
@@ -57,12 +57,12 @@ func (c *Core) neededForSkip() []raft.Peer {
 // requestSkipSnapshot asks the caller for the snapshot of a skip, once every accepted command is in the log, and the whole
 // log is applied and durable. It returns false if the log has reached the requested index anyway.
 func (c *Core) requestSkipSnapshot() (skips bool) {
-	s, last := &c.leading.skip, c.tail.Last().Index
+	s, last := &c.leading.skip, c.log.Last().Index
 	if s.to <= last {
 		*s = skipRequest{}
 		return false
 	}
-	if !c.awaitsSkipSnapshot() && c.pendingBytes == 0 && min(c.applied, c.tail.Durable()) == last {
+	if !c.awaitsSkipSnapshot() && c.pendingBytes == 0 && min(c.log.Applied(), c.log.Durable()) == last {
 		c.skipSnapshot = raft.LogID{Term: c.term(), Index: s.to}
 		c.out.Skip = c.skipSnapshot
 	}
@@ -100,8 +100,8 @@ func (c *Core) endSkip(meta raft.SnapshotMeta, ok bool) {
 	invariant.Check(meta.Configuration.Index == c.configuration().Index && meta.Configuration.Joint(),
 		"the snapshot of a skip has the joint configuration", uint64(meta.Configuration.Index))
 	c.setSnapshot(meta)
-	c.tail.Reset(meta)
-	c.skipSeq = c.tail.Seq()
+	c.log.Reset(meta)
+	c.skipSeq = c.log.Seq()
 	c.restoreFrom(meta)
 	if l != nil {
 		l.skip = skipRequest{}
@@ -113,7 +113,7 @@ func (c *Core) endSkip(meta raft.SnapshotMeta, ok bool) {
 func (c *Core) skipWithholds(id raft.PeerID) bool {
 	// Wait until the log's reset is on disk. Otherwise a crash that also damages the snapshot would make this member forget
 	// a skip that the peer regards as committed.
-	if c.skipSeq > c.tail.WrittenSeq() {
+	if c.skipSeq > c.log.WrittenSeq() {
 		return true
 	}
 	// The witness drops its log for the snapshot, so both full voters must have the snapshot first (witness.go). The
@@ -122,5 +122,5 @@ func (c *Core) skipWithholds(id raft.PeerID) bool {
 	conf := c.configuration()
 	needsBoth := len(conf.Voters) == 3 && len(conf.Outgoing) == 2 &&
 		slices.Equal(conf.Outgoing, slices.DeleteFunc(slices.Clone(conf.Voters), isWitness))
-	return needsBoth && conf.IsWitness(id) && inEveryMajority(conf.Voters, c.stored) < c.snapshot.Last.Index
+	return needsBoth && conf.IsWitness(id) && inEveryMajority(conf.Voters, c.stored) < c.log.Covered()
 }

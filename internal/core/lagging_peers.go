@@ -26,7 +26,7 @@ func (c *Core) keepForLagging(to, covered raft.Index) raft.Index {
 	if c.o.DurableGroups != nil {
 		limit /= max(c.o.DurableGroups(), 1)
 	}
-	return min(to, max(from-1, c.tail.Trailing(covered, limit)))
+	return min(to, max(from-1, c.log.Trailing(covered, limit)))
 }
 
 // laggingFrom returns the first entry to keep for a lagging peer, or 0 if there is none. A new leader doesn't know what a
@@ -41,7 +41,7 @@ func (c *Core) laggingFrom() (from raft.Index) {
 	for _, p := range c.peers() {
 		next := c.firstNeededBy(p)
 		// Half of the trailing entries leaves time for a heartbeat to reach the followers before they compact.
-		lags := next != 0 && next+raft.Index(c.o.TrailingEntries/2) <= c.box.Commit()
+		lags := next != 0 && next+raft.Index(c.o.TrailingEntries/2) <= c.log.Commit()
 		if lags && (from == 0 || next < from) {
 			from = next
 		}
@@ -60,7 +60,7 @@ func (c *Core) firstNeededBy(p *follower) raft.Index {
 		// Unlike keepForInstalls, include an install that is stuck, because the peer resumes it after a restart.
 		least, most = p.CompactableTo(), p.CompactableTo()
 	}
-	if most+1 < c.tail.First() || c.configuration().IsWitness(p.ID) {
+	if most+1 < c.log.First() || c.configuration().IsWitness(p.ID) {
 		return 0
 	}
 	return least + 1

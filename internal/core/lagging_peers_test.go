@@ -72,7 +72,7 @@ func TestLaggingPeerDelaysNeitherExpiryNorAFullDisk(t *testing.T) {
 		c.pass(testElection)
 		for _, m := range []*member{c.member("a"), c.member("b")} {
 			free(m)
-			require.Equal(t, m.Covered()+1, m.tail.First())
+			require.Equal(t, m.Covered()+1, m.log.First())
 		}
 	}
 }

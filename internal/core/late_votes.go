@@ -24,7 +24,7 @@ type lapsedCampaign struct {
 
 // suspendCampaign sets a candidate's ballots aside for [Core.resumeCampaign]. The candidate's own vote must be durable.
 func (c *Core) suspendCampaign() {
-	c.leaderless.lapsed = &lapsedCampaign{c.term(), c.tail.Last(), c.ballot, c.previousBallot}
+	c.leaderless.lapsed = &lapsedCampaign{c.term(), c.log.Last(), c.ballot, c.previousBallot}
 	c.ballot, c.previousBallot = ballotbox.Ballot{}, ballotbox.Ballot{}
 }
 
@@ -35,7 +35,7 @@ func (c *Core) resumeCampaign(from raft.PeerID, b *message.RequestVoteReply) {
 		return
 	}
 	_, counted := k.votes.Answer(from)
-	if counted || k.term != c.term() || k.last != c.tail.Last() || !c.electable() {
+	if counted || k.term != c.term() || k.last != c.log.Last() || !c.electable() {
 		return
 	}
 	c.leaderless.lapsed = nil

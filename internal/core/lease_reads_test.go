@@ -98,7 +98,7 @@ func TestPromiseThatIsNotDurableGivesNoLease(t *testing.T) {
 	a := c.elect("a")
 	c.settle()
 	b := c.member("b")
-	b.tail.SetLease(0)
+	b.log.SetLease(0)
 	b.pump()
 	b.hold = true
 	sent := a.leaseEnd()
@@ -345,7 +345,7 @@ func TestStoredLeaseStaysWhileTheLeaderAsksForIt(t *testing.T) {
 	a.SetTimeouts(c.now, Timeouts{Election: testElection + 1, Heartbeat: testHeartbeat})
 	c.pass(3 * testHeartbeat)
 	b := c.member("b")
-	writes := b.tail.Seq()
+	writes := b.log.Seq()
 	c.pass(10 * testElection)
-	require.Equal(t, writes, b.tail.Seq())
+	require.Equal(t, writes, b.log.Seq())
 }

@@ -25,7 +25,7 @@ import (
 // reply. Reads may cause many heartbeats, so reports are rate-limited.
 func (c *Core) report(round uint64) {
 	conf := c.configuration()
-	c.metadata.RequestRecheck(conf, c.applied, c.wasCurrent && !c.needsReplay() && !c.o.Witness)
+	c.metadata.RequestRecheck(conf, c.log.Applied(), c.wasCurrent && !c.log.NeedsReplay() && !c.o.Witness)
 	schema := c.schemaNews()
 	if c.now >= c.reportAt && (c.metadata.HasNews(conf) || schema != "") &&
 		c.understands(c.leader, envelope.Revision1) {
@@ -108,7 +108,7 @@ func (c *Core) reviewMetadata() {
 func (c *Core) reviewEvidence() *metadata.Evidence {
 	h := &metadata.Evidence{
 		Now: c.now, Reports: map[raft.PeerID]*message.Report{},
-		Commit: c.box.Commit(), Last: c.tail.Last().Index, ComparisonDue: c.verificationDue(),
+		Commit: c.log.Commit(), Last: c.log.Last().Index, ComparisonDue: c.verificationDue(),
 		Patience: c.times.catchUp, MaxBytes: metadata.MaxBytes(c.o.MaxEntryBytes),
 	}
 	add := func(id raft.PeerID) {
@@ -155,7 +155,7 @@ func (c *Core) admitVersion(needs uint32) error {
 	if needs == 0 {
 		return nil
 	}
-	if has := c.tail.ConfigurationAt(c.box.Commit()).Version; has < needs {
+	if has := c.log.ConfigurationAt(c.log.Commit()).Version; has < needs {
 		return metadata.ErrVersion(needs, has, c.configuration(), c.o.Links != nil)
 	}
 	return nil
@@ -229,12 +229,12 @@ func (c *Core) ownSchema(conf *raft.Configuration) string {
 func (c *Core) schemaNews() string {
 	conf := c.configuration()
 	own := c.ownSchema(conf)
-	unproven := (c.arriving() || c.needsReplay()) && !c.lacksState()
+	unproven := (c.arriving() || c.log.NeedsReplay()) && !c.log.LacksState()
 	if own == "" || own == metadata.SchemaOf(conf, c.o.ID) || unproven || c.programConflict() != nil {
 		return ""
 	}
 	if c.role != Leader &&
-		(c.tail.Last().Term != c.term() || metadata.SchemaOf(conf, c.leader) == "") {
+		(c.log.Last().Term != c.term() || metadata.SchemaOf(conf, c.leader) == "") {
 		return ""
 	}
 	return own
@@ -247,12 +247,12 @@ func (c *Core) arriving() bool {
 }
 
 // hasArrived reports whether this member has applied all entries that were committed when it first caught up after startup.
-func (c *Core) hasArrived() bool { return c.arrivedAt != 0 && max(c.applied, 1) >= c.arrivedAt }
+func (c *Core) hasArrived() bool { return c.arrivedAt != 0 && max(c.log.Applied(), 1) >= c.arrivedAt }
 
 // noteArrival records the commit index for [Core.hasArrived], once this member has caught up.
 func (c *Core) noteArrival() {
 	if c.arrivedAt == 0 && c.wasCurrent {
-		c.arrivedAt = max(c.box.Commit(), 1)
+		c.arrivedAt = max(c.log.Commit(), 1)
 	}
 }
 
@@ -448,7 +448,7 @@ func (c *Core) divergenceEnd() raft.Index {
 			if c.diverged(conf) {
 				known.end = later
 			}
-			later, conf = conf.Index, c.tail.ConfigurationAt(conf.Index-1)
+			later, conf = conf.Index, c.log.ConfigurationAt(conf.Index-1)
 		}
 	}
 	return known.end

@@ -65,7 +65,7 @@ func TestUpgradedMembersAreNotBlamedForAnEarlierRelease(t *testing.T) {
 // name appends a result of a comparison.
 func (m *member) name(diverged ...raft.PeerID) {
 	next := m.configuration().Clone()
-	next.Verification = raft.Verification{Index: m.box.Commit(), Diverged: diverged}
+	next.Verification = raft.Verification{Index: m.log.Commit(), Diverged: diverged}
 	m.appendConfiguration(next)
 	m.c.settle()
 }

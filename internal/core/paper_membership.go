@@ -103,7 +103,7 @@ func (c *Core) beginChange(ch *Change) error {
 		// A witness or non-voter leads only until it can transfer leadership, so treat it as already transferring.
 		return raft.ErrTransferring
 	}
-	if ch.IfIndex != 0 && !c.unchangedSince(ch.IfIndex) && !c.repeats(ch) {
+	if ch.IfIndex != 0 && !c.log.UnchangedSince(ch.IfIndex) && !c.repeats(ch) {
 		return fmt.Errorf("%w: it has index %d, the change is for index %d", raft.ErrConfigurationStale,
 			conf.Index, ch.IfIndex)
 	}
@@ -172,31 +172,20 @@ func leadsTo(conf, target *raft.Configuration) bool {
 	return next.SameMembers(target)
 }
 
-// unchangedSince reports whether every configuration entry from index i onward has the same members. New leaders may
-// append such identical entries.
-func (c *Core) unchangedSince(i raft.Index) bool {
-	conf := c.configuration()
-	now := conf
-	for now.Index > i && now.SameMembers(conf) {
-		now = c.tail.ConfigurationAt(now.Index - 1)
-	}
-	return now.Index == i && now.SameMembers(conf)
-}
-
 // repeats reports whether ch is a retry: its edits are the only membership change since index ch.IfIndex. That change
 // may still be in its joint phase.
 func (c *Core) repeats(ch *Change) bool {
-	was := c.tail.ConfigurationAt(ch.IfIndex)
+	was := c.log.ConfigurationAt(ch.IfIndex)
 	target, err := message.ApplyEdits(was, ch.Edits)
 	if was.Index != ch.IfIndex || err != nil {
 		return false
 	}
 	before := c.configuration()
 	for before.Index > was.Index && leadsTo(before, &target) {
-		before = c.tail.ConfigurationAt(before.Index - 1)
+		before = c.log.ConfigurationAt(before.Index - 1)
 	}
 	for before.Index > was.Index && before.SameMembers(was) {
-		before = c.tail.ConfigurationAt(before.Index - 1)
+		before = c.log.ConfigurationAt(before.Index - 1)
 	}
 	return before.Index == was.Index
 }
@@ -232,7 +221,7 @@ func (c *Core) AbandonChange(now time.Duration, id uint64, cause error) {
 // changes from earlier terms.
 func (c *Core) advanceChange() {
 	l, conf := c.leading, c.configuration()
-	if l == nil || !c.box.OwnTermCommitted() || conf.Index > c.box.Commit() {
+	if l == nil || !c.log.OwnTermCommitted() || conf.Index > c.log.Commit() {
 		return
 	}
 	if c.preparesSkip() && c.advanceSkip() {
@@ -405,15 +394,15 @@ func (c *Core) answersDuring(ch *change, p *follower) bool {
 
 // appendConfiguration appends the next configuration, which is in force from then on (§6).
 func (c *Core) appendConfiguration(next raft.Configuration) {
-	invariant.Check(c.role == Leader && c.box.OwnTermCommitted(),
+	invariant.Check(c.role == Leader && c.log.OwnTermCommitted(),
 		"no configuration is changed before the leader has committed in its term", uint64(c.term()))
 	before := c.configuration()
-	invariant.Check(before.Index <= c.box.Commit(), "one change at a time is in progress (§6)",
-		uint64(before.Index), uint64(c.box.Commit()))
+	invariant.Check(before.Index <= c.log.Commit(), "one change at a time is in progress (§6)",
+		uint64(before.Index), uint64(c.log.Commit()))
 	invariant.Check(before.Joint() != next.Joint() || message.SameVoters(before, &next),
 		"voters change through a joint configuration (§6)", uint64(before.Index))
 	// A copy of a marker must not announce that marker's gap again (index_skip.go).
-	if next.SkipTo.Index <= c.tail.Last().Index {
+	if next.SkipTo.Index <= c.log.Last().Index {
 		next.SkipTo = raft.LogID{}
 	}
 	message.SetIncarnations(&next, c.nextIncarnation)
@@ -436,7 +425,7 @@ func (c *Core) appendConfiguration(next raft.Configuration) {
 
 // endChange ends the change in progress with the same result for all callers.
 func (c *Core) endChange(result Changed) {
-	invariant.Check(result.Err != nil || result.Configuration.Index <= c.box.Commit(),
+	invariant.Check(result.Err != nil || result.Configuration.Index <= c.log.Commit(),
 		"a change that succeeds is committed", uint64(result.Configuration.Index))
 	c.answerChange(c.leading.change, result)
 	c.leading.change = nil
@@ -498,7 +487,7 @@ func (c *Core) forgetLeaver(id raft.PeerID) {
 // has not learned of it by then is told when it campaigns.
 func (c *Core) releaseLeavers() {
 	before := len(c.leading.leavers)
-	if before == 0 || c.configuration().Index > c.box.Commit() {
+	if before == 0 || c.configuration().Index > c.log.Commit() {
 		return
 	}
 	for i := range c.leading.leavers {
@@ -519,7 +508,7 @@ func (c *Core) releaseLeavers() {
 // configuration, once committed. A member that is still waiting for a configuration does not count as removed.
 func (c *Core) removed() bool {
 	i := c.configuration().Index
-	return c.leaderless.removed || (c.wasMember && !c.isMember() && i > 0 && i <= c.box.Commit())
+	return c.leaderless.removed || (c.wasMember && !c.isMember() && i > 0 && i <= c.log.Commit())
 }
 
 // isMember reports whether the configuration in force contains this member.
@@ -541,16 +530,4 @@ func (o *Options) wasMember(s *logmanager.Stored, usable raft.SnapshotMeta) bool
 		_, member := c.Peer(o.ID)
 		return member
 	})
-}
-
-// hasRemoved reports whether the committed configuration shows that a peer was removed. It returns false if the peer's
-// last entry is newer than the last committed one, because the peer may know a newer configuration.
-func (c *Core) hasRemoved(id raft.PeerID, last raft.LogID) bool {
-	conf, commit := c.configuration(), c.box.Commit()
-	if _, member := conf.Peer(id); member || conf.Index == 0 || conf.Index > commit || c.lacksState() {
-		return false
-	}
-	term, ok := c.tail.TermAt(commit)
-	invariant.Check(ok, "the log has the last committed entry", uint64(commit))
-	return !(raft.LogID{Term: term, Index: commit}).Less(last)
 }

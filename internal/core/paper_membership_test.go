@@ -1141,7 +1141,7 @@ func TestFollowingALeaderRecordsAVote(t *testing.T) {
 	c.member("c").wipe()
 	a.must(edit(message.EditAdd, "c"))
 	again := c.member("c")
-	require.Equal(t, raft.HardState{Term: 1, Vote: "a", Incarnation: again.incarnation()}, again.hard)
+	require.Equal(t, raft.HardState{Term: 1, Vote: "a", Incarnation: again.log.Incarnation()}, again.hard)
 	again.restart()
 	again.Receive(c.now, raft.Message{Cluster: "test", Group: "g", From: "b", To: "c", Term: 1,
 		Body: &message.RequestVote{Last: raft.LogID{Term: 1, Index: 100}}})
@@ -1204,7 +1204,7 @@ func TestSnapshotThatBarsACandidate(t *testing.T) {
 			for _, id := range []raft.PeerID{"a", "b"} {
 				f.Receive(c.now, raft.Message{Cluster: "test", Group: "g", From: id, To: "c", Term: f.term(),
 					Body: &message.RequestVoteReply{Pre: pre, Granted: true, Asked: 2,
-						Incarnation: c.member(id).incarnation()}})
+						Incarnation: c.member(id).log.Incarnation()}})
 			}
 		}
 		if role == Candidate {

@@ -114,7 +114,7 @@ func (c *Core) failReads(old *roleState) {
 func (c *Core) nextRoundAt() time.Duration {
 	r := &c.reads
 	switch {
-	case len(r.waiting) == 0 || !c.box.OwnTermCommitted():
+	case len(r.waiting) == 0 || !c.log.OwnTermCommitted():
 		return notDue
 	case len(r.inRound) == 0:
 		return c.now
@@ -143,7 +143,7 @@ func (c *Core) sendReadRound() {
 // has committed an entry of its own term, because before then the leader's commit index may be out of date (§8).
 func (c *Core) readRoundSent() {
 	r := &c.reads
-	if !c.box.OwnTermCommitted() {
+	if !c.log.OwnTermCommitted() {
 		return
 	}
 	for _, w := range r.waiting {
@@ -162,12 +162,12 @@ func (c *Core) confirmReads(answered uint64) {
 	done := 0
 	for done < len(r.inRound) && r.inRound[done].round <= answered {
 		w := r.inRound[done]
-		if w.index > c.box.Commit() {
+		if w.index > c.log.Commit() {
 			invariant.Check(w.index <= c.readFloor(), "a read index is committed or offered", uint64(w.index))
 			if !c.offersUnusedAt(w.round) {
 				break
 			}
-			w.index = c.box.Commit()
+			w.index = c.log.Commit()
 		}
 		if w.from == "" {
 			c.readReady(w.id, w.index, nil)
@@ -199,7 +199,7 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 	leased := b.Lease && c.now < c.leaseEnd()
 	if leased || c.confirmedByRequest(c.peer(from), b) {
 		if !c.offersOutstanding() {
-			c.send(from, &message.ReadIndexReply{ID: b.ID, Index: c.box.Commit()})
+			c.send(from, &message.ReadIndexReply{ID: b.ID, Index: c.log.Commit()})
 			return
 		}
 		if c.answerWithOffer(c.peer(from), b.ID) {
@@ -227,7 +227,7 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 //
 // A follower that has lost data does not count, because it may have forgotten a later term (see disk_identity.go).
 func (c *Core) confirmedByRequest(p *follower, b *message.ReadIndex) bool {
-	if p == nil || b.Incarnation == 0 || !c.box.OwnTermCommitted() {
+	if p == nil || b.Incarnation == 0 || !c.log.OwnTermCommitted() {
 		return false
 	}
 	remembers := b.Incarnation == p.Incarnation && b.Received >= p.Match
@@ -291,7 +291,7 @@ func (c *Core) requestReadIndex(q *readRequests, lease bool) {
 	// Prove that this follower has lost no data, by sending its data directory ID and log position. The leader can then
 	// count the request as a heartbeat reply; see confirmedByRequest.
 	if c.understands(c.leader, envelope.Revision3) {
-		next.Incarnation, next.Received = c.incarnation(), c.verified
+		next.Incarnation, next.Received = c.log.Incarnation(), c.log.Verified()
 	}
 	q.sent, q.asked, q.repeatAt = append(q.sent, next), len(q.ids), c.repeatTime()
 	c.send(c.leader, next.ReadIndex)
@@ -312,7 +312,7 @@ func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
 		case at < 0 || from != c.leader:
 		case b.Refused:
 			c.setRole(Follower, "", nil) // the sender has stepped down, so this term has no leader
-		case c.contradictsReadIndex(b.Index):
+		case c.log.ContradictsReadIndex(b.Index):
 			c.dropMessage(from, contradiction)
 		case b.Uncommitted:
 			// Keep the first answer. That to a repeated request may have a higher index each time.
@@ -330,15 +330,8 @@ func (c *Core) learnReadIndex(i raft.Index) {
 	if !c.o.Foreign {
 		// Remember the index, because the entries up to it may not have arrived yet.
 		c.leaderCommit = max(c.leaderCommit, i)
-		c.learnCommit(min(i, c.verified))
+		c.learnCommit(min(i, c.log.Verified()))
 	}
-}
-
-// contradictsReadIndex reports whether the leader's read index i conflicts with this member's committed log. The entry
-// at a read index is always from the current term. An earlier term there means that this member has diverged, by
-// missing a forced recovery of the group.
-func (c *Core) contradictsReadIndex(i raft.Index) bool {
-	return i <= c.box.Commit() && c.tail.Last().Term < c.term()
 }
 
 // settleReadRequests handles the leader's reply to the request q.sent[last]. All reads that wait for that request or an

@@ -27,7 +27,7 @@ func TestReadIndexReplyKeepsLeaseAndQuorumReadsApart(t *testing.T) {
 	b.Receive(c.now, (*held)[1])
 	b.Receive(c.now, (*held)[0])
 	b.pump()
-	i := b.box.Commit()
+	i := b.log.Commit()
 	require.Equal(t, []ReadReady{{ID: 3, Index: i}, {ID: 0, Index: i}, {ID: 1, Index: i}}, b.reads)
 }
 
@@ -118,7 +118,7 @@ func TestRestartedFollowerConfirmsReadsAtOnce(t *testing.T) {
 		c.settle()
 		a.Read(c.now, 1)
 		c.passBy(interval/5, interval/10)
-		require.Equal(t, []ReadReady{{ID: 1, Index: a.box.Commit()}}, a.reads)
+		require.Equal(t, []ReadReady{{ID: 1, Index: a.log.Commit()}}, a.reads)
 		c.passBy(2*testElection, interval/10)
 		require.Equal(t, Leader, a.role)
 	}
@@ -174,7 +174,7 @@ func TestFollowerReadsAtOnceIfItIsAQuorumWithItsLeader(t *testing.T) {
 			c.pass(testHeartbeat)
 			require.Equal(t, test.atOnce, b.readsAtOnce())
 			c.pass(2 * testHeartbeat)
-			require.Equal(t, []ReadReady{{Index: a.box.Commit()}}, b.reads)
+			require.Equal(t, []ReadReady{{Index: a.log.Commit()}}, b.reads)
 		})
 	}
 }
@@ -205,7 +205,7 @@ func TestReadRequestCountsByTheNewestConfiguration(t *testing.T) {
 			a.change(replace(test.to...))
 			c.pass(3 * testHeartbeat)
 			require.True(t, reached())
-			require.Greater(t, a.configuration().Index, a.box.Commit())
+			require.Greater(t, a.configuration().Index, a.log.Commit())
 			var atOnce []raft.PeerID
 			for _, m := range c.members[1:] {
 				if m.readsAtOnce() {
@@ -226,7 +226,7 @@ func TestReadRequestOfARolledBackFollowerDoesNotCount(t *testing.T) {
 			f.wipe()
 			f.stored, f.hard.Term = slices.Clone(a.stored), a.term()
 			f.restart()
-			f.from("a", a.term(), &message.AppendEntries{Prev: a.tail.Last()})
+			f.from("a", a.term(), &message.AppendEntries{Prev: a.log.Last()})
 			f.c.inFlight = nil
 		},
 	} {
@@ -265,11 +265,11 @@ func TestReadRequestWaitsForTheFirstCommitOfANewLeader(t *testing.T) {
 	c.elect("b")
 	c.pass(2 * testHeartbeat)
 	require.Equal(t, b.id, f.leader)
-	require.Less(t, b.box.Commit(), a.box.Commit())
+	require.Less(t, b.log.Commit(), a.log.Commit())
 	require.False(t, f.readsAtOnce())
 	c.lose = nil
 	c.pass(testElection)
-	require.Equal(t, []ReadReady{{Index: b.tail.Last().Index}}, f.reads)
+	require.Equal(t, []ReadReady{{Index: b.log.Last().Index}}, f.reads)
 }
 
 // A question arrives late and twice, when the other two have a new leader. It was true of the read
@@ -349,7 +349,7 @@ func TestEarlierReleaseOnEitherSideReadsWithARound(t *testing.T) {
 		c.pass(testHeartbeat)
 		require.False(t, b.readsAtOnce())
 		c.pass(2 * testHeartbeat)
-		require.Equal(t, []ReadReady{{Index: a.box.Commit()}}, b.reads)
+		require.Equal(t, []ReadReady{{Index: a.log.Commit()}}, b.reads)
 	}
 }
 
@@ -361,7 +361,7 @@ func TestFollowerReadsWithoutWakingItsGroup(t *testing.T) {
 	f, sent := others[0], h.sent
 	h.turn(f).Read(h.now, 1)
 	h.settle()
-	require.Equal(t, []ReadReady{{ID: 1, Index: leader.box.Commit()}}, f.reads)
+	require.Equal(t, []ReadReady{{ID: 1, Index: leader.log.Commit()}}, f.reads)
 	require.Equal(t, sent+2, h.sent)
 	h.requireSleep()
 }
@@ -385,7 +385,7 @@ func TestRepeatedReadRequestAndOldRepliesConfirmNothing(t *testing.T) {
 	c.only("b", "c", "d")
 	c.breakFrom("a")
 	c.passBy(3*testHeartbeat, testHeartbeat/10)
-	require.Greater(t, c.newestLeader().box.Commit(), a.box.Commit())
+	require.Greater(t, c.newestLeader().log.Commit(), a.log.Commit())
 
 	a.Read(c.now, 2)
 	for _, m := range again {
@@ -406,7 +406,7 @@ func TestLeaderReadsNoLessThanAFasterFollower(t *testing.T) {
 	c.settle()
 	require.True(t, b.readsAtOnce())
 	require.Equal(t, []string{"x"}, b.commands())
-	require.Greater(t, b.reads[0].Index, a.Core.applied)
+	require.Greater(t, b.reads[0].Index, a.log.Applied())
 	a.Read(c.now, 1)
 	c.settle()
 	require.Equal(t, []ReadReady{{ID: 1, Index: b.reads[0].Index}}, a.reads)
@@ -429,6 +429,6 @@ func TestRestartedFollowerReadsInASleepingGroup(t *testing.T) {
 	h.turn(f).Read(h.now, 1)
 	h.settle()
 	h.run(testElection)
-	require.Equal(t, []ReadReady{{ID: 1, Index: leader.box.Commit()}}, f.reads)
+	require.Equal(t, []ReadReady{{ID: 1, Index: leader.log.Commit()}}, f.reads)
 	require.Equal(t, []string{"x"}, f.commands())
 }

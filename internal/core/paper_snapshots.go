@@ -16,11 +16,11 @@ import (
 // to it, except for entries that slow followers are likely to need (§7).
 func (c *Core) Saved(now time.Duration, meta raft.SnapshotMeta) {
 	c.advance(now)
-	invariant.Check(meta.Last.Index <= c.applied, "a snapshot covers what is applied",
-		uint64(meta.Last.Index), uint64(c.applied))
+	invariant.Check(meta.Last.Index <= c.log.Applied(), "a snapshot covers what is applied",
+		uint64(meta.Last.Index), uint64(c.log.Applied()))
 	c.repeatGapSave(meta)
 	// Accept an equal index too, because the new snapshot may replace a damaged one.
-	if meta.Last.Index >= c.snapshot.Last.Index {
+	if meta.Last.Index >= c.log.Covered() {
 		c.setSnapshot(meta)
 		for _, p := range c.peers() {
 			if k := &p.catchUp; k.awaitsSave && p.State == replicator.Snapshot && !meta.Mark {
@@ -33,15 +33,12 @@ func (c *Core) Saved(now time.Duration, meta raft.SnapshotMeta) {
 }
 
 func (c *Core) setSnapshot(meta raft.SnapshotMeta) {
-	if last := c.snapshot.Last.Index; last > 0 && last < meta.Last.Index {
-		c.olderSnapshots = append(c.olderSnapshots, last)
-	}
-	c.olderSnapshots = c.olderSnapshots[max(len(c.olderSnapshots)+1-max(c.o.KeepSnapshots, 1), 0):]
-	c.snapshot, c.unsavedFrom = meta, 0
+	c.log.SetSnapshot(meta, c.o.KeepSnapshots)
+	c.unsavedFrom = 0
 }
 
 // Covered returns the last index of the newest snapshot.
-func (c *Core) Covered() raft.Index { return c.snapshot.Last.Index }
+func (c *Core) Covered() raft.Index { return c.log.Covered() }
 
 // compact removes the entries that the newest snapshot covers. Unless the disk is full, it keeps the last
 // Options.TrailingEntries, and the entries that peers need after installing a snapshot. That saves those peers a second
@@ -49,36 +46,23 @@ func (c *Core) Covered() raft.Index { return c.snapshot.Last.Index }
 func (c *Core) compact() {
 	// Keep unapplied entries even if a snapshot covers them. A snapshot that arrives after its entries is not restored,
 	// so the state machine still needs the entries.
-	to := min(c.snapshot.Last.Index, c.tail.Durable(), c.applied)
-	older := c.compactableForOlder(to)
+	to := min(c.log.Covered(), c.log.Durable(), c.log.Applied())
+	older := c.log.CompactableForOlder(to, c.o.TrailingBytes)
 	tail := to - min(to, raft.Index(c.o.TrailingEntries))
 	if c.o.TrailingBytes > 0 {
-		tail = max(tail, c.tail.Trailing(to, c.o.TrailingBytes))
+		tail = max(tail, c.log.Trailing(to, c.o.TrailingBytes))
 	}
 	if !c.room.full() {
 		to = c.keepForInstalls(c.keepForLagging(min(tail, older), to), tail)
 	}
 	to = min(to, c.compactable())
-	if to >= c.tail.First() {
-		invariant.Check(to <= c.applied, "only applied entries are compacted",
-			uint64(to), uint64(c.applied))
-		invariant.Check(to <= c.snapshot.Last.Index, "only what a snapshot covers is compacted",
-			uint64(to), uint64(c.snapshot.Last.Index))
-		c.tail.Compact(to)
+	if to >= c.log.First() {
+		invariant.Check(to <= c.log.Applied(), "only applied entries are compacted",
+			uint64(to), uint64(c.log.Applied()))
+		invariant.Check(to <= c.log.Covered(), "only what a snapshot covers is compacted",
+			uint64(to), uint64(c.log.Covered()))
+		c.log.Compact(to)
 	}
-}
-
-// compactableForOlder lowers the given compaction index, so that the log keeps the entries needed to recover from the
-// older snapshots.
-func (c *Core) compactableForOlder(to raft.Index) raft.Index {
-	if len(c.olderSnapshots) == 0 {
-		return to
-	}
-	oldest := min(c.olderSnapshots[0], to)
-	if c.o.TrailingBytes > 0 {
-		oldest = max(oldest, c.tail.Trailing(to, 4*max(c.o.TrailingBytes, c.snapshot.Bytes)))
-	}
-	return oldest
 }
 
 // keepForInstalls lowers the given compaction index, to keep the entries that peers need after installing a snapshot.
@@ -90,7 +74,7 @@ func (c *Core) keepForInstalls(to, tail raft.Index) raft.Index {
 		if c.o.CatchUpScales {
 			limit = max(limit, c.largestInstall())
 		}
-		least = min(to, c.tail.Trailing(c.tail.Last().Index, limit))
+		least = min(to, c.log.Trailing(c.log.Last().Index, limit))
 	}
 	for _, p := range c.peers() {
 		p.CatchingUp = p.CatchingUp && p.Match < tail
@@ -99,7 +83,7 @@ func (c *Core) keepForInstalls(to, tail raft.Index) raft.Index {
 		}
 		has := p.CompactableTo()
 		to = min(to, has)
-		if k := &p.catchUp; has < least && has+1 >= c.tail.First() && !k.awaitsSave {
+		if k := &p.catchUp; has < least && has+1 >= c.log.First() && !k.awaitsSave {
 			k.outruns++
 		}
 	}
@@ -125,20 +109,20 @@ func (c *Core) startInstall(p *follower) {
 	if !c.mayBeSentState(p) || c.skipWithholds(p.ID) {
 		return
 	}
-	if end := c.firstToOffer(); c.snapshot.Last.Index < end {
-		if c.applied >= end {
+	if end := c.firstToOffer(); c.log.Covered() < end {
+		if c.log.Applied() >= end {
 			c.saveFor(p)
 		}
 		return
 	}
-	if c.inGap(p.Next-1) && c.snapshot.Last.Index < p.Next {
+	if c.log.InGap(p.Next-1) && c.log.Covered() < p.Next {
 		return // the snapshot from after the gap is not taken yet
 	}
-	invariant.Check(p.Next <= c.snapshot.Last.Index && c.snapshot.Last.Index >= c.tail.Compacted(),
-		"the newest snapshot has what the log lacks", uint64(p.Next), uint64(c.snapshot.Last.Index),
-		uint64(c.tail.First()))
-	p.Install(c.now, c.snapshot)
-	c.send(p.ID, &message.InstallSnapshot{Meta: c.snapshot})
+	invariant.Check(p.Next <= c.log.Covered() && c.log.Covered() >= c.log.Compacted(),
+		"the newest snapshot has what the log lacks", uint64(p.Next), uint64(c.log.Covered()),
+		uint64(c.log.First()))
+	p.Install(c.now, *c.log.Snapshot())
+	c.send(p.ID, &message.InstallSnapshot{Meta: *c.log.Snapshot()})
 }
 
 // repeatInstall periodically resends InstallSnapshot to a follower, in case the message was lost, and to poll its
@@ -150,7 +134,7 @@ func (c *Core) repeatInstall(p *follower) {
 	if c.replacesInstall(p) && c.stuck(p) && !c.skipWithholds(p.ID) {
 		// The follower is stuck on an old snapshot. Send the newest, because the log may no longer reach back to the
 		// old one.
-		p.Install(c.now, c.snapshot)
+		p.Install(c.now, *c.log.Snapshot())
 	}
 	p.InstallSent(c.now)
 	c.send(p.ID, &message.InstallSnapshot{Meta: p.Installing})
@@ -161,7 +145,7 @@ func (c *Core) repeatInstall(p *follower) {
 // back to the old snapshot.
 func (c *Core) replacesInstall(p *follower) bool {
 	old := p.Installing.Last.Index
-	return c.snapshot.Last.Index > old && (!c.snapshot.Mark || old+1 < c.tail.First())
+	return c.log.Covered() > old && (!c.log.Snapshot().Mark || old+1 < c.log.First())
 }
 
 // onInstallSnapshotReply handles a follower's report on its progress in installing a snapshot.
@@ -173,11 +157,11 @@ func (c *Core) onInstallSnapshotReply(from raft.PeerID, b *message.InstallSnapsh
 	c.noteMarkerSnapshot(p, b)
 	// The follower could not fetch the newest snapshot, so that snapshot is damaged or has only metadata. Take a new
 	// one.
-	if b.Failed && b.Last == c.snapshot.Last {
+	if b.Failed && b.Last == c.log.Snapshot().Last {
 		c.saveFor(p)
 	}
 	switch {
-	case b.Done && b.Match <= c.tail.Last().Index:
+	case b.Done && b.Match <= c.log.Last().Index:
 		if p.Accepted(c.now, b.Match) {
 			c.countCommit()
 		}
@@ -185,9 +169,9 @@ func (c *Core) onInstallSnapshotReply(from raft.PeerID, b *message.InstallSnapsh
 	case b.Failed && p.State == replicator.Snapshot && p.Installing.Last == b.Last:
 		c.startInstall(p)
 	case b.Failed && p.State != replicator.Snapshot:
-		p.lostUpTo = min(b.Last.Index, c.box.Commit())
+		p.lostUpTo = min(b.Last.Index, c.log.Commit())
 		c.offerSnapshot(from, b.Last)
-	case b.Working && p.State == replicator.Probe && c.inGap(b.Last.Index) && c.commitAwaits(p):
+	case b.Working && p.State == replicator.Probe && c.log.InGap(b.Last.Index) && c.commitAwaits(p):
 		c.leading.waitingSince = c.now // the follower takes the snapshot that it needs for the gap
 	default:
 		p.InstallProgress(c.now, b.Last, b.Bytes)
@@ -210,14 +194,14 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 		return
 	}
 	c.acceptLeader(from, false)
-	if !c.needsSnapshot(m.Last) {
+	if !c.log.NeedsSnapshot(m.Last) {
 		c.answerInstalled(from, m.Last)
 		return
 	}
-	if term, _ := c.tail.TermAt(m.Last.Index); c.inGap(m.Last.Index) && term != m.Last.Term {
-		c.removeGap()
+	if term, _ := c.log.TermAt(m.Last.Index); c.log.InGap(m.Last.Index) && term != m.Last.Term {
+		c.log.RemoveGap()
 	}
-	if c.removesGap() || c.splitsGap(m.Last) {
+	if c.log.RemovesGap() || c.log.SplitsGap(m.Last) {
 		return
 	}
 	addr, known := c.Address(from)
@@ -228,7 +212,7 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 	// Start the install only once the current term is durable, or a crash could leave a snapshot newer than the stored
 	// term. Also wait while the disk hangs, or later entries would pile up in memory. The leader will resend
 	// InstallSnapshot.
-	if c.termDurable() && !c.writeStalled(c.o.ElectionTimeout) && !c.hangsAtBound() &&
+	if c.log.TermDurable() && !c.writeStalled(c.o.ElectionTimeout) && !c.hangsAtBound() &&
 		(c.installing.From != from || c.installing.Addr != addr || c.installing.Meta.Last != m.Last) {
 		c.installing, c.installedBytes = Install{From: from, Addr: addr, Meta: *m}, 0
 		install := c.installing
@@ -243,9 +227,9 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 // answerInstalled tells the leader that this member has every entry that a snapshot covers. It reports the commit index
 // as the match index, because committed entries match the log of every leader (§5.4).
 func (c *Core) answerInstalled(to raft.PeerID, last raft.LogID) {
-	match := max(c.box.Commit(), last.Index)
+	match := max(c.log.Commit(), last.Index)
 	reply := &message.InstallSnapshotReply{Last: last, Done: true, Match: match}
-	if match <= c.durableInTerm() {
+	if match <= c.log.DurableInTerm() {
 		c.send(to, reply)
 	} else {
 		c.sendWhenDurable(to, reply)
@@ -282,21 +266,21 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 		}
 		return
 	}
-	if meta.Last.Index > c.snapshot.Last.Index {
+	if meta.Last.Index > c.log.Covered() {
 		c.setSnapshot(meta)
 	}
-	if !c.needsSnapshot(meta.Last) {
+	if !c.log.NeedsSnapshot(meta.Last) {
 		c.compact()
 		// Don't restore the snapshot, because its entries have meanwhile arrived through the log.
 		return
 	}
-	if term, ok := c.tail.TermAt(meta.Last.Index); !ok || term != meta.Last.Term {
+	if term, ok := c.log.TermAt(meta.Last.Index); !ok || term != meta.Last.Term {
 		invariant.Check(c.role != Leader, "a leader has everything that is committed (§5.4)",
-			uint64(meta.Last.Index), uint64(c.tail.Last().Index))
-		c.noteLacked(c.tail.Last().Index, meta.Last.Index)
-		c.tail.Reset(meta)
-	} else if c.suppliesState(meta.Last) {
-		c.tail.SetConfiguration(meta.Configuration)
+			uint64(meta.Last.Index), uint64(c.log.Last().Index))
+		c.noteLacked(c.log.Last().Index, meta.Last.Index)
+		c.log.Reset(meta)
+	} else if c.log.SuppliesState(meta.Last) {
+		c.log.SetConfiguration(meta.Configuration)
 	}
 	c.restoreFrom(meta)
 	if (c.role == PreCandidate || c.role == Candidate) && !c.electable() {
@@ -310,11 +294,11 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 
 // restoreFrom commits the entries that a snapshot covers, and has the state machine load the snapshot.
 func (c *Core) restoreFrom(meta raft.SnapshotMeta) {
-	c.box.Learn(meta.Last.Index)
-	invariant.Check(c.dispatched < meta.Last.Index, "a restored snapshot has later entries",
-		uint64(c.dispatched), uint64(meta.Last.Index))
-	c.verified = max(c.verified, meta.Last.Index)
-	c.noteDispatched(meta.Last.Index, 0)
+	c.log.Learn(meta.Last.Index)
+	invariant.Check(c.log.Dispatched() < meta.Last.Index, "a restored snapshot has later entries",
+		uint64(c.log.Dispatched()), uint64(meta.Last.Index))
+	c.log.Verify(meta.Last.Index)
+	c.log.Dispatch(c.now, meta.Last.Index, 0)
 	restore := meta
 	c.out.Restore = &restore
 }

@@ -141,7 +141,7 @@ func (c *Core) mayLead(v raft.Peer) bool {
 
 // handOver makes a leader that is no longer a voter transfer its leadership, or step down if no voter can take over.
 func (c *Core) handOver() {
-	invariant.Check(c.configuration().Index <= c.box.Commit(),
+	invariant.Check(c.configuration().Index <= c.log.Commit(),
 		"a removed leader leads until its removal is committed", uint64(c.configuration().Index))
 	if to := c.successor(); to != "" {
 		c.startTransfer(to)
@@ -167,7 +167,7 @@ func (c *Core) advanceTransfer() {
 	if p == nil || c.now < t.quietAt {
 		return
 	}
-	if last := c.tail.Last().Index; p.LostLog() || p.Match < last || c.box.Commit() < last {
+	if last := c.log.Last().Index; p.LostLog() || p.Match < last || c.log.Commit() < last {
 		// Wait until the target has the whole log. All entries must also be committed, so that their proposers learn
 		// the outcome.
 		return
@@ -185,8 +185,8 @@ func (c *Core) advanceTransfer() {
 		return
 	}
 	if t.askedAt == 0 || c.now-t.askedAt >= c.o.HeartbeatInterval {
-		invariant.Check(p.Match == c.tail.Last().Index, "leadership goes to a member with the whole log",
-			uint64(p.Match), uint64(c.tail.Last().Index))
+		invariant.Check(p.Match == c.log.Last().Index, "leadership goes to a member with the whole log",
+			uint64(p.Match), uint64(c.log.Last().Index))
 		t.askedAt = c.now
 		c.refuseUntried(raft.ErrTransferring)
 		c.announceTransfer()
@@ -222,7 +222,7 @@ func (c *Core) chooseTarget(t *transfer) {
 // caught up, this member is the better leader.
 func (c *Core) awaitsReplay(t *transfer, p *follower) bool {
 	return c.peerReplays(p) && !t.anyone && c.electable() && !c.takesNoCommands() &&
-		!c.replays(c.applied)
+		!c.log.Replays(c.log.Applied())
 }
 
 // abortTransfer ends a failed leadership transfer. This member stays leader if it is still a voter, and otherwise steps
@@ -243,11 +243,11 @@ func (c *Core) abortTransfer(p *follower) {
 		err = fmt.Errorf("%w: %s is no longer a member", raft.ErrNotElectable, t.to)
 	case c.responsive(p) && c.awaitsReplay(&t, p):
 		err = fmt.Errorf("%w: %s still replays its log: it has applied %d of %d entries; this member "+
-			"still leads; try again when it has caught up", raft.ErrCatchUp, t.to, p.Applied, c.box.Commit())
+			"still leads; try again when it has caught up", raft.ErrCatchUp, t.to, p.Applied, c.log.Commit())
 	default:
 		err = fmt.Errorf("%w: %s did not take over within %v: it has %d of %d entries, and was last "+
 			"heard %v ago; this member still leads", raft.ErrCatchUp, t.to, c.o.ElectionTimeout, p.Match,
-			c.tail.Last().Index, (c.now - p.LastReply).Round(time.Millisecond))
+			c.log.Last().Index, (c.now - p.LastReply).Round(time.Millisecond))
 	}
 	if t.to != "" && (p == nil || !c.triesAnother(p)) {
 		c.postponeAutoTransfer()

@@ -116,7 +116,7 @@ func (c *Core) followerRank(p *follower) rank {
 	m := c.ranking().rank(p.ID)
 	m.log = p.Match
 	switch {
-	case p.DiskFull || (p.Match < c.box.Commit() && p.Stuck(c.now, c.times.responsive)):
+	case p.DiskFull || (p.Match < c.log.Commit() && p.Stuck(c.now, c.times.responsive)):
 		m.fitness = readOnly
 	case c.peerReplays(p):
 		m.fitness = replaying
@@ -147,11 +147,11 @@ func (c *Core) fitness() fitness {
 	switch {
 	case !c.electable():
 		return barred
-	case c.writeStalled(c.times.diskStall) || c.applyStalled(c.times.applyStall):
+	case c.writeStalled(c.times.diskStall) || c.log.ApplyStalled(c.now, c.times.applyStall):
 		return stalled
 	case c.takesNoCommands():
 		return readOnly
-	case c.replays(c.applied):
+	case c.log.Replays(c.log.Applied()):
 		return replaying
 	}
 	return fit
@@ -164,46 +164,14 @@ func (c *Core) takesNoCommands() bool { return c.room.full() || c.stateless() }
 // finished no entry.
 func (c *Core) Progressed(now time.Duration) {
 	c.advance(now)
-	c.appliedAt = c.now
+	c.log.Progressed(c.now)
 	c.observer.In(c.term()).Progressed(c.now)
 }
-
-// applyStalled reports whether the state machine has had work for d, and made no progress.
-func (c *Core) applyStalled(d time.Duration) bool {
-	return c.applied < c.dispatched && c.now-c.appliedAt >= d
-}
-
-// replays reports whether a state machine with the given applied index lags by more than one to two election timeouts.
-// Lag is measured in time, because the cost of applying an entry is unknown.
-func (c *Core) replays(applied raft.Index) bool {
-	return applied < min(c.applyTarget.overdue, c.box.Commit())
-}
-
-// needsReplay reports whether this member's state machine is far behind its log. It works even at startup, when the
-// commit index is unknown. Entry 1 is never a command, so it counts as applied.
-func (c *Core) needsReplay() bool { return max(c.applied, 1) < c.applyTarget.overdue }
 
 // peerReplays reports whether a follower's state machine is far behind. The follower reports this itself, but may not
 // know how much is committed. So the leader also checks the follower's applied index.
 func (c *Core) peerReplays(p *follower) bool {
-	return p.replies.replaying || (p.Applied != 0 && c.replays(p.Applied) && !c.skippedRoundsSince(p))
-}
-
-// applyTarget tracks the index below which a state machine counts as lagging: the commit index of one to two election
-// timeouts ago. At startup the entries' ages are unknown, so the whole stored log is due.
-type applyTarget struct {
-	// overdue is the index that the state machine should have applied by now, provided that the entry is committed.
-	overdue raft.Index
-	// next is the index that the state machine should have applied by the time nextAt.
-	next   raft.Index
-	nextAt time.Duration
-}
-
-func (c *Core) advanceApplyTarget() {
-	if h := &c.applyTarget; c.now >= h.nextAt {
-		h.overdue = min(h.next, c.tail.Last().Index)
-		h.next, h.nextAt = max(h.overdue, c.box.Commit()), c.now+c.o.ElectionTimeout
-	}
+	return p.replies.replaying || (p.Applied != 0 && c.log.Replays(p.Applied) && !c.skippedRoundsSince(p))
 }
 
 // writeStalled reports whether a disk write has been in flight for at least d, or the whole process is stalled.
@@ -252,7 +220,7 @@ func (c *Core) transferToBetterVoter() {
 func (c *Core) mayAutoTransfer() bool {
 	l := c.leading
 	// A leader without state accepts no commands, so it does not wait for a change that is not in the log yet.
-	waits := l.change != nil && (l.change.appended || !c.lacksState())
+	waits := l.change != nil && (l.change.appended || !c.log.LacksState())
 	return l.transfer.until == 0 && !waits && !c.configuration().Joint() &&
 		c.now >= c.autoTransfer.notUntil && c.now-l.since >= c.o.ElectionTimeout
 }
@@ -271,7 +239,7 @@ func (c *Core) leadsBetter(p *follower) bool {
 		own.fitness = barred
 	case c.takesNoCommands():
 		own.fitness = readOnly
-	case c.replays(c.applied) && c.applied < inherited && p.Applied > inherited:
+	case c.log.Replays(c.log.Applied()) && c.log.Applied() < inherited && p.Applied > inherited:
 		own.fitness = replaying
 	case own.priority == raft.NeverLeader:
 		own.fitness = slowMachine // even a slow voter should lead instead
@@ -279,12 +247,12 @@ func (c *Core) leadsBetter(p *follower) bool {
 		return false // a voter of higher priority would be just as slow
 	case c.leadsSlowly():
 		// Behind slow links, many entries are in flight at any time.
-		return theirs.fitness == fit && p.Match+maxTransferLag >= c.box.Commit()
+		return theirs.fitness == fit && p.Match+maxTransferLag >= c.log.Commit()
 	case c.surveys.handover.AwaitsJob(c.now, c.o.Speed.Patience):
 		return false
 	}
 	return theirs.outranks(own) && theirs.fitness < readOnly &&
-		p.Match+maxTransferLag >= c.tail.Last().Index
+		p.Match+maxTransferLag >= c.log.Last().Index
 }
 
 // noteSuccessor is called for each new leader, and checks whether the last automatic transfer worked. It worked if

@@ -24,7 +24,7 @@ func (c *Core) programConflict() error {
 		return nil
 	}
 	// The term of a compacted entry is unknown, but no other entry can replace that entry.
-	term, _ := c.tail.TermAt(conf.Index)
+	term, _ := c.log.TermAt(conf.Index)
 	if id := (raft.LogID{Term: term, Index: conf.Index}); id != c.programCheck.configuration {
 		c.programCheck = programCheck{id, c.o.CheckProgram(conf)}
 	}
@@ -34,7 +34,7 @@ func (c *Core) programConflict() error {
 // FinalConflict returns an error if this member must stop, because its program conflicts with the one that the group
 // runs now.
 func (c *Core) FinalConflict() error {
-	if !c.wasCurrent || c.configuration().Index > c.box.Commit() {
+	if !c.wasCurrent || c.configuration().Index > c.log.Commit() {
 		return nil
 	}
 	return c.programConflict()

@@ -28,8 +28,8 @@ func TestConflictingMemberStoresEntriesButAppliesNone(t *testing.T) {
 	a.propose("1")
 	c.pass(3 * testHeartbeat)
 
-	require.Equal(t, a.index(), canary.box.Commit())
-	require.Less(t, canary.dispatched, a.index())
+	require.Equal(t, a.index(), canary.log.Commit())
+	require.Less(t, canary.log.Dispatched(), a.index())
 	require.Empty(t, metadata.SchemaOf(a.configuration(), "c"))
 	require.ErrorIs(t, canary.FinalConflict(), errConflict)
 	require.NoError(t, a.FinalConflict())

@@ -204,10 +204,10 @@ func (c *Core) answerSupport(h *message.Heartbeat) message.Support {
 	if h.Support.Run != 0 && h.Round >= b.round && reaches {
 		b.run, b.round, b.recheck = h.Support.Run, h.Round, false
 		c.updateLeaderLiveness(false)
-		b.last, b.requestAt = c.tail.Last().Index, c.now
+		b.last, b.requestAt = c.log.Last().Index, c.now
 		// Heartbeats may stop only once the leader knows that this follower has the whole log. Comparing the
 		// incarnation (data directory ID) rules out an acknowledgement from before a disk replacement.
-		known := h.Acked.Incarnation == c.incarnation() && h.Acked.Last.Index == b.last
+		known := h.Acked.Incarnation == c.log.Incarnation() && h.Acked.Last.Index == b.last
 		b.agreed = h.Support.Sleep && known && c.detector.hostLive && c.idle()
 		if !b.agreed {
 			// The leader should keep sending heartbeats anyway, so wait longer before requesting one.
@@ -260,7 +260,7 @@ func (c *Core) flushSupport() {
 		c.StreamReset(c.now, c.leader)
 	}
 	b.watching, b.brokenAt, b.resetAt = true, link.BrokenAt, link.ResetAt
-	if b.agreed && b.last != c.tail.Last().Index {
+	if b.agreed && b.last != c.log.Last().Index {
 		b.agreed, b.requestAt = false, c.now
 	}
 	if c.now >= c.heartbeatRequestDeadline() {
@@ -532,8 +532,8 @@ func (c *Core) Asleep() bool {
 
 // idle reports whether this member has stored and applied its whole log, and nobody waits for it.
 func (c *Core) idle() bool {
-	last := c.tail.Last().Index
-	return c.applied == last && c.tail.Durable() == last && c.termDurable() && !c.needsReplay() &&
+	last := c.log.Last().Index
+	return c.log.Applied() == last && c.log.Durable() == last && c.log.TermDurable() && !c.log.NeedsReplay() &&
 		c.pendingBytes == 0 && c.pendingReads()+len(c.waiting.proposals) == 0 && c.transition == nil && !c.needsRounds()
 }
 
@@ -541,7 +541,7 @@ func (c *Core) idle() bool {
 // a heartbeat, so heartbeats must not stop.
 func (c *Core) needsRounds() bool {
 	conf := c.configuration()
-	return c.lacksState() || (conf.Life != 0 && c.metadata.Waits(c.now, conf)) || c.schemaNews() != ""
+	return c.log.LacksState() || (conf.Life != 0 && c.metadata.Waits(c.now, conf)) || c.schemaNews() != ""
 }
 
 // busyLeading reports whether this leader needs heartbeats at the full rate, for example during a membership change or
@@ -577,7 +577,7 @@ func (c *Core) offerSleep() {
 
 // relaxed reports whether this leader may send its rounds of heartbeats less often than usual.
 func (c *Core) relaxed() bool {
-	return c.o.Links != nil && c.box.OwnTermCommitted() && !c.busyLeading() && c.allRelyOnHosts()
+	return c.o.Links != nil && c.log.OwnTermCommitted() && !c.busyLeading() && c.allRelyOnHosts()
 }
 
 // relaxedInterval returns the longer Raft heartbeat interval for use while process-level heartbeats detect failures.
@@ -592,7 +592,7 @@ func (c *Core) relaxedInterval() time.Duration {
 // needsHeartbeats reports whether a follower is still catching up, or recovering from a lost log. Its heartbeats must
 // continue, because only a heartbeat reply makes the leader resend a lost AppendEntries.
 func (c *Core) needsHeartbeats(p *follower) bool {
-	last := c.tail.Last().Index
+	last := c.log.Last().Index
 	return p.Match < last || p.Applied < last || p.State != replicator.Replicate ||
 		c.voteStatus(p.ID).suspended()
 }
@@ -766,13 +766,13 @@ func (c *Core) planDeferredRound() {
 // schedules the next round.
 func (c *Core) noteRound() {
 	r := &c.leading.deferral
-	r.owed, r.told = r.told, c.box.Commit()
+	r.owed, r.told = r.told, c.log.Commit()
 	c.planDeferredRound()
 }
 
 // mayDeferRound reports whether nothing waits for the next heartbeat round.
 func (c *Core) mayDeferRound() bool {
-	l, last := c.leading, c.tail.Last().Index
+	l, last := c.leading, c.log.Last().Index
 	needsRound := func(p *follower) bool {
 		b := &p.support
 		if b.absent {
@@ -782,8 +782,8 @@ func (c *Core) mayDeferRound() bool {
 		return !b.live || !b.settled || b.askedAt != 0 || p.Match < last || p.Applied < l.deferral.owed ||
 			p.State != replicator.Replicate || p.DiskFull || c.voteStatus(p.ID).suspended()
 	}
-	return !c.o.LeaseReads && l.sleep.offered == 0 && c.box.Commit() == last &&
-		c.applied >= l.deferral.owed && c.pendingReads() == 0 && !slices.ContainsFunc(l.peers, needsRound) &&
+	return !c.o.LeaseReads && l.sleep.offered == 0 && c.log.Commit() == last &&
+		c.log.Applied() >= l.deferral.owed && c.pendingReads() == 0 && !slices.ContainsFunc(l.peers, needsRound) &&
 		c.relaxed() && !c.needsRounds() && !c.groupNeedsRounds() && c.liveQuorum()
 }
 

@@ -335,7 +335,7 @@ func TestSleepingGroupIsVerified(t *testing.T) {
 
 	h = newHosts(t, nil)
 	leader, others := h.roles()
-	h.turn(others[0]).VerifyAfter(h.now, leader.box.Commit())
+	h.turn(others[0]).VerifyAfter(h.now, leader.log.Commit())
 	h.run(testElection)
 	require.NotZero(t, leader.configuration().Verification.Pending, "on request")
 }
@@ -414,7 +414,7 @@ func TestLostRefusalKeepsNobodyAwake(t *testing.T) {
 	m.pendingBytes++
 	h.turn(leader).send(m.id, &message.Heartbeat{
 		Round: m.support.round, Support: message.Support{Run: m.support.run, Sleep: true},
-		Acked: message.Acked{Incarnation: m.incarnation(), Last: m.tail.Last()},
+		Acked: message.Acked{Incarnation: m.log.Incarnation(), Last: m.log.Last()},
 	})
 	leader.pump()
 	h.settle()

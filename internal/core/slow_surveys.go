@@ -78,7 +78,7 @@ type surveyed struct {
 // takesSurveys is false with another library's protocol or storage. A program that was written for hashicorp/raft expects neither
 // a transfer that it has not requested nor messages between followers, and has no option against them.
 func (c *Core) takesSurveys() bool {
-	return c.o.Speed.Work != nil && c.revision() >= envelope.Revision6 && !c.o.Foreign && !c.portable()
+	return c.o.Speed.Work != nil && c.revision() >= envelope.Revision6 && !c.o.Foreign && !c.log.Portable()
 }
 
 // joinSurveys prepares the state for surveys among the present voters.
@@ -144,7 +144,7 @@ func (c *Core) wantsSurvey() bool {
 	return entries >= manyEntries || (entries >= fewEntries && age >= o.seldom())
 }
 
-func (c *Core) entriesSinceSurvey() raft.Index { return c.box.Commit() - c.surveys.own.Last.Applied }
+func (c *Core) entriesSinceSurvey() raft.Index { return c.log.Commit() - c.surveys.own.Last.Applied }
 
 // seesTrouble reports whether a leader has a sign of a slow machine that has cost no message. A Host's own queues are no such
 // sign, because surveys would lengthen them.
@@ -205,7 +205,7 @@ func (c *Core) survey() {
 	}
 	voters, roundTrip := s.peers.BeginSurvey(c.now, c.o.ID, conf)
 	c.noteArrival()
-	r := speed.Reading{Applied: c.applied, Durable: c.tail.Durable(), RoundTrip: roundTrip, Excused: c.hasExtraWork()}
+	r := speed.Reading{Applied: c.log.Applied(), Durable: c.log.Durable(), RoundTrip: roundTrip, Excused: c.hasExtraWork()}
 	r.Calls, r.Tries = c.surveys.calls, c.leading != nil && c.triesCommands()
 	r.Machine, r.Disk = c.o.Speed.Work()
 	if c.o.Speed.Processor != nil {

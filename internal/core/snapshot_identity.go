@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/core/raftlog"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -15,7 +16,7 @@ import (
 // Only life IDs that a bootstrap has drawn are compared, because an adopted one may change; see group_identity.go.
 func CheckSnapshotIsOwn(snapshot raft.SnapshotMeta, all []raft.SnapshotMeta, log *logmanager.Stored) error {
 	own, theirs := committedLife(log, all), snapshot.Configuration.Life
-	if own == theirs || own&theirs&lifeFounded == 0 {
+	if own == theirs || own&theirs&raftlog.LifeFounded == 0 {
 		return nil
 	}
 	return fmt.Errorf("%w: the snapshot up to %v is from another group of the same name than this member's log. Nothing was "+

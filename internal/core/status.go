@@ -57,7 +57,7 @@ type Status struct {
 	Installing     raft.SnapshotMeta
 	InstalledBytes int64
 	// LacksState is set if a snapshot is damaged, and the log no longer has the entries to rebuild the state; see
-	// [Core.lacksState].
+	// [raftlog.Log.LacksState].
 	LacksState bool
 	// Peers lists, on a leader, every peer that receives the log.
 	Peers []PeerStatus
@@ -72,7 +72,7 @@ type Status struct {
 	NoVote []raft.PeerID
 	// Awaited lists the voters whose answers the first election of a new or recovered group is still waiting for.
 	Awaited []raft.PeerID
-	// ConfigurationLost is set if Configuration may be outdated; see [Core.knowsConfiguration].
+	// ConfigurationLost is set if Configuration may be outdated; see [raftlog.Log.KnowsConfiguration].
 	ConfigurationLost bool
 	// AwaitsAll is set if the first election must wait for every voter in Awaited. Too many of the other voters have no
 	// data, so an awaited voter might have the only copy of an existing log.
@@ -163,32 +163,32 @@ type PeerStatus struct {
 
 // Settled returns the first index of the log, and the last one that is committed and durable.
 func (c *Core) Settled() (first, last raft.Index) {
-	return c.tail.First(), min(c.box.Commit(), c.tail.Durable())
+	return c.log.First(), min(c.log.Commit(), c.log.Durable())
 }
 
 // Status returns a copy of the state, for people to look at.
 func (c *Core) Status() Status {
 	s := Status{
-		Situation: c.situation(), Vote: c.tail.HardState().Vote, Incarnation: c.incarnation(),
+		Situation: c.situation(), Vote: c.log.HardState().Vote, Incarnation: c.log.Incarnation(),
 		WasCurrent: c.wasCurrent, ChecksUnknownPeer: c.peerCheck.asked,
-		AcceptedUnknown: c.acceptedUnknown, Tentative: c.tentativeFrom() != 0,
+		AcceptedUnknown: c.acceptedUnknown, Tentative: c.log.TentativeFrom() != 0,
 		RolledBack: c.rolledBack, Superseded: c.superseded(),
 		Relocated: c.addresses.RelocatedIn(c.configuration()),
-		First:     c.tail.First(), Last: c.tail.Last(), Durable: c.tail.Durable(),
-		Committed: c.box.Commit(), Applied: c.applied, Configuration: *c.configuration(),
-		Snapshot: c.snapshot, Installing: c.installing.Meta, InstalledBytes: c.installedBytes,
-		LacksState: c.lacksState(), ConfigurationLost: !c.knowsConfiguration(),
+		First:     c.log.First(), Last: c.log.Last(), Durable: c.log.Durable(),
+		Committed: c.log.Commit(), Applied: c.log.Applied(), Configuration: *c.configuration(),
+		Snapshot: *c.log.Snapshot(), Installing: c.installing.Meta, InstalledBytes: c.installedBytes,
+		LacksState: c.log.LacksState(), ConfigurationLost: !c.log.KnowsConfiguration(),
 		PendingBytes: c.pendingBytes + c.waiting.bytes,
-		PendingReads: c.pendingReads(), CachedBytes: c.tail.CachedBytes(),
+		PendingReads: c.pendingReads(), CachedBytes: c.log.CachedBytes(),
 		Awaited: c.awaitedFounders(), Removed: c.removed(), Blocked: c.blockedBy(),
 		MismatchedPeers: c.mismatchedPeers(), AwaitsAll: c.awaitsAll(), Refusing: c.refusingFounders(),
 		ContradictedBy: c.contradictedBy(), Survivors: slices.Clone(c.survivors),
 		Refused: c.refused[:len(c.refused):len(c.refused)], Refusals: c.refusals,
 		DiskFull: c.room.full(), Backlogged: c.room.backlogged,
 		LeaderHeardAt: c.detector.heardAt,
-		LeaderCommit:  max(c.box.Commit(), c.leaderCommit, c.appendCommit),
+		LeaderCommit:  max(c.log.Commit(), c.leaderCommit, c.appendCommit),
 		Asleep:        c.Asleep(), LeaderLive: c.follows() && c.detector.hostLive,
-		GivenUp: c.givenUp(), RecoveredWithout: c.leftOutBy(), Witness: c.witnessLog(),
+		GivenUp: c.log.GivenUp(), RecoveredWithout: c.leftOutBy(), Witness: c.witnessLog(),
 		Droppable: c.droppable, Checkpoint: c.checkpoint(), WitnessRoom: c.witnessRoom(),
 	}
 	for _, p := range s.Configuration.Members() {
@@ -250,8 +250,8 @@ func (c *Core) Summary() Summary {
 	conf := c.configuration()
 	o := Summary{
 		Stable: true, Situation: c.situation(),
-		Configuration: conf.Index, Committed: conf.Index <= c.box.Commit(),
-		Snapshot: c.snapshot.Last.Index, Refused: len(c.refused), AcceptedUnknown: c.acceptedUnknown,
+		Configuration: conf.Index, Committed: conf.Index <= c.log.Commit(),
+		Snapshot: c.log.Covered(), Refused: len(c.refused), AcceptedUnknown: c.acceptedUnknown,
 		RolledBack: c.rolledBack,
 	}
 	o.LeaderAddr, _ = c.Address(c.leader)
@@ -268,8 +268,8 @@ func (c *Core) Summary() Summary {
 
 func (c *Core) stable() bool {
 	conf := c.configuration()
-	if c.leader == "" || conf.Joint() || c.installing.Meta.Last.Index != 0 || c.lacksState() ||
-		c.room.full() || c.removed() || c.givenUp() || c.superseded() || c.contradictedBy() != "" ||
+	if c.leader == "" || conf.Joint() || c.installing.Meta.Last.Index != 0 || c.log.LacksState() ||
+		c.room.full() || c.removed() || c.log.GivenUp() || c.superseded() || c.contradictedBy() != "" ||
 		len(c.mismatchedPeers())+len(c.addresses.RelocatedIn(conf)) > 0 {
 		return false
 	}
@@ -372,7 +372,7 @@ func (p *follower) observed(now time.Duration) *observe.Follower {
 
 func (c *Core) observedLog() observe.Log {
 	return observe.Log{
-		Last: c.tail.Last().Index, Commit: c.box.Commit(), Current: c.box.OwnTermCommitted(),
+		Last: c.log.Last().Index, Commit: c.log.Commit(), Current: c.log.OwnTermCommitted(),
 	}
 }
 
@@ -381,7 +381,7 @@ func (c *Core) observedLog() observe.Log {
 func (c *Core) observeMessage(m *raft.Message) {
 	if b, ok := m.Body.(*message.Heartbeat); ok && b.Round != 0 && m.From == c.leader {
 		self := c.observer.In(c.term())
-		self.Follow(c.now, c.applied, max(b.Commit, c.box.Commit()))
+		self.Follow(c.now, c.log.Applied(), max(b.Commit, c.log.Commit()))
 		if !c.detector.hostLive && c.understands(c.leader, envelope.Revision1) &&
 			self.TakePing(c.now, liveness.PingInterval(c.o.ElectionTimeout, c.detector.pace.Interval)) {
 			c.send(c.leader, &message.Propose{})
@@ -397,11 +397,11 @@ func (c *Core) observeMessage(m *raft.Message) {
 			c.observeFollower(p)
 		}
 	case *message.AppendEntriesReply:
-		if !b.Reject && (b.Match == c.tail.Last().Index || (b.Match > b.Prev && c.hasVotingWitness())) {
+		if !b.Reject && (b.Match == c.log.Last().Index || (b.Match > b.Prev && c.log.HasVotingWitness())) {
 			p.observed(c.now).Acknowledged(c.now)
 		}
 	case *message.InstallSnapshotReply:
-		p.observed(c.now).Bypassed(min(b.Last.Index, c.snapshot.Last.Index))
+		p.observed(c.now).Bypassed(min(b.Last.Index, c.log.Covered()))
 	case *message.Propose:
 		p.observed(c.now).Forwarded(c.now)
 	}
@@ -410,8 +410,8 @@ func (c *Core) observeMessage(m *raft.Message) {
 // observeFollower updates the lag measurements of a follower that has answered a heartbeat, and pings the follower if a
 // ping is due.
 func (c *Core) observeFollower(p *follower) {
-	seen, last := p.observed(c.now), c.tail.Last()
-	if c.hasVotingWitness() {
+	seen, last := p.observed(c.now), c.log.Last()
+	if c.log.HasVotingWitness() {
 		// The follower may have got entries from the witness, so its match index does not prove that the leader's
 		// messages reach it.
 		seen.Bypassed(p.Match)
@@ -419,7 +419,7 @@ func (c *Core) observeFollower(p *follower) {
 	seen.Measure(c.now, &p.Progress, c.observedLog())
 	idle := p.State == replicator.Replicate && p.Match == last.Index
 	if !c.observeLink(p) && idle && seen.TakePing(c.now, c.o.ElectionTimeout) {
-		c.send(p.ID, &message.AppendEntries{Prev: last, Commit: c.box.Commit()})
+		c.send(p.ID, &message.AppendEntries{Prev: last, Commit: c.log.Commit()})
 	}
 }
 
@@ -431,7 +431,7 @@ func (c *Core) observeLink(p *follower) bool {
 	}
 	link := c.o.Links.To(p.ID)
 	p.seen.Forwarded(min(link.PingAt, c.now))
-	if p.Match == c.tail.Last().Index {
+	if p.Match == c.log.Last().Index {
 		p.seen.Acknowledged(min(link.PingedAt, c.now))
 	}
 	return true
@@ -453,7 +453,7 @@ func (c *Core) observeLeadership() {
 	if c.leading == nil {
 		return
 	}
-	c.observer.In(c.term()).Lead(c.now, c.applied, c.observedLog())
+	c.observer.In(c.term()).Lead(c.now, c.log.Applied(), c.observedLog())
 	for _, p := range c.leading.peers {
 		if c.now-p.LastReply >= SilentAfter*c.o.ElectionTimeout {
 			p.seen = nil
@@ -474,7 +474,7 @@ func (c *Core) Observations() Observations {
 	if c.leading == nil {
 		return out
 	}
-	out.Commit.CaughtUp = c.box.OwnTermCommitted()
+	out.Commit.CaughtUp = c.log.OwnTermCommitted()
 	agreed := c.agreedTime()
 	out.Skew = agreed.OwnSkew()
 	if !c.o.Foreign {

@@ -47,6 +47,6 @@ func TestSnapshotsDoNotProveTheStreamForEntries(t *testing.T) {
 	b.Installed(c.now, b.install.Meta, true)
 	c.pass(2 * testHeartbeat)
 
-	require.Equal(t, b.snapshot.Last.Index, a.peer("b").Match)
+	require.Equal(t, b.log.Covered(), a.peer("b").Match)
 	require.GreaterOrEqual(t, a.Observations().Peers[0].Entries.Quiet, 4*testElection)
 }

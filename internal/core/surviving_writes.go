@@ -32,7 +32,7 @@ func (c *Core) CompareLogs(now time.Duration, voters []raft.Peer) {
 	c.advance(now)
 	c.survivors = nil
 	// An earlier attempt that has found no leader may have replaced the members already.
-	former := cmp.Or(c.newestConfiguration((*raft.Configuration).Founded), &raft.Configuration{})
+	former := cmp.Or(c.log.NewestConfiguration((*raft.Configuration).Founded), &raft.Configuration{})
 	for i, p := range slices.Concat(voters, c.configuration().Members(), former.Members()) {
 		asked := slices.ContainsFunc(c.survivors, func(s Survivor) bool { return s.ID == p.ID })
 		if asked || p.ID == c.o.ID || isWitness(p) {
@@ -54,7 +54,7 @@ func (c *Core) noteSurvivor(from raft.PeerID, b *message.Members) bool {
 	if at < 0 {
 		return false
 	}
-	own, theirs := LastLed(c.tail), cmp.Or(b.LastLed, b.Last)
+	own, theirs := LastLed(c.log.Tail), cmp.Or(b.LastLed, b.Last)
 	// Release 9 does not say what precedes its forced recovery. Assume one entry less, of the same term as here.
 	if conf := &b.Configuration; b.LastLed.Index == 0 && conf.Index == theirs.Index && theirs.Index > 0 && !conf.Founded() {
 		theirs = raft.LogID{Term: own.Term, Index: theirs.Index - 1}
@@ -104,7 +104,7 @@ type conflict struct {
 
 // contradictedBy returns the leader whose log contradicts this member's committed entries, or "".
 func (c *Core) contradictedBy() raft.PeerID {
-	if c.conflict.commit != c.box.Commit() {
+	if c.conflict.commit != c.log.Commit() {
 		return ""
 	}
 	return c.conflict.leader
@@ -116,22 +116,22 @@ func (c *Core) refusesLeader(m *raft.Message) bool {
 	var contradicts bool
 	switch b := m.Body.(type) {
 	case *message.AppendEntries:
-		contradicts = c.contradictsCommitted(b.Prev) || (b.Prev.Index < c.box.Commit() &&
-			slices.ContainsFunc(b.Entries, func(e raft.Entry) bool { return c.contradictsCommitted(e.ID()) }))
+		contradicts = c.log.ContradictsCommitted(b.Prev) || (b.Prev.Index < c.log.Commit() &&
+			slices.ContainsFunc(b.Entries, func(e raft.Entry) bool { return c.log.ContradictsCommitted(e.ID()) }))
 	case *message.Heartbeat:
-		contradicts = c.contradictsCommitted(b.Acked.Last)
+		contradicts = c.log.ContradictsCommitted(b.Acked.Last)
 	case *message.InstallSnapshot:
-		contradicts = c.contradictsCommitted(b.Meta.Last) || c.contradictsCommitted(b.Meta.Configuration.Recovery)
+		contradicts = c.log.ContradictsCommitted(b.Meta.Last) || c.log.ContradictsCommitted(b.Meta.Configuration.Recovery)
 	default:
 		return false
 	}
 	recovery := raft.Term(m.Envelope.Recovered)
 	if contradicts && !c.stateless() {
 		if c.contradictedBy() == "" {
-			c.conflict = conflict{commit: c.box.Commit()}
+			c.conflict = conflict{commit: c.log.Commit()}
 		}
 		c.conflict.leader = m.From
-		if recovery > c.tail.ConfigurationAt(c.box.Commit()).Recovery.Term {
+		if recovery > c.log.ConfigurationAt(c.log.Commit()).Recovery.Term {
 			c.conflict.recovery = recovery
 		}
 	}
@@ -141,16 +141,4 @@ func (c *Core) refusesLeader(m *raft.Message) bool {
 	c.dropMessage(m.From, contradiction)
 	c.send(m.From, &message.HeartbeatReply{Contradicts: true})
 	return true
-}
-
-// contradictsCommitted reports whether this member has committed another entry at id's index. A term of 0 is unknown.
-func (c *Core) contradictsCommitted(id raft.LogID) bool {
-	if id.Term == 0 || id.Index > c.box.Commit() {
-		return false
-	}
-	if term, ok := c.tail.TermAt(id.Index); ok {
-		return term != id.Term
-	}
-	// The entry is compacted, but terms never decrease along a log.
-	return id.Term > c.lastCompacted().Term
 }

@@ -52,7 +52,7 @@ func (c *Core) announceTransfer() {
 	c.expectSuccessor()
 	for _, p := range c.leading.peers {
 		if p.ID != c.leading.transfer.to && c.understands(p.ID, envelope.Revision7) {
-			c.send(p.ID, &message.Heartbeat{Commit: min(c.box.Commit(), p.Match), Leaving: true})
+			c.send(p.ID, &message.Heartbeat{Commit: min(c.log.Commit(), p.Match), Leaving: true})
 		}
 	}
 }
@@ -201,7 +201,7 @@ func (c *Core) advanceTransition() {
 	for _, question := range t.forwards.Repeat(&link) {
 		c.sendTerm(t.leader, t.term, question)
 	}
-	committedIn, _ := c.tail.TermAt(c.box.Commit())
+	committedIn, _ := c.log.TermAt(c.log.Commit())
 	succeeded := c.leader != "" && committedIn == c.term() && t.forwards.InFlight() == 0
 	if !succeeded && !givesUp {
 		return

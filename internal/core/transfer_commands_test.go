@@ -272,12 +272,12 @@ func TestOrderedCommandsWaitForATargetThatMayStillWin(t *testing.T) {
 			a, m := c.elect("a"), c.member(id)
 			_, resume := c.agreeInVain()
 			a.transferTo("a")
-			last := a.tail.Last()
+			last := a.log.Last()
 
 			m.order("1", "2")
 			c.settle()
 
-			require.Equal(t, last, a.tail.Last())
+			require.Equal(t, last, a.log.Last())
 			if wins {
 				resume()
 			}

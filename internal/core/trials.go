@@ -115,7 +115,7 @@ func (c *Core) triesCommands() bool { return c.o.Tries != nil && c.o.Tries(c.o.S
 func (c *Core) leaderTriesCommands() bool {
 	// The leader may have restarted with an older program. The first entry of its term has its present schema.
 	schema := metadata.SchemaOf(c.configuration(), c.leader)
-	return c.tail.Last().Term == c.term() && schema != "" && c.o.Tries != nil && c.o.Tries(schema)
+	return c.log.Last().Term == c.term() && schema != "" && c.o.Tries != nil && c.o.Tries(schema)
 }
 
 // queueForTrial accepts a command that has passed the leader's checks. It retains u.Data.
@@ -134,10 +134,10 @@ func (c *Core) beginTrial() {
 	if c.leading == nil || len(c.leading.trials.queue) == 0 {
 		return
 	}
-	t, last, commit := &c.leading.trials, c.tail.Last(), c.box.Commit()
+	t, last, commit := &c.leading.trials, c.log.Last(), c.log.Commit()
 	// The state machine must have been given all committed entries, and the newest configuration, which may change how
 	// it applies commands. The term's first entry is a configuration, so all later entries are this leader's own.
-	if t.running || c.dispatched < commit || c.configuration().Index > commit {
+	if t.running || c.log.Dispatched() < commit || c.configuration().Index > commit {
 		return
 	}
 	if commit < t.slowUpTo {
@@ -147,7 +147,7 @@ func (c *Core) beginTrial() {
 	if count == 0 || last.Index-commit > raft.Index(maxReplays*count) {
 		return
 	}
-	inFlight := c.tail.Entries(commit+1, last.Index, math.MaxInt)
+	inFlight := c.log.Entries(commit+1, last.Index, math.MaxInt)
 	// Wait for the commit of entries that are no longer in memory, and of those that may replace the whole state.
 	if len(inFlight) < int(last.Index-commit) ||
 		slices.ContainsFunc(inFlight, func(e raft.Entry) bool { return e.Kind == raft.EntryRestore }) {
@@ -202,8 +202,8 @@ func (c *Core) Tried(now time.Duration, tried message.Tried) {
 	void := t.void()
 	t.running, t.executing, t.commands = false, false, 0
 	// Committed entries may have waited behind the trial, which was no stall.
-	c.appliedAt = c.now
-	if void || tried.After != c.tail.Last() {
+	c.log.Progressed(c.now)
+	if void || tried.After != c.log.Last() {
 		return
 	}
 	r := entryBatch{time: t.entryTime}
@@ -227,7 +227,7 @@ func (c *Core) Tried(now time.Duration, tried message.Tried) {
 	c.finishSettling(&r, settled)
 	heartbeat, runs := c.o.HeartbeatInterval, time.Duration(tried.Replayed+len(tried.Verdicts))
 	if tried.Took >= heartbeat/slowTrialDivisor+runs*heartbeat/slowRunDivisor {
-		t.slowUpTo = c.tail.Last().Index
+		t.slowUpTo = c.log.Last().Index
 	}
 }
 
@@ -331,7 +331,7 @@ func (c *Core) machinePatience() time.Duration {
 // machine. A trial that has delayed no other command may take as long as it needs.
 func (c *Core) trialStalled(d time.Duration) bool {
 	t := &c.leading.trials
-	return t.running && (t.void() || len(t.queue) > 1) && c.now-max(t.begunAt, c.appliedAt) >= d
+	return t.running && (t.void() || len(t.queue) > 1) && c.now-max(t.begunAt, c.log.AppliedAt()) >= d
 }
 
 // abandonStalledTrial refuses the queued commands when their trial stalls, and this leader is about to be replaced. One

@@ -97,10 +97,10 @@ func (c *Core) knownVoter(id raft.PeerID) bool {
 	if newest, _ := c.newestKnown(); conf.IsVoter(id) || newest.IsVoter(id) {
 		return true
 	}
-	before, committed := conf, c.tail.ConfigurationAt(c.box.Commit())
+	before, committed := conf, c.log.ConfigurationAt(c.log.Commit())
 	for before.Index > committed.Index && before.SameMembers(conf) {
 		// Step back past configurations with the same members. Every new leader appends one.
-		before = c.tail.ConfigurationAt(before.Index - 1)
+		before = c.log.ConfigurationAt(before.Index - 1)
 	}
 	return before.SameMembers(committed) && committed.IsVoter(id) && !c.predatesRecovery(id)
 }
@@ -109,7 +109,7 @@ func (c *Core) knownVoter(id raft.PeerID) bool {
 func (c *Core) isUnknownPeer(id raft.PeerID) bool {
 	conf := c.configuration()
 	nobodyToAsk := len(conf.Voters) == 1 && !conf.Joint() && c.voteStatus(c.o.ID).suspended()
-	return c.founded() && !nobodyToAsk && !c.knownVoter(id) && !c.o.Foreign && !c.portable()
+	return c.log.Founded() && !nobodyToAsk && !c.knownVoter(id) && !c.o.Foreign && !c.log.Portable()
 }
 
 // acceptsAsVoter reports whether a peer may lead this member, or ask for its vote.
@@ -168,16 +168,10 @@ type toldConfiguration struct {
 	term raft.Term
 }
 
-// configurationID returns the term and index of the newest configuration entry. Every leader begins its term by
-// appending a configuration, so that entry always has the same term as the log's last entry.
-func (c *Core) configurationID() raft.LogID {
-	return raft.LogID{Term: c.tail.Last().Term, Index: c.configuration().Index}
-}
-
 // newestKnown returns the current configuration, or a newer one that a voter has sent. Terms are compared first, as
 // for logs (§5.4.1), because a deposed leader may have appended a configuration at any index.
 func (c *Core) newestKnown() (*raft.Configuration, raft.LogID) {
-	own, told := c.configurationID(), raft.LogID{Term: c.told.term, Index: c.told.Index}
+	own, told := c.log.ConfigurationID(), raft.LogID{Term: c.told.term, Index: c.told.Index}
 	if own.Less(told) {
 		return &c.told.Configuration, told
 	}
@@ -200,21 +194,16 @@ func (c *Core) acceptsUnknownPeer(id raft.PeerID) bool {
 // Such a member may still be catching up, and have a very old configuration.
 func (c *Core) neverVoted() bool {
 	listed := func(k *raft.Configuration) bool {
-		return sameDataDir(c.incarnation(), k.Incarnation(c.o.ID))
+		return message.SameDataDir(c.log.Incarnation(), k.Incarnation(c.o.ID))
 	}
-	return c.newestConfiguration(listed) == nil
+	return c.log.NewestConfiguration(listed) == nil
 }
 
 // namedByOperator reports whether the operator has vouched for an unknown peer, by restarting this member with an
 // updated Options.Peers that lists the peer as a voter. A former voter does not qualify.
 func (c *Core) namedByOperator(id raft.PeerID) bool {
 	given := &c.o.Peers
-	return given.IsVoter(id) && given.Origin != c.configuration().Origin && !c.everVoter(id)
-}
-
-// everVoter reports whether id is a voter in any configuration that this member still stores.
-func (c *Core) everVoter(id raft.PeerID) bool {
-	return c.newestConfiguration(func(k *raft.Configuration) bool { return k.IsVoter(id) }) != nil
+	return given.IsVoter(id) && given.Origin != c.configuration().Origin && !c.log.EverVoter(id)
 }
 
 // checkUnknownPeer is called when a peer claims to lead, or asks for a vote. If the peer is unknown, this member asks
@@ -257,7 +246,7 @@ func (c *Core) askMembers() {
 		d.asked = true
 	}
 	// The only voter needs no answer, unless it can't lead: a forced recovery on another member may then be its way out.
-	if !c.lacksState() {
+	if !c.log.LacksState() {
 		c.endPeerCheck(false)
 	}
 	c.askedAt = max(c.now, 1)
@@ -274,13 +263,13 @@ func (c *Core) askMembers() {
 // onAskMembers sends this member's configuration to any peer that asks. Even a removed peer gets it, because that peer
 // must recognize the current voters in order to rejoin.
 func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
-	conf, last := c.configuration(), c.tail.Last()
-	if conf.Index > b.Newest && c.knowsConfiguration() {
+	conf, last := c.configuration(), c.log.Last()
+	if conf.Index > b.Newest && c.log.KnowsConfiguration() {
 		c.rememberAddr(from, b.Addr)
 		answer := &message.Members{
 			Configuration: conf.Clone(), Last: last, Led: c.heardLately() && last.Term == c.term(),
 		}
-		if led := LastLed(c.tail); led != last && c.revision() >= envelope.Revision5 {
+		if led := LastLed(c.log.Tail); led != last && c.revision() >= envelope.Revision5 {
 			answer.LastLed = led
 		}
 		c.send(from, answer)
@@ -335,7 +324,7 @@ func (c *Core) endPeerCheck(led bool) {
 	newest, _ := c.newestKnown()
 	nothingNewer := func(id raft.PeerID) bool {
 		if id == c.o.ID {
-			return c.knowsConfiguration() && newest.Counts(id, c.incarnation())
+			return c.log.KnowsConfiguration() && newest.Counts(id, c.log.Incarnation())
 		}
 		return slices.Contains(d.answered, id)
 	}

@@ -32,7 +32,7 @@ func TestNonMemberCannotLead(t *testing.T) {
 		for _, m := range c.members {
 			m.from("z", term, &message.Heartbeat{Round: 1, Commit: 100})
 			m.from("z", term, &message.AppendEntries{
-				Prev: a.tail.Last(), Entries: []raft.Entry{forged}, Commit: 100,
+				Prev: a.log.Last(), Entries: []raft.Entry{forged}, Commit: 100,
 			})
 			m.from("z", term, &message.RequestVote{Transfer: true, Last: raft.LogID{Term: 9, Index: 99}})
 			m.from("z", term, &message.HeartbeatReply{Round: 1})
@@ -179,7 +179,7 @@ func nonsense(r *rand.Rand, v *member) raft.Message {
 		term = v.term()
 	}
 	id := func() raft.LogID {
-		last := v.tail.Last()
+		last := v.log.Last()
 		switch r.IntN(5) {
 		case 0:
 			return last
@@ -262,12 +262,12 @@ func TestRemovedMemberCannotLeadAfterRestarts(t *testing.T) {
 	c.member("x").crash()
 	forged, _ := raft.MakeEntry(nil, 2, c.member("a").snap.Last.Index+1, raft.EntryCommand, nil)
 	for _, m := range c.members[:3] {
-		last := m.tail.Last()
+		last := m.log.Last()
 		m.restart()
 		m.from("x", 2, &message.Heartbeat{Round: 1})
 		m.from("x", 2, &message.AppendEntries{Prev: m.snap.Last, Entries: []raft.Entry{forged}})
 		m.from("x", 2, &message.RequestVote{Last: raft.LogID{Term: 2, Index: 99}})
-		require.Equal(t, last, m.tail.Last())
+		require.Equal(t, last, m.log.Last())
 		require.Equal(t, raft.Term(1), m.term())
 	}
 	c.pass(4 * testElection)

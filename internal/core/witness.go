@@ -48,7 +48,7 @@ var (
 
 // stateless reports whether this member has no application state, because it is a witness or has lost its snapshot.
 // Such a member can't serve clients or send snapshots.
-func (c *Core) stateless() bool { return c.o.Witness || c.lacksState() }
+func (c *Core) stateless() bool { return c.o.Witness || c.log.LacksState() }
 
 // The following functions mainly run on the witness itself.
 
@@ -56,9 +56,9 @@ func (c *Core) stateless() bool { return c.o.Witness || c.lacksState() }
 // be lost. It also returns an error if it is started as a full member on a witness's data.
 func (c *Core) checkKind() error {
 	conf := c.configuration()
-	own := conf.Founded() && conf.Counts(c.o.ID, c.incarnation())
+	own := conf.Founded() && conf.Counts(c.o.ID, c.log.Incarnation())
 	switch listed := conf.IsWitness(c.o.ID); {
-	case c.o.Witness && ((own && !listed) || (c.snapshot.Last.Index > 0 && !c.snapshot.Mark)):
+	case c.o.Witness && ((own && !listed) || (c.log.Covered() > 0 && !c.log.Snapshot().Mark)):
 		return fmt.Errorf("%w: %s was started as a witness, but has the data of a full member, which is "+
 			"intact; start it as before, or give the witness another id and an empty directory",
 			raft.ErrBadConfiguration, c.o.ID)
@@ -88,7 +88,7 @@ func (c *Core) learnDroppable(keepFrom raft.Index) {
 
 // raiseDroppable lets a witness compact the committed entries up to i.
 func (c *Core) raiseDroppable(i raft.Index) {
-	i = min(i, c.box.Commit())
+	i = min(i, c.log.Commit())
 	if i > c.droppable {
 		c.droppable = i
 		c.compact()
@@ -117,7 +117,7 @@ func (c *Core) witnessLog() (log message.WitnessLog) {
 	default:
 		log.Limit = math.MaxInt64
 	}
-	log.Bytes = c.tail.BytesAfter(c.knownDroppable())
+	log.Bytes = c.log.BytesAfter(c.knownDroppable())
 	return log
 }
 
@@ -126,7 +126,7 @@ func (c *Core) witnessLog() (log message.WitnessLog) {
 // It also makes a leader without a snapshot step down if its log is too short to catch up a successor. Another member
 // can then do that: a regular voter (even a [raft.NeverLeader]) with its snapshot, or the witness with its longer log.
 func (c *Core) advanceWitness() {
-	l, last := c.leading, c.tail.Last().Index
+	l, last := c.leading, c.log.Last().Index
 	if l == nil || !c.stateless() || l.transfer.until != 0 {
 		return
 	}
@@ -169,7 +169,7 @@ func (c *Core) stored(id raft.PeerID) raft.Index {
 	case c.voteStatus(id).suspended():
 		return 0
 	case id == c.o.ID:
-		return c.tail.Durable()
+		return c.log.Durable()
 	case p != nil && p.witness.Limit == 0:
 		return p.Match
 	}
@@ -189,7 +189,7 @@ func (c *Core) keepFrom(id raft.PeerID) raft.Index {
 func (c *Core) addWitnessFields(p *follower, heartbeat *message.Heartbeat) {
 	heartbeat.KeepFrom = c.keepFrom(p.ID)
 	switch {
-	case c.revision() < envelope.Revision4 || !c.hasVotingWitness() || !c.configuration().IsVoter(p.ID):
+	case c.revision() < envelope.Revision4 || !c.log.HasVotingWitness() || !c.configuration().IsVoter(p.ID):
 	case heartbeat.KeepFrom != 0:
 		// Never lower the index up to which the witness may compact, even across terms. The witness may have missed the
 		// higher value, which can't be recomputed after a voter fails.
@@ -198,10 +198,6 @@ func (c *Core) addWitnessFields(p *follower, heartbeat *message.Heartbeat) {
 	case c.understands(p.ID, envelope.Revision4):
 		heartbeat.WitnessRoom = c.witnessRoom()
 	}
-}
-
-func (c *Core) hasVotingWitness() bool {
-	return slices.ContainsFunc(c.configuration().Voters, isWitness)
 }
 
 // witnessRoom returns how full the witness's log is, according to the leader. Voters use it to check that a backup fits
@@ -232,7 +228,7 @@ func (c *Core) witnessRoom() message.WitnessRoom {
 // some non-witness in every majority has stored. The callback returns a voter's last stored index.
 func (c *Core) storedInEveryMajority(stored func(raft.PeerID) raft.Index) raft.Index {
 	conf := c.configuration()
-	i := min(c.box.Commit(), inEveryMajority(conf.Voters, stored))
+	i := min(c.log.Commit(), inEveryMajority(conf.Voters, stored))
 	if conf.Joint() {
 		i = min(i, inEveryMajority(conf.Outgoing, stored))
 	}
@@ -253,7 +249,7 @@ func (c *Core) intended(id raft.PeerID) (raft.Peer, bool) {
 // records 0 instead. A witness with a stale commit index reports too much, which would needlessly block new commands.
 func (c *Core) noteWitnessLog(p *follower, log message.WitnessLog) {
 	p.witness = log
-	if log.Bytes > 0 && c.keepFrom(p.ID) > c.box.Commit() {
+	if log.Bytes > 0 && c.keepFrom(p.ID) > c.log.Commit() {
 		p.witness.Bytes = 0
 	}
 }
@@ -293,7 +289,7 @@ func (c *Core) checkWitnesses(from, to *raft.Configuration) error {
 	switch {
 	case !hasWitness(to) || hasWitness(from):
 		return nil
-	case c.o.Links != nil || c.o.Foreign || c.portable():
+	case c.o.Links != nil || c.o.Foreign || c.log.Portable():
 		return fmt.Errorf("%w: a group in a Host or a cluster can't have a witness, nor can one that "+
 			"shares its members or its data with another library; add a full voter",
 			raft.ErrBadConfiguration)
@@ -323,7 +319,7 @@ func (c *Core) mayBeSentState(p *follower) bool {
 // isOutgoingWitness reports whether a witness has lost its vote by a change that is not committed yet. It must not skip
 // to a snapshot: its successor may have committed those entries in place of a full voter, and it may still be elected.
 func (c *Core) isOutgoingWitness(id raft.PeerID) bool {
-	committed := c.tail.ConfigurationAt(c.box.Commit())
+	committed := c.log.ConfigurationAt(c.log.Commit())
 	return committed.IsWitness(id) && committed.IsVoter(id) && !c.configuration().IsVoter(id)
 }
 
@@ -370,7 +366,7 @@ func (c *Core) resumeCommands() {
 // To get there under constant load, the leader delays new commands once enough voters are nearly caught up. It is an
 // error if the lagging voters make no progress.
 func (c *Core) awaitFullVoters(ch *change) (ready bool, err error) {
-	voters, last := ch.target.Voters, c.tail.Last().Index
+	voters, last := ch.target.Voters, c.log.Last().Index
 	if !slices.ContainsFunc(voters, isWitness) || inEveryMajority(voters, c.stored) >= last {
 		return true, nil
 	}

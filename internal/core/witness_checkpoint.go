@@ -2,6 +2,7 @@ package core
 
 import (
 	"github.com/jraft-go/jraft/internal/envelope"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -24,8 +25,8 @@ type WitnessCheckpoint struct {
 // been replaced or overwritten, as in a recovery from a lost quorum.
 func (c *Core) startCheckpoint() WitnessCheckpoint {
 	k := c.o.Checkpoint
-	if term, ok := c.tail.TermAt(k.Committed.Index); !ok || term != k.Committed.Term ||
-		!sameDataDir(c.incarnation(), k.Incarnation) {
+	if term, ok := c.log.TermAt(k.Committed.Index); !ok || term != k.Committed.Term ||
+		!message.SameDataDir(c.log.Incarnation(), k.Incarnation) {
 		return WitnessCheckpoint{}
 	}
 	return k
@@ -33,7 +34,7 @@ func (c *Core) startCheckpoint() WitnessCheckpoint {
 
 // knownCommit returns the witness's commit index, or the one that it saved before restarting if that is higher.
 func (c *Core) knownCommit() raft.Index {
-	return max(c.box.Commit(), c.startCheckpoint().Committed.Index)
+	return max(c.log.Commit(), c.startCheckpoint().Committed.Index)
 }
 
 // knownDroppable returns the index up to which this witness may discard its log, taking into account the index that it
@@ -46,7 +47,7 @@ func (c *Core) checkpoint() WitnessCheckpoint {
 	if !c.o.Witness || c.revision() < envelope.Revision4 {
 		return WitnessCheckpoint{}
 	}
-	i := min(c.knownCommit(), c.tail.Durable())
-	term, _ := c.tail.TermAt(i)
-	return WitnessCheckpoint{c.incarnation(), raft.LogID{Term: term, Index: i}, min(c.knownDroppable(), i)}
+	i := min(c.knownCommit(), c.log.Durable())
+	term, _ := c.log.TermAt(i)
+	return WitnessCheckpoint{c.log.Incarnation(), raft.LogID{Term: term, Index: i}, min(c.knownDroppable(), i)}
 }

@@ -101,14 +101,14 @@ func (v *relayed) record(b *message.RelayReply, maxWindow int) {
 // relays reports whether this member is a witness that may forward committed entries to other voters. It must be
 // following a leader, or its messages could carry a higher term and depose the leader.
 func (c *Core) relays() bool {
-	return c.o.Witness && c.revision() >= envelope.Revision4 && c.follows() && c.knowsConfiguration() &&
-		c.configuration().IsVoter(c.o.ID) && c.box.Commit() >= c.tail.Compacted()
+	return c.o.Witness && c.revision() >= envelope.Revision4 && c.follows() && c.log.KnowsConfiguration() &&
+		c.configuration().IsVoter(c.o.ID) && c.log.Commit() >= c.log.Compacted()
 }
 
 // watchStall runs on a witness for each heartbeat. keepFrom is the first entry that the witness must not compact. If it
 // stops advancing, a voter may be cut off from the leader, so the witness polls the voters once per election timeout.
 func (c *Core) watchStall(keepFrom raft.Index) {
-	s, commit := &c.relay.stall, c.box.Commit()
+	s, commit := &c.relay.stall, c.log.Commit()
 	switch {
 	case !c.relays() || keepFrom > commit:
 		*s = stall{}
@@ -135,7 +135,7 @@ func (c *Core) pollFullVoters() {
 	c.eachVoter(func(id raft.PeerID) {
 		switch {
 		case c.understands(id, envelope.Revision4):
-			c.sendRelay(id, min(c.tail.First()-1, c.box.Commit()), nil) // a gap may be uncommitted
+			c.sendRelay(id, min(c.log.First()-1, c.log.Commit()), nil) // a gap may be uncommitted
 		case c.peerRevision(id) == nil:
 			// Find out the voter's protocol version, which is unknown because followers rarely talk to each other.
 			// Every release answers AskMembers, and the answer shows the version.
@@ -146,7 +146,7 @@ func (c *Core) pollFullVoters() {
 }
 
 func (c *Core) sendRelay(to raft.PeerID, prev raft.Index, entries []raft.Entry) {
-	term, _ := c.tail.TermAt(prev)
+	term, _ := c.log.TermAt(prev)
 	c.send(to, &message.Relay{Prev: raft.LogID{Term: term, Index: prev}, Entries: entries})
 }
 
@@ -164,8 +164,8 @@ func (c *Core) awaitsRelay(v *relayed) bool {
 	overdue, sent := c.relay.stall.overdue, v.sent()
 	unserved := v.Stored < overdue || v.Stored == v.Lacked
 	return overdue != 0 && unserved && v.hasRoom(c.o.Replication.WindowBytes) && c.relays() &&
-		c.understands(v.id, envelope.Revision4) && sent < c.box.Commit() &&
-		sent >= max(c.tail.First()-1, c.earlierLifeEnd())
+		c.understands(v.id, envelope.Revision4) && sent < c.log.Commit() &&
+		sent >= max(c.log.First()-1, c.log.EarlierLifeEnd())
 }
 
 // relayEntries sends committed entries from this witness to the voters that don't get them from the leader. It starts
@@ -174,9 +174,9 @@ func (c *Core) relayEntries() {
 	maxBytes := c.o.Replication.BatchBytes
 	for i := range c.relay.voters {
 		for v := &c.relay.voters[i]; c.awaitsRelay(v); {
-			entries := c.tail.Entries(v.sent()+1, c.box.Commit(), maxBytes)
+			entries := c.log.Entries(v.sent()+1, c.log.Commit(), maxBytes)
 			if entries == nil {
-				c.fetch(v.id, v.sent()+1, c.box.Commit(), maxBytes)
+				c.fetch(v.id, v.sent()+1, c.log.Commit(), maxBytes)
 				break
 			}
 			c.relayBatch(v.id, entries)
@@ -188,7 +188,7 @@ func (c *Core) relayEntries() {
 // reading them from disk takes time.
 func (c *Core) relayBatch(to raft.PeerID, entries []raft.Entry) {
 	v, last := c.relayedVoter(to), entries[len(entries)-1].Index
-	if v != nil && c.awaitsRelay(v) && entries[0].Index == v.sent()+1 && last <= c.box.Commit() {
+	if v != nil && c.awaitsRelay(v) && entries[0].Index == v.sent()+1 && last <= c.log.Commit() {
 		c.sendRelay(to, v.sent(), entries)
 		bytes := 0
 		for i := range entries {
@@ -226,7 +226,7 @@ func (c *Core) onRelayReply(from raft.PeerID, b *message.RelayReply) {
 // before it votes.
 func (c *Core) otherDiskMayVote(id raft.PeerID, incarnation uint64) bool {
 	conf := c.configuration()
-	return !conf.Counts(id, incarnation) && (conf.Incarnation(id) != 0 || conf.Index > c.box.Commit())
+	return !conf.Counts(id, incarnation) && (conf.Incarnation(id) != 0 || conf.Index > c.log.Commit())
 }
 
 // noteCaughtUp lets the witness discard its log up to entry i, which a lagging voter has now stored. The entry was
@@ -235,9 +235,9 @@ func (c *Core) otherDiskMayVote(id raft.PeerID, incarnation uint64) bool {
 // That holds only if the member was already a voter at index i, with the same disk. Joint configurations are excluded,
 // because the new voters alone may have committed the entry.
 func (c *Core) noteCaughtUp(id raft.PeerID, incarnation uint64, i raft.Index) {
-	then := c.tail.ConfigurationAt(i)
-	lost := c.baseLost && c.lacksState() && then.Index < c.tail.First()
-	if i <= c.box.Commit() && !lost && !then.Joint() && then.IsVoter(id) && then.Counts(id, incarnation) &&
+	then := c.log.ConfigurationAt(i)
+	lost := c.log.IsLost(then)
+	if i <= c.log.Commit() && !lost && !then.Joint() && then.IsVoter(id) && then.Counts(id, incarnation) &&
 		c.configuration().Counts(id, incarnation) {
 		c.raiseDroppable(i)
 	}
@@ -270,9 +270,9 @@ func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
 	case !c.knownVoter(m.From):
 		c.dropMessage(m.From, "it passes on entries, but is not a voter of the group")
 		return
-	case c.o.Witness || (!c.founded() && firstPeersOnly.Less(c.tail.Last())) || !c.wellFormed(batch):
+	case c.o.Witness || (!c.log.Founded() && firstPeersOnly.Less(c.log.Last())) || !c.log.WellFormed(batch):
 		return
-	case c.tentativeFrom() != 0 && m.Envelope.Life != c.life():
+	case c.log.TentativeFrom() != 0 && m.Envelope.Life != c.log.Life():
 		// The sender's group has the same name, but was bootstrapped separately. Ignore its entries: equal terms and
 		// indexes don't imply equal content.
 		return
@@ -288,17 +288,17 @@ func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
 	if c.continuesLog(b) && c.role != Leader && c.role != Candidate {
 		c.acceptRelayed(b)
 	}
-	c.sendWhenDurable(m.From, &message.RelayReply{Stored: c.box.Commit(), Lacked: c.relay.lacked})
+	c.sendWhenDurable(m.From, &message.RelayReply{Stored: c.log.Commit(), Lacked: c.relay.lacked})
 }
 
 // continuesLog is the AppendEntries consistency check for entries from a witness. The bootstrap entry has the same term
 // and index in every group. So if the log has only that entry, the checksum of the initial peers (Origin) must match
 // too.
 func (c *Core) continuesLog(b *message.Relay) bool {
-	switch term, ok := c.tail.TermAt(b.Prev.Index); {
+	switch term, ok := c.log.TermAt(b.Prev.Index); {
 	case !ok || term != b.Prev.Term:
 		return false
-	case c.founded():
+	case c.log.Founded():
 		return true
 	case len(b.Entries) == 0 || b.Entries[0].Kind != raft.EntryConfiguration:
 		return false
@@ -311,7 +311,7 @@ func (c *Core) continuesLog(b *message.Relay) bool {
 // and the witness may discard the entries. After losing log data, a member records nothing, because it may have
 // acknowledged them before.
 func (c *Core) noteLacked(lastBefore, i raft.Index) {
-	if i > lastBefore && !c.o.Witness && !c.rolledBack && c.hasVotingWitness() {
+	if i > lastBefore && !c.o.Witness && !c.rolledBack && c.log.HasVotingWitness() {
 		c.relay.lacked = i
 	}
 }
@@ -320,7 +320,7 @@ func (c *Core) noteLacked(lastBefore, i raft.Index) {
 // log.
 func (c *Core) acceptRelayed(b *message.Relay) {
 	firstNew := slices.IndexFunc(b.Entries, func(e raft.Entry) bool {
-		term, ok := c.tail.TermAt(e.Index)
+		term, ok := c.log.TermAt(e.Index)
 		return !ok || term != e.Term
 	})
 	accepted, err := c.accept(b.Entries)
@@ -331,7 +331,7 @@ func (c *Core) acceptRelayed(b *message.Relay) {
 	if firstNew >= 0 && firstNew < accepted {
 		c.relay.lacked = last
 	}
-	c.verified = max(c.verified, last)
+	c.log.Verify(last)
 	c.learnCommit(last)
 	if c.role == PreCandidate && !c.electable() {
 		// The new entries changed the configuration, and this member may no longer lead. Stop campaigning.

@@ -22,17 +22,17 @@ func TestRelayIsNoSignOfALeader(t *testing.T) {
 	c.pass(4 * testElection)
 
 	require.Equal(t, []string{"x"}, b.commands())
-	require.Equal(t, a.box.Commit(), w.droppable)
+	require.Equal(t, a.log.Commit(), w.droppable)
 	require.Empty(t, b.Core.leader)
 	require.Equal(t, a, c.leader())
 }
 
 func TestWitnessCountsNoVoterWithAnotherDataDirectory(t *testing.T) {
 	c, a := withWitness(t, "a", "b", "w")
-	w, listed := c.member("w"), c.member("b").incarnation()
+	w, listed := c.member("w"), c.member("b").log.Incarnation()
 	c.cut("b")
 	a.commit("x")
-	x := a.box.Commit()
+	x := a.log.Commit()
 	answer := func(incarnation uint64) {
 		w.onRelayReply("b", &message.RelayReply{Stored: x, Lacked: x, Incarnation: incarnation})
 	}
@@ -112,7 +112,7 @@ func TestWitnessIgnoresTheCheckpointOfAnotherLog(t *testing.T) {
 		require.Zero(t, w.startCheckpoint())
 	}
 	w.Core.o.Checkpoint = own
-	require.Equal(t, a.box.Commit(), w.startCheckpoint().Droppable)
+	require.Equal(t, a.log.Commit(), w.startCheckpoint().Droppable)
 }
 
 // loseEntriesBetween loses the entries that one member sends to another, but not its heartbeats.
@@ -126,7 +126,7 @@ func TestRelayedEntriesDoNotProveTheLeadersStream(t *testing.T) {
 	a.commit("x")
 	c.pass(5 * testElection)
 
-	require.Equal(t, a.box.Commit(), a.peer("b").Match)
+	require.Equal(t, a.log.Commit(), a.peer("b").Match)
 	require.GreaterOrEqual(t, a.Observations().Peers[0].Entries.Quiet, 5*testElection)
 }
 
@@ -134,11 +134,11 @@ func TestRelayContinuesWhenTheLeaderSeesItsProgress(t *testing.T) {
 	c, a := withWitness(t, "a", "b", "w")
 	c.loseEntriesBetween("a", "b")
 	for began := c.now; c.now-began < 6*testElection; {
-		committed := a.box.Commit()
+		committed := a.log.Commit()
 		a.propose("x")
 		c.pass(testHeartbeat / 2)
 		if c.now-began > 4*testElection {
-			require.GreaterOrEqual(t, c.member("b").box.Commit(), committed)
+			require.GreaterOrEqual(t, c.member("b").log.Commit(), committed)
 		}
 	}
 }

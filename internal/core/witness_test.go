@@ -212,7 +212,7 @@ func TestMemberDoesNotStartOnTheDataOfTheOtherKind(t *testing.T) {
 	for _, m := range c.members {
 		o := m.o
 		o.Witness = !o.Witness
-		stored := logmanager.Stored{HardState: m.hard, Last: m.tail.Last(), Base: m.tail.Last()}
+		stored := logmanager.Stored{HardState: m.hard, Last: m.log.Last(), Base: m.log.Last()}
 		snapshot := raft.SnapshotMeta{Last: stored.Last, Configuration: *m.configuration(), Mark: true}
 		_, err := New(o, c.now, stored, snapshot)
 		require.ErrorIs(t, err, raft.ErrBadConfiguration, m.id)

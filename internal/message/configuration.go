@@ -195,3 +195,9 @@ func Reaches(snapshot *raft.SnapshotMeta, base raft.LogID) bool {
 func Overwrites(committed, base raft.LogID) bool {
 	return committed.Index < base.Index && committed.Term > base.Term && base.Term != 0
 }
+
+// SameDataDir reports whether two IDs identify the same data directory. They need not be equal, because a member
+// derives a new ID from its old one when its address changes.
+func SameDataDir(now, earlier uint64) bool {
+	return now == earlier || Succeeds(now, earlier)
+}

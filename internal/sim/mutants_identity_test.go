@@ -3,24 +3,24 @@ package sim
 // identityScripted are defects that matter when the operator makes mistakes.
 var identityScripted = []mutant{
 	{"every founding draws the same life", "internal/core/founding.go", [][2]string{
-		{"c.rand.Uint64()&^lifeBits |", "4 |"}}},
+		{"c.rand.Uint64()&^raftlog.LifeBits |", "4 |"}}},
 	{"an import keeps the origin", "internal/message/configuration.go", [][2]string{
 		{"max(1, raft.Checksum(sum))", "backup.Configuration.Origin + 0*raft.Checksum(sum)"}}},
-	{"a life gives way although it has commands", "internal/core/group_identity.go", [][2]string{
-		{"case k.Index != i || i <= c.box.Commit():", "case i <= c.box.Commit():"}}},
+	{"a life gives way although it has commands", "internal/core/raftlog/lives.go", [][2]string{
+		{"case k.Index != i || i <= l.Commit():", "case i <= l.Commit():"}}},
 	{"commands are appended to a tentative life", "internal/core/founding.go", [][2]string{
-		{"c.role == Leader && c.tentativeFrom() != 0", "false"}}},
+		{"c.role == Leader && c.log.TentativeFrom() != 0", "false"}}},
 	{"an upgraded group gets no life", "internal/core/group_identity.go", [][2]string{
 		{"if conf.Life != 0 ||", "if true ||"}}},
 	{"a leader sends the entries of an earlier life", "internal/core/figure2_replication.go",
 		[][2]string{
-			{"max(c.tail.First(), c.leading.earlierLifeEnd+1)", "c.tail.First()"}}},
+			{"max(c.log.First(), c.leading.earlierLifeEnd+1)", "c.log.First()"}}},
 	{"a leader sends a snapshot of an earlier life", "internal/core/paper_snapshots.go", [][2]string{
-		{"c.snapshot.Last.Index < end {", "c.snapshot.Last.Index < min(end, p.Next) {"}}},
+		{"c.log.Covered() < end {", "c.log.Covered() < min(end, p.Next) {"}}},
 	{"a late message of an earlier life is reported as one of another group",
 		"internal/core/group_identity.go", [][2]string{{"case c.fromEarlierLife(m):", "case false:"}}},
-	{"a restart hides the lives that a snapshot covers", "internal/core/hooks.go", [][2]string{
-		{"c.recallLives(s.Configurations)", ""}}},
+	{"a restart hides the lives that a snapshot covers", "internal/core/raftlog/log.go", [][2]string{
+		{"l.recallLives(s.Configurations)", ""}}},
 	{"a lone founder serves beside its old group", "internal/core/group_identity.go", [][2]string{
 		{"if c.meetsOldGroup(m) {", "if false {"}}},
 	{"a member in old history waits for voters that are gone", "internal/core/unknown_peers.go",
@@ -47,8 +47,8 @@ var identityScripted = []mutant{
 		{"p.Addr) || pending {", "p.Addr) || (pending && false) {"}}},
 	{"a majority that was given up is not told", "internal/core/hooks.go", [][2]string{
 		{"c.tellRecovery(m)", ""}}},
-	{"a member that was given up follows again", "internal/core/forced_recovery.go", [][2]string{
-		{"return c.incarnation() == message.GivenUpIncarnation", "return false"}}},
+	{"a member that was given up follows again", "internal/core/raftlog/hard_state.go", [][2]string{
+		{"return l.Incarnation() == message.GivenUpIncarnation", "return false"}}},
 	{"a recovered group believes the old side", "internal/core/unknown_peers.go", [][2]string{
 		{" || c.predatesRecovery(id) {", " {"}}},
 	{"new addresses are taken on trust", "internal/core/addresses.go", [][2]string{

@@ -18,7 +18,7 @@ var leaseMutants = []mutant{
 // be, or if something happens at just the wrong moment.
 var leaseScripted = []mutant{
 	{"a long lease stays on the disk", "internal/core/lease_reads.go", [][2]string{
-		{"if c.tail.HardState().Lease <= c.o.ElectionTimeout {", "if true {"}}},
+		{"if c.log.HardState().Lease <= c.o.ElectionTimeout {", "if true {"}}},
 	{"a lease takes no account of wrong clocks", "internal/core/lease_reads.go", [][2]string{
 		{"* (1 - c.o.ClockDrift))", "* 1)"}}},
 	{"a longer timeout extends what was promised before", "internal/core/lease_reads.go", [][2]string{
@@ -29,11 +29,11 @@ var leaseScripted = []mutant{
 		{"c.times = newTimes(&c.o)",
 			"c.times, c.promise.until = newTimes(&c.o), min(c.promise.until, now+t.Election)"}}},
 	{"a voter forgets its promise when it restarts", "internal/core/hooks.go", [][2]string{
-		{"promise: rememberedPromise(now, s.HardState),", ""}}},
+		{", promise: rememberedPromise(now, s.HardState)", ""}}},
 	{"a promise counts before it is durable", "internal/core/lease_reads.go", [][2]string{
-		{"return c.termDurable() && c.leaseSeq <= c.tail.WrittenSeq()", "return true"}}},
+		{"return c.log.TermDurable() && c.leaseSeq <= c.log.WrittenSeq()", "return true"}}},
 	{"a lease goes by an earlier configuration", "internal/core/figure2_replication.go", [][2]string{
-		{"conf := c.configuration()\n\treturn", "conf := c.tail.ConfigurationAt(1)\n\treturn"}}},
+		{"conf := c.configuration()\n\treturn", "conf := c.log.ConfigurationAt(1)\n\treturn"}}},
 	{"a state is as fresh as the reply about it", "internal/core/paper_reads.go", [][2]string{
 		{"c.learnFresh(Fresh{r.askedAt, i})", "c.learnFresh(Fresh{c.now, i})"}}},
 	{"a state is as fresh as the last reply of the follower", "internal/core/lease_reads.go",

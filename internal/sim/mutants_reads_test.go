@@ -8,14 +8,14 @@ var readMutants = []mutant{
 		[][2]string{{"\t}) != 0\n", "\t}) != 0 || remembers && len(c.configuration().Voters) == 3\n"}}},
 	{"a new leader answers a question before it has committed an entry",
 		"internal/core/paper_reads.go", [][2]string{
-			{"b.Incarnation == 0 || !c.box.OwnTermCommitted() {", "b.Incarnation == 0 {"}}},
+			{"b.Incarnation == 0 || !c.log.OwnTermCommitted() {", "b.Incarnation == 0 {"}}},
 	{"a question counts as the answer to the newest round", "internal/core/paper_reads.go",
 		[][2]string{{"\treturn remembers && c.quorumRound(",
 			"\tif remembers {\n\t\tp.AnsweredRound = c.leading.round\n\t\tc.onRoundAnswered()\n\t}\n" +
 				"\treturn remembers && c.quorumRound("}}},
 	{"a read index commits entries that the leader has not verified", "internal/core/paper_reads.go",
-		[][2]string{{"c.learnCommit(min(i, c.verified))",
-			"c.box.Learn(min(i, c.tail.Last().Index))"}}},
+		[][2]string{{"c.learnCommit(min(i, c.log.Verified()))",
+			"c.log.Learn(min(i, c.log.Last().Index))"}}},
 }
 
 // readScripted are those that a scenario finds.

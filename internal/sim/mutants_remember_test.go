@@ -7,7 +7,7 @@ var rememberScripted = []mutant{
 	{"a remembered commit index is used without its entry's term", commitHintFile, [][2]string{
 		{"term != h.Entry.Term {", "term == 0 {"}}},
 	{"a remembered commit index covers uncommitted entries", commitHintFile, [][2]string{
-		{"last = c.box.Commit()", "last = c.tail.Durable()"}}},
+		{"last = c.log.Commit()", "last = c.log.Durable()"}}},
 	{"a remembered commit index is lost with the end of the log", commitHintFile, [][2]string{
-		{"min(h.Entry.Index, c.tail.Last().Index)", "h.Entry.Index"}}},
+		{"min(h.Entry.Index, c.log.Last().Index)", "h.Entry.Index"}}},
 }

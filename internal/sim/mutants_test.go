@@ -11,7 +11,7 @@ type mutant struct {
 // mutants are defects of the protocol core and the stores that random seeds must find.
 var mutants = []mutant{
 	{"an answer is sent before its write is durable", "internal/core/figure2_servers.go", [][2]string{
-		{"if seq <= c.tail.WrittenSeq() {\n\t\tc.send(to, body)", "if true {\n\t\tc.send(to, body)"}}},
+		{"if seq <= c.log.WrittenSeq() {\n\t\tc.send(to, body)", "if true {\n\t\tc.send(to, body)"}}},
 	{"a truncation does not lower the durable index", "logmanager/tail.go", [][2]string{
 		{"t.inflight[m].agreesUpTo = min(t.inflight[m].agreesUpTo, i)", "_ = m"}}},
 	{"a vote is granted without comparing logs", "internal/core/figure2_vote.go", [][2]string{
@@ -24,16 +24,16 @@ var mutants = []mutant{
 		{"c.confirmReads(answered)", "c.confirmReads(c.leading.round)"}}},
 	{"the leader counts its own entry before it is durable", "internal/core/figure2_replication.go",
 		[][2]string{
-			{"return c.tail.Durable()", "return c.tail.Last().Index"}}},
+			{"return c.log.Durable()", "return c.log.Last().Index"}}},
 
 	{"a follower acknowledges its last entry instead of the last verified one",
 		"internal/core/figure2_replication.go", [][2]string{
 			{"&message.AppendEntriesReply{Match: proven,",
-				"&message.AppendEntriesReply{Match: c.tail.Last().Index,"}}},
+				"&message.AppendEntriesReply{Match: c.log.Last().Index,"}}},
 	{"replies from an earlier term are accepted", "internal/core/figure2_servers.go", [][2]string{
 		{"if m.Term < c.term() {", "if false {"}}},
 	{"entries that match are truncated", "internal/core/figure2_replication.go", [][2]string{
-		{"if term != e.Term {", "if term != e.Term || e.Index > c.box.Commit() {"}}},
+		{"if term != e.Term {", "if term != e.Term || e.Index > c.log.Commit() {"}}},
 	{"the term of the previous entry is not compared", "internal/core/figure2_replication.go",
 		[][2]string{
 			{"!ok || term != b.Prev.Term {", "!ok && term != b.Prev.Term {"}}},
@@ -73,20 +73,20 @@ var mutants = []mutant{
 	{"the log is reset before the snapshot is published", "internal/core/paper_snapshots.go",
 		[][2]string{
 			{"\t\tc.out.Install = &install\n\t}\n",
-				"\t\tc.out.Install = &install\n\t\tc.tail.Reset(b.Meta)\n\t}\n"}}},
+				"\t\tc.out.Install = &install\n\t\tc.log.Reset(b.Meta)\n\t}\n"}}},
 	{"the directory is not synced when a snapshot is published", "snapshot/publish.go", [][2]string{
 		{"failed(\"publish \"+target, err)\n\t}\n\tif err := f.files.SyncDir(f.dir); err != nil {",
 			"failed(\"publish \"+target, err)\n\t}\n\tif err := error(nil); err != nil {"}}},
 	{"the log is compacted beyond the snapshot", "internal/core/paper_snapshots.go", [][2]string{
-		{"to := min(c.snapshot.Last.Index, c.tail.Durable(), c.applied)",
-			"to := min(c.tail.Durable(), c.applied)"}}},
+		{"to := min(c.log.Covered(), c.log.Durable(), c.log.Applied())",
+			"to := min(c.log.Durable(), c.log.Applied())"}}},
 	{"the checksums of a snapshot are not verified", "snapshot/manifest.go", [][2]string{
 		{" && raft.Checksum(p) == binary.LittleEndian.Uint32(f.Chunks[4*i:])", ""}}},
 	{"an installed snapshot is not restored", "internal/core/paper_snapshots.go", [][2]string{
 		{"\tc.out.Restore = &restore\n", "\t_ = restore\n"}}},
 	{"a snapshot is acknowledged before the log is reset on disk", "internal/core/paper_snapshots.go",
 		[][2]string{
-			{"if match <= c.durableInTerm() {\n\t\tc.send(to, reply)", "if true {\n\t\tc.send(to, reply)"}}},
+			{"if match <= c.log.DurableInTerm() {\n\t\tc.send(to, reply)", "if true {\n\t\tc.send(to, reply)"}}},
 	{"resets are not written to the log", "logmanager/shared_write.go", [][2]string{
 		{"s.buf = appendReset(s.buf, w.Reset)", "s.open.records--"}}},
 	{"a snapshot is taken while a backup is staged", "internal/member/apply/snapshot.go", [][2]string{
@@ -107,13 +107,13 @@ var scripted = []mutant{
 	{"a follower commits entries that the leader has not verified",
 		"internal/core/figure2_replication.go", [][2]string{
 			{"c.learnCommit(min(max(b.Commit, c.leaderCommit), proven))",
-				"c.box.Learn(min(b.Commit, c.tail.Last().Index))"}}},
+				"c.log.Learn(min(b.Commit, c.log.Last().Index))"}}},
 	{"an installed snapshot replaces committed entries", "internal/core/paper_snapshots.go",
 		[][2]string{
-			{"if !c.needsSnapshot(meta.Last) {", "if false {"}}},
+			{"if !c.log.NeedsSnapshot(meta.Last) {", "if false {"}}},
 	{"entries are compacted before they are applied", "internal/core/paper_snapshots.go", [][2]string{
-		{"to := min(c.snapshot.Last.Index, c.tail.Durable(), c.applied)",
-			"to := min(c.snapshot.Last.Index, c.tail.Durable())"}}},
+		{"to := min(c.log.Covered(), c.log.Durable(), c.log.Applied())",
+			"to := min(c.log.Covered(), c.log.Durable())"}}},
 	{"a probe overtakes the entries that it asks about", "internal/message/message.go",
 		[][2]string{{"func (*AppendEntries) Bulk() bool { return true }",
 			"func (a *AppendEntries) Bulk() bool { return len(a.Entries) > 0 }"}}},

@@ -3,7 +3,7 @@ package sim
 // trialScripted are defects in the leader's trials of commands.
 var trialScripted = []mutant{
 	{"verdicts count although the log has grown", "internal/core/trials.go", [][2]string{
-		{"if void || tried.After != c.tail.Last() {", "if void {"}}},
+		{"if void || tried.After != c.log.Last() {", "if void {"}}},
 	{"a tried command gets the time of its append", "internal/core/trials.go", [][2]string{
 		{"r := entryBatch{time: t.entryTime}", "r := entryBatch{}"}}},
 	{"a trial runs behind an uncommitted configuration", "internal/core/trials.go", [][2]string{

@@ -59,7 +59,7 @@ var omissions = []omission{
 			"core.leadership.announce", "core.leadership.committedAt",
 		}},
 	{why: "it measures how fast a link, a peer or a state machine is", fields: []string{
-		"core.follower.replies", "core.extensions.applyTarget", "core.Core.appliedAt",
+		"core.follower.replies", "raftlog.Log.target", "raftlog.Log.appliedAt",
 		"core.detector.lateness",
 		"core.detector.pace", "replicator.Progress.Applied", "replicator.Progress.progressedAt",
 		"core.catchUp.roundEnd", "core.catchUp.match", "core.catchUp.gap", "core.catchUp.gapAt",
@@ -93,8 +93,8 @@ var omissions = []omission{
 
 // writeNumbers count from the last write that is finished. It does not matter how many came before.
 var writeNumbers = []string{
-	"core.Core.termSeq", "core.extensions.leaseSeq", "core.extensions.renewedSeq",
-	"core.heldMessage.seq", "core.extensions.skipSeq", "core.extensions.rewindSeq",
+	"raftlog.Log.termSeq", "core.extensions.leaseSeq", "raftlog.Log.renewedSeq",
+	"core.heldMessage.seq", "core.extensions.skipSeq", "raftlog.Log.rewindSeq",
 	"core.roleState.pendingVoteSeq", "core.inflightWrite.seq", "logmanager.Tail.seq",
 	"logmanager.inflightWrite.seq", "logmanager.Write.Seq",
 }
