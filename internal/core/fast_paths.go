@@ -89,72 +89,6 @@ func (c *Core) announceAtOnce() {
 	}
 }
 
-// On a fast network, handling messages is most of a read's cost. So if a quorum confirmed the last reads quickly, the
-// leader sends the heartbeats for the next reads only to that quorum. The other voters get them only if it is late. To
-// the rest of the protocol, this looks like a delayed or lost heartbeat.
-
-const (
-	quickRound = 500 * time.Microsecond
-	// The leader may ask only some voters to confirm a read. skipFor is how long it waits before asking the rest, and
-	// so how long a failed voter delays one read.
-	skipFor = 2 * quickRound
-)
-
-// bareQuorum tracks the voters that a leader skips, to save messages, when it sends heartbeats to confirm reads.
-type bareQuorum struct {
-	// needless lists the voters to skip when confirming the next reads, because a quorum quickly confirmed the last
-	// reads without them.
-	needless []raft.PeerID
-	// skipped lists the voters that were sent no heartbeat for the oldest unconfirmed reads.
-	skipped []raft.PeerID
-}
-
-// noteQuorum records which voters were not needed to confirm the reads of a round, so that the next round can skip
-// them.
-func (c *Core) noteQuorum(round uint64) {
-	t := &c.reads.bareQuorum
-	t.needless, t.skipped = t.needless[:0], t.skipped[:0]
-	for _, p := range c.leading.peers {
-		if p.AnsweredRound < round && c.now-time.Duration(round) < quickRound {
-			t.needless = append(t.needless, p.ID)
-		}
-	}
-}
-
-// skipVoter reports whether the leader can confirm the waiting reads without sending this voter a heartbeat. A voter
-// that requested one of the reads is never skipped, because it needs the commit index in the heartbeat.
-func (c *Core) skipVoter(id raft.PeerID) bool {
-	r := &c.reads
-	if len(r.inRound) > 0 || !slices.Contains(r.bareQuorum.needless, id) ||
-		slices.ContainsFunc(r.waiting, func(w read) bool { return w.from == id }) {
-		return false
-	}
-	r.bareQuorum.skipped = append(r.bareQuorum.skipped, id)
-	return true
-}
-
-// skippedUntil returns when the leader must ask the remaining voters to confirm a read, if it has asked only some so
-// far.
-func (c *Core) skippedUntil() time.Duration {
-	if r := &c.reads; len(r.bareQuorum.skipped) > 0 {
-		return time.Duration(r.inRound[0].round) + skipFor
-	}
-	return notDue
-}
-
-func (c *Core) askSkippedVoters() {
-	if c.now < c.skippedUntil() {
-		return
-	}
-	t := &c.reads.bareQuorum
-	for _, p := range c.leading.peers {
-		if slices.Contains(t.skipped, p.ID) {
-			c.sendHeartbeat(p)
-		}
-	}
-	t.skipped = t.skipped[:0]
-}
-
 // Shortcuts says which calls to the core can be skipped or postponed during steady replication. The zero value skips
 // nothing, and is always correct.
 //
@@ -296,12 +230,8 @@ func (c *Core) Shrink() {
 	trim(&c.writes)
 	trim(&c.waiting.proposals)
 	c.forwards.Shrink()
-	trim(&c.reads.waiting)
-	trim(&c.reads.inRound)
-	for _, q := range []*readRequests{&c.reads.byQuorum, &c.reads.byLease} {
-		trim(&q.ids)
-		trim(&q.sent)
-	}
+	c.reads.Shrink()
+	c.readRequests.Shrink()
 	c.out.shrink()
 	if l := c.leading; l != nil {
 		trim(&l.pending)

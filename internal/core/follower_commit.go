@@ -168,19 +168,8 @@ func (c *Core) commitOffered() {
 	}
 }
 
-// settleOfferedReads completes the reads whose read index was not committed when the leader sent it, and now is.
-func (c *Core) settleOfferedReads(q *readRequests) {
-	for at, r := range slices.Backward(q.sent) {
-		if r.uncommitted != 0 && r.uncommitted <= c.log.Commit() {
-			c.settleReadRequests(q, at, r.uncommitted)
-			return
-		}
-	}
-}
-
 // takeOffer lets a follower commit and read what the leader has offered.
 func (c *Core) takeOffer() {
 	c.commitOffered()
-	c.settleOfferedReads(&c.reads.byQuorum)
-	c.settleOfferedReads(&c.reads.byLease)
+	c.readRequests.Committed(c.log.Commit(), c.serveReads)
 }

@@ -73,8 +73,9 @@ func (c *Core) repeatForwards() {
 			c.send(c.leader, question)
 		}
 	}
-	c.repeatReadRequest(&c.reads.byQuorum)
-	c.repeatReadRequest(&c.reads.byLease)
+	for _, request := range c.readRequests.Repeat(c.now, c.repeatTime()) {
+		c.send(c.leader, request)
+	}
 }
 
 // onProposeReply handles the leader's reply to a batch of forwarded commands. It reports each command's position in the
@@ -281,19 +282,13 @@ func (c *Core) releaseProposals() {
 // A follower may have several requests to its leader in flight, both forwarded commands and read index requests.
 // [forward.AfterPause] decides how far apart they are sent.
 
-// notDue is the deadline of an action that waits for an input instead of a timer.
-const notDue = never
-
 // repeatTime returns when a request to the leader that is sent now counts as overdue.
 func (c *Core) repeatTime() time.Duration { return c.now + c.times.repeat + c.timerSlack() }
 
 // requestDeadline returns when to send or resend the next read or forwarded command. The timer is needed only while
 // requests are in flight; otherwise a new request is sent at once.
 func (c *Core) requestDeadline() time.Duration {
-	at := min(c.reads.byQuorum.deadline(), c.reads.byLease.deadline())
-	if len(c.reads.inRound) > 0 {
-		at = min(at, c.nextRoundAt(), c.skippedUntil())
-	}
+	at := min(c.readRequests.Deadline(), c.reads.Deadline())
 	if c.forwards.InFlight()+c.forwards.Queued() > 0 {
 		link := c.leaderLink()
 		at = min(at, c.forwards.Deadline(&link))

@@ -1,11 +1,10 @@
 package core
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/core/forward"
+	"github.com/jraft-go/jraft/internal/core/readindex"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
@@ -13,50 +12,22 @@ import (
 )
 
 // This file serves linearizable reads with a read index, without a write to the log (§8, thesis
-// §6.4). lease_reads.go has the reads that need no message.
-
-// reads holds the linearizable reads that wait for a read index (thesis §6.4). A leader confirms that it still leads
-// with heartbeats sent after the read arrived. A follower requests the index from its leader. Both are pipelined; see
-// forward/pipeline.go.
-type reads struct {
-	waiting []read
-	// inRound holds a leader's reads that wait for heartbeat replies, oldest first.
-	inRound    []read
-	bareQuorum bareQuorum
-
-	// A follower requests read indexes separately for quorum reads and lease reads, so that quorum reads never depend
-	// on clocks.
-	byQuorum, byLease readRequests
-}
-
-type read struct {
-	id uint64
-	// from is the follower that requested the read index, or empty for a local read.
-	from raft.PeerID
-	// lease is set if the requester accepts an answer that is based on the leader's lease instead of a heartbeat round.
-	lease bool
-	round uint64
-	index raft.Index
-}
+// §6.4). Package readindex keeps the reads that wait. lease_reads.go has the reads that need no message.
 
 // Read requests a read index. Exactly one answer appears in [Output.Reads], unless this member stops.
 func (c *Core) Read(now time.Duration, id uint64) {
 	c.advance(now)
-	c.addRead(id, &c.reads.byQuorum)
+	c.addRead(id, false)
 }
 
 // ReadAfterLeaseMiss serves a lease read on a member that has no valid lease (see [Readable]). On a leader it equals
 // [Core.Read]. A follower requests a read index, which the leader may grant from its lease, without heartbeats.
 func (c *Core) ReadAfterLeaseMiss(now time.Duration, id uint64) {
 	c.advance(now)
-	if c.understands(c.leader, envelope.Revision1) {
-		c.addRead(id, &c.reads.byLease)
-	} else {
-		c.addRead(id, &c.reads.byQuorum)
-	}
+	c.addRead(id, c.understands(c.leader, envelope.Revision1))
 }
 
-func (c *Core) addRead(id uint64, q *readRequests) {
+func (c *Core) addRead(id uint64, lease bool) {
 	c.surveys.calls++
 	switch {
 	case c.leader == "":
@@ -64,9 +35,9 @@ func (c *Core) addRead(id uint64, q *readRequests) {
 	case c.pendingReads() >= c.o.MaxPendingReads:
 		c.readReady(id, 0, raft.ErrBusy)
 	case c.role == Leader:
-		c.reads.waiting = append(c.reads.waiting, read{id: id})
+		c.reads.Add(readindex.Read{ID: id})
 	default:
-		q.ids = append(q.ids, id)
+		c.readRequests.Add(id, lease)
 	}
 }
 
@@ -74,55 +45,35 @@ func (c *Core) readReady(id uint64, i raft.Index, err error) {
 	c.out.Reads = append(c.out.Reads, ReadReady{ID: id, Index: i, Err: err})
 }
 
-func (c *Core) pendingReads() int {
-	r := &c.reads
-	return len(r.waiting) + len(r.inRound) + len(r.byQuorum.ids) + len(r.byLease.ids)
-}
+func (c *Core) pendingReads() int { return c.reads.Len() + c.readRequests.Len() }
 
-// startReads sends the heartbeat round or the read index requests that are due.
+// startReads sends the heartbeats or the read index requests that are due.
 func (c *Core) startReads() {
-	if c.now >= c.nextRoundAt() {
+	if c.log.OwnTermCommitted() && c.now >= c.reads.NextRoundAt() {
 		c.sendReadRound()
 	}
-	c.askSkippedVoters()
-	c.requestReadIndex(&c.reads.byQuorum, false)
-	c.requestReadIndex(&c.reads.byLease, true)
+	if skipped := c.reads.TakeSkipped(c.now); len(skipped) > 0 {
+		for _, p := range c.leading.peers {
+			if slices.Contains(skipped, p.ID) {
+				c.sendHeartbeat(p)
+			}
+		}
+	}
+	c.requestReadIndexes()
 }
 
 // failReads fails the pending local reads when this member's role changes. Followers' requests get no reply, because
 // followers notice a leader change themselves.
 func (c *Core) failReads(old *roleState) {
-	r, err := &old.reads, raft.ErrNoLeader
-	if old.role == Leader {
-		err = raft.ErrLeadershipLost
+	for _, id := range old.readRequests.IDs() {
+		c.readReady(id, 0, raft.ErrNoLeader)
 	}
-	for _, id := range slices.Concat(r.byQuorum.ids, r.byLease.ids) {
-		c.readReady(id, 0, err)
-	}
-	for _, list := range [...][]read{r.inRound, r.waiting} {
-		for _, w := range list {
-			if w.from == "" {
-				c.readReady(w.id, 0, err)
-			}
-		}
+	for _, id := range old.reads.Local() {
+		c.readReady(id, 0, raft.ErrLeadershipLost)
 	}
 }
 
 // The functions below run on the leader, which confirms that it still leads before it answers a read.
-
-// nextRoundAt returns when a leader may next send heartbeats to confirm reads.
-func (c *Core) nextRoundAt() time.Duration {
-	r := &c.reads
-	switch {
-	case len(r.waiting) == 0 || !c.log.OwnTermCommitted():
-		return notDue
-	case len(r.inRound) == 0:
-		return c.now
-	}
-	oldest, newest := r.inRound[0].round, r.inRound[len(r.inRound)-1].round
-	// Heartbeat rounds are numbered by their start time, so the numbers convert to durations.
-	return forward.AfterPause(time.Duration(oldest), time.Duration(newest))
-}
 
 // sendReadRound sends an extra round of heartbeats to confirm the waiting reads. It skips learners, whose replies don't
 // count. The schedule of the regular heartbeats does not change.
@@ -132,7 +83,7 @@ func (c *Core) sendReadRound() {
 	c.beginRound()
 	l.heartbeatAt = regular
 	for _, p := range l.peers {
-		if conf.IsVoter(p.ID) && !c.skipVoter(p.ID) {
+		if conf.IsVoter(p.ID) && !c.reads.Skip(p.ID) {
 			c.sendHeartbeat(p)
 		}
 	}
@@ -142,15 +93,10 @@ func (c *Core) sendReadRound() {
 // readRoundSent assigns the waiting reads to the heartbeat round that was just sent. It does nothing until the leader
 // has committed an entry of its own term, because before then the leader's commit index may be out of date (§8).
 func (c *Core) readRoundSent() {
-	r := &c.reads
 	if !c.log.OwnTermCommitted() {
 		return
 	}
-	for _, w := range r.waiting {
-		w.round, w.index = c.leading.round, c.readFloor()
-		r.inRound = append(r.inRound, w)
-	}
-	r.waiting = r.waiting[:0]
+	c.reads.RoundSent(c.leading.round, c.readFloor())
 	if c.alone() {
 		c.onRoundAnswered() // a single voter is its own quorum
 	}
@@ -158,41 +104,42 @@ func (c *Core) readRoundSent() {
 
 // confirmReads completes the reads that waited for a quorum to answer the given heartbeat round, or an earlier one.
 func (c *Core) confirmReads(answered uint64) {
-	r := &c.reads
-	done := 0
-	for done < len(r.inRound) && r.inRound[done].round <= answered {
-		w := r.inRound[done]
-		if w.index > c.log.Commit() {
-			invariant.Check(w.index <= c.readFloor(), "a read index is committed or offered", uint64(w.index))
-			if !c.offersUnusedAt(w.round) {
-				break
-			}
-			w.index = c.log.Commit()
-		}
-		if w.from == "" {
-			c.readReady(w.id, w.index, nil)
-		} else {
-			c.send(w.from, &message.ReadIndexReply{ID: w.id, Index: w.index})
-		}
-		done++
+	if !c.reads.Confirm(answered, c.serveRead) {
+		return
 	}
-	if done > 0 {
-		c.noteQuorum(answered)
+	for _, p := range c.leading.peers {
+		if p.AnsweredRound < answered {
+			c.reads.Unneeded(c.now, answered, p.ID)
+		}
 	}
-	r.inRound = append(r.inRound[:0], r.inRound[done:]...)
+}
+
+// serveRead answers a confirmed read. It returns false if the read must wait, because its index is only offered; see
+// follower_commit.go.
+func (c *Core) serveRead(r readindex.Read) bool {
+	if r.Index > c.log.Commit() {
+		invariant.Check(r.Index <= c.readFloor(), "a read index is committed or offered", uint64(r.Index))
+		if !c.offersUnusedAt(r.Round) {
+			return false
+		}
+		r.Index = c.log.Commit()
+	}
+	if r.From == "" {
+		c.readReady(r.ID, r.Index, nil)
+	} else {
+		c.send(r.From, &message.ReadIndexReply{ID: r.ID, Index: r.Index})
+	}
+	return true
 }
 
 // onReadIndex serves a follower's read index request. It ignores non-members, because a removed member must not serve
-// reads. If too many reads are pending, it drops the request, and the follower retries. A new request replaces the
-// follower's queued request of the same kind (lease or quorum), because one reply answers both.
+// reads. If too many reads are pending, it drops the request, and the follower retries.
 func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 	if c.role != Leader {
 		c.send(from, &message.ReadIndexReply{ID: b.ID, Refused: true})
 		return
 	}
-	asked := func(r read) bool { return r.from == from && r.id == b.ID }
-	if _, member := c.configuration().Peer(from); !member ||
-		slices.ContainsFunc(c.reads.inRound, asked) {
+	if _, member := c.configuration().Peer(from); !member || c.reads.Confirms(from, b.ID) {
 		return
 	}
 	// The follower's read began before c.now, so a lease that is valid now covers the read.
@@ -206,17 +153,10 @@ func (c *Core) onReadIndex(from raft.PeerID, b *message.ReadIndex) {
 			return
 		}
 	}
-	waits := slices.IndexFunc(c.reads.waiting, func(r read) bool {
-		return r.from == from && r.lease == b.Lease
-	})
-	if waits >= 0 {
-		c.reads.waiting[waits].id = b.ID
-		return
+	r := readindex.Read{ID: b.ID, From: from, Lease: b.Lease}
+	if !c.reads.Replace(r) && c.pendingReads() < c.o.MaxPendingReads {
+		c.reads.Add(r)
 	}
-	if c.pendingReads() >= c.o.MaxPendingReads {
-		return
-	}
-	c.reads.waiting = append(c.reads.waiting, read{id: b.ID, from: from, lease: b.Lease})
 }
 
 // confirmedByRequest reports whether a follower's read index request needs no heartbeat round, because this leader and
@@ -241,86 +181,45 @@ func (c *Core) confirmedByRequest(p *follower, b *message.ReadIndex) bool {
 
 // The code below runs on a follower, which asks its leader for a read index.
 
-// readRequests tracks a follower's requests for a read index. An index is valid for every read that began before it
-// was requested, so one reply also settles all earlier requests.
-type readRequests struct {
-	// ids identifies the pending reads, oldest first.
-	ids []uint64
-	// asked is how many of the pending reads are covered by requests in flight.
-	asked int
-	// sent holds the requests in flight, oldest first.
-	sent     []readRequest
-	repeatAt time.Duration
-}
-
-type readRequest struct {
-	*message.ReadIndex
-	// askedAt is when the request was first sent.
-	askedAt time.Duration
-	// reads is how many pending reads this request is the first to cover.
-	reads int
-	// uncommitted is a read index that the leader has sent before its commit, or 0; see follower_commit.go.
-	uncommitted raft.Index
-}
-
-// nextAt returns when the next request may be sent.
-func (q *readRequests) nextAt() time.Duration {
-	switch {
-	case q.asked == len(q.ids) || len(q.sent) == forward.MaxInFlight:
-		return notDue
-	case len(q.sent) == 0:
-		return 0
-	}
-	return forward.AfterPause(q.sent[0].askedAt, q.sent[len(q.sent)-1].askedAt)
-}
-
-func (q *readRequests) deadline() time.Duration {
-	if len(q.sent) == 0 {
-		return notDue
-	}
-	return min(q.nextAt(), q.repeatAt)
-}
-
-// requestReadIndex sends the next read index request, if it is due.
-func (c *Core) requestReadIndex(q *readRequests, lease bool) {
-	if c.now < q.nextAt() {
-		return
-	}
-	c.lastReadIndexID++
-	next := readRequest{&message.ReadIndex{ID: c.lastReadIndexID, Lease: lease}, c.now, len(q.ids) - q.asked, 0}
-	// Prove that this follower has lost no data, by sending its data directory ID and log position. The leader can then
-	// count the request as a heartbeat reply; see confirmedByRequest.
-	if c.understands(c.leader, envelope.Revision3) {
-		next.Incarnation, next.Received = c.log.Incarnation(), c.log.Verified()
-	}
-	q.sent, q.asked, q.repeatAt = append(q.sent, next), len(q.ids), c.repeatTime()
-	c.send(c.leader, next.ReadIndex)
-}
-
-// repeatReadRequest resends the newest read index request, if its reply is overdue.
-func (c *Core) repeatReadRequest(q *readRequests) {
-	if len(q.sent) > 0 && c.now >= q.repeatAt {
-		q.repeatAt = c.repeatTime()
-		c.send(c.leader, q.sent[len(q.sent)-1].ReadIndex)
+// requestReadIndexes sends the read index requests that are due.
+func (c *Core) requestReadIndexes() {
+	for c.readRequests.Len() > 0 {
+		b := c.readRequests.Next(c.now, c.repeatTime(), c.lastReadIndexID+1)
+		if b == nil {
+			return
+		}
+		c.lastReadIndexID++
+		// Prove that this follower has lost no data, by sending its data directory ID and log position. The leader can then
+		// count the request as a heartbeat reply; see confirmedByRequest.
+		if c.understands(c.leader, envelope.Revision3) {
+			b.Incarnation, b.Received = c.log.Incarnation(), c.log.Verified()
+		}
+		c.send(c.leader, b)
 	}
 }
 
 func (c *Core) onReadIndexReply(from raft.PeerID, b *message.ReadIndexReply) {
-	for _, q := range [...]*readRequests{&c.reads.byQuorum, &c.reads.byLease} {
-		at := slices.IndexFunc(q.sent, func(sent readRequest) bool { return sent.ID == b.ID })
-		switch {
-		case at < 0 || from != c.leader:
-		case b.Refused:
-			c.setRole(Follower, "", nil) // the sender has stepped down, so this term has no leader
-		case c.log.ContradictsReadIndex(b.Index):
-			c.dropMessage(from, contradiction)
-		case b.Uncommitted:
-			// Keep the first answer. That to a repeated request may have a higher index each time.
-			q.sent[at].uncommitted = cmp.Or(q.sent[at].uncommitted, b.Index)
-		default:
+	switch {
+	case !c.readRequests.Awaits(b.ID) || from != c.leader:
+	case b.Refused:
+		c.setRole(Follower, "", nil) // the sender has stepped down, so this term has no leader
+	case c.log.ContradictsReadIndex(b.Index):
+		c.dropMessage(from, contradiction)
+	default:
+		if !b.Uncommitted {
 			c.learnReadIndex(b.Index)
-			c.settleReadRequests(q, at, b.Index)
 		}
+		c.readRequests.Receive(b, c.serveReads)
+	}
+}
+
+// serveReads completes a follower's reads.
+func (c *Core) serveReads(a readindex.Answer) {
+	if !a.Lease {
+		c.learnFresh(Fresh{a.AskedAt, a.Index})
+	}
+	for _, id := range a.IDs {
+		c.readReady(id, a.Index, nil)
 	}
 }
 
@@ -332,20 +231,4 @@ func (c *Core) learnReadIndex(i raft.Index) {
 		c.leaderCommit = max(c.leaderCommit, i)
 		c.learnCommit(min(i, c.log.Verified()))
 	}
-}
-
-// settleReadRequests handles the leader's reply to the request q.sent[last]. All reads that wait for that request or an
-// earlier one get the read index i.
-func (c *Core) settleReadRequests(q *readRequests, last int, i raft.Index) {
-	if r := q.sent[last]; !r.Lease {
-		c.learnFresh(Fresh{r.askedAt, i})
-	}
-	n := 0
-	for _, sent := range q.sent[:last+1] {
-		n += sent.reads
-	}
-	for _, id := range q.ids[:n] {
-		c.readReady(id, i, nil)
-	}
-	q.ids, q.asked, q.sent = slices.Delete(q.ids, 0, n), q.asked-n, slices.Delete(q.sent, 0, last+1)
 }

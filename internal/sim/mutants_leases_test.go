@@ -35,7 +35,7 @@ var leaseScripted = []mutant{
 	{"a lease goes by an earlier configuration", "internal/core/figure2_replication.go", [][2]string{
 		{"conf := c.configuration()\n\treturn", "conf := c.log.ConfigurationAt(1)\n\treturn"}}},
 	{"a state is as fresh as the reply about it", "internal/core/paper_reads.go", [][2]string{
-		{"c.learnFresh(Fresh{r.askedAt, i})", "c.learnFresh(Fresh{c.now, i})"}}},
+		{"Fresh{a.AskedAt, a.Index}", "Fresh{c.now, a.Index}"}}},
 	{"a state is as fresh as the last reply of the follower", "internal/core/lease_reads.go",
 		[][2]string{
 			{"p.FreshClock, p.FreshIndex = p.Inquiry,", "p.FreshClock, p.FreshIndex = p.Clock,"}}},

@@ -26,13 +26,13 @@ var pipelineScripted = []mutant{
 		{"|| !old.leaderAnswersLate {", "|| !old.leaderAnswersLate || !c.configuration().IsVoter(old.leader) {"}}},
 	{"a leader that has handed over forgets its replies", "internal/core/transfer_commands.go", [][2]string{
 		{"term: term, forwarded: l.forwarded,", "term: term,"}}},
-	{"a read index also serves reads that came after the question", "internal/core/paper_reads.go",
-		[][2]string{{"c.settleReadRequests(q, at, b.Index)",
-			"c.settleReadRequests(q, len(q.sent)-1, b.Index)"}}},
+	{"a read index also serves reads that came after the question", "internal/core/readindex/requester.go",
+		[][2]string{{"q.settle(at, b.Index, serve)",
+			"q.settle(len(q.sent)-1, b.Index, serve)"}}},
 	{"a lease that has run out serves a follower's read", "internal/core/paper_reads.go", [][2]string{
 		{"b.Lease && c.now < c.leaseEnd()", "b.Lease && c.leaseEnd() != 0"}}},
-	{"a voter that a read has spared is never asked", "internal/core/forwarding.go", [][2]string{
-		{", c.skippedUntil())", ")"}}},
+	{"a voter that a read has spared is never asked", "internal/core/readindex/queue.go", [][2]string{
+		{"min(q.NextRoundAt(), q.skippedUntil())", "q.NextRoundAt()"}}},
 	{"a batch forwarded before a restart is appended twice",
 		"internal/core/forward/receiver.go", [][2]string{
 			{"const MaxStarts = 64", "const MaxStarts = 1"},
