@@ -3,6 +3,7 @@ package core
 import (
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/core/witness"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -122,5 +123,5 @@ func (c *Core) skipWithholds(id raft.PeerID) bool {
 	conf := c.configuration()
 	needsBoth := len(conf.Voters) == 3 && len(conf.Outgoing) == 2 &&
 		slices.Equal(conf.Outgoing, slices.DeleteFunc(slices.Clone(conf.Voters), isWitness))
-	return needsBoth && conf.IsWitness(id) && inEveryMajority(conf.Voters, c.stored) < c.log.Covered()
+	return needsBoth && conf.IsWitness(id) && witness.InEveryMajority(conf.Voters, c.stored) < c.log.Covered()
 }

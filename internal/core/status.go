@@ -189,7 +189,7 @@ func (c *Core) Status() Status {
 		LeaderCommit:  max(c.log.Commit(), c.leaderCommit, c.appendCommit),
 		Asleep:        c.Asleep(), LeaderLive: c.follows() && c.detector.hostLive,
 		GivenUp: c.log.GivenUp(), RecoveredWithout: c.leftOutBy(), Witness: c.witnessLog(),
-		Droppable: c.droppable, Checkpoint: c.checkpoint(), WitnessRoom: c.witnessRoom(),
+		Droppable: c.keeper.Compactable(), Checkpoint: c.keeper.Checkpoint(&c.log), WitnessRoom: c.witnessRoom(),
 	}
 	for _, p := range s.Configuration.Members() {
 		if s.Configuration.IsVoter(p.ID) && c.voteStatus(p.ID).suspended() {

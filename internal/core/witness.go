@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/jraft-go/jraft/ballotbox"
+	"github.com/jraft-go/jraft/internal/core/witness"
 	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -28,13 +28,16 @@ import (
 // transfer leadership to it (interim_leader.go). Four rules maintain the invariant:
 //
 //   - The witness compacts only droppable entries. An entry is droppable once every majority includes a full voter that
-//     has stored it. The witness learns that from the leader, or from the voters themselves (witness_relay.go).
+//     has stored it. The witness learns that from the leader, or from the voters themselves (package witness).
 //   - When the witness's log reaches its size limit, the leader rejects new commands.
 //   - At most one voter is a witness. So an entry that was committed without the witness is droppable, and a lagging
 //     witness may skip the entries that a snapshot covers.
 //   - A membership change waits until the whole log is droppable under the new set of voters.
 //
 // Docs: docs/internals/decisions/0026-witnesses.md.
+
+// WitnessCheckpoint tells a restarted witness which entries it may discard.
+type WitnessCheckpoint = witness.Checkpoint
 
 // defaultWitnessBytes limits a witness's log if Options.CatchUpBytes is unset. The usual default depends on the state
 // machine's size, which a witness does not know.
@@ -82,24 +85,14 @@ func (c *Core) learnDroppable(keepFrom raft.Index) {
 		return
 	}
 	c.toldWitness = true
-	c.raiseDroppable(max(keepFrom-1, c.knownDroppable()))
-	c.watchStall(keepFrom)
-}
-
-// raiseDroppable lets a witness compact the committed entries up to i.
-func (c *Core) raiseDroppable(i raft.Index) {
-	i = min(i, c.log.Commit())
-	if i > c.droppable {
-		c.droppable = i
-		c.compact()
-	}
+	c.keeper.OnHeartbeat(witnessMember{c}, c.now, c.o.ElectionTimeout, keepFrom)
 }
 
 // compactable returns the highest index that this member may compact. Only a witness is limited, because it can't send
 // a snapshot in place of entries that another voter still needs.
 func (c *Core) compactable() raft.Index {
 	if c.o.Witness {
-		return c.droppable
+		return c.keeper.Compactable()
 	}
 	return math.MaxUint64
 }
@@ -117,7 +110,7 @@ func (c *Core) witnessLog() (log message.WitnessLog) {
 	default:
 		log.Limit = math.MaxInt64
 	}
-	log.Bytes = c.log.BytesAfter(c.knownDroppable())
+	log.Bytes = c.log.BytesAfter(c.keeper.Droppable(&c.log))
 	return log
 }
 
@@ -151,18 +144,6 @@ func (c *Core) advanceWitness() {
 
 // The following functions run on the leader of a group that has a witness.
 
-// inEveryMajority returns the highest index i such that every majority of the voters includes a non-witness voter with
-// reached(id) >= i.
-func inEveryMajority(voters []raft.Peer, reached func(raft.PeerID) raft.Index) raft.Index {
-	conf := raft.Configuration{Voters: voters}
-	return ^ballotbox.Reached(&conf, func(id raft.PeerID) raft.Index {
-		if conf.IsWitness(id) {
-			return ^raft.Index(0)
-		}
-		return ^reached(id)
-	})
-}
-
 // stored returns the last index that a non-witness voter is known to have on disk.
 func (c *Core) stored(id raft.PeerID) raft.Index {
 	switch p := c.peer(id); {
@@ -181,7 +162,7 @@ func (c *Core) keepFrom(id raft.PeerID) raft.Index {
 	if p, _ := c.intended(id); p.Priority != raft.Witness {
 		return 0
 	}
-	return c.storedInEveryMajority(c.stored) + 1
+	return witness.StoredInEveryMajority(&c.log, c.stored) + 1
 }
 
 // addWitnessFields fills in the witness-related fields of a heartbeat. A heartbeat to the witness carries the first
@@ -191,10 +172,7 @@ func (c *Core) addWitnessFields(p *follower, heartbeat *message.Heartbeat) {
 	switch {
 	case c.revision() < envelope.Revision4 || !c.log.HasVotingWitness() || !c.configuration().IsVoter(p.ID):
 	case heartbeat.KeepFrom != 0:
-		// Never lower the index up to which the witness may compact, even across terms. The witness may have missed the
-		// higher value, which can't be recomputed after a voter fails.
-		c.droppable = max(c.droppable, heartbeat.KeepFrom-1)
-		heartbeat.KeepFrom = c.droppable + 1
+		heartbeat.KeepFrom = c.keeper.Announce(heartbeat.KeepFrom)
 	case c.understands(p.ID, envelope.Revision4):
 		heartbeat.WitnessRoom = c.witnessRoom()
 	}
@@ -221,18 +199,7 @@ func (c *Core) witnessRoom() message.WitnessRoom {
 		}
 		return c.stored(id)
 	}
-	return message.WitnessRoom{WitnessLog: log, Filling: log.Limit > 0 && inEveryMajority(voters, keepsUp) == 0}
-}
-
-// storedInEveryMajority returns the index up to which a witness may discard its log: the highest committed index that
-// some non-witness in every majority has stored. The callback returns a voter's last stored index.
-func (c *Core) storedInEveryMajority(stored func(raft.PeerID) raft.Index) raft.Index {
-	conf := c.configuration()
-	i := min(c.log.Commit(), inEveryMajority(conf.Voters, stored))
-	if conf.Joint() {
-		i = min(i, inEveryMajority(conf.Outgoing, stored))
-	}
-	return i
+	return message.WitnessRoom{WitnessLog: log, Filling: log.Limit > 0 && witness.InEveryMajority(voters, keepsUp) == 0}
 }
 
 // intended looks up a peer in the current configuration, or else in the configuration that a pending membership change
@@ -367,10 +334,10 @@ func (c *Core) resumeCommands() {
 // error if the lagging voters make no progress.
 func (c *Core) awaitFullVoters(ch *change) (ready bool, err error) {
 	voters, last := ch.target.Voters, c.log.Last().Index
-	if !slices.ContainsFunc(voters, isWitness) || inEveryMajority(voters, c.stored) >= last {
+	if !slices.ContainsFunc(voters, isWitness) || witness.InEveryMajority(voters, c.stored) >= last {
 		return true, nil
 	}
-	ch.drains = last == inEveryMajority(voters, func(id raft.PeerID) raft.Index {
+	ch.drains = last == witness.InEveryMajority(voters, func(id raft.PeerID) raft.Index {
 		if id == c.o.ID || (c.caughtUp(c.peer(id)) && !c.voteStatus(id).suspended()) {
 			return last
 		}

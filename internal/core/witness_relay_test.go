@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/core/witness"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -22,7 +23,7 @@ func TestRelayIsNoSignOfALeader(t *testing.T) {
 	c.pass(4 * testElection)
 
 	require.Equal(t, []string{"x"}, b.commands())
-	require.Equal(t, a.log.Commit(), w.droppable)
+	require.Equal(t, a.log.Commit(), w.keeper.Compactable())
 	require.Empty(t, b.Core.leader)
 	require.Equal(t, a, c.leader())
 }
@@ -34,13 +35,13 @@ func TestWitnessCountsNoVoterWithAnotherDataDirectory(t *testing.T) {
 	a.commit("x")
 	x := a.log.Commit()
 	answer := func(incarnation uint64) {
-		w.onRelayReply("b", &message.RelayReply{Stored: x, Lacked: x, Incarnation: incarnation})
+		w.keeper.OnReply(witnessMember{w.Core}, "b", &message.RelayReply{Stored: x, Lacked: x, Incarnation: incarnation})
 	}
 
 	answer(listed + 1)
-	require.Less(t, w.droppable, x, "the lost disk may have been the one that committed the entry")
+	require.Less(t, w.keeper.Compactable(), x, "the lost disk may have been the one that committed the entry")
 	answer(listed)
-	require.Equal(t, x, w.droppable)
+	require.Equal(t, x, w.keeper.Compactable())
 }
 
 func TestWitnessDoesNotWaitForItsPriority(t *testing.T) {
@@ -102,17 +103,21 @@ func TestWitnessIgnoresTheCheckpointOfAnotherLog(t *testing.T) {
 	c, a := withWitness(t, "a", "b", "w")
 	a.commit("x")
 	w := c.member("w")
-	own := w.checkpoint()
+	own := w.keeper.Checkpoint(&w.log)
 	otherDisk, otherEntry, beyondTheLog := own, own, own
 	otherDisk.Incarnation++
 	otherEntry.Committed.Term++
 	beyondTheLog.Committed.Index++
 
-	for _, w.Core.o.Checkpoint = range []WitnessCheckpoint{otherDisk, otherEntry, beyondTheLog} {
-		require.Zero(t, w.startCheckpoint())
+	droppableWith := func(saved WitnessCheckpoint) raft.Index {
+		restarted := witness.New(witness.Options{Saved: saved})
+		return restarted.Droppable(&w.log)
 	}
-	w.Core.o.Checkpoint = own
-	require.Equal(t, a.log.Commit(), w.startCheckpoint().Droppable)
+
+	for _, saved := range []WitnessCheckpoint{otherDisk, otherEntry, beyondTheLog} {
+		require.Zero(t, droppableWith(saved))
+	}
+	require.Equal(t, a.log.Commit(), droppableWith(own))
 }
 
 // loseEntriesBetween loses the entries that one member sends to another, but not its heartbeats.

@@ -16,7 +16,7 @@ type omission struct {
 var omissions = []omission{
 	{why: "it does not change during a search", fields: []string{
 		"explore.machine.options", "core.Core.o", "core.extensions.times", "core.Core.rand",
-		"replicator.Progress.limits",
+		"replicator.Progress.limits", "witness.Keeper.o",
 	}},
 	{why: "it is an output, or is only reported", fields: []string{
 		"explore.machine.sent", "explore.machine.placed", "explore.machine.readIndex", "core.Core.out",
