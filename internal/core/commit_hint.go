@@ -55,8 +55,8 @@ func (c *Core) RecallCommit(h CommitHint) raft.Index {
 	if term, _ := c.log.TermAt(i); term != h.Entry.Term {
 		return 0
 	}
-	c.log.Learn(i)
 	c.log.Verify(i)
+	c.log.CommitTo(i)
 	return i
 }
 

@@ -175,7 +175,7 @@ func (c *Core) appliedWaits() bool {
 func (c *Core) Footprint(l *prefetch.List) {
 	conf := c.configuration()
 	prefetch.Add(l, c)
-	prefetch.Add(l, c.log.Tail)
+	c.log.Footprint(l)
 	prefetch.Add(l, conf)
 	prefetch.AddSlice(l, conf.Voters)
 	prefetch.AddSlice(l, conf.Incarnations)

@@ -191,14 +191,6 @@ func (c *Core) accept(entries []raft.Entry) (n int, err error) {
 		}
 		// Figure 2, AppendEntries step 3: remove an entry that has the same index but another term, and all entries after it.
 		if term != e.Term {
-			invariant.Check(e.Index > c.log.Commit(), "no committed entry is ever removed",
-				uint64(e.Index), uint64(c.log.Commit()))
-			invariant.Check(e.Index > c.log.Verified(), "no entry of this term's leader is removed",
-				uint64(e.Index), uint64(c.log.Verified()))
-			if c.log.InGap(e.Index) {
-				c.log.RemoveGap()
-				break
-			}
 			c.log.Truncate(e.Index)
 			break
 		}
@@ -212,9 +204,7 @@ func (c *Core) accept(entries []raft.Entry) (n int, err error) {
 // learnCommit raises a follower's commit index to one that the leader has sent. The caller
 // guarantees that the log up to i is the leader's.
 func (c *Core) learnCommit(i raft.Index) {
-	invariant.Check(i <= c.log.Verified(), "a follower commits only entries known to match the leader",
-		uint64(i), uint64(c.log.Verified()))
-	c.log.Learn(i)
+	c.log.CommitTo(i)
 	if c.installing.From != "" && !c.log.NeedsSnapshot(c.installing.Meta.Last) {
 		c.abortInstall() // the snapshot is no longer needed, because its entries have arrived through the log
 	}
@@ -277,19 +267,13 @@ func (c *Core) onRejection(p *follower, b *message.AppendEntriesReply) {
 // countCommit raises the leader's commit index.
 //
 // Figure 2, Leaders: commit the highest index that the matchIndex of a majority has reached, if its entry is of the
-// current term (§5.3, §5.4.2). [ballotbox.Box.Count] applies both conditions.
+// current term (§5.3, §5.4.2). [raftlog.Log.Count] applies both conditions.
 func (c *Core) countCommit() {
 	before := c.log.Commit()
 	counted := func(id raft.PeerID) raft.Index { return c.countedMatch(id, c.matchIndex(id)) }
-	if !c.log.Count(c.configuration(), counted) {
-		return
+	if c.log.Count(counted) {
+		c.afterCommit(before)
 	}
-	commit := c.log.Commit()
-	term, ok := c.log.TermAt(commit)
-	invariant.Check(ok && term == c.term(),
-		"only an entry of the current term is committed by counting (§5.4.2)",
-		uint64(term), uint64(c.term()), uint64(commit))
-	c.afterCommit(before)
 }
 
 // matchIndex returns the highest index that a member is known to have stored. The leader's own entries also count only

@@ -139,7 +139,7 @@ func (c *Core) lastBeforeRecovery(peers ...raft.PeerID) raft.LogID {
 // recoveredApart reports whether a peer has had a forced recovery of its own since the last leader in this member's log.
 func (c *Core) recoveredApart(id raft.PeerID) bool {
 	s := c.peerRevision(id)
-	return s != nil && s.recovered > LastLed(c.log.Tail).Term && s.recovered != c.configuration().Recovery.Term
+	return s != nil && s.recovered > c.log.LastLed().Term && s.recovered != c.configuration().Recovery.Term
 }
 
 // discountRecoveries makes a pre-vote between two recovered members depend on their logs before the recoveries.
@@ -265,7 +265,7 @@ func (c *Core) stopIfLeftOutOfRecovery(backs func(raft.PeerID) bool) bool {
 	c.becomeFollower(c.term(), "", errGivenUp)
 	c.abortInstall()
 	c.dropHeldMessages()
-	c.log.SetIncarnation(message.GivenUpIncarnation)
+	c.log.GiveUp()
 	c.leaderless = leaderless{}
 	return true
 }

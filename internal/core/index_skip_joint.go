@@ -101,9 +101,8 @@ func (c *Core) endSkip(meta raft.SnapshotMeta, ok bool) {
 	invariant.Check(meta.Configuration.Index == c.configuration().Index && meta.Configuration.Joint(),
 		"the snapshot of a skip has the joint configuration", uint64(meta.Configuration.Index))
 	c.setSnapshot(meta)
-	c.log.Reset(meta)
-	c.skipSeq = c.log.Seq()
 	c.restoreFrom(meta)
+	c.skipSeq = c.log.Seq()
 	if l != nil {
 		l.skip = skipRequest{}
 		c.appendConfiguration(c.configuration().Clone())

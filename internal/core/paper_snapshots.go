@@ -57,10 +57,6 @@ func (c *Core) compact() {
 	}
 	to = min(to, c.compactable())
 	if to >= c.log.First() {
-		invariant.Check(to <= c.log.Applied(), "only applied entries are compacted",
-			uint64(to), uint64(c.log.Applied()))
-		invariant.Check(to <= c.log.Covered(), "only what a snapshot covers is compacted",
-			uint64(to), uint64(c.log.Covered()))
 		c.log.Compact(to)
 	}
 }
@@ -199,7 +195,7 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 		return
 	}
 	if term, _ := c.log.TermAt(m.Last.Index); c.log.InGap(m.Last.Index) && term != m.Last.Term {
-		c.log.RemoveGap()
+		c.log.Truncate(m.Last.Index)
 	}
 	if c.log.RemovesGap() || c.log.SplitsGap(m.Last) {
 		return
@@ -274,13 +270,10 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 		// Don't restore the snapshot, because its entries have meanwhile arrived through the log.
 		return
 	}
-	if term, ok := c.log.TermAt(meta.Last.Index); !ok || term != meta.Last.Term {
+	if !c.log.Has(meta.Last) {
 		invariant.Check(c.role != Leader, "a leader has everything that is committed (§5.4)",
 			uint64(meta.Last.Index), uint64(c.log.Last().Index))
 		c.noteLacked(c.log.Last().Index, meta.Last.Index)
-		c.log.Reset(meta)
-	} else if c.log.SuppliesState(meta.Last) {
-		c.log.SetConfiguration(meta.Configuration)
 	}
 	c.restoreFrom(meta)
 	if (c.role == PreCandidate || c.role == Candidate) && !c.electable() {
@@ -294,11 +287,7 @@ func (c *Core) Installed(now time.Duration, meta raft.SnapshotMeta, ok bool) {
 
 // restoreFrom commits the entries that a snapshot covers, and has the state machine load the snapshot.
 func (c *Core) restoreFrom(meta raft.SnapshotMeta) {
-	c.log.Learn(meta.Last.Index)
-	invariant.Check(c.log.Dispatched() < meta.Last.Index, "a restored snapshot has later entries",
-		uint64(c.log.Dispatched()), uint64(meta.Last.Index))
-	c.log.Verify(meta.Last.Index)
-	c.log.Dispatch(c.now, meta.Last.Index, 0)
+	c.log.Restore(c.now, meta)
 	restore := meta
 	c.out.Restore = &restore
 }

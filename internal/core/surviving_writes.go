@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -54,7 +53,7 @@ func (c *Core) noteSurvivor(from raft.PeerID, b *message.Members) bool {
 	if at < 0 {
 		return false
 	}
-	own, theirs := LastLed(c.log.Tail), cmp.Or(b.LastLed, b.Last)
+	own, theirs := c.log.LastLed(), cmp.Or(b.LastLed, b.Last)
 	// Release 9 does not say what precedes its forced recovery. Assume one entry less, of the same term as here.
 	if conf := &b.Configuration; b.LastLed.Index == 0 && conf.Index == theirs.Index && theirs.Index > 0 && !conf.Founded() {
 		theirs = raft.LogID{Term: own.Term, Index: theirs.Index - 1}
@@ -62,20 +61,6 @@ func (c *Core) noteSurvivor(from raft.PeerID, b *message.Members) bool {
 	s := &c.survivors[at]
 	s.Answered, s.Last, s.Ahead = true, b.Last, own.Less(theirs)
 	return true
-}
-
-// LastLed returns the last entry of a log, not counting the forced recoveries at its end that have found no leader. The
-// high term of such an entry says nothing about the entries before it.
-func LastLed(log *logmanager.Tail) raft.LogID {
-	last := log.Last()
-	for {
-		conf := log.ConfigurationAt(last.Index)
-		term, known := log.TermAt(last.Index - 1)
-		if conf.Index != last.Index || conf.Founded() || !known {
-			return last
-		}
-		last = raft.LogID{Term: term, Index: last.Index - 1}
-	}
 }
 
 // termOfSurvivors returns the highest term of this member, and of the logs that it has compared with its own. A forced

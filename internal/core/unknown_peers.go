@@ -269,7 +269,7 @@ func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
 		answer := &message.Members{
 			Configuration: conf.Clone(), Last: last, Led: c.heardLately() && last.Term == c.term(),
 		}
-		if led := LastLed(c.log.Tail); led != last && c.revision() >= envelope.Revision5 {
+		if led := c.log.LastLed(); led != last && c.revision() >= envelope.Revision5 {
 			answer.LastLed = led
 		}
 		c.send(from, answer)

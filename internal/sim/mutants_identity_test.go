@@ -19,7 +19,7 @@ var identityScripted = []mutant{
 		{"c.log.Covered() < end {", "c.log.Covered() < min(end, p.Next) {"}}},
 	{"a late message of an earlier life is reported as one of another group",
 		"internal/core/group_identity.go", [][2]string{{"case c.fromEarlierLife(m):", "case false:"}}},
-	{"a restart hides the lives that a snapshot covers", "internal/core/raftlog/log.go", [][2]string{
+	{"a restart hides the lives that a snapshot covers", "internal/core/raftlog/figure2_log.go", [][2]string{
 		{"l.recallLives(s.Configurations)", ""}}},
 	{"a lone founder serves beside its old group", "internal/core/group_identity.go", [][2]string{
 		{"if c.meetsOldGroup(m) {", "if false {"}}},
@@ -47,7 +47,7 @@ var identityScripted = []mutant{
 		{"p.Addr) || pending {", "p.Addr) || (pending && false) {"}}},
 	{"a majority that was given up is not told", "internal/core/hooks.go", [][2]string{
 		{"c.tellRecovery(m)", ""}}},
-	{"a member that was given up follows again", "internal/core/raftlog/hard_state.go", [][2]string{
+	{"a member that was given up follows again", "internal/core/raftlog/recovery.go", [][2]string{
 		{"return l.Incarnation() == message.GivenUpIncarnation", "return false"}}},
 	{"a recovered group believes the old side", "internal/core/unknown_peers.go", [][2]string{
 		{" || c.predatesRecovery(id) {", " {"}}},

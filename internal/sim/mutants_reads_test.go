@@ -15,7 +15,7 @@ var readMutants = []mutant{
 				"\treturn remembers && c.quorumRound("}}},
 	{"a read index commits entries that the leader has not verified", "internal/core/paper_reads.go",
 		[][2]string{{"c.learnCommit(min(i, c.log.Verified()))",
-			"c.log.Learn(min(i, c.log.Last().Index))"}}},
+			"c.log.Verify(min(i, c.log.Last().Index))\n\tc.log.CommitTo(min(i, c.log.Last().Index))"}}},
 }
 
 // readScripted are those that a scenario finds.

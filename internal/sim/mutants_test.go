@@ -73,7 +73,7 @@ var mutants = []mutant{
 	{"the log is reset before the snapshot is published", "internal/core/paper_snapshots.go",
 		[][2]string{
 			{"\t\tc.out.Install = &install\n\t}\n",
-				"\t\tc.out.Install = &install\n\t\tc.log.Reset(b.Meta)\n\t}\n"}}},
+				"\t\tc.out.Install = &install\n\t\tc.log.Restore(c.now, b.Meta)\n\t}\n"}}},
 	{"the directory is not synced when a snapshot is published", "snapshot/publish.go", [][2]string{
 		{"failed(\"publish \"+target, err)\n\t}\n\tif err := f.files.SyncDir(f.dir); err != nil {",
 			"failed(\"publish \"+target, err)\n\t}\n\tif err := error(nil); err != nil {"}}},
@@ -107,7 +107,7 @@ var scripted = []mutant{
 	{"a follower commits entries that the leader has not verified",
 		"internal/core/figure2_replication.go", [][2]string{
 			{"c.learnCommit(min(max(b.Commit, c.leaderCommit), proven))",
-				"c.log.Learn(min(b.Commit, c.log.Last().Index))"}}},
+				"c.log.Verify(min(b.Commit, c.log.Last().Index))\n\tc.log.CommitTo(min(b.Commit, c.log.Last().Index))"}}},
 	{"an installed snapshot replaces committed entries", "internal/core/paper_snapshots.go",
 		[][2]string{
 			{"if !c.log.NeedsSnapshot(meta.Last) {", "if false {"}}},

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -41,21 +42,24 @@ func (l *Log) MarkerOf(end raft.LogID) raft.Index {
 	return marker.Index
 }
 
+// AppendGap replaces all entries after the newest snapshot by the gap that the snapshot's last entry announces.
+func (l *Log) AppendGap() {
+	marker := l.Covered()
+	invariant.Check(l.SavedUpTo(marker), "a gap follows a marker that is in a snapshot", uint64(marker))
+	invariant.Check(marker >= l.Commit(), "no committed entry is ever removed", uint64(marker), uint64(l.Commit()))
+	invariant.Check(marker >= l.verified, "no entry of this term's leader is removed", uint64(marker), uint64(l.verified))
+	l.tail.Skip(l.snapshot)
+}
+
 // AcceptGap appends the gap with the given end, which the current leader's log has, and reports whether it could.
 func (l *Log) AcceptGap(end raft.LogID) bool {
 	marker := l.MarkerOf(end)
 	if marker == 0 || !l.SavedUpTo(marker) {
 		return false
 	}
-	l.Skip(l.snapshot)
+	l.AppendGap()
 	l.verified = end.Index
 	return true
-}
-
-// RemoveGap removes an uncommitted gap, and all entries after it.
-func (l *Log) RemoveGap() {
-	l.Truncate(l.Compacted() + 1)
-	l.rewindSeq = l.Seq()
 }
 
 // RemovesGap reports whether the removal of a gap is not durable yet. No snapshot may be taken or installed meanwhile.

@@ -44,6 +44,13 @@ func (l *Log) TentativeFrom() raft.Index {
 	}
 }
 
+// Discard removes the uncommitted entries from i on, although no entry of a leader conflicts with them. A member does so
+// when it abandons a group's tentative ID, or its initial peers.
+func (l *Log) Discard(i raft.Index) {
+	l.verified = l.Commit()
+	l.Truncate(i)
+}
+
 // lifeAt pairs the index of a configuration with the random group ID (life ID) that it records, or 0 if it has none.
 type lifeAt struct {
 	index raft.Index

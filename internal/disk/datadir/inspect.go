@@ -7,7 +7,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/core/raftlog"
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
@@ -225,7 +225,7 @@ func (r *Report) load(store logmanager.Store) error {
 		return nil
 	}
 	r.HardState, r.Configuration = tail.HardState(), tail.Configuration().Clone()
-	r.First, r.Last, r.LastLed = tail.First(), tail.Last(), core.LastLed(tail)
+	r.First, r.Last, r.LastLed = tail.First(), tail.Last(), raftlog.LastLed(tail)
 	r.Base.Index = r.First - 1
 	r.Base.Term, _ = tail.TermAt(r.Base.Index)
 	return nil

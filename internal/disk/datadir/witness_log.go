@@ -6,7 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 
-	"github.com/jraft-go/jraft/internal/core"
+	"github.com/jraft-go/jraft/internal/core/raftlog"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -49,7 +49,7 @@ func openWitnessLog(d Dir) (_ *witnessLog, err error) {
 // end of the other log don't count: they have found no leader, so the witness's entries may replace them.
 func (w *witnessLog) lastShared(other *logmanager.Tail) (raft.Index, error) {
 	own, their := w.tail.Configuration(), other.Configuration()
-	led := core.LastLed(other)
+	led := raftlog.LastLed(other)
 	differ := func(a, b uint64) bool { return a != 0 && b != 0 && a != b }
 	switch {
 	case differ(own.Life, their.Life) || differ(uint64(own.Origin), uint64(their.Origin)):

@@ -1,57 +1,15 @@
 package raftlog
 
 import (
-	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// batch is a run of entries that the state machine has been given.
-type batch struct {
-	last  raft.Index
-	bytes int
-}
-
-// Dispatched returns the last index that was passed to the state machine.
-func (l *Log) Dispatched() raft.Index { return l.dispatched }
-
-// Applied returns Figure 2's lastApplied.
-func (l *Log) Applied() raft.Index { return l.applied }
-
-// ApplyingBytes returns the size of the entries that are dispatched, but not applied.
-func (l *Log) ApplyingBytes() int { return l.applyingBytes }
+// This file says whether the state machine lags or stalls. The core's priorities.go uses that to choose a leader.
 
 // AppliedAt returns when the state machine last made progress, or when the idle state machine last got work.
 func (l *Log) AppliedAt() time.Duration { return l.appliedAt }
-
-// Dispatch records that the entries up to the given index were handed to the state machine.
-func (l *Log) Dispatch(now time.Duration, last raft.Index, bytes int) {
-	if l.applied == l.dispatched {
-		l.appliedAt = now
-	}
-	l.dispatched = last
-	l.applyingBytes += bytes
-	l.applying = append(l.applying, batch{last, bytes})
-}
-
-// AppliedTo records that the state machine has applied every entry up to i.
-func (l *Log) AppliedTo(now time.Duration, i raft.Index) {
-	invariant.Check(i >= l.applied, "the applied index never falls", uint64(i), uint64(l.applied))
-	invariant.Check(i <= l.dispatched, "only entries that were handed out are applied",
-		uint64(i), uint64(l.dispatched))
-	if i > l.applied {
-		l.appliedAt = now
-	}
-	l.applied = i
-	done := 0
-	for done < len(l.applying) && l.applying[done].last <= i {
-		l.applyingBytes -= l.applying[done].bytes
-		done++
-	}
-	l.applying = append(l.applying[:0], l.applying[done:]...)
-}
 
 // Progressed records that the state machine works, although it has finished no entry.
 func (l *Log) Progressed(now time.Duration) { l.appliedAt = now }
@@ -88,9 +46,3 @@ func (l *Log) Replays(applied raft.Index) bool {
 // NeedsReplay reports whether this member's state machine is far behind its log. It works even at startup, when the
 // commit index is unknown. Entry 1 is never a command, so it counts as applied.
 func (l *Log) NeedsReplay() bool { return max(l.applied, 1) < l.target.overdue }
-
-// Shrink frees the cached entries that are dispatched, and unused slice capacity.
-func (l *Log) Shrink() {
-	l.Evict(l.dispatched)
-	l.applying = slices.Concat(l.applying)
-}

@@ -1,11 +1,3 @@
-// Package raftlog holds the state of Figure 2 that every member has: currentTerm, votedFor, the log, commitIndex and
-// lastApplied. It knows no role, peer, message queue or timer. Its counterpart in etcd is raftLog.
-//
-// These indexes never pass each other:
-//
-//	Applied <= Dispatched <= Commit <= Last
-//	Verified <= Last
-//	Durable <= Last
 package raftlog
 
 import (
@@ -20,10 +12,10 @@ import (
 
 // Log is one member's log, with the indexes up to which it is verified, committed, applied and covered by a snapshot.
 type Log struct {
-	// Tail holds the persistent state of Figure 2: currentTerm, votedFor and the entries.
-	*logmanager.Tail
-	// Box holds Figure 2's commitIndex. sofa-jraft calls this the ballot box.
-	ballotbox.Box
+	// tail holds the persistent state of Figure 2: currentTerm, votedFor and the entries.
+	tail *logmanager.Tail
+	// box holds Figure 2's commitIndex. sofa-jraft calls this the ballot box.
+	box ballotbox.Box
 	// verified is the last index at which the log is known to match the current leader's. The leader's commit index is
 	// accepted only up to here (§5.3).
 	verified raft.Index
@@ -78,7 +70,7 @@ func New(o Options, s logmanager.Stored, snapshot raft.SnapshotMeta) (Log, error
 		return Log{}, err
 	}
 	l := Log{
-		Tail: tail, dispatched: snapshot.Last.Index, applied: snapshot.Last.Index, snapshot: snapshot,
+		tail: tail, dispatched: snapshot.Last.Index, applied: snapshot.Last.Index, snapshot: snapshot,
 		target:     applyTarget{next: tail.Last().Index},
 		baseLost:   !message.Reaches(&snapshot, s.Base) && !message.Reaches(&o.Damaged, s.Base),
 		storesGaps: o.StoresGaps, ignoresLives: o.IgnoresLives,
@@ -92,36 +84,13 @@ func New(o Options, s logmanager.Stored, snapshot raft.SnapshotMeta) (Log, error
 	if l.mayHaveLostMarker(&s) {
 		committed = snapshot.Last.Index
 	}
-	l.Learn(max(committed, min(o.Kept, tail.Last().Index)))
+	l.box.Learn(max(committed, min(o.Kept, tail.Last().Index)))
 	l.recallLives(s.Configurations)
 	// A group gets a new life ID only after the entry that dropped its previous ID is committed. So if the log has both
 	// IDs, advance the commit index to that entry.
-	l.Learn(l.EarlierLifeEnd())
+	l.box.Learn(l.EarlierLifeEnd())
 	l.verified = l.Commit()
 	return l, nil
-}
-
-// start returns the snapshot metadata from which the log starts. That is normally the newest intact snapshot's. If the
-// log was compacted beyond that snapshot, start returns whatever is known of the newer, damaged one.
-func (o *Options) start(s *logmanager.Stored, usable raft.SnapshotMeta) raft.SnapshotMeta {
-	if message.Reaches(&usable, s.Base) {
-		return usable
-	}
-	if message.Reaches(&o.Damaged, s.Base) {
-		return o.Damaged
-	}
-	newest := usable.Configuration
-	if o.Damaged.Configuration.Index > newest.Index {
-		newest = o.Damaged.Configuration
-	}
-	return raft.SnapshotMeta{Last: s.Base, Configuration: newest}
-}
-
-// mayHaveLostMarker reports whether the stored log may begin with a gap that no readable snapshot explains. The entry
-// after a gap is always a configuration.
-func (l *Log) mayHaveLostMarker(s *logmanager.Stored) bool {
-	mayFollowGap := s.Last == s.Base || (len(s.Configurations) > 0 && s.Configurations[0].Index == s.Base.Index+1)
-	return mayFollowGap && l.storesGaps && l.baseLost
 }
 
 // CheckInvariants asserts the order of the indexes and terms.

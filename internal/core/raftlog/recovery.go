@@ -1,0 +1,51 @@
+package raftlog
+
+import (
+	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/logmanager"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file serves forced recoveries. The core's forced_recovery.go and surviving_writes.go explain them.
+
+// GiveUp stores that a forced recovery has excluded this member.
+func (l *Log) GiveUp() { l.tail.SetIncarnation(message.GivenUpIncarnation) }
+
+// GivenUp reports whether this member has stopped for good, because a forced recovery excluded it.
+func (l *Log) GivenUp() bool { return l.Incarnation() == message.GivenUpIncarnation }
+
+// LastLed returns the last entry, not counting the forced recoveries at the end of the log that have found no leader. The
+// high term of such an entry says nothing about the entries before it.
+func (l *Log) LastLed() raft.LogID { return LastLed(l.tail) }
+
+// LastLed is [Log.LastLed] for the log of a member that does not run.
+func LastLed(log *logmanager.Tail) raft.LogID {
+	last := log.Last()
+	for {
+		conf := log.ConfigurationAt(last.Index)
+		term, known := log.TermAt(last.Index - 1)
+		if conf.Index != last.Index || conf.Founded() || !known {
+			return last
+		}
+		last = raft.LogID{Term: term, Index: last.Index - 1}
+	}
+}
+
+// ContradictsCommitted reports whether this member has committed another entry at id's index. A term of 0 is unknown.
+func (l *Log) ContradictsCommitted(id raft.LogID) bool {
+	if id.Term == 0 || id.Index > l.Commit() {
+		return false
+	}
+	if term, ok := l.TermAt(id.Index); ok {
+		return term != id.Term
+	}
+	// The entry is compacted, but terms never decrease along a log.
+	return id.Term > l.LastCompacted().Term
+}
+
+// ContradictsReadIndex reports whether the leader's read index i conflicts with this member's committed log. The entry
+// at a read index is always from the current term. An earlier term there means that this member has diverged, by
+// missing a forced recovery of the group.
+func (l *Log) ContradictsReadIndex(i raft.Index) bool {
+	return i <= l.Commit() && l.Last().Term < l.Term()
+}
