@@ -27,10 +27,12 @@ const (
 	withOnce         release = "v0-cbd12538" // and surveys, the results of sessions, and clusters on disk
 	withRequests     release = "v0-75656df9" // and the file commit-index, and followers that commit
 	withStores       release = "v0-aea304da" // and bbolt logs that shrink
+
+	withIntroductions release = "v0-f2be1fa8" // and a record of the stores that follows the log
 )
 
 // releases are the directories in testdata, oldest first.
-var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk, withArchive, withOnce, withRequests, withStores}
+var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk, withArchive, withOnce, withRequests, withStores, withIntroductions}
 
 var allReleases = flag.Bool("all-releases", false, "build and run every release, not only the last one")
 
