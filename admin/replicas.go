@@ -209,9 +209,13 @@ func (k *replicaManager) start(ctx context.Context, _ http.ResponseWriter, r *ht
 			}
 		}
 		if joined || time.Now().After(end) {
-			return balance.CatchUp{Joined: joined, Stored: stored, Index: s.Applied,
-				Bytes: s.InstallingBytes, Total: s.Installing.Bytes,
-				Restored: k.notices.Restored(b.group), Copied: k.notices.Copied()}, n.Err()
+			c := balance.CatchUp{Joined: joined, Stored: stored, Index: s.Applied,
+				Snapshot: s.Installing.Last.Index, Bytes: s.InstallingBytes, Total: s.Installing.Bytes,
+				Restored: k.notices.Restored(b.group), Copied: k.notices.Copied()}
+			if err := k.notices.InstallFailure(b.group); err != nil {
+				c.Failure = err.Error()
+			}
+			return c, n.Err()
 		}
 		select {
 		case <-time.After(catchUpTime / 200):

@@ -41,6 +41,13 @@ type job struct {
 	// reached is how far the new replica had caught up when it was last polled.
 	reached    balance.CatchUp
 	progressed time.Time
+	retries    retryWatch
+	// retrySince is when the new replica began to repeat work that has failed. It is zero while the replica does not.
+	retrySince time.Time
+	// leavesRetry is true if, at the last poll, the new replica was retrying, and another process could have taken it.
+	leavesRetry bool
+	// tried lists the destinations that the step has given up.
+	tried []raft.PeerID
 	// cutOff is true if, at the last poll, the new replica was running but unreachable from the leader.
 	cutOff bool
 }
@@ -49,6 +56,7 @@ type job struct {
 // learner again.
 func (j *job) attempt(ctx context.Context, s Step) error {
 	j.added, j.removed, j.cutOff, j.reached = false, false, false, balance.CatchUp{}
+	j.retries, j.retrySince, j.leavesRetry = retryWatch{}, time.Time{}, false
 	err := j.pursue(ctx, s)
 	if err != nil && j.copying && j.repair != nil {
 		// Keep the new replica, which is slow but still catching up. Strip the error's type, because a targetError

@@ -174,7 +174,7 @@ func basis(g *balance.Group, id raft.PeerID) url.Values {
 
 // start starts a member's replica if it is not running, and reports whether it has caught up to the current
 // configuration entry. Catching up has no time limit, as long as the replica keeps applying entries or receiving
-// snapshot data.
+// snapshot data. Retries are an exception; see [job.noteRetry].
 func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool, error) {
 	if _, member := g.Member(id); !member {
 		return false, fmt.Errorf("the plan is out of date: %s is not a member", id)
@@ -200,14 +200,38 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 	if c.Restored > 0 && c.Bytes == c.Total && c.Index == 0 {
 		where = fmt.Sprintf("restoring the snapshot: %d bytes", c.Restored)
 	}
+	retry := j.retries.note(c)
+	if retry == nil {
+		j.retrySince, j.leavesRetry = time.Time{}, false
+	}
 	switch {
 	case c.Joined:
 		return true, nil
+	case retry != nil:
+		j.noteRetry(g)
+		return false, temporary{fmt.Errorf("%s can't catch up: %w", id, retry)}
 	case advanced:
 		j.phase(where)
 		return false, nil
 	}
 	return false, cmp.Or[error](g.CheckTarget(id), temporary{fmt.Errorf("%s is %s", id, where)})
+}
+
+// noteRetry takes back the progress that a new replica has made by retrying, so that the step times out, and gets another
+// destination.
+//
+// The only destination is kept, because an operator may be enlarging its disk. An operator's step then waits for as long as the
+// replica retries. A repair's step still times out, so that the next plan sees new processes, but leaves the replica in place.
+func (j *job) noteRetry(g *balance.Group) {
+	if j.retrySince.IsZero() {
+		j.retrySince = time.Now()
+	}
+	j.leavesRetry = j.hasSubstitute(g)
+	if j.leavesRetry {
+		j.progressed, j.copying = j.retrySince, false
+	} else if j.repair != nil {
+		j.progressed = j.retrySince
+	}
 }
 
 // noteProgress reports whether a new replica has made progress since its last report.

@@ -80,10 +80,12 @@ func (t *targets) giveUp(s Step) {
 func (j *job) run(ctx context.Context) error {
 	s := &j.steps[0]
 	defer j.awaitTurn(ctx, *s)()
-	var tried []raft.PeerID
+	j.tried = nil
+	// retrying is the last destination that was given up although it might still succeed.
+	var retrying raft.PeerID
 	if s.AnyTo && j.targets.hasStalled(s.To) {
 		// An earlier step has timed out on this destination, so try to choose another process right away.
-		j.redirect(ctx, tried)
+		j.redirect(ctx)
 	}
 	for {
 		err := j.attempt(ctx, *s)
@@ -94,8 +96,19 @@ func (j *job) run(ctx context.Context) error {
 			j.targets.noteStall(s.To)
 		}
 		failed := s.To
-		tried = append(tried, failed)
-		if !j.redirect(ctx, tried) {
+		j.tried = append(j.tried, failed)
+		if j.leavesRetry {
+			retrying = failed
+		}
+		switch {
+		case j.redirect(ctx):
+		case retrying != "":
+			// All other processes have failed, so the one that retries is the only destination after all.
+			j.targets.mu.Lock()
+			j.retarget(retrying)
+			j.targets.mu.Unlock()
+			retrying = ""
+		default:
 			if j.replaceCutOffLeader(ctx, *s) {
 				// Retry under the new leader now, because the next plan might restore the old leader first.
 				err = j.attempt(ctx, *s)
@@ -124,7 +137,7 @@ func (j *job) replaceCutOffLeader(ctx context.Context, s Step) bool {
 }
 
 // redirect chooses another destination process for the job's current step, and reports whether it found one.
-func (j *job) redirect(ctx context.Context, tried []raft.PeerID) bool {
+func (j *job) redirect(ctx context.Context) bool {
 	var g *balance.Group
 	// Ask the group's known processes in turn, until the leader answers.
 	for range len(j.contacts) + 1 {
@@ -136,17 +149,35 @@ func (j *job) redirect(ctx context.Context, tried []raft.PeerID) bool {
 	if g == nil {
 		return false
 	}
-	t, s := j.targets, j.steps[0]
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	except := slices.Concat(tried, t.stalled)
+	j.targets.mu.Lock()
+	defer j.targets.mu.Unlock()
+	to, ok := j.substitute(g)
+	if ok {
+		j.retarget(to)
+	}
+	return ok
+}
+
+// hasSubstitute reports whether [job.redirect] would find another destination for the job's current step.
+func (j *job) hasSubstitute(g *balance.Group) bool {
+	j.targets.mu.Lock()
+	defer j.targets.mu.Unlock()
+	_, ok := j.substitute(g)
+	return ok && j.steps[0].AnyTo
+}
+
+// substitute returns the best other destination for the job's current step. The caller must hold j.targets.mu.
+func (j *job) substitute(g *balance.Group) (raft.PeerID, bool) {
+	except := slices.Concat(j.tried, j.targets.stalled)
 	for _, later := range j.steps {
 		except = append(except, later.To)
 	}
-	to, ok := j.processes.Substitute(g, s.From, t.replicas, except)
-	if !ok {
-		return false
-	}
+	return j.processes.Substitute(g, j.steps[0].From, j.targets.replicas, except)
+}
+
+// retarget changes the destination of the job's current step. The caller must hold j.targets.mu.
+func (j *job) retarget(to raft.PeerID) {
+	t, s := j.targets, j.steps[0]
 	t.replicas[s.To]--
 	t.replicas[to]++
 	// Update the steps that refer to the replica's old destination: the current step, and later leadership transfers
@@ -158,5 +189,4 @@ func (j *job) redirect(ctx context.Context, tried []raft.PeerID) bool {
 			later.From = to
 		}
 	}
-	return true
 }

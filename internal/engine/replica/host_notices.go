@@ -188,6 +188,14 @@ func (k keeper) Restored(g raft.GroupID) int64 {
 	return 0
 }
 
+// InstallFailure implements notice.Keeper.
+func (k keeper) InstallFailure(g raft.GroupID) error {
+	if r, ok := k.Group(g); ok {
+		return r.installFailure(r.Status().View)
+	}
+	return nil
+}
+
 // Copied implements notice.Keeper.
 func (k keeper) Copied() int64 { return k.snapshots.Copied() }
 

@@ -22,6 +22,8 @@ type installer struct {
 	last  *member.Install // the current or the previous install, if any
 	// committed is a custom store's last successful installation, until that store opens the next one.
 	committed snapshot.Installation
+	// failure is nil unless the store has failed since the last install that ended.
+	failure atomic.Pointer[installFailure]
 
 	mu sync.Mutex
 	// next is the pending request, or nil. It is a pointer because it is large, and most replicas of a Host have none.
@@ -64,7 +66,11 @@ func (i *installer) take(life context.Context) (*source, context.Context) {
 }
 
 func (s *Snapshotter) runInstaller() {
-	if next, ctx := s.installer.take(s.life); next != nil && next.peer.ID != "" {
+	switch next, ctx := s.installer.take(s.life); {
+	case next == nil:
+	case next.peer.ID == "":
+		s.installer.failure.Store(nil)
+	default:
 		s.install(ctx, *next)
 	}
 }
@@ -183,14 +189,17 @@ func (i *install) advance(ctx context.Context) (over bool) {
 				i.opened(in)
 			}
 			i.machine.Opened(s.o.Now(), in, err)
+			i.noteStoreError(err)
 			i.warn(err)
 		case member.InstallSend:
 			i.send(ctx, request)
 		case member.InstallPublish:
 			err := i.publish()
 			i.machine.Published(s.o.Now(), err)
+			i.noteStoreError(err)
 			i.warn(err)
 			if err == nil {
+				s.installer.failure.Store(nil)
 				// An installation of package snapshot has ended, and would only keep this install's buffers in memory.
 				if in := *i.onDisk.Load(); isCustom(in) {
 					s.installer.committed = in
@@ -323,6 +332,9 @@ func (i *install) onReply(r reply) {
 	// that at once: each new attempt begins with requests that succeed, so the install would never count as stuck.
 	err := i.machine.Err()
 	rejected := r.err == nil && !errors.Is(err, snapshot.ErrGone)
+	if rejected {
+		i.noteStoreError(err)
+	}
 	if rejected || (i.machine.Stuck() && !i.throttled) {
 		i.warn(err)
 	}

@@ -111,6 +111,11 @@ type CatchUp struct {
 	Restored int64 `json:"restored_bytes,omitempty"`
 	// Copied is how many snapshot bytes the process has received for all groups. Earlier releases don't report it.
 	Copied int64 `json:"process_bytes,omitempty"`
+	// Snapshot is the last index of the snapshot that the replica copies. Earlier releases don't report it.
+	Snapshot raft.Index `json:"snapshot_index,omitempty"`
+	// Failure says why the replica has failed to store a snapshot. It is empty again once a retry has got further. Earlier
+	// releases don't report it.
+	Failure string `json:"install_failure,omitempty"`
 }
 
 // Incoming reports whether the member is a learner that was added as the destination of a replica move.
