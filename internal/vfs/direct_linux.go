@@ -18,6 +18,9 @@ const directBlock = 4096
 // OpenDirect supports only ext4 and XFS, including under a container's overlay. Copy-on-write file systems gain
 // nothing from overwrites, and network file systems have their own caching rules.
 func (osFS) OpenDirect(name string) (DirectFile, error) {
+	if diskOf(name) != nil {
+		return nil, errors.ErrUnsupported // the test's disk would not see direct writes
+	}
 	f, err := os.OpenFile(name, os.O_WRONLY|syscall.O_DIRECT|syscall.O_DSYNC, 0)
 	if err != nil {
 		return nil, wrapDirectError(err)

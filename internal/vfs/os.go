@@ -33,6 +33,9 @@ func (osFS) MkdirAll(dir string) error {
 			return err
 		}
 	}
+	if d := diskOf(dir); d != nil && d.Free() == 0 {
+		return pathError("mkdir", dir, ErrNoSpace)
+	}
 	if err := os.Mkdir(dir, dirMode); err != nil && !errors.Is(err, fs.ErrExist) {
 		return wrapShortage(err)
 	}
@@ -73,6 +76,9 @@ func open(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, wrapShortage(err)
 	}
+	if d := diskOf(name); d != nil && flag != os.O_RDONLY {
+		return d.Wrap(name, osFile{f}), nil
+	}
 	return osFile{f}, nil
 }
 
@@ -104,7 +110,12 @@ func (osFS) OpenDir(dir string) (Dir, error) {
 	return d, wrapShortage(err)
 }
 
-func (osFS) Free(dir string) (int64, error) { return free(dir) }
+func (osFS) Free(dir string) (int64, error) {
+	if d := diskOf(dir); d != nil {
+		return d.Free(), nil
+	}
+	return free(dir)
+}
 
 func (osFS) Lock(name, holder string) (Lock, error) {
 	f, err := lockFile(name)
