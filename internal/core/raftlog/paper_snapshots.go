@@ -66,7 +66,9 @@ func (l *Log) CompactableForOlder(to raft.Index, trailingBytes int64) raft.Index
 func (l *Log) Restore(now time.Duration, meta raft.SnapshotMeta) {
 	last := meta.Last.Index
 	if !l.Has(meta.Last) {
-		invariant.Check(last >= l.Commit(), "no committed entry is ever removed", uint64(last), uint64(l.Commit()))
+		// A member without state has applied nothing of its last committed entry, so that entry may be replaced.
+		invariant.Check(last > l.Commit() || (last == l.Commit() && l.LacksState()), "no committed entry is ever removed",
+			uint64(last), uint64(l.Commit()))
 		invariant.Check(last >= l.verified, "no entry of this term's leader is removed", uint64(last), uint64(l.verified))
 		l.tail.Reset(meta)
 	} else if l.SuppliesState(meta.Last) {
