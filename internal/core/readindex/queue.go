@@ -1,6 +1,3 @@
-// Package readindex keeps the linearizable reads that wait for a read index (§8, thesis §6.4). A leader confirms that it
-// still leads with heartbeats sent after the read arrived, and keeps its reads in a [Queue] meanwhile. A follower requests
-// the index from its leader with a [Requester]. Both are pipelined; see forward/pipeline.go.
 package readindex
 
 import (

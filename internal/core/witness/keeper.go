@@ -1,5 +1,3 @@
-// Package witness decides which entries a witness may discard, and relays entries to the voters for which it keeps them.
-// The core's witness.go explains what a witness is, and has the leader's side.
 package witness
 
 import (
