@@ -106,8 +106,8 @@ func (f *Forecast) relievedBy(p *Peer) Parts {
 	return relieved
 }
 
-// machines returns the figures of the leader's state machine, and of p's with the batches that it would inherit. They leave out the
-// leader's waits for queries, because the queries of its job would move to the successor.
+// machines returns two figures: how fast the leader's state machine is, and how fast p's state machine would be with batches as
+// large as the leader's. The first figure leaves out the leader's waits for queries, because those queries would move to p.
 func (f *Forecast) machines(p *Peer) (own, inherited message.Figure) {
 	own = f.Own.Speed[Machine]
 	return without(float64(f.Own.machine.blocked), own), forBatch(&p.Speed[Machine], batchSize(&own))

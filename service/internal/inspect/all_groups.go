@@ -179,7 +179,8 @@ func (r *request) checkSpan(d *datadir.Stopped) error {
 		}
 	case r.before.precedesLog && d.First == 1 && r.before.index <= d.Parts[0].Last:
 		return errCreatedLater
-	// The log of a replica that has lagged looks like that of a quiet group.
+	// The log of a replica that has lagged looks like that of a quiet group. So without the logs of most voters, the end of
+	// this log does not prove that the group has no later entries.
 	case usesWholeLog && r.replicas.unseen != nil:
 		return fmt.Errorf("the log ends with entry %d, and the group may have later ones that belong to this state: add the "+
 			"directories of %v", d.Last.Index, r.replicas.unseen)

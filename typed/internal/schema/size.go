@@ -75,7 +75,8 @@ func (all *Catalog) Sketch() string {
 	return all.own.data
 }
 
-// CheckGuard returns an error if this program is too large for the gate, or differs too much from one of the others.
+// CheckGuard returns an error if the members can't check each other's types in an upgrade. That happens if this program's
+// schema is too large to publish, or if it differs from one of the other members' schemas in more fields than a sketch can hold.
 func (all *Catalog) CheckGuard(others []raft.Schema) error {
 	isPartial := func(noted raft.Schema) bool {
 		s := all.find(noted.Data)
