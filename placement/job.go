@@ -38,6 +38,9 @@ type job struct {
 	removed bool // the step has removed a learner
 	// copying is true if the new replica was still catching up when it was last polled.
 	copying bool
+	// hangs is true if, at the last poll, a repair had waited long enough for the new replica to apply its data, and another
+	// process could have taken the replica.
+	hangs bool
 	// reached is how far the new replica had caught up when it was last polled.
 	reached    balance.CatchUp
 	progressed time.Time
@@ -58,7 +61,9 @@ func (j *job) attempt(ctx context.Context, s Step) error {
 	j.added, j.removed, j.cutOff, j.reached = false, false, false, balance.CatchUp{}
 	j.retries, j.retrySince, j.leavesRetry = retryWatch{}, time.Time{}, false
 	err := j.pursue(ctx, s)
-	if err != nil && j.copying && j.repair != nil {
+	if j.hangs && blamesTarget(err) {
+		j.repair.Stalls.GiveUp(j.group, s.To)
+	} else if err != nil && j.copying && j.repair != nil {
 		// Keep the new replica, which is slow but still catching up. Strip the error's type, because a targetError
 		// would make the caller start over on another process.
 		return errors.New(err.Error())
@@ -79,7 +84,7 @@ func (j *job) pursue(ctx context.Context, s Step) error {
 				return err
 			}
 		}
-		j.copying = false
+		j.copying, j.hangs = false, false
 		done, err := j.advance(ctx, s)
 		switch {
 		case err == nil && done:

@@ -193,6 +193,9 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 	advanced := j.noteProgress(id, c)
 	j.cutOff = g.Down(id)
 	j.copying = g.Incoming() == id && !g.Down(id) && (c.Stored || !g.Broken(id))
+	if hasData := c.Stored || (c.Total > 0 && c.Bytes == c.Total); j.repair != nil && j.repair.Stalls != nil && j.copying && hasData {
+		j.hangs = j.repair.Stalls.IsOverdue(j.group, id, int64(c.Index)+c.Restored) && j.hasSubstitute(g)
+	}
 	where := fmt.Sprintf("catching up: entry %d of %d", c.Index, g.Index)
 	if c.Total > 0 {
 		where = fmt.Sprintf("copying the snapshot: %d of %d bytes", c.Bytes, c.Total)

@@ -99,6 +99,7 @@ func (m *Loop) Run(ctx context.Context) {
 	pace := Pace{Interval: interval, Longest: min(pauseTimeouts*interval, m.DeadAfter/4),
 		Calm: calmTimeouts * interval}
 	outages := Outages{} // accessed only by the running round
+	stalls := newStalls(m.DeadAfter)
 	var r *round
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -129,7 +130,7 @@ func (m *Loop) Run(ctx context.Context) {
 		}
 		if r == nil && pace.Begin(s) {
 			begun := m.newRound(s.Decision, listed)
-			begun.now, begun.outages, begun.pulses = now, outages, s.Pulses
+			begun.now, begun.outages, begun.stalls, begun.pulses = now, outages, stalls, s.Pulses
 			running.Go(func() { begun.ended <- begun.run(ctx) })
 			r = begun
 		}

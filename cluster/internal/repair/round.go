@@ -22,6 +22,7 @@ type round struct {
 	// interval, not a clock reading.
 	now     time.Duration
 	outages Outages
+	stalls  *stalls
 	pulses  map[raft.PeerID]Pulse
 	// states lists the processes that accept no replicas, either temporarily or permanently.
 	states map[raft.PeerID]notice.State
@@ -95,7 +96,7 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 		return balance.Plan{}, nil
 	}
 	goal := balance.Goal{Voters: map[raft.GroupID]int{}, States: r.states,
-		Dead: slices.Concat(r.decision.Dead, r.outsiders()), Unusable: overdue, Full: r.decision.Full,
+		Dead: slices.Concat(r.decision.Dead, r.outsiders()), Unusable: overdue, Full: r.decision.Full, GivenUp: r.stalls.givenUp(),
 		Crashing: r.decision.Crashing, NoLeaders: r.decision.NoLeaders, Slow: r.slowProcesses(), Even: r.decision.Even}
 	for id := range groups {
 		goal.Voters[id] = r.Voters
@@ -109,6 +110,7 @@ func (r *round) plan(ctx context.Context) (balance.Plan, error) {
 		}
 	}
 	plan.Skipped = append(plan.Skipped, unseen(groups, seen)...)
+	r.stalls.keepPlanned(plan)
 	return plan, r.forget(ctx, processes, seen)
 }
 

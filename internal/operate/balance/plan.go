@@ -206,6 +206,8 @@ type planner struct {
 	slow map[raft.PeerID]bool
 	// full is [Goal.Full].
 	full []raft.PeerID
+	// givenUp is [Goal.GivenUp].
+	givenUp map[raft.GroupID]raft.PeerID
 	// states is [Goal.States]. Unlike Process.State, it also covers the processes that don't answer.
 	states map[raft.PeerID]notice.State
 }

@@ -32,6 +32,9 @@ type Goal struct {
 	// Full lists the processes whose disks have filled up. They get a replica only if its group misses a voter, and no other
 	// process can take it. They would otherwise be the first choice, because they have lost replicas.
 	Full []raft.PeerID
+	// GivenUp has, for each group, a process on which its new replica has hung. The group gets a replica there only if no other
+	// process can take it.
+	GivenUp map[raft.GroupID]raft.PeerID
 	// Even allows the moves that are not urgent: those that balance zones, replicas and leaders.
 	Even bool
 }
@@ -67,7 +70,7 @@ func (goal Goal) mayCauseCrashes(g *group) bool {
 func (c Cluster) Repair(goal Goal) Plan {
 	p := c.newPlanner()
 	p.followGoal(goal)
-	p.full, p.states = goal.Full, goal.States
+	p.full, p.states, p.givenUp = goal.Full, goal.States, goal.GivenUp
 	p.inCluster, p.noLeaders = true, slices.Concat(goal.NoLeaders, filter(p.ids, p.Leaves))
 	p.groups = filter(p.groups, func(g *group) bool { return goal.Voters[g.ID] > 0 })
 	for _, id := range goal.Slow {

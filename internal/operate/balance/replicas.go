@@ -95,6 +95,9 @@ func (p *planner) targets(g *group, from raft.PeerID) []raft.PeerID {
 // and returns false.
 func (p *planner) choose(g *group, from raft.PeerID) (raft.PeerID, bool) {
 	targets := p.targets(g, from)
+	if others := filter(targets, func(to raft.PeerID) bool { return to != p.givenUp[g.ID] }); len(others) > 0 {
+		targets = others
+	}
 	if roomy := filter(targets, func(to raft.PeerID) bool { return !slices.Contains(p.full, to) }); len(roomy) > 0 {
 		targets = roomy
 	}
