@@ -78,6 +78,8 @@ type Agent struct {
 	rand   *rand.Rand
 	record Record // always equal to the record on disk
 	member *Member
+	// departures is record.Dead, including the entries that the disk has not taken yet; see removal.go.
+	departures []Departure
 
 	round   int
 	seeds   []string
@@ -111,7 +113,7 @@ type caller struct {
 
 // New returns an agent. r is the record that was last passed to Options.Save, or the zero Record on the first start.
 func New(o Options, r Record) (*Agent, error) {
-	a := &Agent{o: o, rand: rand.New(rand.NewPCG(o.Random, 0)), record: r}
+	a := &Agent{o: o, rand: rand.New(rand.NewPCG(o.Random, 0)), record: r, departures: r.Dead}
 	a.attempt.wait = bootstrapWaitRounds
 	if r.ID == "" {
 		return a, a.save(Record{ID: o.Self.ID, Dir: a.rand.Uint64() | 1})
@@ -216,6 +218,7 @@ func (a *Agent) learn(told *Record) error {
 
 func (a *Agent) card() Card {
 	c := Card{Record: a.recordWithIdentity(), Addr: a.o.Self.Addr, Expect: a.o.Expect, Terms: a.o.Terms}
+	c.Dead = a.departures
 	c.Witness = a.o.Self.Priority == raft.Witness
 	c.Ordered = a.ordered && !c.settled()
 	if a.o.Manual && !c.Ordered {

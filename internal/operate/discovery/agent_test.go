@@ -300,3 +300,43 @@ func TestLeavingMemberTrustsOnlyACommittedRemoval(t *testing.T) {
 	require.False(t, left(6, 5), "the removal is not committed")
 	require.True(t, left(6, 6))
 }
+
+func TestDepartureIsStoredWhereverRoomAppears(t *testing.T) {
+	boss, other, dead := raft.Peer{ID: "a", Addr: "a:1"}, raft.Peer{ID: "b", Addr: "b:1"}, raft.Peer{ID: "c", Addr: "c:1"}
+	full := errors.New("the disk is full")
+	failures, disks := map[raft.PeerID]error{}, map[raft.PeerID]Record{}
+	start := func(self raft.Peer) *Agent {
+		a, err := New(Options{Self: self, Save: func(r Record) error {
+			if failures[self.ID] == nil {
+				disks[self.ID] = r
+			}
+			return failures[self.ID]
+		}}, disks[self.ID])
+		require.NoError(t, err)
+		return a
+	}
+	mayRejoin := func(leader *Agent) bool {
+		reply, err := leader.Answer(Card{Record: Record{ID: dead.ID, Joined: 1}, Addr: dead.Addr, Running: true}, true)
+		require.NoError(t, err)
+		return !reply.StaysOut
+	}
+	before := Member{Leader: boss, Commit: 4, Configuration: raft.Configuration{Index: 4, Voters: []raft.Peer{boss, other, dead}}}
+	after := Member{Leader: boss, Commit: 6, Configuration: raft.Configuration{Index: 6, Voters: []raft.Peer{boss, other}}}
+	leader, follower := start(boss), start(other)
+	require.NoError(t, errors.Join(leader.Observe(before), follower.Observe(before)))
+
+	failures["a"], failures["b"] = full, full
+	require.ErrorIs(t, leader.NoteDead([]raft.Peer{dead}, 4), full)
+	card, _ := leader.AnnounceDead([]raft.Peer{dead})
+	_, err := follower.Answer(card, false)
+	require.NoError(t, err)
+	require.ErrorIs(t, leader.Observe(after), full)
+	require.True(t, mayRejoin(leader), "the leader has the record in memory")
+
+	failures["b"] = nil
+	require.NoError(t, follower.Observe(after))
+	successor := start(other)
+	after.Leader = other
+	require.NoError(t, successor.Observe(after))
+	require.True(t, mayRejoin(successor), "the follower has stored the record")
+}

@@ -16,6 +16,9 @@ import (
 //
 // After each membership change, every follower also merges its records of departures and additions with the leader's.
 // Losing the departures is safe: at worst, a machine that could have rejoined stays out.
+//
+// So a full disk delays no removal. A machine that can't save a departure keeps it in memory, passes it on like a saved one, and
+// saves it once there is room.
 
 // A member can ask the leader to remove it. The leader then saves a [Departure] record, which lets the machine rejoin
 // after a restart.
@@ -89,8 +92,8 @@ type Departure struct {
 // maxDepartures limits how many removed members a machine remembers in Record.Dead. The oldest are dropped.
 const maxDepartures = 128
 
-// NoteDead durably records that the autopilot is about to remove these members. It must succeed before the removal,
-// because they can't rejoin without the record.
+// NoteDead records that the autopilot is about to remove these members. It must be called before the removal, because they
+// can't rejoin without the record. An error means that the record is only in memory so far, which need not delay the removal.
 func (a *Agent) NoteDead(dead []raft.Peer, index raft.Index) error {
 	var list []Departure
 	for _, p := range dead {
@@ -149,11 +152,11 @@ func mergeAdditions(own, told map[uint64]raft.Index) map[uint64]raft.Index {
 }
 
 // saveMembership merges the fields Joined, Dead and Added of told into the agent's record, keeping the highest indexes.
-// It writes any change to disk.
+// It writes any change to disk. If that fails, it keeps the departures for the next call.
 func (a *Agent) saveMembership(told Record) error {
 	r := a.record
 	r.Joined, r.Added, r.Dead = max(r.Joined, told.Joined), mergeAdditions(r.Added, told.Added), nil
-	all := slices.Concat(a.record.Dead, told.Dead)
+	all := slices.Concat(a.departures, told.Dead)
 	slices.SortFunc(all, func(x, y Departure) int {
 		return cmp.Or(cmp.Compare(y.Index, x.Index), cmp.Compare(x.ID, y.ID))
 	})
@@ -163,6 +166,7 @@ func (a *Agent) saveMembership(told Record) error {
 			r.Dead = append(r.Dead, d)
 		}
 	}
+	a.departures = r.Dead
 	if r.Joined == a.record.Joined && slices.Equal(r.Dead, a.record.Dead) && maps.Equal(r.Added, a.record.Added) {
 		return nil
 	}
@@ -206,7 +210,7 @@ func (a *Agent) staysOut(c *Card) bool {
 		return false
 	}
 	_, member := a.member.Configuration.Peer(c.ID)
-	return !member && !slices.ContainsFunc(a.record.Dead, func(d Departure) bool {
+	return !member && !slices.ContainsFunc(a.departures, func(d Departure) bool {
 		return d.ID == c.ID && d.Index >= c.Joined
 	})
 }
