@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -153,7 +154,8 @@ func (h *handler) backup(
 		}
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
-	out, backup := &body{w: w}, h.node.Backup
+	// A snapshot store of the program's own may send more than the head of its backup announces.
+	out, backup := &body{w: w, isExport: handle.Open(h.node).UsesSnapshotFiles()}, h.node.Backup
 	if r.Form.Get("diverged") == "true" {
 		backup = h.node.BackupDiverged
 	}
@@ -165,12 +167,29 @@ func (h *handler) backup(
 type body struct {
 	w     http.ResponseWriter
 	begun bool
+	// isExport is true if the body is an export of snapshot.Files, whose first write has the whole manifest.
+	isExport bool
 }
 
 // Write implements io.Writer.
 func (b *body) Write(p []byte) (int, error) {
+	if b.isExport && !b.begun {
+		b.announceLength(p)
+	}
 	b.begun = true
 	return b.w.Write(p)
+}
+
+// announceLength sets Content-Length from the head of an export. The client then notices a backup that breaks off, even if
+// the process dies, or if middleware keeps [abort] from reaching the connection.
+//
+// Like http.ServeContent, it leaves the header out beside a Content-Encoding, because the middleware that compresses may
+// not remove the header.
+func (b *body) announceLength(head []byte) {
+	size, err := snapshot.SizeOfExport(bytes.NewReader(head))
+	if header := b.w.Header(); err == nil && header.Get("Content-Encoding") == "" {
+		header.Set("Content-Length", strconv.FormatInt(size, 10))
+	}
 }
 
 // end returns err, for the caller to send to the client. If the response has already begun, an error aborts the

@@ -16,7 +16,8 @@ const version = 1
 type head struct {
 	// ID identifies the relayed HTTP request, which may span several RPCs. Each of them sets it.
 	ID uint64 `json:"id,omitempty"`
-	// Method, URL, Type and Length describe the relayed HTTP request, in its first message.
+	// Method, URL, Type and Length describe the relayed HTTP request, in its first message. Beside Status, Length is
+	// the Content-Length of the response, or 0 if that is unknown.
 	Method string `json:"method,omitempty"`
 	URL    string `json:"url,omitempty"`
 	Type   string `json:"type,omitempty"`

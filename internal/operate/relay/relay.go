@@ -13,6 +13,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/jraft-go/jraft/raft"
@@ -81,8 +82,7 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 		}
 		if answer.Status != 0 { // the handler wants no more of the body
 			next, piece, body = head{ID: id}, nil, nil
-			maps.Copy(w.Header(), answer.Header)
-			w.WriteHeader(answer.Status)
+			beginResponse(w, answer)
 		}
 		if len(data) > 0 {
 			if _, err := w.Write(data); err != nil {
@@ -97,6 +97,16 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 			return nil
 		}
 	}
+}
+
+// beginResponse writes the status and the header of a relayed response. It leaves out the length if middleware has set a
+// Content-Encoding, and so changes the size of the body.
+func beginResponse(w http.ResponseWriter, answer head) {
+	if answer.Length > 0 && w.Header().Get("Content-Encoding") == "" {
+		w.Header().Set("Content-Length", strconv.FormatInt(answer.Length, 10))
+	}
+	maps.Copy(w.Header(), answer.Header)
+	w.WriteHeader(answer.Status)
 }
 
 // readPiece reads the next piece of a body. Unlike io.ReadFull, it distinguishes a truncated body from its regular end.

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -214,9 +215,14 @@ func (r *openRequest) Header() http.Header { return r.header }
 
 // WriteHeader implements http.ResponseWriter.
 func (r *openRequest) WriteHeader(status int) {
-	if !r.responded {
-		r.responded, r.next.Status, r.next.Header = true, status, r.header.Clone()
+	if r.responded {
+		return
 	}
+	r.responded, r.next.Status, r.next.Header = true, status, r.header.Clone()
+	// The length travels outside the header, because earlier releases copy the whole header into a response that their
+	// middleware may compress.
+	r.next.Length, _ = strconv.ParseInt(r.header.Get("Content-Length"), 10, 64)
+	r.next.Header.Del("Content-Length")
 }
 
 // Write implements http.ResponseWriter.
