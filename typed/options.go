@@ -165,7 +165,8 @@ func Rebuild[S any](f func(*S)) Option {
 // The rules for which types can be stored still apply, with two exceptions that are left to the codec: types with a
 // method MarshalText, MarshalJSON, GobEncode or ProtoReflect, and fields named "-" in any tag. A codec may lose data by
 // ignoring a type's marshaling methods. If that affects an argument or a result, the call fails. If it affects the
-// state, the member warns.
+// state, the member warns. It also warns if the codec changes a string of the state, as encoding/json does with one that
+// is not UTF-8. Such a string in an argument or a result fails no call.
 func Codec(marshal func(any) ([]byte, error), unmarshal func([]byte, any) error) Option {
 	return Option{"Codec", []usage{forNew}, func(o *options) error {
 		if marshal == nil || unmarshal == nil {

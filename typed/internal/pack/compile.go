@@ -176,7 +176,8 @@ func (c *compiler) compile(t reflect.Type, at place) (*Type, error) {
 	case reflect.Float64:
 		return &Type{form: formFloat64, inert: true, flat: true}, nil
 	case reflect.String:
-		return &Type{form: formString, inert: true, flat: true}, nil
+		// The user's codec may change a string; see Inspection.tryString.
+		return &Type{form: formString, inert: !c.Foreign || !c.Lasting, flat: true}, nil
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map, reflect.Struct:
 		return c.compileComposite(t, at)
 	case reflect.Interface:

@@ -6,13 +6,14 @@ import (
 	"errors"
 	"math"
 	"reflect"
+	"unicode/utf8"
 )
 
-// This file detects a custom codec that loses data by ignoring a type's marshaling methods. For example, encoding/json
-// ignores MarshalBinary.
+// This file detects a custom codec that loses data. For example, encoding/json ignores MarshalBinary, and replaces the
+// bytes of a string that are not UTF-8.
 //
-// That is harmless if the exported fields hold all the data, so real values must be tested. Each value is copied
-// through the codec, and must then marshal to the same bytes as the original.
+// Most values come to no harm by that, so real values must be tested. Each value is copied through the codec, and then
+// compared with the original.
 
 // hides reports whether t has a field, such as an unexported one, that only its marshaling methods can store.
 func (c *compiler) hides(t reflect.Type) bool {
@@ -49,19 +50,14 @@ func (t *Type) CheckCodec(v any) error {
 }
 
 // tryCodec records a problem if a round trip through the user's codec changes v, which can happen if the codec ignores
-// v's marshaling methods. It ignores errors, because the codec may support only the top-level type.
+// v's marshaling methods.
 func (in *Inspection) tryCodec(at *spot, v reflect.Value) {
 	if !at.typ.own.hides || at.keysTried >= maxKeysTried || v.IsZero() {
 		return
 	}
-	at.keysTried++
-	root := at
-	for root.outer != nil {
-		root = root.outer
-	}
-	from, to := v.Addr(), reflect.New(v.Type())
-	if root.typ.copy == nil || root.typ.copy(to.Interface(), from.Interface()) != nil ||
-		reflect.DeepEqual(from.Interface(), to.Interface()) {
+	from := v.Addr()
+	to, ok := at.roundTrip(from)
+	if !ok || reflect.DeepEqual(from.Interface(), to.Interface()) {
 		return
 	}
 	method, was, err := ownBytes(from)
@@ -71,6 +67,30 @@ func (in *Inspection) tryCodec(at *spot, v reflect.Value) {
 		in.lose(at, text)
 		in.dropped = at.path + text
 	}
+}
+
+// tryString records a problem if the user's codec changes a string that is not UTF-8. Only the strings of a state are
+// tried. Those of an argument are changed before they enter the log, so all members agree on them.
+func (in *Inspection) tryString(at *spot, v reflect.Value) {
+	if utf8.ValidString(v.String()) || at.keysTried >= maxKeysTried {
+		return
+	}
+	if to, ok := at.roundTrip(v.Addr()); ok && to.Elem().String() != v.String() {
+		in.lose(at, " has a string that is not UTF-8, which the codec changes: cut strings only between letters, "+
+			"and store other bytes as a []byte or in hexadecimal")
+	}
+}
+
+// roundTrip copies *from through the user's codec, and returns a pointer to the copy. It returns false after an error,
+// which proves no loss, because the codec may support only the top-level type.
+func (s *spot) roundTrip(from reflect.Value) (to reflect.Value, ok bool) {
+	s.keysTried++
+	root := s
+	for root.outer != nil {
+		root = root.outer
+	}
+	to = reflect.New(from.Type().Elem())
+	return to, root.typ.copy != nil && root.typ.copy(to.Interface(), from.Interface()) == nil
 }
 
 // ownBytes marshals a value with its own method, so that two values can be compared. It returns the method's name and

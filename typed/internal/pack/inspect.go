@@ -171,6 +171,8 @@ func (in *Inspection) parts(at *spot, v reflect.Value) {
 			in.zone(at, timeIn(v), true)
 		}
 		in.tryCodec(at, v)
+	case formString:
+		in.tryString(at, v)
 	case formPointer:
 		in.value(at.enter(0), v.Elem())
 	case formList:
@@ -231,6 +233,9 @@ func (in *Inspection) entries(at *spot, v reflect.Value) {
 				in.lose(at, " has a key that changes when it is decoded, so it is not found after a "+
 					"restart: use strings or integers as keys")
 			}
+		} else if t.key.form == formString && !t.key.inert {
+			key.SetIterKey(i)
+			in.tryString(at, key)
 		} else if t.elem.inert {
 			return
 		}
