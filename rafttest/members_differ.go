@@ -39,7 +39,10 @@ func (c *checker) differsFromMembers(first *replayRun) string {
 // causeOfDifference names the mistake that has made members differ, if a replay can show that mistake. Its replays are
 // too slow for a test that passes.
 func (c *checker) causeOfDifference(first *replayRun) string {
-	if c.dependsOnPauses() {
+	// Longer pauses are needed because [Simulate] advances the clock between calls, whatever the entries' times are. But
+	// they hide the mistake if data has a short life, and so has expired in both replays.
+	longer := min(time.Second, 10*time.Minute/time.Duration(len(c.log)))
+	if c.dependsOnPauses(0) || c.dependsOnPauses(longer) {
 		return "The state must not depend on the clock: use the entry's Time instead of time.Now and time.Since"
 	}
 	const most = 100
@@ -61,11 +64,10 @@ func (c *checker) causeOfDifference(first *replayRun) string {
 
 // dependsOnPauses reports whether the state machine reads the clock. It moves the log's times into the present, and
 // applies each entry at its time, as a member does. It then applies the same entries at once, as a restarted member does.
-func (c *checker) dependsOnPauses() bool {
+// No pause between two entries is shorter than least.
+func (c *checker) dependsOnPauses(least time.Duration) bool {
 	moved := c.withLog(slices.Clone(c.log))
 	defer moved.close()
-	// The pauses have a minimum, because [Simulate] advances the clock between calls, whatever the entries' times are.
-	least := min(time.Second, 10*time.Minute/time.Duration(len(c.log)))
 	paced := moved.begin()
 	var before time.Time
 	for i, e := range c.log {
