@@ -116,11 +116,12 @@ func TestNoCallBreaksAnInvariant(t *testing.T) {
 	for seed := range uint64(40) {
 		r, l := rand.New(rand.NewPCG(seed, 0)), newLog(t, 1, 2)
 		for range 200 {
-			i, kind := raft.Index(r.IntN(int(l.Last().Index)+3)), r.IntN(kinds)
+			borders := []raft.Index{l.Applied(), l.Dispatched(), l.Commit(), l.Verified(), l.Last().Index}
+			i, kind := max(borders[r.IntN(len(borders))]+raft.Index(r.IntN(3)), 1)-1, r.IntN(kinds)
 			commit := l.Commit()
 			term, _ := l.TermAt(commit)
 			refusal := violation([kinds]func(){
-				func() { _ = l.Append(entry(l.Term(), l.Last().Index+1)) },
+				func() { _ = l.Append(entry(l.Term(), l.Last().Index+1), entry(l.Term(), l.Last().Index+2)) },
 				func() { l.BeginTerm(raft.HardState{Term: l.Term() + 1}) },
 				func() { l.Truncate(i) },
 				func() { l.Verify(i) },
