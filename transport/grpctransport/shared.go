@@ -51,8 +51,9 @@ func WithServer(s *grpc.Server) Option {
 //
 // The options also apply to the application's services, and limit headers to 16 KiB. Connections without a stream are
 // closed after two minutes, and dead connections after 15 seconds. To override an option, pass your own after these.
-// You may register other codecs, but don't force a codec on the whole server. If you set a MaxConnectionAge, allow a
-// few seconds of MaxConnectionAgeGrace, in which peers move their streams to new connections.
+// You may register other codecs, but don't force a codec on the whole server. If you set a MaxConnectionAge, leave
+// MaxConnectionAgeGrace at its default, or allow a few seconds more than sending the largest command takes. Peers move their
+// streams to new connections in that time, and a message that is cut off is sent again from its start.
 func ServerOptions(maxMessageBytes int) []grpc.ServerOption {
 	return append(streamOptions(maxMessageBytes), grpc.ChainStreamInterceptor(markPrepared))
 }
