@@ -131,7 +131,7 @@ func (j *job) inspect(ctx context.Context) (*balance.Group, error) {
 	case g.Leader != asked:
 		return nil, temporary{fmt.Errorf("the leader %s has not answered yet", g.Leader)}
 	case g.Changing:
-		return nil, temporary{raft.ErrChangeInProgress}
+		return nil, temporary{fmt.Errorf("%w%s", raft.ErrChangeInProgress, g.DescribeWaitForRoom())}
 	}
 	return g, nil
 }

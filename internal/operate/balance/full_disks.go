@@ -2,6 +2,7 @@ package balance
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/operate/health"
@@ -23,6 +24,17 @@ func (g *Group) CheckMoveHealth(leaving raft.PeerID) error {
 		excused.Problems = filter(g.Problems, func(p Problem) bool { return !isDiskFull(p) && !blocksGroup(p) })
 	}
 	return excused.CheckHealth(leaving)
+}
+
+// DescribeWaitForRoom returns a remark for an error about an unfinished membership change, or "" unless full disks block the group.
+// A full voter stores the change only if it has all earlier commands.
+func (g *Group) DescribeWaitForRoom() string {
+	full := slices.IndexFunc(g.Problems, func(p Problem) bool { return isDiskFull(p) && p.Member != g.Leader && !g.isLearner(p.Member) })
+	if full < 0 || !slices.ContainsFunc(g.Problems, blocksGroup) {
+		return ""
+	}
+	return fmt.Sprintf("; if that lasts, the change waits for %s, whose disk is too full for an earlier command: "+
+		"make room there, or move its data directory to a larger disk", g.Problems[full].Member)
 }
 
 func (g *Group) isLearner(id raft.PeerID) bool {

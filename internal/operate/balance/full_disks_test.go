@@ -51,3 +51,13 @@ func TestDrainReplacesADeadProcessBesideFullDisks(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanNamesTheFullVoterForWhichAChangeWaits(t *testing.T) {
+	w, cluster := withDeadProcess(1)
+	g, goal := w.groups["g0"], w.goal(3)
+	g.Changing, g.Problems = true, []Problem{{Kind: health.Silent, Member: "n0"}, {Kind: health.DiskFull, Member: "n1"}}
+	require.Equal(t, "its members are being changed", cluster().Repair(goal).Skipped[0].Reason)
+
+	g.Problems = append(g.Problems, Problem{Kind: health.Blocked})
+	require.Contains(t, cluster().Repair(goal).Skipped[0].Reason, "the change waits for n1, whose disk is too full")
+}

@@ -293,7 +293,7 @@ func (p *planner) changeable(groups []*group, leaving raft.PeerID) []*group {
 		case !g.led:
 			g.skipped = errors.New("it has no leader")
 		case g.Changing:
-			g.skipped = errors.New("its members are being changed")
+			g.skipped = errors.New("its members are being changed" + g.DescribeWaitForRoom())
 		case len(lost) > 0:
 			g.skipped = fmt.Errorf("%s has lost its replica, which a rebalance starts first", lost[0])
 		case len(moved) > 0 && err != nil:
