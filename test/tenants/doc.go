@@ -15,5 +15,8 @@
 // TestLongEveryProcessIsEmptiedInTurn replaces each of three processes with one that has an empty disk, under load. It
 // moves on to the next process as soon as all readiness probes pass. No acknowledged write may be lost.
 //
+// TestLongDeadProcessAndFullDisksAreReplaced follows the runbook to move a cluster with a dead process from full disks to
+// larger ones. It needs the right to mount a tmpfs.
+//
 // A failed test prints a command that repeats its random choices, although the timing of real processes will differ.
 package tenants

@@ -64,7 +64,9 @@ func newSite(t *testing.T) *site {
 }
 
 // start starts a process on an empty directory. The first three are the seeds.
-func (s *site) start(zone string) *process {
+func (s *site) start(zone string) *process { return s.startIn(s.t.TempDir(), zone) }
+
+func (s *site) startIn(dir, zone string) *process {
 	addr, web := launch.Addr(s.t), launch.Addr(s.t)
 	if s.started < len(s.seeds) {
 		addr = s.seeds[s.started]
@@ -77,7 +79,7 @@ func (s *site) start(zone string) *process {
 	} {
 		require.NoError(s.t, os.WriteFile(filepath.Join(keys, name), []byte(text), 0o600))
 	}
-	p := &process{id: raft.PeerID(id), zone: zone, dir: s.t.TempDir(), url: "https://" + web}
+	p := &process{id: raft.PeerID(id), zone: zone, dir: dir, url: "https://" + web}
 	p.args = []string{"--id", id, "--dir", p.dir, "--label", "zone=" + zone,
 		"--addr", addr, "--http", web, "--tls", keys, "--cluster", clusterName,
 		"--seeds", strings.Join(s.seeds, ","), "--dead-after", deadAfter.String(),
