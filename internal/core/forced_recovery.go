@@ -3,7 +3,6 @@ package core
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/ballotbox"
@@ -100,22 +99,29 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 // overwrite the entry. This is safe: the entry's term had no leader, so it can be committed only together with a later
 // entry (§5.4.2).
 //
-// The same holds if several survivors were recovered, as users of other libraries are used to doing. Otherwise their
-// random terms would decide whose log stays. Each refuses the others' pre-votes until they ignore their entries too.
-//
 // Possibly nobody wins, for instance because voters have lost their disks. So the first refused pre-vote starts a timer
 // (resetPatience). When it expires, the entry counts again.
+//
+// Toward a voter that has had a recovery of its own, the entry never counts; see several_recoveries.go.
 
 // resetPatience is how long a member lets voters with longer logs win elections after its forced recovery, to avoid
 // losing entries. It is in election timeouts, and allows for several elections.
 const resetPatience = 10
 
-// lastBeforeRecovery returns the last log entry for the purpose of elections. Shortly after ResetPeers it skips the
-// forced configuration entry, if a quorum of the old voters remains, or if one of the given peers has a recovery of its
-// own. That lets a voter with a longer log win, so no entries are lost.
-func (c *Core) lastBeforeRecovery(peers ...raft.PeerID) raft.LogID {
-	last, refusedAt := c.log.Last(), c.founding.refusedAt
-	if c.log.Founded() || (refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout) {
+// outOfPatience reports whether resetPatience has passed since a pre-vote was refused. refusedAt is 0 if none was.
+func (c *Core) outOfPatience(refusedAt time.Duration) bool {
+	return refusedAt != 0 && c.now-refusedAt >= resetPatience*c.o.ElectionTimeout
+}
+
+// lastBeforeRecovery returns the last log entry for the purpose of comparing logs with a peer. It skips the forced
+// configuration entry if the peer has a recovery of its own. Shortly after ResetPeers it also does so if a quorum of the old
+// voters remains. That lets a voter with a longer log win, so no entries are lost.
+func (c *Core) lastBeforeRecovery(peer raft.PeerID) raft.LogID {
+	if c.recoveredApart(peer) || c.recoveredVoter(peer) != nil {
+		return c.log.LastLed()
+	}
+	last := c.log.Last()
+	if c.log.Founded() || c.outOfPatience(c.founding.refusedAt) {
 		return last
 	}
 	i, former := last.Index, c.configuration()
@@ -127,26 +133,10 @@ func (c *Core) lastBeforeRecovery(peers ...raft.PeerID) raft.LogID {
 	// The configuration comes either from an imported backup or from a forced recovery. An import raises the term by
 	// exactly 1, whereas a recovery raises it by a large random amount.
 	imported := last.Term == term+1
-	if !ok || imported || !former.Founded() {
-		return last
-	}
-	if !ballotbox.Agreed(former, c.configuration().IsVoter) && !slices.ContainsFunc(peers, c.recoveredApart) {
+	if !ok || imported || !former.Founded() || !ballotbox.Agreed(former, c.configuration().IsVoter) {
 		return last
 	}
 	return raft.LogID{Term: term, Index: i}
-}
-
-// recoveredApart reports whether a peer has had a forced recovery of its own since the last leader in this member's log.
-func (c *Core) recoveredApart(id raft.PeerID) bool {
-	s := c.peerRevision(id)
-	return s != nil && s.recovered > c.log.LastLed().Term && s.recovered != c.configuration().Recovery.Term
-}
-
-// discountRecoveries makes a pre-vote between two recovered members depend on their logs before the recoveries.
-func (c *Core) discountRecoveries(v *voteFacts, r *voteRequest) {
-	if r.pre && v.beforeRecovery != v.last && c.recoveredApart(r.from) {
-		v.last, v.countsRecovery = v.beforeRecovery, r.last.Term == c.peerRevision(r.from).recovered
-	}
 }
 
 // The voters that a forced recovery excluded may return, and form a majority of the old configuration. There would then

@@ -50,6 +50,9 @@ func (w *world) check(ok bool, invariant, format string, args ...any) {
 // the same predecessor on every member that applies it. Within one group, all members must apply the same command at
 // each index. checkApplied also records the command as acknowledged.
 func (w *world) checkApplied(m *machine, command uint64) {
+	if w.precedesRecoveries(command) {
+		return
+	}
 	at := position{m.state.Configuration.Life, m.state.Last.Index, slices.Contains(w.forked, m)}
 	last := uint64(0)
 	if n := len(m.state.commands); n > 0 {

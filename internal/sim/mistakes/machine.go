@@ -178,6 +178,9 @@ func (m *machine) carryOut(now time.Duration, o *core.Output) {
 	m.situation = o.Situation
 	if o.SituationChanged {
 		m.w.Note(m.index, "role "+o.Situation.Role.String(), uint64(o.Situation.Term))
+		if o.Situation.Role == core.Leader {
+			m.w.checkElected(m)
+		}
 	}
 	if write := o.Write; write.Seq != 0 {
 		m.later(time.Millisecond, func(time.Duration) {

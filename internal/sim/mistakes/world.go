@@ -58,6 +58,8 @@ type world struct {
 	// fleet is the state of scenarios with automatic membership management (package autopilot). It is nil in other
 	// scenarios.
 	fleet *fleet
+	// recoveries is nil unless the operator has recovered each survivor; see recoveries.go.
+	recoveries *recoveries
 
 	serial uint64
 	// acked maps each acknowledged command to its group, identified by the random ID that the group got at bootstrap.
@@ -226,6 +228,7 @@ func (w *world) send(from *machine, msg *raft.Message) {
 			if _, ok := decoded.Body.(*message.HeartbeatReply); ok {
 				to.answered[from.ID] = w.Now()
 			}
+			w.hideRecovery(to, &decoded)
 			to.input(func(now time.Duration) { to.member.Receive(now, decoded) })
 			w.checkUnited(to)
 		}

@@ -1,0 +1,94 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/jraft-go/jraft/raft"
+)
+
+// This file elects the longest log if each survivor has had a forced recovery of its own (forced_recovery.go), as users of
+// other libraries are used to. Each of those logs ends with an entry of a random term, which must not decide the election.
+//
+// Every message about votes names its sender's last recovery. So a member notices a voter that was recovered apart from it,
+// and from then on the two compare the logs that they had before. No timer ends that, because the longest log may start at
+// any time. Nor can a late survivor replace the writes of the recovered group: each majority includes a voter that has them,
+// and that voter names the group's recovery.
+//
+// A candidate uses no answer that it got before it noticed the voter, because its request has counted the entry.
+
+// recoveredVoter is a voter that has had a forced recovery other than this member's.
+type recoveredVoter struct {
+	id raft.PeerID
+	// refusesSince is when the voter began to refuse this member's pre-votes, or 0 if it has granted the last one.
+	refusesSince time.Duration
+}
+
+// recoveredApart reports whether this member's log ends with a forced recovery, and the peer's latest message names another
+// recovery since the last leader in that log.
+func (c *Core) recoveredApart(id raft.PeerID) bool {
+	own, s := c.configuration().Recovery, c.peerRevision(id)
+	return !c.log.Founded() && own.Index > c.log.Commit() &&
+		s != nil && s.recovered > c.log.LastLed().Term && s.recovered != own.Term
+}
+
+// recoveredVoter returns the record of a voter that was recovered apart from this member, or nil. Unlike
+// [Core.recoveredApart], it does not forget a voter that is silent for a while.
+func (c *Core) recoveredVoter(id raft.PeerID) *recoveredVoter {
+	at := slices.IndexFunc(c.founding.recovered, func(v recoveredVoter) bool { return v.id == id })
+	if at < 0 || c.log.Founded() {
+		return nil
+	}
+	return &c.founding.recovered[at]
+}
+
+// noteRecoveredVoter records whether the sender of a message about votes was recovered apart from this member. If that is
+// news, this member abandons its round of pre-votes or its campaign.
+func (c *Core) noteRecoveredVoter(id raft.PeerID) {
+	f := &c.founding
+	switch {
+	case !c.recoveredApart(id) || !c.configuration().IsVoter(id):
+		f.recovered = slices.DeleteFunc(f.recovered, func(v recoveredVoter) bool { return v.id == id })
+	case c.recoveredVoter(id) == nil:
+		f.recovered = append(f.recovered, recoveredVoter{id: id})
+		// The voter may have just started, so wait for its answer as long as at the beginning of the election.
+		f.majorityAt = max(f.majorityAt, c.majorityDue())
+		c.abandonRound()
+	}
+}
+
+// noteAnswer records the voter's answer to a request for its pre-vote.
+func (v *recoveredVoter) noteAnswer(now time.Duration, granted bool) {
+	v.refusesSince = cmp.Or(v.refusesSince, now)
+	if granted {
+		v.refusesSince = 0
+	}
+}
+
+// lastForVote returns the last entry that a request for the given voter's vote names.
+//
+// A pre-vote binds nobody, so the recovered group may commit between the pre-vote and the vote. A voter that was recovered
+// apart is therefore told the entry of this member's recovery with the term of the entry before it. The entry can't be left
+// out, because a voter of release 14 would then refuse a log that is as long as its own.
+func (c *Core) lastForVote(voter raft.PeerID) raft.LogID {
+	if c.recoveredVoter(voter) == nil {
+		return c.log.Last()
+	}
+	before := c.log.LastLed()
+	return raft.LogID{Term: before.Term, Index: before.Index + 1}
+}
+
+// discountRecoveries makes a pre-vote between two recovered members depend on their logs before the recoveries. It refuses a
+// request that counts the entry of the candidate's recovery, so that the candidate asks again without it.
+//
+// Release 13 never does that, and release 14 only for a while. Such a voter also refuses this member, so neither could win.
+// This member therefore gives in after resetPatience. A candidate of this release does not use that pre-vote.
+func (c *Core) discountRecoveries(v *voteFacts, r *voteRequest) {
+	if !r.pre || !c.recoveredApart(r.from) {
+		return
+	}
+	voter := c.recoveredVoter(r.from)
+	givesIn := voter != nil && c.outOfPatience(voter.refusesSince)
+	v.last, v.countsRecovery = v.beforeRecovery, !givesIn && r.last.Term == c.peerRevision(r.from).recovered
+}

@@ -1,0 +1,14 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/jraft-go/jraft/internal/sim/mistakes"
+	"github.com/jraft-go/jraft/internal/test/slow"
+)
+
+func TestScenarioEachSurvivorIsRecovered(t *testing.T) {
+	slow.Test(t)
+	playSeeds(t, mistakes.RunRecoveries, "recovers a directory", "resets the peers", "a voter is absent", "a survivor is late",
+		"a shorter log loses", "a survivor runs an earlier release", "the late voters meet members that have restarted")
+}
