@@ -58,10 +58,11 @@ func (c *Core) awaitVoterWithState(ch *change) (ready bool, err error) {
 }
 
 // askForState asks the leader for a snapshot to replace a damaged or false one, on every heartbeat until the transfer begins. A
-// transfer from an earlier leader doesn't count, because it may never finish.
+// transfer from an earlier leader doesn't count, because it may never finish. Neither does one from an earlier term of the same
+// leader, which has since forgotten that this member lacks its state; see [Core.awaitVoterWithState].
 func (c *Core) askForState() {
 	switch {
-	case c.installing.From == c.leader || c.leader == "":
+	case (c.installing.From == c.leader && c.offeredIn == c.term()) || c.leader == "":
 	case c.log.LacksState():
 		c.send(c.leader, &message.InstallSnapshotReply{Failed: true, Last: c.log.LastCompacted()})
 	case c.hasFalseStart():

@@ -200,6 +200,7 @@ func (c *Core) onInstallSnapshot(from raft.PeerID, b *message.InstallSnapshot) {
 	if c.log.RemovesGap() || c.log.SplitsGap(m.Last) {
 		return
 	}
+	c.offeredIn = c.term()
 	addr, known := c.Address(from)
 	if !known { // for a new member, only the snapshot has the leader's address
 		p, _ := m.Configuration.Peer(from)
