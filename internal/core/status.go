@@ -63,6 +63,8 @@ type Status struct {
 	Peers []PeerStatus
 	// PendingBytes is the size of the commands that are not yet durable and applied.
 	PendingBytes int64
+	// WaitingBytes is the part of PendingBytes that waits to be accepted. Options.MaxPendingBytes limits it separately.
+	WaitingBytes int64
 	PendingReads int
 	// Changing is the configuration that this leader is changing to, or nil.
 	Changing *raft.Configuration
@@ -178,7 +180,7 @@ func (c *Core) Status() Status {
 		Committed: c.log.Commit(), Applied: c.log.Applied(), Configuration: *c.configuration(),
 		Snapshot: *c.log.Snapshot(), Installing: c.installing.Meta, InstalledBytes: c.installedBytes,
 		LacksState: c.log.LacksState(), ConfigurationLost: !c.log.KnowsConfiguration(),
-		PendingBytes: c.pendingBytes + c.waiting.bytes,
+		PendingBytes: c.pendingBytes + c.waiting.bytes, WaitingBytes: c.waiting.bytes,
 		PendingReads: c.pendingReads(), CachedBytes: c.log.CachedBytes(),
 		Awaited: c.awaitedFounders(), Removed: c.removed(), Blocked: c.blockedBy(),
 		MismatchedPeers: c.mismatchedPeers(), AwaitsAll: c.awaitsAll(), Refusing: c.refusingFounders(),

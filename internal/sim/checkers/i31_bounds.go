@@ -15,9 +15,12 @@ func (h *History) bounds(s *step) {
 	largest := CommandHead + h.valueBytes + 1024
 	h.Check(a.PendingReads <= o.MaxPendingReads, "I31 bounds",
 		"m%d has %d pending reads, the limit is %d", s.m.Index, a.PendingReads, o.MaxPendingReads)
-	h.Check(a.PendingBytes >= 0 && a.PendingBytes <= o.MaxPendingBytes+int64(largest), "I31 bounds",
-		"m%d has %d bytes of pending commands, the limit is %d", s.m.Index, a.PendingBytes,
-		o.MaxPendingBytes)
+	// docs/LIMITS.md gives the accepted commands and the waiting ones a limit each.
+	accepted := a.PendingBytes - a.WaitingBytes
+	h.Check(accepted >= 0 && accepted <= o.MaxPendingBytes+int64(largest), "I31 bounds",
+		"m%d has %d bytes of accepted commands, the limit is %d", s.m.Index, accepted, o.MaxPendingBytes)
+	h.Check(a.WaitingBytes >= 0 && a.WaitingBytes <= o.MaxPendingBytes, "I31 bounds",
+		"m%d has %d bytes of waiting commands, the limit is %d", s.m.Index, a.WaitingBytes, o.MaxPendingBytes)
 	cache := 2*o.CacheBytes + largest
 	h.Check(a.CachedBytes <= cache || a.CachedBytes <= cache+s.m.bytesFrom(a.Durable+1), "I31 bounds",
 		"m%d keeps %d bytes of entries in memory, the limit is %d", s.m.Index, a.CachedBytes, cache)
