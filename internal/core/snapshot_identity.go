@@ -15,14 +15,39 @@ import (
 //
 // Only life IDs that a bootstrap has drawn are compared, because an adopted one may change; see group_identity.go.
 func CheckSnapshotIsOwn(snapshot raft.SnapshotMeta, all []raft.SnapshotMeta, log *logmanager.Stored) error {
-	own, theirs := committedLife(log, all), snapshot.Configuration.Life
-	if own == theirs || own&theirs&raftlog.LifeFounded == 0 {
+	if !livesDiffer(committedLife(log, all), snapshot.Configuration.Life) {
 		return nil
 	}
 	return fmt.Errorf("%w: the snapshot up to %v is from another group of the same name than this member's log. Nothing was "+
 		"changed. Mount this member's own snapshots, or move the other group's away. To give this group another group's "+
 		"data, restore a backup", raft.ErrWrongCluster, snapshot.Last)
 }
+
+// ContradictsLife reports whether a member's snapshots are from another group than its log, given the life ID that the log had
+// at an earlier start or stop. It covers a log that no longer proves its own life ID, which is usual after a compaction. The
+// snapshots are listed newest first.
+//
+// The earlier life ID may be outdated: it was tentative, or an operator has replaced the log and the snapshots together. So
+// the log and the snapshots must also fail to fit each other.
+func ContradictsLife(life uint64, id raft.PeerID, snapshots []raft.SnapshotMeta, log *logmanager.Stored) bool {
+	if len(snapshots) == 0 || !livesDiffer(life, snapshots[0].Configuration.Life) {
+		return false
+	}
+	// A log whose life ID may be tentative still has the configuration from before that ID.
+	for _, e := range log.Configurations {
+		if c, err := raft.DecodeConfiguration(e.Index, e.Data); err != nil || c.Life != life {
+			return false
+		}
+	}
+	if newest := &snapshots[0].Configuration; newest.Incarnation(id) != 0 {
+		return !newest.Counts(id, log.HardState.Incarnation)
+	}
+	// A configuration does not identify the log of a learner, so only the entries can be compared.
+	return !slices.ContainsFunc(snapshots, func(s raft.SnapshotMeta) bool { return containsEntry(log, s.Last) })
+}
+
+// livesDiffer reports whether two life IDs were drawn by different bootstraps.
+func livesDiffer(a, b uint64) bool { return a != b && a&b&raftlog.LifeFounded != 0 }
 
 // committedLife returns the life ID to which a stored log is known to belong, or 0.
 func committedLife(log *logmanager.Stored, snapshots []raft.SnapshotMeta) uint64 {

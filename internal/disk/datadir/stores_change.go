@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/disk/location"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
@@ -149,6 +150,18 @@ func (t *StoreTracker) CheckResumed(store logmanager.Store, last raft.LogID, c *
 		t.Save()
 	}
 	return nil
+}
+
+// CheckSnapshots returns an error if the snapshots are from another group than the log was at the member's last start or stop.
+// It is for a log that has entries from a leader.
+func (t *StoreTracker) CheckSnapshots(snapshots []raft.SnapshotMeta, log *logmanager.Stored) error {
+	describesLog := t.before.Log.is(t.now.Log) && !t.before.IsNew && !t.isOutdated
+	if !describesLog || !core.ContradictsLife(t.before.Reached.Life, t.dir.Member.ID, snapshots, log) {
+		return nil
+	}
+	return fmt.Errorf("%w: the snapshot up to %v is from another group of the same name than this member's log. Nothing was "+
+		"changed. Mount this member's own snapshots, or move the other group's away. To give this group another group's data, "+
+		"restore a backup. If you have replaced the log too, delete %s", raft.ErrWrongCluster, snapshots[0].Last, t.dir.storesPath())
 }
 
 // checkNotSuperseded returns an error if a log that ends at own is older than the recorded log.

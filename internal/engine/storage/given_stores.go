@@ -76,6 +76,9 @@ func (s *Stores) CheckLog(stored *logmanager.Stored) (*datadir.EarlierLog, error
 	if stored.Last.Term == 0 {
 		return t.FindEarlierLog(s.Log), nil
 	}
+	if err := t.CheckSnapshots(s.Snapshots.All(), stored); err != nil {
+		return nil, fmt.Errorf("raft: %w", err)
+	}
 	if err := t.CheckResumed(s.Log, stored.Last, lastConfiguration(stored, s.Snapshots)); err != nil {
 		return nil, fmt.Errorf("raft: %w", err)
 	}

@@ -1,0 +1,87 @@
+package node_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// compactedGroup returns a stopped group whose logs no longer have a configuration.
+func compactedGroup(t *testing.T, p program, commands int) *deployment {
+	d := newDeployment(t)
+	d.startAll(p)
+	for range commands {
+		d.write()
+	}
+	d.snapshotAll()
+	time.Sleep(time.Second)
+	d.stopAll()
+	return d
+}
+
+// exchange swaps a file or folder of n1 between two groups.
+func exchange(t *testing.T, a, b *deployment, name string) {
+	first, second, aside := filepath.Join(a.dir("n1"), name), filepath.Join(b.dir("n1"), name), filepath.Join(a.root, "aside")
+	require.NoError(t, os.Rename(first, aside))
+	require.NoError(t, os.Rename(second, first))
+	require.NoError(t, os.Rename(aside, second))
+}
+
+func TestCompactedLogRefusesTheSnapshotsOfAnotherGroup(t *testing.T) {
+	slow.Test(t)
+	for name, reelects := range map[string]bool{"without a configuration": false, "that ends with a configuration": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) {
+				p := program{log: boltLog} // it compacts single entries
+				own, other := compactedGroup(t, p, 1), compactedGroup(t, p, 10)
+				if reelects {
+					own.startAll(p)
+					require.True(t, own.serves(time.Minute))
+					own.stopAll()
+				}
+
+				exchange(t, own, other, "snapshot")
+				err := own.start("n1", p)
+				require.ErrorIs(t, err, raft.ErrWrongCluster)
+				require.ErrorContains(t, err, "Mount this member's own snapshots")
+
+				exchange(t, own, other, "snapshot")
+				own.startAll(p)
+				own.write()
+			})
+		})
+	}
+}
+
+// The log itself proves its group, so the member needs no record.
+func TestYoungLogRefusesTheSnapshotsOfAnotherGroup(t *testing.T) {
+	slow.Test(t)
+	p := program{log: boltLog}
+	withYoungGroup(t, p, func(t *testing.T, own *deployment) {
+		exchange(t, own, compactedGroup(t, p, 10), "snapshot")
+		own.remove(filepath.Join(own.dir("n1"), "raft-stores"))
+
+		require.ErrorIs(t, own.start("n1", p), raft.ErrWrongCluster)
+	})
+}
+
+func TestLogAndSnapshotsStartBesideTheRecordOfAnotherGroup(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		p := program{log: boltLog}
+		own, other := compactedGroup(t, p, 1), compactedGroup(t, p, 10)
+
+		exchange(t, own, other, "raft-stores")
+
+		own.startAll(p)
+		own.write()
+	})
+}
