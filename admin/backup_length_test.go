@@ -4,10 +4,8 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
-	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"sync"
@@ -17,31 +15,20 @@ import (
 
 	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/test/bubble"
-	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/snapshot"
-	"github.com/jraft-go/jraft/transport"
 )
 
 // withSoleMember runs a test with the admin handler of a group of one. Its snapshot store is the result of wrap.
 func withSoleMember(t *testing.T, wrap func(*snapshot.Files) snapshot.Store, test func(*testing.T, http.Handler)) {
 	bubble.Test(t, func(t *testing.T) {
-		link := transport.NewNetwork(1).Transport("n1:1")
-		defer link.Close()
-		log, err := logmanager.OpenMemory(logmanager.SegmentOptions{Peer: "n1"})
-		require.NoError(t, err)
-		defer log.Close()
-		files, err := snapshot.OpenMemory(snapshot.Options{Group: "a", Peer: "n1"})
-		require.NoError(t, err)
-		defer files.Close()
-		n, err := node.Start(node.Options{ID: "n1", Group: "a", Peers: []raft.Peer{{ID: "n1", Addr: "n1:1"}}, Transport: link,
-			Store: log, Snapshots: wrap(files), StateMachine: newText(), Logger: slog.New(slog.DiscardHandler)})
-		require.NoError(t, err)
-		defer func() { require.NoError(t, n.Stop(context.Background())) }()
-		_, err = n.Apply(t.Context(), bytes.Repeat([]byte("a"), 10_000))
-		require.NoError(t, err)
-		test(t, admin.Handler(n, anybody))
+		g := rafttest.New(t, 1, newText, rafttest.WithOptions(func(o *node.Options) {
+			o.Snapshots = wrap(o.Snapshots.(*snapshot.Files))
+		}))
+		g.Apply(bytes.Repeat([]byte("a"), 10_000))
+		test(t, admin.Handler(g.Node("n1"), anybody))
 	})
 }
 
