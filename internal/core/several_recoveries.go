@@ -26,7 +26,7 @@ type recoveredVoter struct {
 }
 
 // recoveredApart reports whether this member's log ends with a forced recovery, and the peer's latest message names another
-// recovery since the last leader in that log.
+// recovery. The peer's recovery counts only if its term is later than that of every entry that this member got from a leader.
 func (c *Core) recoveredApart(id raft.PeerID) bool {
 	own, s := c.configuration().Recovery, c.peerRevision(id)
 	return !c.log.Founded() && own.Index > c.log.Commit() &&
