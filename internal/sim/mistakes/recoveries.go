@@ -19,6 +19,8 @@ type recoveries struct {
 	// winner is the first leader after the recoveries, or nil. inherited has the commands of its log.
 	winner    *machine
 	inherited []uint64
+	// isMisled is set if a shorter log has won beside a member of an earlier release.
+	isMisled bool
 }
 
 // survivor is a machine that has had a forced recovery of its own.
@@ -35,9 +37,9 @@ type survivor struct {
 // RunRecoveries simulates an operator who recovers each survivor with the same voters, as users of other libraries do. The
 // voters start at any time, and some only after the recovered group has taken writes.
 func RunRecoveries(env Env) map[string]int {
-	w, conf := newGroupOfMany(env)
-	w.awaitWhole(0)
-	w.recoverEach(w.stopInTurn(&conf))
+	env.RememberCommit = env.RememberCommit || env.Seed%2 == 0
+	w, _ := newGroupOfMany(env)
+	w.recoverEach(w.stopInTurn())
 	r := w.recoveries
 	early, late := w.splitVoters()
 	for _, m := range early {
@@ -45,6 +47,11 @@ func RunRecoveries(env Env) map[string]int {
 		if w.draw.Chance(0.5) {
 			w.pass(w.draw.Between(election/10, 40*election))
 		}
+	}
+	w.await(makesProgress, "the recovered group elects a leader", func() bool { return r.winner != nil })
+	if r.isMisled {
+		// A survivor that knows its commit index refuses that leader, so the group may not commit.
+		return w.counts
 	}
 	w.awaitCommitAmong(early)
 	w.pass(election)
@@ -60,8 +67,8 @@ func RunRecoveries(env Env) map[string]int {
 
 // stopInTurn stops all voters while clients write, so that some logs are longer than others. It returns at least two
 // survivors. The other machines are gone.
-func (w *world) stopInTurn(conf *raft.Configuration) []*machine {
-	all := w.shuffled(w.awaitLeader(0).member.Status().Configuration.Voters)
+func (w *world) stopInTurn() []*machine {
+	all := w.shuffled(w.awaitWhole(0).Voters)
 	for _, m := range all {
 		m.stop()
 		if w.draw.Chance(0.7) {
@@ -72,9 +79,6 @@ func (w *world) stopInTurn(conf *raft.Configuration) []*machine {
 	n := w.draw.Number(2, len(all))
 	for _, m := range all[n:] {
 		m.gone = true
-	}
-	if 2*n > len(conf.Voters) {
-		w.count("a majority has survived")
 	}
 	return all[:n]
 }
@@ -109,7 +113,7 @@ func (w *world) recoverEach(survivors []*machine) {
 			w.recoverRunning(m, peersOf(r.voters))
 		}
 	}
-	if w.Excuse(checkers.OlderRecovery, w.draw.Chance(0.15)) {
+	if w.draw.Chance(0.15) {
 		w.count("a survivor runs an earlier release")
 		r.survivors[0].overlooks = true
 	}
@@ -177,7 +181,7 @@ func (w *world) join(m *machine) {
 func (w *world) joinLate(early, late []*machine) {
 	// An earlier release may win however late it starts, so the operator empties such a survivor.
 	for _, m := range late {
-		if s := w.recoveries.survivor(m); s != nil && s.overlooks {
+		if s := w.recoveries.survivor(m); s != nil && w.Excuse(checkers.OlderRecovery, s.overlooks) {
 			m.wipe(true)
 		}
 	}

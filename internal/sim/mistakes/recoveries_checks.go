@@ -2,8 +2,8 @@ package mistakes
 
 import (
 	"slices"
-	"time"
 
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -32,20 +32,20 @@ func (w *world) checkElected(m *machine) {
 	r.winner, r.inherited = m, log
 	own := r.survivor(m)
 	w.check(own != nil, longestWins, "m%d leads, and has no data", m.index)
-	if slices.ContainsFunc(r.survivors, func(s *survivor) bool { return s.overlooks && s.joinedAt != 0 }) {
-		return
-	}
+	isMixed := slices.ContainsFunc(r.survivors, func(s *survivor) bool { return s.overlooks && s.joinedAt != 0 })
 	for _, s := range r.survivors {
-		w.check(!s.runsAt(w.Now()) || !own.last.Less(s.last), longestWins,
-			"m%d leads with a log up to %v, and m%d runs with a log up to %v", m.index, own.last, s.index, s.last)
-		if s.runsAt(w.Now()) && s.last.Less(own.last) {
+		switch {
+		case s.joinedAt == 0:
+		case s.last.Less(own.last):
 			w.count("a shorter log loses")
+		case s.last == own.last:
+		case w.Excuse(checkers.OlderRecovery, isMixed):
+			r.isMisled = true
+		default:
+			w.check(w.Now()-s.joinedAt < noticeTime, longestWins, "m%d leads with a log up to %v, and m%d runs with a log up to %v",
+				m.index, own.last, s.index, s.last)
 		}
 	}
-}
-
-func (s *survivor) runsAt(now time.Duration) bool {
-	return s.joinedAt != 0 && now-s.joinedAt > noticeTime
 }
 
 // precedesRecoveries reports whether a command is from before the recoveries. Survivors may disagree on such commands.
