@@ -29,12 +29,13 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 // missing from this member's log are lost. If the other members can still form a quorum, the group
 // splits in two until they reach this member; then they stop.
 //
-// Call it on one surviving member only: the one with the longest log.
+// Call it on one surviving member only: the one with the longest log. If several survivors are reset or recovered before any
+// of them leads, the rule of [Recover] applies.
 //
 // The argument voters must contain this member, with a priority that lets it lead. The next election waits for all new
-// voters, for up to four election timeouts if one is silent, so name only members that are running and add the others
-// later. If the new voters include a majority of the old voters, a voter with a longer log may be elected instead, which
-// undoes the reset. A witness can be neither this member nor one of the voters.
+// voters. If one is silent, a majority of them is enough after four election timeouts, so name only members that are running
+// and add the others later. If the new voters include a majority of the old voters, a voter with a longer log may be elected
+// instead, which undoes the reset. A witness can be neither this member nor one of the voters.
 // Read https://github.com/jraft-go/jraft/blob/main/docs/RUNBOOK.md first.
 //
 // ResetPeers first waits for two election timeouts, unless [Force] is given. If this member then knows a leader, the
@@ -106,7 +107,10 @@ const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raf
 // Recover only one directory, the one with the longest log, and start the other survivors unchanged. Compare the last
 // entries that "raftctl dir status" shows, first by term and then by index.
 // If you recover only a shorter log, a longer one is overwritten, with its acknowledged commands. Its member then logs a warning.
-// If you recover each survivor with the same voters, as with the peers.json of hashicorp/raft, the longest log of those that run wins.
+//
+// If you recover each survivor with the same voters, as with the peers.json of hashicorp/raft, the longest log of those that run
+// wins. A majority of the voters waits four election timeouts for the others, so start the longest log first. Once the group has
+// committed, a survivor that starts later never wins, even with a longer log. All this needs release 15 on each recovered survivor.
 //
 // Recover works only on the default stores. For a member with Options.Store or Options.Snapshots, use [Node.ResetPeers], or
 // "raftctl dir recover", which also opens a bbolt log. Options.Snapshots is no obstacle while the log begins with entry 1.

@@ -80,7 +80,7 @@ const (
 	// recovery has removed them (invariant I75). Partitioned processes may keep serving a deleted or replaced group.
 	OldMajority
 	// OlderRecovery keeps tests from letting an old release of the library perform a forced recovery, or lead after one
-	// (invariant I75).
+	// (invariant I75). It also lets a shorter log win if one of several recovered survivors runs such a release (invariant I85).
 	OlderRecovery
 	// UnseenReplica lets tests accept that a group is missed when all replicas are moved off a process that has lost
 	// its disk.
