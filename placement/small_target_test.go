@@ -2,7 +2,9 @@ package placement_test
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,25 +18,36 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// withSmallTarget runs a test with the group g0 on a, b and the dead process c. The disk of the empty process d has room for a
-// log, but not for the group's snapshot.
+// loseVoter starts the group g0 on a, b and c, gives it a state of 6 MiB, and kills c.
+func (f *fleet) loseVoter() {
+	f.boot("a", "b", "c")
+	f.found(1, "a", "b", "c")
+	for range 24 {
+		command := strings.Repeat("x", 256<<10)
+		require.NoError(f.t, f.Apply("g0", command))
+		f.written["g0"] = append(f.written["g0"], command)
+	}
+	f.Kill("c")
+	settle()
+	settle()
+}
+
+// bootSmall starts an empty process whose disk has room for a log, but not for the snapshot of g0.
+func (f *fleet) bootSmall(id raft.PeerID) *vfs.Mem {
+	disk := vfs.NewMem(rand.New(rand.NewPCG(1, 0)))
+	disk.SetCapacity(8 << 20)
+	f.t.Cleanup(vfs.Mount(f.Dir(id), disk))
+	f.boot(id)
+	settle()
+	disk.SetSpace(3 << 20)
+	return disk
+}
+
+// withSmallTarget runs a test with the group g0 on a, b and the dead process c. The empty process d has a small disk.
 func withSmallTarget(t *testing.T, test func(*testing.T, *fleet, *vfs.Mem)) {
 	withEmptyFleet(t, func(t *testing.T, f *fleet) {
-		disk := vfs.NewMem(rand.New(rand.NewPCG(1, 0)))
-		disk.SetCapacity(8 << 20)
-		t.Cleanup(vfs.Mount(f.Dir("d"), disk))
-		f.boot("a", "b", "c", "d")
-		f.found(1, "a", "b", "c")
-		for range 24 {
-			command := strings.Repeat("x", 256<<10)
-			require.NoError(t, f.Apply("g0", command))
-			f.written["g0"] = append(f.written["g0"], command)
-		}
-		f.Kill("c")
-		settle()
-		settle()
-		disk.SetSpace(3 << 20)
-		test(t, f, disk)
+		f.loseVoter()
+		test(t, f, f.bootSmall("d"))
 	})
 }
 
@@ -53,24 +66,58 @@ func TestMovePassesOverATargetOnWhichTheSnapshotDoesNotFit(t *testing.T) {
 
 func TestMoveWaitsUntilTheDiskOfItsOnlyTargetIsEnlarged(t *testing.T) {
 	slow.Test(t)
-	for name, others := range map[string][]raft.PeerID{"there is no other process": nil, "the other process refuses": {"e"}} {
-		t.Run(name, func(t *testing.T) {
-			withSmallTarget(t, func(t *testing.T, f *fleet, disk *vfs.Mem) {
-				f.boot(others...)
-				f.refuseOn(others...)
-				var phase atomic.Value
+	withSmallTarget(t, func(t *testing.T, f *fleet, disk *vfs.Mem) {
+		var phase atomic.Value
+		ended := make(chan error, 1)
+		plan := f.must(f.Drain(t.Context(), "c"))
+		go func() { ended <- f.Run(t.Context(), plan, func(p placement.Progress) { phase.Store(p.Phase) }) }()
+
+		time.Sleep(100 * time.Second)
+		require.Empty(t, ended)
+		require.Contains(t, phase.Load(), "d can't catch up")
+		require.Contains(t, phase.Load(), raft.ErrDiskFull.Error())
+
+		disk.SetSpace(64 << 20)
+		require.NoError(t, <-ended)
+		require.Equal(t, "abd", f.holders("g0"))
+	})
+}
+
+// Each of three empty processes is healthy, too small, or refuses replicas. The drain of a dead process must end on a healthy one
+// if there is any. Otherwise it must wait for a small one, and end once the disks are enlarged.
+func TestDrainWithTargetsUnderFaults(t *testing.T) {
+	slow.Test(t)
+	for seed := range uint64(5) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			withEmptyFleet(t, func(t *testing.T, f *fleet) {
+				f.loseVoter()
+				r := rand.New(rand.NewPCG(seed, 1))
+				disks := []*vfs.Mem{f.bootSmall("d")}
+				var healthy, refusing []raft.PeerID
+				for _, id := range []raft.PeerID{"e", "f"} {
+					switch r.IntN(3) {
+					case 0:
+						disks = append(disks, f.bootSmall(id))
+					case 1:
+						healthy = append(healthy, id)
+					default:
+						refusing = append(refusing, id)
+					}
+				}
+				f.boot(slices.Concat(healthy, refusing)...)
+				f.refuseOn(refusing...)
+				t.Logf("healthy: %v, refusing: %v; replay: go test ./placement -run '%s$'", healthy, refusing, t.Name())
+
 				ended := make(chan error, 1)
 				plan := f.must(f.Drain(t.Context(), "c"))
-				go func() { ended <- f.Run(t.Context(), plan, func(p placement.Progress) { phase.Store(p.Phase) }) }()
-
+				go func() { ended <- f.Run(t.Context(), plan, nil) }()
 				time.Sleep(100 * time.Second)
-				require.Empty(t, ended)
-				require.Contains(t, phase.Load(), "d can't catch up")
-				require.Contains(t, phase.Load(), raft.ErrDiskFull.Error())
-
-				disk.SetSpace(64 << 20)
+				require.Equal(t, len(healthy) > 0, len(ended) > 0, "whether the drain has ended")
+				for _, disk := range disks {
+					disk.SetSpace(64 << 20)
+				}
 				require.NoError(t, <-ended)
-				require.Equal(t, "abd", f.holders("g0"))
+				require.Len(t, f.holders("g0"), 3)
 			})
 		})
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-var roomMutants = slices.Concat(plannedRoomMutants, ledgerMutants)
+var roomMutants = slices.Concat(plannedRoomMutants, ledgerMutants, lastingFaultMutants, targetMutants)
 
 // plannedRoomMutants are defects of the planner. The seeds of TestRoomUnderFaults must find them.
 var plannedRoomMutants = []mutant{
@@ -33,7 +33,31 @@ var ledgerMutants = []mutant{
 		{"return r.until <= now", "return false"}}},
 }
 
+// lastingFaultMutants are defects of a cluster's repair. The seeds of TestRepairUnderLastingFaults must find them.
+var lastingFaultMutants = []mutant{
+	{"a repair tries only the first member that should leave", "internal/operate/balance/repair.go", [][2]string{
+		{"if len(leavers) == 1 || p.canReplace(", "if true || p.canReplace("}}},
+	{"the drain of a silent process is overlooked", "internal/operate/balance/full_disks.go", [][2]string{
+		{"!drained || m.Incoming()", "!drained || p.Cluster[m.ID] == nil || m.Incoming()"}}},
+	{"a dead voter holds up the drain of a full one", "internal/operate/balance/full_disks.go", [][2]string{
+		{"(m.ID != leaving && !g.Down(leaving))", "m.ID != leaving"}}},
+	{"a repair moves a group off full disks unasked", "internal/operate/balance/full_disks.go", [][2]string{
+		{"!drained || m.Incoming()", "(!drained && !g.Down(leaving)) || m.Incoming()"}}},
+	{"a repair returns to the target that it has given up", "internal/operate/balance/replicas.go", [][2]string{
+		{"return to != p.givenUp[g.ID]", "return true"}}},
+}
+
+// targetMutants are defects of a move. The seeds of TestDrainWithTargetsUnderFaults must find them.
+var targetMutants = []mutant{
+	{"a retry counts as progress", "placement/steps.go", [][2]string{
+		{"j.leavesRetry = j.hasSubstitute(g)", "j.leavesRetry = false"}}},
+	{"a move gives up its only target", "placement/targets.go", [][2]string{
+		{"if j.leavesRetry {", "if false {"}}},
+}
+
 func failRoom(t *testing.T, list []mutant) {
+	failSeeded(t, list, lastingFaultMutants, "../operate/balance", "TestRepairUnderLastingFaults")
+	failSeeded(t, list, targetMutants, "../../placement", "TestDrainWithTargetsUnderFaults")
 	failSeeded(t, list, plannedRoomMutants, "../operate/balance", "TestRoomUnderFaults")
 	failSeeded(t, list, ledgerMutants, "../operate/room", "TestLedgerUnderFaults")
 }
