@@ -149,7 +149,9 @@ func (j *job) prepare(ctx context.Context, g *balance.Group, from, to raft.PeerI
 		return false, temporary{fmt.Errorf("another move, to %s, is unfinished", other)}
 	}
 	joined, err := j.start(ctx, g, to)
-	if joined && j.repair != nil {
+	// An operator's move off a process that still runs waits until its target is level, because the operator may then switch that
+	// process off.
+	if joined && (j.repair != nil || (from != "" && g.Down(from))) {
 		err = g.CheckRepairTarget(from, to)
 	} else if joined {
 		err = g.CheckTarget(to)
