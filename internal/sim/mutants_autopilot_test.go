@@ -44,6 +44,16 @@ var autopilotScripted = []mutant{
 		{"m.SilentFor >= p.DeadAfter", "m.SilentFor > 0"}}},
 	{"a voter that is gone keeps its vote", "internal/operate/policy/plan.go", [][2]string{
 		{"pl.replace, pl.replaceUnfit,", "pl.replace,"}}},
+	{"a saturated group keeps its dead voter", "internal/operate/policy/plan.go", [][2]string{
+		{"pl.swap, pl.replaceUnderLoad,", "pl.swap,"}}},
+	{"a learner that hangs gets the vote of a dead voter", "internal/operate/policy/watch.go", [][2]string{
+		{" && isOnlyBehind(v, p.ID))", ")"}}},
+	{"a learner that is behind counts as stable", "internal/operate/policy/plan.go", [][2]string{
+		{"m.HealthyFor > 0 && m.HealthyFor >= p.StableAfter", "m.FollowingFor >= p.StableAfter"}}},
+	{"a machine with a full disk forgets a dead member", "internal/operate/discovery/removal.go", [][2]string{
+		{"slices.Concat(a.departures, told.Dead)", "slices.Concat(a.record.Dead, told.Dead)"}}},
+	{"a leader with a full disk tells nobody of a dead member", "internal/operate/discovery/agent.go", [][2]string{
+		{"c.Dead = a.departures", ""}}},
 	{"the autopilot ignores zones", "internal/operate/policy/plan.go", [][2]string{
 		{"other.Zone == m.Zone", "true"}}},
 	{"the autopilot gives a full voter's vote to a witness",

@@ -58,6 +58,15 @@ func TestScenarioUnattendedWitness(t *testing.T) {
 	}
 }
 
+func TestScenarioVoterDiesWhileAFaultLasts(t *testing.T) {
+	slow.Test(t)
+	seen := runFleets(t, 8, mistakes.RunBurdened)
+	if *unattendedFlag == 0 {
+		require.Positive(t, seen["promotes a learner that is behind"])
+		require.Positive(t, seen["a voter dies while disks are full"])
+	}
+}
+
 func TestScenarioVotersMove(t *testing.T) { runFleets(t, 4, mistakes.RunScattered) }
 
 // TestLongUnattended sees that every fault occurs, and the autopilot takes every kind of step.

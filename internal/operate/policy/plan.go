@@ -42,6 +42,8 @@ type Member struct {
 	Ineligible bool          // the member must not be promoted
 	Leaving    bool          // the member has asked to be removed
 	HealthyFor time.Duration // 0 while the member is unhealthy
+	// FollowingFor is how long the member has received entries, and has had no problem other than being behind.
+	FollowingFor time.Duration
 	// AilingFor is how long the member has been unhealthy, or 0.
 	AilingFor time.Duration
 	// SilentFor is how long the member has been unresponsive, or 0.
@@ -97,7 +99,7 @@ func (p Policy) Plan(g *Group) Step {
 	})
 	for _, rule := range []func() []Step{
 		pl.replace, pl.replaceUnfit, pl.grow, pl.prune, pl.updateAddresses, pl.admit, pl.demoteUnfit, pl.shrink,
-		pl.swap,
+		pl.swap, pl.replaceUnderLoad,
 	} {
 		safe := filter(rule(), func(s Step) bool {
 			return spare(pl.after(s)) >= spare(pl.voters) && pl.possible(s)
@@ -127,6 +129,21 @@ func (p *planner) allVotersStable() bool { return len(filter(p.voters, p.stable)
 func (p *planner) replace() (steps []Step) {
 	for _, out := range filter(p.voters, p.gone) {
 		for _, in := range p.replacementsFor(out) {
+			steps = append(steps, Step{Promote: peers(in), Remove: peers(out), Why: describeGone(out)})
+		}
+	}
+	return steps
+}
+
+// replaceUnderLoad is like replace, but gives the vote of a dead voter to a learner that is only behind. While commands take all
+// of a group's time, a new learner never becomes stable. A vote needs only the log, and the change itself waits for that.
+func (p *planner) replaceUnderLoad() (steps []Step) {
+	relaxed := *p
+	relaxed.candidates = filter(p.Members, func(m Member) bool {
+		return !m.Voter && !m.Ineligible && !m.Leaving && m.FollowingFor > 0 && m.FollowingFor >= p.StableAfter
+	})
+	for _, out := range filter(p.voters, p.dead) {
+		for _, in := range relaxed.replacementsFor(out) {
 			steps = append(steps, Step{Promote: peers(in), Remove: peers(out), Why: describeGone(out)})
 		}
 	}
@@ -300,8 +317,7 @@ func (p *planner) waiting() string {
 			return fmt.Sprintf("voter %s needs a full member to replace it, not a witness: start one, or "+
 				"accept one fewer copy of the state, and remove %s yourself", m.ID, m.ID)
 		case p.dead(m) && len(unstable) > 0:
-			return fmt.Sprintf("voter %s is dead, and the learner %s is not stable yet: see the health report; "+
-				"if %[2]s stays behind, lower the load, or promote it yourself", m.ID, unstable[0].ID)
+			return fmt.Sprintf("voter %s is dead, and the learner %s is not stable yet: see the health report", m.ID, unstable[0].ID)
 		case p.dead(m):
 			return fmt.Sprintf("voter %s is dead, and no learner can replace it: start a member", m.ID)
 		case m.Leaving:
@@ -385,7 +401,7 @@ func (p *planner) after(s Step) []Member {
 		next = append(next, Member{Peer: a, HealthyFor: p.StableAfter + 1})
 	}
 	promoted := func(m Member) bool { return slices.Contains(s.Promote, m.Peer) }
-	return append(next, filter(p.candidates, promoted)...)
+	return append(next, filter(p.Members, promoted)...)
 }
 
 // compare orders two membership changes, best first, by the [cost] of the resulting voters. On a tie, it avoids

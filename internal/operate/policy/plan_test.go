@@ -37,6 +37,10 @@ func group(text string) *Group {
 				m.HealthyFor, m.AilingFor, m.SilentFor = 0, 20*time.Second, 20*time.Second
 			case "stalled":
 				m.HealthyFor, m.AilingFor = 0, time.Hour
+			case "behind":
+				m.HealthyFor, m.AilingFor, m.FollowingFor = 0, time.Hour, time.Hour
+			case "starting":
+				m.HealthyFor, m.AilingFor, m.FollowingFor = 0, time.Second, time.Second
 			case "silent":
 				m.HealthyFor, m.AilingFor, m.SilentFor = 0, time.Second, time.Second
 			case "new":
@@ -94,6 +98,17 @@ func TestPlan(t *testing.T) {
 		{3, "A b,east c,east d,west", "^promote b, promote d:"},
 		{3, "A B C,silent d", "^voter C is silent"},
 		{3, "A B C,dead d,new", "^voter C is dead"},
+		{3, "A B C,dead d,behind", "^promote d, remove C:"},
+		{3, "A B,behind C,dead d,behind", "^promote d, remove C:"},
+		{3, "A B,dead W c,behind", "^promote c, remove B:"},
+		{3, "A B C,dead d,behind e", "^promote e, remove C:"},
+		{3, "A B C,dead d,behind +e@e", "^add learner e:"},
+		{3, "A B C,dead d,starting", "^voter C is dead, and the learner d is not stable yet"},
+		{3, "A B C,dead d,behind,reader", "^voter C is dead"},
+		{3, "A B C,dead w,behind", "^voter C is dead"},
+		{3, "A B C,gone d,behind", "^voter C is silent"},
+		{3, "A B C,leaving d,behind", "^voter C is leaving"},
+		{3, "A b,behind c,behind", "^the group has 1 voters"},
 		{3, "A B C,dead d,stalled", "^voter C is dead, and the learner d is not stable yet"},
 		{3, "A B C,dead d,silent e,reader w,new", "^voter C is dead, and no learner can replace it"},
 		{3, "A B C,dead d e,west", "^promote e, remove C: C has been silent for 1h"},
@@ -162,6 +177,8 @@ func TestPlan(t *testing.T) {
 func TestNobodyIsDeadByDefault(t *testing.T) {
 	require.Zero(t, Policy{Voters: 3}.Plan(group("A B C d,dead")))
 	require.Empty(t, Policy{Voters: 3}.Plan(group("A B C,dead d")).Remove)
+	step := Policy{Voters: 3}.Plan(group("A B C,dead d,behind"))
+	require.Empty(t, step.Peers())
 }
 
 func TestWatchStartsOver(t *testing.T) {
@@ -196,4 +213,23 @@ func TestTimeAsALearnerMakesNoVoterUnfit(t *testing.T) {
 	look.Configuration = raft.Configuration{Voters: []raft.Peer{{ID: "b"}}}
 	g, _ := w.See(&look)
 	require.Equal(t, time.Second, g.Members[0].AilingFor)
+}
+
+func TestLearnerFollowsWhileItGetsEntriesAndIsOnlyBehind(t *testing.T) {
+	w, look := Watch{Interval: time.Second}, Look{Term: 1}
+	look.Verdict.CanCommit, look.Configuration.Learners = true, []raft.Peer{{ID: "b"}}
+	see := func(replicating []raft.PeerID, kinds ...string) time.Duration {
+		look.Replicating, look.Verdict.Problems = replicating, nil
+		for _, kind := range kinds {
+			look.Verdict.Problems = append(look.Verdict.Problems, health.Finding{Member: "b", Kind: kind})
+		}
+		g, _ := w.See(&look)
+		return g.Members[0].FollowingFor
+	}
+	b := []raft.PeerID{"b"}
+	require.Equal(t, 1*time.Second, see(b, health.Behind))
+	require.Equal(t, 2*time.Second, see(b))
+	require.Equal(t, 3*time.Second, see(b, health.Behind))
+	require.Zero(t, see(b, health.Behind, health.Unreachable))
+	require.Zero(t, see(nil, health.Behind), "it copies a snapshot")
 }

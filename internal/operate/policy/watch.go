@@ -23,6 +23,8 @@ type Look struct {
 	Configuration raft.Configuration
 	Verdict       health.Verdict
 	Moved         []raft.Peer // the members that answer at new addresses, with those addresses
+	// Replicating lists the members to which the leader streams entries. They need no snapshot.
+	Replicating []raft.PeerID
 }
 
 // commitsChanges reports whether the member is a leader that can commit a membership change. A witness whose log is
@@ -88,6 +90,9 @@ func (w *Watch) See(l *Look) (g Group, ok bool) {
 		} else {
 			m.AilingFor = before[p.ID].AilingFor + w.Interval
 		}
+		if v.Healthy(p.ID) || (slices.Contains(l.Replicating, p.ID) && isOnlyBehind(v, p.ID)) {
+			m.FollowingFor = before[p.ID].FollowingFor + w.Interval
+		}
 		if has(v, p.ID, health.Silent) {
 			m.SilentFor = before[p.ID].SilentFor + w.Interval
 		}
@@ -102,6 +107,13 @@ func (w *Watch) Tried(s Step) {
 	for _, p := range s.Promote {
 		delete(w.members, p.ID)
 	}
+}
+
+// isOnlyBehind reports whether the member is behind, and would otherwise be healthy.
+func isOnlyBehind(v *health.Verdict, id raft.PeerID) bool {
+	excused := *v
+	excused.Problems = filter(v.Problems, func(f health.Finding) bool { return f.Kind != health.Behind })
+	return has(v, id, health.Behind) && excused.Healthy(id)
 }
 
 func has(v *health.Verdict, id raft.PeerID, kind string) bool {

@@ -30,7 +30,10 @@ func (p *planner) possible(s Step) bool {
 	if same || !slices.ContainsFunc(next, isWitness) {
 		return true
 	}
-	current := filter(next, func(m Member) bool { return !isWitness(m) && m.HealthyFor > 0 })
+	// The change waits until a promoted learner has the log, even if that learner is behind in applying it.
+	current := filter(next, func(m Member) bool {
+		return !isWitness(m) && (m.HealthyFor > 0 || slices.Contains(s.Promote, m.Peer))
+	})
 	return len(current) >= 2 && len(next)-len(current) <= len(next)/2
 }
 

@@ -49,6 +49,7 @@ func (f *fleet) checkStep(l *machine, conf *raft.Configuration, s policy.Step, e
 	next, err := message.ApplyEdits(conf, e)
 	f.check(err == nil, doesNoHarm, "%v: %v", s, err)
 	f.checkKinds(conf, &next, s)
+	f.checkPromoted(s)
 	f.counts["adds"] += len(s.Add)
 	f.counts["moves"] += len(s.Move)
 	f.counts["promotes"] += len(s.Promote)

@@ -21,6 +21,7 @@ type machine struct {
 	index int
 	disk  disk
 	program
+	burden
 	// commitHint is not part of disk, so that it outlives the log and the group for which it was stored.
 	commitHint core.CommitHint
 
@@ -199,7 +200,7 @@ func (m *machine) carryOut(now time.Duration, o *core.Output) {
 		m.digest()
 	}
 	if len(o.Apply) > 0 || o.Restore != nil {
-		m.member.AppliedUpTo(m.state.Last.Index)
+		m.reportApplied()
 	}
 	due := m.w.snapshots && m.state.Last.Index > m.disk.snapshot.Last.Index+30
 	if due || o.Save {

@@ -10,6 +10,7 @@ import (
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/operate/policy"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/replicator"
 )
 
 const pause = election / discovery.RoundsPerTimeout
@@ -32,13 +33,16 @@ func (f *fleet) boot(m *machine) {
 		Self: m.Peer, Expect: f.expect, Unanimous: f.seeds == nil, Manual: f.manual,
 		Random: f.draw.Pcg.Uint64(),
 		Save: func(r discovery.Record) error {
+			if m.savesNoRecord {
+				return errDiskFull
+			}
 			m.disk.record = r
 			f.checkChosen(m, r.Chosen)
 			f.checkOrigin(m, r.Origin)
 			return nil
 		},
 	}
-	// Errors from the agent are ignored in this file, because its simulated storage never fails.
+	// Errors from the agent are ignored in this file, because they only say that the disk is full, and the agent retries.
 	p.agent, _ = discovery.New(o, m.disk.record)
 	m.pilot = p
 	p.round()
@@ -56,9 +60,15 @@ func (p *pilot) after(d time.Duration, f func()) {
 func (m *machine) look() policy.Look {
 	facts := m.member.Facts()
 	s, v := facts.Status, health.Judge(&facts)
-	return policy.Look{
+	look := policy.Look{
 		ID: m.ID, Term: s.Term, Configuration: s.Configuration, Verdict: v, Moved: s.Relocated,
 	}
+	for _, p := range s.Peers {
+		if p.State == replicator.Replicate.String() {
+			look.Replicating = append(look.Replicating, p.ID)
+		}
+	}
+	return look
 }
 
 func (p *pilot) observe() {
