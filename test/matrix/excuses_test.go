@@ -1,0 +1,95 @@
+package matrix
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// excuse allows an alarm, because the manual tells users of the case. Keep it narrow: a broad excuse hides the next fault.
+type excuse struct {
+	// cells is a regular expression for whole names of cells.
+	cells  string
+	alarms []alarm
+	// text is a regular expression that the alarm's text must contain.
+	text string
+	passage
+}
+
+// passage is a quote from a page, whose path is relative to docs.
+type passage struct{ page, quote string }
+
+var (
+	skipsUnhealthyGroup = passage{"internals/HOSTS.md",
+		"a group has no leader, or a voter other than the source has a [problem](../HEALTH.md) | the group is skipped with the reason"}
+	// fullVoterLacksCommand is the one limit that the oracle knows, because no text of an alarm tells it from a fault.
+	fullVoterLacksCommand = passage{"ASSUMPTIONS.md", "If it lacks one, a change that needs this member waits until there is room."}
+)
+
+var excuses = []excuse{
+	{`hosts(-begins)?/(drain|move)/((dead|deaf|mute|hung)@(leader|bystander)|(deaf|mute)@subject)`, []alarm{stuck},
+		`the group is unhealthy: n[13]: (not heard by the leader|has applied nothing)`, skipsUnhealthyGroup},
+	{`hosts/(rebalance|drain-leaders)/(dead|deaf|mute|hung|full)@.*`, []alarm{stuck},
+		`the group is unhealthy: n[13]: (not heard by the leader|has applied nothing|the disk is full)`, skipsUnhealthyGroup},
+	{`hosts(-begins)?/(drain|move|rebalance)/(hung@subject|hung-saver@.*)`, []alarm{stuck},
+		`delete the leftover replica on n\d: no progress for 30s: n\d: an earlier start or deletion of the replica still waits`,
+		passage{"internals/HOSTS.md", "the replica leaves its group, but its deletion fails until the process restarts"}},
+	{`hosts/drain/(full|no-space)@(subject|voters)`, []alarm{repeated}, `store the records`,
+		passage{"library/HOSTS.md", "A process that is too full to store its drain makes that command fail after the moves, so repeat it."}},
+	{`hosts/restore/(full|no-space)@.*`, []alarm{unclean}, `stage entry \d+ of a backup: .*disk full`,
+		passage{"library/HOSTS.md", "Unlike a single member, the replica has failed instead of waiting"}},
+	{`hosts(-begins)?/(drain|move|rebalance)/saturated`, []alarm{stuck}, `n[45]: has applied \d+ of \d+ entries`,
+		passage{"library/HOSTS.md", "A new replica must apply commands faster than its group does, or it never catches up."}},
+
+	{`pilot[^/]*/(add|leave.*|replace-dead.*)/full@(leader|bystander|voters)`, []alarm{stuck}, `no change is made until the group can commit`,
+		passage{"AUTOPILOT.md", "It also waits while the group can't commit"}},
+	{`pilot[^/]*/leave.*/saturated`, []alarm{stuck}, `is leaving, and waits for a stable learner to replace it`,
+		passage{"AUTOPILOT.md", "a new learner can't catch up"}},
+
+	{`cluster[^/]*/(add|replace-dead.*)/full@(leader|bystander|voters)`, []alarm{stuck},
+		`Obstacle:g\d: the group is unhealthy: (the group can't commit commands|n\d: the disk is full)`,
+		passage{"internals/HOSTS.md", "A rebalance and an automatic repair skip the group"}},
+	{`cluster[^/]*/drain/saturated`, []alarm{stuck}, `n[45]: behind: has applied \d+ of \d+ entries`,
+		passage{"CLUSTER_REFERENCE.md", "Other moves, as for a drain, wait until the load drops."}},
+	{`cluster/create/full@voters`, []alarm{lied}, `disk full; not appended`,
+		passage{"DISK.md", "The disk of a process with its states in memory is not checked in advance."}},
+	{`cluster/add/older@newcomer`, []alarm{mute}, `n4 serves no group.*health: $`,
+		passage{"CLUSTER_REFERENCE.md", "Balancing moves no replica to a process whose program is older than the group's version"}},
+
+	{`(node|cluster)-disk/(replace|replace-dead|rebuild|drain|drain-dead)/full@voters`, []alarm{stuck}, `copies a snapshot: 0 of 0 bytes`,
+		passage{"RUNBOOK.md", "A leader whose state is in a database needs room for one snapshot to fill the new members."}},
+	{`node/remove/witness`, []alarm{stuck, stays}, `the witness n3 needs two full voters`,
+		passage{"WITNESSES.md", "One voter may be a witness, beside two full voters or more."}},
+}
+
+func excuseFor(c cell, kind alarm, text string) *excuse {
+	for i, e := range excuses {
+		if slices.Contains(e.alarms, kind) && chooser(e.cells)(c.name()) && regexp.MustCompile(e.text).MatchString(text) {
+			return &excuses[i]
+		}
+	}
+	return nil
+}
+
+func (p passage) check(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", p.page))
+	require.NoError(t, err)
+	isQuoted := p.quote != "" && strings.Contains(strings.Join(strings.Fields(string(page)), " "), p.quote)
+	assert.True(t, isQuoted, "docs/%s does not say %q: drop the excuse if the limit is gone, or quote the new sentence", p.page, p.quote)
+}
+
+func TestExcusesQuoteTheManual(t *testing.T) {
+	fullVoterLacksCommand.check(t)
+	for _, e := range excuses {
+		e.check(t)
+		assert.NotEmpty(t, e.text, "the excuse for %s must say which text it expects", e.cells)
+		assert.NotEmpty(t, cellsMatching("^("+e.cells+")$"), "no cell matches %s", e.cells)
+		assert.NotContains(t, e.alarms, lost, "nothing excuses a wrong state")
+	}
+}
