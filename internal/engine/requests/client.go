@@ -1,11 +1,12 @@
 // Package requests carries out the requests of operators: membership changes, leadership transfers, and the forced recovery from
-// a lost quorum. A [Client] owns no state between two requests. Its methods run in the goroutines of their callers, and reach the
+// a lost quorum. The methods of a [Client] run in the goroutines of their callers, and reach the
 // event loop only through a [Replica]. Each request to another member has a goroutine of its own, which ends with that request.
 package requests
 
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/datadir"
@@ -43,6 +44,9 @@ type Client struct {
 	latest  *view.Latest
 	replica Replica
 	opts    Options
+	// changed is the index of the configuration that the last successful change has returned. The reply may arrive before
+	// this member has that configuration.
+	changed atomic.Uint64
 }
 
 // Init must be called before any other method.
@@ -57,6 +61,9 @@ func (c *Client) Ask(
 ) (member.AdminReply, error) {
 	reply := c.runClient(ctx, req)
 	if reply.Err == nil {
+		if req.Op == member.OpChangePeers {
+			c.changed.Store(uint64(reply.Configuration.Index))
+		}
 		return reply, nil
 	}
 	outcome := raft.NotAppended
@@ -92,33 +99,38 @@ func (c *Client) runClient(ctx context.Context, req member.AdminRequest) member.
 		answers         chan adminAnswer
 		cancel          = func() {}
 		timer           = time.NewTimer(0)
+		pending         pendingAttempt
 	)
 	defer timer.Stop()
 	defer func() { cancel() }()
 	for {
 		leader, changed := c.env.Leader.Watch()
 		s := c.latest.Load()
-		step, a := client.Next(c.env.Now(), leader, s.Configuration.Index, s.Removed)
+		leader = pending.leader(c.env.Now(), leader, c.env.ElectionTimeout())
+		known := max(s.Configuration.Index, raft.Index(c.changed.Load()))
+		step, a := client.Next(c.env.Now(), leader, known, s.Removed)
 		switch step {
 		case member.AdminDone:
 			return client.Reply()
 		case member.AdminServe:
-			local, attempt = c.serveLocal(a.Request), a.Number
+			local, attempt, pending = c.serveLocal(a.Request), a.Number, pendingAttempt{}
 		case member.AdminWithdraw:
 			c.withdraw(local, cmp.Or(ctx.Err(), c.env.Ended()))
 		case member.AdminSend:
 			cancel()
-			answers = make(chan adminAnswer, 1)
+			answers, pending = make(chan adminAnswer, 1), pendingAttempt{to: a.To}
 			cancel = c.sendAdmin(a, answers)
 		}
 		timer.Stop()
 		if at, ok := client.Deadline(); ok {
+			at = min(at, cmp.Or(pending.until, at))
 			timer.Reset(max(at-c.env.Now(), 0))
 		}
 		select {
 		case reply := <-local.reply:
 			client.Decided(c.env.Now(), attempt, reply)
 		case answer := <-answers:
+			pending = pendingAttempt{}
 			client.Replied(c.env.Now(), answer.attempt, answer.reply, answer.err)
 		case <-changed:
 		case <-timer.C:
@@ -130,6 +142,31 @@ func (c *Client) runClient(ctx context.Context, req member.AdminRequest) member.
 			ending = nil
 		}
 	}
+}
+
+// pendingAttempt is an attempt that another member has not answered yet. It is zero if there is none.
+type pendingAttempt struct {
+	to raft.Peer
+	// until is when the wait for the answer ends. It is 0 until another member is known to lead.
+	until time.Duration
+}
+
+// leader returns the leader to pass to [member.AdminClient.Next]. It holds back the news of another leader until the former
+// one has answered, but for no longer than a tenth of an election timeout.
+//
+// A former leader usually runs, and answers that it has done nothing. Without that answer the client must assume that the
+// attempt may have taken effect. It could then neither correct an outdated index, nor tell an earlier transfer from its own.
+func (p *pendingAttempt) leader(now time.Duration, current raft.Peer, electionTimeout time.Duration) raft.Peer {
+	if p.to.ID == "" || current.ID == "" || current.ID == p.to.ID {
+		p.until = 0
+		return current
+	}
+	p.until = cmp.Or(p.until, now+electionTimeout/10)
+	if now < p.until {
+		return p.to
+	}
+	*p = pendingAttempt{}
+	return current
 }
 
 // sendAdmin sends a request to another member. The returned function cancels it.

@@ -12,6 +12,7 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/env"
 	"github.com/jraft-go/jraft/internal/engine/view"
 	"github.com/jraft-go/jraft/internal/member"
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -79,6 +80,91 @@ func TestRequestFollowsTheLeader(t *testing.T) {
 
 		require.NoError(t, err)
 		require.Equal(t, n3.ID, reply.To)
+	})
+}
+
+// leaders answers requests in place of the other members.
+type leaders struct {
+	transport.Transport
+	answer func(ctx context.Context, to raft.PeerID, r member.AdminRequest) member.AdminReply
+}
+
+func (l leaders) Call(ctx context.Context, _ string, r *transport.Request) ([]byte, error) {
+	request, err := member.DecodeAdminRequest(r.Body)
+	if err != nil {
+		return nil, err
+	}
+	reply := l.answer(ctx, r.To, request)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	return member.EncodeAdminReply(&reply)
+}
+
+var removal = member.AdminRequest{Op: member.OpChangePeers, Edits: []message.Edit{{Kind: message.EditRemove, Peers: []raft.Peer{{ID: "n4"}}}}}
+
+func configurationAt(i raft.Index) raft.Configuration {
+	return raft.Configuration{Index: i, Voters: []raft.Peer{n3}}
+}
+
+// decide answers as the leader n3, whose configuration has the index 9.
+func decide(r member.AdminRequest) member.AdminReply {
+	switch {
+	case r.Op == member.OpTransfer:
+		return member.AdminReply{To: "n4"}
+	case r.IfIndex != 9:
+		return member.AdminReply{Err: raft.ErrConfigurationStale, Configuration: configurationAt(9)}
+	}
+	return member.AdminReply{Configuration: configurationAt(11)}
+}
+
+// The member knows neither the last change nor the new leader yet. It learns of that leader before the former one answers.
+func TestRequestWaitsForTheAnswerOfAFormerLeader(t *testing.T) {
+	for _, request := range []member.AdminRequest{removal, {Op: member.OpTransfer}} {
+		bubble.Test(t, func(t *testing.T) {
+			c := newClient(core.Status{Configuration: configurationAt(7)})
+			c.env.Leader.Set(n2)
+			c.opts.Transport = leaders{answer: func(_ context.Context, to raft.PeerID, r member.AdminRequest) member.AdminReply {
+				if to == n3.ID {
+					return decide(r)
+				}
+				c.env.Leader.Set(n3)
+				time.Sleep(20 * time.Millisecond)
+				return member.AdminReply{Err: raft.ErrNotLeader}
+			}}
+			defer time.Sleep(time.Second)
+
+			reply, err := c.Ask(within(t, time.Minute), "request", request)
+
+			require.NoError(t, err)
+			require.True(t, reply.To == "n4" || reply.Configuration.Index == 11, "n3 has carried the request out: %+v", reply)
+		})
+	}
+}
+
+// The leader removes itself, and is stopped at once.
+func TestChangeBeginsFromTheResultOfTheLastOne(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newClient(core.Status{Configuration: configurationAt(7)})
+		c.env.Leader.Set(n2)
+		c.opts.Transport = leaders{answer: func(context.Context, raft.PeerID, member.AdminRequest) member.AdminReply {
+			return member.AdminReply{Configuration: configurationAt(9)}
+		}}
+		_, err := c.Ask(within(t, time.Minute), "change peers", removal)
+		require.NoError(t, err)
+
+		c.opts.Transport = leaders{answer: func(ctx context.Context, to raft.PeerID, r member.AdminRequest) member.AdminReply {
+			if to == n2.ID {
+				c.env.Leader.Set(n3)
+				<-ctx.Done()
+			}
+			return decide(r)
+		}}
+		begun := time.Now()
+		_, err = c.Ask(within(t, time.Minute), "change peers", removal)
+
+		require.NoError(t, err)
+		require.Equal(t, 100*time.Millisecond, time.Since(begun), "a silent former leader delays the request only briefly")
 	})
 }
 
