@@ -6,6 +6,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/disk/location"
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
+	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -75,9 +76,13 @@ type Segments struct {
 	// all implements the store. It uses log format 1, which does not support Shared.Remove and Shared.Reclaim.
 	all Shared
 	locationHandle
+	logHandle
 }
 
-type locationHandle = location.Handle
+type (
+	locationHandle = location.Handle
+	logHandle      = logs.Handle
+)
 
 var (
 	_ BoundedStore = (*Segments)(nil)
@@ -100,6 +105,7 @@ func OpenSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 	if err := s.all.load(files, dir, o, &memberDialect); err != nil {
 		return nil, err
 	}
+	s.logHandle = logs.NewHandle(s.all.logGuard)
 	groups := func() ([]raft.GroupID, error) { return s.Groups(), nil }
 	d := location.Description{Place: location.OfDirectory(files, dir), Cluster: o.Cluster, Groups: groups}
 	location.Set(&s.locationHandle, func() location.Description { return d })

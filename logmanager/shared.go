@@ -1,6 +1,7 @@
 package logmanager
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"math"
@@ -112,6 +113,7 @@ func (s *Shared) load(files FS, dir string, o SegmentOptions, d *dialect) error 
 		oldestNeeded: math.MaxInt,
 	}
 	if err := s.init(files, dir, o, d, s); err != nil {
+		s.logGuard.Close(context.Background())
 		return err
 	}
 	// The erasure of a new group with the number of a former replica would also erase that replica's entries.
@@ -127,7 +129,10 @@ func (s *Shared) load(files FS, dir string, o SegmentOptions, d *dialect) error 
 func (s *Shared) Prepare() error { return s.prepare() }
 
 // Close records a clean shutdown, and releases the files and the lock; see [Segments.Close].
-func (s *Shared) Close() error { return s.close() }
+func (s *Shared) Close() error {
+	defer s.logGuard.Close(context.Background())
+	return s.close()
+}
 
 // Check implements [CheckedStore].
 func (s *Shared) Check() error { return s.check() }

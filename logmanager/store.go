@@ -11,6 +11,8 @@ import (
 //
 // Only one goroutine calls Write at a time. Read and Load may be called concurrently with it, and
 // by several goroutines.
+//
+// A method may wait for its disk, but must not block for another reason. While it does, its member stores or sends no entries.
 type Store interface {
 	// Load returns the stored state of a group, or a zero Stored if the group is unknown.
 	Load(group raft.GroupID) (Stored, error)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
+	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -19,6 +20,7 @@ type stream struct {
 	content   content
 	dialect   *dialect
 	log       *slog.Logger
+	logGuard  *logs.Guard
 	files     vfs.FS
 	dir       string
 	owner     identity
@@ -95,7 +97,8 @@ func (s *stream) init(files FS, dir string, o SegmentOptions, d *dialect, c cont
 		return err
 	}
 	s.content, s.dialect, s.files, s.dir, s.batchStart = c, d, files, dir, -1
-	s.log, s.owner, s.covered, s.visit = o.Logger, identity{o.Cluster, o.Peer}, o.Covered, o.visit
+	s.log, s.logGuard = logs.Guarded(o.Logger, "the log store's logger")
+	s.owner, s.covered, s.visit = identity{o.Cluster, o.Peer}, o.Covered, o.visit
 	s.archive = o.Archive
 	if err := files.MkdirAll(dir); err != nil {
 		return storageError("create "+dir, err)

@@ -43,7 +43,8 @@ type HostOptions struct {
 	MaxGroups int
 
 	// Logger is as in [Options], but lines reach it through a queue, so a slow logger delays no group. It gets the same
-	// message at most 20 times in 10 seconds, and then a count of the suppressed lines.
+	// message at most 20 times in 10 seconds, and then a count of the suppressed lines. [Host.Stop] waits for the queue, even
+	// if the logger is blocked.
 	Logger *slog.Logger
 }
 

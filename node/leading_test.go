@@ -179,19 +179,18 @@ func TestWhileLeading(t *testing.T) {
 	})
 }
 
-// hungLog is a log whose handler blocks while somebody else holds its gate, like a pipe that nobody
-// reads.
+// hungLog is a handler whose method Enabled blocks while somebody else holds its gate. Unlike Handle, that method runs
+// on the member's loop.
 type hungLog struct {
 	slog.Handler
 	gate chan struct{} // capacity 1
 }
 
-func (h hungLog) Enabled(context.Context, slog.Level) bool { return true }
-func (h hungLog) WithAttrs([]slog.Attr) slog.Handler       { return h }
-func (h hungLog) Handle(context.Context, slog.Record) error {
+func (h hungLog) WithAttrs([]slog.Attr) slog.Handler { return h }
+func (h hungLog) Enabled(context.Context, slog.Level) bool {
 	h.gate <- struct{}{}
 	<-h.gate
-	return nil
+	return false
 }
 
 // TestWorkEndsAlthoughTheMemberHangs: a leader that hangs in its logger is replaced, and must not

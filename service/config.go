@@ -17,6 +17,7 @@ import (
 	"github.com/jraft-go/jraft/autopilot"
 	"github.com/jraft-go/jraft/internal/address"
 	"github.com/jraft-go/jraft/internal/badsetting"
+	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/transport/tcptransport"
 )
@@ -118,6 +119,8 @@ type Config struct {
 	neverVerify bool
 	environment error // errors from reading environment variables in Flags
 	commandLine *commandLine
+	// logGuard protects this package's own lines. It is set only in the copies that Run and a Server work on.
+	logGuard *logs.Guard
 }
 
 // ListenRaft starts the transport between members: TCP, with mutual TLS if TLS is set. opts are applied after the
@@ -129,7 +132,7 @@ func (c *Config) ListenRaft(opts ...tcptransport.Option) (*tcptransport.Transpor
 		return nil, badsetting.Mark(err)
 	}
 	own := []tcptransport.Option{
-		tcptransport.WithCluster(c.cluster()), tcptransport.WithLogger(c.log()),
+		tcptransport.WithCluster(c.cluster()), tcptransport.WithLogger(c.givenLog()),
 	}
 	if c.Listen != "" {
 		own = append(own, tcptransport.WithAdvertise(c.addr()))
@@ -143,10 +146,15 @@ func (c *Config) ListenRaft(opts ...tcptransport.Option) (*tcptransport.Transpor
 	return tcptransport.Listen(cmp.Or(c.Listen, c.addr()), append(own, opts...)...)
 }
 
-func (c *Config) addr() string      { return cmp.Or(c.Addr, defaultAddr) }
-func (c *Config) httpAddr() string  { return cmp.Or(c.HTTP, defaultHTTP) }
-func (c *Config) cluster() string   { return cmp.Or(c.Node.Cluster, c.Name) }
-func (c *Config) log() *slog.Logger { return cmp.Or(c.Node.Logger, slog.Default()) }
+func (c *Config) addr() string     { return cmp.Or(c.Addr, defaultAddr) }
+func (c *Config) httpAddr() string { return cmp.Or(c.HTTP, defaultHTTP) }
+func (c *Config) cluster() string  { return cmp.Or(c.Node.Cluster, c.Name) }
+
+// givenLog returns the program's logger, for the parts that guard it themselves.
+func (c *Config) givenLog() *slog.Logger { return cmp.Or(c.Node.Logger, slog.Default()) }
+
+// log returns the logger for this package's own lines.
+func (c *Config) log() *slog.Logger { return c.logGuard.Around(c.givenLog()) }
 
 func (c *Config) hasSeeds() bool { return len(c.Autopilot.Seeds) > 0 || c.Autopilot.SeedName != "" }
 

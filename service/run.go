@@ -18,6 +18,7 @@ import (
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/internal/bridge"
+	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/typed"
@@ -86,6 +87,8 @@ func (c *Config) run(
 	ctx context.Context, launch func(context.Context, *Server) (*running, error),
 	routes func(Backend, *http.ServeMux),
 ) error {
+	c.logGuard = logs.NewGuard("the service's logger")
+	defer c.logGuard.Close(context.Background())
 	if err := c.complete(); err != nil {
 		return badsetting.Mark(err)
 	}
@@ -204,7 +207,7 @@ func (c *Config) isAlone() bool {
 // complete fills in the member's defaults, and returns all errors that can be detected before a port is opened.
 func (c *Config) complete() error {
 	n := &c.Node
-	n.Cluster, n.Logger = c.cluster(), c.log()
+	n.Cluster, n.Logger = c.cluster(), c.givenLog()
 	n.State = c.stateStorage()
 	if c.holdVersion != nil {
 		n.Version = min(n.Version, *c.holdVersion)

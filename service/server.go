@@ -19,6 +19,7 @@ import (
 	"github.com/jraft-go/jraft/internal/badsetting"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/callerr"
+	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/operate/clusterhealth"
 	"github.com/jraft-go/jraft/internal/routecalls"
@@ -77,6 +78,9 @@ type Server struct {
 	streams    context.Context
 	endStreams context.CancelFunc
 
+	// ownLogGuard is config.logGuard, unless that belongs to Run, which logs on after Close. Then it is nil.
+	ownLogGuard *logs.Guard
+
 	ended chan struct{} // closed when the server accepts no more connections
 	// cause is the error with which the HTTP server stopped. It is set before s.ended is closed.
 	cause error
@@ -91,12 +95,16 @@ func (c *Config) ListenHTTP() (_ *Server, err error) {
 		return nil, badsetting.Mark(err)
 	}
 	s := &Server{config: *c, ended: make(chan struct{})}
+	if c.logGuard == nil {
+		s.ownLogGuard = logs.NewGuard("the service's logger")
+		s.config.logGuard = s.ownLogGuard
+	}
 	s.streams, s.endStreams = context.WithCancel(context.Background())
 	s.url = url.URL{Scheme: "http", Path: adminPath}
 	s.http = &http.Server{
 		Handler: s.handler(), ConnContext: withConn,
 		ReadHeaderTimeout: headerTime, ReadTimeout: c.RequestTimeout, IdleTimeout: idleTime,
-		ErrorLog: slog.NewLogLogger(c.log().Handler(), slog.LevelInfo),
+		ErrorLog: slog.NewLogLogger(logs.Lasting(s.config.log()).Handler(), slog.LevelInfo),
 	}
 	// Clients of gRPC need HTTP/2 also without TLS.
 	s.http.Protocols = new(http.Protocols)
@@ -105,7 +113,7 @@ func (c *Config) ListenHTTP() (_ *Server, err error) {
 	serve := s.http.Serve
 	if c.TLS != "" && !c.PlainHTTP {
 		certificate, key, authorities := c.tlsFiles()
-		current, err := mesh.WatchCertificate("service", c.log(), c.httpHost(),
+		current, err := mesh.WatchCertificate("service", s.config.log(), c.httpHost(),
 			certificate, key, authorities)
 		if err != nil {
 			return nil, err
@@ -342,5 +350,6 @@ func (s *Server) Close() error {
 	err := s.http.Close()
 	<-s.ended
 	_ = s.listener.Close() // ServeTLS leaves it open if it fails before it serves
+	s.ownLogGuard.Close(context.Background())
 	return err
 }

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/jraft-go/jraft/internal/disk/location"
 	"github.com/jraft-go/jraft/internal/invariant"
+	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -29,9 +31,12 @@ type Options struct {
 	Logger  *slog.Logger // by default, nothing is logged
 }
 
+type logHandle = logs.Handle
+
 // Files is the default [Store]. It keeps one group's snapshots, each in its own subdirectory.
 type Files struct {
 	locationHandle
+	logHandle
 	files vfs.FS
 	// sources is the file system from which a state machine adds files to a snapshot.
 	sources  vfs.FS
@@ -98,7 +103,9 @@ func Open(files FS, dir string, o Options) (*Files, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	f := &Files{files: files, sources: files, dir: dir, o: o}
+	var guard *logs.Guard
+	o.Logger, guard = logs.Guarded(o.Logger, "the snapshot store's logger")
+	f := &Files{logHandle: logs.NewHandle(guard), files: files, sources: files, dir: dir, o: o}
 	location.Set(&f.locationHandle, f.describe)
 	if err := files.MkdirAll(dir); err != nil {
 		return nil, failed("create "+dir, err)
@@ -108,6 +115,7 @@ func Open(files FS, dir string, o Options) (*Files, error) {
 		return nil, failed("lock", err)
 	}
 	if err := f.scan(); err != nil {
+		guard.Close(context.Background())
 		return nil, errors.Join(err, f.lock.Close())
 	}
 	return f, nil
@@ -380,4 +388,7 @@ func (f *Files) open(snap *published, i int) (*chunkReader, error) {
 }
 
 // Close releases the store's lock.
-func (f *Files) Close() error { return failed("unlock", f.lock.Close()) }
+func (f *Files) Close() error {
+	defer logs.GuardOf(f).Close(context.Background())
+	return failed("unlock", f.lock.Close())
+}

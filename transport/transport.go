@@ -18,7 +18,7 @@ import (
 
 // Transport connects this process to its peers. One transport serves any number of groups. It may
 // lose, delay, duplicate and reorder messages, but never changes them. All methods may be called
-// concurrently.
+// concurrently. While a member runs, only Call may block.
 //
 // Members trust the From field of messages and requests. On an untrusted network, the transport must authenticate the
 // sender, and drop anything whose From does not match.
@@ -87,7 +87,8 @@ type Server interface {
 	Serve(ctx context.Context, r *Request) (reply []byte, release func(), err error)
 }
 
-// Diagnoser is an optional interface of a [Transport]. It supplies diagnostics that members report to operators.
+// Diagnoser is an optional interface of a [Transport]. It supplies diagnostics that members report to operators. Its
+// methods must not block, because a member's event loop calls them.
 type Diagnoser interface {
 	// PeerError returns why there is no connection to an address, or nil if there is one, or the
 	// reason is not known.
@@ -108,7 +109,7 @@ type Connector interface {
 // Foreign is an optional interface of a [Transport] that speaks the protocol of another Raft library, so that members
 // of both libraries can form one group. Members then immediately reject the operations that this protocol can't
 // express: commands submitted on a follower, sessions, backups restored into the group, and leases. Otherwise they
-// would wait for a reply that never comes.
+// would wait for a reply that never comes. The methods must not block.
 type Foreign interface {
 	// Library returns the name of the Raft library whose protocol the transport speaks.
 	Library() string

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -37,7 +38,7 @@ func Key(key string) DoOption {
 	// Warn about a key that ends in a colon. The caller has probably built it as user + ":" + requestID, with an empty
 	// request ID. Still use the key: it may be intentional, and ignoring it would let retries be applied twice.
 	if strings.HasSuffix(key, ":") && !warnedOfKey.Swap(true) {
-		slog.Warn(`typed: a key ends with ":", as if a request's own key were missing; all requests ` +
+		logs.Lasting(slog.Default()).Warn(`typed: a key ends with ":", as if a request's own key were missing; all requests ` +
 			"without one then share that key, and only the first is applied: use service.Key")
 	}
 	return DoOption{key: key}

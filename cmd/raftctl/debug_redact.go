@@ -34,7 +34,8 @@ var safeKinds = wordSet(`slow silent unreachable stalled behind blocked no-leade
 	no-listener witness-full witness-high wrong-kind mismatched certificate changing stopped removed keys-high keys-full
 	not-atomic unguarded calls-refused held clock time-ahead moved unreported unasked missing unconfirmed directory crashing restarts
 	no-way-back archive-needed
-	archive-short few-voters restoring paused one-zone unlisted retired kept settings memory-low overloaded hung state-waits disk-low`)
+	archive-short few-voters restoring paused one-zone unlisted retired kept settings memory-low overloaded hung state-waits disk-low
+	logger-blocked`)
 
 // safeLabels are the labels of members that this library reads, besides the admin URL.
 var safeLabels = wordSet("zone rank learner jraft/version jraft/feeds jraft/expiring-keys")

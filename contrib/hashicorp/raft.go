@@ -43,13 +43,15 @@ type Raft struct {
 	// RestoreCommittedLogs reflects Config.RestoreCommittedLogs, which exists since hashicorp/raft 1.8.
 	RestoreCommittedLogs bool
 
-	options   Options
-	log       *slog.Logger
-	machine   *machine
-	logs      *logStore
-	snapshots *snapshotStore
-	carrier   Transport // the transport that the program passed to NewRaft
-	transport transport.Transport
+	options Options
+	// givenLog is for the node and the transport, which protect themselves from a logger that blocks. log is for this
+	// package's own lines.
+	givenLog, log *slog.Logger
+	machine       *machine
+	logs          *logStore
+	snapshots     *snapshotStore
+	carrier       Transport // the transport that the program passed to NewRaft
+	transport     transport.Transport
 	// network is the NetworkTransport that carrier is, embeds or wraps. It is nil for other transports.
 	network *NetworkTransport
 	// tunnel packs jraft's messages into AppendEntries calls of the program's own Transport. It is nil if the program
@@ -112,10 +114,11 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 	}
 	o.MaxCommandBytes = cmp.Or(o.MaxCommandBytes, defaultMaxCommandBytes)
 	r := &Raft{
-		options: o, log: newLogger(conf), carrier: trans, leaderCh: make(chan bool, 1), stretch: 1,
+		options: o, carrier: trans, leaderCh: make(chan bool, 1), stretch: 1,
 		changing: make(chan struct{}, 1), reloaded: make(chan struct{}, 1), checkLeader: make(chan struct{}, 1),
 		observers: observers{wake: make(chan struct{}, 1)},
 	}
+	r.givenLog, r.log = newLoggers(conf)
 	r.config.Store(new(*conf))
 	r.snapshots = &snapshotStore{store: snaps, stable: stable, trans: trans, owner: snapshot.Options{
 		Cluster: o.Cluster, Group: group, Peer: jraft.PeerID(conf.LocalID), Logger: r.log,
@@ -180,7 +183,7 @@ func (r *Raft) connect() error {
 		r.transport = r.tunnel
 		return nil
 	}
-	direct, err := network.listen(maxBytes, r.log)
+	direct, err := network.listen(maxBytes, r.givenLog)
 	if err != nil {
 		return err
 	}
@@ -231,7 +234,7 @@ func (r *Raft) startNode(interrupted bool) error {
 		Transport: r.transport, Peers: r.otherAddress(&members),
 		ElectionTimeout: t.ElectionTimeout, HeartbeatInterval: t.HeartbeatInterval,
 		SuspicionTimeout: t.SuspicionTimeout, Snapshot: t.Snapshot,
-		MaxCommandBytes: r.options.MaxCommandBytes, Logger: r.log,
+		MaxCommandBytes: r.options.MaxCommandBytes, Logger: r.givenLog,
 	})
 	if err != nil {
 		return err

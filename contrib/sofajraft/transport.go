@@ -1,6 +1,7 @@
 package sofajraft
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -38,10 +39,13 @@ type Options struct {
 	Logger *slog.Logger
 }
 
+type logHandle = logs.Handle
+
 // Transport is a [transport.Transport] that speaks the protocol of sofa-jraft. It may serve several
 // groups.
 type Transport struct {
 	transport.Registry
+	logHandle
 	o      Options
 	addr   string
 	id     raft.PeerID
@@ -77,7 +81,9 @@ func Listen(addr string, o Options) (*Transport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sofajraft: %w", err)
 	}
-	t := &Transport{o: o, addr: addr, id: id, groups: map[raft.GroupID]*group{}}
+	var guard *logs.Guard
+	o.Logger, guard = logs.Guarded(o.Logger, "the transport's logger")
+	t := &Transport{logHandle: logs.NewHandle(guard), o: o, addr: addr, id: id, groups: map[raft.GroupID]*group{}}
 	t.links.start(t)
 	t.server = grpc.NewServer(
 		grpc.ForceServerCodec(rawCodec{}), grpc.UnknownServiceHandler(t.serve),
@@ -168,5 +174,6 @@ func (t *Transport) Close() error {
 	t.Registry.Close()
 	t.links.close()
 	t.wg.Wait()
+	logs.GuardOf(t).Close(context.Background())
 	return nil
 }

@@ -1,4 +1,7 @@
-// Package logs provides the library's default logger, and a queue that makes logging asynchronous and rate-limited.
+// Package logs provides the library's default logger, and keeps a program's logger from blocking the library.
+//
+// Whatever takes a program's logger writes to it through a [Guard]. Only the members of a Host use a [Queue] instead,
+// which never waits, and limits the rate of lines.
 package logs
 
 import (

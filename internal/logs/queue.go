@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -23,6 +24,8 @@ const (
 // goroutine runs only while lines are queued. Lines that repeat a message too often are counted instead of logged.
 type Queue struct {
 	to slog.Handler
+	// writingSince is when the current call of the handler began. It is nil between calls.
+	writingSince atomic.Pointer[time.Time]
 
 	mu    sync.Mutex
 	lines []line
@@ -120,7 +123,9 @@ func (q *Queue) push(l line) bool {
 func (q *Queue) run() {
 	for lines := q.take(); lines != nil; lines = q.take() {
 		for i := range lines {
+			q.writingSince.Store(new(time.Now()))
 			lines[i].write()
+			q.writingSince.Store(nil)
 		}
 	}
 }

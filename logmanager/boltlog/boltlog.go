@@ -4,6 +4,7 @@ package boltlog
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -50,10 +52,13 @@ type Options struct {
 	Logger  *slog.Logger // default: warnings go to [slog.Default]
 }
 
+type logHandle = logs.Handle
+
 // Store is a [logmanager.Store] in a bbolt file.
 type Store struct {
 	openerHandle //lint:ignore U1000 package boltopen reaches it through its method
 	locationHandle
+	logHandle
 	file
 	files vfs.FS // the file system, used for operations on the file's directory
 	// dir is the directory that contains the bbolt file. If the path of the file is a symbolic link, dir is the directory
@@ -401,6 +406,7 @@ func (s *Store) Read(
 
 // Close releases the file.
 func (s *Store) Close() error {
+	defer logs.GuardOf(s).Close(context.Background())
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if s.failed == nil {

@@ -76,7 +76,8 @@ func WithCluster(id string) Option {
 // remaining validity have passed, so GetCertificate and GetClientCertificate should return the new certificate by
 // then. To change roots as well, use [WithTLSFunc]. The warning of an expiry follows the certificates that
 // callbacks return for peers. For its sake, peers also reconnect when the last quarter of such a certificate's validity
-// begins, and then every ten minutes until it is renewed.
+// begins, and then every ten minutes until it is renewed. The callbacks must not block, because the transport may wait for
+// them before it connects to that peer again.
 //
 // With [WithServer] the application's server does TLS, and must verify the certificates of peers. The transport then
 // checks names and expiry, and uses only ClientCAs of the server configuration: a peer's certificate must come from an
@@ -91,7 +92,7 @@ func WithTLS(server, client *tls.Config) Option {
 
 // WithTLSFunc is [WithTLS] with configurations that may change, roots included. The function is
 // called for each connection, and from time to time to see whether a certificate expires soon. The
-// calls are concurrent, and must return quickly. An error fails the connection.
+// calls are concurrent, and must not block. An error fails the connection.
 //
 // To change roots, first trust both the old and the new root, then change the certificates, and finally drop the old
 // root. Finish each step on all members before you begin the next. Existing connections last until one of their
@@ -103,7 +104,7 @@ func WithTLSFunc(current func() (server, client *tls.Config, err error)) Option 
 // WithIdentity sets the function that maps a certificate to the members that it identifies. It replaces the URI names
 // of [WithTLS], for example to use SPIFFE ids or names of your own. The function must return only ids of members of
 // this cluster, and an error or no ids for any other certificate. It is called concurrently for each stream and call,
-// on both sides. [WithTLSFiles] also calls it for this process's certificate.
+// on both sides, and must not block. [WithTLSFiles] also calls it for this process's certificate.
 //
 // The certificate has been verified by crypto/tls, unless the TLS configuration disables that. A client configuration
 // disables it with InsecureSkipVerify. A server configuration disables it with ClientAuth RequireAnyClientCert and a
@@ -124,6 +125,8 @@ func WithMaxConnections(n int) Option {
 // timeout of two seconds. It receives host names unresolved. Without this option, the transport resolves them in the
 // background, and uses the last good addresses meanwhile. Any deadline that the function leaves on a connection is
 // cleared.
+//
+// The function must return when its context ends. Until it does, the transport may not reach that peer.
 func WithDialer(dial func(ctx context.Context, addr string) (net.Conn, error)) Option {
 	return shared(mesh.WithDialer(dial))
 }
@@ -160,7 +163,7 @@ func WithCompression() Option {
 }
 
 // WithLogger sets the logger. With nil nothing is logged. By default warnings and errors go to
-// [slog.Default].
+// [slog.Default]. A logger that blocks does not stop the transport; see node.Options.Logger.
 func WithLogger(l *slog.Logger) Option {
 	return shared(mesh.WithLogger(l))
 }
@@ -181,6 +184,8 @@ func WithTLSFiles(certificate, key, authorities string) Option {
 // multiplexer that shares a port with other protocols. Peers need a matching [WithDialer]. The default for
 // [WithAdvertise] is then the address given to [Listen] or, if that is empty, the address of l.
 //
+// The method Close of a connection must not block, and must end the connection's pending reads and writes.
+//
 // Once Listen has succeeded, [Transport.Close] closes l. Close returns even if that does not unblock l.Accept. Any
 // connection that the pending Accept later returns is closed.
 func WithListener(l net.Listener) Option {
@@ -194,7 +199,7 @@ func WithOpenHealth() Option {
 }
 
 // WithServerOptions adds options for the transport's gRPC server, such as interceptors or a
-// stats.Handler.
+// stats.Handler. Those must not block.
 func WithServerOptions(opts ...grpc.ServerOption) Option {
 	return func(o *options) {
 		o.shared.Require(!slices.Contains(opts, nil), "WithServerOptions got a nil option")
@@ -203,7 +208,7 @@ func WithServerOptions(opts ...grpc.ServerOption) Option {
 }
 
 // WithDialOptions adds options for the connections to peers, such as interceptors or a
-// stats.Handler.
+// stats.Handler. Those must not block.
 //
 // To add credentials to every call, use grpc.WithPerRPCCredentials, or both a stream and a unary interceptor. Snapshots
 // are fetched by unary calls, although the server's stream interceptor sees them.

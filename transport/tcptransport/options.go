@@ -44,14 +44,15 @@ func WithCluster(id string) Option {
 // remaining validity have passed, so GetCertificate and GetClientCertificate should return the new certificate by
 // then. To change roots as well, use [WithTLSFunc]. The warning of an expiry follows the certificates that
 // callbacks return for peers. For its sake, peers also reconnect when the last quarter of such a certificate's validity
-// begins, and then every ten minutes until it is renewed.
+// begins, and then every ten minutes until it is renewed. The callbacks must not block, because the transport may wait for
+// them before it connects to that peer again.
 func WithTLS(server, client *tls.Config) Option {
 	return shared(mesh.WithTLS(server, client))
 }
 
 // WithTLSFunc is [WithTLS] with configurations that may change, roots included. The function is
 // called for each connection, and from time to time to see whether a certificate expires soon. The
-// calls are concurrent, and must return quickly. An error fails the connection.
+// calls are concurrent, and must not block. An error fails the connection.
 //
 // To change roots, first trust both the old and the new root, then change the certificates, and finally drop the old
 // root. Finish each step on all members before you begin the next. Existing connections last until one of their
@@ -63,7 +64,7 @@ func WithTLSFunc(current func() (server, client *tls.Config, err error)) Option 
 // WithIdentity sets the function that maps a certificate to the members that it identifies. It replaces the URI names
 // of [WithTLS], for example to use SPIFFE ids or names of your own. The function must return only ids of members of
 // this cluster, and an error or no ids for any other certificate. It is called concurrently for each stream and call,
-// on both sides. [WithTLSFiles] also calls it for this process's certificate.
+// on both sides, and must not block. [WithTLSFiles] also calls it for this process's certificate.
 //
 // The certificate has been verified by crypto/tls, unless the TLS configuration disables that. A client configuration
 // disables it with InsecureSkipVerify. A server configuration disables it with ClientAuth RequireAnyClientCert and a
@@ -125,7 +126,7 @@ func WithCompression() Option {
 }
 
 // WithLogger sets the logger. With nil nothing is logged. By default warnings and errors go to
-// [slog.Default].
+// [slog.Default]. A logger that blocks does not stop the transport; see node.Options.Logger.
 func WithLogger(l *slog.Logger) Option {
 	return shared(mesh.WithLogger(l))
 }
@@ -145,6 +146,8 @@ func WithTLSFiles(certificate, key, authorities string) Option {
 // WithListener accepts connections from l instead of opening a port, for example from a Unix socket, or from a
 // multiplexer that shares a port with other protocols. Peers need a matching [WithDialer]. The default for
 // [WithAdvertise] is then the address given to [Listen] or, if that is empty, the address of l.
+//
+// The method Close of a connection must not block, and must end the connection's pending reads and writes.
 //
 // Once Listen has succeeded, [Transport.Close] closes l. Close returns even if that does not unblock l.Accept. Any
 // connection that the pending Accept later returns is closed.

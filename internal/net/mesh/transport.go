@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/address"
+	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -20,6 +21,7 @@ import (
 // called concurrently.
 type Transport struct {
 	o           *Options
+	logGuard    *logs.Guard
 	carrier     Carrier
 	addr        string
 	connections *connTable
@@ -74,6 +76,7 @@ func New(o *Options, c Carrier) (*Transport, error) {
 		return nil, err
 	}
 	t := &Transport{o: o, carrier: c, process: rand.Text(), loggedRefusals: make(map[string]bool)}
+	o.Logger, t.logGuard = logs.Guarded(o.Logger, "the transport's logger")
 	if o.TLS != nil {
 		o.TLS = t.recordClientChain(o.TLS)
 	}
@@ -116,6 +119,9 @@ func (t *Transport) Listen(addr string) (net.Listener, error) {
 	}
 	return &retryingListener{Listener: listener, t: t}, nil
 }
+
+// LogHandle returns the handle that the public transport embeds, so that its members can report a blocked logger.
+func (t *Transport) LogHandle() logs.Handle { return logs.NewHandle(t.logGuard) }
 
 // Context returns a context that Close cancels.
 func (t *Transport) Context() context.Context { return t.ctx }
@@ -279,4 +285,5 @@ func (t *Transport) Close(stop func() error) {
 	})
 	t.registry.Close()
 	t.members.removeAll()
+	t.logGuard.Close(context.Background())
 }

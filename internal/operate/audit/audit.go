@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/jraft-go/jraft/internal/logs"
 )
 
 const (
@@ -29,8 +31,13 @@ type Log struct {
 	logged, unlogged int
 }
 
-// New returns a Log that writes to logger.
-func New(logger *slog.Logger) *Log { return &Log{logger: logger} }
+// New returns a Log that writes to logger, even after the logger's member has stopped. It returns nil if logger is nil.
+func New(logger *slog.Logger) *Log {
+	if logger == nil {
+		return nil
+	}
+	return &Log{logger: logs.Lasting(logger)}
+}
 
 // Download logs that a client was allowed to download a backup. Call it before any data is sent, so that a client can't
 // avoid the line by breaking off.

@@ -73,9 +73,9 @@ func (j *judge) judgeSelf() {
 	add(j.Seen.Writing >= j.patience, Stalled,
 		"a write to the log has taken %v so far: check the disk", rounded(j.Seen.Writing))
 	add(j.HostStalled > 0, Stalled, "work has waited in this process for %v: check the disk, and "+
-		"look for a logger or a transport that blocks", rounded(j.HostStalled))
+		"look for a transport that blocks", rounded(j.HostStalled))
 	add(j.overdue >= j.patience && s.Leader != "", Stalled, "this member has done nothing for %v: "+
-		"look for a logger or a transport that blocks", rounded(j.Age))
+		"look for a transport that blocks", rounded(j.Age))
 
 	installs := s.Installing.Last.Index > 0
 	add(s.LacksState, LacksState,

@@ -1,0 +1,32 @@
+//go:build go1.26
+
+package raft
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// blockedOutput accepts nothing until it is closed.
+type blockedOutput chan struct{}
+
+func (o blockedOutput) Write(p []byte) (int, error) {
+	<-o
+	return len(p), nil
+}
+
+// The node logs its election, and this package logs the settings that have no effect.
+func TestMemberWorksWhileItsLogOutputIsBlocked(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a, output := g.found(1), make(blockedOutput)
+		defer close(output)
+		a.config.LogOutput, a.config.LogLevel = output, "info"
+		g.restart(a)
+		reloaded := a.ReloadableConfig()
+		reloaded.ElectionTimeout *= 2
+		require.NoError(g, a.ReloadConfig(reloaded))
+		g.write(g.leader(), "x")
+		g.stop()
+	})
+}
