@@ -350,6 +350,7 @@ step_slowness() {
     local code=0
     go test -count=1 -vet=off ./internal/sim -run TestScenarioSlowness -slowness-seeds 150 -timeout 0 || code=1
     go -C test test -count=1 -vet=off ./slowness -run Cluster -long-sleep || code=1
+    go -C test test -count=1 -vet=off ./hangs -run HungFunction -load || code=1
     command -v nft >/dev/null || install_in_ci nftables iproute2
     go -C test test -count=1 -vet=off ./slowness -run LosesPackets -loss 10 -v || code=1
     go -C test test -count=1 -vet=off ./chaos -run 'TestBusyMachineMovesNoLeader|TestStarvedLeaderHandsOver' -soak "${SOAK:-30m}" -timeout 0 -v || code=1
