@@ -39,7 +39,7 @@ type Options struct {
 	// SeedName is an alternative to Seeds: a host:port whose host resolves to all machines, ready or not. Bootstrapping
 	// the group needs at least Expect machines, and all machines must agree.
 	SeedName string
-	// LookupHost resolves SeedName. Default: that of [net.DefaultResolver].
+	// LookupHost resolves SeedName, and must return when its context ends. Default: that of [net.DefaultResolver].
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 	// Expect is the number of machines that bootstrap the group as its initial voters. If it is 0, this machine only
 	// joins an existing group.
@@ -50,7 +50,8 @@ type Options struct {
 	Expect int
 	// Admit decides whether a machine may bootstrap the group, join it, or change its address. Return an error to
 	// reject the machine. Admit is required if Seeds or SeedName is set. Every machine calls it, often and
-	// concurrently, for requests from senders that it does not know as members.
+	// concurrently, for requests from senders that it does not know as members. It must not block, because the sender
+	// waits for it.
 	Admit func(Applicant) error
 
 	// Voters is how many voters the group should have, an odd number up to 15. The other members are
