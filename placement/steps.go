@@ -206,10 +206,15 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 		where = fmt.Sprintf("restoring the snapshot: %d bytes", c.Restored)
 	}
 	retry := j.retries.note(c)
-	if retry == nil {
+	// A replica on a full disk gets no vote, although it may keep applying entries for as long as its log has allocated room.
+	waitsForRoom := c.Joined && g.Incoming() == id && g.HasFullDisk(id)
+	if retry == nil && !waitsForRoom {
 		j.retrySince, j.leavesRetry = time.Time{}, false
 	}
 	switch {
+	case waitsForRoom:
+		j.noteRetry(g)
+		return false, g.CheckTarget(id)
 	case c.Joined:
 		return true, nil
 	case retry != nil:

@@ -35,8 +35,7 @@ var everFailed = []string{
 
 // unmended has the cells that are skipped, because they show a fault that is not mended yet.
 var unmended = []struct{ cells, reason string }{
-	{`(pilot|hosts)(-five)?/replace-dead(-late)?/saturated`, "a learner that never draws level replaces no dead voter"},
-	{`(hosts|cluster)-begins/drain/full@newcomer`, "a move waits for a full target for as long as that target applies entries"},
+	{`pilot(-five)?/replace-dead(-late)?/saturated`, "a learner that never draws level replaces no dead voter"},
 }
 
 func pastFailures() []cell { return cellsMatching("^(" + strings.Join(everFailed, "|") + ")$") }

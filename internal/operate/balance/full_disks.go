@@ -16,6 +16,11 @@ func isDiskFull(p Problem) bool { return p.Kind == health.DiskFull }
 
 func blocksGroup(p Problem) bool { return p.Member == "" && p.Kind == health.Blocked }
 
+// HasFullDisk reports whether the group's leader knows that the disk of a member is full.
+func (g *Group) HasFullDisk(id raft.PeerID) bool {
+	return slices.ContainsFunc(g.Problems, func(p Problem) bool { return isDiskFull(p) && p.Member == id })
+}
+
 // CheckMoveHealth is like [Group.CheckHealth], but ignores full disks. It does so even if the leaving member has room, because
 // the first moves of a drain free space on that member's disk.
 func (g *Group) CheckMoveHealth(leaving raft.PeerID) error {
