@@ -89,7 +89,7 @@ need_race_detector() {
 }
 
 # These packages gain nothing from the race detector: they have no goroutines, or only in long tests that it does not run.
-unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|catalogue|compat|deploy|kubernetes|systems|tenants|options|protections))'
+unraced='/(internal/(sim|invariant|core)|test/(tidy|enumerate|explore|canary|catalogue|compat|deploy|kubernetes|systems|tenants|options|protections|matrix))'
 
 # The tests named TestLong... that run under the race detector. The others would take too long there.
 raced=(Chaos Unattended Attacks CertificatesRotate StreamsEndWithTheCertificate
@@ -330,6 +330,9 @@ step_seeds() {
 
 # The step seeds plays a sample of these cases.
 step_pairs() { spend_memory; gotest ./internal/sim -run 'TestPairs$' -pairs 1 -timeout 0; }
+
+# The step long plays the cells that have ever failed.
+step_matrix() { cd test && gotest ./matrix -run '^TestMatrix$' -cells . -timeout 0; }
 
 step_fresh() {
     FRESH=-fresh SEEDS=${SEEDS:-10000} step_seeds
