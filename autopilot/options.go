@@ -59,6 +59,10 @@ type Options struct {
 	Voters int
 	// StableAfter is how long a learner must have been healthy to be promoted. Default: ten election
 	// timeouts.
+	//
+	// There is one exception, because a learner never catches up while commands take all of the group's time. If a voter is
+	// dead and no other change is due, its vote goes to a learner that has received entries for StableAfter, and has had no
+	// problem other than being behind.
 	StableAfter time.Duration
 	// DeadAfter is how long a member must have been silent to be replaced or removed. Allow for a
 	// reboot. Default: nobody is ever removed.
