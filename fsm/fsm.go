@@ -89,6 +89,9 @@ type SnapshotWriter interface {
 	// A database that truncates a file before it deletes that file, as Badger does with its tables, also
 	// empties the link, and so damages the snapshot. Add a copy of such a file, or write the database's
 	// own backup to the stream.
+	//
+	// In the default store, AddFile fails if the disk has damaged a file since an earlier snapshot linked
+	// that file under the same name. A group's only voter logs an error instead.
 	AddFile(name, path string) error
 }
 

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/disk/location"
@@ -49,6 +50,8 @@ type Files struct {
 	guarded bool
 
 	leftovers leftovers
+	// linked describes the files of the newest snapshot that has had any; see linked.go.
+	linked atomic.Pointer[linkedFiles]
 
 	// changes serializes publishing a snapshot, removing one, and starting a download. Lock it before mu.
 	changes   sync.Mutex
@@ -167,6 +170,7 @@ func (f *Files) scan() error {
 		f.published = append(f.published, snap)
 	}
 	slices.SortFunc(f.published, newestFirst)
+	f.recallLinked()
 	f.removeNeedlessGuard()
 	return nil
 }

@@ -252,6 +252,8 @@ func (in *installation) Commit() (raft.SnapshotMeta, error) {
 		return meta, in.failDisk(err)
 	}
 	in.published, in.meta = true, meta
+	// Publishing the snapshot has just changed the store's directory.
+	in.store.rememberLinked(in.store.stampFiles(in.manifest, in.store.dir))
 	return meta, in.Close()
 }
 

@@ -42,7 +42,7 @@ type Store interface {
 	// minute. The argument now is a monotonic time on the same clock as that of Serve. Collect also removes the
 	// remains of abandoned installations. It is called after each Commit, and periodically.
 	Collect(now time.Duration) error
-	// Close closes the store. Writers, readers and installations must be closed before.
+	// Close closes the store. Writers and readers are closed before, and so is each installation that was not committed.
 	Close() error
 
 	// Install begins to install another member's snapshot, or resumes an earlier attempt, even one from before a
@@ -68,7 +68,7 @@ type Writer interface {
 	// content must not change afterwards, but the file may be replaced or removed. Don't add a file
 	// whose own sync has failed, because what can be read from it may not be on the disk.
 	//
-	// The name is a relative path with slashes, of at most 255 bytes, without empty parts, "." and
+	// The name is a relative path with slashes, in UTF-8, of at most 255 bytes, without empty parts, "." and
 	// "..", parts that end with a dot or space, backslashes, colons and control characters.
 	AddFile(name, path string) error
 	// AddSessions adds the group's encoded client sessions, up to 64 MiB. It is called at most once. The state

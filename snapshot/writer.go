@@ -23,6 +23,8 @@ type writer struct {
 	// buf collects the bytes passed to Write until they fill a chunk.
 	buf   []byte
 	names map[string]bool
+	// linked describes the files that AddFile has linked.
+	linked linkedFiles
 	// wrote, if not nil, is called after each write to the disk, and may block to limit the rate. See writer.Pace.
 	wrote func(bytes int) error
 	// counted, if not nil, grows with each Write. See writer.Count.
@@ -55,7 +57,7 @@ func (f *Files) Create(meta raft.SnapshotMeta) (Writer, error) {
 		w.Abort()
 		return nil, err
 	}
-	w.names = map[string]bool{}
+	w.names, w.linked = map[string]bool{}, linkedFiles{}
 	return w, nil
 }
 
@@ -198,7 +200,7 @@ func (w *writer) addCopy(name, from, to string) (info fileInfo, err error) {
 
 // addLinked syncs a hard-linked file, and computes its checksums. It flushes in small, rate-limited steps, because the
 // whole file may still be dirty in the page cache.
-func (w *writer) addLinked(name, _, to string) (info fileInfo, err error) {
+func (w *writer) addLinked(name, from, to string) (info fileInfo, err error) {
 	file, notWritable := w.store.files.Open(to)
 	// The file may be read-only, so try again without write access.
 	if notWritable != nil {
@@ -211,6 +213,8 @@ func (w *writer) addLinked(name, _, to string) (info fileInfo, err error) {
 	if err != nil {
 		return fileInfo{}, err
 	}
+	// Creating the link has just changed the directory.
+	stamp := vfs.StampOf(file, w.dir)
 	sum := w.overlap.newDigest()
 	var notSynced error
 	err = readPieces(file, size, pieceBytes, func(piece []byte) error {
@@ -234,7 +238,11 @@ func (w *writer) addLinked(name, _, to string) (info fileInfo, err error) {
 	if notSynced != nil {
 		err = errors.Join(err, notWritable, w.store.stopLinking(notSynced))
 	}
-	return sum.info(name), err
+	info = sum.info(name)
+	if err == nil {
+		err = w.noteLinked(name, from, linkedFile{stamp, info.SHA256})
+	}
+	return info, err
 }
 
 // readPieces calls yield with each piece of a file.
@@ -289,6 +297,7 @@ func (w *writer) complete() (meta raft.SnapshotMeta, err error) {
 	if meta, err = w.store.publish(w.dir, w.m); err != nil {
 		return meta, w.fail(err)
 	}
+	w.store.rememberLinked(w.linked)
 	w.end()
 	return meta, nil
 }
