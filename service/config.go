@@ -85,7 +85,8 @@ type Config struct {
 	// reading fails, the request's context ends, and the status of the failure is 413. The default is
 	// 32 MiB, or eight times Node.MaxCommandBytes if that is more. A negative number is no limit.
 	// [StreamContext] lifts the limit for one route. The request's context also ends if a form breaks off, so a
-	// route submits no command for a form that it could not read.
+	// route submits no command for a form that it could not read. A route that calls MultipartReader sees that error
+	// itself, and keeps its context, unless middleware has copied the request. In that case, use StreamContext.
 	RequestBodyLimit int64
 	// Drain is how long a stopping process keeps serving while its readiness probe fails. Make it longer than your load
 	// balancer needs to notice the failing probe.

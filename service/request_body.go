@@ -34,7 +34,8 @@ func (c *Config) bodyLimit() int64 {
 type requestBody struct {
 	io.ReadCloser
 	announced, limit int64
-	contentType      string
+	// request is the request that the routes get.
+	request *http.Request
 	// cancel cancels the request's context when the body exceeds the limit, or is a form that can't be read.
 	// Request.FormValue hides read errors and returns "", so the handler could otherwise submit a command with an empty
 	// argument.
@@ -93,8 +94,12 @@ func (b *requestBody) Read(p []byte) (n int, err error) {
 // an error, for instance to store what has arrived before its own deadline.
 func (b *requestBody) isForm() bool {
 	// Like package http, use the media type even if a parameter is invalid.
-	mediaType, _, _ := mime.ParseMediaType(b.contentType)
-	return mediaType == "application/x-www-form-urlencoded" || mediaType == "multipart/form-data"
+	mediaType, _, _ := mime.ParseMediaType(b.request.Header.Get("Content-Type"))
+	if mediaType == "multipart/form-data" {
+		// Request.MultipartReader sets this field before the route reads the parts itself. FormValue sets it only afterwards.
+		return b.request.MultipartForm == nil
+	}
+	return mediaType == "application/x-www-form-urlencoded"
 }
 
 // Close implements io.Closer.

@@ -77,3 +77,38 @@ func TestOnlyAFormThatBreaksOffEndsTheRequest(t *testing.T) {
 		require.Equal(t, ends, ended != nil, contentType)
 	}
 }
+
+func TestUploadThatARouteReadsItselfDoesNotEndTheRequest(t *testing.T) {
+	const multipart, encoded = "multipart/form-data; boundary=x", "application/x-www-form-urlencoded"
+	readParts := func(r *http.Request) {
+		parts, err := r.MultipartReader()
+		if err != nil {
+			_ = r.ParseForm()
+		}
+		for err == nil {
+			_, err = parts.NextPart()
+		}
+	}
+	for name, c := range map[string]struct {
+		contentType string
+		read        func(*http.Request)
+		ends        bool
+	}{
+		"MultipartReader":                 {multipart, readParts, false},
+		"FormValue":                       {multipart, func(r *http.Request) { r.FormValue("a") }, true},
+		"FormValue of a copy":             {multipart, func(r *http.Request) { r.WithContext(r.Context()).FormValue("a") }, true},
+		"ParseForm after MultipartReader": {encoded, readParts, true},
+	} {
+		body := io.MultiReader(strings.NewReader("--x\r\nContent-Disposition: form-data; name=a\r\n\r\n1"),
+			iotest.ErrReader(os.ErrDeadlineExceeded))
+		r := httptest.NewRequest("POST", "/", body)
+		r.Header.Set("Content-Type", c.contentType)
+		var ended error
+		route := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			c.read(r)
+			ended = r.Context().Err()
+		})
+		behindServer(t, Config{}, route).ServeHTTP(httptest.NewRecorder(), r)
+		require.Equal(t, c.ends, ended != nil, name)
+	}
+}

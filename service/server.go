@@ -248,7 +248,7 @@ func (s *Server) serveRoutes(w *response, r *http.Request) {
 	w.request = r
 	if r.ContentLength != 0 {
 		w.body = &requestBody{ReadCloser: r.Body, announced: r.ContentLength, limit: s.config.bodyLimit(),
-			contentType: r.Header.Get("Content-Type"), cancel: cancel}
+			request: r, cancel: cancel}
 		ends.body = w.body
 		// Wrapping the body in a MaxBytesReader disables the built-in size limit of Request.ParseForm, whose error
 		// can't be matched. w.body enforces the real limit.
