@@ -19,8 +19,9 @@ import (
 // Open opens or creates the file, and locks it. It creates the file's directory if that is missing. A file of format
 // version 1 is migrated, after which the release that wrote it can no longer read it.
 //
-// If another process keeps the lock for more than a second, the error says so. Other errors wrap
-// [raft.ErrWrongCluster], [raft.ErrFormat], [raft.ErrCorrupt] or [raft.ErrDiskFull].
+// If another process keeps the lock for more than a second, the error says so. The error wraps
+// [raft.ErrWrongCluster], [raft.ErrFormat], [raft.ErrCorrupt] or [raft.ErrDiskFull] if that is the cause. One for invalid
+// options, or for a path that can't be opened, wraps none of them.
 func Open(path string, o Options) (*Store, error) { return openOn(vfs.OS(), path, o) }
 
 func openOn(files vfs.FS, path string, o Options) (*Store, error) {

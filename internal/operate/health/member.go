@@ -172,7 +172,7 @@ func (j *judge) judgeStorage(p *core.PeerStatus, seen *core.PeerObservations) bo
 		j.problem(p.ID, Behind, "copies a snapshot: %d of %d bytes", p.SnapshotBytes, p.Snapshot.Bytes)
 	case quiet >= j.patience && p.Match < j.Status.Last.Index:
 		j.problem(p.ID, Stalled, "answers heartbeats, but has stored no entry for %v: check its disk, "+
-			"and whether entries reach it", rounded(quiet))
+			"and the leader's, and whether entries reach it", rounded(quiet))
 	case quiet >= j.patience:
 		j.problem(p.ID, Unreachable, "answers heartbeats, but the stream for entries has not reached it "+
 			"for %v: look at the leader's log and the network", rounded(quiet))
