@@ -22,7 +22,8 @@ var ErrGone = errors.New("no such snapshot")
 // Store keeps the snapshots of one group. [Files] is the default. Members with different stores can
 // be in one group only if the stores understand each other's requests and exports.
 //
-// All methods may be called concurrently, also with the use of writers, readers and installations.
+// All methods may be called concurrently, also with the use of writers, readers and installations. They may wait for
+// the disk, but must not block for another reason, because their member may then take, send or install no snapshot.
 // Errors wrap [raft.ErrCorrupt] for damaged data, [raft.ErrDiskFull], or [ErrGone], where that is
 // the cause.
 type Store interface {
