@@ -76,10 +76,12 @@ func TestMoveWaitsUntilTheDiskOfItsOnlyTargetIsEnlarged(t *testing.T) {
 		require.Empty(t, ended)
 		require.Contains(t, phase.Load(), "d can't catch up")
 		require.Contains(t, phase.Load(), raft.ErrDiskFull.Error())
+		require.Regexp(t, "fails to store the snapshot.*"+raft.ErrDiskFull.Error(), fmt.Sprint(f.Process("d").Health().Warnings))
 
 		disk.SetSpace(64 << 20)
 		require.NoError(t, <-ended)
 		require.Equal(t, "abd", f.holders("g0"))
+		require.NotContains(t, fmt.Sprint(f.Process("d").Health().Warnings), "fails to store")
 	})
 }
 

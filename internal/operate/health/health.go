@@ -47,6 +47,8 @@ type Facts struct {
 	SaveError     error // the error of the last attempt to take a snapshot
 	// UnsavedFor is the time between the first and the latest of the consecutive failed snapshots.
 	UnsavedFor time.Duration
+	// InstallError says why the member has failed to store the snapshot that it copies, until a retry has got further.
+	InstallError error
 	// SnapshotStalls describes each save, restore or install that has made no progress for minutes.
 	SnapshotStalls     []string
 	CertificateExpires time.Time // zero unless the certificate expires soon
@@ -131,6 +133,7 @@ func Judge(f *Facts) Verdict {
 		j.Leads = f.Status.Role == core.Leader
 		j.judgeSelf()
 		j.judgeSnapshotStalls()
+		j.judgeInstall()
 		j.judgeCommands()
 		j.judgeSpeeds()
 		j.judgeStates()
@@ -156,6 +159,13 @@ func (j *judge) warn(id raft.PeerID, kind, format string, args ...any) {
 func (j *judge) judgeSnapshotStalls() {
 	for _, stall := range j.SnapshotStalls {
 		j.warn(j.ID, NoSnapshot, "%s", stall)
+	}
+}
+
+// judgeInstall only warns, because a member that copies a snapshot already has the problem Behind.
+func (j *judge) judgeInstall() {
+	if j.InstallError != nil {
+		j.warn(j.ID, NoSnapshot, "it fails to store the snapshot that it copies, and keeps trying: %v", j.InstallError)
 	}
 }
 
