@@ -140,6 +140,7 @@ longest=(
     './test/internal/history TestLongHistories'                          # TestHistories
     './test/options TestLongEachValue'                                   # TestExtremeValues
     './test/tenants TestLongEveryProcessIsEmptiedInTurn'                 # TestLongCluster
+    './test/tenants TestLongDeadProcessAndFullDisksAreReplaced'          # TestDrainReplacesADeadProcessBesideFullDisks
     './contrib/sofajraft TestChaos'                                      # TestCrashOfEitherLeader
     './contrib/hashicorp/check TestLongParentPassesWithTheNewestVersion' # the same tests with the oldest version
 )
