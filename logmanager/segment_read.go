@@ -107,7 +107,9 @@ func (r *reader) entry(at int64, n int, index raft.Index) error {
 // keep returns a copy of an encoded entry.
 func (r *reader) keep(frame []byte) []byte {
 	if n := len(frame); cap(r.chunk)-len(r.chunk) < n {
-		r.chunk = make([]byte, 0, max(n, min(n*int(r.hi-r.next+1), r.maxBytes-r.bytes, chunkBytes)))
+		// Assume that the next entries have the same size, and leave no room that none of them could use.
+		entries := min(int(r.hi-r.next+1), min(r.maxBytes-r.bytes, chunkBytes)/n)
+		r.chunk = make([]byte, 0, n*max(entries, 1))
 	}
 	at := len(r.chunk)
 	r.chunk = append(r.chunk, frame...)
