@@ -9,7 +9,6 @@ import (
 	"runtime"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -38,15 +37,16 @@ func (weightless) Restore(fsm.SnapshotReader) error { return nil }
 // scales are three Hosts whose members are weighed.
 type scales struct {
 	testing.TB
-	hosts  []*Host
-	peers  []raft.Peer
-	groups int
+	network *transport.Network
+	hosts   []*Host
+	peers   []raft.Peer
+	groups  int
 }
 
 func newScales(t testing.TB) *scales {
-	s, network := &scales{TB: t}, transport.NewNetwork(1)
+	s := &scales{TB: t, network: transport.NewNetwork(1)}
 	for _, id := range []raft.PeerID{"a", "b", "c"} {
-		link := network.Transport(string(id) + ":1")
+		link := s.network.Transport(string(id) + ":1")
 		h, err := NewHost(HostOptions{
 			ID: id, Dir: t.TempDir(), Transport: link, Logger: slog.New(slog.DiscardHandler),
 		})
@@ -160,8 +160,6 @@ func TestStuckStateMachinesKeepToTheBudget(t *testing.T) {
 		for i := 0; i < len(members); i += 3 {
 			for range commands {
 				s.use(members[i:i+1], 1, size)
-				// A Host that fell behind would write and read many entries at once, and its buffers would be weighed too.
-				synctest.Wait()
 			}
 		}
 		require.Less(t, idleCost().heap-before.heap, groups*commands*size/2)

@@ -202,8 +202,8 @@ func (c *Core) Footprint(l *prefetch.List) {
 const entryOverhead = 128
 
 // EvictUnneeded drops cached entries once the state machine and all responsive followers have received them. It returns
-// the memory used by entries that are still cached or waiting to be applied.
-func (c *Core) EvictUnneeded() (bytes int) {
+// the memory used by the entries that are still cached, and by those that wait to be applied.
+func (c *Core) EvictUnneeded() (cached, applying int) {
 	to := c.log.Dispatched()
 	for _, p := range c.peers() {
 		if c.responsive(p) {
@@ -211,8 +211,10 @@ func (c *Core) EvictUnneeded() (bytes int) {
 		}
 	}
 	c.log.Evict(to)
-	cached := int(c.log.Last().Index + 1 - c.log.FirstInMemory())
-	return c.log.CachedBytes() + entryOverhead*cached + c.log.ApplyingBytes()
+	cached = c.log.CachedBytes() + entryOverhead*int(c.log.Last().Index+1-c.log.FirstInMemory())
+	// A gap or a snapshot covers many indexes without as many entries.
+	entries := min(c.log.Dispatched()-c.log.Applied(), raft.Index(c.log.ApplyingBytes()/raft.MinFrame))
+	return cached, c.log.ApplyingBytes() + entryOverhead*int(entries)
 }
 
 // EvictCommitted removes the entries that are both committed and durable from the cache. They are read from the disk

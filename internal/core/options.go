@@ -110,7 +110,9 @@ type Options struct {
 	// leader, and from its append until it is durable and applied.
 	MaxPendingBytes int64
 	// MaxApplyBytes limits the entries that were passed to the state machine but are not yet applied.
-	MaxApplyBytes   int
+	MaxApplyBytes int
+	// MinFetchBytes is the size below which the reads for the state machine are not split into overlapping parts.
+	MinFetchBytes   int
 	MaxPendingReads int
 	// CacheBytes limits the durable, applied entries that stay in memory.
 	CacheBytes int

@@ -31,6 +31,12 @@ func (b *Budget) Take(held, more int64) bool {
 // Fits reports whether [Budget.Take] could reserve the additional bytes now. It reserves nothing.
 func (b *Budget) Fits(held, more int64) bool { return b == nil || held <= b.limit-b.Used()-more }
 
+// Free returns the bytes that are not charged. It is negative if [Budget.Charge] has overdrawn the budget.
+func (b *Budget) Free() int64 { return b.limit - b.Used() }
+
+// Charge adds bytes to the budget's use, even if they don't fit.
+func (b *Budget) Charge(bytes int64) { b.Release(-bytes) }
+
 // Release returns bytes to the budget.
 func (b *Budget) Release(bytes int64) {
 	if b != nil && bytes != 0 {

@@ -21,6 +21,9 @@ type slowStore struct{ logmanager.BoundedStore }
 
 const slowRoom = 1 << 20
 
+// readTime is how long a read takes for some groups.
+var readTime = map[raft.GroupID]time.Duration{"slow": time.Second}
+
 func (slowStore) Write([]logmanager.Write) error { time.Sleep(time.Second); return nil }
 
 func (slowStore) Room() int64 { return slowRoom }
@@ -34,12 +37,13 @@ func (slowStore) Admit(b []logmanager.Write, _ func(*logmanager.Write, error)) [
 }
 
 func (slowStore) Read(
-	g raft.GroupID, _, _ raft.Index, _ int, _ []raft.Entry,
+	g raft.GroupID, _, _ raft.Index, maxBytes int, _ []raft.Entry,
 ) ([]raft.Entry, error) {
 	if g == "bad" {
 		panic("defect")
 	}
-	return make([]raft.Entry, 1), nil
+	time.Sleep(readTime[g])
+	return []raft.Entry{{Data: make([]byte, maxBytes)}}, nil
 }
 
 // puppet is a member that does something in its first turn.
@@ -110,9 +114,29 @@ func TestShardsShareSyncsAndFreeSpace(t *testing.T) {
 func TestPanicInLogReadFailsOnlyOneMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		e := started(t, 1, func(err error) { t.Error(err) })
-		fetch := func(s *Slot) { s.Fetch(core.Fetch{Lo: 1, Hi: 1}) }
+		fetch := func(s *Slot) { s.Fetch(core.Fetch{Lo: 1, Hi: 1}, nil) }
 		require.ErrorContains(t, play(e, "bad", fetch).fault, "panic in the log reader: defect")
 		require.Len(t, play(e, "good", fetch).fetched, 1)
+	})
+}
+
+func TestReadIsChargedWhileItRunsAndShortenedToTheBudget(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const wanted = 512 << 10
+		e, budget := started(t, 1, func(err error) { t.Error(err) }), NewBudget(1<<20)
+		fetch := func(s *Slot) { s.Fetch(core.Fetch{Lo: 1, Hi: 1, MaxBytes: wanted}, budget) }
+		running, queued := play(e, "slow", fetch), play(e, "g", fetch)
+		require.EqualValues(t, wanted, budget.Used(), "a request in the queue holds no memory")
+		time.Sleep(2 * time.Second)
+		synctest.Wait()
+		require.Len(t, running.fetched[0].Data, wanted)
+		require.Len(t, queued.fetched[0].Data, wanted)
+		require.Zero(t, budget.Used())
+
+		budget.Charge(budget.Free() - wanted/2)
+		require.Len(t, play(e, "g", fetch).fetched[0].Data, wanted/2)
+		budget.Charge(wanted)
+		require.Len(t, play(e, "g", fetch).fetched[0].Data, minReadBytes)
 	})
 }
 

@@ -21,7 +21,11 @@ type reader struct {
 type fetch struct {
 	slot *Slot
 	core.Fetch
+	budget *Budget // may be nil
 }
+
+// minReadBytes is how much a read may return however short its budget is.
+const minReadBytes = 64 << 10
 
 func (r *reader) start(e *Engine) {
 	r.engine, r.wake = e, newSignal()
@@ -78,7 +82,15 @@ func (r *reader) run() {
 
 // read reads the requested log entries, and passes them or the error to the member. Entries that were truncated or
 // compacted in the meantime are left out. The Raft core decides how to handle missing entries and errors.
+//
+// The budget is charged only now, because a request that waits in the queue holds no memory. Otherwise the requests of a
+// restart would exhaust the budget at once, and make each other's reads small.
 func (r *reader) read(f fetch) {
+	if b := f.budget; b != nil {
+		f.MaxBytes = int(min(int64(f.MaxBytes), max(b.Free(), minReadBytes)))
+		b.Charge(int64(f.MaxBytes))
+		defer b.Release(int64(f.MaxBytes))
+	}
 	entries, err := r.engine.o.Store.Read(f.slot.group, f.Lo, f.Hi, f.MaxBytes, nil)
 	if errors.Is(err, raft.ErrCompacted) {
 		entries, err = nil, nil

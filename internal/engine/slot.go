@@ -75,8 +75,9 @@ func (s *Slot) Written() uint64 { return s.written.Swap(0) }
 // Send queues messages, which are sent at the end of the current event loop iteration.
 func (s *Slot) Send(msgs []raft.Message, peers shard.Addresses) { s.seat.Send(msgs, peers) }
 
-// Fetch starts reading entries from the log. The result is passed to the member's Fetched method.
-func (s *Slot) Fetch(f core.Fetch) { s.loop.engine.reader.add(fetch{s, f}) }
+// Fetch starts reading entries from the log. The result is passed to the member's Fetched method. The budget, if
+// not nil, is charged while the read runs, and may shorten it.
+func (s *Slot) Fetch(f core.Fetch, budget *Budget) { s.loop.engine.reader.add(fetch{s, f, budget}) }
 
 // Footprint returns a list for the member to fill with the memory that it uses most. That memory is prefetched into the
 // CPU cache before the member next runs. Each call resets the list.

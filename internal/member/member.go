@@ -50,9 +50,7 @@ type Member[C Proposer] struct {
 	// applying collects the next batch of work for the applier.
 	applying apply.Work
 
-	// maxApplyBytes is the normal size limit for a batch of entries to apply. minApplyBytes replaces it while memory is
-	// short; see [Member.TrimCache].
-	minApplyBytes, maxApplyBytes int
+	share memoryShare
 
 	sharedLog bool
 	// shedding is set if the log must be compacted to free space once the pending snapshot is done.
@@ -63,8 +61,8 @@ type Member[C Proposer] struct {
 
 // Options configure a new [Member].
 type Options struct {
-	// Core configures the Raft core. Its fields Kept and Damaged need not be set, because [New] copies them from
-	// Options.State.
+	// Core configures the Raft core. Its fields Kept, Damaged and MinFetchBytes need not be set, because [New] takes them from
+	// Options.State and Options.Memory.
 	Core  core.Options
 	Log   logmanager.Stored
 	State Recovered
@@ -76,13 +74,14 @@ type Options struct {
 
 	// SharedLog is set if other groups write to the same log. See room.go.
 	SharedLog bool
-	// MinApplyBytes limits a batch of entries to apply while memory is short. See [Member.TrimCache].
-	MinApplyBytes int
+	// Memory is set if other groups use the same memory.
+	Memory SharedMemory
 }
 
 // New creates a member. It calls no method of o.Host; those calls begin when the member's event loop first runs.
 func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 	o.Core.Kept, o.Core.Damaged = o.State.Kept, o.State.Damaged
+	o.Core.MinFetchBytes = o.Memory.MinApplyBytes
 	c, err := core.New(o.Core, now, o.Log, o.State.Snapshot)
 	if err != nil {
 		return nil, err
@@ -91,7 +90,7 @@ func New[C Proposer](now time.Duration, o Options) (*Member[C], error) {
 		id: o.Core.ID, host: o.Host, hooks: o.Hooks, sharedLog: o.SharedLog,
 		core: c, admin: *NewAdminServer(o.Core.ElectionTimeout),
 		levels: Levels{Room: UnlimitedRoom}, applied: o.Applier.Applied(),
-		minApplyBytes: o.MinApplyBytes, maxApplyBytes: o.Core.MaxApplyBytes,
+		share: memoryShare{SharedMemory: o.Memory, maxApplyBytes: o.Core.MaxApplyBytes},
 	}
 	m.commands.StartAt(m.applied)
 	m.Readable.Start(c.ClockTolerance())

@@ -2,20 +2,6 @@ package member
 
 import "slices"
 
-// TrimCache evicts unneeded entries from the log cache. Members that share a memory budget call it after an event loop
-// iteration.
-//
-// The callback reports whether the remaining bytes fit the budget. If not, TrimCache also evicts entries that can be
-// reread from disk, and switches to smaller apply batches.
-func (m *Member[C]) TrimCache(affords func(bytes int) bool) {
-	if affords(m.core.EvictUnneeded()) {
-		m.core.SetMaxApplyBytes(m.maxApplyBytes)
-		return
-	}
-	m.core.EvictCommitted()
-	m.core.SetMaxApplyBytes(m.minApplyBytes)
-}
-
 // Shrink frees the buffers that a busy member keeps for speed. The host calls it between iterations of the event loop,
 // when the member has been idle for a while. Pending requests are not affected.
 func (m *Member[C]) Shrink() {

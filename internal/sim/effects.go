@@ -51,10 +51,11 @@ func (e effects) Send(msgs []raft.Message) {
 }
 
 // Fetch implements member.Host.
-func (e effects) Fetch(f core.Fetch) { e.disk.Fetch(f) }
+func (e effects) Fetch(f core.Fetch) { e.disk.Fetch(e.limitFetch(f)) }
 
 // Apply implements member.Host.
 func (e effects) Apply(_ time.Duration, w *apply.Work) {
+	e.checkApplyBudget(w.Entries)
 	e.applyQueue.Add(w)
 	e.applyNext()
 }

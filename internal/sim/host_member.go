@@ -29,6 +29,8 @@ type hosting struct {
 	// askedToShed is set from when the host asks the member to compact its log until it has done so.
 	askedToShed bool
 
+	memory memoryUse
+
 	bug bug
 	// tripped is set once the member has hit an injected bug. The member is then expected to fail.
 	tripped bool
@@ -86,6 +88,7 @@ func (m *member) Turn(out *core.Output) (time.Duration, error) {
 	m.endTenure()
 	m.noteAlone()
 	m.noteLink()
+	m.limitMemory()
 	m.feed()
 	if m.machine.Tick(now) {
 		m.note("tick")
@@ -176,18 +179,4 @@ func (m *member) askToShed() bool {
 	m.in.Shed, m.askedToShed = true, true
 	m.arrived()
 	return true
-}
-
-// freeMemory randomly shrinks the member's caches, as a Host does when a member is idle or memory is short.
-func (m *member) freeMemory() {
-	switch m.draw.Pick(16) {
-	case 0:
-		m.machine.Shrink()
-		m.applyQueue.Shrink()
-		m.snapshots.Applier.Shrink()
-	case 1:
-		m.machine.TrimCache(func(int) bool { return false })
-	case 2, 3, 4:
-		m.machine.TrimCache(func(int) bool { return true })
-	}
 }

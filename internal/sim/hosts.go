@@ -18,6 +18,8 @@ type site struct {
 	hosts    []*host
 	groups   []*Cluster
 	counts   map[string]int
+	// memory is Config.HostMemory.
+	memory int
 
 	// out lists the members that an outage has hit.
 	out []*member
@@ -62,7 +64,7 @@ func (c *Cluster) newSite(w *swarm.Hosts) *site {
 	c.queue, c.now, c.report.Hosts = eventQueue{}, 0, map[string]int{}
 	s := &site{
 		timeline: c.timeline, seed: c.Seed, draw: swarm.NewStream(c.Seed, 9099),
-		election: w.Groups[0].Election, counts: c.report.Hosts,
+		election: w.Groups[0].Election, counts: c.report.Hosts, memory: c.HostMemory,
 	}
 	machines := w.Groups[0].Machines()
 	for i := range machines {

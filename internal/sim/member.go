@@ -229,7 +229,7 @@ func (m *member) boot() {
 		m.checkOtherKind(o, stored, state)
 		m.machine, err = decide.New[*op](m.clock(), decide.Options{
 			Core: o, Log: stored, State: state, Applier: m.snapshots.Applier, Host: effects{m},
-			SharedLog: m.host != nil, MinApplyBytes: 1,
+			SharedLog: m.host != nil, Memory: m.sharedMemory(),
 			Hooks: decide.Hooks{
 				Output: m.observe, Reads: m.onReads,
 				AdminAccepted: m.admin.accepted, AdminDecided: m.admin.decided,
