@@ -48,6 +48,12 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 	if len(args) > 0 && args[0] == installCommand {
 		return runInstall(args[1:], out, progress)
 	}
+	if len(args) > 0 && args[0] == restartCommand {
+		return runRestart(args[1:], out, progress)
+	}
+	if len(args) > 0 && args[0] == restartHostCommand {
+		return runRestartHost(args[1:], out)
+	}
 	o, err := parseOptions(args, progress)
 	if err != nil {
 		return err

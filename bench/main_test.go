@@ -17,7 +17,7 @@ import (
 
 // TestMain makes the test's own binary what bench starts its processes from.
 func TestMain(m *testing.M) {
-	commands := []string{memberCommand, echoCommand, grpcCommand}
+	commands := []string{memberCommand, echoCommand, grpcCommand, restartHostCommand}
 	if len(os.Args) > 1 && slices.Contains(commands, os.Args[1]) {
 		main()
 		return
