@@ -34,7 +34,8 @@ const (
 // defect is compiled in with an overlay, without a hook in the code, and must be found.
 func TestMutants(t *testing.T) {
 	list := slices.Concat(everyMutant(), searchMutants, historyMutants, typedMutants, podMutants, archiveMutants,
-		nodeMutants, nameMutants, clientMutants, retryMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants())
+		nodeMutants, nameMutants, clientMutants, retryMutants, filterMutants, poolMutants, roomMutants, hashMutants, stepMutants, protectionMutants(),
+		coreTestMutants, nodeTestMutants)
 	switch *mutantsFlag {
 	case "":
 		t.Skip("builds the simulator once more: run it with -mutants all")
@@ -66,6 +67,8 @@ func TestMutants(t *testing.T) {
 	t.Run("node", func(t *testing.T) {
 		failSeeded(t, list, nodeMutants, "../../node", "(Survivors|ExistingData|ChangedStores|NoProgress)UnderFaults|FollowersCantSave|StopOfTheLeaderFailsNoCall")
 	})
+	t.Run("tests of the core", func(t *testing.T) { failSeeded(t, list, coreTestMutants, "../core", coreTests) })
+	t.Run("tests of node", func(t *testing.T) { failSeeded(t, list, nodeTestMutants, "../../node", nodeTests) })
 	t.Run("nodes with wrong names", func(t *testing.T) { failSeeded(t, list, nameMutants, "../net/mesh", "NamesUnderFaults") })
 	t.Run("client", func(t *testing.T) { failSeeded(t, list, clientMutants, "../../client", "ChoiceOfMembersUnder") })
 	for _, machine := range []string{"plain", "durable"} {

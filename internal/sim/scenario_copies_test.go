@@ -17,7 +17,11 @@ var copiesFlag = flag.Int("copies", 0, "how many seeds each of the scenarios abo
 
 // playSeeds lets an operator play some seeds, and sees that all these things occur.
 func playSeeds(t *testing.T, play func(mistakes.Env) map[string]int, occur ...string) {
-	const usual = 16
+	playSomeSeeds(t, 16, play, occur...)
+}
+
+// playSomeSeeds is playSeeds with another usual number of seeds.
+func playSomeSeeds(t *testing.T, usual int, play func(mistakes.Env) map[string]int, occur ...string) {
 	seen, seeds := map[string]int{}, cmp.Or(*copiesFlag, usual)
 	for i := range seeds {
 		seed := *fromFlag + uint64(i)

@@ -9,6 +9,7 @@ import (
 
 func TestScenarioEachSurvivorIsRecovered(t *testing.T) {
 	slow.Test(t)
-	playSeeds(t, mistakes.RunRecoveries, "recovers a directory", "resets the peers", "a voter is absent", "a survivor is late",
+	playSomeSeeds(t, sample(150), mistakes.RunRecoveries,
+		"a majority is lost", "recovers a directory", "resets the peers", "a voter is absent", "a survivor is late",
 		"a shorter log loses", "a survivor runs an earlier release", "the late voters meet members that have restarted")
 }

@@ -39,6 +39,7 @@ type survivor struct {
 func RunRecoveries(env Env) map[string]int {
 	env.RememberCommit = env.RememberCommit || env.Seed%2 == 0
 	w, _ := newGroupOfMany(env)
+	w.addLearners(2 + w.draw.Pick(2))
 	w.recoverEach(w.stopInTurn())
 	r := w.recoveries
 	early, late := w.splitVoters()
@@ -65,22 +66,39 @@ func RunRecoveries(env Env) map[string]int {
 	return w.counts
 }
 
-// stopInTurn stops all voters while clients write, so that some logs are longer than others. It returns at least two
+// addLearners adds n learners, and waits until they have the log. So several members can survive the loss of a majority.
+func (w *world) addLearners(n int) {
+	for range n {
+		m := w.newMachine()
+		m.start()
+		w.mustChange(message.Edit{Kind: message.EditAddLearner, Peers: []raft.Peer{m.Peer}})
+		w.await(makesProgress, "a learner catches up", func() bool { return m.state.Configuration.IsLearner(m.ID) })
+	}
+}
+
+// stopInTurn stops all members while clients write, so that some logs are longer than others. It returns two to five
 // survivors. The other machines are gone.
 func (w *world) stopInTurn() []*machine {
-	all := w.shuffled(w.awaitWhole(0).Voters)
+	conf := w.awaitWhole(0)
+	all := w.shuffled(slices.Concat(conf.Voters, conf.Learners))
 	for _, m := range all {
 		m.stop()
 		if w.draw.Chance(0.7) {
 			w.pass(w.draw.Between(heartbeat, 3*election))
 		}
 	}
-	all = w.shuffled(peersOf(all))
-	n := w.draw.Number(2, len(all))
-	for _, m := range all[n:] {
+	if w.draw.Chance(0.75) {
+		w.count("a majority is lost")
+		for _, m := range w.shuffled(conf.Voters)[:len(conf.Voters)/2+1] {
+			m.gone = true
+		}
+	}
+	left := slices.DeleteFunc(w.shuffled(peersOf(all)), func(m *machine) bool { return m.gone })
+	n := min([...]int{2, 3, 3, 4, 5}[w.draw.Pick(5)], len(left))
+	for _, m := range left[n:] {
 		m.gone = true
 	}
-	return all[:n]
+	return left[:n]
 }
 
 func peersOf(machines []*machine) (peers []raft.Peer) {
@@ -94,7 +112,7 @@ func peersOf(machines []*machine) (peers []raft.Peer) {
 // No two of them reach each other yet.
 func (w *world) recoverEach(survivors []*machine) {
 	r := &recoveries{voters: slices.Clone(survivors), lastOldCommand: w.serial}
-	for range w.draw.Pick(len(survivors)) {
+	for len(r.voters) < 2*len(survivors)-1 && w.draw.Chance(0.3) {
 		m := w.newMachine()
 		m.never = true
 		r.voters = append(r.voters, m)
@@ -113,7 +131,7 @@ func (w *world) recoverEach(survivors []*machine) {
 			w.recoverRunning(m, peersOf(r.voters))
 		}
 	}
-	if w.draw.Chance(0.15) {
+	if w.draw.Chance(0.25) {
 		w.count("a survivor runs an earlier release")
 		r.survivors[0].overlooks = true
 	}
@@ -179,10 +197,15 @@ func (w *world) join(m *machine) {
 
 // joinLate starts the remaining voters, after the recovered group has taken writes.
 func (w *world) joinLate(early, late []*machine) {
-	// An earlier release may win however late it starts, so the operator empties such a survivor.
 	for _, m := range late {
-		if s := w.recoveries.survivor(m); s != nil && w.Excuse(checkers.OlderRecovery, s.overlooks) {
+		switch s := w.recoveries.survivor(m); {
+		case s == nil:
+		// An earlier release may win however late it starts, so the operator empties such a survivor.
+		case w.Excuse(checkers.OlderRecovery, s.overlooks):
 			m.wipe(true)
+		// A second recovery usually gives the survivor the highest term.
+		case w.draw.Chance(0.7):
+			w.recoverStopped(m, peersOf(w.recoveries.voters))
 		}
 	}
 	switch w.draw.Pick(3) {
@@ -190,14 +213,18 @@ func (w *world) joinLate(early, late []*machine) {
 		w.count("the late voters meet a leader")
 	case 1:
 		w.count("the late voters meet members that have restarted")
-		stopAll(early)
-		late = w.shuffled(peersOf(w.recoveries.voters))
+		// Their first requests are lost, so that a late voter asks first.
+		for _, m := range early {
+			m.cutOff(heartbeat)
+			m.restart()
+		}
+		w.RunUntil(w.Now() + heartbeat)
 	case 2:
 		w.count("the late voters meet a minority")
 		stopAll(early)
 		late = append(late, early[0])
 	}
-	w.stormy = w.draw.Chance(0.5)
+	w.stormy = w.draw.Chance(0.3)
 	for _, m := range late {
 		w.join(m)
 	}

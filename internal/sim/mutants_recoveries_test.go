@@ -1,0 +1,61 @@
+package sim
+
+const severalRecoveriesFile = "internal/core/several_recoveries.go"
+
+// recoveryScripted are defects in forced recoveries, and in the rules that keep a group from needing one.
+var recoveryScripted = []mutant{
+	{"recovered survivors are ranked by their random terms", severalRecoveriesFile, [][2]string{
+		{"s != nil && s.recovered >", "false && s != nil && s.recovered >"}}},
+	{"a late survivor wins by the entry of its recovery", severalRecoveriesFile, [][2]string{
+		{"c.abandonRound()", ""}, {"if c.recoveredVoter(voter) == nil {", "if true {"}}},
+	{"recovered survivors stop comparing their logs after a while", severalRecoveriesFile, [][2]string{
+		{"s != nil && s.recovered >", "!c.outOfPatience(c.candidacy.since) && s != nil && s.recovered >"}}},
+	{"a recovered survivor of an earlier release is refused for ever", severalRecoveriesFile, [][2]string{
+		{"givesIn := voter != nil &&", "givesIn := false && voter != nil &&"}}},
+
+	{"the only voter follows an unknown leader", "internal/core/unknown_peers.go", [][2]string{{"c.endPeerCheck(false)", ""}}},
+	{"the only voter refuses a recovery although it lacks its state", "internal/core/unknown_peers.go", [][2]string{
+		{"if !c.log.LacksState() {\n\t\tc.endPeerCheck", "if true {\n\t\tc.endPeerCheck"}}},
+	{"a leader without state makes itself the only voter", "internal/core/damaged_snapshot.go", [][2]string{
+		{"return !c.log.LacksState()\n", "return true\n"}}},
+	{"a leader forgets which voter lacks its state", "internal/core/damaged_snapshot.go", [][2]string{
+		{"(p.Applied == 0 || p.Applied >= p.lostUpTo) && ", ""}}},
+	{"a re-elected leader is not told of a lost state", "internal/core/damaged_snapshot.go", [][2]string{
+		{" && c.offeredIn == c.term()", ""}}},
+	{"a change relies on the state of a voter that is down", "internal/core/damaged_snapshot.go", [][2]string{
+		{" && c.answersDuring(ch, p)", ""}}},
+	{"a waiting change keeps a leader without state in office", "internal/core/priorities.go", [][2]string{
+		{" && (l.change.appended || !c.log.LacksState())", ""}}},
+}
+
+// coreTestMutants are defects that need a moment or a size that the simulator does not have. The tests of package core must find
+// them.
+var coreTestMutants = []mutant{
+	{"a vote counts the entry of a late survivor's recovery", severalRecoveriesFile, [][2]string{
+		{"if c.recoveredVoter(voter) == nil {", "if true {"}}},
+	{"a late survivor keeps a vote for the entry of its recovery", severalRecoveriesFile, [][2]string{{"c.abandonRound()", ""}}},
+	{"a recovery forgets a diverged survivor", "internal/core/forced_recovery.go", [][2]string{
+		{"message.VerificationAfterRecovery(c.configuration(), voters, c.o.ID)", "raft.Verification{}"}}},
+	{"a refused command frees no space", "internal/core/hooks.go", [][2]string{{"c.compactAfterRefusal()", ""}}},
+}
+
+// coreTests are the tests that find coreTestMutants.
+const coreTests = "LateVotesElectNo|ResetKeepsDifferences|RefusalForLackOfRoom"
+
+// nodeTestMutants are defects of the core that depend on a member's files, transport or options. The tests of package node must
+// find them.
+var nodeTestMutants = []mutant{
+	{"a compacted log accepts another group's snapshots", "internal/core/snapshot_identity.go", [][2]string{
+		{"if len(snapshots) == 0 ||", "if true ||"}}},
+	{"an outdated record refuses a member's own snapshots", "internal/core/snapshot_identity.go", [][2]string{
+		{"return !newest.Counts(id, log.HardState.Incarnation)", "return true"}}},
+	{"a young log accepts another group's snapshots", "internal/core/snapshot_identity.go", [][2]string{
+		{"if !livesDiffer(committedLife(", "if true || !livesDiffer(committedLife("}}},
+	{"a configuration that fits into no message is appended", "internal/core/paper_membership.go", [][2]string{
+		{"if err := c.checkSize(conf, target); err != nil {", "if err := error(nil); err != nil {"}}},
+	{"pings keep the pace of a timeout that was lowered", "internal/core/observe/observe.go", [][2]string{
+		{"s.pingAt = min(s.pingAt, now+interval)", ""}, {"f.pingAt = min(f.pingAt, now+interval)", ""}}},
+}
+
+// nodeTests are the tests that find nodeTestMutants.
+const nodeTests = "OfAnotherGroup$|ConfigurationMustFit|PingsFollowALoweredTimeout"
