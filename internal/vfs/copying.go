@@ -27,6 +27,10 @@ func FillHoles(file File, size int64) {
 	}
 }
 
+// FillHolesOf is like [FillHoles], for a file of the operating system. It returns the error, so that the caller can try
+// again when the disk has room.
+func FillHolesOf(f *os.File, size int64) error { return allocate(f, size) }
+
 // WhyCopiedIn is like [WhyCopied], but takes a file name. It returns "" unless files is the operating system's [FS].
 func WhyCopiedIn(files FS, name string) string {
 	if _, ok := files.(osFS); !ok {

@@ -76,9 +76,13 @@ type Store struct {
 
 	failed error
 	full   bool // the last transaction failed for lack of space
+	// wasWritten is set by the first Write or Compact that succeeds.
+	wasWritten bool
 	// used is the file offset at which bbolt's last page ends. The rest of the file is preallocated space.
 	used     int64
 	reserved int64 // the offset up to which the file's disk space is known to be allocated
+
+	holes holes
 
 	// shrinking is a pointer, so that a Store stays comparable.
 	shrinking *shrinking
@@ -101,6 +105,7 @@ func (s *Store) Check() error {
 		return fmt.Errorf("bolt log: %w: %s was removed, moved or replaced while it was in use",
 			raft.ErrLostLog, s.path)
 	}
+	s.allocateUnasked()
 	return s.shrinkUnasked()
 }
 
@@ -126,6 +131,10 @@ func (s *Store) Load(group raft.GroupID) (logmanager.Stored, error) {
 		return logmanager.Stored{}, err
 	}
 	s.noteFrame(largest)
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	s.holes.isLoaded = true
+	s.allocateUnasked()
 	return st, nil
 }
 
@@ -250,7 +259,7 @@ func (s *Store) commit(batch []logmanager.Write) error {
 		return fmt.Errorf("%w: %w", logmanager.ErrAgain, err)
 	}
 	if err == nil {
-		s.shrinking.written = true
+		s.wasWritten, s.shrinking.written = true, true
 		err = s.refill()
 	}
 	s.failed = err

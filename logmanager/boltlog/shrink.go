@@ -96,8 +96,8 @@ func (s *Store) shrinkStep() error {
 // shrinkUnasked lets the file shrink while no writes arrive. It also deletes the compacted entries that later writes
 // would have deleted.
 func (s *Store) shrinkUnasked() error {
-	// The size of the reserve is unknown before the first write, and a store that is only read never has one.
-	if s.used == 0 || s.failed != nil || s.full {
+	// A store that is only read never shrinks.
+	if !s.wasWritten || s.failed != nil || s.full {
 		return nil
 	}
 	var deletions []logmanager.Write

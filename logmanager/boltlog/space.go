@@ -81,16 +81,51 @@ func (s *Store) refill() error {
 		s.used = tx.Size()
 		return nil
 	})
+	s.fillHoles()
 	s.reserved = max(s.reserved, s.used)
 	for err == nil && s.reserved-s.used < s.wantedReserve() && s.diskFree() >= leftFree+reserveStep {
 		_, err = s.f.WriteAt(make([]byte, reserveStep), s.reserved)
 		if vfs.IsFull(err) {
 			return nil
 		}
-		s.reserved += reserveStep
+		if err == nil {
+			s.reserved += reserveStep
+		}
 		err = failure("reserve space", err)
 	}
 	return err
+}
+
+// holes tracks whether the pages of the file have their disk space. A sparse copy, as by rsync -S, lacks the space of
+// every block of zeros, both among the pages and in the reserve.
+type holes struct {
+	// isLoaded is set once Load has found the largest entry, on which the size of the reserve depends.
+	isLoaded  bool
+	areFilled bool
+	// retryAbove is the free space that the disk must exceed before the next attempt to fill the holes.
+	retryAbove int64
+}
+
+// fillHoles allocates the space of all pages, once. On a full disk, it tries again when there is more room. It leaves
+// out the end of the file, which bbolt extends far ahead without allocating it.
+func (s *Store) fillHoles() {
+	if s.holes.areFilled {
+		return
+	}
+	if free := s.diskFree(); free > s.holes.retryAbove {
+		s.holes.areFilled = !vfs.IsFull(vfs.FillHolesOf(s.f, s.used))
+		s.holes.retryAbove = min(free, math.MaxInt64-leftFree) + leftFree
+	}
+}
+
+// allocateUnasked allocates the space that a full disk needs, without waiting for a write. The disk may fill up before
+// the member's first write, or have room only between two writes.
+func (s *Store) allocateUnasked() {
+	isShort := !s.holes.areFilled || s.reserved-s.used < s.wantedReserve()
+	if isShort && s.holes.isLoaded && s.failed == nil && !s.db.IsReadOnly() {
+		// Ignore the error, because the next write repeats the attempt, and reports it.
+		_ = s.refill()
+	}
 }
 
 // deletions returns how many compacted entries one write may delete. On a nearly full disk it allows all, because later
