@@ -1,12 +1,14 @@
-package admin_test
+package service_test
 
 import (
 	"bytes"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/admin"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
@@ -27,9 +29,13 @@ func TestAdviceForABackupWithADroppedField(t *testing.T) {
 		n := rafttest.New(t, 1, old.NewMachine).Node("n1")
 		_, err := set.Do(t.Context(), n, 1)
 		require.NoError(t, err)
-		saved := backup(t, n, "")
+		var saved bytes.Buffer
+		_, err = n.Backup(t.Context(), &saved)
+		require.NoError(t, err)
+		later := rafttest.New(t, 1, typed.New[after]().NewMachine).Node("n1")
+		handler, r := admin.Handler(later, admin.WithAuthorize(func(*http.Request) error { return nil })), httptest.NewRecorder()
 
-		r := send(t, rafttest.New(t, 1, typed.New[after]().NewMachine).Node("n1"), "POST /restore", bytes.NewReader(saved), anybody)
+		handler.ServeHTTP(r, httptest.NewRequestWithContext(t.Context(), "POST", "/restore", &saved))
 
 		require.Equal(t, http.StatusBadRequest, r.Code)
 		require.Contains(t, r.Body.String(), "a newer backup if your program has dropped a field")
