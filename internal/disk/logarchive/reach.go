@@ -15,7 +15,7 @@ type event struct {
 	Segment uint64     `json:"segment"`
 	ID      raft.LogID `json:"id"`
 	SkipTo  raft.LogID `json:"skip_to,omitzero"`
-	// Time is the first timestamp after a start, or zero if there is none yet.
+	// Time is the first timestamp after a start, or zero if there is none yet. [Archive.DateStart] may lower it.
 	Time time.Time `json:"time,omitzero"`
 }
 
@@ -140,6 +140,20 @@ func (a *Archive) NoteReset(group raft.GroupID, last raft.LogID) {
 		a.index.Events[group] = append(events, event{Segment: a.clock.segment, ID: last})
 		a.clock.untimed[group] = true
 	})
+}
+
+// DateStart takes a snapshot of a group. If the log has begun anew after that snapshot, the entries continue every state
+// that is later than the snapshot. In a quiet group, that time may be long before the first entry.
+func (a *Archive) DateStart(group raft.GroupID, s *raft.SnapshotMeta) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	events := a.index.Events[group]
+	// An imported snapshot has the time of another group, whose later states this log does not continue.
+	if i := lastStart(events); i >= 0 && events[i].ID == s.Last && s.Configuration.Founded() && !s.Time.IsZero() &&
+		s.Time.Before(events[i].Time) {
+		events[i].Time = s.Time
+		a.isDirty = a.isDirty || len(a.files) > 0
+	}
 }
 
 // NoteLoss records that a live segment is damaged.

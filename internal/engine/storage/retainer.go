@@ -178,6 +178,9 @@ func (r *Retainer) checkDiskPeriodically() {
 // CheckDisk takes a new reading, and updates the earlier states. Its arguments are zero, or the snapshot that was just
 // taken and the size of the entries from the member's start to that snapshot.
 func (r *Retainer) CheckDisk(taken raft.SnapshotMeta, appliedBytes int64) {
+	if taken.Last.Index > 0 {
+		r.dateStartOfLog()
+	}
 	if r.stores.State == nil && !r.watchesDisk() {
 		return
 	}
