@@ -33,6 +33,9 @@ type Policy struct {
 	// While this field is 0, a member whose state is on disk, as with an fsm.Durable, also keeps the older entries that another
 	// member lacks, up to TrailingBytes. Such groups of a Host get equal shares of that size. If TrailingBytes is negative,
 	// no older entries are kept.
+	//
+	// With package typed, an empty member begins with the leader's snapshot even if the log has all entries. It gets those
+	// entries instead if this field or TrailingBytes allows more than its default.
 	TrailingEntries int
 	// TrailingBytes roughly bounds the size of the entries that stay in the log although a snapshot covers them (see
 	// TrailingEntries). The default is 64 MiB. A negative value removes the bound.

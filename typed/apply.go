@@ -60,7 +60,10 @@ func (m *machine) applyAll(d *store.Data, b *fsm.Batch, from, to int) error {
 		reply, err := m.apply(d, e)
 		if err != nil {
 			return fmt.Errorf("typed: %w: this program can't apply entry %d: %w; the data is intact: "+
-				"start this member with a release that can, and register new commands with typed.Since",
+				"start this member with a release that can, and register new commands with typed.Since. If the program has dropped "+
+				"the command, and the other members run, start this member with an empty directory instead. It then begins with "+
+				"the leader's snapshot, unless the leader can't supply one, runs release 14 of this library or an earlier one, or "+
+				"has raised Snapshot.TrailingEntries or TrailingBytes",
 				raft.ErrFormat, e.Index, err)
 		}
 		b.SetResult(i, reply)

@@ -70,7 +70,10 @@ func Index[I, S any, K mapKey, V any](
 // Commands may change and delete those values, but can't give their key to a further value.
 //
 // If the option replaces a check in a command, keep that check until every member has a later snapshot, because no index
-// refuses an entry in a replay. In unit tests, use [Call].
+// refuses an entry in a replay. An empty member begins with the leader's snapshot, with the exceptions in
+// https://github.com/jraft-go/jraft/blob/main/docs/VERSIONS.md#delete-an-old-command.
+//
+// In unit tests, use [Call].
 func Unique() Option {
 	return Option{"Unique", []usage{forIndex}, func(o *options) error {
 		o.unique = true

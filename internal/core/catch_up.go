@@ -63,6 +63,8 @@ type catchUp struct {
 	installed int64
 	// awaitsSave is set if the peer needs a snapshot that this leader has yet to take.
 	awaitsSave bool
+	// getsLog is set if the peer is empty, but this leader has failed to take a snapshot for it; see empty_members.go.
+	getsLog bool
 	// snapshotBytes is the size of the last snapshot that the peer was told to install.
 	snapshotBytes int64
 	// outruns counts how often the leader has compacted entries that the peer still needed, since the peer last caught

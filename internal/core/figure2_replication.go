@@ -68,7 +68,7 @@ func (c *Core) replicate(p *follower) {
 	for p.MaySend() {
 		c.probePastGap(p)
 		last := c.log.Last().Index
-		if p.Next < c.firstToSend() {
+		if p.Next < c.firstToSend() || c.beginsWithSnapshot(p) {
 			if !c.stateless() { // a leader without state has no snapshot to offer
 				c.startInstall(p)
 			}

@@ -138,6 +138,8 @@ type Options struct {
 	CatchUpScales bool
 	// KeepsForLagging keeps more than TrailingEntries, up to TrailingBytes, while a peer lacks those entries.
 	KeepsForLagging bool
+	// SnapshotFirst lets an empty member begin with a snapshot, even if the log has all entries; see empty_members.go.
+	SnapshotFirst bool
 
 	// BoundsBacklog enables a limit on the entries that this group can't compact yet. It is set if several groups share
 	// one log, so that one group can't fill it; see full_disk.go.
@@ -205,6 +207,7 @@ type Retention struct {
 	TrailingBytes, CatchUpBytes int64
 	CatchUpScales               bool
 	KeepsForLagging             bool
+	SnapshotFirst               bool
 }
 
 // SetRetention changes how much of the log is kept behind a snapshot, and removes the rest.
@@ -212,7 +215,7 @@ func (c *Core) SetRetention(now time.Duration, r Retention) {
 	c.advance(now)
 	c.o.TrailingEntries, c.o.TrailingBytes = r.TrailingEntries, r.TrailingBytes
 	c.o.CatchUpBytes, c.o.CatchUpScales = r.CatchUpBytes, r.CatchUpScales
-	c.o.KeepsForLagging = r.KeepsForLagging
+	c.o.KeepsForLagging, c.o.SnapshotFirst = r.KeepsForLagging, r.SnapshotFirst
 	c.compact()
 }
 

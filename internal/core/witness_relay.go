@@ -72,7 +72,7 @@ func (c *Core) onRelay(m *raft.Message, b *message.Relay) {
 	if c.role != Leader && c.role != Candidate {
 		c.acceptRelayedGap(b.Prev)
 	}
-	if c.continuesLog(b) && c.role != Leader && c.role != Candidate {
+	if c.continuesLog(b) && c.role != Leader && c.role != Candidate && !c.awaitsFirstSnapshot() {
 		c.acceptRelayed(b)
 	}
 	c.sendWhenDurable(m.From, &message.RelayReply{Stored: c.log.Commit(), Lacked: c.lacked})

@@ -43,6 +43,9 @@ func (m *Member[C]) Feed(now time.Duration, wall time.Time, in *Inputs[C], l Lev
 	}
 	saved := in.Saved.Last.Index > 0
 	m.feedSnapshots(now, &in.Storage)
+	if l.SaveFails {
+		c.SaveFails(now)
+	}
 	if err := m.feedFetched(now, &in.Storage); err != nil {
 		return err
 	}

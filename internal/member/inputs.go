@@ -68,6 +68,8 @@ type Levels struct {
 	SaveWaits bool
 	// Unsaved is set while a snapshot is being taken, and after a failed attempt.
 	Unsaved bool
+	// SaveFails is the result of [SaveSchedule.Fails].
+	SaveFails bool
 	// WantsTenure is set if the application has leader-only work, and so needs to know when this member is the
 	// exclusive leader ([Tenure]).
 	WantsTenure bool

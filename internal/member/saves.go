@@ -61,6 +61,8 @@ type SaveSchedule struct {
 	// quietUntil is when the backoff after a failed snapshot ends. Until then, only an explicit request
 	// ([SaveSchedule.Ask]) starts a snapshot.
 	quietUntil time.Duration
+	// hasFailed is set if the last attempt has failed, and was not merely postponed.
+	hasFailed bool
 	// These fields detect a stalled restore of a backup, which would block snapshots forever. They hold the restore's
 	// last known progress, and when it was first seen.
 	restore      apply.RestoringError
@@ -319,6 +321,7 @@ func (s *SaveSchedule) Working() bool { return s.working }
 func (s *SaveSchedule) End(
 	now time.Duration, err error,
 ) (pause time.Duration, orphaned *apply.RestoringError) {
+	s.hasFailed = err != nil && !errors.Is(err, raft.ErrBusy)
 	s.working = false
 	if err != nil && s.taking.member {
 		s.wanted.member = true
@@ -348,6 +351,10 @@ func (s *SaveSchedule) End(
 	}
 	return s.pause, nil
 }
+
+// Fails reports whether the last attempt has failed, and its backoff still lasts. After the backoff, a request gets a new attempt
+// at once, so the old failure says nothing about that request.
+func (s *SaveSchedule) Fails(now time.Duration) bool { return s.hasFailed && now < s.quietUntil }
 
 // Deadline returns when Next must be called even if nothing else happens, or false if there is no such time.
 func (s *SaveSchedule) Deadline() (time.Duration, bool) {

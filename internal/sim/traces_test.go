@@ -99,6 +99,7 @@ var tracedSettings = map[string]func(*Config){
 	"Protocol":       func(c *Config) { c.Protocol = func(w Wire) Translator { return verbatim{w} } },
 	"Releases":       func(c *Config) { c.Release9, c.Release10 = checkers.Mix(c.Seed), checkers.Mix(^c.Seed) },
 	"Skips":          skipOften,
+	"SnapshotFirst":  func(c *Config) { keepingEntryOne(ownSwarm(c)) },
 	"ForwardOnly": func(c *Config) {
 		skipOften(c)
 		ownSwarm(c).Limits.ForwardOnly = true

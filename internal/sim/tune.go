@@ -25,6 +25,7 @@ func (c *Cluster) firstTuning() tuning {
 		core.Retention{
 			TrailingEntries: o.TrailingEntries, TrailingBytes: o.TrailingBytes,
 			CatchUpBytes: o.CatchUpBytes, CatchUpScales: o.CatchUpScales, KeepsForLagging: o.KeepsForLagging,
+			SnapshotFirst: o.SnapshotFirst,
 		},
 		c.swarm.SnapshotEvery,
 	}
@@ -47,7 +48,7 @@ func (c *Cluster) tuneSome(e *episode) {
 		t.snapshotEvery = max(t.snapshotEvery/2, 4) << swarm.Scale(u[4], 3)
 		t.retention = core.Retention{
 			TrailingEntries: swarm.Scale(u[5]*u[5], 50), TrailingBytes: int64(swarm.Spread(u[6], 1, 1<<16)),
-			CatchUpBytes: int64(swarm.Spread(u[7], 1, 1<<20)), CatchUpScales: u[8] < 0.5,
+			CatchUpBytes: int64(swarm.Spread(u[7], 1, 1<<20)), CatchUpScales: u[8] < 0.5, SnapshotFirst: t.retention.SnapshotFirst,
 		}
 	}
 	one := c.pickMember(e)

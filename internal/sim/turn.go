@@ -85,6 +85,10 @@ func (m *member) feed() {
 	m.disturbed = false
 	m.ShortOfRoom = m.ShortOfRoom || m.levels.Room != decide.UnlimitedRoom
 	m.shown.raise(m.c.now, wall)
+	m.levels.SaveFails = m.snapshots.SaveFails()
+	if m.levels.SaveFails {
+		m.FailedToSaveIn = m.Status.Term
+	}
 	if err := m.machine.Feed(m.clock(), wall, &m.in, m.levels); err != nil {
 		m.fails(err)
 	}

@@ -30,6 +30,14 @@ func (t *Tuned) KeepsForLagging(isDurable bool) bool {
 	return isDurable && t.Given.Snapshot.TrailingEntries == 0
 }
 
+// SnapshotFirst reports whether an empty member begins with the leader's snapshot, even if the log has all entries. A program
+// that raises a trailing limit wants its members to have the old entries.
+func (t *Tuned) SnapshotFirst(isTyped bool) bool {
+	own, usual := t.Given.Snapshot, snapshot.Policy{}.WithDefaults()
+	isRaised := own.TrailingEntries > usual.TrailingEntries || own.TrailingBytes > usual.TrailingBytes || own.TrailingBytes < 0
+	return isTyped && !isRaised
+}
+
 // Tuned returns the tuning that is in effect. The caller must not change it.
 func (e *Env) Tuned() *Tuned { return e.tuned.Load() }
 

@@ -101,6 +101,16 @@ func (s *Snapshotter) SaveWaits() bool { return s.SavingState() && s.applier.Pin
 // Unsaved reports whether a snapshot of any kind is being taken, or the last attempt has failed.
 func (s *Snapshotter) Unsaved() bool { return s.saver.unsaved.Load() }
 
+// SaveFails returns the result of [member.SaveSchedule.Fails]. The event loop calls it in each iteration, so it usually takes no lock.
+func (s *Snapshotter) SaveFails() bool {
+	if !s.Unsaved() {
+		return false
+	}
+	s.saver.mu.Lock()
+	defer s.saver.mu.Unlock()
+	return s.saver.schedule.Fails(s.saver.now())
+}
+
 // Failure returns how long snapshots have been failing, and the error of the last attempt.
 func (s *Snapshotter) Failure() (time.Duration, error) {
 	s.saver.mu.Lock()

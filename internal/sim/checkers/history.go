@@ -42,6 +42,8 @@ type Member struct {
 	// ShortOfRoom is set if the simulator has limited the log's free disk space at any time since the member was last
 	// checked.
 	ShortOfRoom bool
+	// FailedToSaveIn is the last term in which the member has paused its snapshots after a failure.
+	FailedToSaveIn raft.Term
 	// replies holds the member's last replies to forwarded commands.
 	replies []*message.ProposeReply
 	// refusals is the set of error codes with which leaders have rejected commands forwarded by this member. It is
@@ -301,6 +303,7 @@ func (h *History) Observe(
 	h.refusedForAReason(s)
 	h.statusIsTrue(s)
 	h.witnesses(s)
+	h.beginsWithSnapshot(s)
 	m.proposed, m.ShortOfRoom = 0, false
 	if out.Trial != nil {
 		m.trialAt = h.Now

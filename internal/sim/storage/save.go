@@ -74,6 +74,9 @@ func (s *Snapshots) ReplaceDamaged() {
 	}
 }
 
+// SaveFails returns the result of [member.SaveSchedule.Fails].
+func (s *Snapshots) SaveFails() bool { return s.schedule.Fails(s.scheduleClock()) }
+
 // MakeRoom schedules a snapshot because the log needs space.
 func (s *Snapshots) MakeRoom() {
 	s.schedule.Replace()

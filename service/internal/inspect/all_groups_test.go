@@ -41,10 +41,12 @@ type chain struct {
 	up       []*cluster.Cluster
 	dirs     []any
 	links    []io.Closer
+	// trailing is Snapshot.TrailingEntries.
+	trailing int
 }
 
 func newChain(t *testing.T, replicas, processes int) *chain {
-	c := &chain{shopApp: newShop(), t: t, network: transport.NewNetwork(1), replicas: replicas}
+	c := &chain{shopApp: newShop(), t: t, network: transport.NewNetwork(1), replicas: replicas, trailing: 1}
 	c.grow(processes)
 	return c
 }
@@ -56,7 +58,7 @@ func (c *chain) grow(processes int) {
 		link := c.network.Transport(id + ":1")
 		p, err := cluster.Start(c.t.Context(), node.HostOptions{ID: raft.PeerID(id), Cluster: "shops", Dir: dir, Transport: link, Logger: quiet},
 			c.App, cluster.Options{Seeds: []string{"n1:1", "n2:1", "n3:1"}[:c.replicas], Replicas: c.replicas, Admit: autopilot.AdmitAll,
-				Configure: func(_ string, o *node.Options) { o.ArchiveAge, o.Snapshot.TrailingEntries = 24*time.Hour, 1 }})
+				Configure: func(_ string, o *node.Options) { o.ArchiveAge, o.Snapshot.TrailingEntries = 24*time.Hour, c.trailing }})
 		require.NoError(c.t, err)
 		c.t.Cleanup(func() {
 			require.NoError(c.t, p.Stop(context.Background()))
@@ -204,5 +206,45 @@ func TestUndoJoinsTheLogsOfAMovedGroup(t *testing.T) {
 		}
 		require.Len(t, c.inspectAll("state", "--before", beforeMove, "--minus", afterMove, "--base", base).differences(t), len(names))
 		require.Len(t, c.inspectAll("log").commands(t), 9*len(names))
+	})
+}
+
+// The log of a small group keeps entry 1, but a new replica begins with a snapshot all the same.
+func TestUndoJoinsTheLogsOfASmallGroup(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		c, names := &chain{shopApp: newShop(), t: t, network: transport.NewNetwork(1), replicas: 1}, []string{"a", "b", "c", "d"}
+		c.grow(1)
+		beforeOthers := c.stock("tea", "a")
+		beforeSnapshot := c.stock("gin", names...)
+		c.stock("rum", names...)
+		for n := range c.up[0].Host().Groups() {
+			_, err := n.Snapshot(t.Context())
+			require.NoError(t, err)
+		}
+		c.grow(1)
+		require.Eventually(t, func() bool { return len(slices.Collect(c.up[0].Host().Stored())) == 2 }, time.Hour, time.Second)
+		for n := range c.up[1].Host().Groups() {
+			require.Greater(t, n.Status().First, raft.Index(1))
+		}
+		afterMove := c.stock("tea", names...)
+		c.stock("mistake", names...)
+		c.kill()
+		file := filepath.Join(t.TempDir(), "before")
+
+		require.Len(t, c.inspectAll("log").commands(t), 1+4*len(names))
+		require.Len(t, c.inspectAll("state", "--before", afterMove, "--minus", beforeSnapshot).differences(t), 2*len(names))
+		early := c.inspectAll("state", "--before", beforeOthers, "--backup", file)
+		require.NoError(t, early.err)
+		require.Equal(t, 3, strings.Count(early.stderr, "left out, because the group was created after"))
+		require.Equal(t, map[string]int{"tea": 1}, c.inspect("state", file, "--group=a").stock(t))
+
+		// The new process alone must not take a group that it has got later for one that was created later.
+		for _, moment := range []string{beforeOthers, beforeSnapshot} {
+			alone := c.inspect("state", c.dirs[1], "--before", moment, "--backup", file+"2")
+			require.Error(t, alone.err)
+			require.NotContains(t, alone.stderr, "left out, because")
+			require.Equal(t, 2, strings.Count(alone.stderr, "add the directories of the processes that had it before"), alone.stderr)
+		}
 	})
 }

@@ -1,0 +1,47 @@
+package core
+
+import (
+	"time"
+
+	"github.com/jraft-go/jraft/replicator"
+)
+
+// This file lets an empty member begin with the leader's snapshot although the log still has entry 1, if
+// Options.SnapshotFirst is set. The paper sends a snapshot only in place of compacted entries. But a program may delete
+// or change an old command once all members have a later snapshot, and an empty member would then replay that command.
+//
+// The rule never costs the group a member: a leader that can't supply a snapshot sends its log. A follower's own delay or
+// failure is no such case, because a restart in the middle of an install must not change what the follower replays.
+
+// beginsWithSnapshot reports whether a follower must get the snapshot in place of its next entries, although the log has
+// them. The entry with the initial peers does not count as data, because a member may have written it itself.
+func (c *Core) beginsWithSnapshot(p *follower) bool {
+	if !c.o.SnapshotFirst || p.Next > firstPeersOnly.Index+1 || p.Next > c.log.Covered() {
+		return false
+	}
+	meant, _ := c.intended(p.ID)
+	isFull := !isWitness(meant) && !c.isOutgoingWitness(p.ID)
+	canSupply := !c.stateless() && c.firstToOffer() != noSnapshot && !p.catchUp.getsLog
+	return isFull && canSupply
+}
+
+// SaveFails reports that a snapshot of this member has failed, and that the next attempt is not due yet. An empty follower
+// that waits for that snapshot then gets the log.
+func (c *Core) SaveFails(now time.Duration) {
+	c.advance(now)
+	for _, p := range c.peers() {
+		if k := &p.catchUp; k.awaitsSave && p.Next >= c.firstToSend() && c.beginsWithSnapshot(p) {
+			k.awaitsSave, k.getsLog = false, true
+			if p.State == replicator.Snapshot {
+				p.Retreat(p.Next)
+			}
+		}
+	}
+}
+
+// awaitsFirstSnapshot reports whether this member is empty, and leaves it to the leader how it begins. Meanwhile it ignores
+// the entries that a witness relays. It accepts them once no leader has reached it for the catch-up timeout.
+func (c *Core) awaitsFirstSnapshot() bool {
+	isCutOff := c.candidacy.reason == noLeader && c.now-c.candidacy.since >= c.times.catchUp
+	return c.o.SnapshotFirst && c.log.Last().Index <= firstPeersOnly.Index && !isCutOff
+}

@@ -1,0 +1,352 @@
+package typed_test
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/fsm"
+	"github.com/jraft-go/jraft/internal/kv/kvtest"
+	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/logtest"
+	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/internal/vfs"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
+	"github.com/jraft-go/jraft/transport"
+	"github.com/jraft-go/jraft/typed"
+)
+
+type tariff struct{ Cents typed.Map[string, int] }
+
+func (s *tariff) Set(_ raft.Entry, item string) (int, error) {
+	s.Cents.Set(item, 100)
+	return s.Cents.Len(), nil
+}
+
+// The second release of the tariff has dropped the command "old".
+var (
+	firstTariff, secondTariff = typed.New[tariff](), typed.New[tariff]()
+
+	setOld = typed.Command(firstTariff, "old", (*tariff).Set)
+	_      = typed.Command(firstTariff, "new", (*tariff).Set)
+	setNew = typed.Command(secondTariff, "new", (*tariff).Set)
+)
+
+// stateless is a plain state machine.
+type stateless struct{}
+
+func (stateless) Apply(raft.Entry) any                           { return nil }
+func (stateless) Snapshot() (fsm.Saver, error)                   { return stateless{}, nil }
+func (stateless) Restore(fsm.SnapshotReader) error               { return nil }
+func (stateless) Save(context.Context, fsm.SnapshotWriter) error { return nil }
+func (stateless) Release()                                       {}
+
+// smallGroup is a group with the default limits, so that its logs keep entry 1.
+type smallGroup struct {
+	t       *testing.T
+	network *transport.Network
+	peers   []raft.Peer
+	members map[raft.PeerID]*smallMember
+	// The next three fields apply to the members that start from now on.
+	program func() fsm.StateMachine
+	onDisk  bool
+	policy  node.SnapshotPolicy
+	// failsToSave makes all snapshots with a state fail.
+	failsToSave atomic.Bool
+}
+
+type smallMember struct {
+	*node.Node
+	dir   string
+	store *kvtest.Disk
+	stop  func()
+}
+
+type failingSnapshots struct {
+	snapshot.Store
+	fails *atomic.Bool
+}
+
+func (s failingSnapshots) Create(meta raft.SnapshotMeta) (snapshot.Writer, error) {
+	if !meta.Mark && s.fails.Load() {
+		return nil, errors.New("the test lets this snapshot fail")
+	}
+	return s.Store.Create(meta)
+}
+
+func smallPeer(id raft.PeerID) raft.Peer { return raft.Peer{ID: id, Addr: string(id) + ":1"} }
+
+// runSmallGroup runs a test on a group that n1 leads, in which all members have a snapshot after a call of the old command.
+func runSmallGroup(t *testing.T, name string, adjust func(*smallGroup), test func(*testing.T, *smallGroup)) {
+	bubble.Run(t, name, func(t *testing.T) {
+		g := &smallGroup{t: t, network: transport.NewNetwork(1), program: firstTariff.NewMachine,
+			peers: []raft.Peer{smallPeer("n1"), smallPeer("n2"), smallPeer("n3")}, members: map[raft.PeerID]*smallMember{}}
+		adjust(g)
+		for _, p := range g.peers {
+			g.startEmpty(p.ID, node.BootstrapIfEmpty)
+		}
+		g.lead("n1")
+		must(g.members["n1"].Apply(t.Context(), setOld.Encode("tea")))
+		time.Sleep(time.Second)
+		for _, m := range g.members {
+			must(m.Snapshot(t.Context()))
+		}
+		test(t, g)
+	})
+}
+
+func (g *smallGroup) startEmpty(id raft.PeerID, mode node.BootstrapMode) *smallMember {
+	if m := g.members[id]; m != nil {
+		m.stop()
+	}
+	g.members[id] = &smallMember{dir: g.t.TempDir(), store: &kvtest.Disk{}, stop: func() {}}
+	return g.restart(id, mode)
+}
+
+func (g *smallGroup) restart(id raft.PeerID, mode node.BootstrapMode) *smallMember {
+	m := g.members[id]
+	m.stop()
+	link := g.network.Transport(smallPeer(id).Addr)
+	files := must(snapshot.Open(vfs.OS(), filepath.Join(m.dir, "own"), snapshot.Options{Group: "default", Peer: id}))
+	o := node.Options{
+		ID: id, Dir: filepath.Join(m.dir, "data"), Bootstrap: mode, Transport: link, StateMachine: g.program(),
+		Snapshot: g.policy, Snapshots: failingSnapshots{files, &g.failsToSave}, Logger: logtest.Logger(g.t),
+	}
+	if at := slices.IndexFunc(g.peers, func(p raft.Peer) bool { return p.ID == id }); at >= 0 {
+		o.Peers, o.Witness = g.peers, g.peers[at].Priority == raft.Witness
+	}
+	if g.onDisk && !o.Witness {
+		o.State = m.store
+	}
+	n := must(node.Start(o))
+	stop := func() {
+		// A member that has failed on purpose reports its error here too.
+		_ = errors.Join(n.Stop(context.Background()), link.Close(), files.Close())
+	}
+	m.Node, m.stop = n, stop
+	g.t.Cleanup(stop)
+	return m
+}
+
+func (g *smallGroup) lead(id raft.PeerID) {
+	time.Sleep(5 * time.Second)
+	must(g.members[id].TransferLeadership(g.t.Context(), id))
+}
+
+// dropOldCommand rolls the second release out.
+func (g *smallGroup) dropOldCommand() {
+	g.program = secondTariff.NewMachine
+	for _, p := range g.peers {
+		g.restart(p.ID, node.BootstrapNever)
+		time.Sleep(3 * time.Second)
+	}
+	g.lead("n1")
+}
+
+// delay slows the links of a member down, so that a test can interrupt its install.
+func (g *smallGroup) delay(id raft.PeerID) {
+	const d = 100 * time.Millisecond
+	for _, p := range g.peers {
+		g.connect(id, p.ID, transport.Link{DelayMin: d, DelayMax: d})
+	}
+}
+
+func (g *smallGroup) connect(a, b raft.PeerID, link transport.Link) {
+	g.network.SetLink(smallPeer(a).Addr, smallPeer(b).Addr, link)
+	g.network.SetLink(smallPeer(b).Addr, smallPeer(a).Addr, link)
+}
+
+func (g *smallGroup) awaitInstall(m *smallMember) {
+	require.Eventually(g.t, func() bool { return m.Status().Installing.Last.Index > 0 }, time.Minute, 10*time.Millisecond)
+}
+
+func (g *smallGroup) damageSnapshots(id raft.PeerID) {
+	require.NoError(g.t, filepath.WalkDir(filepath.Join(g.members[id].dir, "own"), func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		data := must(os.ReadFile(path))
+		for i := range data {
+			data[i] ^= 1
+		}
+		return os.WriteFile(path, data, 0o600)
+	}))
+}
+
+// firstEntryOf waits until a member has the group's state, and returns where its log begins.
+func (g *smallGroup) firstEntryOf(id raft.PeerID) raft.Index {
+	g.t.Helper()
+	time.Sleep(20 * time.Second)
+	m := g.members[id]
+	require.NoError(g.t, m.Err())
+	require.Contains(g.t, must(m.Verify(g.t.Context())).Agreed, id)
+	return m.Status().First
+}
+
+func (g *smallGroup) add(id raft.PeerID, how func(...raft.Peer) node.Change) {
+	g.startEmpty(id, node.BootstrapNever)
+	_, err := g.members["n1"].ChangePeers(g.t.Context(), how(smallPeer(id)))
+	require.NoError(g.t, err)
+}
+
+func inMemory(*smallGroup)      {}
+func onDisk(g *smallGroup)      { g.onDisk = true }
+func withWitness(g *smallGroup) { g.peers[1].Priority = raft.Witness }
+
+func TestEmptyMemberBeginsWithTheSnapshot(t *testing.T) {
+	slow.Test(t)
+	// Each function returns the member that has started empty.
+	for name, begin := range map[string]func(*smallGroup) raft.PeerID{
+		"a lost disk": func(g *smallGroup) raft.PeerID {
+			g.startEmpty("n3", node.BootstrapNever)
+			return "n3"
+		},
+		"a lost disk with the initial peers": func(g *smallGroup) raft.PeerID {
+			g.startEmpty("n3", node.BootstrapIfEmpty)
+			return "n3"
+		},
+		"a voter that the snapshot does not list": func(g *smallGroup) raft.PeerID {
+			g.add("n4", node.Add)
+			return "n4"
+		},
+		"a learner": func(g *smallGroup) raft.PeerID {
+			g.add("n4", node.AddLearner)
+			return "n4"
+		},
+		"a leader that its snapshot does not list": func(g *smallGroup) raft.PeerID {
+			g.add("n4", node.Add)
+			g.lead("n4")
+			g.add("n5", node.Add)
+			return "n5"
+		},
+		"an election in the middle": func(g *smallGroup) raft.PeerID {
+			g.delay("n3")
+			g.awaitInstall(g.startEmpty("n3", node.BootstrapNever))
+			g.restart("n1", node.BootstrapNever)
+			return "n3"
+		},
+		"a restart in the middle": func(g *smallGroup) raft.PeerID {
+			g.delay("n3")
+			g.awaitInstall(g.startEmpty("n3", node.BootstrapNever))
+			g.members["n3"].stop()
+			time.Sleep(time.Minute)
+			g.restart("n3", node.BootstrapIfEmpty)
+			return "n3"
+		},
+		"a damaged snapshot": func(g *smallGroup) raft.PeerID {
+			g.damageSnapshots("n1")
+			g.startEmpty("n3", node.BootstrapNever)
+			return "n3"
+		},
+	} {
+		for storage, adjust := range map[string]func(*smallGroup){"in memory": inMemory, "on disk": onDisk} {
+			runSmallGroup(t, name+" "+storage, adjust, func(t *testing.T, g *smallGroup) {
+				g.dropOldCommand()
+				require.EqualValues(t, 1, g.members["n1"].Status().First)
+
+				require.Greater(t, g.firstEntryOf(begin(g)), raft.Index(1))
+			})
+		}
+	}
+}
+
+func TestWitnessDoesNotRelayOldEntriesToAnEmptyMember(t *testing.T) {
+	slow.Test(t)
+	runSmallGroup(t, "that the leader reaches late", withWitness, func(t *testing.T, g *smallGroup) {
+		g.dropOldCommand()
+		g.connect("n1", "n3", transport.Link{Cut: true})
+		g.startEmpty("n3", node.BootstrapIfEmpty)
+		must(g.members["n1"].Apply(t.Context(), setNew.Encode("milk")))
+		time.Sleep(8 * time.Second)
+		g.connect("n1", "n3", transport.Link{})
+
+		require.Greater(t, g.firstEntryOf("n3"), raft.Index(1))
+	})
+	runSmallGroup(t, "unless no leader reaches it", withWitness, func(t *testing.T, g *smallGroup) {
+		g.connect("n1", "n3", transport.Link{Cut: true})
+		m := g.startEmpty("n3", node.BootstrapIfEmpty)
+		must(g.members["n1"].Apply(t.Context(), setNew.Encode("milk")))
+		time.Sleep(20 * time.Second)
+
+		require.Equal(t, g.members["n1"].Status().Commit, m.Status().Applied)
+	})
+}
+
+func TestMembersThatStillGetTheLog(t *testing.T) {
+	slow.Test(t)
+	emptied := func(t *testing.T, g *smallGroup) {
+		g.startEmpty("n3", node.BootstrapNever)
+		require.EqualValues(t, 1, g.firstEntryOf("n3"))
+	}
+	for name, policy := range map[string]node.SnapshotPolicy{
+		"more trailing entries": {TrailingEntries: 10_001}, "more trailing bytes": {TrailingBytes: 65 << 20},
+		"any trailing bytes": {TrailingBytes: -1},
+	} {
+		runSmallGroup(t, name, func(g *smallGroup) { g.policy = policy }, emptied)
+	}
+	runSmallGroup(t, "limits that are raised later", inMemory, func(t *testing.T, g *smallGroup) {
+		require.NoError(t, g.members["n1"].Tune(node.Tuning{Snapshot: node.SnapshotPolicy{TrailingEntries: 10_001}}))
+		emptied(t, g)
+	})
+	runSmallGroup(t, "a leader that fails to save its state on disk", onDisk, func(t *testing.T, g *smallGroup) {
+		g.failsToSave.Store(true)
+		for _, id := range []raft.PeerID{"n4", "n5"} {
+			g.add(id, node.Add)
+			require.EqualValues(t, 1, g.firstEntryOf(id))
+			time.Sleep(2 * time.Minute)
+		}
+	})
+	runSmallGroup(t, "a leader that fails to replace a damaged snapshot", inMemory, func(t *testing.T, g *smallGroup) {
+		g.failsToSave.Store(true)
+		g.damageSnapshots("n1")
+		emptied(t, g)
+	})
+	runSmallGroup(t, "a witness", withWitness, func(t *testing.T, g *smallGroup) {
+		m := g.startEmpty("n2", node.BootstrapNever)
+		time.Sleep(5 * time.Second)
+		require.Equal(t, g.members["n1"].Status().Last, m.Status().Last)
+		require.EqualValues(t, 1, m.Status().First)
+	})
+	runSmallGroup(t, "a member that lags", inMemory, func(t *testing.T, g *smallGroup) {
+		g.members["n3"].stop()
+		must(g.members["n1"].Apply(t.Context(), nil))
+		must(g.members["n1"].Snapshot(t.Context()))
+		g.restart("n3", node.BootstrapNever)
+		require.EqualValues(t, 1, g.firstEntryOf("n3"))
+	})
+	plain := func(g *smallGroup) { g.program = func() fsm.StateMachine { return stateless{} } }
+	runSmallGroup(t, "a plain state machine", plain, func(t *testing.T, g *smallGroup) {
+		m := g.startEmpty("n3", node.BootstrapNever)
+		time.Sleep(5 * time.Second)
+		must(m.Read(t.Context()))
+		require.EqualValues(t, 1, m.Status().First)
+	})
+}
+
+func TestMemberThatHasGotADroppedCommandIsEmptiedAgain(t *testing.T) {
+	slow.Test(t)
+	runSmallGroup(t, "after the leader can save again", onDisk, func(t *testing.T, g *smallGroup) {
+		g.dropOldCommand()
+		g.failsToSave.Store(true)
+		m := g.startEmpty("n3", node.BootstrapNever)
+		time.Sleep(20 * time.Second)
+		require.ErrorIs(t, m.Err(), raft.ErrFormat)
+		require.ErrorContains(t, m.Err(), "empty directory")
+
+		g.failsToSave.Store(false)
+		time.Sleep(2 * time.Minute)
+		g.startEmpty("n3", node.BootstrapNever)
+
+		require.Greater(t, g.firstEntryOf("n3"), raft.Index(1))
+	})
+}
