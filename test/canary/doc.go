@@ -11,4 +11,7 @@
 // The canary itself may fail because it can't read its data. By default only a few changes are tested; for all of them:
 //
 //	JRAFT_LONG=1 go -C test test ./canary -v -all-edits
+//
+// TestLongDroppedCommand makes a change with all precautions. It drops a command by the recipe of docs/VERSIONS.md, and then
+// replaces a lost disk and grows the group to five voters.
 package canary

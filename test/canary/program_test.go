@@ -26,14 +26,20 @@ import (
 const editVariable = "JRAFT_TEST_EDIT"
 
 func TestMain(m *testing.M) {
-	name := os.Getenv(editVariable)
-	if name == "" {
+	name, prices := os.Getenv(editVariable), os.Getenv(pricesVariable)
+	if name == "" && prices == "" {
 		m.Run()
 		return
 	}
 	config := service.Flags(flag.CommandLine, service.Config{Name: "shop"})
 	tenants := flag.Bool("tenants", false, "run a cluster")
 	flag.Parse()
+	if prices != "" {
+		if err := runPrices(prices, config); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	// A member that misses a snapshot's entries needs that snapshot.
 	config.Node.Snapshot = snapshot.Policy{Keep: 1, TrailingEntries: -1}
 	release := firstRelease
@@ -133,6 +139,8 @@ func (p *program[S]) run(c *service.Config, tenants bool) error {
 type memberStatus struct {
 	Leader raft.PeerID
 	Noted  []int // for each schema, how many members have it
+	// Votes is the number of voters whose votes count.
+	Votes int
 }
 
 // routes serves the methods, and lets the test operate this process's member of each group.
@@ -159,7 +167,7 @@ func routes(
 		},
 		"status": func(_ *http.Request, n *node.Node) (any, error) {
 			s := n.Status()
-			status := memberStatus{Leader: s.Leader.ID}
+			status := memberStatus{Leader: s.Leader.ID, Votes: len(s.Configuration.Voters) - len(s.NoVote)}
 			for _, schema := range s.Configuration.Schemas {
 				status.Noted = append(status.Noted, len(schema.Members))
 			}

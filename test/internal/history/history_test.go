@@ -26,7 +26,7 @@ var (
 	fromFlag    = flag.Uint64("from", 1, "the first seed")
 	freshFlag   = flag.Bool("fresh", false, "draw the first seed from the clock")
 	printFlag   = flag.Bool("print", false, "print the histories that pass, too")
-	onlyFlag    = flag.String("only", "", "the operations to draw from on the cluster, disks, storage or overload, with commas")
+	onlyFlag    = flag.String("only", "", "the operations to draw from on the cluster, disks, storage, releases or overload, with commas")
 	logsFlag    = flag.Bool("logs", false, "print the members' logs")
 	raftctlFlag = flag.String("raftctl", "", "that program, so that a recovery need not build it")
 )
@@ -62,6 +62,7 @@ var systems = []system{
 	{"disks", history.Operations(history.Traits{Directed: true, Disks: true}), playOn(openDisks), 2, 500},
 	{"databases", history.DatabaseEvents(), playDatabases, 12, 40},
 	{"storage", history.StorageEvents(), playStorage, 30, 300},
+	{"releases", history.ReleasesEvents(), playReleases, 12, 12},
 	{"overload", history.OverloadEvents(history.Typed), playOverload(history.Typed), 12, 100},
 	{"plainload", history.OverloadEvents(history.Plain), playOverload(history.Plain), 4, 100},
 	{"durableload", history.OverloadEvents(history.Durable), playOverload(history.Durable), 4, 100},
@@ -79,6 +80,10 @@ func playDatabases(t *testing.T, seed uint64, only []string) history.Result {
 
 func playStorage(t *testing.T, seed uint64, only []string) history.Result {
 	return history.PlayStorage(seed, t.TempDir(), logger(t), only...)
+}
+
+func playReleases(t *testing.T, seed uint64, only []string) history.Result {
+	return history.PlayReleases(seed, t.TempDir(), logger(t), only...)
 }
 
 func playOverload(machine history.MachineKind) func(*testing.T, uint64, []string) history.Result {
