@@ -52,7 +52,7 @@ type Policy struct {
 	// value means no limit.
 	//
 	// The default adapts to write latency. It rises while latency is normal, and falls as low as 16 MiB when latency
-	// doubles. It is unlimited while there are no writes.
+	// triples. It is unlimited while there are no writes.
 	BytesPerSecond int64
 }
 
