@@ -84,9 +84,9 @@ var conditions = []condition{
 		begin: set(hangSaver), end: set(func(_ *world, m *machine) { m.saves.open() })},
 	// Each machine sends 2 Mbit/s, so the snapshot of the first group takes half a minute.
 	{name: "thin", stretch: 4, sign: "snapshot|slow|behind", prepare: useTCP, begin: limitUplinks(2e6 / 8), end: limitUplinks(0)},
-	{name: "deaf", roles: []role{onSubject, onBystander, onNewcomer}, harm: absent,
+	{name: "deaf", roles: []role{onSubject, onBystander, onNewcomer}, harm: absent, sign: "no-leader",
 		begin: set(func(w *world, m *machine) { w.net.cut(w.leader.addr, m.addr) }), end: healLinks},
-	{name: "mute", roles: []role{onSubject, onBystander, onNewcomer}, harm: absent,
+	{name: "mute", roles: []role{onSubject, onBystander, onNewcomer}, harm: absent, sign: "no-leader",
 		begin: set(func(w *world, m *machine) { w.net.cut(m.addr, w.leader.addr) }), end: healLinks},
 	{name: "dead", roles: []role{onBystander}, harm: absent | off, begin: set((*world).kill), end: each((*world).boot)},
 	{name: "dead", roles: []role{onLeader, onSubject, onNewcomer}, harm: absent | off, begin: set((*world).kill), end: each((*world).boot),

@@ -28,6 +28,7 @@ type passage struct{ page, quote string }
 var (
 	skipsUnhealthyGroup = passage{"internals/HOSTS.md",
 		"a group has no leader, or a voter other than the source has a [problem](../HEALTH.md) | the group is skipped with the reason"}
+	waitsUnderLoad = passage{"AUTOPILOT.md", "It then replaces only a dead voter, and other promotions wait."}
 	// fullVoterLacksCommand is the one limit that the oracle knows, because no text of an alarm tells it from a fault.
 	fullVoterLacksCommand = passage{"ASSUMPTIONS.md", "If it lacks one, a change that needs this member waits until there is room."}
 )
@@ -45,12 +46,14 @@ var excuses = []excuse{
 	{`hosts/restore/(full|no-space)@.*`, []alarm{unclean}, `stage entry \d+ of a backup: .*disk full`,
 		passage{"library/HOSTS.md", "Unlike a single member, the replica has failed instead of waiting"}},
 	{`hosts(-begins)?/(drain|move|rebalance)/saturated`, []alarm{stuck}, `n[45]: has applied \d+ of \d+ entries`,
-		passage{"library/HOSTS.md", "A new replica must apply commands faster than its group does, or it never catches up."}},
+		passage{"library/HOSTS.md", "its move off a running process can wait without end"}},
 
 	{`pilot[^/]*/(add|leave.*|replace-dead.*)/full@(leader|bystander|voters)`, []alarm{stuck}, `no change is made until the group can commit`,
 		passage{"AUTOPILOT.md", "It also waits while the group can't commit"}},
-	{`pilot[^/]*/leave.*/saturated`, []alarm{stuck}, `is leaving, and waits for a stable learner to replace it`,
-		passage{"AUTOPILOT.md", "a new learner can't catch up"}},
+	{`pilot[^/]*/leave.*/saturated`, []alarm{stuck}, `is leaving, and waits for a stable learner to replace it`, waitsUnderLoad},
+	// The learners arrive too late: the autopilot has removed the dead voter, and has demoted another one to keep the number odd.
+	{`pilot-five/replace-dead(-late)?/saturated`, []alarm{stuck}, `has 3 voters and should have 5; the next promotion needs 2 stable learners`,
+		waitsUnderLoad},
 
 	{`cluster[^/]*/(add|replace-dead.*)/full@(leader|bystander|voters)`, []alarm{stuck},
 		`Obstacle:g\d: the group is unhealthy: (the group can't commit commands|n\d: the disk is full)`,

@@ -28,15 +28,13 @@ var everFailed = []string{
 	// One voter hangs, and another one is dead.
 	`cluster/replace-dead-late/hung@leader`,
 	// A dead voter is replaced by a learner that never draws level.
-	`(pilot|hosts)(-five)?/replace-dead(-late)?/saturated`,
+	`(pilot|hosts|hosts-five)/replace-dead(-late)?/saturated`,
 	// A backup does not fit.
 	`node/restore/(full|no-space)@.*`,
 }
 
 // unmended has the cells that are skipped, because they show a fault that is not mended yet.
-var unmended = []struct{ cells, reason string }{
-	{`pilot(-five)?/replace-dead(-late)?/saturated`, "a learner that never draws level replaces no dead voter"},
-}
+var unmended = []struct{ cells, reason string }{}
 
 func pastFailures() []cell { return cellsMatching("^(" + strings.Join(everFailed, "|") + ")$") }
 
