@@ -52,7 +52,7 @@ func run(args []string, in io.Reader, out, progress io.Writer) error {
 		return runRestart(args[1:], out, progress)
 	}
 	if len(args) > 0 && args[0] == restartHostCommand {
-		return runRestartHost(args[1:], out)
+		return systems.RunRestart(args[1:], out)
 	}
 	o, err := parseOptions(args, progress)
 	if err != nil {

@@ -25,32 +25,6 @@ const (
 	restartHostCommand = "restart-host"
 )
 
-// These are the things that a child process of restartCommand can do.
-const (
-	modeFill  = "fill"  // write the logs
-	modeQuick = "quick" // replay them into state machines that compute a checksum of each command
-	modeStuck = "stuck" // the same, but the state machines wait until the memory has been measured
-)
-
-// restartJob is the input of a child process.
-type restartJob struct {
-	Dir, Mode               string
-	Groups, Commands, Bytes int
-}
-
-// restartResult is the output of a child process.
-type restartResult struct {
-	// Took is the time from opening the Host until all commands are applied.
-	Took time.Duration
-	// CPU is that of the whole process. The parent fills it in.
-	CPU time.Duration
-	// Held is the live heap and the stacks while the state machines are stuck.
-	Held uint64
-	// PeakLive is the most live heap that a collection has found, and PeakMapped the most memory that Go has had from the
-	// operating system, which includes garbage.
-	PeakLive, PeakMapped uint64
-}
-
 // restartBenchmark has the flags of restartCommand.
 type restartBenchmark struct {
 	groups, rounds int
@@ -66,14 +40,14 @@ func parseRestart(args []string, usage io.Writer) (*restartBenchmark, error) {
 	f.IntVar(&b.groups, "groups", 1000, "how many the Host has")
 	f.IntVar(&b.rounds, "rounds", 3, "how often to measure everything; the table has medians")
 	logs := f.String("logs", "16384x64", "what each group has to replay: a `list` of BYTESxCOMMANDS")
-	modes := f.String("machines", modeQuick+","+modeStuck, "the kinds of state machines")
+	modes := f.String("machines", systems.RestartQuick+","+systems.RestartStuck, "the kinds of state machines")
 	f.StringVar(&b.baseline, "baseline", "", "also measure this `program`, which is bench as built with another version")
 	b.dirs.DefineFlag(f)
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
 	b.logs, b.modes = strings.Split(*logs, ","), strings.Split(*modes, ",")
-	isUnknown := func(mode string) bool { return mode != modeQuick && mode != modeStuck }
+	isUnknown := func(mode string) bool { return mode != systems.RestartQuick && mode != systems.RestartStuck }
 	if f.NArg() > 0 || b.groups < 1 || b.rounds < 1 || slices.ContainsFunc(b.modes, isUnknown) {
 		return nil, errors.New("need -groups and -rounds of 1 or more, -machines of quick or stuck, and no other arguments")
 	}
@@ -100,7 +74,7 @@ func runRestart(args []string, out, progress io.Writer) error {
 
 // measureLog writes logs of one shape, restarts each system on them in turn, and returns the rows of the table.
 func (b *restartBenchmark) measureLog(log string, progress io.Writer) (rows string, err error) {
-	job := restartJob{Mode: modeFill, Groups: b.groups}
+	job := systems.RestartJob{Mode: systems.RestartFill, Groups: b.groups}
 	if _, err := fmt.Sscanf(log, "%dx%d", &job.Bytes, &job.Commands); err != nil || job.Bytes < 0 || job.Commands < 1 {
 		return "", fmt.Errorf("%q is no log, need BYTESxCOMMANDS, like 128x1000", log)
 	}
@@ -115,7 +89,7 @@ func (b *restartBenchmark) measureLog(log string, progress io.Writer) (rows stri
 	defer func() { err = errors.Join(err, dirs.RemoveAll()) }()
 	job.Dir = dirs.Of(0)
 	// The baseline writes the logs, because it may not be able to read those of a later version.
-	if _, err := job.runIn(cmp.Or(b.baseline, self)); err != nil {
+	if _, err := runRestartJob(cmp.Or(b.baseline, self), job); err != nil {
 		return "", err
 	}
 	programs, names := map[string]string{systems.NameJraft: self}, []string{systems.NameJraft}
@@ -123,10 +97,10 @@ func (b *restartBenchmark) measureLog(log string, progress io.Writer) (rows stri
 		programs[systems.NameBaseline], names = b.baseline, append(names, systems.NameBaseline)
 	}
 	for _, job.Mode = range b.modes {
-		results, order := map[string][]restartResult{}, slices.Clone(names)
+		results, order := map[string][]systems.RestartResult{}, slices.Clone(names)
 		for round := 1; round <= b.rounds; round++ {
 			for _, name := range order {
-				r, err := job.runIn(programs[name])
+				r, err := runRestartJob(programs[name], job)
 				if err != nil {
 					return "", err
 				}
@@ -137,14 +111,14 @@ func (b *restartBenchmark) measureLog(log string, progress io.Writer) (rows stri
 			slices.Reverse(order)
 		}
 		for _, name := range names {
-			rows += job.row(name, results[name])
+			rows += restartRow(job, name, results[name])
 		}
 	}
 	return rows, nil
 }
 
-// runIn lets a child process do the job.
-func (j restartJob) runIn(program string) (r restartResult, err error) {
+// runRestartJob lets a child process do the job.
+func runRestartJob(program string, j systems.RestartJob) (r systems.RestartResult, err error) {
 	input, err := json.Marshal(j)
 	if err != nil {
 		return r, err
@@ -160,28 +134,28 @@ func (j restartJob) runIn(program string) (r restartResult, err error) {
 	return r, err
 }
 
-func (j restartJob) row(system string, results []restartResult) string {
-	median := func(value func(restartResult) float64) float64 {
+func restartRow(j systems.RestartJob, system string, results []systems.RestartResult) string {
+	median := func(value func(systems.RestartResult) float64) float64 {
 		var values []float64
 		for _, r := range results {
 			values = append(values, value(r))
 		}
 		return testbed.Median(values)
 	}
-	seconds := func(value func(restartResult) time.Duration) string {
-		return fmt.Sprintf("%.2f s", median(func(r restartResult) float64 { return value(r).Seconds() }))
+	seconds := func(value func(systems.RestartResult) time.Duration) string {
+		return fmt.Sprintf("%.2f s", median(func(r systems.RestartResult) float64 { return value(r).Seconds() }))
 	}
-	mebibytes := func(value func(restartResult) uint64) string {
-		return thousands(median(func(r restartResult) float64 { return float64(value(r)) / (1 << 20) }))
+	mebibytes := func(value func(systems.RestartResult) uint64) string {
+		return thousands(median(func(r systems.RestartResult) float64 { return float64(value(r)) / (1 << 20) }))
 	}
 	var took, cpu, held string
-	if j.Mode == modeStuck {
-		held = mebibytes(func(r restartResult) uint64 { return r.Held })
+	if j.Mode == systems.RestartStuck {
+		held = mebibytes(func(r systems.RestartResult) uint64 { return r.Held })
 	} else {
-		took = seconds(func(r restartResult) time.Duration { return r.Took })
-		cpu = seconds(func(r restartResult) time.Duration { return r.CPU })
+		took = seconds(func(r systems.RestartResult) time.Duration { return r.Took })
+		cpu = seconds(func(r systems.RestartResult) time.Duration { return r.CPU })
 	}
 	return testbed.TableRow(strconv.Itoa(j.Commands)+" x "+thousands(float64(j.Bytes))+" bytes", j.Mode, system, took, cpu, held,
-		mebibytes(func(r restartResult) uint64 { return r.PeakLive }),
-		mebibytes(func(r restartResult) uint64 { return r.PeakMapped }))
+		mebibytes(func(r systems.RestartResult) uint64 { return r.PeakLive }),
+		mebibytes(func(r systems.RestartResult) uint64 { return r.PeakMapped }))
 }

@@ -1,6 +1,6 @@
 //go:build !baseline
 
-package main
+package systems
 
 import (
 	"context"
@@ -51,28 +51,28 @@ func (*replayMachine) Restore(fsm.SnapshotReader) error { return errNoSnapshots 
 
 // restartedHost is the Host of a child process. Each of its groups has one voter.
 type restartedHost struct {
-	restartJob
+	RestartJob
 	nodes    []*node.Node
 	machines []*replayMachine
 	gate     chan struct{}
 }
 
-// runRestartHost does the restartJob in args, and writes a restartResult.
-func runRestartHost(args []string, out io.Writer) (err error) {
+// RunRestart does the RestartJob in args, and writes a RestartResult.
+func RunRestart(args []string, out io.Writer) (err error) {
 	h := &restartedHost{gate: make(chan struct{})}
 	if len(args) != 1 {
 		return errors.New("need one job")
 	}
-	if err := json.Unmarshal([]byte(args[0]), &h.restartJob); err != nil {
+	if err := json.Unmarshal([]byte(args[0]), &h.RestartJob); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), restartPatience)
 	defer cancel()
 	openGate := sync.OnceFunc(func() { close(h.gate) })
-	if h.Mode != modeStuck {
+	if h.Mode != RestartStuck {
 		openGate()
 	}
-	var r restartResult
+	var r RestartResult
 	endWatch := watchPeaks(&r)
 	began, link := time.Now(), transport.NewNetwork(1).Transport("n1:1")
 	host, err := node.NewHost(node.HostOptions{
@@ -87,10 +87,10 @@ func runRestartHost(args []string, out io.Writer) (err error) {
 		err = errors.Join(err, host.Stop(ctx), link.Close())
 	}()
 	err = h.startGroups(host, raft.Peer{ID: "n1", Addr: link.Addr()})
-	if err == nil && h.Mode == modeFill {
+	if err == nil && h.Mode == RestartFill {
 		err = testbed.ForEachConcurrently(h.Groups, 8, func(i int) error { return h.fill(ctx, h.nodes[i]) })
 	}
-	if err == nil && h.Mode == modeStuck {
+	if err == nil && h.Mode == RestartStuck {
 		r.Held, err = h.weighStuck(ctx)
 		openGate()
 	}
@@ -145,7 +145,7 @@ func (h *restartedHost) awaitAll(ctx context.Context, done func(*replayMachine) 
 			if err := errors.Join(ctx.Err(), h.nodes[i].Err()); err != nil {
 				return fmt.Errorf("group %d has applied %d of %d commands: %w", i, m.applied.Load(), h.Commands, err)
 			}
-			time.Sleep(2 * time.Millisecond)
+			<-time.After(2 * time.Millisecond)
 		}
 	}
 	return nil
@@ -157,7 +157,7 @@ func (h *restartedHost) weighStuck(ctx context.Context) (held uint64, err error)
 		return 0, err
 	}
 	for {
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		runtime.GC()
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
@@ -170,14 +170,14 @@ func (h *restartedHost) weighStuck(ctx context.Context) (held uint64, err error)
 }
 
 // watchPeaks samples the memory into r, until the returned function is called.
-func watchPeaks(r *restartResult) (end func()) {
+func watchPeaks(r *RestartResult) (end func()) {
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
 	}
 	var ended atomic.Bool
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		for ; !ended.Load(); time.Sleep(5 * time.Millisecond) {
+		for ; !ended.Load(); <-time.After(5 * time.Millisecond) {
 			metrics.Read(samples)
 			r.PeakLive = max(r.PeakLive, samples[0].Value.Uint64())
 			r.PeakMapped = max(r.PeakMapped, samples[1].Value.Uint64()-samples[2].Value.Uint64())

@@ -1,12 +1,13 @@
 //go:build baseline
 
-package main
+package systems
 
 import (
 	"errors"
 	"io"
 )
 
-func runRestartHost([]string, io.Writer) error {
+// RunRestart fails, because it needs a Host.
+func RunRestart([]string, io.Writer) error {
 	return errors.New("this version of the library has no Host")
 }
