@@ -49,7 +49,7 @@ func TestElectionWalls(t *testing.T) {
 	)
 }
 
-var coreReference = regexp.MustCompile(`\b([a-z0-9_]+\.go)(?::(\w+(?:\.\w+)?))?`)
+var coreReference = regexp.MustCompile(`\b([a-z0-9_/]+\.go)(?::(\w+(?:\.\w+)?))?`)
 
 // figureTwo requires that the map in the core's package comment leads to code that exists, and
 // names every file.
