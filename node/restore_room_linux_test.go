@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -23,6 +24,7 @@ func TestBackupWaitsForRoomOnARealFileSystem(t *testing.T) {
 		c := newCluster(t, 3, func(o *node.Options) {
 			calm(o)
 			o.StateMachine = &journal{ballast: 2 << 20}
+			o.Peers = slices.Clone(o.Peers)
 			o.Peers[1].Priority, o.Peers[2].Priority = raft.NeverLeader, raft.NeverLeader
 			if o.ID != "n1" {
 				o.Dir = filepath.Join(dir, string(o.ID))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -238,6 +239,7 @@ func (b *hookedBackup) Verify() error {
 // hookOnN3 wraps the snapshot store of n3, which then never leads.
 func hookOnN3(hooks hookedStore) func(*node.Options) {
 	return func(o *node.Options) {
+		o.Peers = slices.Clone(o.Peers)
 		o.Peers[2].Priority = raft.NeverLeader
 		if o.ID == "n3" {
 			hooks.Store = o.Snapshots
