@@ -118,7 +118,8 @@ func (c *Client) runClient(ctx context.Context, req member.AdminRequest) member.
 			c.withdraw(local, cmp.Or(ctx.Err(), c.env.Ended()))
 		case member.AdminSend:
 			cancel()
-			answers, pending = make(chan adminAnswer, 1), pendingAttempt{to: a.To}
+			lostAt, _ := client.Deadline()
+			answers, pending = make(chan adminAnswer, 1), pendingAttempt{to: a.To, lostAt: lostAt}
 			cancel = c.sendAdmin(a, answers)
 		}
 		timer.Stop()
@@ -147,6 +148,9 @@ func (c *Client) runClient(ctx context.Context, req member.AdminRequest) member.
 // pendingAttempt is an attempt that another member has not answered yet. It is zero if there is none.
 type pendingAttempt struct {
 	to raft.Peer
+	// lostAt is when the client gives the attempt up. From then on it must know the true leader, or it would resend to the
+	// former one.
+	lostAt time.Duration
 	// until is when the wait for the answer ends. It is 0 until another member is known to lead.
 	until time.Duration
 }
@@ -161,7 +165,7 @@ func (p *pendingAttempt) leader(now time.Duration, current raft.Peer, electionTi
 		p.until = 0
 		return current
 	}
-	p.until = cmp.Or(p.until, now+electionTimeout/10)
+	p.until = cmp.Or(p.until, min(now+electionTimeout/10, p.lostAt))
 	if now < p.until {
 		return p.to
 	}

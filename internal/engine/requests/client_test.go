@@ -2,6 +2,7 @@ package requests
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"testing"
 	"time"
@@ -166,6 +167,32 @@ func TestChangeBeginsFromTheResultOfTheLastOne(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 100*time.Millisecond, time.Since(begun), "a silent former leader delays the request only briefly")
 	})
+}
+
+// The former leader is silent, and the news of its successor comes just before, or just after, an attempt times out.
+func TestRequestLeavesASilentFormerLeader(t *testing.T) {
+	for _, timeout := range []time.Duration{time.Second, 5 * time.Second} {
+		for _, newsAfter := range []time.Duration{2950 * time.Millisecond, 3050 * time.Millisecond} {
+			bubble.Run(t, fmt.Sprint(timeout, ",", newsAfter), func(t *testing.T) {
+				c := newClient(core.Status{Configuration: configurationAt(9)})
+				c.env.SetTuned(&env.Tuned{Tuning: env.Tuning{ElectionTimeout: timeout}})
+				c.env.Leader.Set(n2)
+				c.opts.Transport = leaders{answer: func(ctx context.Context, to raft.PeerID, r member.AdminRequest) member.AdminReply {
+					if to == n2.ID {
+						<-ctx.Done()
+					}
+					return decide(r)
+				}}
+				time.AfterFunc(newsAfter, func() { c.env.Leader.Set(n3) })
+				begun := time.Now()
+
+				_, err := c.Ask(within(t, 10*time.Second), "change peers", removal)
+
+				require.NoError(t, err)
+				require.LessOrEqual(t, time.Since(begun), newsAfter+50*time.Millisecond)
+			})
+		}
+	}
 }
 
 func TestOutcomeIsUnknownOnlyIfTheRequestWasSent(t *testing.T) {
