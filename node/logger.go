@@ -1,9 +1,10 @@
 package node
 
 import (
+	"log/slog"
+
 	"github.com/jraft-go/jraft/internal/handle"
 	"github.com/jraft-go/jraft/internal/logs"
-	"log/slog"
 )
 
 // guardLogger keeps the logger in n.opts from blocking the member.

@@ -3,6 +3,7 @@ package logs
 import (
 	"context"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -44,13 +45,15 @@ type Guard struct {
 	writers int
 	// progressAt is when the handler last finished a line, or got one after being idle.
 	progressAt time.Time
-	stalled    bool
-	backlog    []*call
+	// finished counts the calls from which the handler has returned.
+	finished uint64
+	stalled  bool
+	backlog  []*call
 	// lost counts the lines that were dropped, and that no line has reported yet. The first loss adds that line to the
 	// backlog.
 	lost   int
 	closed bool
-	// idle is closed when the last writer ends. It is nil unless Close waits for that.
+	// idle is closed when the last writer ends. It is nil unless Close or Flush waits for that.
 	idle chan struct{}
 }
 
@@ -108,7 +111,7 @@ func (g *Guard) KeepBelow(electionTimeout func() time.Duration) {
 }
 
 // try runs f, which calls the handler, and reports whether f has returned within the caller's wait. During a stall it
-// calls ifStalled instead, with g.mu held. After Close it calls neither, unless lasting is set and the handler is free.
+// calls ifStalled instead, with g.mu held. After Close it calls neither, unless lasting is set.
 func (g *Guard) try(lasting bool, f, ifStalled func()) bool {
 	c := &call{run: f}
 	return g.begin(c, lasting, ifStalled) && g.await(c)
@@ -118,7 +121,7 @@ func (g *Guard) begin(c *call, lasting bool, ifStalled func()) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
-	case g.closed && (g.stalled || !lasting):
+	case g.closed && !lasting:
 		return false
 	case g.stalled:
 		ifStalled()
@@ -209,6 +212,7 @@ func (g *Guard) finish(c *call) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.progressAt = time.Now()
+	g.finished++
 	if c.done != nil {
 		close(c.done)
 	}
@@ -245,6 +249,20 @@ func (g *Guard) endWriter() {
 	}
 }
 
+// Flush waits for the lines that l has queued so far, as long as the handler makes progress. Call it before announcing a
+// failure, because a program may then exit at once. Flush does nothing unless l writes to a Guard.
+func Flush(l *slog.Logger) {
+	h, ok := l.Handler().(guarded)
+	if !ok {
+		return
+	}
+	g := h.guard
+	g.mu.Lock()
+	upTo := g.finished + uint64(g.writers+len(g.backlog))
+	g.mu.Unlock()
+	g.drain(context.Background(), upTo)
+}
+
 // Close waits for the queued lines, as long as the handler makes progress and ctx has not ended. It drops the rest, and
 // all later lines, so that no call of the handler begins afterwards. A call that is blocked keeps its goroutine until the
 // handler returns. Close may be called more than once.
@@ -252,10 +270,25 @@ func (g *Guard) Close(ctx context.Context) {
 	if g == nil {
 		return
 	}
+	g.mu.Lock()
+	g.closed = true
+	g.mu.Unlock()
+	g.drain(ctx, math.MaxUint64)
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.backlog) > 0 {
+		g.lost += len(g.backlog) - min(g.lost, 1) // the line that reports a loss does not count
+	}
+	g.backlog = nil
+}
+
+// drain waits until the handler is idle, is blocked, or has finished upTo calls in all, or until ctx ends.
+func (g *Guard) drain(ctx context.Context, upTo uint64) {
 	for ctx.Err() == nil {
-		idle, left := g.beginClose()
+		idle, left := g.patience(upTo)
 		if left <= 0 {
-			break
+			return
 		}
 		select {
 		case <-idle:
@@ -263,21 +296,14 @@ func (g *Guard) Close(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if len(g.backlog) > 0 {
-		g.lost += len(g.backlog) - min(g.lost, 1) // the line that reports a loss does not count
-	}
-	g.closed, g.backlog = true, nil
 }
 
-// beginClose refuses further lines. It returns how long Close may still wait for the handler's next progress, and a
-// channel that is closed when all lines are written.
-func (g *Guard) beginClose() (idle <-chan struct{}, left time.Duration) {
+// patience returns how long drain may still wait for the handler's next progress, and a channel that is closed when all
+// lines are written.
+func (g *Guard) patience(upTo uint64) (idle <-chan struct{}, left time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.closed = true
-	if g.writers == 0 {
+	if g.writers == 0 || g.finished >= upTo {
 		return nil, 0
 	}
 	if g.idle == nil {

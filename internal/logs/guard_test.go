@@ -191,12 +191,37 @@ func TestCloseGivesUpOnABlockedHandler(t *testing.T) {
 	}
 }
 
+func TestFlushEndsAlthoughLinesKeepComing(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l, g, r := guardedRecorder(taking(time.Second))
+		want := logNumbers(l, 5)
+		time.AfterFunc(time.Second, func() { logNumbers(l, 100) })
+
+		require.Less(t, timed(func() { Flush(l) }), 5*time.Second+blockedAfter)
+
+		require.Equal(t, want, r.all()[:5])
+		g.Close(t.Context())
+		require.Len(t, r.all(), 105)
+	})
+}
+
 func TestLastingLoggerWritesAfterClose(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l, g, r := guardedRecorder(taking(0))
 		g.Close(t.Context())
 		Lasting(l).With("a", 1).Info("line")
 		require.Equal(t, []string{"line"}, r.all())
+	})
+}
+
+func TestSlowHandlerGetsEachLastingLineAfterClose(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l, g, r := guardedRecorder(taking(time.Second))
+		g.Close(t.Context())
+		want := logNumbers(Lasting(l), 3)
+		l.Info("not lasting")
+		time.Sleep(time.Minute)
+		require.Equal(t, want, r.all())
 	})
 }
 

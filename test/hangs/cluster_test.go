@@ -33,8 +33,12 @@ var (
 
 // startProcess starts a cluster of one process, whose logger is blocked.
 func startProcess(t *testing.T, link transport.Transport) (*cluster.Cluster, error) {
+	return startLoggingTo(t, link, blockedHandler(t))
+}
+
+func startLoggingTo(t *testing.T, link transport.Transport, h slog.Handler) (*cluster.Cluster, error) {
 	return cluster.Start(within(t, time.Minute),
-		node.HostOptions{ID: "a", Cluster: clusterName, Dir: t.TempDir(), Transport: link, Logger: slog.New(blockedHandler(t))},
+		node.HostOptions{ID: "a", Cluster: clusterName, Dir: t.TempDir(), Transport: link, Logger: slog.New(h)},
 		app, cluster.Options{Seeds: []string{link.Addr()}, Replicas: 1, Admit: autopilot.AdmitAll})
 }
 
@@ -54,6 +58,23 @@ func TestClusterWorksWhileItsLoggerIsBlocked(t *testing.T) {
 		require.True(t, health.Ready)
 		require.True(t, slices.ContainsFunc(health.Warnings, func(f node.HostFinding) bool { return f.Kind == "logger-blocked" }))
 		require.NoError(t, c.Stop(within(t, time.Second)))
+	})
+}
+
+// A program may exit as soon as its process has ended, for instance after a failure of its disk.
+func TestSlowLoggerHasTheLastLinesWhenTheHostEndsTheCluster(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		link := transport.NewNetwork(1).Transport("a:1")
+		defer link.Close()
+		var out slowLog
+		c, err := startLoggingTo(t, link, slog.NewTextHandler(&out, nil))
+		require.NoError(t, err)
+		defer c.Stop(within(t, time.Minute))
+
+		require.NoError(t, c.Host().Stop(within(t, time.Minute)))
+		<-c.Done()
+
+		require.Contains(t, out.text(), "host has stopped")
 	})
 }
 

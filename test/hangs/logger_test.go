@@ -157,6 +157,46 @@ func TestFailedStartWaitsForASlowLogger(t *testing.T) {
 	})
 }
 
+// panicking is a state machine that panics at its first command.
+type panicking struct{ *machine }
+
+func (panicking) Apply(raft.Entry) any { panic("a bug") }
+
+// A program may exit as soon as its member has failed, and only the log has the stack of the panic.
+func TestSlowLoggerHasTheFailureWhenTheMemberIsDone(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var out slowLog
+		o := alone(t, slog.NewJSONHandler(&out, nil))
+		o.StateMachine = panicking{&machine{newGate()}}
+		n, err := node.Start(o)
+		require.NoError(t, err)
+		defer n.Stop(within(t, time.Minute))
+
+		_, err = n.Apply(within(t, time.Minute), command)
+		require.Error(t, err)
+		<-n.Done()
+
+		require.Regexp(t, `member has failed.*"stack"`, out.text())
+	})
+}
+
+func TestFailedMemberIsDoneAlthoughItsLoggerIsBlocked(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		o := alone(t, blockedHandler(t))
+		o.StateMachine = panicking{&machine{newGate()}}
+		n, err := node.Start(o)
+		require.NoError(t, err)
+		defer n.Stop(within(t, time.Minute))
+
+		begun := time.Now()
+		_, err = n.Apply(within(t, time.Minute), command)
+		require.Error(t, err)
+		require.Less(t, time.Since(begun), time.Second)
+		<-n.Done()
+		require.LessOrEqual(t, time.Since(begun), 2*time.Second)
+	})
+}
+
 func TestHandlerMayCallItsMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		out := callingLog{member: make(chan *node.Node, 1), result: make(chan error, 1)}
