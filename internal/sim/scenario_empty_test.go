@@ -51,7 +51,11 @@ func TestScenarioEmptyMemberInstalls(t *testing.T) {
 			w.Databases = databases
 			playIn(t, w, func(c *Cluster) {
 				l := c.elect()
-				c.writeAndCompact(l)
+				c.writeTo(l, commands{n: 2, bytes: w.ValueBytes})
+				c.elapse(w.Election)
+				l.snapshots.MakeRoom()
+				c.elapse(w.Election)
+				require.Equal(t, databases != 0, l.Status.Snapshot.Mark, "a database's routine snapshot has no state")
 				m, first := c.but(l)[0], raft.Configuration{}
 				if hasPeers {
 					first = c.first
