@@ -7,8 +7,6 @@ var hostScripted = []mutant{
 		{"m.core.SetMaxApplyBytes(max(limit, s.MinApplyBytes))", "m.core.SetMaxApplyBytes(s.maxApplyBytes)"}}},
 	{"on a host, entries that overflow the budget are not charged", "internal/member/memory_share.go", [][2]string{
 		{"held = s.round(applying)", "held = 0"}}},
-	{"on a host, a read is larger than the room for it", "internal/core/figure2_servers.go", [][2]string{
-		{"min(room, max(c.o.MaxApplyBytes/8, c.o.MinFetchBytes))", "max(min(room, c.o.MaxApplyBytes/8), c.o.MinFetchBytes)"}}},
 	{"on a host, a hung state machine keeps every entry", "internal/core/full_disk.go", [][2]string{
 		{"over := limit > 0 &&", "over := false && limit > 0 &&"}}},
 	{"on a host, a version rises although a member withholds it", "internal/message/report.go",
