@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -17,12 +18,21 @@ import (
 // and that voter names the group's recovery.
 //
 // A candidate uses no answer that it got before it noticed the voter, because its request has counted the entry.
+//
+// Release 13 always counts the entries, and release 14 does so again after a while. Such a voter and this member refuse each
+// other, so this member asks the voter for its log, and ends the deadlock after resetPatience. It counts its own entry again if
+// that wins and loses no writes. Otherwise it gives in.
 
 // recoveredVoter is a voter that has had a forced recovery other than this member's.
 type recoveredVoter struct {
 	id raft.PeerID
-	// refusesSince is when the voter began to refuse this member's pre-votes, or 0 if it has granted the last one.
+	// refusesSince is when the voter began to refuse this member's pre-votes. A grant resets it to 0, unless countsEntry is set.
 	refusesSince time.Duration
+	// isAhead and isBehind compare the voter's log with this member's. The voter is ahead if it is so either with or without the
+	// entries of the recoveries. Neither is set before the voter has described its log, or after it has had a leader.
+	isAhead, isBehind bool
+	// countsEntry is set while this member's requests to the voter count the entry of this member's recovery.
+	countsEntry bool
 }
 
 // recoveredApart reports whether this member's log ends with a forced recovery, and the peer's latest message names another
@@ -58,12 +68,51 @@ func (c *Core) noteRecoveredVoter(id raft.PeerID) {
 	}
 }
 
-// noteAnswer records the voter's answer to a request for its pre-vote.
-func (v *recoveredVoter) noteAnswer(now time.Duration, granted bool) {
-	v.refusesSince = cmp.Or(v.refusesSince, now)
-	if granted {
+// noteRecoveredAnswer records a voter's answer to a request for its pre-vote, and asks a voter that refuses for its log.
+func (c *Core) noteRecoveredAnswer(v *recoveredVoter, granted bool) {
+	switch {
+	case granted && !v.countsEntry:
 		v.refusesSince = 0
+		return
+	// The voter has restarted, and compares the logs from before the recoveries again.
+	case !granted && v.countsEntry:
+		v.refusesSince, v.countsEntry = c.now, false
+	default:
+		v.refusesSince = cmp.Or(v.refusesSince, c.now)
 	}
+	c.send(v.id, &message.AskMembers{Addr: c.o.Addr})
+}
+
+// noteRecoveredLog compares this member's log with the one that b describes. It reports whether the sender is a voter that was
+// recovered apart.
+func (c *Core) noteRecoveredLog(from raft.PeerID, b *message.Members) bool {
+	v := c.recoveredVoter(from)
+	if v == nil {
+		return false
+	}
+	isAhead, hadLeader := c.isSurvivorAhead(b) || c.log.Last().Less(b.Last), b.Configuration.Founded()
+	v.isAhead, v.isBehind = isAhead && !hadLeader, !isAhead && !hadLeader
+	// Decide only on a new answer, because a voter that was silent for long may have committed entries meanwhile.
+	v.countsEntry = v.isBehind && c.outOfPatience(v.refusesSince)
+	return true
+}
+
+// recoveredAhead returns the voters that have had a recovery of their own, and have long refused this member without leading.
+func (c *Core) recoveredAhead() (list []raft.PeerID) {
+	for _, v := range c.founding.recovered {
+		if v.isAhead && c.outOfPatience(v.refusesSince) && !c.log.Founded() {
+			list = append(list, v.id)
+		}
+	}
+	return list
+}
+
+// lastForPreVote returns the last entry that a request for the given voter's pre-vote names.
+func (c *Core) lastForPreVote(voter raft.PeerID) raft.LogID {
+	if v := c.recoveredVoter(voter); v != nil && v.countsEntry {
+		return c.log.Last()
+	}
+	return c.lastBeforeRecovery(voter)
 }
 
 // lastForVote returns the last entry that a request for the given voter's vote names.
@@ -72,7 +121,7 @@ func (v *recoveredVoter) noteAnswer(now time.Duration, granted bool) {
 // apart is therefore told the entry of this member's recovery with the term of the entry before it. The entry can't be left
 // out, because a voter of release 14 would then refuse a log that is as long as its own.
 func (c *Core) lastForVote(voter raft.PeerID) raft.LogID {
-	if c.recoveredVoter(voter) == nil {
+	if v := c.recoveredVoter(voter); v == nil || v.countsEntry {
 		return c.log.Last()
 	}
 	before := c.log.LastLed()
@@ -81,14 +130,21 @@ func (c *Core) lastForVote(voter raft.PeerID) raft.LogID {
 
 // discountRecoveries makes a pre-vote between two recovered members depend on their logs before the recoveries. It refuses a
 // request that counts the entry of the candidate's recovery, so that the candidate asks again without it.
-//
-// Release 13 never does that, and release 14 only for a while. Such a voter also refuses this member, so neither could win.
-// This member therefore gives in after resetPatience. A candidate of this release does not use that pre-vote.
 func (c *Core) discountRecoveries(v *voteFacts, r *voteRequest) {
 	if !r.pre || !c.recoveredApart(r.from) {
 		return
 	}
 	voter := c.recoveredVoter(r.from)
-	givesIn := voter != nil && c.outOfPatience(voter.refusesSince)
+	givesIn := voter != nil && c.givesInTo(voter)
 	v.last, v.countsRecovery = v.beforeRecovery, !givesIn && r.last.Term == c.peerRevision(r.from).recovered
+}
+
+// givesInTo reports whether this member accepts a request that counts the entry of the voter's recovery. It does not while it
+// can win itself, because all voters that refuse it are behind. A candidate of this release does not use such a pre-vote.
+func (c *Core) givesInTo(v *recoveredVoter) bool {
+	blocks := func(id raft.PeerID) bool {
+		objector := c.recoveredVoter(id)
+		return objector == nil || !objector.isBehind
+	}
+	return c.outOfPatience(v.refusesSince) && (!v.isBehind || slices.ContainsFunc(c.founding.objectors, blocks))
 }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -133,4 +134,99 @@ func TestFirstRefusalOfARecoveredVoterBlocksNobody(t *testing.T) {
 	c.lose = func(m *raft.Message) bool { return m.From == "a" && only[*message.RequestVote](m) }
 	c.startAll("a")
 	require.Same(t, first, c.leaderWithin(12*testElection))
+}
+
+// actLikeRelease13 keeps the given members from noticing the recoveries of the others.
+func (c *cluster) actLikeRelease13(ids ...raft.PeerID) {
+	c.lose = func(m *raft.Message) bool {
+		if slices.Contains(ids, m.To) && len(c.leaders()) == 0 {
+			m.Envelope.Recovered = 0
+		}
+		return false
+	}
+}
+
+// Among members of release 13, the highest term wins, which is that of c. No mixed group may keep less than c has.
+func TestRecoveredSurvivorsBesideAnEarlierRelease(t *testing.T) {
+	type ids = []raft.PeerID
+	for name, test := range map[string]struct {
+		old, ahead, absent ids
+		keepsAll           bool
+	}{
+		"a shorter log with a lower term":     {old: ids{"a"}, ahead: ids{"c"}, keepsAll: true},
+		"that, and a voter is absent":         {old: ids{"a"}, ahead: ids{"c"}, absent: ids{"b"}, keepsAll: true},
+		"two shorter logs with lower terms":   {old: ids{"a", "b"}, ahead: ids{"c"}, keepsAll: true},
+		"one is as long, and one is shorter":  {old: ids{"a", "b"}, ahead: ids{"a", "c"}, keepsAll: true},
+		"a term between two longer logs":      {old: ids{"b"}, ahead: ids{"a", "c"}, keepsAll: true},
+		"a longer log with a lower term":      {old: ids{"a"}, ahead: ids{"a"}, keepsAll: true},
+		"a longer log with a higher term":     {old: ids{"c"}, ahead: ids{"c"}, keepsAll: true},
+		"a shorter log with a higher term":    {old: ids{"c"}, ahead: ids{"a"}},
+		"each member is refused by one other": {old: ids{"b"}, ahead: ids{"a"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := recoveredThree(t, test.ahead...)
+			c.actLikeRelease13(test.old...)
+			c.startAll(slices.DeleteFunc(ids{"a", "b", "c"}, func(id raft.PeerID) bool { return slices.Contains(test.absent, id) })...)
+
+			l := c.leaderWithin(3 * resetPatience * testElection)
+
+			if test.keepsAll {
+				require.Contains(t, test.ahead, l.id)
+			}
+		})
+	}
+}
+
+// resetInVain gives a survivor another recovery, with voters that are gone.
+func (m *member) resetInVain() {
+	m.start()
+	require.NoError(m.c.t, m.ResetPeers(m.c.now, peersOf(m.id, "f", "g")))
+	m.pump()
+}
+
+// The earlier release can't win, and never asks c for its vote.
+func TestSecondRecoveryWinsBesideAnEarlierRelease(t *testing.T) {
+	for name, upgrades := range map[string]bool{"it stays": false, "it is upgraded meanwhile": true} {
+		t.Run(name, func(t *testing.T) {
+			c := recoveredThree(t, "c")
+			c.actLikeRelease13("a")
+			c.member("a").resetInVain()
+			longest := c.member("c")
+			longest.hard.Term += 2 * ResetSkip
+			longest.start()
+
+			require.NoError(t, longest.ResetPeers(c.now, peersOf("a", "c")))
+			if upgrades {
+				c.pass(testElection)
+				end := c.now + 2*resetPatience*testElection
+				for !longest.recoveredVoter("a").countsEntry {
+					require.Less(t, c.now, end, "c never counts its entry")
+					c.pass(testHeartbeat)
+				}
+				c.lose = nil
+				c.startAll("a")
+			}
+
+			require.Same(t, longest, c.leaderWithin(3*resetPatience*testElection))
+		})
+	}
+}
+
+func TestStatusNamesALongerRecoveredLogThatCannotWin(t *testing.T) {
+	c := recoveredThree(t, "a")
+	a, b := c.member("a"), c.member("b")
+	a.resetInVain()
+	c.startAll("b", "c")
+	c.pass(resetPatience / 2 * testElection)
+	require.Empty(t, b.Status().RecoveredAhead, "a may still win")
+
+	c.pass(2 * resetPatience * testElection)
+	require.Empty(t, c.leaders())
+	require.Equal(t, []raft.PeerID{"a"}, b.Status().RecoveredAhead)
+	require.False(t, b.Status().Removed)
+
+	require.NoError(t, a.ResetPeers(c.now, peersOf("a", "b", "c")))
+	c.pass(12 * testElection)
+	require.Equal(t, []string{"x", "y"}, b.commands())
+	require.Empty(t, b.Status().RecoveredAhead)
 }

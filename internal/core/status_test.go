@@ -17,10 +17,10 @@ func TestSummaryAccountsForAllOfTheStatus(t *testing.T) {
 	shown := "Situation Configuration Snapshot Refused AcceptedUnknown RolledBack Peers"
 	zeroWhileCalm := "Superseded Relocated Installing InstalledBytes LacksState Changing " +
 		"Transferring NoVote Awaited AwaitsAll ConfigurationLost MismatchedPeers Removed Blocked " +
-		"DiskFull Backlogged GivenUp RecoveredWithout ChecksUnknownPeer Refusing ContradictedBy"
+		"DiskFull Backlogged GivenUp RecoveredWithout ChecksUnknownPeer Refusing ContradictedBy RecoveredAhead"
 	routine := "Vote Incarnation WasCurrent First Last Durable Committed LeaderCommit " +
 		"LeaderHeardAt Applied PendingBytes PendingReads Refusals CachedBytes Asleep LeaderLive Witness Droppable " +
-		"Checkpoint WitnessRoom Survivors Tentative PromisedUntil"
+		"Checkpoint WitnessRoom Survivors Tentative PromisedUntil WaitingBytes"
 	known := strings.Fields(shown + " " + zeroWhileCalm + " " + routine)
 	for f := range reflect.TypeFor[Status]().Fields() {
 		require.True(t, slices.Contains(known, f.Name), "is a change of Status.%s worth reporting? "+

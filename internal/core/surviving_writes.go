@@ -53,14 +53,19 @@ func (c *Core) noteSurvivor(from raft.PeerID, b *message.Members) bool {
 	if at < 0 {
 		return false
 	}
+	s := &c.survivors[at]
+	s.Answered, s.Last, s.Ahead = true, b.Last, c.isSurvivorAhead(b)
+	return true
+}
+
+// isSurvivorAhead reports whether the sender of b has a longer log than this member, not counting forced recoveries.
+func (c *Core) isSurvivorAhead(b *message.Members) bool {
 	own, theirs := c.log.LastLed(), cmp.Or(b.LastLed, b.Last)
 	// Release 9 does not say what precedes its forced recovery. Assume one entry less, of the same term as here.
 	if conf := &b.Configuration; b.LastLed.Index == 0 && conf.Index == theirs.Index && theirs.Index > 0 && !conf.Founded() {
 		theirs = raft.LogID{Term: own.Term, Index: theirs.Index - 1}
 	}
-	s := &c.survivors[at]
-	s.Answered, s.Last, s.Ahead = true, b.Last, own.Less(theirs)
-	return true
+	return own.Less(theirs)
 }
 
 // termOfSurvivors returns the highest term of this member, and of the logs that it has compared with its own. A forced

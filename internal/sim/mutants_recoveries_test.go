@@ -7,7 +7,7 @@ var recoveryScripted = []mutant{
 	{"recovered survivors are ranked by their random terms", severalRecoveriesFile, [][2]string{
 		{"s != nil && s.recovered >", "false && s != nil && s.recovered >"}}},
 	{"a late survivor wins by the entry of its recovery", severalRecoveriesFile, [][2]string{
-		{"c.abandonRound()", ""}, {"if c.recoveredVoter(voter) == nil {", "if true {"}}},
+		{"c.abandonRound()", ""}, {"v == nil || v.countsEntry {", "v == nil || true {"}}},
 	{"recovered survivors stop comparing their logs after a while", severalRecoveriesFile, [][2]string{
 		{"s != nil && s.recovered >", "!c.outOfPatience(c.candidacy.since) && s != nil && s.recovered >"}}},
 	{"a recovered survivor of an earlier release is refused for ever", severalRecoveriesFile, [][2]string{
@@ -32,7 +32,11 @@ var recoveryScripted = []mutant{
 // them.
 var coreTestMutants = []mutant{
 	{"a vote counts the entry of a late survivor's recovery", severalRecoveriesFile, [][2]string{
-		{"if c.recoveredVoter(voter) == nil {", "if true {"}}},
+		{"v == nil || v.countsEntry {", "v == nil || true {"}}},
+	{"a survivor gives in to the shorter log of an earlier release", severalRecoveriesFile, [][2]string{
+		{"!isAhead && !hadLeader", "false"}}},
+	{"a survivor that can't win blocks one of an earlier release", severalRecoveriesFile, [][2]string{
+		{"objector == nil || !objector.isBehind", "objector == nil"}}},
 	{"a late survivor keeps a vote for the entry of its recovery", severalRecoveriesFile, [][2]string{{"c.abandonRound()", ""}}},
 	{"a recovery forgets a diverged survivor", "internal/core/forced_recovery.go", [][2]string{
 		{"message.VerificationAfterRecovery(c.configuration(), voters, c.o.ID)", "raft.Verification{}"}}},
@@ -40,7 +44,7 @@ var coreTestMutants = []mutant{
 }
 
 // coreTests are the tests that find coreTestMutants.
-const coreTests = "LateVotesElectNo|ResetKeepsDifferences|RefusalForLackOfRoom"
+const coreTests = "LateVotesElectNo|BesideAnEarlierRelease|ResetKeepsDifferences|RefusalForLackOfRoom"
 
 // nodeTestMutants are defects of the core that depend on a member's files, transport or options. The tests of package node must
 // find them.

@@ -66,6 +66,17 @@ func TestMemberReportsItsOwnProblems(t *testing.T) {
 	}
 }
 
+func TestMemberNamesARecoveredVoterThatRefusesIt(t *testing.T) {
+	f := leaderOf("abc")
+	f.Status.Role, f.Status.Leader = core.PreCandidate, ""
+	f.Status.Awaited, f.Status.RecoveredAhead = []raft.PeerID{"b"}, []raft.PeerID{"b"}
+
+	problems := Judge(f).Problems
+
+	require.Len(t, problems, 2)
+	require.Contains(t, problems[1].Text, "[b] had a recovery of its own")
+}
+
 func TestMemberThatLostItsConfigurationIsNotTakenForNew(t *testing.T) {
 	f := leaderOf("abc")
 	f.Status = &core.Status{LacksState: true}

@@ -24,6 +24,12 @@ func WhyRefused(s *core.Status) string {
 		"reaches it: look at those voters", s.Refusing)
 }
 
+// WhyRecoveredAhead returns advice for the operator of a recovered member that another recovered member keeps from leading.
+func WhyRecoveredAhead(s *core.Status) string {
+	return fmt.Sprintf("%s had a recovery of its own, and refuses this member. Start the voters that it waits for, or recover "+
+		"the longest log again, with voters that run. If that member is gone for good, restart this one", s.RecoveredAhead)
+}
+
 // judgeSelf finds the problems that a member sees in itself, in any role.
 func (j *judge) judgeSelf() {
 	s := j.Status
@@ -57,7 +63,9 @@ func (j *judge) judgeSelf() {
 	add(leaderless && j.WhyNoLeader != "", NoLeader, "%s. Calls wait while no leader is known",
 		j.WhyNoLeader)
 	add(len(s.Refusing) > 0 && j.WhyNoLeader == "", NoLeader, "%s", WhyRefused(s))
-	add(len(s.Awaited) > 0 && len(s.Refusing) == 0, NoLeader, "the first election waits for %s: start them", s.Awaited)
+	add(len(s.RecoveredAhead) > 0 && j.WhyNoLeader == "", NoLeader, "%s", WhyRecoveredAhead(s))
+	add(len(s.Awaited) > 0 && len(s.Refusing) == 0 && len(s.RecoveredAhead) == 0, NoLeader,
+		"the first election waits for %s: start them", s.Awaited)
 	// s.NoVote lists the members that may not vote because they have lost their log. Unaffected members report this
 	// only while there is no leader to do so.
 	add(slices.Contains(s.NoVote, j.ID) || (len(s.NoVote) > 0 && s.Leader == ""), NoVote,

@@ -28,6 +28,8 @@ type survivor struct {
 	*machine
 	// last is the last entry of its log before the recovery.
 	last raft.LogID
+	// recoveryTerm is the term of the entry that its recovery has appended.
+	recoveryTerm raft.Term
 	// joinedAt is when it has begun to run and to reach the others, or 0.
 	joinedAt time.Duration
 	// overlooks is set if it acts like an earlier release, which does not notice the recoveries of the others.
@@ -123,13 +125,15 @@ func (w *world) recoverEach(survivors []*machine) {
 	clear(w.previous)
 	w.recoveries = r
 	for _, m := range survivors {
-		r.survivors = append(r.survivors, &survivor{machine: m, last: m.disk.stored().Last})
+		s := &survivor{machine: m, last: m.disk.stored().Last}
+		r.survivors = append(r.survivors, s)
 		m.side = 1 + m.index
 		if w.draw.Chance(0.7) {
 			w.recoverStopped(m, peersOf(r.voters))
 		} else {
 			w.recoverRunning(m, peersOf(r.voters))
 		}
+		s.recoveryTerm = m.disk.stored().Last.Term
 	}
 	if w.draw.Chance(0.25) {
 		w.count("a survivor runs an earlier release")
@@ -240,14 +244,14 @@ func (r *recoveries) survivor(m *machine) *survivor {
 	return nil
 }
 
-// hideRecovery removes the sender's recovery from a message about votes, if the receiver acts like an earlier release. Release 13
+// hideRecovery removes the sender's recovery from a message of an election, if the receiver acts like an earlier release. Release 13
 // never compares the logs of two recovered members, and release 14 stops doing so after ten election timeouts.
 func (w *world) hideRecovery(to *machine, msg *raft.Message) {
 	if w.recoveries == nil {
 		return
 	}
 	switch msg.Body.(type) {
-	case *message.RequestVote, *message.RequestVoteReply:
+	case *message.RequestVote, *message.RequestVoteReply, *message.AskMembers:
 		if s := w.recoveries.survivor(to); s != nil && s.overlooks && w.recoveries.winner == nil {
 			msg.Envelope.Recovered = 0
 		}

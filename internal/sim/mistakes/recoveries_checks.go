@@ -32,20 +32,23 @@ func (w *world) checkElected(m *machine) {
 	r.winner, r.inherited = m, log
 	own := r.survivor(m)
 	w.check(own != nil, longestWins, "m%d leads, and has no data", m.index)
-	isMixed := slices.ContainsFunc(r.survivors, func(s *survivor) bool { return s.overlooks && s.joinedAt != 0 })
+	best := own
 	for _, s := range r.survivors {
 		switch {
 		case s.joinedAt == 0:
 		case s.last.Less(own.last):
 			w.count("a shorter log loses")
-		case s.last == own.last:
-		case w.Excuse(checkers.OlderRecovery, isMixed):
-			r.isMisled = true
-		default:
-			w.check(w.Now()-s.joinedAt < noticeTime, longestWins, "m%d leads with a log up to %v, and m%d runs with a log up to %v",
-				m.index, own.last, s.index, s.last)
+		case w.Now()-s.joinedAt < noticeTime:
+		case best.last.Less(s.last), best.last == s.last && best.recoveryTerm < s.recoveryTerm:
+			best = s
 		}
 	}
+	if best.last == own.last {
+		return
+	}
+	r.isMisled = true
+	w.check(w.Excuse(checkers.OlderRecovery, own.overlooks && own.recoveryTerm > best.recoveryTerm), longestWins,
+		"m%d leads with a log up to %v, and m%d runs with a log up to %v", m.index, own.last, best.index, best.last)
 }
 
 // precedesRecoveries reports whether a command is from before the recoveries. Survivors may disagree on such commands.
