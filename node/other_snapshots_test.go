@@ -85,3 +85,29 @@ func TestLogAndSnapshotsStartBesideTheRecordOfAnotherGroup(t *testing.T) {
 		own.write()
 	})
 }
+
+// Only the stores are emptied, and the group is bootstrapped again. A kill then keeps the record from being brought up to date.
+func TestNewGroupStartsBesideTheRecordOfItsPredecessor(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		p := program{log: boltLog}
+		d := compactedGroup(t, p, 10)
+		record := filepath.Join(d.dir("n1"), "raft-stores")
+		outdated, err := os.ReadFile(record)
+		require.NoError(t, err)
+		for _, id := range deployedIDs {
+			d.remove(d.logPath(id, boltLog), filepath.Join(d.dir(id), "snapshot"))
+		}
+		d.acknowledged = nil
+		d.startAll(p)
+		d.write()
+		d.snapshotAll()
+		time.Sleep(time.Second)
+		d.stopAll()
+
+		require.NoError(t, os.WriteFile(record, outdated, 0o600))
+
+		d.startAll(p)
+		d.write()
+	})
+}
