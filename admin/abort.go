@@ -10,13 +10,16 @@ import (
 // abort breaks off a response whose status has been sent, so that the client can't take a part of the body for the whole.
 // It never returns. It ignores errors, because not every ResponseWriter supports deadlines and hijacking.
 func abort(w http.ResponseWriter, r *http.Request) {
-	control := http.NewResponseController(w)
-	// If middleware recovers the panic, the expired deadline keeps the server from completing the response.
-	_ = control.SetWriteDeadline(time.Unix(1, 0))
-	// Proxies such as nginx speak HTTP/1.0, in which closing the connection completes the response. So reset the connection.
-	if !r.ProtoAtLeast(1, 1) {
-		if conn, _, err := control.Hijack(); err == nil {
-			reset(conn)
+	for ; w != nil; w = innerWriter(w) {
+		control := http.NewResponseController(w)
+		// If middleware recovers the panic, the expired deadline keeps the server from completing the response.
+		_ = control.SetWriteDeadline(time.Unix(1, 0))
+		// Proxies such as nginx speak HTTP/1.0, in which closing the connection completes the response. So reset the connection.
+		if !r.ProtoAtLeast(1, 1) {
+			if conn, _, err := control.Hijack(); err == nil {
+				reset(conn)
+				break
+			}
 		}
 	}
 	panic(http.ErrAbortHandler)

@@ -61,7 +61,8 @@ func TestAFailedBackupNeverEndsLikeAWholeOne(t *testing.T) {
 			defer func() { _ = recover() }()
 		}
 		if r.Header.Get("Fail") == "true" {
-			w = &failingWriter{ResponseWriter: w}
+			// The outer writer is that of handwritten middleware, which has no method Unwrap.
+			w = struct{ http.ResponseWriter }{&failingWriter{ResponseWriter: w}}
 		}
 		routes.ServeHTTP(w, r)
 	})

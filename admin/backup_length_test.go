@@ -8,6 +8,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 
@@ -50,11 +52,11 @@ func (l *oneConnection) Addr() net.Addr { return l.LocalAddr() }
 func (*oneConnection) Close() error     { return nil }
 
 // downloadOver takes a backup over a pipe, and returns what a client without a check of its own would store.
-func downloadOver(t *testing.T, protocol string, h http.Handler) ([]byte, error) {
+func downloadOver(t *testing.T, protocol string, h http.Handler, headers ...string) ([]byte, error) {
 	client, server := net.Pipe()
 	defer client.Close()
 	require.ErrorIs(t, http.Serve(&oneConnection{Conn: server}, h), net.ErrClosed)
-	_, err := io.WriteString(client, "POST /backup "+protocol+"\r\nHost: localhost\r\n\r\n")
+	_, err := io.WriteString(client, "POST /backup "+protocol+"\r\nHost: localhost\r\n"+strings.Join(headers, "")+"\r\n")
 	require.NoError(t, err)
 	response, err := http.ReadResponse(bufio.NewReader(client), nil)
 	require.NoError(t, err)
@@ -63,6 +65,8 @@ func downloadOver(t *testing.T, protocol string, h http.Handler) ([]byte, error)
 }
 
 var protocols = []string{"HTTP/1.0", "HTTP/1.1"}
+
+const acceptsGzip = "Accept-Encoding: gzip\r\n"
 
 // opaqueWriter is the writer of a middleware that has no method Unwrap, and so hides the connection.
 type opaqueWriter struct {
@@ -88,7 +92,26 @@ func TestBackupThatBreaksOffFailsBehindMiddleware(t *testing.T) {
 	})
 }
 
-// compressor is the writer of a middleware that decides at the first write, as most libraries do.
+func TestBackupHasALengthUnlessMiddlewareMayCompress(t *testing.T) {
+	withSoleMember(t, unwrapped, func(t *testing.T, routes http.Handler) {
+		for _, c := range []struct {
+			accepted           string
+			wrapped, hasLength bool
+		}{{"", false, true}, {"gzip", false, true}, {"", true, true}, {"identity", true, true}, {"gzip", true, false}} {
+			r, recorded := httptest.NewRequest("POST", "http://localhost/backup", nil), httptest.NewRecorder()
+			r.Header.Set("Accept-Encoding", c.accepted)
+			var w http.ResponseWriter = recorded
+			if c.wrapped {
+				w = opaqueWriter{w, w}
+			}
+			routes.ServeHTTP(w, r)
+			require.Equal(t, http.StatusOK, recorded.Code)
+			require.Equal(t, c.hasLength, recorded.Result().ContentLength == int64(recorded.Body.Len()), "%+v", c)
+		}
+	})
+}
+
+// compressor is the writer of a middleware that decides at the first write, and leaves Content-Length alone.
 type compressor struct {
 	http.ResponseWriter
 	zip *gzip.Writer
@@ -96,7 +119,6 @@ type compressor struct {
 
 func (w compressor) Write(p []byte) (int, error) {
 	w.Header().Set("Content-Encoding", "gzip")
-	w.Header().Del("Content-Length")
 	return w.zip.Write(p)
 }
 
@@ -115,7 +137,7 @@ func TestBackupArrivesBehindMiddlewareThatCompresses(t *testing.T) {
 				routes.ServeHTTP(wrap(w, zip), r)
 			})
 			for _, protocol := range protocols {
-				compressed, err := downloadOver(t, protocol, compressing)
+				compressed, err := downloadOver(t, protocol, compressing, acceptsGzip)
 				require.NoError(t, err, "%s, over %s", name, protocol)
 				backup, err := gzip.NewReader(bytes.NewReader(compressed))
 				require.NoError(t, err)

@@ -155,7 +155,8 @@ func (h *handler) backup(
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	// A snapshot store of the program's own may send more than the head of its backup announces.
-	out, backup := &body{w: w, isExport: handle.Open(h.node).UsesSnapshotFiles()}, h.node.Backup
+	sendsLength := handle.Open(h.node).UsesSnapshotFiles() && !mayCompress(w, r)
+	out, backup := &body{w: w, sendsLength: sendsLength}, h.node.Backup
 	if r.Form.Get("diverged") == "true" {
 		backup = h.node.BackupDiverged
 	}
@@ -167,13 +168,13 @@ func (h *handler) backup(
 type body struct {
 	w     http.ResponseWriter
 	begun bool
-	// isExport is true if the body is an export of snapshot.Files, whose first write has the whole manifest.
-	isExport bool
+	// sendsLength requires the body to be an export of snapshot.Files, whose first write has the whole manifest.
+	sendsLength bool
 }
 
 // Write implements io.Writer.
 func (b *body) Write(p []byte) (int, error) {
-	if b.isExport && !b.begun {
+	if b.sendsLength && !b.begun {
 		b.announceLength(p)
 	}
 	b.begun = true
@@ -182,13 +183,9 @@ func (b *body) Write(p []byte) (int, error) {
 
 // announceLength sets Content-Length from the head of an export. The client then notices a backup that breaks off, even if
 // the process dies, or if middleware keeps [abort] from reaching the connection.
-//
-// Like http.ServeContent, it leaves the header out beside a Content-Encoding, because the middleware that compresses may
-// not remove the header.
 func (b *body) announceLength(head []byte) {
-	size, err := snapshot.SizeOfExport(bytes.NewReader(head))
-	if header := b.w.Header(); err == nil && header.Get("Content-Encoding") == "" {
-		header.Set("Content-Length", strconv.FormatInt(size, 10))
+	if size, err := snapshot.SizeOfExport(bytes.NewReader(head)); err == nil {
+		b.w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 	}
 }
 

@@ -99,10 +99,9 @@ func (call Call) Do(ctx context.Context, to raft.PeerID, r Request, w http.Respo
 	}
 }
 
-// beginResponse writes the status and the header of a relayed response. It leaves out the length if middleware has set a
-// Content-Encoding, and so changes the size of the body.
+// beginResponse writes the status and the header of a relayed response.
 func beginResponse(w http.ResponseWriter, answer head) {
-	if answer.Length > 0 && w.Header().Get("Content-Encoding") == "" {
+	if answer.Length > 0 {
 		w.Header().Set("Content-Length", strconv.FormatInt(answer.Length, 10))
 	}
 	maps.Copy(w.Header(), answer.Header)

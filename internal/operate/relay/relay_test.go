@@ -155,18 +155,15 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestLengthOfAResponseIsRelayedUnlessMiddlewareCompresses(t *testing.T) {
+func TestLengthOfAResponseIsRelayedOutsideItsHeader(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		call := serving(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", "6")
 			w.Write([]byte("backup"))
 		})
-		for encoding, length := range map[string]string{"": "6", "gzip": ""} {
-			w := httptest.NewRecorder()
-			w.Header().Set("Content-Encoding", encoding)
-			require.NoError(t, call.Do(t.Context(), "n2", post(nil), w))
-			require.Equal(t, length, w.Result().Header.Get("Content-Length"), "Content-Encoding: %s", encoding)
-		}
+		w := httptest.NewRecorder()
+		require.NoError(t, call.Do(t.Context(), "n2", post(nil), w))
+		require.Equal(t, "6", w.Result().Header.Get("Content-Length"))
 
 		answer, _, err := call.exchange(t.Context(), "n2", head{ID: 1, Method: "POST", URL: "/backup"}, nil)
 		require.NoError(t, err)
