@@ -13,11 +13,13 @@ import (
 // This file keeps a file that the disk has damaged from getting new checksums in the next snapshot. A linked file is the
 // state machine's own, so the next snapshot would otherwise pass the damage on to backups and other members.
 //
-// A write changes the time of a file, and damage does not. So a program that overwrites its files in place is not affected.
+// A write changes the time of a file, and damage does not. So a program that overwrites its files in place is not affected,
+// although AddFile forbids that. The exception is a write through a memory map, for which tmpfs keeps the old time.
 
-var errDamagedSource = errors.New("the file has changed since an earlier snapshot, although nothing has written to it. " +
-	"Check the disk, and start this member with an empty directory and an empty state. To accept the file as it is, " +
-	"touch it")
+var errDamagedSource = errors.New("the file has changed since an earlier snapshot, although its time shows no write. " +
+	"If the program has changed the file, as through a memory map, touch the file to accept it, and let the program add " +
+	"a copy. Otherwise check the disk. Once the other voters are healthy, start this member with an empty directory and " +
+	"an empty state")
 
 // linkedFile is a file that a snapshot may share with the state machine.
 type linkedFile struct {

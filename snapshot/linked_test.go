@@ -86,7 +86,7 @@ func (d *database) damage() {
 	require.NoError(d.t, os.Chtimes(d.table, time.Time{}, before.ModTime()))
 }
 
-const damagedTable = "although nothing has written to it"
+const damagedTable = "although its time shows no write"
 
 func TestDamagedLinkedFileGetsNoNewChecksum(t *testing.T) {
 	slow.Test(t)
