@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -277,6 +278,53 @@ func TestBackupWaitsForRoomInACustomStore(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A store may keep its first error, as a bufio.Writer does. Only a restart gives the member a new copy of the backup.
+func TestCopyOfABackupThatKeepsItsErrorStopsTheMember(t *testing.T) {
+	slow.Test(t)
+	var isFull atomic.Bool
+	var broken sync.Map
+	hooks := hookedStore{write: func(to snapshot.Staged, p []byte) (int, error) {
+		if isFull.Load() {
+			broken.Store(to, true)
+		}
+		if _, isBroken := broken.Load(to); isBroken {
+			return 0, raft.ErrDiskFull
+		}
+		return to.Write(p)
+	}}
+	inCrampedGroup(t, hookOnN3(hooks), func(t *testing.T, g *crampedGroup) {
+		n := g.nodes["n3"]
+		isFull.Store(true)
+		require.NoError(t, g.restoreThrough(g.leader()))
+		g.awaitStateWaits(n)
+		time.Sleep(time.Minute)
+		require.NoError(t, n.Err())
+
+		isFull.Store(false)
+		g.eventually(func() bool { return n.Err() != nil })
+		require.ErrorContains(t, n.Err(), "the disk has room again")
+		_ = n.Stop(within(t, time.Minute))
+		delete(g.nodes, "n3")
+		g.start("n3")
+		g.recovers(2)
+	})
+}
+
+// The test of whether a copy keeps its error must not stop a member whose store merely lacks room.
+func TestBackupWaitsLongInACustomStore(t *testing.T) {
+	slow.Test(t)
+	inCrampedGroup(t, hookOnN3(hookedStore{}), func(t *testing.T, g *crampedGroup) {
+		n := g.nodes["n3"]
+		g.cramp(n)
+		require.NoError(t, g.restoreThrough(g.leader()))
+		time.Sleep(time.Minute)
+		g.awaitStateWaits(n)
+
+		g.enlarge()
+		g.recovers(2)
+	})
 }
 
 // If the member rejected the backup that the others have restored, its state would differ from theirs.

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"syscall"
 	"time"
@@ -17,6 +18,8 @@ const (
 	roomPause = 250 * time.Millisecond
 	// maxRestorePauses bounds the backoff of Restore, in units of roomPause. Each attempt may fill the disk again.
 	maxRestorePauses = 128
+	// attemptsPerProbe is how often a write to a custom store is repeated between two calls of [Applier.newCopyHasRoom].
+	attemptsPerProbe = 16
 )
 
 // lacksRoom reports whether the call that has returned err must be repeated.
@@ -129,12 +132,42 @@ func (a *Applier) beginStaging() error {
 
 // writeStaged appends a chunk to the temporary copy of a backup. If a store has miscounted the bytes of a failed write,
 // [Applier.replace] finds the copy damaged, and the member fails.
+//
+// A custom store may repeat its first error forever, as a bufio.Writer does. The member then fails once the disk has room,
+// because only a restart begins a new copy.
 func (a *Applier) writeStaged(chunk []byte) error {
-	return a.repeatStaging(func() error {
+	write := func() error {
 		n, err := a.staging.backup.Write(chunk)
 		chunk = chunk[min(max(n, 0), len(chunk)):]
 		return err
+	}
+	_, isBuiltIn := a.staging.backup.(interruptible)
+	attempts := 0
+	return a.repeatStaging(func() error {
+		attempts++
+		err := write()
+		if isBuiltIn || !a.lacksRoom(err) || attempts%attemptsPerProbe != 0 || !a.newCopyHasRoom(chunk) {
+			return err
+		}
+		// Write once more, because the room may have returned just now.
+		if err = write(); a.lacksRoom(err) {
+			// Don't wrap the error, because that would continue the wait.
+			return fmt.Errorf("the disk has room again, but the snapshot store can't continue its copy after "+
+				"the error %q; start the member again", err.Error())
+		}
+		return err
 	})
+}
+
+// newCopyHasRoom reports whether the snapshot store finds room for chunk in a new temporary copy.
+func (a *Applier) newCopyHasRoom(chunk []byte) bool {
+	probe, err := a.Stage()
+	if err != nil {
+		return false
+	}
+	_, err = probe.Write(chunk)
+	_ = probe.Close()
+	return !errors.Is(err, raft.ErrDiskFull)
 }
 
 // repeatStaging calls step for as long as the temporary copy of a backup finds no room.
