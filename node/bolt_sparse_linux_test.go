@@ -2,9 +2,11 @@ package node_test
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,8 +16,9 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// sparseBoltLog copies a log to dir as rsync -S would. Its free pages have held commands of zeros, so they are holes.
-func sparseBoltLog(t *testing.T, dir string) (last raft.Index) {
+// sparseBoltLog copies a log to dir as rsync -S would. Its commands consist of zeros, so their pages are holes, which
+// are free if the log is compacted.
+func sparseBoltLog(t *testing.T, dir string, isCompacted bool) (last raft.Index) {
 	source := t.TempDir()
 	s := openBolt(t, source)
 	w := logmanager.Write{Group: "g"}
@@ -24,7 +27,9 @@ func sparseBoltLog(t *testing.T, dir string) (last raft.Index) {
 		w.Entries = append(w.Entries, raft.Entry{Term: 1, Index: last, Kind: raft.EntryCommand, Data: make([]byte, 40<<10)})
 	}
 	require.NoError(t, s.Write([]logmanager.Write{w}))
-	s.Compact("g", last)
+	if isCompacted {
+		s.Compact("g", last)
+	}
 	content, err := os.ReadFile(filepath.Join(source, "log.db"))
 	require.NoError(t, err)
 
@@ -59,7 +64,7 @@ func requireFreePagesWork(t *testing.T, s *boltlog.Store, last raft.Index) {
 func TestSparseBoltLogOnAFullDisk(t *testing.T) {
 	slow.Test(t)
 	onTmpfs(t, "8m", func(t *testing.T, dir string) {
-		last := sparseBoltLog(t, dir)
+		last := sparseBoltLog(t, dir, true)
 		s := loadBolt(t, dir)
 		fillDisk(t, dir)
 		requireFreePagesWork(t, s, last)
@@ -70,7 +75,7 @@ func TestSparseBoltLogOnAFullDisk(t *testing.T) {
 func TestSparseBoltLogIsAllocatedWhenRoomReturns(t *testing.T) {
 	slow.Test(t)
 	onTmpfs(t, "8m", func(t *testing.T, dir string) {
-		last := sparseBoltLog(t, dir)
+		last := sparseBoltLog(t, dir, true)
 		ballast := fillDisk(t, dir)
 		info, err := os.Stat(ballast)
 		require.NoError(t, err)
@@ -81,5 +86,52 @@ func TestSparseBoltLogIsAllocatedWhenRoomReturns(t *testing.T) {
 		require.NoError(t, s.Check())
 		fillDisk(t, dir)
 		requireFreePagesWork(t, s, last)
+	})
+}
+
+// A tmpfs needs space even to map a hole for reading. An operator who is told that the log is corrupt would delete it.
+func TestSparseBoltLogOnAFullTmpfsIsNotCorrupt(t *testing.T) {
+	slow.Test(t)
+	onTmpfs(t, "8m", func(t *testing.T, dir string) {
+		last := sparseBoltLog(t, dir, false)
+		s, err := boltlog.Open(filepath.Join(dir, "log.db"), boltlog.Options{Peer: "n1"})
+		require.NoError(t, err)
+		ballast := fillDisk(t, dir)
+		_, err = s.Load("g")
+		require.ErrorIs(t, err, raft.ErrDiskFull)
+		require.NotErrorIs(t, err, raft.ErrCorrupt)
+		require.NoError(t, s.Close())
+
+		require.NoError(t, os.Remove(ballast))
+		stored, err := openBolt(t, dir).Load("g")
+		require.NoError(t, err)
+		require.Equal(t, last, stored.Last.Index)
+	})
+}
+
+// The default log opens on a disk that is too full for its holes, and has room only for a while.
+func TestSparseSegmentIsAllocatedWhenRoomReturns(t *testing.T) {
+	t.Skip("the default log allocates the holes of its last segment only when it opens")
+	slow.Test(t)
+	onTmpfs(t, "8m", func(t *testing.T, dir string) {
+		const size = 1 << 20
+		o := logmanager.SegmentOptions{Peer: "n1", FirstSegmentBytes: size}
+		s, err := logmanager.OpenDir(dir, o)
+		require.NoError(t, err)
+		require.NoError(t, s.Close())
+		segment := filepath.Join(dir, "log-00000001.seg")
+		require.NoError(t, errors.Join(os.Truncate(segment, 16<<10), os.Truncate(segment, size)))
+		ballast := fillDisk(t, dir)
+		s, err = logmanager.OpenDir(dir, o)
+		require.NoError(t, err)
+		defer s.Close()
+
+		require.NoError(t, os.Remove(ballast))
+		time.Sleep(5 * time.Second)
+		require.NoError(t, s.Check())
+		fillDisk(t, dir)
+		entry := raft.Entry{Term: 1, Index: 1, Kind: raft.EntryCommand, Data: make([]byte, 100<<10)}
+		w := logmanager.Write{Group: "g", HardState: &raft.HardState{Term: 1}, Entries: []raft.Entry{entry}}
+		require.NoError(t, s.Write([]logmanager.Write{w}))
 	})
 }

@@ -127,6 +127,11 @@ func (s *Store) Load(group raft.GroupID) (logmanager.Stored, error) {
 		st, largest, err = loadGroup(tx, group)
 		return err
 	})
+	if err != nil && s.panicked.Load() && s.diskFree() == 0 {
+		// Open has checked the file's structure. But a tmpfs needs space even to map a hole, and faults if it has none.
+		err = fmt.Errorf("bolt log: load: %w: %s can't be read, as happens to a sparse copy on a full tmpfs; "+
+			"make room, and open it again", raft.ErrDiskFull, s.path)
+	}
 	if err != nil {
 		return logmanager.Stored{}, err
 	}
