@@ -93,3 +93,91 @@ func TestHostThatCatchesUpKeepsToItsBudget(t *testing.T) {
 		require.Less(t, idleCost().heap-before.heap, stuckBound)
 	})
 }
+
+// exhaust lets the state machines of some groups get stuck on the last Host, until they have overdrawn its budget.
+func (s *scales) exhaust(gate chan struct{}) (members []*Node) {
+	budget := s.hosts[2].runtime.CacheBudget()
+	*budget = *engine.NewBudget(smallBudget / 8)
+	members = s.start(4, gate)
+	for i := 2; i < len(members); i += 3 {
+		for range 10 {
+			members[i].Submit(make([]byte, stuckCommand), func(Result, error) {})
+		}
+	}
+	<-time.After(time.Second)
+	require.Negative(s, budget.Free())
+	return members
+}
+
+// The budget adds no timer, so in virtual time a healthy group beside stuck ones applies and replicates at once.
+func TestLeaderOnAnExhaustedHostServesALaggingFollower(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		s, gate := newScales(t), make(chan struct{})
+		defer close(gate)
+		s.exhaust(gate)
+		members := s.start(1, nil)
+		lagging, leader := members[0], members[2]
+		_, err := leader.TransferLeadership(t.Context(), "c")
+		require.NoError(t, err)
+		s.network.Partition([]string{"a:1"}, []string{"b:1", "c:1"})
+		<-time.After(10 * time.Second)
+
+		began := time.Now()
+		s.use([]*Node{leader}, 5000, 16)
+		s.use([]*Node{leader}, 3, 200<<10)
+		require.Less(t, time.Since(began), 100*time.Millisecond)
+
+		s.network.Heal()
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		require.NoError(t, lagging.WaitApplied(ctx, leader.Status().Applied))
+		require.Equal(t, Leader, leader.Status().Role)
+	})
+}
+
+func TestStoppedGroupsReturnTheirShareOfTheBudget(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		s, gate := newScales(t), make(chan struct{})
+		defer close(gate)
+		for _, n := range s.exhaust(gate) {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			_ = n.Stop(ctx) // a stuck state machine outlasts the deadline
+			cancel()
+		}
+		require.Zero(t, s.hosts[2].runtime.CacheBudget().Used())
+	})
+}
+
+// Small commands overdraw the budget soonest, because each is charged several times its size.
+func TestShortBudgetAddsNoWaitToARestart(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		dir, link := t.TempDir(), transport.NewNetwork(1).Transport("a:1")
+		defer link.Close()
+		run := func(budget int64, commands int) time.Duration {
+			h, err := NewHost(HostOptions{ID: "a", Dir: dir, Transport: link, Logger: slog.New(slog.DiscardHandler)})
+			require.NoError(t, err)
+			defer func() { assert.NoError(t, h.Stop(context.Background())) }()
+			*h.runtime.CacheBudget() = *engine.NewBudget(budget)
+			began := time.Now()
+			var members []*Node
+			for i := range 4 {
+				n, err := h.Start(Options{
+					Group: raft.GroupID(fmt.Sprint("g", i)), Peers: []raft.Peer{{ID: "a", Addr: link.Addr()}},
+					StateMachine: weightless{}, Bootstrap: BootstrapIfEmpty,
+				})
+				require.NoError(t, err)
+				members = append(members, n)
+			}
+			s := &scales{TB: t}
+			s.use(members, 0, 0)
+			took := time.Since(began)
+			s.use(members, commands, 16)
+			return took
+		}
+		run(1<<30, 5000)
+		require.Equal(t, run(1<<30, 0), run(1, 0))
+	})
+}
