@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"syscall"
 	"time"
 
 	upstream "github.com/jraft-go/jraft/contrib/hashicorp/upstream"
@@ -261,6 +262,15 @@ func (s *snapshotStore) rewind(logs *logStore) error {
 }
 
 func (s *snapshotStore) Stage() (snapshot.Staged, error) {
+	backup, err := s.stage()
+	if errors.Is(err, syscall.ENOSPC) && !errors.Is(err, jraft.ErrDiskFull) {
+		// The node waits for room only after ErrDiskFull. Any other error ends the process.
+		err = fmt.Errorf("%w: %w", jraft.ErrDiskFull, err)
+	}
+	return backup, err
+}
+
+func (s *snapshotStore) stage() (snapshot.Staged, error) {
 	note, err := json.Marshal(noteOf(s.current()))
 	if err == nil {
 		err = s.stable.Set([]byte(keyRestore), note)

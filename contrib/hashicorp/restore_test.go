@@ -3,9 +3,11 @@ package raft
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -195,6 +197,41 @@ func TestSameFollowerSurvivesAFullSnapshotStoreDuringARestore(t *testing.T) {
 		g.prepare = func(m *testMember) {
 			if len(g.members) == 2 {
 				m.snaps, m.config.LogOutput = fullStore{m.snaps, isFull}, io.Discard
+			}
+		}
+		a := g.found(3)
+		isFull.Store(true)
+		g.must(restoreSlowly(a, 7, 0))
+		g.write(a, "new")
+		settle()
+		require.Empty(g, g.members[2].state.all())
+
+		isFull.Store(false)
+		settle()
+		g.allHave("old", "new")
+	})
+}
+
+// fullStableStore has no room for the note that precedes the copy of a backup, while isFull is set.
+type fullStableStore struct {
+	stores
+	isFull *atomic.Bool
+}
+
+func (s fullStableStore) Set(key, value []byte) error {
+	if s.isFull.Load() && string(key) == keyRestore {
+		return &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC}
+	}
+	return s.stores.Set(key, value)
+}
+
+func TestFollowerWhoseDiskIsFullWhenARestoreBeginsWaits(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		isFull := &atomic.Bool{}
+		g.prepare = func(m *testMember) {
+			if len(g.members) == 2 {
+				m.logs = func(s stores) stores { return fullStableStore{s, isFull} }
+				m.config.LogOutput = io.Discard
 			}
 		}
 		a := g.found(3)
