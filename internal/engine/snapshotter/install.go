@@ -111,6 +111,10 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 	}
 	helpers.Go(func() { i.keepSourceAlive(ctx) })
 	for !i.advance(ctx) {
+		if errors.Is(i.machine.Err(), raft.ErrDiskFull) {
+			// Let the queued installs go first, because their snapshots may fit.
+			slot.release()
+		}
 		if at, ok := i.machine.Deadline(); ok {
 			timer.Reset(max(at-s.o.Now(), 0))
 		}
