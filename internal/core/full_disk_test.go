@@ -55,6 +55,24 @@ func TestLeaderWithFullDisk(t *testing.T) {
 	}
 }
 
+// A follower that had to refuse a command could not store the change that replaces the dead voter.
+func TestLeaderLearnsOfAFullFollowerBeforeTheNextHeartbeat(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	a, b := c.elect("a"), c.member("b")
+	c.member("c").crash()
+	c.pass(2 * testElection)
+
+	b.Room(c.now, BarelyFull)
+	c.settle()
+	a.refused(t, raft.ErrDiskFull)
+
+	b.Room(c.now, noLimit)
+	c.pass(testHeartbeat)
+	a.propose("one")
+	c.settle()
+	require.Equal(t, []string{"one"}, a.commands())
+}
+
 func TestFullLeaderSendsCallersToItsSuccessor(t *testing.T) {
 	for name, fill := range map[string]func(*member){
 		"full": (*member).fillDisk,

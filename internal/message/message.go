@@ -151,7 +151,8 @@ type Freshness struct {
 // AppendEntries from a slow disk.
 //
 // DiskFull warns that the follower's disk is nearly full. NoRoom means that the follower is already rejecting command
-// entries for lack of space. It still accepts other kinds of entries.
+// entries for lack of space. It still accepts other kinds of entries. A follower whose disk has just filled up also sends
+// DiskFull unasked, with a Round of 0.
 type HeartbeatReply struct {
 	Round    uint64
 	Received raft.Index
