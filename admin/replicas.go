@@ -211,7 +211,8 @@ func (k *replicaManager) start(ctx context.Context, _ http.ResponseWriter, r *ht
 		if joined || time.Now().After(end) {
 			c := balance.CatchUp{Joined: joined, Stored: stored, Index: s.Applied,
 				Snapshot: s.Installing.Last.Index, Bytes: s.InstallingBytes, Total: s.Installing.Bytes,
-				Restored: k.notices.Restored(b.group), Copied: k.notices.Copied()}
+				Restored: k.notices.Restored(b.group), Copied: k.notices.Copied(),
+				DiskFull: s.DiskFull && !k.notices.Backlogged(b.group)}
 			if err := k.notices.InstallFailure(b.group); err != nil {
 				c.Failure = err.Error()
 			}

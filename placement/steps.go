@@ -206,8 +206,9 @@ func (j *job) start(ctx context.Context, g *balance.Group, id raft.PeerID) (bool
 		where = fmt.Sprintf("restoring the snapshot: %d bytes", c.Restored)
 	}
 	retry := j.retries.note(c)
-	// A replica on a full disk gets no vote, although it may keep applying entries for as long as its log has allocated room.
-	waitsForRoom := c.Joined && g.Incoming() == id && g.HasFullDisk(id)
+	// A replica on a full disk gets no vote, although it may keep applying entries for as long as its log has allocated room. The
+	// leader's report is not enough, because it does not tell a full disk from a backlog that the replica is working off.
+	waitsForRoom := c.Joined && c.DiskFull && g.Incoming() == id && g.HasFullDisk(id)
 	if retry == nil && !waitsForRoom {
 		j.retrySince, j.leavesRetry = time.Time{}, false
 	}

@@ -196,6 +196,12 @@ func (k keeper) InstallFailure(g raft.GroupID) error {
 	return nil
 }
 
+// Backlogged implements notice.Keeper.
+func (k keeper) Backlogged(g raft.GroupID) bool {
+	r, ok := k.Group(g)
+	return ok && r.View().Backlogged
+}
+
 // Copied implements notice.Keeper.
 func (k keeper) Copied() int64 { return k.snapshots.Copied() }
 

@@ -116,6 +116,9 @@ type CatchUp struct {
 	// Failure says why the replica has failed to store a snapshot. It is empty again once a retry has got further. Earlier
 	// releases don't report it.
 	Failure string `json:"install_failure,omitempty"`
+	// DiskFull is true if the replica refuses commands for lack of disk space, rather than because of a backlog. Earlier releases
+	// don't report it.
+	DiskFull bool `json:"disk_full,omitempty"`
 }
 
 // Incoming reports whether the member is a learner that was added as the destination of a replica move.
