@@ -47,8 +47,14 @@ var lastingFaultMutants = []mutant{
 		{"return to != p.givenUp[g.ID]", "return true"}}},
 }
 
-// targetMutants are defects of a move. The seeds of TestDrainWithTargetsUnderFaults must find them.
+const targetTests = "TestDrainWithTargetsUnderFaults|TestMoveKeepsATargetThatWorksOffItsBacklog|AfterFastWritesHaveFilledTheFollower"
+
+// targetMutants are defects that spoil a move. The targetTests must find them.
 var targetMutants = []mutant{
+	{"a move takes a backlog for a lack of room", "placement/steps.go", [][2]string{
+		{"c.Joined && c.DiskFull", "c.Joined"}}},
+	{"a leader ignores the warning of a full follower", "internal/core/full_disk.go", [][2]string{
+		{"p.DiskFull = true", "_ = p"}}},
 	{"a retry counts as progress", "placement/steps.go", [][2]string{
 		{"j.leavesRetry = j.hasSubstitute(g)", "j.leavesRetry = false"}}},
 	{"a move gives up its only target", "placement/targets.go", [][2]string{
@@ -57,7 +63,7 @@ var targetMutants = []mutant{
 
 func failRoom(t *testing.T, list []mutant) {
 	failSeeded(t, list, lastingFaultMutants, "../operate/balance", "TestRepairUnderLastingFaults")
-	failSeeded(t, list, targetMutants, "../../placement", "TestDrainWithTargetsUnderFaults")
+	failSeeded(t, list, targetMutants, "../../placement", targetTests)
 	failSeeded(t, list, plannedRoomMutants, "../operate/balance", "TestRoomUnderFaults")
 	failSeeded(t, list, ledgerMutants, "../operate/room", "TestLedgerUnderFaults")
 }
