@@ -66,8 +66,8 @@ func TestSlowLoggerHasTheLastLinesWhenTheHostEndsTheCluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		link := transport.NewNetwork(1).Transport("a:1")
 		defer link.Close()
-		var out slowLog
-		c, err := startLoggingTo(t, link, slog.NewTextHandler(&out, nil))
+		out := newSlowLog()
+		c, err := startLoggingTo(t, link, out)
 		require.NoError(t, err)
 		defer c.Stop(within(t, time.Minute))
 

@@ -99,18 +99,31 @@ func TestBlockedLoggerDelaysNeitherACallNorTheStop(t *testing.T) {
 	})
 }
 
-// slowLog is the output of a logger that takes half a second for each line.
-type slowLog struct{ lines }
+// slowLog is a handler that takes half a second for each line. It holds no mutex meanwhile, unlike the handlers of package
+// slog, because virtual time stands still while a goroutine waits for a mutex.
+type slowLog struct {
+	*lines
+	attrs []slog.Attr
+}
 
-func (l *slowLog) Write(p []byte) (int, error) {
+func newSlowLog() slowLog { return slowLog{lines: new(lines)} }
+
+func (l slowLog) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelInfo }
+func (l slowLog) WithGroup(string) slog.Handler                    { return l }
+
+func (l slowLog) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return slowLog{l.lines, slices.Concat(l.attrs, attrs)}
+}
+
+func (l slowLog) Handle(_ context.Context, r slog.Record) error {
 	time.Sleep(500 * time.Millisecond)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.messages = append(l.messages, string(p))
-	return len(p), nil
+	l.messages = append(l.messages, fmt.Sprintln(r.Message, l.attrs))
+	return nil
 }
 
-func (l *slowLog) text() string { return strings.Join(l.all(), "") }
+func (l slowLog) text() string { return strings.Join(l.all(), "") }
 
 // alone returns the options of a group of one.
 func alone(t *testing.T, h slog.Handler) node.Options {
@@ -124,8 +137,8 @@ func alone(t *testing.T, h slog.Handler) node.Options {
 
 func TestStopWaitsForASlowLogger(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var out slowLog
-		n, err := node.Start(alone(t, slog.NewTextHandler(&out, nil)))
+		out := newSlowLog()
+		n, err := node.Start(alone(t, out))
 		require.NoError(t, err)
 		require.NoError(t, n.Stop(within(t, time.Minute)))
 		require.Regexp(t, `(?s)member has started.*member has stopped`, out.text())
@@ -134,8 +147,8 @@ func TestStopWaitsForASlowLogger(t *testing.T) {
 
 func TestStopKeepsItsDeadlineBesideASlowLogger(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var out slowLog
-		n, err := node.Start(alone(t, slog.NewTextHandler(&out, nil)))
+		out := newSlowLog()
+		n, err := node.Start(alone(t, out))
 		require.NoError(t, err)
 		begun := time.Now()
 		require.NoError(t, n.Stop(within(t, 200*time.Millisecond)))
@@ -147,8 +160,8 @@ func TestStopKeepsItsDeadlineBesideASlowLogger(t *testing.T) {
 
 func TestFailedStartWaitsForASlowLogger(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var out slowLog
-		o := alone(t, slog.NewTextHandler(&out, nil))
+		out := newSlowLog()
+		o := alone(t, out)
 		o.Peers, o.Bootstrap = nil, node.BootstrapNever
 		require.NoError(t, o.Transport.Close())
 		_, err := node.Start(o)
@@ -165,8 +178,8 @@ func (panicking) Apply(raft.Entry) any { panic("a bug") }
 // A program may exit as soon as its member has failed, and only the log has the stack of the panic.
 func TestSlowLoggerHasTheFailureWhenTheMemberIsDone(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var out slowLog
-		o := alone(t, slog.NewJSONHandler(&out, nil))
+		out := newSlowLog()
+		o := alone(t, out)
 		o.StateMachine = panicking{&machine{newGate()}}
 		n, err := node.Start(o)
 		require.NoError(t, err)
@@ -176,7 +189,7 @@ func TestSlowLoggerHasTheFailureWhenTheMemberIsDone(t *testing.T) {
 		require.Error(t, err)
 		<-n.Done()
 
-		require.Regexp(t, `member has failed.*"stack"`, out.text())
+		require.Regexp(t, `(?s)member has failed.* stack=`, out.text())
 	})
 }
 
