@@ -65,6 +65,22 @@ func TestOnlyADeadVoterIsReplacedDuringOverload(t *testing.T) {
 
 				require.Equal(s, want, ids(leader.Status().Configuration.Voters), s.pilots[0].Doing())
 				require.Greater(s, leader.Status().Applied, s.pilots[3].Node().Status().Applied+50, "the new member is still behind")
+				if deadAfter == 0 {
+					return
+				}
+
+				// The new voter counts at once, so the group outlives another failure.
+				endLoad()
+				s.stop("0")
+				ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
+				defer cancel()
+				for survivor := s.pilots[1].Node(); ; time.Sleep(100 * time.Millisecond) {
+					_, err := survivor.Apply(ctx, nil)
+					if err == nil {
+						break
+					}
+					require.NoError(s, ctx.Err(), err)
+				}
 			})
 		})
 	}
