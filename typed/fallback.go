@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
@@ -110,7 +111,13 @@ func (m describer) CanFallBack(cmd []byte) bool {
 		return len(cmd) == 0
 	}
 	command := m.app.commands[string(c.Name)]
-	return command != nil && command.fallback != nil
+	return command != nil && slices.ContainsFunc(command.replaces, func(p predecessor) bool {
+		if p.convertResult == nil { // only the option Fallback sets convertResult
+			return false
+		}
+		_, isServed := p.convert(c.Arg)
+		return isServed
+	})
 }
 
 // isTooEarly reports whether a command was rejected because some member runs too old a program.

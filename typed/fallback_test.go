@@ -1,6 +1,7 @@
 package typed_test
 
 import (
+	"context"
 	"strconv"
 	"testing"
 	"time"
@@ -62,6 +63,20 @@ func TestFallbackDoesNotWaitInTheFirstUpgrade(t *testing.T) {
 	})
 }
 
+func TestFallbackMeetsAShortDeadlineInTheFirstUpgrade(t *testing.T) {
+	old, next, sell := newTicketReleases()
+	bubble.Test(t, func(t *testing.T) {
+		g := newReleases(t, old.NewMachine)
+		g.lead("n1")
+		g.deploy(next.NewMachine, "n3")
+		g.requireAllRun()
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+
+		require.Equal(t, "old 1", must(sell.Do(ctx, g.Node("n3"), ticketRequest{Count: 1}, typed.Key("k"))))
+	})
+}
+
 func TestCommandsWaitForAFirstVersionThatIsAboutToCome(t *testing.T) {
 	old, next, sell := newTicketReleases()
 	sellOnly := typed.Command(next, "sell3", (*tickets).Sell2, typed.Since(2))
@@ -70,21 +85,36 @@ func TestCommandsWaitForAFirstVersionThatIsAboutToCome(t *testing.T) {
 		must(g.Node("n1").Apply(t.Context(), nil))
 		require.Equal(t, "new 1", must(sell.Do(t.Context(), g.Node("n1"), ticketRequest{Count: 1})))
 	})
-	bubble.Run(t, "a command without a Fallback waits for the last member", func(t *testing.T) {
+	upgradeAllButN1 := func(t *testing.T) *releases {
 		g := newReleases(t, old.NewMachine)
 		g.lead("n1")
 		g.deploy(next.NewMachine, "n2", "n3")
 		g.requireAllRun()
 		g.lead("n2")
-		upgraded, done := g.Node("n2"), make(chan error)
-		go func() {
-			_, err := sellOnly.Do(t.Context(), upgraded, ticketRequest{Count: 1})
-			done <- err
-		}()
-		time.Sleep(time.Second / 2)
-		g.deploy(next.NewMachine, "n1")
-		require.NoError(t, <-done)
-	})
+		return g
+	}
+	for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
+		bubble.Run(t, "no fallback after the last upgrade, on "+string(id), func(t *testing.T) {
+			g := upgradeAllButN1(t)
+			g.deploy(next.NewMachine, "n1")
+			require.Equal(t, "new 1", must(sell.Do(t.Context(), g.Node(id), ticketRequest{Count: 1})))
+		})
+	}
+	for name, command := range map[string]*typed.CommandOf[ticketRequest, string]{
+		"a command without a Fallback": sellOnly, "a request that the old command can't serve": sell,
+	} {
+		bubble.Run(t, name+" waits for the last member", func(t *testing.T) {
+			g := upgradeAllButN1(t)
+			upgraded, done := g.Node("n2"), make(chan error, 1)
+			go func() {
+				_, err := command.Do(t.Context(), upgraded, ticketRequest{Count: 1, Urgent: true})
+				done <- err
+			}()
+			time.Sleep(time.Second)
+			g.deploy(next.NewMachine, "n1")
+			require.NoError(t, <-done)
+		})
+	}
 }
 
 func TestFallbackServesCallsDuringAnUpgrade(t *testing.T) {

@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// fallbackHeartbeats is how many heartbeat intervals a group needs to record its version after its last member was upgraded.
+const fallbackHeartbeats = 3
+
 // catchUpOnVersion handles a command that was rejected because it needs a newer application version than the group has.
 // This member may just not have seen the upgrade yet, so it catches up with the leader. It reports whether to retry the
 // command.
@@ -13,7 +16,8 @@ func (p *Proposer) catchUpOnVersion(ctx context.Context, cmd []byte, needs uint3
 	if _, err := p.reader.Read(ctx, ReadOptions{}); err != nil {
 		return false
 	}
-	p.awaitFirstVersion(ctx, needs, p.opts.Typed != nil && p.opts.Typed.CanFallBack(cmd))
+	isFirst := p.latest.Load().Configuration.Version == 0
+	p.awaitFirstVersion(ctx, needs, isFirst && p.opts.Typed != nil && p.opts.Typed.CanFallBack(cmd))
 	return true
 }
 
@@ -36,9 +40,16 @@ func (p *Proposer) AwaitVersionOfNewGroup(ctx context.Context) error {
 // has no version configured. To avoid delaying every command in that case, all calls share one deadline.
 //
 // A group in its first upgrade has no version either, but its members report different schemas. A command that can fall back
-// to an older command does not wait in such a group. Other commands do, because all members may just have been restarted.
+// to an older command waits only briefly in such a group, in case the last member has just been upgraded. Other commands wait
+// for the whole time, because all members may just have been restarted.
 func (p *Proposer) awaitFirstVersion(ctx context.Context, needs uint32, canFallBack bool) {
-	p.firstVersionBy.CompareAndSwap(0, int64(p.env.Now()+2*p.env.ElectionTimeout()))
+	patience, pause := 2*p.env.ElectionTimeout(), p.env.HeartbeatInterval()
+	p.firstVersionBy.CompareAndSwap(0, int64(p.env.Now()+patience))
+	fallBackAt := time.Duration(p.firstVersionBy.Load()) - patience + fallbackHeartbeats*pause
+	// A caller with a short deadline needs its time for the older command.
+	if end, ok := ctx.Deadline(); ok && time.Until(end) < 2*fallbackHeartbeats*pause {
+		fallBackAt = 0
+	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(p.firstVersionBy.Load())-p.env.Now())
 	defer cancel()
 	for needs <= p.opts.Version && ctx.Err() == nil {
@@ -48,11 +59,11 @@ func (p *Proposer) awaitFirstVersion(ctx context.Context, needs uint32, canFallB
 			_ = p.reader.WaitApplied(ctx, conf.Index)
 			return
 		}
-		if canFallBack && len(conf.Schemas) > 1 {
+		if canFallBack && len(conf.Schemas) > 1 && p.env.Now() >= fallBackAt {
 			return
 		}
 		select {
-		case <-time.After(p.env.HeartbeatInterval()):
+		case <-time.After(pause):
 		case <-ctx.Done():
 		}
 	}
