@@ -260,6 +260,20 @@ func TestEmptyMemberBeginsWithTheSnapshot(t *testing.T) {
 	}
 }
 
+func TestMembersOnDiskAreAddedInQuickSuccession(t *testing.T) {
+	slow.Test(t)
+	runSmallGroup(t, "with a snapshot without the state in between", onDisk, func(t *testing.T, g *smallGroup) {
+		for _, id := range []raft.PeerID{"n4", "n5", "n6"} {
+			begun := time.Now()
+			g.add(id, node.Add)
+			require.Less(t, time.Since(begun), 2*time.Second)
+
+			must(g.members["n1"].Apply(t.Context(), setNew.Encode("milk")))
+			must(g.members["n1"].Snapshot(t.Context()))
+		}
+	})
+}
+
 func TestWitnessDoesNotRelayOldEntriesToAnEmptyMember(t *testing.T) {
 	slow.Test(t)
 	runSmallGroup(t, "that the leader reaches late", withWitness, func(t *testing.T, g *smallGroup) {

@@ -65,6 +65,8 @@ type catchUp struct {
 	awaitsSave bool
 	// getsLog is set if the peer is empty, but this leader has failed to take a snapshot for it; see empty_members.go.
 	getsLog bool
+	// hadFirstSave is set once [Core.allowFirstSave] has lifted the rate limit of snapshots for the peer.
+	hadFirstSave bool
 	// snapshotBytes is the size of the last snapshot that the peer was told to install.
 	snapshotBytes int64
 	// outruns counts how often the leader has compacted entries that the peer still needed, since the peer last caught
@@ -139,6 +141,7 @@ func (c *Core) stuck(p *follower) bool {
 func (c *Core) saveFor(p *follower) {
 	if k := &p.catchUp; !k.awaitsSave && p.Match < c.log.Applied() {
 		k.awaitsSave, k.movedAt = true, c.now
+		c.allowFirstSave(p)
 	}
 	c.saveAgain()
 }
