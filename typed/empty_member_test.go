@@ -1,12 +1,16 @@
 package typed_test
 
 import (
+	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -362,5 +366,66 @@ func TestMemberThatHasGotADroppedCommandIsEmptiedAgain(t *testing.T) {
 		g.startEmpty("n3", node.BootstrapNever)
 
 		require.Greater(t, g.firstEntryOf("n3"), raft.Index(1))
+	})
+}
+
+// interruptRestore stops n2 and n3 while n1 has applied only a part of a backup, and so can't take a snapshot.
+func (g *smallGroup) interruptRestore() {
+	ctx, n := g.t.Context(), g.members["n1"]
+	for range 12 {
+		var item strings.Builder
+		for item.Len() < 600_000 {
+			item.WriteString(rand.Text())
+		}
+		must(n.Apply(ctx, setNew.Encode(item.String())))
+	}
+	var backup bytes.Buffer
+	must(n.Backup(ctx, &backup))
+	must(n.Apply(ctx, setNew.Encode("milk")))
+	g.members["n3"].stop()
+	g.delay("n2")
+	go func() { _ = n.Restore(ctx, &backup) }() // the restore fails, because the group loses its quorum
+	require.Eventually(g.t, func() bool {
+		_, err := n.Snapshot(ctx)
+		return errors.Is(err, raft.ErrBusy)
+	}, time.Minute, 10*time.Millisecond)
+	g.members["n2"].stop()
+}
+
+// The recovered group can't commit until the empty voter has caught up.
+func TestRecoveryWithAnEmptyVoter(t *testing.T) {
+	slow.Test(t)
+	for _, isRestoring := range []bool{false, true} {
+		runSmallGroup(t, fmt.Sprint("in the middle of a restore: ", isRestoring), onDisk, func(t *testing.T, g *smallGroup) {
+			if isRestoring {
+				g.interruptRestore()
+			}
+			g.members["n2"].stop()
+			empty := g.startEmpty("n4", node.BootstrapNever)
+			g.members["n3"].stop()
+			time.Sleep(5 * time.Second)
+
+			require.NoError(t, g.members["n1"].ResetPeers(t.Context(), []raft.Peer{smallPeer("n1"), smallPeer("n4")}, node.Force()))
+
+			require.Eventually(t, func() bool { return empty.Status().Applied > 1 }, 5*time.Minute, time.Second)
+			require.Equal(t, isRestoring, g.firstEntryOf("n4") == 1)
+		})
+	}
+}
+
+func TestMemberThatBeganWithASnapshotInItsOwnStoreIsRecovered(t *testing.T) {
+	slow.Test(t)
+	runSmallGroup(t, "by ResetPeers, as the error of Recover says", inMemory, func(t *testing.T, g *smallGroup) {
+		survivor := g.startEmpty("n3", node.BootstrapNever)
+		require.Greater(t, g.firstEntryOf("n3"), raft.Index(1))
+		for _, m := range g.members {
+			m.stop()
+		}
+
+		_, err := node.Recover(filepath.Join(survivor.dir, "data"), g.peers[2:])
+		require.ErrorContains(t, err, "Node.ResetPeers")
+		require.NoError(t, g.restart("n3", node.BootstrapNever).ResetPeers(t.Context(), g.peers[2:]))
+
+		require.Equal(t, 2, must(setOld.Do(t.Context(), survivor.Node, "milk")))
 	})
 }

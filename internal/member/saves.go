@@ -67,6 +67,8 @@ type SaveSchedule struct {
 	// last known progress, and when it was first seen.
 	restore      apply.RestoringError
 	restoreSince time.Duration
+	// restoreMovedAt is when the restore last made progress. Unlike restoreSince, an attempt to abort the restore does not reset it.
+	restoreMovedAt time.Duration
 }
 
 // stateDemand records who needs a full snapshot. By default, snapshots of a state machine with its own storage
@@ -344,12 +346,15 @@ func (s *SaveSchedule) End(
 	switch {
 	case !errors.As(err, &r):
 	case s.restore != *r:
-		s.restore, s.restoreSince = *r, now
+		s.restore, s.restoreSince, s.restoreMovedAt = *r, now, now
 	case now-s.restoreSince >= restorePatience:
-		s.restoreSince = now
-		return s.pause, r
+		s.restoreSince, orphaned = now, r
 	}
-	return s.pause, nil
+	// A restore that outlasts its abort is a failure. The abort must be committed, perhaps by a member that waits for this snapshot.
+	if r != nil && now-s.restoreMovedAt >= 2*restorePatience {
+		s.hasFailed = true
+	}
+	return s.pause, orphaned
 }
 
 // Fails reports whether the last attempt has failed, and its backoff still lasts. After the backoff, a request gets a new attempt
