@@ -2,6 +2,7 @@ package record
 
 import (
 	"fmt"
+	"hash/crc32"
 	"strings"
 	"time"
 
@@ -61,7 +62,8 @@ func (t *Trace) NoteIn(
 // HashMessage adds an encoded message to the trace's hash. An event has only the main fields of its message, so the hash
 // would otherwise miss a change of the other fields.
 func (t *Trace) HashMessage(data []byte) {
-	t.Hash = checkers.Mix(t.Hash ^ uint64(len(data))<<32 ^ uint64(raft.Checksum(data)))
+	// Don't use raft.Checksum: a message contains that checksum, so all messages of one length would get the same value.
+	t.Hash = checkers.Mix(t.Hash ^ uint64(len(data))<<32 ^ uint64(crc32.ChecksumIEEE(data)))
 }
 
 // String returns the event as one line.
