@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/raft"
@@ -16,6 +17,7 @@ func TestHashCoversFieldsThatNoEventShows(t *testing.T) {
 		c := newCluster(Config{Seed: 1}, &timeline{})
 		c.build()
 		m := &raft.Message{From: "a", To: "b", Term: 1, Body: &message.Heartbeat{Round: 1, KeepFrom: keepFrom}}
+		m.Envelope.Revision = envelope.Revision4
 		newLink(c, 0, 0).send(transport.Encode(nil, m), control, func([]byte) {})
 		_, event = record.Describe(m, 0)
 		return event, c.trace.Hash

@@ -163,6 +163,8 @@ func TestEverySettingIsTraced(t *testing.T) {
 		"Kept Damaged Checkpoint Links Peers Origin Version VerifyInterval Schema",
 		// These options are drawn rarely, or while a member runs.
 		"Witness NeverFounds CatchUpBytes CatchUpScales",
+		// The scenarios of a Host's memory play these settings.
+		"HostMemory MinFetchBytes",
 		// No simulated schema is large enough to be shortened.
 		"ShortSchema",
 	} {
