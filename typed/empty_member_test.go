@@ -90,11 +90,15 @@ func (s failingSnapshots) Create(meta raft.SnapshotMeta) (snapshot.Writer, error
 
 func smallPeer(id raft.PeerID) raft.Peer { return raft.Peer{ID: id, Addr: string(id) + ":1"} }
 
+func newSmallGroup(t *testing.T) *smallGroup {
+	return &smallGroup{t: t, network: transport.NewNetwork(1), program: firstTariff.NewMachine,
+		peers: []raft.Peer{smallPeer("n1"), smallPeer("n2"), smallPeer("n3")}, members: map[raft.PeerID]*smallMember{}}
+}
+
 // runSmallGroup runs a test on a group that n1 leads, in which all members have a snapshot after a call of the old command.
 func runSmallGroup(t *testing.T, name string, adjust func(*smallGroup), test func(*testing.T, *smallGroup)) {
 	bubble.Run(t, name, func(t *testing.T) {
-		g := &smallGroup{t: t, network: transport.NewNetwork(1), program: firstTariff.NewMachine,
-			peers: []raft.Peer{smallPeer("n1"), smallPeer("n2"), smallPeer("n3")}, members: map[raft.PeerID]*smallMember{}}
+		g := newSmallGroup(t)
 		adjust(g)
 		for _, p := range g.peers {
 			g.startEmpty(p.ID, node.BootstrapIfEmpty)
@@ -428,4 +432,46 @@ func TestMemberThatBeganWithASnapshotInItsOwnStoreIsRecovered(t *testing.T) {
 
 		require.Equal(t, 2, must(setOld.Do(t.Context(), survivor.Node, "milk")))
 	})
+}
+
+// The voter n3 stops between the first election and the first entry. It returns when another voter is down.
+func TestVoterThatIsEmptySinceTheBootstrapCompletesAQuorum(t *testing.T) {
+	slow.Test(t)
+	for name, c := range map[string]struct {
+		adjust     func(*smallGroup)
+		down, left raft.PeerID
+		saveFails  bool
+	}{
+		"in memory":                 {inMemory, "n2", "n1", false},
+		"on disk":                   {onDisk, "n2", "n1", false},
+		"the leader's disk is full": {onDisk, "n2", "n1", true},
+		"the witness is down":       {withWitness, "n2", "n1", false},
+		"the witness must lead":     {withWitness, "n1", "n2", false},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			g := newSmallGroup(t)
+			c.adjust(g)
+			g.peers[0].Priority, g.peers[2].Priority = 100, 1
+			g.delay("n3")
+			for _, p := range g.peers {
+				g.startEmpty(p.ID, node.BootstrapIfEmpty)
+			}
+			n1, n3 := g.members["n1"], g.members["n3"]
+			require.Eventually(t, func() bool { return n1.Status().Last > 1 }, time.Minute, time.Millisecond)
+			require.EqualValues(t, 1, n3.Status().Last)
+			n3.stop()
+			g.lead("n1")
+			must(setOld.Do(t.Context(), n1.Node, "tea"))
+			must(n1.Snapshot(t.Context()))
+			g.failsToSave.Store(c.saveFails)
+
+			g.members[c.down].stop()
+			g.restart(c.left, node.BootstrapNever)
+			g.restart("n3", node.BootstrapIfEmpty)
+
+			ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+			defer cancel()
+			require.Equal(t, 2, must(setOld.Do(ctx, n3.Node, "milk", typed.Key("k"))))
+		})
+	}
 }
