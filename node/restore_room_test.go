@@ -280,13 +280,15 @@ func TestBackupWaitsForRoomInACustomStore(t *testing.T) {
 	}
 }
 
-// A store may keep its first error, as a bufio.Writer does. Only a restart gives the member a new copy of the backup.
-func TestCopyOfABackupThatKeepsItsErrorStopsTheMember(t *testing.T) {
+// A store may keep its first error, as a bufio.Writer does. The member then needs a new copy of the backup.
+func TestCopyOfABackupThatKeepsItsErrorIsReplaced(t *testing.T) {
 	slow.Test(t)
 	var isFull atomic.Bool
+	var written atomic.Int64
 	var broken sync.Map
 	hooks := hookedStore{write: func(to snapshot.Staged, p []byte) (int, error) {
-		if isFull.Load() {
+		// The first chunk fits, so the new copy must begin with bytes of the old one.
+		if written.Add(1) > 1 && isFull.Load() {
 			broken.Store(to, true)
 		}
 		if _, isBroken := broken.Load(to); isBroken {
@@ -303,16 +305,33 @@ func TestCopyOfABackupThatKeepsItsErrorStopsTheMember(t *testing.T) {
 		require.NoError(t, n.Err())
 
 		isFull.Store(false)
-		g.eventually(func() bool { return n.Err() != nil })
-		require.ErrorContains(t, n.Err(), "the disk has room again")
-		_ = n.Stop(within(t, time.Minute))
-		delete(g.nodes, "n3")
-		g.start("n3")
 		g.recovers(2)
 	})
 }
 
-// The test of whether a copy keeps its error must not stop a member whose store merely lacks room.
+// A store may limit each copy on its own, so room in a new copy says nothing about the old one.
+func TestBackupWaitsInAStoreThatLimitsEachCopy(t *testing.T) {
+	slow.Test(t)
+	var isFull atomic.Bool
+	var begun sync.Map
+	hooks := hookedStore{write: func(to snapshot.Staged, p []byte) (int, error) {
+		if _, hasBytes := begun.LoadOrStore(to, true); hasBytes && isFull.Load() {
+			return 0, raft.ErrDiskFull
+		}
+		return to.Write(p)
+	}}
+	inCrampedGroup(t, hookOnN3(hooks), func(t *testing.T, g *crampedGroup) {
+		isFull.Store(true)
+		require.NoError(t, g.restoreThrough(g.leader()))
+		time.Sleep(time.Minute)
+		g.awaitStateWaits(g.nodes["n3"])
+
+		isFull.Store(false)
+		g.recovers(2)
+	})
+}
+
+// The attempts with a new copy must not stop a member whose store merely lacks room.
 func TestBackupWaitsLongInACustomStore(t *testing.T) {
 	slow.Test(t)
 	inCrampedGroup(t, hookOnN3(hookedStore{}), func(t *testing.T, g *crampedGroup) {

@@ -2,7 +2,6 @@ package apply
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"syscall"
 	"time"
@@ -18,8 +17,8 @@ const (
 	roomPause = 250 * time.Millisecond
 	// maxRestorePauses bounds the backoff of Restore, in units of roomPause. Each attempt may fill the disk again.
 	maxRestorePauses = 128
-	// attemptsPerProbe is how often a write to a custom store is repeated between two calls of [Applier.newCopyHasRoom].
-	attemptsPerProbe = 16
+	// attemptsPerCopy is how often a write to a custom store is repeated before the applier tries a new temporary copy.
+	attemptsPerCopy = 16
 )
 
 // lacksRoom reports whether the call that has returned err must be repeated.
@@ -100,12 +99,19 @@ func (a *Applier) rewindStaged() error {
 	if _, rewinds := s.backup.(interruptible); rewinds {
 		return s.backup.Verify()
 	}
+	return a.replaceStaged(int64(s.bytes), Staged.Verify)
+}
+
+// replaceStaged writes the first n bytes of the staged backup to a new temporary copy, and passes that copy to finish. If
+// both succeed, the new copy replaces the old one.
+func (a *Applier) replaceStaged(n int64, finish func(Staged) error) error {
+	s := &a.staging
 	fresh, err := a.Stage()
 	if err != nil {
 		return err
 	}
-	if _, err = io.Copy(fresh, io.NewSectionReader(s.backup, 0, int64(s.bytes))); err == nil {
-		err = fresh.Verify()
+	if _, err = io.Copy(fresh, io.NewSectionReader(s.backup, 0, n)); err == nil {
+		err = finish(fresh)
 	}
 	if err != nil {
 		_ = fresh.Close()
@@ -133,41 +139,24 @@ func (a *Applier) beginStaging() error {
 // writeStaged appends a chunk to the temporary copy of a backup. If a store has miscounted the bytes of a failed write,
 // [Applier.replace] finds the copy damaged, and the member fails.
 //
-// A custom store may repeat its first error forever, as a bufio.Writer does. The member then fails once the disk has room,
-// because only a restart begins a new copy.
+// A custom store may repeat its first error forever, as a bufio.Writer does. So the applier sometimes tries to continue in a
+// new copy.
 func (a *Applier) writeStaged(chunk []byte) error {
-	write := func() error {
-		n, err := a.staging.backup.Write(chunk)
-		chunk = chunk[min(max(n, 0), len(chunk)):]
-		return err
-	}
-	_, isBuiltIn := a.staging.backup.(interruptible)
-	attempts := 0
+	s := &a.staging
+	_, isBuiltIn := s.backup.(interruptible)
+	rest, attempts := chunk, 0
 	return a.repeatStaging(func() error {
 		attempts++
-		err := write()
-		if isBuiltIn || !a.lacksRoom(err) || attempts%attemptsPerProbe != 0 || !a.newCopyHasRoom(chunk) {
-			return err
+		if !isBuiltIn && attempts%attemptsPerCopy == 0 {
+			return a.replaceStaged(int64(s.bytes), func(fresh Staged) error {
+				_, err := fresh.Write(chunk)
+				return err
+			})
 		}
-		// Write once more, because the room may have returned just now.
-		if err = write(); a.lacksRoom(err) {
-			// Don't wrap the error, because that would continue the wait.
-			return fmt.Errorf("the disk has room again, but the snapshot store can't continue its copy after "+
-				"the error %q; start the member again", err.Error())
-		}
+		n, err := s.backup.Write(rest)
+		rest = rest[min(max(n, 0), len(rest)):]
 		return err
 	})
-}
-
-// newCopyHasRoom reports whether the snapshot store finds room for chunk in a new temporary copy.
-func (a *Applier) newCopyHasRoom(chunk []byte) bool {
-	probe, err := a.Stage()
-	if err != nil {
-		return false
-	}
-	_, err = probe.Write(chunk)
-	_ = probe.Close()
-	return !errors.Is(err, raft.ErrDiskFull)
 }
 
 // repeatStaging calls step for as long as the temporary copy of a backup finds no room.
