@@ -239,13 +239,15 @@ step_govulncheck() {
     in_modules ". $(published_modules)" "$WORK/govulncheck" -db "$database" ./...
 }
 
-platforms=(darwin/arm64 windows/amd64 freebsd/amd64 linux/arm linux/arm64)
+# The step cross leaves out linux/arm64, because the other platforms have all its files.
+checked_platforms=(darwin/arm64 windows/amd64 freebsd/amd64 linux/arm)
+platforms=("${checked_platforms[@]}" linux/arm64)
 
 # Type checks find what fails to compile on another platform, without compiling its standard library and all dependencies.
 step_cross() {
     spend_memory
     go -C tools build -o "$WORK/typecheck" ./typecheck
-    in_library_and_suites "$WORK/typecheck" -platforms "${platforms[*]}" ./...
+    in_library_and_suites "$WORK/typecheck" -platforms "${checked_platforms[*]}" ./...
     gotest -tags purego ./internal/prefetch
 }
 
@@ -409,7 +411,7 @@ step_explore() { go -C test test -count=1 -vet=off ./explore -run TestExploreLar
 
 # These defects need seconds of a whole cluster each, or another compilation of a large package's tests. TestMutantsFit checks
 # their texts for every commit.
-costly_mutants='TestMutants$/^(histories|typed|pods|node)'
+costly_mutants='TestMutants$/^(histories|typed|pods|node|tests)'
 
 step_mutants() { spend_memory; gotest ./internal/sim -run 'TestMutants$' -skip "$costly_mutants" -mutants all -timeout 0; }
 
