@@ -363,7 +363,7 @@ step_slowness() {
     return $code
 }
 
-# Each fixed seed must pass, as in the step long. The fresh seeds of all tests are judged together, so one process plays them.
+# Each fixed seed must pass, as in the step long. The fresh seeds of four tests share an allowance, so one process plays them.
 step_protections() {
     local code=0 tests='TestGroups|TestClients|TestOverloads|TestSlowLeaders|TestLongLastRelease'
     export JRAFT_LONG=1

@@ -11,8 +11,8 @@
 // call fails because of a protection, or if its callers are clearly slower. That fails the test, except with -fresh.
 //
 // With -fresh, a seed is worse only if it is so in five runs, and delays don't count if clearly fewer calls fail. Each such
-// seed is printed, and one in 200 of all that were played is allowed. A hole in an import, or a call that never ends, fails
-// any seed at once.
+// seed is printed, and one in 200 is allowed. TestLongLastRelease has its own allowance, and the other tests share one.
+// A hole in an import, or a call that never ends, fails any seed at once.
 //
 //	go -C test test ./protections -run TestGroups -seeds 200 -fresh
 //	go -C test test ./protections -run TestGroups -from 17 -seeds 1 -v
@@ -23,7 +23,7 @@
 //
 //	-seeds N   how many seeds each test plays; by default its fixed seeds
 //	-from N    the first seed; by default 1, or a random one with -fresh
-//	-fresh     judge the seeds of all tests together
+//	-fresh     play random seeds, of which a few may be worse
 //	-strict    also report the known limits of the throttle and the window, which are named below
 //	-release C the commit that TestLongLastRelease compares with; by default the newest release in test/compat
 //	-v         with -seeds, also print each workload, and a summary of each run

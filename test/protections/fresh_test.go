@@ -16,6 +16,8 @@ const (
 	freshRuns = 5
 	// One fresh seed in worseSeedsOneIn may be worse. docs/LIMITS.md tells users that rate.
 	worseSeedsOneIn = 200
+	// releaseTest has an allowance of its own, so that the seeds of the other tests can't hide a regression.
+	releaseTest = "TestLongLastRelease"
 )
 
 // playFresh repeats a seed while it has findings, and keeps the report of the last run.
@@ -56,15 +58,28 @@ func (y *tally) judge(w io.Writer) (passes bool) {
 	for _, text := range y.reports {
 		fmt.Fprintf(w, "%s\n\n", text)
 	}
-	var played int
+	var played, worse int
 	for _, test := range slices.Sorted(maps.Keys(y.played)) {
-		played += y.played[test]
-		fmt.Fprintf(w, "%s: %d of %d seeds are worse\n", test, y.worse[test], y.played[test])
+		if test != releaseTest {
+			played += y.played[test]
+			worse += y.worse[test]
+			fmt.Fprintf(w, "%s: %d of %d seeds are worse\n", test, y.worse[test], y.played[test])
+		}
 	}
-	passes, verdict := len(y.reports) <= played/worseSeedsOneIn, "few enough"
+	protectionsPass := areFewEnough(w, "without a protection", worse, played)
+	releasePasses := areFewEnough(w, "on the last release", y.worse[releaseTest], y.played[releaseTest])
+	return protectionsPass && releasePasses
+}
+
+// areFewEnough judges the seeds that share one allowance, and prints the verdict if there are any.
+func areFewEnough(w io.Writer, baseline string, worse, played int) bool {
+	if played == 0 {
+		return true
+	}
+	passes, verdict := worse <= played/worseSeedsOneIn, "few enough"
 	if !passes {
 		verdict = "too many"
 	}
-	fmt.Fprintf(w, "%s seeds are worse: %d of %d, and one in %d may be\n", verdict, len(y.reports), played, worseSeedsOneIn)
+	fmt.Fprintf(w, "%s seeds are worse than %s: %d of %d, and one in %d may be\n", verdict, baseline, worse, played, worseSeedsOneIn)
 	return passes
 }

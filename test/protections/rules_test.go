@@ -56,6 +56,27 @@ func TestOneFreshSeedIn200MayBeWorse(t *testing.T) {
 	require.NotContains(t, printed.String(), "a good one")
 }
 
+func TestLastReleaseHasItsOwnAllowance(t *testing.T) {
+	for _, c := range []struct {
+		groups, release int
+		passes          bool
+	}{{6, 1, true}, {0, 2, false}, {7, 0, false}} {
+		var y tally
+		play := func(test string, played, worse int) {
+			for i := range played {
+				var r report
+				if i < worse {
+					r.find("a baseline", "calls fail")
+				}
+				y.add(test, &r, "")
+			}
+		}
+		play("TestGroups", 1200, c.groups)
+		play("TestLongLastRelease", 300, c.release)
+		require.Equal(t, c.passes, y.judge(io.Discard), c)
+	}
+}
+
 // withFailures returns an outcome of 1,000 calls, the first of which have failed.
 func withFailures(failed int, took time.Duration) *outcome {
 	o := &outcome{Calls: make([]result, 1000), ImportEnded: patience}

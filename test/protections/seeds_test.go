@@ -16,7 +16,7 @@ import (
 var (
 	seedsFlag = flag.Uint64("seeds", 0, "how many seeds each test plays; by default its fixed seeds")
 	fromFlag  = flag.Uint64("from", 0, "the first seed; by default 1, or a random one with -fresh")
-	freshFlag = flag.Bool("fresh", false, "judge the seeds of all tests together")
+	freshFlag = flag.Bool("fresh", false, "play random seeds, of which a few may be worse")
 )
 
 // seeds returns the seeds that the flags select. Without -seeds, those are the usual number, and the named ones.
