@@ -82,7 +82,8 @@ func enqueueContext(timeout time.Duration) (context.Context, context.CancelFunc)
 }
 
 // VerifyLeader confirms with a quorum that this member leads. It also waits until the state machine
-// has applied what was committed before the call.
+// has applied what was committed before the call. So the caller must not be the state machine, or hold a lock that the
+// state machine needs.
 func (r *Raft) VerifyLeader() Future {
 	metrics.count("verify_leader")
 	s, err := r.leading()

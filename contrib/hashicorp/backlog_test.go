@@ -152,3 +152,22 @@ func TestChangeUnderAnOldLockKeepsTheLeader(t *testing.T) {
 		}
 	}
 }
+
+func TestSameVerifyLeaderUnderALockThatTheStateMachineNeeds(t *testing.T) {
+	t.Skip("known fault: VerifyLeader waits for the state machine, as the guide promises, so this program deadlocks")
+	compare(t, func(g *testGroup) {
+		a, release := g.found(1), make(chan struct{})
+		defer close(release)
+		a.state.setHook(func(*Log) { <-release })
+		a.Apply(nil, 0)
+		settle()
+		verified := async(a.VerifyLeader().Error)
+		settle()
+		select {
+		case <-verified.done:
+			g.see(verified.err)
+		default:
+			g.see("still waits")
+		}
+	})
+}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"syscall"
 	"time"
 
 	upstream "github.com/jraft-go/jraft/contrib/hashicorp/upstream"
@@ -263,11 +262,17 @@ func (s *snapshotStore) rewind(logs *logStore) error {
 
 func (s *snapshotStore) Stage() (snapshot.Staged, error) {
 	backup, err := s.stage()
-	if errors.Is(err, syscall.ENOSPC) && !errors.Is(err, jraft.ErrDiskFull) {
-		// The node waits for room only after ErrDiskFull. Any other error ends the process.
-		err = fmt.Errorf("%w: %w", jraft.ErrDiskFull, err)
+	if err != nil {
+		return nil, retryAsDiskFull("prepare a temporary copy of the backup", err)
 	}
-	return backup, err
+	return backup, nil
+}
+
+// retryAsDiskFull makes the node repeat a step of a restore. The node does that after ErrDiskFull, whereas any other error
+// would end the process. A store's errors have no common type, and a follower of hashicorp/raft survives a restore with a
+// failing SnapshotStore or without a temporary directory. So every error counts as a full disk.
+func retryAsDiskFull(step string, err error) error {
+	return fmt.Errorf("%s: %w (treated as: %w)", step, err, jraft.ErrDiskFull)
 }
 
 func (s *snapshotStore) stage() (snapshot.Staged, error) {
@@ -287,12 +292,13 @@ func (s *snapshotStore) stage() (snapshot.Staged, error) {
 		dir.remove()
 		return nil, err
 	}
-	return staged{backup, dir}, nil
+	return staged{backup, dir, s}, nil
 }
 
 type staged struct {
 	snapshot.Staged
-	dir scratch
+	dir   scratch
+	store *snapshotStore
 }
 
 func (s staged) Verify() error {
@@ -309,6 +315,7 @@ func (s staged) Verify() error {
 // Pace passes the function on to the backup of package snapshot. The node repeats a failed restore only if the backup has
 // this method, which shows that Verify rewinds the backup.
 func (s staged) Pace(read func(bytes int) error) {
+	s.store.reportRead.Store(&read)
 	if p, ok := s.Staged.(interface{ Pace(func(int) error) }); ok {
 		p.Pace(read)
 	}

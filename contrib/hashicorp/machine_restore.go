@@ -28,13 +28,26 @@ const restorePause = time.Second
 
 // wrappedContent is the reader that is passed to FSM.Restore. It implements [ReadCloserWrapper], because some state
 // machines unwrap it to get the reader that their SnapshotStore has returned.
-type wrappedContent struct{ io.ReadCloser }
+type wrappedContent struct {
+	io.ReadCloser
+	store *snapshotStore
+}
+
+// Read reports its progress to the node, which does not see reads from the program's SnapshotStore. A leader that is slower
+// than its followers to restore a backup would otherwise count as stuck, and be replaced.
+func (w wrappedContent) Read(p []byte) (int, error) {
+	n, err := w.ReadCloser.Read(p)
+	if report := w.store.reportRead.Load(); report != nil {
+		_ = (*report)(n) // an error only means that the node no longer needs that backup
+	}
+	return n, err
+}
 
 func (w wrappedContent) WrappedReadCloser() io.ReadCloser { return w.ReadCloser }
 
 func (m *machine) restoreContent(content io.ReadCloser) error {
 	begun := time.Now()
-	err := m.fsm.Restore(wrappedContent{content})
+	err := m.fsm.Restore(wrappedContent{content, m.snapshots})
 	if err == nil {
 		metrics.since(begun, "fsm", "restore")
 		metrics.gauge(milliseconds(time.Since(begun)), "fsm", "lastRestoreDuration")
@@ -178,9 +191,7 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 		}
 	}
 	if err != nil {
-		// The node calls Restore again after ErrDiskFull, whereas any other error would end the process. A store's errors
-		// have no common type, and hashicorp/raft retries after all of them, so each counts as a full disk.
-		return fmt.Errorf("write the backup to the SnapshotStore: %w (treated as: %w)", err, jraft.ErrDiskFull)
+		return retryAsDiskFull("write the backup to the SnapshotStore", err)
 	}
 	// The error can be ignored here: restoreStored remembers a failed restore, and lockRestored retries it.
 	_ = m.restoreStored(storedSnapshot{w.sink.ID(), meta.Last.Index})
@@ -192,20 +203,14 @@ func (m *machine) replaceState(r fsm.SnapshotReader) error {
 // become this member's state after a crash.
 type trial struct {
 	backup io.Reader
-	stable StableStore
-	read   bool // the FSM has begun to read the backup
+	// read is true once the FSM has begun to read the backup.
+	read bool
+	// isSkipped is true if the FSM was not called, so that there is nothing to undo.
+	isSkipped bool
 }
 
-// Read passes the FSM a backup that is being loaded only for validation. That temporarily overwrites the FSM's real
-// state, so the first call sets a flag in the StableStore. If the process crashes, the flag makes the next start
-// restore the real state from a snapshot.
 func (t *trial) Read(p []byte) (int, error) {
-	if !t.read {
-		if err := t.stable.SetUint64([]byte(keyTrial), 1); err != nil {
-			return 0, err
-		}
-		t.read = true
-	}
+	t.read = true
 	return t.backup.Read(p)
 }
 
@@ -215,13 +220,21 @@ func (t *trial) Read(p []byte) (int, error) {
 // That is not always possible. The FSM may accept only readers from its own SnapshotStore, or the store may keep no
 // snapshot from which to undo the restore. beginTrial then only checks that the backup can be written to the store.
 func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
-	m.trial = trial{backup: backup, stable: m.snapshots.stable}
+	m.trial = trial{backup: backup, isSkipped: true}
 	live := m.snapshots.live.Load()
 	if !live {
+		// The trial overwrites the FSM's real state, possibly before the first read. If the process crashes, this flag makes
+		// the next start restore the real state from a snapshot.
+		if err := m.snapshots.stable.SetUint64([]byte(keyTrial), 1); err != nil {
+			return fmt.Errorf("record the trial in the StableStore: %w", err)
+		}
+		m.trial.isSkipped = false
 		if err := m.restoreContent(io.NopCloser(&m.trial)); err == nil || m.trial.read {
 			m.trial.read = true
 			return err
 		}
+		// An FSM that refuses the stream unread may be its own store, and then can't restore its present state at a start.
+		m.clearTrialFlag()
 	}
 	w, err := m.snapshots.fill(meta, backup)
 	// The backup is only being validated, and must not become this member's snapshot, so normally the write is aborted.
@@ -236,23 +249,28 @@ func (m *machine) beginTrial(meta jraft.SnapshotMeta, backup io.Reader) error {
 }
 
 func (m *machine) endTrial(own snapshotReader) error {
-	tried := m.trial.read
+	ended := m.trial
 	m.trial = trial{}
-	if m.snapshots.live.Load() && !tried {
+	if ended.isSkipped || (m.snapshots.live.Load() && !ended.read) {
 		return nil
 	}
-	if err := m.restoreContent(own.ReadCloser); err != nil && tried {
+	if err := m.restoreContent(own.ReadCloser); err != nil && ended.read {
 		return err
 	}
-	return m.snapshots.stable.SetUint64([]byte(keyTrial), 0)
+	m.clearTrialFlag()
+	return nil
 }
+
+// clearTrialFlag ignores errors, such as that of a disk which the copies of the backup have filled. If the flag stays set,
+// the next start merely restores the newest snapshot.
+func (m *machine) clearTrialFlag() { _ = m.snapshots.stable.SetUint64([]byte(keyTrial), 0) }
 
 // start restores the FSM from the newest snapshot, unless the FSM persists its own state (keepsState).
 //
-// The result interrupted is true if the previous process died while the FSM had temporarily loaded a backup to validate
-// it, or before the FSM had restored a stored snapshot. The persisted state is then wrong, so the snapshot is restored
-// even with keepsState.
-func (m *machine) start(keepsState bool) (interrupted bool, err error) {
+// The previous process may have died while the FSM had temporarily loaded a backup to validate it, or before the FSM had
+// restored a stored snapshot. The persisted state is then wrong, so the snapshot is restored even with keepsState. The
+// result repaired is true if the flags which record these cases are set, and are no longer needed.
+func (m *machine) start(keepsState bool) (repaired bool, err error) {
 	last, indexErr := m.logs.logs.LastIndex()
 	trying, trialErr := optional(m.snapshots.stable.GetUint64([]byte(keyTrial)))
 	unrestored, unrestoredErr := optional(m.snapshots.stable.GetUint64([]byte(keyUnrestored)))
@@ -269,5 +287,10 @@ func (m *machine) start(keepsState bool) (interrupted bool, err error) {
 	}
 	err = m.snapshots.load(last, restore)
 	m.ahead.Store(uint64(m.snapshots.current().Last.Index))
-	return trying != 0 || unrestored != 0, err
+	if err != nil || (trying == 0 && unrestored == 0) {
+		return false, err
+	}
+	// If load has fallen back to an older snapshot, the next start must not assume that the FSM has the newest.
+	isBehind, err = m.snapshots.hasSaved(m.ahead.Load() + 1)
+	return !isBehind, err
 }

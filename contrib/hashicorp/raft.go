@@ -131,7 +131,7 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 	if err := r.trackCommits(); err != nil {
 		return nil, err
 	}
-	interrupted, err := r.machine.start(conf.NoSnapshotRestoreOnStart)
+	repaired, err := r.machine.start(conf.NoSnapshotRestoreOnStart)
 	if err == nil {
 		err = r.snapshots.rewind(r.logs)
 	}
@@ -140,7 +140,7 @@ func NewRaftWithOptions(conf *Config, fsm FSM, logs LogStore, stable StableStore
 	}
 	r.life, r.end = context.WithCancel(context.Background())
 	if err = r.connect(); err == nil {
-		err = r.startNode(interrupted)
+		err = r.startNode(repaired)
 	}
 	if err != nil {
 		r.end()
@@ -213,14 +213,14 @@ func (r *Raft) otherAddress(members *jraft.Configuration) []jraft.Peer {
 	return []jraft.Peer{self}
 }
 
-// startNode starts a jraft node on the program's stores. The parameter interrupted is true if a flag in the StableStore
-// shows that the previous process died while validating a backup or restoring a snapshot. startNode clears those flags.
-func (r *Raft) startNode(interrupted bool) error {
+// startNode starts a jraft node on the program's stores. The parameter repaired is true if the previous process died while
+// validating a backup or restoring a snapshot, and the FSM is sound again. startNode then clears the flags in the StableStore.
+func (r *Raft) startNode(repaired bool) error {
 	members, err := r.logs.preload()
 	if err == nil && r.RestoreCommittedLogs {
 		err = r.replayCommitted()
 	}
-	if err == nil && interrupted {
+	if err == nil && repaired {
 		err = errors.Join(r.logs.stable.SetUint64([]byte(keyTrial), 0), r.logs.stable.SetUint64([]byte(keyUnrestored), 0))
 	}
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -244,6 +245,101 @@ func TestFollowerWhoseDiskIsFullWhenARestoreBeginsWaits(t *testing.T) {
 		isFull.Store(false)
 		settle()
 		g.allHave("old", "new")
+	})
+}
+
+// refusingStableStore fails the writes that refuses selects.
+type refusingStableStore struct {
+	stores
+	refuses func(key string, value uint64) bool
+}
+
+var errQuota = &fs.PathError{Op: "write", Path: "raft.db", Err: errors.New("disk quota exceeded")}
+
+func (s refusingStableStore) Set(key, value []byte) error {
+	if s.refuses(string(key), 0) {
+		return errQuota
+	}
+	return s.stores.Set(key, value)
+}
+
+func (s refusingStableStore) SetUint64(key []byte, value uint64) error {
+	if s.refuses(string(key), value) {
+		return errQuota
+	}
+	return s.stores.SetUint64(key, value)
+}
+
+func TestFollowerWaitsForItsQuotaAndItsTemporaryDirectory(t *testing.T) {
+	temporary := t.TempDir()
+	for _, name := range []string{"TMPDIR", "TMP"} { // Windows uses the second
+		t.Setenv(name, temporary)
+	}
+	run(t, ours, func(g *testGroup) {
+		isFull := &atomic.Bool{}
+		refuses := func(key string, _ uint64) bool { return isFull.Load() && key == keyRestore }
+		g.prepare = func(m *testMember) {
+			if len(g.members) == 2 {
+				m.logs = func(s stores) stores { return refusingStableStore{s, refuses} }
+				m.config.LogOutput = io.Discard
+			}
+		}
+		a := g.found(3)
+		isFull.Store(true)
+		g.must(restoreSlowly(a, 7, 0))
+
+		require.NoError(g, os.Remove(temporary))
+		isFull.Store(false)
+		g.write(a, "new")
+		settle()
+		require.Empty(g, g.members[2].state.all())
+
+		require.NoError(g, os.Mkdir(temporary, 0o700))
+		g.allHave("old", "new")
+	})
+}
+
+// The leader must neither crash, nor send a backup that its state machine has not tried.
+func TestLeaderWithoutRoomForTheMarkOfATrial(t *testing.T) {
+	for _, refused := range []uint64{0, 1} {
+		run(t, ours, func(g *testGroup) {
+			refuses := func(key string, value uint64) bool { return key == keyTrial && value == refused }
+			g.prepare = func(m *testMember) {
+				m.logs = func(s stores) stores { return refusingStableStore{s, refuses} }
+			}
+			a := g.found(1)
+			g.write(a, "x")
+			require.Error(g, a.Restore(&SnapshotMeta{Size: 4}, strings.NewReader("junk"), 0))
+			g.write(a, "y")
+			g.allHave("x", "y")
+		})
+	}
+}
+
+// slowReadingRestorer needs two seconds for each byte of a snapshot.
+type slowReadingRestorer struct{ *list }
+
+func (s slowReadingRestorer) Restore(r io.ReadCloser) error {
+	var content strings.Builder
+	for {
+		if _, err := io.CopyN(&content, r, 1); err != nil {
+			return s.list.Restore(io.NopCloser(strings.NewReader(content.String())))
+		}
+		time.Sleep(2 * time.Second)
+	}
+}
+
+// The followers have finished long before the leader, whose state machine must not count as stuck.
+func TestLeaderThatReadsABackupSlowlyKeepsLeading(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		g.prepare = func(m *testMember) {
+			if len(g.members) == 0 {
+				m.fsm = slowReadingRestorer{&list{}}
+			}
+		}
+		a := g.found(3)
+		g.fails(nil, restoreSlowly(a, 7, 0), a.Apply([]byte("new"), 0))
+		require.Equal(g, []string{"old", "new"}, a.fsm.(slowReadingRestorer).all())
 	})
 }
 

@@ -41,6 +41,9 @@ type snapshotStore struct {
 	// live is true if the program's SnapshotStore saves no snapshots, and serves the FSM's current state instead. That
 	// is detected only when a snapshot is opened.
 	live atomic.Bool
+	// reportRead is the function through which the node counts the bytes that are read of the newest backup. It is nil
+	// before the first backup.
+	reportRead atomic.Pointer[func(bytes int) error]
 
 	mu       sync.Mutex
 	newest   jraft.SnapshotMeta

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"strings"
@@ -102,5 +103,60 @@ func TestDatabaseIsNotRestoredAfterACrashInRestore(t *testing.T) {
 		g.restart(b)
 		g.databasesHave(items...)
 		require.Equal(g, []uint64{0}, marks)
+	})
+}
+
+// selectiveList is a durableList whose Restore fails for the state ["old"] while refusesOld is set.
+type selectiveList struct {
+	durableList
+	refusesOld atomic.Bool
+}
+
+func (s *selectiveList) Restore(r io.ReadCloser) error {
+	content := must(io.ReadAll(r))
+	if s.refusesOld.Load() && bytes.Contains(content, []byte("old")) {
+		return errors.New("refused")
+	}
+	return s.durableList.Restore(io.NopCloser(bytes.NewReader(content)))
+}
+
+// A start that falls back to an older snapshot leaves the newest one unrestored.
+func TestDurableStateGetsAMissedSnapshotAfterAFallback(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		state := &selectiveList{durableList: durableList{list: &list{}}}
+		g.prepare = func(m *testMember) {
+			if len(g.members) == 2 {
+				m.fsm, m.snaps = state, must(NewFileSnapshotStore(g.TempDir(), 2, io.Discard))
+				m.config.NoSnapshotRestoreOnStart, m.config.LogOutput = true, io.Discard
+			}
+		}
+		leader, follower := g.found(3), g.members[2]
+		g.write(leader, "x")
+		settle()
+		g.must(follower.Snapshot())
+		state.refusesOld.Store(true)
+		g.must(restoreSlowly(leader, 7, 0))
+		g.stop()
+		g.restart(follower)
+
+		state.refusesOld.Store(false)
+		g.write(g.moveTo(ours), "y")
+		settle()
+		require.Equal(g, []string{"old", "y"}, state.all())
+	})
+}
+
+// A durable state machine may delete its files before it reads the backup, and the process may end in between.
+func TestTrialIsMarkedBeforeTheStateMachineReads(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		var marks []uint64
+		g.wrap = func(l *list) FSM {
+			return hookedRestorer{l, func() {
+				mark, _ := g.members[0].store.GetUint64([]byte(keyTrial))
+				marks = append(marks, mark)
+			}}
+		}
+		g.must(restoreSlowly(g.found(1), 7, 0))
+		require.Equal(g, []uint64{1, 1, 0}, marks, "the trial, the member's own state, and the backup")
 	})
 }
