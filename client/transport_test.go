@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -347,6 +348,18 @@ func TestTheExpiryOfAKeyFollowsTheServicesClock(t *testing.T) {
 		seen := n.take()
 		require.Equal(t, seen[0].header["Idempotency-Expires"], seen[2].header["Idempotency-Expires"])
 		require.Equal(t, date(48*time.Hour+life), expiry())
+	})
+}
+
+// A program sets the longest AttemptTimeout to wait for ever.
+func TestEndlessAttemptTimeoutDoesNotExpireKeys(t *testing.T) {
+	onNetwork(t, func(t *testing.T, n *network) {
+		n.transport.AttemptTimeout = math.MaxInt64
+		n.succeed("POST", "/")
+		n.succeed("POST", "/")
+		expires, err := http.ParseTime(n.take()[1].header.Get("Idempotency-Expires"))
+		require.NoError(t, err)
+		require.Greater(t, expires, time.Now())
 	})
 }
 
