@@ -97,7 +97,7 @@ func (c *Config) openPod() (*pod, []tcptransport.Option, error) {
 func (c *Config) newPod(k kubernetes, ordinal int) *pod {
 	return &pod{
 		kubernetes: k, log: c.log(), dir: c.Node.Dir,
-		shutdown: c.Drain + c.RequestTimeout + finishTime + stopTime,
+		shutdown: c.Drain + c.finishTimeout() + stopTime,
 		facts:    statefulset.Facts{Self: ordinal, Voters: c.Autopilot.Voters},
 	}
 }

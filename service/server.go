@@ -316,7 +316,7 @@ func (s *Server) serve(
 	}
 
 	s.endStreams()
-	finish, cancel := context.WithTimeout(context.Background(), s.config.RequestTimeout+finishTime)
+	finish, cancel := context.WithTimeout(context.Background(), s.config.finishTimeout())
 	defer cancel()
 	if late := s.http.Shutdown(finish); late != nil {
 		s.config.log().Warn("service: aborting the requests that are still open", "error", late)
@@ -325,6 +325,9 @@ func (s *Server) serve(
 	_ = s.Close()
 	return errors.Join(err, stop())
 }
+
+// finishTimeout returns how long a shutdown waits for the open requests. The cap keeps sums from overflowing.
+func (c *Config) finishTimeout() time.Duration { return min(c.RequestTimeout, never) + finishTime }
 
 // await returns nil when ctx ends, or the cause if the backend or the HTTP server stops first.
 func (s *Server) await(ctx context.Context, b Backend) error {

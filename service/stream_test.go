@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"io"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -57,4 +58,21 @@ func TestAStreamEndsWhenItsClientLeaves(t *testing.T) {
 func TestAStreamOfAnotherServerHasTheContextOfItsRequest(t *testing.T) {
 	r := httptest.NewRequestWithContext(t.Context(), "GET", "/", nil)
 	require.Equal(t, r.Context(), StreamContext(r))
+}
+
+func TestAShutdownFinishesRequestsUnderTheLongestRequestTimeout(t *testing.T) {
+	t.Parallel()
+	s, url := listen(t, Config{RequestTimeout: math.MaxInt64})
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	ended := serve(ctx, s, mountHost(t, s), func(w http.ResponseWriter, r *http.Request) {
+		stop()
+		<-StreamContext(r).Done()
+		time.Sleep(50 * time.Millisecond) // the rest of the route's work
+		_, _ = io.WriteString(w, "finished")
+	})
+	awaitStatus(t, 200, url+"/raft/readyz")
+
+	require.Equal(t, "finished", ask("POST", url+"/").body)
+	require.NoError(t, <-ended)
 }
