@@ -180,7 +180,8 @@ func (t *Transport) call(ctx context.Context, addr string, r *transport.Request)
 		// Close the connection only if the peer had enough time to answer. A call that was queued here for long may
 		// time out on a healthy connection.
 		if waited < t.o.Times.Connect {
-			p.calls.close(errSilent) // the connection may be half open
+			// The connection may be half open. If another has replaced it, that one is not to blame.
+			p.calls.detach(func() bool { return p.calls.conn == conn }).close(errSilent)
 		}
 	})
 	defer timeout.Stop()

@@ -35,6 +35,29 @@ func TestSilentCallConnectionIsReplacedUnderShortDeadlines(t *testing.T) {
 	})
 }
 
+// A patient call stays on the silent connection, and reaches the transport's time limit long after the replacement.
+func TestTimeoutOnASilentConnectionSparesItsReplacement(t *testing.T) {
+	onWAN(t, 10*time.Millisecond, func(t *testing.T, w *wan) {
+		a := w.open("A")
+		meshtest.Serving(t, w.open("B"), func(_ context.Context, r *transport.Request) ([]byte, error) {
+			if string(r.Body) == "slow" {
+				time.Sleep(28 * time.Second)
+			}
+			return nil, nil
+		})
+		require.NoError(t, callFor(t, a, ""))
+		w.Conns("A", "B")[0].Hold("B")
+		go a.Call(t.Context(), wanAddr("B"), meshtest.RequestTo("s"))
+		for range 4 {
+			require.Error(t, callFor(t, a, ""))
+		}
+		r := meshtest.RequestTo("s")
+		r.Body = []byte("slow")
+		_, err := a.Call(t.Context(), wanAddr("B"), r)
+		require.NoError(t, err)
+	})
+}
+
 func TestAbandonedCallsDisturbNoOthers(t *testing.T) {
 	onWAN(t, 10*time.Millisecond, func(t *testing.T, w *wan) {
 		a := w.open("A")
