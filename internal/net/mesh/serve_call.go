@@ -49,8 +49,8 @@ func (t *Transport) ServeCall(ctx context.Context, r *Remote, wire []byte,
 // checkCaller records that the remote process acts as the request's sender, or refuses the request.
 //
 // An admin request has no life ID, so a leader would also make a change for a member of another deployment. Therefore
-// the request is refused if its process is unknown, while another process acts as the sender. The sender retries, and a
-// restarted member is known as soon as it has a stream.
+// the request is refused if its process is unknown, while another process acts as the sender, or while this process keeps
+// streams to the sender's address. The sender retries, and a restarted member is known as soon as it has a stream.
 func (t *Transport) checkCaller(r *Remote, req *transport.Request) error {
 	p := r.peerOf(t, remoteMember{req.Group, req.From})
 	if p == nil || r.process == "" {
@@ -58,7 +58,8 @@ func (t *Transport) checkCaller(r *Remote, req *transport.Request) error {
 	}
 	if req.Kind == transport.AdminRequest && !p.expected.isSpeaker(r.process) {
 		own, _ := t.members.introduce(req.Group)
-		if own.life != 0 && p.expected.hasRival(r.process, req.From, time.Now().Add(-t.o.Times.Silence)) {
+		isKept := t.kept.find(req.Group, req.From) != nil
+		if own.life != 0 && (isKept || p.expected.hasRival(r.process, req.From, time.Now().Add(-t.o.Times.Silence))) {
 			return fmt.Errorf("%w: the request has reached a group whose %s is another process; check that the address "+
 				"does not lead to another deployment", transport.ErrNoMember, req.From)
 		}

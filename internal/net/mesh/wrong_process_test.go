@@ -431,25 +431,57 @@ func TestSecondGroupAtTheRightAddressIsStoppedAtOnce(t *testing.T) {
 func TestChangeDoesNotTakeEffectInAnotherDeployment(t *testing.T) {
 	slow.Test(t)
 	for i, via := range carriers {
+		for _, isTwinDown := range []bool{false, true} {
+			bubble.Run(t, fmt.Sprint(via.name, ",isTwinDown=", isTwinDown), func(t *testing.T) {
+				s := newSite(t, siteOptions{via: via, advertise: "private", hosts: i == 0})
+				own, other := s.deploy("own", "a"), s.deploy("other", "a")
+				for _, all := range [][]*process{own, other} {
+					_, err := all[0].nodes[0].TransferLeadership(t.Context(), "n1")
+					require.NoError(t, err)
+				}
+				require.NoError(t, writeEverywhere(append(own, other...), recoveryTime))
+				change := node.Remove("n3")
+				if isTwinDown {
+					// The twin has the sender's ID in the other deployment.
+					other[1].stop()
+					time.Sleep(10 * time.Second)
+					change = node.Remove("n2")
+				}
+				time.Sleep(2 * time.Second)
+				s.setNames(func(_, to *process) *process { return other[to.ID[1]-'1'] })
+				time.AfterFunc(5*time.Second, func() { s.setNames(nil) })
+
+				require.NoError(t, retry(t.Context(), func() error {
+					_, err := own[1].nodes[0].ChangePeers(t.Context(), change)
+					return err
+				}))
+
+				require.Len(t, other[0].nodes[0].Status().Configuration.Voters, 3)
+				require.Len(t, own[0].nodes[0].Status().Configuration.Voters, 2)
+			})
+		}
+	}
+}
+
+// The leader takes the request of a restarted voter at once, although that voter is a new process.
+func TestRestartedVoterForwardsAChangeAtOnce(t *testing.T) {
+	slow.Test(t)
+	for i, via := range carriers {
 		bubble.Run(t, via.name, func(t *testing.T) {
-			s := newSite(t, siteOptions{via: via, advertise: "private", hosts: i == 0})
-			own, other := s.deploy("own", "a"), s.deploy("other", "a")
-			for _, all := range [][]*process{own, other} {
-				_, err := all[0].nodes[0].TransferLeadership(t.Context(), "n1")
-				require.NoError(t, err)
-			}
-			require.NoError(t, writeEverywhere(append(own, other...), recoveryTime))
-			time.Sleep(2 * time.Second)
-			s.setNames(func(_, to *process) *process { return other[to.ID[1]-'1'] })
-			time.AfterFunc(5*time.Second, func() { s.setNames(nil) })
+			s := newSite(t, siteOptions{via: via, advertise: "none", hosts: i == 0})
+			r := nameRun{site: s, own: s.deploy("own", "a", "b")}
+			_, p := r.roles()
+			p.stop()
+			time.Sleep(10 * time.Second)
+			p.start()
+			_, err := p.nodes[0].WaitLeader(t.Context())
+			require.NoError(t, err)
+			began := time.Now()
 
-			require.NoError(t, retry(t.Context(), func() error {
-				_, err := own[1].nodes[0].ChangePeers(t.Context(), node.Remove("n3"))
-				return err
-			}))
+			_, err = p.nodes[0].ChangePeers(t.Context(), node.SetPriority(p.ID, -1))
 
-			require.Len(t, other[0].nodes[0].Status().Configuration.Voters, 3)
-			require.Len(t, own[0].nodes[0].Status().Configuration.Voters, 2)
+			require.NoError(t, err)
+			require.Less(t, time.Since(began), 100*time.Millisecond)
 		})
 	}
 }
