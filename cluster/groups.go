@@ -28,10 +28,7 @@ var ErrNoGroup = directory.ErrNoGroup
 // on its processes. A process with its states on disk has a lower limit. The error wraps [raft.ErrDiskFull] if such
 // processes are needed, and their disks have no room.
 func (c *Cluster) Create(ctx context.Context, name string) error {
-	ctx, cancel := c.bound(ctx)
-	defer cancel()
-	outcome, err := c.create(ctx, name)
-	return finishChange(ctx, "create", name, outcome, err)
+	return c.change(ctx, "create", name, func(ctx context.Context) (raft.Outcome, error) { return c.create(ctx, name) })
 }
 
 func (c *Cluster) create(ctx context.Context, name string) (raft.Outcome, error) {
@@ -188,20 +185,14 @@ func whyNotDeleted(g directory.Group) string {
 // A retired process that still runs behind a network partition may go on acknowledging writes to the deleted group. To
 // preserve those writes, it keeps its replica. [Cluster.Health] reports the replica until an operator discards it.
 func (c *Cluster) Delete(ctx context.Context, name string) error {
-	ctx, cancel := c.bound(ctx)
-	defer cancel()
-	outcome, err := c.delete(ctx, name, true)
-	return finishChange(ctx, "delete", name, outcome, err)
+	return c.change(ctx, "delete", name, func(ctx context.Context) (raft.Outcome, error) { return c.delete(ctx, name, true) })
 }
 
 // Discard is like [Cluster.Delete], but drops the events that the group has not yet sent to their receivers. Use it
 // when Delete would wait forever: sending is suspended after a restore (see [typed.Release]), the program no longer
 // defines the receiver, or the receiver or the group's majority is permanently gone.
 func (c *Cluster) Discard(ctx context.Context, name string) error {
-	ctx, cancel := c.bound(ctx)
-	defer cancel()
-	outcome, err := c.delete(ctx, name, false)
-	return finishChange(ctx, "delete", name, outcome, err)
+	return c.change(ctx, "delete", name, func(ctx context.Context) (raft.Outcome, error) { return c.delete(ctx, name, false) })
 }
 
 func (c *Cluster) delete(ctx context.Context, name string, deliver bool) (raft.Outcome, error) {
@@ -292,15 +283,21 @@ func (c *Cluster) resolve(ctx context.Context, name string) (directory.Group, er
 	return g, nil
 }
 
-// finishChange returns the error of a creation or a deletion. It also counts the change as a command of the HTTP request in
-// ctx, so that a later failure of the route does not claim that nothing has changed. A call that has found nothing to do
-// has the outcome NotAppended and no error.
-func finishChange(ctx context.Context, op, name string, outcome raft.Outcome, err error) error {
+// change runs a creation or a deletion, and returns its error. It also counts the change as a command of the HTTP request in
+// ctx, so that a failure of the route does not claim that nothing has changed. If run finds nothing to do, it returns
+// the outcome NotAppended and no error.
+func (c *Cluster) change(ctx context.Context, op, name string, run func(context.Context) (raft.Outcome, error)) error {
+	ctx, cancel := c.bound(ctx)
+	defer cancel()
+	request := routecalls.RequestOf(ctx)
+	request.BeginCommand()
+	defer request.EndCommand()
+	outcome, err := run(ctx)
 	err = callError(op, name, outcome, err)
 	if outcome == raft.NotAppended {
-		return routecalls.RequestOf(ctx).Mark(err)
+		return request.Mark(err)
 	}
-	return routecalls.RequestOf(ctx).NoteOutcome(err)
+	return request.NoteOutcome(err)
 }
 
 func callError(op, name string, outcome raft.Outcome, err error) error {

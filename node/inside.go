@@ -183,11 +183,10 @@ func (m actorsMember) Pace(ctx context.Context) (done func(), err error) {
 	}, nil
 }
 
-// noteCommand reports the end of a command to the HTTP request that ctx may belong to. once says whether a retry of that
+// noteCommand reports the end of a command to its HTTP request, which may be nil. once says whether a retry of that
 // request would be recognized. Package typed keeps its keys inside the commands, and makes that check itself.
 // noteCommand returns the error for the command's caller.
-func (n *Node) noteCommand(ctx context.Context, once bool, result Result, err error) error {
-	request := routecalls.RequestOf(ctx)
+func (n *Node) noteCommand(request *routecalls.Request, once bool, result Result, err error) error {
 	request.NoteCommand(err)
 	if request == nil || n.typed != nil {
 		return err

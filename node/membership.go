@@ -12,6 +12,7 @@ import (
 	"github.com/jraft-go/jraft/internal/engine/calls"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/message"
+	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -115,7 +116,7 @@ func (n *Node) ChangePeers(ctx context.Context, ch ...Change) (raft.Configuratio
 		return raft.Configuration{}, n.wrap("change peers", raft.NotAppended, err)
 	}
 	reply, err := n.replica.Requests.Ask(ctx, "change peers", r)
-	return reply.Configuration, err
+	return reply.Configuration, routecalls.RequestOf(ctx).NoteOutcome(err)
 }
 
 // TransferLeadership makes another voter the leader (thesis §3.10), and returns that voter once it leads. If to is

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -73,10 +75,12 @@ func tooLate(ctx context.Context, s step) error {
 }
 
 func TestAFailureAfterACommandDoesNotSayThatNothingHasChanged(t *testing.T) {
+	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		add, get := counterSteps(t, new(int))
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return rowless{} })
 		n := g.Node(g.Leader())
+		priority := n.Status().Configuration.Voters[0].Priority + 1000
 		commands := map[string]step{
 			"Do": func(ctx context.Context) error { return add(ctx) },
 			"Apply": func(ctx context.Context) error {
@@ -87,6 +91,11 @@ func TestAFailureAfterACommandDoesNotSayThatNothingHasChanged(t *testing.T) {
 				done := make(chan error, 1)
 				n.SubmitWait(ctx, []byte("row"), func(_ node.Result, err error) { done <- err })
 				return <-done
+			},
+			"ChangePeers": func(ctx context.Context) error {
+				priority--
+				_, err := n.ChangePeers(ctx, node.SetPriority(g.Leader(), priority))
+				return err
 			},
 		}
 		failing := map[string]step{
@@ -99,6 +108,12 @@ func TestAFailureAfterACommandDoesNotSayThatNothingHasChanged(t *testing.T) {
 				_, err := node.Query(ctx, n, func() (int, error) { return 0, nil })
 				return err
 			},
+			"WaitApplied": func(ctx context.Context) error { return n.WaitApplied(ctx, 1<<40) },
+			"NewSession": func(ctx context.Context) error {
+				_, err := n.NewSession(ctx)
+				return err
+			},
+			"ChangePeers": commands["ChangePeers"], "SubmitWait": commands["SubmitWait"],
 		}
 		for how, reply := range replies {
 			for last, fail := range failing {
@@ -117,9 +132,81 @@ func TestAFailureAfterACommandDoesNotSayThatNothingHasChanged(t *testing.T) {
 					require.Equal(t, 504, w.Code, "%s: %s after %s", how, last, first)
 					require.Equal(t, "maybe", failureOf(t, w).Changed)
 					require.NotContains(t, w.Body.String(), "safe to retry")
+
+					// A route that works through a batch reports its first failure at the end.
+					w = throughServer(t, httptest.NewRequest("POST", "/", nil), func(w http.ResponseWriter, r *http.Request) {
+						err := tooLate(r.Context(), fail)
+						require.NoError(t, command(r.Context()))
+						reply(w, err)
+					})
+					require.Equal(t, 504, w.Code, "%s: %s before %s", how, last, first)
+					require.NotContains(t, w.Body.String(), "safe to retry")
 				}
 			}
 		}
+	})
+}
+
+// gated is a plain state machine that applies one command for each value that it receives.
+type gated struct {
+	rowless
+	gate chan struct{}
+}
+
+func (m gated) Apply(raft.Entry) any {
+	<-m.gate
+	return nil
+}
+
+// A route sends several commands at once, and reports the first failure without waiting for the other commands.
+func TestAFailureBesideAPendingCommandDoesNotSayThatNothingHasChanged(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		gate := make(chan struct{})
+		g := rafttest.New(t, 1, func() fsm.StateMachine { return gated{gate: gate} })
+		defer close(gate)
+		n := g.Node(g.Leader())
+		session, err := n.NewSession(t.Context())
+		require.NoError(t, err)
+		app := typed.New[int]()
+		wait := typed.Command(app, "wait", func(*int, raft.Entry, int) (struct{}, error) { return <-gate, nil })
+		other := rafttest.New(t, 1, app.NewMachine)
+		to := other.Node(other.Leader())
+		read := func(ctx context.Context) error {
+			_, err := n.Read(ctx)
+			return err
+		}
+		for name, command := range map[string]func(context.Context){
+			"SubmitWait": func(ctx context.Context) { n.SubmitWait(ctx, []byte("row"), nil) },
+			"Apply":      func(ctx context.Context) { _, _ = n.Apply(ctx, []byte("row")) },
+			"Session":    func(ctx context.Context) { _, _ = session.Apply(ctx, []byte("row")) },
+			"Do":         func(ctx context.Context) { _, _ = wait.Do(ctx, to, 0) },
+		} {
+			for how, reply := range replies {
+				w := throughServer(t, httptest.NewRequest("POST", "/", nil), func(w http.ResponseWriter, r *http.Request) {
+					go command(r.Context())
+					synctest.Wait()
+					reply(w, tooLate(r.Context(), read))
+				})
+				gate <- struct{}{}
+				assert.Equal(t, 504, w.Code, "%s beside %s", how, name)
+				assert.Equal(t, "maybe", failureOf(t, w).Changed, "%s beside %s", how, name)
+			}
+		}
+	})
+}
+
+func TestARestoreCountsAsACommand(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := rafttest.New(t, 1, func() fsm.StateMachine { return rowless{} })
+		n := g.Node(g.Leader())
+		var backup bytes.Buffer
+		_, err := n.Backup(t.Context(), &backup)
+		require.NoError(t, err)
+		w := throughServer(t, httptest.NewRequest("POST", "/", nil), func(w http.ResponseWriter, r *http.Request) {
+			require.NoError(t, n.Restore(r.Context(), &backup))
+			Reply(w, 0, tooLate(r.Context(), func(ctx context.Context) error { return n.WaitApplied(ctx, 1<<40) }))
+		})
+		require.Equal(t, "maybe", failureOf(t, w).Changed)
 	})
 }
 

@@ -20,8 +20,10 @@ import (
 
 // doCommand is the non-generic implementation of [CommandOf.Do].
 func (m *method) doCommand(ctx context.Context, to Target, arg any, o DoOption, result any) error {
-	err := m.doOrFallBack(ctx, to, arg, o, result)
 	request := routecalls.RequestOf(ctx)
+	request.BeginCommand()
+	defer request.EndCommand()
+	err := m.doOrFallBack(ctx, to, arg, o, result)
 	request.NoteCommand(err)
 	err = request.NoteOutcome(err)
 	if o.key != "" {

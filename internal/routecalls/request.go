@@ -36,19 +36,21 @@ type Summary struct {
 	// commands counts the program's commands that have been applied, or may have been. Applied also covers the
 	// log entries that package typed rejects, and the commands of a cluster's directory.
 	commands int
+	// pending counts the program's commands whose outcome is not known yet.
+	pending int
 	// Unprotected is true if a plain state machine may have applied a command that a retry would apply again.
 	Unprotected bool
 	// Idempotent is true if the route has declared that it may run more than once.
 	Idempotent bool
 }
 
-// MayHaveChanged reports whether a command of the program has been applied, or may have been.
-func (s Summary) MayHaveChanged() bool { return s.commands > 0 }
+// MayHaveChanged reports whether a command of the program has been applied, may have been, or may still be.
+func (s Summary) MayHaveChanged() bool { return s.commands+s.pending > 0 }
 
 // MayHaveChangedBeside is like MayHaveChanged, but leaves out the command that a plain state machine has refused with err.
 func (s Summary) MayHaveChangedBeside(err error) bool {
 	if s.ownIsResult && errors.Is(err, s.Own) {
-		return s.commands > 1
+		return s.commands+s.pending > 1
 	}
 	return s.MayHaveChanged()
 }
@@ -83,21 +85,52 @@ func (r *Request) Calls() (calls Summary) {
 // ErrAfterCommand marks the error of a call that has changed nothing, in a request that may have changed the state.
 var ErrAfterCommand = errors.New("another command of the request may have been applied")
 
-// Mark adds [ErrAfterCommand] to the error of a call, if that is true of it. The error carries this fact because
-// service.Status never sees the request, and neither does service.Reply behind some middleware.
+// linkedError links the cause of a call's failure to the call's request. It has the text of the cause.
+type linkedError struct {
+	error
+	request *Request
+}
+
+// Unwrap is for [errors.Is].
+func (e *linkedError) Unwrap() error { return e.error }
+
+// RequestOfError returns the Request whose [Request.Mark] has returned err, or an error that err wraps. Otherwise it returns nil.
+func RequestOfError(err error) *Request {
+	if linked, ok := errors.AsType[*linkedError](err); ok {
+		return linked.request
+	}
+	return nil
+}
+
+// Mark links the error of a call that has changed nothing to r, because service.Status never sees the request, and neither
+// does service.Reply behind some middleware. The link also reveals the commands that the route sends after this call. If a
+// command has preceded the call, Mark adds [ErrAfterCommand] too.
 func (r *Request) Mark(err error) error {
-	if raft.OutcomeOf(err) != raft.NotAppended || !r.Calls().MayHaveChanged() || errors.Is(err, ErrAfterCommand) {
+	if r == nil || raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, ErrAfterCommand) {
 		return err
+	}
+	link := func(cause error) error {
+		if r.Calls().commands > 0 {
+			cause = fmt.Errorf("%w; %w", cause, ErrAfterCommand)
+		}
+		return &linkedError{cause, r}
 	}
 	refusal, ok := err.(*raft.Error)
 	if !ok {
-		return fmt.Errorf("%w; %w", err, ErrAfterCommand)
+		return link(err)
 	}
 	// Modify a copy of the error, because concurrent calls may share the original.
 	marked := *refusal
-	marked.Err = fmt.Errorf("%w; %w", refusal.Err, ErrAfterCommand)
+	marked.Err = link(refusal.Err)
 	return &marked
 }
+
+// BeginCommand records that a command is on its way, because a route may reply without waiting for all its commands.
+// Call EndCommand after [Request.NoteOutcome].
+func (r *Request) BeginCommand() { r.update(func(c *Summary) { c.pending++ }) }
+
+// EndCommand undoes [Request.BeginCommand].
+func (r *Request) EndCommand() { r.update(func(c *Summary) { c.pending-- }) }
 
 // NoteRead records the end of a read.
 func (r *Request) NoteRead(err error) { r.update(func(c *Summary) { c.Failure = err }) }
