@@ -22,13 +22,15 @@ type Policy struct {
 }
 
 // Group is the leader's view of its group, for planning a membership change. Use it only while the leader can commit
-// and no change is in progress.
+// such a change, and no change is in progress.
 type Group struct {
 	Leader  raft.PeerID
 	Members []Member
 	// Applicants lists the authorized machines that ask to join, oldest first. None of them is in the configuration
 	// with its current address.
 	Applicants []raft.Peer
+	// LacksRoom is true if full disks keep the group from committing commands.
+	LacksRoom bool
 }
 
 // Member is one member of a [Group].
@@ -98,11 +100,11 @@ func (p Policy) Plan(g *Group) Step {
 		return !m.Voter && !m.Ineligible && !m.Leaving && pl.stable(m)
 	})
 	for _, rule := range []func() []Step{
-		pl.replace, pl.replaceUnfit, pl.grow, pl.prune, pl.updateAddresses, pl.admit, pl.demoteUnfit, pl.shrink,
-		pl.swap, pl.replaceUnderLoad,
+		pl.replace, pl.replaceUnfit, pl.grow, pl.prune, pl.updateAddresses, pl.admit, pl.demoteUnfit, pl.growUnderLoad,
+		pl.shrink, pl.swap, pl.replaceUnderLoad,
 	} {
 		safe := filter(rule(), func(s Step) bool {
-			return spare(pl.after(s)) >= spare(pl.voters) && pl.possible(s)
+			return spare(pl.after(s)) >= spare(pl.voters) && pl.possible(s) && pl.keepsAnsweringVoters(s)
 		})
 		if len(safe) > 0 {
 			return slices.MinFunc(safe, pl.compare)
@@ -138,16 +140,36 @@ func (p *planner) replace() (steps []Step) {
 // replaceUnderLoad is like replace, but gives the vote of a dead voter to a learner that is only behind. While commands take all
 // of a group's time, a new learner never becomes stable. A vote needs only the log, and the change itself waits for that.
 func (p *planner) replaceUnderLoad() (steps []Step) {
-	relaxed := *p
-	relaxed.candidates = filter(p.Members, func(m Member) bool {
-		return !m.Voter && !m.Ineligible && !m.Leaving && m.FollowingFor > 0 && m.FollowingFor >= p.StableAfter
-	})
+	relaxed := p.underLoad()
 	for _, out := range filter(p.voters, p.dead) {
 		for _, in := range relaxed.replacementsFor(out) {
 			steps = append(steps, Step{Promote: peers(in), Remove: peers(out), Why: describeGone(out)})
 		}
 	}
+	if p.DeadAfter == 0 {
+		// No voter ever counts as dead, so a silent one would keep its vote for good.
+		relaxed.voters = filter(p.voters, func(m Member) bool { return m.SilentFor >= p.UnfitAfter })
+		return relaxed.replaceUnfit()
+	}
 	return steps
+}
+
+// growUnderLoad is like replaceUnderLoad, for a dead voter that was removed first, as when a new machine has its address. It applies only
+// to an even number of voters, whose quorum one more voter does not enlarge.
+func (p *planner) growUnderLoad() []Step {
+	if len(p.voters)%2 != 0 {
+		return nil
+	}
+	return p.underLoad().grow()
+}
+
+// underLoad returns a planner whose candidates include the learners that are only behind.
+func (p *planner) underLoad() *planner {
+	relaxed := *p
+	relaxed.candidates = filter(p.Members, func(m Member) bool {
+		return !m.Voter && !m.Ineligible && !m.Leaving && m.FollowingFor > 0 && m.FollowingFor >= p.StableAfter
+	})
+	return &relaxed
 }
 
 // replaceUnfit plans to demote a long-unhealthy voter and promote a learner. A demoted member keeps its data, so there
@@ -420,6 +442,19 @@ func spare(voters []Member) int {
 		h.Add(m.Priority, m.HealthyFor > 0)
 	}
 	return h.Spare()
+}
+
+// keepsAnsweringVoters reports whether a group that lacks room keeps as many spare voters after the change, counting all voters that answer.
+// Voters on full disks are unhealthy, but such a group needs them for its elections, its reads and its membership changes.
+func (p *planner) keepsAnsweringVoters(s Step) bool {
+	answering := func(voters []Member) int {
+		var h health.Headcount
+		for _, m := range voters {
+			h.Add(m.Priority, m.SilentFor == 0)
+		}
+		return h.Spare()
+	}
+	return !p.LacksRoom || answering(p.after(s)) >= answering(p.voters)
 }
 
 // cost is the score by which the planner compares possible sets of voters.

@@ -109,6 +109,11 @@ func TestPlan(t *testing.T) {
 		{3, "A B C,gone d,behind", "^voter C is silent"},
 		{3, "A B C,leaving d,behind", "^voter C is leaving"},
 		{3, "A b,behind c,behind", "^the group has 1 voters"},
+		{3, "A B c,behind", "^promote c:"},
+		{3, "A B c,starting", "^the group has 2 voters"},
+		{5, "A B C D e,behind", "^promote e:"},
+		{3, "A B C D e,behind", "^demote "},
+		{5, "A B C d,behind e,behind", "^the group has 3 voters"},
 		{3, "A B C,dead d,stalled", "^voter C is dead, and the learner d is not stable yet"},
 		{3, "A B C,dead d,silent e,reader w,new", "^voter C is dead, and no learner can replace it"},
 		{3, "A B C,dead d e,west", "^promote e, remove C: C has been silent for 1h"},
@@ -177,8 +182,50 @@ func TestPlan(t *testing.T) {
 func TestNobodyIsDeadByDefault(t *testing.T) {
 	require.Zero(t, Policy{Voters: 3}.Plan(group("A B C d,dead")))
 	require.Empty(t, Policy{Voters: 3}.Plan(group("A B C,dead d")).Remove)
-	step := Policy{Voters: 3}.Plan(group("A B C,dead d,behind"))
-	require.Empty(t, step.Peers())
+
+	p := Policy{Voters: 3, UnfitAfter: 10 * time.Second}
+	require.Regexp(t, "^promote d, demote C:", p.Plan(group("A B C,gone d,behind")).String())
+	for _, members := range []string{"A B C,silent d,behind", "A B C,behind d,behind", "A B C,stalled d,behind"} {
+		require.Empty(t, p.Plan(group(members)).Promote, members)
+	}
+}
+
+func TestPlanWhileDisksAreFull(t *testing.T) {
+	// The stalled members have full disks.
+	for members, want := range map[string]string{
+		"A,stalled B,stalled C,dead d":                              "^promote d, remove C:",
+		"A,stalled B,dead W c":                                      "^promote c, remove B:",
+		"A B,stalled C,stalled d":                                   "^promote d, demote B:",
+		"A,stalled B,stalled C,stalled +d@d":                        "^add learner d:",
+		"A,stalled B,stalled C,stalled D,stalled E,gone":            "^voter B is unhealthy",
+		"A,stalled B,stalled C,stalled D,stalled E,stalled,leaving": "^voter B is unhealthy",
+	} {
+		g := group(members)
+		g.LacksRoom = true
+		p := Policy{Voters: 5, StableAfter: time.Minute, UnfitAfter: 10 * time.Second, DeadAfter: time.Minute}
+		require.Regexp(t, want, p.Plan(g).String(), members)
+	}
+}
+
+func TestFullDisksBlockNoChangeWhileAMajorityAnswers(t *testing.T) {
+	full := func(id raft.PeerID) health.Finding { return health.Finding{Member: id, Kind: health.DiskFull} }
+	silent := func(id raft.PeerID) health.Finding { return health.Finding{Member: id, Kind: health.Silent} }
+	for name, c := range map[string]struct {
+		problems []health.Finding
+		plans    bool
+	}{
+		"the leader is full":         {[]health.Finding{full("a"), silent("c")}, true},
+		"a follower is full":         {[]health.Finding{full("b"), silent("c")}, true},
+		"the leader is cut off":      {[]health.Finding{full("a"), silent("b"), silent("c")}, false},
+		"the leader also hangs":      {[]health.Finding{full("a"), {Member: "a", Kind: health.Stalled}}, false},
+		"the disk is not the reason": {[]health.Finding{full("c")}, false},
+	} {
+		look := Look{ID: "a", Term: 1, Verdict: health.Verdict{Leads: true, Problems: c.problems}}
+		look.Configuration.Voters = []raft.Peer{{ID: "a"}, {ID: "b"}, {ID: "c"}}
+		g, ok := new(Watch).See(&look)
+		require.Equal(t, c.plans, ok, name)
+		require.Equal(t, c.plans, g.LacksRoom, name)
+	}
 }
 
 func TestWatchStartsOver(t *testing.T) {

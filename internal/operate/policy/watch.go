@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -27,13 +28,24 @@ type Look struct {
 	Replicating []raft.PeerID
 }
 
-// commitsChanges reports whether the member is a leader that can commit a membership change. A witness whose log is
-// full blocks only application commands, so that a failed voter can still be replaced.
+// commitsChanges reports whether the member is a leader that can commit a membership change. Full disks, and a witness whose
+// log is full, block only application commands, so that a failed voter can still be replaced.
 func (l *Look) commitsChanges() bool {
 	full := func(f health.Finding) bool { return f.Kind == health.WitnessFull }
 	v := &l.Verdict
 	return v.CanCommit ||
-		(v.Leads && !l.Configuration.IsWitness(l.ID) && slices.ContainsFunc(v.Problems, full))
+		(v.Leads && !l.Configuration.IsWitness(l.ID) && (slices.ContainsFunc(v.Problems, full) || l.lacksRoom()))
+}
+
+// lacksRoom reports whether full disks are all that keeps the group from committing commands.
+func (l *Look) lacksRoom() bool {
+	v := &l.Verdict
+	storesCommands := v.Healthy
+	storesChanges := func(id raft.PeerID) bool { return v.Healthy(id) || hasOnly(v, id, health.DiskFull) }
+	commits := func(stores func(raft.PeerID) bool) bool {
+		return stores(l.ID) && ballotbox.Agreed(&l.Configuration, stores)
+	}
+	return !v.CanCommit && !commits(storesCommands) && commits(storesChanges)
 }
 
 // Hindrance explains to an operator why the leader can't change the membership now. Call it after [Watch.See] has
@@ -69,7 +81,7 @@ func (w *Watch) See(l *Look) (g Group, ok bool) {
 	if l.Term != w.term {
 		w.term, before = l.Term, nil
 	}
-	g.Leader, w.members = l.ID, map[raft.PeerID]Member{}
+	g.Leader, g.LacksRoom, w.members = l.ID, l.lacksRoom(), map[raft.PeerID]Member{}
 	for _, p := range l.Configuration.Members() {
 		labels := l.Configuration.Description(p.ID).Labels
 		rank, _ := strconv.ParseInt(labels[RankLabel], 10, 32) // 0 if there is none
@@ -110,10 +122,13 @@ func (w *Watch) Tried(s Step) {
 }
 
 // isOnlyBehind reports whether the member is behind, and would otherwise be healthy.
-func isOnlyBehind(v *health.Verdict, id raft.PeerID) bool {
+func isOnlyBehind(v *health.Verdict, id raft.PeerID) bool { return hasOnly(v, id, health.Behind) }
+
+// hasOnly reports whether the member has a problem of the given kind, and would otherwise be healthy.
+func hasOnly(v *health.Verdict, id raft.PeerID, kind string) bool {
 	excused := *v
-	excused.Problems = filter(v.Problems, func(f health.Finding) bool { return f.Kind != health.Behind })
-	return has(v, id, health.Behind) && excused.Healthy(id)
+	excused.Problems = filter(v.Problems, func(f health.Finding) bool { return f.Kind != kind })
+	return has(v, id, kind) && excused.Healthy(id)
 }
 
 func has(v *health.Verdict, id raft.PeerID, kind string) bool {

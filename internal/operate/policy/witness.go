@@ -30,9 +30,10 @@ func (p *planner) possible(s Step) bool {
 	if same || !slices.ContainsFunc(next, isWitness) {
 		return true
 	}
-	// The change waits until a promoted learner has the log, even if that learner is behind in applying it.
+	// The change waits until a promoted learner has the log, even if that learner is behind in applying it. A voter on a
+	// full disk has the log too, because it has kept the group from committing further commands.
 	current := filter(next, func(m Member) bool {
-		return !isWitness(m) && (m.HealthyFor > 0 || slices.Contains(s.Promote, m.Peer))
+		return !isWitness(m) && (m.HealthyFor > 0 || slices.Contains(s.Promote, m.Peer) || (p.LacksRoom && m.SilentFor == 0))
 	})
 	return len(current) >= 2 && len(next)-len(current) <= len(next)/2
 }
