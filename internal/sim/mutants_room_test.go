@@ -43,6 +43,8 @@ var lastingFaultMutants = []mutant{
 		{"(m.ID != leaving && !g.Down(leaving))", "m.ID != leaving"}}},
 	{"a repair moves a group off full disks unasked", "internal/operate/balance/full_disks.go", [][2]string{
 		{"!drained || m.Incoming()", "(!drained && !g.Down(leaving)) || m.Incoming()"}}},
+	{"full disks keep a dead voter in its group", "internal/operate/balance/full_disks.go", [][2]string{
+		{" && !p.replacesDownVoter(g, leaving)", ""}}},
 	{"a repair returns to the target that it has given up", "internal/operate/balance/replicas.go", [][2]string{
 		{"return to != p.givenUp[g.ID]", "return true"}}},
 }

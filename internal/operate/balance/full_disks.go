@@ -48,14 +48,22 @@ func (g *Group) isLearner(id raft.PeerID) bool {
 }
 
 // checkHealth returns an error if g is too unhealthy for this plan. Full disks are no obstacle to a move that an operator has
-// asked for. They do stop an automatic repair, which could spread the data that has filled them.
+// asked for. They do stop an automatic move of a running replica, which could spread the data that has filled them.
 func (p *planner) checkHealth(g *group, leaving raft.PeerID) error {
 	err := g.CheckHealth(leaving)
-	if err == nil || errors.Is(err, ErrUnsettled) || (!p.movesOnRequest && !p.drainsFullGroup(g, leaving)) {
+	if err == nil || errors.Is(err, ErrUnsettled) || (!p.movesOnRequest && !p.drainsFullGroup(g, leaving) && !p.replacesDownVoter(g, leaving)) {
 		return err
 	}
 	g.rejectsTransfers = true
 	return g.CheckMoveHealth(leaving)
+}
+
+// replacesDownVoter reports whether a cluster's repair would only give g back a voter that it has lost. It is false if the leader
+// has a problem besides its disk, because state machines that hang on one command also end up reporting full disks.
+func (p *planner) replacesDownVoter(g *group, leaving raft.PeerID) bool {
+	return p.inCluster && g.Down(leaving) && !g.isLearner(leaving) && !slices.ContainsFunc(g.Problems, func(f Problem) bool {
+		return f.Member == g.Leader && Breaks(f.Kind) && !isDiskFull(f)
+	})
 }
 
 // drainsFullGroup reports whether an operator's drain of a cluster's process needs this member to leave g. The drain counts if

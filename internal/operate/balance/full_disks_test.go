@@ -33,7 +33,7 @@ func TestOnlyAnOperatorMovesAGroupOffFullDisks(t *testing.T) {
 	}
 }
 
-func TestDrainReplacesADeadProcessBesideFullDisks(t *testing.T) {
+func TestRepairReplacesADeadProcessBesideFullDisks(t *testing.T) {
 	// The group is on n0, n1 and n2. n0 is dead, n1 is full, and the leader n2 still has room.
 	w, cluster := withDeadProcess(1)
 	w.groups["g0"].Problems = []Problem{
@@ -41,15 +41,14 @@ func TestDrainReplacesADeadProcessBesideFullDisks(t *testing.T) {
 	}
 	goal := w.goal(3)
 	goal.Dead, goal.Unusable = []raft.PeerID{"n0"}, map[Voter]bool{{"g0", "n0"}: true, {"g0", "n1"}: true}
-	for drained, want := range map[raft.PeerID]raft.PeerID{"n0": "n0", "n1": "n0", "n2": "n0", "n5": ""} {
+	want := []Step{{Kind: StepMove, Group: "g0", From: "n0", To: "n3", AnyTo: true}}
+	for _, drained := range []raft.PeerID{"n0", "n1", "n2", "n5"} {
 		goal.States = map[raft.PeerID]notice.State{drained: notice.Drained}
-		steps := cluster().Repair(goal).Steps
-		if want == "" {
-			require.Empty(t, steps, "no operator has asked to move this group")
-		} else {
-			require.Equal(t, []Step{{Kind: StepMove, Group: "g0", From: want, To: "n3", AnyTo: true}}, steps, "%s is drained", drained)
-		}
+		require.Equal(t, want, cluster().Repair(goal).Steps, "%s is drained", drained)
 	}
+
+	w.groups["g0"].Problems = append(w.groups["g0"].Problems, Problem{Kind: health.Stalled, Member: "n2"})
+	require.Empty(t, cluster().Repair(goal).Steps, "the group may hang on every replica")
 }
 
 func TestPlanNamesTheFullVoterForWhichAChangeWaits(t *testing.T) {

@@ -20,6 +20,8 @@ type faultyGroup struct {
 	dead, full, drained []raft.PeerID
 	// rejectsCommands is true if too few voters store entries.
 	rejectsCommands bool
+	// leaderHangs is drawn only for a group that rejects commands.
+	leaderHangs bool
 }
 
 func drawFaultyGroup(r *rand.Rand) faultyGroup {
@@ -49,6 +51,10 @@ func drawFaultyGroup(r *rand.Rand) faultyGroup {
 	f.goal.Dead, f.rejectsCommands = f.dead, len(f.dead)+len(f.full) > voters/2
 	if f.rejectsCommands {
 		g.Problems = append(g.Problems, Problem{Kind: health.Blocked})
+		f.leaderHangs = r.IntN(2) == 0
+	}
+	if f.leaderHangs {
+		g.Problems = append(g.Problems, Problem{Member: g.Leader, Kind: health.Stalled})
 	}
 	for _, m := range g.Members {
 		if !slices.Contains(f.dead, m.ID) {
@@ -70,10 +76,10 @@ func TestRepairUnderLastingFaults(t *testing.T) {
 			plan := f.cluster.Repair(f.goal)
 			moves := filter(plan.Steps, func(s Step) bool { return s.Kind == StepMove })
 			story := fmt.Sprintf("%+v\nhas the plan %+v\nreplay: go test ./internal/operate/balance -run '%s$'", f.cluster["n0"].Groups, plan, t.Name())
-			hangs := len(f.goal.Unusable) > len(f.dead)+len(f.full)
+			hangs := f.leaderHangs || len(f.goal.Unusable) > len(f.dead)+len(f.full)
 			switch {
-			case f.rejectsCommands && len(f.drained) == 0:
-				require.Empty(t, moves, "only an operator moves a group off full disks: %s", story)
+			case f.rejectsCommands && len(f.drained) == 0 && (len(f.dead) == 0 || f.leaderHangs):
+				require.Empty(t, moves, "only an operator moves a running replica off a full disk, or a group that may hang: %s", story)
 			case len(f.dead) > 0:
 				require.Len(t, moves, 1, "a dead voter is replaced: %s", story)
 				require.Contains(t, f.dead, moves[0].From, "a dead voter goes first: %s", story)
