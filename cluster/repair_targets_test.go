@@ -107,6 +107,68 @@ func TestSlowRestoreEndsOnTheSecondTarget(t *testing.T) {
 	})
 }
 
+func TestSlowRestoreEndsAlthoughTheDirectoryElectsAnotherLeader(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		const restoreTime = 10 * deadAfter
+		ended := make(chan struct{})
+		defer close(ended)
+		var isRestoring atomic.Bool
+		w := newWardWithDeadVoter(t, func(id raft.PeerID) {
+			switch id {
+			case "n6":
+				<-ended
+			case "n4":
+				isRestoring.Store(true)
+				select {
+				case <-time.After(restoreTime):
+				case <-ended:
+				}
+			}
+		})
+		w.start("n6")
+		w.awaitObstacle("n6")
+		w.start("n4")
+		for range 180 {
+			if !isRestoring.Load() {
+				time.Sleep(time.Second)
+			}
+		}
+		require.True(t, isRestoring.Load())
+
+		// The new leader does not know that n6 hangs, and so it gives up n4 once.
+		_, err := w.leader().pilot.Node().TransferLeadership(w.minute(), "")
+		require.NoError(t, err)
+		w.awaitVoter("n4", 5*restoreTime)
+	})
+}
+
+func TestSlowRestoreEndsAfterTheFirstChoiceHadNoRoom(t *testing.T) {
+	slow.Test(t)
+	bubble.Parallel(t)
+	bubble.Test(t, func(t *testing.T) {
+		const restoreTime = 5 * deadAfter
+		ended := make(chan struct{})
+		defer close(ended)
+		w := newWardWithDeadVoter(t, func(id raft.PeerID) {
+			if id == "n4" {
+				select {
+				case <-time.After(restoreTime):
+				case <-ended:
+				}
+			}
+		})
+		w.dirs["n6"] = t.TempDir()
+		t.Cleanup(vfs.Mount(w.dirs["n6"], logOnlyDisk{vfs.OS()}))
+		w.start("n6")
+		w.awaitObstacle("n6 can't catch up")
+
+		w.start("n4")
+		w.awaitVoter("n4", 8*restoreTime)
+	})
+}
+
 // logOnlyDisk has no room for snapshots.
 type logOnlyDisk struct{ vfs.FS }
 

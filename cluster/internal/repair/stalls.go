@@ -12,8 +12,8 @@ import (
 // stalls remembers, from round to round, the new replicas that have their data but don't apply it. It implements
 // bridge.Stalls.
 //
-// A state machine that hangs looks just like one whose Restore builds something for a long time. So a move gives up one
-// target after the time limit, and then waits for the next target however long that takes.
+// A state machine that hangs looks just like one whose Restore builds something for a long time. So a move gives up a
+// target after the time limit, and waits 16 times as long for each further target. A long Restore then ends, and no target is kept for good.
 type stalls struct {
 	limit time.Duration
 
@@ -26,8 +26,10 @@ type stall struct {
 	target   raft.PeerID
 	position int64
 	since    time.Time
-	// givenUp is the target that the move has given up, or "".
+	// givenUp is the last target that the move has given up, or "".
 	givenUp raft.PeerID
+	// giveUps counts the targets that the move has given up.
+	giveUps int
 }
 
 func newStalls(limit time.Duration) *stalls {
@@ -43,14 +45,15 @@ func (s *stalls) IsOverdue(g raft.GroupID, target raft.PeerID, position int64) b
 		known.target, known.position, known.since = target, position, time.Now()
 		s.groups[g] = known
 	}
-	return known.givenUp == "" && time.Since(known.since) >= s.limit
+	// Divide the time, because a multiple of the limit could overflow.
+	return time.Since(known.since)>>(4*known.giveUps) >= s.limit
 }
 
 // GiveUp implements bridge.Stalls.
 func (s *stalls) GiveUp(g raft.GroupID, target raft.PeerID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.groups[g] = stall{givenUp: target}
+	s.groups[g] = stall{givenUp: target, giveUps: s.groups[g].giveUps + 1}
 }
 
 // givenUp returns the target that each unfinished move has given up, if any.

@@ -10,7 +10,7 @@ import (
 	"github.com/jraft-go/jraft/internal/test/bubble"
 )
 
-func TestAMoveGivesUpOneStalledTarget(t *testing.T) {
+func TestAMoveWaitsLongerForEachStalledTarget(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newStalls(time.Minute)
 		for position := range int64(3) {
@@ -25,10 +25,12 @@ func TestAMoveGivesUpOneStalledTarget(t *testing.T) {
 
 		s.GiveUp("g", "a")
 		require.False(t, s.IsOverdue("g", "b", 0))
-		time.Sleep(time.Hour)
+		time.Sleep(15 * time.Minute)
 		s.keepPlanned(balance.Plan{Steps: []balance.Step{{Kind: balance.StepMove, Group: "g"}, {Kind: balance.StepDelete, Group: "g"}}})
 		s.keepPlanned(balance.Plan{Skipped: []balance.Skip{{Group: "g"}}})
-		require.False(t, s.IsOverdue("g", "b", 0), "the second target is kept")
+		require.False(t, s.IsOverdue("g", "b", 0), "the second target is kept for longer")
+		time.Sleep(time.Minute)
+		require.True(t, s.IsOverdue("g", "b", 0))
 
 		s.keepPlanned(balance.Plan{})
 		require.Empty(t, s.groups)

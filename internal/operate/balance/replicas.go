@@ -95,11 +95,16 @@ func (p *planner) targets(g *group, from raft.PeerID) []raft.PeerID {
 // and returns false.
 func (p *planner) choose(g *group, from raft.PeerID) (raft.PeerID, bool) {
 	targets := p.targets(g, from)
-	if others := filter(targets, func(to raft.PeerID) bool { return to != p.givenUp[g.ID] }); len(others) > 0 {
+	if others := filter(targets, func(to raft.PeerID) bool { return to != p.givenUp[g.ID] || to == g.Incoming() }); len(others) > 0 {
 		targets = others
 	}
 	if roomy := filter(targets, func(to raft.PeerID) bool { return !slices.Contains(p.full, to) }); len(roomy) > 0 {
 		targets = roomy
+	}
+	if p.inCluster && slices.Contains(targets, g.Incoming()) {
+		// The unfinished move may have passed over the best process. Starting over in each plan would keep a long restore from
+		// ever ending. Balancing spreads the zones afterwards.
+		return g.Incoming(), true
 	}
 	to, ok := p.best(&g.Group, from, targets, p.replicas)
 	if !ok {
