@@ -97,6 +97,18 @@ var conditions = []condition{
 	// An older founder keeps its groups at the older version, whereas an older newcomer is behind them.
 	{name: "older", roles: []role{onSubject, onBystander}, prepare: downgrade, end: each(upgrade)},
 	{name: "older", roles: []role{onNewcomer}, harm: outdated, begin: downgrade, end: each(upgrade)},
+	// The machine is killed in the middle of the operation, and starts again with its data.
+	{name: "restarted", roles: []role{onLeader, onNewcomer, onVoters}, begin: each(killAndBoot),
+		fits: func(c cell) bool { return c.setup.timing == beginsDuring }},
+
+	// The remaining rows combine two conditions.
+	{name: "full-beside-witness", roles: []role{onLeader, onVoters}, harm: full, prepare: makeWitness, begin: fillLogs, end: makeRoom,
+		fits: func(c cell) bool { return c.setup.layer == pilots && c.operation.joins == 2 }},
+	{name: "saturated-reused-address", sign: "overload|behind|caught up", prepare: reuseAddress, begin: saturate, end: relieve,
+		fits: func(c cell) bool { return c.operation.subject == dead }},
+	// The group has gone on without the full machine before the subject has died, so that machine lacks a command.
+	{name: "full-before-death", roles: []role{onBystander}, harm: full, begin: fillLogsBeforeDeath, end: makeRoom,
+		fits: func(c cell) bool { return c.operation.subject == dead }},
 }
 
 var (
@@ -111,6 +123,12 @@ var (
 func upgrade(w *world, m *machine) error {
 	m.version = currentVersion
 	_ = w.stop(m) // an outdated member has failed already
+	return w.boot(m)
+}
+
+func killAndBoot(w *world, m *machine) error {
+	w.kill(m)
+	time.Sleep(2 * time.Second)
 	return w.boot(m)
 }
 
@@ -194,6 +212,17 @@ func fillLogs(w *world, affected []*machine) error {
 		return errors.New("no log has filled up")
 	}
 	return nil
+}
+
+// fillLogsBeforeDeath runs the dead subject once more while the logs fill up.
+func fillLogsBeforeDeath(w *world, affected []*machine) error {
+	w.subject.isRetired.Store(false)
+	defer w.retire(w.subject)
+	if err := w.boot(w.subject); err != nil {
+		return err
+	}
+	time.Sleep(3 * time.Second) // the subject catches up
+	return fillLogs(w, affected)
 }
 
 // writeUntilFull writes commands of one size, and reports whether a group has refused one for lack of room. If the groups go

@@ -28,17 +28,18 @@ type passage struct{ page, quote string }
 var (
 	skipsUnhealthyGroup = passage{"internals/HOSTS.md",
 		"a group has no leader, or a voter other than the source has a [problem](../HEALTH.md) | the group is skipped with the reason"}
-	waitsUnderLoad = passage{"AUTOPILOT.md", "It then replaces only a dead voter, and other promotions wait."}
+	waitsUnderLoad = passage{"AUTOPILOT.md", "It then replaces only a voter that is gone, and other promotions wait."}
 	// fullVoterLacksCommand is the one limit that the oracle knows, because no text of an alarm tells it from a fault.
 	fullVoterLacksCommand = passage{"ASSUMPTIONS.md", "If it lacks one, a change that needs this member waits until there is room."}
 )
 
 var excuses = []excuse{
-	{`hosts(-begins)?/(drain|move)/((dead|deaf|mute|hung)@(leader|bystander)|(deaf|mute)@subject)`, []alarm{stuck},
+	{`hosts/(drain|move)/(dead|deaf|mute|hung)@(leader|bystander)|hosts/drain/(deaf|mute)@subject|hosts-begins/drain/dead@(leader|bystander)`,
+		[]alarm{stuck},
 		`the group is unhealthy: n[13]: (not heard by the leader|has applied nothing)`, skipsUnhealthyGroup},
 	{`hosts/(rebalance|drain-leaders)/(dead|deaf|mute|hung|full)@.*`, []alarm{stuck},
 		`the group is unhealthy: n[13]: (not heard by the leader|has applied nothing|the disk is full)`, skipsUnhealthyGroup},
-	{`hosts(-begins)?/(drain|move|rebalance)/(hung@subject|hung-saver@.*)`, []alarm{stuck},
+	{`hosts/(drain|move|rebalance)/(hung@subject|hung-saver@.*)`, []alarm{stuck},
 		`delete the leftover replica on n\d: no progress for 30s: n\d: an earlier start or deletion of the replica still waits`,
 		passage{"internals/HOSTS.md", "the replica leaves its group, but its deletion fails until the process restarts"}},
 	{`hosts/drain/(full|no-space)@(subject|voters)`, []alarm{repeated}, `store the records`,
@@ -48,16 +49,17 @@ var excuses = []excuse{
 	{`hosts(-begins)?/(drain|move|rebalance)/saturated`, []alarm{stuck}, `n[45]: has applied \d+ of \d+ entries`,
 		passage{"library/HOSTS.md", "its move off a running process can wait without end"}},
 
-	{`pilot[^/]*/(add|leave.*|replace-dead.*)/full@(leader|bystander|voters)`, []alarm{stuck}, `no change is made until the group can commit`,
-		passage{"AUTOPILOT.md", "It also waits while the group can't commit"}},
 	{`pilot[^/]*/leave.*/saturated`, []alarm{stuck}, `is leaving, and waits for a stable learner to replace it`, waitsUnderLoad},
 	// The learners arrive too late: the autopilot has removed the dead voter, and has demoted another one to keep the number odd.
 	{`pilot-five/replace-dead(-late)?/saturated`, []alarm{stuck}, `has 3 voters and should have 5; the next promotion needs 2 stable learners`,
 		waitsUnderLoad},
+	// The dead voter n2 is gone, and both new machines vote. They are a majority of three voters, but not of five.
+	{`pilot-five/replace-dead(-late)?/full@voters`, []alarm{stuck}, `voters \[(n[^2]=\S+ ?){3}\] learners \[(n[1345]=\S+ ?){3}\]`,
+		passage{"AUTOPILOT.md", "demotes unhealthy voters: two of five, or one of four"}},
 
-	{`cluster[^/]*/(add|replace-dead.*)/full@(leader|bystander|voters)`, []alarm{stuck},
+	{`cluster/add/full@voters`, []alarm{stuck},
 		`Obstacle:g\d: the group is unhealthy: (the group can't commit commands|n\d: the disk is full)`,
-		passage{"internals/HOSTS.md", "A rebalance and an automatic repair skip the group"}},
+		passage{"internals/HOSTS.md", "A rebalance skips the group"}},
 	{`cluster[^/]*/drain/saturated`, []alarm{stuck}, `n[45]: behind: has applied \d+ of \d+ entries`,
 		passage{"CLUSTER_REFERENCE.md", "Other moves, as for a drain, wait until the load drops."}},
 	{`cluster/create/full@voters`, []alarm{lied}, `disk full; not appended`,
@@ -65,7 +67,8 @@ var excuses = []excuse{
 	{`cluster/add/older@newcomer`, []alarm{mute}, `n4 serves no group.*health: $`,
 		passage{"CLUSTER_REFERENCE.md", "Balancing moves no replica to a process whose program is older than the group's version"}},
 
-	{`(node|cluster)-disk/(replace|replace-dead|rebuild|drain|drain-dead)/full@voters`, []alarm{stuck}, `copies a snapshot: 0 of 0 bytes`,
+	{`(node|pilot|cluster)-disk/(replace|replace-dead|rebuild|leave|drain|drain-dead)/full@voters`, []alarm{stuck},
+		`copies a snapshot: (0 of 0 bytes|it waits for a snapshot, which the leader fails to take)`,
 		passage{"RUNBOOK.md", "A leader whose state is in a database needs room for one snapshot to fill the new members."}},
 	{`node/remove/witness`, []alarm{stuck, stays}, `the witness n3 needs two full voters`,
 		passage{"WITNESSES.md", "One voter may be a witness, beside two full voters or more."}},

@@ -25,16 +25,49 @@ var everFailed = []string{
 	// A dead process is drained while its groups refuse commands.
 	`cluster/drain-dead/full@(bystander|voters)`,
 	`cluster-five/drain-dead/full@voters`,
+	// Nobody drains the dead process, or the autopilot has to act, while the group refuses commands.
+	`(pilot|cluster)/replace-dead/full@(bystander|voters)`,
+	`pilot/(add|leave)/full@voters`,
+	`pilot/replace-dead/full-beside-witness@leader`,
 	// One voter hangs, and another one is dead.
 	`cluster/replace-dead-late/hung@leader`,
 	// A dead voter is replaced by a learner that never draws level.
 	`(pilot|hosts|hosts-five)/replace-dead(-late)?/saturated`,
+	`pilot/replace-dead/saturated-reused-address`,
 	// A backup does not fit.
 	`node/restore/(full|no-space)@.*`,
 }
 
 // unmended has the cells that are skipped, because they show a fault that is not mended yet.
 var unmended = []struct{ cells, reason string }{}
+
+// knownFaults has one cell for each harmful fault that an excuse or the oracle accepts, because the manual names it.
+var knownFaults = []struct{ cell, reason string }{
+	{"pilot/replace-dead/full-before-death@bystander", "a full voter that lacks a command can't store the replacement of a dead one"},
+	{"node-disk/replace-dead/full@voters", "a full leader with its state on disk can't take the snapshot that a new member needs"},
+	{"pilot-five/replace-dead/saturated", "a saturated group of five that has shrunk to three does not grow back"},
+	{"pilot/leave/saturated", "no member can leave a saturated group"},
+	{"hosts/drain/saturated", "a running Host can't be drained of a saturated group"},
+	{"cluster/drain/saturated", "a running process of a cluster can't be drained of a saturated group"},
+	{"hosts/drain/hung@subject", "a replica that hangs can't be deleted"},
+	{"hosts/restore/full@bystander", "a replica of a Host fails if it has no room for a backup"},
+	{"cluster/create/full@voters", "Create succeeds on full disks if the states are in memory"},
+}
+
+// TestKnownFaults plays those cells without any excuse, if -unmended is set.
+func TestKnownFaults(t *testing.T) {
+	for _, f := range knownFaults {
+		t.Run(f.cell, func(t *testing.T) {
+			if !*unmendedFlag {
+				t.Skip("known fault: " + f.reason)
+			}
+			t.Parallel()
+			r, _ := playInChild(t, cellsMatching("^" + f.cell + "$")[0])
+			assert.Empty(t, r.Alarms, f.reason)
+			assert.Contains(t, r.Summary, "done: true", f.reason)
+		})
+	}
+}
 
 func pastFailures() []cell { return cellsMatching("^(" + strings.Join(everFailed, "|") + ")$") }
 
@@ -52,6 +85,9 @@ func TestListedCellsExist(t *testing.T) {
 	patterns := slices.Clone(everFailed)
 	for _, u := range unmended {
 		patterns = append(patterns, u.cells)
+	}
+	for _, f := range knownFaults {
+		patterns = append(patterns, f.cell)
 	}
 	for _, p := range patterns {
 		assert.NotEmpty(t, cellsMatching("^("+p+")$"), "no cell matches %s", p)

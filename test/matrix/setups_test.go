@@ -88,9 +88,12 @@ var setups = []setup{
 	// ChangePeers does not wait for the restore, so only a condition that begins at once falls into the operation.
 	{name: "node-begins", layer: nodes, voters: 3, timing: beginsDuring, operations: "replace|replace-dead",
 		conditions: `saturated|(no-space|hung|deaf|mute|dead)@.*`},
-	{name: "pilot-begins", layer: pilots, voters: 3, timing: beginsDuring, operations: "replace-dead|leave", conditions: machineFaults},
-	{name: "hosts-begins", layer: hosts, voters: 3, timing: beginsDuring, operations: "replace-dead|drain", conditions: machineFaults},
-	{name: "cluster-begins", layer: clusters, voters: 3, timing: beginsDuring, operations: "replace-dead|drain", conditions: machineFaults},
+	{name: "pilot-begins", layer: pilots, voters: 3, timing: beginsDuring, operations: "replace-dead|leave",
+		conditions: machineFaults + `|restarted@.*`},
+	{name: "hosts-begins", layer: hosts, voters: 3, timing: beginsDuring, operations: "replace-dead|drain",
+		conditions: machineFaults + `|restarted@.*`},
+	{name: "cluster-begins", layer: clusters, voters: 3, timing: beginsDuring, operations: "replace-dead|drain",
+		conditions: machineFaults + `|restarted@.*`},
 
 	{name: "node-ends", layer: nodes, voters: 3, timing: endsDuring, operations: "replace|replace-dead|restore", conditions: blockingFaults},
 	{name: "pilot-ends", layer: pilots, voters: 3, timing: endsDuring, operations: "replace-dead|leave", conditions: blockingFaults},
