@@ -6,12 +6,13 @@ import (
 	"compress/gzip"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -36,32 +37,22 @@ func withSoleMember(t *testing.T, wrap func(*snapshot.Files) snapshot.Store, tes
 
 func unwrapped(files *snapshot.Files) snapshot.Store { return files }
 
-// oneConnection is a listener with a single connection.
-type oneConnection struct {
-	net.Conn
-	once sync.Once
-}
-
-func (l *oneConnection) Accept() (conn net.Conn, err error) {
-	err = net.ErrClosed
-	l.once.Do(func() { conn, err = l.Conn, nil })
-	return conn, err
-}
-
-func (l *oneConnection) Addr() net.Addr { return l.LocalAddr() }
-func (*oneConnection) Close() error     { return nil }
-
 // downloadOver takes a backup over a pipe, and returns what a client without a check of its own would store.
 func downloadOver(t *testing.T, protocol string, h http.Handler, headers ...string) ([]byte, error) {
 	client, server := net.Pipe()
 	defer client.Close()
-	require.ErrorIs(t, http.Serve(&oneConnection{Conn: server}, h), net.ErrClosed)
+	return io.ReadAll(requestBackup(t, client, server, protocol, h, headers...).Body)
+}
+
+// requestBackup serves h on one end of a connection, and requests a backup from the other end.
+func requestBackup(t *testing.T, client, server net.Conn, protocol string, h http.Handler, headers ...string) *http.Response {
+	bubble.ServeConn(server, h)
 	_, err := io.WriteString(client, "POST /backup "+protocol+"\r\nHost: localhost\r\n"+strings.Join(headers, "")+"\r\n")
 	require.NoError(t, err)
 	response, err := http.ReadResponse(bufio.NewReader(client), nil)
 	require.NoError(t, err)
 	require.Equal(t, http.StatusOK, response.StatusCode)
-	return io.ReadAll(response.Body)
+	return response
 }
 
 var protocols = []string{"HTTP/1.0", "HTTP/1.1"}
@@ -76,38 +67,70 @@ type opaqueWriter struct {
 
 func (w opaqueWriter) Write(p []byte) (int, error) { return w.body.Write(p) }
 
-func TestBackupThatBreaksOffFailsBehindMiddleware(t *testing.T) {
+// dyingConnection ends after 1,000 bytes, as if the server's process had died.
+type dyingConnection struct{ net.Conn }
+
+func (c dyingConnection) Write(p []byte) (int, error) {
+	n, _ := c.Conn.Write(p[:min(len(p), 1000)])
+	return n, errors.Join(net.ErrClosed, c.Close())
+}
+
+func TestBackupFailsIfTheProcessDies(t *testing.T) {
 	withSoleMember(t, unwrapped, func(t *testing.T, routes http.Handler) {
-		breaking := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			defer func() { _ = recover() }()
-			routes.ServeHTTP(opaqueWriter{w, &failingWriter{ResponseWriter: w}}, r)
-		})
 		for _, protocol := range protocols {
-			whole, err := downloadOver(t, protocol, routes)
+			whole, err := downloadOver(t, protocol, routes, acceptsGzip)
 			require.NoError(t, errors.Join(err, snapshot.VerifyExport(bytes.NewReader(whole))), protocol)
 
-			_, err = downloadOver(t, protocol, breaking)
+			client, server := net.Pipe()
+			_, err = io.ReadAll(requestBackup(t, client, dyingConnection{server}, protocol, routes, acceptsGzip).Body)
 			require.ErrorIs(t, err, io.ErrUnexpectedEOF, protocol)
 		}
 	})
 }
 
-func TestBackupHasALengthUnlessMiddlewareMayCompress(t *testing.T) {
+// signed is middleware that appends a signature, and leaves Content-Length alone.
+func signed(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(opaqueWriter{w, w}, r)
+		_, _ = io.WriteString(w, "signature")
+	})
+}
+
+func TestBackupArrivesBehindMiddlewareThatSigns(t *testing.T) {
 	withSoleMember(t, unwrapped, func(t *testing.T, routes http.Handler) {
-		for _, c := range []struct {
-			accepted           string
-			wrapped, hasLength bool
-		}{{"", false, true}, {"gzip", false, true}, {"", true, true}, {"identity", true, true}, {"gzip", true, false}} {
-			r, recorded := httptest.NewRequest("POST", "http://localhost/backup", nil), httptest.NewRecorder()
-			r.Header.Set("Accept-Encoding", c.accepted)
-			var w http.ResponseWriter = recorded
-			if c.wrapped {
-				w = opaqueWriter{w, w}
+		for name, h := range map[string]http.Handler{
+			"with a wrapper":        signed(routes),
+			"around TimeoutHandler": signed(http.TimeoutHandler(routes, time.Minute, "")),
+			"with a recorder": http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				recorded := httptest.NewRecorder()
+				routes.ServeHTTP(recorded, r)
+				maps.Copy(w.Header(), recorded.Header())
+				_, _ = io.WriteString(w, recorded.Body.String()+"signature")
+			}),
+		} {
+			for _, protocol := range protocols {
+				backup, err := downloadOver(t, protocol, h)
+				require.NoError(t, err, "%s, over %s", name, protocol)
+				require.True(t, bytes.HasSuffix(backup, []byte("signature")), "%s, over %s", name, protocol)
 			}
-			routes.ServeHTTP(w, r)
-			require.Equal(t, http.StatusOK, recorded.Code)
-			require.Equal(t, c.hasLength, recorded.Result().ContentLength == int64(recorded.Body.Len()), "%+v", c)
 		}
+	})
+}
+
+func TestBackupKeepsTheTrailersOfMiddleware(t *testing.T) {
+	withSoleMember(t, unwrapped, func(t *testing.T, routes http.Handler) {
+		timing := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Trailer", "Took")
+			routes.ServeHTTP(w, r)
+			w.Header().Set("Took", "1s")
+		})
+		client, server := net.Pipe()
+		defer client.Close()
+
+		response := requestBackup(t, client, server, "HTTP/1.1", timing)
+
+		require.NoError(t, snapshot.VerifyExport(response.Body))
+		require.Equal(t, "1s", response.Trailer.Get("Took"))
 	})
 }
 

@@ -155,7 +155,7 @@ func (h *handler) backup(
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	// A snapshot store of the program's own may send more than the head of its backup announces.
-	sendsLength := handle.Open(h.node).UsesSnapshotFiles() && !mayCompress(w, r)
+	sendsLength := handle.Open(h.node).UsesSnapshotFiles() && canSendLength(w)
 	out, backup := &body{w: w, sendsLength: sendsLength}, h.node.Backup
 	if r.Form.Get("diverged") == "true" {
 		backup = h.node.BackupDiverged
@@ -182,7 +182,7 @@ func (b *body) Write(p []byte) (int, error) {
 }
 
 // announceLength sets Content-Length from the head of an export. The client then notices a backup that breaks off, even if
-// the process dies, or if middleware keeps [abort] from reaching the connection.
+// the process dies before [abort] can run.
 func (b *body) announceLength(head []byte) {
 	if size, err := snapshot.SizeOfExport(bytes.NewReader(head)); err == nil {
 		b.w.Header().Set("Content-Length", strconv.FormatInt(size, 10))

@@ -4,30 +4,37 @@ import (
 	"net/http"
 	"path"
 	"reflect"
-	"strings"
 )
 
 // This file adapts a streamed response to middleware that has wrapped the ResponseWriter.
 
-// mayCompress reports whether middleware may compress the response. Such a response must have no Content-Length, because
-// not every middleware removes that header. Some middleware sets Content-Encoding only at the first write, when it is too
-// late to take the length back.
-func mayCompress(w http.ResponseWriter, r *http.Request) bool {
-	if w.Header().Get("Content-Encoding") != "" {
-		return true
+// canSendLength reports whether a response may announce its length. It may not behind a writer of the program's own, which may
+// compress, encrypt or sign the body, and leave the header as it is. A length would also keep the server from sending trailers.
+func canSendLength(w http.ResponseWriter) bool {
+	if w.Header().Get("Content-Encoding") != "" || w.Header().Get("Trailer") != "" {
+		return false
 	}
-	accepted := r.Header.Get("Accept-Encoding")
-	return accepted != "" && accepted != "identity" && !isServersWriter(w)
+	module := path.Dir(reflect.TypeFor[handler]().PkgPath())
+	switch typeName(w) {
+	// The other writers of net/http, those of TimeoutHandler and httptest, pass their body on to a writer that may change it.
+	case "net/http.response", "net/http.http2responseWriter":
+		return true
+	// The process that has relayed the request checks its own writer.
+	case module + "/internal/operate/relay.openRequest":
+		return true
+	case module + "/service.response":
+		return canSendLength(innerWriter(w))
+	}
+	return false
 }
 
-// isServersWriter reports whether w comes straight from an http.Server or a service.Server, neither of which changes a body.
-func isServersWriter(w http.ResponseWriter) bool {
+// typeName returns the package path and the name of the type of w, or of the type to which w points.
+func typeName(w http.ResponseWriter) string {
 	t := reflect.TypeOf(w)
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	module := path.Dir(reflect.TypeFor[handler]().PkgPath())
-	return strings.HasPrefix(t.PkgPath(), "net/http") || t.PkgPath() == module+"/service"
+	return t.PkgPath() + "." + t.Name()
 }
 
 // innerWriter returns the ResponseWriter that w wraps, or nil. Handwritten middleware usually embeds that writer, and lacks

@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"fmt"
+	"io"
+	"net"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
-func TestRelayedBackupHasALengthUnlessMiddlewareMayCompress(t *testing.T) {
+func TestRelayedBackupHasALengthUnlessMiddlewareMayChangeIt(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
@@ -21,19 +23,24 @@ func TestRelayedBackupHasALengthUnlessMiddlewareMayCompress(t *testing.T) {
 		d := r.deskAt("n1")
 		group := answerTo[adminjson.ClusterGroup](d, "GET /cluster/group?name=a").Group
 
-		for _, c := range []struct {
-			accepted, encoding string
-			hasLength          bool
-		}{{"", "", true}, {"gzip", "", false}, {"", "gzip", false}} {
-			request := httptest.NewRequestWithContext(r.minute(), "POST", "/~n2/backup?group="+string(group), nil)
-			request.Header.Set("Accept-Encoding", c.accepted)
-			w := httptest.NewRecorder()
-			w.Header().Set("Content-Encoding", c.encoding)
+		for _, isWrapped := range []bool{false, true} {
+			var length string
+			client, server := net.Pipe()
+			bubble.ServeConn(server, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if isWrapped {
+					w = struct{ http.ResponseWriter }{w}
+				}
+				d.handler.ServeHTTP(w, r)
+				length = w.Header().Get("Content-Length")
+			}))
 
-			d.handler.ServeHTTP(struct{ http.ResponseWriter }{w}, request)
+			_, err := fmt.Fprintf(client, "POST /~n2/backup?group=%s HTTP/1.0\r\n\r\n", group)
 
-			require.Equal(t, http.StatusOK, w.Code, w.Body)
-			require.Equal(t, c.hasLength, w.Result().ContentLength == int64(w.Body.Len()), "%+v", c)
+			require.NoError(t, err)
+			response, err := io.ReadAll(client)
+			require.NoError(t, err)
+			require.Contains(t, string(response), "200 OK")
+			require.Equal(t, isWrapped, length == "")
 		}
 	})
 }

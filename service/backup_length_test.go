@@ -1,8 +1,9 @@
 package service
 
 import (
+	"io"
+	"net"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,17 +14,24 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Package admin must not take the server's own wrapper of the ResponseWriter for middleware that may compress.
-func TestBackupHasALengthForAClientThatAcceptsGzip(t *testing.T) {
+// Package admin must not take the server's own wrapper of the ResponseWriter for middleware that may change the body.
+func TestBackupHasALength(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := rafttest.New(t, 1, typed.New[struct{ Count int }]().NewMachine).Node("n1")
-		routes := admin.Handler(n, admin.WithAuthorize(func(*http.Request) error { return nil }))
-		r, w := httptest.NewRequestWithContext(t.Context(), "POST", "/backup", nil), httptest.NewRecorder()
-		r.Header.Set("Accept-Encoding", "gzip")
+		routes := behindServer(t, Config{}, admin.Handler(n, admin.WithAuthorize(func(*http.Request) error { return nil })))
+		var length string
+		client, server := net.Pipe()
+		bubble.ServeConn(server, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			routes.ServeHTTP(w, r)
+			length = w.Header().Get("Content-Length")
+		}))
 
-		behindServer(t, Config{}, routes).ServeHTTP(w, r)
+		_, err := io.WriteString(client, "POST /backup HTTP/1.0\r\nAccept-Encoding: gzip\r\n\r\n")
 
-		require.Equal(t, http.StatusOK, w.Code, w.Body)
-		require.EqualValues(t, w.Body.Len(), w.Result().ContentLength)
+		require.NoError(t, err)
+		response, err := io.ReadAll(client)
+		require.NoError(t, err)
+		require.Contains(t, string(response), "200 OK")
+		require.NotEmpty(t, length)
 	})
 }
