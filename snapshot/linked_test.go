@@ -3,6 +3,7 @@ package snapshot_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -165,6 +166,20 @@ func TestFileThatTheProgramChangesIsSavedAgain(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, errors.Join(os.Remove(d.table), os.WriteFile(d.table, noise(uint64(d.index), 1000), 0o600),
 				os.Chtimes(d.table, time.Time{}, before.ModTime())))
+		},
+		"by such a file with the same inode number": func(t *testing.T, d *database) {
+			before, err := os.Stat(d.table)
+			require.NoError(t, err)
+			// These snapshots replace the one that has the last link. File systems such as ext4 then reuse the number.
+			require.NoError(t, errors.Join(d.save(), d.save(), d.save(), os.Remove(d.table)))
+			for i := range 100 {
+				next := fmt.Sprint(d.table, d.index, i)
+				require.NoError(t, os.WriteFile(next, noise(uint64(d.index), 1000), 0o600))
+				if info, err := os.Stat(next); i == 99 || (err == nil && os.SameFile(before, info)) {
+					require.NoError(t, errors.Join(os.Rename(next, d.table), os.Chtimes(d.table, time.Time{}, before.ModTime())))
+					return
+				}
+			}
 		},
 		"in place, while the file system's clock stands still": func(t *testing.T, d *database) {
 			d.overwrite()

@@ -5,6 +5,7 @@ package vfs
 import (
 	"errors"
 	"os"
+	"time"
 )
 
 func syncData(f *os.File) error { return f.Sync() }
@@ -12,3 +13,5 @@ func syncData(f *os.File) error { return f.Sync() }
 func writeBack(*os.File, int64, int64) error { return errors.ErrUnsupported }
 
 func allocate(*os.File, int64) error { return errors.ErrUnsupported }
+
+func birthOf(*os.File) time.Time { return time.Time{} }
