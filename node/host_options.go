@@ -43,8 +43,8 @@ type HostOptions struct {
 	MaxGroups int
 
 	// Logger is as in [Options], but lines reach it through a queue, so a slow logger delays no group. It gets the same
-	// message at most 20 times in 10 seconds, and then a count of the suppressed lines. [Host.Stop] waits for the queue, even
-	// if the logger is blocked.
+	// message at most 20 times in 10 seconds, and then a count of the suppressed lines. [Host.Stop] waits for the queue until
+	// its context ends, even if the logger is blocked. A [NewHost] that fails waits for the queue without a limit.
 	Logger *slog.Logger
 }
 
