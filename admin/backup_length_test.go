@@ -88,6 +88,33 @@ func TestBackupFailsIfTheProcessDies(t *testing.T) {
 	})
 }
 
+// privateWriter is the writer of a middleware that keeps the server's writer in an unexported field.
+type privateWriter struct{ w http.ResponseWriter }
+
+func (p privateWriter) Header() http.Header         { return p.w.Header() }
+func (p privateWriter) WriteHeader(status int)      { p.w.WriteHeader(status) }
+func (p privateWriter) Write(b []byte) (int, error) { return p.w.Write(b) }
+
+func TestBackupThatBreaksOffFailsBehindMiddleware(t *testing.T) {
+	for name, wrap := range map[string]func(http.ResponseWriter) http.ResponseWriter{
+		"embedded": func(w http.ResponseWriter) http.ResponseWriter { return opaqueWriter{w, w} },
+		"private":  func(w http.ResponseWriter) http.ResponseWriter { return privateWriter{w} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			if name == "private" {
+				t.Skip("known fault: the handler can't reach the connection, and a length would break middleware that changes the body")
+			}
+			withSoleMember(t, unwrapped, func(t *testing.T, routes http.Handler) {
+				_, err := downloadOver(t, "HTTP/1.1", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					defer func() { _ = recover() }()
+					routes.ServeHTTP(wrap(&failingWriter{ResponseWriter: w}), r.Clone(r.Context()))
+				}))
+				require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+			})
+		})
+	}
+}
+
 // signed is middleware that appends a signature, and leaves Content-Length alone.
 func signed(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
