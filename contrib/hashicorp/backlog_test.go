@@ -2,6 +2,7 @@ package raft
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -153,6 +154,49 @@ func TestChangeUnderAnOldLockKeepsTheLeader(t *testing.T) {
 	}
 }
 
+// A write that has completed on a follower must be visible after VerifyLeader, however long the leader's state machine is
+// blocked. The state machine of another Raft in the process may also wait for the call.
+func TestVerifyLeaderWaitsForABlockedStateMachine(t *testing.T) {
+	run(t, ours, func(g *testGroup) {
+		a, b := g.found(1), g.add()
+		g.must(a.AddNonvoter(b.ID, b.Address, 0, 0))
+		a.state.setHook(func(*Log) { time.Sleep(time.Minute) })
+		must(b.node().Apply(g.Context(), []byte("x")))
+		require.Empty(g, a.state.all())
+		g.must(a.VerifyLeader())
+		require.Equal(g, []string{"x"}, a.state.all())
+
+		a.state.setHook(func(*Log) { time.Sleep(2 * a.config.HeartbeatTimeout) })
+		verified := make(chan error, 1)
+		b.state.setHook(func(*Log) { verified <- a.VerifyLeader().Error() })
+		a.Apply([]byte("y"), 0)
+		require.NoError(g, <-verified)
+		require.Equal(g, []string{"x", "y"}, a.state.all())
+	})
+}
+
+func TestVerifyLeaderWithinTheStateMachineFailsAndKeepsTheLeader(t *testing.T) {
+	for _, wrap := range kindsOfFSM {
+		for _, voters := range []int{1, 3} {
+			run(t, ours, func(g *testGroup) {
+				g.wrap = wrap
+				a := g.found(voters)
+				term, handedOver := a.Stats()["term"], make(chan Future, 1)
+				a.state.setHook(func(*Log) {
+					handedOver <- a.VerifyLeader()
+					g.see(a.VerifyLeader().Error(), a.VerifyLeader().Error())
+				})
+				a.Apply(nil, 0)
+				settle()
+				require.Equal(g, []string{fmt.Sprintln(errVerifyInFSM, errVerifyInFSM)}, g.seen)
+				g.must(<-handedOver)
+				require.Equal(g, term, g.leader().Stats()["term"])
+			})
+		}
+	}
+}
+
+// The member can't tell this program from that of TestVerifyLeaderWaitsForABlockedStateMachine.
 func TestSameVerifyLeaderUnderALockThatTheStateMachineNeeds(t *testing.T) {
 	t.Skip("known fault: VerifyLeader waits for the state machine, as the guide promises, so this program deadlocks")
 	compare(t, func(g *testGroup) {
