@@ -100,3 +100,35 @@ func TestMemberImportedFromBackupDoesNotJoinLiveGroup(t *testing.T) {
 		})
 	}
 }
+
+// A group that tries a backup has the settings of the live group, and so announces itself to the same seeds.
+func TestEmptySeedDoesNotJoinGroupThatTriesABackup(t *testing.T) {
+	slow.Test(t)
+	inSite(t, func(live *site) {
+		live.DeadAfter = 0
+		live.start("012")
+		live.write('0')
+		var backup bytes.Buffer
+		_, err := live.await("012", "").Node().Backup(live.Context(), &backup)
+		require.NoError(live, err)
+
+		trial := live.neighbor()
+		o := trial.member('7')
+		o.Peers = []raft.Peer{{ID: o.ID, Addr: trial.addr('7')}}
+		_, err = node.Import(o, &backup)
+		require.NoError(live, err)
+		trial.start("7")
+		trial.write('7')
+		time.Sleep(5 * time.Second)
+
+		live.stop("12")
+		live.wipe("0")
+		err = live.try("0")
+		time.Sleep(5 * time.Second)
+		require.Equal(live, "7", trial.members('7'))
+		require.ErrorContains(live, err, "no group was found")
+
+		live.start("120")
+		live.await("012", "")
+	})
+}
