@@ -35,6 +35,14 @@ func errStateLost(usable, first raft.Index, damaged raft.SnapshotMeta) error {
 		"a backup", raft.ErrCorrupt, what, usable, first, repair)
 }
 
+// noteLostState records on the leader that a peer lacks its state until it has applied the given index.
+func (c *Core) noteLostState(id raft.PeerID, upTo raft.Index) {
+	if c.leading.lostUpTo == nil {
+		c.leading.lostUpTo = map[raft.PeerID]raft.Index{}
+	}
+	c.leading.lostUpTo[id] = upTo
+}
+
 // awaitVoterWithState reports whether one of the new voters answers and has the state, as far as the leader knows. Only a voter
 // can lead, and so send the state to the others. It fails if the wait takes too long.
 func (c *Core) awaitVoterWithState(ch *change) (ready bool, err error) {
@@ -45,7 +53,7 @@ func (c *Core) awaitVoterWithState(ch *change) (ready bool, err error) {
 		p := c.peer(v.ID)
 		// A leader without state can't help a voter that lags. Applied is 0 if the voter does not report it.
 		return !isWitness(v) && c.answersDuring(ch, p) &&
-			(p.Applied == 0 || p.Applied >= p.lostUpTo) && (!c.log.LacksState() || c.caughtUp(p))
+			(p.Applied == 0 || p.Applied >= c.leading.lostUpTo[v.ID]) && (!c.log.LacksState() || c.caughtUp(p))
 	}
 	switch {
 	case slices.ContainsFunc(ch.target.Voters, hasState):

@@ -318,6 +318,21 @@ func TestLeaderDoesNotLeaveOnlyAVoterWithoutState(t *testing.T) {
 	require.Equal(t, Leader, f.role)
 }
 
+// The member's install goes on, so it does not ask for the state again.
+func TestLeaderRemembersALostStateAfterARemoval(t *testing.T) {
+	c, a, f := lacking(t)
+	c.pass(3 * testHeartbeat)
+	a.must(edit(message.EditRemove, "c"))
+	c.pass(10 * testElection)
+	a.must(edit(message.EditAdd, "c"))
+
+	a.failsForLackOfState(edit(message.EditDemote, "a", "b"))
+
+	f.snap = f.install.Meta
+	f.Installed(c.now, f.snap, true)
+	a.must(edit(message.EditDemote, "a", "b"))
+}
+
 func (m *member) failsForLackOfState(edits ...message.Edit) {
 	before := m.configuration().Clone()
 	id := m.change(edits...)

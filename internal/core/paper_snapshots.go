@@ -165,7 +165,7 @@ func (c *Core) onInstallSnapshotReply(from raft.PeerID, b *message.InstallSnapsh
 	case b.Failed && p.State == replicator.Snapshot && p.Installing.Last == b.Last:
 		c.startInstall(p)
 	case b.Failed && p.State != replicator.Snapshot:
-		p.lostUpTo = min(b.Last.Index, c.log.Commit())
+		c.noteLostState(from, min(b.Last.Index, c.log.Commit()))
 		c.offerSnapshot(from, b.Last)
 	case b.Working && p.State == replicator.Probe && c.log.InGap(b.Last.Index) && c.commitAwaits(p):
 		c.leading.waitingSince = c.now // the follower takes the snapshot that it needs for the gap
