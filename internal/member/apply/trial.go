@@ -87,7 +87,7 @@ func (t Trial) Check(backup Snapshot) *Verdict {
 func (a *Applier) checkBackupVersion(backup raft.SnapshotMeta) error {
 	if v := backup.Configuration.Version; v > a.members.Version {
 		return fmt.Errorf("%w: the backup is of version %d, but the group has version %d: upgrade all "+
-			"members first; the group keeps its state", raft.ErrVersion, v, a.members.Version)
+			"members first, and start or remove any member that has never run; the group keeps its state", raft.ErrVersion, v, a.members.Version)
 	}
 	return nil
 }
