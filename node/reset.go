@@ -30,7 +30,8 @@ func Force() ResetOption { return func(o *resetOptions) { o.force = true } }
 // splits in two until they reach this member; then they stop.
 //
 // Call it on one surviving member only: the one with the longest log. If several survivors are reset or recovered before any
-// of them leads, the rule of [Recover] applies.
+// of them leads, the rule of [Recover] applies. It does not apply on the stores of hashicorp/raft (contrib/hashicorp), where
+// a shorter log may then win: use RecoverCluster there.
 //
 // The argument voters must contain this member, with a priority that lets it lead. The next election waits for all new
 // voters. If one is silent, a majority of them is enough after four election timeouts, so name only members that are running

@@ -12,6 +12,9 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/node"
+	jraft "github.com/jraft-go/jraft/raft"
 )
 
 // compare plays a scenario on both libraries. Each must pass its checks, and see the same.
@@ -281,6 +284,52 @@ func TestSameRecovery(t *testing.T) {
 		g.must(g.leader().AddVoter(b.ID, b.Address, 0, 0))
 		g.allHave("x", "y")
 	})
+}
+
+// twoOfFive stops a group of five, and returns its survivors. Only the first one has the command "y".
+func (g *testGroup) twoOfFive() []*testMember {
+	a := g.found(5)
+	g.write(a, "x")
+	settle()
+	g.must(g.members[1].Shutdown())
+	g.write(a, "y")
+	g.stop()
+	g.members = g.members[:2]
+	return g.members
+}
+
+func TestSameRecoveryOfEachSurvivor(t *testing.T) {
+	compare(t, func(g *testGroup) {
+		survivors := g.twoOfFive()
+		for _, m := range slices.Backward(survivors) {
+			require.NoError(g, RecoverCluster(m.config, &list{}, m.store, m.store, m.snaps, m.trans, only(survivors...)))
+			g.restart(m)
+		}
+		g.allHave("x", "y")
+	})
+}
+
+func TestForcedResetOfEachSurvivorKeepsTheLongestLog(t *testing.T) {
+	t.Skip("known fault: the format of hashicorp/raft can't name a recovery, so the random terms of the resets decide")
+	for range 16 {
+		run(t, ours, func(g *testGroup) {
+			survivors := g.twoOfFive()
+			var voters []jraft.Peer
+			for _, m := range survivors {
+				status := m.api.(*Raft).Node().Status()
+				p, _ := status.Configuration.Peer(status.ID)
+				voters = append(voters, p)
+			}
+			for _, m := range survivors {
+				g.restart(m)
+				n := m.api.(*Raft).Node()
+				require.NoError(g, n.ResetPeers(g.Context(), voters, node.Force()))
+				g.must(m.Shutdown())
+			}
+			g.moveTo(ours)
+			g.allHave("x", "y")
+		})
+	}
 }
 
 // Each library replays what the other has written. Neither may show an entry that opens a term, a
