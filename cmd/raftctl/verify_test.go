@@ -3,6 +3,7 @@ package main
 import (
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -78,6 +79,35 @@ func TestRecoveryKeepsTheReportOfADivergedSurvivor(t *testing.T) {
 	g.start("n2")
 	require.Equal(t, "ab", g.state("n1"))
 	require.Contains(t, ctl(t, 0, "members", "-a", g.urls["n1"]), "n2: its state differs")
+}
+
+// Survivors usually have equal logs. The chosen one leads, and sends its state to each new member.
+func TestRecoveryPrefersASurvivorThatHasNotDiverged(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	g := newGroupWith(t, func(o *node.Options) {
+		withoutElections(o)
+		state := o.StateMachine.(*text)
+		if o.ID == "n2" {
+			state.WriteString("not from the log")
+		}
+		o.StateMachine = digestedText{state}
+	}, "n1")
+	g.start("n2")
+	g.start("n3")
+	g.start("n4")
+	ctl(t, 0, "add", "-a", g.urls["n1"], "n2=n2:7000", "n3=n3:7000", "n4=n4:7000")
+	g.apply("n1", "a")
+	require.Contains(t, ctl(t, cli.ExitDamage, "verify", "-a", g.urls["n1"]), "diverged: n2\n")
+	require.Eventually(t, func() bool {
+		last := g.nodes["n1"].Status().Last
+		return g.nodes["n2"].Status().Durable == last && g.nodes["n3"].Status().Durable == last
+	}, time.Minute, time.Millisecond)
+	g.stop("n2")
+	g.stop("n3")
+
+	require.Contains(t, ctl(t, 0, "dir", "recover", g.dir("n2"), g.dir("n3")), "is that of n3.")
+	require.Contains(t, ctl(t, 0, "dir", "recover", g.dir("n3"), g.dir("n2")), "is that of n3.")
 }
 
 func TestVerifyNeedsDigests(t *testing.T) {

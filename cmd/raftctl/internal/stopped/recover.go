@@ -198,7 +198,7 @@ func (r *recovery) decide(voters []raft.Peer) error {
 	}
 	r.findRemovedWitnesses()
 	for _, d := range r.Directories {
-		if d.usable() && (r.survivor == nil || d.hasMoreThan(r.survivor)) {
+		if d.usable() && (r.survivor == nil || d.hasMoreThan(r.survivor) || d.replacesDiverged(r.survivor, voters)) {
 			r.survivor = d
 		}
 	}
@@ -353,6 +353,16 @@ func (d *directory) hasMoreThan(other *directory) bool {
 		return theirs.Less(own)
 	}
 	return raft.LogID(other.Last).Less(raft.LogID(d.Last))
+}
+
+// replacesDiverged reports whether d has the same log as a survivor whose state has diverged, and can lead in its place. The
+// chosen survivor sends its state to each new member. voters is empty unless the operator has named the new voters.
+func (d *directory) replacesDiverged(other *directory, voters []raft.Peer) bool {
+	if len(voters) == 0 {
+		voters = d.report.Configuration.Members()
+	}
+	mayLead := func(p raft.Peer) bool { return p.ID == d.ID && p.Priority != raft.NeverLeader }
+	return d.Last == other.Last && other.diverged() && !d.diverged() && slices.ContainsFunc(voters, mayLead)
 }
 
 // outvotes reports whether d would win an election against a better log, with the entry of an earlier recovery.
