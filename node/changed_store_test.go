@@ -201,6 +201,26 @@ func TestOutdatedCopyIsRefused(t *testing.T) {
 	}
 }
 
+// A program that never calls Stop ends each run as if it were killed.
+func TestOutdatedCopyIsRefusedRightAfterAKill(t *testing.T) {
+	slow.Test(t)
+	withYoungGroup(t, program{log: defaultLog}, func(t *testing.T, d *deployment) {
+		path := d.dir("n1") + "/raft-stores"
+		d.copyLog("n1", defaultLog, outsideLog)
+		d.startAll(program{log: defaultLog})
+		d.write()
+		atKill, err := os.ReadFile(path)
+		require.NoError(t, err)
+		d.stop("n1")
+		require.NoError(t, os.WriteFile(path, atKill, 0o600))
+
+		require.ErrorContains(t, d.start("n1", program{log: outsideLog}), "is outdated")
+
+		d.copyLog("n1", defaultLog, outsideLog)
+		require.NoError(t, d.start("n1", program{log: outsideLog}), "a fresh copy works")
+	})
+}
+
 func TestShorterLogAtItsPlaceStartsAndCanMove(t *testing.T) {
 	slow.Test(t)
 	withYoungGroup(t, program{log: defaultLog}, func(t *testing.T, d *deployment) {

@@ -9,8 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/bubble"
+	"github.com/jraft-go/jraft/internal/test/logtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/transport"
 )
 
 // compactedGroup returns a stopped group whose logs no longer have a configuration.
@@ -109,5 +112,57 @@ func TestNewGroupStartsBesideTheRecordOfItsPredecessor(t *testing.T) {
 
 		d.startAll(p)
 		d.write()
+	})
+}
+
+// A recovery would reset the log to the other group's snapshot, and the member would then start with that group's data.
+func TestRecoverRefusesTheSnapshotsOfAnotherGroup(t *testing.T) {
+	slow.Test(t)
+	p := program{log: defaultLog}
+	withYoungGroup(t, p, func(t *testing.T, own *deployment) {
+		other := compactedGroup(t, p, 10)
+		exchange(t, own, other, "snapshot")
+
+		_, err := node.Recover(own.dir("n1"), []raft.Peer{peer(1)})
+
+		require.ErrorIs(t, err, raft.ErrWrongCluster)
+		exchange(t, own, other, "snapshot")
+		_, err = node.Recover(own.dir("n1"), []raft.Peer{peer(1)})
+		require.NoError(t, err)
+		require.NoError(t, own.start("n1", p))
+		own.write()
+	})
+}
+
+func TestHostRefusesTheSnapshotsOfAnotherGroup(t *testing.T) {
+	t.Skip("known fault: a Host has no record of a group's life ID, which a compacted log no longer proves")
+	bubble.Test(t, func(t *testing.T) {
+		// run starts a group on a Host, and takes a snapshot after each command.
+		run := func(dir string, commands int) error {
+			link := transport.NewNetwork(1).Transport(peer(1).Addr)
+			defer link.Close()
+			h, err := node.NewHost(node.HostOptions{ID: "n1", Dir: dir, Transport: link, Logger: logtest.Logger(t)})
+			require.NoError(t, err)
+			defer h.Stop(t.Context())
+			n, err := h.Start(node.Options{
+				Group: "g", Peers: []raft.Peer{peer(1)}, Bootstrap: node.BootstrapIfEmpty, StateMachine: &journal{},
+				Snapshot: node.SnapshotPolicy{TrailingEntries: -1, Keep: 1},
+			})
+			for range commands {
+				require.NoError(t, err)
+				_, err = n.Apply(t.Context(), make([]byte, 1<<20)) // the log is compacted by whole segments
+				require.NoError(t, err)
+				_, err = n.Snapshot(t.Context())
+				time.Sleep(time.Second)
+			}
+			return err
+		}
+		own, other := newDeployment(t), newDeployment(t)
+		require.NoError(t, run(own.dir("n1"), 6))
+		require.NoError(t, run(other.dir("n1"), 8))
+
+		exchange(t, own, other, "groups")
+
+		require.ErrorIs(t, run(own.dir("n1"), 0), raft.ErrWrongCluster)
 	})
 }

@@ -131,6 +131,22 @@ func TestBoltLogInsideTheDirectory(t *testing.T) {
 	}
 }
 
+func TestToolsRefuseTheSnapshotsOfAnotherGroup(t *testing.T) {
+	slow.Test(t)
+	own, other := (&ownStores{boltLog: "/log.db"}).stopAfterWrites(t), (&ownStores{boltLog: "/log.db"}).stopAfterWrites(t)
+	snapshots := filepath.Join(own.dir("n1"), "snapshot")
+	require.NoError(t, os.Rename(snapshots, snapshots+".own"))
+	require.NoError(t, os.Rename(filepath.Join(other.dir("n1"), "snapshot"), snapshots))
+
+	require.Contains(t, ctl(t, cli.ExitDamage, "dir", "verify", own.dir("n1")), "is from another group")
+	require.Contains(t, ctl(t, cli.ExitFailed, "dir", "recover", own.dir("n1"), "--yes"), "is from another group")
+
+	require.NoError(t, os.RemoveAll(snapshots))
+	require.NoError(t, os.Rename(snapshots+".own", snapshots))
+	ctl(t, 0, "dir", "recover", own.dir("n1"), "--yes")
+	own.requireSurvivorHas("ab")
+}
+
 func TestDamagedBoltLog(t *testing.T) {
 	slow.Test(t)
 	g := (&ownStores{boltLog: "/log.db"}).stopAfterWrites(t)

@@ -60,7 +60,7 @@ func InspectHost(
 		r := &Report{Member: folder.Member, LogError: h.LogError}
 		r.setFolder(folder)
 		if err = r.readSnapshots(folder, all); err == nil && h.LogError == nil {
-			err = r.load(store)
+			err = r.load(folder, store)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("group %s: %w", g, err)

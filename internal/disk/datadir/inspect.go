@@ -43,6 +43,9 @@ type Report struct {
 
 	Snapshots      []raft.SnapshotMeta // the undamaged snapshots, newest first
 	SnapshotErrors []error             // one for each damaged snapshot
+	// ForeignError is not nil if the snapshots are from another group than the log. The member then does not start, and the
+	// fields that describe the log may describe the newest snapshot instead.
+	ForeignError error
 	// LacksState is set if no undamaged snapshot covers the compacted entries. Only other members have that part of the
 	// state.
 	LacksState bool
@@ -199,11 +202,11 @@ func (r *Report) readLog(d Dir) (err error) {
 		return err
 	}
 	r.Member, r.ArchiveErrors = d.Member, d.Archive.Verify()
-	return r.load(store)
+	return r.load(d, store)
 }
 
 // load fills in the fields of the report that come from the log.
-func (r *Report) load(store logmanager.Store) error {
+func (r *Report) load(d Dir, store logmanager.Store) error {
 	stored, err := store.Load(r.Member.Group)
 	if errors.Is(err, raft.ErrCorrupt) {
 		r.LogError = err
@@ -212,6 +215,7 @@ func (r *Report) load(store logmanager.Store) error {
 	if err != nil {
 		return err
 	}
+	r.ForeignError = d.checkSnapshotsAreOwn(r.Snapshots, &stored)
 	newest := r.newest()
 	if !message.Reaches(&newest, stored.Base) {
 		r.LacksState = true

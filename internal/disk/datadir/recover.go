@@ -196,9 +196,13 @@ func (d Dir) tail(store logmanager.Store) (tail *logmanager.Tail, err error) {
 	}
 	defer func() { err = errors.Join(err, snapshots.Close()) }()
 	var newest raft.SnapshotMeta
-	for _, meta := range snapshots.All() {
+	all := snapshots.All()
+	for i, meta := range all {
 		err := snapshots.Verify(meta.Last)
 		if err == nil {
+			if err := d.checkSnapshotsAreOwn(all[i:], &stored); err != nil {
+				return nil, err
+			}
 			newest = meta
 			break
 		}

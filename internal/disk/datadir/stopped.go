@@ -106,7 +106,7 @@ func (s *Stopped) openMember(d Dir, choose func([]raft.GroupID) (raft.GroupID, e
 	s.log = log
 	// Refresh the report from the log. The directory was briefly unlocked after Inspect, so a member may have changed
 	// it.
-	return s.load(log)
+	return s.load(d, log)
 }
 
 func (s *Stopped) openHosted(d Dir, choose func([]raft.GroupID) (raft.GroupID, error)) error {
@@ -143,7 +143,7 @@ func (s *Stopped) openFolder(d Dir, group raft.GroupID) error {
 	if err := s.openSnapshots(folder); err != nil || s.LogError != nil {
 		return err
 	}
-	return s.load(s.log)
+	return s.load(folder, s.log)
 }
 
 func (s *Stopped) openSnapshots(d Dir) (err error) {

@@ -19,7 +19,8 @@ import (
 //
 //   - A member with an empty log founds no group while its earlier log exists. It may still get the data from a leader.
 //   - A member refuses a log that ends before a position that its other log has reached. It would have forgotten votes and
-//     entries, and a majority of such members would silently return to an old state. Each start and stop records that position.
+//     entries, and a majority of such members would silently return to an old state. Each start and stop records that position,
+//     and so does the first new entry after a start.
 
 // lockFile is the name of the lock in the directories of a log and of snapshots.
 const lockFile = "LOCK"
@@ -156,12 +157,36 @@ func (t *StoreTracker) CheckResumed(store logmanager.Store, last raft.LogID, c *
 // It is for a log that has entries from a leader.
 func (t *StoreTracker) CheckSnapshots(snapshots []raft.SnapshotMeta, log *logmanager.Stored) error {
 	describesLog := t.before.Log.is(t.now.Log) && !t.before.IsNew && !t.isOutdated
-	if !describesLog || !core.ContradictsLife(t.before.Reached.Life, t.dir.Member.ID, snapshots, log) {
+	if !describesLog {
+		return nil
+	}
+	return t.dir.checkRecordedLife(t.before.Reached.Life, snapshots, log)
+}
+
+// checkSnapshotsAreOwn returns an error if the intact snapshots of a stopped member, listed newest first, are from another group
+// than its log. It makes the same checks as a start.
+func (d Dir) checkSnapshotsAreOwn(snapshots []raft.SnapshotMeta, log *logmanager.Stored) error {
+	if len(snapshots) == 0 || log.Last.Term == 0 {
+		return nil
+	}
+	if err := core.CheckSnapshotIsOwn(snapshots[0], snapshots, log); err != nil {
+		return err
+	}
+	record, _ := d.loadStores() // a record that is missing or unreadable is zero
+	if record.Peer != d.Member.ID || record.Log.Group != d.Member.Group || record.IsNew {
+		return nil
+	}
+	return d.checkRecordedLife(record.Reached.Life, snapshots, log)
+}
+
+// checkRecordedLife returns an error if the snapshots contradict the life ID that the directory's record has for the log.
+func (d Dir) checkRecordedLife(life uint64, snapshots []raft.SnapshotMeta, log *logmanager.Stored) error {
+	if !core.ContradictsLife(life, d.Member.ID, snapshots, log) {
 		return nil
 	}
 	return fmt.Errorf("%w: the snapshot up to %v is from another group of the same name than this member's log. Nothing was "+
 		"changed. Mount this member's own snapshots, or move the other group's away. To give this group another group's data, "+
-		"restore a backup. If you have replaced the log too, delete %s", raft.ErrWrongCluster, snapshots[0].Last, t.dir.storesPath())
+		"restore a backup. If you have replaced the log too, delete %s", raft.ErrWrongCluster, snapshots[0].Last, d.storesPath())
 }
 
 // checkNotSuperseded returns an error if a log that ends at own is older than the recorded log.
@@ -289,7 +314,7 @@ func (t *StoreTracker) write() error {
 	return t.dir.saveStores(t.now)
 }
 
-// SavePosition records the last durable entry of a member that stops, so that all shorter copies of its log are refused. It
+// SavePosition records a durable entry of the member's log, so that all shorter copies of its log are refused. It
 // does nothing while the member may return to its earlier log.
 func (t *StoreTracker) SavePosition(last raft.LogID, c *raft.Configuration) {
 	if t.now.IsNew || t.now != t.saved {

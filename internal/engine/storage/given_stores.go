@@ -26,6 +26,9 @@ type tracking struct {
 	loadedLast raft.Index
 	// isUnsettled is set while [datadir.StoreTracker.Settle] is due.
 	isUnsettled bool
+	// awaitsNewEntry is set until the position of the first durable entry after the start is recorded. Without that position, a
+	// copy of the log from before the start would pass after a crash, or if the program never calls Stop.
+	awaitsNewEntry bool
 
 	// termBegun is the first end of the log that a status has shown in the term of the last entry. All later entries have that
 	// term, which a status does not give for its durable index.
@@ -106,11 +109,13 @@ func (s *Stores) RecordPlaces() {
 	if s.tracking != nil {
 		s.tracking.Save()
 		s.tracking.isUnsettled = s.tracking.IsNew()
+		s.tracking.awaitsNewEntry = !s.tracking.IsNew()
 	}
 }
 
 // NoteStatus records that a new log has superseded all others, once the group may depend on entries that only the new log
-// has. It also keeps the position for [Stores.RecordStop]. Only the event loop calls it. It does not wait for the disk.
+// has. It records the first new entry of any other log, and keeps the position for [Stores.RecordStop]. Only the event loop
+// calls it. It does not wait for the disk.
 func (s *Stores) NoteStatus(status *core.Status) {
 	t, c := s.tracking, &status.Configuration
 	if t == nil {
@@ -121,6 +126,10 @@ func (s *Stores) NoteStatus(status *core.Status) {
 	}
 	if status.Durable >= t.termBegun.Index {
 		t.durable, t.configuration = raft.LogID{Term: t.termBegun.Term, Index: status.Durable}, c
+	}
+	if durable := t.durable; t.awaitsNewEntry && durable.Index > t.loadedLast {
+		t.awaitsNewEntry = false
+		s.env.Go(func() { t.SavePosition(durable, c) })
 	}
 	if !t.isUnsettled {
 		return

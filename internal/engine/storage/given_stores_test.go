@@ -24,6 +24,8 @@ func TestStopRecordsOnlyWhatIsDurable(t *testing.T) {
 	s.RecordPlaces()
 
 	s.NoteStatus(&core.Status{Last: raft.LogID{Term: 2, Index: 5}, Durable: 3})
+	s.NoteStatus(&core.Status{Last: raft.LogID{Term: 2, Index: 9}, Durable: 6})
+	s.env.WaitForGoroutines() // the first new entry is recorded in the background
 	s.NoteStatus(&core.Status{Last: raft.LogID{Term: 2, Index: 9}, Durable: 7})
 	s.NoteStatus(&core.Status{Last: raft.LogID{Term: 3, Index: 12}, Durable: 8})
 	s.RecordStop()

@@ -189,6 +189,10 @@ func (d *directory) explainDamage(r *datadir.Report) {
 		}
 		d.Damage = append(d.Damage, found)
 	}
+	if err := r.ForeignError; err != nil {
+		what, next, _ := strings.Cut(err.Error(), ". Nothing was changed. ")
+		d.Damage = append(d.Damage, damage{what, "this member does not start, and can't be recovered", next})
+	}
 	if err := r.CoveredError; err != nil {
 		what, _, _ := strings.Cut(err.Error(), ". Keep the directory")
 		d.Damage = append(d.Damage, damage{what, "nothing: a snapshot covers these entries",

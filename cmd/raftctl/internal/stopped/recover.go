@@ -322,6 +322,9 @@ func (r *recovery) checkSameGroup() error {
 	ids := map[raft.PeerID]string{}
 	var first *directory
 	for _, d := range r.Directories {
+		if err := d.report.ForeignError; err != nil {
+			return cli.Failed(fmt.Errorf("%s: %w", d.Dir, err), "")
+		}
 		if d.report.LogError != nil {
 			continue
 		}
