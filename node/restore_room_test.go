@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -202,8 +203,9 @@ func TestRestartWhileABackupWaitsForRoom(t *testing.T) {
 // hookedStore is a snapshot store of a program's own, whose backups can be read only once. Its hooks may be nil.
 type hookedStore struct {
 	snapshot.Store
-	stage func() error
-	write func(to snapshot.Staged, p []byte) (int, error)
+	stage  func() error
+	write  func(to snapshot.Staged, p []byte) (int, error)
+	readAt func(from snapshot.Staged, p []byte, at int64) (int, error)
 }
 
 func (s hookedStore) Stage() (snapshot.Staged, error) {
@@ -213,13 +215,21 @@ func (s hookedStore) Stage() (snapshot.Staged, error) {
 		}
 	}
 	backup, err := s.Store.Stage()
-	return &hookedBackup{Staged: backup, write: s.write}, err
+	return &hookedBackup{Staged: backup, write: s.write, readAt: s.readAt}, err
 }
 
 type hookedBackup struct {
 	snapshot.Staged
 	write    func(to snapshot.Staged, p []byte) (int, error)
+	readAt   func(from snapshot.Staged, p []byte, at int64) (int, error)
 	verified bool
+}
+
+func (b *hookedBackup) ReadAt(p []byte, at int64) (int, error) {
+	if b.readAt != nil {
+		return b.readAt(b.Staged, p, at)
+	}
+	return b.Staged.ReadAt(p, at)
 }
 
 func (b *hookedBackup) Write(p []byte) (int, error) {
@@ -288,7 +298,7 @@ func TestCopyOfABackupThatKeepsItsErrorIsReplaced(t *testing.T) {
 	var broken sync.Map
 	hooks := hookedStore{write: func(to snapshot.Staged, p []byte) (int, error) {
 		// The first chunk fits, so the new copy must begin with bytes of the old one.
-		if written.Add(1) > 1 && isFull.Load() {
+		if written.Add(int64(len(p))) > 700<<10 && isFull.Load() {
 			broken.Store(to, true)
 		}
 		if _, isBroken := broken.Load(to); isBroken {
@@ -307,6 +317,48 @@ func TestCopyOfABackupThatKeepsItsErrorIsReplaced(t *testing.T) {
 		isFull.Store(false)
 		g.recovers(2)
 	})
+}
+
+// A bufio.Writer that has failed never flushes its last bytes, so they can't be moved to a new copy. The member must neither
+// wait forever, nor continue without those bytes.
+func TestUnreadableCopyOfABackupStopsTheMemberOnceThereIsRoom(t *testing.T) {
+	slow.Test(t)
+	for name, readErr := range map[string]error{"ReadAt flushes": raft.ErrDiskFull, "Verify flushes": io.EOF} {
+		t.Run(name, func(t *testing.T) {
+			var isFull atomic.Bool
+			var written atomic.Int64
+			var broken sync.Map
+			hooks := hookedStore{
+				write: func(to snapshot.Staged, p []byte) (int, error) {
+					if written.Add(int64(len(p))) > 700<<10 && isFull.Load() {
+						broken.Store(to, true)
+					}
+					if _, isBroken := broken.Load(to); isBroken {
+						return 0, raft.ErrDiskFull
+					}
+					return to.Write(p)
+				},
+				readAt: func(from snapshot.Staged, p []byte, at int64) (int, error) {
+					if _, isBroken := broken.Load(from); isBroken && at > 0 {
+						return 0, readErr
+					}
+					return from.ReadAt(p, at)
+				},
+			}
+			inCrampedGroup(t, hookOnN3(hooks), func(t *testing.T, g *crampedGroup) {
+				n := g.nodes["n3"]
+				isFull.Store(true)
+				require.NoError(t, g.restoreThrough(g.leader()))
+				time.Sleep(time.Minute)
+				g.awaitStateWaits(n)
+
+				isFull.Store(false)
+				g.failed(n, "the disk has room again")
+				g.start("n3")
+				g.recovers(2)
+			})
+		})
+	}
 }
 
 // A store may limit each copy on its own, so room in a new copy says nothing about the old one.

@@ -133,8 +133,8 @@ type Installation interface {
 // durable, and is removed when the store is next opened. Only one goroutine uses it at a time.
 type Staged interface {
 	// Write appends the next bytes of the backup. After an error that wraps [raft.ErrDiskFull], a member that is not part
-	// of a Host waits, and calls Write again with the bytes that were not counted. Every few seconds, it also tries to
-	// move the bytes so far to a new temporary copy, and to continue there. Any other error stops the member.
+	// of a Host waits, and calls Write again with the bytes that were not counted. If only a new temporary copy has
+	// room, the member moves the bytes so far there, and stops if ReadAt can't return them. Any other error stops the member.
 	io.Writer
 	// ReadAt reads the raw bytes written so far.
 	io.ReaderAt

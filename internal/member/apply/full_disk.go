@@ -2,6 +2,7 @@ package apply
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"syscall"
 	"time"
@@ -15,10 +16,11 @@ import (
 
 const (
 	roomPause = 250 * time.Millisecond
-	// maxRestorePauses bounds the backoff of Restore, in units of roomPause. Each attempt may fill the disk again.
+	// maxRestorePauses bounds the backoff of Restore, and of moving a backup to a new copy, in units of roomPause. Each
+	// attempt may fill the disk again.
 	maxRestorePauses = 128
-	// attemptsPerCopy is how often a write to a custom store is repeated before the applier tries a new temporary copy.
-	attemptsPerCopy = 16
+	// attemptsPerProbe is how often a write to a custom store is repeated between two calls of [Applier.newCopyHasRoom].
+	attemptsPerProbe = 16
 )
 
 // lacksRoom reports whether the call that has returned err must be repeated.
@@ -99,18 +101,18 @@ func (a *Applier) rewindStaged() error {
 	if _, rewinds := s.backup.(interruptible); rewinds {
 		return s.backup.Verify()
 	}
-	return a.replaceStaged(int64(s.bytes), Staged.Verify)
+	return a.replaceStaged(Staged.Verify)
 }
 
-// replaceStaged writes the first n bytes of the staged backup to a new temporary copy, and passes that copy to finish. If
+// replaceStaged writes the backup's complete chunks to a new temporary copy, and passes that copy to finish. If
 // both succeed, the new copy replaces the old one.
-func (a *Applier) replaceStaged(n int64, finish func(Staged) error) error {
+func (a *Applier) replaceStaged(finish func(Staged) error) error {
 	s := &a.staging
 	fresh, err := a.Stage()
 	if err != nil {
 		return err
 	}
-	if _, err = io.Copy(fresh, io.NewSectionReader(s.backup, 0, n)); err == nil {
+	if _, err = io.Copy(fresh, io.NewSectionReader(s.backup, 0, int64(s.bytes))); err == nil {
 		err = finish(fresh)
 	}
 	if err != nil {
@@ -139,24 +141,53 @@ func (a *Applier) beginStaging() error {
 // writeStaged appends a chunk to the temporary copy of a backup. If a store has miscounted the bytes of a failed write,
 // [Applier.replace] finds the copy damaged, and the member fails.
 //
-// A custom store may repeat its first error forever, as a bufio.Writer does. So the applier sometimes tries to continue in a
-// new copy.
+// A custom store may repeat its first error forever, as a bufio.Writer does. So if only a new copy has room, the applier
+// continues in a new copy.
 func (a *Applier) writeStaged(chunk []byte) error {
 	s := &a.staging
-	_, isBuiltIn := s.backup.(interruptible)
-	rest, attempts := chunk, 0
-	return a.repeatStaging(func() error {
-		attempts++
-		if !isBuiltIn && attempts%attemptsPerCopy == 0 {
-			return a.replaceStaged(int64(s.bytes), func(fresh Staged) error {
-				_, err := fresh.Write(chunk)
-				return err
-			})
-		}
+	rest := chunk
+	write := func() error {
 		n, err := s.backup.Write(rest)
 		rest = rest[min(max(n, 0), len(rest)):]
 		return err
+	}
+	_, isBuiltIn := s.backup.(interruptible)
+	attempts, nextProbe := 0, attemptsPerProbe
+	return a.repeatStaging(func() error {
+		attempts++
+		err := write()
+		if isBuiltIn || !a.lacksRoom(err) || attempts < nextProbe {
+			return err
+		}
+		if !a.newCopyHasRoom(chunk) {
+			nextProbe = attempts + attemptsPerProbe
+			return err
+		}
+		// Write once more, because the room may have returned just now.
+		if err = write(); !a.lacksRoom(err) {
+			return err
+		}
+		if !s.matchesChunks(int64(s.bytes)) {
+			// Don't wrap the error, because that would continue the wait.
+			return fmt.Errorf("the disk has room again, but the snapshot store can neither continue nor read its copy "+
+				"after the error %q; start the member again", err.Error())
+		}
+		nextProbe = attempts + maxRestorePauses
+		return a.replaceStaged(func(fresh Staged) error {
+			_, err := fresh.Write(chunk)
+			return err
+		})
 	})
+}
+
+// newCopyHasRoom reports whether the snapshot store finds room for chunk in a new temporary copy.
+func (a *Applier) newCopyHasRoom(chunk []byte) bool {
+	probe, err := a.Stage()
+	if err == nil {
+		_, err = probe.Write(chunk)
+		_ = probe.Close()
+	}
+	return !errors.Is(err, raft.ErrDiskFull)
 }
 
 // repeatStaging calls step for as long as the temporary copy of a backup finds no room.

@@ -189,9 +189,14 @@ func (a *Applier) replace(e *raft.Entry, last *message.RestoreChunk) (result any
 // intact reports whether the backup's temporary copy still matches the chunks from the log. This distinguishes local
 // disk damage from a backup that is corrupt on every member.
 func (s *staging) intact() bool {
-	sum := raft.NewChecksum()
 	// Ask for one byte more, because a write that was repeated for lack of room may have left the copy too long.
-	n, err := io.Copy(sum, io.NewSectionReader(s.backup, 0, int64(s.bytes)+1))
+	return s.matchesChunks(int64(s.bytes) + 1)
+}
+
+// matchesChunks reads at most limit bytes of the backup's temporary copy, and reports whether they are the chunks so far.
+func (s *staging) matchesChunks(limit int64) bool {
+	sum := raft.NewChecksum()
+	n, err := io.Copy(sum, io.NewSectionReader(s.backup, 0, limit))
 	return err == nil && uint64(n) == s.bytes && sum.Sum32() == s.sum.Sum32()
 }
 
