@@ -18,6 +18,7 @@ import (
 type lockingStore struct {
 	snapshot.Store
 	unlocksInCommit bool
+	panicsInBytes   bool
 	// commitTime is how long each Commit of a writer or an installation takes.
 	commitTime time.Duration
 
@@ -56,6 +57,13 @@ func (in lockingInstallation) Commit() (raft.SnapshotMeta, error) {
 		}
 	}
 	return meta, err
+}
+
+func (in lockingInstallation) Bytes() int64 {
+	if in.store.panicsInBytes {
+		panic("boom")
+	}
+	return in.Installation.Bytes()
 }
 
 func (in lockingInstallation) Close() error {
@@ -184,5 +192,19 @@ func TestPanicInServeFailsOneMember(t *testing.T) {
 		c.failed(broken, "panic in the request of another member: boom")
 		c.write(c.leader(), 5, 6)
 		require.Len(t, c.converge(), 6)
+	})
+}
+
+// Bytes runs on a goroutine of its own, beside the other methods of the installation.
+func TestPanicInBytesFailsOneMember(t *testing.T) {
+	slow.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		store := &lockingStore{commitTime: time.Second, panicsInBytes: true}
+		c, lag := withStoreOnFollower(t, store)
+
+		lag()
+
+		c.failed(c.nodes["n3"], "panic in the installer: boom")
+		c.write(c.leader(), 5, 6)
 	})
 }

@@ -111,11 +111,14 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 	}
 	helpers.Go(func() { i.keepSourceAlive(ctx) })
 	for !i.advance(ctx) {
-		if errors.Is(i.machine.Err(), raft.ErrDiskFull) {
-			// Let the queued installs go first, because their snapshots may fit.
-			slot.release()
+		at, isPaused := i.machine.Deadline()
+		if isPaused && errors.Is(i.machine.Err(), raft.ErrDiskFull) {
+			if i.pauseForRoom(ctx, &slot, at) != nil {
+				return
+			}
+			continue
 		}
-		if at, ok := i.machine.Deadline(); ok {
+		if isPaused {
 			timer.Reset(max(at-s.o.Now(), 0))
 		}
 		if !i.throttled {
@@ -123,9 +126,7 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 		}
 		select {
 		case r := <-i.replies:
-			i.work.Store(&work{since: s.o.Now()})
-			i.onReply(r)
-			if r.err == nil && i.charge(ctx, &slot, len(r.body)) != nil {
+			if i.receive(ctx, &slot, r) != nil {
 				return
 			}
 		case <-timer.C:
@@ -134,6 +135,36 @@ func (s *Snapshotter) install(ctx context.Context, from source) {
 			return
 		}
 	}
+}
+
+// receive processes a reply, and waits until the next request is allowed. It fails only if ctx has ended.
+func (i *install) receive(ctx context.Context, slot *claim, r reply) error {
+	i.work.Store(&work{since: i.snapshotter.o.Now()})
+	i.onReply(r)
+	if r.err != nil {
+		return nil
+	}
+	return i.charge(ctx, slot, len(r.body))
+}
+
+// pauseForRoom waits until the given time after a full disk, and then for a new slot. The queued installs go first, because
+// their snapshots may fit. All groups of a Host may pause at once, so a paused install keeps no buffers.
+func (i *install) pauseForRoom(ctx context.Context, slot *claim, until time.Duration) error {
+	for i.inFlight > 0 {
+		i.work.Store(nil)
+		if err := i.receive(ctx, slot, <-i.replies); err != nil {
+			return err
+		}
+	}
+	i.buffers = nil
+	i.work.Store(nil)
+	slot.release()
+	now := i.snapshotter.o.Now
+	if err := sleep(ctx, until-now()); err != nil {
+		return err
+	}
+	i.work.Store(&work{since: now()})
+	return slot.hold(ctx, sourcePatience)
 }
 
 // install holds the state of one download of a snapshot from another member.
@@ -394,6 +425,7 @@ func (i *install) workedFor(d time.Duration) bool {
 // runs in a separate goroutine, because a single step can take long: the store may be slow to create, verify or sync
 // files, and a chunk may take minutes at a low rate.
 func (i *install) report(ctx context.Context) {
+	defer i.snapshotter.o.Recover("installer") // Bytes may be the program's own
 	reported := int64(0)
 	for sleep(ctx, progressInterval) == nil {
 		bytes := reported

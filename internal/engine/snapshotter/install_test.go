@@ -38,7 +38,7 @@ func TestInstallPausesLongerOnAFullDisk(t *testing.T) {
 		for _, err := range []error{raft.ErrCorrupt, raft.ErrDiskFull} {
 			store := &brokenStore{err: fmt.Errorf("test: %w", err)}
 			s := New(context.Background(), Options{Store: store, Logger: slog.New(slog.DiscardHandler),
-				Now: func() time.Duration { return time.Since(start) }}, raft.SnapshotMeta{})
+				Recover: func(string) {}, Now: func() time.Duration { return time.Since(start) }}, raft.SnapshotMeta{})
 			ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 			s.install(ctx, source{peer: raft.Peer{ID: "n2"}})
 			cancel()

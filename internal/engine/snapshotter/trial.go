@@ -86,6 +86,7 @@ func (s *Snapshotter) discard(c *candidate) {
 		remove()
 	default:
 		go func() {
+			defer s.o.Recover("store of snapshots")
 			c.lock()
 			remove()
 		}()
