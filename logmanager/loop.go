@@ -50,7 +50,10 @@ func (o *SegmentOptions) drawSalt() {
 }
 
 func (s *stream) startPreparer() {
-	vfs.FillHoles(s.last().file, s.last().size)
+	// A member must start on a full disk, where a write to a hole only waits.
+	if vfs.FillHoles(s.last().file, s.last().size) {
+		s.preparer.sparse, s.preparer.sparseBytes = s.lastFile.Load(), s.last().size
+	}
 	vfs.WarnIfCopied(s.log, s.last().name, vfs.WhyCopiedIn(s.files, s.last().name))
 	p := &s.preparer
 	p.wake, p.stop = make(chan struct{}, 1), make(chan struct{})
@@ -76,6 +79,9 @@ type preparer struct {
 	// durableAtRaise is the log's durable position at the last background attempt to update the WATERMARK file. The
 	// next attempt waits until the log has grown.
 	durableAtRaise uint64
+	// sparse is the segment whose holes found no room at the start, or nil. sparseBytes is the size of that segment.
+	sparse      *namedFile
+	sparseBytes int64
 }
 
 // notify wakes prepareLoop, if it runs, after a new segment has been started or old segments have become removable.
@@ -127,9 +133,26 @@ func (s *stream) prepareLoop() {
 	}
 }
 
+// retryHoles allocates the holes of a sparse last segment, once the whole segment would fit. An attempt that fails would take
+// all free space, which a snapshot may need.
+func (s *stream) retryHoles() {
+	p := &s.preparer
+	if p.sparse == nil {
+		return
+	}
+	// The lock guards the maker, and keeps Write from beginning another segment.
+	s.spares.mu.Lock()
+	defer s.spares.mu.Unlock()
+	isLast := p.sparse == s.lastFile.Load()
+	if !isLast || (s.spares.maker.free() >= p.sparseBytes && !vfs.FillHoles(p.sparse.file, p.sparseBytes)) {
+		p.sparse = nil
+	}
+}
+
 // prepareSome does one step of [Segments.Prepare], and reports whether more work is left.
 func (s *stream) prepareSome() (more bool) {
 	removal := errors.Join(s.retired.remove(s.removeOrArchive), s.eraseSome())
+	s.retryHoles()
 	more, err := s.spares.prepare()
 	err = errors.Join(removal, err)
 	if err != nil && !s.preparer.failing && !errors.Is(err, raft.ErrStopped) {

@@ -111,7 +111,6 @@ func TestSparseBoltLogOnAFullTmpfsIsNotCorrupt(t *testing.T) {
 
 // The default log opens on a disk that is too full for its holes, and has room only for a while.
 func TestSparseSegmentIsAllocatedWhenRoomReturns(t *testing.T) {
-	t.Skip("the default log allocates the holes of its last segment only when it opens")
 	slow.Test(t)
 	onTmpfs(t, "8m", func(t *testing.T, dir string) {
 		const size = 1 << 20

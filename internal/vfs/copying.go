@@ -20,11 +20,10 @@ func CreateInPlace(files FS, name string) (File, error) {
 }
 
 // FillHoles allocates the space of a preallocated file again, because a sparse copy, as by rsync -S, lacks that space. It
-// changes no content. A failure is ignored, because a member must start on a full disk, where a write to a hole only waits.
-func FillHoles(file File, size int64) {
-	if o, ok := file.(osFile); ok {
-		_ = allocate(o.f, size)
-	}
+// changes no content. It reports whether the disk is too full. Other failures are ignored, because they only leave the holes.
+func FillHoles(file File, size int64) (lacksRoom bool) {
+	o, ok := file.(osFile)
+	return ok && IsFull(allocate(o.f, size))
 }
 
 // FillHolesOf is like [FillHoles], for a file of the operating system. It returns the error, so that the caller can try
