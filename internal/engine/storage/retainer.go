@@ -69,34 +69,38 @@ func (r *Retainer) Start(applied *member.Applied, s *snapshotter.Snapshotter) {
 	r.CheckDisk(raft.SnapshotMeta{}, 0)
 }
 
-// WatchDisk starts the periodic readings of a standalone replica's disk, and the expiry of an archive that the replica no
-// longer continues.
+// WatchDisk starts the periodic readings of a standalone replica's disk, and the expiry of an archive and of earlier states
+// that the replica no longer continues.
 func (r *Retainer) WatchDisk() {
 	if r.watchesDisk() {
 		r.env.Go(r.checkDiskPeriodically)
 	}
 	if t := r.stores.tracking; t != nil && r.segments == nil {
 		for _, dir := range r.stores.DataDir().LeftArchives(t.log) {
-			r.env.Go(func() { r.expireLeftArchive(dir) })
+			r.expireHourly(func(since time.Time) (bool, error) { return r.stores.DataDir().ExpireArchive(dir, since) })
+		}
+		if r.stores.State != nil {
+			r.expireHourly(r.expireLeftStates)
 		}
 	}
 }
 
-// expireLeftArchive returns once the archive in dir is empty, or the member stops.
-func (r *Retainer) expireLeftArchive(dir string) {
-	for {
-		since := retention.Disk{}.Limits(time.Now(), 0).Since
-		hasMore, err := r.stores.DataDir().ExpireArchive(dir, since)
-		r.warnOfExpiry(err)
-		if !hasMore {
-			return
+// expireHourly calls expire in the background, with the default limit of an archive's age, until nothing is left.
+func (r *Retainer) expireHourly(expire func(since time.Time) (hasMore bool, _ error)) {
+	r.env.Go(func() {
+		for {
+			hasMore, err := expire(retention.Disk{}.Limits(time.Now(), 0).Since)
+			r.warnOfExpiry(err)
+			if !hasMore {
+				return
+			}
+			select {
+			case <-time.After(time.Hour):
+			case <-r.env.Ending():
+				return
+			}
 		}
-		select {
-		case <-time.After(time.Hour):
-		case <-r.env.Ending():
-			return
-		}
-	}
+	})
 }
 
 // HasArchive reports whether the member keeps the entries that have left its log.
