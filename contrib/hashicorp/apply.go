@@ -81,24 +81,17 @@ func enqueueContext(timeout time.Duration) (context.Context, context.CancelFunc)
 	return context.WithTimeout(context.Background(), timeout)
 }
 
-var errVerifyInFSM = errors.New("raft: VerifyLeader waits for the state machine, so the state machine can't wait for " +
-	"VerifyLeader; leadership was not verified. Wait for the future in another goroutine")
-
 // VerifyLeader confirms with a quorum that this member leads. It also waits until the state machine
-// has applied what was committed before the call.
-//
-// So don't wait for the future under a lock that the state machine needs. That deadlock looks the same as a slow command,
-// and the call never gives up on a slow command, because a read would then be stale. If the state machine itself waits for
-// the future, the call fails once the state machine has been blocked for three times HeartbeatTimeout.
+// has applied what was committed before the call. So the caller must not be the state machine, or hold a lock that the
+// state machine needs.
 func (r *Raft) VerifyLeader() Future {
 	metrics.count("verify_leader")
 	s, err := r.leading()
 	if err != nil {
 		return finished(err)
 	}
-	ctx, cancel := r.leadershipContext(s, 0)
-	ctx, abort := context.WithCancelCause(ctx)
-	f := async(func() error {
+	return async(func() error {
+		ctx, cancel := r.leadershipContext(s, 0)
 		defer cancel()
 		_, err := r.Node().Read(ctx)
 		if now, lost := r.leading(); lost == ErrNotLeader || now.Term != s.Term {
@@ -106,16 +99,7 @@ func (r *Raft) VerifyLeader() Future {
 			// read also succeeds on a follower.
 			return ErrLeadershipLost
 		}
-		if err != nil && context.Cause(ctx) == errVerifyInFSM {
-			return errVerifyInFSM
-		}
 		return r.theirError(err)
-	})
-	return futureFunc(func() error {
-		if r.waitsForItself(f.done) {
-			abort(errVerifyInFSM)
-		}
-		return f.Error()
 	})
 }
 

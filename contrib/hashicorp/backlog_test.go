@@ -2,7 +2,6 @@ package raft
 
 import (
 	"errors"
-	"fmt"
 	"testing"
 	"time"
 
@@ -173,27 +172,6 @@ func TestVerifyLeaderWaitsForABlockedStateMachine(t *testing.T) {
 		require.NoError(g, <-verified)
 		require.Equal(g, []string{"x", "y"}, a.state.all())
 	})
-}
-
-func TestVerifyLeaderWithinTheStateMachineFailsAndKeepsTheLeader(t *testing.T) {
-	for _, wrap := range kindsOfFSM {
-		for _, voters := range []int{1, 3} {
-			run(t, ours, func(g *testGroup) {
-				g.wrap = wrap
-				a := g.found(voters)
-				term, handedOver := a.Stats()["term"], make(chan Future, 1)
-				a.state.setHook(func(*Log) {
-					handedOver <- a.VerifyLeader()
-					g.see(a.VerifyLeader().Error(), a.VerifyLeader().Error())
-				})
-				a.Apply(nil, 0)
-				settle()
-				require.Equal(g, []string{fmt.Sprintln(errVerifyInFSM, errVerifyInFSM)}, g.seen)
-				g.must(<-handedOver)
-				require.Equal(g, term, g.leader().Stats()["term"])
-			})
-		}
-	}
 }
 
 // The member can't tell this program from that of TestVerifyLeaderWaitsForABlockedStateMachine.

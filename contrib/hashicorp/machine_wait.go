@@ -38,24 +38,6 @@ func (r *Raft) awaitFSM(index jraft.Index) {
 	}
 }
 
-// waitsForItself waits until done is closed, and returns false. It returns true instead if the caller is the FSM, and has
-// kept a committed entry unapplied for as long as awaitFSM allows. The stack alone can't show that, because the caller may
-// be the FSM of another Raft in this process.
-func (r *Raft) waitsForItself(done <-chan struct{}) bool {
-	for {
-		if r.machine.calls.age() >= 3*r.heartbeatTimeout() && isCalledByFSM() {
-			if s := r.Node().Status(); s.Applied < s.Commit {
-				return true
-			}
-		}
-		select {
-		case <-done:
-			return false
-		case <-time.After(r.heartbeatTimeout() / 2):
-		}
-	}
-}
-
 // fsmProgress changes whenever the FSM begins a command or finishes a batch.
 type fsmProgress struct {
 	applied          jraft.Index

@@ -329,17 +329,35 @@ func (s slowReadingRestorer) Restore(r io.ReadCloser) error {
 	}
 }
 
-// The followers have finished long before the leader, whose state machine must not count as stuck.
+// unwrappingRestorer reads from the reader that its SnapshotStore has returned.
+type unwrappingRestorer struct{ slowReadingRestorer }
+
+func (u unwrappingRestorer) Restore(r io.ReadCloser) error {
+	return u.slowReadingRestorer.Restore(r.(ReadCloserWrapper).WrappedReadCloser())
+}
+
 func TestLeaderThatReadsABackupSlowlyKeepsLeading(t *testing.T) {
+	state := &list{}
+	restoreOnASlowLeader(t, slowReadingRestorer{state}, state)
+}
+
+func TestLeaderThatReadsAnUnwrappedBackupSlowlyKeepsLeading(t *testing.T) {
+	t.Skip("known fault: the member sees no reads from the store's own reader, so it takes the state machine for stuck")
+	state := &list{}
+	restoreOnASlowLeader(t, unwrappingRestorer{slowReadingRestorer{state}}, state)
+}
+
+// restoreOnASlowLeader lets the followers finish long before the leader, whose state machine must not count as stuck.
+func restoreOnASlowLeader(t *testing.T, leader FSM, state *list) {
 	run(t, ours, func(g *testGroup) {
 		g.prepare = func(m *testMember) {
 			if len(g.members) == 0 {
-				m.fsm = slowReadingRestorer{&list{}}
+				m.fsm = leader
 			}
 		}
 		a := g.found(3)
 		g.fails(nil, restoreSlowly(a, 7, 0), a.Apply([]byte("new"), 0))
-		require.Equal(g, []string{"old", "new"}, a.fsm.(slowReadingRestorer).all())
+		require.Equal(g, []string{"old", "new"}, state.all())
 	})
 }
 
