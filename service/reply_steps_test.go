@@ -80,7 +80,6 @@ func TestAFailureAfterACommandDoesNotSayThatNothingHasChanged(t *testing.T) {
 		add, get := counterSteps(t, new(int))
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return rowless{} })
 		n := g.Node(g.Leader())
-		priority := n.Status().Configuration.Voters[0].Priority + 1000
 		commands := map[string]step{
 			"Do": func(ctx context.Context) error { return add(ctx) },
 			"Apply": func(ctx context.Context) error {
@@ -91,11 +90,6 @@ func TestAFailureAfterACommandDoesNotSayThatNothingHasChanged(t *testing.T) {
 				done := make(chan error, 1)
 				n.SubmitWait(ctx, []byte("row"), func(_ node.Result, err error) { done <- err })
 				return <-done
-			},
-			"ChangePeers": func(ctx context.Context) error {
-				priority--
-				_, err := n.ChangePeers(ctx, node.SetPriority(g.Leader(), priority))
-				return err
 			},
 		}
 		failing := map[string]step{
@@ -113,7 +107,11 @@ func TestAFailureAfterACommandDoesNotSayThatNothingHasChanged(t *testing.T) {
 				_, err := n.NewSession(ctx)
 				return err
 			},
-			"ChangePeers": commands["ChangePeers"], "SubmitWait": commands["SubmitWait"],
+			"ChangePeers": func(ctx context.Context) error {
+				_, err := n.ChangePeers(ctx, node.SetPriority(g.Leader(), 1))
+				return err
+			},
+			"SubmitWait": commands["SubmitWait"],
 		}
 		for how, reply := range replies {
 			for last, fail := range failing {
@@ -385,6 +383,40 @@ func TestAQuerysOwnErrorKeepsItsTextAfterACommand(t *testing.T) {
 			})
 			require.Equal(t, 409, w.Code, how)
 			require.Equal(t, Failure{Error: "no such row"}, failureOf(t, w), how)
+		}
+	})
+}
+
+func TestAKeyedFailureBeforeACommandDoesNotSayThatTheAttemptHasChangedNothing(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		add, _ := counterSteps(t, new(int))
+		for how, reply := range replies {
+			r := httptest.NewRequest("POST", "/", nil)
+			r.Header.Set("Idempotency-Key", how)
+			w := throughServer(t, r, func(w http.ResponseWriter, r *http.Request) {
+				err := tooLate(r.Context(), func(ctx context.Context) error { return add(ctx, Key(r, "first")) })
+				require.NoError(t, add(r.Context(), Key(r, "second")))
+				reply(w, err)
+			})
+			require.Equal(t, 504, w.Code, how)
+		}
+	})
+}
+
+// A route sends several commands at once, and waits for all of them.
+func TestCommandsThatAreAllRefusedHaveChangedNothing(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		add, _ := counterSteps(t, new(int))
+		for how, reply := range replies {
+			w := throughServer(t, httptest.NewRequest("POST", "/", nil), func(w http.ResponseWriter, r *http.Request) {
+				errs := make(chan error)
+				for range 2 {
+					go func() { errs <- tooLate(r.Context(), func(ctx context.Context) error { return add(ctx) }) }()
+				}
+				reply(w, errors.Join(<-errs, <-errs))
+			})
+			require.Equal(t, 503, w.Code, how)
+			require.Equal(t, "no", failureOf(t, w).Changed, how)
 		}
 	})
 }

@@ -27,7 +27,7 @@ func (m *method) doCommand(ctx context.Context, to Target, arg any, o DoOption, 
 	request.NoteCommand(err)
 	err = request.NoteOutcome(err)
 	if o.key != "" {
-		return callerr.Unchecked(err, callerr.ErrKeyUnchecked)
+		return request.Link(callerr.Unchecked(err, callerr.ErrKeyUnchecked))
 	}
 	return err
 }

@@ -85,44 +85,19 @@ func (r *Request) Calls() (calls Summary) {
 // ErrAfterCommand marks the error of a call that has changed nothing, in a request that may have changed the state.
 var ErrAfterCommand = errors.New("another command of the request may have been applied")
 
-// linkedError links the cause of a call's failure to the call's request. It has the text of the cause.
-type linkedError struct {
-	error
-	request *Request
-}
-
-// Unwrap is for [errors.Is].
-func (e *linkedError) Unwrap() error { return e.error }
-
-// RequestOfError returns the Request whose [Request.Mark] has returned err, or an error that err wraps. Otherwise it returns nil.
-func RequestOfError(err error) *Request {
-	if linked, ok := errors.AsType[*linkedError](err); ok {
-		return linked.request
-	}
-	return nil
-}
-
-// Mark links the error of a call that has changed nothing to r, because service.Status never sees the request, and neither
-// does service.Reply behind some middleware. The link also reveals the commands that the route sends after this call. If a
-// command has preceded the call, Mark adds [ErrAfterCommand] too.
+// Mark is [Request.Link], but also adds [ErrAfterCommand] to the error of a call, if a command has preceded that call.
 func (r *Request) Mark(err error) error {
-	if r == nil || raft.OutcomeOf(err) != raft.NotAppended || errors.Is(err, ErrAfterCommand) {
-		return err
-	}
-	link := func(cause error) error {
-		if r.Calls().commands > 0 {
-			cause = fmt.Errorf("%w; %w", cause, ErrAfterCommand)
-		}
-		return &linkedError{cause, r}
+	if raft.OutcomeOf(err) != raft.NotAppended || r.Calls().commands == 0 || errors.Is(err, ErrAfterCommand) {
+		return r.Link(err)
 	}
 	refusal, ok := err.(*raft.Error)
 	if !ok {
-		return link(err)
+		return fmt.Errorf("%w; %w", err, ErrAfterCommand)
 	}
 	// Modify a copy of the error, because concurrent calls may share the original.
 	marked := *refusal
-	marked.Err = link(refusal.Err)
-	return &marked
+	marked.Err = fmt.Errorf("%w; %w", refusal.Err, ErrAfterCommand)
+	return r.Link(&marked)
 }
 
 // BeginCommand records that a command is on its way, because a route may reply without waiting for all its commands.
