@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -43,7 +42,8 @@ func (l *Look) lacksRoom() bool {
 	storesCommands := v.Healthy
 	storesChanges := func(id raft.PeerID) bool { return v.Healthy(id) || hasOnly(v, id, health.DiskFull) }
 	commits := func(stores func(raft.PeerID) bool) bool {
-		return stores(l.ID) && ballotbox.Agreed(&l.Configuration, stores)
+		storing := filter(l.Configuration.Voters, func(p raft.Peer) bool { return stores(p.ID) })
+		return stores(l.ID) && 2*len(storing) > len(l.Configuration.Voters)
 	}
 	return !v.CanCommit && !commits(storesCommands) && commits(storesChanges)
 }
