@@ -146,6 +146,16 @@ func (c *Core) saveFor(p *follower) {
 	c.saveAgain()
 }
 
+// allowFirstSave exempts a follower's first request from the rate limit of [Core.saveAgain], if the follower is no voter yet.
+// That limit lasts as long as a membership change waits, so a change would fail if the leader had just saved a snapshot for
+// another follower. An empty voter is exempt too if it waits for the snapshot although the log has its entries.
+func (c *Core) allowFirstSave(p *follower) {
+	isUrgent := !c.configuration().IsVoter(p.ID) || c.beginsWithSnapshot(p)
+	if k := &p.catchUp; isUrgent && !k.hadFirstSave {
+		k.hadFirstSave, c.saveAgainAt = true, 0
+	}
+}
+
 // admitLarge reports whether e fits in a message. If e is large, it also counts the attempt to send e to p.
 func (c *Core) admitLarge(p *follower, e *raft.Entry) bool {
 	bytes := e.FrameBytes()

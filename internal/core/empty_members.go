@@ -25,16 +25,8 @@ func (c *Core) beginsWithSnapshot(p *follower) bool {
 	return isFull && canSupply
 }
 
-// allowFirstSave exempts an empty follower's first request from the rate limit of [Core.saveAgain]. That limit lasts as long
-// as a membership change waits, so a change would fail if the leader had just saved a snapshot for another follower.
-func (c *Core) allowFirstSave(p *follower) {
-	if k := &p.catchUp; !k.hadFirstSave && c.beginsWithSnapshot(p) {
-		k.hadFirstSave, c.saveAgainAt = true, 0
-	}
-}
-
-// SaveFails reports that a snapshot of this member has failed, and that the next attempt is not due yet. An empty follower
-// that waits for that snapshot then gets the log.
+// SaveFails reports that a snapshot of this member hangs, or has failed and is not due again yet. An empty follower that
+// waits for that snapshot then gets the log.
 func (c *Core) SaveFails(now time.Duration) {
 	c.advance(now)
 	for _, p := range c.peers() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/internal/test/slow"
@@ -66,6 +67,28 @@ func TestScenarioEmptyMemberInstalls(t *testing.T) {
 					"the empty member has not installed a snapshot%s", c.summary())
 			})
 		}
+	}
+}
+
+// A database adds two voters in quick succession. The second finds a snapshot without the state, just after a save for the first.
+func TestScenarioEmptyMembersJoinInQuickSuccession(t *testing.T) {
+	for _, w := range []*swarm.Swarm{roomy(3, 2), keepingEntryOne(roomy(3, 2))} {
+		w.Databases = 0b11111
+		playIn(t, w, func(c *Cluster) {
+			l := c.elect()
+			for _, joiner := range c.members[3:] {
+				for range w.KeepSnapshots {
+					c.writeTo(l, commands{n: 2, bytes: w.ValueBytes})
+					c.elapse(w.Election / 4)
+					l.snapshots.MakeRoom()
+					c.elapse(w.Election / 4)
+				}
+				begun := c.now
+				c.answers(l, edit(message.EditAdd, joiner), nil)
+				c.check(joiner.Status.First > 1, "I35 not vacuous", "m%d has got the log", joiner.Index)
+				c.check(c.now-begun < 5*w.Election, "I33 convergence", "m%d has waited for %v", joiner.Index, c.now-begun)
+			}
+		})
 	}
 }
 
