@@ -65,8 +65,8 @@ type smallGroup struct {
 	program func() fsm.StateMachine
 	onDisk  bool
 	policy  node.SnapshotPolicy
-	// failsToSave makes all snapshots with a state fail.
-	failsToSave atomic.Bool
+	// failsToSave makes all snapshots with a state fail, and hangsInSave makes them wait until it is cleared.
+	failsToSave, hangsInSave atomic.Bool
 }
 
 type smallMember struct {
@@ -78,11 +78,14 @@ type smallMember struct {
 
 type failingSnapshots struct {
 	snapshot.Store
-	fails *atomic.Bool
+	group *smallGroup
 }
 
 func (s failingSnapshots) Create(meta raft.SnapshotMeta) (snapshot.Writer, error) {
-	if !meta.Mark && s.fails.Load() {
+	for !meta.Mark && s.group.hangsInSave.Load() {
+		time.Sleep(time.Second)
+	}
+	if !meta.Mark && s.group.failsToSave.Load() {
 		return nil, errors.New("the test lets this snapshot fail")
 	}
 	return s.Store.Create(meta)
@@ -128,7 +131,7 @@ func (g *smallGroup) restart(id raft.PeerID, mode node.BootstrapMode) *smallMemb
 	files := must(snapshot.Open(vfs.OS(), filepath.Join(m.dir, "own"), snapshot.Options{Group: "default", Peer: id}))
 	o := node.Options{
 		ID: id, Dir: filepath.Join(m.dir, "data"), Bootstrap: mode, Transport: link, StateMachine: g.program(),
-		Snapshot: g.policy, Snapshots: failingSnapshots{files, &g.failsToSave}, Logger: logtest.Logger(g.t),
+		Snapshot: g.policy, Snapshots: failingSnapshots{files, g}, Logger: logtest.Logger(g.t),
 	}
 	if at := slices.IndexFunc(g.peers, func(p raft.Peer) bool { return p.ID == id }); at >= 0 {
 		o.Peers, o.Witness = g.peers, g.peers[at].Priority == raft.Witness
@@ -180,7 +183,7 @@ func (g *smallGroup) awaitInstall(m *smallMember) {
 
 func (g *smallGroup) damageSnapshots(id raft.PeerID) {
 	require.NoError(g.t, filepath.WalkDir(filepath.Join(g.members[id].dir, "own"), func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
+		if err != nil || d.IsDir() || d.Name() == "manifest" {
 			return err
 		}
 		data := must(os.ReadFile(path))
@@ -328,6 +331,15 @@ func TestMembersThatStillGetTheLog(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 		}
 	})
+	runSmallGroup(t, "a leader whose save hangs, but not at once", onDisk, func(t *testing.T, g *smallGroup) {
+		g.hangsInSave.Store(true)
+		defer g.hangsInSave.Store(false)
+		m := g.startEmpty("n3", node.BootstrapNever)
+		time.Sleep(170 * time.Second)
+		require.Zero(t, m.Status().Applied)
+		time.Sleep(20 * time.Second)
+		require.EqualValues(t, 1, g.firstEntryOf("n3"))
+	})
 	runSmallGroup(t, "a leader that fails to replace a damaged snapshot", inMemory, func(t *testing.T, g *smallGroup) {
 		g.failsToSave.Store(true)
 		g.damageSnapshots("n1")
@@ -440,13 +452,16 @@ func TestVoterThatIsEmptySinceTheBootstrapCompletesAQuorum(t *testing.T) {
 	for name, c := range map[string]struct {
 		adjust     func(*smallGroup)
 		down, left raft.PeerID
-		saveFails  bool
+		// fault, if not nil, runs before the leader restarts.
+		fault  func(*smallGroup)
+		within time.Duration
 	}{
-		"in memory":                 {inMemory, "n2", "n1", false},
-		"on disk":                   {onDisk, "n2", "n1", false},
-		"the leader's disk is full": {onDisk, "n2", "n1", true},
-		"the witness is down":       {withWitness, "n2", "n1", false},
-		"the witness must lead":     {withWitness, "n1", "n2", false},
+		"in memory":                 {inMemory, "n2", "n1", nil, 8 * time.Second},
+		"on disk":                   {onDisk, "n2", "n1", nil, 8 * time.Second},
+		"the leader's disk is full": {onDisk, "n2", "n1", func(g *smallGroup) { g.failsToSave.Store(true) }, 8 * time.Second},
+		"the leader's save hangs":   {onDisk, "n2", "n1", func(g *smallGroup) { g.hangsInSave.Store(true) }, 4 * time.Minute},
+		"the witness is down":       {withWitness, "n2", "n1", nil, 8 * time.Second},
+		"the witness must lead":     {withWitness, "n1", "n2", nil, 8 * time.Second},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
 			g := newSmallGroup(t)
@@ -463,15 +478,20 @@ func TestVoterThatIsEmptySinceTheBootstrapCompletesAQuorum(t *testing.T) {
 			g.lead("n1")
 			must(setOld.Do(t.Context(), n1.Node, "tea"))
 			must(n1.Snapshot(t.Context()))
-			g.failsToSave.Store(c.saveFails)
+			if c.fault != nil {
+				c.fault(g)
+			}
+			defer g.hangsInSave.Store(false)
 
 			g.members[c.down].stop()
 			g.restart(c.left, node.BootstrapNever)
 			g.restart("n3", node.BootstrapIfEmpty)
 
-			ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), c.within)
 			defer cancel()
-			require.Equal(t, 2, must(setOld.Do(ctx, n3.Node, "milk", typed.Key("k"))))
+			items, err := setOld.Do(ctx, n3.Node, "milk", typed.Key("k"))
+			require.NoError(t, err)
+			require.Equal(t, 2, items)
 		})
 	}
 }

@@ -68,7 +68,7 @@ type Levels struct {
 	SaveWaits bool
 	// Unsaved is set while a snapshot is being taken, and after a failed attempt.
 	Unsaved bool
-	// SaveFails is the result of [SaveSchedule.Fails].
+	// SaveFails is the result of [SaveSchedule.Fails]. A host also sets it while a snapshot hangs.
 	SaveFails bool
 	// WantsTenure is set if the application has leader-only work, and so needs to know when this member is the
 	// exclusive leader ([Tenure]).

@@ -20,6 +20,8 @@ type saver struct {
 
 	savesState atomic.Bool
 	unsaved    atomic.Bool
+	// watch follows the running save. It is nil between saves.
+	watch atomic.Pointer[Watch]
 	// skipTo holds the argument of [Snapshotter.Skip] until that snapshot is begun.
 	skipTo atomic.Pointer[raft.LogID]
 
@@ -101,10 +103,14 @@ func (s *Snapshotter) SaveWaits() bool { return s.SavingState() && s.applier.Pin
 // Unsaved reports whether a snapshot of any kind is being taken, or the last attempt has failed.
 func (s *Snapshotter) Unsaved() bool { return s.saver.unsaved.Load() }
 
-// SaveFails returns the result of [member.SaveSchedule.Fails]. The event loop calls it in each iteration, so it usually takes no lock.
+// SaveFails reports whether the [Watchdog] has found that the running save makes no progress, or [member.SaveSchedule.Fails]
+// is true. The event loop calls it in each iteration, so it usually takes no lock.
 func (s *Snapshotter) SaveFails() bool {
 	if !s.Unsaved() {
 		return false
+	}
+	if watch := s.saver.watch.Load(); watch != nil && watch.isStalled.Load() {
+		return true
 	}
 	s.saver.mu.Lock()
 	defer s.saver.mu.Unlock()

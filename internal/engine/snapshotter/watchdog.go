@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// stallAfter is how long a save, a restore or an install may move no byte before the member warns. The member only states
-	// that fact, and changes nothing, because a Saver may be building a checkpoint, and a Restore an index.
+	// stallAfter is how long a save, a restore or an install may move no byte before the member warns. The member lets the
+	// work go on, because a Saver may be building a checkpoint, and a Restore an index. See also [Snapshotter.SaveFails].
 	stallAfter = 3 * time.Minute
 	// uncountedStallAfter replaces stallAfter for work whose bytes the member can't see. Sound work may then get the warning too.
 	uncountedStallAfter = 15 * time.Minute
@@ -43,6 +43,8 @@ type Watch struct {
 	work string
 	// moved counts the bytes that the snapshotter has seen the work read or write.
 	moved atomic.Int64
+	// isStalled is set if the last periodic check has found no progress, and so has logged a warning.
+	isStalled atomic.Bool
 
 	// counter is nil, or a further count of the work's bytes. It must not block.
 	counter func() int64
@@ -53,7 +55,6 @@ type Watch struct {
 	// isQueued is set while the work waits for one of the Host's slots.
 	isQueued    bool
 	isUncounted bool
-	isLogged    bool
 	timer       *time.Timer
 }
 
@@ -119,8 +120,8 @@ func (w *Watch) check() {
 		d.mu.Unlock()
 		return
 	}
-	stall, wasLogged := w.sample(), w.isLogged
-	w.isLogged = stall != ""
+	stall := w.sample()
+	wasLogged := w.isStalled.Swap(stall != "")
 	w.timer.Reset(stallCheckInterval)
 	d.mu.Unlock()
 	if stall != "" && !wasLogged {
@@ -136,7 +137,7 @@ func (w *Watch) End() {
 	d.mu.Lock()
 	w.timer.Stop()
 	d.watches = slices.DeleteFunc(d.watches, func(other *Watch) bool { return other == w })
-	wasLogged := w.isLogged
+	wasLogged := w.isStalled.Load()
 	d.mu.Unlock()
 	if wasLogged {
 		d.log.Info("raft: " + w.work + " has ended")

@@ -63,9 +63,11 @@ func (s *Snapshotter) save(withState bool) (raft.SnapshotMeta, error) {
 func (s *Snapshotter) watchSave() (end func()) {
 	watch := s.o.Watchdog.Watch("saving a snapshot", s.o.Loaded.Load)
 	s.saver.slot.watch = watch
+	s.saver.watch.Store(watch)
 	return func() {
 		watch.End()
 		s.saver.slot.watch = nil
+		s.saver.watch.Store(nil)
 	}
 }
 
