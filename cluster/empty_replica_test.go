@@ -2,12 +2,14 @@ package cluster
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -59,6 +61,38 @@ func TestNewReplicasWorkAfterACommandWasDropped(t *testing.T) {
 				require.Equal(t, 1, got)
 			}
 			require.EqualValues(t, 1, w.up[id].pilot.Node().Status().First, "the directory group is not typed")
+		}
+	})
+}
+
+func TestSmallGroupMovesToMemoryAfterACommandWasDropped(t *testing.T) {
+	slow.Test(t)
+	next := typed.New[tally]()
+	sum := typed.Query(next, "sum", func(s *tally, _ struct{}) (int, error) { return s.Sum, nil })
+	bubble.Test(t, func(t *testing.T) {
+		var disk folderDisk
+		inMemory := map[raft.PeerID]bool{}
+		w := newWard(t, 3, 1, func(h *node.HostOptions, o *Options) {
+			if !inMemory[h.ID] {
+				disk.addTo(o)
+			}
+		})
+		g := w.replica("g0").Status().Group
+		w.write()
+		w.snapshotAll()
+		w.app = next
+
+		for _, id := range w.ids() {
+			inMemory[id] = true
+			w.stop(id)
+			n, _ := w.start(id).host.Group(g)
+			got, err := sum.Do(w.minute(), n, struct{}{})
+			require.NoError(t, err)
+			require.Equal(t, 1, got)
+			w.eventually("the state on disk is deleted", func() bool {
+				_, err := os.Stat(datadir.Dir{Path: datadir.GroupPath(w.dirs[id], g)}.StatePath())
+				return err != nil
+			})
 		}
 	})
 }

@@ -106,6 +106,15 @@ func (m *machine) Gate(id raft.PeerID, wrapped bool) (string, bridge.CheckComman
 	}
 }
 
+// CheckReplay implements bridge.Machine. It accepts a command that this package did not encode, which may be a wrapper's.
+func (m *machine) CheckReplay(cmd []byte) error {
+	c, err := wire.DecodeEnvelope(cmd)
+	if err != nil || c.Refusal != nil || wire.IsControl(c.Name) {
+		return nil
+	}
+	return m.app.catalog.CheckOwn(&c)
+}
+
 // OnConfiguration implements [fsm.ConfigurationWatcher].
 func (m *machine) OnConfiguration(c raft.Configuration) {
 	before := m.gate.Group()

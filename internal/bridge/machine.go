@@ -40,6 +40,8 @@ type Machine interface {
 	// CheckProgram returns an error if the machine must apply no entries of a log whose newest configuration is c. It does
 	// not depend on the state, and any goroutine may call it at any time.
 	CheckProgram(c *raft.Configuration) error
+	// CheckReplay returns an error if the machine would have to run cmd, but lacks that command or can't decode its argument.
+	CheckReplay(cmd []byte) error
 	// CanFallBack reports whether the caller of cmd sends an older command if the group's version is too low for cmd.
 	CanFallBack(cmd []byte) bool
 

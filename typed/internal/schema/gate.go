@@ -144,6 +144,9 @@ func (g *Gate) admitCorrected(c *wire.Envelope, version uint32) error {
 		raft.ErrVersion, g.id, c.Name, own.Since, version)
 }
 
+// CheckOwn returns an error if this program could not decode the command c.
+func (all *Catalog) CheckOwn(c *wire.Envelope) error { return all.checkCommand(all.own, c) }
+
 // checkCommand returns an error if a member whose program has the schema s could not decode the command c, or would
 // misread it.
 func (all *Catalog) checkCommand(s *schema, c *wire.Envelope) (err error) {
