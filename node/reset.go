@@ -114,7 +114,8 @@ const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raf
 // committed, a survivor that starts later never wins, even with a longer log. All this needs release 15 on each recovered survivor.
 //
 // Recover works only on the default stores. For a member with Options.Store or Options.Snapshots, use [Node.ResetPeers], or
-// "raftctl dir recover", which also opens a bbolt log. Options.Snapshots is no obstacle while the log begins with entry 1.
+// "raftctl dir recover", which also opens a bbolt log. Options.Snapshots is no obstacle while the log begins with entry 1,
+// or has a configuration. A member of a typed group stores one when it joins.
 //
 // Recover first copies the log to a directory recover-<time> in dir, and describes what it did in
 // the file audit.log there. It returns the new configuration. With [DryRun] it changes nothing;

@@ -71,9 +71,9 @@ func (d Dir) openForRecovery(readOnly bool) (_ Dir, store logmanager.Store, err 
 	if d.Member.Group, err = d.onlyGroup(store); err != nil {
 		return d, nil, errors.Join(err, store.Close())
 	}
-	// A log that still begins with entry 1 needs no snapshot.
+	// A recovery needs a snapshot only for its configuration, and any configuration in the log is at least as new.
 	if d.hasSnapshotsElsewhere {
-		if stored, err := store.Load(d.Member.Group); err != nil || stored.Base.Index > 0 {
+		if stored, err := store.Load(d.Member.Group); err != nil || (stored.Base.Index > 0 && len(stored.Configurations) == 0) {
 			return d, nil, errors.Join(unlocated, err, store.Close())
 		}
 	}
@@ -188,7 +188,7 @@ func (d Dir) tail(store logmanager.Store) (tail *logmanager.Tail, err error) {
 		return nil, err
 	}
 	if d.hasSnapshotsElsewhere {
-		return logmanager.NewTail(stored, raft.SnapshotMeta{}, 0)
+		return logmanager.NewTail(stored, raft.SnapshotMeta{Last: stored.Base}, 0)
 	}
 	snapshots, err := d.OpenSnapshots()
 	if err != nil {

@@ -1,0 +1,39 @@
+package typed_test
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/test/slow"
+	"github.com/jraft-go/jraft/node"
+	"github.com/jraft-go/jraft/raft"
+)
+
+// Recover can't open a store in Options.Snapshots. It needs none for a member that has joined a small group.
+func TestRecoverAMemberThatBeganWithASnapshot(t *testing.T) {
+	slow.Test(t)
+	for state, adjust := range map[string]func(*smallGroup){"in memory": inMemory, "on disk": onDisk} {
+		for how, join := range map[string]func(*smallGroup) raft.PeerID{
+			"emptied": func(g *smallGroup) raft.PeerID { g.startEmpty("n3", node.BootstrapIfEmpty); return "n3" },
+			"voter":   func(g *smallGroup) raft.PeerID { g.add("n4", node.Add); return "n4" },
+			"learner": func(g *smallGroup) raft.PeerID { g.add("n4", node.AddLearner); return "n4" },
+		} {
+			runSmallGroup(t, how+", "+state, adjust, func(t *testing.T, g *smallGroup) {
+				id := join(g)
+				require.Greater(t, g.firstEntryOf(id), raft.Index(2))
+				for _, m := range g.members {
+					m.stop()
+				}
+
+				_, err := node.Recover(filepath.Join(g.members[id].dir, "data"), []raft.Peer{smallPeer(id)})
+
+				require.NoError(t, err)
+				items, err := setOld.Do(t.Context(), g.restart(id, node.BootstrapNever).Node, "coffee")
+				require.NoError(t, err)
+				require.Equal(t, 2, items)
+			})
+		}
+	}
+}
