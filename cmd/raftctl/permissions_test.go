@@ -321,6 +321,7 @@ func (f *fleet) startAside(id raft.PeerID, meanwhile func()) {
 func (f *fleet) keepVolumeOfLostGroup() {
 	f.start("n0")
 	f.check()
+	time.Sleep(10 * time.Second) // n0 stores its group's random ID, which alone tells that group from the next
 	if f.Usual.Layer == onCluster {
 		f.ctl("drain n0 --yes")
 		f.kill("n0")
