@@ -104,6 +104,15 @@ func TestMemberImportedFromBackupDoesNotJoinLiveGroup(t *testing.T) {
 // A group that tries a backup has the settings of the live group, and so announces itself to the same seeds.
 func TestEmptySeedDoesNotJoinGroupThatTriesABackup(t *testing.T) {
 	slow.Test(t)
+	t.Run("a seed has refused that group", func(t *testing.T) { tryBackupBesideEmptySeed(t, "") })
+	t.Run("all seeds were down", func(t *testing.T) {
+		t.Skip("known fault: a group that no seed has refused looks like one that was restored on another machine")
+		tryBackupBesideEmptySeed(t, "012")
+	})
+}
+
+// tryBackupBesideEmptySeed stops the machines in down before the backup is tried.
+func tryBackupBesideEmptySeed(t *testing.T, down string) {
 	inSite(t, func(live *site) {
 		live.DeadAfter = 0
 		live.start("012")
@@ -112,6 +121,7 @@ func TestEmptySeedDoesNotJoinGroupThatTriesABackup(t *testing.T) {
 		_, err := live.await("012", "").Node().Backup(live.Context(), &backup)
 		require.NoError(live, err)
 
+		live.stop(down)
 		trial := live.neighbor()
 		o := trial.member('7')
 		o.Peers = []raft.Peer{{ID: o.ID, Addr: trial.addr('7')}}
