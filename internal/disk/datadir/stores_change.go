@@ -322,6 +322,7 @@ func (t *StoreTracker) SavePosition(last raft.LogID, c *raft.Configuration) {
 	}
 	t.now.Reached = t.positionOf(last, c)
 	t.Save()
+	t.now.Reached = t.saved.Reached // a failed write must not prevent the next one
 }
 
 // HasHadEntries reports whether the directory shows that the member has had entries in a log that outlasts the process.

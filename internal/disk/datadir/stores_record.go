@@ -32,8 +32,8 @@ type storesRecord struct {
 	Earlier groupLog `json:"earlier,omitzero"`
 	// IsNew is set from the first start with Log until the group depends on Log. Until then, the member may return to Earlier.
 	IsNew bool `json:"new,omitempty"`
-	// Reached is the end of the member's log at its last start or stop. Another log that ends before it is superseded. While
-	// IsNew is set, Reached stays where Log has taken over.
+	// Reached is the end of the member's log at its last start, at the first new entry after it, or at its last stop. Another
+	// log that ends before it is superseded. While IsNew is set, Reached stays where Log has taken over.
 	Reached logPosition `json:"reached,omitzero"`
 }
 
@@ -94,7 +94,11 @@ func (d Dir) saveStores(r storesRecord) error { return d.replaceFile(storesFile,
 // It is for a new position, which each stop records. A new file would need room on a full disk, and would make the removal of
 // the directory fail if a program does not wait for the stop. A torn record only has to be written again.
 func (d Dir) overwriteStores(old, next storesRecord) error {
-	if stored, err := d.loadStores(); err != nil || stored != old {
+	stored, err := d.loadStores()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if stored != old {
 		return nil
 	}
 	f, err := d.files().Open(d.storesPath())

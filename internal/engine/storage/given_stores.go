@@ -23,7 +23,7 @@ type tracking struct {
 	// log is the place of the member's log.
 	log location.Place
 	// loadedLast is the last entry that the log had at the start.
-	loadedLast raft.Index
+	loadedLast raft.LogID
 	// isUnsettled is set while [datadir.StoreTracker.Settle] is due.
 	isUnsettled bool
 	// awaitsNewEntry is set until the position of the first durable entry after the start is recorded. Without that position, a
@@ -75,7 +75,7 @@ func (s *Stores) CheckLog(stored *logmanager.Stored) (*datadir.EarlierLog, error
 	if t == nil {
 		return nil, nil
 	}
-	t.loadedLast = stored.Last.Index
+	t.loadedLast = stored.Last
 	if stored.Last.Term == 0 {
 		return t.FindEarlierLog(s.Log), nil
 	}
@@ -127,7 +127,7 @@ func (s *Stores) NoteStatus(status *core.Status) {
 	if status.Durable >= t.termBegun.Index {
 		t.durable, t.configuration = raft.LogID{Term: t.termBegun.Term, Index: status.Durable}, c
 	}
-	if durable := t.durable; t.awaitsNewEntry && durable.Index > t.loadedLast {
+	if durable := t.durable; t.awaitsNewEntry && t.loadedLast.Less(durable) {
 		t.awaitsNewEntry = false
 		s.env.Go(func() { t.SavePosition(durable, c) })
 	}
@@ -135,7 +135,7 @@ func (s *Stores) NoteStatus(status *core.Status) {
 		return
 	}
 	counts := c.Founded() && (!c.IsVoter(s.env.ID) || c.Counts(s.env.ID, status.Incarnation))
-	if status.WasCurrent && counts && status.Last.Index > t.loadedLast {
+	if status.WasCurrent && counts && status.Last.Index > t.loadedLast.Index {
 		t.isUnsettled = false
 		s.env.Go(func() { t.Settle(status.Last, c) })
 	}

@@ -34,3 +34,24 @@ func TestStopRecordsOnlyWhatIsDurable(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(record), `"term":2,"index":7`)
 }
+
+// A new leader overwrites the end of the log, so the first new entry has a lower index than the last one at the start.
+func TestFirstNewEntryIsRecordedAfterATruncation(t *testing.T) {
+	s := newStores(t, Options{})
+	s.CheckGiven()
+	openWithCommands(t, s, 9)
+	defer func() { require.NoError(t, s.Close()) }()
+	stored, err := s.Log.Load("g")
+	require.NoError(t, err)
+	_, err = s.CheckLog(&stored)
+	require.NoError(t, err)
+	s.RecordPlaces()
+
+	s.NoteStatus(&core.Status{Last: stored.Last, Durable: 9})
+	s.NoteStatus(&core.Status{Last: raft.LogID{Term: 2, Index: 5}, Durable: 5})
+	s.env.WaitForGoroutines()
+
+	record, err := os.ReadFile(filepath.Join(s.opts.Dir, "raft-stores"))
+	require.NoError(t, err)
+	require.Contains(t, string(record), `"term":2,"index":5`)
+}
