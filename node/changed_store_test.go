@@ -253,6 +253,26 @@ func TestStopCreatesNoRecord(t *testing.T) {
 	})
 }
 
+// Writes to the deleted file would succeed, and be missing after a restart.
+func TestMemberStopsWithoutItsBoltFile(t *testing.T) {
+	slow.Test(t)
+	for _, kind := range []logKind{boltLog, wrappedLog} {
+		t.Run(string(kind[1:]), func(t *testing.T) {
+			if kind == wrappedLog {
+				t.Skip("known fault: a wrapper without the method Check hides that method of its store")
+			}
+			withYoungGroup(t, program{log: kind}, func(t *testing.T, d *deployment) {
+				d.startAll(program{log: kind})
+
+				d.remove(d.logPath("n1", kind))
+
+				require.Eventually(t, func() bool { return d.members["n1"].Err() != nil }, 3*time.Second, electionTimeout)
+				require.ErrorIs(t, d.members["n1"].Err(), raft.ErrLostLog)
+			})
+		})
+	}
+}
+
 func TestDirIsCreatedBesideStoresInMemory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "new", "n1")
