@@ -315,6 +315,7 @@ func TestCopyOfABackupThatKeepsItsErrorIsReplaced(t *testing.T) {
 		require.NoError(t, n.Err())
 
 		isFull.Store(false)
+		time.Sleep(time.Minute) // the member rarely tries a new copy
 		g.recovers(2)
 	})
 }
@@ -353,6 +354,7 @@ func TestUnreadableCopyOfABackupStopsTheMemberOnceThereIsRoom(t *testing.T) {
 				g.awaitStateWaits(n)
 
 				isFull.Store(false)
+				time.Sleep(time.Minute) // the member rarely tries a new copy
 				g.failed(n, "the disk has room again")
 				g.start("n3")
 				g.recovers(2)

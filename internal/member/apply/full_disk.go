@@ -16,11 +16,9 @@ import (
 
 const (
 	roomPause = 250 * time.Millisecond
-	// maxRestorePauses bounds the backoff of Restore, and of moving a backup to a new copy, in units of roomPause. Each
-	// attempt may fill the disk again.
+	// maxRestorePauses bounds the backoff of Restore, in units of roomPause. It is also the interval of the attempts to move
+	// a backup to a new copy. Each attempt of either kind may fill the disk again.
 	maxRestorePauses = 128
-	// attemptsPerProbe is how often a write to a custom store is repeated between two calls of [Applier.newCopyHasRoom].
-	attemptsPerProbe = 16
 )
 
 // lacksRoom reports whether the call that has returned err must be repeated.
@@ -145,26 +143,15 @@ func (a *Applier) beginStaging() error {
 // continues in a new copy.
 func (a *Applier) writeStaged(chunk []byte) error {
 	s := &a.staging
-	rest := chunk
-	write := func() error {
-		n, err := s.backup.Write(rest)
-		rest = rest[min(max(n, 0), len(rest)):]
-		return err
-	}
 	_, isBuiltIn := s.backup.(interruptible)
-	attempts, nextProbe := 0, attemptsPerProbe
+	rest, attempts := chunk, 0
 	return a.repeatStaging(func() error {
 		attempts++
-		err := write()
-		if isBuiltIn || !a.lacksRoom(err) || attempts < nextProbe {
-			return err
-		}
-		if !a.newCopyHasRoom(chunk) {
-			nextProbe = attempts + attemptsPerProbe
-			return err
-		}
-		// Write once more, because the room may have returned just now.
-		if err = write(); !a.lacksRoom(err) {
+		// Probe before the write, so that a write that fails has failed although there was room.
+		hasRoom := !isBuiltIn && attempts%maxRestorePauses == 0 && a.newCopyHasRoom(chunk)
+		n, err := s.backup.Write(rest)
+		rest = rest[min(max(n, 0), len(rest)):]
+		if !hasRoom || !a.lacksRoom(err) {
 			return err
 		}
 		if !s.matchesChunks(int64(s.bytes)) {
@@ -172,7 +159,6 @@ func (a *Applier) writeStaged(chunk []byte) error {
 			return fmt.Errorf("the disk has room again, but the snapshot store can neither continue nor read its copy "+
 				"after the error %q; start the member again", err.Error())
 		}
-		nextProbe = attempts + maxRestorePauses
 		return a.replaceStaged(func(fresh Staged) error {
 			_, err := fresh.Write(chunk)
 			return err
