@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"time"
 
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/snapshot"
@@ -132,6 +133,32 @@ func (d Dir) copyMark(mark snapshot.Reader) (err error) {
 
 // KeepOnly removes everything but the states of the given snapshots.
 func (e EarlierStates) KeepOnly(snapshots []raft.SnapshotMeta) error {
+	return e.removeUnless(func(dir string) bool { return e.find(snapshots, dir) >= 0 })
+}
+
+// Expire removes the states from before since, and reports whether any are left. A state that can't be read is dated by its
+// directory, because the error may be temporary.
+func (e EarlierStates) Expire(since time.Time) (hasMore bool, _ error) {
+	listed := e.List()
+	err := e.removeUnless(func(dir string) (isKept bool) {
+		if i := e.find(listed, dir); i >= 0 {
+			isKept = !listed[i].Time.Before(since)
+		} else {
+			info, err := os.Stat(dir)
+			isKept = err != nil || !info.ModTime().Before(since)
+		}
+		hasMore = hasMore || isKept
+		return isKept
+	})
+	return hasMore || err != nil, err
+}
+
+// find returns the position of the snapshot whose state is in dir, or -1.
+func (e EarlierStates) find(snapshots []raft.SnapshotMeta, dir string) int {
+	return slices.IndexFunc(snapshots, func(s raft.SnapshotMeta) bool { return e.At(s.Last).Path == dir })
+}
+
+func (e EarlierStates) removeUnless(isKept func(dir string) bool) error {
 	trash := e.named(incomplete).Path
 	if err := removeEarlierState(trash); err != nil {
 		return err
@@ -142,7 +169,7 @@ func (e EarlierStates) KeepOnly(snapshots []raft.SnapshotMeta) error {
 	}
 	for _, entry := range entries {
 		dir := e.named(entry.Name()).Path
-		if dir == trash || slices.ContainsFunc(snapshots, func(s raft.SnapshotMeta) bool { return e.At(s.Last).Path == dir }) {
+		if dir == trash || isKept(dir) {
 			continue
 		}
 		// The renaming keeps a crash from leaving half a state. It may fail on a full disk.

@@ -80,7 +80,7 @@ func (r *Retainer) WatchDisk() {
 			r.expireHourly(func(since time.Time) (bool, error) { return r.stores.DataDir().ExpireArchive(dir, since) })
 		}
 		if r.stores.State != nil {
-			r.expireHourly(r.expireLeftStates)
+			r.expireHourly(r.stores.DataDir().EarlierStates().Expire)
 		}
 	}
 }

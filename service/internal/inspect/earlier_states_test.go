@@ -172,27 +172,38 @@ func TestLargeDeletionDoesNotShortenTheWayBack(t *testing.T) {
 // A member with Options.Store or Options.Snapshots adds no earlier states. Those that it has still contain deleted data.
 func TestEarlierStatesExpireBesideAnOwnStore(t *testing.T) {
 	slow.Test(t)
-	archiveTest(t, func(t *testing.T, a *shopApp, dir string) {
-		o := a.soleVoter(dir)
-		o.State = largeDisk{fakeDisk: fakeDisk{&kvtest.Disk{}}, t: t}
-		s := &shopOnDisk{shopApp: a, t: t, n: startWith(t, o)}
-		s.stock("tea")
-		s.snapshot()
-		require.NoError(t, s.n.Stop(t.Context()))
-		states := filepath.Join(datadir.Dir{Path: dir}.EarlierStates().Path, "*")
-		time.Sleep(35*24*time.Hour - 30*time.Minute)
-		log, err := logmanager.OpenDir(filepath.Join(dir, "log"), logmanager.SegmentOptions{Cluster: o.Cluster, Peer: o.ID})
-		require.NoError(t, err)
-		t.Cleanup(func() { require.NoError(t, log.Close()) })
-		o.StateMachine, o.Store, o.ArchiveAge, o.ElectionTimeout = a.NewMachine(), log, 0, time.Minute
+	for name, isReadable := range map[string]bool{"readable": true, "unreadable": false} {
+		t.Run(name, func(t *testing.T) {
+			archiveTest(t, func(t *testing.T, a *shopApp, dir string) {
+				o := a.soleVoter(dir)
+				o.State = largeDisk{fakeDisk: fakeDisk{&kvtest.Disk{}}, t: t}
+				s := &shopOnDisk{shopApp: a, t: t, n: startWith(t, o)}
+				s.stock("tea")
+				s.snapshot()
+				require.NoError(t, s.n.Stop(t.Context()))
+				states := filepath.Join(datadir.Dir{Path: dir}.EarlierStates().Path, "*")
+				kept, _ := filepath.Glob(states)
+				require.Len(t, kept, 1)
+				if !isReadable {
+					// This stands for any error of a read, such as a lack of file descriptors.
+					require.NoError(t, os.Rename(filepath.Join(kept[0], "snapshot"), filepath.Join(kept[0], "away")))
+					require.NoError(t, os.Chtimes(kept[0], time.Time{}, time.Now()))
+				}
+				time.Sleep(35*24*time.Hour - 30*time.Minute)
+				log, err := logmanager.OpenDir(filepath.Join(dir, "log"), logmanager.SegmentOptions{Cluster: o.Cluster, Peer: o.ID})
+				require.NoError(t, err)
+				t.Cleanup(func() { require.NoError(t, log.Close()) })
+				o.StateMachine, o.Store, o.ArchiveAge, o.ElectionTimeout = a.NewMachine(), log, 0, time.Minute
 
-		startWith(t, o)
+				startWith(t, o)
 
-		time.Sleep(time.Minute)
-		kept, _ := filepath.Glob(states)
-		require.Len(t, kept, 1)
-		time.Sleep(time.Hour)
-		kept, _ = filepath.Glob(states)
-		require.Empty(t, kept)
-	})
+				time.Sleep(time.Minute)
+				kept, _ = filepath.Glob(states)
+				require.Len(t, kept, 1)
+				time.Sleep(time.Hour)
+				kept, _ = filepath.Glob(states)
+				require.Empty(t, kept)
+			})
+		})
+	}
 }
