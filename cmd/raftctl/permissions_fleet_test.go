@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"net/http"
@@ -25,9 +26,11 @@ import (
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/remote"
 	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/test/logtest"
+	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/logmanager/boltlog"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
+	"github.com/jraft-go/jraft/snapshot"
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
 )
@@ -129,8 +132,9 @@ type settings struct {
 	FirstIndex raft.Index
 	ArchiveAge time.Duration
 	Snapshot   node.SnapshotPolicy
+	Version    uint32
 
-	Witness, Bolt, RememberCommit, Strict bool
+	Witness, Bolt, InMemory, RememberCommit, Strict, HoldVersion bool
 	// Existing is the data that the program fills its state machine with before the start.
 	Existing []string
 }
@@ -139,7 +143,7 @@ type settings struct {
 type running struct {
 	link    transport.Transport
 	stop    func(context.Context) error
-	bolt    *boltlog.Store
+	stores  []io.Closer
 	node    *node.Node
 	pilot   *autopilot.Pilot
 	host    *node.Host
@@ -253,15 +257,22 @@ func (f *fleet) startMember(id raft.PeerID, s *settings, p *running) (err error)
 	o := node.Options{
 		ID: id, Cluster: "shop", Dir: f.dir(id), Transport: p.link, StateMachine: f.stateMachine(id, "default"),
 		Peers: s.Peers, Bootstrap: s.Bootstrap, FirstIndex: s.FirstIndex, ArchiveAge: s.ArchiveAge, Snapshot: s.Snapshot,
-		Witness: s.Witness, RememberCommit: s.RememberCommit, StrictMembership: s.Strict,
+		Witness: s.Witness, RememberCommit: s.RememberCommit, StrictMembership: s.Strict, Version: s.Version,
 		HeartbeatInterval: 300 * time.Millisecond, Logger: logtest.Logger(f),
 	}
 	if s.Bolt {
-		p.bolt, err = boltlog.Open(filepath.Join(o.Dir, "raft.db"), boltlog.Options{Cluster: o.Cluster, Peer: id, Logger: o.Logger})
+		o.Store, err = boltlog.Open(filepath.Join(o.Dir, "raft.db"), boltlog.Options{Cluster: o.Cluster, Peer: id, Logger: o.Logger})
 		if err != nil {
 			return err
 		}
-		o.Store = p.bolt
+		p.stores = append(p.stores, o.Store)
+	}
+	if s.InMemory {
+		o.Store, err = logmanager.OpenMemory(logmanager.SegmentOptions{Cluster: o.Cluster, Peer: id})
+		require.NoError(f, err)
+		o.Snapshots, err = snapshot.OpenMemory(snapshot.Options{Cluster: o.Cluster, Group: "default", Peer: id})
+		require.NoError(f, err)
+		p.stores = append(p.stores, o.Store, o.Snapshots)
 	}
 	if s.Layer == onNodes {
 		if p.node, err = node.Start(o); err == nil {
@@ -282,7 +293,7 @@ func (f *fleet) startHost(id raft.PeerID, s *settings, p *running) (err error) {
 		HeartbeatInterval: 300 * time.Millisecond, Logger: logtest.Logger(f)}
 	if s.Layer == onCluster {
 		p.cluster, err = cluster.Start(context.Background(), h, marksApp, cluster.Options{
-			Seeds: s.Seeds, Admit: autopilot.AdmitAll, Bootstrap: s.Bootstrap, DeadAfter: time.Minute,
+			Seeds: s.Seeds, Admit: autopilot.AdmitAll, Bootstrap: s.Bootstrap, DeadAfter: time.Minute, HoldVersion: s.HoldVersion,
 			Configure: func(_ string, o *node.Options) { o.Snapshot, o.ArchiveAge = s.Snapshot, s.ArchiveAge },
 		})
 		if err == nil {
@@ -320,8 +331,8 @@ func (f *fleet) kill(ids ...raft.PeerID) {
 		delete(f.up, id)
 		f.mu.Unlock()
 		_ = p.stop(context.Background()) // nobody learns the errors of a killed process
-		if p.bolt != nil {
-			require.NoError(f, p.bolt.Close())
+		for _, store := range p.stores {
+			require.NoError(f, store.Close())
 		}
 	}
 }

@@ -2,17 +2,20 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -203,6 +206,16 @@ func (f *fleet) linkStores(id raft.PeerID) {
 	}
 }
 
+// importWithLinkedStores replaces the group with one whose members have the links of [fleet.linkStores].
+func (f *fleet) importWithLinkedStores() {
+	f.wipe(f.ids()...)
+	for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
+		f.linkStores(id)
+	}
+	f.importOldest("n1", "n2", "n3")
+	f.check()
+}
+
 // importOldest creates a new group on empty machines.
 func (f *fleet) importOldest(ids ...raft.PeerID) {
 	voters := ""
@@ -271,6 +284,49 @@ func (f *fleet) loseAllDisks() {
 	f.restoreOldest()
 }
 
+// bootstrapWithoutOldSeeds loses all disks after most seeds were replaced, and then follows the advice of the bootstrap's error.
+func (f *fleet) bootstrapWithoutOldSeeds() {
+	f.keepOneSeed()
+	f.wipe(f.ids()...)
+	f.start("n3", "n4", "n5")
+	require.Contains(f, ctl(f.T, cli.ExitUnknown, "bootstrap", "--addr", "http://n3.invalid/raft"), "replace those that are gone")
+	f.kill(f.ids()...)
+	f.found(nil, "n3", "n4", "n5")
+	f.restoreOldest()
+}
+
+// holdVersion replaces the cluster with one whose directory group stays at its first version.
+func (f *fleet) holdVersion() {
+	f.configure(func(s *settings) { s.HoldVersion = true })
+	f.loseAllDisks()
+	f.check()
+	f.backUp()
+}
+
+// keepReplica lets the retired process n3 return with a replica of a group whose name has been used again. It returns that
+// replica's group ID.
+func (f *fleet) keepReplica() raft.GroupID {
+	stored := slices.Collect(f.up["n3"].host.Stored())
+	f.start("n4")
+	f.check()
+	f.kill("n3")
+	f.ctl("drain n3 --retire --yes")
+	f.deleteGroup("a")
+	f.createGroup("a")
+	f.start("n3")
+	f.awaitKeptWarning(true)
+	return stored[slices.IndexFunc(stored, func(g raft.GroupID) bool { return strings.HasPrefix(string(g), "a.") })]
+}
+
+func (f *fleet) awaitKeptWarning(want bool) {
+	f.await(func(context.Context) error {
+		if report := f.ctl("members"); strings.Contains(report, "keeps its replica") != want {
+			return errors.New(report)
+		}
+		return nil
+	})
+}
+
 func (f *fleet) deleteGroup(name string) {
 	f.ctl("delete-group " + name + " --yes")
 	delete(f.Want, name)
@@ -286,8 +342,9 @@ func (f *fleet) turnHostsIntoCluster() {
 	f.ctl("adopt --yes")
 }
 
-// tryBackup runs a scratch group with the settings of the real group, whose members lose their disks meanwhile.
+// tryBackup runs a scratch group beside the real group, whose members lose their disks meanwhile.
 func (f *fleet) tryBackup() {
+	f.settings("scratch").Seeds = []string{"scratch:7000"}
 	require.NoError(f, os.Mkdir(f.disk("scratch"), 0o700))
 	f.ctl("dir import ~/scratch/data ~/oldest.backup --id scratch --voter scratch=scratch:7000")
 	f.startAside("scratch", func() {
@@ -411,15 +468,42 @@ var permissions = []permission{
 		}
 	}},
 	{name: "link the log and the snapshots", layer: onNodes, use: func(f *fleet) {
-		f.wipe(f.ids()...)
-		for _, id := range []raft.PeerID{"n1", "n2", "n3"} {
-			f.linkStores(id)
-		}
-		f.importOldest("n1", "n2", "n3")
-		f.check()
+		f.importWithLinkedStores()
 		f.kill("n1")
 		f.remove("n1/snapshot/*")
 		f.start("n1")
+	}},
+	{name: "empty members and leave their links", layer: onNodes, use: func(f *fleet) {
+		f.importWithLinkedStores()
+		for _, id := range f.ids() {
+			f.kill(id)
+			f.remove(string(id)+"/data", string(id)+"/log", string(id)+"/snapshot")
+			require.NoError(f, os.RemoveAll(f.database(id, "default")))
+			f.linkStores(id)
+			f.start(id)
+			f.check()
+		}
+	}},
+	{name: "keep the stores in memory", layer: onNodes, kinds: []machineKind{plainKind, typedKind}, use: func(f *fleet) {
+		f.configure(func(s *settings) { s.InMemory = true })
+		f.loseEachDisk()
+		f.restoreOldest()
+		f.rollingRestart()
+		f.check()
+		// A restart of all members follows, so only a minority may stay in memory.
+		f.configure(func(s *settings) { s.InMemory = false })
+		f.settings("n3").InMemory = true
+		f.rollingRestart()
+	}},
+	{name: "raise a version that was held", layer: onNodes, use: func(f *fleet) {
+		f.configure(func(s *settings) { s.Version = 1 })
+		f.rollingRestart()
+		f.await(func(context.Context) error {
+			if f.up["n1"].node.Status().Configuration.Version == 0 {
+				return errors.New("the group's version has not risen")
+			}
+			return nil
+		})
 	}},
 	{name: "delete the small files", layer: onNodes, use: func(f *fleet) {
 		f.configure(func(s *settings) { s.RememberCommit = true })
@@ -463,6 +547,17 @@ var permissions = []permission{
 		f.wipe(f.ids()...)
 		f.configure(func(s *settings) { s.Peers, s.Bootstrap = peersOf("n1"), node.BootstrapDefault })
 		f.importOldest("n1", "n2", "n3")
+	}},
+	{name: "import and lose a disk while the others are down", layer: onNodes, use: func(f *fleet) {
+		f.wipe(f.ids()...)
+		f.configure(func(s *settings) { s.Peers = peersOf("n1") })
+		f.importOldest("n1", "n2", "n3")
+		f.check()
+		f.kill("n2", "n3")
+		f.wipe("n1")
+		f.start("n1")
+		time.Sleep(time.Minute)
+		f.start("n2", "n3")
 	}},
 	{name: "restore after the loss of all disks", layer: onNodes, use: (*fleet).loseAllDisks},
 	{name: "restore a long history after the loss of all disks", layer: onNodes, use: func(f *fleet) {
@@ -605,6 +700,7 @@ var permissions = []permission{
 		f.importOldest("n1", "n2", "n3")
 	}},
 	{name: "restore after the loss of all disks", layer: onPilots, use: (*fleet).loseAllDisks},
+	{name: "replace the seeds after the loss of all disks", layer: onPilots, use: (*fleet).bootstrapWithoutOldSeeds},
 	{name: "try a backup beside the group", layer: onPilots, use: (*fleet).tryBackup},
 	{name: "empty a removed member", layer: onPilots, use: func(f *fleet) {
 		f.replace("n3", "n4")
@@ -703,6 +799,32 @@ var permissions = []permission{
 		f.remove("*/data/directory")
 		f.start("n1", "n2", "n3")
 		f.ctl("bootstrap")
+	}},
+	{name: "replace the seeds after the loss of all disks", layer: onCluster, use: (*fleet).bootstrapWithoutOldSeeds},
+	{name: "replace the seeds and move the directory group away", layer: onCluster, use: func(f *fleet) {
+		f.keepOneSeed()
+		f.check()
+		f.kill(f.ids()...)
+		f.remove("*/data/directory")
+		f.configure(func(s *settings) { s.Seeds = []string{"n3:7000", "n4:7000", "n5:7000"} })
+		f.start("n3", "n4", "n5")
+		f.ctl("bootstrap")
+	}},
+	{name: "hold the version", layer: onCluster, use: (*fleet).holdVersion},
+	{name: "stop holding the version", layer: onCluster, use: func(f *fleet) {
+		f.holdVersion()
+		f.configure(func(s *settings) { s.HoldVersion = false })
+		f.rollingRestart()
+	}},
+	{name: "empty a process that keeps a replica", layer: onCluster, use: func(f *fleet) {
+		f.keepReplica()
+		f.wipe("n3")
+		f.start("n3")
+	}},
+	{name: "discard a kept replica", layer: onCluster, use: func(f *fleet) {
+		kept := f.keepReplica()
+		require.NoError(f, f.up["n3"].host.Remove(f.Context(), kept))
+		f.awaitKeptWarning(false)
 	}},
 	{name: "delete a restored copy", layer: onCluster, use: func(f *fleet) {
 		f.ctl("restore ~/oldest.backup --from shop/a --group a-old --hold --yes")

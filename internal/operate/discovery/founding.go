@@ -155,10 +155,21 @@ func (a *Agent) explain(replies map[string]Card, votes, machines int) string {
 		return text
 	}
 	text := fmt.Sprintf("a founding needs %d seeds, and has %d", a.quorum(), votes)
+	answered := 0
 	for _, addr := range a.seeds {
-		if c, ok := replies[addr]; ok && !a.agrees(&c) {
+		c, ok := replies[addr]
+		if !ok {
+			continue
+		}
+		answered++
+		if !a.agrees(&c) {
 			text += fmt.Sprintf("; %s differs in Seeds, SeedName, Expect or Bootstrap", addr)
 		}
+	}
+	if answered < a.quorum() && !a.o.Unanimous {
+		// Other seeds could bootstrap a second group beside one that is only unreachable, so the advice has a condition.
+		text += "; if the group is new or has lost all its disks, start more seeds, or replace those that are gone in " +
+			"the seeds of all machines"
 	}
 	return text
 }
