@@ -2,6 +2,7 @@ package autopilot_test
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,18 +102,18 @@ func TestMemberImportedFromBackupDoesNotJoinLiveGroup(t *testing.T) {
 	}
 }
 
-// A group that tries a backup has the settings of the live group, and so announces itself to the same seeds.
+// A group that tries a backup with the settings of the live group announces itself to the same seeds.
 func TestEmptySeedDoesNotJoinGroupThatTriesABackup(t *testing.T) {
 	slow.Test(t)
-	t.Run("a seed has refused that group", func(t *testing.T) { tryBackupBesideEmptySeed(t, "") })
-	t.Run("all seeds were down", func(t *testing.T) {
-		t.Skip("known fault: a group that no seed has refused looks like one that was restored on another machine")
-		tryBackupBesideEmptySeed(t, "012")
+	t.Run("with its own seed", func(t *testing.T) { tryBackupBesideEmptySeed(t, "x7:1") })
+	t.Run("with the real seeds", func(t *testing.T) {
+		t.Skip("known fault: such a group looks like the real one in TestEmptiedSeedsJoinGroupOfOne")
+		tryBackupBesideEmptySeed(t, "m0:1", "m1:1", "m2:1")
 	})
 }
 
-// tryBackupBesideEmptySeed stops the machines in down before the backup is tried.
-func tryBackupBesideEmptySeed(t *testing.T, down string) {
+// tryBackupBesideEmptySeed gives the seeds to the group that tries the backup.
+func tryBackupBesideEmptySeed(t *testing.T, seeds ...string) {
 	inSite(t, func(live *site) {
 		live.DeadAfter = 0
 		live.start("012")
@@ -121,8 +122,8 @@ func tryBackupBesideEmptySeed(t *testing.T, down string) {
 		_, err := live.await("012", "").Node().Backup(live.Context(), &backup)
 		require.NoError(live, err)
 
-		live.stop(down)
 		trial := live.neighbor()
+		trial.Seeds = seeds
 		o := trial.member('7')
 		o.Peers = []raft.Peer{{ID: o.ID, Addr: trial.addr('7')}}
 		_, err = node.Import(o, &backup)
@@ -141,4 +142,45 @@ func tryBackupBesideEmptySeed(t *testing.T, down string) {
 		live.start("120")
 		live.await("012", "")
 	})
+}
+
+// A group of one looks like one that tries a backup if a seed still has an old group's data. But it is the real group, so the
+// seeds must join it once they are empty, as their error advises, and must not bootstrap another.
+func TestEmptiedSeedsJoinGroupOfOne(t *testing.T) {
+	slow.Test(t)
+	for name, c := range map[string]struct {
+		id        rune
+		stale     string
+		bootstrap node.BootstrapMode
+	}{
+		"one seed was stale":            {'7', "0", node.BootstrapNever},
+		"the old group was running":     {'7', "012", node.BootstrapNever},
+		"the seeds may bootstrap":       {'7', "0", node.BootstrapDefault},
+		"the imported member is a seed": {'2', "0", node.BootstrapDefault},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(s *site) {
+				s.start("012")
+				s.write('0')
+				var backup bytes.Buffer
+				_, err := s.await("012", "").Node().Backup(s.Context(), &backup)
+				require.NoError(s, err)
+				time.Sleep(5 * time.Second) // the seeds store their group's random ID
+				s.wipe(strings.Trim("012", c.stale))
+
+				s.template.Bootstrap = c.bootstrap
+				o := s.member(c.id)
+				o.Peers = []raft.Peer{{ID: o.ID, Addr: s.addr(c.id)}}
+				_, err = node.Import(o, &backup)
+				require.NoError(s, err)
+				s.start(string(c.id))
+				s.write(c.id)
+				time.Sleep(5 * time.Second)
+
+				s.wipe(c.stale)
+				s.start(strings.Trim("012", string(c.id)))
+				require.Eventually(s, func() bool { return strings.HasPrefix(s.members(c.id), "012") }, time.Minute, time.Second)
+			})
+		})
+	}
 }

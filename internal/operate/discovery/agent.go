@@ -17,7 +17,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -92,8 +91,6 @@ type Agent struct {
 	waiting    string
 	// keptOut is set if the leader's last reply said that this removed member may not rejoin.
 	keptOut bool
-	// hasForeignSeed is set once a seed has refused this machine because the two belong to different groups.
-	hasForeignSeed bool
 
 	missedLeader string // the address of a leader that this machine can't reach; see handover.go
 	// missedFrom is the discovery round in which the leader was first found unreachable.
@@ -287,8 +284,6 @@ func (a *Agent) recipients() []string {
 		return []string{m.Leader.Addr}
 	case a.Idle() || (a.leads() && a.round%announceEvery != 0):
 		return nil
-	case a.leads() && a.isScratchGroup():
-		return nil
 	case a.leads():
 		return slices.DeleteFunc(slices.Clone(a.seeds), a.hears)
 	default:
@@ -302,14 +297,6 @@ func (a *Agent) recipients() []string {
 		}
 	}
 	return to
-}
-
-// isScratchGroup reports whether the local member is alone in a group that has the seeds of another group, as when an
-// operator tries a backup. A seed that loses its disk must not join such a group. The survivor of a forced recovery is alone
-// too, but it is the real group.
-func (a *Agent) isScratchGroup() bool {
-	conf := &a.member.Configuration
-	return a.hasForeignSeed && len(conf.Members()) == 1 && conf.Recovery == raft.LogID{}
 }
 
 // hears reports whether addr belongs to a member from which this leader has heard recently.
@@ -345,17 +332,6 @@ func (a *Agent) End(replies map[string]Card) (hurry bool, err error) {
 		return false, err
 	}
 	return a.advance(replies)
-}
-
-// otherGroupText is the part of a refusal that [Agent.NoteFailure] matches. Only an error's text is sent over the network,
-// so this text must not change.
-const otherGroupText = "belong to different groups of the same name"
-
-// NoteFailure records that the request of this discovery round to addr has failed with err, which must not be nil.
-func (a *Agent) NoteFailure(addr string, err error) {
-	if slices.Contains(a.seeds, addr) && strings.Contains(err.Error(), otherGroupText) {
-		a.hasForeignSeed = true
-	}
 }
 
 func (a *Agent) processReply(c *Card) error {
@@ -394,7 +370,8 @@ func (a *Agent) Answer(c Card, applies bool) (Card, error) {
 	own := a.card()
 	switch {
 	case own.otherGroup(&c.Record):
-		return Card{}, fmt.Errorf("%s and %s %s: start the wrong side with empty directories", c.ID, own.ID, otherGroupText)
+		return Card{}, fmt.Errorf("%s and %s belong to different groups of the same name: start the "+
+			"wrong side with empty directories", c.ID, own.ID)
 	case c.ID == own.ID && c.Dir != own.Dir:
 		return Card{}, fmt.Errorf("the machines at %s and %s have the same id %s: change one", c.Addr,
 			own.Addr, c.ID)
