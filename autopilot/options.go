@@ -62,8 +62,7 @@ type Options struct {
 	//
 	// There is one exception, because a learner never catches up while commands take all of the group's time. If a voter is
 	// dead and no other change is due, its vote goes to a learner that has received entries for StableAfter, and has had no
-	// problem other than being behind. So does the vote of a silent voter if DeadAfter is 0, and the missing vote of an
-	// even number of voters.
+	// problem other than being behind. That includes the vote of a dead voter that the leader had to remove first.
 	StableAfter time.Duration
 	// DeadAfter is how long a member must have been silent to be replaced or removed. Allow for a
 	// reboot. Default: nobody is ever removed.

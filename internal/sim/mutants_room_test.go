@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-var roomMutants = slices.Concat(plannedRoomMutants, ledgerMutants, lastingFaultMutants, targetMutants)
+var roomMutants = slices.Concat(plannedRoomMutants, ledgerMutants, lastingFaultMutants, policyMutants, targetMutants)
 
 // plannedRoomMutants are defects of the planner. The seeds of TestRoomUnderFaults must find them.
 var plannedRoomMutants = []mutant{
@@ -49,6 +49,22 @@ var lastingFaultMutants = []mutant{
 		{"return to != p.givenUp[g.ID]", "return true"}}},
 }
 
+// policyMutants are defects of the autopilot beside full disks or an overload. The seeds of TestPlansUnderLastingFaults must find them.
+var policyMutants = []mutant{
+	{"the autopilot keeps a dead voter beside full disks", "internal/operate/policy/watch.go", [][2]string{
+		{" || l.lacksRoom())", ")"}}},
+	{"the autopilot demotes a full voter of a blocked group", "internal/operate/policy/watch.go", [][2]string{
+		{"m.AilingFor = m.SilentFor", ""}}},
+	{"the autopilot gives up a full voter that elections need", "internal/operate/policy/plan.go", [][2]string{
+		{" && pl.keepsAnsweringVoters(s)", ""}}},
+	{"the autopilot leaves a dead voter's vote vacant under load", "internal/operate/policy/plan.go", [][2]string{
+		{" pl.growUnderLoad,", ""}}},
+	{"the autopilot gives any missing vote to a learner that is behind", "internal/operate/policy/plan.go", [][2]string{
+		{"if !p.HasVacancy {", "if len(p.voters)%2 != 0 {"}}},
+	{"the autopilot gives a silent voter's vote to a learner that is behind", "internal/operate/policy/plan.go", [][2]string{
+		{"relaxed := p.underLoad()", "relaxed := p.underLoad()\nif p.DeadAfter == 0 {\nreturn relaxed.replaceUnfit()\n}"}}},
+}
+
 const targetTests = "TestDrainWithTargetsUnderFaults|TestMoveKeepsATargetThatWorksOffItsBacklog|AfterFastWritesHaveFilledTheFollower"
 
 // targetMutants are defects that spoil a move. The targetTests must find them.
@@ -65,6 +81,7 @@ var targetMutants = []mutant{
 
 func failRoom(t *testing.T, list []mutant) {
 	failSeeded(t, list, lastingFaultMutants, "../operate/balance", "TestRepairUnderLastingFaults")
+	failSeeded(t, list, policyMutants, "../operate/policy", "TestPlansUnderLastingFaults")
 	failSeeded(t, list, targetMutants, "../../placement", targetTests)
 	failSeeded(t, list, plannedRoomMutants, "../operate/balance", "TestRoomUnderFaults")
 	failSeeded(t, list, ledgerMutants, "../operate/room", "TestLedgerUnderFaults")

@@ -31,6 +31,8 @@ type Group struct {
 	Applicants []raft.Peer
 	// LacksRoom is true if full disks keep the group from committing commands.
 	LacksRoom bool
+	// HasVacancy is true if this leader has removed a dead voter, and the number of voters has been even since.
+	HasVacancy bool
 }
 
 // Member is one member of a [Group].
@@ -46,7 +48,7 @@ type Member struct {
 	HealthyFor time.Duration // 0 while the member is unhealthy
 	// FollowingFor is how long the member has received entries, and has had no problem other than being behind.
 	FollowingFor time.Duration
-	// AilingFor is how long the member has been unhealthy, or 0.
+	// AilingFor is how long the member has been unhealthy, or 0. While the group lacks room, only silence counts.
 	AilingFor time.Duration
 	// SilentFor is how long the member has been unresponsive, or 0.
 	SilentFor time.Duration
@@ -146,18 +148,13 @@ func (p *planner) replaceUnderLoad() (steps []Step) {
 			steps = append(steps, Step{Promote: peers(in), Remove: peers(out), Why: describeGone(out)})
 		}
 	}
-	if p.DeadAfter == 0 {
-		// No voter ever counts as dead, so a silent one would keep its vote for good.
-		relaxed.voters = filter(p.voters, func(m Member) bool { return m.SilentFor >= p.UnfitAfter })
-		return relaxed.replaceUnfit()
-	}
 	return steps
 }
 
-// growUnderLoad is like replaceUnderLoad, for a dead voter that was removed first, as when a new machine has its address. It applies only
-// to an even number of voters, whose quorum one more voter does not enlarge.
+// growUnderLoad is like replaceUnderLoad, for a dead voter that was removed first, as when a new machine has its address.
+// The number of voters is even, so one more voter does not enlarge the quorum.
 func (p *planner) growUnderLoad() []Step {
-	if len(p.voters)%2 != 0 {
+	if !p.HasVacancy {
 		return nil
 	}
 	return p.underLoad().grow()
@@ -353,6 +350,9 @@ func (p *planner) waiting() string {
 		case m.SilentFor > 0:
 			return fmt.Sprintf("voter %s is silent, and may lose its vote after %v", m.ID, p.UnfitAfter)
 		}
+	}
+	if p.LacksRoom {
+		return waitsForCommits
 	}
 	for _, mover := range p.Members {
 		for _, m := range p.Members {

@@ -37,6 +37,8 @@ func group(text string) *Group {
 				m.HealthyFor, m.AilingFor, m.SilentFor = 0, 20*time.Second, 20*time.Second
 			case "stalled":
 				m.HealthyFor, m.AilingFor = 0, time.Hour
+			case "full":
+				m.HealthyFor = 0
 			case "behind":
 				m.HealthyFor, m.AilingFor, m.FollowingFor = 0, time.Hour, time.Hour
 			case "starting":
@@ -109,10 +111,7 @@ func TestPlan(t *testing.T) {
 		{3, "A B C,gone d,behind", "^voter C is silent"},
 		{3, "A B C,leaving d,behind", "^voter C is leaving"},
 		{3, "A b,behind c,behind", "^the group has 1 voters"},
-		{3, "A B c,behind", "^promote c:"},
-		{3, "A B c,starting", "^the group has 2 voters"},
-		{5, "A B C D e,behind", "^promote e:"},
-		{3, "A B C D e,behind", "^demote "},
+		{3, "A B c,behind", "^the group has 2 voters"},
 		{5, "A B C d,behind e,behind", "^the group has 3 voters"},
 		{3, "A B C,dead d,stalled", "^voter C is dead, and the learner d is not stable yet"},
 		{3, "A B C,dead d,silent e,reader w,new", "^voter C is dead, and no learner can replace it"},
@@ -182,23 +181,17 @@ func TestPlan(t *testing.T) {
 func TestNobodyIsDeadByDefault(t *testing.T) {
 	require.Zero(t, Policy{Voters: 3}.Plan(group("A B C d,dead")))
 	require.Empty(t, Policy{Voters: 3}.Plan(group("A B C,dead d")).Remove)
-
-	p := Policy{Voters: 3, UnfitAfter: 10 * time.Second}
-	require.Regexp(t, "^promote d, demote C:", p.Plan(group("A B C,gone d,behind")).String())
-	for _, members := range []string{"A B C,silent d,behind", "A B C,behind d,behind", "A B C,stalled d,behind"} {
-		require.Empty(t, p.Plan(group(members)).Promote, members)
-	}
+	step := Policy{Voters: 3}.Plan(group("A B C,dead d,behind"))
+	require.Empty(t, step.Peers())
 }
 
 func TestPlanWhileDisksAreFull(t *testing.T) {
-	// The stalled members have full disks.
 	for members, want := range map[string]string{
-		"A,stalled B,stalled C,dead d":                              "^promote d, remove C:",
-		"A,stalled B,dead W c":                                      "^promote c, remove B:",
-		"A B,stalled C,stalled d":                                   "^promote d, demote B:",
-		"A,stalled B,stalled C,stalled +d@d":                        "^add learner d:",
-		"A,stalled B,stalled C,stalled D,stalled E,gone":            "^voter B is unhealthy",
-		"A,stalled B,stalled C,stalled D,stalled E,stalled,leaving": "^voter B is unhealthy",
+		"A,full B,full C,dead d":                     "^promote d, remove C:",
+		"A,full B,dead W c":                          "^promote c, remove B:",
+		"A B,full C,full d":                          "^no change is made until the group can commit",
+		"A,full B,full C,full +d@d":                  "^add learner d:",
+		"A,full B,full C,full D,full E,full,leaving": "^voter E is leaving",
 	} {
 		g := group(members)
 		g.LacksRoom = true

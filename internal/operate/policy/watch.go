@@ -48,6 +48,8 @@ func (l *Look) lacksRoom() bool {
 	return !v.CanCommit && !commits(storesCommands) && commits(storesChanges)
 }
 
+const waitsForCommits = "no change is made until the group can commit"
+
 // Hindrance explains to an operator why the leader can't change the membership now. Call it after [Watch.See] has
 // returned false. It returns "" if the member is not the leader.
 func (l *Look) Hindrance() string {
@@ -55,7 +57,7 @@ func (l *Look) Hindrance() string {
 	case !l.Verdict.Leads:
 		return ""
 	case !l.commitsChanges():
-		return "no change is made until the group can commit"
+		return waitsForCommits
 	}
 	return "no change is made until the one in progress has ended"
 }
@@ -68,6 +70,8 @@ type Watch struct {
 
 	term    raft.Term
 	members map[raft.PeerID]Member
+	// deadVoter is the last silent voter that this leader has tried to remove. It is "" once the vote has been filled or given up.
+	deadVoter raft.PeerID
 }
 
 // See updates how long each member has been healthy, unhealthy or silent, and returns the input for [Policy.Plan]. ok
@@ -79,7 +83,13 @@ func (w *Watch) See(l *Look) (g Group, ok bool) {
 		return Group{}, false
 	}
 	if l.Term != w.term {
-		w.term, before = l.Term, nil
+		w.term, w.deadVoter, before = l.Term, "", nil
+	}
+	if _, listed := l.Configuration.Peer(w.deadVoter); !listed {
+		if len(l.Configuration.Voters)%2 != 0 {
+			w.deadVoter = ""
+		}
+		g.HasVacancy = w.deadVoter != ""
 	}
 	g.Leader, g.LacksRoom, w.members = l.ID, l.lacksRoom(), map[raft.PeerID]Member{}
 	for _, p := range l.Configuration.Members() {
@@ -108,6 +118,11 @@ func (w *Watch) See(l *Look) (g Group, ok bool) {
 		if has(v, p.ID, health.Silent) {
 			m.SilentFor = before[p.ID].SilentFor + w.Interval
 		}
+		if g.LacksRoom {
+			// The data that has filled these disks could fill a learner's disk too, so only an operator moves a running voter.
+			// A voter that is the last to report room again keeps its vote as well.
+			m.AilingFor = m.SilentFor
+		}
 		g.Members, w.members[p.ID] = append(g.Members, m), m
 	}
 	return g, !l.Configuration.Joint() && !has(v, "", health.Changing)
@@ -116,6 +131,11 @@ func (w *Watch) See(l *Look) (g Group, ok bool) {
 // Tried must be called after each attempted membership change. It resets the healthy time of the learners in s.Promote,
 // so that a retry prefers other learners.
 func (w *Watch) Tried(s Step) {
+	for _, p := range s.Remove {
+		if m := w.members[p.ID]; m.Voter && m.SilentFor > 0 {
+			w.deadVoter = p.ID
+		}
+	}
 	for _, p := range s.Promote {
 		delete(w.members, p.ID)
 	}
