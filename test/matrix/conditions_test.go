@@ -107,7 +107,7 @@ var conditions = []condition{
 	{name: "saturated-reused-address", sign: "overload|behind|caught up", prepare: reuseAddress, begin: saturate, end: relieve,
 		fits: func(c cell) bool { return c.operation.subject == dead }},
 	// The group has gone on without the full machine before the subject has died, so that machine lacks a command.
-	{name: "full-before-death", roles: []role{onBystander}, harm: full, begin: fillLogsBeforeDeath, end: makeRoom,
+	{name: "full-before-death", roles: []role{onBystander}, harm: full, begin: fillLogsBeforeDeath, end: each(moveToLargerDisk),
 		fits: func(c cell) bool { return c.operation.subject == dead }},
 }
 
@@ -129,6 +129,20 @@ func upgrade(w *world, m *machine) error {
 func killAndBoot(w *world, m *machine) error {
 	w.kill(m)
 	time.Sleep(2 * time.Second)
+	return w.boot(m)
+}
+
+// moveToLargerDisk follows the runbook: it stops the machine, copies its directory, and starts it on the copy.
+func moveToLargerDisk(w *world, m *machine) error {
+	_ = w.stop(m) // a full disk can make the stop fail
+	old := m.dir + ".full"
+	if err := os.Rename(m.dir, old); err != nil {
+		return err
+	}
+	if err := os.CopyFS(m.dir, os.DirFS(old)); err != nil {
+		return err
+	}
+	m.disk.isFull.Store(false)
 	return w.boot(m)
 }
 

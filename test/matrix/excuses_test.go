@@ -17,7 +17,8 @@ type excuse struct {
 	// cells is a regular expression for whole names of cells.
 	cells  string
 	alarms []alarm
-	// text is a regular expression that the alarm's text must contain.
+	// text is a regular expression that the operation's error must contain. The health report, which follows the error, counts
+	// only if text has "health: ". That is for operations that wait without an error of their own.
 	text string
 	passage
 }
@@ -28,7 +29,7 @@ type passage struct{ page, quote string }
 var (
 	skipsUnhealthyGroup = passage{"internals/HOSTS.md",
 		"a group has no leader, or a voter other than the source has a [problem](../HEALTH.md) | the group is skipped with the reason"}
-	waitsUnderLoad = passage{"AUTOPILOT.md", "It then replaces only a voter that is gone, and other promotions wait."}
+	waitsUnderLoad = passage{"AUTOPILOT.md", "It then replaces only a dead voter, and other promotions wait."}
 	// fullVoterLacksCommand is the one limit that the oracle knows, because no text of an alarm tells it from a fault.
 	fullVoterLacksCommand = passage{"ASSUMPTIONS.md", "If it lacks one, a change that needs this member waits until there is room."}
 )
@@ -46,21 +47,20 @@ var excuses = []excuse{
 		passage{"library/HOSTS.md", "A process that is too full to store its drain makes that command fail after the moves, so repeat it."}},
 	{`hosts/restore/(full|no-space)@.*`, []alarm{unclean}, `stage entry \d+ of a backup: .*disk full`,
 		passage{"library/HOSTS.md", "Unlike a single member, the replica has failed instead of waiting"}},
-	{`hosts(-begins)?/(drain|move|rebalance)/saturated`, []alarm{stuck}, `n[45]: has applied \d+ of \d+ entries`,
+	{`hosts(-begins)?/(drain|move|rebalance)/saturated`, []alarm{stuck}, `deadline exceeded; health: .*n[45]: has applied \d+ of \d+ entries`,
 		passage{"library/HOSTS.md", "its move off a running process can wait without end"}},
 
-	{`pilot[^/]*/leave.*/saturated`, []alarm{stuck}, `is leaving, and waits for a stable learner to replace it`, waitsUnderLoad},
+	{`pilot[^/]*/leave.*/saturated`, []alarm{stuck}, `has not left yet.*health: .*is leaving, and waits for a stable learner to replace it`, waitsUnderLoad},
+	{`pilot-disk/(replace-dead|leave)/saturated`, []alarm{stuck, mute}, `health: .*n[45]: has applied nothing for`,
+		passage{"AUTOPILOT.md", "A learner that takes over five election timeouts for one batch of commands counts as stalled"}},
 	// The learners arrive too late: the autopilot has removed the dead voter, and has demoted another one to keep the number odd.
-	{`pilot-five/replace-dead(-late)?/saturated`, []alarm{stuck}, `has 3 voters and should have 5; the next promotion needs 2 stable learners`,
+	{`pilot-five/replace-dead(-late)?/saturated`, []alarm{stuck}, `health: .*has 3 voters and should have 5; the next promotion needs 2 stable learners`,
 		waitsUnderLoad},
-	// The dead voter n2 is gone, and both new machines vote. They are a majority of three voters, but not of five.
-	{`pilot-five/replace-dead(-late)?/full@voters`, []alarm{stuck}, `voters \[(n[^2]=\S+ ?){3}\] learners \[(n[1345]=\S+ ?){3}\]`,
-		passage{"AUTOPILOT.md", "demotes unhealthy voters: two of five, or one of four"}},
 
 	{`cluster/add/full@voters`, []alarm{stuck},
-		`Obstacle:g\d: the group is unhealthy: (the group can't commit commands|n\d: the disk is full)`,
+		`health: .*Obstacle:g\d: the group is unhealthy: (the group can't commit commands|n\d: the disk is full)`,
 		passage{"internals/HOSTS.md", "A rebalance skips the group"}},
-	{`cluster[^/]*/drain/saturated`, []alarm{stuck}, `n[45]: behind: has applied \d+ of \d+ entries`,
+	{`cluster[^/]*/drain/saturated`, []alarm{stuck}, `n2 is not drained.*health: .*n[45]: behind: has applied \d+ of \d+ entries`,
 		passage{"CLUSTER_REFERENCE.md", "Other moves, as for a drain, wait until the load drops."}},
 	{`cluster/create/full@voters`, []alarm{lied}, `disk full; not appended`,
 		passage{"DISK.md", "The disk of a process with its states in memory is not checked in advance."}},
@@ -68,7 +68,7 @@ var excuses = []excuse{
 		passage{"CLUSTER_REFERENCE.md", "Balancing moves no replica to a process whose program is older than the group's version"}},
 
 	{`(node|pilot|cluster)-disk/(replace|replace-dead|rebuild|leave|drain|drain-dead)/full@voters`, []alarm{stuck},
-		`copies a snapshot: (0 of 0 bytes|it waits for a snapshot, which the leader fails to take)`,
+		`health: .*copies a snapshot: (0 of 0 bytes|it waits for a snapshot, which the leader fails to take)`,
 		passage{"RUNBOOK.md", "A leader whose state is in a database needs room for one snapshot to fill the new members."}},
 	{`node/remove/witness`, []alarm{stuck, stays}, `the witness n3 needs two full voters`,
 		passage{"WITNESSES.md", "One voter may be a witness, beside two full voters or more."}},
@@ -76,7 +76,11 @@ var excuses = []excuse{
 
 func excuseFor(c cell, kind alarm, text string) *excuse {
 	for i, e := range excuses {
-		if slices.Contains(e.alarms, kind) && chooser(e.cells)(c.name()) && regexp.MustCompile(e.text).MatchString(text) {
+		searched := text
+		if !strings.Contains(e.text, "health: ") {
+			searched, _, _ = strings.Cut(text, "; health: ")
+		}
+		if slices.Contains(e.alarms, kind) && chooser(e.cells)(c.name()) && regexp.MustCompile(e.text).MatchString(searched) {
 			return &excuses[i]
 		}
 	}

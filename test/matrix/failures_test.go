@@ -29,6 +29,8 @@ var everFailed = []string{
 	`(pilot|cluster)/replace-dead/full@(bystander|voters)`,
 	`pilot/(add|leave)/full@voters`,
 	`pilot/replace-dead/full-beside-witness@leader`,
+	// The runbook's way out works if the full voter lacks a command.
+	`pilot/replace-dead/full-before-death@bystander`,
 	// One voter hangs, and another one is dead.
 	`cluster/replace-dead-late/hung@leader`,
 	// A dead voter is replaced by a learner that never draws level.
@@ -46,6 +48,7 @@ var knownFaults = []struct{ cell, reason string }{
 	{"pilot/replace-dead/full-before-death@bystander", "a full voter that lacks a command can't store the replacement of a dead one"},
 	{"node-disk/replace-dead/full@voters", "a full leader with its state on disk can't take the snapshot that a new member needs"},
 	{"pilot-five/replace-dead/saturated", "a saturated group of five that has shrunk to three does not grow back"},
+	{"pilot-disk/replace-dead/saturated", "a learner with slow batches looks stalled, so a saturated group keeps its dead voter"},
 	{"pilot/leave/saturated", "no member can leave a saturated group"},
 	{"hosts/drain/saturated", "a running Host can't be drained of a saturated group"},
 	{"cluster/drain/saturated", "a running process of a cluster can't be drained of a saturated group"},

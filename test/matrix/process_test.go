@@ -134,8 +134,13 @@ func (w *world) startMember(m *machine, p *process) (err error) {
 		p.stop = p.node.Stop
 		return err
 	}
-	p.pilot, err = autopilot.Launch(context.Background(), o, autopilot.Options{Seeds: w.seeds(), Admit: autopilot.AdmitAll,
-		Expect: w.setup.voters, Voters: w.setup.voters, StableAfter: stableAfter, DeadAfter: deadAfter})
+	pilot := autopilot.Options{Seeds: w.seeds(), Admit: autopilot.AdmitAll,
+		Expect: w.setup.voters, Voters: w.setup.voters, StableAfter: stableAfter, DeadAfter: deadAfter}
+	if w.setup.storage == stateOnDisk {
+		// With less than the default, a learner would be promoted before the health report shows that its restore takes long.
+		pilot.StableAfter = 0
+	}
+	p.pilot, err = autopilot.Launch(context.Background(), o, pilot)
 	p.stop = p.pilot.Stop
 	return err
 }

@@ -187,7 +187,14 @@ type typedMachine interface {
 
 func (f faultyOnDisk) Unwrap() fsm.StateMachine { return f.typedMachine }
 
-func (f faultyOnDisk) Restore(r fsm.SnapshotReader) error { return f.faults.Restore(r) }
+// Restore takes its time in a saturated group. The leader takes the snapshot of a state on disk on demand, so a new member
+// would otherwise start level with that leader.
+func (f faultyOnDisk) Restore(r fsm.SnapshotReader) error {
+	if f.faults.group == firstGroup && f.faults.world.isSaturated.Load() {
+		time.Sleep(15 * time.Second)
+	}
+	return f.faults.Restore(r)
+}
 
 func (f faultyOnDisk) ApplyBatch(b *fsm.Batch) error {
 	for range b.Entries {
