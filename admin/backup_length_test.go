@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
+	"context"
 	"errors"
 	"io"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/admin"
@@ -85,6 +87,42 @@ func TestBackupFailsIfTheProcessDies(t *testing.T) {
 			_, err = io.ReadAll(requestBackup(t, client, dyingConnection{server}, protocol, routes, acceptsGzip).Body)
 			require.ErrorIs(t, err, io.ErrUnexpectedEOF, protocol)
 		}
+	})
+}
+
+// The handler recognizes the server's writer for HTTP/2 by the name of its type, which a release of Go may change.
+func TestBackupHasALengthOverHTTP2(t *testing.T) {
+	withSoleMember(t, unwrapped, func(t *testing.T, routes http.Handler) {
+		var http2 http.Protocols
+		http2.SetUnencryptedHTTP2(true)
+		client, server := net.Pipe()
+		defer client.Close()
+		bubble.ServeConnWith(server, &http.Server{Handler: http.StripPrefix("/admin", routes), Protocols: &http2})
+		link := &http.Transport{Protocols: &http2, DialContext: func(context.Context, string, string) (net.Conn, error) { return client, nil }}
+
+		response, err := (&http.Client{Transport: link}).Post("http://localhost/admin/backup", "", nil)
+
+		require.NoError(t, err)
+		defer response.Body.Close()
+		require.Equal(t, 2, response.ProtoMajor)
+		require.Positive(t, response.ContentLength)
+		require.NoError(t, snapshot.VerifyExport(response.Body))
+	})
+}
+
+// Like a Unix socket, a pipe can't be reset.
+func TestBackupBehindAWrapperFailsOverHTTP10(t *testing.T) {
+	t.Skip("known fault: only a length shows that such a response is incomplete, and a length would break middleware that changes the body")
+	withSoleMember(t, unwrapped, func(t *testing.T, routes http.Handler) {
+		_, err := downloadOver(t, "HTTP/1.0", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			routes.ServeHTTP(&failingWriter{ResponseWriter: w}, r)
+		}))
+		assert.Error(t, err, "the backup has failed")
+
+		client, server := net.Pipe()
+		wrapped := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { routes.ServeHTTP(opaqueWriter{w, w}, r) })
+		_, err = io.ReadAll(requestBackup(t, client, dyingConnection{server}, "HTTP/1.0", wrapped).Body)
+		assert.Error(t, err, "the process has died")
 	})
 }
 

@@ -7,8 +7,11 @@ import (
 
 // ServeConn serves h on one connection, such as an end of a [net.Pipe], in the background. Unlike with a recorder, h gets
 // the ResponseWriter of a real server. The server's goroutines end when the connection is closed.
-func ServeConn(conn net.Conn, h http.Handler) {
-	_ = http.Serve(&oneConnection{Conn: conn}, h) // the second Accept always fails
+func ServeConn(conn net.Conn, h http.Handler) { ServeConnWith(conn, &http.Server{Handler: h}) }
+
+// ServeConnWith is like [ServeConn], but uses the settings and the handler of s.
+func ServeConnWith(conn net.Conn, s *http.Server) {
+	_ = s.Serve(&oneConnection{Conn: conn}) // the second Accept always fails
 }
 
 // oneConnection is a listener with a single connection.
