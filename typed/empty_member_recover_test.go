@@ -3,6 +3,7 @@ package typed_test
 import (
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -22,7 +23,9 @@ func TestRecoverAMemberThatBeganWithASnapshot(t *testing.T) {
 		} {
 			runSmallGroup(t, how+", "+state, adjust, func(t *testing.T, g *smallGroup) {
 				id := join(g)
-				require.Greater(t, g.firstEntryOf(id), raft.Index(2))
+				time.Sleep(20 * time.Second) // firstEntryOf would add a configuration to the log, because it calls Verify
+				require.Greater(t, g.members[id].Status().First, raft.Index(2))
+				g.members[id].stop() // before the leader's successor stores a configuration
 				for _, m := range g.members {
 					m.stop()
 				}

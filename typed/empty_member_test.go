@@ -432,15 +432,20 @@ func TestRecoveryWithAnEmptyVoter(t *testing.T) {
 func TestMemberThatBeganWithASnapshotInItsOwnStoreIsRecovered(t *testing.T) {
 	slow.Test(t)
 	runSmallGroup(t, "by ResetPeers, as the error of Recover says", inMemory, func(t *testing.T, g *smallGroup) {
-		survivor := g.startEmpty("n3", node.BootstrapNever)
-		require.Greater(t, g.firstEntryOf("n3"), raft.Index(1))
+		// A learner that has lost its disk gets no new configuration, so only its snapshot has one.
+		g.add("n4", node.AddLearner)
+		time.Sleep(20 * time.Second)
+		must(g.members["n1"].Snapshot(t.Context()))
+		survivor, voters := g.startEmpty("n4", node.BootstrapNever), []raft.Peer{smallPeer("n4")}
+		time.Sleep(20 * time.Second)
+		survivor.stop() // before the leader's successor stores a configuration
 		for _, m := range g.members {
 			m.stop()
 		}
 
-		_, err := node.Recover(filepath.Join(survivor.dir, "data"), g.peers[2:])
+		_, err := node.Recover(filepath.Join(survivor.dir, "data"), voters)
 		require.ErrorContains(t, err, "Node.ResetPeers")
-		require.NoError(t, g.restart("n3", node.BootstrapNever).ResetPeers(t.Context(), g.peers[2:]))
+		require.NoError(t, g.restart("n4", node.BootstrapNever).ResetPeers(t.Context(), voters))
 
 		require.Equal(t, 2, must(setOld.Do(t.Context(), survivor.Node, "milk")))
 	})

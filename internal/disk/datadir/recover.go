@@ -71,7 +71,8 @@ func (d Dir) openForRecovery(readOnly bool) (_ Dir, store logmanager.Store, err 
 	if d.Member.Group, err = d.onlyGroup(store); err != nil {
 		return d, nil, errors.Join(err, store.Close())
 	}
-	// A recovery needs a snapshot only for its configuration, and any configuration in the log is at least as new.
+	// A recovery needs a snapshot only for its configuration, and any configuration in the log is at least as new. The exception
+	// is an install that ended before it reset the log. The next start then discards the log, and the recovery with it.
 	if d.hasSnapshotsElsewhere {
 		if stored, err := store.Load(d.Member.Group); err != nil || (stored.Base.Index > 0 && len(stored.Configurations) == 0) {
 			return d, nil, errors.Join(unlocated, err, store.Close())
