@@ -25,6 +25,8 @@ func (g *smallGroup) moveToMemory(id raft.PeerID) string {
 	return folder
 }
 
+func aloneOnDisk(g *smallGroup) { g.onDisk, g.peers = true, g.peers[:1] }
+
 func TestMoveToMemoryKeepsTheStateOnDiskUntilTheLogIsReplayed(t *testing.T) {
 	slow.Test(t)
 	runSmallGroup(t, "no member can replay its log", onDisk, func(t *testing.T, g *smallGroup) {
@@ -45,8 +47,7 @@ func TestMoveToMemoryKeepsTheStateOnDiskUntilTheLogIsReplayed(t *testing.T) {
 		}
 		require.Equal(t, 2, must(setNew.Do(t.Context(), g.members["n1"].Node, "milk")))
 	})
-	alone := func(g *smallGroup) { g.onDisk, g.peers = true, g.peers[:1] }
-	runSmallGroup(t, "the replay fails on the only member", alone, func(t *testing.T, g *smallGroup) {
+	runSmallGroup(t, "the replay fails on the only member", aloneOnDisk, func(t *testing.T, g *smallGroup) {
 		g.dropOldCommand()
 		for range 2 {
 			folder := g.moveToMemory("n1")
@@ -60,11 +61,8 @@ func TestMoveToMemoryKeepsTheStateOnDiskUntilTheLogIsReplayed(t *testing.T) {
 	})
 	runSmallGroup(t, "the replay succeeds", onDisk, func(t *testing.T, g *smallGroup) {
 		folder := g.moveToMemory("n3")
+
 		require.EqualValues(t, 1, g.firstEntryOf("n3"))
-		must(g.members["n3"].Snapshot(t.Context()))
-
-		g.restart("n3", node.BootstrapNever)
-
 		require.NoDirExists(t, folder)
 	})
 }
@@ -103,6 +101,25 @@ func TestMemberWithoutItsSnapshotReplaysNoDroppedCommand(t *testing.T) {
 			require.False(t, g.members["n3"].Status().LacksState)
 		})
 	}
+	runSmallGroup(t, "a learner of the only voter", aloneOnDisk, func(t *testing.T, g *smallGroup) {
+		g.add("n2", node.AddLearner)
+		g.firstEntryOf("n2")
+		must(setOld.Do(t.Context(), g.members["n1"].Node, "milk"))
+		g.firstEntryOf("n2")
+		for _, m := range g.members {
+			must(m.Snapshot(t.Context()))
+		}
+		g.dropOldCommand()
+		g.moveToMemory("n2")
+		g.firstEntryOf("n2")
+	})
+	runSmallGroup(t, "the group has shrunk to one voter since the snapshot", onDisk, func(t *testing.T, g *smallGroup) {
+		g.dropOldCommand()
+		must(g.members["n1"].ChangePeers(t.Context(), node.Remove("n2", "n3")))
+		g.moveToMemory("n1")
+		<-g.members["n1"].Done()
+		require.ErrorContains(t, g.members["n1"].Err(), `there is no command "old"`)
+	})
 }
 
 func TestMemberWithoutItsSnapshotReplaysNoDroppedCheck(t *testing.T) {

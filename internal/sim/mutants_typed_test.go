@@ -62,6 +62,10 @@ var typedMutants = []mutant{
 		{"t := all.tally(&full); t.loses()", "t := all.tally(&full); false"}}},
 	{"a failed command is undone only on trial", "typed/runner.go", [][2]string{
 		{"if err != nil || reply[0] == wire.ReplyRefusal {", "if err != nil {"}}},
+	{"a member replays a dropped command", "internal/engine/replica/start_replay.go", [][2]string{
+		{"if end == last {", "if false {"}}},
+	{"a state is deleted before the replay", "internal/engine/replica/start_replay.go", [][2]string{
+		{"if applied.Load() >= last {", "if true {"}}},
 }
 
 // failing names the test that each of them must fail.
@@ -89,6 +93,8 @@ var failing = map[string]string{
 	"a canary with a retyped argument runs":       "TestEditsCostAtMostTheCanary",
 	"a canary with a changed index runs":          "TestEditsCostAtMostTheCanary",
 	"a failed command is undone only on trial":    "TestFailedCommandsLeaveNoTrace",
+	"a member replays a dropped command":          "TestMemberWithoutItsSnapshotReplaysNoDroppedCommand",
+	"a state is deleted before the replay":        "TestMoveToMemoryKeepsTheStateOnDiskUntilTheLogIsReplayed",
 
 	"a delivery splits a command of an accepted size early":       "TestCallsThatHangSplitNoCommandOfAnAcceptedSize",
 	"a delivery splits early although its first event has failed": "TestAFirstEventThatFailsAloneDelaysTheNextSplit",

@@ -19,7 +19,7 @@ import (
 func (r *Replica) hideDroppedCommands(log logmanager.Stored, state *member.Recovered) logmanager.Stored {
 	lost, from := state.Damaged.Last, max(state.Snapshot.Last.Index, state.Kept)+1
 	isInLog := log.Base.Index < from && from <= lost.Index && lost.Index <= log.Last.Index
-	if r.opts.Typed == nil || r.opts.Witness || !isInLog || len(state.Damaged.Configuration.Voters) < 2 {
+	if r.opts.Typed == nil || r.opts.Witness || !isInLog || r.isSoleVoter(&log, state.Damaged.Configuration) {
 		return log
 	}
 	err := r.findDroppedCommand(from, lost)
@@ -40,6 +40,15 @@ func (r *Replica) hideDroppedCommands(log logmanager.Stored, state *member.Recov
 	log.Base, log.Runs = lost, runs
 	log.Configurations = slices.DeleteFunc(slices.Clone(log.Configurations), func(e raft.Entry) bool { return e.Index <= lost.Index })
 	return log
+}
+
+// isSoleVoter reports whether this member is the only voter of its latest configuration, which is c unless the log has a later one.
+func (r *Replica) isSoleVoter(log *logmanager.Stored, c raft.Configuration) bool {
+	if n := len(log.Configurations); n > 0 && log.Configurations[n-1].Index > c.Index {
+		e := &log.Configurations[n-1]
+		c, _ = raft.DecodeConfiguration(e.Index, e.Data) // the core reports a configuration that can't be decoded
+	}
+	return len(c.Voters) == 1 && !c.Joint() && c.Voters[0].ID == r.opts.ID
 }
 
 // findDroppedCommand returns an error about the first entry in the given range that the program can't apply. It returns nil
@@ -73,8 +82,24 @@ func (r *Replica) findDroppedCommand(from raft.Index, last raft.LogID) (dropped 
 	}
 }
 
-// hasReachedNewestSnapshot returns false while the member replays its log in place of a snapshot that has only metadata.
-func (r *Replica) hasReachedNewestSnapshot() bool {
-	newest, _ := r.stores.Snapshots.Newest()
-	return r.applied.Load() >= newest.Last.Index
+// deleteStatesAfterReplay deletes the unused states on disk once the member has applied the entry last, with which its
+// unusable snapshot ends. If the replay fails before that entry, one of those states may be the last usable copy.
+func (r *Replica) deleteStatesAfterReplay(applied *member.Applied, last raft.Index) {
+	if applied.Load() >= last {
+		r.stores.DeleteUnusedStates()
+		return
+	}
+	// Add fails only for a member that has ended.
+	_ = applied.Add(&member.Read{Caller: replayWaiter{r}, Until: last})
+}
+
+// replayWaiter is the [member.Reader] of [Replica.deleteStatesAfterReplay].
+type replayWaiter struct{ replica *Replica }
+
+func (replayWaiter) Abandoned() bool { return false }
+
+func (w replayWaiter) Ready(err error) {
+	if err == nil {
+		w.replica.Go(w.replica.stores.DeleteUnusedStates)
+	}
 }
