@@ -46,8 +46,18 @@ in_library_and_suites() { in_modules '. test' "$@"; }
 other_modules() { nested_modules | grep -Fvx test; }
 
 # The module bench builds the server of etcd and two more libraries, and no user imports it. So a commit must only pass
-# go vet there, and the step bench does the rest.
+# go vet and staticcheck there, and only if it changes that module. The step bench does the rest.
 without_bench() { grep -Fvx bench; }
+
+# checked_modules prints the modules for go vet and staticcheck.
+checked_modules() {
+    local files
+    echo .
+    if files=$(changed_files) && ! grep -q '^bench/.*\.go$' <<<"$files"; then nested_modules | without_bench; else nested_modules; fi
+}
+
+# The tests of this module need a browser, and mostly wait for it. The step browser runs them.
+browser_module=examples/counter/uitest
 
 need_history() {
     [[ $(git rev-parse --is-shallow-repository 2>/dev/null) == false ]] &&
@@ -63,12 +73,16 @@ install_in_ci() {
 }
 
 # changed_files prints the files that differ from the commit where this branch has left $BASE, committed or not.
+# If the branch has no commit of its own, the files of the last commit count as changed.
 changed_files() {
     local base
-    base=$(git merge-base HEAD "${BASE:-main}") || { echo 'set BASE to the branch that this one began at' >&2; return 1; }
+    base=$(git merge-base HEAD "${BASE:-main}" 2>/dev/null || git merge-base HEAD "origin/${BASE:-main}" 2>/dev/null) || return 1
+    [[ $base != "$(git rev-parse HEAD)" ]] || base=$(git rev-parse -q --verify HEAD^) || return 1
     git diff --name-only "$base"
     git ls-files --others --exclude-standard
 }
+
+unknown_base='the changed files are unknown: use a clone with its history, and set BASE to the branch that this one began at'
 
 # The command that the README gives its readers.
 step_test() {
@@ -143,6 +157,7 @@ longest=(
     './test/tenants TestLongDeadProcessAndFullDisksAreReplaced'          # TestDrainReplacesADeadProcessBesideFullDisks
     './contrib/sofajraft TestChaos'                                      # TestCrashOfEitherLeader
     './contrib/hashicorp/check TestLongParentPassesWithTheNewestVersion' # the same tests with the oldest version
+    './contrib/hashicorp/check TestLongScenariosPassWithTheReplaceLines' # the same tests with the changed import
 )
 longest_pattern="^($(printf '%s\n' "${longest[@]#* }" | paste -s -d '|' -))\$"
 
@@ -184,14 +199,20 @@ portable=(./raft ./logmanager/... ./snapshot ./transport ./replicator ./ballotbo
 # The commands at the root don't see the nested modules.
 step_modules() {
     spend_memory
+    command -v nginx >/dev/null || install_in_ci nginx-light
+    JRAFT_LONG=1 in_modules "$(other_modules | without_bench | grep -Fvx "$browser_module")" gotest -skip "$longest_pattern" ./...
+}
+
+step_browser() {
     command -v chromium chromium-browser google-chrome google-chrome-stable chrome >/dev/null || install_in_ci chromium
     command -v nginx >/dev/null || install_in_ci nginx-light
-    JRAFT_LONG=1 in_modules "$(other_modules | without_bench)" gotest -skip "$longest_pattern" ./...
+    JRAFT_LONG=1 in_modules "$browser_module" gotest ./...
 }
 
 step_bench() {
     local code=0
     JRAFT_LONG=1 in_modules bench gotest ./... || code=1
+    go -C bench vet ./... || code=1
     staticcheck_in bench || code=1
     return $code
 }
@@ -200,8 +221,10 @@ step_install() { need_history; .ci/install; }
 
 step_release() { need_history; .ci/try-release; }
 
-step_counter() {
-    go run ./examples/counter
+# The other command that the README gives its readers.
+step_counter() { go run ./examples/counter; }
+
+step_demos() {
     go run ./examples/counter --reconfigure
     go run ./examples/counter --kills 3 --duration 15s --tls --json
     go run ./examples/counter --snapshot-every 1000 --kills 2
@@ -215,14 +238,14 @@ step_format() {
 
 step_vet() {
     spend_memory
-    in_every_module go vet ./...
+    in_modules "$(checked_modules)" go vet ./...
     go mod verify
 }
 
 # Go checks a module when it downloads it. This step reads all of them again.
 step_checksums() { in_every_module go mod verify | uniq; }
 
-step_staticcheck() { staticcheck_in ". $(nested_modules | without_bench)"; }
+step_staticcheck() { staticcheck_in "$(checked_modules)"; }
 
 staticcheck_in() {
     spend_memory
@@ -413,9 +436,22 @@ step_explore() { go -C test test -count=1 -vet=off ./explore -run TestExploreLar
 # their texts for every commit.
 costly_mutants='TestMutants$/^(histories|typed|pods|node|tests)'
 
-step_mutants() { spend_memory; gotest ./internal/sim -run 'TestMutants$' -skip "$costly_mutants" -mutants all -timeout 0; }
+step_mutants() { spend_memory; gotest ./internal/sim -run 'TestMutants$' -skip "$costly_mutants" -mutants all -timeout 0 "$@"; }
 
 step_historymutants() { spend_memory; gotest ./internal/sim -run "$costly_mutants" -mutants all -timeout 0; }
+
+# The part of the step mutants that a change can affect most: the defects of the changed files, or all of them if the
+# simulator or its checkers have changed.
+step_somemutants() {
+    local files
+    files=$(changed_files) || skip "$unknown_base"
+    if grep -Eq '^internal/(sim|invariant)/' <<<"$files"; then
+        step_mutants
+        return
+    fi
+    files=$(grep '\.go$' <<<"$files" | paste -s -d , -) || skip 'no Go file has changed'
+    step_mutants -mutants-in "$files"
+}
 
 # The steps of .ci/run quick are parts of those above.
 
@@ -423,17 +459,9 @@ step_surface() { cd test && JRAFT_LONG=1 gotest -run '^TestLong(API|Surface|Stor
 
 step_someseeds() { spend_memory; gotest ./internal/sim -run 'TestSeeds$' -seeds "${SEEDS:-200}" -timeout 0; }
 
-step_somemutants() {
-    local files
-    spend_memory
-    files=$(changed_files)
-    files=$(grep '\.go$' <<<"$files" | paste -s -d , -) || skip 'no Go file has changed'
-    gotest ./internal/sim -run 'TestMutants$' -mutants all -mutants-in "$files" -timeout 0
-}
-
 step_somemodules() {
     local files m code=0
-    files=$(changed_files)
+    files=$(changed_files) || skip "$unknown_base"
     for m in $(other_modules); do
         if grep -q "^$m/" <<<"$files"; then (cd "$m" && gotest ./...) || code=1; fi
     done
