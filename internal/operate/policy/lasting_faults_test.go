@@ -142,3 +142,20 @@ func TestPlansUnderLastingFaults(t *testing.T) {
 		})
 	}
 }
+
+func TestNewLeaderFillsTheVoteOfADeadVoterUnderLoad(t *testing.T) {
+	t.Skip("known fault: a new leader can't tell a dead voter that was removed from one that an operator has removed")
+	f := &faultyGroup{faults: map[raft.PeerID]string{"new": health.Behind}, fullFor: map[raft.PeerID]time.Duration{}, vacancies: 1}
+	f.policy = Policy{Voters: 3, StableAfter: 2 * time.Second, UnfitAfter: 3 * time.Second, DeadAfter: 6 * time.Second}
+	f.conf.Voters = []raft.Peer{{ID: "v0", Addr: "host0"}, {ID: "v1", Addr: "host1"}}
+	f.conf.Learners = []raft.Peer{{ID: "new", Addr: "host2"}}
+
+	w := Watch{Interval: time.Second}
+	for range 30 {
+		if g, ok := w.See(f.look()); ok {
+			f.apply(t, f.policy.Plan(&g))
+		}
+	}
+
+	require.Len(t, f.conf.Voters, 3)
+}
