@@ -172,6 +172,33 @@ func TestBootstrapSurvivesLosingTheFirstLeader(t *testing.T) {
 	require.Contains(t, c.leader().commands(), "x")
 }
 
+// The first leader has missed the whole life of its group, so it still has the life ID that it has drawn itself.
+func TestLostFirstLeaderLearnsOfItsRemoval(t *testing.T) {
+	c := boot(t, "a", "b", "c")
+	c.lose = func(m *raft.Message) bool {
+		b, entries := m.Body.(*message.AppendEntries)
+		return entries && m.From == "a" && len(b.Entries) > 0
+	}
+	a := c.elect("a")
+	a.crash()
+	c.lose = nil
+	c.pass(4 * foundingPatience * testElection)
+	l := c.leader()
+	l.must(edit(message.EditRemove, "a"))
+	c.pass(30 * testElection)
+
+	a.start()
+	require.NotEqual(t, l.log.Life(), a.log.Life())
+	c.pass(3 * testElection)
+
+	require.True(t, a.Status().Removed)
+	l.must(edit(message.EditAdd, "a"))
+	l.propose("x")
+	c.pass(testElection)
+	require.False(t, a.Status().Removed)
+	require.Equal(t, []string{"x"}, a.commands())
+}
+
 // A voter refuses the first election, for instance because it still heard a leader, and agrees
 // later. Then the silent voters are waited for no longer than usual.
 func TestRefusalCanBeWithdrawn(t *testing.T) {

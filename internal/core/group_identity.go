@@ -219,20 +219,21 @@ func (c *Core) dropTentativeLife(m *raft.Message) {
 // onMismatch handles a message from another group of the same name. It records the mismatch, and
 // tells the sender.
 func (c *Core) onMismatch(m *raft.Message) {
+	// The sender may only have an uncommitted group ID from a failed bootstrap of this group.
+	mayBeOwn := m.Envelope.Tentative && !c.otherOrigin(m)
 	if b, ok := m.Body.(*message.RequestVote); ok && b.Pre && c.log.Founded() {
 		// The sender may be trying to bootstrap a group that already exists. Send a refusal, which blocks the
 		// bootstrap. If the request were just dropped, members without data could form a second group.
 		c.noteRefusedCandidate(m.From)
-		c.answerAt(m, &message.RequestVoteReply{Pre: true, Asked: m.Term})
+		c.answerAt(m, &message.RequestVoteReply{Pre: true, Asked: m.Term, Removed: mayBeOwn && c.log.HasRemoved(m.From, b.Last)})
 		if b.Last == firstPeersOnly && c.leader != "" {
 			// Don't report a group mismatch. The sender merely restarted with an empty disk and an updated peer list,
 			// and will follow our leader.
 			return
 		}
 	}
-	if m.Envelope.Tentative && !c.otherOrigin(m) {
-		// Don't report a group mismatch. The sender has an uncommitted group ID from a failed bootstrap of this group,
-		// and will follow our leader.
+	if mayBeOwn {
+		// Don't report a group mismatch. The sender will follow our leader, unless it was removed.
 		return
 	}
 	c.noteMismatch(m.From)

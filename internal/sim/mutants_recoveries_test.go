@@ -41,10 +41,12 @@ var coreTestMutants = []mutant{
 	{"a recovery forgets a diverged survivor", "internal/core/forced_recovery.go", [][2]string{
 		{"message.VerificationAfterRecovery(c.configuration(), voters, c.o.ID)", "raft.Verification{}"}}},
 	{"a refused command frees no space", "internal/core/hooks.go", [][2]string{{"c.compactAfterRefusal()", ""}}},
+	{"a lost first leader is not told of its removal", "internal/core/group_identity.go", [][2]string{
+		{"Removed: mayBeOwn &&", "Removed: false &&"}}},
 }
 
 // coreTests are the tests that find coreTestMutants.
-const coreTests = "LateVotesElectNo|BesideAnEarlierRelease|ResetKeepsDifferences|RefusalForLackOfRoom"
+const coreTests = "LateVotesElectNo|BesideAnEarlierRelease|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader"
 
 // nodeTestMutants are defects of the core that depend on a member's files, transport or options. The tests of package node must
 // find them.
