@@ -57,7 +57,7 @@ func (i *nodeInside) Leader() raft.Peer { return i.replica.View().Leader }
 // at least one entry, is not a witness, and has not diverged.
 func (i *nodeInside) Settled() bool { return i.replica.Settled() }
 
-// HasData reports whether the member stores a command, committed or not, or a snapshot.
+// HasData is [replica.Replica.HasData].
 func (i *nodeInside) HasData() (bool, error) { return i.replica.HasData() }
 
 // HasCustomSnapshots is [replica.Replica.HasCustomSnapshots].
