@@ -40,7 +40,7 @@ func TestLongDeadProcessAndFullDisksAreReplaced(t *testing.T) {
 			for _, p := range append([]*process{dead}, full...) {
 				d.startSuccessor(p)
 			}
-			d.drain(dead)
+			d.drainIfListed(dead)
 			for _, p := range full {
 				d.drain(p)
 				d.kill(p)
@@ -72,7 +72,7 @@ func TestLongDeadProcessAndFullDisksAreReplaced(t *testing.T) {
 		require.NoError(t, os.CopyFS(moved.dir, os.DirFS(full.dir)))
 		d.launch(&moved)
 		d.await("n1 answers", func() error { return d.operate("n1", "members") })
-		d.drain(dead)
+		d.drainIfListed(dead)
 		d.requireWhole()
 	})
 }
@@ -136,8 +136,17 @@ func (d *diskDrill) startSuccessor(old *process) {
 	d.await(string(p.id)+" has joined", func() error { return d.operate(fmt.Sprintf("(?m)^%s +%s ", p.zone, p.id), "members") })
 }
 
-func (d *diskDrill) drain(p *process) {
-	require.NoError(d.t, d.operate("done. "+string(p.id)+" has no replicas", "drain", string(p.id), "--retire", "--yes"))
+func (d *diskDrill) drain(p *process) { require.NoError(d.t, d.tryDrain(p)) }
+
+// drainIfListed drains a dead process, unless the cluster has replaced and forgotten that process by itself.
+func (d *diskDrill) drainIfListed(p *process) {
+	if err := d.tryDrain(p); err != nil {
+		require.ErrorContains(d.t, err, fmt.Sprintf("the directory has no process %q", p.id))
+	}
+}
+
+func (d *diskDrill) tryDrain(p *process) error {
+	return d.operate("done. "+string(p.id)+" has no replicas", "drain", string(p.id), "--retire", "--yes")
 }
 
 // requireWhole checks that all tenants take commands, have all their jobs, and outlive one more failure.
