@@ -17,7 +17,7 @@ type SegmentOptions struct {
 	Peer    raft.PeerID // the member; files of another peer or cluster are rejected
 
 	// FirstSegmentBytes is the size of the first file. Each later file is twice as large as the previous one, up to
-	// MaxSegmentBytes. The default is 1 MiB.
+	// MaxSegmentBytes. The default is 1 MiB, and the maximum is 1 TiB.
 	FirstSegmentBytes int64
 	// MaxSegmentBytes limits the size of a file, unless a single entry needs more. The default is 64 MiB.
 	MaxSegmentBytes int64
@@ -53,6 +53,10 @@ func (o *SegmentOptions) complete() error {
 	}
 	if o.FirstSegmentBytes == 0 {
 		o.FirstSegmentBytes = 1 << 20
+	}
+	if o.FirstSegmentBytes > 1<<40 {
+		return fmt.Errorf("log store: FirstSegmentBytes is %d, but may be at most 1 TiB, because the whole file is "+
+			"allocated at once; leave it 0 for the default", o.FirstSegmentBytes)
 	}
 	if o.MaxSegmentBytes == 0 {
 		o.MaxSegmentBytes = max(64<<20, o.FirstSegmentBytes)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -251,6 +252,16 @@ func TestOptionsAreChecked(t *testing.T) {
 		_, err := logmanager.OpenSegments(vfs.NewMem(source(1)), "log", o)
 		require.Error(t, err)
 	}
+}
+
+// The largest number means "no limit" for many options. For this one, it would take all the free space.
+func TestFirstSegmentMayNotTakeTheWholeDisk(t *testing.T) {
+	files := vfs.NewMem(source(1))
+	files.SetCapacity(1 << 20)
+	o := options()
+	o.FirstSegmentBytes, o.MaxSegmentBytes = math.MaxInt64, math.MaxInt64
+	_, err := logmanager.OpenSegments(files, "log", o)
+	require.ErrorContains(t, err, "FirstSegmentBytes")
 }
 
 // What follows an entry on the disk is read with it, and may be unreadable.
