@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -615,10 +616,17 @@ func playStoreChanges(t *testing.T, rng *rand.Rand) {
 			d.write()
 		}
 		if rng.IntN(2) == 0 {
-			// The operator prepares a move, and puts it off.
+			// The operator prepares a move, and puts it off. Only the record of the stop shows that a copy from the last run is
+			// outdated. Windows may refuse to read a locked file.
+			isLive := rng.IntN(2) == 0 && runtime.GOOS != "windows"
 			for _, id := range deployedIDs {
-				d.stop(id)
 				previous[id] = sameFormat[current[id]]
+				if isLive {
+					synctest.Wait()
+					d.copyLog(id, current[id], previous[id])
+					continue
+				}
+				d.stop(id)
 				d.copyLog(id, current[id], previous[id])
 				require.NoError(t, d.start(id, program{log: current[id]}))
 			}
