@@ -17,7 +17,8 @@ func canSendLength(w http.ResponseWriter) bool {
 	module := path.Dir(reflect.TypeFor[handler]().PkgPath())
 	switch typeName(w) {
 	// The other writers of net/http, those of TimeoutHandler and httptest, pass their body on to a writer that may change it.
-	case "net/http.response", "net/http.http2responseWriter":
+	// The writer for HTTP/2 has the first name in Go 1.26, and the second in Go 1.27.
+	case "net/http.response", "net/http.http2responseWriter", "net/http.http2ResponseWriter":
 		return true
 	// The process that has relayed the request checks its own writer.
 	case module + "/internal/operate/relay.openRequest":
