@@ -63,7 +63,8 @@ type Status struct {
 	Peers []PeerStatus
 	// PendingBytes is the size of the commands that are not yet durable and applied.
 	PendingBytes int64
-	// WaitingBytes is the part of PendingBytes that waits to be accepted. Options.MaxPendingBytes limits it separately.
+	// WaitingBytes is the part of PendingBytes that waits to be accepted. Options.MaxPendingBytes limits it separately,
+	// except for the accepted commands that a transfer has put back.
 	WaitingBytes int64
 	PendingReads int
 	// Changing is the configuration that this leader is changing to, or nil.

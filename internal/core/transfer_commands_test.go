@@ -304,3 +304,26 @@ func TestTransferThatMayStillSucceedEndsOnTime(t *testing.T) {
 	c.settle()
 	require.Equal(t, []string{"own", "forwarded"}, a.commands())
 }
+
+// The commands that the old leader refuses return to a queue that has filled up meanwhile.
+func TestTransferMakesAtMostTwiceTheLimitWait(t *testing.T) {
+	const fits, each = 4, raft.FrameHead + 1
+	c := newClusterOf(t, func(o *Options) {
+		pipelined(o)
+		o.MaxCommandBytes, o.MaxPendingBytes = 10, fits*each
+	}, "a", "b", "c")
+	a, m := c.elect("a"), c.member("c")
+	resume := c.stall("c", "a")
+	m.order("1", "2", "3", "4")
+	a.startAutoTransfer("b")
+	c.pass(testHeartbeat)
+	m.order("5", "6", "7", "8", "9")
+	require.Equal(t, []Placed{{ID: 9, Err: raft.ErrBusy}}, m.placed)
+
+	m.placed = nil
+	resume()
+	c.pass(testElection)
+
+	require.Equal(t, strings.Fields("1 2 3 4 5 6 7 8"), a.commands())
+	m.requireAllPlaced(2 * fits)
+}

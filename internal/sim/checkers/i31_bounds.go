@@ -19,8 +19,15 @@ func (h *History) bounds(s *step) {
 	accepted := a.PendingBytes - a.WaitingBytes
 	h.Check(accepted >= 0 && accepted <= o.MaxPendingBytes+int64(largest), "I31 bounds",
 		"m%d has %d bytes of accepted commands, the limit is %d", s.m.Index, accepted, o.MaxPendingBytes)
-	h.Check(a.WaitingBytes >= 0 && a.WaitingBytes <= o.MaxPendingBytes, "I31 bounds",
-		"m%d has %d bytes of waiting commands, the limit is %d", s.m.Index, a.WaitingBytes, o.MaxPendingBytes)
+	// A transfer puts accepted commands back among the waiting ones. No other command may join them beyond their limit.
+	most := max(o.MaxPendingBytes, s.before.WaitingBytes)
+	if s.mayPutCommandsBack() {
+		most = 2 * o.MaxPendingBytes
+	}
+	h.Check(a.WaitingBytes >= 0 && a.WaitingBytes <= most, "I31 bounds",
+		"m%d has %d bytes of waiting commands, the limit is %d", s.m.Index, a.WaitingBytes, most)
+	h.Check(a.PendingBytes <= 2*o.MaxPendingBytes+int64(largest), "I31 bounds",
+		"m%d holds %d bytes of commands, the limit is %d", s.m.Index, a.PendingBytes, 2*o.MaxPendingBytes)
 	cache := 2*o.CacheBytes + largest
 	h.Check(a.CachedBytes <= cache || a.CachedBytes <= cache+s.m.bytesFrom(a.Durable+1), "I31 bounds",
 		"m%d keeps %d bytes of entries in memory, the limit is %d", s.m.Index, a.CachedBytes, cache)
@@ -31,6 +38,16 @@ func (h *History) bounds(s *step) {
 			"m%d has %d messages with %d bytes in flight to %s", s.m.Index, p.Inflight, p.InflightBytes,
 			p.ID)
 	}
+}
+
+// mayPutCommandsBack reports whether a leadership has ended in the step, a leader is handing over, or a former leader
+// has answered forwarded commands.
+func (s *step) mayPutCommandsBack() bool {
+	return s.before.Leader != s.after.Leader || s.after.Transferring != "" ||
+		slices.ContainsFunc(s.received, func(m *raft.Message) bool {
+			_, isReply := m.Body.(*message.ProposeReply)
+			return isReply && m.From != s.after.Leader
+		})
 }
 
 // Remembers checks that a member's per-peer tables don't leak (invariant I31). Their sizes must be bounded by the
