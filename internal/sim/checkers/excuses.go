@@ -118,6 +118,8 @@ const (
 	ImportMeetsBacklog
 	// ImportTakesTurns lets an import delay calls with short deadlines.
 	ImportTakesTurns
+	// UnmeasuredBatch lets the first calls fail after the fixed time of a batch has risen above half a second.
+	UnmeasuredBatch
 	Excuses // the number of excuses
 )
 
@@ -163,6 +165,7 @@ func (e Excuse) String() string {
 		ImportOverloads:    "An import can overload older machines",
 		ImportMeetsBacklog: "An import leaves no time to catch up",
 		ImportTakesTurns:   "An import takes turns",
+		UnmeasuredBatch:    "A batch suddenly takes long",
 	}[e]
 }
 

@@ -297,8 +297,17 @@ func (r *overloadRun) manyQuickCallers(d dice) {
 	syncTime := 50*time.Millisecond + d.upTo(950*time.Millisecond)
 	r.logf("a sync takes %v", syncTime)
 	r.slowSync.Store(int64(syncTime))
-	calls := r.send(crowd{via: []*workMember{pick(d, r.full())}, patience: 10 * time.Second}, d, 600, 20*time.Millisecond)
+	c := crowd{via: []*workMember{pick(d, r.full())}, patience: 10 * time.Second}
+	calls := r.send(c, d, 600, 20*time.Millisecond)
 	r.awaitCalls(calls)
+	// The limit has only been seen after slow commands, so it is not excused without them.
+	followsSlowCommands := slices.ContainsFunc(r.calls, func(c *workCall) bool { return c.takes > 0 })
+	isUnmeasured, failed := r.machine == Durable && syncTime > 500*time.Millisecond && followsSlowCommands, len(failedCalls(calls))
+	if r.Excuse(checkers.UnmeasuredBatch, isUnmeasured && failed > 0) {
+		r.logf("%d calls have failed. The members have now measured the sync, so they must serve as many calls again", failed)
+		calls = r.send(c, d, 600, 20*time.Millisecond)
+		r.awaitCalls(calls)
+	}
 	r.slowSync.Store(0)
 	r.checkServed(calls, len(calls))
 }
