@@ -158,6 +158,7 @@ func TestOnlyVoterSavesADamagedFile(t *testing.T) {
 
 func TestFileThatTheProgramChangesIsSavedAgain(t *testing.T) {
 	slow.Test(t)
+	tomorrow := time.Now().Add(24 * time.Hour)
 	for name, change := range map[string]func(*testing.T, *database){
 		"in place":                   func(_ *testing.T, d *database) { d.overwrite() },
 		"in place, before a restart": func(_ *testing.T, d *database) { d.overwrite(); d.restart() },
@@ -184,7 +185,7 @@ func TestFileThatTheProgramChangesIsSavedAgain(t *testing.T) {
 		"in place, while the file system's clock stands still": func(t *testing.T, d *database) {
 			d.overwrite()
 			// A time in the future stands for a write that is not older than the snapshot.
-			require.NoError(t, os.Chtimes(d.table, time.Time{}, time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)))
+			require.NoError(t, os.Chtimes(d.table, time.Time{}, tomorrow))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

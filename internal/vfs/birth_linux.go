@@ -9,7 +9,10 @@ import (
 )
 
 // statxNumbers has the numbers of the system call statx, which package syscall lacks.
-var statxNumbers = map[string]uintptr{"amd64": 332, "arm64": 291}
+var statxNumbers = map[string]uintptr{
+	"386": 383, "amd64": 332, "arm": 397, "arm64": 291, "loong64": 291, "mips": 4366, "mipsle": 4366, "mips64": 5326,
+	"mips64le": 5326, "ppc64": 383, "ppc64le": 383, "riscv64": 291, "s390x": 379,
+}
 
 // birthOf returns when a file was created, or the zero time if that is unknown.
 func birthOf(f *os.File) time.Time {
