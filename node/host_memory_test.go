@@ -85,12 +85,17 @@ func TestHostThatCatchesUpKeepsToItsBudget(t *testing.T) {
 			s.use(firstOfEach(members), 40, stuckCommand)
 			s.network.Heal()
 		}
-		catchUp(s.start(stuckGroups, nil)) // for the buffers of the Hosts
-		<-time.After(10 * time.Second)
+		// A log keeps its write buffer unless that is above 4 MiB. Its size depends on timing, so a large command frees it.
+		healthy := firstOfEach(s.start(1, nil))
+		weigh := func() int {
+			<-time.After(10 * time.Second)
+			s.use(healthy, 1, 4<<20)
+			return idleCost().heap
+		}
 		members := s.start(stuckGroups, gate)
-		before := idleCost()
+		before := weigh()
 		catchUp(members)
-		require.Less(t, idleCost().heap-before.heap, stuckBound)
+		require.Less(t, weigh()-before, stuckBound)
 	})
 }
 
