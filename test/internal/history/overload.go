@@ -301,7 +301,7 @@ func (r *overloadRun) manyQuickCallers(d dice) {
 	calls := r.send(c, d, 600, 20*time.Millisecond)
 	r.awaitCalls(calls)
 	// The limit has only been seen after slow commands, so it is not excused without them.
-	followsSlowCommands := slices.ContainsFunc(r.calls, func(c *workCall) bool { return c.takes > 0 })
+	followsSlowCommands := slices.ContainsFunc(r.calls, func(c *workCall) bool { return c.Takes > 0 })
 	isUnmeasured, failed := r.machine == Durable && syncTime > 500*time.Millisecond && followsSlowCommands, len(failedCalls(calls))
 	if r.Excuse(checkers.UnmeasuredBatch, isUnmeasured && failed > 0) {
 		r.logf("%d calls have failed. The members have now measured the sync, so they must serve as many calls again", failed)
