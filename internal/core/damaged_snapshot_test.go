@@ -59,6 +59,26 @@ func TestDamagedSnapshotIsReplacedByTheLeaders(t *testing.T) {
 	c.elect("c")
 }
 
+// The member crashes between installing a snapshot and resetting its log, and that snapshot is then damaged too. The next start
+// may not find it again, so only the log can keep what the member acknowledges.
+func TestResetToADamagedSnapshotIsAcknowledgedOnceItIsDurable(t *testing.T) {
+	c, a, f := lacking(t)
+	f.crash()
+	a.propose("missed")
+	c.pass(3 * testHeartbeat)
+	a.save()
+	f.snap, f.hold = a.snap, true
+	f.loseSnapshot()
+	c.pass(3 * testHeartbeat)
+	require.Equal(t, f.index(), a.peer("c").Match)
+
+	f.hold = false
+	f.finishWrites(len(f.writes))
+	c.pass(3 * testHeartbeat)
+	require.Equal(t, a.snap.Last, f.base)
+	require.Equal(t, a.index(), a.peer("c").Match)
+}
+
 // The group has a leader with its help; it never leads itself.
 func TestMemberWithDamagedSnapshotVotesAsBefore(t *testing.T) {
 	c, a, f := lacking(t)

@@ -43,12 +43,14 @@ var coreTestMutants = []mutant{
 	{"a refused command frees no space", "internal/core/hooks.go", [][2]string{{"c.compactAfterRefusal()", ""}}},
 	{"a lost first leader is not told of its removal", "internal/core/group_identity.go", [][2]string{
 		{"Removed: mayBeOwn &&", "Removed: false &&"}}},
+	{"a reset to a damaged snapshot is acknowledged at once", "internal/core/raftlog/figure2_log.go", [][2]string{
+		{"l.awaitResetToDamaged(start.Last)", ""}}},
 	{"any number of commands may wait for room", "internal/core/forwarding.go", [][2]string{
 		{"case h.bytes+bytes > c.o.MaxPendingBytes,", "case false,"}}},
 }
 
 // coreTests are the tests that find coreTestMutants.
-const coreTests = "LateVotesElectNo|BesideAnEarlierRelease|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit"
+const coreTests = "LateVotesElectNo|BesideAnEarlierRelease|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged"
 
 // nodeTestMutants are defects of the core that depend on a member's files, transport or options. The tests of package node must
 // find them.

@@ -80,6 +80,7 @@ func New(o Options, s logmanager.Stored, snapshot raft.SnapshotMeta) (Log, error
 		// unknown, so assume the start of the log.
 		l.olderSnapshots = append(l.olderSnapshots, tail.First()-1)
 	}
+	l.awaitResetToDamaged(start.Last)
 	committed := start.Last.Index
 	if l.mayHaveLostMarker(&s) {
 		committed = snapshot.Last.Index

@@ -25,6 +25,14 @@ func (o *Options) start(s *logmanager.Stored, usable raft.SnapshotMeta) raft.Sna
 	return raft.SnapshotMeta{Last: s.Base, Configuration: newest}
 }
 
+// awaitResetToDamaged delays all acknowledgements until the log's reset is durable, if the log has been reset to a damaged snapshot.
+// After a crash, the next start would repeat a reset to an intact snapshot, but it may not find a damaged one again.
+func (l *Log) awaitResetToDamaged(start raft.LogID) {
+	if start != l.snapshot.Last {
+		l.termSeq = l.Seq() // 0 without a reset
+	}
+}
+
 // mayHaveLostMarker reports whether the stored log may begin with a gap that no readable snapshot explains. The entry
 // after a gap is always a configuration.
 func (l *Log) mayHaveLostMarker(s *logmanager.Stored) bool {
