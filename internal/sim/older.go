@@ -59,6 +59,9 @@ func (c *Cluster) putBackLater(m *member, e *episode) {
 			m.snapshots.EverDamaged() || !c.survivesLossOf(m) || !l.remembersMoreOf(m, &older.content) {
 			return
 		}
+		if c.history.Excuse(checkers.UnnoticedRollback, older.content.ElectsAlone(m.ID)) {
+			return // the member would lead before any message could tell it
+		}
 		newest := m.copyDisk()
 		c.putBack(m, older)
 		c.forgetful = &forgetful{m, l, l.Status.Term, newest}

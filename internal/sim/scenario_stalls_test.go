@@ -26,6 +26,8 @@ func TestScenarioSeedsThatMeetALimit(t *testing.T) {
 		{Config{Seed: 1798804258, FollowerCommit: true}, checkers.StateWithheld},
 		// A removed member keeps its data through a downgrade, and the group then gets another ID.
 		{Config{Seed: 1756716180135080}, checkers.SecondLife},
+		// A member is to start from a copy in which it is the only voter.
+		{Config{Seed: 1756953584024582}, checkers.UnnoticedRollback},
 	} {
 		t.Run(fmt.Sprint(x.config.Seed), func(t *testing.T) {
 			x.config.OneGroup = true

@@ -18,6 +18,11 @@ func (s *Shadow) inForce(i raft.Index) *raft.Configuration {
 	return s.log[i-1].config
 }
 
+// ElectsAlone reports whether a member with this log needs no other voter to be elected.
+func (s *Shadow) ElectsAlone(id raft.PeerID) bool {
+	return Quorum(s.inForce(s.Last()), func(voter raft.PeerID) bool { return voter == id })
+}
+
 // Configuration returns the configuration that the member uses now.
 func (m *Member) Configuration() *raft.Configuration { return m.Current.inForce(m.Current.Last()) }
 

@@ -21,7 +21,7 @@ const (
 	// a status may report that member as belonging to another group (invariant I40).
 	SecondLife
 	// UnnoticedRollback restricts a simulated member that restarts from an old copy of its data: it may talk only to a
-	// leader that can detect the lost entries.
+	// leader that can detect the lost entries, and the copy must not be that of a sole voter.
 	UnnoticedRollback
 	// DamagedState lets tests count a member with a damaged snapshot as down. The simulator damages only a minority of
 	// the members (invariant I38).
