@@ -19,9 +19,9 @@ func (h *History) bounds(s *step) {
 	accepted := a.PendingBytes - a.WaitingBytes
 	h.Check(accepted >= 0 && accepted <= o.MaxPendingBytes+int64(largest), "I31 bounds",
 		"m%d has %d bytes of accepted commands, the limit is %d", s.m.Index, accepted, o.MaxPendingBytes)
-	// A transfer puts accepted commands back among the waiting ones. No other command may join them beyond their limit.
+	// A transfer puts accepted commands back among the waiting ones. No new command may join them beyond their limit.
 	most := max(o.MaxPendingBytes, s.before.WaitingBytes)
-	if s.mayPutCommandsBack() {
+	if isOnlyProposal := s.singleInput && s.m.proposed > 0; s.mayPutCommandsBack() && !isOnlyProposal {
 		most = 2 * o.MaxPendingBytes
 	}
 	h.Check(a.WaitingBytes >= 0 && a.WaitingBytes <= most, "I31 bounds",

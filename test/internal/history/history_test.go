@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/kv"
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -122,6 +123,19 @@ func TestLongHistories(t *testing.T) {
 	}
 	for _, s := range systems {
 		s.playAll(t, 1, s.long)
+	}
+}
+
+// The goroutines decide whether this history meets the limit, which it does in about one run of twelve.
+func TestBatchThatSuddenlyTakesLong(t *testing.T) {
+	slow.Test(t)
+	s := systems[slices.IndexFunc(systems, func(s system) bool { return s.name == "durableload" })]
+	totals := map[string]int{}
+	for run := 0; totals[checkers.UnmeasuredBatch.String()] == 0 && !t.Failed(); run++ {
+		if run == 40 {
+			t.Skip("no run has met the limit")
+		}
+		t.Run(fmt.Sprint(run), func(t *testing.T) { s.playSeeds(t, 1799102622027, 1, totals) })
 	}
 }
 

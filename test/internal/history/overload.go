@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -302,9 +303,13 @@ func (r *overloadRun) manyQuickCallers(d dice) {
 	r.awaitCalls(calls)
 	// The limit has only been seen after slow commands, so it is not excused without them.
 	followsSlowCommands := slices.ContainsFunc(r.calls, func(c *workCall) bool { return c.Takes > 0 })
-	isUnmeasured, failed := r.machine == Durable && syncTime > 500*time.Millisecond && followsSlowCommands, len(failedCalls(calls))
-	if r.Excuse(checkers.UnmeasuredBatch, isUnmeasured && failed > 0) {
-		r.logf("%d calls have failed. The members have now measured the sync, so they must serve as many calls again", failed)
+	isUnmeasured, failed := r.machine == Durable && syncTime > 500*time.Millisecond && followsSlowCommands, failedCalls(calls)
+	hasOtherCause := slices.ContainsFunc(failed, func(c *workCall) bool {
+		return !errors.Is(c.err, raft.ErrBusy) && !errors.Is(c.err, context.DeadlineExceeded)
+	})
+	if r.Excuse(checkers.UnmeasuredBatch, isUnmeasured && len(failed) > 0 && !hasOtherCause) {
+		r.logf("%d calls have failed. The members have now measured the sync, so they must serve as many calls again", len(failed))
+		r.Counts[checkers.UnmeasuredBatch.String()]++
 		calls = r.send(c, d, 600, 20*time.Millisecond)
 		r.awaitCalls(calls)
 	}
