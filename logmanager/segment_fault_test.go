@@ -255,7 +255,7 @@ func TestOptionsAreChecked(t *testing.T) {
 }
 
 // The largest number means "no limit" for many options. For this one, it would take all the free space.
-func TestFirstSegmentMayNotTakeTheWholeDisk(t *testing.T) {
+func TestLargestNumberIsRefusedAsFirstSegmentSize(t *testing.T) {
 	files := vfs.NewMem(source(1))
 	files.SetCapacity(1 << 20)
 	o := options()
