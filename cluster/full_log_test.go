@@ -132,3 +132,49 @@ func TestFailedReplicaIsReplacedPastATargetBehindACutLink(t *testing.T) {
 		w.eventually("the failed voter is replaced", func() bool { return w.votes(free[1]) == 1 })
 	})
 }
+
+// The member has applied its whole log, so it sleeps with its group, but it knows that it lacks entries.
+func TestWatchOnAFullSleepingMemberEnds(t *testing.T) {
+	slow.Test(t)
+	app := typed.New[tally]()
+	pad := typed.Command(app, "pad", func(*tally, raft.Entry, []byte) (int, error) { return 0, nil })
+	nothing := typed.Query(app, "nothing", func(*tally, struct{}) (int, error) { return 0, nil })
+	bubble.Test(t, func(t *testing.T) {
+		disks := map[raft.PeerID]*fillingDisk{}
+		w := newWard(t, 3, 0, withoutZones, func(h *node.HostOptions, _ *Options) {
+			disks[h.ID] = &fillingDisk{FS: vfs.OS()}
+			t.Cleanup(vfs.Mount(h.Dir, disks[h.ID]))
+		})
+		ids := w.ids()
+		w.stop(ids...)
+		w.app, w.groups = app, 1
+		for _, id := range ids {
+			w.start(id)
+		}
+		require.NoError(t, w.up["n1"].Create(w.minute(), "g0"))
+		w.awaitOrder(ids...)
+		s := w.replica("g0").Status()
+		id := w.others(s.Leader.ID)[0]
+		full, _ := w.up[id].host.Group(s.Group)
+		watched := make(chan error, 1)
+		go func() {
+			for _, err := range nothing.Watch(t.Context(), full, struct{}{}) {
+				if err != nil {
+					watched <- err
+				}
+			}
+		}()
+
+		w.slowDown()
+		disks[id].isFull.Store(true)
+		w.eventually("the follower lags", func() bool {
+			_, err := pad.Do(w.minute(), w.up[s.Leader.ID].Group("g0"), make([]byte, 128<<10))
+			require.NoError(t, err)
+			s := full.Status()
+			return s.DiskFull && s.LeaderCommit > s.Last
+		})
+		time.Sleep(11 * time.Second)
+		require.Len(t, watched, 1, "%v", full.Status())
+		require.ErrorIs(t, <-watched, raft.ErrNoLeader)
+	})
+}

@@ -170,7 +170,7 @@ func (a *actor) quiet() time.Duration { return quietTimeouts * a.member.Election
 
 // checkContact returns an error if the member is cut off or can't catch up. It does not wake an idle group.
 func (a *actor) checkContact(ctx context.Context) error {
-	if s := a.member.Node().Status(); s.Sleeping && s.Applied >= s.Commit {
+	if s := a.member.Node().Status(); s.Sleeping && s.Applied >= s.LeaderCommit {
 		return nil
 	}
 	return a.catchUp(ctx, node.MaxStale(a.quiet()))
