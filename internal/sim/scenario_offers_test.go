@@ -210,6 +210,12 @@ func TestScenarioSeedsWithRareRefusals(t *testing.T) {
 	}
 }
 
+// A former leader truncates 300 entries, and its log then still begins in the segment that has the truncation.
+func TestScenarioTruncatedEntriesLeaveTheDisk(t *testing.T) {
+	slow.Test(t)
+	report(t, Run(Config{Seed: 1756957311001506, OneGroup: true}).Failure)
+}
+
 func TestScenarioSeedsWithRareTimings(t *testing.T) {
 	slow.Test(t)
 	for _, seed := range []uint64{

@@ -39,6 +39,8 @@ type Disk struct {
 	EntryTime time.Duration
 	// Work has the totals of the finished writes.
 	Work speed.Work
+	// TruncatedAt is the first index that the latest truncation has removed, or 0.
+	TruncatedAt raft.Index
 
 	queue []logmanager.Write
 	// flight holds the writes in progress.
@@ -204,6 +206,9 @@ func (d *Disk) keepOf(draw *swarm.Stream) vfs.Keep {
 func (d *Disk) Write(w logmanager.Write) {
 	w.Entries = append([]raft.Entry(nil), w.Entries...)
 	d.queue = append(d.queue, w)
+	if w.Truncate > 0 {
+		d.TruncatedAt = w.Truncate
+	}
 	d.env.Note("write", w.Seq, uint64(w.Truncate), uint64(len(w.Entries)),
 		record.Bit(w.HardState != nil), uint64(w.Reset.Index), uint64(w.Compact))
 	d.start()
