@@ -133,9 +133,14 @@ func TestFailedReplicaIsReplacedPastATargetBehindACutLink(t *testing.T) {
 	})
 }
 
-// The member has applied its whole log, so it sleeps with its group, but it knows that it lacks entries.
-func TestWatchOnAFullSleepingMemberEnds(t *testing.T) {
+// The member has applied its whole log, and has nothing to do. If it led when its disk filled up, it does not even know that it lags.
+func TestWatchOnAFullMemberEnds(t *testing.T) {
 	slow.Test(t)
+	t.Run("follower", func(t *testing.T) { watchOnAFullMember(t, false) })
+	t.Run("former leader", func(t *testing.T) { watchOnAFullMember(t, true) })
+}
+
+func watchOnAFullMember(t *testing.T, leads bool) {
 	app := typed.New[tally]()
 	pad := typed.Command(app, "pad", func(*tally, raft.Entry, []byte) (int, error) { return 0, nil })
 	nothing := typed.Query(app, "nothing", func(*tally, struct{}) (int, error) { return 0, nil })
@@ -166,12 +171,17 @@ func TestWatchOnAFullSleepingMemberEnds(t *testing.T) {
 		}()
 
 		w.slowDown()
+		other, _ := w.up[s.Leader.ID].host.Group(s.Group)
+		if leads {
+			_, err := other.TransferLeadership(w.minute(), id)
+			require.NoError(t, err)
+		}
 		disks[id].isFull.Store(true)
-		w.eventually("the follower lags", func() bool {
+		w.eventually("the member lags", func() bool {
 			_, err := pad.Do(w.minute(), w.up[s.Leader.ID].Group("g0"), make([]byte, 128<<10))
 			require.NoError(t, err)
-			s := full.Status()
-			return s.DiskFull && s.LeaderCommit > s.Last
+			time.Sleep(time.Second)
+			return other.Status().Commit > full.Status().Last
 		})
 		time.Sleep(11 * time.Second)
 		require.Len(t, watched, 1, "%v", full.Status())

@@ -359,8 +359,8 @@ func (b *followerSupport) voidAgreement(round uint64) {
 	b.agreed, b.voidUpTo, b.settled = 0, round, false
 }
 
-// offerSupport returns the leader's offer to detect failures by process-level heartbeats. If the group is idle, the
-// offer also proposes to stop the Raft heartbeats.
+// offerSupport returns the leader's offer to detect failures by process-level heartbeats. If the group is idle and the
+// follower has the whole log, the offer also proposes to stop the Raft heartbeats.
 func (c *Core) offerSupport(p *follower) message.Support {
 	if c.o.Links == nil {
 		return message.Support{}
@@ -371,7 +371,9 @@ func (c *Core) offerSupport(p *follower) message.Support {
 		b.unoffered = c.leading.round
 		return message.Support{}
 	}
-	return message.Support{Run: c.o.Links.Self().Run, Sleep: c.leading.sleep.offered != 0 && c.quiet()}
+	// A follower with a full disk gets no commands, and may never learn that it lags. If it slept, it would seem current.
+	current := p.Match == c.log.Last().Index
+	return message.Support{Run: c.o.Links.Self().Run, Sleep: c.leading.sleep.offered != 0 && c.quiet() && current}
 }
 
 // noteSupport records from a heartbeat reply whether the follower relies on process-level heartbeats, and whether it

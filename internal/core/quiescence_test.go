@@ -457,3 +457,26 @@ func TestSleepingLeaderCorrectsAClockThatOnlyAReplyHasShown(t *testing.T) {
 	require.False(t, leader.SeesWrongClock())
 	require.Equal(t, Never, leader.NextDeadline())
 }
+
+// The follower refuses a command that is committed only later, so no message tells it of a commit beyond its log.
+func TestFullFollowerThatLagsDoesNotSleep(t *testing.T) {
+	h := newHosts(t, nil)
+	leader, others := h.roles()
+	full := others[0]
+	h.drop = func(m *raft.Message) bool {
+		_, is := m.Body.(*message.AppendEntries)
+		return is && m.To == others[1].id
+	}
+	h.turn(full).Room(h.now, 0)
+	h.turn(leader).propose("refused")
+	h.run(3 * testElection)
+	h.drop = func(*raft.Message) bool { return false }
+	h.run(60 * testElection)
+	require.Greater(t, leader.Status().Committed, full.Status().LeaderCommit)
+	require.False(t, full.Asleep())
+
+	h.turn(full).Room(h.now, 1<<30)
+	h.run(10 * testElection)
+	require.Equal(t, leader.Status().Committed, full.Status().Applied)
+	h.requireSleep()
+}

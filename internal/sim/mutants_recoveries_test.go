@@ -38,6 +38,8 @@ var coreTestMutants = []mutant{
 	{"a survivor that can't win blocks one of an earlier release", severalRecoveriesFile, [][2]string{
 		{"objector == nil || !objector.isBehind", "objector == nil"}}},
 	{"a late survivor keeps a vote for the entry of its recovery", severalRecoveriesFile, [][2]string{{"c.abandonRound()", ""}}},
+	{"a full follower sleeps although it lags", "internal/core/quiescence.go", [][2]string{
+		{"c.quiet() && current}", "c.quiet() && (current || true)}"}}},
 	{"a recovery forgets a diverged survivor", "internal/core/forced_recovery.go", [][2]string{
 		{"message.VerificationAfterRecovery(c.configuration(), voters, c.o.ID)", "raft.Verification{}"}}},
 	{"a refused command frees no space", "internal/core/hooks.go", [][2]string{{"c.compactAfterRefusal()", ""}}},
@@ -50,7 +52,7 @@ var coreTestMutants = []mutant{
 }
 
 // coreTests are the tests that find coreTestMutants.
-const coreTests = "LateVotesElectNo|BesideAnEarlierRelease|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged"
+const coreTests = "LateVotesElectNo|BesideAnEarlierRelease|ResetKeepsDifferences|RefusalForLackOfRoom|LostFirstLeader|AtMostTwiceTheLimit|ResetToADamaged|FullFollowerThatLags"
 
 // nodeTestMutants are defects of the core that depend on a member's files, transport or options. The tests of package node must
 // find them.
