@@ -210,6 +210,12 @@ func TestScenarioSeedsWithRareRefusals(t *testing.T) {
 	}
 }
 
+// A leader whose shard was stuck learns of a follower's full disk, refuses a command and steps down, all in one turn.
+func TestScenarioRefusalInALeadersLastTurn(t *testing.T) {
+	slow.Test(t)
+	report(t, Run(Config{Seed: 1756970378106899, Script: (*Cluster).hosts, Finish: secondOpinion}).Failure)
+}
+
 // A former leader truncates 300 entries, and its log then still begins in the segment that has the truncation.
 func TestScenarioTruncatedEntriesLeaveTheDisk(t *testing.T) {
 	slow.Test(t)

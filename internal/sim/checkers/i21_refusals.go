@@ -146,7 +146,13 @@ func (h *History) mayRefuse(s *step, o *Op, err error) bool {
 			votes := s.config.IsVoter(p.ID) || s.m.Configuration().IsVoter(p.ID)
 			return p.DiskFull || (p.Witness.Full() && votes)
 		}
-		return s.m.ShortOfRoom || slices.ContainsFunc(a.Peers, full) || slices.ContainsFunc(b.Peers, full)
+		// A leader may hear of the full disk and step down in one step, and then neither status shows the follower.
+		warns := func(msg *raft.Message) bool {
+			r, ok := msg.Body.(*message.HeartbeatReply)
+			return ok && r.DiskFull && a.Role == core.Leader && s.changesLeader()
+		}
+		return s.m.ShortOfRoom || slices.ContainsFunc(a.Peers, full) || slices.ContainsFunc(b.Peers, full) ||
+			slices.ContainsFunc(s.received, warns)
 	case errors.Is(err, raft.ErrTransferring):
 		return a.Transferring != "" || b.Transferring != "" || a.LacksState || b.LacksState ||
 			// If the member handled several inputs, a leadership transfer may have begun and ended without showing in
