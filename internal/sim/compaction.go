@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -17,7 +18,7 @@ func (c *Cluster) checkCompaction() {
 		return
 	}
 	c.fillAndCompact()
-	if slices.ContainsFunc(c.group(), (*member).mayKeepTruncatedEntries) {
+	if c.history.Excuse(checkers.TruncatedEntries, slices.ContainsFunc(c.group(), (*member).mayKeepTruncatedEntries)) {
 		c.fillAndCompact()
 	}
 	for _, m := range c.group() {

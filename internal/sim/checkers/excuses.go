@@ -120,6 +120,8 @@ const (
 	ImportTakesTurns
 	// UnmeasuredBatch lets the first calls fail after the fixed time of a batch has risen above half a second.
 	UnmeasuredBatch
+	// TruncatedEntries lets the simulator write more before it measures a log that may still hold truncated entries (invariant I31).
+	TruncatedEntries
 	Excuses // the number of excuses
 )
 
@@ -166,6 +168,7 @@ func (e Excuse) String() string {
 		ImportMeetsBacklog: "An import leaves no time to catch up",
 		ImportTakesTurns:   "An import takes turns",
 		UnmeasuredBatch:    "A batch suddenly takes long",
+		TruncatedEntries:   "Truncated entries keep their space",
 	}[e]
 }
 
