@@ -41,6 +41,13 @@ type forgetful struct {
 	// newest is a copy of the member's data directory from just before the simulator rolled it back. It allows undoing
 	// the rollback.
 	newest *olderCopy
+	// older is the copy that was put back. It may be from a disk that the member had lost meanwhile.
+	older *olderCopy
+}
+
+// isTold reports whether the member has given the copy a new incarnation, so that its votes no longer count.
+func (f *forgetful) isTold() bool {
+	return !checkers.Same(f.m.Durable.Hard.Incarnation, f.older.content.Hard.Incarnation)
 }
 
 // putBackLater copies a member's data directory, and later rolls the member back to the copy, provided that the leader
@@ -64,7 +71,7 @@ func (c *Cluster) putBackLater(m *member, e *episode) {
 		}
 		newest := m.copyDisk()
 		c.putBack(m, older)
-		c.forgetful = &forgetful{m, l, l.Status.Term, newest}
+		c.forgetful = &forgetful{m, l, l.Status.Term, newest, older}
 	})
 }
 
@@ -90,7 +97,7 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 		c.endForgetting()
 		return false
 	}
-	if !checkers.Same(f.m.Durable.Hard.Incarnation, f.newest.content.Hard.Incarnation) {
+	if f.isTold() {
 		c.forgetful = nil
 		return true
 	}
@@ -103,7 +110,7 @@ func (c *Cluster) reaches(to *member, msg *raft.Message) bool {
 func (c *Cluster) endForgetting() {
 	f := c.forgetful
 	c.forgetful = nil
-	if f != nil && checkers.Same(f.m.Durable.Hard.Incarnation, f.newest.content.Hard.Incarnation) {
+	if f != nil && c.history.Excuse(checkers.UnnoticedRollback, !f.isTold()) {
 		c.putBack(f.m, f.newest)
 	}
 }

@@ -28,6 +28,8 @@ func TestScenarioSeedsThatMeetALimit(t *testing.T) {
 		{Config{Seed: 1756716180135080}, checkers.SecondLife},
 		// A member is to start from a copy in which it is the only voter.
 		{Config{Seed: 1756953584024582}, checkers.UnnoticedRollback},
+		// The copy of a lost disk comes back while its leader is paused, and the third voter lags.
+		{Config{Seed: 1756971936352724}, checkers.UnnoticedRollback},
 	} {
 		t.Run(fmt.Sprint(x.config.Seed), func(t *testing.T) {
 			x.config.OneGroup = true
