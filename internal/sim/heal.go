@@ -265,6 +265,12 @@ func (c *Cluster) checkStability() {
 	if c.swarm.Membership.Priorities {
 		c.awaitBestLeader()
 	}
+	// A leader that had to replay its log after a fault may still be handing over.
+	if l := c.leader(); l != nil && l.Status.Transferring != "" {
+		c.await("the transfer ends, and all follow", func() bool {
+			return c.allFollowLeader() && c.leader().Status.Transferring == ""
+		}, c.now+c.convergenceBound())
+	}
 	l := c.leader()
 	c.check(l != nil, "I34 stable leadership", "a healthy cluster has no leader")
 	term, life := l.Status.Term, l.Life

@@ -145,6 +145,13 @@ var (
 // injectOutage injects fault o on a member of g, usually the leader. It checks that every group that still has a quorum
 // keeps serving clients. It then repairs the fault, and checks that all members catch up.
 func (s *site) injectOutage(o outage, g *Cluster) {
+	// A group has no leader for a moment while a voter of higher priority takes over.
+	s.await("I33 convergence", 2, s.groups, func(g *Cluster) string {
+		if g.leader() == nil {
+			return "nobody leads"
+		}
+		return ""
+	})
 	m, group := g.leader(), g.group()
 	if u := s.draw.Unit(); s.draw.Chance(0.3) {
 		m = group[swarm.Scale(u, len(group))]

@@ -216,6 +216,13 @@ func TestScenarioRefusalInALeadersLastTurn(t *testing.T) {
 	report(t, Run(Config{Seed: 1756970378106899, Script: (*Cluster).hosts, Finish: secondOpinion}).Failure)
 }
 
+// In these seeds, a transfer is under way when a check is to begin.
+func TestScenarioChecksWaitForATransfer(t *testing.T) {
+	slow.Test(t)
+	report(t, Run(Config{Seed: 1756973050712484, OneGroup: true}).Failure)
+	report(t, Run(Config{Seed: 1756973050711948, Script: (*Cluster).hosts, Finish: secondOpinion}).Failure)
+}
+
 // A former leader truncates 300 entries, and its log then still begins in the segment that has the truncation.
 func TestScenarioTruncatedEntriesLeaveTheDisk(t *testing.T) {
 	slow.Test(t)
