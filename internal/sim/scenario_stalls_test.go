@@ -26,6 +26,8 @@ func TestScenarioSeedsThatMeetALimit(t *testing.T) {
 		{Config{Seed: 1798804258, FollowerCommit: true}, checkers.StateWithheld},
 		// A removed member keeps its data through a downgrade, and the group then gets another ID.
 		{Config{Seed: 1756716180135080}, checkers.SecondLife},
+		// The leader restarts before it has told the witness what the other voter has stored, and that voter dies.
+		{Config{Seed: 1756973050711083}, checkers.WitnessAtLimit},
 		// A member is to start from a copy in which it is the only voter.
 		{Config{Seed: 1756953584024582}, checkers.UnnoticedRollback},
 		// The copy of a lost disk comes back while its leader is paused, and the third voter lags.

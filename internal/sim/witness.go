@@ -263,7 +263,10 @@ func (m *member) noteConfirmation(msg *raft.Message) {
 	case *message.RelayReply:
 		stored = b.Stored
 	}
-	if m.c.history.Witnesses && stored > m.confirmed[msg.From] {
+	// A reply to a former leader, as from before its restart, tells it nothing.
+	_, relayed := msg.Body.(*message.RelayReply)
+	awaited := relayed || (m.Status.Role == core.Leader && m.Status.Term == msg.Term)
+	if m.c.history.Witnesses && awaited && stored > m.confirmed[msg.From] {
 		m.confirmed[msg.From] = stored
 	}
 }
