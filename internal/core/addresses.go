@@ -8,7 +8,6 @@ import (
 
 	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/core/addresses"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -136,11 +135,6 @@ func (c *Core) tryRoute(to raft.PeerID, r addresses.Route, salt uint64) {
 // onLocate answers a Locate message, with which a peer tests whether it can reach this member at an address. The sender
 // need not be in this member's configuration, which may be out of date.
 func (c *Core) onLocate(from raft.PeerID, b *message.Locate) {
-	if c.revision() == envelope.Revision0 {
-		// This member emulates an old release, which misreads a Locate message as a request for the configuration.
-		c.onAskMembers(from, &message.AskMembers{Addr: b.Addr})
-		return
-	}
 	c.sendAt(from, b.Addr, &message.Located{ID: b.ID})
 }
 
@@ -158,7 +152,7 @@ func (c *Core) onLocated(m *raft.Message, b *message.Located) {
 		// The sender has the member's ID but a different data directory, so ignore it.
 		return
 	}
-	c.confirmMove(m.From, func(id uint64, _ addresses.Route) bool { return id == b.ID })
+	c.confirmMove(m.From, b.ID)
 }
 
 // fromWantedDataDir reports whether m comes from the peer that this member looks for, and not from another process with
@@ -213,7 +207,7 @@ func (c *Core) searchRoutes(id raft.PeerID) []addresses.Route {
 // search tries other addresses for the peers that this member needs but can't reach. A leader searches for its silent
 // followers. A member without a leader searches for the voters.
 func (c *Core) search() {
-	if c.now < c.searchAt || c.revision() == envelope.Revision0 {
+	if c.now < c.searchAt || c.o.Foreign {
 		return
 	}
 	c.searchAt = c.now + c.times.search
@@ -263,29 +257,16 @@ func (c *Core) moveRoutes(ch *change, id raft.PeerID) []addresses.Route {
 
 // confirmMove handles a reply to an address probe during a membership change. It marks the new address of the peer or
 // the leader, or both, as reachable.
-func (c *Core) confirmMove(from raft.PeerID, answered func(id uint64, r addresses.Route) bool) {
+func (c *Core) confirmMove(from raft.PeerID, answered uint64) {
 	if c.peer(from) == nil || c.leading.change == nil || c.leading.change.addresses.round == 0 {
 		return
 	}
 	ch := c.leading.change
 	for i, r := range c.moveRoutes(ch, from) {
 		found := [...]raft.PeerID{from, c.o.ID}[i]
-		if answered(r.ID(ch.addresses.round), r) && !slices.Contains(ch.addresses.found, found) {
+		if answered == r.ID(ch.addresses.round) && !slices.Contains(ch.addresses.found, found) {
 			ch.addresses.found = append(ch.addresses.found, found)
 		}
-	}
-}
-
-// confirmOldMove records that a peer on an old release is reachable at its new address during a membership change.
-//
-// Such a peer can't be told where to reply, so it can't test a new address of the leader. That address is accepted only
-// if it equals the leader's Options.Addr.
-func (c *Core) confirmOldMove(from raft.PeerID) {
-	if !c.understands(from, envelope.Revision1) {
-		own, _ := c.Address(c.o.ID)
-		c.confirmMove(from, func(_ uint64, r addresses.Route) bool {
-			return r.Back == own || r.Back == c.o.Addr
-		})
 	}
 }
 
@@ -296,9 +277,8 @@ func (c *Core) awaitAddresses(ch *change) (ready bool, err error) {
 	both := raft.Configuration{Voters: ch.target.Voters, Outgoing: c.configuration().Voters}
 	voters, mv := both.Members(), &ch.addresses
 	moves := func(v raft.Peer) bool { _, moves := c.newAddress(ch, v.ID); return moves }
-	// A leader that uses the oldest protocol revision can't test addresses, because it can't decode the replies.
-	unanswerable := c.revision() == envelope.Revision0
-	if len(voters) == 1 || unanswerable || !slices.ContainsFunc(voters, moves) {
+	// Another library's protocol has no message that tests an address.
+	if len(voters) == 1 || c.o.Foreign || !slices.ContainsFunc(voters, moves) {
 		return true, nil
 	}
 	if mv.round == 0 {

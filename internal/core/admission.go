@@ -96,7 +96,7 @@ func (c *Core) admitNow(kind raft.EntryKind, data []byte, expect raft.Term) erro
 	case c.role == Leader && c.witnessFull() && !abortsRestore(kind, data):
 		return errWitnessFull
 	}
-	return c.admitKey(kind, data)
+	return nil
 }
 
 // admitKind validates a proposal that is not a plain command. Every member will decode the entry, now and after each

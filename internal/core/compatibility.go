@@ -3,7 +3,6 @@ package core
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/envelope"
@@ -11,97 +10,62 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file lets a member work with earlier releases and with other Raft libraries, so that a group can be upgraded,
+// This file lets a member work with the previous release and with other Raft libraries, so that a group can be upgraded,
 // migrated or migrated back one member at a time. It changes no Raft rule. It only disables features that the other
 // side would not understand.
 
-// Compatibility with earlier releases: every message states its sender's protocol revision, and a new format is used
-// only if its readers understand it. A peer may be downgraded at any restart, so only its latest message counts. A peer
-// that stays silent is sent revision 0, which every release reads.
-
-// peerRevision records the newest protocol revision that a peer understands, according to its last message.
-type peerRevision struct {
-	id          raft.PeerID
-	understands envelope.Revision
-	heardAt     time.Duration
+// peerContact records a peer's last message.
+type peerContact struct {
+	id      raft.PeerID
+	heardAt time.Duration
 	// recovered is the term of the last recovery from a lost quorum that the peer knows of; see predatesRecovery.
 	recovered raft.Term
 }
 
-// revision returns the newest version of the wire protocol that this member understands.
-func (c *Core) revision() envelope.Revision { return c.o.Revision }
-
-// peerRevision returns the record of which wire protocol version a peer understands, or nil if the peer has sent
-// nothing recently.
-func (c *Core) peerRevision(id raft.PeerID) *peerRevision {
-	for i := range c.revisions {
-		if s := &c.revisions[i]; s.id == id && !c.expired(*s) {
+// contact returns the record of a peer's last message, or nil if the peer has sent nothing recently.
+func (c *Core) contact(id raft.PeerID) *peerContact {
+	for i := range c.contacts {
+		if s := &c.contacts[i]; s.id == id && !c.expired(*s) {
 			return s
 		}
 	}
 	return nil
 }
 
-func (c *Core) expired(s peerRevision) bool {
-	return c.now-s.heardAt > c.times.revision+c.slack()
+func (c *Core) expired(s peerContact) bool {
+	return c.now-s.heardAt > c.times.contact+c.slack()
 }
 
-// sharedRevision returns the newest revision that both this member and a peer understand.
-func (c *Core) sharedRevision(id raft.PeerID) envelope.Revision {
-	if id == c.o.ID {
-		return c.revision()
-	}
-	if s := c.peerRevision(id); s != nil {
-		return min(s.understands, c.revision())
-	}
-	return envelope.Revision0
-}
-
-// understands reports whether both this member and a peer understand protocol revision r.
-func (c *Core) understands(id raft.PeerID, r envelope.Revision) bool {
-	return c.sharedRevision(id) >= r
-}
-
-// allUnderstand reports whether this leader and all its followers understand protocol revision r. It is false on a
-// non-leader.
-func (c *Core) allUnderstand(r envelope.Revision) bool {
-	for _, p := range c.peers() {
-		if !c.understands(p.ID, r) {
-			return false
-		}
-	}
-	return c.role == Leader && c.revision() >= r
-}
-
-// noteRevision records the protocol revision that the sender of m understands.
-func (c *Core) noteRevision(m *raft.Message) {
-	if c.revision() == envelope.Revision0 {
-		// Ignore the message's header, to behave like an old release that can't read it.
-		incarnation := m.Envelope.Incarnation
+// noteContact records the sender of m. It returns false if the sender's release is too old for this one.
+func (c *Core) noteContact(m *raft.Message) bool {
+	if c.o.Foreign {
 		m.Envelope = envelope.Envelope{}
-		// Without the incarnation no answer about an unknown peer would count, and this member would soon accept any peer.
-		if _, answers := m.Body.(*message.Members); answers {
-			m.Envelope.Incarnation = incarnation
-		}
 	}
+	// A binary body may come without its envelope. Release 15 sends it so to a peer that it has not heard lately.
+	isBare := m.Envelope.Revision == envelope.Revision0
 	switch m.Body.(type) {
 	case *message.Propose, *message.ProposeReply, *message.Relay:
-		if m.Envelope.Revision == envelope.Revision0 {
-			// In the oldest format, these messages don't state the sender's protocol revision, so keep the revision
-			// recorded earlier.
-			return
+		if isBare {
+			return true
 		}
+	case *message.AppendEntries, *message.AppendEntriesReply, *message.Heartbeat, *message.HeartbeatReply:
+	default:
+		isBare = m.Envelope.Understands == envelope.Revision0
 	}
-	said := peerRevision{m.From, m.Envelope.Understands, c.now, raft.Term(m.Envelope.Recovered)}
-	if s := c.peerRevision(m.From); s != nil {
+	if !isBare && m.Envelope.Understands < envelope.Oldest {
+		return c.dropMessage(m.From, "it runs a release that is too old for this one: upgrade it")
+	}
+	said := peerContact{m.From, c.now, raft.Term(m.Envelope.Recovered)}
+	if s := c.contact(m.From); s != nil {
 		*s = said
-		return
+		return true
 	}
 	// The limit allows one record for every member, and as many again for peers that are being added or removed.
-	c.revisions = slices.DeleteFunc(c.revisions, c.expired)
-	if len(c.revisions) < 2*raft.MaxMembers {
-		c.revisions = append(c.revisions, said)
+	c.contacts = slices.DeleteFunc(c.contacts, c.expired)
+	if len(c.contacts) < 2*raft.MaxMembers {
+		c.contacts = append(c.contacts, said)
 	}
+	return true
 }
 
 // fillsMessage reports whether the entries leave no room in their message for the envelope header. That can happen
@@ -112,34 +76,6 @@ func (c *Core) fillsMessage(entries []raft.Entry) bool {
 		bytes += entries[i].FrameBytes()
 	}
 	return len(entries) > 0 && c.o.MaxEntryBytes > 0 && bytes > c.o.MaxEntryBytes
-}
-
-// addressID returns a member ID in conf that contains ':', '[' or ']', like a network address, or "" if there is none.
-// Old releases (protocol revision 0) reject such IDs.
-func addressID(conf *raft.Configuration) raft.PeerID {
-	for _, p := range conf.Members() {
-		if strings.ContainsAny(string(p.ID), ":[]") {
-			return p.ID
-		}
-	}
-	return ""
-}
-
-// checkIDs rejects the group's first member ID with ':', '[' or ']' while any member may run an old release. Old
-// releases can't decode such IDs.
-func (c *Core) checkIDs(from, to *raft.Configuration) error {
-	id := addressID(to)
-	if id == "" || addressID(from) != "" {
-		return nil
-	}
-	for _, p := range from.Members() {
-		if !c.understands(p.ID, envelope.Revision1) {
-			return fmt.Errorf("%w: older releases refuse the id %q, and %s runs one or does not answer: "+
-				"upgrade, start or remove that member first, or choose an id without ':', '[' and ']'",
-				raft.ErrBadConfiguration, id, p.ID)
-		}
-	}
-	return nil
 }
 
 // Members of other libraries. A group may include members of another Raft library, through a transport that speaks

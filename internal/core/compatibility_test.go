@@ -14,7 +14,7 @@ import (
 // foreignCluster returns a group in which members of another library could be.
 func foreignCluster(t *testing.T, ids ...raft.PeerID) *cluster {
 	return newClusterOf(t, func(o *Options) {
-		o.Foreign, o.Revision = true, envelope.Revision0
+		o.Foreign = true
 		o.CheckPeer = func(p raft.Peer) error {
 			if p.ID == "unspeakable" {
 				return errors.New("they have no word for it")
@@ -79,36 +79,31 @@ func TestForeignLeaderGetsTimeToBeHeard(t *testing.T) {
 	require.GreaterOrEqual(t, b.electionAt(), testElection)
 }
 
-func TestAddressAsIDWaitsForTheLastUpgrade(t *testing.T) {
-	add := func(id raft.PeerID) message.Edit {
-		e := edit(message.EditAddLearner, id)
-		e.Peers[0].Addr = string(id)
-		return e
+func TestMemberOfTooOldAReleaseIsRefused(t *testing.T) {
+	for understands, accepted := range map[envelope.Revision]bool{envelope.Oldest - 1: false, envelope.Oldest: true} {
+		b := newCluster(t, "a", "b", "c").member("b")
+		b.Receive(b.c.now, raft.Message{
+			Cluster: "test", Group: "g", From: "a", To: "b", Term: 9, Body: &message.Heartbeat{Round: 1},
+			Envelope: envelope.Envelope{Understands: understands, Revision: envelope.Revision1, Life: b.log.Life()},
+		})
+		require.Equal(t, accepted, b.leader == "a")
 	}
-	c := newCluster(t, "a", "b", "c")
-	c.member("c").run(oldRelease)
-	a := c.elect("a")
-	c.pass(3 * testHeartbeat)
-	err := a.fails(add("host:4002"))
-	require.ErrorIs(t, err, raft.ErrBadConfiguration)
-	require.ErrorContains(t, err, "c runs one")
-
-	c.member("c").run(func(o *Options) { o.Revision = envelope.Newest })
-	c.pass(3 * testHeartbeat)
-	c.add("host:4002", "[::1]:4002")
-	a.must(add("host:4002"))
-
-	c.member("c").crash() // it has read such an id, so nobody needs its word again
-	c.pass(50 * testHeartbeat)
-	a.must(add("[::1]:4002"))
 }
 
-func TestSilentPeerIsAddressedInRevision0(t *testing.T) {
+// Release 15 sends no envelope to a peer that it has not heard lately. Such a heartbeat decodes as from revision 1.
+func TestFirstHeartbeatOfRelease15IsAnswered(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
-	a := c.elect("a")
-	require.True(t, a.allUnderstand(envelope.Revision1))
-	c.member("c").crash()
-	c.pass(3 * testElection)
-	require.False(t, a.understands("c", envelope.Revision1))
-	require.False(t, a.allUnderstand(envelope.Revision1))
+	a, b := c.elect("a"), c.member("b")
+	asked := false
+	c.lose = func(m *raft.Message) bool {
+		asked = asked || (m.From == "b" && only[*message.Hello](m))
+		return false
+	}
+	b.Receive(c.now, raft.Message{
+		Cluster: "test", Group: "g", From: "a", To: "b", Term: a.term(), Body: &message.Heartbeat{Round: 1},
+		Envelope: envelope.Envelope{Understands: envelope.Revision1},
+	})
+	b.pump()
+	c.settle()
+	require.True(t, asked)
 }

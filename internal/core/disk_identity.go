@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/ballotbox"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -246,7 +245,7 @@ func (c *Core) waiveRenewal(p *follower) {
 // ID, which distinguishes it from a copy that may still run at the old address.
 func (c *Core) noteMoves(before, next *raft.Configuration) {
 	next.Moved = nil
-	if next.Life == 0 || c.log.Portable() || slices.ContainsFunc(next.Members(), c.countsNoSuccessors) {
+	if next.Life == 0 || c.log.Portable() || c.o.Foreign {
 		return
 	}
 	for _, p := range next.Members() {
@@ -259,12 +258,6 @@ func (c *Core) noteMoves(before, next *raft.Configuration) {
 	}
 }
 
-// countsNoSuccessors reports whether p is known to run a release from before protocol revision 2. Such a release would
-// mistake a moved member's new data directory ID for a sign of a replaced disk.
-func (c *Core) countsNoSuccessors(p raft.Peer) bool {
-	return (p.ID == c.o.ID || c.peerRevision(p.ID) != nil) && !c.understands(p.ID, envelope.Revision2)
-}
-
 // renewAfterMove changes this member's data directory ID once its new address is committed, to distinguish it from a
 // copy that may still run at the old address.
 //
@@ -273,7 +266,7 @@ func (c *Core) countsNoSuccessors(p raft.Peer) bool {
 func (c *Core) renewAfterMove() {
 	conf := c.configuration()
 	if slices.Contains(conf.Moved, c.o.ID) && conf.Index <= c.log.Commit() &&
-		conf.Incarnation(c.o.ID) == c.log.Incarnation() && c.understands(c.leader, envelope.Revision2) {
+		conf.Incarnation(c.o.ID) == c.log.Incarnation() && (c.contact(c.leader) != nil || c.leader == c.o.ID) {
 		c.log.Renew(message.Successor(c.log.Incarnation(), c.rand.Uint32()))
 	}
 }

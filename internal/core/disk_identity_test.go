@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -649,22 +648,6 @@ func TestMoveNeverCostsTheVote(t *testing.T) {
 		})
 		require.False(t, t.Failed() || n > 200)
 	}
-}
-
-func TestMoveChangesNoIncarnationWithAnOlderRelease(t *testing.T) {
-	c := newCluster(t, "a", "b", "c")
-	c.lose = func(m *raft.Message) bool {
-		if m.From == "c" {
-			m.Envelope.Understands = envelope.Revision1
-		}
-		return false
-	}
-	a, b := c.elect("a"), c.member("b")
-	old := b.log.Incarnation()
-	a.must(b.moveTo("b:2"))
-	c.pass(3 * testElection)
-	require.Equal(t, old, b.log.Incarnation())
-	require.Empty(t, a.configuration().Moved)
 }
 
 func TestOnlyADerivedIncarnationCountsAsTheRecordedOne(t *testing.T) {

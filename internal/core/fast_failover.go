@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -210,7 +209,7 @@ func (p *peak) note(now, sample time.Duration) {
 
 // pace returns the heartbeat timing to announce to a follower.
 func (c *Core) pace(p *follower) message.Pace {
-	if !c.understands(p.ID, envelope.Revision1) {
+	if c.o.Foreign {
 		return message.Pace{}
 	}
 	return message.Pace{

@@ -312,21 +312,6 @@ func TestBrokenStreamsDoNotRaiseTheTerm(t *testing.T) {
 	}
 }
 
-// A leader of the oldest release does not say how often it sends heartbeats.
-func TestSilenceOfAnOlderLeaderIsNotSuspicious(t *testing.T) {
-	for _, older := range []bool{false, true} {
-		c := newClusterOf(t, func(o *Options) {
-			o.SuspicionTimeout = 3 * testHeartbeat
-			oldReleaseIf(older && o.ID == "a", o)
-		}, "a", "b", "c")
-		a := c.elect("a")
-		c.pass(testElection)
-		c.cut("a")
-		c.passBy(testElection/2, time.Millisecond)
-		require.Equal(t, older, c.newestLeader() == a)
-	}
-}
-
 // Queues grow until a reply takes two election timeouts. The followers hear the leader all along.
 func TestLeaderStaysWhileLateRepliesKeepComing(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")

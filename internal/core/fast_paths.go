@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/prefetch"
 	"github.com/jraft-go/jraft/raft"
@@ -65,9 +64,8 @@ func (c *Core) announceCommit() {
 	}
 	for _, p := range l.peers {
 		i, ok := p.AnnounceCommit(forIdle)
-		// The commit index sent here may exceed the peer's match index. Skip peers that can't handle that: old releases
-		// and other Raft libraries.
-		if !ok && overdue != 0 && c.understands(p.ID, envelope.Revision1) {
+		// The commit index sent here may exceed the peer's match index. Other Raft libraries can't handle that.
+		if !ok && overdue != 0 && !c.o.Foreign {
 			i, ok = p.AnnounceOverdue(overdue, commit)
 		}
 		if ok && i > p.toldAhead {
@@ -179,7 +177,7 @@ func (c *Core) Footprint(l *prefetch.List) {
 	prefetch.Add(l, conf)
 	prefetch.AddSlice(l, conf.Voters)
 	prefetch.AddSlice(l, conf.Incarnations)
-	prefetch.AddSlice(l, c.revisions)
+	prefetch.AddSlice(l, c.contacts)
 	prefetch.AddSlice(l, c.writes)
 	if c.o.Links != nil {
 		c.o.Links.Footprint(l)

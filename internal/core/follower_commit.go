@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/ballotbox"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
@@ -84,15 +83,14 @@ func (c *Core) owesOffer(p *follower) bool { return p.awaited > max(p.offered, c
 func (c *Core) mayOfferTo(p *follower) bool {
 	inPair := func(id raft.PeerID) bool { return (id == c.o.ID || id == p.ID) && c.voteStatus(id) == counts }
 	return ballotbox.Agreed(c.configuration(), inPair) && p.State == replicator.Replicate && !p.DiskFull && !p.NoRoom &&
-		c.understands(p.ID, envelope.Revision7) && c.makesOffers()
+		c.contact(p.ID) != nil && c.makesOffers()
 }
 
 // makesOffers reports whether the group is in the ordinary state to which offers are limited.
 func (c *Core) makesOffers() bool {
 	l, conf := c.leading, c.configuration()
-	isOlder := func(p *follower) bool { return c.peerRevision(p.ID) != nil && !c.understands(p.ID, envelope.Revision7) }
 	switch {
-	case c.o.LeaseReads || c.o.Foreign || c.log.Portable() || slices.ContainsFunc(l.peers, isOlder):
+	case c.o.LeaseReads || c.o.Foreign || c.log.Portable():
 		return false
 	// A term begins with a configuration, so there is no offer before an entry of the term is committed.
 	case conf.Index > c.log.Commit() || conf.Joint():

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
@@ -37,13 +36,6 @@ func TestFollowerCommitsAfterBothSyncs(t *testing.T) {
 }
 
 func TestNoOfferInDoubtfulCases(t *testing.T) {
-	olderMember := func(id raft.PeerID) func(*Options) {
-		return func(o *Options) {
-			if o.ID == id {
-				o.Revision = envelope.Revision6
-			}
-		}
-	}
 	chunk := message.RestoreChunk{ID: 1, Abandon: true}
 	learner := message.Edit{Kind: message.EditAddLearner, Peers: peersOf("d")}
 	for name, test := range map[string]struct {
@@ -52,8 +44,6 @@ func TestNoOfferInDoubtfulCases(t *testing.T) {
 	}{
 		"only the follower has the option": {adjust: func(o *Options) { o.FollowerCommit = o.ID == "b" }},
 		"lease reads":                      {adjust: func(o *Options) { o.LeaseReads = true }},
-		"an older follower":                {adjust: olderMember("b")},
-		"an older third voter":             {adjust: olderMember("c")},
 		"the leader's work":                {begin: func(a *member) { a.SetLeaderWork(a.now, true, false) }},
 		"a transfer":                       {begin: func(a *member) { a.Transfer(a.now, 1, "c") }},
 		"a change":                         {begin: func(a *member) { a.Change(a.now, Change{ID: 1, Edits: []message.Edit{learner}}) }},

@@ -7,7 +7,6 @@ import (
 
 	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/core/metadata"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -76,7 +75,7 @@ func (c *Core) ResetPeers(now time.Duration, voters []raft.Peer) error {
 	if c.log.GivenUp() {
 		c.renewIncarnation()
 	}
-	if c.revision() >= envelope.Revision2 {
+	if !c.o.Foreign {
 		message.NoteRecovery(&next, raft.LogID{Term: c.term(), Index: c.log.Last().Index + 1})
 	}
 	data := raft.EncodeConfiguration(next)
@@ -165,10 +164,10 @@ type recoveryNews struct {
 }
 
 // predatesRecovery reports whether a peer may have missed the last forced recovery, because its messages lack the
-// recovery's term. Older releases never send that term, so a known voter must confirm that such a peer is a member.
+// recovery's term. A known voter must confirm that such a peer is a member.
 func (c *Core) predatesRecovery(id raft.PeerID) bool {
-	term, s := c.configuration().Recovery.Term, c.peerRevision(id)
-	return term != 0 && c.log.Founded() && c.revision() >= envelope.Revision2 &&
+	term, s := c.configuration().Recovery.Term, c.contact(id)
+	return term != 0 && c.log.Founded() && !c.o.Foreign &&
 		(s == nil || s.recovered < term)
 }
 
@@ -189,8 +188,7 @@ func (c *Core) leftOutOfOldRecovery(id raft.PeerID) bool {
 func (c *Core) tellRecovery(m *raft.Message) {
 	switch m.Body.(type) {
 	case *message.Heartbeat, *message.RequestVote:
-		if entry := c.configuration().Recovery; c.predatesRecovery(m.From) &&
-			entry.Index <= c.log.Commit() && c.understands(m.From, envelope.Revision2) {
+		if entry := c.configuration().Recovery; c.predatesRecovery(m.From) && entry.Index <= c.log.Commit() {
 			c.answerAt(m, &message.Hello{Recovery: entry})
 		}
 	}

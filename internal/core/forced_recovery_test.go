@@ -321,7 +321,7 @@ func TestNamedSurvivorNeitherLeadsTheOldSideNorStops(t *testing.T) {
 func claimRecovery(from raft.PeerID, to *member, entry raft.LogID) {
 	to.Receive(to.c.now, raft.Message{
 		Cluster: "test", Group: "g", From: from, To: to.id, Body: &message.Hello{Recovery: entry},
-		Envelope: envelope.Envelope{Understands: envelope.Revision2, Life: to.log.Life()},
+		Envelope: envelope.Envelope{Understands: envelope.Newest, Life: to.log.Life()},
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core/forward"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -48,7 +47,7 @@ func (c *Core) enqueue(p *Proposal) error {
 func (c *Core) leaderLink() forward.Link {
 	return forward.Link{
 		Now: c.now, OverdueAt: c.repeatTime(), Process: c.o.StartNonce, Limits: &c.o.Replication,
-		Pipelines: c.understands(c.leader, envelope.Revision1), Gone: c.leaderGone() || c.now < c.holdUntil,
+		Gone:       c.leaderGone() || c.now < c.holdUntil,
 		RetryPause: c.o.HeartbeatInterval, RetryFor: c.times.successor,
 	}
 }
@@ -143,7 +142,7 @@ func (c *Core) roomForBatch(b *message.Propose) bool {
 // appendForwarded appends a follower's batch to the log and sends the reply, or queues the batch for its trial. It
 // implements [forward.Append].
 func (c *Core) appendForwarded(from raft.PeerID, b *message.Propose) *message.ProposeReply {
-	if c.understands(from, envelope.Revision7) && c.leading.forwarded.FollowsRefusal(from, b) {
+	if c.leading.forwarded.FollowsRefusal(from, b) {
 		// The transfer may have failed meanwhile. This batch must not overtake the commands that the follower sends again.
 		reply := forward.RefuseForTransfer(b)
 		c.send(from, reply)

@@ -29,15 +29,12 @@ func intercept[B raft.Body](c *cluster) *[]raft.Message {
 	return held
 }
 
-// Batches and replies are lost, repeated and reordered, between members of any two releases, and
-// the leader is short of room.
+// Batches and replies are lost, repeated and reordered, and the leader is short of room.
 func TestForwardedCommandsAreAppendedOnceAndInOrder(t *testing.T) {
 	for seed := range uint64(24) {
-		old := [...]raft.PeerID{"", "", "a", "b"}[seed%4]
-		t.Run(fmt.Sprint(seed, old), func(t *testing.T) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			chance := rand.New(rand.NewPCG(seed, 0))
 			c := newClusterOf(t, func(o *Options) {
-				oldReleaseIf(o.ID == old, o)
 				o.Replication.BatchBytes = 100
 				if o.ID == "a" {
 					o.MaxPendingBytes, o.Replication.WindowBytes = 200, 500
@@ -63,14 +60,14 @@ func TestForwardedCommandsAreAppendedOnceAndInOrder(t *testing.T) {
 				c.inFlight = append(c.inFlight, late[chance.IntN(len(late))])
 			}
 			c.lose = nil
-			c.pass(testElection)
+			c.pass(2 * testElection)
 			require.Equal(t, want, a.commands())
 			require.Len(t, b.placed, len(want))
 			for i, p := range b.placed {
 				require.Equal(t, want[i], string(a.applied[p.At.Index-1].Data))
 				require.EqualValues(t, i, p.ID)
 			}
-			require.Equal(t, old == "", deepest > 0)
+			require.Positive(t, deepest)
 			require.Zero(t, b.pendingBytes)
 		})
 	}

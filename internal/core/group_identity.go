@@ -38,12 +38,12 @@ import (
 
 var errSuperseded = errors.New("this member bootstrapped its group a second time, and the original group still exists")
 
-// adoptLife assigns a unique ID to a group that an older release left without one, and reports whether it did. It waits
+// adoptLife assigns a unique ID to a group that an older release or another library left without one, and reports whether it did. It waits
 // until all members have the current configuration, so that none still holds an ID proposed by an earlier leader.
 func (c *Core) adoptLife() bool {
 	conf := c.configuration()
 	lags := func(p *follower) bool { return p.Match < conf.Index }
-	if conf.Life != 0 || slices.ContainsFunc(c.peers(), lags) || !c.allUnderstand(envelope.Revision1) {
+	if conf.Life != 0 || slices.ContainsFunc(c.peers(), lags) || c.o.Foreign {
 		return false
 	}
 	next := conf.Clone()
@@ -124,8 +124,6 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 		c.answerAt(m, &message.Hello{})
 	case hello != nil && hello.Mismatched:
 		c.noteMismatch(m.From)
-	// Drop a delayed message that carries this group's previous ID, without reporting a mismatch.
-	case c.fromEarlierLife(m):
 	case c.otherOrigin(m) && !c.dropFirstPeers(m), c.otherLife(m):
 		c.onMismatch(m)
 	default:
@@ -152,7 +150,7 @@ func (c *Core) withholdsLife(m *raft.Message) bool {
 	default:
 		return false
 	}
-	return m.Envelope.Revision == envelope.Revision0 && c.understands(m.From, envelope.Revision1) &&
+	return m.Envelope.Revision == envelope.Revision0 && m.Envelope.Understands > envelope.Revision0 &&
 		(c.log.Founded() || c.log.Life() != 0)
 }
 
@@ -237,7 +235,7 @@ func (c *Core) onMismatch(m *raft.Message) {
 		return
 	}
 	c.noteMismatch(m.From)
-	if originOf(m.Body) != 0 && c.understands(m.From, envelope.Revision1) {
+	if originOf(m.Body) != 0 && !c.o.Foreign {
 		c.answerAt(m, &message.Hello{Mismatched: true})
 	}
 	if c.meetsOldGroup(m) {
@@ -288,14 +286,3 @@ func (c *Core) mismatchedPeers() (list []raft.PeerID) {
 // Members treat that configuration as committed at startup. This is safe, because a new ID is assigned only after that
 // commit. It is necessary, because the snapshot can't wait for a new commit, which may need the follower that awaits
 // the snapshot.
-
-// fromEarlierLife reports whether m may be a delayed message that carries this group's previous random ID. The ID can
-// have changed only if it was assigned during a library upgrade, and the previous ID can occur only in earlier terms. A
-// sender with an unexpected data directory ID counts as being from another group.
-func (c *Core) fromEarlierLife(m *raft.Message) bool {
-	if m.Term >= c.term() || c.log.Life()&raftlog.LifeBits != raftlog.LifeAdopted || c.otherOrigin(m) || !c.otherLife(m) {
-		return false
-	}
-	named := m.Envelope.Incarnation
-	return named == 0 || message.SameDataDir(c.configuration().Incarnation(m.From), named)
-}

@@ -5,18 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
-func oldRelease(o *Options) { o.Revision = envelope.Revision0 }
-
-func oldReleaseIf(old bool, o *Options) {
-	if old {
-		oldRelease(o)
-	}
-}
+// oldRelease makes a member store what the releases without life IDs stored. Another library's protocol still does that.
+func oldRelease(o *Options) { o.Foreign = true }
 
 // foundAnew restarts members with empty directories and the first peers a, b and c.
 func (c *cluster) foundAnew(adjust func(*Options), ids ...raft.PeerID) {
@@ -36,19 +30,15 @@ func (m *member) run(adjust func(*Options)) {
 	m.restart()
 }
 
-func TestGroupGetsItsLifeWithTheLastUpgrade(t *testing.T) {
+func TestOldDirectoriesGetALife(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.foundAnew(oldRelease, "a", "b", "c")
 	a := c.elect("a")
-	c.lose = func(m *raft.Message) bool {
-		require.LessOrEqual(t, m.Envelope.Revision, c.member(m.To).revision())
-		return false
-	}
+	require.Zero(t, a.configuration().Life)
 	for _, m := range c.members {
-		require.Zero(t, a.configuration().Life)
 		m.run(nil)
-		c.pass(5 * testElection)
 	}
+	c.pass(5 * testElection)
 	require.NotZero(t, a.log.Life())
 	for _, m := range c.members {
 		require.Equal(t, a.log.Life(), m.log.Life())

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/core/raftlog"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -157,7 +156,7 @@ func (m *member) start() {
 		s.HardState = m.hard
 	}
 	o := Options{
-		Cluster: "test", Group: "g", ID: m.id, Revision: envelope.Newest,
+		Cluster: "test", Group: "g", ID: m.id,
 		ElectionTimeout: testElection, HeartbeatInterval: testHeartbeat,
 		Seed: uint64(m.id[0]), StartNonce: m.starts<<32 | uint64(m.id[0])<<24, MaxCommandBytes: 1 << 20,
 		MaxPendingBytes: 1 << 20, MaxApplyBytes: 1 << 20, MaxPendingReads: 100, CacheBytes: 1000,

@@ -9,12 +9,11 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file lets the log skip ahead (index_skip.go) if a voter can't store a gap, because it runs release 9 or earlier,
-// or has a log store that can't rewind.
+// This file lets the log skip ahead (index_skip.go) if a voter can't store a gap, because its log store can't rewind.
 //
 // The skip then appends and commits its no-op entries in one step. The leader takes a snapshot of its state, labels it
-// with the higher index, and resets its log to it. Followers then install that snapshot like any other, so they may run
-// any release. But the leader alone decides here what is committed. That is safe only while it belongs to every quorum:
+// with the higher index, and resets its log to it. Followers then install that snapshot like any other.
+// But the leader alone decides here what is committed. That is safe only while it belongs to every quorum:
 //
 //  1. The leader delays commands, and appends a joint configuration with the same voters, whose other half is the leader
 //     itself. Once that entry is committed, nobody can be elected or commit an entry without this member.

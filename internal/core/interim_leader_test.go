@@ -42,7 +42,6 @@ func TestNobodyLooksForIdleVotersOfOtherLibraries(t *testing.T) {
 		c.pass(3 * testElection)
 		for _, m := range c.members[1:] {
 			m.o.Foreign = foreign
-			oldReleaseIf(foreign, &m.o)
 		}
 		asked := false
 		c.lose = func(m *raft.Message) bool {

@@ -3,7 +3,6 @@ package core
 import (
 	"cmp"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
@@ -68,7 +67,7 @@ func (c *Core) firstNeededBy(p *follower) raft.Index {
 
 // announceLagging asks the receiver of a heartbeat to keep the entries that a lagging peer lacks.
 func (c *Core) announceLagging(p *follower, heartbeat *message.Heartbeat) {
-	if from := c.laggingFrom(); from != 0 && c.understands(p.ID, envelope.Revision7) {
-		heartbeat.LaggingFrom = from
+	if !c.o.Foreign {
+		heartbeat.LaggingFrom = c.laggingFrom()
 	}
 }

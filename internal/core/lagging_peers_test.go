@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -75,15 +74,6 @@ func TestLaggingPeerDelaysNeitherExpiryNorAFullDisk(t *testing.T) {
 			require.Equal(t, m.Covered()+1, m.log.First())
 		}
 	}
-}
-
-func TestEarlierReleaseIsNotToldOfALaggingPeer(t *testing.T) {
-	c := withPeerDown(t, func(o *Options) {
-		if o.ID == "b" {
-			o.Revision = envelope.Revision6
-		}
-	})
-	require.Equal(t, [2]int{6, 2}, c.writeAndSave(6))
 }
 
 func TestEntriesAreKeptForALaggingPeerWhoseInstallIsInterrupted(t *testing.T) {

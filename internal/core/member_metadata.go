@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core/metadata"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
@@ -27,8 +26,7 @@ func (c *Core) report(round uint64) {
 	conf := c.configuration()
 	c.metadata.RequestRecheck(conf, c.log.Applied(), c.wasCurrent && !c.log.NeedsReplay() && !c.o.Witness)
 	schema := c.schemaNews()
-	if c.now >= c.reportAt && (c.metadata.HasNews(conf) || schema != "") &&
-		c.understands(c.leader, envelope.Revision1) {
+	if c.now >= c.reportAt && (c.metadata.HasNews(conf) || schema != "") && !c.o.Foreign {
 		c.reportAt = c.now + c.times.report
 		r := c.metadata.Report(round)
 		r.Schema = schema
@@ -60,25 +58,18 @@ func (c *Core) reportOf(id raft.PeerID) *message.Report {
 	if id == c.o.ID {
 		return c.metadata.Report(c.leading.round)
 	}
-	if s := c.peerRevision(id); s != nil && s.understands == envelope.Revision0 {
-		// The peer runs an old release that has neither state machine versions nor labels, so its report is empty.
-		return &message.Report{}
-	}
 	p := c.peer(id)
-	if p == nil || p.report == nil || c.now-time.Duration(p.report.Round) > c.times.revision {
+	if p == nil || p.report == nil || c.now-time.Duration(p.report.Round) > c.times.contact {
 		return nil
 	}
 	return p.report
 }
 
 // reviewDue reports whether this member leads, and should now copy the members' reported metadata, such as versions and
-// labels, into the configuration. Old library releases ignore metadata, so this waits until the group has been
-// upgraded, which a nonzero Configuration.Life indicates. A member may still be downgraded later, and then ignores the
-// metadata.
+// labels, into the configuration. That waits until the group has a life ID.
 func (c *Core) reviewDue() bool {
 	l := c.leading
-	return l != nil && time.Duration(l.round) >= l.reviewAt && c.configuration().Life != 0 &&
-		c.revision() != envelope.Revision0
+	return l != nil && time.Duration(l.round) >= l.reviewAt && c.configuration().Life != 0 && !c.o.Foreign
 }
 
 // reviewMetadata appends a configuration with updated metadata, if the members have reported changes, for example to
@@ -113,7 +104,7 @@ func (c *Core) reviewEvidence() *metadata.Evidence {
 	}
 	add := func(id raft.PeerID) {
 		h.Reports[id] = c.reportOf(id)
-		if c.understands(id, envelope.Revision1) || c.now-c.leading.since < c.o.ElectionTimeout {
+		if id == c.o.ID || c.contact(id) != nil || c.now-c.leading.since < c.o.ElectionTimeout {
 			h.Expected = append(h.Expected, id)
 		}
 	}
@@ -133,8 +124,8 @@ func (c *Core) reviewEvidence() *metadata.Evidence {
 func (c *Core) WithholdVersions(now time.Duration, versions uint32) {
 	c.advance(now)
 	// If the version cap rises, keep reporting it until the leader's cached copy of the old cap has surely expired.
-	// That cache lasts for times.revision.
-	c.metadata.Withhold(versions, now+2*c.times.revision)
+	// That cache lasts for times.contact.
+	c.metadata.Withhold(versions, now+2*c.times.contact)
 }
 
 // versionRises reports whether this leader expects to raise the group's state machine version soon, because all members
@@ -208,9 +199,7 @@ func (c *Core) ownSchema(conf *raft.Configuration) string {
 	if conf.Life == 0 || conf.Life == message.PortableLife {
 		return ""
 	}
-	// Before revision 5, a leader refuses a report with a large schema. It does keep one that the configuration has.
-	if c.o.SchemaFits() && (c.o.ShortSchema == "" || c.role == Leader || c.understands(c.leader, envelope.Revision5) ||
-		metadata.SchemaOf(conf, c.o.ID) == c.o.Schema) {
+	if c.o.SchemaFits() {
 		return c.o.Schema
 	}
 	if metadata.SchemaFits(c.o.ShortSchema, metadata.MaxBytes(c.o.MaxEntryBytes)) {
@@ -265,8 +254,7 @@ func (c *Core) advanceSchemas() {
 	}
 	c.noteArrival()
 	switch l := c.leading; {
-	case l == nil && !c.toldSchema && c.schemaNews() != "" &&
-		c.understands(c.leader, envelope.Revision1):
+	case l == nil && !c.toldSchema && c.schemaNews() != "" && c.contact(c.leader) != nil:
 		c.toldSchema = true
 		c.send(c.leader, &message.Report{Schema: c.schemaNews()})
 	case l != nil && !c.toldSchema && c.schemaNews() != "":

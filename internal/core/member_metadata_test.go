@@ -48,20 +48,6 @@ func TestResetKeepsTheVersion(t *testing.T) {
 	require.Equal(t, []raft.Description{{ID: "b", Version: 2}}, b.configuration().Descriptions)
 }
 
-func TestUpgradedMembersAreNotBlamedForAnEarlierRelease(t *testing.T) {
-	c := newClusterOf(t, func(o *Options) {
-		o.Version = 1
-		oldReleaseIf(o.ID == "c", o)
-	}, "a", "b", "c")
-	old := c.elect("c")
-	c.pass(5 * testHeartbeat)
-	require.Zero(t, old.configuration().Life)
-	err := c.member("b").admitVersion(1)
-	require.ErrorIs(t, err, raft.ErrVersion)
-	require.ErrorContains(t, err, "an earlier release of this library")
-	require.NotContains(t, err.Error(), "b (version 0)")
-}
-
 // name appends a result of a comparison.
 func (m *member) name(diverged ...raft.PeerID) {
 	next := m.configuration().Clone()

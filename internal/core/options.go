@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core/liveness"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -37,9 +36,6 @@ type Options struct {
 	// CheckPeer, if set, rejects a peer that another Raft library's format can't represent. It keeps the group
 	// compatible with that library.
 	CheckPeer func(raft.Peer) error
-	// Revision is the newest version of the wire protocol that this member speaks. It must be 0 if the group includes
-	// members of another Raft library.
-	Revision envelope.Revision
 
 	// Peers is the member list given at startup. It may be older or newer than the configuration in the log.
 	// Peers.Origin identifies the group.
@@ -279,9 +275,9 @@ type times struct {
 	// so the pause is sized to keep the group available 90% of the time.
 	autoTransferPause time.Duration
 
-	// revision is how long a silent peer's reported protocol revision stays valid. It is twice the election timeout, so
-	// a leader that hears from no majority steps down before the revisions expire.
-	revision time.Duration
+	// contact is how long a peer's last message counts as recent. It is twice the election timeout, so a leader that hears
+	// from no majority steps down before that.
+	contact time.Duration
 	// clockMemory is how long a voter's reported wall clock time is remembered. It outlasts a restart of the voter.
 	clockMemory time.Duration
 	// outsiderTerm rate-limits how often messages from non-voters can make this leader step down. It keeps a faulty
@@ -363,7 +359,7 @@ func newTimes(o *Options) times {
 		successor:         10 * election,
 		autoTransferPause: 10 * election,
 
-		revision:     2 * election,
+		contact:      2 * election,
 		clockMemory:  10 * election,
 		outsiderTerm: 10 * election,
 		saveAgain:    10 * election,

@@ -112,9 +112,6 @@ func (c *Core) beginChange(ch *Change) error {
 		err = c.checkForeign(conf, &target)
 	}
 	if err == nil {
-		err = c.checkIDs(conf, &target)
-	}
-	if err == nil {
 		err = c.checkWitnesses(conf, &target)
 	}
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core/readindex"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
@@ -24,7 +23,7 @@ func (c *Core) Read(now time.Duration, id uint64) {
 // [Core.Read]. A follower requests a read index, which the leader may grant from its lease, without heartbeats.
 func (c *Core) ReadAfterLeaseMiss(now time.Duration, id uint64) {
 	c.advance(now)
-	c.addRead(id, c.understands(c.leader, envelope.Revision1))
+	c.addRead(id, !c.o.Foreign)
 }
 
 func (c *Core) addRead(id uint64, lease bool) {
@@ -191,7 +190,7 @@ func (c *Core) requestReadIndexes() {
 		c.lastReadIndexID++
 		// Prove that this follower has lost no data, by sending its data directory ID and log position. The leader can then
 		// count the request as a heartbeat reply; see confirmedByRequest.
-		if c.understands(c.leader, envelope.Revision3) {
+		if !c.o.Foreign {
 			b.Incarnation, b.Received = c.log.Incarnation(), c.log.Verified()
 		}
 		c.send(c.leader, b)

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/core/forward"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -336,21 +335,6 @@ func TestForeignReadIndexCommitsNothing(t *testing.T) {
 	b.from("a", a.term(), &message.ReadIndexReply{ID: b.lastReadIndexID, Index: b.index() + 1})
 	require.Len(t, b.reads, 1)
 	require.Empty(t, b.commands())
-}
-
-func TestEarlierReleaseOnEitherSideReadsWithARound(t *testing.T) {
-	for _, old := range []raft.PeerID{"a", "b"} {
-		c := newClusterOf(t, func(o *Options) {
-			if o.ID == old {
-				o.Revision = envelope.Revision2
-			}
-		}, "a", "b", "c")
-		a, b := c.elect("a"), c.member("b")
-		c.pass(testHeartbeat)
-		require.False(t, b.readsAtOnce())
-		c.pass(2 * testHeartbeat)
-		require.Equal(t, []ReadReady{{Index: a.log.Commit()}}, b.reads)
-	}
 }
 
 func TestFollowerReadsWithoutWakingItsGroup(t *testing.T) {

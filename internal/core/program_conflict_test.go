@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/core/metadata"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -38,21 +37,16 @@ func TestConflictingMemberStoresEntriesButAppliesNone(t *testing.T) {
 func TestLargeSchemaIsReportedOnlyWhereItFits(t *testing.T) {
 	large := strings.Repeat("x", 16_000)
 	for name, test := range map[string]struct {
-		leader        envelope.Revision
 		maxEntryBytes int
 		want          string
 	}{
-		"three releases fit":    {envelope.Newest, 0, large + "c"},
-		"a leader of release 9": {envelope.Revision4, 0, "short"},
-		"small messages":        {envelope.Newest, 64 << 10, "short"},
+		"three releases fit": {0, large + "c"},
+		"small messages":     {64 << 10, "short"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newClusterOf(t, func(o *Options) {
 				o.Schema, o.ShortSchema, o.CheckCommand = large+string(o.ID), "short", acceptCommand
 				o.MaxEntryBytes = test.maxEntryBytes
-				if o.ID == "a" {
-					o.Revision = test.leader
-				}
 			}, "a", "b", "c")
 			a := c.elect("a")
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/core/liveness"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
@@ -155,11 +154,11 @@ func (c *Core) linksDeadline() time.Duration {
 	return at
 }
 
-// keepRevision keeps a peer's cached protocol version from expiring while the group is idle. The caller must know that
-// the peer has not restarted, and so can't have changed its version.
-func (c *Core) keepRevision(id raft.PeerID) {
-	for i := range c.revisions {
-		if s := &c.revisions[i]; s.id == id {
+// keepContact keeps the record of a peer's last message from expiring while the group is idle. The caller must know that
+// the peer has not restarted.
+func (c *Core) keepContact(id raft.PeerID) {
+	for i := range c.contacts {
+		if s := &c.contacts[i]; s.id == id {
 			s.heardAt = c.now
 		}
 	}
@@ -230,7 +229,7 @@ func (c *Core) updateLeaderLiveness(recheck bool) {
 	}
 	if d.hostLive && link.Run == b.run {
 		d.heardAt = max(d.heardAt, min(link.HeardAt, c.now))
-		c.keepRevision(c.leader)
+		c.keepContact(c.leader)
 	}
 	switch {
 	case link.Live(b.run) && !b.recheck:
@@ -329,9 +328,6 @@ type followerSupport struct {
 	// heartbeats.
 	needsHeartbeats bool
 
-	// unoffered is the last heartbeat round sent in the oldest wire format. Replies up to that round can't show whether
-	// the follower supports process-level heartbeats.
-	unoffered uint64
 	// askedAt is when the oldest unanswered heartbeat was sent, or 0.
 	askedAt time.Duration
 	// agreed is the heartbeat round in which the follower allowed the idle leader to stop sending heartbeats, or 0.
@@ -367,10 +363,6 @@ func (c *Core) offerSupport(p *follower) message.Support {
 	}
 	b := &p.support
 	b.askedAt, b.probedAt = cmp.Or(b.askedAt, c.now), c.now
-	if !c.understands(p.ID, envelope.Revision1) {
-		b.unoffered = c.leading.round
-		return message.Support{}
-	}
 	// A follower with a full disk gets no commands, and may never learn that it lags. If it slept, it would seem current.
 	current := p.Match == c.log.Last().Index
 	return message.Support{Run: c.o.Links.Self().Run, Sleep: c.leading.sleep.offered != 0 && c.quiet() && current}
@@ -384,7 +376,7 @@ func (c *Core) noteSupport(p *follower, r *message.HeartbeatReply) {
 	}
 	b := &p.support
 	b.run, b.needsHeartbeats = r.Support.Run, !r.Support.LeaderLive
-	b.standalone = b.run == 0 && (r.Round > b.unoffered || !c.understands(p.ID, envelope.Revision1))
+	b.standalone = b.run == 0
 	b.repliedAt, b.askedAt, b.absent = c.now, 0, false
 	b.settled = b.settled || r.Round > b.voidUpTo
 	if !r.Support.Sleep {
@@ -430,7 +422,7 @@ func (c *Core) updateFollowerLiveness(p *follower, recheck bool) {
 	if !b.live {
 		return
 	}
-	c.keepRevision(p.ID)
+	c.keepContact(p.ID)
 	// Record the latest ping times now. The group may go idle before this code runs again.
 	c.observeLink(p)
 	if hostAnswers {

@@ -292,15 +292,11 @@ func TestMembersOutsideHostsKeepTheGroupAwake(t *testing.T) {
 		h := newHosts(t, func(o *Options) {
 			if o.ID == plain {
 				o.Links = nil
-				oldReleaseIf(plain != "a", o)
 			}
 		})
 		leader, _ := h.roles()
 		h.drop = func(m *raft.Message) bool {
 			require.False(t, m.To == plain && m.Group == liveness.Group)
-			if b, ok := m.Body.(*message.Heartbeat); ok && h.member(m.To).o.Revision == 0 {
-				require.Zero(t, b.Support)
-			}
 			return false
 		}
 		h.run(10 * testElection)

@@ -38,7 +38,7 @@ type recoveredVoter struct {
 // recoveredApart reports whether this member's log ends with a forced recovery, and the peer's latest message names another
 // recovery. The peer's recovery counts only if its term is later than that of every entry that this member got from a leader.
 func (c *Core) recoveredApart(id raft.PeerID) bool {
-	own, s := c.configuration().Recovery, c.peerRevision(id)
+	own, s := c.configuration().Recovery, c.contact(id)
 	return !c.log.Founded() && own.Index > c.log.Commit() &&
 		s != nil && s.recovered > c.log.LastLed().Term && s.recovered != own.Term
 }
@@ -136,7 +136,7 @@ func (c *Core) discountRecoveries(v *voteFacts, r *voteRequest) {
 	}
 	voter := c.recoveredVoter(r.from)
 	givesIn := voter != nil && c.givesInTo(voter)
-	v.last, v.countsRecovery = v.beforeRecovery, !givesIn && r.last.Term == c.peerRevision(r.from).recovered
+	v.last, v.countsRecovery = v.beforeRecovery, !givesIn && r.last.Term == c.contact(r.from).recovered
 }
 
 // givesInTo reports whether this member accepts a request that counts the entry of the voter's recovery. It does not while it

@@ -182,7 +182,7 @@ func (c *Core) observeSpeeds(out *Observations) {
 	if s == nil {
 		return
 	}
-	// The verdicts are outdated if the surveys have ended, as they do beside a member of an earlier release.
+	// The verdicts are outdated if the surveys have ended.
 	current := c.now-s.own.At <= c.o.Speed.seldom()
 	out.SlowMachine = current && (c.now < c.surveys.blamedUntil || s.own.MachineLikelySlow(c.o.Speed.Patience)) &&
 		!c.handoverIsFutile()

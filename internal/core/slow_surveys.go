@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core/speed"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
@@ -78,7 +77,7 @@ type surveyed struct {
 // takesSurveys is false with another library's protocol or storage. A program that was written for hashicorp/raft expects neither
 // a transfer that it has not requested nor messages between followers, and has no option against them.
 func (c *Core) takesSurveys() bool {
-	return c.o.Speed.Work != nil && c.revision() >= envelope.Revision6 && !c.o.Foreign && !c.log.Portable()
+	return c.o.Speed.Work != nil && !c.o.Foreign && !c.log.Portable()
 }
 
 // joinSurveys prepares the state for surveys among the present voters.
@@ -109,10 +108,7 @@ func (c *Core) considerSurvey() {
 		return
 	}
 	c.surveys.considerAt = c.now + c.o.Speed.hurried()/4
-	older := func(p *follower) bool { return c.peerRevision(p.ID) != nil && !c.understands(p.ID, envelope.Revision6) }
-	if slices.ContainsFunc(c.leading.peers, older) {
-		c.surveys.surveyed, c.surveys.handover = nil, speed.Handover{}
-	} else if c.wantsSurvey() {
+	if c.wantsSurvey() {
 		c.planSurvey()
 	}
 }
@@ -238,12 +234,12 @@ func (c *Core) surveyFollowers(request message.Survey) {
 	conf := c.configuration()
 	request.Configuration, request.Leaving = conf.Index, c.leading.transfer.relieves
 	for i, v := range conf.Voters {
-		if c.understands(v.ID, envelope.Revision6) {
+		if v.ID == c.o.ID || c.contact(v.ID) != nil {
 			request.Voters |= 1 << i
 		}
 	}
 	for _, p := range c.leading.peers {
-		if _, member := conf.Peer(p.ID); member && c.understands(p.ID, envelope.Revision6) {
+		if _, member := conf.Peer(p.ID); member && c.contact(p.ID) != nil {
 			c.surveys.peers.Ensure(p.ID).SetHeartbeatTrip(p.replies.roundTrip.at(c.now))
 			c.sendSurvey(p.ID, request)
 		}

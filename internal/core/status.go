@@ -6,7 +6,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core/liveness"
 	"github.com/jraft-go/jraft/internal/core/observe"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
@@ -388,7 +387,7 @@ func (c *Core) observeMessage(m *raft.Message) {
 	if b, ok := m.Body.(*message.Heartbeat); ok && b.Round != 0 && m.From == c.leader {
 		self := c.observer.In(c.term())
 		self.Follow(c.now, c.log.Applied(), max(b.Commit, c.log.Commit()))
-		if !c.detector.hostLive && c.understands(c.leader, envelope.Revision1) &&
+		if !c.detector.hostLive && !c.o.Foreign &&
 			self.TakePing(c.now, liveness.PingInterval(c.o.ElectionTimeout, c.detector.pace.Interval)) {
 			c.send(c.leader, &message.Propose{})
 		}

@@ -60,12 +60,7 @@ func (c *Core) noteSurvivor(from raft.PeerID, b *message.Members) bool {
 
 // isSurvivorAhead reports whether the sender of b has a longer log than this member, not counting forced recoveries.
 func (c *Core) isSurvivorAhead(b *message.Members) bool {
-	own, theirs := c.log.LastLed(), cmp.Or(b.LastLed, b.Last)
-	// Release 9 does not say what precedes its forced recovery. Assume one entry less, of the same term as here.
-	if conf := &b.Configuration; b.LastLed.Index == 0 && conf.Index == theirs.Index && theirs.Index > 0 && !conf.Founded() {
-		theirs = raft.LogID{Term: own.Term, Index: theirs.Index - 1}
-	}
-	return own.Less(theirs)
+	return c.log.LastLed().Less(cmp.Or(b.LastLed, b.Last))
 }
 
 // termOfSurvivors returns the highest term of this member, and of the logs that it has compared with its own. A forced

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core/forward"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -51,7 +50,7 @@ type retirement struct {
 func (c *Core) announceTransfer() {
 	c.expectSuccessor()
 	for _, p := range c.leading.peers {
-		if p.ID != c.leading.transfer.to && c.understands(p.ID, envelope.Revision7) {
+		if p.ID != c.leading.transfer.to && !c.o.Foreign {
 			c.send(p.ID, &message.Heartbeat{Commit: min(c.log.Commit(), p.Match), Leaving: true})
 		}
 	}
@@ -61,7 +60,7 @@ func (c *Core) announceTransfer() {
 func (c *Core) noteTransfer(m *raft.Message) {
 	fromLeader := m.From == c.leader && m.Term == c.term()
 	if fromLeader {
-		c.leaderAnswersLate = c.understands(m.From, envelope.Revision7)
+		c.leaderAnswersLate = true
 	}
 	var leaving bool
 	switch b := m.Body.(type) {
@@ -176,7 +175,7 @@ func (c *Core) receiveLate(m *raft.Message) {
 
 func (c *Core) oldLeaderLink() forward.Link {
 	link := c.leaderLink()
-	link.Pipelines, link.Gone = c.understands(c.transition.leader, envelope.Revision1), true
+	link.Gone = true
 	return link
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -124,43 +123,31 @@ func TestLearnerHearsOfATransferFromTheLeader(t *testing.T) {
 }
 
 func TestNoBatchOvertakesARefusedOneWhenATransferFails(t *testing.T) {
-	for _, revision := range []envelope.Revision{envelope.Revision6, envelope.Newest} {
-		c := newClusterOf(t, pipelined, "a", "b", "c")
-		c.member("a").run(func(o *Options) { o.Revision = revision })
-		a, f := c.elect("a"), c.member("c")
-		c.member("b").crash()
-		resume := c.stall("a", "c")
-		a.startAutoTransfer("b")
-		f.order("1")
-		c.settle()
-		a.callOffTransfer()
-		f.order("2")
-		c.settle()
+	c := newClusterOf(t, pipelined, "a", "b", "c")
+	a, f := c.elect("a"), c.member("c")
+	c.member("b").crash()
+	resume := c.stall("a", "c")
+	a.startAutoTransfer("b")
+	f.order("1")
+	c.settle()
+	a.callOffTransfer()
+	f.order("2")
+	c.settle()
 
-		resume()
-		c.pass(3 * testHeartbeat)
+	resume()
+	c.pass(3 * testHeartbeat)
 
-		if revision == envelope.Newest {
-			require.Equal(t, []string{"1", "2"}, f.commands())
-			f.requireAllPlaced(2)
-		} else {
-			require.Equal(t, []string{"2"}, f.commands())
-			require.ErrorIs(t, f.placed[0].Err, raft.ErrTransferring)
-		}
-	}
+	require.Equal(t, []string{"1", "2"}, f.commands())
+	f.requireAllPlaced(2)
 }
 
 func TestFollowerGivesUpOnAnOldLeaderThatCannotAnswer(t *testing.T) {
 	for name, giveUp := range map[string]func(*cluster){
-		"earlier release":   nil,
 		"broken connection": func(c *cluster) { c.breakFrom("a"); c.settle() },
 		"silence":           func(c *cluster) { c.pass(2 * testElection) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, "a", "b", "c")
-			if giveUp == nil {
-				c.member("a").run(func(o *Options) { o.Revision = envelope.Revision6 })
-			}
 			a, f := c.elect("a"), c.member("c")
 			c.stall("c", "a")
 			f.order("1")
@@ -168,28 +155,14 @@ func TestFollowerGivesUpOnAnOldLeaderThatCannotAnswer(t *testing.T) {
 			c.settle()
 			f.order("2")
 
-			if giveUp != nil {
-				require.Empty(t, f.placed)
-				giveUp(c)
-			}
+			require.Empty(t, f.placed)
+			giveUp(c)
 
 			require.True(t, f.placed[0].Unknown)
 			c.pass(2 * testHeartbeat)
 			require.Equal(t, []string{"2"}, f.commands())
 		})
 	}
-}
-
-func TestEarlierReleaseHearsNothingNewOfATransfer(t *testing.T) {
-	c := newCluster(t, "a", "b", "c")
-	c.member("c").run(func(o *Options) { o.Revision = envelope.Revision6 })
-	a := c.elect("a")
-	c.lose = func(m *raft.Message) bool {
-		b, ok := m.Body.(*message.Heartbeat)
-		require.False(t, ok && b.Leaving)
-		return false
-	}
-	require.NoError(t, a.hand("b").Err)
 }
 
 func TestOrderedCommandsWaitOnlyAWhileForASuccessor(t *testing.T) {

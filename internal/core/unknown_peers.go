@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/ballotbox"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -269,7 +268,7 @@ func (c *Core) onAskMembers(from raft.PeerID, b *message.AskMembers) {
 		answer := &message.Members{
 			Configuration: conf.Clone(), Last: last, Led: c.heardLately() && last.Term == c.term(),
 		}
-		if led := c.log.LastLed(); led != last && c.revision() >= envelope.Revision5 {
+		if led := c.log.LastLed(); led != last {
 			answer.LastLed = led
 		}
 		c.send(from, answer)
@@ -293,14 +292,6 @@ func (c *Core) onMembers(m *raft.Message, b *message.Members) {
 	}
 	_, known := c.newestKnown()
 	sent := raft.LogID{Term: b.Last.Term, Index: b.Configuration.Index}
-	// Older releases don't send their configuration's term, so compare by index alone. Ignore a lower index: that
-	// configuration could be either older or newer.
-	if b.Last.Index == 0 {
-		sent.Term = known.Term
-		if sent.Less(known) {
-			return
-		}
-	}
 	if known.Less(sent) {
 		c.told = toldConfiguration{b.Configuration.Clone(), sent.Term}
 	}

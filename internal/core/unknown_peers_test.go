@@ -464,20 +464,6 @@ func TestPauseDoesNotEndThePeerCheck(t *testing.T) {
 	require.Equal(t, raft.Term(1), b.term())
 }
 
-// A voter of an older release does not say the term of its configuration.
-func TestOlderVoterConfirmsByIndex(t *testing.T) {
-	c := newClusterOf(t, strict, "a", "b", "c")
-	c.elect("a")
-	c.settle()
-	b := c.member("b")
-	sent := raft.Configuration{Index: b.configuration().Index - 1, Voters: peersOf("a", "z")}
-	b.from("a", 9, &message.Members{Configuration: sent})
-	require.False(t, b.acceptsAsVoter("z"))
-	sent.Index += 2
-	b.from("a", 9, &message.Members{Configuration: sent})
-	require.True(t, b.acceptsAsVoter("z"))
-}
-
 func TestNoMessageUsesUpTheTerms(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	for range 5 {

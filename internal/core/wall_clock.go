@@ -5,7 +5,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core/clock"
 	"github.com/jraft-go/jraft/internal/core/liveness"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -59,7 +58,7 @@ func (c *Core) entryTime() time.Time {
 
 // reportWallClock adds this member's wall clock time to an outgoing vote reply or heartbeat reply.
 func (c *Core) reportWallClock(body raft.Body) {
-	if c.wall.OffsetSinceJump() == 0 || c.revision() == envelope.Revision0 {
+	if c.wall.OffsetSinceJump() == 0 || c.o.Foreign {
 		return
 	}
 	switch b := body.(type) {

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/core/witness"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -170,10 +169,10 @@ func (c *Core) keepFrom(id raft.PeerID) raft.Index {
 func (c *Core) addWitnessFields(p *follower, heartbeat *message.Heartbeat) {
 	heartbeat.KeepFrom = c.keepFrom(p.ID)
 	switch {
-	case c.revision() < envelope.Revision4 || !c.log.HasVotingWitness() || !c.configuration().IsVoter(p.ID):
+	case !c.log.HasVotingWitness() || !c.configuration().IsVoter(p.ID):
 	case heartbeat.KeepFrom != 0:
 		heartbeat.KeepFrom = c.keeper.Announce(heartbeat.KeepFrom)
-	case c.understands(p.ID, envelope.Revision4):
+	default:
 		heartbeat.WitnessRoom = c.witnessRoom()
 	}
 }
@@ -261,12 +260,6 @@ func (c *Core) checkWitnesses(from, to *raft.Configuration) error {
 			"shares its members or its data with another library; add a full voter",
 			raft.ErrBadConfiguration)
 	}
-	for _, p := range from.Members() {
-		if !c.understands(p.ID, envelope.Revision3) {
-			return fmt.Errorf("%w: earlier releases know no witnesses, and %s runs one or does not answer: "+
-				"upgrade, start or remove that member first", raft.ErrBadConfiguration, p.ID)
-		}
-	}
 	return nil
 }
 
@@ -290,8 +283,8 @@ func (c *Core) isOutgoingWitness(id raft.PeerID) bool {
 	return committed.IsWitness(id) && committed.IsVoter(id) && !c.configuration().IsVoter(id)
 }
 
-// memberMismatch returns a message if a peer and the configuration disagree on whether it is a witness, or if the peer
-// lacks required witness support. It returns "" until the peer has replied.
+// memberMismatch returns a message if a peer and the configuration disagree on whether it is a witness.
+// It returns "" until the peer has replied.
 func (c *Core) memberMismatch(p *follower) Hindrance {
 	switch {
 	case p.AnsweredRound == 0:
@@ -301,10 +294,6 @@ func (c *Core) memberMismatch(p *follower) Hindrance {
 	case !c.runsAsIntended(p):
 		return "it is to be a witness, but runs as a full member; add it as a full member, or start it " +
 			"empty as a witness"
-	case (hasWitness(c.configuration()) || (c.leading.change != nil &&
-		hasWitness(&c.leading.change.target))) && c.peerRevision(p.ID) != nil &&
-		!c.understands(p.ID, envelope.Revision3):
-		return "it runs an earlier release, which knows no witnesses; upgrade it"
 	}
 	return ""
 }

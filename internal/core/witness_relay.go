@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/jraft-go/jraft/internal/core/raftlog"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -24,10 +23,6 @@ func (m witnessMember) Compact()                              { m.c.compact() }
 
 func (m witnessMember) Fetch(peer raft.PeerID, lo, hi raft.Index, maxBytes int) {
 	m.c.fetch(peer, lo, hi, maxBytes)
-}
-
-func (m witnessMember) Revision(id raft.PeerID) (_ envelope.Revision, known bool) {
-	return m.c.sharedRevision(id), m.c.peerRevision(id) != nil
 }
 
 // noteRejection records that a follower lacks entries committed before this witness became leader. The witness may

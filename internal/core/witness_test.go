@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -217,21 +216,6 @@ func TestMemberDoesNotStartOnTheDataOfTheOtherKind(t *testing.T) {
 		_, err := New(o, c.now, stored, snapshot)
 		require.ErrorIs(t, err, raft.ErrBadConfiguration, m.id)
 	}
-}
-
-func TestWitnessIsRefusedBesideAnEarlierRelease(t *testing.T) {
-	earlier := func(o *Options) { o.Revision = envelope.Revision2 }
-	c, a := withWitness(t, "a", "b")
-	c.member("b").run(earlier)
-	c.join("w")
-	c.pass(testElection)
-	require.ErrorContains(t, a.fails(addByID("w")), "earlier releases know no witnesses, and b")
-
-	c.member("b").run(witnessByID)
-	c.pass(testElection)
-	a.must(addByID("w"))
-	c.add("d").run(earlier)
-	require.ErrorContains(t, a.fails(addByID("d")), "d: it runs an earlier release")
 }
 
 func TestWitnessNeedsTwoFullVotersAndIsTheOnlyOne(t *testing.T) {

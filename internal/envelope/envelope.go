@@ -17,6 +17,8 @@ const (
 	Revision6
 	Revision7
 
+	// Oldest is the revision of the previous release. A peer that states an earlier one is refused.
+	Oldest = Revision7
 	Newest = Revision7
 )
 

@@ -37,12 +37,10 @@ type Config struct {
 	OneGroup bool
 	// Skips makes restores frequent, and every backup so far ahead that the log skips to its index.
 	Skips bool
-	// Release9 is a bit set of the members that speak at most the protocol of release 9, which knows no gaps.
-	Release9 uint64
+	// ForwardOnly is a bit set of the members whose log stores can't rewind, and so can't hold a gap.
+	ForwardOnly uint64
 	// ExistingData, if not 0, is the hash of a state with which the only initial voter founds the group.
 	ExistingData uint64
-	// Release10 is the same for release 10, which knows no surveys.
-	Release10 uint64
 	// SlowAfter, if not 0, makes the members survey each other. It is the number of election timeouts after which one counts as slow.
 	SlowAfter int
 	// TrueClocks makes all clocks run at the true rate. Otherwise each is up to 10% fast or slow.
@@ -94,12 +92,6 @@ type Cluster struct {
 	entryTimes ceiling
 	// filter returns how many copies of a message are delivered. Scripts may set it.
 	filter func(from, to int, data []byte) int
-	// downgraded makes members use the oldest version of the wire protocol from their next start. Scripted tests may
-	// set it.
-	downgraded bool
-	// withoutRelay lists the machines that a test starts with protocol revision 3, an older version in which witnesses
-	// can't relay entries to other voters.
-	withoutRelay []int
 
 	// out is the buffer for the Raft core's output. All members deliberately share it, to expose code that keeps using
 	// the buffer after its event loop iteration has ended.

@@ -43,7 +43,7 @@ func (m *member) checkEntryTimes(entries []raft.Entry) {
 		alone := len(conf.Voters) < 2 || (e.Index <= conf.Index && len(conf.Outgoing) == 1)
 		confirmed := m.Status.Role != core.Leader || alone || c.entryTimes.covers(c.now, t)
 		for _, other := range c.members {
-			confirmed = confirmed || other.everReportedNothing || (other != m && other.shown.covers(c.now, t))
+			confirmed = confirmed || (other != m && other.shown.covers(c.now, t))
 		}
 		c.check(confirmed, groupTime, "m%d gives entry %d a time that only its own clock shows: %v",
 			m.Index, e.Index, e.Time)

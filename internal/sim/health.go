@@ -87,7 +87,7 @@ func (c *Cluster) checkVerdict(l *member, fate checkers.Fate, applies bool) {
 func (c *Cluster) brokenFor(l, m *member) bool {
 	n := len(c.members)
 	out, in := c.links[l.Index*n+m.Index], c.links[m.Index*n+l.Index]
-	reports := m == l || (!m.reportsNothing && !l.reportsNothing)
+	reports := m == l || !c.swarm.Limits.Foreign
 	return !m.up() || m.disk.Held || out.dead[control] || out.dead[bulk] || in.dead[control] ||
 		(reports && (m.hung || in.dead[bulk]))
 }

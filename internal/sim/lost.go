@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"slices"
-
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
@@ -58,31 +56,6 @@ func (m *member) emptyAs(witness bool, first raft.Configuration, e *episode) {
 	m.Witness = witness
 	m.OtherPeers = m.OtherPeers || (len(first.Voters) > 0 && first.Origin != m.c.first.Origin)
 	m.disk.Replace(first)
-}
-
-// emptyRemoved wipes or stops the removed members after a library downgrade, as docs/LIMITS.md requires. The next
-// upgrade may give the group a new random ID, and those members would then seem to belong to another group.
-func (c *Cluster) emptyRemoved() {
-	l := c.leader()
-	if l == nil || c.history.Members().Life != 0 {
-		return
-	}
-	for _, m := range c.members {
-		_, member := c.history.Members().Peer(m.ID)
-		joins := slices.ContainsFunc(l.Status.Peers, func(p core.PeerStatus) bool {
-			return p.ID == m.ID && p.Match >= c.history.Members().Index
-		})
-		stayed := !member && !joins && m != l && !m.gone && m.OnDisk().Life != 0
-		switch {
-		case !c.history.Excuse(checkers.SecondLife, stayed):
-		case c.survivesLossOf(m):
-			m.loseDisk(raft.Configuration{}, &episode{})
-		case c.worksWithout(m):
-			m.stopForGood()
-		default:
-			m.MissedDowngrade = true // without m, the group might lack a quorum
-		}
-	}
 }
 
 // survivesLossOf reports whether the group keeps a quorum if m loses its data, even if the others restart.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/envelope"
 	decide "github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/apply"
 	"github.com/jraft-go/jraft/internal/message"
@@ -44,14 +43,6 @@ type member struct {
 	// translator converts messages to and from another Raft library's protocol. It is nil unless Config.Protocol is
 	// set.
 	translator Translator
-	// reportsNothing is set if the member runs the oldest protocol version, which sends no applied index or wall clock.
-	// everReportedNothing stays set across restarts.
-	reportsNothing, everReportedNothing bool
-	// revision is the highest protocol version that the member has used since its last start.
-	revision envelope.Revision
-	// keepsRelease stops a restart from randomly switching the member between library releases with and without entry
-	// forwarding by witnesses.
-	keepsRelease bool
 	// committedAtElection is the commit index that a witness had when it last became leader. It is 0 if the witness has
 	// not led since its start.
 	committedAtElection raft.Index
@@ -222,9 +213,7 @@ func (m *member) boot() {
 	} else if !m.Witness {
 		m.snapshots.Applier.Compare = m.digest
 	}
-	m.revision, m.committedAtElection = o.Revision, 0
-	m.reportsNothing = o.Revision == envelope.Revision0
-	m.everReportedNothing = m.everReportedNothing || m.reportsNothing
+	m.committedAtElection = 0
 	if err == nil {
 		m.checkOtherKind(o, stored, state)
 		m.machine, err = decide.New[*op](m.clock(), decide.Options{
@@ -274,18 +263,7 @@ func (m *member) boot() {
 func (m *member) options() core.Options {
 	o := m.c.swarm.Limits
 	o.ID = m.ID
-	if !o.Foreign && !m.runsOldRelease() {
-		o.Revision = envelope.Newest
-	}
-	if m.lacksRelay() {
-		o.Revision = min(o.Revision, envelope.Revision3)
-	}
-	if m.c.Release9>>m.Index&1 == 1 {
-		o.Revision = min(o.Revision, envelope.Revision4)
-	}
-	if m.c.Release10>>m.Index&1 == 1 {
-		o.Revision = min(o.Revision, envelope.Revision5)
-	}
+	o.ForwardOnly = o.ForwardOnly || m.c.ForwardOnly>>m.Index&1 == 1
 	o.Speed = m.speedOptions()
 	o.Labels = m.labels()
 	twin := uint64(m.Index)
@@ -297,7 +275,7 @@ func (m *member) options() core.Options {
 	o.KeepSnapshots = m.c.swarm.KeepSnapshots
 	o.DurableState = m.c.swarm.Databases>>m.Index&1 == 1 && !m.Witness
 	o.Witness = m.Witness
-	if m.Witness && o.Revision >= envelope.Revision4 {
+	if m.Witness {
 		o.Checkpoint = m.checkpoint
 	}
 	if m.c.Trials && !m.Witness {

@@ -17,7 +17,7 @@ func TestHashCoversFieldsThatNoEventShows(t *testing.T) {
 		c := newCluster(Config{Seed: 1}, &timeline{})
 		c.build()
 		m := &raft.Message{From: "a", To: "b", Term: 1, Body: &message.Heartbeat{Round: 1, KeepFrom: keepFrom}}
-		m.Envelope.Revision = envelope.Revision4
+		m.Envelope.Revision = envelope.Newest
 		newLink(c, 0, 0).send(transport.Encode(nil, m), control, func([]byte) {})
 		_, event = record.Describe(m, 0)
 		return event, c.trace.Hash

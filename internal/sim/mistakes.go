@@ -28,20 +28,6 @@ func (c *Cluster) operate(play func(mistakes.Env) map[string]int) {
 	c.now += before
 }
 
-// runsOldRelease reports whether the member should start with the oldest wire protocol. In one simulation out of eight,
-// all members begin with that protocol, and pick the old or the current one at random on each restart.
-func (m *member) runsOldRelease() bool {
-	c := m.c
-	if !c.mixesReleases() {
-		return c.downgraded
-	}
-	return c.history.Commit() < 2 || checkers.Mix(c.Seed^m.Life<<16^uint64(m.Index)<<8)%3 == 0
-}
-
-func (c *Cluster) mixesReleases() bool {
-	return c.Script == nil && c.User == nil && c.site == nil && checkers.Mix(c.Seed^0x01d)%8 == 0
-}
-
 // labels returns the member's key-value labels. In one simulation out of eight they change at each restart, which makes
 // the leader append a configuration entry to record them.
 func (m *member) labels() map[string]string {

@@ -44,8 +44,8 @@ var hostScripted = []mutant{
 	{"on a host, the commit index is announced twice", "internal/core/fast_paths.go", [][2]string{
 		{"p.toldAhead = commit", ""}}},
 	{"on a host, liveness acknowledges entries", "internal/core/quiescence.go", [][2]string{
-		{"\tc.keepRevision(p.ID)\n",
-			"\tc.keepRevision(p.ID)\n\tp.Accepted(c.now, max(p.Match, p.Next-1))\n\tc.countCommit()\n"}}},
+		{"\tc.keepContact(p.ID)\n",
+			"\tc.keepContact(p.ID)\n\tp.Accepted(c.now, max(p.Match, p.Next-1))\n\tc.countCommit()\n"}}},
 	{"on a host, a leader sleeps without a quorum", "internal/core/quiescence.go", [][2]string{
 		{"objects) && c.liveQuorum() &&", "objects) &&"}}},
 	{"on a host, a leader sleeps while a follower lags", "internal/core/quiescence.go", [][2]string{

@@ -17,8 +17,6 @@ var identityScripted = []mutant{
 			{"max(c.log.First(), c.leading.earlierLifeEnd+1)", "c.log.First()"}}},
 	{"a leader sends a snapshot of an earlier life", "internal/core/paper_snapshots.go", [][2]string{
 		{"c.log.Covered() < end {", "c.log.Covered() < min(end, p.Next) {"}}},
-	{"a late message of an earlier life is reported as one of another group",
-		"internal/core/group_identity.go", [][2]string{{"case c.fromEarlierLife(m):", "case false:"}}},
 	{"a restart hides the lives that a snapshot covers", "internal/core/raftlog/figure2_log.go", [][2]string{
 		{"l.recallLives(s.Configurations)", ""}}},
 	{"a lone founder serves beside its old group", "internal/core/group_identity.go", [][2]string{

@@ -18,7 +18,7 @@ var programScripted = []mutant{
 			{"c.leading.awaitsSchemas = ", "c.leading.awaitsSchemas = false && "}}},
 	{"the schema of a member that is down does not count", "internal/core/member_metadata.go",
 		[][2]string{
-			{`p != nil && p.schema != ""`, "p != nil && (p.schema != \"\" || c.peerRevision(id) == nil)"}}},
+			{`p != nil && p.schema != ""`, "p != nil && (p.schema != \"\" || c.contact(id) == nil)"}}},
 	{"the first digest is taken to be right", "internal/core/metadata/compare.go", [][2]string{
 		{"ballotbox.Agreed(conf, confirms)", "confirms(p.ID)"}}},
 	{"a diverged member confirms a digest", "internal/core/metadata/compare.go", [][2]string{

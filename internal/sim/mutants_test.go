@@ -118,7 +118,7 @@ var scripted = []mutant{
 		[][2]string{{"func (*AppendEntries) Bulk() bool { return true }",
 			"func (a *AppendEntries) Bulk() bool { return len(a.Entries) > 0 }"}}},
 	{"a reset of the peers overlooks a longer log", "internal/core/surviving_writes.go",
-		[][2]string{{"own.Less(theirs)", "own.Term < theirs.Term"}}},
+		[][2]string{{"c.log.LastLed().Less(cmp.Or(b.LastLed, b.Last))", "c.log.LastLed().Term < cmp.Or(b.LastLed, b.Last).Term"}}},
 	{"a heartbeat reply ends probing", "internal/core/figure2_replication.go", [][2]string{
 		{"if b.Match > p.Match && b.Match <=", "if b.Match <="}}},
 	{"the congestion window never shrinks", "replicator/progress.go", [][2]string{

@@ -31,9 +31,9 @@ type groupShape struct {
 	name string
 	// soleVoter makes machine 1 a learner instead, and leaves out machine 2.
 	soleVoter bool
-	// These are bit sets of machines. Beside a voter of release 9, the log skips with a joint configuration.
+	// These are bit sets of machines. Beside a voter whose store can't rewind, the log skips with a joint configuration.
 	witnesses, databases uint
-	release9             uint64
+	forwardOnly          uint64
 	// followerCommit sets that option, and makes each member write and read while the operations meet.
 	followerCommit bool
 }
@@ -42,7 +42,7 @@ var groupShapes = []groupShape{
 	{name: "one-voter", soleVoter: true},
 	{name: "three-voters"},
 	{name: "witness", witnesses: 1 << 2},
-	{name: "databases-and-release-9", databases: 0b1011, release9: 1 << 2},
+	{name: "databases-and-forward-only", databases: 0b1011, forwardOnly: 1 << 2},
 	{name: "follower-commit", databases: 0b0010, followerCommit: true},
 	{name: "follower-commit-and-witness", witnesses: 1 << 2, followerCommit: true},
 }
@@ -131,7 +131,7 @@ func playPair(t *testing.T, shape groupShape, first, second operation, step int)
 	w.Limits.Replication.BatchBytes = 1 << 20
 	w.Limits.FollowerCommit = shape.followerCommit
 	p := &pair{shape: shape}
-	config := Config{Seed: *fromFlag, Swarm: w, ExistingData: 0xda7a, Release9: shape.release9, Script: func(c *Cluster) {
+	config := Config{Seed: *fromFlag, Swarm: w, ExistingData: 0xda7a, ForwardOnly: shape.forwardOnly, Script: func(c *Cluster) {
 		p.Cluster = c
 		p.play(first, second, step)
 	}}

@@ -51,6 +51,5 @@ func TestScenarioCopyOfAMovedMember(t *testing.T) {
 }
 
 func TestScenarioLostMajorityStartsAgain(t *testing.T) {
-	playSeeds(t, mistakes.RunGivenUp, "the old majority serves before they meet",
-		"the old majority can't be told")
+	playSeeds(t, mistakes.RunGivenUp, "the old majority serves before they meet")
 }

@@ -3,7 +3,6 @@ package sim
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/sim/record"
@@ -40,57 +39,6 @@ func TestScenarioRejectionFromBeforeARemoval(t *testing.T) {
 			for _, data := range late {
 				c.links[learner.Index*len(c.members)+l.Index].deliver(data)
 			}
-			c.elapse(c.swarm.LinkDelay)
-		}
-	})
-}
-
-// A group goes back to a release without lives, compacts its logs, and gets another life with the
-// next upgrade. Only then do messages of its first life arrive. Their senders must not be reported
-// as members of another group (I40).
-func TestScenarioMessagesOfAnEarlierLife(t *testing.T) {
-	w := calm(3)
-	w.KeepSnapshots = 1
-	playIn(t, w, func(c *Cluster) {
-		restartAll := func(downgraded bool) *member {
-			c.downgraded = downgraded
-			for _, m := range c.members {
-				m.crash(false, time.Millisecond)
-			}
-			c.elect()
-			c.elapse(2 * c.swarm.Election)
-			return c.elect()
-		}
-		l := c.elect()
-		c.elapse(c.swarm.Election)
-		first := l.Status.Configuration.Life
-		var late []func()
-		c.filter = func(from, to int, data []byte) int {
-			link, kept := c.links[from*len(c.members)+to], slices.Clone(data)
-			late = append(late, func() { link.deliver(kept) })
-			return 1
-		}
-		c.writeOne(c.but(l)[0])
-		c.elapse(c.swarm.Election)
-		c.filter = nil
-
-		l = restartAll(true)
-		for range 2 { // a log goes by whole segments, so the first life needs a few after it
-			for range 16 {
-				c.writeTo(l, commands{n: 8, bytes: 100})
-				c.elapse(c.swarm.Election / 10)
-			}
-			for _, m := range c.members {
-				m.snapshots.Request()
-			}
-			c.elapse(c.swarm.Election)
-		}
-		second := restartAll(false).Status.Configuration.Life
-		c.check(first != 0 && second != 0 && second != first, "I35 not vacuous",
-			"the lives are %d and %d", first, second)
-
-		for _, deliver := range late {
-			deliver()
 			c.elapse(c.swarm.LinkDelay)
 		}
 	})

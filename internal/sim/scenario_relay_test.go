@@ -12,13 +12,6 @@ func (c *Cluster) cutBetween(a, b *member) (mend func()) {
 	return func() { there(); back() }
 }
 
-// restartWithoutRelay restarts a member in protocol revision 3.
-func (c *Cluster) restartWithoutRelay(m *member) {
-	c.withoutRelay = append(c.withoutRelay, m.Index)
-	m.crash(false, 0)
-	c.elapse(5 * c.swarm.Election)
-}
-
 // writeBeyondLimit commits several times as much as the witness may keep.
 func (c *Cluster) writeBeyondLimit(l *member) {
 	for written := 0; int64(written) < 3*c.swarm.Limits.CatchUpBytes; written += 2 * c.swarm.ValueBytes {
@@ -29,48 +22,19 @@ func (c *Cluster) writeBeyondLimit(l *member) {
 	}
 }
 
-// The two full voters reach only the witness. Writes go on beyond its limit, also under a leader of an earlier release.
+// The two full voters reach only the witness. Writes go on beyond its limit.
 func TestScenarioWitnessRelaysAcrossACutLink(t *testing.T) {
-	for _, oldLeader := range []bool{false, true} {
-		playIn(t, limited(2), func(c *Cluster) {
-			x := c.cast()
-			far := x.others[0]
-			if oldLeader {
-				c.restartWithoutRelay(x.leader)
-				far.crash(false, 3*c.swarm.Election)
-				c.elect(x.leader)
-				c.elapse(5 * c.swarm.Election)
-			}
-			term := x.leader.Status.Term
-			mend := c.cutBetween(x.leader, far)
-			c.writeBeyondLimit(x.leader)
-			c.awaitDroppable(x.witness, c.history.Commit(), "the far voter")
-			mend()
-			c.elapse(2 * c.swarm.Election)
-			c.check(far.Status.Term == term, "I34 stable leadership", "the term has changed%s", c.summary())
-		})
-	}
-}
-
-// A witness or a voter of an earlier release takes no part in relaying. Writes then stop at the limit, as in that
-// release, and resume when the link is back.
-func TestScenarioWitnessOrVoterCannotRelay(t *testing.T) {
-	for _, oldWitness := range []bool{false, true} {
-		playIn(t, limited(2), func(c *Cluster) {
-			x := c.cast()
-			if oldWitness {
-				c.restartWithoutRelay(x.witness)
-			} else {
-				c.restartWithoutRelay(x.others[0])
-			}
-			mend := c.cutBetween(x.leader, x.others[0])
-			c.fillWitness(x)
-			c.elapse(5 * c.swarm.Election)
-			c.check(x.witness.Status.Witness.Full(), "I35 not vacuous", "the witness has room")
-			mend()
-			c.awaitService()
-		})
-	}
+	playIn(t, limited(2), func(c *Cluster) {
+		x := c.cast()
+		far := x.others[0]
+		term := x.leader.Status.Term
+		mend := c.cutBetween(x.leader, far)
+		c.writeBeyondLimit(x.leader)
+		c.awaitDroppable(x.witness, c.history.Commit(), "the far voter")
+		mend()
+		c.elapse(2 * c.swarm.Election)
+		c.check(far.Status.Term == term, "I34 stable leadership", "the term has changed%s", c.summary())
+	})
 }
 
 // The witness fills up for one voter. Then the leader stops, and that voter returns. Both have every write, so writes

@@ -19,7 +19,7 @@ import (
 var skipSeedsFlag = flag.Int("skip-seeds", 0, "how many seeds TestSkipSeeds runs")
 
 // TestSkipSeeds runs only seeds that restore backups, and lets the log skip for each backup. With even seeds, leaders
-// also try commands. With every fourth pair of seeds, some members speak the protocol of release 9.
+// also try commands. With every fourth pair of seeds, some members have stores that can't rewind.
 func TestSkipSeeds(t *testing.T) {
 	slow.Test(t)
 	n, skips, rewinds := cmp.Or(*skipSeedsFlag, 3), 0, 0
@@ -29,7 +29,7 @@ func TestSkipSeeds(t *testing.T) {
 		}
 		config := Config{Seed: seed, Finish: secondOpinion, OneGroup: true, Skips: true, Trials: seed%2 == 0}
 		if seed/2%4 == 0 {
-			config.Release9 = checkers.Mix(seed)
+			config.ForwardOnly = checkers.Mix(seed)
 		}
 		r := Run(config)
 		runs, skips, rewinds = runs+1, skips+r.Snapshots.Skips, rewinds+r.Snapshots.Rewinds
@@ -50,10 +50,10 @@ func (c *Cluster) farBackup() (leader *member, r *restore) {
 	return c.olderBackup()
 }
 
-// rollBack restarts members with the protocol of release 9. Beside them, the log skips with a joint configuration.
-func (c *Cluster) rollBack(members ...*member) {
+// forbidGaps restarts members with stores that can't rewind. Beside them, the log skips with a joint configuration.
+func (c *Cluster) forbidGaps(members ...*member) {
 	for _, m := range members {
-		c.Release9 |= 1 << m.Index
+		c.ForwardOnly |= 1 << m.Index
 		m.crash(false, 0)
 	}
 	c.elapse(c.swarm.Election)
@@ -82,7 +82,7 @@ func (c *Cluster) awaitRestored(r *restore) {
 func TestScenarioSkipDelaysCommands(t *testing.T) {
 	for old := range 4 {
 		play(t, 3, func(c *Cluster) {
-			c.rollBack(c.members[:old]...)
+			c.forbidGaps(c.members[:old]...)
 			leader, r := c.farBackup()
 			term := leader.Status.Term
 			c.holdSkip(leader, r)
@@ -100,7 +100,7 @@ func TestScenarioSkipDelaysCommands(t *testing.T) {
 // because the skip would overwrite the next leader's entries.
 func TestScenarioSkipOutlastsItsLeadership(t *testing.T) {
 	play(t, 3, func(c *Cluster) {
-		c.rollBack(c.members...)
+		c.forbidGaps(c.members...)
 		leader, r := c.farBackup()
 		c.holdSkip(leader, r)
 		c.cut([]int{leader.Index}, c.others(leader.Index))
@@ -118,7 +118,7 @@ func TestScenarioCrashAtEveryStepOfASkip(t *testing.T) {
 	for variant := range 4 {
 		leads, old := variant%2 == 0, variant/2
 		everyStep(t, func(c *Cluster, n int) *member {
-			c.rollBack(c.members[:old]...)
+			c.forbidGaps(c.members[:old]...)
 			leader, r := c.farBackup()
 			m := leader
 			if !leads {
@@ -135,7 +135,7 @@ func TestScenarioCrashAtEveryStepOfASkip(t *testing.T) {
 // A witness can't send the snapshot of a skip. So nothing is committed after the skip until both full voters have it.
 func TestScenarioSkipWaitsForBothFullVoters(t *testing.T) {
 	playIn(t, witnessed(2), func(c *Cluster) {
-		c.rollBack(c.members...)
+		c.forbidGaps(c.members...)
 		x := c.cast()
 		_, r := c.farBackup()
 		c.holdSkip(x.leader, r)
@@ -223,12 +223,12 @@ func TestScenarioOnlyATickAbandonsASkip(t *testing.T) {
 	}
 }
 
-// A voter of release 9 is down during a skip with a gap, and catches up from a snapshot.
+// A voter whose store can't rewind is down during a skip with a gap, and catches up from a snapshot.
 func TestScenarioOldVoterMissesAGap(t *testing.T) {
 	play(t, 3, func(c *Cluster) {
 		leader, r := c.farBackup()
 		old := c.but(leader)[0]
-		c.Release9 = 1 << old.Index
+		c.ForwardOnly = 1 << old.Index
 		old.crash(false, 5*c.swarm.Election)
 		c.elapse(4 * c.swarm.Election)
 		c.holdSkip(leader, r)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/core/speed"
-	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/operate/health"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
@@ -192,20 +191,6 @@ var harmlessSlowness = []func(*slowRun){
 			r.load(time.Second, nil)
 		}
 		r.checkTransfers(1, "although any leader is slow")
-	},
-	func(r *slowRun) {
-		old := r.but(r.first)[0]
-		r.Release10 = 1 << old.Index
-		old.crash(false, 0)
-		r.load(2*time.Second, old)
-		r.filter = func(from, _ int, data []byte) int {
-			_, survey := r.decoded(data).Body.(*message.Survey)
-			r.check(!survey, staysPut, "m%d sends a survey beside a member of release 10", from)
-			return 1
-		}
-		r.first.slowDown(r.part, r.delay)
-		r.load(15*time.Second, nil)
-		r.checkTransfers(0, "beside a member of release 10")
 	},
 }
 

@@ -24,8 +24,6 @@ func TestScenarioSeedsThatMeetALimit(t *testing.T) {
 		{Config{Seed: 1799005110, FollowerCommit: true, Trials: true, RememberCommit: true}, checkers.WitnessAtLimit},
 		// During a restore, one voter is gone, another needs a snapshot, and the leader's snapshot is damaged.
 		{Config{Seed: 1798804258, FollowerCommit: true}, checkers.StateWithheld},
-		// A removed member keeps its data through a downgrade, and the group then gets another ID.
-		{Config{Seed: 1756716180135080}, checkers.SecondLife},
 		// The leader restarts before it has told the witness what the other voter has stored, and that voter dies.
 		{Config{Seed: 1756973050711083}, checkers.WitnessAtLimit},
 		// A member is to start from a copy in which it is the only voter.

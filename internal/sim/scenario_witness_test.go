@@ -200,7 +200,7 @@ func TestScenarioWitnessIsFullInARestore(t *testing.T) {
 		}
 		x.leader.proposeChunk(&message.RestoreChunk{ID: 1, Data: []byte("first")}, &chunk{})
 		c.fillWitness(x)
-		c.withoutRelay = []int{x.others[0].Index} // otherwise it would get the entries from the witness
+		c.filter = c.losesRelays // otherwise it would get the entries from the witness
 		x.others[0].restartAfter(0)
 		c.awaitService()
 		c.check(c.report.Snapshots.Abandoned > 0, "I35 not vacuous", "no restore was in the way")
@@ -348,16 +348,15 @@ func TestScenarioWitnessReplacesALeaderWithoutState(t *testing.T) {
 		c.writeAndCompact(x.leader)
 		x.leader.crash(true, 0)
 		x.leader.damageSnapshot()
-		c.withoutRelay = []int{late.Index} // otherwise it would get the entries from the witness as a follower
 		late.restartAfter(0)
 		c.filter = func(from, _ int, data []byte) int {
 			_, asks := c.decoded(data).Body.(*message.RequestVote)
-			return int(record.Bit(from != x.witness.Index || !asks))
+			return int(record.Bit(from != x.witness.Index || !asks)) * c.losesRelays(0, 0, data)
 		}
 		c.elapse(c.swarm.Election / 2)
 		c.elect(x.leader)
 		c.check(x.leader.Status.LacksState, "I35 not vacuous", "the leader has its state")
-		c.filter = nil
+		c.filter = c.losesRelays // otherwise the late voter would get the entries from the witness as a follower
 		c.awaitService()
 	})
 }
@@ -377,30 +376,6 @@ func TestScenarioWitnessOfTheWrongKind(t *testing.T) {
 			c.correctKinds()
 			c.await("every voter counts", c.allVotersListed, c.now+10*c.swarm.Election)
 		}
-	})
-}
-
-// A witness is refused while a member runs an earlier release. A leader of such a release takes it
-// for a full member, and can't add it as one.
-func TestScenarioWitnessBesideEarlierReleases(t *testing.T) {
-	w := roomy(3, 1)
-	w.Witnesses.Machines = 1 << 3
-	playIn(t, w, func(c *Cluster) {
-		l, witness := c.elect(), c.members[3]
-		restart := func(downgraded bool, list ...*member) {
-			c.downgraded = downgraded
-			for _, m := range list {
-				m.crash(false, 0)
-			}
-			c.elapse(5 * c.swarm.Election)
-		}
-		c.elapse(c.swarm.Election)
-		restart(true, c.but(l, witness)[0])
-		c.answers(l, add(witness), raft.ErrBadConfiguration)
-		restart(true, c.but(witness)...)
-		c.answers(c.elect(), addAs(false, witness), raft.ErrCatchUp)
-		restart(false, c.but(witness)...)
-		c.answers(c.elect(), add(witness), nil)
 	})
 }
 
@@ -437,4 +412,9 @@ func TestScenarioWitnessDuringVersionRollouts(t *testing.T) {
 		report(t, r.Failure)
 		require.Positive(t, r.Mistakes["rolls out a version beside a witness"])
 	}
+}
+
+func (c *Cluster) losesRelays(_, _ int, data []byte) int {
+	_, relays := c.decoded(data).Body.(*message.Relay)
+	return int(record.Bit(!relays))
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/core/speed"
 	"github.com/jraft-go/jraft/internal/message"
-	"github.com/jraft-go/jraft/internal/sim/checkers"
 	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/internal/sim/swarm"
 	"github.com/jraft-go/jraft/raft"
@@ -97,7 +96,6 @@ var tracedSettings = map[string]func(*Config){
 	"RememberCommit": func(c *Config) { c.RememberCommit = true },
 	"SlowAfter":      func(c *Config) { c.SlowAfter = 5 },
 	"Protocol":       func(c *Config) { c.Protocol = func(w Wire) Translator { return verbatim{w} } },
-	"Releases":       func(c *Config) { c.Release9, c.Release10 = checkers.Mix(c.Seed), checkers.Mix(^c.Seed) },
 	"Skips":          skipOften,
 	"SnapshotFirst":  func(c *Config) { keepingEntryOne(ownSwarm(c)) },
 	"ForwardOnly": func(c *Config) {

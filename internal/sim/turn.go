@@ -147,9 +147,6 @@ func (m *member) observe(o *core.Output) {
 	// A turn can have several outputs, and the room stays short for all of them.
 	m.ShortOfRoom = m.ShortOfRoom || m.levels.Room != decide.UnlimitedRoom
 	m.c.history.Observe(m.Member, &out, m.machine.Status(), m.received, m.inputs == 1)
-	if k := m.c.history.Members(); k.Index != committed.Index && k.Life == 0 && m.c.mixesReleases() {
-		m.c.after(0, m.c.emptyRemoved)
-	}
 	m.inputs, m.received = 0, nil
 	m.c.history.Remembers(m.Member, m.machine.Sizes())
 	m.countChanges(&before)

@@ -19,8 +19,7 @@ import (
 // drawsWitnesses reports whether this simulation run has witnesses. One run in six does, except runs with older
 // releases or other Raft libraries, which don't support them.
 func (c *Cluster) drawsWitnesses() bool {
-	return c.Swarm == nil && c.Script == nil && c.User == nil && c.Protocol == nil &&
-		!c.mixesReleases() && swarm.HasWitnesses(c.Seed)
+	return c.Swarm == nil && c.Script == nil && c.User == nil && c.Protocol == nil && swarm.HasWitnesses(c.Seed)
 }
 
 // refusesCalls fails the client operations with ErrNotLeader if the member is a witness, and reports whether it did. In
@@ -202,18 +201,15 @@ func (c *Cluster) witnessAtLimit(healthy []*member) bool {
 func (m *member) getsRelayFrom(w *member) bool {
 	c, n := m.c, len(m.c.members)
 	linked := c.links[w.Index*n+m.Index].dead == [lanes]bool{} && c.links[m.Index*n+w.Index].dead == [lanes]bool{}
-	return w.Witness && w.knowsRelay() && m.knowsRelay() && linked && m.up() && !m.disk.Held &&
+	return w.Witness && linked && m.up() && !m.disk.Held &&
 		m.Status.Configuration.IsVoter(w.ID) && m.Status.Last.Index+1 >= w.Status.First
 }
 
 // mustKeep returns how many bytes of log a witness may retain. It may keep an entry until every majority includes a
 // non-witness voter that stores it. A witness that was elected leader may also keep everything after its commit index
-// at that time. Old releases may keep the whole log.
+// at that time.
 func (m *member) mustKeep() int {
 	h := m.c.history
-	if !m.knowsRelay() {
-		return h.Bytes(m.Member)
-	}
 	known := h.StoredInEveryMajority()
 	if m.committedAtElection != 0 {
 		known = min(known, m.committedAtElection)

@@ -3,31 +3,13 @@ package sim
 import (
 	"slices"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/sim/checkers"
-	"github.com/jraft-go/jraft/internal/sim/record"
 	"github.com/jraft-go/jraft/raft"
 )
 
 // This file simulates outages at the end of each run that has a witness. After each, the witness must be able to
 // discard the entries that the other voters have stored. The checks compare indexes, so the witness's log need not fill
 // up.
-
-// lacksRelay reports whether to start the member as an older release, in which a witness can't pass entries on to other
-// voters. A third of the runs with a witness decide this randomly at each start.
-func (m *member) lacksRelay() bool {
-	c := m.c
-	if m.keepsRelease {
-		return !m.knowsRelay()
-	}
-	if c.Script != nil {
-		return slices.Contains(c.withoutRelay, m.Index)
-	}
-	return c.swarm.Witnesses.On() && checkers.Mix(c.Seed^0x3e1a)%3 == 0 &&
-		checkers.Mix(c.Seed^m.Life<<16^uint64(m.Index)<<8^0x3e1a)%3 == 0
-}
-
-func (m *member) knowsRelay() bool { return m.revision >= envelope.Revision4 }
 
 // witnessOutages checks, in three kinds of outage, that the witness sends other voters their missing entries and then
 // discards them (I79 in docs/internals/INVARIANTS.md).
@@ -36,7 +18,6 @@ func (c *Cluster) witnessOutages() {
 		c.cutOffFromLeader, c.failInTurn, c.restartWithoutFarVoters,
 	} {
 		if witness, far := c.farVoters(); len(far) > 0 {
-			witness.keepsRelease = true
 			outage(witness, far)
 			c.repair()
 			c.awaitAgreement()
@@ -62,7 +43,7 @@ func (c *Cluster) farVoters() (witness *member, far []*member) {
 }
 
 // cutOffFromLeader keeps the leader's entries from reaching the given followers, and checks that writes still commit.
-// The witness must relay the entries and then discard them, unless it or all of those followers run too old a release.
+// The witness must relay the entries and then discard them.
 func (c *Cluster) cutOffFromLeader(witness *member, far []*member) {
 	l := c.leader()
 	kind := checkers.Mix(c.Seed^0xc07) % 4
@@ -74,18 +55,9 @@ func (c *Cluster) cutOffFromLeader(witness *member, far []*member) {
 		}
 	}
 	written := c.commitOne()
-	relays := witness.knowsRelay() && slices.ContainsFunc(far, (*member).knowsRelay)
-	if relays {
-		c.awaitDroppable(witness, written, "the voters that the leader can't reach")
-	} else {
-		c.runUntil(c.now + 4*c.swarm.Election)
-	}
+	c.awaitDroppable(witness, written, "the voters that the leader can't reach")
 	c.commitOne()
-	n := &c.report.Witnesses
-	n.Relayed += int(record.Bit(relays))
-	n.OldLeader += int(record.Bit(relays && !l.knowsRelay()))
-	n.OldWitness += int(record.Bit(!witness.knowsRelay()))
-	n.OldFollower += int(record.Bit(witness.knowsRelay() && !far[0].knowsRelay()))
+	c.report.Witnesses.Relayed++
 }
 
 // failInTurn commits a write while the given followers are down. It then runs only those followers and the witness. The
@@ -108,7 +80,7 @@ func (c *Cluster) failInTurn(witness *member, far []*member) {
 	// Let the messages in flight arrive first, so that the restarted voters can get their missing entries only from the
 	// witness.
 	c.runUntil(c.now + c.inFlightTime())
-	if witness.knowsRelay() && checkers.Mix(c.Seed^0xc4ec)%2 == 0 {
+	if checkers.Mix(c.Seed^0xc4ec)%2 == 0 {
 		c.awaitCheckpoint(witness)
 		witness.crash(true, 0)
 	}
@@ -116,15 +88,13 @@ func (c *Cluster) failInTurn(witness *member, far []*member) {
 		m.restartAfter(0)
 	}
 	c.commitOne()
-	if witness.knowsRelay() {
-		c.awaitDroppable(witness, written, "the voters that were down before the others")
-	}
+	c.awaitDroppable(witness, written, "the voters that were down before the others")
 }
 
 // restartWithoutFarVoters checks that a restarted witness remembers which entries it may discard. It restarts the group
 // without the given followers, so that the witness can't learn this again from them.
 func (c *Cluster) restartWithoutFarVoters(witness *member, far []*member) {
-	if !witness.knowsRelay() || !c.suffice(func(m *member) bool { return !slices.Contains(far, m) }) {
+	if !c.suffice(func(m *member) bool { return !slices.Contains(far, m) }) {
 		return
 	}
 	written := c.commitOne()

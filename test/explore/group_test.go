@@ -3,7 +3,6 @@ package explore
 import (
 	"strings"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -68,13 +67,7 @@ func (e *explorer) firstStart() (p position) {
 		o := &options{neverFounds: id != "a" && !e.allMayFound, leases: e.leases}
 		o.witness = strings.Contains(e.witnesses, string(id))
 		o.followerCommit, o.lateVotes = e.followerCommit, e.lateVotes
-		o.revision = envelope.Newest
-		if e.noRelay {
-			o.revision = envelope.Revision3
-		}
-		if strings.Contains(e.release9, string(id)) {
-			o.revision = envelope.Revision4
-		}
+		o.noRelay, o.forwardOnly = e.noRelay, strings.Contains(e.forwardOnly, string(id))
 		if first.IsVoter(id) {
 			o.peers = first
 		}

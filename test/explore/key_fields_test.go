@@ -39,8 +39,8 @@ var omissions = []omission{
 		"replicator.Progress.Inquiry", "replicator.Progress.FreshClock",
 		"replicator.Progress.FreshIndex",
 	}},
-	{why: "no member changes its revision, address or description, or diverges", fields: []string{
-		"core.extensions.revisions", "core.extensions.addresses", "core.extensions.searchAt",
+	{why: "no member changes its address or description, or diverges", fields: []string{
+		"core.extensions.contacts", "core.extensions.addresses", "core.extensions.searchAt",
 		"core.extensions.metadata", "core.extensions.divergence",
 		"core.leadership.reviewAt", "core.follower.report", "replicator.Progress.HasReplied",
 	}},

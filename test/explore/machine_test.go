@@ -3,10 +3,10 @@ package explore
 import (
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/member"
 	"github.com/jraft-go/jraft/internal/member/membertest"
 	"github.com/jraft-go/jraft/internal/message"
@@ -62,7 +62,8 @@ type options struct {
 	neverFounds bool
 	leases      bool
 	witness     bool
-	revision    envelope.Revision
+
+	noRelay, forwardOnly bool
 
 	followerCommit, lateVotes bool
 }
@@ -73,7 +74,7 @@ func (m *machine) start() {
 	m.applied = m.disk.newest.Last
 	m.member = must(membertest.Start(core.Options{
 		Cluster: "explore", Group: group, ID: m.id, Addr: peer(m.id).Addr, StartNonce: 1,
-		Revision: m.options.revision, Witness: m.options.witness, FollowerCommit: m.options.followerCommit,
+		ForwardOnly: m.options.forwardOnly, Witness: m.options.witness, FollowerCommit: m.options.followerCommit,
 		Peers: m.options.peers, NeverFounds: m.options.neverFounds, LeaseReads: m.options.leases,
 		ElectionTimeout: electionTimeout, HeartbeatInterval: heartbeatInterval,
 		Replication:     replicator.Limits{BatchBytes: 1}, // one entry a message
@@ -166,6 +167,9 @@ func (m *machine) noteResumption(next core.Situation) {
 
 // post sends the messages whose receiver's address is known.
 func (m *machine) post(messages []raft.Message) {
+	if m.options.noRelay {
+		messages = slices.DeleteFunc(slices.Clone(messages), func(m raft.Message) bool { _, is := m.Body.(*message.Relay); return is })
+	}
 	var requests []raft.Message
 	for _, msg := range messages {
 		if addr, _ := m.member.Destination(&msg); addr != peer(msg.To).Addr {

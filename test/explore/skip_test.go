@@ -76,7 +76,7 @@ var smallSkipWorlds = []*world{
 	{name: "skip_witness", members: 3, witnesses: "c", prefix: askedToSkip, terms: 1,
 		steps: times{loseMessage: 1},
 		goals: []goal{skipEnds}},
-	{name: "skip_mixed", members: 3, release9: "bc", prefix: askedToSkip, terms: 2,
+	{name: "skip_mixed", members: 3, forwardOnly: "bc", prefix: askedToSkip, terms: 2,
 		steps: times{campaign: 1, loseMessage: 1},
 		only:  takers{campaign: "b"},
 		goals: []goal{skipEnds, skipIsJoint}},

@@ -26,10 +26,10 @@ type world struct {
 	followerCommit bool
 	// lateVotes adds a campaign that has timed out to the keys, so that a late vote can resume it.
 	lateVotes bool
-	// noRelay makes all members speak protocol revision 3, in which a witness supplies a voter only as its leader.
+	// noRelay loses all relayed entries, so that a witness supplies a voter only as its leader.
 	noRelay bool
-	// release9 has the ids of the members that speak protocol revision 4, which knows no gaps.
-	release9 string
+	// forwardOnly has the ids of the members whose stores can't hold a gap.
+	forwardOnly string
 }
 
 // times says how often a step may happen. One that is not listed does not, unless it is free.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/member/membertest"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -37,7 +36,7 @@ func startOurs(now time.Duration, id raft.PeerID, seed uint64, disk stored, h ho
 		s.Last = e.ID()
 	}
 	c, err := membertest.Start(core.Options{
-		Group: "g", ID: id, Addr: string(id) + ":1", Revision: envelope.Newest,
+		Group: "g", ID: id, Addr: string(id) + ":1",
 		ElectionTimeout: electionTimeout, HeartbeatInterval: heartbeatInterval,
 		Seed: seed, StartNonce: seed<<8 | number(id),
 		MaxCommandBytes: 1 << 20, MaxPendingBytes: 1 << 20, MaxApplyBytes: 1 << 20, MaxPendingReads: 100,

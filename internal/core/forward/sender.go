@@ -10,8 +10,7 @@ import (
 	"github.com/jraft-go/jraft/replicator"
 )
 
-// Sender holds the commands that a follower forwards to one leader. Several batches may be in flight, unless the leader
-// runs an old release without pipelining.
+// Sender holds the commands that a follower forwards to one leader. Several batches may be in flight.
 //
 // If a reply is overdue, the follower does not resend the batch at once, because that would further delay a slow link.
 // It first asks whether the batch has arrived. The query follows the batch on the same stream, so it can't overtake it.
@@ -85,8 +84,6 @@ type Link struct {
 	// Process is a random ID that changes whenever the follower restarts.
 	Process uint64
 	Limits  *replicator.Limits
-	// Pipelines is set if the leader can keep several batches in order.
-	Pipelines bool
 	// Gone is set if the leader is probably dead, or about to hand over. No new commands are sent then.
 	Gone bool
 	// RetryPause is the time between two attempts of an ordered command during a transfer, and RetryFor limits all of them.
@@ -144,7 +141,7 @@ func (s *Sender) nextAt(l *Link) time.Duration {
 	case len(s.sent) == 0:
 		return max(l.Now, s.retryAt)
 	case len(s.sent) >= min(MaxInFlight, l.Limits.WindowMessages),
-		s.sentBytes >= l.Limits.WindowBytes, !l.Pipelines:
+		s.sentBytes >= l.Limits.WindowBytes:
 		return notDue
 	case s.queuedBytes >= l.Limits.BatchBytes:
 		return l.Now // the batch is full, so a pause would not make it larger
@@ -198,11 +195,8 @@ func (s *Sender) cut(maxBytes int) (b batch) {
 }
 
 // message builds the message for batch s.sent[i]. With nil commands, the message only asks whether the batch has
-// arrived. The result is nil if i > 0 and the leader does not support pipelining.
+// arrived.
 func (s *Sender) message(l *Link, i int, commands []message.Command) *message.Propose {
-	if i > 0 && !l.Pipelines {
-		return nil
-	}
 	b := &s.sent[i]
 	b.asked = commands == nil
 	return &message.Propose{Sender: l.Process, Seq: b.seq, Unanswered: uint32(i), Commands: commands,
@@ -218,9 +212,7 @@ func (s *Sender) Repeat(l *Link) (questions []*message.Propose) {
 	}
 	for i := range s.sent {
 		if s.sent[i].reply == nil && (s.lossy || i == 0 || i == len(s.sent)-1) {
-			if q := s.message(l, i, nil); q != nil {
-				questions = append(questions, q)
-			}
+			questions = append(questions, s.message(l, i, nil))
 		}
 	}
 	s.repeatAt, s.lossy = l.OverdueAt, false
@@ -267,10 +259,6 @@ func (s *Sender) settle(l *Link, report func(Outcome)) {
 				q := Queued{c.id, b.commands[i], c.retries, c.ordered}
 				s.refused, s.queuedBytes = append(s.refused, q), s.queuedBytes+q.bytes()
 				continue
-			}
-			if b.reply.Refused[i] == message.RefusedNot {
-				// A leader before revision 7 has let this command overtake the refused ones.
-				s.failRefused(report)
 			}
 			report(Outcome{ID: c.id, At: b.reply.At[i], Err: b.reply.Refused[i].Err()})
 		}

@@ -219,7 +219,7 @@ func (t *Table) sendHeartbeat(p *peer, wall time.Time, out *Output) {
 	send := func(body raft.Body) {
 		out.Messages = append(out.Messages, Outgoing{p.addr, raft.Message{
 			Cluster: t.o.Cluster, Group: Group, From: t.o.ID, To: p.id, Body: body,
-			Envelope: envelope.Envelope{Understands: envelope.Newest, Revision: envelope.Revision1},
+			Envelope: envelope.Envelope{Understands: envelope.Newest, Revision: envelope.Newest},
 		}})
 	}
 	t.seq++

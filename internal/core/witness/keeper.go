@@ -5,7 +5,6 @@ import (
 
 	"github.com/jraft-go/jraft/ballotbox"
 	"github.com/jraft-go/jraft/internal/core/raftlog"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/replicator"
@@ -17,8 +16,6 @@ type Member interface {
 	Log() *raftlog.Log
 	// Follows reports whether another member is known to lead.
 	Follows() bool
-	// Revision returns the newest protocol revision that both sides understand, and whether the peer has lately stated it.
-	Revision(id raft.PeerID) (_ envelope.Revision, known bool)
 	// Address returns the address of a member, if it is known.
 	Address(id raft.PeerID) (string, bool)
 	// Send sends a message in the current term.
@@ -32,7 +29,7 @@ type Member interface {
 // Options are the settings of a [Keeper].
 type Options struct {
 	ID raft.PeerID
-	// Relays is set if this member is a witness whose release can relay entries, and save a [Checkpoint].
+	// Relays is set if this member is a witness, which relays entries and saves a [Checkpoint].
 	Relays bool
 	Limits replicator.Limits
 	// Saved is the last checkpoint from before the start, or zero.

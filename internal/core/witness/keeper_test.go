@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/core/raftlog"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -26,17 +25,15 @@ type member struct {
 	Keeper
 	log        raftlog.Log
 	leaderless bool
-	revision   envelope.Revision
 	sent       []raft.Message
 	fetched    []raft.Index
 }
 
-func (m *member) Log() *raftlog.Log                              { return &m.log }
-func (m *member) Follows() bool                                  { return !m.leaderless }
-func (m *member) Revision(raft.PeerID) (envelope.Revision, bool) { return m.revision, true }
-func (m *member) Address(id raft.PeerID) (string, bool)          { return string(id), true }
-func (m *member) Fetch(_ raft.PeerID, lo, _ raft.Index, _ int)   { m.fetched = append(m.fetched, lo) }
-func (m *member) Compact()                                       {}
+func (m *member) Log() *raftlog.Log                            { return &m.log }
+func (m *member) Follows() bool                                { return !m.leaderless }
+func (m *member) Address(id raft.PeerID) (string, bool)        { return string(id), true }
+func (m *member) Fetch(_ raft.PeerID, lo, _ raft.Index, _ int) { m.fetched = append(m.fetched, lo) }
+func (m *member) Compact()                                     {}
 
 func (m *member) Send(to raft.PeerID, body raft.Body) {
 	m.sent = append(m.sent, raft.Message{To: to, Body: body})
@@ -61,7 +58,7 @@ func newMember(t *testing.T, saved Checkpoint) *member {
 	log.Verify(10)
 	log.CommitTo(10)
 	keeper := New(Options{ID: "w", Relays: true, Limits: replicator.Limits{}.WithDefaults(), Saved: saved})
-	return &member{Keeper: keeper, log: log, revision: envelope.Revision4}
+	return &member{Keeper: keeper, log: log}
 }
 
 // stall sends heartbeats for an election timeout, during which the witness must keep the entries from 4 on.
@@ -173,10 +170,6 @@ func TestWitnessPollsNobody(t *testing.T) {
 	for name, play := range map[string]func(*member){
 		"without a leader": func(m *member) {
 			m.leaderless = true
-			m.stall()
-		},
-		"of an earlier release": func(m *member) {
-			m.revision = envelope.Revision3
 			m.stall()
 		},
 		"while the leader's index moves": func(m *member) {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core/raftlog"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -14,7 +13,7 @@ import (
 // the entries that a voter lacks, so one broken link could otherwise fill its log and stop all writes. The witness also
 // discards entries without waiting for the leader, so that its log has space for the next outage.
 //
-// The leader is not involved, so it may run an earlier release. Relaying does not affect commits, votes, reads or
+// The leader is not involved. Relaying does not affect commits, votes, reads or
 // leases, because a Relay message has only committed entries, and does not count as contact with a leader. The message
 // does carry the witness's term, which is at least the term in which the entries were committed. So every leader that
 // the voter can follow afterwards has those entries (§5.4).
@@ -126,15 +125,8 @@ func (k *Keeper) poll(m Member) {
 		v.storedAtPoll = v.Stored
 	}
 	for _, p := range conf.Members() {
-		switch revision, known := m.Revision(p.ID); {
-		case p.ID == k.o.ID || !conf.IsVoter(p.ID):
-		case revision >= envelope.Revision4:
+		if p.ID != k.o.ID && conf.IsVoter(p.ID) {
 			send(m, p.ID, min(log.First()-1, log.Commit()), nil) // a gap may be uncommitted
-		case !known:
-			// Find out the voter's protocol version, which is unknown because followers rarely talk to each other.
-			// Every release answers AskMembers, and the answer shows the version.
-			addr, _ := m.Address(k.o.ID)
-			m.Send(p.ID, &message.AskMembers{Addr: addr})
 		}
 	}
 }
@@ -157,9 +149,8 @@ func (k *Keeper) voter(id raft.PeerID) *relayed {
 func (k *Keeper) awaits(m Member, v *relayed) bool {
 	log, overdue, sent := m.Log(), k.stall.overdue, v.sent()
 	unserved := v.Stored < overdue || v.Stored == v.Lacked
-	revision, _ := m.Revision(v.id)
 	return overdue != 0 && unserved && v.hasRoom(k.o.Limits.WindowBytes) && k.relays(m) &&
-		revision >= envelope.Revision4 && sent < log.Commit() &&
+		sent < log.Commit() &&
 		sent >= max(log.First()-1, log.EarlierLifeEnd())
 }
 

@@ -16,10 +16,6 @@ const (
 	// SecondFounding keeps the simulator from leaving a majority of the initial voters without data at once, because
 	// they would bootstrap a second group.
 	SecondFounding
-	// SecondLife makes the simulator wipe removed members after a library downgrade. The downgrade can change the
-	// group's unique ID, so they would appear to be from another group. If the simulator can't wipe a removed member,
-	// a status may report that member as belonging to another group (invariant I40).
-	SecondLife
 	// UnnoticedRollback restricts a simulated member that restarts from an old copy of its data: it may talk only to a
 	// leader that can detect the lost entries, and the copy must not be that of a sole voter.
 	UnnoticedRollback
@@ -76,8 +72,7 @@ const (
 	// EarlyCopy restricts tests that move a member by copying its data. They restart the original only after all voters
 	// know the new address (invariant I74).
 	EarlyCopy
-	// OldMajority lets tests accept two cases of split brain. Members on an old release may keep serving after a forced
-	// recovery has removed them (invariant I75). Partitioned processes may keep serving a deleted or replaced group.
+	// OldMajority lets tests accept that partitioned processes keep serving a deleted or replaced group.
 	OldMajority
 	// OlderRecovery keeps tests from letting an old release of the library perform a forced recovery, or lead after one
 	// (invariant I75). If several survivors are recovered, it also lets one that runs such a release win with a shorter log, if
@@ -131,7 +126,6 @@ func (e Excuse) String() string {
 		LostMajority:       "A majority loses its data",
 		EarlyLoss:          "A voter fails while the group is new",
 		SecondFounding:     "Empty members found a second group",
-		SecondLife:         "A removed member misses a downgrade",
 		UnnoticedRollback:  "A rollback goes unnoticed",
 		DamagedState:       "A snapshot is damaged",
 		NobodyMayLead:      "No running voter may lead",

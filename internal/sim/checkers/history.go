@@ -31,8 +31,6 @@ type Member struct {
 	Hostile bool
 	// OtherPeers is set if the member was ever started with initial peers that differ from the group's.
 	OtherPeers bool
-	// MissedDowngrade is set if a downgrade dropped the group's ID while this member was removed, and still had its data.
-	MissedDowngrade bool
 	// startedAs is the incarnation (data directory ID) that the member had when it last started.
 	startedAs uint64
 	// proposed is the size of the commands that were proposed in this step.

@@ -20,9 +20,6 @@ type heartbeat struct {
 func (h *History) Hears(m *Member, msg *raft.Message) {
 	switch b, ok := msg.Body.(*message.Heartbeat); {
 	case !ok || b.Round == 0:
-	// Ignore a heartbeat that was downgraded to an older protocol version. It lacks the ID that proves it is from the
-	// same group.
-	case msg.Envelope.Revision < msg.Envelope.Understands && !b.Blocked:
 	case b.Blocked:
 		m.heartbeat = heartbeat{}
 	case msg.From == m.Status.Leader && msg.Term == m.Status.Term:

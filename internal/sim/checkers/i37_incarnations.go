@@ -47,7 +47,7 @@ func (h *History) LostDisk(m *Member) {
 	fresh := NewMember(m.Index, m.ID)
 	fresh.Life, fresh.former = m.Life, append(m.former, &former)
 	fresh.HoldsLease, fresh.Suspended, fresh.OtherPeers = m.HoldsLease, m.Suspended, m.OtherPeers
-	fresh.Witness, fresh.MissedDowngrade = m.Witness, m.MissedDowngrade
+	fresh.Witness = m.Witness
 	*m = *fresh
 }
 

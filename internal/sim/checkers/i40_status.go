@@ -23,14 +23,9 @@ func (h *History) statusIsTrue(s *step) {
 		"m%d reports that it was removed, and never was", s.m.Index)
 	for _, id := range s.after.MismatchedPeers {
 		n := h.member(id)
-		h.Check(n != nil && (n.Hostile || n.OtherPeers || s.m.OtherPeers || h.haveTwoLives(s.m, n)), name,
+		h.Check(n != nil && (n.Hostile || n.OtherPeers || s.m.OtherPeers), name,
 			"m%d reports that %s belongs to another group", s.m.Index, id)
 	}
-}
-
-// haveTwoLives reports whether one of two members may have an earlier ID of the group, because it has missed a downgrade.
-func (h *History) haveTwoLives(a, b *Member) bool {
-	return h.Excuse(SecondLife, a.MissedDowngrade || b.MissedDowngrade)
 }
 
 // forgets records that a member's data directory has lost log entries although the directory's ID (its incarnation) is

@@ -79,7 +79,7 @@ func (f *fleet) sendStrangerHeartbeat(m *machine) {
 		m.member.Receive(now, raft.Message{
 			Group: "g", From: strangerPeer.ID, To: m.ID, Term: m.situation.Term + 1,
 			Body:     &message.Heartbeat{Round: 1, Addr: strangerPeer.Addr, Origin: strangerOrigin},
-			Envelope: envelope.Envelope{Understands: envelope.Revision1, Revision: envelope.Revision1},
+			Envelope: envelope.Envelope{Understands: envelope.Newest, Revision: envelope.Newest},
 		})
 	})
 	f.check(m.situation.Leader != strangerPeer.ID, keepsApart, "m%d follows another group", m.index)

@@ -24,17 +24,13 @@ func RunGivenUp(env Env) map[string]int {
 	w.Excuse(checkers.OlderRecovery, true)
 	w.recoverOn(survivors)
 
-	if older := len(survivors) > 1 && w.draw.Chance(0.6); older || w.draw.Chance(0.5) {
+	if w.draw.Chance(0.5) {
 		w.count("the old majority serves before they meet")
 		for _, m := range lost {
 			m.side = 1
 			m.start()
 		}
 		w.awaitCommitAmong(lost)
-		if w.Excuse(checkers.OldMajority, older) {
-			w.count("the old majority can't be told")
-			return w.meetOlder(survivors, lost)
-		}
 	}
 	w.calm()
 	w.storm(6)
@@ -100,31 +96,4 @@ func (w *world) awaitCommitAmong(side []*machine) {
 		_, acked := w.acked[command]
 		return acked
 	})
-}
-
-// meetOlder checks that the members kept by ResetPeers never follow an excluded member, even after a long time without
-// a leader. The excluded members run an old release, which keeps electing leaders.
-func (w *world) meetOlder(survivors, lost []*machine) map[string]int {
-	for _, m := range lost {
-		m.older = true
-		m.restart()
-	}
-	w.calm()
-	// Let the forcibly removed members catch up with the term of the remaining group.
-	w.pass(5 * election)
-	stopAll(survivors)
-	w.pass(5 * election)
-	for _, m := range lost {
-		m.restart()
-	}
-	alone := survivors[0]
-	alone.start()
-	for range 30 {
-		w.pass(election)
-		leader := alone.situation.Leader
-		w.check(leader == "" || leader == alone.ID, givesUp, "m%d follows %s", alone.index, leader)
-	}
-	w.calm()
-	w.awaitCommitAmong(survivors)
-	return w.counts
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/internal/core"
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/member/membertest"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/logmanager"
@@ -27,7 +26,7 @@ type machine struct {
 
 	// never is true if the member is started with BootstrapNever.
 	never bool
-	// older is true if the member runs an earlier release, with protocol revision 0.
+	// older is true if the member stores no life ID, like the first releases, or like a member with another library's protocol.
 	older bool
 	// fragile is true if the machine is to be cut off as soon as it becomes leader.
 	fragile bool
@@ -82,12 +81,8 @@ func (m *machine) startMember(peers []raft.Peer) {
 	if m.keepsLog {
 		trailing = plenty
 	}
-	revision := envelope.Newest
-	if m.older {
-		revision = envelope.Revision0
-	}
 	c, err := membertest.Start(core.Options{
-		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: m.never, Revision: revision,
+		Group: "g", ID: m.ID, Addr: m.Addr, Peers: given, NeverFounds: m.never, Foreign: m.older,
 		Origin: m.disk.record.Origin, Witness: m.isWitness(),
 		ElectionTimeout: election, HeartbeatInterval: heartbeat,
 		Version: m.version, Labels: m.labels, VerifyInterval: m.verifyInterval,

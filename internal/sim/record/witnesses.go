@@ -24,14 +24,6 @@ type Witnesses struct {
 	RunsLed int // runs in which a witness won a term
 	// Relayed counts how often a witness forwarded entries to voters that were cut off from the leader.
 	Relayed int
-	// OldLeader counts how often a witness relayed entries for a leader whose release predates relaying.
-	OldLeader int
-	// OldWitness counts how often voters were cut off from the leader, and the witness could not relay entries to them
-	// because it ran an old release.
-	OldWitness int
-	// OldFollower counts how often a witness could not relay the leader's entries, because the follower's release was
-	// too old.
-	OldFollower int
 }
 
 // Add adds the counts of another run.
@@ -43,6 +35,5 @@ func (w *Witnesses) Add(o *Witnesses) {
 
 func (w *Witnesses) all() []*int {
 	return []*int{&w.Runs, &w.Led, &w.Compacted, &w.Skipped, &w.Lacking, &w.Emptied, &w.Refused,
-		&w.Added, &w.Replaced, &w.Removed, &w.Beside, &w.Misfits, &w.RunsLed, &w.Relayed, &w.OldLeader, &w.OldWitness,
-		&w.OldFollower}
+		&w.Added, &w.Replaced, &w.Removed, &w.Beside, &w.Misfits, &w.RunsLed, &w.Relayed}
 }
