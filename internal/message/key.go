@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
-	"fmt"
 	"strings"
 
 	"github.com/jraft-go/jraft/raft"
@@ -41,6 +40,3 @@ func (s *Session) HasCommand() bool { return s.Op == SessionCommand || s.Op == S
 func (s *Session) InSession() *Session {
 	return &Session{Op: SessionCommand, ID: s.ID, Number: 1, Command: s.Command}
 }
-
-// ErrNoKeys refuses a group's first entry of the kind [SessionKeyed], or its first such entry with a request.
-var ErrNoKeys = fmt.Errorf("%w: a member does not answer, or runs a release without a table of idempotency keys of this kind", raft.ErrVersion)

@@ -295,10 +295,9 @@ const (
 	RefusedStalled Refusal = 10
 	// RefusedOverloaded means that the command has waited too long for its [Trial]; see [Propose].Retrying.
 	RefusedOverloaded Refusal = 11
-	// RefusedKeys stands for [ErrNoKeys]. Only a member of revision 6 sends a command that can get it.
-	RefusedKeys Refusal = 12
 
-	refusalsEnd = 13
+	// The number 12 is taken: release 15 answers with it to a key without Session.KeysInUse.
+	refusalsEnd = 12
 )
 
 // Err returns the error to report to the caller, or nil for [RefusedNot].
@@ -326,8 +325,6 @@ func (r Refusal) Err() error {
 		return ErrTrialStalled
 	case RefusedOverloaded:
 		return ErrOverloaded
-	case RefusedKeys:
-		return ErrNoKeys
 	}
 	return raft.ErrTermChanged
 }

@@ -24,7 +24,7 @@ type Session struct {
 
 	// Expires is when the key of a SessionKeyed entry expires, in Unix milliseconds, or 0 if its caller has set no expiry.
 	Expires int64
-	// KeysInUse is true in a SessionKeyed entry whose sender has already applied an entry that needs the same revision.
+	// KeysInUse keeps a leader of release 15 from refusing a SessionKeyed entry while a member is silent. It is always sent.
 	KeysInUse bool
 	// Request is the [RequestHash] of a SessionKeyed entry, or 0 if a retry must have the same command. It needs revision 7.
 	Request uint64

@@ -22,8 +22,6 @@ type Replica interface {
 	QueueRead(*member.Read) error
 	// TryCommands passes a trial to the applier. See [apply.Runner.TryCommands].
 	TryCommands(*message.Trial, bridge.TrialOptions, func(message.Tried))
-	// HasHadRequest implements [apply.Runner.HasHadRequest].
-	HasHadRequest() bool
 	// NoteTrying is the value of message.Trial.Trying.
 	NoteTrying(cmd []byte)
 	// CountFailure adds a failed command to the metrics.

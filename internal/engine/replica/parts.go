@@ -34,7 +34,6 @@ type forCalls struct{ replica *Replica }
 
 func (c forCalls) QueueCommand(w *calls.Waiter) error { return c.replica.inbox.propose(w) }
 func (c forCalls) QueueRead(r *member.Read) error     { return c.replica.inbox.read(r) }
-func (c forCalls) HasHadRequest() bool                { return c.replica.applier.HasHadRequest() }
 func (c forCalls) NoteTrying(cmd []byte)              { c.replica.noteTrying(cmd) }
 func (c forCalls) CountFailure(err error)             { c.replica.metrics.noteFailed(err) }
 func (c forCalls) EntryTime() time.Time               { return c.replica.EntryTime() }

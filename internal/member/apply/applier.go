@@ -3,7 +3,6 @@ package apply
 import (
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/jraft-go/jraft/fsm"
@@ -122,8 +121,6 @@ type Applier struct {
 	offered raft.Index
 	// trying is true while the Try callback is test-restoring a backup.
 	trying bool
-	// hadRequest is the result of [Runner.HasHadRequest].
-	hadRequest atomic.Bool
 
 	// batchEnd is the index of the last command of the latest batch, for error messages.
 	batchEnd raft.Index
@@ -392,7 +389,6 @@ func (a *Applier) advance(e *raft.Entry, value any, w Waiter) {
 	a.done++
 	a.history.add(e.ID(), value)
 	a.sessions.keys.expire(e.Time)
-	a.publishHadRequest()
 	if refusal, ok := value.(error); ok && a.DiskErrorAsResult != nil && isCommand(e) {
 		a.checkRefusal(e.Index, refusal)
 	}

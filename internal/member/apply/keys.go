@@ -15,8 +15,8 @@ import (
 // This file applies a command with an idempotency key once. The rules are those of package keytable, and the results
 // are kept like those of sessions. See docs/internals/decisions/0012-sessions.md.
 //
-// Invariant: a key is either in the table, or has a session of its own, but never both. Keys get sessions until all
-// members can read the table. Once the table is in use, no further key gets a session.
+// Invariant: a key is either in the table, or has a session of its own, but never both. Release 15 and earlier ones
+// give keys sessions until they know that all members can read the table. Once the table is in use, no further key gets a session.
 
 // KeyTime is how long a group remembers a key that has no expiry of its own.
 const KeyTime = time.Hour
@@ -174,9 +174,6 @@ func (s *KeyStatus) Note(a *Applier) {
 		s.pressure.Note(&k.table, a.sessions.limits.Keys)
 	}
 }
-
-// InUse reports whether the table has had a key, which proves that all members can read it.
-func (s *KeyStatus) InUse() bool { return s.used.Load() }
 
 // Pressure returns the table's capacity, and until when it stays 75% full and completely full.
 func (s *KeyStatus) Pressure() (limit uint64, high, full time.Time) {

@@ -17,7 +17,7 @@ var (
 	errOtherRequest = fmt.Errorf("%w: the two requests differ", raft.ErrKeyReused)
 	errOtherBytes   = fmt.Errorf("%w: the bytes of the two commands differ. If they are meant to, give each command its own key or scope. "+
 		"If this is a retry, its command has a new time or ID, or an encoding that varies, as with gob or a map: use service.ByRequest or "+
-		"node.OnceByRequest, which take effect once all members support them", raft.ErrKeyReused)
+		"node.OnceByRequest", raft.ErrKeyReused)
 )
 
 // requestOffset is where the hash of the request begins in the hash of a command. The command's checksum and size precede it.
@@ -49,15 +49,4 @@ func haveRequests(first, later keytable.Hash) bool {
 
 func requestOf(command keytable.Hash) uint64 {
 	return binary.LittleEndian.Uint64(command[requestOffset:])
-}
-
-// HasHadRequest reports whether a key has had the hash of a request, which proves that all members can read such a hash. Any
-// goroutine may call it. Unlike [KeyStatus], it covers every entry that a read has waited for.
-func (r *Runner) HasHadRequest() bool { return r.applier.hadRequest.Load() }
-
-// publishHadRequest must be called before a.Progress.
-func (a *Applier) publishHadRequest() {
-	if had := a.sessions.keys.hadRequest; had != a.hadRequest.Load() {
-		a.hadRequest.Store(had)
-	}
 }

@@ -38,7 +38,7 @@ func TestARetryIsRecognizedByItsRequest(t *testing.T) {
 			l := newSessionLog(t, machine)
 			got := l.apply(c.first, c.later)
 			l.reload()
-			require.Equal(t, c.first.Request != 0, l.a.hadRequest.Load(), name)
+			require.Equal(t, c.first.Request != 0, l.a.sessions.keys.hadRequest, name)
 			for _, later := range append(l.apply(c.later), got[1]) {
 				require.ErrorIs(t, later.err, c.want, name)
 				if c.want == nil {

@@ -154,7 +154,6 @@ func (a *Applier) Restore(r Snapshot) (err error) {
 	}
 	a.discard()
 	a.sessions = known
-	a.publishHadRequest()
 	a.history.jump(a.applied.Index+1, meta.Last)
 	a.ledger.restart(meta.Last.Index)
 	a.applied, a.time, a.restored = meta.Last, meta.Time, meta.Restored
