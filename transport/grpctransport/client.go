@@ -86,7 +86,7 @@ func (s *outStream) open(ctx context.Context, o *options) (header metadata.MD, e
 }
 
 func (s *outStream) Send(f *mesh.Outgoing) error {
-	if f.Bytes > pieceBytes && !f.Whole {
+	if f.Bytes > pieceBytes {
 		return sendPieces(s, f)
 	}
 	return s.SendMsg(f)

@@ -14,11 +14,10 @@ var ErrSilent, ErrNoConfig = errSilent, errNoConfig
 
 func WithRevision(r envelope.Revision) Option { return func(o *Options) { o.revision = r } }
 
-func (t *Transport) Options() *Options           { return t.o }
-func (t *Transport) Revision() envelope.Revision { return t.o.revision }
-func (t *Transport) IsIdle(addr string) bool     { return t.peer(addr).isIdle() }
-func (t *Transport) HasQueued(addr string) bool  { return !t.peer(addr).control.queue.empty() }
-func (t *Transport) Disconnect(addr string)      { t.peer(addr).onSilence(t.peer(addr).control) }
+func (t *Transport) Options() *Options          { return t.o }
+func (t *Transport) IsIdle(addr string) bool    { return t.peer(addr).isIdle() }
+func (t *Transport) HasQueued(addr string) bool { return !t.peer(addr).control.queue.empty() }
+func (t *Transport) Disconnect(addr string)     { t.peer(addr).onSilence(t.peer(addr).control) }
 
 // Connections is how many connections others have to the transport.
 func (t *Transport) Connections() int {

@@ -44,9 +44,6 @@ type Outgoing struct {
 	Flags byte
 	Msgs  []raft.Message
 	Bytes int // an upper bound on the encoded size of Msgs, including their length prefixes
-	// Whole forbids splitting the frame into pieces. It is set if the receiver runs an old release (protocol revision
-	// 0), which can't reassemble them.
-	Whole bool
 
 	// compressed, if it is not nil, is sent in place of Msgs. Bytes is then its length.
 	compressed *[]byte

@@ -84,12 +84,13 @@ func verifyHello(h Header, cluster string) error {
 	return nil
 }
 
-// revisionOf returns the newest version of the wire protocol that both this release and the sender of the handshake
-// header understand.
-func revisionOf(header Header) envelope.Revision {
-	// A peer that sends no protocol revision is treated as revision 0.
-	r, _ := strconv.ParseUint(single(header, keyRevision), 10, 8)
-	return min(envelope.Revision(r), envelope.Newest)
+// verifyRevision refuses a stream whose receiver runs a release that is too old for this one.
+func verifyRevision(welcome Header) error {
+	if r, _ := strconv.ParseUint(single(welcome, keyRevision), 10, 8); envelope.Revision(r) < envelope.Oldest {
+		return fmt.Errorf("%w: the peer runs a release that is too old for this one; upgrade it to release 15 or later",
+			transport.ErrWireVersion)
+	}
+	return nil
 }
 
 // processIn returns the process ID in a handshake header, or "" if there is no valid one.

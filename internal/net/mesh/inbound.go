@@ -6,7 +6,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -96,8 +95,7 @@ func (in *inbound) receive() error {
 // interval, because on a slow link the pings may be stuck behind the entries.
 func (in *inbound) sendPongIfDue(f *Incoming, partial bool) error {
 	o := in.t.o
-	unasked := o.revision > envelope.Revision0 && in.lane == laneBulk &&
-		time.Since(in.pongedAt) >= o.Times.Ping/4
+	unasked := in.lane == laneBulk && time.Since(in.pongedAt) >= o.Times.Ping/4
 	if f.Flags&flagPing == 0 && !unasked {
 		return nil
 	}

@@ -29,9 +29,6 @@ type lane struct {
 	queue *queue
 	retry chan struct{} // a signal that ends the current backoff
 
-	// unconfirmed is set when a stream ends with a large frame in flight, and cleared when a large frame is
-	// acknowledged. It matters only for peers on protocol revision 0, which acknowledge only whole frames.
-	unconfirmed atomic.Bool
 	// lateAt is when an acknowledgment was last overdue while sending large frames, or nil. Timeouts are extended for a
 	// while afterwards, because the link may just be slow.
 	lateAt atomic.Pointer[time.Time]

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
 )
@@ -158,7 +157,7 @@ func (l *lane) sendFrame(s *outbound, flags byte) error {
 func (l *lane) sendIntroductions(s *outbound) (sent bool, err error) {
 	var introductions string
 	s.expected, introductions = l.peer.expectedMembers()
-	if len(s.expected) == 0 || s.reached.process == "" || s.revision == envelope.Revision0 {
+	if len(s.expected) == 0 || s.reached.process == "" {
 		return false, nil
 	}
 	ping := introducing(flagPing, introductions)

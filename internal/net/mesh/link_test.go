@@ -49,8 +49,8 @@ var newest = mesh.WithRevision(envelope.Newest)
 
 func TestResetOfALivePeerIsNotReportedAsBroken(t *testing.T) {
 	slow.Test(t)
-	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
-		_, b := w.link(peer, newest)
+	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
+		_, b := w.link(newest, newest)
 		w.Reset("A")
 		time.Sleep(10 * time.Second)
 		require.EqualValues(t, 1, b.resets.Load())
@@ -60,8 +60,8 @@ func TestResetOfALivePeerIsNotReportedAsBroken(t *testing.T) {
 }
 
 func TestDeathBehindAProxyIsReportedAfterOneRoundTrip(t *testing.T) {
-	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
-		a, b := w.link(peer, newest)
+	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
+		a, b := w.link(newest, newest)
 		require.NoError(t, a.Close())
 		time.Sleep(w.roundTrip/2 + w.roundTrip + time.Millisecond)
 		require.Positive(t, b.breaks.Load())
@@ -69,8 +69,8 @@ func TestDeathBehindAProxyIsReportedAfterOneRoundTrip(t *testing.T) {
 }
 
 func TestResetOfASilentPeerIsReportedAsBroken(t *testing.T) {
-	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
-		_, b := w.link(peer, newest)
+	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
+		_, b := w.link(newest, newest)
 		w.Hold("A", "B")
 		w.Reset("A")
 		time.Sleep(3 * time.Second)
@@ -79,8 +79,8 @@ func TestResetOfASilentPeerIsReportedAsBroken(t *testing.T) {
 }
 
 func TestLostBulkConnectionIsNoticed(t *testing.T) {
-	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
-		a, b := w.link(newest, peer)
+	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
+		a, b := w.link(newest, newest)
 		for i, silent := range []string{"A", "B"} {
 			w.bulkConn("A", "B").Hold(silent)
 			time.Sleep(3*time.Second + w.roundTrip)
@@ -97,8 +97,8 @@ func TestLostBulkConnectionIsNoticed(t *testing.T) {
 // A stream that was lost with large frames in it might have been slow. The next one shows that the
 // link is not.
 func TestBusyBulkConnectionIsLostTwice(t *testing.T) {
-	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
-		a, _ := w.link(newest, peer)
+	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
+		a, _ := w.link(newest, newest)
 		for i := range 2 {
 			for range 6 {
 				a.Send(wanAddr("B"), meshtest.Bulk(40<<10))
@@ -114,8 +114,8 @@ func TestBusyBulkConnectionIsLostTwice(t *testing.T) {
 
 func TestSlowLargeMessagesReportProgress(t *testing.T) {
 	slow.Test(t)
-	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
-		a, b := w.link(newest, peer)
+	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
+		a, b := w.link(newest, newest)
 		w.SetUplink("A", 30<<10)
 		for range 2 {
 			a.Send(wanAddr("B"), meshtest.Bulk(520<<10)) // 17 s each
@@ -160,8 +160,8 @@ func TestOneMessageMayTakeMinutes(t *testing.T) {
 // As on a path that drops large packets: each new connection works until it has to carry one.
 func TestLostLargeFramesReportNoProgress(t *testing.T) {
 	slow.Test(t)
-	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
-		a, _ := w.link(newest, peer)
+	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
+		a, _ := w.link(newest, newest)
 		for range 2 {
 			a.progress.Store(0)
 			w.bulkConn("A", "B").Hold("A")
@@ -178,8 +178,8 @@ func TestLostLargeFramesReportNoProgress(t *testing.T) {
 
 func TestKeptPeersStayConnected(t *testing.T) {
 	slow.Test(t)
-	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
-		a, _ := w.link(newest, peer)
+	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
+		a, _ := w.link(newest, newest)
 		w.Reset("A")
 		time.Sleep(70 * time.Second)
 		require.Len(t, w.Conns("A", "B"), 2)
@@ -191,7 +191,7 @@ func TestKeptPeersStayConnected(t *testing.T) {
 
 func TestPeerErrorReportsTheStreamForEntries(t *testing.T) {
 	slow.Test(t)
-	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
+	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
 		var refuse atomic.Bool
 		a, _ := w.link(func(o *mesh.Options) {
 			current := o.TLS
@@ -201,7 +201,7 @@ func TestPeerErrorReportsTheStreamForEntries(t *testing.T) {
 				}
 				return current()
 			}
-		}, peer)
+		}, newest)
 		a.KeepConnected("g", nil)
 		refuse.Store(true)
 		w.bulkConn("A", "B").Reset()
@@ -213,13 +213,14 @@ func TestPeerErrorReportsTheStreamForEntries(t *testing.T) {
 	})
 }
 
-func TestMessagesAreWrittenInThePeersRevision(t *testing.T) {
-	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
-		a, b := w.link(newest, peer)
-		m := meshtest.Bulk(1)
-		m[0].Envelope = envelope.Envelope{Understands: envelope.Newest, Revision: envelope.Newest}
-		a.Send(wanAddr("B"), m)
-		time.Sleep(w.roundTrip)
-		require.Equal(t, b.mesh.Revision(), b.Messages()[2].Envelope.Revision)
+func TestPeerOfTooOldAReleaseIsRefused(t *testing.T) {
+	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
+		a, b := &end{Transport: w.open("A", newest)}, &end{Transport: w.open("B", mesh.WithRevision(envelope.Oldest-1))}
+		require.NoError(t, a.Register(transport.Member{Cluster: "c", Group: "g", ID: "A"}, a))
+		require.NoError(t, b.Register(transport.Member{Cluster: "c", Group: "g", ID: "B"}, b))
+		a.Send(wanAddr("B"), meshtest.Bulk(1))
+		time.Sleep(time.Second)
+		require.ErrorContains(t, a.PeerError(wanAddr("B")), "too old")
+		require.Empty(t, b.Messages())
 	})
 }

@@ -75,8 +75,8 @@ func TestCallsOfManyGroupsWaitTheirTurn(t *testing.T) {
 }
 
 func TestAnIdleStreamEndsInAnOrderlyWay(t *testing.T) {
-	withEachRevision(t, func(t *testing.T, w *wan, peer mesh.Option) {
-		a, b := w.link(newest, peer)
+	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
+		a, b := w.link(newest, newest)
 		a.KeepConnected("g", nil)
 		time.Sleep(70 * time.Second)
 		require.Empty(t, w.Conns("A", "B"))

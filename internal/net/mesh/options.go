@@ -107,7 +107,6 @@ const (
 	// DefaultQueueBytes is the default of [WithQueueBytes].
 	DefaultQueueBytes = 64 << 20
 
-	maxPings          = 4096     // limits the unanswered pings on one stream
 	controlQueueBytes = 16 << 20 // limits queued control messages; enough for several heartbeats of 10,000 groups
 	frameBytes        = 1 << 20  // messages are batched into frames of up to this size
 	maxPeers          = 1024     // limits the number of peer addresses

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/jraft-go/jraft/internal/envelope"
 )
 
 // outbound is an outgoing connection to a peer, with the single message stream that it carries.
@@ -18,7 +16,6 @@ type outbound struct {
 	expires  time.Time       // when the first of the two ends' certificates expires
 	ctx      context.Context // canceled with the cause when the stream ends
 	cancel   context.CancelCauseFunc
-	revision envelope.Revision // the newest protocol revision that both ends understand
 	watchdog watchdog
 	reached  reached
 	// socket is the remote address of the connection. It is nil unless that is a TCP connection.
@@ -92,19 +89,10 @@ func (l *lane) dial(ctx context.Context) (*outbound, error) {
 	return s, nil
 }
 
-// prepare downgrades a frame's messages to this connection's protocol revision. Their senders may not know yet that the
-// peer has restarted with an older release.
+// prepare records the receivers of a large frame.
 func (s *outbound) prepare(f *Outgoing) {
-	for i := range f.Msgs {
-		e := &f.Msgs[i].Envelope
-		e.Revision = min(e.Revision, s.revision)
-	}
 	if f.Bytes > LargeBytes {
 		s.watchdog.addReceivers(f.Msgs)
-	}
-	f.Whole = s.revision == envelope.Revision0
-	if f.Whole {
-		s.watchdog.sendWhole(f)
 	}
 }
 
@@ -139,7 +127,7 @@ func (s *outbound) drain() {
 	s.close()
 }
 
-// open opens the stream, verifies the peer's handshake, and negotiates the protocol revision and compression.
+// open opens the stream, verifies the peer's handshake, and negotiates compression.
 func (s *outbound) open() error {
 	t := s.l.t
 	cluster, ok := t.registry.Cluster()
@@ -163,11 +151,13 @@ func (s *outbound) open() error {
 	if err := verifyHello(g.Header, cluster); err != nil {
 		return err
 	}
+	if err := verifyRevision(g.Header); err != nil {
+		return err
+	}
 	if err := s.l.peer.source.check(g.Header, s.l.peer.addr, s.socket.Load()); err != nil {
 		return err
 	}
 	s.peer, err = t.o.identify(g.TLS, cluster)
-	s.revision = min(revisionOf(g.Header), t.o.revision)
 	s.expires, s.recheck = firstExpiry(g.Header, &s.peer), t.nextRecheck(g.Header)
 	if s.l.name == laneBulk && t.o.compressesWith(g.Header) {
 		s.compressor = newFrameCompressor()

@@ -10,7 +10,6 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
 	"github.com/jraft-go/jraft/internal/netproxy"
@@ -51,19 +50,6 @@ func (via carrier) onWAN(t *testing.T, roundTrip time.Duration, test func(t *tes
 func betweenRegions(t *testing.T, test func(t *testing.T, w *wan)) {
 	t.Run("40ms", func(t *testing.T) { overGRPC.onWAN(t, 40*time.Millisecond, test) })
 	t.Run("150ms", func(t *testing.T) { onWAN(t, 150*time.Millisecond, test) })
-}
-
-// withEachRevision runs a test against a peer of each revision.
-func withEachRevision(t *testing.T, test func(t *testing.T, w *wan, peer mesh.Option)) {
-	for r := range envelope.Newest + 1 {
-		t.Run(fmt.Sprint("revision ", r), func(t *testing.T) {
-			run := onWAN
-			if r == envelope.Revision0 {
-				run = overGRPC.onWAN // no release of it has another carrier
-			}
-			run(t, 150*time.Millisecond, func(t *testing.T, w *wan) { test(t, w, mesh.WithRevision(r)) })
-		})
-	}
 }
 
 // wanAddr returns the address of a member whose id is one letter. No socket has it.
