@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"testing"
@@ -192,20 +191,6 @@ func TestRepairReachesTheOnlyFreeProcessBehindACutLink(t *testing.T) {
 		victim := w.others(s.Leader.ID, free)[0]
 		w.kill(victim)
 		w.eventually("the dead voter is replaced", func() bool { return w.votes(victim) == 0 })
-	})
-}
-
-// The processes reject the service "forward" as release 7 does, so the call needs the service of that release.
-func TestRelease7ForwardsRoutedCalls(t *testing.T) {
-	slow.Test(t)
-	withRoutes(t, func(t *testing.T, r *routes) {
-		for _, c := range r.up {
-			c.rpc.ServeDetours(func(raft.PeerID) error { return errors.ErrUnsupported })
-		}
-		r.cut(r.outsider.hostOpts.ID, r.leader.hostOpts.ID, transport.Link{Cut: true})
-		time.Sleep(3 * time.Second)
-		require.Equal(t, 1, r.add(r.outsider, 1))
-		require.Equal(t, 1, r.sum(r.outsider))
 	})
 }
 

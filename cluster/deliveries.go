@@ -22,7 +22,7 @@ import (
 // then records the deletion in the cluster's directory.
 
 // endRequest starts a request to shut a group down once its outgoing events are delivered. A timeout and the group's ID
-// follow. The request is routed to the leader like a command. Release 7 of this library rejects it with raft.ErrFormat.
+// follow. The request is routed to the leader like a command.
 //
 // The reply says how many events remain, and is empty if none do. It starts with heldPrefix if sending is suspended,
 // which makes a retry pointless.
@@ -42,7 +42,7 @@ const howToDiscard = "Cluster.Discard or raftctl delete-group --discard-events"
 // if any process defines a delivery.
 //
 // Otherwise it asks g's leader, because a removed delivery may have left events behind. It returns false if the request
-// fails, so that a group can be deleted even if it is broken or runs release 7 of this library.
+// fails, so that a group can be deleted even if it is broken.
 func (c *Cluster) mustAwaitDeliveries(ctx context.Context, g directory.Group) bool {
 	if c.anyHasDeliveries() {
 		return true
@@ -82,25 +82,21 @@ func (c *Cluster) endWhenDelivered(ctx context.Context, g directory.Group) (raft
 		case err != nil && raft.OutcomeOf(err) != raft.NotAppended:
 			outcome = raft.Unknown
 		}
-		tooOld := errors.Is(err, raft.ErrFormat)
 		waiting, held := strings.CutPrefix(waiting, heldPrefix)
-		if tooOld || held || time.Until(deadline) < c.timeout || !sleep(ctx, c.timeout/retriesPerTimeout) {
-			return outcome, whyUndelivered(waiting, err, tooOld, context.Cause(ctx))
+		if held || time.Until(deadline) < c.timeout || !sleep(ctx, c.timeout/retriesPerTimeout) {
+			return outcome, whyUndelivered(waiting, err, context.Cause(ctx))
 		}
 	}
 	return raft.Committed, nil
 }
 
-func whyUndelivered(waiting string, failure error, tooOld bool, ended error) error {
+func whyUndelivered(waiting string, failure error, ended error) error {
 	if call, ok := errors.AsType[*raft.Error](failure); ok {
 		// Strip the raft.Error wrapper, because its Outcome describes one attempt and not the whole deletion.
 		failure = call.Err
 	}
 	const orDiscard = ", or delete the group with its events by " + howToDiscard
-	switch {
-	case tooOld:
-		waiting = "the group's leader runs release 7 of the library, which can't report undelivered events; finish the upgrade" + orDiscard
-	case failure != nil:
+	if failure != nil {
 		waiting = fmt.Sprintf("the group does not answer (%v); repair it%s", failure, orDiscard)
 	}
 	err := fmt.Errorf("%w: %s", callerr.ErrUndelivered, waiting)

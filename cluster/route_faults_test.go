@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"iter"
 	"sync"
@@ -103,37 +102,6 @@ func TestQueryIsAnsweredByAProgramThatKnowsIt(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestQueryGoesToAnEarlierReleaseLast(t *testing.T) {
-	slow.Test(t)
-	withRoutes(t, func(t *testing.T, r *routes) {
-		var unchecked atomic.Int32
-		actAsEarlier := func(c *Cluster) {
-			c.rpc.Handle(groupService, rpc.Service{
-				Serve: func(ctx context.Context, _ raft.PeerID, body []byte) ([]byte, error) {
-					call, _ := decodeCall(body)
-					if body[0] == opShaped {
-						return nil, call.refuse(errors.ErrUnsupported)
-					}
-					unchecked.Add(1)
-					answer, err := c.serveCall(ctx, &call)
-					return answer.encode(), err
-				},
-			})
-		}
-		r.add(r.leader, 1)
-		for _, c := range r.up {
-			if c != r.follower {
-				actAsEarlier(c)
-			}
-		}
-		require.Equal(t, 1, r.sum(r.outsider))
-		require.Zero(t, unchecked.Load())
-
-		actAsEarlier(r.follower)
-		require.Less(t, timeOf(func() { require.Equal(t, 1, r.sum(r.outsider)) }), time.Second/10)
-	})
 }
 
 // withFatal gives all processes a query that ends its process, after a while, if the sum is at

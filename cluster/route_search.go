@@ -50,11 +50,6 @@ type search struct {
 	// mismatch is the error from a replica whose application defines the query differently than the caller's does.
 	mismatch error
 
-	// earlier lists the processes whose library release is too old to check a query for compatibility.
-	earlier []raft.PeerID
-	// unchecked is true if the query's compatibility check is skipped on processes that are too old to support it.
-	unchecked bool
-
 	// awaits is true if the last request was a long poll. A poll runs no query code, so it can't have crashed the
 	// replica.
 	awaits bool
@@ -97,8 +92,6 @@ func (s *search) attempt(call *groupCall, to raft.PeerID) groupCall {
 	attempt := *call
 	s.awaits = call.poll
 	switch {
-	case !s.shaped(to):
-		attempt.shape, attempt.followers = nil, false
 	case to == s.self && call.op == opQuery && !call.anyVoter():
 		// Wait only briefly for the local replica. If it lags, asking the leader is quicker.
 		attempt.followers, attempt.patience = true, call.patience/ownShare
@@ -106,12 +99,6 @@ func (s *search) attempt(call *groupCall, to raft.PeerID) groupCall {
 		attempt.once = len(call.unless) > 0 && len(call.shape) > 0
 	}
 	return attempt
-}
-
-// shaped reports whether a request to the given process includes the query's definition, so that the receiver can check
-// it for compatibility.
-func (s *search) shaped(to raft.PeerID) bool {
-	return !s.unchecked || !slices.Contains(s.earlier, to)
 }
 
 // failed records the cause of an attempt that has had no effect. It returns the error that ends the call, or nil if the
@@ -124,13 +111,8 @@ func (s *search) failed(call *groupCall, to raft.PeerID, cause error, now time.T
 	case is(rpc.ErrNoAnswer) && s.suspects(call, to, is(rpc.ErrInterrupted), now):
 		return fmt.Errorf("%w: the query is not passed on, because it may be what has ended the "+
 			"process that ran it: %w", raft.ErrNoLeader, cause)
-	case answered && call.op == opQuery && s.shaped(to) &&
-		(is(raft.ErrVersion) || is(errors.ErrUnsupported)):
-		if is(raft.ErrVersion) {
-			s.mismatch = cause
-		} else if !slices.Contains(s.earlier, to) {
-			s.earlier = append(s.earlier, to)
-		}
+	case answered && call.op == opQuery && is(raft.ErrVersion):
+		s.mismatch = cause
 		// This replica can't run the query, but a follower on another version might. Allow follower reads, and retry
 		// all other replicas.
 		if !call.followers {
@@ -187,12 +169,9 @@ func (s *search) abandoned(call *groupCall, now time.Time) error {
 func (s *search) endRound() error {
 	// If no reachable replica supports the query, wait for the unreachable ones. They may be restarting with a newer
 	// program that does.
-	if hopeful := s.hopeful || (s.missed && s.mismatch != nil); !hopeful ||
-		s.waited >= readTimeouts*s.timeout {
-		if s.mismatch != nil {
-			return s.mismatch
-		}
-		s.unchecked = len(s.earlier) > 0
+	if hopeful := s.hopeful || (s.missed && s.mismatch != nil); s.mismatch != nil &&
+		(!hopeful || s.waited >= readTimeouts*s.timeout) {
+		return s.mismatch
 	}
 	s.pause = min(max(2*s.pause, time.Millisecond), s.timeout/roundsPerTimeout)
 	s.waited += s.pause

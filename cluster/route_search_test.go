@@ -18,7 +18,6 @@ import (
 const (
 	knows = iota
 	lacks
-	cannotCheck
 )
 
 // world is a group on n1, n2 and n3 of five processes, with at most one link cut. Calls get around that link, but
@@ -30,8 +29,7 @@ type world struct {
 	programs     map[raft.PeerID]int
 	fatal        bool // the call ends the process that runs it
 
-	ran       []raft.PeerID
-	unchecked bool
+	ran []raft.PeerID
 }
 
 var (
@@ -56,8 +54,6 @@ func (w *world) serve(to raft.PeerID, call *groupCall) (leader raft.PeerID, err 
 		leader = ""
 	}
 	switch program := w.programs[to]; {
-	case program == cannotCheck && len(call.shape) > 0:
-		return "", errors.ErrUnsupported
 	case !slices.Contains(worldReplicas, to):
 		return "", raft.ErrNotLeader
 	case to != w.leader && (!call.followers || leader == ""):
@@ -65,7 +61,7 @@ func (w *world) serve(to raft.PeerID, call *groupCall) (leader raft.PeerID, err 
 	case program == lacks:
 		return "", raft.ErrVersion
 	}
-	w.ran, w.unchecked = append(w.ran, to), len(call.shape) == 0
+	w.ran = append(w.ran, to)
 	if w.fatal && to != w.self {
 		w.leader = worldReplicas[(slices.Index(worldReplicas, to)+1)%3]
 		return "", rpc.ErrInterrupted
@@ -114,10 +110,10 @@ func TestSearchPrefersAProgramThatKnowsTheQuery(t *testing.T) {
 	for seed := range uint64(1000) {
 		w := newWorld(seed)
 		w.cut = ""
-		var has [3]bool
+		var has [2]bool
 		for _, id := range worldReplicas {
 			if id != w.self {
-				w.programs[id] = w.random.IntN(3)
+				w.programs[id] = w.random.IntN(2)
 			}
 			has[w.programs[id]] = true
 		}
@@ -127,13 +123,10 @@ func TestSearchPrefersAProgramThatKnowsTheQuery(t *testing.T) {
 			require.True(t, err == nil && w.programs[w.ran[0]] == knows, "seed %d: %v", seed, err)
 		case has[lacks]:
 			require.ErrorIs(t, err, raft.ErrVersion, "seed %d", seed)
-		default:
-			require.NoError(t, err, "seed %d", seed)
 		}
-		require.Equal(t, !has[knows] && !has[lacks], w.unchecked, "seed %d", seed)
-		ends[fmt.Sprint(err, w.unchecked)] = true
+		ends[fmt.Sprint(err)] = true
 	}
-	require.Len(t, ends, 3)
+	require.Len(t, ends, 2)
 }
 
 func TestSearchDoesNotPassOnAFatalQuery(t *testing.T) {

@@ -19,7 +19,7 @@ const (
 	opApply = 1
 	opQuery = 2
 	// opShaped is a query that also carries the caller's definition of the query, so that the replica can check
-	// compatibility. Release 6 of this library rejects it.
+	// compatibility.
 	opShaped = 3
 )
 
@@ -153,18 +153,6 @@ func decodeCall(b []byte) (groupCall, error) {
 	}
 	call.body = r.Rest
 	return call, r.Err()
-}
-
-// encodeDetour encodes a request that asks an intermediate process to forward an encoded call to the given peer.
-func encodeDetour(to raft.PeerID, call []byte) []byte {
-	return append(rpc.AppendBytes(make([]byte, 0, 2+len(to)+len(call)), string(to)), call...)
-}
-
-// decodeDetour decodes a request to forward a call to another peer. The result shares memory with b.
-func decodeDetour(b []byte) (to raft.PeerID, call []byte, err error) {
-	r := rpc.Fields{Rest: b}
-	to = raft.PeerID(r.Bytes())
-	return to, r.Rest, r.Err()
 }
 
 // groupAnswer is a replica's answer to a groupCall.

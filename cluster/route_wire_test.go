@@ -42,7 +42,6 @@ func TestGoldenRoutedCalls(t *testing.T) {
 	answer, err := decodeAnswer(read("routed-answer"))
 	require.NoError(t, err)
 	require.Equal(t, goldenAnswer, answer)
-	require.Equal(t, read("routed-detour"), encodeDetour("n2", read("routed-apply")))
 }
 
 func FuzzRoutedCall(f *testing.F) {
@@ -51,14 +50,7 @@ func FuzzRoutedCall(f *testing.F) {
 	}
 	f.Add((&groupCall{op: opQuery, shape: []byte("shape"), once: true, await: true}).encode())
 	f.Add(goldenAnswer.encode())
-	f.Add(encodeDetour("n2", []byte("call")))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if to, call, err := decodeDetour(b); err == nil {
-			againTo, again, err := decodeDetour(encodeDetour(to, call))
-			require.NoError(t, err)
-			require.Equal(t, to, againTo)
-			require.Equal(t, call, again)
-		}
 		if call, err := decodeCall(b); err == nil {
 			again, err := decodeCall(call.encode())
 			require.NoError(t, err)

@@ -32,17 +32,11 @@ type Roster interface {
 	Peers() []raft.Peer
 	// Find returns the address of a process, or an error if the process is unknown or seems to be unreachable.
 	Find(raft.PeerID) (raft.Peer, error)
-	// LegacyForward wraps a request so that a process on release 7 of this library can forward it. It returns the
-	// service to call on that process, and the wrapped body. ok is false if release 7 can't forward requests for the
-	// given service.
-	LegacyForward(to raft.PeerID, service string, body []byte) (_ string, _ []byte, ok bool)
 }
 
 // detour is a path to a peer through another process.
 type detour struct {
 	via raft.Peer
-	// legacy is true if the forwarder runs release 7 of this library, which forwards only some kinds of request.
-	legacy bool
 }
 
 // HasDetour reports whether calls to peer go through a third process because the direct link has failed. It does not
@@ -61,7 +55,7 @@ func (e *Endpoint) detourTo(peer raft.Peer) (_ *detour, searched <-chan struct{}
 	if l == nil || e.opts.Roster == nil || e.closing || l.trouble() == nil {
 		return nil, nil
 	}
-	if (l.detour == nil || l.detour.legacy) && l.searched == nil && e.now >= l.nextSearchAt {
+	if l.detour == nil && l.searched == nil && e.now >= l.nextSearchAt {
 		l.searched, l.nextSearchAt = make(chan struct{}), e.now+1
 		e.spawn(l.search)
 	}
@@ -99,7 +93,7 @@ func (l *link) search() {
 		}
 	}
 	var best *detour
-	for ; asked > 0 && (best == nil || best.legacy); asked-- {
+	for ; asked > 0 && best == nil; asked-- {
 		if d := <-results; d != nil {
 			best = d
 		}
@@ -113,12 +107,7 @@ func (l *link) search() {
 // tryDetour pings peer through another process, via. It returns that path if the ping is answered, and nil otherwise.
 func (e *Endpoint) tryDetour(ctx context.Context, via, peer raft.Peer) *detour {
 	d := &detour{via: via}
-	_, err := e.callThrough(ctx, d, peer, PingService, nil)
-	d.legacy = errors.Is(err, errors.ErrUnsupported)
-	if d.legacy {
-		_, err = e.callThrough(ctx, d, peer, PingService, nil)
-	}
-	if unanswered(err) {
+	if _, err := e.callThrough(ctx, d, peer, PingService, nil); unanswered(err) {
 		return nil
 	}
 	return d
@@ -126,20 +115,12 @@ func (e *Endpoint) tryDetour(ctx context.Context, via, peer raft.Peer) *detour {
 
 func unanswered(err error) bool { return errors.Is(err, ErrNotServed) || errors.Is(err, ErrNoAnswer) }
 
-var errLegacyDetour = errors.New("the peer answers only through processes of an earlier release: upgrade them")
-
 // callThrough sends a request once through the forwarding process d.via. If that path no longer works, callThrough
 // discards it, so that later calls search for another.
 func (e *Endpoint) callThrough(
 	ctx context.Context, d *detour, to raft.Peer, service string, body []byte,
 ) ([]byte, error) {
-	var ok bool
-	if !d.legacy {
-		service, body = forwardService, encodeForward(to.ID, service, body)
-	} else if service, body, ok = e.opts.Roster.LegacyForward(to.ID, service, body); !ok {
-		return nil, callError(to, ErrNotServed, errLegacyDetour)
-	}
-	reply, err := e.callDirectly(ctx, d.via, service, body)
+	reply, err := e.callDirectly(ctx, d.via, forwardService, encodeForward(to.ID, service, body))
 	if unanswered(err) && !errors.Is(err, raft.ErrBusy) && (ctx.Err() == nil || e.Silent(d.via)) {
 		e.mu.Lock()
 		defer e.mu.Unlock()

@@ -32,10 +32,6 @@ func (letters) Find(id raft.PeerID) (raft.Peer, error) {
 	return raft.Peer{ID: id, Addr: string(id) + ":1"}, nil
 }
 
-func (letters) LegacyForward(raft.PeerID, string, []byte) (string, []byte, bool) {
-	return "", nil, false
-}
-
 // inFour runs a test with the processes a to d. Their service "who" replies with the sender that it sees.
 func inFour(t *testing.T, test func(t *testing.T, net *transport.Network, all map[string]*process)) {
 	bubble.Test(t, func(t *testing.T) {
