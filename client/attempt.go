@@ -26,7 +26,6 @@ const smallBody = 64 << 10
 
 func (c *call) attempt(member *member) outcome {
 	c.attempts++
-	c.probeRelease(member)
 	ctx, cancel := context.WithCancelCause(c.request.Context())
 	w := startWatchdog(c.t.attemptTimeout(), c.isRepeatable, cancel)
 	ctx = httptrace.WithClientTrace(ctx, w.trace())
@@ -123,7 +122,7 @@ func (c *call) outgoing(ctx context.Context, member *member, w *watchdog) *http.
 		target.Path, target.RawPath = "/"+target.Path, "/"+target.EscapedPath()
 	}
 	r.URL, r.Header, r.Body = &target, c.header.Clone(), c.body.take()
-	c.t.members.nameGroups(r.Header, member)
+	c.t.members.nameGroups(r.Header)
 	if c.t.LearnMembers {
 		c.t.members.askForList(r)
 	}

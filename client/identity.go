@@ -61,11 +61,6 @@ type occupant struct {
 	coexists bool
 	// trustUntil is the time until which a response that names no group needs no probe.
 	trustUntil time.Time
-	// claimsShared is true if the last response came from release 11, which refuses a request unless the first value of
-	// groupheader.Shared is the library's.
-	claimsShared bool
-	// releaseKnown is true once a response has determined claimsShared.
-	releaseKnown bool
 }
 
 // groupOf returns the identity of the group that has sent a response, or "".
@@ -89,7 +84,7 @@ func nameOf(group string) string {
 }
 
 // nameGroups adds the groups that may serve a request to its header. Whatever answers at a sole URL is the service.
-func (m *members) nameGroups(h http.Header, to *member) {
+func (m *members) nameGroups(h http.Header) {
 	// A proxy may have copied the values of another client into the request.
 	groupheader.Take(h, groupheader.Shared)
 	groupheader.Take(h, groupheader.Reserved)
@@ -100,47 +95,16 @@ func (m *members) nameGroups(h http.Header, to *member) {
 		expected = strings.Join(m.groups, ",")
 	}
 	name := groupheader.Shared
-	if len(h[name]) > 0 && !to.claimsShared {
+	if len(h[name]) > 0 {
 		name = groupheader.Reserved
 	}
 	h[name] = slices.Insert(h[name], 0, expected)
 }
 
-// noteRelease records which of the two headers a member understands.
-func (m *members) noteRelease(from *member, response *http.Response) {
-	claims := response.Header.Get(groupheader.Reserved) == "" && groupheader.IsLibraryValue(groupOf(response))
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	from.claimsShared, from.releaseKnown = claims, true
-}
-
-func (m *members) knowsRelease(of *member) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return of.releaseKnown
-}
-
-// probeRelease finds out which header a member understands, if the request has the program's own groupheader.Shared and may
-// get only one attempt. Other requests learn that from the refusal by a member of release 11, and are then retried.
-func (c *call) probeRelease(of *member) {
-	canRetry := c.t.retryFor() > 0 && c.body.stream == nil
-	isProgramsValue := func(value string) bool { return !groupheader.IsLibraryValue(value) }
-	if canRetry || !slices.ContainsFunc(c.header[groupheader.Shared], isProgramsValue) || c.t.members.knowsRelease(of) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(c.request.Context(), c.t.attemptTimeout())
-	defer cancel()
-	if response := c.t.probe(ctx, of, http.Header{}); response != nil {
-		c.t.members.noteRelease(of, response)
-	}
-}
-
 // rejectStranger returns o, or a failure in its place if the response has not come from the client's group.
 func (c *call) rejectStranger(from *member, o outcome) outcome {
-	c.t.members.noteRelease(from, o.response)
 	own := c.t.isFromOwnGroup(c.request.Context(), from, &o)
-	// The client's group has refused this attempt all the same if the client has only now accepted that group, or has
-	// only now learned that the member claims the shared header.
+	// The client's group has refused this attempt all the same if the client has only now accepted that group.
 	refused := o.response.StatusCode == http.StatusMisdirectedRequest && groupOf(o.response) != "" &&
 		o.response.Header.Get(routeHeader) == ""
 	if own && !refused {

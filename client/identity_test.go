@@ -145,42 +145,11 @@ func TestAProgramsOwnGroupHeaderReachesItsOwnServer(t *testing.T) {
 	})
 }
 
-// memberOf plays release 11, which never passes the header on to a route.
-func TestAProgramsOwnGroupHeaderWorksThroughAnUpgradeFromRelease11(t *testing.T) {
-	onNetwork(t, func(t *testing.T, n *network) {
-		send := func() []received {
-			n.take()
-			for range 6 {
-				n.succeed("POST", "/", "Raft-Group", "orders")
-				time.Sleep(time.Second)
-			}
-			return n.take()
-		}
-		n.set(memberOf(shop), "n1", "n2", "n3")
-		send()
-		require.Len(t, send(), 6, "no attempt is refused once the client knows the members")
-
-		n.set(memberOf(staging), "n1")
-		for _, r := range send() {
-			require.Equal(t, []string{shop, "orders"}, r.header["Raft-Group"], "a stranger can refuse the request")
-		}
-
-		n.set(answer(200, "", "Jraft-Group", shop), "n1", "n2", "n3")
-		n.readmit()
-		send()
-		for _, r := range send() {
-			require.Equal(t, []string{"orders"}, r.header["Raft-Group"])
-			require.Equal(t, shop, r.header.Get("Jraft-Group"))
-		}
-	})
-}
-
 func TestAProgramsOwnGroupHeaderNeedsNoRetry(t *testing.T) {
 	for name, c := range map[string]struct {
 		server http.HandlerFunc
 		want   []string
 	}{
-		"release 11":           {memberOf(shop), []string{"?", "orders"}},
 		"the program's server": {echoGroup, []string{"orders"}},
 	} {
 		for _, streams := range []bool{false, true} {
