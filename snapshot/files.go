@@ -46,9 +46,6 @@ type Files struct {
 	lock     io.Closer
 	problems []error // the corruption that Open found
 
-	// guarded is set if the directory of skip_guard.go may exist. The mutex changes protects it.
-	guarded bool
-
 	leftovers leftovers
 	// linked describes the files of the newest snapshot that has had any; see linked.go.
 	linked atomic.Pointer[linkedFiles]
@@ -148,8 +145,10 @@ func (f *Files) scan() error {
 			}
 			continue
 		}
-		if name == guardName() {
-			f.guarded = true
+		if name == guardName {
+			if err := f.remove(name); err != nil {
+				f.o.Logger.Warn("snapshot: can't remove a directory that is no longer needed", "dir", path.Join(f.dir, name), "error", err)
+			}
 			continue
 		}
 		last, ok := parseName(publishedPrefix, name)
@@ -171,9 +170,11 @@ func (f *Files) scan() error {
 	}
 	slices.SortFunc(f.published, newestFirst)
 	f.recallLinked()
-	f.removeNeedlessGuard()
 	return nil
 }
+
+// guardName is a directory with which releases 11 to 15 kept earlier ones from opening the store. It is no snapshot.
+const guardName = "mark-00000000000000000001-9999999999"
 
 func newestFirst(a, b *published) int {
 	switch {

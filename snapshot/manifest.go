@@ -113,10 +113,8 @@ func (m *manifest) meta() raft.SnapshotMeta {
 }
 
 // encode serializes the manifest into m.raw, and stores its checksum in m.sum.
-func (m *manifest) encode() error { return m.encodeWith(raft.EncodeConfiguration(m.configuration)) }
-
-// encodeWith is encode with a configuration that is already encoded.
-func (m *manifest) encodeWith(configuration []byte) error {
+func (m *manifest) encode() error {
+	configuration := raft.EncodeConfiguration(m.configuration)
 	w := wireManifest[[]fileInfo]{m.cluster, string(m.group), string(m.peer), uint64(m.last.Term),
 		uint64(m.last.Index), configuration,
 		uint64(m.configuration.Index), raft.EncodeTime(m.time), 0, m.mark, uint64(m.restored),

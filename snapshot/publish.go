@@ -28,11 +28,6 @@ func (f *Files) publish(dir string, m *manifest) (raft.SnapshotMeta, error) {
 	if err := f.files.SyncDir(dir); err != nil {
 		return raft.SnapshotMeta{}, failed("sync "+dir, err)
 	}
-	if m.needsGuard() {
-		if err := f.addGuard(); err != nil {
-			return raft.SnapshotMeta{}, failed("write "+path.Join(f.dir, guardName()), err)
-		}
-	}
 	// If the target directory exists, it holds a damaged snapshot. Remove it first.
 	if _, err := f.files.List(target); err == nil {
 		if err := f.discard(f.unlist(name), name); err != nil {
@@ -50,7 +45,6 @@ func (f *Files) publish(dir string, m *manifest) (raft.SnapshotMeta, error) {
 	}
 	f.unlist(name)
 	f.list(&published{last: m.last, name: name, manifest: m, servedAt: -1})
-	f.removeNeedlessGuard()
 	return m.meta(), nil
 }
 
