@@ -134,21 +134,6 @@ type Status struct {
 
 	// Fault is why the member failed. It is nil while the member runs, and after Stop.
 	Fault error
-
-	// Deprecated: Use DroppedMessages.
-	Dropped uint64
-	// Deprecated: Use TakingSnapshot.
-	Saving bool
-	// Deprecated: Use Installing.
-	Pulling raft.SnapshotMeta
-	// Deprecated: Use InstallingBytes.
-	PullingBytes int64
-	// Deprecated: Use TransferTarget.
-	Transferring raft.PeerID
-	// Deprecated: Use MismatchedPeers.
-	Strangers []raft.PeerID
-	// Deprecated: Use PendingChange.
-	Changing *PendingChange
 }
 
 // PendingChange is a membership change in progress.
@@ -188,13 +173,6 @@ type PeerStatus struct {
 	Unreachable error
 	DiskFull    bool // the peer's disk has no space for new commands
 	NoVote      bool // the peer's vote does not count at present, see [Status].NoVote
-
-	// Deprecated: Use Installing.
-	Snapshot raft.SnapshotMeta
-	// Deprecated: Use InstallingBytes.
-	SnapshotBytes int64
-	// Deprecated: Use NoVote.
-	LostLog bool
 }
 
 // String returns the status in one line: role, term, leader and indexes, and then whatever is out
@@ -324,7 +302,6 @@ func (n *Node) statusOf(from *replica.Status) Status {
 		}
 		s.Peers, s.PendingChange = t.peers, t.change
 	}
-	s.fillDeprecated()
 	return s
 }
 
@@ -338,7 +315,6 @@ func peersOf(v *replica.View) (peers []PeerStatus) {
 			Unreachable: v.Unreachable(i), Installing: p.Snapshot, InstallingBytes: p.SnapshotBytes,
 			DiskFull: p.DiskFull, NoVote: p.NoVote,
 		})
-		peers[i].fillDeprecated()
 	}
 	return peers
 }
@@ -348,21 +324,4 @@ func pendingChangeOf(v *replica.View) *PendingChange {
 		return nil
 	}
 	return &PendingChange{Target: *v.Changing, CatchingUp: v.CatchingUp()}
-}
-
-// Changing is a membership change in progress.
-//
-// Deprecated: Use [PendingChange].
-type Changing = PendingChange
-
-// fillDeprecated sets each deprecated field to the value of the field that replaces it.
-func (s *Status) fillDeprecated() {
-	s.Dropped, s.Saving = s.DroppedMessages, s.TakingSnapshot
-	s.Pulling, s.PullingBytes = s.Installing, s.InstallingBytes
-	s.Transferring, s.Strangers, s.Changing = s.TransferTarget, s.MismatchedPeers, s.PendingChange
-}
-
-// fillDeprecated sets each deprecated field to the value of the field that replaces it.
-func (p *PeerStatus) fillDeprecated() {
-	p.Snapshot, p.SnapshotBytes, p.LostLog = p.Installing, p.InstallingBytes, p.NoVote
 }

@@ -102,3 +102,6 @@ func contentName(i int) string {
 	}
 	return fmt.Sprintf("file-%08d", i)
 }
+
+// ValidName returns an error if a file in a snapshot must not have that name.
+func ValidName(name string) error { return validName(name) }

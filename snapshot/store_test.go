@@ -24,7 +24,7 @@ import (
 	"github.com/jraft-go/jraft/snapshot"
 )
 
-const chunk = snapshot.ChunkBytes
+const chunk = 1 << 20
 
 // mem has Windows's rules: they only forbid, so what passes here passes without them.
 func mem(seed uint64) *vfs.Mem {

@@ -145,7 +145,7 @@ func (r *Registry) Serve(ctx context.Context, req *Request,
 	if err != nil {
 		return err
 	}
-	server, ok := serverOf(reg.handler)
+	server, ok := reg.handler.(Server)
 	if !ok {
 		return fmt.Errorf("transport: group %s, member %s: %w", req.Group, req.To, ErrNoServer)
 	}

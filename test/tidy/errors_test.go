@@ -21,7 +21,7 @@ func errorsExplained(t *tree) []string {
 	}
 	var out []string
 	for _, f := range t.product() {
-		if f.dir != "raft" || f.path == "raft/deprecated.go" {
+		if f.dir != "raft" {
 			continue
 		}
 		for _, d := range f.ast.Decls {
