@@ -55,7 +55,7 @@ type Options struct {
 	// HoldVersion keeps the cluster's directory in its current data format, so that you can roll back to the previous
 	// release of this library. Lowering node.Options.Version in Configure has the same effect. Features that need the
 	// new format are unavailable while any process sets HoldVersion; see
-	// https://github.com/jraft-go/jraft/blob/main/docs/UPGRADE_NOTES.md.
+	// https://github.com/jraft-go/jraft/blob/main/docs/CLUSTER_OPERATIONS.md#roll-back.
 	HoldVersion bool
 	// KeepSlowLeader sets [node.Options].KeepSlowLeader for all groups, including the directory group.
 	KeepSlowLeader bool

@@ -123,7 +123,6 @@ func TestOnlyAMalformedTimeFromTheRequestGets400(t *testing.T) {
 	}
 }
 
-// The upgrade notes recommend these remedies.
 func TestARouteCanDecideWhoseFailureItReports(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		g := rafttest.New(t, 3, func() fsm.StateMachine { return rowless{} })

@@ -7,7 +7,7 @@ import (
 )
 
 // release is the number of the newest release in CHANGELOG.md.
-const release = 15
+const release = 16
 
 var (
 	// tagged matches the version of a release, but not a pseudo-version or pre-release.

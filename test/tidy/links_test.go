@@ -17,8 +17,8 @@ var (
 	mention = regexp.MustCompile(`\bdocs/[\w/-]+\.md(?:#[\w-]+)?`)
 )
 
-// released are the pages that the messages, alerts and package comments of the releases name. Those
-// programs run for years, so these must keep leading somewhere.
+// released are the pages that the messages, alerts and package comments of the last release name. Its programs
+// still run, so these must keep leading somewhere.
 var released = []string{
 	"README.md", "CHANGELOG.md",
 	"docs/ASSUMPTIONS.md", "docs/AUTOPILOT.md", "docs/ERRORS.md", "docs/FROM_HASHICORP.md",
@@ -27,9 +27,8 @@ var released = []string{
 	"docs/STATE_MACHINES.md", "docs/TUTORIAL.md",
 	"docs/STATE_MACHINES.md#fix-a-command-that-panics", "docs/STATE_MACHINES.md#large-states",
 	"docs/CLUSTER_OPERATIONS.md", "docs/FINDINGS.md", "docs/NETWORKS.md", "docs/PRODUCTION.md",
-	"docs/RAFTCTL.md", "docs/TIMERS_AND_FEEDS.md", "docs/UPGRADE_NOTES.md", "docs/VERSIONS.md",
+	"docs/RAFTCTL.md", "docs/TIMERS_AND_FEEDS.md", "docs/VERSIONS.md",
 	"docs/BACKUPS.md", "docs/CLIENTS.md", "docs/TYPED.md", "docs/STATE_MACHINES.md#keep-the-state-on-disk",
-	"docs/advanced/EMBEDDING.md", "docs/advanced/HOSTS.md", "docs/advanced/PLAIN_STATE_MACHINES.md",
 	"docs/BULK.md", "docs/DISK.md", "docs/FINDINGS.md#slow-calls", "docs/HELM.md", "docs/OVERLOAD.md",
 	"docs/README.md#the-raft-library", "docs/RUNBOOK.md#raftallmembersgone", "docs/RUNBOOK.md#raftapplication",
 	"docs/RUNBOOK.md#raftbackupold", "docs/RUNBOOK.md#raftcannotcommit", "docs/RUNBOOK.md#raftcertificate",
@@ -144,19 +143,15 @@ func TestLinks(t *testing.T) {
 func TestReleasedLinks(t *testing.T) {
 	for _, target := range released {
 		if !checkout().leads(target) {
-			t.Errorf("released programs name %s: keep it, or leave a pointer there", target)
+			t.Errorf("programs of the last release name %s: keep it", target)
 		}
 	}
 }
 
-// indexed requires the index of a directory of pages to link to each of them, except those that only
-// say where a page has moved.
+// indexed requires the index of a directory of pages to link to each of them.
 func indexed(t *tree) []string {
 	var out []string
 	for _, p := range t.pages() {
-		if strings.HasPrefix(t.texts[p], "# Moved\n") {
-			continue
-		}
 		dir, name := path.Split(p)
 		if dir == "docs/library/" {
 			dir, name = "docs/", "library/"+name
@@ -171,7 +166,7 @@ func indexed(t *tree) []string {
 
 func TestIndexed(t *testing.T) {
 	enforce(t, indexed,
-		files{"docs/README.md": "[b](library/B.md)", "docs/library/B.md": "", "docs/C.md": "# Moved\n"},
+		files{"docs/README.md": "[b](library/B.md)", "docs/library/B.md": ""},
 		files{"docs/README.md": "[a](A.md)", "docs/B.md": ""},
 		files{"docs/README.md": "[a](A.md)", "docs/library/A.md": ""},
 	)

@@ -81,7 +81,7 @@ func apiNames(t *tree) []string {
 	var out []string
 	for _, p := range t.pages() {
 		manual := p == "README.md" || path.Dir(p) == "docs" || path.Dir(p) == "docs/library"
-		if !manual || strings.HasSuffix(p, "UPGRADE_NOTES.md") { // The upgrade notes have old names.
+		if !manual {
 			continue
 		}
 		for i, l := range t.prose(p) {
