@@ -70,6 +70,15 @@ func TestLongKeysStored(t *testing.T) {
 	})
 }
 
+// TestLongKeysInSessionsStored retries keys to which release 15 has given sessions, because a member was silent.
+// testdata/sessionkeys says what is stored.
+func TestLongKeysInSessionsStored(t *testing.T) {
+	long(t)
+	release15.continueRounds(t, "session-keys.tar.gz", func(t *testing.T, s source) stored {
+		return stored(s.buildTestdata(t, ".", "sessionkeys"))
+	})
+}
+
 // TestLongRequestsStored continues from each release's hashes of requests, remembered commit indexes and bbolt log. Then
 // the release takes them back. testdata/requests says what is stored.
 func TestLongRequestsStored(t *testing.T) {

@@ -29,10 +29,12 @@ const (
 	withStores       release = "v0-aea304da" // and bbolt logs that shrink
 
 	withIntroductions release = "v0-f2be1fa8" // and a record of the stores that follows the log
+
+	release15 release = "v0-69359edc" // the last that gives sessions to keys
 )
 
 // releases are the directories in testdata, oldest first.
-var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk, withArchive, withOnce, withRequests, withStores, withIntroductions}
+var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk, withArchive, withOnce, withRequests, withStores, withIntroductions, release15}
 
 var allReleases = flag.Bool("all-releases", false, "build and run every release, not only the last one")
 

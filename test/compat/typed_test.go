@@ -38,6 +38,15 @@ func TestLongTypedStored(t *testing.T) {
 	continueTyped(t, withWitnesses, "typed.tar.gz", "stored", "stored_steps", "options")
 }
 
+// TestLongHalfDoneCommandsStored replays the log of a program with neither typed.Atomic nor typed.Isolated, in which
+// failed commands have changed the state. testdata/typed/stored_no_mode.go says what is stored.
+func TestLongHalfDoneCommandsStored(t *testing.T) {
+	long(t)
+	release15.continueRounds(t, "no-mode.tar.gz", func(t *testing.T, s source) stored {
+		return stored(s.buildTyped(t, "stored_no_mode", "stored_steps", "options"))
+	})
+}
+
 // continueTyped runs rounds of the program that consists of the named files. The archive has the first round.
 func continueTyped(t *testing.T, first release, archive string, files ...string) {
 	continueRounds(t, first, archive, func(t *testing.T, s source) stored { return stored(s.buildTyped(t, files...)) })
@@ -50,16 +59,18 @@ func continueRounds(t *testing.T, first release, archive string, build func(*tes
 		build(t, r.source(t)).run(t, dir, "0")
 		pack(t, dir, r.create(t, archive))
 	}
-	current := build(t, checkout(t))
-	eachRelease(t, first, func(t *testing.T, r release) {
-		dir := unpack(t, r.file(archive))
-		current.run(t, dir, "1")
+	eachRelease(t, first, func(t *testing.T, r release) { r.continueRounds(t, archive, build) })
+}
 
-		t.Run("back", func(t *testing.T) {
-			r.skipIfOld(t)
-			build(t, r.source(t)).run(t, dir, "2")
-			current.run(t, dir, "3")
-		})
+// continueRounds runs the round after the one in the release's archive. Then the release takes the directories back.
+func (r release) continueRounds(t *testing.T, archive string, build func(*testing.T, source) stored) {
+	current, dir := build(t, checkout(t)), unpack(t, r.file(archive))
+	current.run(t, dir, "1")
+
+	t.Run("back", func(t *testing.T) {
+		r.skipIfOld(t)
+		build(t, r.source(t)).run(t, dir, "2")
+		current.run(t, dir, "3")
 	})
 }
 

@@ -77,6 +77,8 @@ var maySleep = allowance{
 	"test/internal/history/storage_program.go:takeInventory": "in virtual time",
 	"test/compat/testdata/keys/main.go:runRound":             "in virtual time",
 	"test/compat/testdata/requests/main.go:runRound":         "in virtual time",
+	"test/compat/testdata/sessionkeys/main.go:firstRound":    "in virtual time",
+	"test/compat/testdata/sessionkeys/main.go:runRound":      "in virtual time",
 	"test/compat/testdata/stores/main.go:moveLog":            "in virtual time",
 	"test/compat/testdata/stores/main.go:runRound":           "in virtual time",
 	"test/compat/testdata/caller/main.go:serve":              "briefly, and no event says that a status was published",

@@ -48,7 +48,7 @@ var released = []string{
 	"docs/ADMIN_API.md", "docs/INSPECT.md", "docs/LIMITS.md", "docs/RETENTION.md", "docs/RUNBOOK.md#the-stores-have-changed",
 	"docs/CLUSTER_ROUTING.md", "docs/CLUSTER_RUNBOOK.md", "docs/RETENTION.md#how-long-deleted-data-stays", "docs/SERVICE.md",
 	"docs/TYPED.md#a-command-that-never-returns", "docs/WITNESSES.md", "docs/library/MEMBERSHIP.md",
-	"docs/library/SERVER_AND_CLIENT.md",
+	"docs/library/SERVER_AND_CLIENT.md", "docs/VERSIONS.md#delete-an-old-command", "docs/library/LEADERSHIP.md",
 }
 
 // pages returns the Markdown files.

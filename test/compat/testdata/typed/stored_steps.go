@@ -11,7 +11,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// This file has what stored.go, stored_atomic.go, stored_disk.go and stored_cluster.go share.
+// This file has what the files stored*.go share.
 
 var (
 	// ctx has a timeout that only ends a run that is stuck.
