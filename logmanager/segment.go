@@ -6,7 +6,6 @@ import (
 
 	"github.com/jraft-go/jraft/internal/disk/location"
 	"github.com/jraft-go/jraft/internal/disk/logarchive"
-	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/vfs"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -80,13 +79,9 @@ type Segments struct {
 	// all implements the store. It uses log format 1, which does not support Shared.Remove and Shared.Reclaim.
 	all Shared
 	locationHandle
-	logHandle
 }
 
-type (
-	locationHandle = location.Handle
-	logHandle      = logs.Handle
-)
+type locationHandle = location.Handle
 
 var (
 	_ BoundedStore = (*Segments)(nil)
@@ -109,7 +104,6 @@ func OpenSegments(files FS, dir string, o SegmentOptions) (*Segments, error) {
 	if err := s.all.load(files, dir, o, &memberDialect); err != nil {
 		return nil, err
 	}
-	s.logHandle = logs.NewHandle(s.all.logGuard)
 	groups := func() ([]raft.GroupID, error) { return s.Groups(), nil }
 	d := location.Description{Place: location.OfDirectory(files, dir), Cluster: o.Cluster, Groups: groups}
 	location.Set(&s.locationHandle, func() location.Description { return d })

@@ -97,7 +97,7 @@ func (s *stream) init(files FS, dir string, o SegmentOptions, d *dialect, c cont
 		return err
 	}
 	s.content, s.dialect, s.files, s.dir, s.batchStart = c, d, files, dir, -1
-	s.log, s.logGuard = logs.Guarded(o.Logger, "the log store's logger")
+	s.log, s.logGuard = logs.Guarded(o.Logger)
 	s.owner, s.covered, s.visit = identity{o.Cluster, o.Peer}, o.Covered, o.visit
 	s.archive = o.Archive
 	if err := files.MkdirAll(dir); err != nil {

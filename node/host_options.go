@@ -42,9 +42,9 @@ type HostOptions struct {
 	// [ErrTooManyGroups]. At most 65,536, default 16,384.
 	MaxGroups int
 
-	// Logger is as in [Options], but lines reach it through a queue, so a slow logger delays no group. It gets the same
-	// message at most 20 times in 10 seconds, and then a count of the suppressed lines. [Host.Stop] waits for the queue until
-	// its context ends, even if the logger is blocked. A [NewHost] that fails waits for the queue without a limit.
+	// Logger is as in [Options], but no member waits for its lines, so a slow logger delays no group. It gets the same
+	// message at most 20 times in 10 seconds, and then a count of the suppressed lines. [Host.Stop] and a failed [NewHost]
+	// wait for the queue, until the handler has finished no line for two seconds.
 	Logger *slog.Logger
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/engine/replica"
 	"github.com/jraft-go/jraft/internal/handle"
-	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/internal/routecalls"
 	"github.com/jraft-go/jraft/internal/switches"
@@ -35,8 +34,6 @@ type nodeInside struct {
 	LastBackup *datadir.LastBackup
 	// WantedVoters is how many voters the autopilot aims for. It is 0 without an autopilot.
 	WantedVoters atomic.Int32
-	// RunnersLog guards the logger of the package that runs the member, such as autopilot. The health report covers it.
-	RunnersLog atomic.Pointer[logs.Guard]
 
 	replica *replica.Replica
 }
@@ -92,8 +89,6 @@ type hostInside struct {
 	LastBackup *datadir.LastBackup
 	// Logger names the Host. Unlike the loggers of the Host's members, it suppresses no repeated lines.
 	Logger *slog.Logger
-	// RunnersLog guards the logger of package cluster, if that runs the Host. The health report covers it.
-	RunnersLog atomic.Pointer[logs.Guard]
 
 	runtime *replica.Host
 }

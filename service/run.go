@@ -87,7 +87,7 @@ func (c *Config) run(
 	ctx context.Context, launch func(context.Context, *Server) (*running, error),
 	routes func(Backend, *http.ServeMux),
 ) error {
-	c.logGuard = logs.NewGuard("the service's logger")
+	c.logGuard = new(logs.Guard)
 	defer c.logGuard.Close(context.Background())
 	if err := c.complete(); err != nil {
 		return badsetting.Mark(err)

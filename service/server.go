@@ -96,7 +96,7 @@ func (c *Config) ListenHTTP() (_ *Server, err error) {
 	}
 	s := &Server{config: *c, ended: make(chan struct{})}
 	if c.logGuard == nil {
-		s.ownLogGuard = logs.NewGuard("the service's logger")
+		s.ownLogGuard = new(logs.Guard)
 		s.config.logGuard = s.ownLogGuard
 	}
 	s.streams, s.endStreams = context.WithCancel(context.Background())

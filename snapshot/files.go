@@ -32,13 +32,11 @@ type Options struct {
 	Logger  *slog.Logger // by default, nothing is logged
 }
 
-type logHandle = logs.Handle
-
 // Files is the default [Store]. It keeps one group's snapshots, each in its own subdirectory.
 type Files struct {
 	locationHandle
-	logHandle
-	files vfs.FS
+	logGuard *logs.Guard
+	files    vfs.FS
 	// sources is the file system from which a state machine adds files to a snapshot.
 	sources  vfs.FS
 	dir      string
@@ -104,8 +102,8 @@ func Open(files FS, dir string, o Options) (*Files, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	var guard *logs.Guard
-	o.Logger, guard = logs.Guarded(o.Logger, "the snapshot store's logger")
-	f := &Files{logHandle: logs.NewHandle(guard), files: files, sources: files, dir: dir, o: o}
+	o.Logger, guard = logs.Guarded(o.Logger)
+	f := &Files{logGuard: guard, files: files, sources: files, dir: dir, o: o}
 	location.Set(&f.locationHandle, f.describe)
 	if err := files.MkdirAll(dir); err != nil {
 		return nil, failed("create "+dir, err)
@@ -394,6 +392,6 @@ func (f *Files) open(snap *published, i int) (*chunkReader, error) {
 
 // Close releases the store's lock.
 func (f *Files) Close() error {
-	defer logs.GuardOf(f).Close(context.Background())
+	defer f.logGuard.Close(context.Background())
 	return failed("unlock", f.lock.Close())
 }

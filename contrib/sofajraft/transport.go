@@ -39,13 +39,11 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-type logHandle = logs.Handle
-
 // Transport is a [transport.Transport] that speaks the protocol of sofa-jraft. It may serve several
 // groups.
 type Transport struct {
 	transport.Registry
-	logHandle
+	guard  *logs.Guard
 	o      Options
 	addr   string
 	id     raft.PeerID
@@ -82,8 +80,8 @@ func Listen(addr string, o Options) (*Transport, error) {
 		return nil, fmt.Errorf("sofajraft: %w", err)
 	}
 	var guard *logs.Guard
-	o.Logger, guard = logs.Guarded(o.Logger, "the transport's logger")
-	t := &Transport{logHandle: logs.NewHandle(guard), o: o, addr: addr, id: id, groups: map[raft.GroupID]*group{}}
+	o.Logger, guard = logs.Guarded(o.Logger)
+	t := &Transport{guard: guard, o: o, addr: addr, id: id, groups: map[raft.GroupID]*group{}}
 	t.links.start(t)
 	t.server = grpc.NewServer(
 		grpc.ForceServerCodec(rawCodec{}), grpc.UnknownServiceHandler(t.serve),
@@ -174,6 +172,6 @@ func (t *Transport) Close() error {
 	t.Registry.Close()
 	t.links.close()
 	t.wg.Wait()
-	logs.GuardOf(t).Close(context.Background())
+	t.guard.Close(context.Background())
 	return nil
 }

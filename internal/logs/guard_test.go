@@ -49,7 +49,7 @@ func (r *recorder) all() []string {
 
 func guardedRecorder(hook func(context.Context, slog.Record)) (*slog.Logger, *Guard, *recorder) {
 	r := &recorder{hook: hook}
-	l, g := Guarded(slog.New(r), "the logger")
+	l, g := Guarded(slog.New(r))
 	return l, g, r
 }
 
@@ -80,7 +80,7 @@ func TestPromptHandlerEndsBeforeTheCallReturns(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var ended sync.Map
 		l, _, _ := guardedRecorder(func(_ context.Context, r slog.Record) {
-			time.Sleep(maxWait - time.Millisecond)
+			time.Sleep(time.Millisecond)
 			ended.Store(r.Message, true)
 		})
 		var callers sync.WaitGroup
@@ -140,16 +140,16 @@ func TestLostLinesAreCounted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		released := make(chan struct{})
 		l, g, r := guardedRecorder(blockedUntil(released))
-		kept := logNumbers(l, 1+maxBacklog+7)[:1+maxBacklog]
-		require.Equal(t, "the logger is too slow (lost lines: 7)", g.Blockage())
+		kept := logNumbers(l, 1+maxQueued+7)[:1+maxQueued]
+		require.True(t, g.Blocked())
 		time.Sleep(time.Minute)
-		require.Equal(t, "the logger has been blocked for 1m0s (lost lines: 7)", g.Blockage())
+		require.True(t, g.Blocked())
 
 		close(released)
 		synctest.Wait()
 		l.Info("later")
 		require.Equal(t, append(kept, "raft: log lines were lost, because the logger was blocked or too slow count=7", "later"), r.all())
-		require.Empty(t, g.Blockage())
+		require.False(t, g.Blocked())
 	})
 }
 
@@ -158,8 +158,25 @@ func TestShortStallIsNoBlockage(t *testing.T) {
 		l, g, _ := guardedRecorder(taking(time.Second))
 		logNumbers(l, 10)
 		time.Sleep(5 * time.Second)
-		require.Empty(t, g.Blockage())
+		require.False(t, g.Blocked())
 		g.Close(t.Context())
+	})
+}
+
+func TestBlockedHandlerHoldsUpOnlyItsOwnGuard(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		released := make(chan struct{})
+		defer close(released)
+		blocked, g, _ := guardedRecorder(blockedUntil(released))
+		prompt, other, r := guardedRecorder(taking(0))
+		blocked.Info("line")
+		require.False(t, g.Blocked())
+		time.Sleep(blockedAfter)
+		require.True(t, g.Blocked())
+
+		require.Zero(t, timed(func() { prompt.Info("line") }))
+		require.Equal(t, []string{"line"}, r.all())
+		require.False(t, other.Blocked())
 	})
 }
 
@@ -169,6 +186,7 @@ func TestCloseWaitsWhileTheHandlerMakesProgress(t *testing.T) {
 		want := logNumbers(l, 30)
 		require.Equal(t, 30*time.Second-maxWait, timed(func() { g.Close(t.Context()) }))
 		l.Info("after Close")
+		synctest.Wait()
 		require.Equal(t, want, r.all())
 	})
 }
@@ -178,11 +196,10 @@ func TestCloseGivesUpOnABlockedHandler(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			released := make(chan struct{})
 			l, g, r := guardedRecorder(blockedUntil(released))
-			logNumbers(l, 2*maxBacklog)
+			logNumbers(l, 2*maxQueued)
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
 			require.Equal(t, want, timed(func() { g.Close(ctx) }))
-			require.Contains(t, g.Blockage(), fmt.Sprintf("(lost lines: %d)", 2*maxBacklog-1))
 
 			close(released)
 			synctest.Wait()
@@ -197,7 +214,7 @@ func TestFlushEndsAlthoughLinesKeepComing(t *testing.T) {
 		want := logNumbers(l, 5)
 		time.AfterFunc(time.Second, func() { logNumbers(l, 100) })
 
-		require.Less(t, timed(func() { Flush(l) }), 5*time.Second+blockedAfter)
+		require.Equal(t, 5*time.Second-maxWait, timed(func() { Flush(l) }))
 
 		require.Equal(t, want, r.all()[:5])
 		g.Close(t.Context())
@@ -205,32 +222,38 @@ func TestFlushEndsAlthoughLinesKeepComing(t *testing.T) {
 	})
 }
 
-func TestLastingLoggerWritesAfterClose(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		l, g, r := guardedRecorder(taking(0))
-		g.Close(t.Context())
-		Lasting(l).With("a", 1).Info("line")
-		require.Equal(t, []string{"line"}, r.all())
-	})
+func TestOnlyLastingLinesAreWrittenAfterClose(t *testing.T) {
+	for _, d := range []time.Duration{0, time.Second} {
+		bubble.Test(t, func(t *testing.T) {
+			l, g, r := guardedRecorder(taking(d))
+			g.Close(t.Context())
+			want := logNumbers(Lasting(l).With("a", 1), 3)
+			l.Info("not lasting")
+			Limited(l).Info("not lasting")
+			time.Sleep(time.Minute)
+			require.Equal(t, want, r.all())
+		})
+	}
 }
 
-func TestSlowHandlerGetsEachLastingLineAfterClose(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		l, g, r := guardedRecorder(taking(time.Second))
-		g.Close(t.Context())
-		want := logNumbers(Lasting(l), 3)
-		l.Info("not lasting")
-		time.Sleep(time.Minute)
-		require.Equal(t, want, r.all())
-	})
+// quietStore is a handler that logs only errors once it has an attribute.
+type quietStore struct {
+	*recorder
+	level slog.Level
 }
 
-func TestPanicReachesACallerThatWaits(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		l, _, _ := guardedRecorder(func(_ context.Context, r slog.Record) { panic(r.Message) })
-		require.PanicsWithValue(t, "one", func() { l.Info("one") })
-		require.PanicsWithValue(t, "two", func() { l.Info("two") })
-	})
+func (h quietStore) Enabled(_ context.Context, l slog.Level) bool { return l >= h.level }
+func (h quietStore) WithAttrs([]slog.Attr) slog.Handler {
+	return quietStore{h.recorder, slog.LevelError}
+}
+
+func TestAttributeMayRaiseTheLevel(t *testing.T) {
+	r := &recorder{hook: taking(0)}
+	l, g := Guarded(slog.New(quietStore{recorder: r}))
+	l.With("part", "store").Info("unwanted")
+	l.With("part", "store").Error("wanted")
+	g.Close(t.Context())
+	require.Equal(t, []string{"wanted"}, r.all())
 }
 
 func TestQueueOutlivesAHandlerThatEndsItsGoroutine(t *testing.T) {
@@ -255,7 +278,8 @@ func TestHandlerMayLog(t *testing.T) {
 				l.Info("inner")
 			}
 		})
-		require.Zero(t, timed(func() { l.Info("outer") }))
+		require.Equal(t, maxWait, timed(func() { l.Info("outer") }))
+		synctest.Wait()
 		require.Equal(t, []string{"outer", "inner"}, r.all())
 	})
 }
@@ -280,7 +304,7 @@ func TestAttributesAreAddedOnceTheHandlerIsFree(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		released := make(chan struct{})
-		l, g := Guarded(slog.New(lockedHandler{slog.NewTextHandler(&out, nil), released}), "the logger")
+		l, g := Guarded(slog.New(lockedHandler{slog.NewTextHandler(&out, nil), released}))
 		require.Equal(t, maxWait, timed(func() { l.With("a", 1).WithGroup("g").With("b", 2).Info("line", "c", 3) }))
 		close(released)
 		g.Close(t.Context())
@@ -289,9 +313,9 @@ func TestAttributesAreAddedOnceTheHandlerIsFree(t *testing.T) {
 }
 
 func TestLoggerIsGuardedOnlyOnce(t *testing.T) {
-	inner, _, r := guardedRecorder(taking(0))
-	for _, l := range []*slog.Logger{inner.With("a", 1), NewQueue(slog.New(r)).Logger().With("a", 1)} {
-		same, g := Guarded(l, "a store's logger")
+	inner, _, _ := guardedRecorder(taking(0))
+	for _, l := range []*slog.Logger{inner.With("a", 1), Limited(inner).With("a", 1)} {
+		same, g := Guarded(l)
 		require.Same(t, l, same)
 		require.Nil(t, g)
 	}

@@ -1,7 +1,6 @@
 // Package logs provides the library's default logger, and keeps a program's logger from blocking the library.
 //
-// Whatever takes a program's logger writes to it through a [Guard]. Only the members of a Host use a [Queue] instead,
-// which never waits, and limits the rate of lines.
+// Whatever takes a program's logger writes to it through a [Guard].
 package logs
 
 import (

@@ -52,13 +52,11 @@ type Options struct {
 	Logger  *slog.Logger // default: warnings go to [slog.Default]
 }
 
-type logHandle = logs.Handle
-
 // Store is a [logmanager.Store] in a bbolt file.
 type Store struct {
 	openerHandle //lint:ignore U1000 package boltopen reaches it through its method
 	locationHandle
-	logHandle
+	logGuard *logs.Guard
 	file
 	files vfs.FS // the file system, used for operations on the file's directory
 	// dir is the directory that contains the bbolt file. If the path of the file is a symbolic link, dir is the directory
@@ -420,7 +418,7 @@ func (s *Store) Read(
 
 // Close releases the file.
 func (s *Store) Close() error {
-	defer logs.GuardOf(s).Close(context.Background())
+	defer s.logGuard.Close(context.Background())
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if s.failed == nil {

@@ -37,7 +37,7 @@ func TestStoreWorksWhileItsLoggerIsBlocked(t *testing.T) {
 
 		m.append("g", 1, 100)
 		time.Sleep(5 * time.Second)
-		require.Contains(t, logs.GuardOf(s).Blockage(), "the log store's logger has been blocked")
+		require.True(t, logs.GuardOf(s.logger).Blocked())
 		require.NoError(t, s.Close())
 	})
 }

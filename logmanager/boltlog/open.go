@@ -35,8 +35,8 @@ func openOn(files vfs.FS, path string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, failure("open "+path, err)
 	}
-	logger, guard := logs.Guarded(cmp.Or(o.Logger, logs.Default()), "the log store's logger")
-	s := &Store{files: files, logger: logger, logHandle: logs.NewHandle(guard), shrinking: new(shrinking)}
+	logger, guard := logs.Guarded(cmp.Or(o.Logger, logs.Default()))
+	s := &Store{files: files, logger: logger, logGuard: guard, shrinking: new(shrinking)}
 	s.setLocation(path, o.Cluster)
 	if err := s.open(path, false); err != nil {
 		// If the disk filled up while bbolt was initializing a new file, empty the file. The next Open would otherwise

@@ -25,7 +25,7 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// blockage returns the text of the warning about blocked loggers, or "".
+// blockage returns the text of the warning about a blocked logger, or "".
 func blockage(h node.Health) string {
 	i := slices.IndexFunc(h.Warnings, func(f node.Finding) bool { return f.Kind == "logger-blocked" })
 	if i < 0 {
@@ -56,12 +56,9 @@ func TestGroupWorksWhileAllLoggersAreBlocked(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			health := leader.Health()
 			require.True(t, health.OK(), "%v", health.Problems)
-			require.Contains(t, blockage(health), "the transport's logger has been blocked")
+			require.Contains(t, blockage(health), "the logger is blocked")
 			if s.hosted {
-				require.Contains(t, blockage(health), "the Host's logger has been blocked")
 				require.True(t, leader.host.Health().Ready)
-			} else {
-				require.Contains(t, blockage(health), "the member's logger has been blocked")
 			}
 
 			leader.release()
@@ -210,6 +207,21 @@ func TestFailedMemberIsDoneAlthoughItsLoggerIsBlocked(t *testing.T) {
 	})
 }
 
+func TestHostWaitsForASlowLoggerButNotForABlockedOne(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		slowOutput := newSlowLog()
+		for _, h := range []slog.Handler{slowOutput, blockedHandler(t)} {
+			o := alone(t, h)
+			host, err := node.NewHost(node.HostOptions{ID: o.ID, Dir: o.Dir, Transport: o.Transport, Logger: o.Logger})
+			require.NoError(t, err)
+			begun := time.Now()
+			require.NoError(t, host.Stop(within(t, time.Minute)))
+			require.LessOrEqual(t, time.Since(begun), 2*time.Second)
+		}
+		require.Contains(t, slowOutput.text(), "host has stopped")
+	})
+}
+
 func TestHandlerMayCallItsMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		out := callingLog{member: make(chan *node.Node, 1), result: make(chan error, 1)}
@@ -252,7 +264,8 @@ func TestStoresWorkWhileTheirLoggerIsBlocked(t *testing.T) {
 		for _, dir := range []string{logDir, snapshotDir} {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "foreign"), nil, 0o600))
 		}
-		log := slog.New(blockedHandler(t))
+		blocked := blockedHandler(t)
+		log := slog.New(blocked)
 		segments, err := logmanager.OpenDir(logDir, logmanager.SegmentOptions{Peer: "a", Logger: log})
 		require.NoError(t, err)
 		files, err := snapshot.OpenDir(snapshotDir, snapshot.Options{Group: "default", Peer: "a", Logger: log})
@@ -262,8 +275,9 @@ func TestStoresWorkWhileTheirLoggerIsBlocked(t *testing.T) {
 		n, err := node.Start(o)
 		require.NoError(t, err)
 
-		time.Sleep(5 * time.Second)
-		require.Regexp(t, "^the log store's logger has been blocked for 5s, and the snapshot store's logger", blockage(n.Health()))
+		_, err = n.Apply(within(t, time.Minute), command)
+		require.NoError(t, err)
+		require.Len(t, blocked.lines.all(), 2, "each store has a line in the handler")
 		require.NoError(t, n.Stop(within(t, time.Minute)))
 		require.NoError(t, segments.Close())
 		require.NoError(t, files.Close())
@@ -288,6 +302,6 @@ func TestAutopilotWorksWhileItsLoggerIsBlocked(t *testing.T) {
 		synctest.Wait()
 		members := pilots[0].Node().Status().Configuration
 		require.True(t, members.IsVoter("n3") && !members.IsVoter("n2"), "%v", members)
-		require.Contains(t, blockage(pilots[0].Node().Health()), "the autopilot's logger has been blocked")
+		require.NotEmpty(t, blockage(pilots[0].Node().Health()))
 	})
 }

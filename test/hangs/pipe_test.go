@@ -60,7 +60,7 @@ func TestServiceWorksWhileStandardErrorIsFull(t *testing.T) {
 	processes[0].Kill()
 	for _, addr := range httpAddrs[1:] {
 		await(addr, "/apply", "applied")
-		await(addr, "/blockage", "the transport's logger has been blocked")
+		await(addr, "/blockage", "the logger is blocked")
 		await(addr, "/raft/readyz", "")
 	}
 	processes[1].Stop()

@@ -24,7 +24,6 @@ var mayPanic = allowance{
 	"typed/internal/btree/disk.go:Disk.check":                     "a Map has no error result; Disk.Guard recovers it",
 	"internal/kv/kvtest/kvtest.go:store.check":                    "fails the test that misuses a store",
 	"internal/kv/kvtest/kvtest.go:store.Close":                    "fails the test that misuses a store",
-	"internal/logs/guard.go:Guard.await":                          "passes on a panic of the program's logger",
 	"admin/abort.go:abort":                                        "how net/http is told to break a connection",
 	"internal/sim/heal.go:Cluster.endIfStateWithheld":             "ends a simulated run; recovered by it",
 

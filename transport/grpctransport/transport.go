@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -20,15 +19,12 @@ import (
 
 // Transport is a [transport.Transport] over gRPC. All methods may be called concurrently.
 type Transport struct {
-	logHandle
 	o        options
 	mesh     *mesh.Transport
 	listener net.Listener
 	server   *grpc.Server
 	health   *health.Server // nil if the application has its own health service
 }
-
-type logHandle = logs.Handle
 
 var _ transport.Transport = (*Transport)(nil)
 
@@ -44,7 +40,6 @@ func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 	if t.mesh, err = mesh.New(t.o.shared, carrier{&t.o}); err != nil {
 		return nil, err
 	}
-	t.logHandle = t.mesh.LogHandle()
 	t.server = t.o.server
 	if t.server == nil {
 		t.server = grpc.NewServer(t.serverOptions()...)

@@ -5,7 +5,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/jraft-go/jraft/internal/logs"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/transport"
@@ -13,13 +12,10 @@ import (
 
 // Transport is a [transport.Transport] over TCP. All methods may be called concurrently.
 type Transport struct {
-	logHandle
 	o        *mesh.Options
 	mesh     *mesh.Transport
 	listener net.Listener
 }
-
-type logHandle = logs.Handle
 
 var _ transport.Transport = (*Transport)(nil)
 
@@ -39,7 +35,6 @@ func Listen(addr string, opts ...Option) (_ *Transport, err error) {
 	if t.mesh, err = mesh.New(t.o, carrier{t.o}); err != nil {
 		return nil, err
 	}
-	t.logHandle = t.mesh.LogHandle()
 	listener, err := t.mesh.Listen(addr)
 	if err != nil {
 		return nil, err

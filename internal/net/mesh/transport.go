@@ -76,7 +76,7 @@ func New(o *Options, c Carrier) (*Transport, error) {
 		return nil, err
 	}
 	t := &Transport{o: o, carrier: c, process: rand.Text(), loggedRefusals: make(map[string]bool)}
-	o.Logger, t.logGuard = logs.Guarded(o.Logger, "the transport's logger")
+	o.Logger, t.logGuard = logs.Guarded(o.Logger)
 	if o.TLS != nil {
 		o.TLS = t.recordClientChain(o.TLS)
 	}
@@ -119,9 +119,6 @@ func (t *Transport) Listen(addr string) (net.Listener, error) {
 	}
 	return &retryingListener{Listener: listener, t: t}, nil
 }
-
-// LogHandle returns the handle that the public transport embeds, so that its members can report a blocked logger.
-func (t *Transport) LogHandle() logs.Handle { return logs.NewHandle(t.logGuard) }
 
 // Context returns a context that Close cancels.
 func (t *Transport) Context() context.Context { return t.ctx }

@@ -20,15 +20,15 @@ func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 func TestQueueCountsRepeatedLines(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		q := NewQueue(slog.New(slog.NewTextHandler(&out, nil)))
+		l, g := Guarded(slog.New(slog.NewTextHandler(&out, nil)))
 		for i := range 1000 {
-			q.Logger().With("group", i).Warn("lost")
+			Limited(l).With("group", i).Warn("lost")
 		}
-		q.Logger().With("a", 1).WithGroup("b").Error("rare", "c", 2)
-		q.Logger().Debug("unwanted")
+		Limited(l).With("a", 1).WithGroup("b").Error("rare", "c", 2)
+		Limited(l).Debug("unwanted")
 		time.Sleep(window + 1)
-		q.Logger().Warn("lost", "again", true)
-		q.Close()
+		Limited(l).Warn("lost", "again", true)
+		g.Close(t.Context())
 
 		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 		require.Len(t, lines, burst+3)
@@ -42,18 +42,32 @@ func TestQueueCountsRepeatedLines(t *testing.T) {
 func TestQueueIsBoundedBehindABrokenHandler(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		thaw := make(chan struct{})
-		q := NewQueue(slog.New(slog.NewTextHandler(writerFunc(func([]byte) (int, error) {
+		l, g := Guarded(slog.New(slog.NewTextHandler(writerFunc(func([]byte) (int, error) {
 			<-thaw
 			panic("broken")
 		}), nil)))
-		q.Logger().Info("first")
+		Limited(l).Info("first")
 		synctest.Wait()
 		for i := range 2 * maxQueued {
-			q.Logger().Info(fmt.Sprint(i / burst))
+			Limited(l).Info(fmt.Sprint(i / burst))
 		}
-		require.Len(t, q.lines, maxQueued)
-		require.Len(t, q.kinds, maxKinds+1)
+		require.Len(t, g.lines, maxQueued+2, "one line is being written, and one reports the loss")
+		require.Len(t, g.repeats, maxKinds+1)
 		close(thaw)
-		q.Close()
+		g.Close(t.Context())
+	})
+}
+
+func TestLimitedLoggerNeverWaits(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l, g, r := guardedRecorder(taking(time.Second))
+		require.Zero(t, timed(func() {
+			for range burst + 3 {
+				Limited(l).Info("line")
+			}
+			Flush(Limited(l))
+		}))
+		g.Close(t.Context())
+		require.Equal(t, []string{"raft: omitted log lines that repeat a message count=3 message=line"}, r.all()[burst:])
 	})
 }
