@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // directBlock is the alignment of direct I/O. It is a multiple of the sector size of nearly every disk. If a disk needs
@@ -98,12 +100,8 @@ func (d osDirect) write(b []byte, offset int64) error {
 }
 
 func (o osFile) prefetch(offset, size int64) {
-	const willNeed = 3 // POSIX_FADV_WILLNEED
-	_ = call(o.f, "fadvise", func(fd int) error {
-		_, _, _ = syscall.Syscall6(syscall.SYS_FADVISE64, // only a hint; the later read reports any error
-			uintptr(fd), uintptr(offset), uintptr(size), willNeed, 0, 0)
-		return nil
-	})
+	// This is only a hint. The later read reports any error.
+	_ = call(o.f, "fadvise", func(fd int) error { return unix.Fadvise(fd, offset, size, unix.FADV_WILLNEED) })
 }
 
 // zeroRange zeroes a range of the file with fallocate, but only on ext4. XFS would free the range and then allocate it

@@ -1,6 +1,10 @@
 package vfs
 
-import "syscall"
+import (
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
 
 // Orphaned implements Orphanable. It requests a write lease (F_SETLEASE), which the kernel grants only if nobody else
 // has the file open or mapped. It trusts the lease only on known file systems. On overlayfs, for example, a memory
@@ -19,10 +23,7 @@ func (o osFile) Orphaned() (sole bool) {
 	return err == nil && sole
 }
 
-func setLease(fd int, kind uintptr) error {
-	_, _, errno := syscall.Syscall(syscall.SYS_FCNTL, uintptr(fd), syscall.F_SETLEASE, kind)
-	if errno != 0 {
-		return errno
-	}
-	return nil
+func setLease(fd, kind int) error {
+	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, kind)
+	return err
 }

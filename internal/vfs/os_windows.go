@@ -5,7 +5,8 @@ import (
 	"math"
 	"os"
 	"syscall"
-	"unsafe"
+
+	"golang.org/x/sys/windows"
 )
 
 // syncDir only checks that dir exists: NTFS writes names to its journal, and directories can't be flushed.
@@ -21,32 +22,21 @@ func (journaled) Close() error { return nil }
 
 func openDir(string) (Dir, error) { return journaled{}, nil }
 
-var diskFree = syscall.NewLazyDLL("kernel32.dll").NewProc("GetDiskFreeSpaceExW")
-
 func free(dir string) (int64, error) {
 	path, err := syscall.UTF16PtrFromString(dir)
 	if err != nil {
 		return 0, err
 	}
 	var bytes uint64
-	ok, _, err := diskFree.Call(uintptr(unsafe.Pointer(path)), uintptr(unsafe.Pointer(&bytes)), 0, 0)
-	if ok == 0 {
-		return 0, err
-	}
-	return int64(min(bytes, math.MaxInt64)), nil
+	err = windows.GetDiskFreeSpaceEx(path, &bytes, nil, nil)
+	return int64(min(bytes, math.MaxInt64)), err
 }
-
-const (
-	errorSharingViolation = syscall.Errno(32)
-	errorHandleDiskFull   = syscall.Errno(39)
-	errorDiskFull         = syscall.Errno(112)
-)
 
 func isFull(err error) bool {
-	return errors.Is(err, errorDiskFull) || errors.Is(err, errorHandleDiskFull)
+	return errors.Is(err, windows.ERROR_DISK_FULL) || errors.Is(err, windows.ERROR_HANDLE_DISK_FULL)
 }
 
-func isOpen(err error) bool { return errors.Is(err, errorSharingViolation) }
+func isOpen(err error) bool { return errors.Is(err, windows.ERROR_SHARING_VIOLATION) }
 
 // lockFile opens name so that others can read it, but not open it for writing. It opens a symbolic
 // link itself, not its target.
@@ -66,7 +56,7 @@ func openLocked(name string, access, creation uint32) (*os.File, error) {
 	}
 	h, err := syscall.CreateFile(path, access, syscall.FILE_SHARE_READ, nil, creation,
 		syscall.FILE_ATTRIBUTE_NORMAL|syscall.FILE_FLAG_OPEN_REPARSE_POINT, 0)
-	if errors.Is(err, errorSharingViolation) {
+	if errors.Is(err, windows.ERROR_SHARING_VIOLATION) {
 		return nil, ErrLocked
 	}
 	if err != nil {

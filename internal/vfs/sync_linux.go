@@ -3,14 +3,15 @@ package vfs
 import (
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 func syncData(f *os.File) error { return call(f, "fdatasync", syscall.Fdatasync) }
 
 // writeBack fails with errors.ErrUnsupported where the system call is missing.
 func writeBack(f *os.File, offset, size int64) error {
-	// These are flags of sync_file_range(2). start is SYNC_FILE_RANGE_WRITE, and wait adds WAIT_BEFORE and WAIT_AFTER.
-	const start, wait = 2, 1 | 2 | 4
+	const start, wait = unix.SYNC_FILE_RANGE_WRITE, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT
 	err := syncRange(f, offset, size, start)
 	if before := min(offset, size); before > 0 && err == nil {
 		err = syncRange(f, offset-before, before, wait)
@@ -20,7 +21,7 @@ func writeBack(f *os.File, offset, size int64) error {
 
 func syncRange(f *os.File, offset, size int64, flags int) error {
 	return call(f, "sync_file_range", func(fd int) error {
-		return syncFileRange(fd, offset, size, flags)
+		return unix.SyncFileRange(fd, offset, size, flags)
 	})
 }
 

@@ -2,10 +2,10 @@ package vfs
 
 import (
 	"os"
-	"runtime"
-	"strings"
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // fsType identifies a type of file system by its magic number in statfs(2).
@@ -49,12 +49,17 @@ func OverwriteInPlace(f *os.File) {
 	if info, err := f.Stat(); err != nil || info.Size() > 0 || !onBtrfs(f) {
 		return
 	}
-	get, set := flagRequests()
-	var flags int32
-	if ioctl(f, get, unsafe.Pointer(&flags)) == nil && flags&noCopyFlag == 0 {
-		flags |= noCopyFlag
-		_ = ioctl(f, set, unsafe.Pointer(&flags))
+	if flags, err := flagsOf(f); err == nil && flags&noCopyFlag == 0 {
+		_ = call(f, "ioctl", func(fd int) error { return unix.IoctlSetPointerInt(fd, unix.FS_IOC_SETFLAGS, int(flags|noCopyFlag)) })
 	}
+}
+
+func flagsOf(f *os.File) (flags uint32, _ error) {
+	err := call(f, "ioctl", func(fd int) (err error) {
+		flags, err = unix.IoctlGetUint32(fd, unix.FS_IOC_GETFLAGS)
+		return err
+	})
+	return flags, err
 }
 
 // WhyCopied returns the reason why overwriting f needs new disk space, or "" if no reason is known.
@@ -64,9 +69,7 @@ func WhyCopied(f *os.File) string {
 		return "the file system copies on write"
 	}
 	if onBtrfs(f) {
-		get, _ := flagRequests()
-		var flags int32
-		if ioctl(f, get, unsafe.Pointer(&flags)) != nil || flags&noCopyFlag == 0 {
+		if flags, err := flagsOf(f); err != nil || flags&noCopyFlag == 0 {
 			return "btrfs copies this file on write: it was copied here, or made by an earlier release"
 		}
 	}
@@ -105,16 +108,6 @@ func sharesBlocks(f *os.File) (bool, error) {
 			m.start = e.offset + e.length
 		}
 	}
-}
-
-// flagRequests returns FS_IOC_GETFLAGS and FS_IOC_SETFLAGS, which depend on the architecture.
-func flagRequests() (get, set uintptr) {
-	read, write := uintptr(2<<30), uintptr(1<<30)
-	if strings.HasPrefix(runtime.GOARCH, "mips") || strings.HasPrefix(runtime.GOARCH, "ppc") {
-		read, write = write, read
-	}
-	const family = unsafe.Sizeof(uintptr(0))<<16 | 'f'<<8
-	return read | family | 1, write | family | 2
 }
 
 func ioctl(f *os.File, request uintptr, arg unsafe.Pointer) error {

@@ -8,7 +8,7 @@ import (
 )
 
 // nodeModules are the third-party modules that package node may pull into a user's program.
-var nodeModules = []string{"github.com/hashicorp/go-msgpack/v2", "golang.org/x/time"}
+var nodeModules = []string{"github.com/hashicorp/go-msgpack/v2", "golang.org/x/sys", "golang.org/x/time"}
 
 // foreignModules returns a finding for each line "package<TAB>module" of list whose module is not
 // allowed.
