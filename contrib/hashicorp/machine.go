@@ -23,9 +23,6 @@ import (
 //     member's applied index, and entries that it already has are skipped.
 //   - A server that was removed applies nothing more, although the leader still sends it entries
 //     for a moment.
-//
-// The library exempts this state machine from its throttle. It recognizes the names machine, batchMachine, logs and
-// logStore, so don't rename them.
 type machine struct {
 	fsm       FSM
 	maxBatch  int
@@ -207,6 +204,9 @@ func (m *machine) forNode() fsm.StateMachine {
 	}
 	return m
 }
+
+// ExemptFromThrottle makes the library leave this state machine unthrottled, because hashicorp/raft has no throttle.
+func (*machine) ExemptFromThrottle() {}
 
 // batchMachine adapts the program's [BatchingFSM] to fsm.BatchApplier.
 type batchMachine struct {

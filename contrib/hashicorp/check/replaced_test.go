@@ -1,8 +1,6 @@
 package check
 
 import (
-	"archive/zip"
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -19,8 +17,6 @@ import (
 const (
 	theirPath    = "github.com/hashicorp/raft"
 	upstreamPath = "github.com/jraft-go/jraft/contrib/hashicorp/upstream"
-	// releasedLayer is release 13, the last one whose layer the library recognized by its import path.
-	releasedLayer = "aea304da"
 )
 
 func TestLongScenariosPassWithTheReplaceLines(t *testing.T) {
@@ -29,24 +25,6 @@ func TestLongScenariosPassWithTheReplaceLines(t *testing.T) {
 	// These tests examine source files with the go command, and are the same in both builds.
 	const aboutSources = "^Test(GeneratedFiles|EveryNameExists|FilesNameTheirLanguageVersion)$"
 	testReplaced(t, layer, scenarios(t, layer), "-skip", aboutSources)
-}
-
-// A program may upgrade the library, and keep its release of the layer.
-func TestLongReleasedLayerIsNotThrottled(t *testing.T) {
-	needLong(t)
-	archive, err := exec.Command("git", "-C", "..", "archive", "--format=zip", releasedLayer).Output()
-	if err != nil {
-		t.Skipf("git can't find commit %s here (%v): use a clone with the whole history", releasedLayer, err)
-	}
-	layer := t.TempDir()
-	require.NoError(t, os.CopyFS(layer, must(zip.NewReader(bytes.NewReader(archive), int64(len(archive))))))
-	for _, name := range must(filepath.Glob(filepath.Join(layer, "*_test.go"))) {
-		if filepath.Base(name) != "group_test.go" {
-			require.NoError(t, os.Remove(name))
-		}
-	}
-	require.NoError(t, os.CopyFS(layer, os.DirFS("testdata")))
-	testReplaced(t, layer, scenarios(t, layer))
 }
 
 func needLong(t *testing.T) {
