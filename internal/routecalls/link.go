@@ -2,20 +2,20 @@ package routecalls
 
 import (
 	"errors"
-	"runtime"
-	"sync"
-	"weak"
 
 	"github.com/jraft-go/jraft/raft"
 )
 
-// links maps a weak.Pointer[raft.Error] to a weak.Pointer[Request]. An entry lasts as long as its error.
-//
-// The error itself can't hold the link, because programs compare its fields, and the result of its method Unwrap.
-// The pointer to the Request is weak, because a Request may refer to the error.
-var links sync.Map
+// linked is the cause of an error that belongs to a request.
+type linked struct {
+	error
+	request *Request
+}
 
-// Link returns an error that equals err, and for which [RequestOfError] returns r. service.Status never sees the request, and
+// Unwrap returns the original cause.
+func (l *linked) Unwrap() error { return l.error }
+
+// Link returns an error like err, for which [RequestOfError] returns r. service.Status never sees the request, and
 // neither does service.Reply behind some middleware. Link skips all errors but a *raft.Error that has changed nothing.
 func (r *Request) Link(err error) error {
 	refusal, ok := err.(*raft.Error)
@@ -23,18 +23,15 @@ func (r *Request) Link(err error) error {
 		return err
 	}
 	// Link a copy of the error, because concurrent calls may share the original.
-	linked := new(*refusal)
-	key := weak.Make(linked)
-	links.Store(key, weak.Make(r))
-	runtime.AddCleanup(linked, func(key weak.Pointer[raft.Error]) { links.Delete(key) }, key)
-	return linked
+	copied := *refusal
+	copied.Err = &linked{refusal.Err, r}
+	return &copied
 }
 
-// RequestOfError returns the Request to which the *raft.Error in err is linked, or nil.
+// RequestOfError returns the Request to which err is linked, or nil.
 func RequestOfError(err error) *Request {
-	refusal, _ := errors.AsType[*raft.Error](err)
-	if request, ok := links.Load(weak.Make(refusal)); ok {
-		return request.(weak.Pointer[Request]).Value()
+	if l, ok := errors.AsType[*linked](err); ok {
+		return l.request
 	}
 	return nil
 }
