@@ -12,6 +12,7 @@ require (
 require (
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
 	golang.org/x/sys v0.49.0 // indirect
+	golang.org/x/text v0.43.0 // indirect
 	golang.org/x/time v0.16.0 // indirect
 )
 

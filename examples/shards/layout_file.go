@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,7 +10,10 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 const maxLayoutBytes = 16 << 20
@@ -42,19 +44,15 @@ func readText(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxLayoutBytes+1))
+	decoded := transform.NewReader(f, unicode.BOMOverride(encoding.UTF8Validator))
+	text, err := io.ReadAll(io.LimitReader(decoded, maxLayoutBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("can't read %s as UTF-8 or UTF-16: %w", path, err)
+	}
 	if len(text) > maxLayoutBytes {
 		return nil, fmt.Errorf("%s is too large for a layout", path)
 	}
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(text) >= 2 && order.Uint16(text) == '\ufeff' {
-			units := make([]uint16, len(text)/2)
-			// Decode can't fail, because units was sized from the length of text.
-			_, _ = binary.Decode(text, order, units)
-			text = []byte(string(utf16.Decode(units)))
-		}
-	}
-	return bytes.TrimPrefix(text, []byte("\ufeff")), err
+	return text, nil
 }
 
 func unknownFields(text []byte) (warnings []string) {

@@ -54,6 +54,8 @@ func TestMistakesInALayout(t *testing.T) {
 
 	_, _, err = readLayout(layoutFile(t, strings.Replace(cleanLayout, `"b:2"}`, `"b:2",}`, 1)))
 	require.ErrorContains(t, err, "layout.json, line 3: ")
+	_, _, err = readLayout(layoutFile(t, strings.Replace(cleanLayout, "ü", "\xfc", 1)))
+	require.ErrorContains(t, err, "invalid UTF-8", "Windows-1252 must not change the zone silently")
 	require.NoError(t, os.Truncate(path, maxLayoutBytes+1))
 	_, _, err = readLayout(path)
 	require.ErrorContains(t, err, "too large")

@@ -10,6 +10,9 @@ import (
 // nodeModules are the third-party modules that package node may pull into a user's program.
 var nodeModules = []string{"github.com/hashicorp/go-msgpack/v2", "golang.org/x/sys", "golang.org/x/time"}
 
+// transportModules adds the module that decodes the text of certificate files.
+var transportModules = append(slices.Clone(nodeModules), "golang.org/x/text")
+
 // foreignModules returns a finding for each line "package<TAB>module" of list whose module is not
 // allowed.
 func foreignModules(list string, allowed []string) []string {
@@ -48,8 +51,8 @@ func TestTCPTransportDependencies(t *testing.T) {
 	const format = "{{with .Module}}{{.Path}}{{end}}"
 	list := goCommand(t, "list", "-deps", "-f", format, "./transport/tcptransport")
 	for _, m := range strings.Fields(list) {
-		if m != module && !slices.Contains(nodeModules, m) {
-			t.Errorf("tcptransport depends on %s, which package node does not", m)
+		if m != module && !slices.Contains(transportModules, m) {
+			t.Errorf("tcptransport depends on %s, which every user would have to compile", m)
 		}
 	}
 }
@@ -57,8 +60,8 @@ func TestTCPTransportDependencies(t *testing.T) {
 func TestServiceDependencies(t *testing.T) {
 	const format = "{{with .Module}}{{.Path}}{{end}}"
 	for _, m := range strings.Fields(goCommand(t, "list", "-deps", "-f", format, "./service")) {
-		if m != module && !slices.Contains(nodeModules, m) {
-			t.Errorf("service depends on %s, which package node does not", m)
+		if m != module && !slices.Contains(transportModules, m) {
+			t.Errorf("service depends on %s, which every user would have to compile", m)
 		}
 	}
 }

@@ -6,14 +6,15 @@ import (
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // File is a PEM file. Errors refer to it by Name, and never quote Text, which may be secret.
@@ -184,18 +185,9 @@ func (f File) blocks() (all []block, skipped []error) {
 // plainText normalizes the changes that editors and shells make to a file: UTF-16, byte order marks, other line
 // endings, and the missing line break where cat has joined two files.
 func plainText(b []byte) string {
-	text := string(b)
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(b) >= 2 && order.Uint16(b) == '\ufeff' {
-			units := make([]uint16, len(b)/2)
-			for i := range units {
-				units[i] = order.Uint16(b[2*i:])
-			}
-			text = string(utf16.Decode(units))
-		}
-	}
-	// Normalize line endings, and remove byte order marks and zero bytes. Zero bytes occur if UTF-16 text was appended
-	// to an ASCII file.
+	// The decoder replaces what it can't decode, and never fails.
+	text, _, _ := transform.String(unicode.BOMOverride(transform.Nop), string(b))
+	// Joined files have further byte order marks, and zero bytes if UTF-16 text was appended to an ASCII file.
 	text = strings.NewReplacer("\ufeff", "", "\x00", "", "\r\n", "\n", "\r", "\n").Replace(text)
 	return strings.ReplaceAll(text, "-----"+begin, "-----\n"+begin)
 }
