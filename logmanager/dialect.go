@@ -25,9 +25,9 @@ type dialect struct {
 	// segment.
 	groupsInOrder bool
 
-	// maxSegmentBytes limits the size of a segment file. Earlier releases can't read larger segments.
+	// maxSegmentBytes limits the size of a segment file. It is a limit of the format.
 	maxSegmentBytes int64
-	// maxEntries limits the number of uncompacted entries in one group's log. Earlier releases can't read longer logs.
+	// maxEntries limits the number of uncompacted entries in one group's log. It is a limit of the format.
 	maxEntries raft.Index
 
 	// The remaining fields don't affect the format. They differ because Segments usually stores one group, and Shared

@@ -373,19 +373,17 @@ func TestLogNeverBeginsWithAnEmptySegment(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// Release 9 refuses a log in which it finds a rewind.
-func TestRewindLeavesNoRecord(t *testing.T) {
+func TestRewindIsReplayed(t *testing.T) {
 	files := vfs.NewMem(source(1))
 	s := openMem(t, files)
 	put(t, s, 1, "marker", "g")
 	require.NoError(t, s.Write([]logmanager.Write{{Group: "g", Reset: raft.LogID{Term: 1, Index: 99}}}))
-	before, marker := segmentFiles(t, files), raft.LogID{Term: 1, Index: 1}
+	marker := raft.LogID{Term: 1, Index: 1}
 
 	require.NoError(t, s.Write([]logmanager.Write{{Group: "g", Reset: marker, Rewind: true}}))
 	require.NoError(t, s.Prepare())
 	require.NoError(t, s.Close())
 
-	require.NotContains(t, segmentFiles(t, files), before[len(before)-1])
 	stored, err := openMem(t, files).Load("g")
 	require.NoError(t, err)
 	require.Equal(t, marker, stored.Last)

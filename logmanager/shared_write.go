@@ -1,7 +1,6 @@
 package logmanager
 
 import (
-	"errors"
 
 	"github.com/jraft-go/jraft/internal/invariant"
 	"github.com/jraft-go/jraft/raft"
@@ -95,9 +94,6 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 		s.noteShrinking(g)
 		g.reset(w.Reset)
 		s.archive.NoteReset(g.id, w.Reset)
-		if w.Rewind && s.dialect.cutsByIndex {
-			return s.rotateAfterRewind()
-		}
 	case p == truncateAdded && w.Truncate != 0 && w.Truncate <= g.last.Index:
 		last := g.idAt(w.Truncate - 1)
 		if err := s.reserveRemoval(g, s.dialect.cutBytes(), last.Index); err != nil {
@@ -113,19 +109,6 @@ func (s *Shared) addPart(g *sharedGroup, w *Write, p part) error {
 		s.archive.NoteTruncation(g.id, last.Index)
 	}
 	return nil
-}
-
-// rotateAfterRewind starts a new segment, so that the segment with the rewind is deleted at once. Release 9 can't replay
-// a rewind in format version 1. Only a rollback needs this, so a full disk does not block the write for it.
-func (s *Shared) rotateAfterRewind() error {
-	err := s.rotate(0)
-	if errors.Is(err, ErrAgain) {
-		return nil
-	}
-	if err == nil {
-		s.addOpening()
-	}
-	return err
 }
 
 // reserveRemoval makes room in the write buffer for a truncation or reset record of n bytes. last is the index at which
