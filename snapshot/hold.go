@@ -12,8 +12,7 @@ import (
 
 // HoldExport returns the backup in r, with a flag that suspends side effects. To inspect a backup safely, pass the
 // result to node.Import or node.Node.Restore. The restored group serves commands and queries. But until typed.Release
-// is called, it fires no timers (typed.Alarm), delivers no events and does no background work. Library releases that
-// predate the flag reject the result.
+// is called, it fires no timers (typed.Alarm), delivers no events and does no background work.
 //
 // The error wraps [errors.ErrUnsupported] if the backup is not of a typed.App. Like [RenameExport], HoldExport reads
 // only the start of r before it returns. Any later corruption is passed on to the result.

@@ -211,10 +211,7 @@ func (in *installation) addManifest(id chunkID, r *reply) error {
 // source has replaced that snapshot, so the leader must announce the current one.
 func (in *installation) checkMeta(m *manifest) error {
 	meta := m.meta()
-	named := in.meta.Configuration
-	// Exclude the Schemas field from the comparison, because a leader that runs an earlier release does not send it.
-	named.Schemas = meta.Configuration.Schemas
-	same := bytes.Equal(raft.EncodeConfiguration(meta.Configuration), raft.EncodeConfiguration(named))
+	same := bytes.Equal(raft.EncodeConfiguration(meta.Configuration), raft.EncodeConfiguration(in.meta.Configuration))
 	if meta.Last == in.meta.Last && meta.Bytes == in.meta.Bytes && meta.Files == in.meta.Files &&
 		same && meta.Configuration.Index == in.meta.Configuration.Index && !meta.Mark {
 		return nil

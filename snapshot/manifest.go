@@ -254,7 +254,7 @@ func (m *manifest) validate(sizeOfChunks uint32) error {
 			return fmt.Errorf("sessions of %d bytes", f.Size)
 		}
 		if i > 0 && f.Name != sessionsName {
-			if err := validName(f.Name); err != nil {
+			if err := ValidName(f.Name); err != nil {
 				return err
 			}
 		}

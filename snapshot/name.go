@@ -13,10 +13,10 @@ import (
 
 const maxNameBytes = 255
 
-// validName returns an error if name is not allowed for a file in a snapshot; see [Writer].AddFile. The store never
+// ValidName returns an error if name is not allowed for a file in a snapshot; see [Writer].AddFile. The store never
 // uses the name as a path, but a state machine may, and the snapshot may come from another member. Names that only
 // some systems reject, such as con, are allowed.
-func validName(name string) error {
+func ValidName(name string) error {
 	switch {
 	case len(name) > maxNameBytes:
 		return fmt.Errorf("snapshot: file name %.80q... has %d bytes, the limit is %d", name,
@@ -102,6 +102,3 @@ func contentName(i int) string {
 	}
 	return fmt.Sprintf("file-%08d", i)
 }
-
-// ValidName returns an error if a file in a snapshot must not have that name.
-func ValidName(name string) error { return validName(name) }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// StampExport returns the backup in r with a note of when it was taken, which "raftctl restore" shows. Earlier releases
-// ignore the note. Like [RenameExport], it reads only the header and the manifest before it returns.
+// StampExport returns the backup in r with a note of when it was taken, which "raftctl restore" shows.
+// Like [RenameExport], it reads only the header and the manifest before it returns.
 func StampExport(r io.Reader, taken time.Time) (io.Reader, error) {
 	return editExport(r, func(m *manifest) bool {
 		m.taken = taken

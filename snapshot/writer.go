@@ -156,7 +156,7 @@ func (w *writer) AddFile(name, from string) error {
 	if err := w.check(); err != nil {
 		return err
 	}
-	if err := validName(name); err != nil {
+	if err := ValidName(name); err != nil {
 		return w.fail(err)
 	}
 	if w.names[name] {
