@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ import (
 	"github.com/jraft-go/jraft/transport/grpctransport"
 )
 
-// TestOldStream lets a member follow the leader of each earlier version. A directory has all bytes
+// TestOldStream lets a member follow the leader of each release that it accepts. A directory has all bytes
 // that the leader n1 sent to n2 in a short session over gRPC without TLS: one file for each of its
 // two connections. One is added for each release, and never changed.
 func TestOldStream(t *testing.T) {
@@ -32,12 +33,9 @@ func TestOldStream(t *testing.T) {
 	sessions, err := filepath.Glob("testdata/v*/stream")
 	require.NoError(t, err)
 	require.NotEmpty(t, sessions)
-	for _, dir := range sessions {
+	for _, dir := range slices.DeleteFunc(sessions, func(dir string) bool { return dir == streamOfRelease13 }) {
 		t.Run(filepath.Base(filepath.Dir(dir)), func(t *testing.T) {
-			unreachable := func(context.Context, string) (net.Conn, error) {
-				return nil, errors.New("n1 is a recording")
-			}
-			n, m, tr := startOnStream(t, "n2", unreachable)
+			n, m, tr := startOnStream(t, "n2", dialRecording)
 			// First all entries, then what says that they are committed: a member learns that only of
 			// entries that it has.
 			replay(t, tr, filepath.Join(dir, "bulk"))
@@ -56,6 +54,19 @@ func TestOldStream(t *testing.T) {
 			}
 		})
 	}
+}
+
+var streamOfRelease13 = filepath.FromSlash("testdata/v0-aea304da/stream")
+
+func TestStreamOfTooOldAReleaseIsRefused(t *testing.T) {
+	n, _, tr := startOnStream(t, "n2", dialRecording)
+	replay(t, tr, filepath.Join(streamOfRelease13, "bulk"))
+	require.Eventually(t, func() bool { return tr.Stats().Refused > 0 }, launch.Patience, time.Millisecond)
+	require.Empty(t, n.Status().Leader)
+}
+
+func dialRecording(context.Context, string) (net.Conn, error) {
+	return nil, errors.New("n1 is a recording")
 }
 
 const (

@@ -16,7 +16,8 @@ var (
 	// ErrUnknownKind means that [Decode] read an intact message of a kind that only a later release knows. Ignore the
 	// message.
 	ErrUnknownKind = errors.New("unknown kind of message")
-	// ErrWireVersion means that [Decode] read a message in another version of the encoding. Upgrade the older side.
+	// ErrWireVersion means that [Decode] read a message in another version of the encoding, or that the releases of two
+	// processes are too far apart. Upgrade the older side.
 	ErrWireVersion = errors.New("unknown wire version")
 )
 
@@ -63,20 +64,15 @@ const (
 	kindAskMembers           = 14
 	kindMembers              = 15
 
-	// The following message kinds were added in revision 1 of the wire protocol.
 	kindExtended      = 16 // an extension, followed by the kind and the binary body of the wrapped message
 	kindHello         = 17
 	kindLocated       = 18
 	kindReport        = 19
 	kindHostHeartbeat = 20
-
-	// The following kinds were added in protocol revision 4.
-	kindRelay      = 21
-	kindRelayReply = 22
-
-	// The following kind was added in protocol revision 6.
-	kindSurvey = 23
-	lastKind   = kindSurvey
+	kindRelay         = 21
+	kindRelayReply    = 22
+	kindSurvey        = 23
+	lastKind          = kindSurvey
 
 	// kindRequest is added to a RequestKind to form the kind byte of an encoded request (see Transport.Call). Lower
 	// values are for one-way messages.

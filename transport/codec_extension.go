@@ -15,9 +15,11 @@ import (
 // and that many bytes of varints. New fields go at the end of a list. A receiver ignores extra numbers, and treats
 // missing numbers as 0.
 //
-// A msgpack body always carries the extension, under its first key, because old receivers ignore unknown keys. But old
-// receivers reject a binary body with extra bytes. So a binary body carries the extension only after the receiver has
-// announced support for it. Until then, the sender announces its own support with flagExtensible.
+// A msgpack body always carries the extension, under its first key. A binary body follows its extension, except if its
+// entries fill the message. Such a body has flagExtensible instead.
+//
+// Only release 15 needs the decoder to accept other binary bodies without an extension. It sends them to a peer that it has
+// not heard lately.
 const (
 	// flagExtensible announces that the sender can decode fields added after protocol revision 0. It is a bit in the
 	// flags of an AppendEntries, a Heartbeat, or their replies.
@@ -155,8 +157,8 @@ func isBinary(kind byte) bool {
 	return hasFlags(kind) || kind == kindPropose || kind == kindProposeReply || kind == kindRelay
 }
 
-// appendExtended appends the encoded body of m to dst. It includes the fields added after protocol revision 0 if the
-// receiver can accept them. It also returns the kind byte for the message header.
+// appendExtended appends the encoded body of m to dst. It includes the extension if the message's revision has one.
+// It also returns the kind byte for the message header.
 func appendExtended(dst []byte, m *raft.Message) ([]byte, byte) {
 	var f fields
 	kind, start := kindOf(m.Body), len(dst)

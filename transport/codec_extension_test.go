@@ -135,7 +135,7 @@ func goldenOfRevision2() map[string]raft.Message {
 		}},
 	} {
 		e := fullEnvelope
-		e.Understands, e.Revision, e.Recovered = envelope.Revision2, envelope.Revision2, 1<<20
+		e.Understands, e.Revision, e.Recovered = 2, 2, 1<<20
 		all[name] = raft.Message{Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}
 	}
 	return all
@@ -152,7 +152,7 @@ func goldenOfRevision3() map[string]raft.Message {
 		},
 	} {
 		e := fullEnvelope
-		e.Understands, e.Revision = envelope.Revision3, envelope.Revision3
+		e.Understands, e.Revision = 3, 3
 		all[name] = raft.Message{Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}
 	}
 	return all
@@ -170,7 +170,7 @@ func goldenOfRevision4() map[string]raft.Message {
 		}},
 	} {
 		e := fullEnvelope
-		e.Understands, e.Revision = envelope.Revision4, envelope.Revision4
+		e.Understands, e.Revision = 4, 4
 		all[name] = raft.Message{Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}
 	}
 	return all
@@ -179,7 +179,7 @@ func goldenOfRevision4() map[string]raft.Message {
 // goldenOfRevision5 returns a message of each form that revision 5 has added.
 func goldenOfRevision5() map[string]raft.Message {
 	e := fullEnvelope
-	e.Understands, e.Revision = envelope.Revision5, envelope.Revision5
+	e.Understands, e.Revision = 5, 5
 	body := &message.Propose{Sender: 11, Seq: 12, Retrying: 1, Commands: []message.Command{{Data: []byte("x")}, {Data: []byte("y")}}}
 	return map[string]raft.Message{"propose_retrying": {Group: "g", From: "a", To: "b", Term: 3, Body: body, Envelope: e}}
 }
@@ -187,7 +187,7 @@ func goldenOfRevision5() map[string]raft.Message {
 // goldenOfRevision7 returns a message of each form that revision 7 has added.
 func goldenOfRevision7() map[string]raft.Message {
 	e := fullEnvelope
-	e.Understands, e.Revision = envelope.Revision7, envelope.Revision7
+	e.Understands, e.Revision = 7, 7
 	leaving := &message.Heartbeat{Commit: 41, Leaving: true}
 	batch := &message.Propose{Sender: 11, Seq: 12, Ordered: true, Commands: []message.Command{{Data: []byte("x")}}}
 	survey := &message.Survey{Reply: true, Stamp: 5e9, Calls: 600, Speed: message.Speed{1: {Delay: 4e6, Cost: 1e6, Fixed: 2e6}}}
@@ -208,7 +208,7 @@ func goldenOfRevision7() map[string]raft.Message {
 // goldenOfRevision6 returns a message of each form that revision 6 has added.
 func goldenOfRevision6() map[string]raft.Message {
 	e := fullEnvelope
-	e.Understands, e.Revision = envelope.Revision6, envelope.Revision6
+	e.Understands, e.Revision = 6, 6
 	speed := message.Speed{
 		{Delay: 200e6, Cost: 200e6, Usual: 1e6, Slow: true, Was: 190e6, Beside: 2e6},
 		{Delay: 7000, Cost: 7000, Busy: 3e8, Index: 41, Doubted: true},

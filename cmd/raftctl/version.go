@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"regexp"
 	"runtime/debug"
-)
 
-// release is the number of the newest release in CHANGELOG.md.
-const release = 16
+	"github.com/jraft-go/jraft/internal/envelope"
+)
 
 var (
 	// tagged matches the version of a release, but not a pseudo-version or pre-release.
@@ -27,7 +26,7 @@ func version() string {
 }
 
 func describeVersion(module string) string {
-	about := fmt.Sprint("release ", release)
+	about := fmt.Sprint("release ", envelope.Release)
 	if !tagged.MatchString(module) {
 		about += ", unreleased"
 	}

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/jraft-go/jraft/internal/envelope"
 )
 
 func TestVersionHasTheReleaseAndTheCommit(t *testing.T) {
@@ -16,10 +18,10 @@ func TestVersionHasTheReleaseAndTheCommit(t *testing.T) {
 		"(devel)": ", unreleased",
 		"v0.2.0":  "",
 	} {
-		want := fmt.Sprintf("%s (release %d%s)", module, release, about)
+		want := fmt.Sprintf("%s (release %d%s)", module, envelope.Release, about)
 		require.Equal(t, want, describeVersion(module))
 	}
-	require.Contains(t, ctl(t, 0, "--version"), fmt.Sprint(" (release ", release))
+	require.Contains(t, ctl(t, 0, "--version"), fmt.Sprint(" (release ", envelope.Release))
 }
 
 func TestChangelogNumbersTheReleases(t *testing.T) {
@@ -28,6 +30,6 @@ func TestChangelogNumbersTheReleases(t *testing.T) {
 	numbered := regexp.MustCompile(`(?m)^## .*[Rr]elease (\d+)`).FindAllSubmatch(changelog, -1)
 	require.NotEmpty(t, numbered)
 	for i, heading := range numbered {
-		require.Equal(t, fmt.Sprint(release-i), string(heading[1]))
+		require.Equal(t, fmt.Sprint(envelope.Release-i), string(heading[1]))
 	}
 }

@@ -2,81 +2,12 @@ package core
 
 import (
 	"fmt"
-	"slices"
-	"time"
 
-	"github.com/jraft-go/jraft/internal/envelope"
-	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
-// This file lets a member work with the previous release and with other Raft libraries, so that a group can be upgraded,
-// migrated or migrated back one member at a time. It changes no Raft rule. It only disables features that the other
-// side would not understand.
-
-// peerContact records a peer's last message.
-type peerContact struct {
-	id      raft.PeerID
-	heardAt time.Duration
-	// recovered is the term of the last recovery from a lost quorum that the peer knows of; see predatesRecovery.
-	recovered raft.Term
-}
-
-// contact returns the record of a peer's last message, or nil if the peer has sent nothing recently.
-func (c *Core) contact(id raft.PeerID) *peerContact {
-	for i := range c.contacts {
-		if s := &c.contacts[i]; s.id == id && !c.expired(*s) {
-			return s
-		}
-	}
-	return nil
-}
-
-func (c *Core) expired(s peerContact) bool {
-	return c.now-s.heardAt > c.times.contact+c.slack()
-}
-
-// noteContact records the sender of m. It returns false if the sender's release is too old for this one.
-func (c *Core) noteContact(m *raft.Message) bool {
-	if c.o.Foreign {
-		m.Envelope = envelope.Envelope{}
-	}
-	// A binary body may come without its envelope. Release 15 sends it so to a peer that it has not heard lately.
-	isBare := m.Envelope.Revision == envelope.Revision0
-	switch m.Body.(type) {
-	case *message.Propose, *message.ProposeReply, *message.Relay:
-		if isBare {
-			return true
-		}
-	case *message.AppendEntries, *message.AppendEntriesReply, *message.Heartbeat, *message.HeartbeatReply:
-	default:
-		isBare = m.Envelope.Understands == envelope.Revision0
-	}
-	if !isBare && m.Envelope.Understands < envelope.Oldest {
-		return c.dropMessage(m.From, "it runs a release that is too old for this one: upgrade it")
-	}
-	said := peerContact{m.From, c.now, raft.Term(m.Envelope.Recovered)}
-	if s := c.contact(m.From); s != nil {
-		*s = said
-		return true
-	}
-	// The limit allows one record for every member, and as many again for peers that are being added or removed.
-	c.contacts = slices.DeleteFunc(c.contacts, c.expired)
-	if len(c.contacts) < 2*raft.MaxMembers {
-		c.contacts = append(c.contacts, said)
-	}
-	return true
-}
-
-// fillsMessage reports whether the entries leave no room in their message for the envelope header. That can happen
-// because the size limits for entries predate the header, and can't be lowered.
-func (c *Core) fillsMessage(entries []raft.Entry) bool {
-	bytes := envelope.MaxBytes
-	for i := range entries {
-		bytes += entries[i].FrameBytes()
-	}
-	return len(entries) > 0 && c.o.MaxEntryBytes > 0 && bytes > c.o.MaxEntryBytes
-}
+// This file lets a member work with other Raft libraries, so that a group can be migrated, or migrated back, one member
+// at a time. It changes no Raft rule. It only disables features that the other side would not understand.
 
 // Members of other libraries. A group may include members of another Raft library, through a transport that speaks
 // their protocol (transport.Foreign). That protocol lacks some of our messages and fields, so in such a group:

@@ -266,7 +266,7 @@ func (c *Core) noteMoves(before, next *raft.Configuration) {
 func (c *Core) renewAfterMove() {
 	conf := c.configuration()
 	if slices.Contains(conf.Moved, c.o.ID) && conf.Index <= c.log.Commit() &&
-		conf.Incarnation(c.o.ID) == c.log.Incarnation() && (c.contact(c.leader) != nil || c.leader == c.o.ID) {
+		conf.Incarnation(c.o.ID) == c.log.Incarnation() && c.inContact(c.leader) {
 		c.log.Renew(message.Successor(c.log.Incarnation(), c.rand.Uint32()))
 	}
 }

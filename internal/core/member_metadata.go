@@ -104,7 +104,7 @@ func (c *Core) reviewEvidence() *metadata.Evidence {
 	}
 	add := func(id raft.PeerID) {
 		h.Reports[id] = c.reportOf(id)
-		if id == c.o.ID || c.contact(id) != nil || c.now-c.leading.since < c.o.ElectionTimeout {
+		if c.inContact(id) || c.now-c.leading.since < c.o.ElectionTimeout {
 			h.Expected = append(h.Expected, id)
 		}
 	}

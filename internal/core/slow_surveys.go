@@ -234,7 +234,7 @@ func (c *Core) surveyFollowers(request message.Survey) {
 	conf := c.configuration()
 	request.Configuration, request.Leaving = conf.Index, c.leading.transfer.relieves
 	for i, v := range conf.Voters {
-		if v.ID == c.o.ID || c.contact(v.ID) != nil {
+		if c.inContact(v.ID) {
 			request.Voters |= 1 << i
 		}
 	}

@@ -116,7 +116,7 @@ func WithQueueBytes(n int) Option {
 }
 
 // WithCompression compresses entries, forwarded commands and snapshots between this process and every peer that also has
-// this option. Other peers, including those of earlier releases, are sent the data as it is. Heartbeats and votes are never
+// this option. Other peers are sent the data as it is. Heartbeats and votes are never
 // compressed, and neither is data that does not shrink. All limits apply to the uncompressed size.
 //
 // Compression costs CPU time, so use it where the link is slow, or its traffic is billed. Despite TLS, someone who can both

@@ -83,9 +83,9 @@ func (s server) greet(sent ...[]byte) reader {
 }
 
 var (
-	forCalls  = appendHello(preface(), mesh.Header{"jraft-wire": {"1"}, "jraft-cluster": {"c"}})
+	forCalls  = appendHello(preface(), mesh.Header{"jraft-wire": {"1"}, "jraft-cluster": {"c"}, "jraft-process": {"p"}})
 	forStream = appendHello(preface(), mesh.Header{"jraft-wire": {"1"}, "jraft-cluster": {"c"},
-		"jraft-lane": {"control"}, "of-a-later-release": {"x"}})
+		"jraft-addr": {"a:1"}, "jraft-process": {"p"}, "jraft-lane": {"control"}, "of-a-later-release": {"x"}})
 )
 
 func requests(t testing.TB, calls ...uint32) (b []byte) {
@@ -180,7 +180,7 @@ func TestIncompleteFramesAreBoundedTogether(t *testing.T) {
 func TestAcceptingGoesOnAfterALackOfDescriptors(t *testing.T) {
 	withServer(t, func(t *testing.T, s server) {
 		s.pipes.conns <- nil
-		s.greet(golden(t, "hello"), appendFrame(nil, &mesh.Outgoing{Msgs: meshtest.Heartbeat(1)}))
+		s.greet(forStream, appendFrame(nil, &mesh.Outgoing{Msgs: meshtest.Heartbeat(1)}))
 		synctest.Wait()
 		require.Len(t, s.inbox.Messages(), 1)
 		require.EqualValues(t, 1, s.Stats().Peers["a:1"].Received)

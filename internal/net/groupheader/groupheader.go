@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// Shared is the only header that release 11 knows. Programs may use it for their own purposes too.
+	// Shared is the usual header. Programs may use it for their own purposes too.
 	Shared = "Raft-Group"
 	// Reserved takes the place of Shared in a request in which the program has set Shared.
 	Reserved = "Jraft-Group"

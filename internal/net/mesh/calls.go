@@ -83,7 +83,7 @@ type callConn struct {
 	renewAt     atomic.Int64 // the Unix nanoseconds after which calls need a new connection, or 0 if unknown
 	// abandonedAt is when a caller first gave up since the last reply, or nil if none has.
 	abandonedAt atomic.Pointer[time.Time]
-	// answerer is nil until a process that sends keyProcess has answered a call.
+	// answerer is nil until a process has answered a call.
 	answerer atomic.Pointer[answerer]
 
 	// turn is a lock that allows only one large request at a time on a new connection. It is no longer used after the

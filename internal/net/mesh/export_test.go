@@ -1,7 +1,5 @@
 package mesh
 
-import "github.com/jraft-go/jraft/internal/envelope"
-
 // What the tests with real carriers need. They are of another package, because carriers import this
 // one.
 
@@ -12,7 +10,7 @@ const (
 
 var ErrSilent, ErrNoConfig = errSilent, errNoConfig
 
-func WithRevision(r envelope.Revision) Option { return func(o *Options) { o.revision = r } }
+func WithRelease(n int) Option { return func(o *Options) { o.release = n } }
 
 func (t *Transport) Options() *Options          { return t.o }
 func (t *Transport) IsIdle(addr string) bool    { return t.peer(addr).isIdle() }

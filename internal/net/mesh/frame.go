@@ -30,8 +30,7 @@ const (
 	// flagCompressed means that the frame's messages are compressed as one unit; see deflate.go. It is ignored unless
 	// both ends of the stream have agreed on compression. The values 8 and 16 are taken by grpctransport.
 	flagCompressed = 32
-	// flagIntroductions marks a ping or a pong that has introductions in place of messages. It is ignored unless both
-	// ends of the stream have sent keyProcess.
+	// flagIntroductions marks a ping or a pong that has introductions in place of messages.
 	flagIntroductions = 64
 )
 
@@ -86,8 +85,6 @@ type Incoming struct {
 	registry *transport.Registry
 	// inflater is nil unless the ends of the stream have agreed on compression.
 	inflater *inflater
-	// mayIntroduce is true if the ends of the stream have agreed on introductions.
-	mayIntroduce bool
 
 	Msgs  []raft.Message
 	Bytes int
@@ -121,7 +118,7 @@ func (f *Incoming) Decode(r io.Reader, size int) error {
 	return f.decodeMessages(r, size)
 }
 
-func (f *Incoming) hasIntroductions() bool { return f.mayIntroduce && f.Flags&flagIntroductions != 0 }
+func (f *Incoming) hasIntroductions() bool { return f.Flags&flagIntroductions != 0 }
 
 func (f *Incoming) decodeIntroductions(r io.Reader, size int) error {
 	if size > maxIntroductionsBytes {

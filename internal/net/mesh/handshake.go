@@ -10,8 +10,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 )
 
-// Header has the fields of a handshake. Both sides send their wire version, their cluster and their
-// own address. Unknown fields are ignored.
+// Header has the fields of a handshake. Both sides send their wire version, their release, their cluster and
+// their own address. Unknown fields are ignored.
 type Header map[string][]string
 
 // Greeting is what the other end presented in a handshake. None of it has been verified yet.
@@ -29,19 +29,23 @@ func (h Header) IsForStream() bool { return len(h[keyLane]) > 0 }
 func (h Header) set(key, value string) { h[key] = []string{value} }
 
 const (
-	keyVersion  = "jraft-wire"
-	keyCluster  = "jraft-cluster"
-	keyAddr     = "jraft-addr"
-	keyExpires  = "jraft-expires"  // milliseconds until the dialing side's certificate expires
-	keyRevision = "jraft-revision" // the newest protocol revision that the receiving side of a stream understands
-	keyLane     = "jraft-lane"
+	keyVersion = "jraft-wire"
+	keyRelease = "jraft-release"
+	keyCluster = "jraft-cluster"
+	keyAddr    = "jraft-addr"
+	keyExpires = "jraft-expires" // milliseconds until the dialing side's certificate expires
+	keyLane    = "jraft-lane"
+
+	// keyRevision has the newest protocol revision that the receiving side of a stream understands. Only release 15 needs
+	// it, and would otherwise send no envelopes.
+	keyRevision = "jraft-revision"
 
 	// keyCertificate has the opener's report of the server's certificate; see [ReportCertificate].
 	keyCertificate = "jraft-certificate"
 	// keyRecheck has the milliseconds after which the server wants a new stream, with a new report.
 	keyRecheck = "jraft-recheck"
 
-	// keyProcess has a random ID that a transport draws when it starts. A side that sends it understands introductions.
+	// keyProcess has a random ID that a transport draws when it starts.
 	keyProcess = "jraft-process"
 	// keyMembers has the introductions of a stream's opener, or the receiver's answer.
 	keyMembers = "jraft-members"
@@ -60,7 +64,8 @@ const (
 )
 
 func (t *Transport) newHello(cluster string) Header {
-	h := Header{keyVersion: {strconv.Itoa(transport.WireVersion)}, keyCluster: {cluster}, keyProcess: {t.process}}
+	h := Header{keyVersion: {strconv.Itoa(transport.WireVersion)}, keyRelease: {strconv.Itoa(t.o.release)},
+		keyCluster: {cluster}, keyProcess: {t.process}}
 	if addr := t.Addr(); addr != "" {
 		h.set(keyAddr, addr)
 	}
@@ -70,7 +75,7 @@ func (t *Transport) newHello(cluster string) Header {
 	return h
 }
 
-// verifyHello checks the version and the cluster that the peer sent.
+// verifyHello checks the version, the cluster and the release that the peer sent.
 func verifyHello(h Header, cluster string) error {
 	version, theirs := single(h, keyVersion), single(h, keyCluster)
 	if own := strconv.Itoa(transport.WireVersion); version != own {
@@ -81,16 +86,22 @@ func verifyHello(h Header, cluster string) error {
 		return fmt.Errorf("%w: the peer belongs to %.64q, this process to %q", raft.ErrWrongCluster,
 			theirs, cluster)
 	}
+	if isTooOld(h) {
+		return fmt.Errorf("%w: %s", transport.ErrWireVersion, envelope.TooOld)
+	}
 	return nil
 }
 
-// verifyRevision refuses a stream whose receiver runs a release that is too old for this one.
-func verifyRevision(welcome Header) error {
-	if r, _ := strconv.ParseUint(single(welcome, keyRevision), 10, 8); envelope.Revision(r) < envelope.Oldest {
-		return fmt.Errorf("%w: the peer runs a release that is too old for this one; upgrade it to release 15 or later",
-			transport.ErrWireVersion)
+// isTooOld reports whether the sender of a handshake runs a release before [envelope.OldestRelease]. A later release than
+// this one is accepted, because only that release knows which earlier ones it can run beside.
+func isTooOld(h Header) bool {
+	// Releases before 14 have no process ID.
+	if processIn(h) == "" {
+		return true
 	}
-	return nil
+	// Only release 15 needs a handshake without a number to be accepted. That lets release 14 pass too.
+	release, err := strconv.Atoi(single(h, keyRelease))
+	return err == nil && release < envelope.OldestRelease
 }
 
 // processIn returns the process ID in a handshake header, or "" if there is no valid one.
@@ -123,7 +134,7 @@ type Remote struct {
 	compresses bool
 	// reported is the validity of this process's certificate as the peer has seen it, or zero.
 	reported validity
-	// process is the random ID of the peer's transport. It is empty for an older release.
+	// process is the random ID of the peer's transport.
 	process string
 	// introduced lists the members that the peer has introduced in its handshake.
 	introduced []introduction
@@ -178,11 +189,7 @@ func (t *Transport) Welcome(r *Remote) Header {
 		// must agree on whether to compress.
 		delete(h, keyCompression)
 	}
-	if r.process == "" {
-		delete(h, keyProcess) // as for compression, both sides must agree
-	} else {
-		h.set(keyIDs, t.members.formatIDs())
-	}
+	h.set(keyIDs, t.members.formatIDs())
 	if len(r.introduced) > 0 {
 		h.set(keyMembers, t.members.answer(r.introduced))
 	}
@@ -191,7 +198,7 @@ func (t *Transport) Welcome(r *Remote) Header {
 	}
 	t.askForRecheck(h, r.reported)
 	if r.lane != "" {
-		h.set(keyRevision, strconv.Itoa(int(t.o.revision)))
+		h.set(keyRevision, strconv.Itoa(int(envelope.Newest)))
 	}
 	return h
 }

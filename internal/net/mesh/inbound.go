@@ -59,7 +59,7 @@ func (t *Transport) ServeStream(r *Remote, stream InStream) error {
 }
 
 func (in *inbound) receive() error {
-	f := Incoming{MaxMessageBytes: in.t.o.MaxMessageBytes, registry: &in.t.registry, mayIntroduce: in.process != ""}
+	f := Incoming{MaxMessageBytes: in.t.o.MaxMessageBytes, registry: &in.t.registry}
 	if in.compresses && in.lane == laneBulk {
 		f.inflater = new(inflater)
 	}

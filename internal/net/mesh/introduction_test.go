@@ -14,7 +14,7 @@ import (
 
 func decodeIntroducing(text string) ([]introduction, error) {
 	ping := introducing(flagPing, text)
-	frame, f := ping.Append(nil), Incoming{mayIntroduce: true}
+	frame, f := ping.Append(nil), Incoming{}
 	err := f.Decode(bytes.NewReader(frame), len(frame))
 	return f.introductions, err
 }

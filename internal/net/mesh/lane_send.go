@@ -153,11 +153,11 @@ func (l *lane) sendFrame(s *outbound, flags byte) error {
 }
 
 // sendIntroductions chooses the members that the next check expects, and sends a ping that asks for them. It sends
-// nothing if no member is expected, or if the receiver would not understand the ping.
+// nothing if no member is expected.
 func (l *lane) sendIntroductions(s *outbound) (sent bool, err error) {
 	var introductions string
 	s.expected, introductions = l.peer.expectedMembers()
-	if len(s.expected) == 0 || s.reached.process == "" {
+	if len(s.expected) == 0 {
 		return false, nil
 	}
 	ping := introducing(flagPing, introductions)
@@ -181,7 +181,9 @@ func (l *lane) fill(s *outbound, flags byte, limit int) bool {
 		f.Msgs = slices.DeleteFunc(f.Msgs, func(m raft.Message) bool { return withholds || !s.peer.allows(m.To) })
 		l.peer.counters.dropped.Add(uint64(taken - len(f.Msgs)))
 	}
-	s.prepare(f)
+	if f.Bytes > LargeBytes {
+		s.watchdog.addReceivers(f.Msgs)
+	}
 	return len(f.Msgs) > 0 || f.Flags != 0
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/internal/envelope"
 	"github.com/jraft-go/jraft/internal/net/mesh"
 	"github.com/jraft-go/jraft/internal/net/mesh/meshtest"
 	"github.com/jraft-go/jraft/internal/test/slow"
@@ -29,14 +28,14 @@ func (e *end) StreamBroken(raft.PeerID) { e.breaks.Add(1) }
 func (e *end) Delivering(raft.PeerID)   { e.progress.Add(1) }
 
 // link returns the members A and B, which stay connected. A has sent a heartbeat and an entry.
-func (w *wan) link(optionOfA, optionOfB mesh.Option) (a, b *end) {
-	start := func(id, other raft.PeerID, o mesh.Option) *end {
-		e := &end{Transport: w.open(id, o)}
+func (w *wan) link(optionsOfA ...mesh.Option) (a, b *end) {
+	start := func(id, other raft.PeerID, o ...mesh.Option) *end {
+		e := &end{Transport: w.open(id, o...)}
 		require.NoError(w.t, e.Register(transport.Member{Cluster: "c", Group: "g", ID: id}, e))
 		e.KeepConnected("g", []raft.Peer{{ID: other, Addr: wanAddr(other)}})
 		return e
 	}
-	a, b = start("A", "B", optionOfA), start("B", "A", optionOfB)
+	a, b = start("A", "B", optionsOfA...), start("B", "A")
 	a.Send(wanAddr("B"), append(meshtest.Heartbeat(1), meshtest.Bulk(10_000)...))
 	time.Sleep(2 * time.Second)
 	require.Len(w.t, b.Messages(), 2)
@@ -45,12 +44,10 @@ func (w *wan) link(optionOfA, optionOfB mesh.Option) (a, b *end) {
 
 func (e *end) failures() uint64 { return e.Stats().Peers[wanAddr("B")].Failures }
 
-var newest = mesh.WithRevision(envelope.Newest)
-
 func TestResetOfALivePeerIsNotReportedAsBroken(t *testing.T) {
 	slow.Test(t)
 	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
-		_, b := w.link(newest, newest)
+		_, b := w.link()
 		w.Reset("A")
 		time.Sleep(10 * time.Second)
 		require.EqualValues(t, 1, b.resets.Load())
@@ -61,7 +58,7 @@ func TestResetOfALivePeerIsNotReportedAsBroken(t *testing.T) {
 
 func TestDeathBehindAProxyIsReportedAfterOneRoundTrip(t *testing.T) {
 	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
-		a, b := w.link(newest, newest)
+		a, b := w.link()
 		require.NoError(t, a.Close())
 		time.Sleep(w.roundTrip/2 + w.roundTrip + time.Millisecond)
 		require.Positive(t, b.breaks.Load())
@@ -70,7 +67,7 @@ func TestDeathBehindAProxyIsReportedAfterOneRoundTrip(t *testing.T) {
 
 func TestResetOfASilentPeerIsReportedAsBroken(t *testing.T) {
 	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
-		_, b := w.link(newest, newest)
+		_, b := w.link()
 		w.Hold("A", "B")
 		w.Reset("A")
 		time.Sleep(3 * time.Second)
@@ -80,7 +77,7 @@ func TestResetOfASilentPeerIsReportedAsBroken(t *testing.T) {
 
 func TestLostBulkConnectionIsNoticed(t *testing.T) {
 	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
-		a, b := w.link(newest, newest)
+		a, b := w.link()
 		for i, silent := range []string{"A", "B"} {
 			w.bulkConn("A", "B").Hold(silent)
 			time.Sleep(3*time.Second + w.roundTrip)
@@ -98,7 +95,7 @@ func TestLostBulkConnectionIsNoticed(t *testing.T) {
 // link is not.
 func TestBusyBulkConnectionIsLostTwice(t *testing.T) {
 	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
-		a, _ := w.link(newest, newest)
+		a, _ := w.link()
 		for i := range 2 {
 			for range 6 {
 				a.Send(wanAddr("B"), meshtest.Bulk(40<<10))
@@ -115,7 +112,7 @@ func TestBusyBulkConnectionIsLostTwice(t *testing.T) {
 func TestSlowLargeMessagesReportProgress(t *testing.T) {
 	slow.Test(t)
 	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
-		a, b := w.link(newest, newest)
+		a, b := w.link()
 		w.SetUplink("A", 30<<10)
 		for range 2 {
 			a.Send(wanAddr("B"), meshtest.Bulk(520<<10)) // 17 s each
@@ -139,7 +136,7 @@ func TestSlowLargeMessagesReportProgress(t *testing.T) {
 
 func TestOneMessageMayTakeMinutes(t *testing.T) {
 	betweenRegions(t, func(t *testing.T, w *wan) {
-		a, b := w.link(newest, newest)
+		a, b := w.link()
 		a.KeepConnected("g", nil)
 		w.SetUplink("A", 64_000/8)
 		a.Send(wanAddr("B"), meshtest.Bulk(1<<20))
@@ -161,7 +158,7 @@ func TestOneMessageMayTakeMinutes(t *testing.T) {
 func TestLostLargeFramesReportNoProgress(t *testing.T) {
 	slow.Test(t)
 	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
-		a, _ := w.link(newest, newest)
+		a, _ := w.link()
 		for range 2 {
 			a.progress.Store(0)
 			w.bulkConn("A", "B").Hold("A")
@@ -179,7 +176,7 @@ func TestLostLargeFramesReportNoProgress(t *testing.T) {
 func TestKeptPeersStayConnected(t *testing.T) {
 	slow.Test(t)
 	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
-		a, _ := w.link(newest, newest)
+		a, _ := w.link()
 		w.Reset("A")
 		time.Sleep(70 * time.Second)
 		require.Len(t, w.Conns("A", "B"), 2)
@@ -201,7 +198,7 @@ func TestPeerErrorReportsTheStreamForEntries(t *testing.T) {
 				}
 				return current()
 			}
-		}, newest)
+		})
 		a.KeepConnected("g", nil)
 		refuse.Store(true)
 		w.bulkConn("A", "B").Reset()
@@ -210,17 +207,5 @@ func TestPeerErrorReportsTheStreamForEntries(t *testing.T) {
 		refuse.Store(false)
 		time.Sleep(2 * time.Second)
 		require.NoError(t, a.PeerError(wanAddr("B")), "although there was nothing to send")
-	})
-}
-
-func TestPeerOfTooOldAReleaseIsRefused(t *testing.T) {
-	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
-		a, b := &end{Transport: w.open("A", newest)}, &end{Transport: w.open("B", mesh.WithRevision(envelope.Oldest-1))}
-		require.NoError(t, a.Register(transport.Member{Cluster: "c", Group: "g", ID: "A"}, a))
-		require.NoError(t, b.Register(transport.Member{Cluster: "c", Group: "g", ID: "B"}, b))
-		a.Send(wanAddr("B"), meshtest.Bulk(1))
-		time.Sleep(time.Second)
-		require.ErrorContains(t, a.PeerError(wanAddr("B")), "too old")
-		require.Empty(t, b.Messages())
 	})
 }

@@ -76,7 +76,7 @@ func TestCallsOfManyGroupsWaitTheirTurn(t *testing.T) {
 
 func TestAnIdleStreamEndsInAnOrderlyWay(t *testing.T) {
 	onWAN(t, 150*time.Millisecond, func(t *testing.T, w *wan) {
-		a, b := w.link(newest, newest)
+		a, b := w.link()
 		a.KeepConnected("g", nil)
 		time.Sleep(70 * time.Second)
 		require.Empty(t, w.Conns("A", "B"))

@@ -30,7 +30,7 @@ type Options struct {
 	MaxConnections  int // if 0, the limit is derived from the descriptor limit
 	dialer          func(ctx context.Context, addr string) (net.Conn, error)
 	lookup          func(ctx context.Context, host string) ([]net.IPAddr, error)
-	revision        envelope.Revision
+	release         int
 	listener        net.Listener // if nil, Listen opens a TCP port
 	MaxMessageBytes int
 	queueBytes      int
@@ -83,7 +83,7 @@ func Defaults(name string) *Options {
 		queueBytes:      DefaultQueueBytes,
 		Logger:          logs.Default(),
 		lookup:          lookupIP,
-		revision:        envelope.Newest,
+		release:         envelope.Release,
 		Times: Times{
 			Connect:     2 * time.Second,
 			BackoffMin:  50 * time.Millisecond,

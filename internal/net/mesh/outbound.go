@@ -89,17 +89,10 @@ func (l *lane) dial(ctx context.Context) (*outbound, error) {
 	return s, nil
 }
 
-// prepare records the receivers of a large frame.
-func (s *outbound) prepare(f *Outgoing) {
-	if f.Bytes > LargeBytes {
-		s.watchdog.addReceivers(f.Msgs)
-	}
-}
-
 // receive reads pongs until the stream ends.
 func (s *outbound) receive() {
 	for {
-		f := Incoming{MaxMessageBytes: s.l.t.o.MaxMessageBytes, mayIntroduce: s.reached.process != ""}
+		f := Incoming{MaxMessageBytes: s.l.t.o.MaxMessageBytes}
 		if err := s.stream.Receive(&f); err != nil {
 			s.cancel(err)
 			return
@@ -149,9 +142,6 @@ func (s *outbound) open() error {
 	}
 	s.answers.Store(new(parseIntroductions(single(g.Header, keyMembers))))
 	if err := verifyHello(g.Header, cluster); err != nil {
-		return err
-	}
-	if err := verifyRevision(g.Header); err != nil {
 		return err
 	}
 	if err := s.l.peer.source.check(g.Header, s.l.peer.addr, s.socket.Load()); err != nil {

@@ -161,7 +161,7 @@ func ReportCertificate(state *tls.ConnectionState) (key, value string) {
 	return keyCertificate, fmt.Sprintf("%d %d %t %+.100q", v.notBefore.Unix(), v.notAfter.Unix(), v.isAuthority, v.subject)
 }
 
-// parseReport returns zero if the value is not one of [ReportCertificate]. Earlier releases send none.
+// parseReport returns zero if the value is not one of [ReportCertificate].
 func parseReport(value string) (v validity) {
 	var notBefore, notAfter int64
 	if _, err := fmt.Sscanf(value, "%d %d %t %q", &notBefore, &notAfter, &v.isAuthority, &v.subject); err != nil {

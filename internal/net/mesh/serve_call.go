@@ -53,7 +53,7 @@ func (t *Transport) ServeCall(ctx context.Context, r *Remote, wire []byte,
 // streams to the sender's address. The sender retries, and a restarted member is known as soon as it has a stream.
 func (t *Transport) checkCaller(r *Remote, req *transport.Request) error {
 	p := r.peerOf(t, remoteMember{req.Group, req.From})
-	if p == nil || r.process == "" {
+	if p == nil {
 		return nil
 	}
 	if req.Kind == transport.AdminRequest && !p.expected.isSpeaker(r.process) {

@@ -68,7 +68,7 @@ func (s *source) mayPrecedeDNS(fallback net.IP, forStream bool) bool {
 }
 
 // check verifies that a connection to the fallback IP address has reached the right process, which must advertise addr in
-// its handshake. Older releases advertise nothing, and are accepted. socket is the connection's remote address, or nil.
+// its handshake. A process that advertises nothing is accepted. socket is the connection's remote address, or nil.
 func (s *source) check(welcome Header, addr string, socket *net.TCPAddr) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -27,7 +27,7 @@ var errWrongProcess = errors.New("the address has reached")
 
 // reached describes the process that has answered a connection.
 type reached struct {
-	// process is the random ID of the process's transport. It is empty for an older release, which introduces nobody.
+	// process is the random ID of the process's transport. It is empty if no handshake has arrived.
 	process    string
 	ids        []raft.PeerID
 	advertised string
@@ -108,12 +108,10 @@ func (s *outbound) judge(want remoteMember, answers []introduction) (verdict, er
 			"deployment before you change any member")
 	case at < 0 && hasRival:
 		return memberAbsent, r.explain(", while %s runs elsewhere"+adviceName, want.id)
-	case at < 0 && r.process != "":
+	case at < 0:
 		return nobodyExpected, nil // the answer for this group has not arrived yet
 	}
-	if at >= 0 {
-		p.expected.noteSpeaker(r.process, want.id)
-	}
+	p.expected.noteSpeaker(r.process, want.id)
 	if bothKnowLife {
 		p.expected.confirm(want)
 	}
