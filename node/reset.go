@@ -111,7 +111,7 @@ const recoverElsewhere = `start the member and call Node.ResetPeers, or use "raf
 //
 // If you recover each survivor with the same voters, as with the peers.json of hashicorp/raft, the longest log of those that run
 // wins. A majority of the voters waits four election timeouts for the others, so start the longest log first. Once the group has
-// committed, a survivor that starts later never wins, even with a longer log. All this needs release 15 on each recovered survivor.
+// committed, a survivor that starts later never wins, even with a longer log.
 //
 // Recover works only on the default stores. For a member with Options.Store or Options.Snapshots, use [Node.ResetPeers], or
 // "raftctl dir recover", which also opens a bbolt log. Options.Snapshots is no obstacle while the log begins with entry 1,

@@ -42,7 +42,7 @@ type Progress struct {
 	Match raft.Index
 	Next  raft.Index
 	// Applied is the applied index from the follower's last heartbeat reply. It decreases when the follower restarts.
-	// It is 0 only if the follower has not reported it; old releases and other Raft libraries never do. Package core
+	// It is 0 only if the follower has not reported it; other Raft libraries never do. Package core
 	// sets it.
 	Applied raft.Index
 

@@ -180,7 +180,7 @@ func (c *Core) countedMatch(id raft.PeerID, match raft.Index) raft.Index {
 	case c.voteStatus(id) != counts:
 		return 0
 	// A gap is committed only with the entry after it. That keeps a member from acknowledging it that has another
-	// leader's gap with the same end, and takes that one for committed because it was rolled back to release 9.
+	// leader's gap with the same end, and takes that one for committed because release 9 has once run on its directory.
 	case id != c.o.ID && c.log.InGap(match):
 		return c.log.Compacted()
 	}

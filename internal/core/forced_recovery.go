@@ -172,7 +172,7 @@ func (c *Core) predatesRecovery(id raft.PeerID) bool {
 }
 
 // leftOutOfOldRecovery reports whether a forced recovery has excluded the peer, judging by the configurations in the
-// log. It is needed because older releases neither set nor preserve Configuration.Recovery.
+// log. It is needed for stored logs, in which early releases have neither set nor preserved Configuration.Recovery.
 func (c *Core) leftOutOfOldRecovery(id raft.PeerID) bool {
 	if c.configuration().Recovery.Term != 0 {
 		return false
@@ -209,8 +209,8 @@ func (c *Core) onRecovery(m *raft.Message, entry raft.LogID) {
 }
 
 // recoveredWithout returns the voter that recently reported a forced recovery, if this member's log lacks the
-// recovery's entry. Otherwise it returns "". It can't rely on Configuration.Recovery, which leaders of older releases
-// clear.
+// recovery's entry. Otherwise it returns "". It can't rely on Configuration.Recovery, which is missing in the
+// configurations that early releases have stored.
 func (c *Core) recoveredWithout() raft.PeerID {
 	news := &c.leaderless.recovery
 	if news.from == "" || c.now-news.heardAt >= c.times.recovery {

@@ -38,8 +38,9 @@ import (
 
 var errSuperseded = errors.New("this member bootstrapped its group a second time, and the original group still exists")
 
-// adoptLife assigns a unique ID to a group that an older release or another library left without one, and reports whether it did. It waits
-// until all members have the current configuration, so that none still holds an ID proposed by an earlier leader.
+// adoptLife assigns a unique ID to a group that an early release or another library has stored without one, and reports
+// whether it did. It waits until all members have the current configuration, so that none still holds an ID proposed by an
+// earlier leader.
 func (c *Core) adoptLife() bool {
 	conf := c.configuration()
 	lags := func(p *follower) bool { return p.Match < conf.Index }
@@ -135,9 +136,10 @@ func (c *Core) checkIdentity(m *raft.Message) bool {
 	return false
 }
 
-// withholdsLife reports whether a leader used the oldest message format, which omits the group's random ID, although it
-// supports a newer one. A member that already has a group must then request the ID, and check it before following the
-// leader.
+// withholdsLife reports whether a leader's message has come without its envelope, and so without the group's random ID. A
+// member that already has a group must then request the ID, and check it before following the leader.
+//
+// Only release 15 needs this for heartbeats, which it sends like that to a peer that it has not heard lately.
 func (c *Core) withholdsLife(m *raft.Message) bool {
 	switch b := m.Body.(type) {
 	case *message.Heartbeat:
@@ -181,9 +183,9 @@ func (c *Core) otherOrigin(m *raft.Message) bool {
 	return theirs != 0 && own != 0 && theirs != own
 }
 
-// otherLife reports whether the random group ID in m shows that the sender is in a different group. Old releases have
-// no such ID. So a missing ID is a mismatch only if the group with the ID was bootstrapped without the member that
-// lacks it.
+// otherLife reports whether the random group ID in m shows that the sender is in a different group. A directory of an
+// early release or of another library has no such ID. So a missing ID is a mismatch only if the group with the ID was
+// bootstrapped without the member that lacks it.
 func (c *Core) otherLife(m *raft.Message) bool {
 	theirs, own := m.Envelope.Life, c.log.Life()
 	switch {
@@ -275,14 +277,3 @@ func (c *Core) mismatchedPeers() (list []raft.PeerID) {
 	slices.Sort(list)
 	return list
 }
-
-// The code below handles a log in which the group's random ID changes. An old release drops the ID from its
-// configurations (see compatibility.go), and a later leader may then assign a new one.
-//
-// A follower that replayed the old ID would reject its leader as belonging to another group, even after a restart. So
-// the leader never sends entries with the old ID. It sends a snapshot that covers the first configuration without an
-// ID.
-//
-// Members treat that configuration as committed at startup. This is safe, because a new ID is assigned only after that
-// commit. It is necessary, because the snapshot can't wait for a new commit, which may need the follower that awaits
-// the snapshot.

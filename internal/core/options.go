@@ -66,7 +66,7 @@ type Options struct {
 	VerifyInterval time.Duration
 	// Schema, if set, describes the commands that the state machine can decode; see member_metadata.go.
 	Schema string
-	// ShortSchema is reported in place of a Schema that is too large for the leader's release, or for the configuration.
+	// ShortSchema is reported in place of a Schema that is too large for the configuration.
 	ShortSchema string
 	// CheckProgram, if set, returns an error if the state machine must apply no entries while conf is the newest
 	// configuration; see program_conflict.go. It must be pure.

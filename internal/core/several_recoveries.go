@@ -21,7 +21,8 @@ import (
 //
 // Release 13 always counts the entries, and release 14 does so again after a while. Such a voter and this member refuse each
 // other, so this member asks the voter for its log, and ends the deadlock after resetPatience. It counts its own entry again if
-// that wins and loses no writes. Otherwise it gives in.
+// that wins and loses no writes. Otherwise it gives in. Only release 15 needs that to stay, because its handshake can't be
+// told from that of release 14, which therefore is not refused.
 
 // recoveredVoter is a voter that has had a forced recovery other than this member's.
 type recoveredVoter struct {

@@ -111,8 +111,7 @@ type Status struct {
 	// Checkpoint records which entries a witness may discard. The caller saves it, and passes it in Options.Checkpoint
 	// after a restart.
 	Checkpoint WitnessCheckpoint
-	// WitnessRoom is the space left in the witness's log. The leader knows it, and since protocol revision 4 tells the
-	// non-witness voters.
+	// WitnessRoom is the space left in the witness's log. The leader knows it, and tells the non-witness voters.
 	WitnessRoom message.WitnessRoom
 
 	// GivenUp is set if a recovery from a lost quorum has stopped this member for good; see forced_recovery.go.

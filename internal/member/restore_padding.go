@@ -16,8 +16,7 @@ const PaddingWindow = 4096
 const defaultSkipAbove = 100_000
 
 // padding tracks the no-op entries that extend the log to a backup's last index before a restore. State machines use
-// log indexes as IDs and revisions, so later commands must not reuse an index from the backup. Older releases also
-// treat these entries as no-ops.
+// log indexes as IDs and revisions, so later commands must not reuse an index from the backup.
 //
 // If the log is far behind, each entry also asks the leader to skip the rest (internal/core/index_skip.go). The restore
 // need not know whether the leader can do that: it goes on until one of its entries gets a high enough index.

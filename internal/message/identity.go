@@ -12,8 +12,7 @@ type Hello struct {
 	Recovery   raft.LogID
 }
 
-// Locate probes whether a peer can be reached at a given address. Old releases (protocol revision 0) don't know this
-// message, and decode it as an [AskMembers].
+// Locate probes whether a peer can be reached at a given address.
 type Locate struct {
 	ID   uint64 // identifies the request; never 0
 	Addr string // the address to send the reply to
@@ -30,3 +29,7 @@ func (*Locate) Bulk() bool { return false }
 
 // Bulk implements [raft.Body].
 func (*Located) Bulk() bool { return false }
+
+// AdviceWithoutLife ends an error whose cause is that the group has no life ID.
+const AdviceWithoutLife = "it gets one when all members have caught up with the leader, so start or remove those that are down. " +
+	"A group that speaks another library's protocol gets none"

@@ -103,14 +103,14 @@ type Heartbeat struct {
 	KeepFrom raft.Index
 	// WitnessRoom tells the other voters how much log space the group's witness has left.
 	WitnessRoom WitnessRoom
-	// Leaving means that the leader is asking another voter to take over. It needs protocol revision 7.
+	// Leaving means that the leader is asking another voter to take over.
 	Leaving bool
-	// AsksDurable asks for [HeartbeatReply].Durable. It needs protocol revision 7.
+	// AsksDurable asks for [HeartbeatReply].Durable.
 	AsksDurable bool
-	// Offer is zero, except in a heartbeat that has no other content. It needs protocol revision 7.
+	// Offer is zero, except in a heartbeat that has no other content.
 	Offer CommitOffer
 	// LaggingFrom is the first entry that a lagging member may lack, or 0. The receiver keeps the log from there if it has
-	// the room. It needs protocol revision 7.
+	// the room.
 	LaggingFrom raft.Index
 }
 
@@ -213,7 +213,7 @@ type ReadIndex struct {
 	Lease bool
 
 	// Incarnation and Received are as in [HeartbeatReply]. They let this request double as a heartbeat reply when the
-	// leader confirms its leadership for the read. Both are 0 before protocol revision 3.
+	// leader confirms its leadership for the read.
 	Incarnation uint64
 	Received    raft.Index
 }
@@ -224,7 +224,7 @@ type ReadIndexReply struct {
 	ID      uint64
 	Index   raft.Index
 	Refused bool
-	// Uncommitted means that the leader has only offered Index; see [CommitOffer]. It needs protocol revision 7.
+	// Uncommitted means that the leader has only offered Index; see [CommitOffer].
 	Uncommitted bool
 }
 
@@ -238,13 +238,11 @@ type Propose struct {
 	Seq      uint64
 	Commands []Command
 	// Unanswered is the number of earlier Propose messages for which the follower still awaits a reply. To keep
-	// commands in order, the leader must append those first. Old releases (protocol revision 0) always send 0.
+	// commands in order, the leader must append those first.
 	Unanswered uint32
-	// Retrying is how many commands at the end of Commands may be refused with [RefusedOverloaded]. Releases before
-	// protocol revision 5 send 0, and ignore the field.
+	// Retrying is how many commands at the end of Commands may be refused with [RefusedOverloaded].
 	Retrying uint32
-	// Ordered is set if one of Commands must not be appended while the target of a transfer may overwrite it. Releases before
-	// protocol revision 7 don't set the field, and ignore it.
+	// Ordered is set if one of Commands must not be appended while the target of a transfer may overwrite it.
 	Ordered bool
 }
 
@@ -286,17 +284,16 @@ const (
 	// RefusedSender means that the forwarding member is not allowed to propose the command.
 	RefusedSender   Refusal = 6
 	RefusedDiskFull Refusal = 7
-	// RefusedSchema means that some member runs a version of the application that can't apply the command. Older
-	// releases of this library don't know this code, and report it as a change of term.
+	// RefusedSchema means that some member runs a version of the application that can't apply the command.
 	RefusedSchema Refusal = 8
-	// RefusedTrial means that the command has failed the leader's [Trial]. Older releases report it as a change of term.
+	// RefusedTrial means that the command has failed the leader's [Trial].
 	RefusedTrial Refusal = 9
-	// RefusedStalled means that the leader's [Trial] does not end. Older releases report it as a change of term.
+	// RefusedStalled means that the leader's [Trial] does not end.
 	RefusedStalled Refusal = 10
 	// RefusedOverloaded means that the command has waited too long for its [Trial]; see [Propose].Retrying.
 	RefusedOverloaded Refusal = 11
 
-	// The number 12 is taken: release 15 answers with it to a key without Session.KeysInUse.
+	// Only release 15 needs the number 12, with which it refuses a key without Session.KeysInUse.
 	refusalsEnd = 12
 )
 
@@ -376,7 +373,7 @@ type InstallSnapshotReply struct {
 // the leader's read lease, up to heartbeat number Round, so that voters need not wait for it to expire.
 type TimeoutNow struct {
 	Round uint64
-	// Named is set if a caller has asked for this very target. Releases before protocol revision 6 don't send it.
+	// Named is set if a caller has asked for this very target.
 	Named bool
 }
 
@@ -391,7 +388,7 @@ type AskMembers struct {
 // Members answers [AskMembers].
 type Members struct {
 	Configuration raft.Configuration
-	Last          raft.LogID // the sender's last entry; older releases send zero
+	Last          raft.LogID // the sender's last entry
 	// Led means that, as far as the sender knows, the group has a working leader. Two conditions must hold: the sender
 	// is the leader or has recently heard from it, and the sender's log has an entry of the current term.
 	Led bool

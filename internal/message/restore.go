@@ -26,11 +26,11 @@ type RestoreChunk struct {
 }
 
 // RestorePadding is a special chunk number that turns a [RestoreChunk] into a no-op entry, used to advance the log
-// index. No real backup has this many chunks, so even old releases ignore the entry as out of sequence.
+// index. No real backup has this many chunks.
 const RestorePadding = math.MaxUint32
 
 // RestoreSkip is the chunk number of a no-op entry that also asks the leader to let the log skip ahead. The chunk's ID is
-// the index to skip to. Earlier releases reject any new field or flag, but treat this number like [RestorePadding].
+// the index to skip to.
 const RestoreSkip = RestorePadding - 1
 
 // SkipTo returns the index to which the chunk asks the log to skip, or 0 if it is another kind of chunk.

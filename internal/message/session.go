@@ -24,9 +24,10 @@ type Session struct {
 
 	// Expires is when the key of a SessionKeyed entry expires, in Unix milliseconds, or 0 if its caller has set no expiry.
 	Expires int64
-	// KeysInUse keeps a leader of release 15 from refusing a SessionKeyed entry while a member is silent. It is always sent.
+	// KeysInUse is set in every new SessionKeyed entry, but not in every stored one. Only release 15 needs it: without it, such
+	// a leader refuses a key while a member is silent.
 	KeysInUse bool
-	// Request is the [RequestHash] of a SessionKeyed entry, or 0 if a retry must have the same command. It needs revision 7.
+	// Request is the [RequestHash] of a SessionKeyed entry, or 0 if a retry must have the same command.
 	Request uint64
 }
 
@@ -38,10 +39,9 @@ const (
 	SessionBegin   SessionOp = 1
 	SessionEnd     SessionOp = 2
 	SessionCommand SessionOp = 3
-	// SessionKeyed is a command with an idempotency key in place of a session. It needs revision 6.
+	// SessionKeyed is a command with an idempotency key in place of a session.
 	SessionKeyed SessionOp = 4
-	// keyedWithRequest is how SessionKeyed is encoded if the entry has a Request. Revision 6 stops at an unknown operation,
-	// whereas it would skip a malformed SessionKeyed entry, and diverge.
+	// keyedWithRequest is how SessionKeyed is encoded if the entry has a Request.
 	keyedWithRequest SessionOp = 5
 )
 

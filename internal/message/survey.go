@@ -6,8 +6,7 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// Survey tells a peer how fast the sender's machine is, and measures the round trip to that peer. It needs protocol
-// revision 6. See package speed.
+// Survey tells a peer how fast the sender's machine is, and measures the round trip to that peer. See package speed.
 type Survey struct {
 	// Reply is set in the answer to a Survey. An answer has only the fields Stamp, Speed and Calls.
 	Reply bool

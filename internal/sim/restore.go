@@ -122,7 +122,7 @@ func (c *Cluster) backup(m *member, e *episode) *restore {
 }
 
 // skipTrial skips the test load of the backup that normally precedes a restore, by pretending that the test succeeded.
-// This imitates older releases, which have no such test.
+// Stored logs of early releases have such restores.
 func (r *restore) skipTrial() {
 	for range 2 {
 		p, _ := r.machine.Next(r.c.now)

@@ -16,8 +16,8 @@ import (
 	"github.com/jraft-go/jraft/raft"
 )
 
-// drawsWitnesses reports whether this simulation run has witnesses. One run in six does, except runs with older
-// releases or other Raft libraries, which don't support them.
+// drawsWitnesses reports whether this simulation run has witnesses. One run in six does, except runs with other Raft
+// libraries, which don't support them.
 func (c *Cluster) drawsWitnesses() bool {
 	return c.Swarm == nil && c.Script == nil && c.User == nil && c.Protocol == nil && swarm.HasWitnesses(c.Seed)
 }

@@ -19,7 +19,7 @@ import (
 //   - If the log's timestamps are already in the future, new timestamps continue from there, a little slower than real
 //     time, until the wall clocks have caught up.
 //
-// Only the leader uses these rules. Followers, including those of older releases, just apply the timestamps in the log.
+// Only the leader uses these rules. Followers just apply the timestamps in the log.
 type Group struct {
 	// peers holds the wall clock time that each peer last reported. The time in transit is not added, so a slow message
 	// can make a clock seem behind, but never ahead.

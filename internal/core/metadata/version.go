@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -47,11 +48,9 @@ func ErrVersion(needs, has uint32, conf *raft.Configuration, hosted bool) error 
 	if hosted {
 		advice += ", and no process that shares a group with one of them runs the earlier program"
 	}
-	// conf.Life is 0 while some member runs an old release of this library. Members' versions are not recorded then, so
-	// the outdated members can't be listed.
+	// Members' versions are not recorded while conf.Life is 0, so the outdated members can't be listed.
 	if conf.Life == 0 {
-		advice = "members tell their versions only once none runs an earlier release of this library: " +
-			"finish that upgrade"
+		advice = "members tell their versions only once the group has a life ID; " + message.AdviceWithoutLife
 	} else if len(lagging) > 0 {
 		advice = "upgrade or remove " + strings.Join(lagging, ", ")
 	}

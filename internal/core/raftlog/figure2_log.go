@@ -55,7 +55,7 @@ type Options struct {
 	KeepSnapshots int
 	Kept          raft.Index
 	Damaged       raft.SnapshotMeta
-	// StoresGaps is set if both the release and the store can append a gap.
+	// StoresGaps is set if both the protocol and the store can append a gap.
 	StoresGaps bool
 	// IgnoresLives makes the log behave like a release that has no life IDs.
 	IgnoresLives bool

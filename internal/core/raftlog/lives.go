@@ -7,6 +7,15 @@ import (
 )
 
 // This file finds the group's life IDs in the log. The core's group_identity.go explains them.
+//
+// A stored log can have two life IDs, because releases 1 and 2 dropped the ID from their configurations, and a later leader
+// may have assigned a new one. A follower that replayed the old ID would reject its leader as belonging to another group,
+// even after a restart. So the leader never sends entries with the old ID. It sends a snapshot that covers the first
+// configuration without an ID.
+//
+// Members treat that configuration as committed at startup. This is safe, because a new ID is assigned only after that
+// commit. It is necessary, because the snapshot can't wait for a new commit, which may need the follower that awaits
+// the snapshot.
 
 // The two lowest bits of a group's random ID say how the ID was assigned.
 const (

@@ -9,8 +9,7 @@ import (
 )
 
 // This file keeps the entries of replicas that have moved to other Hosts. The new replicas begin with a snapshot, so only the
-// former ones can continue an older backup. Such a replica is a removal whose erasure waits for the deletion of its group. An
-// earlier release does not know that, and erases the entries at once.
+// former ones can continue an older backup. Such a replica is a removal whose erasure waits for the deletion of its group.
 
 // Departure is what a Host knows of a replica when that moves away. It replaces the facts in the replica's snapshots.
 type Departure struct {

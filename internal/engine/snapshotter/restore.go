@@ -209,7 +209,7 @@ func (b *sender) run(ctx context.Context, r *member.Restore) (raft.Outcome, erro
 }
 
 // noSkip explains why a restore pads the log entry by entry.
-const noSkip = "the leader has not skipped them yet. It must run release 9 or later, and a majority must save the " +
+const noSkip = "the leader has not skipped them yet. A majority must save the " +
 	"present state. A witness needs exactly two full voters, both running. If that can't be met, import the backup as a new group"
 
 // countSkipRequest logs a warning once if the leader keeps ignoring the requests to skip ahead.

@@ -16,7 +16,7 @@ import (
 
 const (
 	// MinBytesPerSecond is the lowest allowed rate limit for snapshot transfers: about one chunk per half minute. If
-	// chunks were requested less often, older releases would delete the snapshot as unused.
+	// chunks were requested less often, a leader could delete the snapshot as unused.
 	MinBytesPerSecond = 32 << 10
 	maxServing        = 8 // the limit of concurrent requests
 	// maxThrottled is how long the rate limit may delay a reply. A request that would wait longer is rejected instead

@@ -15,8 +15,8 @@ import (
 // This file applies a command with an idempotency key once. The rules are those of package keytable, and the results
 // are kept like those of sessions. See docs/internals/decisions/0012-sessions.md.
 //
-// Invariant: a key is either in the table, or has a session of its own, but never both. Release 15 and earlier ones
-// give keys sessions until they know that all members can read the table. Once the table is in use, no further key gets a session.
+// Invariant: a key is either in the table, or has a session of its own, but never both. Stored logs and snapshots have keys
+// in sessions, because releases up to 15 write those while a member is silent. Once the table is in use, no further key gets a session.
 
 // KeyTime is how long a group remembers a key that has no expiry of its own.
 const KeyTime = time.Hour

@@ -10,8 +10,6 @@ import (
 // This file keeps the results of expired idempotency keys off the disk, because they may contain a record that was erased since.
 
 // expire forgets the keys that have expired by now, the time of an applied entry.
-//
-// Release 11 expires keys only at a command with a key. It still applies the same commands, because the time of entries never falls.
 func (k *keys) expire(now time.Time) {
 	if k.used && len(k.admitted) == 0 {
 		k.table.Advance(&keytable.Call{}, now.UnixMilli())
@@ -19,7 +17,7 @@ func (k *keys) expire(now time.Time) {
 	}
 }
 
-// expireKeyResults drops the results of the expired keys that have sessions. The sessions stay, as they do in earlier releases.
+// expireKeyResults drops the results of the expired keys that have sessions. The sessions stay, so that a replay has the same effect.
 // It visits all sessions, so it is called only before they are stored.
 func (t *sessions) expireKeyResults(now time.Time) {
 	for e := t.order.Front(); e != nil; e = e.Next() {
@@ -42,8 +40,7 @@ func (t *sessions) takeForKey(c *message.Session, now time.Time) *settled {
 	return known
 }
 
-// dateKeys gives the sessions of keys the time of the snapshot from which they were read. A snapshot has no times for its sessions,
-// because earlier releases could not read them.
+// dateKeys gives the sessions of keys the time of the snapshot from which they were read. A snapshot has no times for its sessions.
 func (t *sessions) dateKeys(snapshot time.Time) {
 	for e := t.order.Front(); e != nil; e = e.Next() {
 		e.Value.(*session).keyUsedAt = snapshot
