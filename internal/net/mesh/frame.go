@@ -118,7 +118,10 @@ func (f *Incoming) Decode(r io.Reader, size int) error {
 	return f.decodeMessages(r, size)
 }
 
-func (f *Incoming) hasIntroductions() bool { return f.Flags&flagIntroductions != 0 }
+// hasIntroductions is false for a compressed frame, which the inflater must not miss because of one flipped bit.
+func (f *Incoming) hasIntroductions() bool {
+	return f.Flags&(flagIntroductions|flagCompressed) == flagIntroductions
+}
 
 func (f *Incoming) decodeIntroductions(r io.Reader, size int) error {
 	if size > maxIntroductionsBytes {
