@@ -166,6 +166,7 @@ func TestScenarioGapIsOverwritten(t *testing.T) {
 		w := calm(3)
 		w.Limits.TrailingEntries, w.KeepSnapshots = 0, 1
 		if !compacts {
+			// The new leader takes a snapshot after the abandoned skip. The older snapshot keeps the entries in its log.
 			w.Limits.TrailingEntries, w.KeepSnapshots = 100, 2
 		}
 		playIn(t, w, func(c *Cluster) {
