@@ -14,7 +14,7 @@ import (
 	"github.com/jraft-go/jraft/internal/test/slow"
 )
 
-func TestRelayedBackupHasALengthUnlessMiddlewareMayChangeIt(t *testing.T) {
+func TestRelayedBackupHasALengthUnlessItIsEncoded(t *testing.T) {
 	slow.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3)
@@ -23,14 +23,14 @@ func TestRelayedBackupHasALengthUnlessMiddlewareMayChangeIt(t *testing.T) {
 		d := r.deskAt("n1")
 		group := answerTo[adminjson.ClusterGroup](d, "GET /cluster/group?name=a").Group
 
-		for _, isWrapped := range []bool{false, true} {
+		for _, isEncoded := range []bool{false, true} {
 			var length string
 			client, server := net.Pipe()
 			bubble.ServeConn(server, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if isWrapped {
-					w = struct{ http.ResponseWriter }{w}
+				if isEncoded {
+					w.Header().Set("Content-Encoding", "gzip")
 				}
-				d.handler.ServeHTTP(w, r)
+				d.handler.ServeHTTP(struct{ http.ResponseWriter }{w}, r)
 				length = w.Header().Get("Content-Length")
 			}))
 
@@ -40,7 +40,7 @@ func TestRelayedBackupHasALengthUnlessMiddlewareMayChangeIt(t *testing.T) {
 			response, err := io.ReadAll(client)
 			require.NoError(t, err)
 			require.Contains(t, string(response), "200 OK")
-			require.Equal(t, isWrapped, length == "")
+			require.Equal(t, isEncoded, length == "")
 		}
 	})
 }

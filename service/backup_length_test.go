@@ -14,7 +14,6 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// Package admin must not take the server's own wrapper of the ResponseWriter for middleware that may change the body.
 func TestBackupHasALength(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := rafttest.New(t, 1, typed.New[struct{ Count int }]().NewMachine).Node("n1")
