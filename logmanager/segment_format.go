@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/jraft-go/jraft/internal/advice"
 	"github.com/jraft-go/jraft/internal/format"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -348,10 +349,10 @@ func decodeState(body []byte) (id raft.GroupID, g state, ok bool) {
 
 // corrupt returns the error for damage at an offset of a file.
 func corrupt(name string, offset int64, what string) error {
-	advice := "Keep the directory elsewhere. If the other members have a leader, start this member with an empty one, and it " +
+	next := "Keep the directory elsewhere. If the other members have a leader, start this member with an empty one, and it " +
 		"gets everything from them. Otherwise this may be the only copy: run raftctl dir verify, which says how to save it"
 	if isArchived(name) {
-		advice = "The member can run without this file. If a recovery needs its entries, inspect another member"
+		next = "The member can run without this file. If a recovery needs its entries, inspect another member"
 	}
-	return fmt.Errorf("log store: %w: %s at offset %d: %s. %s", raft.ErrCorrupt, name, offset, what, advice)
+	return advice.Add(fmt.Errorf("log store: %w: %s at offset %d: %s", raft.ErrCorrupt, name, offset, what), next)
 }

@@ -20,6 +20,8 @@ import (
 // Admit, Remove, Reclaim, Purge, Compact, Room and Check may be called only by the goroutine that calls Write.
 type Shared struct {
 	stream
+	// skipped is the result of SkippedDamage. It does not change once the store is open.
+	skipped error
 
 	// mu guards the state that readers see, all of which is durable. It is never held during I/O.
 	mu sync.RWMutex

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/advice"
 	"github.com/jraft-go/jraft/raft"
 )
 
@@ -30,20 +31,28 @@ func (s *Shared) isolate(_ *segment, h *batch, payload []byte) bool {
 	}
 	s.log.Warn("log store: a batch is damaged; check the disk",
 		"group", g.id, "file", s.last().name, "offset", s.end)
+	if s.skipped == nil {
+		s.skipped = fmt.Errorf("log store: %w: group %s: %s at offset %d: batch %d is damaged",
+			raft.ErrCorrupt, g.id, s.last().name, s.end, h.sequence)
+	}
 	s.markLost(g, fmt.Sprintf("batch %d is damaged", h.sequence))
 	s.archive.NoteLoss(s.last().number)
 	s.clean = false
 	return true
 }
 
+// SkippedDamage describes the first damaged batch that was skipped when the store was opened, or returns nil. The batch's
+// group has lost its log only if [Shared.Load] fails for that group.
+func (s *Shared) SkippedDamage() error { return s.skipped }
+
 // markLost records that g's log is corrupt at the current replay position, and makes replay skip g's following records.
 func (s *Shared) markLost(g *sharedGroup, why string) {
 	s.noteShrinking(g)
 	g.skipping, g.damagedIn = true, s.last().number
 	if g.damage == nil {
-		g.damage = fmt.Errorf("log store: %w: group %s: %s at offset %d: %s. Other groups are not "+
-			"affected. If the group has a leader on another Host, remove it from this Host and start it again: it gets "+
-			"everything from there. Otherwise this may be the only copy: keep it, and run raftctl dir verify", raft.ErrCorrupt, g.id, s.last().name, s.end, why)
+		cause := fmt.Errorf("log store: %w: group %s: %s at offset %d: %s", raft.ErrCorrupt, g.id, s.last().name, s.end, why)
+		g.damage = advice.Add(cause, "Other groups are not affected. If the group has a leader on another Host, remove it from this "+
+			"Host and start it again: it gets everything from there. Otherwise this may be the only copy: keep it, and run raftctl dir verify")
 	}
 }
 

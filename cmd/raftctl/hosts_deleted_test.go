@@ -64,5 +64,5 @@ func TestDirVerifyFindsDamagedNotices(t *testing.T) {
 	c.Stop("n1")
 	ctl(t, 0, "dir", "verify", c.Dir("n1"))
 	require.NoError(t, os.WriteFile(filepath.Join(c.Dir("n1"), "notices"), []byte("JRNOT"), 0o600))
-	require.Contains(t, ctl(t, cli.ExitDamage, "dir", "verify", c.Dir("n1")), "delete that file")
+	require.Contains(t, ctl(t, cli.ExitDamage, "dir", "verify", c.Dir("n1")), "what to do: Delete that file")
 }

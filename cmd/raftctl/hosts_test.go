@@ -206,6 +206,7 @@ func TestDirectoryOfAHost(t *testing.T) {
 		ctlUntil(t, cli.ExitDamage, "no group needs these entries", "dir", "verify", dir)
 		spoil(t, filepath.Join(dir, "log", "*.seg"), "first a")
 		ctlUntil(t, cli.ExitDamage, "DAMAGE    group a: ", "dir", "verify", dir)
+		require.Regexp(t, `DAMAGE    group a: [^\n]* is damaged\n`, ctl(t, cli.ExitDamage, "dir", "verify", dir), "without the error's advice")
 		ctl(t, 0, "dir", "verify", dir, "-g", "A")
 
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, "log")))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/jraft-go/jraft/internal/advice"
 	"github.com/jraft-go/jraft/internal/core/raftlog"
 	"github.com/jraft-go/jraft/logmanager"
 	"github.com/jraft-go/jraft/raft"
@@ -18,9 +19,10 @@ func CheckSnapshotIsOwn(snapshot raft.SnapshotMeta, all []raft.SnapshotMeta, log
 	if !livesDiffer(committedLife(log, all), snapshot.Configuration.Life) {
 		return nil
 	}
-	return fmt.Errorf("%w: the snapshot up to %v is from another group of the same name than this member's log. Nothing was "+
-		"changed. Mount this member's own snapshots, or move the other group's away. To give this group another group's "+
-		"data, restore a backup", raft.ErrWrongCluster, snapshot.Last)
+	cause := fmt.Errorf("%w: the snapshot up to %v is from another group of the same name than this member's log. Nothing was changed",
+		raft.ErrWrongCluster, snapshot.Last)
+	return advice.Add(cause, "Mount this member's own snapshots, or move the other group's away. To give this group another group's "+
+		"data, restore a backup")
 }
 
 // ContradictsLife reports whether a member's snapshots are from another group than its log, given the life ID that the log had

@@ -21,6 +21,8 @@ type HostReport struct {
 	// LogError, if not nil, is why the Host can't start with this log. Groups then lists only the groups that have a
 	// snapshot.
 	LogError error
+	// SkippedError describes the first damaged batch of the log. Unless a group has a LogError, no group needs that batch.
+	SkippedError error
 	// NoticesError is the error from reading the file that lists deleted groups and processes taken out of service.
 	// Such an error keeps the Host from starting.
 	NoticesError error
@@ -44,6 +46,7 @@ func InspectHost(
 	case err == nil:
 		defer func() { err = errors.Join(err, store.Close()) }()
 		groups, h.Usage, h.ArchiveErrors = store.Groups(), store.Usage(), d.Archive.Verify()
+		h.SkippedError = store.SkippedDamage()
 	case errors.Is(err, raft.ErrCorrupt) || errors.Is(err, fs.ErrNotExist):
 		if groups, err = d.groupsWithSnapshots(); err != nil {
 			return nil, err

@@ -8,6 +8,7 @@ import (
 	"math"
 	"path/filepath"
 
+	"github.com/jraft-go/jraft/internal/advice"
 	"github.com/jraft-go/jraft/internal/operate/notice"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -35,8 +36,8 @@ func (d Dir) LoadNotices() (notice.Board, error) {
 	}
 	switch {
 	case errors.Is(err, raft.ErrCorrupt):
-		return b, fmt.Errorf("read %s: %w. Delete that file: the next raftctl drain or rebalance "+
-			"copies it from the other processes", name, err)
+		return b, advice.Add(fmt.Errorf("read %s: %w", name, err),
+			"Delete that file: the next raftctl drain or rebalance copies it from the other processes")
 	case err != nil:
 		return b, fmt.Errorf("read %s: %w", name, err)
 	case d.ReadOnly:

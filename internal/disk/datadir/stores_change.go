@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/jraft-go/jraft/internal/advice"
 	"github.com/jraft-go/jraft/internal/core"
 	"github.com/jraft-go/jraft/internal/disk/location"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -184,9 +185,10 @@ func (d Dir) checkRecordedLife(life uint64, snapshots []raft.SnapshotMeta, log *
 	if !core.ContradictsLife(life, d.Member.ID, snapshots, log) {
 		return nil
 	}
-	return fmt.Errorf("%w: the snapshot up to %v is from another group of the same name than this member's log. Nothing was "+
-		"changed. Mount this member's own snapshots, or move the other group's away. To give this group another group's data, "+
-		"restore a backup. If you have replaced the log too, delete %s", raft.ErrWrongCluster, snapshots[0].Last, d.storesPath())
+	cause := fmt.Errorf("%w: the snapshot up to %v is from another group of the same name than this member's log. Nothing was changed",
+		raft.ErrWrongCluster, snapshots[0].Last)
+	return advice.Add(cause, "Mount this member's own snapshots, or move the other group's away. To give this group another group's "+
+		"data, restore a backup. If you have replaced the log too, delete "+d.storesPath())
 }
 
 // checkNotSuperseded returns an error if a log that ends at own is older than the recorded log.

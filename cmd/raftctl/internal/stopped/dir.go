@@ -15,6 +15,7 @@ import (
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/backup"
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/internal/advice"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/internal/message"
 	"github.com/jraft-go/jraft/internal/vfs"
@@ -178,23 +179,23 @@ func (d *directory) explainDamage(r *datadir.Report) {
 		} else if s, ok := d.newestWithState(); ok {
 			costs += ", but raftctl dir export gets the state up to entry " + raft.LogID(s.Last).String()
 		}
-		// Strip the advice from the end of the error message, because raftctl prints its own advice.
-		what, _, _ := strings.Cut(err.Error(), ". Keep the directory")
+		// The error's advice is for a member that fails to start, so raftctl prints its own.
+		what, _ := advice.Split(err)
 		found := damage{what, costs, startEmpty}
 		if r.Places.Log.Kind != "" || r.Places.Snapshots.Kind != "" {
 			found.Next += ". An empty member also has empty stores in Options.Store and Options.Snapshots"
 		}
-		if advice := d.adviceIfElsewhere(); advice != "" {
-			found = damage{"there is no log in the directory; " + advice, "otherwise, " + costs, "otherwise, " + startEmpty}
+		if hint := d.adviceIfElsewhere(); hint != "" {
+			found = damage{"there is no log in the directory; " + hint, "otherwise, " + costs, "otherwise, " + startEmpty}
 		}
 		d.Damage = append(d.Damage, found)
 	}
 	if err := r.ForeignError; err != nil {
-		what, next, _ := strings.Cut(err.Error(), ". Nothing was changed. ")
+		what, next := advice.Split(err)
 		d.Damage = append(d.Damage, damage{what, "this member does not start, and can't be recovered", next})
 	}
 	if err := r.CoveredError; err != nil {
-		what, _, _ := strings.Cut(err.Error(), ". Keep the directory")
+		what, _ := advice.Split(err)
 		d.Damage = append(d.Damage, damage{what, "nothing: a snapshot covers these entries",
 			"start the member, and look at the disk"})
 	}
@@ -211,8 +212,8 @@ func (d *directory) explainDamage(r *datadir.Report) {
 			fmt.Sprintf("the log begins with entry %d, and the snapshot that covers the earlier entries is missing",
 				r.First), "this member can't lead or serve reads before it has the leader's snapshot",
 			"copy the directory snapshot back, or start the member: it gets the leader's snapshot"}
-		if advice := d.adviceIfElsewhere(); advice != "" {
-			found.Next = advice + ". Otherwise " + found.Next
+		if hint := d.adviceIfElsewhere(); hint != "" {
+			found.Next = hint + ". Otherwise " + found.Next
 		}
 		d.Damage = append(d.Damage, found)
 	}
@@ -235,7 +236,7 @@ func (d *directory) adviceIfElsewhere() string {
 // explainArchive describes damaged files in the archive of a log.
 func explainArchive(errs []error) (found []damage) {
 	for _, err := range errs {
-		what, _, _ := strings.Cut(err.Error(), ". The member can run")
+		what, _ := advice.Split(err)
 		found = append(found, damage{what,
 			"no current data, but a recovery of an earlier moment may need these entries from another member",
 			"keep the directory, and start the member. Then take a new backup, and look at the disk"})

@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/jraft-go/jraft/cmd/raftctl/internal/cli"
+	"github.com/jraft-go/jraft/internal/advice"
 	"github.com/jraft-go/jraft/internal/disk/datadir"
 	"github.com/jraft-go/jraft/raft"
 )
@@ -38,7 +39,6 @@ func inspectHost(dir string, only raft.GroupID, all bool) (*hostDirectory, error
 	for _, g := range r.Groups {
 		d := newDirectory(dir, g)
 		if g.LogError != nil && r.LogError == nil {
-			d.Damage[0].What, _, _ = strings.Cut(d.Damage[0].What, ". Other groups")
 			d.Damage[0].Next = "keep the directory: the other groups need it. A cluster rebuilds the replica by itself. Otherwise have the program call " +
 				"Host.Remove and start this group again: its other members bring it up to date"
 		}
@@ -48,11 +48,9 @@ func inspectHost(dir string, only raft.GroupID, all bool) (*hostDirectory, error
 			h.Damage = append(h.Damage, f)
 		}
 	}
-	for _, note := range h.Notes {
-		if len(h.Damage) == 0 && only == "" && strings.Contains(note, "a batch is damaged") {
-			h.Damage = []damage{{note, "nothing: no group needs these entries any more",
-				"start the process, and look at the disk"}}
-		}
+	if r.SkippedError != nil && len(h.Damage) == 0 && only == "" {
+		h.Damage = []damage{{r.SkippedError.Error(), "nothing: no group needs these entries any more",
+			"start the process, and look at the disk"}}
 	}
 	// A report on one group is printed without that on the process.
 	if archived := explainArchive(r.ArchiveErrors); only == "" {
@@ -61,13 +59,13 @@ func inspectHost(dir string, only raft.GroupID, all bool) (*hostDirectory, error
 		h.Groups[0].Damage = append(h.Groups[0].Damage, archived...)
 	}
 	if err := r.NoticesError; errors.Is(err, raft.ErrCorrupt) {
-		what, next, _ := strings.Cut(err.Error(), ". Delete")
-		h.Damage = append(h.Damage, damage{what, "this process does not start", "delete" + next})
+		what, next := advice.Split(err)
+		h.Damage = append(h.Damage, damage{what, "this process does not start", next})
 	} else if err != nil {
 		h.Notes = append(h.Notes, err.Error())
 	}
 	if r.LogError != nil {
-		what, _, _ := strings.Cut(r.LogError.Error(), ". Keep the directory")
+		what, _ := advice.Split(r.LogError)
 		h.Damage = []damage{{what, "no group of this process starts. raftctl dir export --group gets " +
 			"the snapshot of a group that has one", startEmpty}}
 		if h.countOnDisk() > 0 {
