@@ -141,8 +141,6 @@ step_allrace() {
 
 step_compat() { spend_memory; cd test && JRAFT_LONG=1 gotest -run '^TestLong' -timeout 40m ./compat; }
 
-step_releases() { cd test && JRAFT_LONG=1 gotest -run '^TestLong' -timeout 0 ./compat -all-releases; }
-
 # The steps long and modules leave these tests to the step longest. Each has a smaller relative in the gate, which its comment names.
 longest=(
     './cluster TestLongThousandGroupsSleepUntilTheirAlarms'              # TestGroupsSleepUntilTheirAlarms

@@ -17,16 +17,14 @@ import (
 func TestLongAPI(t *testing.T) {
 	long(t)
 	// Each release has passed this test against its predecessors.
-	recentReleases(t, withUpgrades, func(t *testing.T, r release) {
-		old := r.source(t)
-		for _, dir := range modules(t, old) {
-			t.Run(path.Join("jraft", dir), func(t *testing.T) {
-				for _, change := range incompatible(t, old.path(dir), checkout(t).path(dir)) {
-					t.Error(change)
-				}
-			})
-		}
-	})
+	old := lastRelease.source(t)
+	for _, dir := range modules(t, old) {
+		t.Run(path.Join("jraft", dir), func(t *testing.T) {
+			for _, change := range incompatible(t, old.path(dir), checkout(t).path(dir)) {
+				t.Error(change)
+			}
+		})
+	}
 }
 
 // modules returns the directories of the modules that are meant for users.

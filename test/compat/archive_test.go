@@ -18,7 +18,7 @@ func TestLongArchiveStored(t *testing.T) {
 		pack(t, writeArchive(t, r.source(t).typedVersion(t, "old", diskFiles...)), r.create(t, "archive.tar.gz"))
 	}
 	current := checkout(t).typedVersion(t, "new", diskFiles...)
-	eachRelease(t, withArchive, func(t *testing.T, r release) {
+	eachRelease(t, "archive.tar.gz", func(t *testing.T, r release) {
 		dir := unpack(t, r.file("archive.tar.gz"))
 		output(t, dir, current.raftctl, "dir", "verify", "member")
 		third, err := os.ReadFile(filepath.Join(dir, "third-increment"))

@@ -12,70 +12,64 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/typed"
 )
 
 // TestLongAtomicStored continues from each release's golden directories of groups with atomic commands, keys that
-// expire early, and holds. Then the release takes them back. testdata/typed/stored_atomic.go says what is in them.
+// expire early, and holds. Then the last release takes them back. testdata/typed/stored_atomic.go says what is in them.
 func TestLongAtomicStored(t *testing.T) {
 	long(t)
-	continueTyped(t, withAtomic, "atomic.tar.gz", "stored_atomic", "stored_steps", "atomic")
+	continueTyped(t, "atomic.tar.gz", "stored_atomic", "stored_steps", "atomic")
 }
 
-// TestLongUpgradeOfAnAtomicService takes three members with typed.Atomic and compression from a release to this
+// TestLongUpgradeOfAnAtomicService takes three members with typed.Atomic and compression from the last release to this
 // checkout and back, one at a time. All the while each member gets writes, and requests that fail or panic. Under a
 // leader of either version, those must change nothing and stop nobody. The group is held for the first steps.
 func TestLongUpgradeOfAnAtomicService(t *testing.T) {
 	long(t)
-	recentReleases(t, withAtomic, func(t *testing.T, r release) {
-		g := startHeldAtomicGroup(t, r.source(t).typedVersion(t, "old", "atomic", "atomic_routes", "token_plain"),
-			checkout(t).typedVersion(t, "new", "atomic", "atomic_routes", "token_random"))
-		a, b, c := g.members[0], g.members[1], g.members[2]
-		// The long name of the counter makes each command worth compressing.
-		endLoad, endBadLoad := g.load(strings.Repeat("load", 100), g.members), g.badLoad()
+	g := startHeldAtomicGroup(t, lastRelease.source(t).typedVersion(t, "old", "atomic", "atomic_routes"),
+		checkout(t).typedVersion(t, "new", "atomic", "atomic_routes"))
+	a, b, c := g.members[0], g.members[1], g.members[2]
+	// The long name of the counter makes each command worth compressing.
+	endLoad, endBadLoad := g.load(strings.Repeat("load", 100), g.members), g.badLoad()
 
-		g.restart(a, g.new)
-		for _, pair := range [][2]*member{{a, b}, {b, a}} {
-			g.catchUpBySnapshot(pair[0], pair[1])
-			g.verifyAtomicUnder(pair[0])
-			g.under(pair[0], func() { g.verifyToken(a) })
-			require.Zero(t, g.summary(pair[0]).Expired, "timers that have expired in a held group")
-			require.Zero(t, g.receiver.count(), "events that a held group has delivered")
-		}
-		a.operate(g.new, "release", "--yes")
-		g.verifyEffectsUnder(a)
-		g.verifyEffectsUnder(b)
-		g.crashLeader(a)
+	g.restart(a, g.new)
+	for _, pair := range [][2]*member{{a, b}, {b, a}} {
+		g.catchUpBySnapshot(pair[0], pair[1])
+		g.verifyAtomicUnder(pair[0])
+		g.under(pair[0], func() { g.verifyToken(a) })
+		require.Zero(t, g.summary(pair[0]).Expired, "timers that have expired in a held group")
+		require.Zero(t, g.receiver.count(), "events that a held group has delivered")
+	}
+	a.operate(g.new, "release", "--yes")
+	g.verifyEffectsUnder(a)
+	g.verifyEffectsUnder(b)
+	g.crashLeader(a)
 
-		g.restart(b, g.new)
-		for _, leader := range []*member{a, c} {
-			g.verifyAtomicUnder(leader)
-			g.crashLeader(leader)
-		}
-		g.compareStates()
+	g.restart(b, g.new)
+	for _, leader := range []*member{a, c} {
+		g.verifyAtomicUnder(leader)
+		g.crashLeader(leader)
+	}
+	g.compareStates()
 
-		g.restart(c, g.new)
+	g.restart(c, g.new)
+	g.verifyAtomicUnder(c)
+	g.catchUpBySnapshot(a, c)
+
+	for _, m := range g.members {
+		g.restart(m, g.old)
 		g.verifyAtomicUnder(c)
-		g.catchUpBySnapshot(a, c)
-
-		for _, m := range g.members {
-			g.restart(m, g.old)
-			g.verifyAtomicUnder(c)
-		}
-		endBadLoad()
-		endLoad()
-		g.verifyEffects()
-		g.compareStates()
-	})
+	}
+	endBadLoad()
+	endLoad()
+	g.verifyEffects()
+	g.compareStates()
 }
 
-// TestLongUpgradeThatOptsInToAtomic takes a typed service under load from release 7 to a program with typed.Atomic. A
-// member of release 7 would stop at an atomic command, so none may be appended while such a member is left.
+// TestLongUpgradeThatOptsInToAtomic takes a typed service under load from a program without typed.Atomic to one with it.
 func TestLongUpgradeThatOptsInToAtomic(t *testing.T) {
 	long(t)
-	withWitnesses.skipIfOld(t)
-	g := startTypedGroup(t, withWitnesses.source(t).typedVersion(t, "old", "options"), checkout(t).typedVersion(t, "new", "atomic", "atomic_routes", "token_random"))
+	g := startTypedGroup(t, lastRelease.source(t).typedVersion(t, "old", "options"), checkout(t).typedVersion(t, "new", "atomic", "atomic_routes"))
 	a, b := g.members[0], g.members[1]
 	endLoad := g.load("load", g.members)
 
@@ -88,7 +82,7 @@ func TestLongUpgradeThatOptsInToAtomic(t *testing.T) {
 	g.compareStates()
 
 	g.restart(b, g.new)
-	g.verifyEffectsUnder(b) // the witness still runs release 7
+	g.verifyEffectsUnder(b) // The witness still runs the old program.
 	g.restart(g.witness, g.new)
 	for _, m := range g.members {
 		g.verifySlips(m)
@@ -185,17 +179,14 @@ func (g *typedGroup) verifyClaim(first, second *member) {
 	g.mustFail(second, path("slips", name, 1), "expired")
 }
 
-// verifyToken sends a command with a random field twice. A member that can't decode the hash of its request must never
-// get that hash, so the retry may be refused. But the command runs once.
+// verifyToken sends a command with a random field twice. Both attempts must succeed, and the command must run once.
 func (g *typedGroup) verifyToken(m *member) {
 	c := g.client(rand.Text())
 	c.least, c.most = 1, 1
 	for range 2 {
 		g.must("a token", func(m *member) error {
-			if _, err := m.call("POST", "/tokens/"+c.counter); err != nil && !strings.Contains(err.Error(), typed.ErrKeyReused.Error()) {
-				return err
-			}
-			return nil
+			_, err := m.call("POST", "/tokens/"+c.counter)
+			return err
 		}, m)
 	}
 	for _, m := range g.members {

@@ -14,22 +14,16 @@ import (
 // program's own header Raft-Group. Another group answers at one of the addresses, and must get no write.
 func TestLongClientsAcrossReleases(t *testing.T) {
 	long(t)
-	recentReleases(t, withOnce, func(t *testing.T, r release) {
-		old, current := r.source(t).buildTestdata(t, ".", "caller"), checkout(t).buildTestdata(t, ".", "caller")
-		for _, pair := range [][2]string{{old, current}, {current, old}, {current, current}} {
-			addrs := launch.Addrs(t, 3)
-			serve := exec.Command(pair[1], append([]string{"serve"}, addrs...)...)
-			serve.Dir = t.TempDir()
-			server := launch.Start(t, "server", serve)
-			server.AwaitLog("serving")
-			withHeader := "own[orders]"
-			if r == withOnce && pair[0] != pair[1] {
-				withHeader = "own[]" // Release 11 removes the header on either side.
-			}
-			want := slices.Concat(slices.Repeat([]string{"own[]"}, 6), slices.Repeat([]string{withHeader}, 6))
-			require.Equal(t, want, lines(output(t, ".", pair[0], append([]string{"call"}, addrs...)...)))
-			server.Kill()
-			require.NotContains(t, server.Log(), "POST on stranger")
-		}
-	})
+	old, current := lastRelease.source(t).buildTestdata(t, ".", "caller"), checkout(t).buildTestdata(t, ".", "caller")
+	for _, pair := range [][2]string{{old, current}, {current, old}, {current, current}} {
+		addrs := launch.Addrs(t, 3)
+		serve := exec.Command(pair[1], append([]string{"serve"}, addrs...)...)
+		serve.Dir = t.TempDir()
+		server := launch.Start(t, "server", serve)
+		server.AwaitLog("serving")
+		want := slices.Concat(slices.Repeat([]string{"own[]"}, 6), slices.Repeat([]string{"own[orders]"}, 6))
+		require.Equal(t, want, lines(output(t, ".", pair[0], append([]string{"call"}, addrs...)...)))
+		server.Kill()
+		require.NotContains(t, server.Log(), "POST on stranger")
+	}
 }

@@ -1,25 +1,20 @@
 package compat
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/jraft-go/jraft/internal/test/launch"
 )
 
 // buildCluster builds a program from testdata/cluster/app.go and the named files beside it.
 func (s source) buildCluster(t *testing.T, names ...string) string {
 	dir := testdata(t, "cluster")
 	files, module := []string{filepath.Join(dir, "app.go")}, "."
-	if slices.Contains(names, "state_disk") {
+	if slices.Contains(names, "process") {
 		module = "contrib/pebblestate"
 	}
 	for _, name := range names {
@@ -38,7 +33,7 @@ func TestLongClusterStored(t *testing.T) {
 		pack(t, dir, r.create(t, "cluster.tar.gz"))
 	}
 	current := stored(checkout(t).buildCluster(t, "stored"))
-	eachRelease(t, withTypedCluster, func(t *testing.T, r release) {
+	eachRelease(t, "cluster.tar.gz", func(t *testing.T, r release) {
 		dir := unpack(t, r.file("cluster.tar.gz"))
 		current.run(t, "continue", dir, "0")
 		current.run(t, "continue", dir, "1")
@@ -46,37 +41,29 @@ func TestLongClusterStored(t *testing.T) {
 }
 
 // TestLongClusterOnDiskStored continues from the golden directories of each release's cluster with states on disk. Then
-// the release takes them back. testdata/typed/stored_cluster.go says what is in them.
+// the last release takes them back. testdata/typed/stored_cluster.go says what is in them.
 func TestLongClusterOnDiskStored(t *testing.T) {
 	long(t)
-	continueTyped(t, withOnce, "cluster-disk.tar.gz", "stored_cluster", "stored_steps", "atomic", "devices")
+	continueTyped(t, "cluster-disk.tar.gz", "stored_cluster", "stored_steps", "atomic", "devices")
 }
 
-// TestLongUpgradeOfACluster takes a typed cluster from a release to this checkout, under load and
-// one process at a time. Half way it is operated under a directory leader of each version, and
-// rolled back. With --hold-version it can also go back after the last process. Without that flag,
-// it can go back only to a release that has the directory's present format. If the release can keep a cluster's
-// states on disk, all processes but one do so.
+// TestLongUpgradeOfACluster takes a typed cluster from the last release to this checkout, under load and one process at a
+// time. Half way it is operated under a directory leader of each version, and rolled back. With --hold-version all
+// processes are then upgraded, and all go back. All processes but one keep their states on disk.
 func TestLongUpgradeOfACluster(t *testing.T) {
 	long(t)
-	recentReleases(t, withTypedCluster, func(t *testing.T, r release) {
-		processes, state := newProcesses(t, 4), "state_memory"
-		if slices.Index(releases, r) >= slices.Index(releases, withOnce) {
-			state = "state_disk"
-			processes[2].args = append(processes[2].args, "--typed-state=memory")
-		}
-		build := func(name string, s source) version {
-			return version{name, s.buildCluster(t, "process", state), s.build(t, "cmd/raftctl")}
-		}
-		(&site{t: t, from: r, old: build("old", r.source(t)), new: build("new", checkout(t)),
-			processes: processes, tenants: map[string]*upgrade{}}).run()
-	})
+	processes := newProcesses(t, 4)
+	processes[2].args = append(processes[2].args, "--typed-state=memory")
+	build := func(name string, s source) version {
+		return version{name, s.buildCluster(t, "process"), s.build(t, "cmd/raftctl")}
+	}
+	(&site{t: t, old: build("old", lastRelease.source(t)), new: build("new", checkout(t)),
+		processes: processes, tenants: map[string]*upgrade{}}).run()
 }
 
 // site is the processes of a cluster, and its tenants by name.
 type site struct {
 	t         *testing.T
-	from      release
 	old, new  version
 	processes []*process
 	tenants   map[string]*upgrade
@@ -121,7 +108,13 @@ func (s *site) run() {
 		s.restart(p, s.new)
 	}
 	s.reuseName(c, d)
-	s.restart(a, s.old)
+	for _, p := range s.processes {
+		s.restart(p, s.old)
+	}
+	s.reuseName(d, a)
+	s.compareStates()
+	endLoad()
+	endLoad = busy.load("third", busy.members)
 
 	for _, p := range s.processes {
 		p.kill()
@@ -131,37 +124,11 @@ func (s *site) run() {
 		p.start(s.new)
 	}
 	s.verify()
-	if s.from == withTypedCluster {
-		s.refuseRollback(b)
-	} else {
-		s.restart(b, s.old)
-		s.reuseName(b, a)
-	}
+	s.restart(b, s.old) // The directory has the same format in both versions.
+	s.reuseName(b, a)
 	s.reuseName(c, d)
 	s.compareStates()
 	endLoad()
-}
-
-// refuseRollback requires the release to refuse a directory whose version has risen.
-func (s *site) refuseRollback(p *process) {
-	eventually(s.t, "the directory's version has risen", func() error {
-		status, err := (&member{process: p}).call("GET", "/raft/directory/status")
-		var got struct{ Version int }
-		if err == nil && (json.Unmarshal([]byte(status), &got) != nil || got.Version < 2) {
-			err = errors.New(status)
-		}
-		return err
-	})
-	p.shutDown()
-	p.running = launch.Start(s.t, p.id+" (too old)", exec.Command(s.old.service, p.args...))
-	p.running.AwaitLog("the group has version 2")
-	run := p.running
-	p.kill() // it runs on without the directory
-	for _, line := range misunderstood.FindAllString(run.Log(), -1) {
-		require.Contains(s.t, line, "the data is intact")
-	}
-	p.start(s.new)
-	s.verify()
 }
 
 func (s *site) must(p *process, method, tenant string) {

@@ -11,46 +11,44 @@ import (
 )
 
 // TestLongDiskStored continues from each release's golden directories of a group with a state on disk, indexes,
-// cursors of pages, and a log that has skipped. Then the release takes them back. testdata/typed/stored_disk.go says
+// cursors of pages, and a log that has skipped. Then the last release takes them back. testdata/typed/stored_disk.go says
 // what is in them.
 func TestLongDiskStored(t *testing.T) {
 	long(t)
-	continueTyped(t, withDisk, "disk.tar.gz", "stored_disk", "stored_steps", "atomic", "devices")
+	continueTyped(t, "disk.tar.gz", "stored_disk", "stored_steps", "atomic", "devices")
 }
 
-// TestLongUpgradeOfAStateOnDisk takes two members on disk and one in memory from a release to this checkout and back,
+// TestLongUpgradeOfAStateOnDisk takes two members on disk and one in memory from the last release to this checkout and back,
 // one at a time. Each version sends its state to the other, continues the other's cursors, and follows its skip.
 func TestLongUpgradeOfAStateOnDisk(t *testing.T) {
 	long(t)
-	recentReleases(t, withDisk, func(t *testing.T, r release) {
-		g := startDiskGroup(t, r.source(t).typedVersion(t, "old", diskFiles...), checkout(t).typedVersion(t, "new", diskFiles...))
-		a, b := g.members[0], g.members[1]
-		endLoad := g.load("first", g.members)
-		g.verifyIndexes()
+	g := startDiskGroup(t, lastRelease.source(t).typedVersion(t, "old", diskFiles...), checkout(t).typedVersion(t, "new", diskFiles...))
+	a, b := g.members[0], g.members[1]
+	endLoad := g.load("first", g.members)
+	g.verifyIndexes()
 
-		g.restart(a, g.new)
-		for _, pair := range [][2]*member{{a, b}, {b, a}} {
-			g.restartBehindTheLog(pair[0], pair[1])
-			g.under(pair[0], g.verifyIndexes)
-		}
-		endLoad()
-		g.skipUnder(a, b)
-		g.skipUnder(b, a)
-		g.compareStates()
+	g.restart(a, g.new)
+	for _, pair := range [][2]*member{{a, b}, {b, a}} {
+		g.restartBehindTheLog(pair[0], pair[1])
+		g.under(pair[0], g.verifyIndexes)
+	}
+	endLoad()
+	g.skipUnder(a, b)
+	g.skipUnder(b, a)
+	g.compareStates()
 
-		endLoad = g.load("second", g.members)
-		for _, m := range g.members[1:] {
-			g.restart(m, g.new)
-		}
-		g.crashLeader(a)
+	endLoad = g.load("second", g.members)
+	for _, m := range g.members[1:] {
+		g.restart(m, g.new)
+	}
+	g.crashLeader(a)
+	g.verifyIndexes()
+	for _, m := range g.members {
+		g.restart(m, g.old)
 		g.verifyIndexes()
-		for _, m := range g.members {
-			g.restart(m, g.old)
-			g.verifyIndexes()
-		}
-		endLoad()
-		g.compareStates()
-	})
+	}
+	endLoad()
+	g.compareStates()
 }
 
 // diskFiles are the files of testdata/typed that give a member's program a state on disk.

@@ -27,13 +27,13 @@ const patience = time.Minute
 type version struct{ name, service, raftctl string }
 
 // buildVersions builds testdata/service as a member, a host or a pilot.
-func buildVersions(t *testing.T, r release, kind string) (old, current version) {
+func buildVersions(t *testing.T, kind string) (old, current version) {
 	build := func(name string, s source) version {
 		dir := testdata(t, "service")
 		shared, main := filepath.Join(dir, "service.go"), filepath.Join(dir, kind+".go")
 		return version{name, s.compile(t, ".", kind, shared, main), s.build(t, "cmd/raftctl")}
 	}
-	return build("old", r.source(t)), build("new", checkout(t))
+	return build("old", lastRelease.source(t)), build("new", checkout(t))
 }
 
 // process runs testdata/service.
@@ -41,7 +41,6 @@ type process struct {
 	t              *testing.T
 	id, addr, http string
 	args           []string
-	peers          int // the number of other processes
 
 	version version
 	running *launch.Process // nil while it is down
@@ -65,7 +64,7 @@ func newProcesses(t *testing.T, n int, args ...string) (processes []*process) {
 	var peers []string
 	addrs := launch.Addrs(t, 2*n)
 	for i := range n {
-		p := &process{t: t, id: fmt.Sprint("n", i+1), addr: addrs[i], http: addrs[n+i], peers: n - 1}
+		p := &process{t: t, id: fmt.Sprint("n", i+1), addr: addrs[i], http: addrs[n+i]}
 		processes, peers = append(processes, p), append(peers, p.id+"="+p.addr)
 	}
 	for _, p := range processes {
@@ -87,52 +86,20 @@ func (p *process) String() string { return p.id + " (" + p.version.name + ")" }
 var misunderstood = regexp.MustCompile(`(?i).*(corrupt|malformed|unknown kind|damaged|panic).*`)
 
 // complaints returns the first lines of a log that match misunderstood. It leaves out the panics of the commands in
-// testdata/typed/atomic.go, and release 10's warning about the pseudo-snapshot that keeps release 9 out of a skip.
+// testdata/typed/atomic.go.
 func complaints(log string) []string {
 	lines := slices.DeleteFunc(misunderstood.FindAllString(log, -1), func(line string) bool {
-		return strings.Contains(line, " command=slip ") || strings.Contains(line, " command=claim ") ||
-			strings.Contains(line, " last=9999999999/1 ")
+		return strings.Contains(line, " command=slip ") || strings.Contains(line, " command=claim ")
 	})
 	return lines[:min(len(lines), 3)]
 }
 
-// lateSurvey matches the warning that docs/LIMITS.md names for a rollback. The sender has not heard of the rollback yet.
-var lateSurvey = regexp.MustCompile(`.*refused a message.*unknown kind of message: 23".*`)
-
 func (p *process) start(v version) {
-	rollsBack := p.version.name == "new" && v.name == "old"
 	p.version = v
 	name := p.String()
 	run := launch.Start(p.t, name, exec.Command(v.service, p.args...))
 	p.running = run
-	p.t.Cleanup(func() {
-		log := run.Log()
-		if rollsBack && len(lateSurvey.FindAllString(log, -1)) <= p.peers {
-			log = lateSurvey.ReplaceAllString(log, "")
-		}
-		assert.Empty(p.t, complaints(log), "in the log of %s", name)
-	})
-}
-
-// awaitEndOfLateSurveys demands that the peers of a member stop sending it surveys after its rollback. A release warns at most once for
-// each stream, so this function reads its counter, which only testdata/service/member.go serves.
-func (m *member) awaitEndOfLateSurveys() {
-	const threeSurveys = 3 * time.Second
-	var discarded string
-	var since time.Time
-	eventually(m.t, fmt.Sprint(m, " discards no more messages"), func() error {
-		now, err := m.call("GET", "/discarded")
-		if err != nil {
-			return err
-		}
-		if now != discarded {
-			discarded, since = now, time.Now()
-		}
-		if time.Since(since) < threeSurveys {
-			return fmt.Errorf("it has discarded %s so far", now)
-		}
-		return nil
-	})
+	p.t.Cleanup(func() { assert.Empty(p.t, complaints(run.Log()), "in the log of %s", name) })
 }
 
 func (p *process) shutDown() {

@@ -16,17 +16,15 @@ import (
 // mixed, groups sleep, and replicas move to a Host of the other version, and back.
 func TestLongUpgradeOfHosts(t *testing.T) {
 	long(t)
-	recentReleases(t, withHosts, func(t *testing.T, r release) {
-		old, current := buildVersions(t, r, "host")
-		names := []string{"busy", "idle", "x", "y"}
-		f := &fleet{t: t, old: old, new: current, groups: map[string]*upgrade{},
-			hosts: newProcesses(t, 4, "--groups", strings.Join(names, ","))}
-		for _, name := range names {
-			members := membersOf(name, f.hosts[:3]...)
-			f.groups[name] = &upgrade{t: t, old: old, new: current, members: members}
-		}
-		f.run()
-	})
+	old, current := buildVersions(t, "host")
+	names := []string{"busy", "idle", "x", "y"}
+	f := &fleet{t: t, old: old, new: current, groups: map[string]*upgrade{},
+		hosts: newProcesses(t, 4, "--groups", strings.Join(names, ","))}
+	for _, name := range names {
+		members := membersOf(name, f.hosts[:3]...)
+		f.groups[name] = &upgrade{t: t, old: old, new: current, members: members}
+	}
+	f.run()
 }
 
 // fleet is some Hosts, and their groups by name.

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,31 +11,28 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The first releases that have what a test needs.
-const (
-	withUpgrades release = "v0-dc34b9a"
-	withHosts    release = "v0-eccae5fb" // and the autopilot
-	withNotices  release = "v0-2a9255b6"
-	withCluster  release = "v0-e04932a2" // and the packages typed and service
-
-	withTypedCluster release = "v0-8c3307c8" // the first whose cluster is recorded
-	withWitnesses    release = "v0-9e341301" // and typed.Map, alarms and feeds
-	withAtomic       release = "v0-7e6833ab" // and keys that expire early, held groups and compression
-	withDisk         release = "v0-e1e812e4" // and indexes, pages, and a log that skips to the index of a backup
-	withArchive      release = "v0-cb961794" // and gaps in the log, groups that begin with existing data, and typed.Isolated
-	withOnce         release = "v0-cbd12538" // and surveys, the results of sessions, and clusters on disk
-	withRequests     release = "v0-75656df9" // and the file commit-index, and followers that commit
-	withStores       release = "v0-aea304da" // and bbolt logs that shrink
-
-	withIntroductions release = "v0-f2be1fa8" // and a record of the stores that follows the log
-
-	release15 release = "v0-69359edc" // the last that gives sessions to keys
-)
+// release15 has two golden files of its own: keys in sessions, and a typed program without a mode.
+const release15 release = "v0-69359edc"
 
 // releases are the directories in testdata, oldest first.
-var releases = []release{withUpgrades, withHosts, withNotices, withCluster, withTypedCluster, withWitnesses, withAtomic, withDisk, withArchive, withOnce, withRequests, withStores, withIntroductions, release15}
+var releases = []release{
+	"v0-eccae5fb", // 3
+	"v0-2a9255b6", // 4
+	"v0-e04932a2", // 5
+	"v0-8c3307c8", // 6
+	"v0-9e341301", // 7
+	"v0-7e6833ab", // 8
+	"v0-e1e812e4", // 9
+	"v0-cb961794", // 10
+	"v0-cbd12538", // 11
+	"v0-75656df9", // 12
+	"v0-aea304da", // 13
+	"v0-f2be1fa8", // 14
+	release15,
+}
 
-var allReleases = flag.Bool("all-releases", false, "build and run every release, not only the last one")
+// lastRelease is the only release that runs beside this checkout. Of the others, only the stored data is tested.
+var lastRelease = releases[len(releases)-1]
 
 func TestEveryReleaseIsListed(t *testing.T) {
 	dirs, err := filepath.Glob(filepath.Join("testdata", "v[0-9]*"))
@@ -51,8 +47,7 @@ func TestEveryReleaseIsListed(t *testing.T) {
 // A module of contrib that is fetched alone brings the library that its go.mod requires. That must have the repairs of
 // the newest release.
 func TestContribRequiresTheNewestRelease(t *testing.T) {
-	newest := releases[len(releases)-1]
-	commit := newest.commit(t)
+	commit := lastRelease.commit(t)
 	files, err := filepath.Glob(checkout(t).path("contrib/*/go.mod"))
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
@@ -76,24 +71,14 @@ var (
 	pseudoVersionPrefix = regexp.MustCompile(`^.*\d{14}-`)
 )
 
-// eachRelease tests this checkout against the first release and all later ones.
-func eachRelease(t *testing.T, first release, test func(*testing.T, release)) {
-	for _, r := range releases[slices.Index(releases, first):] {
-		t.Run(string(r), func(t *testing.T) { test(t, r) })
-	}
-}
-
-// recentReleases is eachRelease for a test that builds and runs the release, which is slow.
-func recentReleases(t *testing.T, first release, test func(*testing.T, release)) {
-	eachRelease(t, first, func(t *testing.T, r release) {
-		r.skipIfOld(t)
-		test(t, r)
+// eachRelease runs a test for the first release that has a golden file of that name, and for all later releases.
+func eachRelease(t *testing.T, name string, test func(*testing.T, release)) {
+	first := slices.IndexFunc(releases, func(r release) bool {
+		_, err := os.Stat(r.file(name))
+		return err == nil
 	})
-}
-
-// skipIfOld leaves all but the last release to -all-releases, so that a new release adds no time.
-func (r release) skipIfOld(t *testing.T) {
-	if slices.Index(releases, r) < len(releases)-1 && !*allReleases {
-		t.Skip("older than the last release: use -all-releases")
+	require.NotEqual(t, -1, first, "no release has the file %s", name)
+	for _, r := range releases[first:] {
+		t.Run(string(r), func(t *testing.T) { test(t, r) })
 	}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // TestLongStored continues from the golden directories and backups of each release: those of single
-// members, of Hosts and of autopilots. testdata/stored says what is in them. Then the release takes
+// members, of Hosts and of autopilots. testdata/stored says what is in them. Then the last release takes
 // them back. (Older golden directories are in node/testdata.)
 func TestLongStored(t *testing.T) {
 	long(t)
@@ -24,7 +24,7 @@ func TestLongStored(t *testing.T) {
 		recordStored(t, release(*record))
 	}
 	current, raftctl := buildStored(t, checkout(t)), checkout(t).build(t, "cmd/raftctl")
-	eachRelease(t, withHosts, func(t *testing.T, r release) {
+	eachRelease(t, "stored.tar.gz", func(t *testing.T, r release) {
 		dir := unpack(t, r.file("stored.tar.gz"))
 		requireMoveAndRemoval(t, dir)
 		for _, owner := range []string{"members/n1", "members/n3", "hosts/h1", "hosts/h2", "pilots/p1"} {
@@ -35,13 +35,12 @@ func TestLongStored(t *testing.T) {
 		require.Equal(t, lines(string(golden)), current.run(t, "survey", dir))
 		current.run(t, "continue", dir, "0")
 
-		t.Run("back", func(t *testing.T) {
-			r.skipIfOld(t)
+		if r == lastRelease {
 			old := buildStored(t, r.source(t))
 			require.Equal(t, current.run(t, "survey", dir), old.run(t, "survey", dir))
 			old.run(t, "continue", dir, "1")
 			current.run(t, "continue", dir, "2")
-		})
+		}
 	})
 }
 
@@ -50,18 +49,16 @@ func TestLongStored(t *testing.T) {
 func TestLongStoredByThisCheckout(t *testing.T) {
 	long(t)
 	current := buildStored(t, checkout(t))
-	recentReleases(t, withHosts, func(t *testing.T, r release) {
-		old, dir := buildStored(t, r.source(t)), t.TempDir()
-		current.run(t, "write", dir)
-		requireMoveAndRemoval(t, dir)
-		found := old.run(t, "survey", dir)
-		require.Equal(t, current.run(t, "survey", dir), found)
-		old.run(t, "continue", dir, "0")
-	})
+	old, dir := buildStored(t, lastRelease.source(t)), t.TempDir()
+	current.run(t, "write", dir)
+	requireMoveAndRemoval(t, dir)
+	found := old.run(t, "survey", dir)
+	require.Equal(t, current.run(t, "survey", dir), found)
+	old.run(t, "continue", dir, "0")
 }
 
 // TestLongNoticesStored: this checkout obeys the drains and deletions that each release has stored,
-// and the other way round.
+// and the last release obeys those of this checkout.
 func TestLongNoticesStored(t *testing.T) {
 	long(t)
 	build := func(t *testing.T, s source) stored { return stored(s.buildTestdata(t, ".", "notices")) }
@@ -71,15 +68,14 @@ func TestLongNoticesStored(t *testing.T) {
 		pack(t, dir, r.create(t, "notices.tar.gz"))
 	}
 	current := build(t, checkout(t))
-	eachRelease(t, withNotices, func(t *testing.T, r release) {
+	eachRelease(t, "notices.tar.gz", func(t *testing.T, r release) {
 		current.run(t, "verify", unpack(t, r.file("notices.tar.gz")))
 
-		t.Run("back", func(t *testing.T) {
-			r.skipIfOld(t)
+		if r == lastRelease {
 			old, dir := build(t, r.source(t)), t.TempDir()
 			current.run(t, "write", dir)
 			old.run(t, "verify", dir)
-		})
+		}
 	})
 }
 

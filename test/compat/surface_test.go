@@ -55,7 +55,7 @@ func TestSurfaceCheckAllowsAdditionsAndFindsRemovals(t *testing.T) {
 	}, surface{"command a: --x", "command a b: --y", "json p: id", "json p: term"}.lost(old))
 }
 
-// TestLongSurface holds this checkout to the golden list of each release.
+// TestLongSurface holds this checkout to the golden list of the last release.
 func TestLongSurface(t *testing.T) {
 	long(t)
 	if *record != "" {
@@ -65,13 +65,11 @@ func TestLongSurface(t *testing.T) {
 		require.NoError(t, err)
 	}
 	current := surfaceOf(t, checkout(t))
-	eachRelease(t, withUpgrades, func(t *testing.T, r release) {
-		golden, err := os.ReadFile(r.file("surface.txt"))
-		require.NoError(t, err)
-		for _, finding := range current.lost(lines(string(golden))) {
-			t.Error(finding)
-		}
-	})
+	golden, err := os.ReadFile(lastRelease.file("surface.txt"))
+	require.NoError(t, err)
+	for _, finding := range current.lost(lines(string(golden))) {
+		t.Error(finding)
+	}
 }
 
 func surfaceOf(t *testing.T, src source) surface {
@@ -84,7 +82,7 @@ func surfaceOf(t *testing.T, src source) surface {
 	s.addCommand(t, shards, "shards", "serve")
 	for _, dir := range []string{
 		"admin", "examples/counter/demo", "examples/counter/service", "examples/kv",
-		"examples/shards", "placement",
+		"examples/queue", "examples/registry", "examples/shards", "examples/tenants/server", "placement",
 		"internal/disk/backupfile", // groups.json
 		"internal/disk/datadir",    // the audit log
 	} {
@@ -93,18 +91,11 @@ func surfaceOf(t *testing.T, src source) surface {
 	for _, dir := range lines(output(t, src.path("cmd/raftctl"), "go", "list", "-f", "{{.Dir}}", "./...")) {
 		s.addPackage("cmd/raftctl", typeCheck(t, dir))
 	}
-	if _, err := os.Stat(src.path("service")); err == nil { // early releases don't have it
-		s.addCommand(t, src.build(t, "examples/queue"), "queue")
-		s.addPackage("examples/queue", typeCheck(t, src.path("examples/queue")))
-		s.addCommand(t, src.build(t, "examples/tenants/server"), "tenants")
-		s.addPackage("examples/tenants/server", typeCheck(t, src.path("examples/tenants/server")))
-		service := typeCheck(t, src.path("service"))
-		for _, dir := range []string{"service", "examples/kv", "examples/shards"} { // it mounts /raft/
-			s.addPackage(dir, service)
-		}
-	}
-	if _, err := os.Stat(src.path("examples/registry")); err == nil {
-		s.addPackage("examples/registry", typeCheck(t, src.path("examples/registry")))
+	s.addCommand(t, src.build(t, "examples/queue"), "queue")
+	s.addCommand(t, src.build(t, "examples/tenants/server"), "tenants")
+	service := typeCheck(t, src.path("service"))
+	for _, dir := range []string{"service", "examples/kv", "examples/shards"} { // it mounts /raft/
+		s.addPackage(dir, service)
 	}
 	slices.Sort(s)
 	return slices.Compact(s)

@@ -32,10 +32,10 @@ func (s source) typedVersion(t *testing.T, name string, files ...string) version
 }
 
 // TestLongTypedStored continues from each release's golden directories of a group with Maps, an alarm, a delivery and
-// a witness. Then the release takes them back. testdata/typed/stored.go says what is in them.
+// a witness. Then the last release takes them back. testdata/typed/stored.go says what is in them.
 func TestLongTypedStored(t *testing.T) {
 	long(t)
-	continueTyped(t, withWitnesses, "typed.tar.gz", "stored", "stored_steps", "options")
+	continueTyped(t, "typed.tar.gz", "stored", "stored_steps", "options")
 }
 
 // TestLongHalfDoneCommandsStored replays the log of a program with neither typed.Atomic nor typed.Isolated, in which
@@ -48,63 +48,60 @@ func TestLongHalfDoneCommandsStored(t *testing.T) {
 }
 
 // continueTyped runs rounds of the program that consists of the named files. The archive has the first round.
-func continueTyped(t *testing.T, first release, archive string, files ...string) {
-	continueRounds(t, first, archive, func(t *testing.T, s source) stored { return stored(s.buildTyped(t, files...)) })
+func continueTyped(t *testing.T, archive string, files ...string) {
+	continueRounds(t, archive, func(t *testing.T, s source) stored { return stored(s.buildTyped(t, files...)) })
 }
 
-// continueRounds lets this checkout and each release take turns with a program, whose first round is in the archive.
-func continueRounds(t *testing.T, first release, archive string, build func(*testing.T, source) stored) {
+// continueRounds continues a program from the first round that each release has left in the archive.
+func continueRounds(t *testing.T, archive string, build func(*testing.T, source) stored) {
 	if r := release(*record); r != "" {
 		dir := t.TempDir()
 		build(t, r.source(t)).run(t, dir, "0")
 		pack(t, dir, r.create(t, archive))
 	}
-	eachRelease(t, first, func(t *testing.T, r release) { r.continueRounds(t, archive, build) })
+	eachRelease(t, archive, func(t *testing.T, r release) { r.continueRounds(t, archive, build) })
 }
 
-// continueRounds runs the round after the one in the release's archive. Then the release takes the directories back.
+// continueRounds runs the round after the one in the release's archive. Then the last release takes the directories back.
 func (r release) continueRounds(t *testing.T, archive string, build func(*testing.T, source) stored) {
 	current, dir := build(t, checkout(t)), unpack(t, r.file(archive))
 	current.run(t, dir, "1")
 
-	t.Run("back", func(t *testing.T) {
-		r.skipIfOld(t)
+	if r == lastRelease {
 		build(t, r.source(t)).run(t, dir, "2")
 		current.run(t, dir, "3")
-	})
+	}
 }
 
-// TestLongUpgradeOfATypedService takes two full members and a witness from a release to this checkout and back, under
+// TestLongUpgradeOfATypedService takes two full members and a witness from the last release to this checkout and back, under
 // load and one at a time. Meanwhile each version rings alarms, delivers the feed, and continues the other's cursors.
 func TestLongUpgradeOfATypedService(t *testing.T) {
 	long(t)
-	recentReleases(t, withWitnesses, func(t *testing.T, r release) {
-		g := startTypedGroup(t, r.source(t).typedVersion(t, "old", "options"), checkout(t).typedVersion(t, "new", "options"))
-		a, b := g.members[0], g.members[1]
-		endLoad := g.load("load", g.members)
+	g := startTypedGroup(t, lastRelease.source(t).typedVersion(t, "old", "options"), checkout(t).typedVersion(t, "new", "options"))
+	a, b := g.members[0], g.members[1]
+	endLoad := g.load("load", g.members)
 
-		g.restart(a, g.new)
-		for _, pair := range [][2]*member{{a, b}, {b, a}} {
-			g.catchUpBySnapshot(pair[0], pair[1])
-			g.verifyEffectsUnder(pair[0])
-			g.failOverThroughWitness(pair[0], pair[1])
-		}
-		g.restart(g.witness, g.new)
-		g.failOverThroughWitness(a, b)
-		g.compareStates()
+	g.restart(a, g.new)
+	for _, pair := range [][2]*member{{a, b}, {b, a}} {
+		g.catchUpBySnapshot(pair[0], pair[1])
+		g.verifyEffectsUnder(pair[0])
+		g.failOverThroughWitness(pair[0], pair[1])
+	}
+	g.restart(g.witness, g.new)
+	g.failOverThroughWitness(a, b)
+	g.compareStates()
 
-		g.restart(b, g.new)
-		g.catchUpBySnapshot(a, b)
+	g.restart(b, g.new)
+	g.catchUpBySnapshot(a, b)
+	g.verifyEffectsUnder(a)
+
+	for _, m := range []*member{a, g.witness, b} {
+		g.restart(m, g.old)
 		g.verifyEffectsUnder(a)
-
-		for _, m := range []*member{a, g.witness, b} {
-			g.restart(m, g.old)
-			g.verifyEffectsUnder(a)
-		}
-		endLoad()
-		g.verifyEffects()
-		g.compareStates()
-	})
+	}
+	endLoad()
+	g.verifyEffects()
+	g.compareStates()
 }
 
 // typedGroup runs testdata/typed/process.go. The members of its upgrade are the full ones.

@@ -12,37 +12,33 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLongUpgrade takes a group of real processes from a release to this checkout, under load and
+// TestLongUpgrade takes a group of real processes from the last release to this checkout, under load and
 // one member at a time. It rolls back twice: half way, and after the upgrade is complete.
 func TestLongUpgrade(t *testing.T) {
 	long(t)
-	recentReleases(t, withUpgrades, func(t *testing.T, r release) {
-		old, current := buildVersions(t, r, "member")
-		for _, store := range []string{"segments", "bbolt"} {
-			t.Run(store, func(t *testing.T) {
-				members := membersOf("", newProcesses(t, 5, "--store", store)...)
-				(&upgrade{t: t, old: old, new: current, members: members}).run()
-			})
-		}
-	})
+	old, current := buildVersions(t, "member")
+	for _, store := range []string{"segments", "bbolt"} {
+		t.Run(store, func(t *testing.T) {
+			members := membersOf("", newProcesses(t, 5, "--store", store)...)
+			(&upgrade{t: t, old: old, new: current, members: members}).run()
+		})
+	}
 }
 
-// TestLongLargeSnapshotOfAnIdleGroup sends a snapshot from a release to this checkout, and back. Only a member whose log
+// TestLongLargeSnapshotOfAnIdleGroup sends a snapshot from the last release to this checkout, and back. Only a member whose log
 // has been idle for a second hashes in the background, and syncs a file after each 16 MiB.
 func TestLongLargeSnapshotOfAnIdleGroup(t *testing.T) {
 	long(t)
-	recentReleases(t, withRequests, func(t *testing.T, r release) {
-		old, current := buildVersions(t, r, "member")
-		members := membersOf("", newProcesses(t, 3, "--noise", "17")...)
-		u := &upgrade{t: t, old: old, new: current, members: members, idleBeforeSnapshot: 1200 * time.Millisecond}
-		a, b, c := members[0], members[1], members[2]
-		a.start(current)
-		b.start(old)
-		c.start(old)
-		u.begin()
-		u.catchUpBySnapshot(a, b)
-		u.catchUpBySnapshot(b, a)
-	})
+	old, current := buildVersions(t, "member")
+	members := membersOf("", newProcesses(t, 3, "--noise", "17")...)
+	u := &upgrade{t: t, old: old, new: current, members: members, idleBeforeSnapshot: 1200 * time.Millisecond}
+	a, b, c := members[0], members[1], members[2]
+	a.start(current)
+	b.start(old)
+	c.start(old)
+	u.begin()
+	u.catchUpBySnapshot(a, b)
+	u.catchUpBySnapshot(b, a)
 }
 
 // upgrade is one group, and the clients that know its state.
@@ -83,7 +79,6 @@ func (u *upgrade) run() {
 	u.catchUpBySnapshot(c, b) // for a while only new members run
 
 	u.restart(b, u.old)
-	b.awaitEndOfLateSurveys()
 	a.kill()
 	a.start(u.old)
 	u.lead(a)

@@ -91,8 +91,6 @@ var maySleep = allowance{
 
 	"test/internal/history/storage_members.go:storeFaults.before": "in virtual time",
 	"test/internal/history/volume_stores.go:openStore.before":     "in virtual time",
-
-	"test/compat/testdata/service/plain.go:slowable.Apply": "a test asks for a slow state machine",
 }
 
 // inFunctions calls look for each syntax node outside tests, with the name of the function that it

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"reflect"
 	"sync"
 	"time"
 
@@ -18,6 +17,8 @@ import (
 	"github.com/jraft-go/jraft/transport"
 	"github.com/jraft-go/jraft/typed"
 )
+
+const archiveAge = 1000 * time.Hour
 
 type state struct{ Runs int }
 
@@ -56,22 +57,16 @@ func run(n *node.Node, dir string) int {
 	return 0
 }
 
-// withArchive asks for an archive in the releases that have none by default.
-func withArchive(o node.Options) node.Options {
-	if age := reflect.ValueOf(&o).Elem().FieldByName("ArchiveAge"); age.IsValid() {
-		age.SetInt(int64(1000 * time.Hour))
-	}
-	return o
-}
-
 func main() {
 	member, host := filepath.Join(os.Args[1], "member"), filepath.Join(os.Args[1], "host")
 	peers, quiet := []raft.Peer{{ID: "a", Addr: "a:1"}}, slog.New(slog.DiscardHandler)
-	n := must(node.Start(withArchive(node.Options{
+	n := must(node.Start(node.Options{
 		ID: "a", Dir: member, Peers: peers, StateMachine: app.NewMachine(), Logger: quiet,
-		Transport: transport.NewNetwork(1).Transport("a:1"),
-	})))
+		Transport: transport.NewNetwork(1).Transport("a:1"), ArchiveAge: archiveAge,
+	}))
 	h := must(node.NewHost(node.HostOptions{ID: "a", Dir: host, Logger: quiet, Transport: transport.NewNetwork(1).Transport("a:1")}))
-	g := must(h.Start(withArchive(node.Options{Group: "g", Peers: peers, StateMachine: app.NewMachine(), Bootstrap: node.BootstrapIfEmpty})))
+	g := must(h.Start(node.Options{
+		Group: "g", Peers: peers, StateMachine: app.NewMachine(), Bootstrap: node.BootstrapIfEmpty, ArchiveAge: archiveAge,
+	}))
 	fmt.Print(run(n, member), run(g, host))
 }

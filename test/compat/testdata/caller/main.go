@@ -2,8 +2,6 @@
 //
 //	caller serve ADDR ADDR ADDR    serves the group "own" at the first two addresses, and "stranger" at the third
 //	caller call ADDR ADDR ADDR     sends writes, and prints what the routes have seen of the header Raft-Group
-//
-// This file is compiled against each version from cbd12538 on.
 package main
 
 import (

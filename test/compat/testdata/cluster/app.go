@@ -1,5 +1,5 @@
 // The programs in this directory run a typed application on package cluster. Each is this file and
-// those of its function main, and the same source is compiled against each version from 8c3307c8 on.
+// those of its function main.
 package main
 
 import (

@@ -13,16 +13,17 @@ import (
 	"time"
 
 	"github.com/jraft-go/jraft/cluster"
+	"github.com/jraft-go/jraft/contrib/pebblestate"
+	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/service"
 	"github.com/jraft-go/jraft/typed"
 )
 
 // main is one process of a cluster, with the flags and routes of ../service. It runs until its
-// standard input is closed. It also needs state_memory.go or state_disk.go.
+// standard input is closed. It is built in the module contrib/pebblestate.
 func main() {
-	options := memberOptions()
-	options.ElectionTimeout = 300 * time.Millisecond
+	options := node.Options{State: pebblestate.New(), ElectionTimeout: 300 * time.Millisecond}
 	config := service.Flags(flag.CommandLine, service.Config{Name: "compat", Node: options})
 	peers := flag.String("peers", "", "the seeds, as id=address with commas")
 	flag.Parse()

@@ -4,8 +4,6 @@
 //
 // It has two groups of plain state machines, which have begun with existing data. The founder of the first group never
 // compacts its log. In the second group, a follower is left with a gap between its snapshot and its log.
-//
-// This file is compiled against each version from cb961794 on.
 package main
 
 import (

@@ -7,8 +7,6 @@
 // session-results. The other members are left as after a crash.
 //
 // A group remembers a key for an hour at most. So the program runs in virtual time, in which round N begins at minute N.
-//
-// This file is compiled against each version from cbd12538 on.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Notices creates Hosts that have stored every kind of deletion and drain record, and verifies that they obey those
-// records. The same source is compiled against each version from 2a9255b6 on.
+// records.
 //
 //	notices write DIR
 //	notices verify DIR

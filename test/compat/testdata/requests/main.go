@@ -7,8 +7,6 @@
 // has such keys in the snapshots, and keys that are only in the logs.
 //
 // A group remembers a key for an hour at most. So the program runs in virtual time, in which round N begins at minute N.
-//
-// This file is compiled against each version from 75656df9 on.
 package main
 
 import (

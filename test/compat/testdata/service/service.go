@@ -1,6 +1,5 @@
 // Service is the program that the upgrade tests run. It consists of this file and one of the other files, which has
-// the main function. The same source is compiled against each version of the library, so this file and member.go may
-// use only what the oldest release in testdata has. It shuts down gracefully when its input ends.
+// the main function. It shuts down gracefully when its input ends.
 package main
 
 import (
@@ -82,10 +81,10 @@ const (
 	electionTimeout = time.Second / 2
 )
 
-func memberOptions(more ...grpctransport.Option) node.Options {
+func memberOptions() node.Options {
 	return node.Options{
 		ID: raft.PeerID(*id), Cluster: cluster, Dir: *dir, StateMachine: newCounters(), Logger: logger,
-		Transport:       must(grpctransport.Listen(*addr, append(more, grpctransport.WithLogger(logger))...)),
+		Transport:       must(grpctransport.Listen(*addr, grpctransport.WithLogger(logger))),
 		ElectionTimeout: electionTimeout, Snapshot: snapshots,
 	}
 }

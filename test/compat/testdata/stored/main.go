@@ -1,5 +1,4 @@
-// Stored writes all that the library keeps on disk, and continues from it. The same source is
-// compiled against each version from eccae5fb on.
+// Stored writes all that the library keeps on disk, and continues from it.
 //
 //	stored write DIR       leaves directories and backups of members, Hosts and autopilots in DIR
 //	stored survey DIR      prints what each member finds in its directory, with no peer to help it

@@ -7,8 +7,6 @@
 // and shrinks again.
 //
 // A log shrinks gradually, so the program runs in virtual time.
-//
-// This file is compiled against each version from aea304da on.
 package main
 
 import (

@@ -1,6 +1,5 @@
 // The programs in this directory run a typed application with Maps, an alarm and a feed.
 // Each program consists of this file, store.go or devices.go, a file with the function options, and the files of its function main.
-// This file is compiled against each version from 9e341301 on, so it may use only what that release has.
 package main
 
 import (

@@ -8,8 +8,6 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// This file is compiled against each version from 7e6833ab on.
-
 func options() []typed.Option { return []typed.Option{typed.Atomic()} }
 
 // missing stays nil, so a command that reads it panics.

@@ -10,6 +10,12 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
+// NewToken is the argument of the command issue.
+type NewToken struct {
+	Counter string
+	Secret  string `codec:",random"`
+}
+
 // issue increments a counter. Its route draws a new secret for each attempt.
 var issue = typed.Command(app, "issue", func(s *Store, e raft.Entry, t NewToken) (Reading, error) {
 	return s.Increment(e, Increment{Counter: t.Counter})

@@ -9,7 +9,7 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// This file is compiled against each version from e1e812e4 on, in the module contrib/pebblestate.
+// This file is built in the module contrib/pebblestate.
 
 // Store replaces the type of store.go. It adds a Map with every kind of index.
 type Store struct {

@@ -28,7 +28,7 @@ var (
 	// self is this process's member. It is set before the first request is served.
 	self *node.Node
 
-	// configure lets another file set options that not every release has.
+	// configure lets another file set further options.
 	configure = func(*node.Options) {}
 )
 

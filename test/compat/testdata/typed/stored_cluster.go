@@ -16,8 +16,6 @@ import (
 	"github.com/jraft-go/jraft/typed"
 )
 
-// This file is compiled against each version from cbd12538 on.
-
 // devicesPerRound is how many devices each tenant gets in a round: half of them before its snapshot, and half after it.
 const devicesPerRound = 4
 

@@ -73,7 +73,7 @@ func main() {
 		check(expect(len(v.Diverged)+len(v.Disputed) == 0, "the states differ: %+v", v))
 		return err
 	})
-	// A member can go back to release 9 once it has a snapshot from after the skip, which it takes by itself.
+	// A member takes a snapshot after the skip by itself.
 	until(func() error {
 		return expect(members[2].Status().Snapshot.Last.Index >= raft.Index(rounds+1)*skipLength, "n3 has not finished the skip")
 	})
