@@ -4,7 +4,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -13,17 +12,31 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLongAPI compares every package that a program could import from a release with this checkout.
+// TestLongAPI compares every package that a program could import from the last release with this checkout. The
+// incompatible changes must be exactly those that breaks_test.go lists.
 func TestLongAPI(t *testing.T) {
 	long(t)
-	// Each release has passed this test against its predecessors.
 	old := lastRelease.source(t)
+	var found []string
 	for _, dir := range modules(t, old) {
-		t.Run(path.Join("jraft", dir), func(t *testing.T) {
-			for _, change := range incompatible(t, old.path(dir), checkout(t).path(dir)) {
-				t.Error(change)
+		for _, change := range incompatible(t, old.path(dir), checkout(t).path(dir)) {
+			change = strings.TrimPrefix(change, "- ")
+			if dir != "." {
+				change = dir + " " + change
 			}
-		})
+			found = append(found, change)
+		}
+	}
+	permitted := slices.Concat(breaks, outsideThePromise)
+	for _, change := range found {
+		if !slices.Contains(permitted, change) {
+			t.Errorf("%q can break a program of the last release: undo the change, or list it in breaks_test.go", change)
+		}
+	}
+	for _, change := range permitted {
+		if !slices.Contains(found, change) {
+			t.Errorf("%q is not a change since the last release: remove it from breaks_test.go", change)
+		}
 	}
 }
 
@@ -49,29 +62,14 @@ func incompatible(t *testing.T, oldDir, newDir string) []string {
 	apibreaks := checkout(t).build(t, "tools/apibreaks")
 	name := strings.TrimSpace(output(t, oldDir, "go", "list", "-m"))
 	changes := lines(output(t, ".", apibreaks, oldDir, newDir))
-	// The directory test has nothing to import. It was part of the root module in earlier releases.
-	changes = slices.DeleteFunc(changes, func(c string) bool {
-		return strings.HasPrefix(c, "- package "+module+"/test/")
-	})
 	// No program can import a package main. TestLongSurface compares the flags, routes and JSON of those.
 	for _, command := range strings.Fields(output(t, oldDir, "go", "list", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./...")) {
 		changes = slices.DeleteFunc(changes, func(c string) bool {
 			return strings.HasPrefix(c, "- ."+strings.TrimPrefix(command, name)+".") && command != name
 		})
 	}
-	from, moved := movedToRoot[path.Base(name)]
-	if atRoot, _ := filepath.Glob(filepath.Join(oldDir, "*.go")); !moved || len(atRoot) > 0 {
-		return changes
-	}
-	changes = slices.DeleteFunc(changes, func(c string) bool {
-		return strings.HasPrefix(c, "- "+from+".") && strings.Contains(c, ": changed from ")
-	})
-	return append(changes, lines(output(t, ".", apibreaks, oldDir, newDir, path.Join(name, from), name))...)
+	return changes
 }
-
-// movedToRoot has, by module, a package that now only has aliases of the module's root. To apidiff
-// each of those types has changed, so the old package is compared with the root instead.
-var movedToRoot = map[string]string{"hashicorp": "./raft"}
 
 func lines(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })

@@ -1,5 +1,5 @@
-// Package compat tests that what was released keeps working: exported names, commands, flags,
-// routes, JSON and metrics; directories and backups; and groups that are upgraded one process at a
+// Package compat tests that this checkout opens the directories and backups of every release. Against the last release
+// it also tests exported names, commands, flags, routes, JSON and metrics, and groups that are upgraded one process at a
 // time, and rolled back.
 //
 //	JRAFT_LONG=1 go -C test test ./compat

@@ -1,8 +1,7 @@
 // Apibreaks prints the changes between two versions of a module that can break an importer, as golang.org/x/exp/apidiff
 // judges them. It only type-checks the modules' declarations, so it takes a fraction of the time of a build.
 //
-//	apibreaks OLD_DIR NEW_DIR                            compares all packages that are not internal
-//	apibreaks OLD_DIR NEW_DIR OLD_PACKAGE NEW_PACKAGE    compares two packages, given by their import paths
+//	apibreaks OLD_DIR NEW_DIR    compares all packages that are not internal
 //
 // test/compat runs and tests it.
 package main
@@ -27,21 +26,13 @@ func main() {
 }
 
 func compare(args []string) (apidiff.Report, error) {
-	if len(args) != 2 && len(args) != 4 {
-		return apidiff.Report{}, errors.New("usage: apibreaks OLD_DIR NEW_DIR [OLD_PACKAGE NEW_PACKAGE]")
+	if len(args) != 2 {
+		return apidiff.Report{}, errors.New("usage: apibreaks OLD_DIR NEW_DIR")
 	}
 	before, errBefore := load(args[0])
 	after, errAfter := load(args[1])
 	if err := errors.Join(errBefore, errAfter); err != nil {
 		return apidiff.Report{}, err
 	}
-	if len(args) == 2 {
-		return apidiff.ModuleChanges(&before.public, &after.public), nil
-	}
-	oldPackage, errBefore := before.Import(args[2])
-	newPackage, errAfter := after.Import(args[3])
-	if err := errors.Join(errBefore, errAfter); err != nil {
-		return apidiff.Report{}, err
-	}
-	return apidiff.Changes(oldPackage, newPackage), nil
+	return apidiff.ModuleChanges(&before.public, &after.public), nil
 }
