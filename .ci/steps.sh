@@ -139,9 +139,9 @@ step_allrace() {
     return $code
 }
 
-step_compat() { spend_memory; cd test && JRAFT_LONG=1 gotest -run '^TestLong' -timeout 40m ./compat; }
+step_compat() { spend_memory; cd test && JRAFT_LONG=1 gotest -run '^TestLong' -skip "$longest_pattern" -timeout 40m ./compat; }
 
-# The steps long and modules leave these tests to the step longest. Each has a smaller relative in the gate, which its comment names.
+# The steps long, compat and modules leave these tests to the step longest. Each has a smaller relative in the gate, which its comment names.
 longest=(
     './cluster TestLongThousandGroupsSleepUntilTheirAlarms'              # TestGroupsSleepUntilTheirAlarms
     './cluster TestLongClusterConvergesAfterRandomFaults'                # TestHistories
@@ -150,6 +150,7 @@ longest=(
     './test/tidy TestLongFirstChange'                                    # TestSeeds and TestMutants, without the page
     './test/internal/history TestLongCrashes'                            # TestLongMoveOutlivesTheLeaderOfTheDirectory
     './test/internal/history TestLongHistories'                          # TestHistories
+    './test/compat TestLongTooOldMemberIsRefused'                        # TestStreamOfTooOldAReleaseIsRefused
     './test/options TestLongEachValue'                                   # TestExtremeValues
     './test/tenants TestLongEveryProcessIsEmptiedInTurn'                 # TestLongCluster
     './test/tenants TestLongDeadProcessAndFullDisksAreReplaced'          # TestDrainReplacesADeadProcessBesideFullDisks

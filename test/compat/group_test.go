@@ -26,14 +26,18 @@ const patience = time.Minute
 // version is the programs that were built from one source.
 type version struct{ name, service, raftctl string }
 
-// buildVersions builds testdata/service as a member, a host or a pilot.
+// buildService builds testdata/service as a member, a host or a pilot.
+func (s source) buildService(t *testing.T, kind string) string {
+	dir := testdata(t, "service")
+	return s.compile(t, ".", kind, filepath.Join(dir, "service.go"), filepath.Join(dir, kind+".go"))
+}
+
+func (s source) serviceVersion(t *testing.T, name, kind string) version {
+	return version{name, s.buildService(t, kind), s.build(t, "cmd/raftctl")}
+}
+
 func buildVersions(t *testing.T, kind string) (old, current version) {
-	build := func(name string, s source) version {
-		dir := testdata(t, "service")
-		shared, main := filepath.Join(dir, "service.go"), filepath.Join(dir, kind+".go")
-		return version{name, s.compile(t, ".", kind, shared, main), s.build(t, "cmd/raftctl")}
-	}
-	return build("old", lastRelease.source(t)), build("new", checkout(t))
+	return lastRelease.source(t).serviceVersion(t, "old", kind), checkout(t).serviceVersion(t, "new", kind)
 }
 
 // process runs testdata/service.

@@ -11,8 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// release15 has two golden files of its own: keys in sessions, and a typed program without a mode.
-const release15 release = "v0-69359edc"
+const (
+	// release11 is too old to be a peer.
+	release11 release = "v0-cbd12538"
+	// release15 has two golden files of its own: keys in sessions, and a typed program without a mode.
+	release15 release = "v0-69359edc"
+)
 
 // releases are the directories in testdata, oldest first.
 var releases = []release{
@@ -24,7 +28,7 @@ var releases = []release{
 	"v0-7e6833ab", // 8
 	"v0-e1e812e4", // 9
 	"v0-cb961794", // 10
-	"v0-cbd12538", // 11
+	release11,
 	"v0-75656df9", // 12
 	"v0-aea304da", // 13
 	"v0-f2be1fa8", // 14
