@@ -60,7 +60,7 @@ type method struct {
 	since  uint32
 	errors map[string]error // the sentinels declared with [Errors], keyed by text
 	// run calls the user's function, and returns the encoded reply. It fails only if arg can't be decoded. localTimes
-	// makes it decode wrappers of time.Time in the local zone, as older releases do; see [schema.Group].LocalTimes.
+	// makes it decode wrappers of time.Time in the local zone; see [schema.Group].LocalTimes.
 	run func(state any, e raft.Entry, arg []byte, localTimes bool) ([]byte, error)
 	// args and results encode the argument and the result.
 	args, results wire.Coder

@@ -62,8 +62,7 @@ func (m *machine) applyAll(d *store.Data, b *fsm.Batch, from, to int) error {
 			return fmt.Errorf("typed: %w: this program can't apply entry %d: %w; the data is intact: "+
 				"start this member with a release that can, and register new commands with typed.Since. If the program has dropped "+
 				"the command, and the other members run, start this member with an empty directory instead. It then begins with "+
-				"the leader's snapshot, unless the leader can't supply one, runs release 14 of this library or an earlier one, or "+
-				"has raised Snapshot.TrailingEntries or TrailingBytes",
+				"the leader's snapshot, unless the leader can't supply one, or has raised Snapshot.TrailingEntries or TrailingBytes",
 				raft.ErrFormat, e.Index, err)
 		}
 		b.SetResult(i, reply)
@@ -93,7 +92,6 @@ func (m *machine) apply(d *store.Data, e *raft.Entry) (reply []byte, err error) 
 // state, and still holds the write lock.
 func (m *machine) publish(d *store.Data) {
 	m.pressure.Note(&d.Keys, m.app.limits)
-	m.gate.SetUsesExpiry(d.Keys.UsesExpiry())
 	m.duplicates.note(m.app.state.Duplicates(d.State))
 	m.actor.feedsChanged(d.State)
 }

@@ -43,8 +43,8 @@ func (m *method) do(ctx context.Context, to Target, arg any, o DoOption, result 
 	if n, ok := to.(*node.Node); err == nil && (ok || to == nil) {
 		_, err = m.machineOf(n)
 	} else if r := routerOf(to); err == nil && r != nil {
-		// Forward the command without the flag for the [Atomic] option, which a leader on an older release can't
-		// decode. A newer leader sets the flag again itself.
+		// Forward the command without the flag for the [Atomic] option, which a leader would refuse if its program
+		// lacks that option. A leader that has the option sets the flag again itself.
 		c.Atomic = false
 		err = m.checkRouter(r)
 	}
@@ -82,12 +82,6 @@ func (m *method) send(ctx context.Context, to Target, c wire.Envelope, o DoOptio
 		gate = append(gate, node.ExpectTerm(o.term))
 	}
 	r, err := to.Apply(ctx, c.Encode(), gate...)
-	if c.HasRequest && isTooNew(err) {
-		// Without the request's hash, the random fields count like any others. So a retry may fail with
-		// [ErrKeyReused], but is never applied twice.
-		c.HasRequest = false
-		r, err = to.Apply(ctx, c.Encode(), gate...)
-	}
 	if err != nil {
 		return err
 	}
@@ -95,12 +89,6 @@ func (m *method) send(ctx context.Context, to Target, c wire.Envelope, o DoOptio
 		*o.index = r.Index
 	}
 	return m.decodeValue(r.Value, result)
-}
-
-// isTooNew reports whether a command was rejected because a member (ErrVersion) or the leader (ErrFormat) may be too
-// old to decode it.
-func isTooNew(err error) bool {
-	return (errors.Is(err, raft.ErrVersion) || errors.Is(err, raft.ErrFormat)) && raft.OutcomeOf(err) == raft.NotAppended
 }
 
 // doOnce sends a command that has an idempotency key, and retries while its outcome is unknown. The key ensures that

@@ -15,14 +15,3 @@ func (r *runner) applyOwn(s scope, c *wire.Envelope) (reply []byte, ok bool) {
 	}
 	return []byte{wire.ReplyResult}, true
 }
-
-// admitControl rejects a built-in command unless every member is known to support it. Checking the members' schemas is
-// not enough, because release 6 of this library publishes none.
-func (a *actor) admitControl(c *wire.Envelope) error {
-	if string(c.Name) == wire.ReleaseName && a.Held() {
-		// Always allow [Release] to resume a suspended group. Any member too old to apply the command has already
-		// stopped, because it can't read a suspended group's snapshot.
-		return nil
-	}
-	return a.gate.Group().CheckControl()
-}

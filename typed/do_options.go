@@ -28,8 +28,7 @@ type DoOption struct {
 //
 // If each attempt puts a new secret, id or timestamp into the argument, give that field the tag `codec:",random"`. A
 // retry may then differ in the field. It gets the first result, and its own value is never used, so have the command
-// return the value. The tag has no effect in [CommandOf.Encode], and while a member runs release 7 or 8 of this
-// library. A member of an earlier release stops at such a command. A secret in the command stays in the log until the
+// return the value. The tag has no effect in [CommandOf.Encode]. A secret in the command stays in the log until the
 // log is compacted, and in the snapshots and backups that are taken while the group remembers the key.
 //
 // A key is any string, such as one from crypto/rand.Text. The empty string means no key. All callers of a group share
@@ -55,8 +54,7 @@ var warnedOfKey atomic.Bool
 // delay can make a command fail, but never makes it run twice.
 //
 // The option acts as a plain [Key] if the expiry is zero, or is roughly an hour or more away. It also does so in
-// [CommandOf.Encode], and while any member runs a release of this library without ExpiringKey. In a cluster, that
-// includes every process, and one with --hold-version.
+// [CommandOf.Encode].
 func ExpiringKey(key string, expires time.Time) DoOption {
 	o := Key(key)
 	if key != "" && !expires.IsZero() {

@@ -120,7 +120,7 @@ func (a *actor) fullBacklog(f *feed, delivery string, events uint64) error {
 // admit returns an error if the leader must reject the command for now.
 func (a *actor) admit(c *wire.Envelope) error {
 	if wire.IsControl(c.Name) {
-		return a.admitControl(c)
+		return nil
 	}
 	isReceipt := func(f *feed) bool { return f.receipt.method.name == string(c.Name) }
 	if a.refusing.Load() > 0 && !slices.ContainsFunc(a.feeds, isReceipt) {

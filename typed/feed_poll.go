@@ -27,11 +27,10 @@ type poll struct {
 }
 
 // polled is the declared result type of the query that reads a feed. Don't change it: users' rafttest.Schema tests
-// would fail, and release 7 of this library would reject the query.
+// would fail.
 type polled Batch[[]byte]
 
-// pollAnswer is the response to a feed reader's request for events. It must stay decodable as [polled], for readers on
-// release 7 of this library.
+// pollAnswer is the response to a feed reader's request for events.
 type pollAnswer struct {
 	Events  []Event[[]byte]
 	Cursor  Cursor

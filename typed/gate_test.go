@@ -133,7 +133,7 @@ func TestTheGateRefusesOtherBytesAndIgnoresLaterSchemas(t *testing.T) {
 	require.NoError(t, check([]byte(bridge.Release), string(must(os.ReadFile("testdata/v1/schema-release-8"))), 0))
 	earlier := schemaOfRelease7()
 	require.NoError(t, check(s.order1.Encode(order1{"tea", 1}), earlier, 0))
-	require.ErrorContains(t, check([]byte(bridge.Release), earlier, 0), "there is no command")
+	require.NoError(t, check([]byte(bridge.Release), earlier, 0), "the member can only return with a later release")
 	require.NoError(t, check([]byte(bridge.Release), own, 0))
 	require.NoError(t, check(nil, own, 0), "a barrier")
 	require.ErrorIs(t, check([]byte("no command"), own, 0), raft.ErrFormat)

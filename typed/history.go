@@ -10,9 +10,6 @@ import (
 
 // history computes [Event].History, an ID that changes whenever the group is bootstrapped, recovered from a lost
 // quorum, or restored from a backup. Each of these can lose or repeat entries.
-//
-// The ID is derived from Raft metadata, because storing it in the application's state would be incompatible with
-// release 7 of this library.
 func (a *actor) history(restored raft.Index) string {
 	conf := a.gate.Group()
 	var b []byte

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/fsm"
-	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
@@ -203,36 +202,6 @@ func TestRestoreChangesTheHistoryOfEvents(t *testing.T) {
 			require.Equal(t, string(id), sent[len(sent)-1].Key)
 			require.Equal(t, history, sent[len(sent)-1].History, "sent by %s", id)
 		}
-	})
-}
-
-// release7 is a machine that reports the schema which release 7 has for the same program.
-type release7 struct {
-	bridge.Machine
-	schema string
-}
-
-func (m release7) Gate(raft.PeerID, bool) (string, bridge.CheckCommand) {
-	return m.schema, func([]byte, string, uint32) error { return nil }
-}
-
-func TestGroupWithAMemberOfRelease7IsNotHeld(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		ctx, s := t.Context(), newShops()
-		g := newReleases(t, s.app1.NewMachine)
-		must(s.order1.Do(ctx, g.Node("n1"), order1{"tea", 1}))
-		backup := backupOf(t, g.Node("n1"))
-		g.deploy(func() fsm.StateMachine { return release7{bridge.MachineOf(s.app1.NewMachine()), schemaOfRelease7()} }, "n3")
-		g.lead("n1")
-		time.Sleep(time.Second)
-
-		err := g.Node("n1").Restore(ctx, held(backup))
-		requireFails(t, err, raft.ErrVersion, raft.NotAppended)
-		require.ErrorContains(t, err, "[n3] are not known to run release 8")
-		requireFails(t, typed.Release(ctx, g.Node("n1")), raft.ErrVersion, raft.NotAppended)
-
-		require.NoError(t, g.Node("n1").Restore(ctx, bytes.NewReader(backup)))
-		require.Zero(t, must(g.Node("n1").Snapshot(ctx)).Restored, "n3 would forget the restore")
 	})
 }
 

@@ -16,11 +16,11 @@ import (
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/callerr"
 	"github.com/jraft-go/jraft/internal/test/bubble"
-	"github.com/jraft-go/jraft/internal/test/slow"
 	"github.com/jraft-go/jraft/node"
 	"github.com/jraft-go/jraft/raft"
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
+	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
 // expiring returns a key that expires some time after the last entry.
@@ -72,7 +72,7 @@ func TestExpiringKeysDoNotUseTheCapacityOfOtherKeys(t *testing.T) {
 	must(q.enqueue.Do(ctx, d, "three", d.expiring("later", time.Minute)))
 }
 
-// delaying is a Target that only collects commands. It refuses the first ones, as a group with an old member would.
+// delaying is a Target that only collects commands. It refuses the first ones, as a leader of release 15 may.
 type delaying struct {
 	refusals int
 	cmd      []byte
@@ -88,7 +88,7 @@ func (d *delaying) Apply(_ context.Context, cmd []byte, _ ...node.ApplyOption) (
 }
 
 // appliedTwice plays requests whose attempts are delayed and reordered at will, while the log's time jumps and the
-// clients' clocks are wrong. Early attempts meet a group with an old member. Tamper may change each command.
+// clients' clocks are wrong. Early attempts meet a leader that refuses their expiry. Tamper may change each command.
 func appliedTwice(t *testing.T, on storage, seed uint64, tamper func(cmd []byte, plain []byte) []byte) (twice bool) {
 	q, r := newQueue(typed.KeyLimits(24*time.Hour, 0, 2000)), rand.New(rand.NewPCG(seed, 1))
 	d, seconds := newDirect(t, q.NewMachine(), q.NewMachine()), func(n int) time.Duration { return time.Duration(r.IntN(n)) * time.Second }
@@ -142,33 +142,6 @@ func testNoExpiringKeyIsAppliedTwice(t *testing.T, on storage) {
 	require.True(t, found)
 }
 
-// ofRelease is a machine that reports the schema of a release of this library. Release 6 reports none, and only
-// release 8 may get a command with an expiry.
-type ofRelease struct {
-	bridge.Machine
-	release int
-	t       *testing.T
-}
-
-func (m ofRelease) Unwrap() fsm.StateMachine { return m.Machine }
-
-func (m ofRelease) OnConfiguration(c raft.Configuration) {
-	m.Machine.(fsm.ConfigurationWatcher).OnConfiguration(c)
-}
-
-func (m ofRelease) Gate(id raft.PeerID, _ bool) (string, bridge.CheckCommand) {
-	schema, check := bridge.GateOf(id, m.Machine)
-	switch m.release {
-	case 6:
-		return "", nil
-	case 7:
-		return without(without(schema, "\xc1level"), bridge.ReleaseName), func([]byte, string, uint32) error { return nil }
-	case 8:
-		return without(schema, "\xc1level"), check
-	}
-	return schema, check
-}
-
 // without returns a schema in which the given name can't be found.
 func without(schema, name string) string {
 	h := fnv.New32a()
@@ -176,53 +149,59 @@ func without(schema, name string) string {
 	return strings.Replace(schema, string(h.Sum(nil)), name[1:5], 1)
 }
 
-func (m ofRelease) Apply(e raft.Entry) any {
-	if m.release < 8 && len(e.Data) > 3 && e.Data[3] > 3 {
-		m.t.Errorf("a member of release %d has got a command with the flags %#x", m.release, e.Data[3])
-	}
-	return m.Machine.Apply(e)
+// expiryGate is a machine that may refuse each expiry while it leads, as release 15 does beside a member that has never
+// reported its schema.
+type expiryGate struct {
+	bridge.Machine
+	refuses bool
 }
 
-func TestKeysExpireEarlyOnlyOnceAllMembersUnderstandThat(t *testing.T) {
-	slow.Test(t)
-	for _, old := range []int{6, 7} {
-		bubble.Test(t, func(t *testing.T) {
-			ctx, q := t.Context(), newQueue()
-			program := func(release int) func() fsm.StateMachine {
-				return func() fsm.StateMachine { return ofRelease{bridge.MachineOf(q.NewMachine()), release, t} }
-			}
-			g := newReleases(t, program(old))
-			// remembered reports whether a key that expires in a minute is still known after two.
-			remembered := func(to typed.Target) bool {
-				key := typed.ExpiringKey(time.Now().String(), time.Now().Add(time.Minute))
-				first := must(q.enqueue.Do(ctx, to, "job", key))
-				time.Sleep(2 * time.Minute)
-				again, err := q.enqueue.Do(ctx, to, "job", key)
-				require.True(t, (err == nil && again == first) || errors.As(err, new(callerr.KeyExpired)), err)
-				return err == nil
-			}
-			g.deploy(program(8), "n1", "n2")
-			g.lead("n3")
-			require.True(t, remembered(g.Node("n1")))
-			g.lead("n1")
-			require.True(t, remembered(struct{ typed.Target }{g.Node("n2")}), "only the gate can tell")
+func (m expiryGate) Unwrap() fsm.StateMachine { return m.Machine }
 
-			g.deploy(program(8), "n3")
-			time.Sleep(5 * time.Second)
-			require.False(t, remembered(g.Node("n2")))
-			g.SameState()
-			g.PowerLoss()
-			g.Restart()
-			g.SameState()
-		})
+func (m expiryGate) OnConfiguration(c raft.Configuration) {
+	m.Machine.(fsm.ConfigurationWatcher).OnConfiguration(c)
+}
+
+func (m expiryGate) Gate(id raft.PeerID, _ bool) (string, bridge.CheckCommand) {
+	schema, check := bridge.GateOf(id, m.Machine)
+	return schema, func(cmd []byte, schema string, version uint32) error {
+		if c, _ := wire.DecodeEnvelope(cmd); m.refuses && c.Expires != 0 {
+			return raft.ErrVersion
+		}
+		return check(cmd, schema, version)
 	}
+}
+
+func TestExpiringKeyIsPlainWhileALeaderOfRelease15RefusesItsExpiry(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx, q := t.Context(), newQueue()
+		program := func(refuses bool) func() fsm.StateMachine {
+			return func() fsm.StateMachine { return expiryGate{bridge.MachineOf(q.NewMachine()), refuses} }
+		}
+		g := newReleases(t, program(true))
+		// remembered reports whether a key that expires in a few seconds is still known after twenty.
+		remembered := func() bool {
+			key := typed.ExpiringKey(time.Now().String(), time.Now().Add(5*time.Second))
+			first := must(q.enqueue.Do(ctx, g.Node("n1"), "job", key))
+			time.Sleep(20 * time.Second)
+			again, err := q.enqueue.Do(ctx, g.Node("n1"), "job", key)
+			require.True(t, (err == nil && again == first) || errors.As(err, new(callerr.KeyExpired)), err)
+			return err == nil
+		}
+		g.deploy(program(false), "n1", "n2")
+		g.lead("n3")
+		require.True(t, remembered())
+		g.lead("n2")
+		require.False(t, remembered())
+		g.SameState()
+	})
 }
 
 func TestACommandThatHasMissedTheUpgradeIsSentAgain(t *testing.T) {
 	ctx, q := t.Context(), newQueue()
 	d := newDirect(t, q.NewMachine())
 	must(q.enqueue.Do(ctx, d, "first", d.expiring("first", time.Minute)))
-	late := &flaky{direct: d, errors: []*raft.Error{{Outcome: raft.NotAppended, Err: raft.ErrFormat}}}
+	late := &flaky{direct: d, errors: []*raft.Error{{Outcome: raft.NotAppended, Err: raft.ErrVersion}}}
 	must(q.enqueue.Do(ctx, late, "second", d.expiring("second", time.Minute)))
 	require.Equal(t, 3, late.attempts)
 }

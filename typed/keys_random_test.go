@@ -4,13 +4,11 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/jraft-go/jraft/fsm"
 	"github.com/jraft-go/jraft/internal/bridge"
 	"github.com/jraft-go/jraft/internal/test/bubble"
 	"github.com/jraft-go/jraft/node"
@@ -18,9 +16,6 @@ import (
 	"github.com/jraft-go/jraft/rafttest"
 	"github.com/jraft-go/jraft/typed"
 )
-
-// requestFlag is the flag of a command that has the hash of its request.
-const requestFlag = 32
 
 type issued struct {
 	Secrets []string `codec:",small"`
@@ -144,36 +139,4 @@ func TestGoldenCommandWithARequestHash(t *testing.T) {
 	})
 	must(i.issue.Do(t.Context(), recording, NewToken{"ann", "first"}, typed.Key("k")))
 	require.Equal(t, "first", must(i.attempt(d, "ann", typed.Key("k"))))
-}
-
-// ofRelease8 fails the test if it gets a command with the hash of a request.
-type ofRelease8 struct{ ofRelease }
-
-func (m ofRelease8) Apply(e raft.Entry) any {
-	if len(e.Data) > 3 && e.Data[3]&requestFlag != 0 {
-		m.t.Errorf("a member of release 8 has got a command with the flags %#x", e.Data[3])
-	}
-	return m.ofRelease.Apply(e)
-}
-
-func TestRandomFieldsCountWhileAMemberRunsRelease8(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		i := newIssuer[NewToken]()
-		g := newReleases(t, func() fsm.StateMachine { return ofRelease8{ofRelease{bridge.MachineOf(i.NewMachine()), 8, t}} })
-		upgraded := func() fsm.StateMachine { return ofRelease{bridge.MachineOf(i.NewMachine()), 9, t} }
-		g.deploy(upgraded, "n1", "n2")
-		g.lead("n1")
-		for _, id := range []raft.PeerID{"n1", "n2"} {
-			key := typed.Key(fmt.Sprint("before ", id))
-			must(i.attempt(g.Node(id), "ann", key))
-			_, err := i.attempt(g.Node(id), "ann", key)
-			require.ErrorIs(t, err, typed.ErrKeyReused)
-		}
-
-		g.deploy(upgraded, "n3")
-		time.Sleep(5 * time.Second)
-		first := must(i.attempt(g.Node("n3"), "ann", typed.Key("after")))
-		require.Equal(t, first, must(i.attempt(g.Node("n2"), "ann", typed.Key("after"))))
-		g.SameState()
-	})
 }

@@ -36,9 +36,7 @@ func (a *actor) trimStep(w *task, u statetype.LogField) worker.Step {
 	return func(ctx context.Context) (time.Duration, error) {
 		var due bool
 		err := a.store.View(func(v store.View) { _, due = u.In(v.State).NeedsCleaning(nil) })
-		// Wait if there are no events to drop, or if a member's release lacks the trim command. Upgrading that member
-		// changes the configuration, which reruns this function.
-		if err != nil || !due || a.gate.Group().CheckControl() != nil {
+		if err != nil || !due {
 			w.CaughtUp()
 			return worker.UntilChange, err
 		}

@@ -122,7 +122,7 @@ func (m *method) inheritedReply(t *keytable.Store, key wire.Hash, arg []byte) []
 }
 
 // withZeros re-encodes arg as release 6 of this library did, with some zero fields included; see [pack.KeepZero].
-// Retries are recognized by a hash of the encoding, and the first attempt may have come from that release.
+// Retries are recognized by a hash of the encoding, and a stored table of keys may have the hashes of that release.
 func (m *method) withZeros(arg []byte) ([]byte, bool) {
 	if m.app.codec != nil || m.args.Packed.ReadsBack() {
 		return nil, false

@@ -91,11 +91,6 @@ func (m loader) CheckBackup(r fsm.SnapshotReader) (err error) {
 	if err == nil && l.Head.Staged {
 		err = errors.New("typed: the backup is of a group whose restore was unfinished, and has no data")
 	}
-	if err == nil && l.Head.Held {
-		if err = m.gate.Group().CheckControl(); err != nil {
-			err = fmt.Errorf("typed: the group can't be held: %w", err)
-		}
-	}
 	return err
 }
 

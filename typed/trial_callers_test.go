@@ -100,7 +100,7 @@ func TestLeaderStaysWhileACallerMayBeWaiting(t *testing.T) {
 	}
 }
 
-// garbledCalls makes other members refuse each request, as earlier releases refuse the search for a caller.
+// garbledCalls makes other members refuse each request, and so the search for a caller.
 type garbledCalls struct{ transport.Transport }
 
 func (c garbledCalls) Call(ctx context.Context, to string, r *transport.Request) ([]byte, error) {

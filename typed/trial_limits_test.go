@@ -137,7 +137,7 @@ func TestFailedCommandWithoutRoomForItsErrorIsRefused(t *testing.T) {
 	})
 }
 
-// A follower tries a command while its leader runs release 8. The only key expires before the command is appended, which
+// A follower tries a command while its leader lacks typed.Atomic. The only key expires before the command is appended, which
 // ends a retry's claim to its result, and makes room for another key.
 func TestEstimateCoversAKeyThatExpiresBeforeTheCommit(t *testing.T) {
 	app := typed.New[workshop](typed.Atomic(), typed.KeyLimits(time.Minute, 1, 100))

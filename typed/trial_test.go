@@ -239,28 +239,30 @@ func TestWriteThroughAFollowerTakesTwoRoundTrips(t *testing.T) {
 	})
 }
 
-// release8 is a machine that tries no commands while it leads, and announces no level.
-type release8 struct{ bridge.Machine }
+// untrying is a machine that tries no commands while it leads, like a program without typed.Atomic.
+type untrying struct{ bridge.Machine }
 
-func (m release8) Unwrap() fsm.StateMachine { return m.Machine }
+func (m untrying) Unwrap() fsm.StateMachine { return m.Machine }
 
-func (m release8) OnConfiguration(c raft.Configuration) {
+func (m untrying) OnConfiguration(c raft.Configuration) {
 	m.Machine.(fsm.ConfigurationWatcher).OnConfiguration(c)
 }
 
-func (m release8) Digest() (fsm.Saver, error) { return m.Machine.(fsm.Digester).Digest() }
+func (m untrying) Digest() (fsm.Saver, error) { return m.Machine.(fsm.Digester).Digest() }
 
-func (m release8) Gate(id raft.PeerID, _ bool) (string, bridge.CheckCommand) {
+func (m untrying) Gate(id raft.PeerID, _ bool) (string, bridge.CheckCommand) {
 	schema, check := m.Machine.Gate(id, false)
-	return without(schema, "\xc1level"), check
+	return without(schema, "\xc1atomic"), check
 }
 
-func (w workshopApp) ofRelease8() fsm.StateMachine { return release8{bridge.MachineOf(w.NewMachine())} }
+func (w workshopApp) withoutTrials() fsm.StateMachine {
+	return untrying{bridge.MachineOf(w.NewMachine())}
+}
 
 func TestFollowerTriesCommandsWhileItsLeaderDoesNot(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorkshop((*workshop).Cancel)
-		g := startCrew(t, w.ofRelease8, 2*time.Millisecond)
+		g := startCrew(t, w.withoutTrials, 2*time.Millisecond)
 		g.start(w.NewMachine, 1)
 		g.lead(0)
 		id := must(w.enqueue.Do(t.Context(), g.nodes[0], &workshopJob{}))
@@ -278,7 +280,7 @@ func TestFollowerTriesCommandsWhileItsLeaderDoesNot(t *testing.T) {
 func TestWrongClockOfAFollowerRefusesNothing(t *testing.T) {
 	slow.Test(t)
 	w := newWorkshop((*workshop).Cancel)
-	for name, leader := range map[string]func() fsm.StateMachine{"this release": w.NewMachine, "release 8": w.ofRelease8} {
+	for name, leader := range map[string]func() fsm.StateMachine{"an atomic leader": w.NewMachine, "another leader": w.withoutTrials} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				g := newCrew(t, 5, 2*time.Millisecond)

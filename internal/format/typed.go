@@ -12,7 +12,7 @@ const (
 	TypedHeadBytes = len(TypedMagic) + 2
 
 	// TypedHeld is the header flag that suspends a group's side effects (timers, event delivery and background work)
-	// until typed.Release is called. Older releases reject a snapshot with this flag.
+	// until typed.Release is called.
 	TypedHeld = 1 << 4
 	// TypedInFile is the header flag that says that the snapshot's data does not follow the header, but is in the
 	// separate snapshot file TypedFile.

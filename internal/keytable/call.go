@@ -14,7 +14,7 @@ type Call struct {
 	Limits Limits
 	// Expires is when the key expires, in Unix milliseconds, or 0 if the caller has set no expiry.
 	Expires int64
-	// ExpiryOmitted is true if the sender has left out the expiry, because older members could not decode it.
+	// ExpiryOmitted is true if the sender has left out the expiry, because the leader had refused it. Stored entries have this mark.
 	ExpiryOmitted bool
 }
 
@@ -47,11 +47,10 @@ const (
 	ReplyNeedsExpiry = 9
 )
 
-// beforeWait precedes the retry delay in a reply of the kind ReplyFull. The delay is text, because older releases show
-// the whole reply to the user.
+// beforeWait precedes the retry delay in a reply of the kind ReplyFull. The delay is text, because errors show the whole reply.
 const beforeWait = " retry in "
 
-// WaitOf returns the retry delay in a reply of the kind [ReplyFull], or 0 if an earlier release has sent none.
+// WaitOf returns the retry delay in a reply of the kind [ReplyFull].
 func WaitOf(reply []byte) time.Duration {
 	_, text, _ := strings.Cut(string(reply), beforeWait)
 	wait, _ := time.ParseDuration(text)

@@ -24,8 +24,7 @@ type Store struct {
 	// expiring holds the keys from typed.ExpiringKey, in one table for each retention time, sorted from shortest to
 	// longest. Empty tables are removed.
 	expiring []keyTable
-	// usesExpiry is true once a command with an typed.ExpiringKey has been applied. From then on, release 7 of this library
-	// can't run the group.
+	// usesExpiry is true once a command with an typed.ExpiringKey has been applied. It is part of the stored state.
 	usesExpiry bool
 }
 

@@ -164,8 +164,7 @@ func catch(err *error) {
 type Zeros uint8
 
 const (
-	// KeepZero writes a zero-valued field if MarshalBinary and UnmarshalBinary would change its value, as release 6 of
-	// this library did.
+	// KeepZero writes a zero-valued field if MarshalBinary and UnmarshalBinary would change its value.
 	//
 	// To hash a state, use KeepZero or OmitBlank. Only they give the same bytes before and after a snapshot is
 	// restored.
@@ -186,7 +185,7 @@ func (w *writer) field(t *Type, v reflect.Value) (omit bool) {
 		return w.value(t, v)
 	}
 	// In a command's argument or result, keep a zero field whose UnmarshalBinary has an effect, such as allocating a
-	// map. Earlier releases wrote such fields, so applications may rely on that effect.
+	// map. Applications may rely on that effect.
 	keep := w.ownZeros == KeepZero || (w.ownZeros == OmitZero && !w.lasting && own.own.zeroDiffers)
 	return !keep || own.own.zero == nil || w.value(t, v)
 }
@@ -229,7 +228,7 @@ func (o *ownType) isZero(data []byte) bool { return o.zero != nil && bytes.Equal
 
 // marshaled decodes data into v with v's UnmarshalBinary method.
 func (r *reader) marshaled(own *ownType, v reflect.Value, data []byte) {
-	if own.zeroFails && own.isZero(data) && !r.literal {
+	if own.zeroFails && own.isZero(data) {
 		return
 	}
 	if err := unmarshal(v, data); err != nil {

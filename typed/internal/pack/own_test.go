@@ -145,9 +145,7 @@ func TestCodecThatIgnoresMethodsIsDetected(t *testing.T) {
 func TestAZeroValueThatIsRefusedByItsOwnMethod(t *testing.T) {
 	ids := []nullID{{}, {7, true}}
 	survives(t, ids)
-	require.NoError(t, lasting[[]nullID](t).Check(encode(t, ids), new([]nullID)))
-	require.ErrorContains(t, typeOf[[]nullID]().Check(encode(t, ids), new([]nullID)), "one byte",
-		"as an argument, it would stop a member of 8c3307c8")
+	require.NoError(t, typeOf[[]nullID]().Decode(encode(t, ids), new([]nullID)))
 	_, err := typeOf[[]fragile]().Append(nil, &[]fragile{{}})
 	require.ErrorContains(t, err, "MarshalBinary of pack_test.fragile: panic")
 }

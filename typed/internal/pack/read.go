@@ -21,14 +21,6 @@ func (t *Type) DecodeKnown(b []byte, v any) error {
 	return t.decode(reader{b: b, lenient: true, zeros: t.zeros}, v)
 }
 
-// Check verifies that b can be decoded, by decoding it into v.
-//
-// Unlike [Type.Decode], it fails if an UnmarshalBinary method rejects its type's zero value, because release 6 of this
-// library would fail too. Types compiled with [Rules.Lasting] are exempt.
-func (t *Type) Check(b []byte, v any) error {
-	return t.decode(reader{b: b, literal: !t.rules.Lasting}, v)
-}
-
 func (t *Type) decode(r reader, v any) error {
 	r.value(t, reflect.ValueOf(v).Elem())
 	return r.end()
@@ -50,9 +42,6 @@ type reader struct {
 	ahead   int
 	lenient bool
 	zeros   bool
-	// literal disables the workaround for UnmarshalBinary methods that reject their type's zero value. [Type.Check]
-	// sets it to mimic release 6 of this library, which has no such workaround.
-	literal bool
 	depth   int
 	// disk, if set, receives the entries of each typed.Map.
 	disk *btree.Disk

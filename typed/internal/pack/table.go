@@ -220,7 +220,7 @@ var valueBuffers = sync.Pool{New: func() any { return new(valueBuffer) }}
 func (t *Type) stored(buffer []byte, v reflect.Value) (b, _ []byte, err error) {
 	buffer, err = t.Append(buffer[:0], v.Addr().Interface())
 	if err == nil && t.callsUserCode {
-		err = t.Check(buffer, reflect.New(v.Type()).Interface())
+		err = t.Decode(buffer, reflect.New(v.Type()).Interface())
 	}
 	return bytes.Clone(buffer), buffer, err
 }

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// This file keeps time zones consistent with members on release 6 of this library. That release decodes a type that
-// wraps time.Time into the machine's local zone, if the stored UTC offset matches. Later releases use a fixed zone.
-// AddDate could therefore differ between members around daylight saving changes.
+// This file serves the replay of entries that release 6 of this library has stored. That release decoded a type that wraps
+// time.Time into the machine's local zone, if the stored UTC offset matched. With a fixed zone, AddDate could give
+// another result around daylight saving changes.
 
 // SetLocalTimes sets the zone of each value in *v whose type wraps time.Time. With local=true, times that have the
-// machine's UTC offset get its local zone, as in release 6 of this library. With local=false, they get a fixed zone
-// again. A typed.Map is skipped, because release 6 has none.
+// machine's UTC offset get its local zone. With local=false, they get a fixed zone again. A typed.Map is skipped,
+// because the data of release 6 has none.
 func (t *Type) SetLocalTimes(v any, local bool) {
 	if t.wrapsTimes {
 		(&zoner{local: local}).value(t, reflect.ValueOf(v).Elem())

@@ -54,7 +54,7 @@ type schema struct {
 }
 
 // atomicMark is a fake command name. A member adds it to its published list of commands to announce that it uses
-// typed.Atomic. A header flag would not work: release 7 of this library would ignore the whole list.
+// typed.Atomic. A header flag would not work, because members ignore a schema with an unknown flag.
 const atomicMark = "\xc1atomic"
 
 func (s *schema) isAtomic() bool { return s.outline.Has([]byte(atomicMark)) }
@@ -105,11 +105,11 @@ func (all *Catalog) Own() string { return all.own.data }
 // Tries reports whether a leader with the given encoded schema tries each command before it appends it.
 func (all *Catalog) Tries(data string) bool {
 	s := all.find(data)
-	return data != "" && (s == nil || (s.isAtomic() && s.level() >= levelLeaderTrial))
+	return data != "" && (s == nil || s.isAtomic())
 }
 
 // controlTypes lists the library's built-in commands, which each member advertises along with the application's
-// commands.
+// commands. Only release 15 needs them there: as a leader, it refuses a built-in command that a member does not list.
 var controlTypes = []pack.Named{{Name: wire.ReleaseName}, {Name: wire.TrimName}}
 
 // typesOf returns the names and types that the schema of a program lists.

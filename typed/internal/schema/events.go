@@ -21,7 +21,7 @@ type FeedEvents struct {
 }
 
 // checkEvents returns an error if a program with the types in s could not decode one of the events. It skips event
-// types that s does not list; release 7 of this library lists none.
+// types that s does not list, as the short form of a schema may not.
 func (s *schema) checkEvents(all []FeedEvents) error {
 	for i := range all {
 		if name := eventsName(all[i].Feed); s.outline.Has(name) {

@@ -17,8 +17,6 @@ type Gate struct {
 	id raft.PeerID
 	// group is never nil.
 	group atomic.Pointer[Group]
-	// usesExpiry is true once the member has applied a command with a typed.ExpiringKey.
-	usesExpiry atomic.Bool
 	// withdrawn is the result of [Gate.Withdrawn], or nil.
 	withdrawn atomic.Pointer[string]
 }
@@ -30,7 +28,7 @@ const unknownVersion = math.MaxUint64
 // NewGate returns the gate of a member that has not applied a configuration yet.
 func NewGate(catalog *Catalog) *Gate {
 	g := &Gate{catalog: catalog}
-	g.group.Store(&Group{Version: unknownVersion, lowest: ownLevel})
+	g.group.Store(&Group{Version: unknownVersion})
 	return g
 }
 
@@ -52,32 +50,10 @@ func (g *Gate) Configure(c raft.Configuration) {
 // Group describes the group as of the last applied configuration.
 func (g *Gate) Group() *Group { return g.group.Load() }
 
-// SetUsesExpiry records whether the member's state has ever had a typed.ExpiringKey.
-func (g *Gate) SetUsesExpiry(uses bool) { g.usesExpiry.Store(uses) }
-
-// AdmitsExpiry reports whether a command with a typed.ExpiringKey may enter the log. The first such command requires
-// support from all members. Later ones skip the check, or adding a member would block them until its version is known.
-func (g *Gate) AdmitsExpiry() bool {
-	group := g.Group()
-	return g.usesExpiry.Load() || (group.Life != 0 && group.lowest >= levelControl)
-}
-
-var (
-	errOldMembers = fmt.Errorf("%w: not all members are known to understand keys that expire early", raft.ErrVersion)
-	errNoExpiry   = errors.New("it does not understand keys that expire early")
-)
-
-// errNoRequestHash is why the leader rejects a request's hash, if a member has announced a level that is too low. As for
-// typed.Atomic, members that have announced nothing don't count, so that random fields work in a new group from the start.
-var errNoRequestHash = errors.New("it does not understand random fields")
-
 // Check returns an error if a member with the encoded schema data could not apply the command c, while the group has the
 // given application version. The leader calls it for the schema of each member.
 func (g *Gate) Check(c *wire.Envelope, data string, version uint32) error {
 	all := g.catalog
-	if c.Expires != 0 && !g.AdmitsExpiry() {
-		return errOldMembers
-	}
 	s := all.find(data)
 	if s != nil && s.conflict != nil {
 		if !g.Group().prevails {
@@ -87,14 +63,6 @@ func (g *Gate) Check(c *wire.Envelope, data string, version uint32) error {
 			// The member has founded the group with a program that can't decode its commands, and applies nothing.
 			return nil
 		}
-	}
-	if c.HasRequest && s.level() < levelRandomFields {
-		return errNoRequestHash
-	}
-	if c.Expires != 0 && s.level() < levelControl {
-		// The member is too old to decode a command with an typed.ExpiringKey, for example because it was just
-		// downgraded.
-		return errNoExpiry
 	}
 	if s != nil && c.Atomic && !s.isAtomic() {
 		return notAtomicError(s == all.own)
@@ -150,12 +118,12 @@ func (all *Catalog) CheckOwn(c *wire.Envelope) error { return all.checkCommand(a
 // checkCommand returns an error if a member whose program has the schema s could not decode the command c, or would
 // misread it.
 func (all *Catalog) checkCommand(s *schema, c *wire.Envelope) (err error) {
+	if wire.IsControl(c.Name) {
+		// Every member has the library's built-in commands, and they don't use the application's codec.
+		return nil
+	}
 	if len(c.Name) == 0 || !s.outline.Has(c.Name) {
 		return fmt.Errorf("there is no command %.255q", c.Name)
-	}
-	if wire.IsControl(c.Name) {
-		// The library's built-in commands don't use the application's codec, so there is nothing more to check.
-		return nil
 	}
 	if c.OwnCodec != (s.flags&flagOwnCodec != 0) {
 		return wire.ErrOtherCodec

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"os"
 	"reflect"
 	"testing"
 
@@ -55,19 +56,18 @@ func TestGateRefusesWhatAnotherProgramCannotApply(t *testing.T) {
 	require.Equal(t, []raft.PeerID{"b", "c"}, g.Group().NotAtomic)
 }
 
-func TestMemberWithoutASchemaCountsAsOld(t *testing.T) {
+func TestStoredSchemasDecideHowEntriesReplay(t *testing.T) {
 	own := catalogFor[wide](t, true)
-	all, some := gateOfA(own, runs(own, "a", "b", "c")), gateOfA(own, runs(own, "a", "b"))
+	require.False(t, gateOfA(own, runs(own, "a", "b", "c")).Group().LocalTimes)
+	require.True(t, gateOfA(own, runs(own, "a", "b")).Group().LocalTimes)
 
-	require.NoError(t, all.Group().CheckControl())
-	require.True(t, all.AdmitsExpiry())
-	require.False(t, all.Group().LocalTimes)
-
-	require.ErrorContains(t, some.Group().CheckControl(), "[c]")
-	require.False(t, some.AdmitsExpiry())
-	require.True(t, some.Group().LocalTimes)
-	some.SetUsesExpiry(true)
-	require.True(t, some.AdmitsExpiry(), "a new member does not block keys that are in use")
+	require.False(t, own.NotesRestore(raft.Configuration{}))
+	for file, want := range map[string]bool{"schema": false, "schema-release-8": true, "schema-level-3": true} {
+		stored, err := os.ReadFile("../../testdata/v1/" + file)
+		require.NoError(t, err)
+		schemas := []raft.Schema{{Data: string(stored), Members: []raft.PeerID{"b"}}, runs(own, "a")}
+		require.Equal(t, want, own.NotesRestore(raft.Configuration{Schemas: schemas}), file)
+	}
 }
 
 func TestCanaryThatDropsAFieldMarksItsState(t *testing.T) {

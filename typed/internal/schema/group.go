@@ -1,7 +1,6 @@
 package schema
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/jraft-go/jraft/raft"
@@ -27,31 +26,22 @@ type Group struct {
 	// Zeros selects which zero-valued fields are left out of the state's hash, so that members on different releases
 	// compute the same hash.
 	Zeros pack.Zeros
-	// LocalTimes is true while a voter may run release 6 of this library. That release decodes types that wrap a
-	// time.Time in the local time zone, and later releases use a fixed UTC offset. Calendar arithmetic can differ
-	// between the two, so all members then use the local zone, also in a replay.
+	// LocalTimes is true if the configuration lacks the schema of a voter, as do all that release 6 has stored. That
+	// release decoded types that wrap a time.Time in the local time zone, instead of with a fixed UTC offset. Calendar
+	// arithmetic can differ between the two, so stored entries must keep the zone with which they were first applied.
 	LocalTimes bool
 
 	// schemas lists the members' programs, the oldest first.
 	schemas []raft.Schema
-	// behind lists the other members that are not known to have this member's level.
-	behind []memberLevel
-	// lowest is the lowest level of any member.
-	lowest level
 	// prevails is true if a member whose program conflicts with this one is no reason to refuse commands.
 	prevails bool
-}
-
-type memberLevel struct {
-	id    raft.PeerID
-	level level
 }
 
 // newGroup returns the Group of the member self, which is "" if no member runs the state machine.
 func (all *Catalog) newGroup(c raft.Configuration, self raft.PeerID) *Group {
 	full := withoutWitness(c)
-	// All members must choose the same digest and the same time zones, also in a replay. Earlier releases take a witness
-	// for a member of release 6 when they make these choices, so do the same until all members have the correction.
+	// All members must choose the same digest and the same time zones, also in a replay. Under a stored configuration
+	// with a schema below levelWitnesses, a witness counted as a member without a schema in these choices.
 	agreed := &c
 	if all.allKnowWitnesses(&full) {
 		agreed = &full
@@ -59,7 +49,7 @@ func (all *Catalog) newGroup(c raft.Configuration, self raft.PeerID) *Group {
 	g := &Group{
 		Version: uint64(c.Version), Life: c.Life, Recovery: c.Recovery, Others: all.othersIn(&full, self),
 		Unguarded: all.CheckGuard(c.Schemas), Zeros: digestZeros(agreed),
-		schemas: full.Schemas, lowest: ownLevel, prevails: all.tally(&full).prevails(),
+		schemas: full.Schemas, prevails: all.tally(&full).prevails(),
 	}
 	g.Unfilled, g.PartlyFilled = all.unfilledIndexes(&full)
 	if self == "" {
@@ -68,11 +58,6 @@ func (all *Catalog) newGroup(c raft.Configuration, self raft.PeerID) *Group {
 	g.LocalTimes = slices.ContainsFunc(agreed.Voters, func(p raft.Peer) bool { return !hasSchema(agreed, p.ID) })
 	if all.program.Atomic {
 		g.NotAtomic = all.notAtomic(&full)
-	}
-	for _, p := range full.Members() {
-		if l := all.levelOf(&full, p.ID); l < ownLevel && p.ID != self {
-			g.behind, g.lowest = append(g.behind, memberLevel{p.ID, l}), min(g.lowest, l)
-		}
 	}
 	return g
 }
@@ -100,14 +85,14 @@ func withoutWitness(c raft.Configuration) raft.Configuration {
 	return full
 }
 
-// allKnowWitnesses reports whether the members of full, a configuration without a witness, are known to tell a witness
-// from an old release. A learner that has not reported yet does not count, or adding one would change the result.
+// allKnowWitnesses reports whether the members of full, a configuration without a witness, all have levelWitnesses.
+// A learner that has not reported yet does not count, or adding one would change the result.
 func (all *Catalog) allKnowWitnesses(full *raft.Configuration) bool {
-	return all.allAtLeast(full, levelLeaderTrial) &&
+	return all.allAtLeast(full, levelWitnesses) &&
 		!slices.ContainsFunc(full.Voters, func(p raft.Peer) bool { return !hasSchema(full, p.ID) })
 }
 
-// hasSchema reports whether a member has announced which commands it supports, as this library does since release 7.
+// hasSchema reports whether a member has announced which commands it supports.
 func hasSchema(c *raft.Configuration, id raft.PeerID) bool {
 	return slices.ContainsFunc(c.Schemas, func(s raft.Schema) bool {
 		return slices.Contains(s.Members, id)
@@ -117,8 +102,8 @@ func hasSchema(c *raft.Configuration, id raft.PeerID) bool {
 // digestZeros decides whether the state's hash includes zero-valued fields whose type has a MarshalBinary method.
 //
 // They are omitted only during a rolling upgrade of the application, when a newly added field would make old and new
-// members hash differently. They are never omitted if a member is missing from c.Schemas: it may run release 6 of this
-// library, which always hashes them.
+// members hash differently. They are never omitted if a member is missing from c.Schemas, because the members that stored
+// such a configuration have hashed them, and a replay must get the same hash.
 func digestZeros(c *raft.Configuration) pack.Zeros {
 	if len(c.Schemas) < 2 {
 		return pack.KeepZero
@@ -129,19 +114,4 @@ func digestZeros(c *raft.Configuration) pack.Zeros {
 		}
 	}
 	return pack.OmitBlank
-}
-
-// CheckControl returns an error unless all members are known to have the built-in commands, and to understand a hold.
-func (g *Group) CheckControl() error {
-	var outdated []raft.PeerID
-	for _, m := range g.behind {
-		if m.level < levelControl {
-			outdated = append(outdated, m.id)
-		}
-	}
-	if outdated == nil {
-		return nil
-	}
-	return fmt.Errorf("%w: the members %v are not known to run release 8 of the library; upgrade, start or remove them",
-		raft.ErrVersion, outdated)
 }

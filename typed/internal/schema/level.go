@@ -8,24 +8,20 @@ import (
 	"github.com/jraft-go/jraft/typed/internal/wire"
 )
 
-// level says which features of this package a member's library has. Each level includes all lower ones. A member
-// announces its level in its [schema], and a new feature asks only for this number; see docs/internals/FORMAT.md.
+// level identifies the release of this library that has written a [schema]. Every running member has ownLevel or a higher
+// one, but a stored configuration may have schemas of any level. A replay must make the choices that the members made when
+// they first applied that configuration; see docs/internals/FORMAT.md.
 type level uint64
 
 const (
-	// levelNone is the level of release 6, which reports no schema, and of a member that has not reported one yet.
-	levelNone level = iota
-	// levelSchemas is the level of release 7.
-	levelSchemas
-	// levelControl is the level of release 8, which has the built-in commands, and keys that expire early.
-	levelControl
-	// levelLeaderTrial means that the member, as a leader, tries each typed.Atomic command at its exact place in the log.
-	// Such a member also knows that a witness runs no program.
-	levelLeaderTrial
-	// levelRandomFields means that the member decodes the hash of a request. It came with the same release.
-	levelRandomFields = levelLeaderTrial
+	// levelSchemas is the level of a schema that release 7 has stored.
+	levelSchemas level = iota + 1
+	// levelRestores is the level of a schema that release 8 has stored. Its members record where a backup was restored.
+	levelRestores
+	// levelWitnesses means that the members don't take a witness for a member that has not reported its schema.
+	levelWitnesses
 
-	ownLevel = levelLeaderTrial
+	ownLevel = levelWitnesses
 )
 
 // levelName is the name under which a schema stores the level.
@@ -42,19 +38,9 @@ func (s *schema) level() level {
 	}
 	// Releases 7 and 8 announce no level.
 	if s.outline.Has([]byte(wire.ReleaseName)) {
-		return levelControl
+		return levelRestores
 	}
 	return levelSchemas
-}
-
-// levelOf returns the level that a member has announced in the configuration c.
-func (all *Catalog) levelOf(c *raft.Configuration, id raft.PeerID) level {
-	for _, s := range c.Schemas {
-		if slices.Contains(s.Members, id) {
-			return all.find(s.Data).level()
-		}
-	}
-	return levelNone
 }
 
 // allAtLeast reports whether all schemas in the configuration c have at least the given level. It ignores the members
@@ -63,11 +49,8 @@ func (all *Catalog) allAtLeast(c *raft.Configuration, l level) bool {
 	return !slices.ContainsFunc(c.Schemas, func(s raft.Schema) bool { return all.find(s.Data).level() < l })
 }
 
-// NotesRestore reports whether to record the log index at which a backup is
-// restored. That is safe only if c.Schemas shows that the members run release 8 or later of this library.
-//
-// Release 7 omits the index from snapshots. Members would then permanently disagree on typed.Event.History, which is
-// derived from it.
+// NotesRestore reports whether to record the log index at which a backup is restored. typed.Event.History is derived
+// from that index, so a replay must not record it under a stored configuration whose members did not.
 func (all *Catalog) NotesRestore(c raft.Configuration) bool {
-	return len(c.Schemas) > 0 && all.allAtLeast(&c, levelControl)
+	return len(c.Schemas) > 0 && all.allAtLeast(&c, levelRestores)
 }

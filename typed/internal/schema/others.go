@@ -119,7 +119,7 @@ type Canary struct {
 
 // IsCompleteFor reports whether a state with this mark has all the data that the catalog's program stores.
 func (c Canary) IsCompleteFor(all *Catalog) bool {
-	// Release 9 of this library has only the short form of a schema.
+	// A checkpoint that release 9 has stored names the short form of its schema.
 	return c.OnlyFor == "" || c.OnlyFor == idOf(all.own.data) || c.OnlyFor == idOf(all.short)
 }
 
@@ -158,8 +158,6 @@ func (o Others) CheckBackup(head wire.SnapshotHead, state *pack.Draft, events []
 // state. The state is nil if a custom Snapshot method writes it.
 func (s *schema) checkState(ctx context.Context, head wire.SnapshotHead, state *pack.Draft) error {
 	switch {
-	case head.Expiry && s.level() < levelControl:
-		return errNoExpiry
 	case head.OwnSnapshot && s.flags&flagOwnSnapshot == 0:
 		return errors.New("its state has no method Restore")
 	case head.OwnSnapshot:

@@ -14,7 +14,7 @@ import (
 const (
 	// maxSchemaBytes is the limit of the Raft core, which leaves room for three releases in a configuration.
 	maxSchemaBytes = 16_000
-	// maxShortBytes is the limit of a leader with release 7, 8 or 9 of this library.
+	// maxShortBytes limits the short form. Stored checkpoints may name that form by its hash, so the limit must not change.
 	maxShortBytes = 6000
 )
 
@@ -64,7 +64,7 @@ const unguarded = "members can't check each other's types in an upgrade"
 // errUnknownType rejects a value that can't be checked against another program's type; see [schema.unknown].
 var errUnknownType = errors.New("its type may have changed, and the two releases differ in too many fields to check that")
 
-// Short returns this program's schema in a form that the leaders of all releases accept. It may omit types.
+// Short returns this program's schema in a form for groups whose messages are too small for the whole one. It may omit types.
 func (all *Catalog) Short() string { return all.short }
 
 // Sketch returns this program's schema if only similar programs can read all of it, and otherwise "".

@@ -93,7 +93,7 @@ func (c Coder) Check(b []byte) error {
 	case c.Packed.ReadsBack():
 		return nil
 	}
-	return c.Packed.Check(b, c.Zero())
+	return c.Packed.Decode(b, c.Zero())
 }
 
 // DecodeResult is like Decode, but drops fields that a later release has added. That is safe, because no state depends

@@ -2,8 +2,7 @@ package wire
 
 import "github.com/jraft-go/jraft/internal/bridge"
 
-// These are the names of the built-in commands, added in release 8 of this library. The leader rejects them while any
-// member runs an older release. A member shows that it is new enough by advertising these names.
+// These are the names of the built-in commands.
 const (
 	// ReleaseName is the command that typed.Release sends, so that a restored group resumes its timers, outgoing events and
 	// background work. It has no argument.

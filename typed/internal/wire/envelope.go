@@ -56,7 +56,7 @@ type Envelope struct {
 	// Expires is when the idempotency key expires, in Unix milliseconds, or 0 if the caller has set no expiry.
 	Expires int64
 	// ExpiryOmitted is true if the command has an typed.ExpiringKey, but the sender has left out the expiry time because
-	// older members could not decode it.
+	// the leader had refused it. Stored entries have this mark, and must keep their effect.
 	ExpiryOmitted bool
 
 	// Request is the sender's hash of the name and of the argument without its random fields. It is valid only if
@@ -111,8 +111,7 @@ func (c *Envelope) appendHead(b []byte) []byte {
 	b = append(b, formatVersion, flag(c.OwnCodec, flagOwnCodec)|flag(c.Keyed, flagKey)|flag(c.Atomic, flagAtomic)|
 		flag(c.Expires != 0, flagExpiry)|flag(c.Refusal != nil, flagRefused)|flag(c.HasRequest, flagRequest))
 	b = binary.AppendUvarint(b, c.Since)
-	// Encode the boolean c.ExpiryOmitted by padding the preceding varint with a redundant zero byte. Older members
-	// would reject a new flag bit, but they decode the padded varint as the same number.
+	// Encode the boolean c.ExpiryOmitted by padding the preceding varint with a redundant zero byte.
 	if c.ExpiryOmitted {
 		b[len(b)-1] |= 0x80
 		b = append(b, 0)
