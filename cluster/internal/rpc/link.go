@@ -33,7 +33,7 @@ type link struct {
 	peer   raft.Peer
 	usedAt int
 	// proven is true if the peer has recently acknowledged a batch, at tick provenAt. Requests are sent only while
-	// proven is true. So if the peer is already down, rejects this process or runs an earlier release, callers know
+	// proven is true. So if the peer is already down or rejects this process, callers know
 	// that their queued requests were not served.
 	proven   bool
 	provenAt int
@@ -382,8 +382,7 @@ func (l *link) finishFlight(f *flight, ack batch, err error) {
 	if err != nil {
 		absent := errors.Is(err, transport.ErrNoMember)
 		if absent {
-			err = fmt.Errorf("the peer accepts no requests: it is starting or stopping, is not part of a "+
-				"cluster, or runs an earlier release: %w", err)
+			err = fmt.Errorf("the peer accepts no requests: it is starting or stopping, or is not part of a cluster: %w", err)
 		}
 		// Trust a rejection only from a peer that has announced its shutdown. Any other peer may have served the batch,
 		// restarted, and then rejected a duplicate.

@@ -247,8 +247,8 @@ func TestRefusals(t *testing.T) {
 			says    string
 		}{
 			{b, "wait", raft.ErrNotAllowed, "process B"},
-			{b, "new", errors.ErrUnsupported, "earlier release"},
-			{earlier, "echo", transport.ErrNoMember, "earlier release"},
+			{b, "new", errors.ErrUnsupported, "may be starting"},
+			{earlier, "echo", transport.ErrNoMember, "not part of a cluster"},
 			{&process{peer: raft.Peer{ID: "N", Addr: "n:1"}}, "echo", transport.ErrUnreachable, "n:1"},
 		} {
 			err := <-a.beginCall(t.Context(), c.to, c.service)

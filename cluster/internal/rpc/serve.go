@@ -18,7 +18,7 @@ type Service struct {
 	Allow func(from raft.PeerID) error
 	// Serve handles one request in its own goroutine. It may retain body, but must not modify a reply after returning
 	// it. It must return soon after ctx ends, which means that the caller has given up or died. ctx has the
-	// caller's deadline, unless the caller runs release 9 or earlier.
+	// caller's deadline.
 	Serve func(ctx context.Context, from raft.PeerID, body []byte) ([]byte, error)
 	// MaxRequests limits the number of requests in progress, and MaxBytes the total size of those requests and their
 	// replies. Further requests are refused with raft.ErrBusy. The defaults are 4,096 and 128 MiB.
@@ -50,7 +50,7 @@ func (e *Endpoint) admit(from raft.PeerID, name []byte, bytes int) (*service, er
 	case e.closing:
 		return nil, raft.ErrStopped
 	case s == nil:
-		return nil, fmt.Errorf("%w: the peer has no service %.64q: it is starting, or runs an earlier release",
+		return nil, fmt.Errorf("%w: the peer has no service %.64q: it may be starting",
 			errors.ErrUnsupported, name)
 	case s.Allow != nil:
 		if err := s.Allow(from); err != nil {

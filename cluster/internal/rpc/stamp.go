@@ -82,11 +82,13 @@ var (
 )
 
 // admit returns an error if a received batch must be dropped, for example because it is a duplicate. It accepts each
-// stamped batch of requests at most once.
+// batch of requests at most once.
 func (s *stamps) admit(from raft.PeerID, frames []frame) error {
-	if len(frames) < 2 || frames[0].kind != kindStamp {
-		// Skip duplicate detection: the batch is empty, or comes from an earlier release that does not stamp its
-		// batches.
+	if len(frames) == 0 || frames[0].kind != kindStamp {
+		return fmt.Errorf("%w: the batch has no stamp", raft.ErrCorrupt)
+	}
+	if len(frames) == 1 {
+		// A ping has no effect that could be repeated.
 		return nil
 	}
 	st, err := decodeStamp(&frames[0])

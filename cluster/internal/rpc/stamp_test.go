@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/jraft-go/jraft/internal/test/slow"
@@ -155,39 +154,10 @@ func TestPeerThatHasRestartedUnnoticedServes(t *testing.T) {
 	})
 }
 
-// A process of an earlier release sends no stamps and no tokens, and skips those that it gets.
-func TestPeerWithoutStamps(t *testing.T) {
-	inPair(t, func(t *testing.T, net *transport.Network, a, _ *process) {
-		old := start(t, unstamped{net.Transport("c:1")}, "C", patience)
-		assert.NoError(t, <-old.beginCall(t.Context(), a, "echo"))
-		assert.NoError(t, <-a.beginCall(t.Context(), old, "echo"))
-	})
-}
-
-type unstamped struct{ transport.Transport }
-
-func withoutStamps(encoded []byte) []byte {
-	b, _ := decodeBatch(encoded)
-	b.frames = slices.DeleteFunc(b.frames, func(f frame) bool { return f.kind > kindFarewell })
-	return b.encode()
-}
-
-func (u unstamped) Call(ctx context.Context, addr string, r *transport.Request) ([]byte, error) {
-	r.Body = withoutStamps(r.Body)
-	return u.Transport.Call(ctx, addr, r)
-}
-
-func (u unstamped) Register(m transport.Member, h transport.Handler) error {
-	return u.Transport.Register(m, unstampedReceiver{h.(receiver)})
-}
-
-type unstampedReceiver struct{ receiver }
-
-func (u unstampedReceiver) Serve(ctx context.Context, r *transport.Request) ([]byte, func(),
-	error) {
-	r.Body = withoutStamps(r.Body)
-	ack, _, err := u.receiver.Serve(ctx, r)
-	return withoutStamps(ack), nil, err
+func TestBatchWithoutAStampIsRefused(t *testing.T) {
+	s := newStamps(1)
+	require.ErrorIs(t, s.admit("A", nil), raft.ErrCorrupt)
+	require.ErrorIs(t, s.admit("A", []frame{whole(kindRequest, 1, nil)}), raft.ErrCorrupt)
 }
 
 // A firewall lets one process connect to the other, but not the reverse.
